@@ -23,5 +23,5 @@ func renameNoReplace(from, to string) error { return linkAndUnlink(from, to) }
 // badStructure is what file systems say of damage of their own.
 const badStructure = unix.EIO
 
-// dataEnd is where the last data of a file ends, if that can be told.
-func dataEnd(_ *os.File, size int64) int64 { return size }
+// DataEnd is where the last data of a file ends, if that can be told.
+func DataEnd(_ *os.File, size int64) int64 { return size }
