@@ -4,8 +4,8 @@ import (
 	"reflect"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/codec"
 	"github.com/dfs-go/dfs-go/fsm/roster"
+	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -134,7 +134,7 @@ func (c *BeginUpload) code(x *codec.Coder) {
 	x.Small(&c.Replication)
 	x.Int(&c.ChunkSize)
 	x.Bool(&c.Overwrite)
-	x.Targets(&c.Targets)
+	codec.Targets(x, &c.Targets)
 }
 
 // ReserveChunks makes a pool: Count chunks that files of one chunk may be made
@@ -182,7 +182,7 @@ type AddChunks struct {
 
 func (c *AddChunks) code(x *codec.Coder) {
 	x.UploadID(&c.Upload)
-	x.Targets(&c.Targets)
+	codec.Targets(x, &c.Targets)
 }
 
 // StoredChunk is a chunk that has been stored, with the nodes that hold it
@@ -198,7 +198,7 @@ func (c *StoredChunk) code(x *codec.Coder) {
 	x.ChunkID(&c.ID)
 	x.Int(&c.Size)
 	x.Uint32((*uint32)(&c.Checksum))
-	x.Nodes(&c.Nodes)
+	codec.Nodes(x, &c.Nodes)
 }
 
 // Commit takes note of the chunks of an upload, in their order: Chunks are
@@ -317,7 +317,7 @@ type NodeReport struct {
 }
 
 func (r *NodeReport) code(x *codec.Coder) {
-	x.Node(&r.Node)
+	codec.Node(x, &r.Node)
 	x.Uint(&r.Incarnation)
 	x.Uint(&r.Seq)
 	x.Int(&r.Capacity)
@@ -365,7 +365,7 @@ type NodeLiveness struct {
 }
 
 func (n *NodeLiveness) code(x *codec.Coder) {
-	x.Node(&n.Node)
+	codec.Node(x, &n.Node)
 	codec.UpTo(x, &n.Liveness, uint64(Down))
 }
 
@@ -396,7 +396,7 @@ type SetService struct {
 }
 
 func (c *SetService) code(x *codec.Coder) {
-	x.Node(&c.Node)
+	codec.Node(x, &c.Node)
 	codec.UpTo(x, &c.Service, uint64(Drained))
 }
 
@@ -506,7 +506,7 @@ type ForgetNode struct {
 }
 
 func (c *ForgetNode) code(x *codec.Coder) {
-	x.Node(&c.Node)
+	codec.Node(x, &c.Node)
 }
 
 // SweepNode removes what refers to a forgotten DataNode. It looks at the next
@@ -517,7 +517,7 @@ type SweepNode struct {
 }
 
 func (c *SweepNode) code(x *codec.Coder) {
-	x.Node(&c.Node)
+	codec.Node(x, &c.Node)
 	codec.UpTo(x, &c.Limit, maxSweep)
 }
 
@@ -528,7 +528,7 @@ type SettleNode struct {
 }
 
 func (c *SettleNode) code(x *codec.Coder) {
-	x.Node(&c.Node)
+	codec.Node(x, &c.Node)
 }
 
 // DropLost lets go of chunks that are kept aside, at most Limit of those with

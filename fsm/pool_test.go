@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/fsm/codec"
+	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

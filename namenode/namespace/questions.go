@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/batch"
 )
 
 // maxQuestions is how many questions a DataNode is asked at once. Each may be

@@ -5,7 +5,6 @@ import (
 	"math"
 	"unicode/utf8"
 
-	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -99,7 +98,7 @@ func UpTo[T ~int | ~uint8 | ~uint32](x *Coder, v *T, limit uint64) {
 }
 
 // Node is the number of a DataNode.
-func (x *Coder) Node(v *chunk.NodeNum) { UpTo(x, v, math.MaxUint32) }
+func Node[T ~uint32](x *Coder, v *T) { UpTo(x, v, math.MaxUint32) }
 
 // UploadID is the ID of an upload or a pool.
 func (x *Coder) UploadID(v *dfs.UploadID) { x.Uint((*uint64)(v)) }
@@ -239,35 +238,35 @@ func List[T any](x *Coder, v *[]T, element func(*T, *Coder)) {
 }
 
 // Nodes is a list of DataNodes.
-func (x *Coder) Nodes(v *[]chunk.NodeNum) {
+func Nodes[T ~uint32](x *Coder, v *[]T) {
 	n := x.Length(len(*v))
 	if x.reads && n > 0 {
-		*v = make([]chunk.NodeNum, 0, min(n, dfs.MaxReplication))
+		*v = make([]T, 0, min(n, dfs.MaxReplication))
 		for range n {
-			var num chunk.NodeNum
-			x.Node(&num)
+			var num T
+			Node(x, &num)
 			*v = append(*v, num)
 		}
 		return
 	}
 	for i := range *v {
-		x.Node(&(*v)[i])
+		Node(x, &(*v)[i])
 	}
 }
 
 // Targets is a list of DataNodes for each of several chunks.
-func (x *Coder) Targets(v *[][]chunk.NodeNum) {
+func Targets[T ~uint32](x *Coder, v *[][]T) {
 	n := x.Length(len(*v))
 	if x.reads && n > 0 {
-		*v = make([][]chunk.NodeNum, 0, min(n, dfs.MaxChunksPerAllocation))
+		*v = make([][]T, 0, min(n, dfs.MaxChunksPerAllocation))
 		for i := 0; i < n && !x.bad; i++ {
 			*v = append(*v, nil)
-			x.Nodes(&(*v)[i])
+			Nodes(x, &(*v)[i])
 		}
 		return
 	}
 	for i := range *v {
-		x.Nodes(&(*v)[i])
+		Nodes(x, &(*v)[i])
 	}
 }
 
