@@ -9,8 +9,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/session"
@@ -67,6 +69,13 @@ type Client struct {
 
 	notice    func(message string)
 	sightings *sightings
+
+	crew   *batch.Crew // of all batches
+	ids    *leader.Batched[int, frame.Reserved]
+	puts   *leader.Batched[frame.File, protocol.PutReply]
+	gets   *leader.Batched[string, protocol.File]
+	stats  *leader.Batched[string, protocol.Entry]
+	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 }
 
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
@@ -104,11 +113,17 @@ func newClient(config Config) (*Client, error) {
 		return nil, err
 	}
 	sightings := newSightings(names, config.Logger.Named("client"))
+	crew := batch.NewCrew()
 	c := &Client{
+		crew:          crew,
+		ids:           leader.NewBatched(names, crew, &frame.IDs),
+		puts:          leader.NewBatched(names, crew, &frame.Put),
+		gets:          leader.NewBatched(names, crew, &frame.Get),
+		stats:         leader.NewBatched(names, crew, &frame.Stat),
 		sightings:     sightings,
 		notice:        config.Notice,
 		names:         names,
-		data:          newDataNodes(orDefault(config.StallTimeout, defaultStallTimeout), names.ClusterID, party, sightings),
+		data:          newDataNodes(orDefault(config.StallTimeout, defaultStallTimeout), names.ClusterID, party, sightings, crew),
 		parallelism:   orDefault(config.Parallelism, defaultParallelism),
 		timeout:       timeout,
 		patience:      orDefault(config.Patience, defaultPatience),
@@ -131,8 +146,9 @@ func orDefault[T int | time.Duration](value, fallback T) T {
 }
 
 // Close closes idle connections, and gives up telling of DataNodes that could
-// not be reached. Transfers under way are not touched.
+// not be reached. Transfers under way go on.
 func (c *Client) Close() {
+	c.crew.Close()
 	c.sightings.close()
 	c.names.Close()
 	c.data.close()

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/stall"
@@ -33,11 +35,17 @@ type dataNodes struct {
 	peers     *peer.Client
 	sightings *sightings
 	stall     time.Duration
+	crew      *batch.Crew
+	puts      *lanes[frame.Chunk, protocol.ChunkInfo]
+	gets      *lanes[frame.Wanted, []byte]
 }
 
-func newDataNodes(stallTimeout time.Duration, cluster func() dfs.ClusterID, party func() *credential.Party, sightings *sightings) *dataNodes {
-	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: cluster, Party: party, Bundles: true})
-	return &dataNodes{peers: peers, sightings: sightings, stall: stallTimeout}
+func newDataNodes(stallTimeout time.Duration, cluster func() dfs.ClusterID, party func() *credential.Party, sightings *sightings, crew *batch.Crew) *dataNodes {
+	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: cluster, Party: party})
+	d := &dataNodes{peers: peers, sightings: sightings, stall: stallTimeout, crew: crew}
+	d.puts = &lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}
+	d.gets = &lanes[frame.Wanted, []byte]{nodes: d, kind: &frame.Read}
+	return d
 }
 
 func (d *dataNodes) close() { d.peers.Close() }
@@ -119,8 +127,13 @@ func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Ta
 // verified bytes. It fails with a mismatchError when the node sends something
 // else than the namespace says it should.
 func (d *dataNodes) get(ctx context.Context, target protocol.Target, p piece, buffer []byte) error {
+	if p.Size <= frame.MaxChunk {
+		if err := d.getSmall(ctx, target, p, buffer); !errors.Is(err, frame.ErrAlone) {
+			return err
+		}
+	}
 	x, err := d.peers.Begin(ctx, peer.Call{
-		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Patience: d.stall, MaxAnswer: int64(len(buffer)),
+		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Patience: d.stall,
 	})
 	if err != nil {
 		return err

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -73,7 +75,7 @@ func (v *version) interrupted(ctx context.Context, err error) error {
 }
 
 func writeOut(ctx context.Context, w io.Writer, data []byte) error {
-	n, err := write(ctx, w, data)
+	n, err := interruptibly(ctx, w, func() (int, error) { return w.Write(data) })
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -89,16 +91,24 @@ func writeOut(ctx context.Context, w io.Writer, data []byte) error {
 	return nil
 }
 
-// write is w.Write, except that it returns when ctx ends, and leaves a Write
-// that blocks (a terminal, a pipe) to end by itself.
-func write(ctx context.Context, w io.Writer, data []byte) (int, error) {
+// interruptibly reads or writes a stream of the caller. It returns when ctx ends, and leaves a
+// call that blocks (a terminal, a pipe) to end by itself. That takes a goroutine, which is
+// spared when ctx cannot end or the stream cannot block.
+func interruptibly(ctx context.Context, stream any, move func() (int, error)) (int, error) {
+	switch stream.(type) {
+	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder:
+		return move()
+	}
+	if ctx.Done() == nil {
+		return move()
+	}
 	type result struct {
 		n   int
 		err error
 	}
 	done := make(chan result, 1)
 	go func() {
-		n, err := w.Write(data)
+		n, err := move()
 		done <- result{n, err}
 	}()
 	select {

@@ -25,8 +25,11 @@ func pathQuery(path dfs.Path) url.Values {
 
 // Stat returns what the namespace says of a file or directory.
 func (c *Client) Stat(ctx context.Context, name string) (Entry, error) {
-	var entry protocol.Entry
-	err := c.about(ctx, protocol.Stat, name, &entry)
+	path, err := dfs.ParsePath(name)
+	if err != nil {
+		return Entry{}, outcome(err)
+	}
+	entry, err := askAbout(ctx, c, c.stats, path)
 	return Entry(entry), outcome(err)
 }
 

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/stack"
 )
 
 const (
@@ -21,7 +19,7 @@ const (
 	// fanOutLimit is how long a chunk is at most that is sent to all its targets
 	// at once instead of through a pipeline: of so little, the way counts and not
 	// the bytes, and what goes to the same DataNodes shares its requests.
-	fanOutLimit = bundle.MaxBody // bytes
+	fanOutLimit = frame.MaxChunk // bytes
 )
 
 // placement is one chunk on its way to its targets.
@@ -113,21 +111,7 @@ func (p *placement) hold(nodes []dfs.NodeID) {
 // fanOut sends the chunk to all targets that are worth it at the same time.
 func (p *placement) fanOut(ctx context.Context) {
 	targets := p.pipeline()
-	errs := make([]error, len(targets))
-	send := func(i int) {
-		_, errs[i] = p.u.c.data.put(ctx, p.chunk.ID, targets[i:i+1], p.data, p.sum)
-	}
-	var sending sync.WaitGroup
-	for i := 1; i < len(targets); i++ {
-		sending.Go(func() {
-			stack.Grow()
-			send(i)
-		})
-	}
-	if len(targets) > 0 {
-		send(0)
-	}
-	sending.Wait()
+	errs := p.u.c.data.putEach(ctx, p.chunk.ID, targets, p.data, p.sum)
 	for i, target := range targets {
 		p.untried = without(p.untried, target.ID)
 		switch {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -46,13 +47,16 @@ func (c *Client) readHead(ctx context.Context, r io.Reader, limit int64) (head, 
 func (c *Client) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options UploadOptions) (result UploadResult, again bool, err error) {
 	options.Size = int64(len(data))
 	u := c.newUpload(path, options)
-	if len(data) > 0 {
+	if len(data) > 0 && !u.fromStock(options) {
 		if err := u.begin(ctx, options, true); err != nil {
 			return UploadResult{}, false, notStored(ctx, path, err)
 		}
 	}
 	if u.id == 0 {
 		result, again, err = u.put(ctx, data, options)
+		if again || len(u.nodes.failed()) > 0 {
+			c.dropStocks()
+		}
 		if !again {
 			return result, false, err
 		}
@@ -72,7 +76,10 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 		return UploadResult{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)
 	}
 	request := protocol.PutRequest{
-		Path: u.path.String(), Replication: options.Replication, Overwrite: options.Overwrite, Pool: u.pool, Base: u.base, Claim: u.claim,
+		Path: u.path.String(), Overwrite: options.Overwrite, Pool: u.pool, Base: u.base, Claim: u.claim,
+	}
+	if options.Replication != nil {
+		request.Replication = new(*options.Replication) // a batch may read it after Upload has returned
 	}
 	if options.ChunkSize != 0 {
 		request.ChunkSize = &options.ChunkSize
@@ -89,8 +96,10 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 		return UploadResult{}, false, notStored(ctx, u.path, err)
 	}
 	until := time.Now().Add(u.c.timeout)
-	var reply protocol.PutReply
-	err = u.c.call(ctx, protocol.PutFile, leader.Call{Body: request, Out: &reply, Patience: u.c.rescueAfter})
+	id := dfs.NewRequestID()
+	reply, err := ask(ctx, u.c, u.c.puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Call {
+		return leader.Call{RequestID: id, Body: request, Patience: u.c.rescueAfter}
+	})
 	switch code := dfs.CodeOf(err); {
 	case err == nil:
 		u.replication = reply.Replication

@@ -360,24 +360,13 @@ func (u *upload) readChunk(ctx context.Context, r io.Reader, buffer *[]byte) (in
 // returns when ctx ends, and leaves a Read that blocks (a terminal, a pipe) to
 // end by itself: there is no way to interrupt one.
 func readFull(ctx context.Context, r io.Reader, buffer []byte) (int, error) {
-	type result struct {
-		n   int
-		err error
-	}
-	done := make(chan result, 1)
-	go func() {
+	return interruptibly(ctx, r, func() (int, error) {
 		n, err := io.ReadFull(r, buffer)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			err = io.EOF
 		}
-		done <- result{n, err}
-	}()
-	select {
-	case got := <-done:
-		return got.n, got.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
+		return n, err
+	})
 }
 
 // keepAlive tells the NameNode from time to time that the upload goes on.

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -65,9 +64,8 @@ func endsOf(chunks []protocol.LocatedChunk) []int64 {
 	return ends
 }
 
-func (c *Client) file(ctx context.Context, path dfs.Path) (file protocol.File, err error) {
-	err = c.call(ctx, protocol.GetFile, leader.Call{Query: pathQuery(path), Out: &file})
-	return file, err
+func (c *Client) file(ctx context.Context, path dfs.Path) (protocol.File, error) {
+	return askAbout(ctx, c, c.gets, path)
 }
 
 // close ends what goes on in the background. Nobody may be reading.

@@ -108,6 +108,8 @@ func (s *server) endpoints() []endpoint {
 	return []endpoint{
 		{protocol.PutChunk, s.putChunk},
 		{protocol.GetChunk, s.getChunk},
+		{protocol.BatchChunks, s.putChunks},
+		{protocol.BatchRead, s.getChunks},
 		{protocol.DeleteChunk, refuseDelete},
 		{protocol.StatChunks, s.statChunks},
 		{protocol.VerifyChunk, s.verifyChunk},

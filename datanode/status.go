@@ -51,11 +51,7 @@ const decodedFactor = 3
 
 // decode reads the body of a question before it has a place: nobody else waits for it.
 func (s *server) decode(w http.ResponseWriter, r *http.Request, route protocol.Route, account *admission.Account, into any) error {
-	body, err := admission.Calls.Body(w, r, route.MaxBody, account, decodedFactor)
-	if err != nil {
-		return err
-	}
-	content, err := body.ReadAll()
+	content, err := readBody(w, r, route, account)
 	if err != nil {
 		return err
 	}
@@ -63,6 +59,14 @@ func (s *server) decode(w http.ResponseWriter, r *http.Request, route protocol.R
 		return err
 	}
 	return protocol.Decode(content, route.RefusesUnknown(), into)
+}
+
+func readBody(w http.ResponseWriter, r *http.Request, route protocol.Route, account *admission.Account) ([]byte, error) {
+	body, err := admission.Calls.Body(w, r, route.MaxBody, account, decodedFactor)
+	if err != nil {
+		return nil, err
+	}
+	return body.ReadAll()
 }
 
 // The levels of disk and wire that this version reads and writes.

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ErrAlone is of a chunk that RemoveTogether leaves to Remove.
-var ErrAlone = errors.New("the chunk is to be removed by itself")
+// ErrAlone is of a chunk that RemoveTogether leaves to Remove, or PutTogether to Put.
+var ErrAlone = errors.New("the chunk is to be handled by itself")
 
 // party is packed chunks of one volume that are removed together.
 type party struct {

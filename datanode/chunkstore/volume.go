@@ -22,6 +22,8 @@ type volume struct {
 
 	saving sync.Mutex // of identity.json; guards saved
 	saved  Identity   // what it says
+
+	coldReads chan struct{} // a place for each of maxColdReads
 }
 
 func (s *Store) newVolume(dir string, config Config) *volume {
@@ -29,6 +31,7 @@ func (s *Store) newVolume(dir string, config Config) *volume {
 		Dir: dir, Reserve: config.Reserve, Hook: config.Hook, Alarm: s.Hurry, Logger: config.Logger,
 		Smallest: chunkfile.SizeOf(PackLimit), Usual: chunkfile.SizeOf(dfs.DefaultChunkSize),
 	})}
+	v.coldReads = make(chan struct{}, maxColdReads)
 	v.files = chunkfile.New(v.Disk)
 	v.segments = segment.New(v.Disk, v.files, packedOwner{s, v})
 	return v

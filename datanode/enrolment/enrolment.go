@@ -204,15 +204,11 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	case dfs.ModeLocal:
 		return Pass{}, e.count("not_local", edge.CheckLocal(r, e.config.Hosts))
 	}
-	var ring ticket.Ring
-	if k := e.keys.Load(); time.Since(k.confirmed) < keysLife {
-		ring = k.Ring
-	}
 	var chunk dfs.ChunkID
 	if text := r.PathValue("id"); text != "" {
 		chunk, _ = dfs.ParseChunkID(text) // no ticket is for what is no ID
 	}
-	signature, err := ring.Check(r, ticket.OperationOf(route), chunk)
+	signature, err := e.ring().Check(r, ticket.OperationOf(route), chunk)
 	switch {
 	case errors.Is(err, ticket.ErrExpired):
 		return Pass{}, e.count("expired_ticket", err)
@@ -224,6 +220,26 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 		return Pass{Stranger: true}, nil
 	}
 	return Pass{}, e.count("no_credentials", err)
+}
+
+// AdmitItem judges one chunk of a batch whose head Admit has let in. Errors:
+// dfs.Unauthenticated.
+func (e *Enrolment) AdmitItem(proof string, operation ticket.Operation, chunk dfs.ChunkID, data []byte) error {
+	if mode := e.Party().Mode; !mode.HasSecret() || mode == dfs.ModeMixed && proof == "" {
+		return nil
+	}
+	err := e.ring().CheckItem(proof, operation, chunk, data)
+	if errors.Is(err, ticket.ErrExpired) {
+		return e.count("expired_ticket", err)
+	}
+	return e.count("bad_ticket", err)
+}
+
+func (e *Enrolment) ring() ticket.Ring {
+	if k := e.keys.Load(); time.Since(k.confirmed) < keysLife {
+		return k.Ring
+	}
+	return ticket.Ring{}
 }
 
 func (e *Enrolment) count(reason string, err error) error {

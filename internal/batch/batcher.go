@@ -1,10 +1,13 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/stack"
@@ -20,68 +23,91 @@ type Batcher[Q, A any] struct {
 	Fit   func(waiting []Q) int // how many, from the first on, can share a batch; at least one
 	Carry func(batch []Q) []A   // an answer for each question; ends by itself, in bounded time
 
+	// Patience, if not 0, is how long a batch counts towards the limit: a slow one must not
+	// hold up those that could go.
+	Patience time.Duration
+	// Yield lets the goroutines that can run have a turn before each batch. It is for callers
+	// that are woken together.
+	Yield bool
+
 	mu      sync.Mutex
-	waiting []Q         // guarded by mu
-	askers  []*asker[A] // of those, in the same order; guarded by mu
-	senders int         // goroutines in send; guarded by mu
+	waiting []Q              // guarded by mu
+	askers  []*Pending[Q, A] // of those, in the same order; guarded by mu
+	senders int              // goroutines in send; guarded by mu
+	company int              // counts down from lonely with each batch of one; guarded by mu
 }
 
-// asker is whoever waits for the answer to a question.
-type asker[A any] struct {
-	begun  bool   // guarded by the mutex of the batcher
-	answer chan A // buffered
+// Pending is a question whose answer has not been taken.
+type Pending[Q, A any] struct {
+	of     *Batcher[Q, A] // nil when the question was never queued
+	begun  bool           // guarded by the mutex of the batcher
+	done   chan struct{}  // closed when answer is set
+	answer A
 }
 
+// ErrClosed says that a question was not taken, because its Workers are closed.
 var ErrClosed = errors.New("closed")
 
-// Ask returns the answer to question. It fails with the error of ctx, and then
-// begun tells whether the question is or was under way, and with ErrClosed when
-// the process is about to end.
+// Ask is Submit and Wait for one question.
 func (b *Batcher[Q, A]) Ask(ctx context.Context, question Q) (answer A, begun bool, err error) {
-	if ctx.Err() != nil {
-		return answer, false, ctx.Err()
-	}
-	a := &asker[A]{answer: make(chan A, 1)}
-	if !b.enlist(question, a, bundle.Shared(ctx)) {
-		return answer, false, ErrClosed
-	}
-	select {
-	case answer = <-a.answer:
-		return answer, true, nil
-	case <-ctx.Done():
-	}
-	if b.withdraw(a) {
-		return answer, false, ctx.Err()
-	}
-	select {
-	case answer = <-a.answer: // came at the same moment
-		return answer, true, nil
-	default:
-		return answer, true, ctx.Err()
-	}
+	return b.Submit(ctx, question)[0].Wait(ctx)
 }
 
-// enlist puts a question into the queue, and begins to send when there is room
-// for another batch; with company, after those who came with it had a chance to
-// ask, too. It returns false when nothing can be begun any more.
-func (b *Batcher[Q, A]) enlist(question Q, a *asker[A], company bool) bool {
+// Submit queues questions side by side, unless ctx has ended, and does not wait. The caller
+// has to Wait for each, or to Withdraw it.
+func (b *Batcher[Q, A]) Submit(ctx context.Context, questions ...Q) []Pending[Q, A] {
+	all := make([]Pending[Q, A], len(questions))
+	if ctx.Err() != nil || len(all) == 0 {
+		return all
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.senders < b.Limit {
-		send := func() {
-			stack.Grow()
-			if company {
-				runtime.Gosched()
-			}
-			b.send()
-		}
-		if !b.Start(send) {
-			return false
+		if !b.startSender(bundle.Shared(ctx)) {
+			return all
 		}
 		b.senders++
 	}
-	b.waiting, b.askers = append(b.waiting, question), append(b.askers, a)
-	return true
+	for i := range all {
+		all[i].of, all[i].done = b, make(chan struct{})
+		b.askers = append(b.askers, &all[i])
+	}
+	b.waiting = append(b.waiting, questions...)
+	return all
+}
+
+// startSender begins to send; with company, after those who came with the first question
+// had a chance to ask, too. It returns false when nothing can be begun any more.
+func (b *Batcher[Q, A]) startSender(company bool) bool {
+	return b.Start(func() {
+		stack.Grow()
+		if company {
+			runtime.Gosched()
+		}
+		b.send()
+	})
+}
+
+// Wait returns the answer. It fails with the error of ctx, and then begun tells whether the
+// question is or was under way, and with ErrClosed when the process is about to end.
+func (p *Pending[Q, A]) Wait(ctx context.Context) (answer A, begun bool, err error) {
+	if p.of == nil {
+		return answer, false, cmp.Or(ctx.Err(), ErrClosed)
+	}
+	select {
+	case <-p.done:
+		return p.answer, true, nil
+	case <-ctx.Done():
+	}
+	if p.Withdraw() {
+		return answer, false, ctx.Err()
+	}
+	select {
+	case <-p.done: // came at the same moment
+		return p.answer, true, nil
+	default:
+		return answer, true, ctx.Err()
+	}
 }
 
 // Waiting returns how many questions wait to go off.
@@ -91,40 +117,84 @@ func (b *Batcher[Q, A]) Waiting() int {
 	return len(b.waiting)
 }
 
-// withdraw takes a question out of the queue, and tells whether it was there
-// still.
-func (b *Batcher[Q, A]) withdraw(a *asker[A]) bool {
+// Withdraw takes the question out of the queue, and tells whether that was in time.
+func (p *Pending[Q, A]) Withdraw() bool {
+	b := p.of
+	if b == nil {
+		return true
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if a.begun {
-		return false
+	if i := slices.Index(b.askers, p); i >= 0 {
+		b.waiting, b.askers = slices.Delete(b.waiting, i, i+1), slices.Delete(b.askers, i, i+1)
 	}
-	for i := range b.askers {
-		if b.askers[i] == a {
-			b.waiting = append(b.waiting[:i:i], b.waiting[i+1:]...)
-			b.askers = append(b.askers[:i:i], b.askers[i+1:]...)
-			break
-		}
-	}
-	return true
+	return !p.begun
 }
 
-// send carries what waits, batch by batch, until nothing does.
+// send carries what waits, batch by batch, until nothing does or another sender has taken over.
 func (b *Batcher[Q, A]) send() {
-	for {
+	for inTime := true; inTime; {
+		if b.Yield {
+			runtime.Gosched()
+		}
 		batch, askers := b.take()
 		if len(batch) == 0 {
 			return
 		}
-		for i, answer := range b.Carry(batch) {
-			askers[i].answer <- answer
-		}
+		inTime = b.patiently(func() {
+			for i, answer := range b.Carry(batch) {
+				askers[i].answer = answer
+				close(askers[i].done)
+			}
+		})
 	}
+}
+
+// patiently runs the work of a sender, and tells whether it still has its place afterwards.
+func (b *Batcher[Q, A]) patiently(work func()) bool {
+	if b.Patience == 0 {
+		work()
+		return true
+	}
+	timer := time.AfterFunc(b.Patience, b.handOver)
+	work()
+	return timer.Stop()
+}
+
+// handOver gives the place of a sender to a new one, if anything waits.
+func (b *Batcher[Q, A]) handOver() {
+	b.mu.Lock()
+	idle := len(b.waiting) == 0
+	if idle {
+		b.senders--
+	}
+	b.mu.Unlock()
+	if !idle && !b.startSender(false) {
+		b.send() // those who wait need their answers also at the end
+	}
+}
+
+// lonely is after how many batches of one a caller is taken to have no company.
+const lonely = 4
+
+// Directly runs carry in the place of a batch, on the caller's goroutine, if nobody else has
+// asked of late, and tells whether it did. That spares a lone caller two changes of thread.
+func (b *Batcher[Q, A]) Directly(carry func()) bool {
+	b.mu.Lock()
+	free := b.senders == 0 && b.company == 0
+	if free {
+		b.senders++
+	}
+	b.mu.Unlock()
+	if free && b.patiently(carry) {
+		b.handOver()
+	}
+	return free
 }
 
 // take returns the next batch. When there is none, the sender that asks is no
 // more.
-func (b *Batcher[Q, A]) take() ([]Q, []*asker[A]) {
+func (b *Batcher[Q, A]) take() ([]Q, []*Pending[Q, A]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.waiting) == 0 {
@@ -132,8 +202,11 @@ func (b *Batcher[Q, A]) take() ([]Q, []*asker[A]) {
 		return nil, nil
 	}
 	count := b.Fit(b.waiting)
+	if b.company = max(0, b.company-1); count > 1 {
+		b.company = lonely
+	}
 	batch, askers := b.waiting[:count:count], b.askers[:count:count]
-	b.waiting, b.askers = append([]Q(nil), b.waiting[count:]...), append([]*asker[A](nil), b.askers[count:]...)
+	b.waiting, b.askers = append([]Q(nil), b.waiting[count:]...), append([]*Pending[Q, A](nil), b.askers[count:]...)
 	for _, a := range askers {
 		a.begun = true
 	}

@@ -29,6 +29,9 @@ func Reader(data []byte) *Coder { return &Coder{buf: data, reads: true} }
 // Bytes returns what was written.
 func (x *Coder) Bytes() []byte { return x.buf }
 
+// Reads tells which way the Coder goes.
+func (x *Coder) Reads() bool { return x.reads }
+
 // Bad tells whether something was read that is malformed.
 func (x *Coder) Bad() bool { return x.bad }
 
@@ -235,6 +238,33 @@ func List[T any](x *Coder, v *[]T, element func(*T, *Coder)) {
 		*v = append(*v, *new(T))
 		element(&(*v)[i], x)
 	}
+}
+
+// ListUpTo is List for at most limit elements. A reader takes their memory at once.
+func ListUpTo[T any](x *Coder, v *[]T, limit int, element func(*T, *Coder)) {
+	n := x.Length(len(*v))
+	if x.reads {
+		if n > limit {
+			x.Fail()
+			n = 0
+		}
+		*v = make([]T, n)
+	}
+	for i := range *v {
+		element(&(*v)[i], x)
+	}
+}
+
+// Optional is a value that may be nil.
+func Optional[T any](x *Coder, v **T, code func(*Coder, *T)) {
+	there := *v != nil
+	if x.Bool(&there); !there {
+		return
+	}
+	if x.reads {
+		*v = new(T)
+	}
+	code(x, *v)
 }
 
 // Nodes is a list of DataNodes.

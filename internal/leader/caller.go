@@ -128,6 +128,10 @@ func (c *Caller) Do(ctx context.Context, route protocol.Route, call Call) error 
 	if err != nil {
 		return err
 	}
+	return c.do(ctx, t)
+}
+
+func (c *Caller) do(ctx context.Context, t *task) error {
 	defer c.watch(t)()
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		if v := c.round(ctx, t); v.final {
@@ -154,7 +158,7 @@ func (c *Caller) watch(t *task) (stop func()) {
 		return func() {}
 	}
 	told := make(chan struct{})
-	timer := time.AfterFunc(noticeAfter, func() {
+	timer := time.AfterFunc(noticeAfter-time.Since(t.begun), func() {
 		defer close(told)
 		c.notice(t.lastReason())
 	})

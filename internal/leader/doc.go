@@ -10,5 +10,6 @@
 // all the NameNodes it was configured with have been replaced one by one.
 //
 // Start reading at Caller.Do; endpoints.go is what a Caller knows of the
-// NameNodes, try.go is one request and what its answer means.
+// NameNodes, try.go is one request and what its answer means, and batched.go lets
+// the first tries of many calls share a request.
 package leader

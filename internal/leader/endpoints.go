@@ -72,6 +72,13 @@ func (e *endpoints) clusterID() dfs.ClusterID {
 	return e.cluster
 }
 
+// lastLeader returns who led last, "" when that is not known or it has failed since.
+func (e *endpoints) lastLeader() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.leader
+}
+
 func (e *endpoints) all() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -186,7 +187,7 @@ type task struct {
 	target     string // path and query
 	body       []byte // nil: none
 	out        any
-	read       func(io.Reader) error // instead of out
+	read       func(body io.Reader, length int64) error // instead of out
 	requestID  dfs.RequestID
 	begun      time.Time     // nothing was carried out before
 	timeout    time.Duration // of one try
@@ -228,7 +229,10 @@ func (t *task) lastReason() string {
 }
 
 func (c *Caller) newTask(route protocol.Route, call Call) (*task, error) {
-	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, read: call.Read, begun: time.Now()}
+	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, begun: time.Now()}
+	if call.Read != nil {
+		t.read = func(body io.Reader, _ int64) error { return call.Read(body) }
+	}
 	if len(call.Query) > 0 {
 		t.target += "?" + call.Query.Encode()
 	}
@@ -278,7 +282,9 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	if err != nil {
 		return nil, err
 	}
-	if t.body != nil {
+	if t.route.Is(protocol.Framed) {
+		x.SetBytes(frame.ContentType, t.body)
+	} else if t.body != nil {
 		x.SetJSON(t.body)
 	}
 	if t.requestID != "" {
@@ -294,7 +300,7 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 // behind must not mix with the next one.
 func (t *task) decode(body io.Reader, length int64) error {
 	if t.read != nil {
-		return t.read(body)
+		return t.read(body, length)
 	}
 	if t.out == nil {
 		_, err := io.Copy(io.Discard, io.LimitReader(body, maxErrorAnswer))

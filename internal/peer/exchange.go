@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -128,13 +127,18 @@ func (x *Exchange) SetBodies(body func() io.ReadCloser, length int64) {
 
 // SetJSON gives the request a body of JSON.
 func (x *Exchange) SetJSON(text []byte) {
-	body := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text)), nil }
-	x.request.Body, _ = body()
-	x.request.GetBody, x.request.ContentLength = body, int64(len(text))
-	x.Header.Set("Content-Type", "application/json")
+	x.SetBytes("application/json", text)
 	if x.call.To.Ticket != "" {
 		x.Header.Set(protocol.HeaderDigest, ticket.Digest(text))
 	}
+}
+
+// SetBytes gives the request a body that lies in memory.
+func (x *Exchange) SetBytes(contentType string, text []byte) {
+	body := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text)), nil }
+	x.request.Body, _ = body()
+	x.request.GetBody, x.request.ContentLength = body, int64(len(text))
+	x.Header.Set("Content-Type", contentType)
 }
 
 // Send signs the request, sends it and returns the answer when its head is there; its body
@@ -145,7 +149,7 @@ func (x *Exchange) Send() (*http.Response, error) {
 	signature := ticket.Sign(x.request, call.To.Ticket, call.Behind)
 	way := x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: call.Role, ID: call.To.ID})
 	by := way.single
-	if call.Route.Is(protocol.Short) && call.MaxAnswer <= bundle.MaxBody {
+	if call.Route.Is(protocol.Short) {
 		by = way.bundled
 	}
 	response, err := by.RoundTrip(x.request)

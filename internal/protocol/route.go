@@ -75,7 +75,7 @@ type Traits uint8
 // The traits.
 const (
 	// Short calls are answered soon and shortly, so that they may share a request
-	// with others. A chunk has to be small for that.
+	// with others.
 	Short Traits = 1 << iota
 	// Slow calls ask other nodes before they are answered: that takes longer than
 	// anybody may be silent otherwise.
@@ -89,6 +89,9 @@ const (
 	Lenient
 	// Proven answers are signed by the DataNode when the request was.
 	Proven
+	// Framed calls are batches: body and answer are frames of package frame, and each item
+	// has its own outcome and, if it changes something, its own request ID.
+	Framed
 )
 
 // Route is one call, and all that is to be known of it. It is comparable.
@@ -117,7 +120,7 @@ func (r *Route) Path(args ...string) string {
 
 // Mutates tells whether the route changes something, so that a retry needs the
 // request ID of the first attempt.
-func (r *Route) Mutates() bool { return r.Method != http.MethodGet }
+func (r *Route) Mutates() bool { return r.Method != http.MethodGet && !r.Is(Framed) }
 
 // ServedBy tells whether daemons of a kind answer the call.
 func (r *Route) ServedBy(role dfs.Role) bool { return r.Server == "" || r.Server == role }

@@ -14,10 +14,11 @@ const (
 	nameNode, dataNode, everyone = dfs.RoleNameNode, dfs.RoleDataNode, dfs.Role("")
 
 	noBody        = 0
-	smallBody     = 64 << 10 // a path or two and some numbers
-	commitBody    = 32 << 20 // MaxChunksPerFile chunks with 16 node IDs each do not fit; with 3 they do
-	heartbeatBody = 8 << 20  // MaxChunksPerReport IDs in each list
-	inventoryBody = 64 << 20 // the short heartbeat: a full inventory in one list
+	smallBody     = 64 << 10       // a path or two and some numbers
+	batchBody     = 1<<20 + 16<<10 // 64 chunks of 16 KiB, and what is said of them
+	commitBody    = 32 << 20       // MaxChunksPerFile chunks with 16 node IDs each do not fit; with 3 they do
+	heartbeatBody = 8 << 20        // MaxChunksPerReport IDs in each list
+	inventoryBody = 64 << 20       // the short heartbeat: a full inventory in one list
 )
 
 var (
@@ -91,9 +92,9 @@ var (
 	NodeHealth  = Route{get, "/nodes/{id}/health", nameNode, Monitor, AnyNode, WaitingClass, noBody, smallAnswer, noQuery, 0}
 
 	// PutChunk has the chunk as its body; its own limits hold.
-	PutChunk = Route{put, "/chunks/{id}", dataNode, Write, AnyNode, ClientClass, noBody, smallAnswer, noQuery, Short | Proven}
+	PutChunk = Route{put, "/chunks/{id}", dataNode, Write, AnyNode, ClientClass, noBody, smallAnswer, noQuery, Proven}
 	// GetChunk also answers HEAD.
-	GetChunk = Route{get, "/chunks/{id}", dataNode, Read, AnyNode, ClientClass, noBody, rawAnswer, noQuery, Short}
+	GetChunk = Route{get, "/chunks/{id}", dataNode, Read, AnyNode, ClientClass, noBody, rawAnswer, noQuery, 0}
 	// DeleteChunk is refused: the leader orders what is deleted.
 	DeleteChunk = Route{remove, "/chunks/{id}", dataNode, Node, AnyNode, NodeClass, noBody, smallAnswer, noQuery, 0}
 	StatChunks  = Route{post, "/chunks/stat", dataNode, Node, AnyNode, NodeClass, heartbeatBody, largeAnswer, noQuery, Proven}
@@ -105,8 +106,17 @@ var (
 	Ready   = Route{get, "/ready", everyone, Public, AnyNode, ProbeClass, noBody, smallAnswer, noQuery, 0}
 	Metrics = Route{get, "/metrics", everyone, Monitor, AnyNode, ProbeClass, noBody, Answer{Bytes: 4 << 20}, noQuery, 0}
 	// Identity says which process answers; Reach has it dial another one.
-	Identity = Route{get, "/identity", everyone, Node, AnyNode, ProbeClass, noBody, smallAnswer, noQuery, Proven}
-	Reach    = Route{post, "/reach", everyone, NameNode, AnyNode, ProbeClass, smallBody, smallAnswer, noQuery, Lenient | Proven}
+	Identity  = Route{get, "/identity", everyone, Node, AnyNode, ProbeClass, noBody, smallAnswer, noQuery, Proven}
+	Reach     = Route{post, "/reach", everyone, NameNode, AnyNode, ProbeClass, smallBody, smallAnswer, noQuery, Lenient | Proven}
+	BatchIDs  = Route{post, "/batch/ids", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Framed}
+	BatchPut  = Route{post, "/batch/put", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, Framed | Slow}
+	BatchGet  = Route{post, "/batch/get", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, noQuery, Framed}
+	BatchStat = Route{post, "/batch/stat", nameNode, Read, Linearizable, ClientClass, batchBody, usualAnswer, noQuery, Framed}
+	// BatchChunks and BatchRead name their first chunk. Its ticket signs the request, so a
+	// stranger is refused before the body.
+	BatchChunks = Route{post, "/batch/chunks/{id}", dataNode, Write, AnyNode, ClientClass, batchBody, usualAnswer, noQuery, Framed | Proven}
+	BatchRead   = Route{post, "/batch/read/{id}", dataNode, Read, AnyNode, ClientClass, smallBody, Answer{Bytes: batchBody}, noQuery, Framed}
+
 	// Bundle is several requests at once, as package bundle makes them. Each needs
 	// its own permission and follows its own rule.
 	Bundle = Route{post, "/bundle", everyone, Public, AnyNode, ProbeClass, noBody, rawAnswer, noQuery, 0}
@@ -122,6 +132,7 @@ func Routes() []Route {
 		Whoami, ListKeys, AddKey, RenewKey, RemoveKey, ChangeGrants,
 		Enroll, AllowNode, RevokeNode, GetSecurity, Require, MemberSecurity, UseSecret, DropSecret, NodeMetrics, NodeHealth,
 		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,
+		BatchIDs, BatchPut, BatchGet, BatchStat, BatchChunks, BatchRead,
 		Health, Ready, Metrics, Identity, Reach, Bundle,
 	}
 }

@@ -31,7 +31,8 @@ func NewMint(roots [][32]byte, epoch uint64, enrolled map[dfs.NodeID]dfs.Fingerp
 // Keys returns what a DataNode checks tickets with, one key for each root.
 func (m *Mint) Keys(node dfs.NodeID) (keys [][]byte) {
 	for _, root := range m.roots {
-		keys = append(keys, sum(root[:], nil, "node", string(node), string(m.enrolled[node])))
+		key := sum(root[:], nil, "node", string(node), string(m.enrolled[node]))
+		keys = append(keys, key[:])
 	}
 	return keys
 }

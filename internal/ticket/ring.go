@@ -26,23 +26,13 @@ var (
 // ticket to read may be shown as it is, for curl; the Signature is zero then.
 func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Signature, error) {
 	entry, _, _ := strings.Cut(r.Header.Get(protocol.HeaderGrant), ",")
-	if entry == "" {
-		return Signature{}, ErrMissing
+	length := r.ContentLength
+	if r.Method != http.MethodPut {
+		length = 0 // CheckItem looks at the chunks of a batch
 	}
-	fields := strings.SplitN(entry, ".", 5)
-	if len(fields) < 4 {
-		return Signature{}, ErrInvalid
-	}
-	epoch, badEpoch := strconv.ParseUint(fields[1], 10, 63)
-	size, badSize := strconv.ParseInt(fields[2], 10, 64)
-	head := Scope{Operation: operation, MaxSize: size}.head(epoch)
-	switch {
-	case badEpoch != nil, badSize != nil, !strings.HasPrefix(entry, head+"."):
-		return Signature{}, ErrInvalid
-	case operation == Write && r.ContentLength > size:
-		return Signature{}, ErrInvalid
-	case epoch+1 < g.Epoch:
-		return Signature{}, ErrExpired
+	head, fields, err := g.parse(entry, operation, length)
+	if err != nil {
+		return Signature{}, err
 	}
 	for _, key := range g.Keys {
 		secret := ticketSecret(key, head, chunk)
@@ -63,4 +53,47 @@ func CheckBody(header http.Header, body []byte) error {
 		return ErrInvalid
 	}
 	return nil
+}
+
+// CheckItem makes sure that a NameNode has allowed an item of a batch: see Prove. Data is
+// nil for Read.
+func (g Ring) CheckItem(proof string, operation Operation, chunk dfs.ChunkID, data []byte) error {
+	head, fields, err := g.parse(proof, operation, int64(len(data)))
+	if err != nil {
+		return err
+	}
+	digest := ""
+	if operation == Write {
+		digest = Digest(data)
+	}
+	for _, key := range g.Keys {
+		if equal(fields[3], itemMAC(ticketSecret(key, head, chunk), digest)) {
+			return nil
+		}
+	}
+	return ErrInvalid
+}
+
+// parse cuts an entry into 4 or 5 fields, and refuses it unless its head allows the operation
+// on a chunk of that length.
+func (g Ring) parse(entry string, operation Operation, length int64) (head string, fields []string, err error) {
+	if entry == "" {
+		return "", nil, ErrMissing
+	}
+	fields = strings.SplitN(entry, ".", 5)
+	if len(fields) < 4 {
+		return "", nil, ErrInvalid
+	}
+	epoch, badEpoch := strconv.ParseUint(fields[1], 10, 63)
+	size, badSize := strconv.ParseInt(fields[2], 10, 64)
+	head = Scope{Operation: operation, MaxSize: size}.head(epoch)
+	switch {
+	case badEpoch != nil, badSize != nil, !strings.HasPrefix(entry, head+"."):
+		return "", nil, ErrInvalid
+	case operation == Write && length > size:
+		return "", nil, ErrInvalid
+	case epoch+1 < g.Epoch:
+		return "", nil, ErrExpired
+	}
+	return head, fields, nil
 }

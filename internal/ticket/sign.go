@@ -80,3 +80,16 @@ func (s Signature) CheckAnswer(header http.Header, status int, body []byte) erro
 	}
 	return nil
 }
+
+// Prove shows for one item of a batch that the caller holds its ticket: "HEAD.MAC", or ""
+// without a ticket. Digest is the Digest of a chunk to store, and "" for one to read. So a
+// listener can repeat the item, with these very bytes, and make no other.
+func Prove(t protocol.Ticket, digest string) string {
+	if t == "" {
+		return ""
+	}
+	cut := strings.LastIndexByte(string(t), '.') + 1
+	return string(t[:cut]) + itemMAC(string(t[cut:]), digest)
+}
+
+func itemMAC(secret, digest string) string { return mac([]byte(secret), nil, "item", digest) }

@@ -60,21 +60,37 @@ func ticketSecret(key []byte, head string, chunk dfs.ChunkID) string {
 
 const macBytes = 16
 
-// sum is the HMAC of fields, each with its length before it, and of a body.
-func sum(key, body []byte, fields ...string) []byte {
-	text := make([]byte, 0, 192)
+// sum is the HMAC-SHA256 (RFC 2104) of fields, each with its length before it, and of a
+// body. It is spelt out because crypto/hmac takes six allocations for each key, and nearly
+// every key here is used once; a test holds the two against each other.
+func sum(key, body []byte, fields ...string) (digest [sha256.Size]byte) {
+	if len(key) > sha256.BlockSize {
+		short := sha256.Sum256(key)
+		key = short[:]
+	}
+	const inner, outer = 0x3636363636363636, 0x5c5c5c5c5c5c5c5c
+	text := make([]byte, sha256.BlockSize, 512)
+	copy(text, key)
+	pad(text, inner)
 	for _, field := range fields {
 		text = append(binary.AppendUvarint(text, uint64(len(field))), field...)
 	}
-	h := hmac.New(sha256.New, key)
-	h.Write(text)
-	h.Write(body)
-	return h.Sum(text[:0])
+	digest = sha256.Sum256(append(text, body...))
+	pad(text, inner^outer)
+	return sha256.Sum256(append(text[:sha256.BlockSize], digest[:]...))
+}
+
+// pad XORs the first block of text with a pattern.
+func pad(text []byte, pattern uint64) {
+	for at := 0; at < sha256.BlockSize; at += 8 {
+		binary.LittleEndian.PutUint64(text[at:], binary.LittleEndian.Uint64(text[at:])^pattern)
+	}
 }
 
 // mac is sum as it is sent.
 func mac(key, body []byte, fields ...string) string {
-	return base64.RawURLEncoding.EncodeToString(sum(key, body, fields...)[:macBytes])
+	digest := sum(key, body, fields...)
+	return string(base64.RawURLEncoding.AppendEncode(make([]byte, 0, 2*macBytes), digest[:macBytes]))
 }
 
 // equal compares in constant time.

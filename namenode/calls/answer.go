@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 const (
@@ -32,8 +33,8 @@ type Stream struct {
 // JSON is the body of a reply that is JSON already, and charged to its call.
 type JSON []byte
 
-// Relayed is the body of a reply that another daemon has given, charged to its call.
-type Relayed struct {
+// Bytes is the body of a reply that is no JSON and lies in memory, charged to its call.
+type Bytes struct {
 	ContentType string
 	Content     []byte
 }
@@ -46,9 +47,10 @@ func (s *Server) send(c *Call, answer Reply) error {
 	switch body := answer.Body.(type) {
 	case sent:
 		return nil
-	case Relayed:
+	case Bytes:
 		s.setIdentity(c.w)
 		c.w.Header().Set("Content-Type", body.ContentType)
+		c.w.Header().Set("Content-Length", strconv.Itoa(len(body.Content)))
 		c.w.WriteHeader(answer.Status)
 		_, _ = admission.Calls.Answer(c.w).Write(body.Content) // fails when the caller is gone
 		return nil
@@ -92,7 +94,7 @@ func (s *Server) sendWhole(c *Call, status int, encoded []byte) {
 // Bill charges an answer to its call. What has changed something is answered whether
 // there is room or not.
 func (c *Call) Bill(bytes int) error {
-	if c.Method == http.MethodGet {
+	if c.Method == http.MethodGet || c.route.Permission == protocol.Read {
 		return c.Account.Take(c.Context(), int64(bytes))
 	}
 	c.Account.Owe(int64(bytes))

@@ -29,7 +29,11 @@ func (c *Call) sum() uint64 {
 		h.Write(binary.LittleEndian.AppendUint64([]byte(c.By.Key+":"), c.By.Generation))
 	}
 	var length [4]byte
-	for _, text := range []string{c.Method, c.URL.Path, c.URL.RawQuery} {
+	path := c.URL.Path
+	if c.batched {
+		path = c.route.Pattern
+	}
+	for _, text := range []string{c.route.Method, path, c.URL.RawQuery} {
 		binary.LittleEndian.PutUint32(length[:], uint32(len(text)))
 		h.Write(length[:])
 		h.Write([]byte(text))

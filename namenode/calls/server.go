@@ -39,7 +39,9 @@ type Call struct {
 	body      []byte
 	given     bool   // the caller gave the request ID
 	digest    uint64 // of what was asked, once it is needed
-	strict    bool
+	batched   bool   // it is an item of a batch, and Request is that of the batch
+	server    *Server
+	route     *protocol.Route
 	Account   admission.Account // of what the body and the answer take
 
 	Caller
@@ -50,7 +52,7 @@ type Call struct {
 // Reply is what a handler answers with when there is no error.
 type Reply struct {
 	Status int
-	Body   any // that is sent as JSON; or a *File, a *Stream, JSON or Relayed
+	Body   any // that is sent as JSON; or a *File, a *Stream, JSON or Bytes
 }
 
 // OK answers a call that was carried out.
@@ -188,7 +190,7 @@ func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
 // keeps nobody waiting.
 func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route, class protocol.Class, serve Handler) {
 	defer s.recovered(w, r)
-	c := &Call{Request: r, w: w, strict: route.RefusesUnknown(), Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
+	c := &Call{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
 	defer c.Account.Close()
 	err := s.receive(c, route)
 	if err == nil {
@@ -402,7 +404,7 @@ func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 }
 
 // Decode makes v of the JSON body.
-func (c *Call) Decode(v any) error { return protocol.Decode(c.body, c.strict, v) }
+func (c *Call) Decode(v any) error { return protocol.Decode(c.body, c.route.RefusesUnknown(), v) }
 
 // Path reads the path parameter of the query.
 func (c *Call) Path() (dfs.Path, error) {

@@ -43,6 +43,7 @@ type destination struct {
 	size    int64     // bytes it may have
 	since   uint64    // log index of the state in which the chunk was handed out
 	at      time.Time // when
+	ahead   bool      // of a file, which may never come
 }
 
 func newStock(g *group, life time.Duration) *Stock {
@@ -56,6 +57,19 @@ func (k *Stock) Life() time.Duration { return min(k.life, poolAge) }
 // Take hands out a chunk of a pool that is open in s, and that no node holds.
 // When there is none, the caller has to do without.
 func (k *Stock) Take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
+	return k.take(s, targets, chunkSize, false)
+}
+
+// aheadAge is how long a chunk of TakeAhead is expected. Clients use it within a second or
+// never, and one that is never used must not keep a DataNode from being drained.
+const aheadAge = 3 * time.Second
+
+// TakeAhead is Take for a client that keeps a stock of its own.
+func (k *Stock) TakeAhead(s *fsm.State, targets []fsm.NodeNum) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
+	return k.take(s, targets, smallChunk, true)
+}
+
+func (k *Stock) take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64, ahead bool) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now()
@@ -73,7 +87,7 @@ func (k *Stock) Take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64) (pool
 			k.spans = k.spans[1:]
 		}
 		if s.Untouched(id) {
-			k.out[id] = destination{targets, min(chunkSize, smallChunk), s.AppliedIndex(), now}
+			k.out[id] = destination{targets, min(chunkSize, smallChunk), s.AppliedIndex(), now, ahead}
 			return pool, id, true
 		}
 	}
@@ -118,7 +132,8 @@ func (k *Stock) inFlight(s *fsm.State, fn func(target fsm.NodeNum, size int64, a
 	defer k.mu.Unlock()
 	for id, to := range k.out {
 		held, open := s.InPool(id)
-		if !open && s.AppliedIndex() >= to.since { // an older state may not know the chunk yet
+		// An older state may not know the chunk yet.
+		if !open && s.AppliedIndex() >= to.since || to.ahead && time.Since(to.at) > aheadAge {
 			delete(k.out, id)
 			continue
 		}

@@ -61,13 +61,14 @@ func (g *Guard) Unchecked() (hosts []string) {
 	return hosts
 }
 
-// Audit is part of calls.Guard. It leaves out what probes and daemons do all day.
+// Audit is part of calls.Guard. It leaves out what probes and daemons do all day, and
+// a batch that was served: its items have their own lines.
 func (g *Guard) Audit(c *calls.Call, route *protocol.Route, err error) {
 	if g.audit == nil {
 		return
 	}
 	code := dfs.CodeOf(err)
-	routine := route.Server == "" || route.Class == protocol.NodeClass || *route == protocol.GetLeader
+	routine := route.Server == "" || route.Class == protocol.NodeClass || *route == protocol.GetLeader || route.Is(protocol.Framed)
 	unproved := c.Peer.Role == "" && c.By.Generation == 0
 	if code == dfs.NotLeader || err == nil && routine || err != nil && unproved && !g.callers.at(c.RemoteAddr).lines.Allow() {
 		return

@@ -2,14 +2,13 @@ package namespace
 
 import (
 	"encoding/json"
-	"math/rand/v2"
 	"strconv"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/ticket"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 )
@@ -103,20 +102,31 @@ func (n *Namespace) enoughNodes(replication int) error {
 }
 
 func (n *Namespace) stat(c *calls.Call) (calls.Reply, error) {
-	path, err := c.Path()
-	if err != nil {
-		return calls.Reply{}, err
-	}
-	var entry fsm.Entry
-	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		entry, err = v.Stat(path)
+	var entry protocol.Entry
+	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		entry, err = statIn(v, c, c.Query.Get(protocol.QueryPath))
 		return err
 	})
+	return calls.OK(entry), err
+}
+
+func (n *Namespace) statAll(c *calls.Call, items []calls.Item[string, protocol.Entry]) error {
+	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		for i := range items {
+			items[i].Answer, items[i].Err = statIn(v, &items[i].Call, *items[i].Question)
+		}
+		return nil
+	})
+}
+
+func statIn(v fsm.View, c *calls.Call, name string) (protocol.Entry, error) {
+	path, err := c.ParsePath(name)
 	if err != nil {
-		return calls.Reply{}, err
+		return protocol.Entry{}, err
 	}
+	entry, err := v.Stat(path)
 	entry.Path = c.Shown(entry.Path)
-	return calls.OK(entryOf(entry)), nil
+	return entryOf(entry), err
 }
 
 func entryOf(e fsm.Entry) protocol.Entry {
@@ -258,32 +268,58 @@ func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	var file fsm.File
-	var nodes []fsm.Node
-	var entry fsm.Entry
-	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		if entry, err = v.Stat(path); err == nil && entry.Chunks <= fewChunks {
-			file, err = v.File(path)
-			nodes = s.Nodes()
-		}
-		return err
-	})
+	locate := newLocator(nil)
+	file, err := n.fileUpTo(c, path, fewChunks, locate)
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	if entry.Chunks <= fewChunks {
-		answer := describeFile(c, &file.Entry)
-		locate := newLocator(nodes)
-		for i := range file.Contents {
-			answer.Chunks = append(answer.Chunks, locate.chunk(&file.Contents[i], c.Tickets))
-		}
-		return calls.OK(answer), nil
+	if file.Chunks > fewChunks {
+		return n.getLargeFile(c, path, file.Chunks)
 	}
-	return n.getLargeFile(c, path, entry.Chunks)
+	return calls.OK(locate.file(c, &file)), nil
+}
+
+// getFiles leaves large files, and what comes after batchChunks chunks, to plain calls.
+func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.File]) error {
+	locate := newLocator(nil)
+	left := batchChunks
+	for i := range items {
+		item := &items[i]
+		var file fsm.File
+		path, err := item.ParsePath(*item.Question)
+		if err == nil {
+			file, err = n.fileUpTo(&item.Call, path, min(left, frame.MaxLocated), locate)
+		}
+		if item.Err = err; len(file.Contents) < file.Chunks {
+			item.Err = frame.ErrAlone
+		}
+		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)
+	}
+	return nil
+}
+
+// fileUpTo returns a file, with its Contents if it has at most so many chunks. It adds their
+// DataNodes to locate.
+func (n *Namespace) fileUpTo(c *calls.Call, path dfs.Path, chunks int, locate locator) (file fsm.File, err error) {
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		if file.Entry, err = v.Stat(path); err == nil && file.Chunks <= chunks {
+			file, err = v.File(path)
+		}
+		for i := range file.Contents {
+			for _, num := range file.Contents[i].Replicas {
+				if _, known := locate.nodes[num]; !known {
+					locate.nodes[num], _ = s.NodeByNum(num) // one that is forgotten has no URL, and is left out
+				}
+			}
+		}
+		return err
+	})
+	return file, err
 }
 
 const (
 	fewChunks     = 64  // are described without asking whether there is memory for them
+	batchChunks   = 256 // likewise, in all files of a batch
 	bytesPerChunk = 128 // that an fsm.Chunk takes with its lists
 )
 
@@ -307,7 +343,7 @@ func (n *Namespace) getLargeFile(c *calls.Call, path dfs.Path, chunks int) (call
 	}
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
 		locate := newLocator(nodes)
-		return e.Object(describeFile(c, &file.Entry), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file.Contents[i], c.Tickets) })
+		return e.Object(describeFile(c, &file.Entry), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.Tickets) })
 	}}), nil
 }
 
@@ -316,52 +352,4 @@ func describeFile(c *calls.Call, e *fsm.Entry) protocol.File {
 		Path: c.Shown(e.Path), Type: protocol.TypeFile, Size: e.Size, MTime: e.MTime.UTC(), Inode: e.Inode,
 		Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: []protocol.LocatedChunk{},
 	}
-}
-
-// locator turns node numbers into addresses.
-type locator map[fsm.NodeNum]fsm.Node
-
-func newLocator(nodes []fsm.Node) locator {
-	l := make(locator, len(nodes))
-	for _, node := range nodes {
-		l[node.Num] = node
-	}
-	return l
-}
-
-// replicas returns where a chunk can be read: live nodes in random order, so
-// that readers spread, then suspect ones. Nodes that are down are left out.
-func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
-	targets := make([]protocol.Target, 0, len(nums))
-	live := 0
-	for _, i := range rand.Perm(len(nums)) {
-		node := l[nums[i]]
-		if node.Liveness == fsm.Down || node.URL == "" {
-			continue
-		}
-		targets = append(targets, protocol.Target{ID: node.ID, URL: node.URL})
-		if node.Liveness == fsm.Up {
-			last := len(targets) - 1
-			targets[live], targets[last] = targets[last], targets[live]
-			live++
-		}
-	}
-	return targets
-}
-
-// chunk says of a chunk where it can be read.
-func (l locator) chunk(c *fsm.Chunk, tickets *ticket.Mint) protocol.LocatedChunk {
-	locations := tickets.Targets(l.replicas(c.Replicas), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
-	return protocol.LocatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Locations: locations}
-}
-
-// targets returns where a chunk should be written, in pipeline order.
-func (l locator) targets(nums []fsm.NodeNum) []protocol.Target {
-	targets := make([]protocol.Target, 0, len(nums))
-	for _, num := range nums {
-		if node, ok := l[num]; ok {
-			targets = append(targets, protocol.Target{ID: node.ID, URL: node.URL})
-		}
-	}
-	return targets
 }

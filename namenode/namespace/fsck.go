@@ -124,7 +124,7 @@ func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 
 // leaving is the live replicas on nodes that are to be emptied.
 func (d *describer) leaving(p *repair.Problem) []fsm.NodeNum {
-	return slices.DeleteFunc(slices.Clone(p.Live), func(num fsm.NodeNum) bool { return d.locate[num].Service == fsm.InService })
+	return slices.DeleteFunc(slices.Clone(p.Live), func(num fsm.NodeNum) bool { return d.locate.nodes[num].Service == fsm.InService })
 }
 
 // copying says how it stands with another replica of a chunk that has a live
@@ -200,7 +200,7 @@ func (d *describer) list(nums []fsm.NodeNum, conjunction string) string {
 func (l locator) ids(nums []fsm.NodeNum) []dfs.NodeID {
 	ids := make([]dfs.NodeID, 0, len(nums))
 	for _, num := range nums {
-		if node, known := l[num]; known {
+		if node, known := l.nodes[num]; known {
 			ids = append(ids, node.ID)
 		}
 	}

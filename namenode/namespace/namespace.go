@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/duties"
@@ -65,6 +66,10 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.Fsck, Serve: n.fsck},
 		{Route: protocol.ListKept, Serve: n.listKept},
 		{Route: protocol.DropKept, Serve: n.dropKept},
+		calls.Batch(&frame.IDs, n.handOutAhead),
+		calls.Batch(&frame.Put, n.putFiles),
+		calls.Batch(&frame.Get, n.getFiles),
+		calls.Batch(&frame.Stat, n.statAll),
 	}
 }
 

@@ -1,12 +1,18 @@
 package namespace
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/ticket"
 	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/placement"
+	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 
 // handOut answers an upload of a single chunk with one in stock, without a log
@@ -42,27 +48,81 @@ func (n *Namespace) handOut(c *calls.Call, command *fsm.BeginUpload) (answer cal
 	return calls.Created(allocation), true, nil
 }
 
-// putFile makes a whole small file, after its chunk was seen where the caller
-// says it is.
+// handOutAhead hands out chunks in stock for files whose paths are not known yet. Whether a
+// file may be made is judged when it is put.
+func (n *Namespace) handOutAhead(c *calls.Call, items []calls.Item[int, frame.Reserved]) error {
+	l := n.Duties()
+	if l == nil {
+		return calls.NotLeader()
+	}
+	var locate locator
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		if !v.Anywhere(dfs.RightAdd) {
+			return dfs.Errorf(dfs.Forbidden, "key %s may add no file anywhere; it needs a grant add or write", v.Key())
+		}
+		locate = newLocator(s.Nodes())
+		return nil
+	})
+	if err = cmp.Or(err, n.State.Room()); err != nil {
+		return err
+	}
+	for i := range items {
+		items[i].Answer, items[i].Err = n.reserve(c, l, locate, cmp.Or(*items[i].Question, dfs.DefaultReplication))
+	}
+	return nil
+}
+
+func (n *Namespace) reserve(c *calls.Call, l *duties.Duties, locate locator, replication int) (r frame.Reserved, err error) {
+	plan, err := l.Flights.Place(placement.Request{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
+	if err != nil {
+		return r, err
+	}
+	var ok bool
+	if n.State.Read(func(s *fsm.State) { r.Pool, r.ID, ok = l.Stock.TakeAhead(s, plan[0]) }); !ok {
+		return r, frame.ErrAlone
+	}
+	r.Replication, r.Claim = replication, c.Tickets.Claim(c.By.Key, r.Pool, r.ID)
+	r.Targets = c.Tickets.Targets(locate.targets(plan[0]), ticket.Scope{Operation: ticket.Write, Chunk: r.ID, MaxSize: dfs.BlockSize})
+	return r, nil
+}
+
+// smallFile is a whole file on its way into the log.
+type smallFile struct {
+	proposals.Proposal
+	call    *calls.Call
+	asked   *protocol.PutRequest
+	command *fsm.PutFile
+	verify  bool // DataNodes are to be asked for its chunk
+}
+
+func (f *smallFile) reply() (protocol.PutReply, error) {
+	if f.Err != nil {
+		return protocol.PutReply{}, f.Err
+	}
+	return protocol.PutReply{
+		CommitReply: protocol.CommitReply{Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size}, Replication: f.command.Replication,
+	}, nil
+}
+
 func (n *Namespace) putFile(c *calls.Call) (calls.Reply, error) {
-	var request protocol.PutRequest
-	if err := c.Decode(&request); err != nil {
-		return calls.Reply{}, err
+	files := []smallFile{{call: c, asked: new(protocol.PutRequest)}}
+	files[0].Err = c.Decode(files[0].asked)
+	n.put(c.Context(), files)
+	reply, err := files[0].reply()
+	return calls.OK(reply), err
+}
+
+func (n *Namespace) putFiles(c *calls.Call, items []calls.Item[frame.File, protocol.PutReply]) error {
+	files := make([]smallFile, len(items))
+	for i := range items {
+		files[i] = smallFile{call: &items[i].Call, asked: &items[i].Question.PutRequest}
+		files[i].Err = items[i].Identify(items[i].Question.RequestID, files[i].asked)
 	}
-	command, err := putCommand(c, &request)
-	if err != nil {
-		return calls.Reply{}, err
+	n.put(c.Context(), files)
+	for i := range items {
+		items[i].Answer, items[i].Err = files[i].reply()
 	}
-	result, err, known := n.State.Remembered(c.Asked(), command)
-	if !known {
-		result, err = n.put(c, command, &request)
-	}
-	if err != nil {
-		return calls.Reply{}, err
-	}
-	return calls.OK(protocol.PutReply{
-		CommitReply: protocol.CommitReply{Path: c.Shown(command.Path.String()), Size: result.Size}, Replication: command.Replication,
-	}), nil
+	return nil
 }
 
 // putCommand checks what was asked for and fills in the defaults.
@@ -79,53 +139,88 @@ func putCommand(c *calls.Call, request *protocol.PutRequest) (*fsm.PutFile, erro
 	return command, err
 }
 
-// put proposes the file. Callers take a refusal as the end of the request, and
-// upload the file in another way. So what another try may find otherwise is
-// refused by Apply alone, which remembers it: a try that is still on its way
-// must not succeed after that.
-func (n *Namespace) put(c *calls.Call, command *fsm.PutFile, request *protocol.PutRequest) (fsm.Result, error) {
-	if request.Replication != nil {
-		if err := n.State.Confirmed(c.Context(), func() error { return n.enoughNodes(command.Replication) }); err != nil {
-			return fsm.Result{}, err
+// put makes those of the files that have no error yet, after their chunks were seen where the
+// callers say they are. Each DataNode is asked once, and all commands enter the log at once.
+//
+// Callers take a refusal as the end of the request, and upload the file in another way. So
+// what another try may find otherwise is refused by Apply alone, which remembers it: a try
+// that is still on its way must not succeed after that.
+func (n *Namespace) put(ctx context.Context, files []smallFile) {
+	open := make([]*smallFile, 0, len(files))
+	var chunks []protocol.CommittedChunk
+	nodes := make(map[dfs.NodeID]fsm.Node)
+	for i := range files {
+		f := &files[i]
+		if f.Err != nil || n.answered(f) {
+			continue
+		}
+		open = append(open, f)
+		if f.Err = n.prepare(ctx, f, nodes); f.verify {
+			chunks = append(chunks, *f.asked.Chunk)
 		}
 	}
-	if request.Chunk != nil {
-		if err := c.Tickets.CheckClaim(request.Claim, c.By.Key, request.Pool, request.Chunk.ID); err != nil {
-			return fsm.Result{}, err
+	seen := n.askNodes(ctx, nodes, chunks)
+	ready := make([]*proposals.Proposal, 0, len(open))
+	for _, f := range open {
+		if f.verify {
+			stored, err := seen.confirm(f.asked.Chunk, f.command.Replication)
+			if f.Err = n.unseen(f, err); err == nil {
+				f.command.Chunk = stored
+			}
 		}
-		var unseen error
-		command.Chunk, unseen = n.verifyOne(c.Context(), command, request.Chunk)
-		if unseen != nil && dfs.CodeOf(unseen) != dfs.Invalid {
-			return fsm.Result{}, unseen
-		}
-		if unseen != nil {
-			n.Logger.Debug("the chunk of a small file is not where it is said to be", "path", command.Path, "error", unseen)
+		if f.Err == nil {
+			ready = append(ready, &f.Proposal)
 		}
 	}
-	result, err := n.State.Propose(c.Context(), command, c.Asked())
-	if err == nil && command.Pool != 0 && len(command.Chunk.Nodes) < command.Replication {
-		n.unsettle()
+	n.State.ProposeAll(ctx, ready)
+	for _, f := range open {
+		if f.Err == nil && f.verify && len(f.command.Chunk.Nodes) < f.command.Replication {
+			n.unsettle()
+		}
 	}
-	return result, err
 }
 
-// verifyOne is verify for the chunk of a small file. A chunk that was not seen
-// names no nodes, so that it cannot become a file.
-func (n *Namespace) verifyOne(ctx context.Context, command *fsm.PutFile, chunk *protocol.CommittedChunk) (fsm.StoredChunk, error) {
-	chunks := []protocol.CommittedChunk{*chunk}
-	nodes, err := checkNamed(&fsm.Upload{
-		ID: command.Pool, ChunkSize: command.ChunkSize,
-		Allocated: []fsm.Allocation{{ID: chunk.ID}}, // whether it is one of the pool's, Apply knows
-	}, chunks)
+// answered makes the command of a file, and tells whether the file has its outcome already:
+// the request makes no sense, or was answered before.
+func (n *Namespace) answered(f *smallFile) (known bool) {
+	if f.command, f.Err = putCommand(f.call, f.asked); f.Err != nil {
+		return true
+	}
+	f.Command, f.Request = f.command, f.call.Asked()
+	f.Result, f.Err, known = n.State.Remembered(f.Request, f.command)
+	return known
+}
+
+// prepare checks a file as far as the state tells, and adds the DataNodes that it names to
+// nodes. Until it has been seen, its chunk names none, so that it cannot become a file.
+func (n *Namespace) prepare(ctx context.Context, f *smallFile, nodes map[dfs.NodeID]fsm.Node) error {
+	c, request, chunk := f.call, f.asked, f.asked.Chunk
+	if request.Replication != nil {
+		if err := n.State.Confirmed(ctx, func() error { return n.enoughNodes(f.command.Replication) }); err != nil {
+			return err
+		}
+	}
+	if chunk == nil {
+		return nil
+	}
+	if err := c.Tickets.CheckClaim(request.Claim, c.By.Key, request.Pool, chunk.ID); err != nil {
+		return err
+	}
+	f.command.Chunk = fsm.StoredChunk{ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C}
+	err := checkChunk(chunk, f.command.ChunkSize) // whether it is one of the pool's, Apply knows
 	if err == nil {
-		err = n.State.Confirmed(ctx, func() error { return n.lookUp(nodes) })
+		err = n.State.Confirmed(ctx, func() error { return n.lookUp(nodes, chunk.Nodes) })
 	}
-	var stored []fsm.StoredChunk
-	if err == nil {
-		stored, err = n.verify(ctx, command.Replication, nodes, chunks)
+	f.verify = err == nil
+	return n.unseen(f, err)
+}
+
+// unseen returns err, unless it says that the chunk is not where it should be: that is left
+// for Apply to refuse.
+func (n *Namespace) unseen(f *smallFile, err error) error {
+	if dfs.CodeOf(err) != dfs.Invalid {
+		return err
 	}
-	if err != nil {
-		return fsm.StoredChunk{ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C}, err
-	}
-	return stored[0], nil
+	n.Logger.Debug("the chunk of a small file is not where it is said to be", "path", f.command.Path, "error", err)
+	return nil
 }

@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -47,31 +48,32 @@ type questionAnswer struct {
 	err  error
 }
 
-// held returns what the node holds of the chunks, and maybe of others.
-func (q *questions) held(ctx context.Context, node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
+// begin asks a node about chunks. The caller must call wait, which returns what the node
+// holds of them, and maybe of others.
+func (q *questions) begin(ctx context.Context, node fsm.Node, ids []dfs.ChunkID) (wait func() (Holding, error)) {
 	if node.URL == "" {
-		return nil, nil // a node without an address has taken no chunk
+		ids = nil // a node without an address has taken no chunk
 	}
 	queue := q.take(node)
-	defer q.giveBack(node, queue)
-	var all Holding
-	for part := range slices.Chunk(ids, dfs.MaxChunksPerReport) {
-		answer, _, err := queue.Ask(ctx, part)
-		if err == nil {
-			err = answer.err
+	parts := queue.Submit(ctx, slices.Collect(slices.Chunk(ids, dfs.MaxChunksPerReport))...)
+	return func() (Holding, error) {
+		defer q.giveBack(node, queue)
+		all := make(Holding)
+		for i := range parts {
+			answer, _, err := parts[i].Wait(ctx)
+			if err = cmp.Or(err, answer.err); err != nil {
+				for j := range parts {
+					parts[j].Withdraw()
+				}
+				return nil, err
+			}
+			if len(parts) == 1 {
+				return answer.held, nil
+			}
+			maps.Copy(all, answer.held)
 		}
-		if err != nil {
-			return nil, err
-		}
-		if len(part) == len(ids) {
-			return answer.held, nil
-		}
-		if all == nil {
-			all = make(Holding, len(ids))
-		}
-		maps.Copy(all, answer.held)
+		return all, nil
 	}
-	return all, nil
 }
 
 // take returns the queue of a node.

@@ -41,7 +41,7 @@ func TestQuestionsAreShared(t *testing.T) {
 	ask := func(node dfs.NodeID, ids ...dfs.ChunkID) <-chan error {
 		done := make(chan error, 1)
 		go func() {
-			held, err := q.held(t.Context(), fsm.Node{ID: node, URL: "http://" + string(node)}, ids)
+			held, err := q.begin(t.Context(), fsm.Node{ID: node, URL: "http://" + string(node)}, ids)()
 			for _, id := range ids {
 				if _, ok := held[id]; !ok && err == nil {
 					err = fmt.Errorf("nothing is said of chunk %s", id)

@@ -4,19 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/stack"
 	"github.com/dfs-go/dfs-go/internal/ticket"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 )
-
-const verifyParallel = 16 // DataNodes asked at once
 
 // committing returns the upload that is to be committed and the nodes that the
 // commit names, or what is wrong with it as far as the state tells.
@@ -24,10 +18,11 @@ func (n *Namespace) committing(c *calls.Call, id dfs.UploadID, chunks []protocol
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
 		if err == nil {
-			nodes, err = checkNamed(&upload, chunks)
+			err = checkNamed(&upload, chunks)
 		}
-		if err == nil {
-			err = n.lookUp(nodes)
+		nodes = make(map[dfs.NodeID]fsm.Node)
+		for i := 0; i < len(chunks) && err == nil; i++ {
+			err = n.lookUp(nodes, chunks[i].Nodes)
 		}
 		return err
 	})
@@ -50,54 +45,55 @@ func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.N
 	return stored, nil
 }
 
-// checkNamed finds what is wrong with a commit without asking anyone, and
-// returns the IDs of the nodes it names.
-func checkNamed(upload *fsm.Upload, chunks []protocol.CommittedChunk) (map[dfs.NodeID]fsm.Node, error) {
+// checkNamed finds what is wrong with a commit without asking anyone.
+func checkNamed(upload *fsm.Upload, chunks []protocol.CommittedChunk) error {
 	ours := make(map[dfs.ChunkID]bool, len(upload.Allocated)) // true once named
 	for _, a := range upload.Allocated {
 		ours[a.ID] = false
 	}
-	named := make(map[dfs.NodeID]fsm.Node)
 	for i := range chunks {
 		chunk := &chunks[i]
 		switch twice, known := ours[chunk.ID]; {
 		case !known:
-			return nil, dfs.Errorf(dfs.Invalid, "chunk %s is not one of upload %s", chunk.ID, upload.ID)
+			return dfs.Errorf(dfs.Invalid, "chunk %s is not one of upload %s", chunk.ID, upload.ID)
 		case twice:
-			return nil, dfs.Errorf(dfs.Invalid, "chunk %s is named twice", chunk.ID)
-		case chunk.Size < 1 || chunk.Size > upload.ChunkSize:
-			return nil, dfs.Errorf(dfs.Invalid, "chunk %s has %d bytes; 1 to %d, the chunk size, are possible", chunk.ID, chunk.Size, upload.ChunkSize)
-		case len(chunk.Nodes) > dfs.MaxReplication:
-			return nil, dfs.Errorf(dfs.Invalid, "chunk %s names %d DataNodes; at most %d are possible", chunk.ID, len(chunk.Nodes), dfs.MaxReplication)
+			return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", chunk.ID)
+		}
+		if err := checkChunk(chunk, upload.ChunkSize); err != nil {
+			return err
 		}
 		ours[chunk.ID] = true
-		for _, id := range chunk.Nodes {
-			named[id] = fsm.Node{}
-		}
 	}
-	return named, nil
+	return nil
 }
 
-func (n *Namespace) lookUp(nodes map[dfs.NodeID]fsm.Node) error {
-	var unknown dfs.NodeID
-	n.State.Read(func(s *fsm.State) {
-		for id := range nodes {
-			node, ok := s.Node(id)
-			if !ok {
-				unknown = id
-			}
-			nodes[id] = node
+func checkChunk(chunk *protocol.CommittedChunk, chunkSize int64) error {
+	switch {
+	case chunk.Size < 1 || chunk.Size > chunkSize:
+		return dfs.Errorf(dfs.Invalid, "chunk %s has %d bytes; 1 to %d, the chunk size, are possible", chunk.ID, chunk.Size, chunkSize)
+	case len(chunk.Nodes) > dfs.MaxReplication:
+		return dfs.Errorf(dfs.Invalid, "chunk %s names %d DataNodes; at most %d are possible", chunk.ID, len(chunk.Nodes), dfs.MaxReplication)
+	}
+	return nil
+}
+
+// lookUp adds the DataNodes with these IDs to nodes.
+func (n *Namespace) lookUp(nodes map[dfs.NodeID]fsm.Node, ids []dfs.NodeID) error {
+	for _, id := range ids {
+		node, known := nodes[id]
+		if known {
+			continue
 		}
-	})
-	if unknown != "" {
-		return dfs.Errorf(dfs.Invalid, "there is no DataNode %.80q", unknown)
+		if n.State.Read(func(s *fsm.State) { node, known = s.Node(id) }); !known {
+			return dfs.Errorf(dfs.Invalid, "there is no DataNode %.80q", id)
+		}
+		nodes[id] = node
 	}
 	return nil
 }
 
 // holdings is what the DataNodes answered.
 type holdings struct {
-	mu          sync.Mutex
 	nodes       map[dfs.NodeID]fsm.Node
 	held        map[dfs.NodeID]Holding
 	unreachable map[dfs.NodeID]error
@@ -115,27 +111,14 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 		held:        make(map[dfs.NodeID]Holding),
 		unreachable: make(map[dfs.NodeID]error),
 	}
-	var tasks errgroup.Group
-	tasks.SetLimit(verifyParallel)
+	waits := make(map[dfs.NodeID]func() (Holding, error))
 	for id, ids := range wanted {
-		tasks.Go(func() error {
-			stack.Grow()
-			held, err := n.questions.held(ctx, nodes[id], ids)
-			h.note(id, held, err)
-			return nil
-		})
+		waits[id] = n.questions.begin(ctx, nodes[id], ids)
 	}
-	_ = tasks.Wait() // each task notes its own failure
+	for id, wait := range waits {
+		h.held[id], h.unreachable[id] = wait()
+	}
 	return h
-}
-
-func (h *holdings) note(id dfs.NodeID, held Holding, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.held[id] = held
-	if err != nil {
-		h.unreachable[id] = err
-	}
 }
 
 // confirm turns a chunk of a commit into one that has been seen.

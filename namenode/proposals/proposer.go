@@ -109,6 +109,35 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
 // returns what the state machine answered. The error is the state machine's
 // refusal, or says that this is not the leader, or that the outcome is unknown.
 func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.Asked) (fsm.Result, error) {
+	proposal := Proposal{Command: command, Request: request}
+	p.ProposeAll(ctx, []*Proposal{&proposal})
+	return proposal.Result, proposal.Err
+}
+
+// Proposal is a command, who asks for it, and in the end what came of it.
+type Proposal struct {
+	Command fsm.Command
+	Request fsm.Asked
+	fsm.Outcome
+}
+
+// ProposeAll is Propose for commands that enter the log at once. Each gets its own outcome.
+func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
+	entries, admitted := make([][]byte, 0, len(all)), make([]*Proposal, 0, len(all))
+	for _, proposal := range all {
+		var entry []byte
+		if entry, proposal.Result, proposal.Err = p.encode(proposal.Command, proposal.Request); entry != nil {
+			entries, admitted = append(entries, entry), append(admitted, proposal)
+		}
+	}
+	pending := p.commands.Submit(ctx, entries...)
+	for i, proposal := range admitted {
+		proposal.Result, proposal.Err = await(ctx, &pending[i])
+	}
+}
+
+// encode returns the bytes of a command for the log, or else the answer that it gets without.
+func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.Result, error) {
 	// Duties, which have no request, may use what is left: they keep the cluster
 	// together, and need little.
 	level, weight := p.measures()
@@ -119,22 +148,26 @@ func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm
 		}
 		if full != nil {
 			if result, err, known := p.Remembered(request, command); known {
-				return result, err
+				return nil, result, err
 			}
-			return fsm.Result{}, full
+			return nil, fsm.Result{}, full
 		}
 	}
 	if err := permittedAt(level, command); err != nil {
-		return fsm.Result{}, err
+		return nil, fsm.Result{}, err
 	}
 	if level < fsm.AskedLevel { // earlier versions could not read what was asked
 		request.Digest = 0
 	}
 	entry := fsm.EncodeAsked(command, request, p.config.Now())
 	if err := fsm.Check(entry); err != nil {
-		return fsm.Result{}, err
+		return nil, fsm.Result{}, err
 	}
-	outcome, begun, err := p.commands.Ask(ctx, entry)
+	return entry, fsm.Result{}, nil
+}
+
+func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fsm.Result, error) {
+	outcome, begun, err := pending.Wait(ctx)
 	switch {
 	case errors.Is(err, batch.ErrClosed):
 		return fsm.Result{}, dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")

@@ -119,7 +119,7 @@ func (s *Security) relay(route protocol.Route, contentType string) calls.Handler
 		if err != nil {
 			return calls.Reply{}, proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not answer%w", node.ID, dfs.Private(err, ""))}
 		}
-		return calls.Reply{Status: status, Body: calls.Relayed{ContentType: contentType, Content: content}}, nil
+		return calls.Reply{Status: status, Body: calls.Bytes{ContentType: contentType, Content: content}}, nil
 	}
 }
 

@@ -1,0 +1,147 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/peer"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/ticket"
+)
+
+// maxLanes is more than a cluster has DataNodes.
+const maxLanes = 1024
+
+// ticketed is an item for a DataNode, with the chunk that it is about and the ticket for that.
+type ticketed[Q any] struct {
+	item   Q
+	id     dfs.ChunkID
+	ticket protocol.Ticket
+}
+
+// lanes has a lane to each DataNode for one kind of batch.
+type lanes[Q, A any] struct {
+	nodes *dataNodes
+	kind  *frame.Kind[Q, A]
+
+	mu    sync.Mutex
+	known map[protocol.Target]*batch.Lane[ticketed[Q], A] // guarded by mu
+}
+
+func (l *lanes[Q, A]) to(target protocol.Target) *batch.Lane[ticketed[Q], A] {
+	node := protocol.Target{ID: target.ID, URL: target.URL}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lane := l.known[node]
+	if lane == nil {
+		if l.known == nil || len(l.known) >= maxLanes { // addresses come and go
+			l.known = make(map[protocol.Target]*batch.Lane[ticketed[Q], A])
+		}
+		lane = batch.NewLane(l.nodes.crew, func(ctx context.Context, items []ticketed[Q]) []frame.Outcome[A] {
+			outcomes, err := l.send(ctx, node, items)
+			switch {
+			case err == nil:
+				return outcomes
+			case ctx.Err() != nil: // the Client is being closed, which ends no transfer
+				err = frame.ErrAlone
+			}
+			return frame.Failed[A](len(items), err)
+		})
+		l.known[node] = lane
+	}
+	return lane
+}
+
+// send makes one request. It returns nothing at all when the DataNode takes no batch.
+func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Outcome[A], error) {
+	to.Ticket = items[0].ticket
+	x, err := l.nodes.peers.Begin(ctx, peer.Call{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Patience: l.nodes.stall})
+	if err != nil {
+		return nil, err
+	}
+	defer x.End()
+	questions := make([]Q, len(items))
+	for i := range items {
+		questions[i] = items[i].item
+	}
+	body := l.kind.Encode(questions)
+	x.SetBodies(func() io.ReadCloser { return &moving{x.Guard, body} }, int64(len(body)))
+	x.Header.Set("Content-Type", frame.ContentType)
+	response, err := x.Send()
+	if err != nil {
+		l.nodes.sightings.missed(x.Context(), to.ID)
+		return nil, x.Failure(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != frame.ContentType {
+		return nil, nil
+	}
+	outcomes, err := l.kind.ReadOutcomes(x.Guard.Paced(response.Body, readPace), response.ContentLength, len(items))
+	if err != nil {
+		return nil, x.Failure(err)
+	}
+	return outcomes, nil
+}
+
+// putEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time, and
+// says of each why it does not hold it. The data is not touched once putEach has returned.
+func (d *dataNodes) putEach(ctx context.Context, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) []error {
+	chunk := frame.Chunk{CRC32C: sum, Data: bytes.Clone(data)} // a batch goes on when ctx ends
+	digest := ""
+	if hasTickets(targets) {
+		digest = ticket.Digest(data)
+	}
+	waits := make([]func() (protocol.ChunkInfo, error), len(targets))
+	for i, target := range targets {
+		chunk.Wanted = frame.Wanted{ID: id, Proof: ticket.Prove(target.Ticket, digest)}
+		waits[i] = d.puts.to(target).Submit(ctx, ticketed[frame.Chunk]{chunk, id, target.Ticket})
+	}
+	errs := make([]error, len(targets))
+	var alone sync.WaitGroup
+	for i, wait := range waits {
+		switch held, err := wait(); {
+		case errors.Is(err, frame.ErrAlone):
+			alone.Go(func() { _, errs[i] = d.put(ctx, id, targets[i:i+1], data, sum) })
+		case err != nil:
+			errs[i] = err
+		case held != protocol.ChunkInfo{ID: id, Size: int64(len(data)), CRC32C: sum}:
+			errs[i] = dfs.Errorf(dfs.Internal, "it confirmed another chunk than was sent")
+		}
+	}
+	alone.Wait()
+	return errs
+}
+
+// getSmall is get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
+func (d *dataNodes) getSmall(ctx context.Context, target protocol.Target, p piece, buffer []byte) error {
+	wanted := frame.Wanted{ID: p.ID, Proof: ticket.Prove(target.Ticket, "")}
+	data, err := d.gets.to(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
+	if err != nil {
+		return err
+	}
+	if sum := dfs.ChecksumOf(data); len(data) != len(buffer) || sum != p.CRC32C {
+		return &mismatchError{dfs.Errorf(dfs.Corrupt, "its replica has %d bytes with the checksum %s, not %d with %s", len(data), sum, p.Size, p.CRC32C)}
+	}
+	copy(buffer, data)
+	return nil
+}
+
+// ask makes a metadata call whose first try is in a batch.
+func ask[Q, A any](ctx context.Context, c *Client, calls *leader.Batched[Q, A], question Q, alone func() leader.Call) (A, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return calls.Do(ctx, question, alone)
+}
+
+// askAbout is ask for what lies at a path.
+func askAbout[A any](ctx context.Context, c *Client, calls *leader.Batched[string, A], path dfs.Path) (A, error) {
+	return ask(ctx, c, calls, path.String(), func() leader.Call { return leader.Call{Query: pathQuery(path)} })
+}

@@ -1,0 +1,118 @@
+package datanode
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/ticket"
+)
+
+// putChunks stores a batch of small chunks with one wait for the disk.
+func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
+	if err := s.standing.check(); err != nil {
+		return err
+	}
+	return serveBatch(s, w, r, &frame.Chunks, s.writes[0], func(chunks []frame.Chunk, outcomes []frame.Outcome[protocol.ChunkInfo], _ *admission.Account) error {
+		admitted := make([]chunkstore.Small, len(chunks)) // the store leaves out the zero ones
+		for i, c := range chunks {
+			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, ticket.Write, c.ID, c.Data); outcomes[i].Err == nil {
+				admitted[i] = chunkstore.Small{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
+			}
+			s.metrics.received.Add(float64(len(c.Data)))
+		}
+		for i, err := range s.store.PutTogether(admitted) {
+			outcomes[i].Answer = protocol.ChunkInfo{ID: chunks[i].ID, Size: int64(len(chunks[i].Data)), CRC32C: chunks[i].CRC32C}
+			outcomes[i].Err = cmp.Or(outcomes[i].Err, err)
+		}
+		return nil
+	})
+}
+
+// getChunks sends a batch of small chunks.
+func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
+	return serveBatch(s, w, r, &frame.Read, s.reads, func(wanted []frame.Wanted, outcomes []frame.Outcome[[]byte], account *admission.Account) error {
+		admitted := make([]dfs.ChunkID, len(wanted)) // the store does not hold chunk 0
+		var size int64
+		for i, c := range wanted {
+			if outcomes[i].Err = s.enrolment.AdmitItem(c.Proof, ticket.Read, c.ID, nil); outcomes[i].Err == nil {
+				held, _ := s.store.Stat(c.ID)
+				admitted[i], size = c.ID, size+min(held.Size, frame.MaxChunk)
+			}
+		}
+		// For the data and for its frame. Nobody waits for memory while holding a slot.
+		if err := account.TryTake(2 * size); err != nil {
+			return err
+		}
+		data, errs := s.store.ReadTogether(admitted, frame.MaxChunk)
+		for i := range outcomes {
+			outcomes[i].Answer, outcomes[i].Err = data[i], cmp.Or(outcomes[i].Err, errs[i])
+			s.metrics.sent.Add(float64(len(data[i])))
+		}
+		return nil
+	})
+}
+
+// serveBatch reads a batch, has serve fill in the outcomes, and sends them. The batch holds
+// one slot, and not while its caller sends or takes. An error means that nothing was done.
+func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], of *slots, serve func([]Q, []frame.Outcome[A], *admission.Account) error) error {
+	started := time.Now()
+	account := s.budget.Open(admission.Address(r.RemoteAddr))
+	defer account.Close()
+	content, err := readBody(w, r, kind.Route, &account)
+	if err != nil {
+		return err
+	}
+	questions, err := kind.Decode(content)
+	if err != nil {
+		return err
+	}
+	place, err := of.take(w, r, func() {})
+	if err != nil {
+		return err
+	}
+	release := sync.OnceFunc(place.release)
+	defer release()
+	outcomes := make([]frame.Outcome[A], len(questions))
+	if err := serve(questions, outcomes, &account); err != nil {
+		return err
+	}
+	release()
+	took := time.Since(started)
+	for i := range outcomes {
+		outcomes[i].Err = s.itemEnded(r, &kind.Alone, outcomes[i].Err, took)
+	}
+	answer := kind.EncodeOutcomes(outcomes)
+	if signer, ok := w.(protocol.Signer); ok && kind.Route.Is(protocol.Proven) {
+		signer.Sign(http.StatusOK, answer)
+	}
+	w.Header().Set("Content-Type", frame.ContentType)
+	w.Header().Set("Content-Length", strconv.Itoa(len(answer)))
+	_, _ = admission.Calls.Answer(w).Write(answer) // fails when the caller is gone
+	return nil
+}
+
+// itemEnded counts and logs an item like the plain call that it stands for, and returns what
+// the caller is told.
+func (s *server) itemEnded(r *http.Request, route *protocol.Route, err error, took time.Duration) error {
+	status := http.StatusOK
+	switch {
+	case errors.Is(err, chunkstore.ErrAlone):
+		return frame.ErrAlone
+	case err != nil:
+		s.logFailure(r, err)
+		status = protocol.StatusOf(dfs.CodeOf(err))
+	case route.Mutates():
+		status = http.StatusCreated
+	}
+	s.metrics.answered(route.Pattern, status, took)
+	return err
+}

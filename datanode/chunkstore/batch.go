@@ -1,0 +1,129 @@
+package chunkstore
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Small is a chunk in memory, with the checksum that its sender has announced.
+type Small struct {
+	ID     dfs.ChunkID
+	Data   []byte
+	CRC32C dfs.Checksum
+}
+
+// PutTogether stores small chunks on one disk with one wait. It says of each what Put would,
+// or ErrAlone when it is not simply new and sound, or that disk has no room. The data must
+// not be changed afterwards: a disk that hangs may still read it.
+func (s *Store) PutTogether(chunks []Small) []error {
+	errs := slices.Repeat([]error{ErrAlone}, len(chunks))
+	writes := make([]*segment.Write, len(chunks)) // nil for those that are left out
+	var size int64
+	for i, c := range chunks {
+		if n := int64(len(c.Data)); s.packs(n) && s.mayCreate(c.ID, n) == nil && dfs.ChecksumOf(c.Data) == c.CRC32C {
+			writes[i] = &segment.Write{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
+			size += segment.RecordSize(n)
+		}
+	}
+	disks := disk.Choose(s.disks, size)
+	if len(disks) == 0 {
+		return errs
+	}
+	claimed, release := s.claimNew(writes)
+	if len(claimed) == 0 {
+		return errs
+	}
+	v := s.volumes[disks[0].Index]
+	v.Expect(size)
+	last := claimed[len(claimed)-1] // writes end in their order
+	last.Done = func() { v.Expect(-size); release() }
+	task, err := v.segments.Write(claimed...)
+	if err != nil {
+		last.Done()
+		return errs
+	}
+	hangs := task.Wait(disk.WriteTimeout) != nil
+	for i, w := range writes {
+		switch {
+		case w == nil:
+		case hangs:
+			errs[i] = disk.Unanswered(w.ID)
+		case dfs.CodeOf(w.Err) != dfs.NoSpace:
+			errs[i] = w.Err
+		}
+	}
+	return errs
+}
+
+// claimNew claims the chunks that are neither held nor being changed, and sets the others to
+// nil. It waits for nobody, so two batches never wait for each other.
+func (s *Store) claimNew(writes []*segment.Write) (claimed []*segment.Write, release func()) {
+	claim := make(chan struct{})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, w := range writes {
+		if w == nil {
+			continue
+		}
+		if _, held := s.inventory.Get(w.ID); held || s.claims[w.ID] != nil {
+			writes[i] = nil
+			continue
+		}
+		s.claims[w.ID], claimed = claim, append(claimed, w)
+	}
+	return claimed, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, w := range claimed {
+			delete(s.claims, w.ID)
+		}
+		close(claim)
+	}
+}
+
+// ReadTogether returns the verified data of small chunks, or why OpenChunk fails, or ErrAlone
+// for a chunk that is not packed or has more than limit bytes. What is not in the page cache
+// it asks the disks for all at once.
+func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, errs []error) {
+	data, errs = make([][]byte, len(ids)), make([]error, len(ids))
+	buffer := s.buffers.Get().(*segment.Buffer)
+	defer s.buffers.Put(buffer)
+	var cold sync.WaitGroup
+	for i, id := range ids {
+		switch e, err := s.entry(id); {
+		case err != nil:
+			errs[i] = err
+		case !e.Packed() || e.Size > limit:
+			errs[i] = ErrAlone
+		case s.volumes[e.Volume].segments.ReadNow(e.Record(id), e.Segment, buffer) == nil:
+			s.volumes[e.Volume].ReadWell()
+			data[i] = bytes.Clone(buffer.Data(e.Size))
+		default:
+			cold.Go(func() { data[i], errs[i] = s.readCold(s.volumes[e.Volume], id, e.Size) })
+		}
+	}
+	cold.Wait()
+	return data, errs
+}
+
+func (s *Store) readCold(v *volume, id dfs.ChunkID, size uint32) ([]byte, error) {
+	v.coldReads <- struct{}{}
+	defer func() { <-v.coldReads }()
+	c, err := s.OpenChunk(id)
+	if err != nil {
+		return nil, err
+	}
+	defer c.discard()
+	if len(c.data) != int(size) { // it was put anew meanwhile
+		return nil, ErrAlone
+	}
+	return bytes.Clone(c.data), nil
+}
+
+// maxColdReads is how many reads of batches wait for one disk. Each takes a thread and a buffer.
+const maxColdReads = 64

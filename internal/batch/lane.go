@@ -1,0 +1,93 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/frame"
+)
+
+const (
+	lanePatience = 20 * time.Millisecond
+	// laneRest is how long a server gets no batches after it has refused one as a whole. One
+	// of an earlier version refuses all.
+	laneRest = time.Second
+)
+
+// Crew owns the goroutines of some lanes.
+type Crew struct {
+	Workers
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+// NewCrew returns a Crew, which has to be closed.
+func NewCrew() *Crew {
+	c := new(Crew)
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// Context ends with Close.
+func (c *Crew) Context() context.Context { return c.ctx }
+
+// Close cuts off the batches that are under way, and waits for their goroutines.
+func (c *Crew) Close() {
+	c.cancel()
+	c.Workers.Close()
+}
+
+// Lane sends questions of one kind to one server, one batch at a time.
+type Lane[Q, A any] struct {
+	queue   Batcher[Q, frame.Outcome[A]]
+	send    func(context.Context, []Q) []frame.Outcome[A]
+	refused atomic.Pointer[time.Time]
+}
+
+// NewLane makes a Lane. Send makes one request, in bounded time, and returns an outcome for
+// each question, or nil when the server has refused the batch and done nothing.
+func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Outcome[A]) *Lane[Q, A] {
+	l := &Lane[Q, A]{send: send}
+	l.queue = Batcher[Q, frame.Outcome[A]]{
+		Start: crew.Start, Limit: 1, Patience: lanePatience, Yield: true,
+		Fit:   func(waiting []Q) int { return min(len(waiting), frame.MaxItems) },
+		Carry: func(questions []Q) []frame.Outcome[A] { return l.Carry(crew.ctx, questions) },
+	}
+	return l
+}
+
+// Carry sends 1 to frame.MaxItems questions at once, past the queue.
+func (l *Lane[Q, A]) Carry(ctx context.Context, questions []Q) []frame.Outcome[A] {
+	if at := l.refused.Load(); at == nil || time.Since(*at) > laneRest {
+		if outcomes := l.send(ctx, questions); outcomes != nil {
+			return outcomes
+		}
+		l.refused.Store(new(time.Now()))
+	}
+	return frame.Failed[A](len(questions), frame.ErrAlone)
+}
+
+// Submit queues a question, and returns the function that waits for its outcome. That fails
+// with frame.ErrAlone when nothing was done, and with the error of ctx when that has ended
+// while the question was under way; the lane may still read the question then.
+func (l *Lane[Q, A]) Submit(ctx context.Context, question Q) (wait func() (A, error)) {
+	pending := &l.queue.Submit(ctx, question)[0]
+	return func() (A, error) {
+		outcome, begun, err := pending.Wait(ctx)
+		if !begun {
+			err = frame.ErrAlone
+		}
+		return outcome.Answer, cmp.Or(err, outcome.Err)
+	}
+}
+
+// Ask is Submit for a caller who waits at once.
+func (l *Lane[Q, A]) Ask(ctx context.Context, question Q) (A, error) {
+	var outcome frame.Outcome[A]
+	if ctx.Err() == nil && l.queue.Directly(func() { outcome = l.Carry(ctx, []Q{question})[0] }) {
+		return outcome.Answer, outcome.Err
+	}
+	return l.Submit(ctx, question)()
+}

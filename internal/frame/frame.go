@@ -1,0 +1,135 @@
+package frame
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	// ContentType is that of a batch and of its answer.
+	ContentType = "application/x-dfs-batch"
+	// MaxItems is how many items a frame has at most.
+	MaxItems = 64
+	// MaxChunk is how many bytes a chunk in a frame has at most.
+	MaxChunk = 16 << 10
+
+	version    = 1
+	maxCode    = 64      // bytes
+	maxMessage = 2 << 10 // bytes
+	usualItem  = 256     // bytes, without the data of a chunk
+)
+
+// ErrAlone is the outcome of an item with which nothing was done. It has to be asked for
+// by its plain call.
+var ErrAlone = errors.New("this has to be asked for alone")
+
+// Outcome is what became of one item. Answer counts only when Err is nil.
+type Outcome[A any] struct {
+	Answer A
+	Err    error
+}
+
+// Failed returns count outcomes with the same error.
+func Failed[A any](count int, err error) []Outcome[A] {
+	return slices.Repeat([]Outcome[A]{{Err: err}}, count)
+}
+
+// Kind is a kind of batch, with questions Q and answers A.
+type Kind[Q, A any] struct {
+	Route    protocol.Route
+	Alone    protocol.Route // the plain call that an item stands for
+	question func(*Q, *codec.Coder)
+	answer   func(*A, *codec.Coder)
+}
+
+// Encode makes a frame of 1 to MaxItems questions.
+func (k *Kind[Q, A]) Encode(questions []Q) []byte { return encode(questions, k.question) }
+
+// Decode reads a frame of questions. The data of chunks is not copied. Errors: dfs.Invalid.
+func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(data, k.question) }
+
+// EncodeOutcomes makes the frame that answers a batch.
+func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte { return encode(outcomes, k.outcome) }
+
+// ReadOutcomes reads the answer to count questions, which has length bytes. Errors: those
+// of body, and dfs.Invalid.
+func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Outcome[A], error) {
+	if length < 0 || length > k.Route.Answer.Bytes {
+		return nil, dfs.Errorf(dfs.Invalid, "the answer to a batch needs a length of at most %d bytes", k.Route.Answer.Bytes)
+	}
+	data := make([]byte, length)
+	if _, err := io.ReadFull(body, data); err != nil {
+		return nil, err
+	}
+	outcomes, err := decode(data, k.outcome)
+	if err == nil && len(outcomes) != count {
+		return nil, dfs.Errorf(dfs.Invalid, "a batch of %d items was answered with %d outcomes", count, len(outcomes))
+	}
+	return outcomes, err
+}
+
+// The first byte of an outcome.
+const (
+	done uint8 = iota
+	refused
+	alone
+)
+
+func (k *Kind[Q, A]) outcome(o *Outcome[A], x *codec.Coder) {
+	state, refusal := done, protocol.ErrorBody{}
+	switch {
+	case errors.Is(o.Err, ErrAlone):
+		state = alone
+	case o.Err != nil:
+		state, refusal = refused, protocol.BodyOf(o.Err)
+		refusal.Message = strings.ToValidUTF8(refusal.Message[:min(len(refusal.Message), maxMessage)], "")
+	}
+	var read error
+	switch codec.UpTo(x, &state, uint64(alone)); state {
+	case done:
+		k.answer(&o.Answer, x)
+	case refused:
+		codec.Text(x, &refusal.Code, maxCode)
+		codec.Text(x, &refusal.Message, maxMessage)
+		refusal.Code = cmp.Or(refusal.Code, dfs.Internal) // the empty code means success
+		read = refusal.Err()
+	case alone:
+		read = ErrAlone
+	}
+	if x.Reads() {
+		o.Err = read
+	}
+}
+
+func encode[T any](items []T, code func(*T, *codec.Coder)) []byte {
+	size := usualItem * len(items)
+	for i := range items {
+		switch item := any(&items[i]).(type) {
+		case *Chunk:
+			size += len(item.Data)
+		case *Outcome[[]byte]:
+			size += len(item.Answer)
+		}
+	}
+	x := codec.Writer(append(make([]byte, 0, size), version))
+	codec.ListUpTo(x, &items, MaxItems, code)
+	return x.Bytes()
+}
+
+func decode[T any](data []byte, code func(*T, *codec.Coder)) (items []T, err error) {
+	if len(data) == 0 || data[0] != version {
+		return nil, dfs.Errorf(dfs.Invalid, "this is no batch of version %d; docs/http-api.md describes the format", version)
+	}
+	x := codec.Reader(data[1:])
+	if codec.ListUpTo(x, &items, MaxItems, code); !x.Done() || len(items) == 0 {
+		return nil, dfs.Errorf(dfs.Invalid, "the batch is damaged, or does not have 1 to %d items; docs/http-api.md describes the format", MaxItems)
+	}
+	return items, nil
+}

@@ -1,0 +1,168 @@
+package frame
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// The kinds of batches.
+var (
+	// IDs asks the leader for chunks for small files to come. A question is the replication,
+	// 0 for the default.
+	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.CreateFile, codeReplication, (*Reserved).code}
+	// Chunks stores chunks on a DataNode. An answer says what it holds durably.
+	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo}
+	// Put makes files whose chunks are stored.
+	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply}
+	// Get asks for the chunks of files, by their paths.
+	Get = Kind[string, protocol.File]{protocol.BatchGet, protocol.GetFile, codePath, codeLayout}
+	// Read fetches whole chunks from a DataNode.
+	Read = Kind[Wanted, []byte]{protocol.BatchRead, protocol.GetChunk, (*Wanted).code, codeData}
+	// Stat asks what stands at paths.
+	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry}
+)
+
+const (
+	// MaxLocated is how many chunks a file in the answer to Get has at most.
+	MaxLocated = 64
+	// MaxLocations is on how many DataNodes such a chunk lies at most.
+	MaxLocations = 2 * dfs.MaxReplication
+	// ReservedLife is for how long a client may begin to store a Reserved chunk. After that
+	// the leader might choose other DataNodes.
+	ReservedLife = time.Second
+
+	maxWord = 128 // bytes of a ticket, a proof, a claim or a type
+)
+
+// Reserved is a chunk of a pool that was handed out before its file is known.
+type Reserved struct {
+	protocol.AllocatedChunk
+	Pool        dfs.UploadID
+	Claim       string
+	Replication int
+}
+
+func (r *Reserved) code(x *codec.Coder) {
+	x.ChunkID(&r.ID)
+	codec.ListUpTo(x, &r.Targets, dfs.MaxReplication, codeTarget)
+	x.UploadID(&r.Pool)
+	codec.Text(x, &r.Claim, maxWord)
+	codeReplication(&r.Replication, x)
+}
+
+// Wanted names a chunk to a DataNode.
+type Wanted struct {
+	ID    dfs.ChunkID
+	Proof string // of ticket.Prove; "" in an open cluster
+}
+
+func (w *Wanted) code(x *codec.Coder) {
+	x.ChunkID(&w.ID)
+	codec.Text(x, &w.Proof, maxWord)
+}
+
+// Chunk is a chunk to be stored.
+type Chunk struct {
+	Wanted
+	CRC32C dfs.Checksum
+	Data   []byte
+}
+
+func (c *Chunk) code(x *codec.Coder) {
+	c.Wanted.code(x)
+	x.Uint32((*uint32)(&c.CRC32C))
+	codeData(&c.Data, x)
+}
+
+// File is a file to be made. PUT /files with the same ID and the same fields, as
+// encoding/json writes them, is the same request, and is carried out once.
+type File struct {
+	RequestID dfs.RequestID
+	protocol.PutRequest
+}
+
+func (f *File) code(x *codec.Coder) {
+	x.RequestID(&f.RequestID)
+	codePath(&f.Path, x)
+	codec.Optional(x, &f.Replication, (*codec.Coder).Small)
+	codec.Optional(x, &f.ChunkSize, (*codec.Coder).Int)
+	x.Bool(&f.Overwrite)
+	x.UploadID(&f.Pool)
+	x.Uint(&f.Base)
+	codec.Text(x, &f.Claim, maxWord)
+	codec.Optional(x, &f.Chunk, func(x *codec.Coder, c *protocol.CommittedChunk) {
+		x.ChunkID(&c.ID)
+		x.Int(&c.Size)
+		x.Uint32((*uint32)(&c.CRC32C))
+		codec.ListUpTo(x, &c.Nodes, dfs.MaxReplication, func(id *dfs.NodeID, x *codec.Coder) { x.NodeID(id) })
+		if x.Reads() && c.ID == 0 { // it would spoil a question to a DataNode that others share
+			x.Fail()
+		}
+	})
+}
+
+func codeReplication(v *int, x *codec.Coder) { codec.UpTo(x, v, dfs.MaxReplication) }
+
+func codePath(v *string, x *codec.Coder) { codec.Text(x, v, dfs.MaxPathLength) }
+
+func codeData(v *[]byte, x *codec.Coder) {
+	if x.Raw(v); x.Reads() && len(*v) > MaxChunk {
+		x.Fail()
+	}
+}
+
+func codeTime(v *time.Time, x *codec.Coder) {
+	milliseconds := v.UnixMilli()
+	if x.Int(&milliseconds); x.Reads() {
+		*v = time.UnixMilli(milliseconds).UTC()
+	}
+}
+
+func codeTarget(t *protocol.Target, x *codec.Coder) {
+	x.NodeID(&t.ID)
+	codec.Text(x, &t.URL, dfs.MaxURLLength)
+	codec.Text(x, &t.Ticket, maxWord)
+}
+
+func codeChunkInfo(c *protocol.ChunkInfo, x *codec.Coder) {
+	x.ChunkID(&c.ID)
+	x.Int(&c.Size)
+	x.Uint32((*uint32)(&c.CRC32C))
+}
+
+func codePutReply(r *protocol.PutReply, x *codec.Coder) {
+	codePath(&r.Path, x)
+	x.Int(&r.Size)
+	codeReplication(&r.Replication, x)
+}
+
+func codeLayout(f *protocol.File, x *codec.Coder) {
+	codePath(&f.Path, x)
+	codec.Text(x, &f.Type, maxWord)
+	x.Int(&f.Size)
+	codeTime(&f.MTime, x)
+	x.Uint(&f.Inode)
+	codeReplication(&f.Replication, x)
+	x.Int(&f.ChunkSize)
+	codec.ListUpTo(x, &f.Chunks, MaxLocated, func(c *protocol.LocatedChunk, x *codec.Coder) {
+		x.ChunkID(&c.ID)
+		x.Int(&c.Size)
+		x.Uint32((*uint32)(&c.CRC32C))
+		codec.ListUpTo(x, &c.Locations, MaxLocations, codeTarget)
+	})
+}
+
+func codeEntry(e *protocol.Entry, x *codec.Coder) {
+	codePath(&e.Path, x)
+	codec.Text(x, &e.Type, maxWord)
+	x.Int(&e.Size)
+	codeTime(&e.MTime, x)
+	x.Uint(&e.Inode)
+	codeReplication(&e.Replication, x)
+	x.Int(&e.ChunkSize)
+	x.Small(&e.Chunks)
+	codec.Text(x, &e.Name, dfs.MaxNameLength)
+}

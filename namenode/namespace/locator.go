@@ -1,0 +1,90 @@
+package namespace
+
+import (
+	"cmp"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/ticket"
+	"github.com/dfs-go/dfs-go/namenode/calls"
+)
+
+// locator turns node numbers into addresses.
+type locator struct {
+	nodes map[fsm.NodeNum]fsm.Node
+	lot   uint64 // drawn for each call or batch
+}
+
+func newLocator(nodes []fsm.Node) locator {
+	l := locator{make(map[fsm.NodeNum]fsm.Node, len(nodes)), rand.Uint64()}
+	for _, node := range nodes {
+		l.nodes[node.Num] = node
+	}
+	return l
+}
+
+// byLot returns DataNodes in the order that a lot gives them. Two nodes have the same order
+// whichever others are with them (rendezvous hashing: Thaler and Ravishankar, 1996).
+func byLot(nums []fsm.NodeNum, lot uint64) []fsm.NodeNum {
+	rank := func(num fsm.NodeNum) uint64 {
+		const odd = 0x9e3779b97f4a7c15
+		high, low := bits.Mul64((lot+1)*odd, (uint64(num)+1)*odd)
+		return (high ^ low) * odd
+	}
+	nums = slices.Clone(nums)
+	slices.SortFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(rank(a), rank(b)) })
+	return nums
+}
+
+// replicas returns where a chunk can be read: live nodes, then suspect ones. Nodes that are
+// down are left out.
+func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
+	targets := make([]protocol.Target, 0, len(nums))
+	live := 0
+	for _, num := range nums {
+		switch node := l.nodes[num]; {
+		case node.Liveness == fsm.Down || node.URL == "":
+		case node.Liveness == fsm.Up:
+			targets = slices.Insert(targets, live, protocol.Target{ID: node.ID, URL: node.URL})
+			live++
+		default:
+			targets = append(targets, protocol.Target{ID: node.ID, URL: node.URL})
+		}
+	}
+	return targets
+}
+
+// file says of a file where its chunks can be read.
+func (l locator) file(c *calls.Call, file *fsm.File) protocol.File {
+	answer := describeFile(c, &file.Entry)
+	for i := range file.Contents {
+		answer.Chunks = append(answer.Chunks, l.chunk(file, i, c.Tickets))
+	}
+	return answer
+}
+
+// chunk says where a chunk of a file can be read. Readers spread over the replicas by lot. The
+// small chunks of a batch share one, so that few requests fetch them.
+func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.LocatedChunk {
+	c, lot := &file.Contents[i], l.lot
+	if c.Size > frame.MaxChunk {
+		lot = rand.Uint64()
+	}
+	locations := tickets.Targets(l.replicas(byLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
+	return protocol.LocatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Locations: locations}
+}
+
+// targets returns where a chunk should be written, in pipeline order.
+func (l locator) targets(nums []fsm.NodeNum) []protocol.Target {
+	targets := make([]protocol.Target, 0, len(nums))
+	for _, num := range nums {
+		if node, ok := l.nodes[num]; ok {
+			targets = append(targets, protocol.Target{ID: node.ID, URL: node.URL})
+		}
+	}
+	return targets
+}
