@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"math"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
@@ -161,10 +162,19 @@ func (s *State) Orphaned() int64 {
 // GarbageAfter calls fn with the garbage of IDs above after, in order, until it
 // returns false.
 func (s *State) GarbageAfter(after dfs.ChunkID, fn func(Garbage) bool) {
+	s.OldGarbageAfter(after, math.MaxUint64, fn)
+}
+
+// OldGarbageAfter is GarbageAfter for what is garbage since the log index cutoff or longer.
+// To pass over the rest costs next to nothing.
+func (s *State) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbage) bool) {
 	if after == ^dfs.ChunkID(0) {
 		return
 	}
 	s.garbage.Ascend(after+1, func(id dfs.ChunkID, since uint64) bool {
+		if since > cutoff {
+			return true
+		}
 		// What is deleted for it had better be looked at twice.
 		if c, ok := s.chunks.Get(id); ok && s.unused(&c) {
 			return fn(Garbage{id, since, c.Replicas()})

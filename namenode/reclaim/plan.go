@@ -87,15 +87,13 @@ func (p *planner) goOn() bool {
 
 func (p *planner) lookAtGarbage(cursor *Cursor) {
 	through := true
-	p.state.GarbageAfter(cursor.garbage, func(g fsm.Garbage) bool {
+	p.state.OldGarbageAfter(cursor.garbage, p.cutoff, func(g fsm.Garbage) bool {
 		if through = p.goOn(); !through {
 			return false
 		}
 		cursor.garbage = g.ID
-		if g.Since <= p.cutoff {
-			for _, num := range g.Replicas {
-				p.delete(num, g.ID)
-			}
+		for _, num := range g.Replicas {
+			p.delete(num, g.ID)
 		}
 		return true
 	})
