@@ -31,6 +31,7 @@ type Config struct {
 	Insecure       bool // serve those without tickets too, wherever they are
 	AllowLinkLocal bool // dial link-local and metadata addresses
 
+	Cache Cache // "" means CacheFirst
 	// TrashKeep is how long a removed chunk stays in the trash; 0 removes it at once.
 	TrashKeep time.Duration
 
@@ -143,6 +144,8 @@ func (c Config) checkNumbers() error {
 		return dfs.Errorf(dfs.Invalid, "%d data directories are too many: at most %d are possible", len(c.DataDirs), chunkstore.MaxDirs)
 	case c.TrashKeep < 0:
 		return dfs.Errorf(dfs.Invalid, "keeping removed chunks for %s is not possible; 0 removes them at once", c.TrashKeep)
+	case !slices.Contains([]Cache{"", CacheFirst, CacheAll, CacheNone}, c.Cache):
+		return dfs.Errorf(dfs.Invalid, "-cache %.40q is not known: choose first, all or none", c.Cache)
 	case c.Reserve < 0:
 		return dfs.Errorf(dfs.Invalid, "a reserve of %d bytes is not possible", c.Reserve)
 	case c.HeartbeatInterval < shortestInterval || c.HeartbeatInterval > longestInterval:

@@ -251,6 +251,7 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.NodeID) {
 	x.SetBodies(func() io.ReadCloser { return t.tail.follow(x.Context(), x.Guard, limit) }, t.up.size)
 	x.Header.Set(protocol.HeaderChecksum, t.up.crc.String())
+	x.Header.Set(protocol.HeaderForwarded, "1")
 	if signatures := ticket.Behind(t.up.signatures, len(t.up.pipeline)-len(behind)); signatures != "" {
 		x.Header.Set(protocol.HeaderGrant, signatures)
 	}

@@ -145,7 +145,11 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (outcome, er
 	if _, err := writer.Commit(up.crc); err != nil {
 		return outcome{}, err
 	}
-	return down.wait(), nil
+	below := down.wait() // the next node gets its bytes from the cache
+	if up.size >= dfs.LargeChunk && !s.cache.keeps(r.Header.Get(protocol.HeaderForwarded) == "") {
+		writer.Uncache()
+	}
+	return below, nil
 }
 
 // putSmall takes a chunk into memory first. What it writes and what it passes on

@@ -40,6 +40,7 @@ const (
 type server struct {
 	id        dfs.NodeID
 	limits    Limits
+	cache     Cache
 	store     *chunkstore.Store
 	gate      *gate
 	standing  *standing
@@ -86,7 +87,7 @@ type endpoint struct {
 func newServer(n node, gate *gate, forward *forwarder, upkeep caretaker) *server {
 	limits := n.config.Limits
 	s := &server{
-		id: n.config.ID, limits: limits, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
+		id: n.config.ID, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
 		forward: forward, upkeep: upkeep, metrics: n.metrics, log: n.log.Named("http"),
 		nonce:         max(1, rand.Uint64()),
 		desk:          reach.NewDesk(&reach.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),

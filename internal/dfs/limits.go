@@ -12,6 +12,7 @@ const (
 
 	DefaultChunkSize = 4 << 20  // bytes
 	MinChunkSize     = 1 << 10  // bytes
+	LargeChunk       = 1 << 20  // bytes from which on only one new replica stays in the page cache
 	MaxChunkSize     = 64 << 20 // bytes
 	BlockSize        = 64 << 10 // bytes that have a checksum of their own
 

@@ -151,6 +151,7 @@ const (
 	HeaderNodeID        = "X-Dfs-Node-Id"       // both ways, to DataNodes: who is meant, who answers
 	HeaderChecksum      = "X-Dfs-Crc32c"        // of a whole chunk: required with PUT, sent with GET
 	HeaderPipeline      = "X-Dfs-Pipeline"      // node IDs, comma separated, to forward a PUT to, in order
+	HeaderForwarded     = "X-Dfs-Forwarded"     // "1" with a PUT that another DataNode passes on
 	HeaderWantBlocks    = "X-Dfs-Want-Blocks"   // "1" with GET of a chunk asks for HeaderBlocks
 	HeaderBlocks        = "X-Dfs-Block-Crc32c"  // of each block of a chunk, as FormatBlocks writes it
 	HeaderGrant         = "X-Dfs-Grant"         // to DataNodes: a ticket, or signatures made with tickets

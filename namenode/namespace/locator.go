@@ -5,13 +5,18 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/ticket"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 )
+
+// cachedAge is for how long a new file is taken to be in the page cache.
+const cachedAge = 10 * time.Minute
 
 // locator turns node numbers into addresses.
 type locator struct {
@@ -68,10 +73,14 @@ func (l locator) file(c *calls.Call, file *fsm.File) protocol.File {
 }
 
 // chunk says where a chunk of a file can be read. Readers spread over the replicas by lot. The
-// small chunks of a batch share one, so that few requests fetch them.
+// small chunks of a batch share one, so that few requests fetch them. A large chunk of a new
+// file is read where its pipeline began: only that DataNode has kept it in memory.
 func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.LocatedChunk {
 	c, lot := &file.Contents[i], l.lot
-	if c.Size > frame.MaxChunk {
+	switch {
+	case c.Size >= dfs.LargeChunk && time.Since(file.MTime) < cachedAge:
+		lot = uint64(c.ID)
+	case c.Size > frame.MaxChunk:
 		lot = rand.Uint64()
 	}
 	locations := tickets.Targets(l.replicas(byLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
@@ -79,7 +88,8 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 }
 
 // targets returns where a chunk should be written, in pipeline order.
-func (l locator) targets(nums []fsm.NodeNum) []protocol.Target {
+func (l locator) targets(id dfs.ChunkID, nums []fsm.NodeNum) []protocol.Target {
+	nums = byLot(nums, uint64(id))
 	targets := make([]protocol.Target, 0, len(nums))
 	for _, num := range nums {
 		if node, ok := l.nodes[num]; ok {

@@ -167,7 +167,7 @@ func (n *Namespace) describe(c *calls.Call, upload *fsm.Upload, nodes []fsm.Node
 		Chunks: make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
 	}
 	for _, a := range upload.Allocated {
-		targets := c.Tickets.Targets(locate.targets(a.Targets), ticket.Scope{Operation: ticket.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
+		targets := c.Tickets.Targets(locate.targets(a.ID, a.Targets), ticket.Scope{Operation: ticket.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
 		answer.Chunks = append(answer.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
 	}
 	return answer

@@ -82,3 +82,12 @@ func DataEnd(f *os.File, size int64) int64 {
 	}
 	return size
 }
+
+// Uncache advises the kernel to drop the cached pages of a file that has been fsynced.
+func Uncache(path string) error {
+	f, err := OpenRegular(path, os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
+}

@@ -25,3 +25,6 @@ const badStructure = unix.EIO
 
 // DataEnd is where the last data of a file ends, if that can be told.
 func DataEnd(_ *os.File, size int64) int64 { return size }
+
+// Uncache does nothing where there is no posix_fadvise(2).
+func Uncache(string) error { return nil }

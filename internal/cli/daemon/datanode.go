@@ -57,6 +57,7 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	f.StringVar(&nameNodes, "namenode", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base `URLs` of NameNodes, comma separated; $"+arguments.NameNodesVariable)
 	f.StringVar(&dataDirs, "data-dir", "./data", "`directories` for the chunks, comma separated: one on each disk")
 	f.DurationVar(&config.TrashKeep, "trash-keep", datanode.DefaultTrashKeep, "how long removed chunks stay in trash/ of their directory, unless the room is needed; 0 removes them at once")
+	f.StringVar((*string)(&config.Cache), "cache", string(datanode.CacheFirst), "`which` large chunks stay in the page cache after an upload: first (one replica in the cluster), all or none")
 	f.StringVar(&config.Rack, "rack", "", "`name` of what it shares with other DataNodes that may fail together")
 	f.Var(&reserve, "reserve", "`size` of each disk to leave free, like 10GiB (default: 128 MiB or 1 % of it, whichever is more)")
 	f.DurationVar(&config.HeartbeatInterval, "heartbeat", 2*time.Second, "how often to report, until a NameNode asks for another interval")
