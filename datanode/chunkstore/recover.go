@@ -3,6 +3,7 @@ package chunkstore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io/fs"
 	"slices"
 	"time"
@@ -47,7 +48,10 @@ type found struct {
 // compare orders chunks by their IDs, and those of one ID by their volumes; on
 // one volume the newest record comes first.
 func (f found) compare(other found) int {
-	return cmp.Or(cmp.Compare(f.id, other.id), cmp.Compare(f.Volume, other.Volume),
+	if f.id != other.id { // nearly always, and millions of times
+		return cmp.Compare(f.id, other.id)
+	}
+	return cmp.Or(cmp.Compare(f.Volume, other.Volume),
 		cmp.Compare(other.Segment, f.Segment), cmp.Compare(other.At, f.At))
 }
 
@@ -214,4 +218,24 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 		return content, disk.Unreadable(v.Dir, fs.ErrPermission)
 	}
 	return content, nil
+}
+
+// saveInventories spares the next start from opening every chunk file. A disk that has failed
+// gets no inventory: its files had better be examined.
+func (s *Store) saveInventories() {
+	outcomes := s.onEach("write the inventory", func(v *volume) error {
+		if v.Failure() != nil {
+			return nil
+		}
+		return v.files.SaveInventory(func(yield func(Info) bool) {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.inventory.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
+				return e.Packed() || e.Volume != v.Index || yield(e.Info(id))
+			})
+		})
+	})
+	if err := errors.Join(outcomes...); err != nil {
+		s.log.Warn("an inventory could not be written, so the next start takes longer", "error", err)
+	}
 }

@@ -144,9 +144,13 @@ func (c Config) check() error {
 func (s *Store) Close() error {
 	s.stop()
 	s.mu.Lock()
+	ready := s.unready == nil
 	s.unready = disk.ErrClosed()
 	s.mu.Unlock()
 	s.loading.Wait()
+	if ready {
+		s.saveInventories()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), disk.HangTimeout)
 	defer cancel()
 	var err error

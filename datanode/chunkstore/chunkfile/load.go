@@ -1,13 +1,16 @@
 package chunkfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"golang.org/x/sync/errgroup"
 )
 
 // readers is how many directories are examined at once. It is more than a processor
@@ -22,21 +25,24 @@ type Content struct {
 }
 
 // Load finds out what there is, directory by directory, from the files' names and
-// footers. Their data is not read: that would take hours. Moved is called whenever the disk has answered.
+// footers. Their data is not read: that would take hours. A file that the inventory of a clean
+// end lists is not opened. Moved is called whenever the disk has answered.
 func (c *Files) Load(ctx context.Context, moved func()) ([]Content, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
+	known := c.takeInventory()
 	shards := make([]Content, ShardCount)
 	for shard := range ShardCount {
 		group.Go(func() (err error) {
-			shards[shard], err = c.examineShard(ctx, shard, moved)
+			shards[shard], err = c.examineShard(ctx, shard, known[shard], moved)
+			known[shard] = nil // there may be millions
 			return err
 		})
 	}
 	return shards, group.Wait()
 }
 
-func (c *Files) examineShard(ctx context.Context, shard int, moved func()) (Content, error) {
+func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved func()) (Content, error) {
 	var content Content
 	moved()
 	entries, err := disk.ReadDir(c.shardDir(shard))
@@ -58,6 +64,11 @@ func (c *Files) examineShard(ctx context.Context, shard int, moved func()) (Cont
 		id, err := dfs.ParseChunkID(e.Name())
 		if err != nil || shardOf(id) != shard {
 			c.disk.Log.Warn("this is not a chunk and is left alone", "path", filepath.Join(c.shardDir(shard), e.Name()))
+			continue
+		}
+		at, listed := slices.BinarySearchFunc(known, id, func(info Info, id dfs.ChunkID) int { return cmp.Compare(info.ID, id) })
+		if listed && e.Type().IsRegular() {
+			content.Held = append(content.Held, known[at])
 			continue
 		}
 		moved()

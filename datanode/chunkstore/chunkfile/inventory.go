@@ -1,0 +1,108 @@
+package chunkfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	inventoryMagic = "DFSINV\x00\x01"
+	inventoryHead  = 16 // bytes: the magic and the incarnation
+	inventoryEntry = 16 // bytes: ID, size, CRC-32C
+
+	// MinInventory is for how many files an inventory is written at least. Fewer are examined
+	// in a moment, and that also finds those that were damaged meanwhile.
+	MinInventory = 1000
+	maxInventory = 1 << 25 // files; 128 TiB of usual chunks
+)
+
+// InventoryPath is where the list of the files lies between a clean end and the next start.
+func (c *Files) InventoryPath() string { return filepath.Join(c.disk.Dir, "inventory") }
+
+// SaveInventory writes down the files that are held, given in the order of their IDs, so that
+// the next Load need not open them. It fails like the disk.
+func (c *Files) SaveInventory(held iter.Seq[Info]) error {
+	data := binary.LittleEndian.AppendUint64([]byte(inventoryMagic), c.Incarnation)
+	for info := range held {
+		data = binary.LittleEndian.AppendUint64(data, uint64(info.ID))
+		data = binary.LittleEndian.AppendUint32(data, uint32(info.Size))
+		data = binary.LittleEndian.AppendUint32(data, uint32(info.CRC32C))
+	}
+	if count := (len(data) - inventoryHead) / inventoryEntry; count < MinInventory || count > maxInventory {
+		return nil
+	}
+	return c.disk.WriteFile(c.InventoryPath(), binary.LittleEndian.AppendUint32(data, uint32(dfs.ChecksumOf(data))))
+}
+
+// takeInventory returns what the last process held, by shard and in order, and removes the
+// inventory durably, so that a crash leaves none. On any doubt it returns nothing.
+func (c *Files) takeInventory() (known [ShardCount][]Info) {
+	if _, err := os.Lstat(c.InventoryPath()); disk.IsMissing(err) {
+		return known
+	}
+	data, err := c.readInventory()
+	if err = errors.Join(err, c.disk.Remove(c.InventoryPath()), c.disk.SyncDir(c.disk.Dir)); err == nil {
+		known, err = decodeInventory(data, c.Incarnation-1)
+	}
+	if err != nil {
+		c.disk.Log.Warn("the inventory is not used, so all chunk files are examined", "why", err)
+		return [ShardCount][]Info{}
+	}
+	return known
+}
+
+func (c *Files) readInventory() ([]byte, error) {
+	f, err := c.disk.Open(c.InventoryPath())
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // only read from
+	stat, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if stat.Size() > inventoryHead+maxInventory*inventoryEntry+checksumSize {
+		return nil, disk.Damage("it is longer than any can be")
+	}
+	data := make([]byte, stat.Size())
+	return data, c.disk.ReadWhole(f, data, 0)
+}
+
+// decodeInventory reads an inventory that a certain incarnation must have written. An older one
+// may have been left by a version that knows no inventories, or come back with a backup.
+func decodeInventory(data []byte, incarnation uint64) (known [ShardCount][]Info, err error) {
+	little, end := binary.LittleEndian, len(data)-checksumSize
+	switch {
+	case end < inventoryHead || (end-inventoryHead)%inventoryEntry != 0 || !bytes.HasPrefix(data, []byte(inventoryMagic)):
+		return known, disk.Damage("it is no inventory that this version can read")
+	case uint32(dfs.ChecksumOf(data[:end])) != little.Uint32(data[end:]):
+		return known, disk.Damage("its checksum is wrong")
+	case little.Uint64(data[len(inventoryMagic):]) != incarnation:
+		return known, disk.Damage("it is not of the last run")
+	}
+	entries := slices.Chunk(data[inventoryHead:end], inventoryEntry)
+	var counts [ShardCount]int
+	for entry := range entries {
+		counts[shardOf(dfs.ChunkID(little.Uint64(entry)))]++
+	}
+	for shard, count := range counts {
+		known[shard] = make([]Info, 0, count)
+	}
+	var last dfs.ChunkID
+	for entry := range entries {
+		info := Info{dfs.ChunkID(little.Uint64(entry)), int64(little.Uint32(entry[8:])), dfs.Checksum(little.Uint32(entry[12:]))}
+		if info.ID <= last || info.Size < 1 || info.Size > dfs.MaxChunkSize {
+			return known, disk.Damagef("what it says of chunk %s is not possible", info.ID)
+		}
+		last, known[shardOf(info.ID)] = info.ID, append(known[shardOf(info.ID)], info)
+	}
+	return known, nil
+}
