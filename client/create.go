@@ -43,7 +43,7 @@ func (c *Client) Create(ctx context.Context, name string, options UploadOptions)
 	go func() {
 		defer close(w.ended)
 		defer w.cancel()
-		w.result, w.err = c.upload(ctx, path, source, options)
+		w.result, w.err = c.upload(ctx, path, source, options, nil)
 		w.err = outcome(w.err)
 		if w.err != nil {
 			_ = source.CloseWithError(w.err) // never fails

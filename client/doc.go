@@ -14,7 +14,8 @@
 //
 // Paths are like /backup/db.tar; the leading slash may be missing. Client.Create
 // takes what is written, Client.FS is for all that reads an fs.FS, and package
-// admin for those who run the cluster.
+// admin for those who run the cluster. Client.UploadMany and Client.DownloadMany are the
+// fast way for many files.
 //
 // Metadata calls last at most Config.Timeout each, retries included. Transfers
 // last as long as they make progress; end their context to stop them. Errors
@@ -32,4 +33,5 @@
 // opened), stream.go (its pieces, fetched ahead), fetch.go (one piece, from
 // whichever replica is good) and piece.go (how it is verified). datanode.go is the
 // HTTP spoken with DataNodes, report.go how they learn of replicas that look bad.
+// batches.go and stock.go let small files share requests, and many.go keeps them full.
 package client

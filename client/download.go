@@ -82,6 +82,11 @@ func writeOut(ctx context.Context, w io.Writer, data []byte) error {
 	if err == nil && n < len(data) {
 		err = io.ErrShortWrite
 	}
+	return unwritable(err)
+}
+
+// unwritable is the error of an output, nil for nil.
+func unwritable(err error) error {
 	if coded := (*dfs.Error)(nil); errors.As(err, &coded) {
 		return err // the output says itself what is wrong
 	}

@@ -59,11 +59,12 @@ func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options U
 	if err != nil {
 		return UploadResult{}, outcome(err)
 	}
-	result, err := c.upload(ctx, path, r, options)
+	result, err := c.upload(ctx, path, r, options, nil)
 	return result, outcome(err)
 }
 
-func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions) (UploadResult, error) {
+// upload takes one of the turns for a file that is not small.
+func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large turns) (UploadResult, error) {
 	if err := fitChunkSize(&options); err != nil {
 		return UploadResult{}, notStored(ctx, path, err)
 	}
@@ -84,6 +85,10 @@ func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options
 			options.Size = -1 // nothing was said of it
 		}
 	}
+	if err := large.take(ctx); err != nil {
+		return UploadResult{}, notStored(ctx, path, err)
+	}
+	defer large.give()
 	u := c.newUpload(path, options)
 	if err := u.begin(ctx, options, false); err != nil {
 		return UploadResult{}, notStored(ctx, path, err)

@@ -35,6 +35,11 @@ var importRules = []importRule{
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},
 	{
+		of: []string{"internal/codec", "internal/frame"}, only: []string{"internal/codec", "internal/dfs", "internal/protocol"}, stdlib: true,
+		nor:     []string{"net/...", "os/..."},
+		instead: "a format is bytes and fields: let its user send and store them",
+	},
+	{
 		of: []string{"fsm/document"}, only: []string{"internal/dfs"}, stdlib: true,
 		instead: "a document is JSON and a checksum: what its records mean belongs to fsm",
 	},
@@ -151,7 +156,7 @@ var importRules = []importRule{
 		instead: "a command is a few lines that call internal/cli: put the code there",
 	},
 	{
-		of: []string{"internal/leader"}, only: []string{"internal/credential", "internal/dfs", "internal/peer", "internal/protocol"},
+		of: []string{"internal/leader"}, only: []string{"internal/batch", "internal/credential", "internal/dfs", "internal/frame", "internal/peer", "internal/protocol"},
 		instead: "internal/leader knows how to reach the leader, not what for: let the caller tell it",
 	},
 	{

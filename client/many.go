@@ -1,0 +1,155 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"iter"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/stack"
+)
+
+const (
+	manyFiles = 2 * frame.MaxItems // under way at once: one batch fills while another travels
+	manyLarge = 4                  // of those, that are not small
+)
+
+// UploadItem is one file for UploadMany.
+type UploadItem struct {
+	Path string
+	// Open is called when it is the file's turn. What it returns is closed afterwards.
+	Open    func() (io.ReadCloser, error)
+	Options UploadOptions
+}
+
+// DownloadItem is one file for DownloadMany.
+type DownloadItem struct {
+	Path string
+	// Create is called when the file has been found. What it returns is closed afterwards, also
+	// when the download fails half way, and a failure of Close is one of the file.
+	Create func(Entry) (io.WriteCloser, error)
+}
+
+// UploadMany stores many files, each as Upload does. It keeps 128 under way, which fills the
+// batches in which small files travel; only four of them are larger than 64 KiB, so memory
+// stays that of four uploads and 8 MiB.
+//
+// It works while its result is ranged over, and yields each item once, in the order in which
+// they end, with the Path of the item in the result. A file that fails stops no other. When ctx
+// ends, no more items are taken, and the last thing yielded is an error with an empty Path.
+// To leave the loop interrupts the files under way, of which each is stored wholly or not at all.
+func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) iter.Seq2[UploadResult, error] {
+	large := make(turns, manyLarge)
+	return many(ctx, items, func(ctx context.Context, item UploadItem) (UploadResult, error) {
+		result, err := c.uploadItem(ctx, item, large)
+		result.Path = item.Path
+		return result, err
+	})
+}
+
+func (c *Client) uploadItem(ctx context.Context, item UploadItem, large turns) (UploadResult, error) {
+	path, err := dfs.ParsePath(item.Path)
+	if err != nil {
+		return UploadResult{}, err
+	}
+	source, err := item.Open()
+	if err != nil {
+		return UploadResult{}, unreadable(err)
+	}
+	defer source.Close() // only read from
+	return c.upload(ctx, path, source, item.Options, large)
+}
+
+// DownloadMany is to Download what UploadMany is to Upload.
+func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem]) iter.Seq2[Entry, error] {
+	large := make(turns, manyLarge)
+	return many(ctx, items, func(ctx context.Context, item DownloadItem) (Entry, error) {
+		entry, err := c.downloadItem(ctx, item, large)
+		entry.Path = item.Path
+		return entry, err
+	})
+}
+
+func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large turns) (Entry, error) {
+	v, err := c.open(ctx, item.Path)
+	if err == nil && v.file.Size > maxSmall {
+		v.close() // by its turn the file may be another, and the tickets old
+		if err := large.take(ctx); err != nil {
+			return Entry{}, v.interrupted(ctx, err)
+		}
+		defer large.give()
+		v, err = c.open(ctx, item.Path)
+	}
+	if err != nil {
+		return Entry{}, err
+	}
+	defer v.close()
+	entry := layoutOf(v.file).Entry()
+	w, err := item.Create(entry)
+	if err != nil {
+		return entry, unwritable(err)
+	}
+	err = v.writeTo(ctx, w, 0, v.file.Size, nil)
+	return entry, cmp.Or(err, unwritable(w.Close()))
+}
+
+// turns lets only so many go on at once. The nil turns lets all.
+type turns chan struct{}
+
+func (t turns) take(ctx context.Context) error {
+	if t == nil {
+		return nil
+	}
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (t turns) give() {
+	if t != nil {
+		<-t
+	}
+}
+
+// many does work for manyFiles items at once. Items are taken, and results yielded, on the
+// caller's goroutine.
+func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Context, I) (R, error)) iter.Seq2[R, error] {
+	return func(yield func(R, error) bool) {
+		var workers sync.WaitGroup
+		defer workers.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		ended, running := make(chan frame.Outcome[R], manyFiles), 0
+		downTo := func(most int) bool {
+			for ; running > most || len(ended) > 0; running-- {
+				if one := <-ended; !yield(one.Answer, outcome(one.Err)) {
+					return false
+				}
+			}
+			return true
+		}
+		for item := range items {
+			running++
+			workers.Go(func() {
+				stack.Grow()
+				result, err := work(ctx, item)
+				ended <- frame.Outcome[R]{Answer: result, Err: err}
+			})
+			if !downTo(manyFiles - 1) {
+				return
+			}
+			if ctx.Err() != nil {
+				break
+			}
+		}
+		if downTo(0) && ctx.Err() != nil {
+			yield(*new(R), outcome(interrupted(ctx, "the transfer was interrupted; further files were not begun")))
+		}
+	}
+}
