@@ -312,10 +312,10 @@ func TestCloseLetsTransfersFinish(t *testing.T) {
 	c := config(t, n, "dn1")
 	d := start(t, c)
 	ready(t, n, d)
-	data := content(1, 100_000) // too large to be packed: it has a temporary file
+	data := content(1, 200_000) // it has a temporary file when its first 128 KiB are there
 	conn := dial(t, d)
 	defer conn.Close()
-	if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\nX-DFS-CRC32C: %s\r\n\r\n%s", len(data), dfs.ChecksumOf(data), data[:10]); err != nil {
+	if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\nX-DFS-CRC32C: %s\r\n\r\n%s", len(data), dfs.ChecksumOf(data), data[:140_000]); err != nil {
 		t.Fatal(err)
 	}
 	idle := dial(t, d) // a connection that has asked for nothing holds nothing up
@@ -332,7 +332,7 @@ func TestCloseLetsTransfersFinish(t *testing.T) {
 		t.Fatal("closed while an upload was running")
 	default:
 	}
-	if _, err := conn.Write(data[10:]); err != nil {
+	if _, err := conn.Write(data[140_000:]); err != nil {
 		t.Fatal(err)
 	}
 	if a := readAnswer(t, conn); a.status != http.StatusCreated {
@@ -357,7 +357,7 @@ func TestCloseCutsOffWhatHangs(t *testing.T) {
 	ready(t, n, d)
 	conn := dial(t, d)
 	defer conn.Close()
-	if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\nX-DFS-CRC32C: 12345678\r\n\r\nsome"); err != nil {
+	if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: 200000\r\nX-DFS-CRC32C: 12345678\r\n\r\n%s", content(1, 140_000)); err != nil {
 		t.Fatal(err)
 	}
 	waitUntil(t, "the upload to have begun", func() bool { return tempFiles(t, c.DataDirs[0]) == 1 })
