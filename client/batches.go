@@ -81,6 +81,9 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 		return nil, x.Failure(err)
 	}
 	defer response.Body.Close()
+	if response.StatusCode == http.StatusTooManyRequests { // to ask for each alone would make it worse
+		return nil, refusalOf(response)
+	}
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != frame.ContentType {
 		return nil, nil
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,6 +76,7 @@ type Client struct {
 	puts   *leader.Batched[frame.File, protocol.PutReply]
 	gets   *leader.Batched[string, protocol.File]
 	stats  *leader.Batched[string, protocol.Entry]
+	lists  *leader.Batched[frame.Page, protocol.Listing]
 	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 }
 
@@ -120,6 +122,7 @@ func newClient(config Config) (*Client, error) {
 		puts:          leader.NewBatched(names, crew, &frame.Put),
 		gets:          leader.NewBatched(names, crew, &frame.Get),
 		stats:         leader.NewBatched(names, crew, &frame.Stat),
+		lists:         leader.NewBatched(names, crew, &frame.List),
 		sightings:     sightings,
 		notice:        config.Notice,
 		names:         names,
@@ -133,6 +136,11 @@ func newClient(config Config) (*Client, error) {
 		reportTimeout: defaultReportTimeout,
 		reportGrace:   defaultReportGrace,
 		log:           config.Logger.Named("client"),
+	}
+	for replication := range c.stocks {
+		c.stocks[replication] = stock{start: crew.Start, fetch: func(count int) []frame.Outcome[frame.Reserved] {
+			return c.ids.Carry(crew.Context(), slices.Repeat([]int{replication}, count))
+		}}
 	}
 	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics}
 	return c, nil

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"io/fs"
 	"iter"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
@@ -40,6 +42,7 @@ type DownloadItem struct {
 // It works while its result is ranged over, and yields each item once, in the order in which
 // they end, with the Path of the item in the result. A file that fails stops no other. When ctx
 // ends, no more items are taken, and the last thing yielded is an error with an empty Path.
+// Nothing is yielded while items blocks, so items must not wait for results.
 // To leave the loop interrupts the files under way, of which each is stored wholly or not at all.
 func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) iter.Seq2[UploadResult, error] {
 	large := make(turns, manyLarge)
@@ -59,8 +62,9 @@ func (c *Client) uploadItem(ctx context.Context, item UploadItem, large turns) (
 	if err != nil {
 		return UploadResult{}, unreadable(err)
 	}
-	defer source.Close() // only read from
-	return c.upload(ctx, path, source, item.Options, large)
+	lent := &lentStream{move: source.Read, close: source.Close}
+	defer lent.Close() // only read from
+	return c.upload(ctx, path, lent, item.Options, large)
 }
 
 // DownloadMany is to Download what UploadMany is to Upload.
@@ -92,8 +96,43 @@ func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large turn
 	if err != nil {
 		return entry, unwritable(err)
 	}
-	err = v.writeTo(ctx, w, 0, v.file.Size, nil)
-	return entry, cmp.Or(err, unwritable(w.Close()))
+	lent := &lentStream{move: w.Write, close: w.Close}
+	err = v.writeTo(ctx, lent, 0, v.file.Size, nil)
+	return entry, cmp.Or(err, unwritable(lent.Close()))
+}
+
+// lentStream is a source or an output that is never closed during a Read or Write: one that an
+// interrupted transfer has left behind closes the stream when it returns.
+type lentStream struct {
+	move  func([]byte) (int, error)
+	close func() error
+	state atomic.Uint32
+}
+
+// The bits of the state of a lentStream.
+const (
+	streamBusy = 1 << iota
+	streamClosed
+)
+
+func (s *lentStream) Read(p []byte) (int, error) {
+	if !s.state.CompareAndSwap(0, streamBusy) {
+		return 0, fs.ErrClosed
+	}
+	n, err := s.move(p)
+	if s.state.And(streamClosed)&streamClosed != 0 {
+		err = cmp.Or(err, s.close())
+	}
+	return n, err
+}
+
+func (s *lentStream) Write(p []byte) (int, error) { return s.Read(p) }
+
+func (s *lentStream) Close() error {
+	if s.state.Or(streamClosed) != 0 {
+		return nil
+	}
+	return s.close()
 }
 
 // turns lets only so many go on at once. The nil turns lets all.
@@ -149,7 +188,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 			}
 		}
 		if downTo(0) && ctx.Err() != nil {
-			yield(*new(R), outcome(interrupted(ctx, "the transfer was interrupted; further files were not begun")))
+			yield(*new(R), outcome(interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
 		}
 	}
 }

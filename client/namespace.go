@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -57,8 +58,7 @@ func (c *Client) List(ctx context.Context, name string) iter.Seq2[Entry, error] 
 		}
 		query := pathQuery(path)
 		for listing := (listing{}); ; {
-			var page protocol.Listing
-			err := c.call(ctx, protocol.List, leader.Call{Query: query, Out: &page})
+			page, err := ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: listing.cursor}, func() leader.Call { return leader.Call{Query: query} })
 			if err == nil {
 				err = listing.check(path, page)
 			}

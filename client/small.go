@@ -46,16 +46,16 @@ func (c *Client) readHead(ctx context.Context, r io.Reader, limit int64) (head, 
 // beginning; so what cannot be stored is refused in the same way.
 func (c *Client) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options UploadOptions) (result UploadResult, again bool, err error) {
 	options.Size = int64(len(data))
-	u := c.newUpload(path, options)
-	if len(data) > 0 && !u.fromStock(options) {
+	u, stock := c.newUpload(path, options), c.stockFor(options)
+	if len(data) > 0 && !u.fromStock(stock) {
 		if err := u.begin(ctx, options, true); err != nil {
 			return UploadResult{}, false, notStored(ctx, path, err)
 		}
 	}
 	if u.id == 0 {
 		result, again, err = u.put(ctx, data, options)
-		if again || len(u.nodes.failed()) > 0 {
-			c.dropStocks()
+		if stock != nil && len(data) > 0 {
+			stock.note(time.Now(), err == nil && len(u.nodes.failed()) == 0)
 		}
 		if !again {
 			return result, false, err

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -21,10 +20,13 @@ const (
 // stock is chunks that the leader has handed out ahead, for small files of one replication.
 // It grows with the demand and is refilled beside the work; nobody waits for it.
 type stock struct {
-	mu        sync.Mutex // guards all fields
+	start func(func()) bool // runs a function in the background
+	fetch func(count int) []frame.Outcome[frame.Reserved]
+
+	mu        sync.Mutex // guards what follows
 	chunks    []stocked  // the oldest first
-	demand    int        // chunks that were wanted since the last pause or waste, at most maxStock
-	wanted    time.Time  // when one was last
+	demand    int        // files that were stored since the last pause or waste, at most maxStock
+	stored    time.Time  // when one was last
 	refilling bool
 	drops     int
 }
@@ -34,22 +36,25 @@ type stocked struct {
 	until time.Time
 }
 
-// fromStock has the upload use a chunk in stock, and tells whether there was one. A file that
-// replaces another gets none: it has to learn what stands at its path.
-func (u *upload) fromStock(options UploadOptions) bool {
-	c, replication := u.c, 0
-	if options.Replication != nil {
-		if replication = *options.Replication; dfs.CheckReplication(replication) != nil {
-			return false
-		}
+// stockFor returns the stock for a file, or nil. One that replaces another has none: it has to
+// learn what stands at its path.
+func (c *Client) stockFor(options UploadOptions) *stock {
+	switch {
+	case options.Overwrite:
+	case options.Replication == nil:
+		return &c.stocks[0]
+	case dfs.CheckReplication(*options.Replication) == nil:
+		return &c.stocks[*options.Replication]
 	}
-	if options.Overwrite || options.ChunkSize != 0 {
+	return nil
+}
+
+// fromStock has the upload use a chunk in stock, and tells whether there was one.
+func (u *upload) fromStock(s *stock) bool {
+	if s == nil {
 		return false
 	}
-	s := &c.stocks[replication]
-	chunk, ok := s.take(time.Now(), c.crew.Start, func(count int) []frame.Outcome[frame.Reserved] {
-		return c.ids.Carry(c.crew.Context(), slices.Repeat([]int{replication}, count))
-	})
+	chunk, ok := s.take(time.Now())
 	if ok {
 		u.pool, u.claim, u.chunkSize = chunk.Pool, chunk.Claim, maxSmall
 		u.replication, u.minReplicas = chunk.Replication, max(1, dfs.MinReplicas(chunk.Replication))
@@ -58,24 +63,41 @@ func (u *upload) fromStock(options UploadOptions) bool {
 	return ok
 }
 
-// take returns a chunk if there is one. When half the stock is gone, it has start run fetch.
-func (s *stock) take(now time.Time, start func(func()) bool, fetch func(count int) []frame.Outcome[frame.Reserved]) (chunk frame.Reserved, ok bool) {
+func (s *stock) take(now time.Time) (chunk frame.Reserved, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.chunks) > 0 && now.After(s.chunks[0].until) {
 		s.chunks, s.demand = s.chunks[1:], s.demand/2
 	}
-	if now.Sub(s.wanted) > frame.ReservedLife/stockAfter {
-		s.demand = 0
-	}
-	s.wanted, s.demand = now, min(s.demand+1, maxStock)
 	if ok = len(s.chunks) > 0; ok {
 		chunk, s.chunks = s.chunks[0].Reserved, s.chunks[1:]
-	}
-	if count, drops := s.demand/2, s.drops; s.demand >= stockAfter && len(s.chunks) < count && !s.refilling {
-		s.refilling = start(func() { s.add(fetch(count), now, drops) })
+		s.refill(now)
 	}
 	return chunk, ok
+}
+
+// note is told whether a file was stored without trouble. Trouble drops the stock: the leader may
+// know better DataNodes by now, and can refuse the next file before its bytes are stored.
+func (s *stock) note(now time.Time, well bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !well {
+		s.chunks, s.demand = nil, 0
+		s.drops++
+		return
+	}
+	if now.Sub(s.stored) > frame.ReservedLife/stockAfter {
+		s.demand = 0
+	}
+	s.stored, s.demand = now, min(s.demand+1, maxStock)
+	s.refill(now)
+}
+
+// refill asks for more when half the stock is gone. The caller holds mu.
+func (s *stock) refill(now time.Time) {
+	if count, drops := s.demand/2, s.drops; s.demand >= stockAfter && len(s.chunks) < count && !s.refilling {
+		s.refilling = s.start(func() { s.add(s.fetch(count), now, drops) })
+	}
 }
 
 // add takes in the chunks that were asked for at a time, unless the stock was dropped since.
@@ -90,20 +112,5 @@ func (s *stock) add(outcomes []frame.Outcome[frame.Reserved], asked time.Time, d
 			return
 		}
 		s.chunks = append(s.chunks, stocked{outcome.Answer, asked.Add(frame.ReservedLife)})
-	}
-}
-
-func (s *stock) drop() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.chunks, s.demand = nil, 0
-	s.drops++
-}
-
-// dropStocks is called when a small file has met trouble. The next chunks in stock would
-// meet the same, and the leader may know better by now.
-func (c *Client) dropStocks() {
-	for i := range c.stocks {
-		c.stocks[i].drop()
 	}
 }

@@ -165,15 +165,15 @@ func (s *State) GarbageAfter(after dfs.ChunkID, fn func(Garbage) bool) {
 	s.OldGarbageAfter(after, math.MaxUint64, fn)
 }
 
-// OldGarbageAfter is GarbageAfter for what is garbage since the log index cutoff or longer.
-// To pass over the rest costs next to nothing.
+// OldGarbageAfter is GarbageAfter with Replicas only for what is garbage since the log index
+// cutoff or longer. The rest is not looked up, and so costs next to nothing.
 func (s *State) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbage) bool) {
 	if after == ^dfs.ChunkID(0) {
 		return
 	}
 	s.garbage.Ascend(after+1, func(id dfs.ChunkID, since uint64) bool {
 		if since > cutoff {
-			return true
+			return fn(Garbage{ID: id, Since: since})
 		}
 		// What is deleted for it had better be looked at twice.
 		if c, ok := s.chunks.Get(id); ok && s.unused(&c) {

@@ -3,7 +3,7 @@ package chunkstore
 import (
 	"bytes"
 	"slices"
-	"sync"
+	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
@@ -88,12 +88,12 @@ func (s *Store) claimNew(writes []*segment.Write) (claimed []*segment.Write, rel
 
 // ReadTogether returns the verified data of small chunks, or why OpenChunk fails, or ErrAlone
 // for a chunk that is not packed or has more than limit bytes. What is not in the page cache
-// it asks the disks for all at once.
+// it asks the disks for all at once, and what they are slow with gets ErrAlone, too.
 func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, errs []error) {
 	data, errs = make([][]byte, len(ids)), make([]error, len(ids))
 	buffer := s.buffers.Get().(*segment.Buffer)
 	defer s.buffers.Put(buffer)
-	var cold sync.WaitGroup
+	var cold []int
 	for i, id := range ids {
 		switch e, err := s.entry(id); {
 		case err != nil:
@@ -104,26 +104,59 @@ func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, er
 			s.volumes[e.Volume].ReadWell()
 			data[i] = bytes.Clone(buffer.Data(e.Size))
 		default:
-			cold.Go(func() { data[i], errs[i] = s.readCold(s.volumes[e.Volume], id, e.Size) })
+			cold, errs[i] = append(cold, i), ErrAlone
 		}
 	}
-	cold.Wait()
+	if len(cold) > 0 {
+		s.readCold(ids, cold, limit, data, errs)
+	}
 	return data, errs
 }
 
-func (s *Store) readCold(v *volume, id dfs.ChunkID, size uint32) ([]byte, error) {
-	v.coldReads <- struct{}{}
-	defer func() { <-v.coldReads }()
+const (
+	maxColdReads = 64                     // of batches that wait for one disk; each takes a thread and a buffer
+	coldPatience = 250 * time.Millisecond // that the chunks of a batch wait for one of them
+)
+
+// readCold fills in data and errs at the positions that cold names, as far as the disks answer
+// in time.
+func (s *Store) readCold(ids []dfs.ChunkID, cold []int, limit uint32, data [][]byte, errs []error) {
+	notes, begun := make(chan func(), len(cold)), 0
+	for _, i := range cold {
+		id := ids[i]
+		e, err := s.entry(id)
+		v := s.volumes[e.Volume]
+		if err != nil || !v.coldReads.TryAcquire(1) {
+			continue
+		}
+		read := func(*disk.Task) error {
+			defer v.coldReads.Release(1)
+			content, err := s.readPacked(id, limit)
+			notes <- func() { data[i], errs[i] = content, err }
+			return nil
+		}
+		if v.NewReading("read a chunk of a batch").Begin(read, nil) { // else the disk is closed for good
+			begun++
+		}
+	}
+	for late := time.After(coldPatience); begun > 0; begun-- {
+		select {
+		case note := <-notes:
+			note()
+		case <-late:
+			return
+		}
+	}
+}
+
+func (s *Store) readPacked(id dfs.ChunkID, limit uint32) ([]byte, error) {
 	c, err := s.OpenChunk(id)
 	if err != nil {
 		return nil, err
 	}
 	defer c.discard()
-	if len(c.data) != int(size) { // it was put anew meanwhile
+	if c.data == nil || c.Size > int64(limit) { // it was put anew meanwhile
 		return nil, ErrAlone
 	}
 	return bytes.Clone(c.data), nil
 }
-
-// maxColdReads is how many reads of batches wait for one disk. Each takes a thread and a buffer.
-const maxColdReads = 64

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
@@ -23,7 +25,7 @@ type volume struct {
 	saving sync.Mutex // of identity.json; guards saved
 	saved  Identity   // what it says
 
-	coldReads chan struct{} // a place for each of maxColdReads
+	coldReads *semaphore.Weighted // a place for each of maxColdReads
 }
 
 func (s *Store) newVolume(dir string, config Config) *volume {
@@ -31,7 +33,7 @@ func (s *Store) newVolume(dir string, config Config) *volume {
 		Dir: dir, Reserve: config.Reserve, Hook: config.Hook, Alarm: s.Hurry, Logger: config.Logger,
 		Smallest: chunkfile.SizeOf(PackLimit), Usual: chunkfile.SizeOf(dfs.DefaultChunkSize),
 	})}
-	v.coldReads = make(chan struct{}, maxColdReads)
+	v.coldReads = semaphore.NewWeighted(maxColdReads)
 	v.files = chunkfile.New(v.Disk)
 	v.segments = segment.New(v.Disk, v.files, packedOwner{s, v})
 	return v

@@ -12,7 +12,7 @@ import (
 var (
 	// IDs asks the leader for chunks for small files to come. A question is the replication,
 	// 0 for the default.
-	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.CreateFile, codeReplication, (*Reserved).code}
+	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.Route{}, codeReplication, (*Reserved).code}
 	// Chunks stores chunks on a DataNode. An answer says what it holds durably.
 	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo}
 	// Put makes files whose chunks are stored.
@@ -23,6 +23,8 @@ var (
 	Read = Kind[Wanted, []byte]{protocol.BatchRead, protocol.GetChunk, (*Wanted).code, codeData}
 	// Stat asks what stands at paths.
 	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry}
+	// List asks for pages of directories.
+	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, codeListing}
 )
 
 const (
@@ -102,6 +104,19 @@ func (f *File) code(x *codec.Coder) {
 			x.Fail()
 		}
 	})
+}
+
+// Page names a page of a directory, of at most protocol.DefaultListLimit entries.
+type Page struct{ Path, Cursor string }
+
+func (p *Page) code(x *codec.Coder) {
+	codePath(&p.Path, x)
+	codec.Text(x, &p.Cursor, dfs.MaxNameLength)
+}
+
+func codeListing(l *protocol.Listing, x *codec.Coder) {
+	codec.ListUpTo(x, &l.Entries, protocol.DefaultListLimit, codeEntry)
+	codec.Text(x, &l.Cursor, dfs.MaxNameLength)
 }
 
 func codeReplication(v *int, x *codec.Coder) { codec.UpTo(x, v, dfs.MaxReplication) }

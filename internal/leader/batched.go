@@ -31,8 +31,9 @@ func NewBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *
 func (b *Batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (A, error) {
 	begun, leader := time.Now(), b.caller.known.lastLeader()
 	answer, first := b.Ask(ctx, question)
-	if first == nil || dfs.CodeOf(first) == dfs.NotFound && !b.kind.Alone.Mutates() {
-		return answer, first
+	switch dfs.CodeOf(first) {
+	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.Forbidden, dfs.Conflict:
+		return answer, first // the state has spoken
 	}
 	call, out := alone(), new(A)
 	call.Out = out
@@ -79,6 +80,7 @@ func (b *Batched[Q, A]) send(ctx context.Context, questions []Q) (outcomes []fra
 	case v.err == nil:
 		c.leads(ctx, leader)
 		return outcomes
+	case dfs.CodeOf(v.err) == dfs.OverLimit: // no reason to give up batches
 	case (v.spoken || v.stranger) && !v.maybe:
 		return nil
 	}

@@ -219,7 +219,7 @@ func TestRoutes(t *testing.T) {
 			if route.Method == http.MethodPost && route.MaxBody == 0 && route != protocol.Bundle && route != protocol.VerifyChunk {
 				t.Errorf("%s %s reads a body without limit", route.Method, route.Pattern)
 			}
-			if route.MaxBody > 0 && !route.Mutates() {
+			if route.MaxBody > 0 && route.Method == http.MethodGet {
 				t.Errorf("%s %s has a body, which GET has not", route.Method, route.Pattern)
 			}
 			if route.Is(protocol.Harmless) && !route.Mutates() {
@@ -228,7 +228,7 @@ func TestRoutes(t *testing.T) {
 			if (route.Rule == protocol.Linearizable) != slices.Contains(route.Query[:], protocol.QueryConsistency) {
 				t.Errorf("%s %s: who may answer depends on the consistency that is asked for", route.Method, route.Pattern)
 			}
-			if route.Mutates() == (route.Method == http.MethodGet) {
+			if route.Mutates() == (route.Method == http.MethodGet || route.Is(protocol.Framed)) {
 				t.Errorf("%s %s mutates: %t", route.Method, route.Pattern, route.Mutates())
 			}
 			filled := route.Path(strings.Split(strings.Repeat("a/b ", strings.Count(route.Pattern, "{")), " ")[:strings.Count(route.Pattern, "{")]...)

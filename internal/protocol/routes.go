@@ -110,8 +110,9 @@ var (
 	Reach     = Route{post, "/reach", everyone, NameNode, AnyNode, ProbeClass, smallBody, smallAnswer, noQuery, Lenient | Proven}
 	BatchIDs  = Route{post, "/batch/ids", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Framed}
 	BatchPut  = Route{post, "/batch/put", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, Framed | Slow}
-	BatchGet  = Route{post, "/batch/get", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, noQuery, Framed}
-	BatchStat = Route{post, "/batch/stat", nameNode, Read, Linearizable, ClientClass, batchBody, usualAnswer, noQuery, Framed}
+	BatchGet  = Route{post, "/batch/get", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
+	BatchStat = Route{post, "/batch/stat", nameNode, Read, Linearizable, ClientClass, batchBody, usualAnswer, staleQuery, Framed}
+	BatchList = Route{post, "/batch/list", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
 	// BatchChunks and BatchRead name their first chunk. Its ticket signs the request, so a
 	// stranger is refused before the body.
 	BatchChunks = Route{post, "/batch/chunks/{id}", dataNode, Write, AnyNode, ClientClass, batchBody, usualAnswer, noQuery, Framed | Proven}
@@ -132,7 +133,7 @@ func Routes() []Route {
 		Whoami, ListKeys, AddKey, RenewKey, RemoveKey, ChangeGrants,
 		Enroll, AllowNode, RevokeNode, GetSecurity, Require, MemberSecurity, UseSecret, DropSecret, NodeMetrics, NodeHealth,
 		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,
-		BatchIDs, BatchPut, BatchGet, BatchStat, BatchChunks, BatchRead,
+		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchChunks, BatchRead,
 		Health, Ready, Metrics, Identity, Reach, Bundle,
 	}
 }

@@ -188,8 +188,9 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/keys /keys/renew /keys/remove /keys/grants":                                   admins + "own",
 		"/metrics GET/cluster/upgrade /nodes/{id}/metrics /nodes/{id}/health":           admins + "metrics",
 		"/nodes /identity": admins + "metrics datanode",
-		"/heartbeat":       "datanode",
-		"/cluster/enroll":  "datanode another-datanode",
+		"/batch/ids /batch/put /batch/get /batch/stat /batch/list": admins + users,
+		"/heartbeat":      "datanode",
+		"/cluster/enroll": "datanode another-datanode",
 		"/cluster/announce /reach /cluster/security/member": "namenode",
 	}
 	known := map[string]visitor{
@@ -282,6 +283,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 	}
 	needs := map[protocol.Route]ticket.Operation{
 		protocol.PutChunk: ticket.Write, protocol.GetChunk: ticket.Read, protocol.VerifyChunk: ticket.Read, protocol.StatChunks: ticket.Stat,
+		protocol.BatchChunks: ticket.Write, protocol.BatchRead: ticket.Read,
 		protocol.Identity: ticket.Probe, protocol.Reach: ticket.Probe, protocol.Metrics: ticket.Probe, protocol.Health: ticket.Probe, protocol.Ready: ticket.Probe,
 	}
 	codes := map[bool]dfs.Code{true: dfs.Invalid, false: dfs.Unauthenticated}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 const (
@@ -94,7 +93,7 @@ func (s *Server) sendWhole(c *Call, status int, encoded []byte) {
 // Bill charges an answer to its call. What has changed something is answered whether
 // there is room or not.
 func (c *Call) Bill(bytes int) error {
-	if c.Method == http.MethodGet || c.route.Permission == protocol.Read {
+	if c.Method == http.MethodGet {
 		return c.Account.Take(c.Context(), int64(bytes))
 	}
 	c.Account.Owe(int64(bytes))

@@ -40,17 +40,22 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) err
 		if err := serve(c, items); err != nil {
 			return Reply{}, err
 		}
+		answer := kind.EncodeOutcomes(outcomes)
+		if kind.Alone.Mutates() { // what is done is answered, whether there is room or not
+			c.Account.Owe(int64(len(answer)))
+		} else if err := c.Account.TryTake(int64(len(answer))); err != nil {
+			return Reply{}, err
+		}
 		took := time.Since(c.w.started)
 		for i := range items {
 			c.server.itemEnded(&items[i].Call, outcomes[i].Err, took)
 		}
-		answer := kind.EncodeOutcomes(outcomes)
-		return OK(Bytes{frame.ContentType, answer}), c.Bill(len(answer))
+		return OK(Bytes{frame.ContentType, answer}), nil
 	}}
 }
 
 func (s *Server) itemEnded(item *Call, err error, took time.Duration) {
-	if errors.Is(err, frame.ErrAlone) {
+	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
 		return
 	}
 	status := http.StatusOK

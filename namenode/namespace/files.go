@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"encoding/json"
 	"strconv"
 
@@ -155,11 +156,6 @@ func (n *Namespace) list(c *calls.Call) (calls.Reply, error) {
 		limit = int(wanted)
 	}
 	cursor := query.Get(protocol.QueryCursor)
-	if cursor != "" {
-		if err := dfs.CheckName(cursor); err != nil {
-			return calls.Reply{}, dfs.Errorf(dfs.Invalid, "the cursor is not one that a listing gave: %w", err)
-		}
-	}
 	page := int64(calls.PageBytes)
 	if bundle.Shared(c.Context()) {
 		page = calls.SharedPageBytes
@@ -181,12 +177,47 @@ func (n *Namespace) list(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(answer), err
 }
 
+// listAll gives a batch as many bytes as one page has, and leaves the rest to plain calls.
+func (n *Namespace) listAll(c *calls.Call, items []calls.Item[frame.Page, protocol.Listing]) error {
+	left := int64(calls.PageBytes)
+	for i := range items {
+		item := &items[i]
+		path, err := item.ParsePath(item.Question.Path)
+		if err != nil || left <= 0 {
+			item.Err = cmp.Or(err, frame.ErrAlone)
+			continue
+		}
+		charged := c.Account.Used()
+		entries, more, err := n.entries(c, path, item.Question.Cursor, protocol.DefaultListLimit, calls.PageBytes)
+		if dfs.CodeOf(err) == dfs.OverLimit {
+			return err
+		}
+		c.Account.Give(c.Account.Used() - charged) // that was a guess
+		c.Account.Owe(sizeOf(entries))
+		left -= sizeOf(entries)
+		item.Err, item.Answer.Entries = err, make([]protocol.Entry, len(entries))
+		for j, entry := range entries {
+			entry.Path = c.Shown(entry.Path)
+			item.Answer.Entries[j] = entryOf(entry)
+		}
+		if more {
+			item.Answer.Cursor = entries[len(entries)-1].Name
+		}
+	}
+	return nil
+}
+
 // fewEntries are listed without asking whether there is memory for them.
 const fewEntries = 16
 
 // entries returns the next entries of a directory, of about page bytes at most, and
 // whether there are more. It charges the call before it makes them.
 func (n *Namespace) entries(c *calls.Call, path dfs.Path, cursor string, limit int, page int64) (entries []fsm.Entry, more bool, err error) {
+	if cursor != "" {
+		if err := dfs.CheckName(cursor); err != nil {
+			return nil, false, dfs.Errorf(dfs.Invalid, "the cursor is not one that a listing gave: %w", err)
+		}
+	}
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		entries, more, err = v.List(path, cursor, min(limit, fewEntries))
 		return err

@@ -57,7 +57,7 @@ func TestForgottenAreNotNamed(t *testing.T) {
 	if got := d.locate.replicas([]fsm.NodeNum{7, 1}); len(got) != 1 || got[0].ID != "dn1" {
 		t.Errorf("a reader is sent to %+v", got)
 	}
-	if got := d.locate.targets([]fsm.NodeNum{7, 1}); len(got) != 1 {
+	if got := d.locate.targets(1, []fsm.NodeNum{7, 1}); len(got) != 1 {
 		t.Errorf("a writer is sent to %+v", got)
 	}
 }

@@ -70,6 +70,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		calls.Batch(&frame.Put, n.putFiles),
 		calls.Batch(&frame.Get, n.getFiles),
 		calls.Batch(&frame.Stat, n.statAll),
+		calls.Batch(&frame.List, n.listAll),
 	}
 }
 

@@ -3,6 +3,9 @@ package namespace
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -107,10 +110,13 @@ func (f *smallFile) reply() (protocol.PutReply, error) {
 func (n *Namespace) putFile(c *calls.Call) (calls.Reply, error) {
 	files := []smallFile{{call: c, asked: new(protocol.PutRequest)}}
 	files[0].Err = c.Decode(files[0].asked)
-	n.put(c.Context(), files)
+	n.put(c.Context(), c.Context(), files)
 	reply, err := files[0].reply()
 	return calls.OK(reply), err
 }
+
+// batchPatience is how long the files of a batch wait for the DataNode of one of them.
+const batchPatience = 250 * time.Millisecond
 
 func (n *Namespace) putFiles(c *calls.Call, items []calls.Item[frame.File, protocol.PutReply]) error {
 	files := make([]smallFile, len(items))
@@ -118,7 +124,9 @@ func (n *Namespace) putFiles(c *calls.Call, items []calls.Item[frame.File, proto
 		files[i] = smallFile{call: &items[i].Call, asked: &items[i].Question.PutRequest}
 		files[i].Err = items[i].Identify(items[i].Question.RequestID, files[i].asked)
 	}
-	n.put(c.Context(), files)
+	asking, cancel := context.WithTimeout(c.Context(), batchPatience)
+	defer cancel()
+	n.put(c.Context(), asking, files)
 	for i := range items {
 		items[i].Answer, items[i].Err = files[i].reply()
 	}
@@ -141,11 +149,12 @@ func putCommand(c *calls.Call, request *protocol.PutRequest) (*fsm.PutFile, erro
 
 // put makes those of the files that have no error yet, after their chunks were seen where the
 // callers say they are. Each DataNode is asked once, and all commands enter the log at once.
+// When asking ends before ctx, files whose DataNodes have not answered get frame.ErrAlone.
 //
 // Callers take a refusal as the end of the request, and upload the file in another way. So
 // what another try may find otherwise is refused by Apply alone, which remembers it: a try
 // that is still on its way must not succeed after that.
-func (n *Namespace) put(ctx context.Context, files []smallFile) {
+func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 	open := make([]*smallFile, 0, len(files))
 	var chunks []protocol.CommittedChunk
 	nodes := make(map[dfs.NodeID]fsm.Node)
@@ -159,10 +168,20 @@ func (n *Namespace) put(ctx context.Context, files []smallFile) {
 			chunks = append(chunks, *f.asked.Chunk)
 		}
 	}
-	seen := n.askNodes(ctx, nodes, chunks)
+	seen := n.askNodes(asking, nodes, chunks)
+	for id, node := range nodes {
+		if node.Service == fsm.Drained { // the chunk came late, and the operator was told that the node may go
+			delete(seen.held, id)
+		}
+	}
+	late := func(id dfs.NodeID) bool {
+		return asking != ctx && errors.Is(seen.unreachable[id], context.DeadlineExceeded)
+	}
 	ready := make([]*proposals.Proposal, 0, len(open))
 	for _, f := range open {
-		if f.verify {
+		if f.verify && slices.ContainsFunc(f.asked.Chunk.Nodes, late) {
+			f.Err = frame.ErrAlone
+		} else if f.verify {
 			stored, err := seen.confirm(f.asked.Chunk, f.command.Replication)
 			if f.Err = n.unseen(f, err); err == nil {
 				f.command.Chunk = stored

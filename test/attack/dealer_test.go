@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -159,6 +160,21 @@ func (d *dealer) body(route protocol.Route) any {
 			body["pool"], body["chunk"], body["base"] = d.upload(), d.committed(), d.IntN(100)
 		}
 		return body
+	case protocol.BatchIDs:
+		return frameOf(d, &frame.IDs, func() int { return d.IntN(5) })
+	case protocol.BatchGet, protocol.BatchStat:
+		return frameOf(d, &frame.Get, d.path)
+	case protocol.BatchList:
+		return frameOf(d, &frame.List, func() frame.Page { return frame.Page{Path: d.path(), Cursor: d.of("", "a", "/")} })
+	case protocol.BatchPut:
+		return frameOf(d, &frame.Put, d.file)
+	case protocol.BatchRead:
+		return frameOf(d, &frame.Read, d.wanted)
+	case protocol.BatchChunks:
+		return frameOf(d, &frame.Chunks, func() frame.Chunk {
+			data := make([]byte, d.IntN(3)*100)
+			return frame.Chunk{Wanted: d.wanted(), CRC32C: dfs.ChecksumOf(data) + dfs.Checksum(d.IntN(2)), Data: data}
+		})
 	case protocol.AddChunks:
 		return map[string]any{"num_chunks": d.IntN(4), "exclude": d.nodes()}
 	case protocol.AddKey:
@@ -197,6 +213,28 @@ func (d *dealer) body(route protocol.Route) any {
 	return nil
 }
 
+func frameOf[Q, A any](d *dealer, kind *frame.Kind[Q, A], one func() Q) []byte {
+	questions := make([]Q, 1+d.IntN(1+d.IntN(frame.MaxItems+4)))
+	for i := range questions {
+		questions[i] = one()
+	}
+	return kind.Encode(questions)
+}
+
+func (d *dealer) wanted() frame.Wanted {
+	id, _ := dfs.ParseChunkID(d.chunk()) // 0 is worth a try, too
+	return frame.Wanted{ID: id, Proof: d.of("", "r.1.0.x")}
+}
+
+func (d *dealer) file() frame.File {
+	f := frame.File{RequestID: dfs.RequestID(fmt.Sprint("fuzz", d.IntN(1000))), PutRequest: protocol.PutRequest{Path: d.path(), Overwrite: d.IntN(2) > 0}}
+	if d.IntN(2) > 0 {
+		f.Pool = dfs.UploadID(d.IntN(9))
+		f.Chunk = &protocol.CommittedChunk{ID: max(1, d.wanted().ID), Size: int64(d.IntN(200)), Nodes: []dfs.NodeID{"dn1", dfs.NodeID(d.of("dn1", "dn2", "nobody"))}}
+	}
+	return f
+}
+
 // heartbeat is one of a DataNode that is not there.
 func (d *dealer) heartbeat() any {
 	beat := map[string]any{"id": fmt.Sprintf("ghost%d", d.IntN(5)), "url": "http://127.0.0.1:1", "capacity": 1 << 40, "free": d.IntN(1 << 30)}
@@ -231,6 +269,9 @@ func (d *dealer) text(route protocol.Route) []byte {
 	body := d.body(route)
 	if body == nil {
 		return nil
+	}
+	if framed, ok := body.([]byte); ok {
+		return d.damage(framed, 3)
 	}
 	if fields, ok := body.(map[string]any); ok && d.IntN(3) == 0 {
 		keys := slices.Sorted(maps.Keys(fields))

@@ -80,6 +80,9 @@ func recordClients(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string
 		for i := range clientsPerWorld {
 			load.Clients = append(load.Clients, b.ClientOf(b.URL(nameNodes[(w+i)%len(nameNodes)])))
 		}
+		if w%2 == 1 { // callers who share a Client share its batches and its stock
+			load.Clients = slices.Repeat(load.Clients[:1], clientsPerWorld)
+		}
 		if err := load.Prepare(ctx); err != nil {
 			t.Fatal(err)
 		}

@@ -76,6 +76,8 @@ func newPowerCut(t *testing.T, random *rand.Rand) *powerCut {
 func (p *powerCut) round(round int) {
 	acked := p.l.count()
 	work := newLoad(p.t, p.c, p.l, p.random, fmt.Sprintf("%04d", round), cutClients, cutMaxSize)
+	// Many small files beside them, so that the power goes in the middle of batches.
+	work.workers = append(work.workers, newLoad(p.t, p.c, p.l, p.random, fmt.Sprintf("%04d-small", round), 12, 2<<10).workers...)
 	work.start(p.t.Context())
 	time.Sleep(time.Duration(p.random.IntN(1000)) * time.Millisecond) // the moment of the cut
 	p.b.WaitUntil("enough was acknowledged", func() bool { return p.l.count() >= acked+leastChanges })

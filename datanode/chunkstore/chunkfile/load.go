@@ -26,7 +26,7 @@ type Content struct {
 
 // Load finds out what there is, directory by directory, from the files' names and
 // footers. Their data is not read: that would take hours. A file that the inventory of a clean
-// end lists is not opened. Moved is called whenever the disk has answered.
+// end lists is not opened, but for one in each directory. Moved is called whenever the disk has answered.
 func (c *Files) Load(ctx context.Context, moved func()) ([]Content, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
@@ -54,6 +54,11 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 		// chunk would be reported, and a repeated PUT of it acknowledged.
 		if err := c.disk.SyncDir(c.shardDir(shard)); err != nil {
 			return content, disk.Unreadable(c.disk.Dir, err)
+		}
+	}
+	if len(known) > 0 { // a sample shows what has befallen all files, like another owner
+		if info, err := c.examine(known[0].ID); err != nil || info != known[0] {
+			known = nil
 		}
 	}
 	content.Held = make([]Info, 0, len(entries))

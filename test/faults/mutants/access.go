@@ -91,7 +91,7 @@ func ofCredentials() []Mutant {
 		),
 		in("internal/ticket/ring.go", "internal/ticket", "TestScopeOfTickets", "expired|too small",
 			cut{"tickets-never-expire", "epoch+1 < g.Epoch", "g.Epoch > 1<<62"},
-			cut{"ticket-for-any-size", "r.ContentLength > size", "size < 0"},
+			cut{"ticket-for-any-size", "length > size", "size < 0"},
 		),
 		in("internal/peer/way.go", "internal/peer", "TestKeyGoesToNameNodesOnly", "it saw",
 			cut{"key-for-datanodes", "want.Role == dfs.RoleNameNode && ", ""},

@@ -33,8 +33,8 @@ func ofRequests() []Mutant {
 			Name: "digest-without-query",
 			Edits: []Edit{{
 				File: "namenode/calls/asked.go",
-				Old:  "[]string{c.Method, c.URL.Path, c.URL.RawQuery}",
-				New:  "[]string{c.Method, c.URL.Path}",
+				Old:  "[]string{c.route.Method, path, c.URL.RawQuery}",
+				New:  "[]string{c.route.Method, path}",
 			}},
 			Scenario: "TestRequestIDWithAnotherRequest", Package: "namenode", Symptom: `want a refusal`,
 		},

@@ -1,0 +1,65 @@
+package client
+
+import (
+	"errors"
+	"io/fs"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
+)
+
+func TestStockFollowsTheDemand(t *testing.T) {
+	for name, test := range map[string]struct {
+		pause                 time.Duration
+		well                  bool
+		leastUsed, mostWasted int // of 1000 files
+	}{
+		"fast":    {time.Millisecond, true, 990, maxStock},
+		"slow":    {100 * time.Millisecond, true, 600, 400},
+		"seldom":  {time.Second, true, 0, 0},
+		"refused": {time.Millisecond, false, 0, 0},
+	} {
+		var refill func()
+		now, used, issued := time.Now(), 0, []time.Time{}
+		s := &stock{start: func(f func()) bool { refill = f; return true }}
+		s.fetch = func(count int) []frame.Outcome[frame.Reserved] {
+			chunks := make([]frame.Outcome[frame.Reserved], count)
+			for i := range chunks {
+				chunks[i].Answer.ID, issued = dfs.ChunkID(len(issued)), append(issued, now)
+			}
+			return chunks
+		}
+		for range 1000 {
+			if chunk, ok := s.take(now); ok {
+				if now.Sub(issued[chunk.ID]) > frame.ReservedLife {
+					t.Fatalf("%s: chunk %s is old, or was used before", name, chunk.ID)
+				}
+				used, issued[chunk.ID] = used+1, time.Time{}
+			}
+			if s.note(now, test.well); refill != nil {
+				refill()
+			}
+			now, refill = now.Add(test.pause), nil
+		}
+		if used < test.leastUsed || len(issued)-used > test.mostWasted {
+			t.Errorf("%s: %d of %d chunks were used", name, used, len(issued))
+		}
+	}
+}
+
+func TestLentStreamIsNotClosedDuringAWrite(t *testing.T) {
+	closes := 0
+	s := &lentStream{close: func() error { closes++; return nil }}
+	s.move = func([]byte) (int, error) {
+		err := s.Close()
+		return closes, err
+	}
+	if during, err := s.Write(nil); during != 0 || closes != 1 || err != nil {
+		t.Errorf("closed %d times during the Write and %d in all: %v", during, closes, err)
+	}
+	if _, err := s.Write(nil); !errors.Is(err, fs.ErrClosed) {
+		t.Errorf("a Write after Close: %v", err)
+	}
+}
