@@ -21,8 +21,9 @@ what is not there have no reference. Everything else runs as any user.
 
   PREVIOUS=REV     also measures that revision
   SECURE=1         measures a secured cluster, SECURE=https with encrypted chunks; PREVIOUS stays open
-  ROWS=put,stat    only these: put put4 get get8 small mkdir create stat list failover recover memory files chunks;
+  ROWS=put,stat    only these: put put4 get get8 small weed processes mkdir create stat list failover recover memory files chunks;
                    of curves: concurrency size names files chunks
+  WEED=PATH        the binary of SeaweedFS, as an absolute path: the reference of the row weed
   RUNS=5           medians of so many
   SIZE, MEMORY_SIZE, REPAIR_SIZE (bytes), SECONDS_EACH, KILLS, FILES, CHUNKS, NAMES
   BENCH_HOME       where all data and results lie (now $home); it needs some 60 GiB for the full size

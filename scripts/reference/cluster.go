@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -123,8 +125,13 @@ func chunksAtStart(chunks int64) measure {
 		if err := makeChunks(ctx, filepath.Join(c.home, "dn1", "chunks"), chunks); err != nil {
 			return nil, err
 		}
+		scan, err := c.startWith(ctx, chunks) // without an inventory, as after a crash
+		if err != nil {
+			return nil, err
+		}
+		scan["name"] = "scan"
 		r, err := c.startWith(ctx, chunks)
-		return results{r}, err
+		return results{scan, r}, err
 	}
 }
 
@@ -188,4 +195,24 @@ func makeChunks(ctx context.Context, dir string, count int64) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// sideBySide runs a measure so many times at once, and adds up the rates.
+func sideBySide(count int, one measure) measure {
+	return func(ctx context.Context, c *cluster) (sums results, err error) {
+		each, errs := make([]results, count), make([]error, count)
+		var all sync.WaitGroup
+		for i := range count {
+			all.Go(func() { each[i], errs[i] = one(ctx, c) })
+		}
+		all.Wait()
+		for _, r := range each[0] {
+			rate := 0.0
+			for _, other := range each {
+				rate += other.value(fmt.Sprint(r["name"]), "", "")
+			}
+			sums = append(sums, result{"name": r["name"], "operations_per_second": rate})
+		}
+		return sums, errors.Join(errs...)
+	}
 }

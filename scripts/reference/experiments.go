@@ -15,6 +15,7 @@ type figure struct {
 	ratio       float64   // aim: ours to the reference, at least
 	atLeast     int64     // aim
 	atMost      float64   // aim
+	gain        float64   // aim: ours to the first release, given as PREVIOUS, at least
 }
 
 // experiment gives some figures at once.
@@ -35,6 +36,7 @@ func experiments(r run) []experiment {
 	nginxPort, etcdPort := r.Port+200, r.Port+220
 	quarter, eighth, stored := max(r.Size/4, 1), max(r.Size/8, 1), max(r.Repair/32, 1)
 	files, chunks := thousands(r.Files), thousands(r.Chunks)
+	small := bench("dfs --json bench small --size 4096 --concurrency 16 --duration %ds", r.Seconds)
 	return []experiment{
 		{id: "put", dataNodes: 3, ours: bench("dfs --json bench put --count 1 --size %d", r.Size), figures: []figure{
 			{title: "put " + size(r.Size) + ", 3 replicas, fsync", unit: "MiB/s", of: "put", ratio: 0.85,
@@ -46,13 +48,19 @@ func experiments(r run) []experiment {
 			{title: "get " + size(r.Size) + ", verified, warm", unit: "MiB/s", of: "get", ratio: 0.8,
 				versus: "nginx, 1 stream", reference: nginx(nginxPort, 1, load{workers: 1, bytes: r.Size, count: 3})}}},
 		{id: "get8", dataNodes: 3, ours: bench("dfs --json bench get --count 24 --concurrency 8 --warm-up 500ms --size %d", eighth), figures: []figure{
-			{title: "get " + size(eighth) + ", 8 readers", unit: "MiB/s", of: "get", ratio: 0.8,
+			{title: "get " + size(eighth) + ", 8 readers", unit: "MiB/s", of: "get", ratio: 0.9,
 				versus: "nginx, 8 connections", reference: nginx(nginxPort, 8, load{workers: 8, bytes: eighth, count: 24})}}},
-		{id: "small", dataNodes: 3, ours: bench("dfs --json bench small --size 4096 --concurrency 16 --duration %ds", r.Seconds), figures: []figure{
+		{id: "small", dataNodes: 3, ours: small, figures: []figure{
 			{title: "put 4-KiB files, 3 replicas, fsync, 16 clients", unit: "files/s", of: "put small", ratio: 2, atLeast: 4000,
 				versus: "3 × create, fsync, rename, fsync of directory, 16 writers", reference: rawSmall(load{workers: 16, bytes: 4 * kib, seconds: r.Seconds})},
 			{title: "get 4-KiB files, 16 clients", unit: "files/s", of: "get small", ratio: 0.15, atLeast: 12_000,
 				versus: "nginx, 16 connections", reference: nginx(nginxPort, 4000, load{workers: 16, bytes: 4 * kib, seconds: r.Seconds})}}},
+		{id: "weed", dataNodes: 3, ours: small, figures: []figure{
+			{title: "put 4-KiB files, beside SeaweedFS", unit: "files/s", of: "put small", ratio: 2,
+				versus: "weed benchmark, 3 replicas, no fsync, no filer", reference: seaweed(r.Port+240, 1500*r.Seconds)}}},
+		{id: "processes", dataNodes: 3, ours: sideBySide(16, bench("dfs --json bench small --size 4096 --concurrency 1 --duration %ds", r.Seconds)), figures: []figure{
+			{title: "put 4-KiB files, 16 processes", unit: "files/s", of: "put small", gain: 1.3},
+			{title: "get 4-KiB files, 16 processes", unit: "files/s", of: "get small", gain: 1.3}}},
 		{id: "mkdir", dataNodes: 3, ours: bench("dfs --json bench meta --operations mkdir --concurrency 128 --warm-up 500ms --duration %ds", r.Seconds), figures: []figure{
 			{title: "mkdir, 128 clients", unit: "/s", of: "mkdir", ratio: 1.5, versus: "etcd put of 200 bytes", reference: etcd(etcdPort, 128, r.Seconds, false)}}},
 		{id: "create", dataNodes: 3, ours: bench("dfs --json bench meta --operations create --concurrency 128 --warm-up 500ms --duration %ds", r.Seconds), figures: []figure{
@@ -75,7 +83,8 @@ func experiments(r run) []experiment {
 			{title: "longest Apply while a snapshot of them is written", unit: "ms", of: "files", field: "s-longest-apply", atMost: 50},
 			{title: "restart from it until a read is answered", unit: "s", of: "files", field: "s-restart", atMost: 5}}},
 		{id: "chunks", once: true, ours: chunksAtStart(r.Chunks), figures: []figure{
-			{title: "DataNode with " + chunks + " chunks: start until all are known", unit: "s", of: "chunks", field: "start", atMost: 15},
+			{title: "DataNode with " + chunks + " chunks: start after a crash", unit: "s", of: "scan", field: "start", atMost: 15},
+			{title: "start after a clean end", unit: "s", of: "chunks", field: "start", atMost: 3},
 			{title: "its resident memory after that", unit: "MB", of: "chunks", field: "resident", atMost: 150}}},
 	}
 }

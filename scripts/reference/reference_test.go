@@ -48,7 +48,7 @@ func TestExperiments(t *testing.T) {
 			t.Errorf("the usage of bench.sh does not name %s: %v", e.id, err)
 		}
 		for _, f := range e.figures {
-			if f.ratio+f.atMost == 0 || (f.ratio > 0) != (f.reference != nil) || (f.ratio > 0) != (f.versus != "") {
+			if f.ratio+f.gain+f.atMost == 0 || (f.ratio > 0) != (f.reference != nil) || (f.ratio > 0) != (f.versus != "") {
 				t.Errorf("%s has no aim, or one relative to nothing", f.title)
 			}
 		}

@@ -266,3 +266,33 @@ func useLeader(ctx context.Context, port int64, connections []*clientv3.Client) 
 	}
 	return errors.New("etcd has no leader, or has ended")
 }
+
+// seaweedRun starts a master and three volume servers, lets them make their volumes, and prints
+// the files a second and the failures of SeaweedFS's own benchmark.
+const seaweedRun = `exec 2>../weed.log
+trap 'kill -9 $(jobs -p); wait' EXIT
+master=127.0.0.1:%[1]d
+"$WEED" -logtostderr master -ip 127.0.0.1 -port %[1]d -mdir . -peers none >&2 &
+for i in 1 2 3; do
+  mkdir v$i
+  "$WEED" -logtostderr volume -ip 127.0.0.1 -port $((%[1]d + i)) -dir v$i -mserver $master >&2 &
+done
+for i in {1..300}; do curl -fsm 5 "$master/dir/assign?replication=002&collection=benchmark" | grep -q fid && break; sleep 0.2; done
+put() { timeout 600 "$WEED" benchmark -master $master -replication 002 -c 16 -size 4096 -writeOnly -list list -n $1; }
+put 1000 >&2
+put %[2]d | tee -a ../weed.log | awk '/^Failed requests/ { failed = $3 } /^Requests per second/ { print $4, failed }'`
+
+// seaweed stores small files in the SeaweedFS whose binary $WEED names.
+func seaweed(port, files int64) reference {
+	return func(ctx context.Context, dir string, _ results) (result, error) {
+		if os.Getenv("WEED") == "" {
+			return nil, exec.ErrNotFound
+		}
+		out, err := shell(ctx, dir, fmt.Sprintf(seaweedRun, port, files)).Output()
+		var rate, failed float64
+		if _, unread := fmt.Sscan(string(out), &rate, &failed); unread != nil || failed > 0 {
+			return nil, errors.Join(err, errors.New("it has failed; see weed.log"))
+		}
+		return result{"operations_per_second": rate}, err
+	}
+}

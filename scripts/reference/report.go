@@ -38,14 +38,17 @@ func (m *measurement) row(f figure) []string {
 		met = "not measured"
 	case own < float64(f.atLeast), f.atMost > 0 && own > f.atMost:
 		met = "no"
-	case f.ratio > 0 && other == 0:
+	case f.ratio > 0 && other == 0, f.gain > 0 && m.median(previous, f) == 0:
 		met = "no reference"
-	case f.ratio > 0 && own/other < f.ratio:
+	case f.ratio > 0 && own/other < f.ratio, own < f.gain*m.median(previous, f):
 		met = "no"
 	}
 	aim := fmt.Sprintf("≤ %g", f.atMost)
 	if f.ratio > 0 {
 		aim = fmt.Sprintf("≥ %g ×", f.ratio)
+	}
+	if f.gain > 0 {
+		aim = fmt.Sprintf("≥ %g × the first release", f.gain)
 	}
 	if f.atLeast > 0 { // beside a ratio
 		aim += ", ≥ " + thousands(f.atLeast)
@@ -138,7 +141,7 @@ func publish(names []string, document string) error {
 		if err != nil {
 			return err
 		}
-		if r.Machine != later.Machine || later.Previous != "" {
+		if r.Machine != later.Machine || later.Previous != r.Previous {
 			return fmt.Errorf("%s was made on another machine, or compares with another revision", name)
 		}
 		mark := strings.Repeat(`\*`, i+1)
