@@ -12,7 +12,7 @@ import (
 // (sysmon) sleeps for 20 us at a time while anything runs: with the usual slack of
 // 50 us, a daemon that answers a thousand short calls a second spends a fifth of its
 // time on waking it. Nothing here needs timers as exact as that.
-const timerSlack = 200 * time.Microsecond
+const timerSlack = 2 * time.Millisecond
 
 // relaxTimers sets the timer slack of all threads, which those that they start
 // inherit. Where the kernel has no such thing, or does not let us, everything works
