@@ -189,7 +189,7 @@ func (d *DataNode) newUpkeep() *upkeep.Upkeep {
 	patience := d.config.Limits.ForwardTimeout
 	return upkeep.New(upkeep.Config{
 		Self: d.config.ID, Copies: d.config.Limits.Copies, Patience: patience, Allowed: paceOf(patience).allowed,
-		ScrubRate: d.config.ScrubRate, ScrubInterval: d.config.ScrubInterval,
+		ScrubRate: d.config.ScrubRate, ScrubInterval: d.config.ScrubInterval, CacheCopies: d.config.Cache.keeps(false),
 	}, d.store, d.forward.peers, d.log)
 }
 

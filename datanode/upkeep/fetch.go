@@ -28,12 +28,13 @@ type fetcher struct {
 	metrics *metrics
 	log     hclog.Logger
 	buffers sync.Pool // of *[pieceSize]byte
+	cache   bool      // see Config.CacheCopies
 }
 
 func newFetcher(config Config, store *chunkstore.Store, peers *peer.Client, metrics *metrics, log hclog.Logger) *fetcher {
 	return &fetcher{
 		self: config.Self, store: store, peers: peers, limit: config.Patience, allowed: config.Allowed, metrics: metrics, log: log.Named("fetch"),
-		buffers: sync.Pool{New: func() any { return new([pieceSize]byte) }},
+		cache: config.CacheCopies, buffers: sync.Pool{New: func() any { return new([pieceSize]byte) }},
 	}
 }
 
@@ -88,7 +89,9 @@ func (f *fetcher) copyFrom(ctx context.Context, source protocol.Target, want chu
 	case err != nil:
 		return err
 	}
-	_, err = writer.Commit(want.CRC32C)
+	if _, err = writer.Commit(want.CRC32C); err == nil && want.Size >= dfs.LargeChunk && !f.cache {
+		writer.Uncache()
+	}
 	return err
 }
 

@@ -24,6 +24,8 @@ type Config struct {
 
 	ScrubRate     int64         // bytes of chunks to read again per second
 	ScrubInterval time.Duration // between the beginnings of two passes over all chunks
+	// CacheCopies leaves large copies in the page cache, although no reader has asked for them.
+	CacheCopies bool
 }
 
 // Upkeep looks after the chunks of one DataNode.

@@ -1,8 +1,6 @@
 package namespace
 
 import (
-	"cmp"
-	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -13,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/ticket"
 	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/placement"
 )
 
 // cachedAge is for how long a new file is taken to be in the page cache.
@@ -30,19 +29,6 @@ func newLocator(nodes []fsm.Node) locator {
 		l.nodes[node.Num] = node
 	}
 	return l
-}
-
-// byLot returns DataNodes in the order that a lot gives them. Two nodes have the same order
-// whichever others are with them (rendezvous hashing: Thaler and Ravishankar, 1996).
-func byLot(nums []fsm.NodeNum, lot uint64) []fsm.NodeNum {
-	rank := func(num fsm.NodeNum) uint64 {
-		const odd = 0x9e3779b97f4a7c15
-		high, low := bits.Mul64((lot+1)*odd, (uint64(num)+1)*odd)
-		return (high ^ low) * odd
-	}
-	nums = slices.Clone(nums)
-	slices.SortFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(rank(a), rank(b)) })
-	return nums
 }
 
 // replicas returns where a chunk can be read: live nodes, then suspect ones. Nodes that are
@@ -83,13 +69,13 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 	case c.Size > frame.MaxChunk:
 		lot = rand.Uint64()
 	}
-	locations := tickets.Targets(l.replicas(byLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
+	locations := tickets.Targets(l.replicas(placement.ByLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
 	return protocol.LocatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Locations: locations}
 }
 
 // targets returns where a chunk should be written, in pipeline order.
 func (l locator) targets(id dfs.ChunkID, nums []fsm.NodeNum) []protocol.Target {
-	nums = byLot(nums, uint64(id))
+	nums = placement.ByLot(nums, uint64(id))
 	targets := make([]protocol.Target, 0, len(nums))
 	for _, num := range nums {
 		if node, ok := l.nodes[num]; ok {

@@ -173,13 +173,11 @@ func sharesRack(nodes []placement.Node, target uint32, holders []uint32) bool {
 }
 
 // rank puts the nodes to read from in order: those that are about to give the
-// chunk up last, before them suspect ones, and those with little to do first. An
-// order may name only so many.
+// chunk up last, before them suspect ones, before them those at their limit. Among
+// equals the first of the pipeline leads: it may have the chunk in its page cache.
+// An order may name only so many.
 func (p *planner) rank(problem *Problem) []fsm.NodeNum {
-	ranked := make([]fsm.NodeNum, len(problem.Live))
-	for to, from := range p.random.Perm(len(problem.Live)) {
-		ranked[to] = problem.Live[from]
-	}
+	ranked := placement.ByLot(problem.Live, uint64(problem.Chunk.ID))
 	penalty := func(num fsm.NodeNum) int {
 		if slices.Contains(problem.Doomed, num) {
 			return 2
@@ -189,11 +187,12 @@ func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 		}
 		return 1
 	}
+	busy := func(num fsm.NodeNum) int { return max(0, p.sources[num]+1-p.limits.PerSource) }
 	slices.SortStableFunc(ranked, func(a, b fsm.NodeNum) int {
 		if difference := penalty(a) - penalty(b); difference != 0 {
 			return difference
 		}
-		return p.sources[a] - p.sources[b]
+		return busy(a) - busy(b)
 	})
 	return ranked[:min(len(ranked), dfs.MaxReplication)]
 }

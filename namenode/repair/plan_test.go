@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/placement"
 )
 
 func TestPlan(t *testing.T) {
@@ -116,17 +117,18 @@ func TestSources(t *testing.T) {
 	if plan := w.plan(wide(), 1); len(plan) != 1 || plan[0].Sources[0] != 1 {
 		t.Fatalf("from the only source, a suspect one: %+v", plan)
 	}
-	// Of equals the one with less to do.
+	// Of equals the first of the pipeline, until it is at its limit.
 	w = newWorld(4)
 	for range 10 {
 		w.file(3, 1, 2)
 	}
-	from := make(map[fsm.NodeNum]int)
 	for _, c := range w.plan(wide(), 1) {
-		from[c.Sources[0]]++
+		if first := placement.ByLot(c.Sources, uint64(c.Chunk.ID))[0]; c.Sources[0] != first {
+			t.Errorf("chunk %s comes from %v, and is cached on %d", c.Chunk.ID, c.Sources, first)
+		}
 	}
-	if from[1] != 5 || from[2] != 5 {
-		t.Errorf("10 copies come from %v", from)
+	if plan := w.plan(Limits{PerTarget: 10, PerSource: 5, InCluster: 10}, 1); len(plan) != 10 {
+		t.Errorf("two sources with room for 5 each give %d copies", len(plan))
 	}
 }
 

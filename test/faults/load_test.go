@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
@@ -35,8 +36,9 @@ type worker struct {
 	random  *rand.Rand
 	dir     string
 	maxSize int
-	next    int      // for names that were never used
-	files   []string // that are known to be there
+	next    int          // for names that were never used
+	files   []string     // that are known to be there
+	steps   atomic.Int64 // that it has finished
 }
 
 // load is some workers at work.
@@ -76,6 +78,7 @@ func (a *load) start(ctx context.Context) {
 		a.group.Go(func() {
 			for going.Err() == nil {
 				a.step(w, ctx)
+				w.steps.Add(1)
 			}
 		})
 	}

@@ -80,7 +80,13 @@ func (p *powerCut) round(round int) {
 	work.workers = append(work.workers, newLoad(p.t, p.c, p.l, p.random, fmt.Sprintf("%04d-small", round), 12, 2<<10).workers...)
 	work.start(p.t.Context())
 	time.Sleep(time.Duration(p.random.IntN(1000)) * time.Millisecond) // the moment of the cut
-	p.b.WaitUntil("enough was acknowledged", func() bool { return p.l.count() >= acked+leastChanges })
+	p.b.WaitUntil("enough was acknowledged", func() bool {
+		var large int64 // the small files alone would be enough at once
+		for _, w := range work.workers[:cutClients] {
+			large += w.steps.Load()
+		}
+		return large >= leastChanges && p.l.count() >= acked+leastChanges
+	})
 	quiet, dying := round%2 == 0, round%4 == 1
 	if quiet {
 		work.quit()
