@@ -37,6 +37,8 @@ type Config struct {
 	Timeout      time.Duration // of one metadata call with all its retries; 0 means 60 s
 	StallTimeout time.Duration // how long a DataNode may make no progress; 0 means 10 s
 	Patience     time.Duration // how long a transfer waits for a chunk that nobody can give, or a DataNode that is busy; 0 means 30 s
+	CacheSize    int64         // bytes of memory for blocks that were read; 0 means no cache
+	HedgeAfter   time.Duration // at the earliest, a slow read also asks another replica; 0 means 0.5 s, negative never
 	Logger       hclog.Logger  // nil logs nothing
 	// Credential says who calls a secured cluster: a key ("dfs-key-1-..."), or the content
 	// of the secret file for the operator. Either also says which cluster to believe. A
@@ -78,6 +80,9 @@ type Client struct {
 	stats  *leader.Batched[string, protocol.Entry]
 	lists  *leader.Batched[frame.Page, protocol.Listing]
 	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
+
+	cache   *blockCache
+	hedging hedging
 }
 
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
@@ -92,6 +97,9 @@ func newClient(config Config) (*Client, error) {
 	}
 	if config.Timeout < 0 || config.StallTimeout < 0 || config.Patience < 0 {
 		return nil, dfs.Errorf(dfs.Invalid, "a timeout is negative: choose one above zero, like 60s")
+	}
+	if config.CacheSize < 0 {
+		return nil, dfs.Errorf(dfs.Invalid, "the size of the cache is negative: choose 0 for none")
 	}
 	if config.Logger == nil {
 		config.Logger = hclog.NewNullLogger()
@@ -117,6 +125,8 @@ func newClient(config Config) (*Client, error) {
 	sightings := newSightings(names, config.Logger.Named("client"))
 	crew := batch.NewCrew()
 	c := &Client{
+		cache:         newBlockCache(config.CacheSize),
+		hedging:       hedging{least: orDefault(config.HedgeAfter, defaultHedgeAfter), places: make(turns, maxHedges)},
 		crew:          crew,
 		ids:           leader.NewBatched(names, crew, &frame.IDs),
 		puts:          leader.NewBatched(names, crew, &frame.Put),

@@ -15,7 +15,7 @@
 // Paths are like /backup/db.tar; the leading slash may be missing. Client.Create
 // takes what is written, Client.FS is for all that reads an fs.FS, and package
 // admin for those who run the cluster. Client.UploadMany and Client.DownloadMany are the
-// fast way for many files.
+// fast way for many files, and package transfer moves and syncs whole trees.
 //
 // Metadata calls last at most Config.Timeout each, retries included. Transfers
 // last as long as they make progress; end their context to stop them. Errors
@@ -34,4 +34,7 @@
 // whichever replica is good) and piece.go (how it is verified). datanode.go is the
 // HTTP spoken with DataNodes, report.go how they learn of replicas that look bad.
 // batches.go and stock.go let small files share requests, and many.go keeps them full.
+// changes.go, compose.go, snapshots.go, trash.go, leases.go and watch.go are the rest of the
+// namespace; links.go follows symbolic links for all of them. journal.go and partial.go let
+// transfers resume; cache.go and hedge.go make reads faster.
 package client

@@ -16,6 +16,11 @@ type DownloadOptions struct {
 	Start func(size int64)
 	// Progress is told of each bytes that were written.
 	Progress func(bytes int64)
+
+	// The rest is for DownloadFile.
+	Preserve    bool              // give the local file the time and, if any are stored, the permissions
+	KeepPartial bool              // leave what has arrived when the download is interrupted
+	Resumed     func(bytes int64) // is told, in place of Progress, of what an earlier download had left
 }
 
 // Download writes the content of the file path to w. Chunks are fetched ahead,

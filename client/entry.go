@@ -3,8 +3,10 @@ package client
 import (
 	"io/fs"
 	"path"
+	"strconv"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -12,26 +14,29 @@ import (
 const (
 	TypeFile      = "file"
 	TypeDirectory = "directory"
+	TypeSymlink   = "symlink"
 )
 
 // Entry is what the namespace says of a file or directory.
 type Entry struct {
-	Name        string    `json:"name"`
-	Path        string    `json:"path"`
-	Type        string    `json:"type"`
-	Size        int64     `json:"size"`
-	MTime       time.Time `json:"mtime"`
-	Inode       uint64    `json:"inode"` // changes when a file is replaced
-	Replication int       `json:"replication,omitempty"`
-	ChunkSize   int64     `json:"chunk_size,omitempty"`
-	Chunks      int       `json:"chunks,omitempty"`
+	Name        string     `json:"name"`
+	Path        string     `json:"path"`
+	Type        string     `json:"type"`
+	Size        int64      `json:"size"`
+	MTime       time.Time  `json:"mtime"`
+	Inode       uint64     `json:"inode"` // changes when a file is replaced
+	Replication int        `json:"replication,omitempty"`
+	ChunkSize   int64      `json:"chunk_size,omitempty"`
+	Chunks      int        `json:"chunks,omitempty"`
+	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
+	Attributes  Attributes `json:"attributes,omitzero"`
+	Implicit    bool       `json:"implicit,omitempty"` // a directory that may be pruned
 }
 
 // IsDir tells whether it is a directory.
 func (e Entry) IsDir() bool { return e.Type == TypeDirectory }
 
-// Info returns the entry in the words of package io/fs. Files have no permissions
-// of their own yet. Sys of the result is the Entry.
+// Info returns the entry in the words of package io/fs. Sys of the result is the Entry.
 func (e Entry) Info() fs.FileInfo { return info{e} }
 
 type info struct{ entry Entry }
@@ -48,23 +53,50 @@ func (i info) ModTime() time.Time { return i.entry.MTime }
 func (i info) IsDir() bool        { return i.entry.IsDir() }
 func (i info) Sys() any           { return i.entry }
 
-func (i info) Mode() fs.FileMode {
-	if i.IsDir() {
-		return fs.ModeDir | 0o755
+func (i info) Mode() fs.FileMode { return i.entry.Mode() }
+
+// Target returns where a symbolic link leads, "" for anything else.
+func (e Entry) Target() string {
+	target, _ := e.Attributes.Get(dfs.AttrTarget)
+	return target
+}
+
+// Mode returns the type, and the permissions that were stored or else the usual ones.
+func (e Entry) Mode() fs.FileMode {
+	mode := fs.FileMode(0o644)
+	switch e.Type {
+	case TypeDirectory:
+		mode = fs.ModeDir | 0o755
+	case TypeSymlink:
+		mode = fs.ModeSymlink | 0o777
 	}
-	return 0o644
+	if text, ok := e.Attributes.Get(dfs.AttrMode); ok {
+		bits, _ := strconv.ParseUint(text, 8, 12) // it was checked when it was read
+		mode = mode.Type() | fs.FileMode(bits).Perm()
+	}
+	return mode
+}
+
+// entryOf takes the time from the attribute, if there is one: batches have only milliseconds.
+func entryOf(e protocol.Entry) Entry {
+	return Entry{
+		Name: e.Name, Path: e.Path, Type: e.Type, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode, Version: e.Version,
+		Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Attributes: Attributes{e.Attributes}, Implicit: e.Implicit,
+	}
 }
 
 // Layout is a file with the chunks that it consists of.
 type Layout struct {
-	Path        string    `json:"path"`
-	Type        string    `json:"type"`
-	Size        int64     `json:"size"`
-	MTime       time.Time `json:"mtime"`
-	Inode       uint64    `json:"inode"`
-	Replication int       `json:"replication"`
-	ChunkSize   int64     `json:"chunk_size"`
-	Chunks      []Chunk   `json:"chunks"`
+	Path        string     `json:"path"`
+	Type        string     `json:"type"`
+	Size        int64      `json:"size"`
+	MTime       time.Time  `json:"mtime"`
+	Inode       uint64     `json:"inode"`
+	Replication int        `json:"replication"`
+	ChunkSize   int64      `json:"chunk_size"`
+	Chunks      []Chunk    `json:"chunks"`
+	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
+	Attributes  Attributes `json:"attributes,omitzero"`
 }
 
 // Chunk is a part of a file, and the DataNodes that can be asked for it.
@@ -88,14 +120,14 @@ type Location struct {
 func (l Layout) Entry() Entry {
 	return Entry{
 		Name: path.Base(l.Path), Path: l.Path, Type: l.Type, Size: l.Size, MTime: l.MTime, Inode: l.Inode,
-		Replication: l.Replication, ChunkSize: l.ChunkSize, Chunks: len(l.Chunks),
+		Version: l.Version, Attributes: l.Attributes, Replication: l.Replication, ChunkSize: l.ChunkSize, Chunks: len(l.Chunks),
 	}
 }
 
 func layoutOf(file protocol.File) Layout {
 	layout := Layout{
-		Path: file.Path, Type: file.Type, Size: file.Size, MTime: file.MTime, Inode: file.Inode,
-		Replication: file.Replication, ChunkSize: file.ChunkSize,
+		Path: file.Path, Type: file.Type, Size: file.Size, MTime: file.Attributes.MTime(file.MTime), Inode: file.Inode,
+		Version: file.Version, Attributes: Attributes{file.Attributes}, Replication: file.Replication, ChunkSize: file.ChunkSize,
 	}
 	if file.Chunks != nil { // in JSON, none is not the same as an empty list
 		layout.Chunks = make([]Chunk, len(file.Chunks))

@@ -24,6 +24,10 @@ const (
 	ErrIsDirectory     Code = "is_directory"    // a file was meant
 	ErrNotDirectory    Code = "not_directory"   // a directory was meant
 	ErrConflict        Code = "conflict"        // it changed meanwhile; look again, then decide
+	ErrIsSymlink       Code = "is_symlink"      // a link is in the way that could not be followed
+	ErrLocked          Code = "locked"          // wait for whoever holds the lock
+	ErrOverQuota       Code = "over_quota"      // delete something, empty the trash, or ask for more
+	ErrTooLate         Code = "too_late"        // those events are forgotten; watch from now, and list
 	ErrWrongCluster    Code = "wrong_cluster"   // the addresses belong to two clusters
 	ErrTooLarge        Code = "too_large"       // a file has more bytes or chunks than it may
 	ErrNoSpace         Code = "no_space"        // delete something or add a DataNode

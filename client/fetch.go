@@ -22,6 +22,9 @@ const (
 // the NameNode is asked again where the chunk lies, until the patience is over:
 // a DataNode may be about to come back, or a repair about to finish.
 func (v *version) fetch(ctx context.Context, p piece, buffer []byte) error {
+	if v.c.cache.get(p, buffer) {
+		return nil
+	}
 	started := time.Now()
 	until := started.Add(v.c.patience)
 	for pause := firstFetchPause; ; pause = min(2*pause, longestFetchPause) {
@@ -56,10 +59,11 @@ func (v *version) fetch(ctx context.Context, p piece, buffer []byte) error {
 func (v *version) tryReplicas(ctx context.Context, p piece, buffer []byte) (nodeFailures, error) {
 	failures := make(nodeFailures)
 	good, bad := v.nodes.split(v.locationsOf(p.ID))
-	for _, target := range slices.Concat(good, bad) {
-		err := v.c.data.get(ctx, target, p, buffer)
+	targets := slices.Concat(good, bad)
+	for i, target := range targets {
+		err := v.hedged(ctx, targets[i:], p, buffer)
 		if err == nil {
-			v.nodes.succeed(target.ID)
+			v.c.cache.put(p, buffer)
 			return nil, nil
 		}
 		if ctx.Err() != nil {
@@ -116,9 +120,9 @@ func (v *version) refresh(ctx context.Context, since int, until time.Time) error
 	}
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	file, err := v.c.file(ctx, v.path)
+	file, err := v.c.file(ctx, v.path, v.pinned)
 	switch dfs.CodeOf(err) {
-	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory:
+	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict:
 	default:
 		return err
 	}

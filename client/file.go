@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// firstRead is how many bytes are fetched at most before a File is taken for one
-// that is read on and on: many only want to see how it begins.
-const firstRead = 4 * dfs.BlockSize
+// Read-ahead begins with firstRead bytes, since many only want to see how a file begins. It grows
+// fourfold while reads follow each other, and from steadyRead on it runs without a pause.
+const firstRead, steadyRead = 4 * dfs.BlockSize, 16 << 20
 
 // File is a file that is open for reading. It stays at the version that there was
 // when it was opened, also when the file is replaced meanwhile; when that is gone
@@ -31,7 +31,7 @@ type File struct {
 
 	mu     sync.Mutex // held by Read, Seek and WriteTo; guards what follows
 	offset int64
-	steady bool     // something was read here, and what comes next will be wanted
+	window int64    // bytes that were fetched at once last; 0 after a jump
 	ahead  *stream  // that goes on at offset, behind rest; nil when nothing is fetched
 	piece  *fetched // that rest is of; nil when rest is empty
 	rest   []byte   // that was fetched and comes next
@@ -44,9 +44,13 @@ func (c *Client) Open(ctx context.Context, name string) (*File, error) {
 	if err != nil {
 		return nil, outcome(err)
 	}
+	return newFile(ctx, v), nil
+}
+
+func newFile(ctx context.Context, v *version) *File {
 	f := &File{v: v}
 	f.ctx, f.end = context.WithCancel(ctx)
-	return f, nil
+	return f
 }
 
 // Size returns how many bytes the file has.
@@ -180,10 +184,10 @@ func (f *File) fetch(wanted int64) error {
 	}
 	if f.ahead == nil {
 		end := f.Size()
-		if !f.steady { // up to the end of a block, which is fetched as a whole
-			end = min(end, (f.offset+max(wanted, firstRead))/dfs.BlockSize*dfs.BlockSize)
+		if f.window = max(wanted, firstRead, min(4*f.window, steadyRead)); f.window < max(steadyRead, wanted+1) { // up to the end of a block, which is fetched as a whole
+			end = min(end, (f.offset+f.window)/dfs.BlockSize*dfs.BlockSize)
 		}
-		f.ahead, f.steady = f.v.stream(f.ctx, f.offset, end), true
+		f.ahead = f.v.stream(f.ctx, f.offset, end)
 	}
 	piece, err := f.ahead.next()
 	if err != nil {
@@ -215,5 +219,5 @@ func (f *File) jump(offset int64) {
 		f.ahead.close()
 		f.ahead = nil
 	}
-	f.offset, f.steady = offset, false
+	f.offset, f.window = offset, 0
 }

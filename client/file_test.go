@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -86,10 +87,13 @@ func TestFileFetchesWhatIsWanted(t *testing.T) {
 	if gets.Load() != 2 || whole.Load() != 0 {
 		t.Errorf("the beginning: %d requests, %d of them for a whole chunk", gets.Load(), whole.Load())
 	}
-	if _, err := io.CopyN(io.Discard, file, 5*block); err != nil {
+	if _, err := io.CopyN(io.Discard, file, 5*block); err != nil || whole.Load() != 0 {
+		t.Fatalf("a little more: %v, %d whole chunks", err, whole.Load())
+	}
+	if _, err := io.CopyN(io.Discard, file, 80*block); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the chunks behind are fetched ahead", func() bool { return whole.Load() == 2 })
+	eventually(t, "the chunk behind is fetched ahead", func() bool { return whole.Load() == 1 })
 }
 
 // What is read of one File is of one version, whatever becomes of the name.
@@ -156,5 +160,24 @@ func TestFileCloses(t *testing.T) {
 			t.Errorf("closed %t, and then read: %v", closes, err)
 		}
 		cancel()
+	}
+}
+
+// The replica that is asked first never answers, and is given an hour.
+func TestSlowReplicaIsHedged(t *testing.T) {
+	f := newFakeCluster(t, 2)
+	data := held(t, f, 2*block)
+	var asked atomic.Int32
+	for _, node := range f.nodes {
+		node.setBefore(func(_ http.ResponseWriter, r *http.Request) bool {
+			if asked.Add(1) == 1 {
+				<-r.Context().Done()
+			}
+			return true
+		})
+	}
+	c := f.client(func(config *client.Config) { config.StallTimeout, config.HedgeAfter = time.Hour, time.Millisecond })
+	if got, err := io.ReadAll(open(t, c)); err != nil || !bytes.Equal(got, data) {
+		t.Errorf("%d bytes, %v", len(got), err)
 	}
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"io/fs"
@@ -13,7 +14,7 @@ import (
 // FS returns the cluster as a file system of package io/fs, which can be read
 // until ctx ends: for http.FileServerFS, template.ParseFS, fs.WalkDir and all
 // else that takes one. It implements fs.ReadDirFS, fs.StatFS, fs.ReadFileFS,
-// fs.SubFS and fs.GlobFS, and its files are Files.
+// fs.ReadLinkFS, fs.SubFS and fs.GlobFS, and its files are Files.
 func (c *Client) FS(ctx context.Context) fs.FS { return &tree{c: c, ctx: ctx, root: "/"} }
 
 // tree is a directory as a file system.
@@ -64,12 +65,26 @@ func (t *tree) Open(name string) (fs.File, error) {
 }
 
 // Stat implements fs.StatFS.
-func (t *tree) Stat(name string) (fs.FileInfo, error) {
+func (t *tree) Stat(name string) (fs.FileInfo, error) { return t.stat(name, followLast) }
+
+// Lstat implements fs.ReadLinkFS.
+func (t *tree) Lstat(name string) (fs.FileInfo, error) { return t.stat(name, keepLast) }
+
+// ReadLink implements fs.ReadLinkFS.
+func (t *tree) ReadLink(name string) (string, error) {
+	info, err := t.Lstat(name)
+	if err != nil || info.Mode().Type() != fs.ModeSymlink {
+		return "", cmp.Or[error](err, &fs.PathError{Op: "readlink", Path: name, Err: fs.ErrInvalid})
+	}
+	return info.Sys().(Entry).Target(), nil
+}
+
+func (t *tree) stat(name string, last bool) (fs.FileInfo, error) {
 	at, err := t.at("stat", name)
 	if err != nil {
 		return nil, err
 	}
-	entry, err := t.c.Stat(t.ctx, at)
+	entry, err := t.c.stat(t.ctx, at, last)
 	if err != nil {
 		return nil, failed("stat", name, err)
 	}

@@ -24,11 +24,30 @@ const (
 )
 
 // DownloadFile is Download into a local file, as WriteLocal writes one. A named
-// pipe is waited for until somebody reads it; Config.Notice is told so.
+// pipe is waited for until somebody reads it; Config.Notice is told so. What an earlier download
+// to the same place has left is verified, and not fetched again.
 func (c *Client) DownloadFile(ctx context.Context, name, local string, options DownloadOptions) (layout Layout, err error) {
-	err = writeLocal(ctx, local, 0o666, c.notice, func(w io.Writer) error {
-		layout, err = c.Download(ctx, name, w, options)
-		return err
+	err = writeLocal(ctx, local, 0o666, c.notice, func(w *localWriter) error {
+		w.keep = options.KeepPartial
+		v, err := c.open(ctx, name)
+		if err != nil {
+			return err
+		}
+		defer v.close()
+		if layout = layoutOf(v.file); options.Start != nil {
+			options.Start(layout.Size)
+		}
+		if options.Preserve {
+			w.preserved = new(layout.Entry())
+		}
+		from, err := w.begin(v.file.Chunks)
+		if err != nil {
+			return err
+		}
+		if options.Resumed != nil {
+			options.Resumed(from)
+		}
+		return v.writeTo(ctx, w, from, layout.Size, options.Progress)
 	})
 	return layout, outcome(err)
 }
@@ -41,10 +60,15 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 // the new file. What is no regular file, like a named pipe or a device, is written
 // to as it is; so is an open descriptor of the process, as in /dev/fd/3.
 func WriteLocal(ctx context.Context, local string, permissions fs.FileMode, write func(io.Writer) error) error {
-	return outcome(writeLocal(ctx, local, permissions, func(string) {}, write))
+	return outcome(writeLocal(ctx, local, permissions, func(string) {}, func(w *localWriter) error {
+		if _, err := w.begin(nil); err != nil {
+			return err
+		}
+		return write(w)
+	}))
 }
 
-func writeLocal(ctx context.Context, local string, permissions fs.FileMode, notice func(string), write func(io.Writer) error) error {
+func writeLocal(ctx context.Context, local string, permissions fs.FileMode, notice func(string), write func(*localWriter) error) error {
 	if local == "" {
 		return dfs.Errorf(dfs.Invalid, "the name of the file to write is empty")
 	}
@@ -69,61 +93,12 @@ func writeLocal(ctx context.Context, local string, permissions fs.FileMode, noti
 	return writeInto(f, local, write)
 }
 
-func writeInto(f *os.File, local string, write func(io.Writer) error) error {
-	err := write(&localWriter{f, local})
+func writeInto(f *os.File, local string, write func(*localWriter) error) error {
+	err := write(&localWriter{f: f, local: local})
 	if closeErr := localError(local, f.Close()); err == nil {
 		err = closeErr
 	}
 	return err
-}
-
-// replace writes a file to a place where there is none, or the one that info is of.
-func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, write func(io.Writer) error) error {
-	f, err := createBeside(place, info, permissions)
-	if err != nil {
-		return dfs.Errorf(dfs.CodeOf(localError(local, err)), "%s: no file can be made in its directory: %s", local, reason(err))
-	}
-	temporary := f.Name()
-	err = write(&localWriter{f, local})
-	if err == nil && info != nil {
-		err = localError(local, inherit(f, place, info))
-	}
-	if err == nil {
-		err = localError(local, f.Sync())
-	}
-	if closeErr := localError(local, f.Close()); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = localError(local, os.Rename(temporary, place))
-	}
-	if err != nil {
-		_ = os.Remove(temporary) // the first error is the one to tell
-		return err
-	}
-	return syncDirectory(filepath.Dir(place))
-}
-
-// localWriter names the place in its errors, not what is there meanwhile.
-type localWriter struct {
-	f     *os.File
-	local string
-}
-
-func (w *localWriter) Write(p []byte) (int, error) {
-	n, err := w.f.Write(p)
-	return n, localError(w.local, err)
-}
-
-// createBeside makes a temporary file in the directory of place. Its name is
-// short, whatever the length of the other. While it replaces another, nobody but
-// its owner can read it.
-func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (*os.File, error) {
-	if replaced != nil {
-		permissions = replaced.Mode().Perm() & 0o700
-	}
-	temporary := filepath.Join(filepath.Dir(place), ".dfs-"+dfs.RandomHex())
-	return os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, permissions)
 }
 
 // inherit gives a file what the one has that it replaces: owner, group, permissions

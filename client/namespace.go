@@ -2,8 +2,11 @@ package client
 
 import (
 	"context"
+	"io/fs"
 	"iter"
+	"maps"
 	"net/url"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
@@ -11,34 +14,66 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// about makes a call about what lies at one path.
-func (c *Client) about(ctx context.Context, route protocol.Route, name string, out any) error {
-	path, err := dfs.ParsePath(name)
-	if err != nil {
-		return err
-	}
-	return c.call(ctx, route, leader.Call{Query: pathQuery(path), Out: out})
+// about makes a call whose query has a path, and perhaps more.
+func (c *Client) about(ctx context.Context, route protocol.Route, name string, last bool, out any, more url.Values) error {
+	return outcome(c.at(ctx, name, last, func(path dfs.Path) error {
+		query := pathQuery(path)
+		maps.Copy(query, more)
+		return c.call(ctx, route, leader.Call{Query: query, Out: out})
+	}))
+}
+
+// post makes a call whose body has a path.
+func (c *Client) post(ctx context.Context, route protocol.Route, name string, last bool, out any, body func(path string) any) error {
+	return outcome(c.at(ctx, name, last, func(path dfs.Path) error {
+		return c.call(ctx, route, leader.Call{Body: body(path.String()), Out: out})
+	}))
 }
 
 func pathQuery(path dfs.Path) url.Values {
 	return url.Values{protocol.QueryPath: {path.String()}}
 }
 
-// Stat returns what the namespace says of a file or directory.
+// Stat returns what the namespace says of a file or directory. It follows symbolic links, and
+// the Path of the result is where they have led.
 func (c *Client) Stat(ctx context.Context, name string) (Entry, error) {
-	path, err := dfs.ParsePath(name)
+	return c.stat(ctx, name, followLast)
+}
+
+// Lstat is Stat, but of a symbolic link it tells itself.
+func (c *Client) Lstat(ctx context.Context, name string) (Entry, error) {
+	return c.stat(ctx, name, keepLast)
+}
+
+func (c *Client) stat(ctx context.Context, name string, last bool) (Entry, error) {
+	var entry protocol.Entry
+	err := c.at(ctx, name, last, func(path dfs.Path) (err error) {
+		if entry, err = askAbout(ctx, c, c.stats, path); last && entry.Type == TypeSymlink {
+			return dfs.Errorf(dfs.IsSymlink, "%s has just become a symbolic link; try again", path)
+		}
+		return err
+	})
 	if err != nil {
 		return Entry{}, outcome(err)
 	}
-	entry, err := askAbout(ctx, c, c.stats, path)
-	return Entry(entry), outcome(err)
+	return entryOf(entry), nil
 }
 
 // Layout returns a file with its chunks and where they lie.
 func (c *Client) Layout(ctx context.Context, name string) (Layout, error) {
-	var file protocol.File
-	err := c.about(ctx, protocol.GetFile, name, &file)
+	_, file, err := c.find(ctx, name)
 	return layoutOf(file), outcome(err)
+}
+
+// CRC32C returns the checksum of a whole file. It follows from those of the chunks, so no byte
+// is read.
+func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
+	_, file, err := c.find(ctx, name)
+	var sum dfs.Checksum
+	for _, chunk := range file.Chunks {
+		sum = dfs.Combine(sum, chunk.CRC32C, chunk.Size)
+	}
+	return uint32(sum), outcome(err)
 }
 
 const (
@@ -50,31 +85,72 @@ const (
 // List goes through a directory in the order of names, page by page. An error
 // is the last thing it yields.
 func (c *Client) List(ctx context.Context, name string) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
-		path, err := dfs.ParsePath(name)
-		if err != nil {
-			yield(Entry{}, outcome(err))
-			return
+	return c.pages(ctx, name, "", func(path dfs.Path, cursor string) (protocol.Listing, error) {
+		return ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: cursor}, func() leader.Call {
+			return leader.Call{Query: withQuery(pathQuery(path), protocol.QueryCursor, cursor)}
+		})
+	})
+}
+
+// withQuery adds a parameter, unless its value is empty.
+func withQuery(query url.Values, name, value string) url.Values {
+	if value != "" {
+		query.Set(name, value)
+	}
+	return query
+}
+
+// WalkOptions choose a part of a tree, as a listing of S3 does. The zero value is all of it.
+type WalkOptions struct {
+	Prefix  string // of the keys
+	After   string // a key
+	Shallow bool   // leave out what is in the directories that are yielded
+}
+
+// Walk goes through all that lies below a directory, hundreds of entries a call, and follows no
+// link in it. The Name of each entry is its key: its path from the directory on, with a slash at
+// the end for a directory. Keys come in byte order, so a directory comes before what is in it.
+// Walk a snapshot to see one moment. An error is the last thing it yields.
+func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) iter.Seq2[Entry, error] {
+	return c.pages(ctx, name, options.After, func(path dfs.Path, cursor string) (page protocol.Listing, err error) {
+		query := withQuery(withQuery(pathQuery(path), protocol.QueryCursor, cursor), protocol.QueryPrefix, options.Prefix)
+		if options.Shallow {
+			query.Set(protocol.QueryDelimiter, "/")
 		}
-		query := pathQuery(path)
-		for listing := (listing{}); ; {
-			page, err := ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: listing.cursor}, func() leader.Call { return leader.Call{Query: query} })
-			if err == nil {
-				err = listing.check(path, page)
+		err = c.call(ctx, protocol.ListTree, leader.Call{Query: query, Out: &page})
+		for _, entry := range page.Entries { // callers make local paths of keys
+			if key := strings.TrimSuffix(entry.Name, "/"); key == "." || !fs.ValidPath(key) {
+				return page, dfs.Errorf(dfs.Internal, "%.80q is said to lie below %s, which is not possible", entry.Name, path)
 			}
-			if err != nil {
-				yield(Entry{}, outcome(err))
-				return
-			}
-			for _, entry := range page.Entries {
-				if !yield(Entry(entry), nil) {
-					return
+		}
+		return page, err
+	})
+}
+
+func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Path, string) (protocol.Listing, error)) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		listing := listing{cursor: after}
+		err := c.at(ctx, name, followLast, func(path dfs.Path) error {
+			for {
+				page, err := next(path, listing.cursor)
+				if err == nil {
+					err = listing.check(path, page)
+				}
+				if err != nil {
+					return err
+				}
+				for _, entry := range page.Entries {
+					if !yield(entryOf(entry), nil) {
+						return nil
+					}
+				}
+				if page.Cursor == "" {
+					return nil
 				}
 			}
-			if page.Cursor == "" {
-				return
-			}
-			query.Set(protocol.QueryCursor, page.Cursor)
+		})
+		if err != nil {
+			yield(Entry{}, outcome(err))
 		}
 	}
 }
@@ -90,7 +166,9 @@ type listing struct {
 // check refuses a page that does not bring the listing nearer to its end: with a
 // NameNode that never comes to one, nobody else would, either.
 func (l *listing) check(path dfs.Path, page protocol.Listing) error {
+	weight := 0 // entries, of which one with many attributes counts for several
 	for _, entry := range page.Entries {
+		weight += 1 + len(entry.Attributes)/(4<<10)
 		if entry.Name <= l.last {
 			return dfs.Errorf(dfs.Internal, "the listing of %s is out of order: %.80q comes after %.80q", path, entry.Name, l.last)
 		}
@@ -103,70 +181,11 @@ func (l *listing) check(path dfs.Path, page protocol.Listing) error {
 		return dfs.Errorf(dfs.Internal, "the listing of %s does not move on from %.80q", path, page.Cursor)
 	}
 	l.cursor = page.Cursor
-	if len(page.Entries) < fewEntries {
+	if weight < fewEntries {
 		l.poor++
 	}
 	if l.entries += len(page.Entries); l.entries > maxEntries || l.poor > maxPoor {
 		return dfs.Errorf(dfs.Internal, "the listing of %s does not end: %d entries have come, and %d pages of less than %d", path, l.entries, l.poor, fewEntries)
 	}
 	return nil
-}
-
-// Mkdir makes a directory. Its parent must exist, and it must not.
-func (c *Client) Mkdir(ctx context.Context, name string) error {
-	return c.mkdir(ctx, name, false)
-}
-
-// MkdirAll makes a directory and its missing parents. One that exists is fine.
-func (c *Client) MkdirAll(ctx context.Context, name string) error {
-	return c.mkdir(ctx, name, true)
-}
-
-func (c *Client) mkdir(ctx context.Context, name string, parents bool) error {
-	path, err := dfs.ParsePath(name)
-	if err == nil {
-		err = c.call(ctx, protocol.Mkdir, leader.Call{Body: protocol.MkdirRequest{Path: path.String(), Parents: parents}})
-	}
-	return outcome(err)
-}
-
-// Remove deletes a file or an empty directory.
-func (c *Client) Remove(ctx context.Context, name string) error {
-	return outcome(c.about(ctx, protocol.DeleteFile, name, nil))
-}
-
-// RemoveAll deletes a file, or a directory with all that is in it.
-func (c *Client) RemoveAll(ctx context.Context, name string) error {
-	path, err := dfs.ParsePath(name)
-	if err == nil {
-		query := pathQuery(path)
-		query.Set(protocol.QueryRecursive, "true")
-		err = c.call(ctx, protocol.DeleteFile, leader.Call{Query: query})
-	}
-	return outcome(err)
-}
-
-// Rename moves a file or directory. The new path must not exist.
-func (c *Client) Rename(ctx context.Context, from, to string) error {
-	source, err := dfs.ParsePath(from)
-	if err != nil {
-		return outcome(err)
-	}
-	target, err := dfs.ParsePath(to)
-	if err == nil {
-		err = c.call(ctx, protocol.Rename, leader.Call{Body: protocol.RenameRequest{From: source.String(), To: target.String()}})
-	}
-	return outcome(err)
-}
-
-// SetReplication changes how many replicas a file should have. The cluster
-// makes or drops replicas later.
-func (c *Client) SetReplication(ctx context.Context, name string, replication int) error {
-	path, err := dfs.ParsePath(name)
-	if err == nil {
-		err = c.call(ctx, protocol.SetReplication, leader.Call{
-			Body: protocol.ReplicationRequest{Path: path.String(), Replication: replication},
-		})
-	}
-	return outcome(err)
 }

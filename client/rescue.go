@@ -40,7 +40,7 @@ func (u *upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (
 func (u *upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
 	var reply protocol.CommitReply
 	err := u.c.call(ctx, protocol.CommitUpload, leader.Call{
-		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks}, Out: &reply, Patience: u.c.rescueAfter,
+		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply, Patience: u.c.rescueAfter,
 	})
 	return reply, err
 }

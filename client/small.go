@@ -76,7 +76,7 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 		return UploadResult{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)
 	}
 	request := protocol.PutRequest{
-		Path: u.path.String(), Overwrite: options.Overwrite, Pool: u.pool, Base: u.base, Claim: u.claim,
+		Path: u.path.String(), Overwrite: options.Overwrite, Pool: u.pool, Base: u.base, Claim: u.claim, Terms: u.terms,
 	}
 	if options.Replication != nil {
 		request.Replication = new(*options.Replication) // a batch may read it after Upload has returned

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"sync/atomic"
 
@@ -36,7 +37,7 @@ func (c *Client) OpenSource(ctx context.Context, name string) (*Source, error) {
 		return nil, outcome(err)
 	case s.before.Mode&unix.S_IFMT == unix.S_IFDIR:
 		_ = f.Close() // likewise
-		return nil, outcome(dfs.Errorf(dfs.Invalid, "%s is a directory; name the files in it to upload them", name))
+		return nil, outcome(dfs.Errorf(dfs.Invalid, "%s is a directory; upload it recursively, or name the files in it", name))
 	}
 	return s, nil
 }
@@ -116,3 +117,6 @@ func (s *Source) refusal(how string) error {
 
 // Close implements io.Closer.
 func (s *Source) Close() error { return s.f.Close() }
+
+// Stat describes the file that was opened.
+func (s *Source) Stat() (fs.FileInfo, error) { return s.f.Stat() }

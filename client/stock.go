@@ -37,10 +37,10 @@ type stocked struct {
 }
 
 // stockFor returns the stock for a file, or nil. One that replaces another has none: it has to
-// learn what stands at its path.
+// learn what stands at its path, unless it is late.
 func (c *Client) stockFor(options UploadOptions) *stock {
 	switch {
-	case options.Overwrite:
+	case options.Overwrite && options.terms() == nil:
 	case options.Replication == nil:
 		return &c.stocks[0]
 	case dfs.CheckReplication(*options.Replication) == nil:

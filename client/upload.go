@@ -2,9 +2,11 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -31,6 +33,49 @@ type UploadOptions struct {
 	// Progress is told of each bytes that are durable, in the order in which
 	// they become so, from several goroutines at once. It must not block.
 	Progress func(bytes int64)
+
+	// Journal names a local file in which the upload notes what is safe. When it is interrupted,
+	// another Upload of the same bytes with the same Journal goes on from there, until the
+	// cluster gives the upload up (after an hour). The file is removed in the end.
+	Journal string
+
+	// Late has the path resolved by the commit, so that the last writer wins. Otherwise an
+	// upload fails when somebody changes the file meanwhile. All that follows implies Late.
+	Late       bool
+	If         Condition
+	Attributes Attributes
+	Inode      uint64 // the file, at the path or pinned, that gets the content and keeps identity and attributes
+	Implicit   bool   // the parents that are made may be pruned, see DeleteOptions
+	Consume    string // a directory that is deleted for good in the same step
+
+	appends bool
+}
+
+// prepare checks the options, and chooses a chunk size if it has to.
+func (o *UploadOptions) prepare() error {
+	if _, err := dfs.ParsePath(cmp.Or(o.Consume, "/")); err != nil {
+		return err
+	}
+	if len(o.If.Tokens) > dfs.MaxTokens { // that would spoil a batch that others share
+		return dfs.Errorf(dfs.TooLarge, "a condition may name %d locks, not %d", dfs.MaxTokens, len(o.If.Tokens))
+	}
+	return fitChunkSize(o)
+}
+
+// edits tells whether a file that exists gets the content. Then a link to it is followed.
+func (o *UploadOptions) edits() bool { return o.appends || o.Inode != 0 }
+
+// terms returns nil for an upload that is not late.
+func (o *UploadOptions) terms() *dfs.Terms {
+	if !o.Late && !o.edits() && !o.Implicit && o.Consume == "" && o.Attributes.packed == "" && dfs.Condition(o.If).IsZero() {
+		return nil
+	}
+	terms := &dfs.Terms{If: dfs.Condition(o.If), Inode: o.Inode, Append: o.appends, Implicit: o.Implicit, Attributes: o.Attributes.packed}
+	terms.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Upload has returned
+	if o.Consume != "" {
+		terms.Consume, _ = dfs.ParsePath(o.Consume) // prepare has seen it
+	}
+	return terms
 }
 
 // UploadResult says what became of an upload that is complete.
@@ -44,6 +89,9 @@ type UploadResult struct {
 	// as soon as it can.
 	UnderReplicated int `json:"under_replicated"`
 	LeastReplicas   int `json:"least_replicas,omitempty"` // of those
+
+	Version uint64 `json:"version,omitempty"`
+	Resumed int64  `json:"resumed,omitempty"` // bytes that the Journal has spared
 }
 
 // Upload stores what r gives, to its end, as the file path. The file appears
@@ -65,7 +113,7 @@ func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options U
 
 // upload takes one of the turns for a file that is not small.
 func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large turns) (UploadResult, error) {
-	if err := fitChunkSize(&options); err != nil {
+	if err := options.prepare(); err != nil {
 		return UploadResult{}, notStored(ctx, path, err)
 	}
 	if limit := min(maxSmall, orDefaultSize(options.ChunkSize)); options.Size <= limit {
@@ -74,7 +122,12 @@ func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options
 			return UploadResult{}, notStored(ctx, path, err)
 		}
 		if head.whole {
-			result, again, err := c.uploadSmall(ctx, path, head.data, options)
+			var result UploadResult
+			var again bool
+			err := c.at(ctx, path.String(), options.edits(), func(path dfs.Path) (err error) {
+				result, again, err = c.uploadSmall(ctx, path, head.data, options)
+				return err
+			})
 			if !again { // else a Read of it may have been left behind
 				c.buffers.small.Put(head.buffer)
 			}
@@ -90,7 +143,9 @@ func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options
 	}
 	defer large.give()
 	u := c.newUpload(path, options)
-	if err := u.begin(ctx, options, false); err != nil {
+	u.journal = c.openJournal(path, options)
+	defer u.journal.close()
+	if err := u.open(ctx, options); err != nil {
 		return UploadResult{}, notStored(ctx, path, err)
 	}
 	return u.run(ctx, r)
@@ -98,25 +153,36 @@ func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options
 
 // run does all of an upload that has begun.
 func (u *upload) run(ctx context.Context, r io.Reader) (UploadResult, error) {
-	chunks, err := u.sendAll(ctx, r)
+	return u.runWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return u.cut(ctx, r) })
+}
+
+// runWith is run for chunks that send stores, while the upload is kept alive.
+func (u *upload) runWith(ctx context.Context, send func(context.Context) ([]protocol.CommittedChunk, error)) (UploadResult, error) {
+	var chunks []protocol.CommittedChunk
+	err := u.whileAlive(ctx, func(ctx context.Context) (err error) {
+		chunks, err = send(ctx)
+		return err
+	})
 	if err != nil {
-		u.abort(ctx)
+		u.giveUp(ctx, err)
 		return UploadResult{}, notStored(ctx, u.path, err)
 	}
 	if err := u.check(); err != nil {
-		u.abort(ctx)
+		u.giveUp(ctx, err)
 		return UploadResult{}, notStored(ctx, u.path, err)
 	}
 	reply, err := u.commit(ctx, chunks)
-	if err != nil && dfs.CodeOf(err) != dfs.UnknownOutcome {
-		u.abort(ctx)
+	if dfs.CodeOf(err) == dfs.UnknownOutcome {
+		u.journal.keep()
+	} else if err != nil {
+		u.giveUp(ctx, err)
 		err = notStored(ctx, u.path, err)
 	}
 	return u.result(reply, chunks), err
 }
 
 func (u *upload) result(reply protocol.CommitReply, chunks []protocol.CommittedChunk) UploadResult {
-	result := UploadResult{Path: reply.Path, Size: reply.Size, Chunks: len(chunks), Replication: u.replication}
+	result := UploadResult{Path: reply.Path, Size: reply.Size, Version: reply.Version, Resumed: u.resumed, Chunks: len(chunks), Replication: u.replication}
 	for _, chunk := range chunks {
 		replicas := len(chunk.Nodes)
 		if replicas >= u.replication {
@@ -175,6 +241,10 @@ type upload struct {
 	allocator   *allocator
 	nodes       *nodeRecord
 	buffer      int64 // bytes that are read at once, at first
+	terms       *dfs.Terms
+	adopted     []protocol.Adoption
+	journal     *journal // may be nil
+	resumed     int64    // bytes
 }
 
 func (c *Client) newUpload(path dfs.Path, options UploadOptions) *upload {
@@ -182,7 +252,20 @@ func (c *Client) newUpload(path dfs.Path, options UploadOptions) *upload {
 	if check == nil {
 		check = func() error { return nil }
 	}
-	return &upload{c: c, path: path, progress: options.Progress, check: check, nodes: newNodeRecord(c.penalty)}
+	return &upload{c: c, path: path, progress: options.Progress, check: check, nodes: newNodeRecord(c.penalty), terms: options.terms()}
+}
+
+// open goes on with the upload of the journal, or begins one.
+func (u *upload) open(ctx context.Context, options UploadOptions) error {
+	if resumed, err := u.resume(ctx, options); resumed || err != nil {
+		return err
+	}
+	err := u.c.at(ctx, u.path.String(), options.edits(), func(path dfs.Path) error {
+		u.path = path
+		return u.begin(ctx, options, false)
+	})
+	u.journal.begin(u)
+	return err
 }
 
 // begin asks for an upload and the first chunks. A single chunk may come from
@@ -194,6 +277,7 @@ func (u *upload) begin(ctx context.Context, options UploadOptions, single bool) 
 		Single:      single,
 		Replication: options.Replication,
 		Overwrite:   options.Overwrite,
+		Terms:       u.terms,
 	}
 	switch {
 	case options.Size < 0:
@@ -208,6 +292,11 @@ func (u *upload) begin(ctx context.Context, options UploadOptions, single bool) 
 	if err := u.c.call(ctx, protocol.CreateFile, leader.Call{Body: request, Out: &allocation}); err != nil {
 		return err
 	}
+	return u.take(&allocation, options, single)
+}
+
+// take goes by what the NameNode says of the upload.
+func (u *upload) take(allocation *protocol.Allocation, options UploadOptions, single bool) error {
 	stock := single && allocation.Pool != 0 && len(allocation.Chunks) == 1
 	if err := dfs.CheckChunkSize(allocation.ChunkSize); err != nil || (allocation.UploadID == 0) != stock {
 		return dfs.Errorf(dfs.Internal, "the NameNode began an upload that makes no sense: ID %s, chunk size %d", allocation.UploadID, allocation.ChunkSize)
@@ -259,17 +348,6 @@ func chunksOf(size, chunkSize int64) int64 {
 		return 0
 	}
 	return (size-1)/chunkSize + 1
-}
-
-// sendAll cuts r into chunks and sends them, several at once, while the upload
-// is kept alive.
-func (u *upload) sendAll(ctx context.Context, r io.Reader) ([]protocol.CommittedChunk, error) {
-	var chunks []protocol.CommittedChunk
-	err := u.whileAlive(ctx, func(ctx context.Context) (err error) {
-		chunks, err = u.cut(ctx, r)
-		return err
-	})
-	return chunks, err
 }
 
 // whileAlive does work while the upload is kept alive.
@@ -327,6 +405,14 @@ func (u *upload) cutOne(ctx context.Context, r io.Reader, buffers *buffers, grou
 	if len(sent) == dfs.MaxChunksPerFile {
 		return sent, dfs.Errorf(dfs.TooLarge, "the file has more than %d chunks of %d bytes: choose a larger chunk size", dfs.MaxChunksPerFile, u.chunkSize)
 	}
+	position := len(sent)
+	if safe := u.journal.safe(position, (*buffer)[:n]); safe != nil {
+		buffers.put(buffer)
+		if u.resumed += safe.Size; u.progress != nil {
+			u.progress(safe.Size)
+		}
+		return append(sent, safe), readErr
+	}
 	next, err := u.allocator.next(ctx)
 	if err != nil {
 		return sent, err
@@ -334,7 +420,9 @@ func (u *upload) cutOne(ctx context.Context, r io.Reader, buffers *buffers, grou
 	chunk := new(protocol.CommittedChunk)
 	group.Go(func() (err error) {
 		defer buffers.put(buffer)
-		*chunk, err = u.send(ctx, next, (*buffer)[:n])
+		if *chunk, err = u.send(ctx, next, (*buffer)[:n]); err == nil {
+			u.journal.note(position, chunk)
+		}
 		return err
 	})
 	return append(sent, chunk), readErr
@@ -410,12 +498,14 @@ func (u *upload) addChunks(ctx context.Context, count int64, exclude ...dfs.Node
 	return allocation.Chunks, err
 }
 
-// abort gives the upload up, for what it is worth: it would expire anyway.
-func (u *upload) abort(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-	defer cancel()
-	err := u.c.names.Do(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
-	if err != nil && dfs.CodeOf(err) != dfs.NotFound {
-		u.c.log.Debug("the upload could not be aborted; it will expire", "upload", u.id, "error", err)
+// giveUp aborts the upload, unless the journal lets another try go on with it.
+func (u *upload) giveUp(ctx context.Context, why error) {
+	if passing := ctx.Err() != nil || passes(why); !passing || !u.journal.keep() {
+		u.c.tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
 	}
+}
+
+// passes tells whether the same transfer may succeed later.
+func passes(err error) bool {
+	return slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout, dfs.UnknownOutcome}, dfs.CodeOf(err))
 }

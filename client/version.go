@@ -3,9 +3,11 @@ package client
 import (
 	"context"
 	"sort"
+	"strconv"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -15,6 +17,8 @@ type version struct {
 	c       *Client
 	path    dfs.Path
 	file    protocol.File
+	pinned  uint64  // its inode, when a session has pinned it
+	unpin   func()  // likewise
 	ends    []int64 // of the chunks in the file
 	nodes   *nodeRecord
 	reports *reports
@@ -32,15 +36,15 @@ type version struct {
 // open finds out what a file consists of. Reading may go on until ctx ends. The
 // caller must call close.
 func (c *Client) open(ctx context.Context, name string) (*version, error) {
-	path, err := dfs.ParsePath(name)
+	path, file, err := c.find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	file, err := c.file(ctx, path)
-	if err == nil {
-		err = checkFile(file)
-	}
-	if err != nil {
+	return c.newVersion(ctx, path, file)
+}
+
+func (c *Client) newVersion(ctx context.Context, path dfs.Path, file protocol.File) (*version, error) {
+	if err := checkFile(file); err != nil {
 		return nil, err
 	}
 	return &version{
@@ -64,12 +68,31 @@ func endsOf(chunks []protocol.LocatedChunk) []int64 {
 	return ends
 }
 
-func (c *Client) file(ctx context.Context, path dfs.Path) (protocol.File, error) {
-	return askAbout(ctx, c, c.gets, path)
+// find returns the file that a name leads to.
+func (c *Client) find(ctx context.Context, name string) (path dfs.Path, file protocol.File, err error) {
+	err = c.at(ctx, name, followLast, func(at dfs.Path) (err error) {
+		path = at
+		file, err = c.file(ctx, at, 0)
+		return err
+	})
+	return path, file, err
+}
+
+// file returns the file at a path, or the one with an inode that was pinned there.
+func (c *Client) file(ctx context.Context, path dfs.Path, inode uint64) (file protocol.File, err error) {
+	if inode == 0 {
+		return askAbout(ctx, c, c.gets, path)
+	}
+	err = c.call(ctx, protocol.GetFile, leader.Call{Query: withQuery(pathQuery(path), protocol.QueryInode, strconv.FormatUint(inode, 10)), Out: &file})
+	return file, err
 }
 
 // close ends what goes on in the background. Nobody may be reading.
-func (v *version) close() { v.reports.wait() }
+func (v *version) close() {
+	if v.reports.wait(); v.unpin != nil {
+		v.unpin()
+	}
+}
 
 // checkFile refuses a description that no buffer should be made for.
 func checkFile(file protocol.File) error {

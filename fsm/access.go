@@ -60,7 +60,7 @@ func (c *AddKey) apply(s *State) (Result, error) {
 	}
 	for _, g := range c.Grants {
 		if g.Right != dfs.RightRead {
-			_ = s.tree.Mkdir(g.Path, true, s.clock) // where a file stands, the grant is for that
+			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(s) // where a file stands, the grant is for that
 		}
 	}
 	return Result{}, nil
@@ -113,7 +113,10 @@ type RemoveKey struct{ ID dfs.KeyID }
 
 func (c *RemoveKey) code(x *codec.Coder) { x.KeyID(&c.ID) }
 
-func (c *RemoveKey) apply(s *State) (Result, error) { return Result{}, s.keys.Remove(c.ID) }
+func (c *RemoveKey) apply(s *State) (Result, error) {
+	defer s.endLeasesOfRemovedKeys()
+	return Result{}, s.keys.Remove(c.ID)
+}
 
 // ChangeGrants takes grants from a key, and then gives it others.
 type ChangeGrants struct {

@@ -65,7 +65,7 @@ func TestWhatGrantsAllow(t *testing.T) {
 		r := securedRig(t)
 		k := r.key("k", grant)
 		_, stat := r.view(k).Stat(r.path("/t1/f"))
-		_, file := r.view(k).File(r.path("/t1/f"))
+		_, file := r.view(k).File(Target{Path: r.path("/t1/f")})
 		listed, _, _ := r.view(k).List(r.path("/t1"), "", 9)
 		if dfs.CodeOf(stat) != want.read || dfs.CodeOf(file) != want.read || (len(listed) > 0) != (want.read == "") {
 			t.Errorf("%s reads: %v, %v, %v", grant, stat, file, listed)
@@ -106,7 +106,7 @@ func TestRefusalsTellNothing(t *testing.T) {
 				_, err := r.applyAsked(Asked{By: k}, c)
 				all = append(all, fmt.Sprint(err))
 			}
-			_, base := r.view(k).Base(p, false)
+			_, base := r.view(k).Base(begin(p, 0))
 			_, _, list := r.view(k).List(p, "", 9)
 			all = append(all, fmt.Sprint(base, list))
 		}

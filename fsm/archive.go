@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"archive/tar"
+	"cmp"
 	"fmt"
 	"io"
 
@@ -130,9 +131,10 @@ func VerifyDocument(r io.Reader, size int64) error {
 func (s *State) complete() (*State, error) {
 	s.findGarbage()
 	s.recount()
-	if err := s.validate(); err != nil {
+	if err := cmp.Or(s.validate(), s.repin()); err != nil {
 		return nil, dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
 	}
+	s.tree.Recount()
 	return s, nil
 }
 

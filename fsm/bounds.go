@@ -113,7 +113,7 @@ func (s *State) mayAddMember(id dfs.NodeID) error {
 
 // recount adds to a state from a snapshot what follows from the rest of it.
 func (s *State) recount() {
-	s.promised, s.pooled = 0, 0
+	s.promised, s.pooled, s.sealed = 0, 0, 0
 	s.uploads.Scan(func(_ dfs.UploadID, u *upload) bool {
 		u.promised = 0 // nobody else has the record yet
 		for _, a := range u.allocated {
@@ -122,6 +122,7 @@ func (s *State) recount() {
 			}
 		}
 		s.promised += u.promised
+		s.sealed += len(u.sealed)
 		return true
 	})
 	s.pools.Scan(func(_ dfs.UploadID, p *pool) bool {
@@ -155,7 +156,7 @@ const (
 // Weight estimates the memory that the state takes, in bytes, in the same time
 // whatever its size.
 func (s *State) Weight() int64 {
-	return s.tree.NameBytes() +
+	return s.tree.NameBytes() + s.tree.RareBytes() + int64(s.sealed)*8 +
 		int64(s.tree.Len())*inodeWeight +
 		int64(s.chunks.Len())*chunkWeight +
 		int64(s.requests.Len())*requestWeight +
@@ -168,8 +169,10 @@ func (s *State) Weight() int64 {
 // Grows tells whether a command makes the namespace larger, and so may be refused
 // where there is no memory for that.
 func Grows(command Command) bool {
-	switch command.(type) {
-	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey:
+	switch c := command.(type) {
+	case *Commit:
+		return c.Terms != nil
+	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore:
 		return true
 	}
 	return false

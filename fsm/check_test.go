@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,7 +22,7 @@ func checkInvariants(s *State) error {
 	if err := s.validate(); err != nil {
 		return err // the rest could go round in circles
 	}
-	return errors.Join(checkSums(s), checkDirs(s), checkExtents(s), checkRefs(s), checkPools(s), checkHeld(s), checkGarbage(s), checkOrphans(s), checkLost(s), checkNodes(s), checkNames(s), checkRequests(s))
+	return errors.Join(checkSums(s), checkTotals(s), checkDirs(s), checkExtents(s), checkRefs(s), checkPools(s), checkHeld(s), checkGarbage(s), checkOrphans(s), checkLost(s), checkNodes(s), checkNames(s), checkRequests(s))
 }
 
 // checkDirs compares the tree's index of directories, and its sums, with the inodes.
@@ -35,7 +36,7 @@ func checkDirs(s *State) error {
 		} else if known, _ := s.tree.DirectoryByID(n.ID); known != n {
 			faults = append(faults, fmt.Errorf("the index of directories does not lead to %d", n.ID))
 		}
-		if n.Parent == tree.Trash && n.Name != fmt.Sprintf("%x", n.ID) {
+		if n.Parent == tree.Discarded && n.Name != fmt.Sprintf("%x", n.ID) {
 			faults = append(faults, fmt.Errorf("inode %d lies in the trash as %q", n.ID, n.Name))
 		}
 		return true
@@ -44,6 +45,23 @@ func checkDirs(s *State) error {
 		faults = append(faults, fmt.Errorf("%d files and %d bytes of names; the index says %d and %d", files, nameBytes, s.Files(), s.tree.NameBytes()))
 	}
 	return errors.Join(faults...)
+}
+
+// checkTotals counts what lies in each directory anew, and compares it with its quota.
+func checkTotals(s *State) error {
+	counted := s.copy()
+	counted.tree.Recount()
+	root, _ := s.tree.DirectoryByID(tree.Root)
+	for _, n := range append(slices.Collect(s.tree.Scan), root) {
+		live, trash := s.tree.Usage(n)
+		if wantLive, wantTrash := counted.tree.Usage(n); live != wantLive || trash != wantTrash {
+			return fmt.Errorf("the totals of %d are %v and %v; want %v and %v", n.ID, live, trash, wantLive, wantTrash)
+		}
+		if q, all := s.tree.QuotaOf(n), live.Plus(trash); all.Bytes > cmp.Or(q.Bytes, all.Bytes) || all.Raw > cmp.Or(q.Raw, all.Raw) || all.Files > cmp.Or(q.Files, all.Files) {
+			return fmt.Errorf("directory %d uses %v, over its quota of %v", n.ID, all, q)
+		}
+	}
+	return nil
 }
 
 // checkSums counts anew what is counted by small steps.
@@ -62,7 +80,7 @@ func checkSums(s *State) error {
 	})
 	counted.recount()
 	var faults []error
-	if s.promised != counted.promised || s.pooled != counted.pooled {
+	if s.promised != counted.promised || s.pooled != counted.pooled || s.sealed != counted.sealed {
 		faults = append(faults, fmt.Errorf("it counts %d promised and %d pooled chunks; there are %d and %d", s.promised, s.pooled, counted.promised, counted.pooled))
 	}
 	counted.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
@@ -114,7 +132,10 @@ func checkPools(s *State) error {
 func checkRefs(s *State) error {
 	refs := make(map[dfs.ChunkID]uint32)
 	var faults []error
-	s.tree.Scan(func(n *tree.Inode) bool {
+	if wrong := s.Miscounted(); wrong > 0 {
+		faults = append(faults, fmt.Errorf("fsck finds the references of %d chunks wrong", wrong))
+	}
+	s.tree.Holdings(func(n tree.Holding) bool {
 		size := int64(0)
 		for _, id := range n.Chunks() {
 			refs[id]++
@@ -200,13 +221,16 @@ func checkHeld(s *State) error {
 // checkGarbage finds the garbage by looking at every chunk, file and upload.
 func checkGarbage(s *State) error {
 	used := make(map[dfs.ChunkID]bool)
-	s.tree.Scan(func(n *tree.Inode) bool {
+	s.tree.Holdings(func(n tree.Holding) bool {
 		for _, id := range n.Chunks() {
 			used[id] = true
 		}
 		return true
 	})
 	s.uploads.Scan(func(_ dfs.UploadID, u *upload) bool {
+		for _, id := range u.sealed {
+			used[id] = true
+		}
 		for _, a := range u.allocated {
 			used[a.id] = true
 		}
@@ -398,7 +422,7 @@ func TestInvariantsAreSeen(t *testing.T) {
 		var file *tree.Inode
 		s.tree.Scan(func(n *tree.Inode) bool {
 			file = n
-			return n.Directory || n.Parent == tree.Trash
+			return n.Directory || n.Parent == tree.Discarded
 		})
 		return file
 	}
@@ -512,7 +536,7 @@ func TestInvariantsAreSeen(t *testing.T) {
 		{"garbage that is not listed", "listed", func(s *State) { s.garbage.Delete(anyGarbage(s)) }},
 		{"name of a node", "lead to", func(s *State) { s.nodesByID.Set("dn1", 2) }},
 		{"node without a name", "index", func(s *State) { s.nodesByID.Delete("dn1") }},
-		{"name in the trash", "in the trash", func(s *State) { s.tree.Link(&tree.Inode{Parent: tree.Trash, Name: "x"}) }},
+		{"name in the trash", "in the trash", func(s *State) { s.tree.Link(&tree.Inode{Parent: tree.Discarded, Name: "x"}) }},
 		{"request twice in the order", "in their order", func(s *State) { r, _ := s.requests.Get("request-4"); s.requests.Add(r) }},
 		{"order without request", "remembered", func(s *State) { r, _ := s.requests.Get("request-0"); r.ID = "other" }},
 		{"request of the future", "log entry", func(s *State) {

@@ -62,6 +62,21 @@ var kinds = [...]kind{
 	36: of[UseSecret](3),
 	37: of[DropSecret](3),
 	38: of[RequireCredentials](3),
+	39: of[Adopt](4),
+	40: of[SetAttributes](4),
+	41: of[Symlink](4),
+	42: of[Copy](4),
+	43: of[TakeSnapshot](4),
+	44: of[DeleteSnapshot](4),
+	45: of[Restore](4),
+	46: of[EmptyTrash](4),
+	47: of[SetQuota](4),
+	48: of[TakeLease](4),
+	49: of[RenewLease](4),
+	50: of[EndLease](4),
+	51: of[ExpireLease](4),
+	52: of[Pin](4),
+	53: of[Unpin](4),
 }
 
 // kind is what all commands of a number have in common.
@@ -112,12 +127,16 @@ func (c *InitCluster) code(x *codec.Coder) {
 type Mkdir struct {
 	Path    dfs.Path
 	Parents bool
+	Terms   *MkdirTerms // from level 4 on
 }
 
 func (c *Mkdir) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	x.Bool(&c.Parents)
+	codec.Tail(x, NamespaceLevel, &c.Terms, codeMkdirTerms)
 }
+
+func (c *Mkdir) hasTail() bool { return c.Terms != nil }
 
 // BeginUpload makes the missing parents of Path and an upload with one chunk
 // for each list of targets.
@@ -127,6 +146,7 @@ type BeginUpload struct {
 	ChunkSize   int64
 	Overwrite   bool
 	Targets     [][]NodeNum
+	Terms       *dfs.Terms // from level 4 on: makes it late, and is judged again by the Commit
 }
 
 func (c *BeginUpload) code(x *codec.Coder) {
@@ -135,7 +155,10 @@ func (c *BeginUpload) code(x *codec.Coder) {
 	x.Int(&c.ChunkSize)
 	x.Bool(&c.Overwrite)
 	codec.Targets(x, &c.Targets)
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
+
+func (c *BeginUpload) hasTail() bool { return c.Terms != nil }
 
 // ReserveChunks makes a pool: Count chunks that files of one chunk may be made
 // of by PutFile. Like an upload it is open until it expires, which no use of it puts
@@ -160,6 +183,7 @@ type PutFile struct {
 	Pool        dfs.UploadID
 	Base        uint64      // not of an empty file
 	Chunk       StoredChunk // likewise
+	Terms       *dfs.Terms  // from level 4 on: in place of Base
 }
 
 func (c *PutFile) code(x *codec.Coder) {
@@ -171,7 +195,10 @@ func (c *PutFile) code(x *codec.Coder) {
 		x.Uint(&c.Base)
 		c.Chunk.code(x)
 	}
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
+
+func (c *PutFile) hasTail() bool { return c.Terms != nil }
 
 // AddChunks adds a chunk to an upload for each list of targets, and is a sign
 // of life of the upload also when there is none.
@@ -209,6 +236,7 @@ type Commit struct {
 	Position int
 	Chunks   []StoredChunk
 	Final    bool
+	Terms    *dfs.Terms // from level 4 on, of the final one of a late upload
 }
 
 func (c *Commit) code(x *codec.Coder) {
@@ -216,7 +244,10 @@ func (c *Commit) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
 	x.Bool(&c.Final)
 	codec.List(x, &c.Chunks, (*StoredChunk).code)
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
+
+func (c *Commit) hasTail() bool { return c.Terms != nil }
 
 // AbortUpload gives an upload up.
 type AbortUpload struct {
@@ -253,22 +284,31 @@ func (c *ExpireUploads) code(x *codec.Coder) {
 type Delete struct {
 	Path      dfs.Path
 	Recursive bool
+	Terms     *DeleteTerms // from level 4 on
 }
 
 func (c *Delete) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	x.Bool(&c.Recursive)
+	codec.Tail(x, NamespaceLevel, &c.Terms, codeDeleteTerms)
 }
 
-// Rename moves a file or directory to a path that does not exist.
+func (c *Delete) hasTail() bool { return c.Terms != nil }
+
+// Rename moves a file or directory to a path that does not exist, unless Terms
+// let it replace something.
 type Rename struct {
 	From, To dfs.Path
+	Terms    *dfs.Placing // from level 4 on
 }
 
 func (c *Rename) code(x *codec.Coder) {
 	x.Path(&c.From)
 	x.Path(&c.To)
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Placing)
 }
+
+func (c *Rename) hasTail() bool { return c.Terms != nil }
 
 // SetReplication changes how many replicas a file should have.
 type SetReplication struct {

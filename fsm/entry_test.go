@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -18,7 +19,7 @@ import (
 // everyCommand has at least one of each kind, with fields at their limits.
 func everyCommand(t testing.TB) []Command {
 	long := strings.Repeat("x", dfs.MaxNodeIDLength)
-	return []Command{
+	return append([]Command{
 		&InitCluster{ClusterID: "00112233445566778899aabbccddeeff"},
 		&Mkdir{Path: path(t, "/a/ü b"), Parents: true},
 		&Mkdir{Path: dfs.Root},
@@ -79,6 +80,20 @@ func everyCommand(t testing.TB) []Command {
 		&UseSecret{Fingerprint: "f2", Previous: "f1", Certificate: "certificate", Lost: true},
 		&DropSecret{Fingerprint: "f1"},
 		&RequireCredentials{},
+	}, namespaceCommands(t)...)
+}
+
+func namespaceCommands(t testing.TB) []Command {
+	a, b, set := path(t, "/d/e"), path(t, "/ü b"), attributes(t, "mode", "640", "ü", "")
+	condition := dfs.Condition{Version: math.MaxUint64, Tokens: []uint64{1, 2}, Unlocked: true}
+	terms := &dfs.Terms{If: condition, Inode: 3, Append: true, Implicit: true, Attributes: set, Consume: b}
+	return []Command{
+		&Mkdir{a, true, &MkdirTerms{condition, set}}, &BeginUpload{Path: a, Terms: new(dfs.Terms)}, &Commit{Upload: 1, Final: true, Terms: terms},
+		&PutFile{Path: a, Terms: terms}, &Delete{a, true, &DeleteTerms{condition, true, false}}, &Rename{a, b, &dfs.Placing{If: condition, Replace: true}},
+		&Adopt{1, 2, Target{a, 3}, 4, 5, MaxAdopt}, &SetAttributes{Target{a, 1}, condition, set, []string{"x"}}, &Symlink{a, "../x", true, set},
+		&Copy{a, b, dfs.Placing{ReplaceAll: true}, true, 7, maxCopyStep}, &TakeSnapshot{a, "s"}, &DeleteSnapshot{a, "s"},
+		&Restore{"01", a}, &EmptyTrash{[]string{"01", "02"}}, &SetQuota{a, dfs.Quota{Bytes: 1, Raw: 2, Files: -3}},
+		&TakeLease{lease.Lock{Path: a, Owner: "me", Deep: true}, 30}, &TakeLease{Seconds: 1}, &RenewLease{1}, &EndLease{1}, &ExpireLease{1, 2}, &Pin{1, a}, &Unpin{1, 2},
 	}
 }
 
@@ -163,7 +178,9 @@ func TestMalformedEntries(t *testing.T) {
 	for _, c := range everyCommand(t) {
 		whole := Encode(c, "request", epoch)
 		for cut := range len(whole) {
-			entries = append(entries, whole[:cut])
+			if e, err := decodeEntry(whole[:cut]); err != nil || LevelOf(e.command) == LevelOf(c) { // else it lacks just its tail
+				entries = append(entries, whole[:cut])
+			}
 		}
 		entries = append(entries, append(whole[:len(whole):len(whole)], 0))
 	}

@@ -33,7 +33,7 @@ func FuzzApply(f *testing.F) {
 	} {
 		f.Add(Encode(c, "", epoch))
 	}
-	snapshots := [][]byte{snapshotOf(f, busyRig(f).m.Freeze()), snapshotOf(f, leveledRig(f).m.Freeze())}
+	snapshots := [][]byte{snapshotOf(f, busyRig(f).m.Freeze()), snapshotOf(f, leveledRig(f).m.Freeze()), snapshotOf(f, crowdedRig(f).m.Freeze())}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, snapshot := range snapshots {
 			applyFuzzed(t, snapshot, data)
@@ -129,7 +129,7 @@ func FuzzReadSnapshot(f *testing.F) {
 // after they were changed.
 func FuzzReadDocuments(f *testing.F) {
 	_, small := smallSnapshot(f)
-	for _, s := range []*State{newState(), small, busyRig(f).m.Freeze(), leveledRig(f).m.Freeze()} {
+	for _, s := range []*State{newState(), small, busyRig(f).m.Freeze(), leveledRig(f).m.Freeze(), crowdedRig(f).m.Freeze()} {
 		files, nodes := documents(f, s)
 		f.Add(files, nodes)
 	}

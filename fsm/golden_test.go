@@ -164,6 +164,8 @@ func goldenState(t *testing.T, level uint64) *State {
 			r.must(c)
 		}
 		return r.m.Freeze()
+	case 4:
+		return crowdedRig(t).m.Freeze()
 	}
 	t.Fatalf("say what a state of level %d has", level)
 	return nil

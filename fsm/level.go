@@ -16,9 +16,10 @@ import (
 //	2  the commands that kinds gives it; entries that say what was asked;
 //	   snapshots of format 2; bounds of what is kept and remembered, and of how deep a rename may lead
 //	3  keys, secrets and enrolments; entries that say who has asked
+//	4  attributes, links, copies, snapshots of directories, trash, quotas, leases, events; tails of commands
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
-	MaxLevel uint64 = 3 // the highest
+	MaxLevel uint64 = 4 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -31,6 +32,8 @@ func FirstVersionOf(level uint64) string {
 		return "0.2.0"
 	case 3:
 		return "0.3.0"
+	case 4:
+		return "0.4.0"
 	}
 	return ""
 }
@@ -38,7 +41,14 @@ func FirstVersionOf(level uint64) string {
 // LevelOf returns the level that the state must have before the command may be
 // proposed.
 func LevelOf(command Command) uint64 {
-	return kinds[numberOf(command)].level
+	return levelOf(numberOf(command), command)
+}
+
+func levelOf(n number, command Command) uint64 {
+	if c, ok := command.(interface{ hasTail() bool }); ok && c.hasTail() {
+		return NamespaceLevel
+	}
+	return kinds[n].level
 }
 
 // AskedLevel is the level from which entries may say what was asked.
@@ -46,6 +56,9 @@ const AskedLevel uint64 = 2
 
 // AccessLevel is the level from which the state says who may do what.
 const AccessLevel uint64 = 3
+
+// NamespaceLevel is the level from which the namespace has more than plain files and directories.
+const NamespaceLevel uint64 = 4
 
 // bounded tells whether the rules hold that came with level 2: before, all versions
 // of the group must judge as the first did.
@@ -78,6 +91,7 @@ func (s *State) raiseLevel(level uint64, needs string) {
 	}
 	measured := s.bounded()
 	s.level, s.needs = level, needs
+	s.tree.Reserved = level >= NamespaceLevel
 	if s.bounded() && !measured {
 		s.tree.Measure()
 	}

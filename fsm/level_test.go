@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +37,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		}
 		if numberOf(c) > numberOf(&DropLost{}) {
 			want = 3
+		}
+		if slices.ContainsFunc(namespaceCommands(t), func(late Command) bool { return reflect.DeepEqual(c, late) }) {
+			want = 4
 		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)

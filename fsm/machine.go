@@ -30,6 +30,7 @@ type Machine struct {
 	halted error
 	onHalt func(error)
 	policy atomic.Pointer[access.Policy] // that of state
+	news   chan struct{}                 // guarded by mu
 }
 
 // New returns a machine in the state before the first entry. onHalt (may be
@@ -39,7 +40,7 @@ func New(onHalt func(error)) *Machine {
 	if onHalt == nil {
 		onHalt = func(error) {}
 	}
-	m := &Machine{onHalt: onHalt}
+	m := &Machine{onHalt: onHalt, news: make(chan struct{})}
 	m.Replace(newState())
 	return m
 }
@@ -81,11 +82,16 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state.applied = index
+	events := m.state.events.Last()
 	outcomes := make([]Outcome, len(entries))
 	for i := range entries {
 		outcomes[i].Result, outcomes[i].Err = m.state.execute(index, entries[i])
 	}
 	m.policy.Store(m.state.policy)
+	if m.state.events.Last() != events {
+		close(m.news)
+		m.news = make(chan struct{})
+	}
 	return outcomes, nil
 }
 
@@ -137,7 +143,7 @@ func (s *State) execute(index uint64, e entry) (Result, error) {
 // apply carries out a command, unless it belongs to a level that the state has
 // not reached.
 func (s *State) apply(e *entry) (Result, error) {
-	if level := kinds[e.number].level; level > s.level {
+	if level := levelOf(e.number, e.command); level > s.level {
 		return Result{}, dfs.Errorf(dfs.Conflict, "this change needs level %d and the cluster is at level %d: see 'dfs admin upgrade status'", level, s.level)
 	}
 	view, err := s.As(e.caller)
@@ -222,6 +228,13 @@ func (m *Machine) Replace(state *State) {
 	defer m.mu.Unlock()
 	m.state = state
 	m.policy.Store(state.policy)
+}
+
+// News returns a channel that is closed when Apply next adds an event.
+func (m *Machine) News() <-chan struct{} {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.news
 }
 
 // Policy returns how the cluster is secured. It never waits for Apply.

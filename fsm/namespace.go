@@ -1,27 +1,132 @@
 package fsm
 
 import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // maxPurge bounds the work of one Purge.
 const maxPurge = 1 << 16
 
+// MkdirTerms are the tail of Mkdir.
+type MkdirTerms struct {
+	If         dfs.Condition
+	Attributes dfs.Attributes // of the directory, if it is new
+}
+
+func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
+	x.Condition(&t.If)
+	x.Attributes(&t.Attributes)
+}
+
 func (c *Mkdir) apply(s *State) (Result, error) {
-	return Result{}, s.tree.Mkdir(c.Path, c.Parents, s.clock)
+	terms := orZero(c.Terms)
+	at, err := s.tree.PlaceBelow(c.Path, c.Parents)
+	attributes, refusal := dfs.Attributes("").Change(terms.Attributes, nil)
+	if err := cmp.Or(err, refusal, s.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
+		return Result{}, err
+	}
+	dir, _ := s.tree.DirectoryByID(s.makeParents(at, c.Path, false))
+	if len(at.Missing) == 0 {
+		attributes = dir.Attributes()
+	}
+	s.setAttributes(dir, attributes)
+	return Result{}, nil
+}
+
+// setAttributes also makes a directory one that somebody wants.
+func (s *State) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
+	if n.Implicit || n.Attributes() != attributes {
+		changed := *n
+		changed.Implicit = false
+		changed.SetAttributes(attributes)
+		s.tree.Update(n, &changed)
+	}
+}
+
+// DeleteTerms are the tail of Delete.
+type DeleteTerms struct {
+	If    dfs.Condition
+	Trash bool // keep it for Restore
+	Prune bool // also delete the implicit directories above it that are empty then
+}
+
+func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
+	x.Condition(&t.If)
+	x.Bool(&t.Trash)
+	x.Bool(&t.Prune)
 }
 
 func (c *Delete) apply(s *State) (Result, error) {
-	return Result{}, s.tree.Delete(c.Path, c.Recursive, s.release)
+	terms := orZero(c.Terms)
+	n, err := s.tree.Deletable(c.Path, c.Recursive)
+	if err == nil && !terms.Trash {
+		err = s.tree.CheckDiscard(n, c.Path)
+	}
+	if err := cmp.Or(err, s.checkCondition(&terms.If, n, c.Path, true)); err != nil {
+		return Result{}, err
+	}
+	if terms.Trash {
+		s.tree.MoveToTrash(n, c.Path, s.acting.Key(), s.clock)
+	} else {
+		s.tree.Discard(n)
+	}
+	s.emit(event.Event{Type: event.Delete, Path: c.Path})
+	for path := c.Path.Parent(); terms.Prune && s.acting.May(dfs.RightWrite, path); path = path.Parent() {
+		if n, _ = s.tree.DirectoryByID(n.Parent); !s.tree.Prunable(n) || s.checkLocks(&terms.If, path, false) != nil {
+			break
+		}
+		s.tree.Discard(n)
+		s.emit(event.Event{Type: event.Delete, Path: path})
+	}
+	return Result{}, nil
 }
 
 func (c *Purge) apply(s *State) (Result, error) {
-	s.tree.Purge(c.Limit, s.release)
-	return Result{More: s.Trashed()}, nil
+	s.tree.Purge(c.Limit)
+	return Result{More: s.Purgeable()}, nil
 }
 
 func (c *Rename) apply(s *State) (Result, error) {
-	return Result{}, s.tree.Rename(c.From, c.To)
+	if c.From.IsRoot() || c.To.IsRoot() {
+		return Result{}, dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
+	}
+	how := orZero(c.Terms)
+	n, err := s.tree.Lookup(c.From)
+	if err := cmp.Or(err, s.checkCondition(&how.If, n, c.From, true)); err != nil || c.To == c.From {
+		return Result{}, err
+	}
+	if c.To.Within(c.From) {
+		return Result{}, dfs.Errorf(dfs.Invalid, "%s cannot be moved into itself", c.From)
+	}
+	if _, err := s.tree.Directory(c.To.Parent()); err != nil {
+		return Result{}, err
+	}
+	at, err := s.placeFor(n, c.From, c.To, &how)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := s.tree.Move(n, c.From, c.To, at, s.clock); err != nil {
+		return Result{}, err
+	}
+	if at.Old != nil && (at.Old.Directory || n.Directory) {
+		s.emit(event.Event{Type: event.Delete, Path: c.To})
+	}
+	s.emit(event.Event{Type: event.Rename, Path: c.From, To: c.To, Tree: n.Directory})
+	return Result{}, nil
+}
+
+// placeFor judges the target of a rename or a copy.
+func (s *State) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing) (tree.Place, error) {
+	at, err := s.tree.PlaceFor(n, to, how)
+	if err == nil && from.Within(to) {
+		err = dfs.Errorf(dfs.Invalid, "%s cannot replace %s, in which it lies", from, to)
+	}
+	return at, cmp.Or(err, s.checkLocks(&how.If, to, true))
 }
 
 func (c *SetReplication) apply(s *State) (Result, error) {
@@ -34,6 +139,119 @@ func (c *SetReplication) apply(s *State) (Result, error) {
 	}
 	changed := *n
 	changed.Replication = uint8(c.Replication)
-	s.tree.Put(&changed)
+	if err := s.tree.CheckRoom(s.tree.PlaceIn(n.Parent, n.Name), &changed, nil); err != nil {
+		return Result{}, err
+	}
+	s.tree.Update(n, &changed)
+	s.emit(event.Event{Type: event.Attributes, Path: c.Path})
 	return Result{}, nil
+}
+
+// SetAttributes removes some attributes and then sets others. The version stays.
+type SetAttributes struct {
+	Target
+	If     dfs.Condition
+	Set    dfs.Attributes
+	Remove []string
+}
+
+func (c *SetAttributes) code(x *codec.Coder) {
+	c.Target.code(x)
+	x.Condition(&c.If)
+	x.Attributes(&c.Set)
+	x.Names(&c.Remove, dfs.MaxAttributes)
+}
+
+func (c *SetAttributes) apply(s *State) (Result, error) {
+	n, path, err := s.changeable(c.Target)
+	if err != nil {
+		return Result{}, err
+	}
+	attributes, err := n.Attributes().Change(c.Set, c.Remove)
+	if err := cmp.Or(err, s.checkCondition(&c.If, n, path, false)); err != nil {
+		return Result{}, err
+	}
+	s.setAttributes(n, attributes)
+	s.blindPins(n.ID, path)
+	s.emit(event.Event{Type: event.Attributes, Path: path})
+	return Result{}, nil
+}
+
+// Symlink makes a symbolic link, and its missing parents. Only clients follow it, so it gives
+// nobody a way around a grant.
+type Symlink struct {
+	Path       dfs.Path
+	To         string
+	Overwrite  bool
+	Attributes dfs.Attributes
+}
+
+func (c *Symlink) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	codec.Text(x, &c.To, dfs.MaxPathLength)
+	x.Bool(&c.Overwrite)
+	x.Attributes(&c.Attributes)
+}
+
+func (c *Symlink) apply(s *State) (Result, error) {
+	if c.To == "" || c.Path.IsRoot() {
+		return Result{}, dfs.Errorf(dfs.Invalid, "a symbolic link needs a name and a target")
+	}
+	attributes, err := dfs.NewAttributes(map[string]string{dfs.AttrTarget: c.To})
+	if err != nil {
+		return Result{}, err
+	}
+	attributes, err = attributes.Change(c.Attributes, nil)
+	if err != nil {
+		return Result{}, err
+	}
+	d, err := s.destination(c.Path, c.Overwrite, nil)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := s.draft(&d, payload{}); err != nil {
+		return Result{}, err
+	}
+	d.file.Symlink = true
+	d.file.SetAttributes(attributes)
+	return s.publish(&d, new(upload)), nil
+}
+
+// SetQuota bounds a directory. The zero Quota removes the bound.
+type SetQuota struct {
+	Path dfs.Path
+	dfs.Quota
+}
+
+func (c *SetQuota) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Int(&c.Bytes)
+	x.Int(&c.Raw)
+	x.Int(&c.Files)
+}
+
+func (c *SetQuota) apply(s *State) (Result, error) { return Result{}, s.tree.SetQuota(c.Path, c.Quota) }
+
+// TakeSnapshot keeps a directory as it is, to be read under .snapshot/Name in it.
+type TakeSnapshot struct {
+	Path dfs.Path
+	Name string
+}
+
+func (c *TakeSnapshot) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	codec.Text(x, &c.Name, dfs.MaxNameLength)
+}
+
+func (c *TakeSnapshot) apply(s *State) (Result, error) {
+	return Result{}, s.tree.TakeSnapshot(c.Path, c.Name, s.clock)
+}
+
+// DeleteSnapshot undoes TakeSnapshot.
+type DeleteSnapshot TakeSnapshot
+
+func (c *DeleteSnapshot) code(x *codec.Coder) { (*TakeSnapshot)(c).code(x) }
+
+func (c *DeleteSnapshot) apply(s *State) (Result, error) {
+	return Result{}, s.tree.DeleteSnapshot(c.Path, c.Name)
 }

@@ -134,7 +134,7 @@ func TestDeleteBigTree(t *testing.T) {
 
 	const limit = 7
 	steps := 0
-	for r.m.Freeze().Trashed() {
+	for r.m.Freeze().Purgeable() {
 		steps++
 		before, _, _ := r.m.Freeze().Counts()
 		result := r.must(&Purge{Limit: limit})
@@ -142,7 +142,7 @@ func TestDeleteBigTree(t *testing.T) {
 		if before-after > limit {
 			t.Fatalf("one step removed %d names; the limit is %d", before-after, limit)
 		}
-		if result.More != r.m.Freeze().Trashed() {
+		if result.More != r.m.Freeze().Purgeable() {
 			t.Fatal("More does not say whether there is more")
 		}
 		if steps > inodes {
@@ -166,10 +166,10 @@ func TestDeleteBigFile(t *testing.T) {
 			ids := r.write("/f", count)
 			r.must(&Delete{Path: r.path("/f")})
 			r.absent("/f")
-			if big := count > tree.MaxDirectRelease; r.m.Freeze().Trashed() != big {
+			if big := count > tree.MaxDirectRelease; r.m.Freeze().Purgeable() != big {
 				t.Fatalf("in the trash: %t; want %t", !big, big)
 			}
-			for left := count; r.m.Freeze().Trashed(); left -= 500 {
+			for left := count; r.m.Freeze().Purgeable(); left -= 500 {
 				if left < 0 {
 					t.Fatal("purging does not end")
 				}

@@ -29,21 +29,26 @@ func (c *PutFile) apply(s *State) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
 	}
-	at, err := s.tree.PlaceOf(c.Path, c.Overwrite)
+	d, err := s.destination(c.Path, c.Overwrite, c.Terms)
 	if err != nil {
 		return Result{}, err
 	}
+	made := payload{replication: c.Replication, chunkSize: c.ChunkSize}
 	if c.Pool != 0 {
-		if err := c.checkChunk(s, at.Base); err != nil {
+		if err := c.checkChunk(s, d.Old.Version()); err != nil {
 			return Result{}, err
 		}
+		made.size, made.chunks = c.Chunk.Size, 1
 	}
-	u := s.newUpload(c.Path, at, c.Overwrite, c.Replication, c.ChunkSize)
+	if err := s.draft(&d, made); err != nil {
+		return Result{}, err
+	}
+	var u upload
 	if c.Pool != 0 {
 		s.takeOut(c.Pool, c.Chunk.ID)
-		s.seal(u, &c.Chunk)
+		s.seal(&u, &c.Chunk)
 	}
-	return s.finish(u), nil
+	return s.publish(&d, &u), nil
 }
 
 // checkChunk makes sure that the chunk can become the file, where base stands.
@@ -52,7 +57,7 @@ func (c *PutFile) checkChunk(s *State, base uint64) error {
 	if _, open := s.pools.Get(c.Pool); !open || !ok || known.Upload != c.Pool {
 		return dfs.Errorf(dfs.Conflict, "chunk %s is not reserved any more: a file has it, or the reservation has expired; upload the file again", c.Chunk.ID)
 	}
-	if base != c.Base {
+	if base != c.Base && c.Terms == nil {
 		return dfs.Errorf(dfs.Conflict, "%s was changed by someone else during the upload; look at it, then upload again", c.Path)
 	}
 	return s.checkStored(&c.Chunk, c.Replication, c.ChunkSize)

@@ -4,7 +4,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -22,12 +21,17 @@ type Entry struct {
 	Replication int
 	ChunkSize   int64 // bytes
 	Chunks      int
+	Version     uint64
+	Symlink     bool
+	Implicit    bool
+	Attributes  dfs.Attributes
 }
 
 // File is an entry with its chunks in order.
 type File struct {
 	Entry
 	Contents []Chunk
+	Hidden   bool // in a Walk: it is in the trash, a snapshot or the like, and Path says which
 }
 
 // Member is a NameNode.
@@ -76,24 +80,32 @@ func (s *State) Files() int { return s.tree.Files() }
 
 // Stat returns what stands at path.
 func (s *State) Stat(path dfs.Path) (Entry, error) {
-	n, err := s.tree.Lookup(path)
+	n, err := s.tree.Resolve(path)
 	if err != nil {
 		return Entry{}, err
 	}
-	return entryView(n, path.String()), nil
+	return entryView(n.Inode, path.String()), nil
 }
 
 func entryView(n *tree.Inode, path string) Entry {
 	return Entry{
 		Path: path, Name: n.Name, Inode: n.ID, Directory: n.Directory, MTime: time.UnixMilli(n.MTime),
 		Size: n.Size, Replication: int(n.Replication), ChunkSize: int64(n.ChunkSize), Chunks: len(n.Chunks()),
+		Version: n.Version(), Symlink: n.Symlink, Implicit: n.Implicit, Attributes: n.Attributes(),
 	}
 }
 
 // File returns the file at path with its chunks.
 func (s *State) File(path dfs.Path) (File, error) {
-	n, err := s.tree.File(path)
+	n, err := s.tree.Resolve(path)
 	if err != nil {
+		return File{}, err
+	}
+	return s.fileView(n.Inode, path)
+}
+
+func (s *State) fileView(n *tree.Inode, path dfs.Path) (File, error) {
+	if err := n.CheckFile(path); err != nil {
 		return File{}, err
 	}
 	file := File{Entry: entryView(n, path.String()), Contents: make([]Chunk, 0, len(n.Chunks()))}
@@ -105,39 +117,6 @@ func (s *State) File(path dfs.Path) (File, error) {
 		file.Contents = append(file.Contents, chunkView(id, &c, c.Replicas()))
 	}
 	return file, nil
-}
-
-// Walk calls fn with every file that a path leads to, until fn returns false.
-// What was deleted and what is still being uploaded is left out. The file's
-// Contents are reused for the next file. The time it takes grows with the
-// namespace: walk a frozen copy, so that Apply does not wait.
-func (s *State) Walk(fn func(*File) bool) {
-	var dir uint64 // of prefix; files of a directory follow each other
-	var prefix string
-	var reachable bool
-	var file File
-	var slab chunk.Slab
-	s.tree.Scan(func(n *tree.Inode) bool {
-		if n.Directory {
-			return true
-		}
-		if n.Parent != dir {
-			dir = n.Parent
-			prefix, reachable = s.tree.PathOf(dir)
-		}
-		if !reachable {
-			return true
-		}
-		file.Entry, file.Contents = entryView(n, prefix+"/"+n.Name), file.Contents[:0]
-		for _, id := range n.Chunks() {
-			view := Chunk{ID: id} // no replica: a reader finds none either
-			if c, ok := s.chunks.Get(id); ok {
-				view = chunkView(id, &c, slab.Replicas(&c))
-			}
-			file.Contents = append(file.Contents, view)
-		}
-		return fn(&file)
-	})
 }
 
 // Garbage is a chunk that no file and no open upload uses, nor ever will, and
@@ -186,7 +165,7 @@ func (s *State) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbag
 // List returns up to limit entries of the directory at path whose names come
 // after the name after ("" for the first page), and whether there are more.
 func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
-	dir, err := s.tree.Directory(path)
+	dir, err := s.tree.ResolveDirectory(path)
 	if err != nil {
 		return nil, false, err
 	}
@@ -194,11 +173,11 @@ func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, m
 	if !path.IsRoot() {
 		prefix += "/"
 	}
-	s.tree.Children(dir.ID, after, func(n *tree.Inode) bool {
+	s.tree.List(dir, after, func(n tree.Ref) bool {
 		if more = len(entries) == limit; more {
 			return false
 		}
-		entries = append(entries, entryView(n, prefix+n.Name))
+		entries = append(entries, entryView(n.Inode, prefix+n.Name))
 		return true
 	})
 	return entries, more, nil
@@ -241,7 +220,7 @@ func (s *State) Upload(id dfs.UploadID) (Upload, error) {
 }
 
 func (s *State) uploadView(id dfs.UploadID, u *upload) Upload {
-	view := Upload{ID: id, Replication: u.replication, ChunkSize: u.chunkSize, Touched: u.touched, Stored: u.promised < len(u.allocated)}
+	view := Upload{ID: id, Path: u.late.String(), Replication: u.replication, ChunkSize: u.chunkSize, Touched: u.touched, Stored: u.promised < len(u.allocated)}
 	if dir, ok := s.tree.PathOf(u.parent); ok {
 		view.Path = dir + "/" + u.name
 	}
@@ -252,14 +231,14 @@ func (s *State) uploadView(id dfs.UploadID, u *upload) Upload {
 	return view
 }
 
-// Base returns the inode of the file that a new one at path would replace, 0
+// Base returns the version of the file that a new one at path would replace, 0
 // for none, or why none can be made there.
-func (s *State) Base(path dfs.Path, overwrite bool) (inode uint64, err error) {
+func (s *State) Base(path dfs.Path, overwrite bool) (version uint64, err error) {
 	if err := checkFile(path, dfs.DefaultReplication, dfs.DefaultChunkSize); err != nil {
 		return 0, err
 	}
 	at, err := s.tree.PlaceOf(path, overwrite)
-	return at.Base, err
+	return at.Old.Version(), err
 }
 
 // InPool tells whether the chunk is one of an open pool that no file has got,
@@ -305,8 +284,8 @@ func (s *State) InFlight(window func(Open) int, fn func(target NodeNum, chunkSiz
 	})
 }
 
-// Trashed tells whether there is anything to Purge.
-func (s *State) Trashed() bool { return s.tree.Trashed() }
+// Purgeable tells whether there is anything to Purge.
+func (s *State) Purgeable() bool { return s.tree.Purgeable() }
 
 // Empty tells whether nothing lies on the node: nothing that it reported itself,
 // and nothing that a commit named.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -88,6 +89,9 @@ func (d *driver) entry() []byte {
 
 func (d *driver) command() Command {
 	s := d.m.Freeze()
+	if s.level >= NamespaceLevel && d.chance(3) {
+		return d.namespace(s)
+	}
 	switch d.rng.IntN(29) {
 	case 27, 28:
 		return d.access(s)
@@ -126,6 +130,62 @@ func (d *driver) command() Command {
 		return d.put(s)
 	}
 	return &SetLiveness{Nodes: []NodeLiveness{{d.node(), Liveness(d.rng.IntN(3))}}}
+}
+
+// existing mostly picks a path that leads somewhere, also into a snapshot.
+func (d *driver) existing(s *State) dfs.Path {
+	at := dfs.Root
+	for at.IsRoot() || !d.chance(3) {
+		entries, _, _ := s.List(at, "", 9)
+		if shelf, _ := at.Join(dfs.SnapshotDir); d.chance(4) {
+			snapshots, _, _ := s.List(shelf, "", 9)
+			entries = append(entries, snapshots...)
+		}
+		if len(entries) == 0 {
+			break
+		}
+		at = path(d.t, entries[d.rng.IntN(len(entries))].Path)
+	}
+	return at
+}
+
+// sometimes returns a value or its zero.
+func sometimes[T any](d *driver, oneIn int, value T) (zero T) {
+	if d.chance(oneIn) {
+		return value
+	}
+	return zero
+}
+
+func (d *driver) terms(s *State, at dfs.Path) *dfs.Terms {
+	e, _ := s.Stat(at)
+	return &dfs.Terms{
+		If: dfs.Condition{Version: sometimes(d, 3, e.Version+d.rng.Uint64N(2)), Unlocked: d.chance(4)}, Inode: sometimes(d, 2, e.Inode), Append: d.chance(2),
+		Implicit: d.chance(2), Attributes: sometimes(d, 2, attributes(d.t, "etag", "x", "k", "v")), Consume: sometimes(d, 8, d.path(3)),
+	}
+}
+
+// namespace makes a command of level 4.
+func (d *driver) namespace(s *State) Command {
+	from, to, name := d.existing(s), d.path(4), fmt.Sprint("s", d.rng.IntN(2))
+	e, _ := s.Stat(from)
+	terms, how := d.terms(s, from), dfs.Placing{Replace: d.chance(2), ReplaceAll: d.chance(6)}
+	leases, trash := append(slices.Collect(s.Leases), new(lease.Lease)), ""
+	l := leases[d.rng.IntN(len(leases))]
+	s.TrashAfter("", func(item *Trashed) bool { trash = item.ID; return d.chance(2) })
+	upload, pinned := d.upload(s), append(slices.Clone(l.Pins), lease.Pin{})[0].Inode
+	u, _ := s.uploads.Get(upload)
+	all := []Command{
+		&Mkdir{to, true, &MkdirTerms{Attributes: terms.Attributes}}, &BeginUpload{to, 1, testChunkSize, true, d.targets(), terms},
+		&BeginUpload{from, 1, testChunkSize, true, nil, new(dfs.Terms)}, &Delete{from, true, &DeleteTerms{terms.If, d.chance(2), d.chance(2)}}, &Rename{from, to, &how},
+		&Adopt{upload, sometimes(d, 2, len(orZero(u).sealed)), Target{from, terms.Inode}, e.Version, 0, e.Chunks},
+		&SetAttributes{Target{from, sometimes(d, 4, pinned)}, terms.If, terms.Attributes, []string{"k"}}, &Symlink{to, "a", d.chance(2), terms.Attributes},
+		&Copy{from, to, how, true, 0, d.rng.IntN(9)}, &Copy{from, to, how, true, l.Token, 9}, &TakeSnapshot{from, name}, &DeleteSnapshot{from, name},
+		&Restore{trash, to}, &EmptyTrash{[]string{trash}}, &SetQuota{from, dfs.Quota{Bytes: d.rng.Int64N(9000), Files: d.rng.Int64N(9)}},
+		&TakeLease{lease.Lock{Path: sometimes(d, 2, to), Deep: d.chance(2)}, 9}, &RenewLease{l.Token}, &EndLease{l.Token}, &ExpireLease{l.Token, l.Renewals},
+		&Pin{l.Token, from}, &Unpin{l.Token, pinned},
+	}
+	return all[d.rng.IntN(len(all))]
 }
 
 func (d *driver) keyID() dfs.KeyID { return dfs.KeyID(fmt.Sprintf("k%d", d.rng.IntN(4))) }
@@ -248,6 +308,9 @@ func (d *driver) commit(s *State) Command {
 	if !ok {
 		return c
 	}
+	if !u.late.IsZero() {
+		c.Terms = d.terms(s, u.late)
+	}
 	if d.chance(2) {
 		c.Position = len(u.sealed)
 	}
@@ -271,6 +334,10 @@ func (d *driver) commit(s *State) Command {
 // there is none.
 func (d *driver) put(s *State) Command {
 	c := &PutFile{Path: d.path(4), Replication: 1 + d.rng.IntN(3), ChunkSize: testChunkSize, Overwrite: d.chance(2)}
+	if s.level >= NamespaceLevel && d.chance(2) {
+		c.Path = d.existing(s)
+		c.Terms = d.terms(s, c.Path)
+	}
 	if d.chance(4) {
 		return c
 	}
@@ -402,7 +469,7 @@ func TestSameLogSameState(t *testing.T) {
 }
 
 // TestChunksAreUsedOnce: what deletion rests on. No ID is handed out twice, no
-// chunk is ever one of two files, and what was garbage once is in none after that.
+// chunk is ever one of two files before there are copies, and what was garbage once is in none after that.
 func TestChunksAreUsedOnce(t *testing.T) {
 	m := New(nil)
 	d := newDriver(t, m)
@@ -427,7 +494,7 @@ func TestChunksAreUsedOnce(t *testing.T) {
 		s := m.Freeze()
 		s.tree.Scan(func(n *tree.Inode) bool {
 			for _, id := range n.Chunks() {
-				if first, known := owner[id]; known && first != n.ID || gone[id] {
+				if first, known := owner[id]; known && first != n.ID && s.level < NamespaceLevel || gone[id] {
 					t.Fatalf("entry %d: inode %d has chunk %s, which was garbage: %t, and one of inode %d", index, n.ID, id, gone[id], first)
 				}
 				if c, _ := s.chunks.Get(id); owner[id] == 0 && c.Upload == 0 {
@@ -452,6 +519,9 @@ func compare(t *testing.T, a, b *State) {
 	t.Helper()
 	if err := checkInvariants(a); err != nil {
 		t.Fatalf("after entry %d: %v", a.AppliedIndex(), err)
+	}
+	if a.Weight() != b.Weight() {
+		t.Fatalf("one state weighs %d and the other %d", a.Weight(), b.Weight())
 	}
 	filesA, nodesA := documents(t, a)
 	filesB, nodesB := documents(t, b)

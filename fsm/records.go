@@ -101,6 +101,7 @@ func (r *uploadRecord) code(x *document.Coder) {
 		document.ID(x, "id", &r.id)
 		document.SomeNumber(x, "parent", &r.parent, math.MaxUint64)
 		document.SomeText(x, "name", &r.name)
+		document.Path(x, "late", &r.late)
 		document.SomeNumber(x, "base", &r.base, math.MaxUint64)
 		document.SomeBool(x, "overwrite", &r.overwrite)
 		document.SomeText(x, "key", &r.key)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -16,6 +17,8 @@ const (
 	// many in one. So a history begins above all that an earlier one has given
 	// out, also when both were begun from the same copy.
 	generationBits = 22
+	// eventShift keeps the indexes of events below 2^53, for readers of JSON that have only floats.
+	eventShift = 12
 )
 
 // afterJump is where a counter of chunks or uploads goes on in a generation.
@@ -58,6 +61,7 @@ func (s *State) Renew(r Renewal) {
 	if s.policy.InUse() != "" {
 		s.policy = s.policy.Advance(s.generation) // beyond all tickets of the lost history
 	}
+	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)} // every watcher is too late
 	s.renewNodes()
 	s.members.Renew(r.Member)
 }
@@ -66,6 +70,9 @@ func (s *State) Renew(r Renewal) {
 // state, and returns the IDs of the chunks. What nodes hold of them are orphans
 // of a lost history from then on.
 func (s *State) closeUploads() (lost []chunk.Range) {
+	for _, u := range s.uploads.Scan {
+		s.unseal(new(*u)) // it may have adopted chunks of others
+	}
 	var ids []dfs.ChunkID
 	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		_, upload := s.uploads.Get(c.Upload)

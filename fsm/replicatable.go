@@ -274,17 +274,6 @@ func (t *replicaTable) unclaimed(count int) dfs.ChunkID {
 	return first
 }
 
-// unseal forgets what an earlier, unfinished commit had named.
-func (t *replicaTable) unseal(u *upload) {
-	for _, id := range u.sealed {
-		if known, ok := t.chunks.Get(id); ok {
-			known.Refs = 0
-			t.chunks.Set(id, known)
-		}
-	}
-	u.sealed, u.size = nil, 0
-}
-
 // countUnissued takes note of another node with the chunk when its ID was not
 // handed out: it comes from a future that this namespace has lost.
 func (t *replicaTable) countUnissued(id dfs.ChunkID) {

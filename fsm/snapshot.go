@@ -96,13 +96,22 @@ func (s *State) codeFiles(x *document.Coder) {
 		document.Number(x, "next_inode", &s.tree.NextID, math.MaxUint64)
 		document.ID(x, "next_chunk", &s.nextChunk)
 		document.ID(x, "next_upload", &s.nextUpload)
+		if h.level >= NamespaceLevel {
+			s.tree.CodeHeader(x)
+			document.Number(x, "forgotten_events", &s.events.Forgotten, math.MaxInt64)
+		}
 	}
 	if x.Reads() {
 		s.needs, s.level, s.generation, s.clusterID, s.applied = h.needs, h.level, h.generation, h.cluster, h.applied
+		s.tree.Reserved = s.level >= NamespaceLevel
 	}
 	s.tree.Code(x, s.bounded())
 	s.codeChunks(x)
 	s.codeUploads(x)
+	if s.level >= NamespaceLevel {
+		s.leases.Code(x)
+		s.events.Code(x)
+	}
 	s.requests.Code(x, s.bounded())
 	if h.format >= levelFormat {
 		x.Section("lost", func() {

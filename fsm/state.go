@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -21,6 +23,8 @@ type State struct {
 	clock      int64  // Unix milliseconds, never goes back
 
 	tree     tree.Tree
+	leases   lease.Table
+	events   event.Feed
 	requests request.Memory
 	members  *roster.Roster
 	keys     *access.Keys
@@ -35,18 +39,21 @@ type State struct {
 
 // newState returns the state before the first log entry: an empty root.
 func newState() *State {
-	return &State{
-		level: MinLevel, tree: tree.New(), requests: request.NewMemory(), members: new(roster.Roster),
+	s := &State{
+		level: MinLevel, leases: lease.NewTable(), requests: request.NewMemory(), members: new(roster.Roster),
 		keys: new(access.Keys), policy: new(access.Policy),
 		uploadTable: newUploadTable(), replicaTable: newReplicaTable(), nodeTable: newNodeTable(),
 	}
+	s.tree = tree.New(references{s})
+	return s
 }
 
 // copy returns a state that later changes of s do not reach. It takes the same
 // time whatever the size. Not safe beside any other use of s.
 func (s *State) copy() *State {
 	c := *s
-	c.tree, c.requests, c.members, c.keys = s.tree.Copy(), s.requests.Copy(), s.members.Copy(), s.keys.Copy()
+	c.tree, c.requests, c.members, c.keys = s.tree.Copy(references{&c}), s.requests.Copy(), s.members.Copy(), s.keys.Copy()
 	c.uploadTable, c.replicaTable, c.nodeTable = s.uploadTable.copy(), s.replicaTable.copy(), s.nodeTable.copy()
+	c.leases, c.events = s.leases.Copy(), s.events.Copy()
 	return &c
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,14 +17,23 @@ func (c *BeginUpload) apply(s *State) (Result, error) {
 	if err := s.checkTargets(c.Targets, 0); err != nil {
 		return Result{}, err
 	}
-	at, err := s.tree.PlaceOf(c.Path, c.Overwrite)
-	if err == nil {
-		err = s.mayAllocate(true, 0, len(c.Targets))
-	}
+	d, err := s.destination(c.Path, c.Overwrite, c.Terms)
 	if err != nil {
 		return Result{}, err
 	}
-	u := s.newUpload(c.Path, at, c.Overwrite, c.Replication, c.ChunkSize)
+	// A stream asks for its first chunks before it knows whether it needs them.
+	least := int64(max(0, len(c.Targets)-fewestPromised)) * c.ChunkSize
+	if err := cmp.Or(s.draft(&d, payload{least, 0, c.Replication, c.ChunkSize}), s.mayAllocate(true, 0, len(c.Targets))); err != nil {
+		return Result{}, err
+	}
+	u := &upload{
+		name: strings.Clone(c.Path.Name()), overwrite: c.Overwrite, replication: c.Replication, chunkSize: c.ChunkSize, touched: s.clock, key: s.acting.Key(),
+	}
+	if c.Terms != nil {
+		u.late = c.Path
+	} else {
+		u.parent, u.base = s.makeParents(d.Place, c.Path.Parent(), false), d.Old.Version()
+	}
 	id := s.nextUpload
 	s.nextUpload++
 	first := s.allocate(u, id, c.Targets)
@@ -40,14 +50,6 @@ func checkFile(path dfs.Path, replication int, chunkSize int64) error {
 		return err
 	}
 	return dfs.CheckChunkSize(chunkSize)
-}
-
-// newUpload makes the missing directories and an upload without chunks.
-func (s *State) newUpload(path dfs.Path, at tree.Place, overwrite bool, replication int, chunkSize int64) *upload {
-	return &upload{
-		parent: s.tree.MakeParents(at, s.clock), name: strings.Clone(path.Name()), base: at.Base, overwrite: overwrite,
-		replication: replication, chunkSize: chunkSize, touched: s.clock, key: s.acting.Key(),
-	}
 }
 
 // repeats tells whether a node is named twice. The list is a short one.
@@ -95,7 +97,7 @@ func (c *AddChunks) apply(s *State) (Result, error) {
 	if err := s.checkTargets(c.Targets, len(u.allocated)); err != nil {
 		return Result{}, err
 	}
-	if err := s.mayAllocate(false, u.promised, len(c.Targets)); err != nil {
+	if err := cmp.Or(s.mayAllocate(false, u.promised, len(c.Targets)), s.mayGoOn(u)); err != nil {
 		return Result{}, err
 	}
 	changed := *u
@@ -113,8 +115,9 @@ func (c *Commit) apply(s *State) (Result, error) {
 	if err := c.check(s, u); err != nil {
 		return Result{}, err
 	}
+	var d destination
 	if c.Final {
-		if err := s.checkPlace(u); err != nil {
+		if d, err = c.destination(s, u); err != nil {
 			return Result{}, err
 		}
 	}
@@ -130,10 +133,10 @@ func (c *Commit) apply(s *State) (Result, error) {
 		s.uploads.Set(c.Upload, &changed)
 		return Result{}, nil
 	}
-	result := s.finish(&changed)
+	result := s.publish(&d, &changed)
 	result.Upload = c.Upload
 	s.endUpload(c.Upload, &changed)
-	if len(changed.allocated) > len(changed.sealed) {
+	if len(changed.allocated) > len(changed.sealed) || !u.late.IsZero() {
 		s.settleAllocated(&changed)
 	}
 	return result, nil
@@ -141,11 +144,8 @@ func (c *Commit) apply(s *State) (Result, error) {
 
 // check makes sure that every chunk can be part of u, before anything changes.
 func (c *Commit) check(s *State, u *upload) error {
-	if c.Position != 0 && c.Position != len(u.sealed) {
-		return dfs.Errorf(dfs.Conflict, "upload %s is being committed by two callers at once; ask for the file to see the outcome", c.Upload)
-	}
-	if c.Position+len(c.Chunks) > dfs.MaxChunksPerFile {
-		return dfs.Errorf(dfs.TooLarge, "a file has at most %d chunks; choose a larger chunk size", dfs.MaxChunksPerFile)
+	if err := u.checkPosition(c.Upload, c.Position, len(c.Chunks)); err != nil {
+		return err
 	}
 	named := make(map[dfs.ChunkID]struct{}, len(c.Chunks))
 	for i := range c.Chunks {
@@ -202,7 +202,9 @@ func (s *State) checkPlace(u *upload) error {
 	}
 	current := s.tree.Child(u.parent, u.name)
 	switch {
-	case current == nil && u.base == 0, current != nil && current.ID == u.base:
+	case current == nil && s.tree.Reserved && u.name == dfs.SnapshotDir:
+		return dfs.Errorf(dfs.Invalid, "since the cluster was upgraded, nothing new can be called %s; choose another name", u.name)
+	case current == nil && u.base == 0, current != nil && current.Version() == u.base:
 		return nil
 	case current != nil && !u.overwrite:
 		return dfs.Errorf(dfs.Exists, "%s/%s was created by someone else meanwhile", dir, u.name)
@@ -226,31 +228,14 @@ func (s *State) seal(u *upload, stored *StoredChunk) {
 	s.chunks.Set(stored.ID, sealed)
 	u.sealed = append(u.sealed, stored.ID)
 	u.size += stored.Size
-}
-
-// finish makes the file of a sealed upload appear.
-func (s *State) finish(u *upload) Result {
-	if replaced := s.tree.Child(u.parent, u.name); replaced != nil {
-		s.tree.Discard(replaced, s.release)
-	}
-	dir, _ := s.tree.PathOf(u.parent) // checkPlace has seen it
-	file := &tree.Inode{
-		Parent: u.parent, Name: u.name, MTime: s.clock, Size: u.size,
-		Replication: uint8(u.replication), ChunkSize: int32(u.chunkSize),
-	}
-	if len(u.sealed) > 1 {
-		u.sealed = slices.Clone(u.sealed) // without its room to grow
-	}
-	file.SetChunks(u.sealed)
-	s.tree.AddFile(file)
-	return Result{Path: dir + "/" + u.name, Parent: u.parent, Size: u.size}
+	s.sealed++
 }
 
 // giveUp ends an upload without a file.
 func (s *State) giveUp(id dfs.UploadID, u *upload) {
-	s.endUpload(id, u)
 	ended := *u
 	s.unseal(&ended)
+	s.endUpload(id, u)
 	s.settleAllocated(&ended)
 }
 
@@ -260,33 +245,6 @@ func (s *State) settleAllocated(u *upload) {
 		if known, ok := s.chunks.Get(a.id); ok {
 			s.settle(a.id, &known)
 		}
-	}
-}
-
-// release takes one reference from each chunk of a file that is gone.
-func (s *State) release(ids []dfs.ChunkID) {
-	for _, id := range ids {
-		known, ok := s.chunks.Get(id)
-		if !ok || known.Refs == 0 {
-			continue
-		}
-		known.Refs--
-		s.chunks.Set(id, known)
-		s.settle(id, &known)
-	}
-}
-
-// settle decides what becomes of a chunk. It has to be called whenever one loses
-// a reference, its upload or a replica: what nothing uses is garbage from then
-// on, and forgotten when no node holds it any more.
-func (s *State) settle(id dfs.ChunkID, c *chunk.Chunk) {
-	switch _, garbage := s.garbage.Get(id); {
-	case !s.unused(c):
-	case c.ReplicaCount() == 0:
-		s.garbage.Delete(id)
-		s.chunks.Delete(id)
-	case !garbage:
-		s.garbage.Set(id, s.applied)
 	}
 }
 
@@ -309,4 +267,22 @@ func (c *ExpireUploads) apply(s *State) (Result, error) {
 		}
 	}
 	return Result{}, nil
+}
+
+// checkPosition makes sure that count chunks can follow at a position. Position 0 begins anew.
+func (u *upload) checkPosition(id dfs.UploadID, position, count int) error {
+	if position != 0 && position != len(u.sealed) {
+		return dfs.Errorf(dfs.Conflict, "upload %s is being committed by two callers at once; ask for the file to see the outcome", id)
+	}
+	if position+count > dfs.MaxChunksPerFile {
+		return dfs.Errorf(dfs.TooLarge, "a file has at most %d chunks; choose a larger chunk size", dfs.MaxChunksPerFile)
+	}
+	return nil
+}
+
+// unseal forgets what an earlier, unfinished commit had named.
+func (s *State) unseal(u *upload) {
+	s.release(u.sealed)
+	s.sealed -= len(u.sealed)
+	u.sealed, u.size = nil, 0
 }

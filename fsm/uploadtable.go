@@ -14,6 +14,7 @@ type uploadTable struct {
 	pools      *btree.Map[dfs.UploadID, *pool]
 	promised   int // chunks of open uploads that no node holds
 	pooled     int // chunks left in pools
+	sealed     int // chunks that open uploads have named or adopted
 }
 
 func newUploadTable() uploadTable {
@@ -34,7 +35,7 @@ type allocated struct {
 type upload struct {
 	parent      uint64 // inode of the directory, so that the upload moves with it
 	name        string
-	base        uint64 // inode that stood there at the beginning, 0 for none
+	base        uint64 // version that stood there at the beginning, 0 for none
 	overwrite   bool
 	replication int
 	chunkSize   int64
@@ -44,6 +45,7 @@ type upload struct {
 	size        int64         // bytes sealed
 	promised    int           // allocated chunks that no node holds
 	key         dfs.KeyID     // that has begun it; "" for the operator
+	late        dfs.Path      // that the commit resolves; then there is no parent and no base
 }
 
 // pool is chunks that were reserved for files of one chunk each, before it is
@@ -63,6 +65,7 @@ type Open struct {
 	Touched int64 // clock, in milliseconds, of its last sign of life; of a pool, of its reservation
 	Chunks  int   // that were allocated
 	Stored  int   // of those that some DataNode holds; not of a pool
+	Sealed  int   // chunks that it has named or adopted
 }
 
 // promise counts chunks of an open upload that no DataNode holds, or does not hold
@@ -87,7 +90,7 @@ func (t *uploadTable) endUpload(id dfs.UploadID, u *upload) {
 // OpenUploads calls fn with each open upload, and then with each open pool.
 func (t *uploadTable) OpenUploads(fn func(Open)) {
 	t.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
-		fn(Open{ID: id, Touched: u.touched, Chunks: len(u.allocated), Stored: len(u.allocated) - u.promised})
+		fn(Open{ID: id, Touched: u.touched, Chunks: len(u.allocated), Sealed: len(u.sealed), Stored: len(u.allocated) - u.promised})
 		return true
 	})
 	t.pools.Scan(func(id dfs.UploadID, p *pool) bool {
@@ -109,7 +112,8 @@ func (t *uploadTable) PoolOpen(id dfs.UploadID) bool {
 }
 
 // unused tells whether no file and no open upload or pool refers to c. Nothing
-// will then: only an open one names its chunks, and none is opened twice.
+// will then: only an open one names its chunks, none is opened twice, and only a chunk
+// with a reference can be copied or adopted.
 func (t *uploadTable) unused(c *chunk.Chunk) bool {
 	if c.Refs > 0 {
 		return false

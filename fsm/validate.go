@@ -10,7 +10,7 @@ import (
 )
 
 // validate makes sure of what the commands rely on: whatever refers to
-// something finds it, every path up ends at the root or in the trash, lists
+// something finds it, every path up ends at the root or a hidden one, lists
 // that are searched are sorted. A state without that is refused before it
 // replaces a good one.
 //
@@ -29,7 +29,7 @@ func (s *State) validate() error {
 }
 
 func (s *State) validateHeader() error {
-	if s.tree.NextID <= tree.Trash || s.nextChunk == 0 || s.nextUpload == 0 || s.nextNode == 0 {
+	if s.tree.NextID <= tree.Discarded || s.nextChunk == 0 || s.nextUpload == 0 || s.nextNode == 0 {
 		return errors.New("a counter is missing")
 	}
 	if s.level < MinLevel || s.level == MinLevel && (s.generation > 0 || len(s.lost) > 0) {
@@ -119,7 +119,7 @@ func (s *State) validateUpload(id dfs.UploadID, u *upload) error {
 		}
 	}
 	for _, sealed := range u.sealed {
-		if c, ok := s.chunks.Get(sealed); !ok || c.Upload != id || c.Refs == 0 {
+		if c, ok := s.chunks.Get(sealed); !ok || c.Upload != id && u.late.IsZero() || c.Refs == 0 {
 			return fmt.Errorf("upload %s refers to chunk %s, which is not its own", id, sealed)
 		}
 	}

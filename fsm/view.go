@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -20,83 +22,6 @@ func (s *State) As(by access.Caller) (View, error) {
 	return View{rights, s}, err
 }
 
-// Permit refuses a command that the caller may not ask for. A command that is not listed
-// here is for admins alone.
-func (v View) Permit(command Command) error {
-	if v.Admin() {
-		return nil
-	}
-	switch c := command.(type) {
-	case *Mkdir:
-		return v.Demand(dfs.RightAdd, c.Path)
-	case *BeginUpload:
-		return v.demandFile(c.Path, c.Overwrite)
-	case *PutFile:
-		return v.demandFile(c.Path, c.Overwrite)
-	case *AddChunks:
-		return v.demandUpload(c.Upload)
-	case *Commit:
-		return v.demandUpload(c.Upload)
-	case *AbortUpload:
-		_, err := v.ownUpload(c.Upload)
-		return err
-	case *Delete:
-		return v.Demand(dfs.RightWrite, c.Path)
-	case *SetReplication:
-		return v.Demand(dfs.RightWrite, c.Path)
-	case *Rename:
-		return cmp.Or(v.Demand(dfs.RightWrite, c.From), v.Demand(dfs.RightWrite, c.To))
-	case *AddKey:
-		if v.Anywhere(dfs.RightOwn) {
-			return nil // which grants it can give, access.Keys judges
-		}
-	case *RenewKey:
-		return v.state.keys.DemandKey(v.Rights, c.ID)
-	case *RemoveKey:
-		return v.state.keys.DemandKey(v.Rights, c.ID)
-	case *ChangeGrants:
-		return v.state.keys.DemandKey(v.Rights, c.ID)
-	}
-	return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant admin", v.Key())
-}
-
-// demandFile judges a file that is to appear. To replace one needs more than to add one.
-func (v View) demandFile(path dfs.Path, overwrite bool) error {
-	if err := v.Demand(dfs.RightAdd, path); err != nil || !overwrite {
-		return err
-	}
-	if _, err := v.state.tree.File(path); err == nil {
-		return v.Demand(dfs.RightWrite, path)
-	}
-	return nil
-}
-
-// ownUpload hides the uploads of other keys.
-func (v View) ownUpload(id dfs.UploadID) (*upload, error) {
-	u, err := v.state.openUpload(id)
-	if err == nil && u.key != v.Key() {
-		return nil, noUpload(id)
-	}
-	return u, err
-}
-
-// demandUpload also looks whether the key may still make the file: the directory may have
-// been moved, or a grant revoked.
-func (v View) demandUpload(id dfs.UploadID) error {
-	u, err := v.ownUpload(id)
-	if err != nil {
-		return err
-	}
-	dir, there := v.state.tree.PathOf(u.parent)
-	if !there {
-		return nil // no commit can succeed, and each says why
-	}
-	if path, err := dfs.ParsePath(dir + "/" + u.name); err != nil || v.demandFile(path, u.overwrite) != nil {
-		return dfs.Errorf(dfs.Forbidden, "key %s may not make %q any more: a grant was revoked, or the directory was moved", v.Key(), u.name)
-	}
-	return nil
-}
-
 // Upload is State.Upload.
 func (v View) Upload(id dfs.UploadID) (Upload, error) {
 	if err := v.Permit(&Commit{Upload: id}); err != nil {
@@ -105,20 +30,83 @@ func (v View) Upload(id dfs.UploadID) (Upload, error) {
 	return v.state.Upload(id)
 }
 
-// Base is State.Base.
-func (v View) Base(path dfs.Path, overwrite bool) (uint64, error) {
-	if err := v.demandFile(path, overwrite); err != nil {
-		return 0, err
+// Base judges the beginning of an upload without making one, and returns the version that it
+// would replace, 0 for none.
+func (v View) Base(c *BeginUpload) (uint64, error) {
+	if err := cmp.Or(v.Permit(c), checkFile(c.Path, c.Replication, c.ChunkSize)); err != nil || c.Terms != nil {
+		return 0, err // terms are for Apply to judge
 	}
-	return v.state.Base(path, overwrite)
+	return v.state.Base(c.Path, c.Overwrite)
+}
+
+// find is State.find with a right on the path that is named and on the one that is meant. A
+// deleted file is judged by where the caller has pinned it, and is said to be there.
+func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
+	if err := v.Demand(right, t.Path); err != nil {
+		return tree.Ref{}, t.Path, err
+	}
+	found, path, err := v.state.find(t)
+	if err == nil && path.IsZero() {
+		path, _ = v.state.leases.PinnedAt(v.Key(), t.Inode)
+	}
+	if err == nil && (path.IsZero() || !v.May(right, path)) {
+		err = replacedMeanwhile(t.Path)
+	}
+	return found, path, err
 }
 
 // File is State.File.
-func (v View) File(path dfs.Path) (File, error) {
-	if err := v.Demand(dfs.RightRead, path); err != nil {
+func (v View) File(t Target) (File, error) {
+	n, path, err := v.find(dfs.RightRead, t)
+	if err != nil {
 		return File{}, err
 	}
-	return v.state.File(path)
+	return v.state.fileView(n.Inode, path)
+}
+
+// Entry is Stat for a Target.
+func (v View) Entry(t Target) (Entry, error) {
+	if t.Inode == 0 {
+		return v.Stat(t.Path)
+	}
+	n, path, err := v.find(dfs.RightRead, t)
+	if err != nil {
+		return Entry{}, err
+	}
+	return entryView(n.Inode, path.String()), nil
+}
+
+// Usage returns what lies at a path, what of the trash counts for it, and its own quota.
+func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err error) {
+	n, _, err := v.find(dfs.RightRead, Target{Path: path})
+	switch {
+	case err != nil:
+	case n.Directory && n.InSnapshot():
+		err = dfs.Errorf(dfs.Invalid, "no totals are kept for %s, which is in a snapshot; add up a listing", path)
+	default:
+		live, trash = v.state.tree.Usage(n.Inode)
+		quota = v.state.tree.QuotaOf(n.Inode)
+	}
+	return live, trash, quota, err
+}
+
+// Keys calls fn with what lies below a directory in the byte order of whole keys, until it
+// returns false. The Name of each entry is its key: the path from the directory on, with a slash
+// behind that of a directory. Keys begin with prefix and come after the key after. When shallow,
+// what lies in a directory that is listed is left out, as with the delimiter "/" of S3.
+func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
+	dir, err := v.state.tree.ResolveDirectory(path)
+	if err := cmp.Or(v.Demand(dfs.RightRead, path), err); err != nil {
+		return err
+	}
+	above := strings.TrimSuffix(path.String(), "/") + "/"
+	deep := func(key string) bool { return !shallow || strings.HasPrefix(prefix, key) }
+	v.state.tree.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r tree.Ref) bool {
+		entry := entryView(r.Inode, above+strings.TrimSuffix(key, "/"))
+		entry.Name = key
+		return strings.HasPrefix(key, prefix) && fn(entry)
+	})
+	return nil
 }
 
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.
@@ -129,6 +117,7 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 		return entry, err
 	}
 	if _, onTheWay := v.Ways(path); onTheWay && entry.Directory {
+		entry.Attributes = ""
 		return entry, nil
 	}
 	return Entry{}, hidden

@@ -28,7 +28,8 @@ type Report struct {
 	Repairing       int64     `json:"repairing"`  // copies that have been ordered and not yet reported
 	Problems        []Problem `json:"problems"`   // the worst first, at most 1000
 	Truncated       bool      `json:"truncated,omitempty"`
-	Open            bool      `json:"open,omitempty"` // everybody on the network may do everything
+	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything
+	Miscounted      int64     `json:"miscounted,omitempty"` // chunks whose references differ from a count from scratch: a bug
 }
 
 // Kinds of problems, the worst first.

@@ -34,6 +34,9 @@ func compare(t *testing.T, result, answer reflect.Type) {
 	if result.Kind() == reflect.Slice && answer.Kind() == reflect.Slice {
 		result, answer = result.Elem(), answer.Elem()
 	}
+	if result == reflect.TypeFor[client.Attributes]() {
+		result = result.Field(0).Type
+	}
 	if result.Kind() != reflect.Struct || result == answer {
 		if result != answer && result.Kind() != reflect.String {
 			t.Errorf("%s stands for %s", result, answer)

@@ -160,3 +160,22 @@ func (t *Table) Ascend(from dfs.ChunkID, fn func(dfs.ChunkID, *Chunk) bool) {
 
 // Scan calls fn with all chunks in order, as Ascend.
 func (t *Table) Scan(fn func(dfs.ChunkID, *Chunk) bool) { t.Ascend(0, fn) }
+
+// Retain gives each of the chunks another reference. Neighbours share one search, so the
+// largest file takes a few milliseconds.
+func (t *Table) Retain(ids []dfs.ChunkID) {
+	var p *chunkPage
+	var current uint64
+	for _, id := range ids {
+		number, slot := pageOf(id)
+		if p == nil || number != current {
+			if p, _ = t.pages.Get(number); p == nil {
+				continue
+			}
+			p, current = t.own(number, p), number
+		}
+		if at, taken := p.find(slot); taken {
+			p.chunks[at].Refs++
+		}
+	}
+}

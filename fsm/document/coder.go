@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"iter"
 	"math"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -313,3 +314,24 @@ func (x *Coder) read() {
 
 // ErrTwice is the fault of a record whose key another record has.
 var ErrTwice = errors.New("it is there twice")
+
+// Records is a Section of what scan yields. A reader hands each record to take.
+func Records[T any](x *Coder, name string, scan iter.Seq[*T], code func(*T, *Coder), take func(*T) error) {
+	x.Section(name, func() {
+		scan(func(record *T) bool {
+			code(record, x)
+			return x.Good()
+		})
+	}, func() error {
+		record := new(T)
+		if code(record, x); !x.Good() {
+			return nil // x has the fault
+		}
+		return take(record)
+	})
+}
+
+// Values turns the Scan of a map into what Records takes.
+func Values[K, V any](scan iter.Seq2[K, V]) iter.Seq[V] {
+	return func(yield func(V) bool) { scan(func(_ K, v V) bool { return yield(v) }) }
+}

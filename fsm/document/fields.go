@@ -1,6 +1,10 @@
 package document
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
 
 // Each function is a field of a record or of a header. Those called Some, and those that
 // say so, leave a value out that is zero.
@@ -219,5 +223,18 @@ func List[T any](x *Coder, name string, v *[]T, code func(*T, *Coder)) {
 func SomeHex[T ~uint32 | ~uint64](x *Coder, name string, v *T, digits int) {
 	if x.reads || *v != 0 {
 		Hex(x, name, v, digits)
+	}
+}
+
+// Path is a valid path. It is left out when it is the zero Path.
+func Path(x *Coder, name string, v *dfs.Path) {
+	if !x.reads {
+		SomeText(x, name, new(v.String()))
+	} else if x.at(name) {
+		var err error
+		if *v, err = dfs.ParsePath(x.string()); err != nil {
+			x.fail(err)
+		}
+		x.read()
 	}
 }

@@ -25,7 +25,8 @@ type Result struct {
 	Size          int64           // Commit, PutFile: bytes
 	NeedInventory []chunk.NodeNum // Heartbeats: nodes whose reports do not add up
 	Node          chunk.NodeNum   // RegisterNode
-	More          bool            // Purge, SweepNode, DropLost: there is more to do
+	More          bool            // Purge, Copy, SweepNode, DropLost: there is more to do
+	ID            uint64          // from level 4 on. Commit, PutFile, Copy: the version that was made; TakeLease, an unfinished Copy: the token; Pin: the inode
 }
 
 // Answer is the remembered answer to a mutation.

@@ -27,6 +27,7 @@ func (r *record) code(x *document.Coder) {
 		document.SomeNumber(x, "count", &r.Result.Count, math.MaxInt32)
 		if r.leveled {
 			document.SomeHex(x, "digest", &r.Digest, document.IDDigits)
+			document.SomeNumber(x, "made", &r.Result.ID, math.MaxUint64)
 			document.SomeNumber(x, "parent", &r.Result.Parent, math.MaxUint64)
 		}
 		document.SomeText(x, "path", &r.Result.Path)

@@ -7,50 +7,111 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Place is where a file may appear.
+// Place is where something may appear. It is good until the tree changes.
 type Place struct {
-	deepest *Inode   // directory of those above it that exists
-	missing []string // directories below that, which do not
-	Base    uint64   // inode that stands there now, 0 for none
+	deepest uint64   // directory of those above it that exists
+	Missing []string // directories below that, which do not
+	Old     *Inode   // that stands there now, or nil
 }
 
-// PlaceOf finds the place for a file at path, other than the root.
-func (t *Tree) PlaceOf(path dfs.Path, overwrite bool) (Place, error) {
+// PlaceIn returns the place of a name in a directory that exists.
+func (t *Tree) PlaceIn(dir uint64, name string) Place {
+	return Place{deepest: dir, Old: t.Child(dir, name)}
+}
+
+func (t *Tree) placeAt(path dfs.Path) (Place, error) {
 	deepest, missing, err := t.missing(path.Parent())
 	if err != nil {
 		return Place{}, err
 	}
-	at := Place{deepest: deepest, missing: missing}
-	if existing := t.Child(deepest.ID, path.Name()); existing != nil && len(missing) == 0 {
-		switch {
-		case existing.Directory:
-			return Place{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", path)
-		case !overwrite:
-			return Place{}, dfs.Errorf(dfs.Exists, "%s exists; ask for overwrite to replace it", path)
-		}
-		at.Base = existing.ID
+	at := Place{deepest: deepest.ID, Missing: missing}
+	if len(missing) == 0 {
+		at.Old = t.Child(deepest.ID, path.Name())
 	}
-	return at, nil
+	if at.Old == nil {
+		err = t.checkNew(path.Name())
+	}
+	return at, err
 }
 
-// makeDirectories makes directories below each other, and returns the last.
-func (t *Tree) makeDirectories(top *Inode, names []string, now int64) *Inode {
-	if len(names) == 0 {
-		return top
+// PlaceOf finds the place for a file at path, other than the root.
+func (t *Tree) PlaceOf(path dfs.Path, overwrite bool) (Place, error) {
+	at, err := t.placeAt(path)
+	switch {
+	case at.Old == nil:
+	case at.Old.Directory:
+		return Place{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", path)
+	case !overwrite:
+		return Place{}, dfs.Errorf(dfs.Exists, "%s exists; ask for overwrite to replace it", path)
 	}
-	below := t.extentOf(names)
-	if top.Below != top.Below.Or(below) {
-		t.widen(top.ID, below)
+	return at, err
+}
+
+// PlaceFor finds the place to which n may be moved or copied.
+func (t *Tree) PlaceFor(n *Inode, to dfs.Path, how *dfs.Placing) (Place, error) {
+	if to.IsRoot() {
+		return Place{}, dfs.Errorf(dfs.Invalid, "the root cannot be replaced")
 	}
-	for _, name := range names {
-		dir := newDirectory(top.ID, name, now)
+	at, err := t.placeAt(to)
+	switch old := at.Old; {
+	case old == nil:
+		return at, err
+	case how.ReplaceAll:
+	case !how.Replace:
+		return Place{}, dfs.Errorf(dfs.Exists, "%s exists; delete it first, or choose another name", to)
+	case old.Directory && !n.Directory:
+		return Place{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; a file cannot take its place", to)
+	case n.Directory && !old.Directory:
+		return Place{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory; a directory cannot take its place", to)
+	case t.firstChild(old.ID) != nil:
+		return Place{}, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it first, or choose another name", to)
+	}
+	return at, t.CheckDiscard(at.Old, to)
+}
+
+// PlaceBelow finds the place of what would lie in a new directory at path, so MakeParents makes
+// that. With parents, those above may be missing, and a directory that exists is no error.
+func (t *Tree) PlaceBelow(path dfs.Path, parents bool) (Place, error) {
+	deepest, names, err := t.missing(path)
+	switch {
+	case err != nil:
+		if n, lookupErr := t.Lookup(path); lookupErr == nil && !n.Directory && !(n.Symlink && parents) {
+			return Place{}, dfs.Errorf(dfs.Exists, "%s exists and is a file", path)
+		}
+		return Place{}, err
+	case len(names) == 0 && !parents:
+		return Place{}, dfs.Errorf(dfs.Exists, "%s exists", path)
+	case len(names) > 1 && !parents:
+		return Place{}, dfs.Errorf(dfs.NotFound, "there is no %s to make %q in; ask for parents to make it too", path.Parent(), path.Name())
+	}
+	return Place{deepest: deepest.ID, Missing: names}, nil
+}
+
+// MakeParents makes the directories that are missing above a place, at the time now in
+// Unix milliseconds, and returns the ID of the one that the place is in. It keeps account
+// of all at once: one by one would take the square of the depth.
+func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
+	parent := at.deepest
+	if len(at.Missing) == 0 {
+		return parent
+	}
+	below, inside := t.extentOf(at.Missing), dfs.Usage{Directories: int64(len(at.Missing))}
+	t.widen(parent, below)
+	t.charge(parent, inside)
+	for _, name := range at.Missing {
+		// The name is cloned so that its path need not stay in memory.
+		dir := &Inode{ID: t.NewID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.epoch}
 		if t.measured {
 			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))}
 			dir.Below = below
 		}
-		top = t.Link(dir)
+		t.Put(dir)
+		if inside.Directories--; inside.Directories > 0 {
+			t.below.Set(dir.ID, inside)
+		}
+		parent = dir.ID
 	}
-	return top
+	return parent
 }
 
 // extentOf returns how far a directory reaches with names below each other in it.
@@ -63,70 +124,31 @@ func (t *Tree) extentOf(names []string) (below Extent) {
 	return below
 }
 
-// newDirectory returns a directory that is not linked yet. The name is one of a
-// path, which need not stay in memory for it.
-func newDirectory(parent uint64, name string, mtime int64) *Inode {
-	return &Inode{Parent: parent, Name: strings.Clone(name), Directory: true, MTime: mtime}
+// Add links a new inode at a place that is free. The caller has retained its chunks.
+func (t *Tree) Add(n *Inode) {
+	t.Link(n)
+	t.widen(n.Parent, Extent{}.Under(n.Name))
 }
 
-// MakeParents makes the directories that are missing above a place, at the time now in
-// Unix milliseconds, and returns the ID of the one that the place is in.
-func (t *Tree) MakeParents(at Place, now int64) uint64 {
-	return t.makeDirectories(at.deepest, at.missing, now).ID
-}
-
-// AddFile links a new file at a place that is free.
-func (t *Tree) AddFile(file *Inode) {
-	t.Link(file)
-	t.widen(file.Parent, Extent{}.Under(file.Name))
-}
-
-// Mkdir makes a directory at the time now in Unix milliseconds; with parents also those
-// above it, and then a directory that exists is no error.
-func (t *Tree) Mkdir(path dfs.Path, parents bool, now int64) error {
-	deepest, names, err := t.missing(path)
-	switch {
-	case err != nil:
-		if n, lookupErr := t.Lookup(path); lookupErr == nil && !n.Directory {
-			return dfs.Errorf(dfs.Exists, "%s exists and is a file", path)
-		}
+// Move puts n, which is or was at the path from, at the place that PlaceFor has found for the
+// path to, and discards what stood there. Errors: dfs.OverQuota, and dfs.Invalid for what would
+// lie too deep.
+func (t *Tree) Move(n *Inode, from, to dfs.Path, at Place, now int64) error {
+	if err := t.CheckRoom(at, n, n); err != nil {
 		return err
-	case len(names) == 0 && !parents:
-		return dfs.Errorf(dfs.Exists, "%s exists", path)
-	case len(names) > 1 && !parents:
-		return dfs.Errorf(dfs.NotFound, "there is no %s to make %q in; ask for parents to make it too", path.Parent(), path.Name())
-	}
-	t.makeDirectories(deepest, names, now)
-	return nil
-}
-
-// Rename moves a file or a directory to a path that does not exist.
-func (t *Tree) Rename(from, to dfs.Path) error {
-	if from.IsRoot() || to.IsRoot() {
-		return dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
-	}
-	n, err := t.Lookup(from)
-	if err != nil {
-		return err
-	}
-	if to == from {
-		return nil
-	}
-	if to.Within(from) {
-		return dfs.Errorf(dfs.Invalid, "%s cannot be moved into itself", from)
-	}
-	parent, err := t.Directory(to.Parent())
-	if err != nil {
-		return err
-	}
-	if t.Child(parent.ID, to.Name()) != nil {
-		return dfs.Errorf(dfs.Exists, "%s exists; delete it first, or choose another name", to)
 	}
 	if err := t.checkExtent(n, from, to); err != nil {
 		return err
 	}
-	n = t.Child(n.Parent, n.Name)                  // it may just have been measured
-	t.move(n, parent.ID, strings.Clone(to.Name())) // without the path around it
-	t.widen(parent.ID, n.Below.Under(to.Name()))
+	n = t.Child(n.Parent, n.Name) // it may just have been measured
+	if at.Old != nil {
+		t.Discard(at.Old)
+	}
+	parent := t.MakeParents(at, now, false)
+	t.move(n, parent, strings.Clone(to.Name())) // without the path around it
+	t.widen(parent, n.Below.Under(to.Name()))
+	if n.Parent == Trash {
+		t.forgetTrashed(n.Name)
+	}
 	return nil
 }

@@ -3,75 +3,98 @@ package tree
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
 // MaxDirectRelease is how many chunks of a deleted file are released at once; a larger
-// file goes through the trash, so that no step takes long.
+// file is left to Purge, so that no step takes long.
 const MaxDirectRelease = 1024
 
-// Release is told the chunks that a file does not refer to any more.
-type Release func([]dfs.ChunkID)
-
-// Delete removes a file or a directory; one that is not empty only when recursive.
-func (t *Tree) Delete(path dfs.Path, recursive bool, release Release) error {
+// Deletable finds what is to be deleted; a directory that is not empty only when recursive.
+func (t *Tree) Deletable(path dfs.Path, recursive bool) (*Inode, error) {
 	if path.IsRoot() {
-		return dfs.Errorf(dfs.Invalid, "the root cannot be deleted; delete what is in it")
+		return nil, dfs.Errorf(dfs.Invalid, "the root cannot be deleted; delete what is in it")
 	}
 	n, err := t.Lookup(path)
-	if err != nil {
-		return err
+	if err == nil && n.Directory && !recursive && t.firstChild(n.ID) != nil {
+		return nil, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it recursively to delete all that is in it", path)
 	}
-	if n.Directory && !recursive && t.firstChild(n.ID) != nil {
-		return dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it recursively to delete all that is in it", path)
+	return n, err
+}
+
+// CheckDiscard refuses to lose snapshots along with their directory: they are there for
+// just that mistake.
+func (t *Tree) CheckDiscard(n *Inode, path dfs.Path) error {
+	if count := t.weigh(n).Snapshots; count > 0 {
+		return dfs.Errorf(dfs.Conflict, "%s holds snapshots (%d); remove them first with 'dfs snapshot rm', or move it into the trash", path, count)
 	}
-	t.Discard(n, release)
 	return nil
 }
 
-// Discard takes n out of the namespace at once; what takes long is left to
-// Purge.
-func (t *Tree) Discard(n *Inode, release Release) {
-	light := !n.Directory && len(n.Chunks()) <= MaxDirectRelease
-	if light || n.Directory && t.firstChild(n.ID) == nil {
-		release(n.Chunks())
-		t.unlink(n)
-		return
-	}
-	t.moveToTrash(n)
+// Prunable tells whether a directory was made only for files that are gone.
+func (t *Tree) Prunable(dir *Inode) bool {
+	return dir.Implicit && t.below.of(dir.ID) == dfs.Usage{} && t.QuotaOf(dir) == dfs.Quota{}
 }
 
-// Trashed tells whether there is anything to Purge.
-func (t *Tree) Trashed() bool { return t.firstChild(Trash) != nil }
+// Discard takes n out of the namespace at once; what takes long is left to Purge.
+func (t *Tree) Discard(n *Inode) {
+	switch {
+	case t.Pinned(n.ID) != nil:
+		t.hide(n, Unlinked)
+	case len(n.Chunks()) > MaxDirectRelease, n.Directory && t.firstChild(n.ID) != nil:
+		t.hide(n, Discarded)
+	default:
+		t.unlink(n)
+	}
+}
 
-// Purge works off at most limit names and chunks of the trash.
-func (t *Tree) Purge(limit int, release Release) {
-	for work := 0; work < limit; {
-		n := t.firstChild(Trash)
+// DiscardContent releases the chunks that a file had before an Update, as Discard would.
+func (t *Tree) DiscardContent(old *Inode) {
+	if len(old.Chunks()) <= MaxDirectRelease {
+		t.refs.Release(old.Chunks())
+		return
+	}
+	rest := &Inode{Parent: Discarded, Name: hiddenName(t.NextID)}
+	rest.SetChunks(old.Chunks())
+	t.Link(rest)
+}
+
+// Purgeable tells whether there is anything to Purge.
+func (t *Tree) Purgeable() bool { return t.firstChild(Discarded) != nil || t.sweeps > 0 }
+
+// Purge works off about limit names and chunks: first of what was discarded, then of the
+// past that no snapshot shows any more.
+func (t *Tree) Purge(limit int) {
+	t.searched = 0
+	for work := 0; work+t.searched/searchesPerName < limit; {
+		n := t.firstChild(Discarded)
 		if n == nil {
+			t.sweep(limit - work)
 			return
 		}
 		below := t.firstChild(n.ID)
 		switch {
 		case below == nil:
-			work += t.purgeLeaf(n, limit-work, release)
+			work += t.purgeLeaf(n, limit-work)
 		case below.Directory: // up it comes, so that no depth makes a step long
-			t.moveToTrash(below)
+			t.hide(below, Discarded)
 			work++
 		default:
-			work += t.purgeLeaf(below, limit-work, release)
+			work += t.purgeLeaf(below, limit-work)
 		}
 	}
 }
 
 // purgeLeaf removes an empty directory or a file with at most limit chunks; of
 // a larger file it releases that many. It returns the work done, at least 1.
-func (t *Tree) purgeLeaf(n *Inode, limit int, release Release) int {
+func (t *Tree) purgeLeaf(n *Inode, limit int) int {
 	chunks := n.Chunks()
-	if rest := len(chunks) - limit; rest > 0 {
-		release(chunks[rest:])
+	switch rest := len(chunks) - limit; {
+	case t.Pinned(n.ID) != nil:
+		t.hide(n, Unlinked)
+	case rest > 0:
 		shorter := *n
 		shorter.SetChunks(chunks[:rest:rest])
-		t.Put(&shorter)
-		return limit
+		t.Update(n, &shorter)
+		t.refs.Release(chunks[rest:])
+	default:
+		t.unlink(n)
 	}
-	release(chunks)
-	t.unlink(n)
 	return 1 + len(chunks)
 }

@@ -2,8 +2,11 @@
 // by their IDs, and nothing of uploads, nodes and levels. An inode in a tree is replaced and
 // never changed, so a tree is copied in O(1). A change that is refused changes nothing.
 //
-//   - tree.go: inodes, and how they are found
-//   - change.go: making and moving them; trash.go: deleting them, in bounded steps
+//   - inode.go, tree.go: inodes, and how they are found; link.go: the steps of every change
+//   - change.go: making and moving them; discard.go: deleting them, in bounded steps
 //   - extent.go: how deep a directory reaches, so that a path leads to everything
-//   - snapshot.go: their records in files.json, and what is checked when those are read
+//   - usage.go: totals and quotas; trash.go: what can be restored
+//   - history.go: snapshots of directories; copy.go: copies of trees, which read from one
+//   - read.go: paths and listings, in the present and in snapshots
+//   - records.go, validate.go: files.json, and what is checked when it is read
 package tree

@@ -1,8 +1,8 @@
 package tree
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 
@@ -16,20 +16,28 @@ const MaxFileSize = dfs.MaxChunksPerFile * dfs.MaxChunkSize
 const (
 	typeFile      = "file"
 	typeDirectory = "directory"
+	typeSymlink   = "symlink"
 )
 
 // record is an inode with what its record says in another way.
 type record struct {
 	*Inode
-	kind string
-	ids  []dfs.ChunkID
+	kind       string
+	ids        []dfs.ChunkID
+	version    uint64
+	attributes dfs.Attributes
+	died       Epoch
+	rich       bool // it is of level 4 or above
 }
 
 func (r *record) of(n *Inode) *record {
 	r.Inode, r.ids, r.kind = n, n.Chunks(), typeFile
 	if n.Directory {
 		r.kind = typeDirectory
+	} else if n.Symlink {
+		r.kind = typeSymlink
 	}
+	r.version, r.attributes = n.getRare().version, n.Attributes()
 	return r
 }
 
@@ -38,7 +46,7 @@ func (r *record) code(x *document.Coder) {
 		document.Number(x, "id", &r.ID, math.MaxUint64)
 		document.Number(x, "parent", &r.Parent, math.MaxUint64)
 		document.Text(x, "name", &r.Name)
-		document.Word(x, "type", &r.kind, typeFile, typeDirectory)
+		document.Word(x, "type", &r.kind, typeFile, typeDirectory, typeSymlink)
 		document.Int(x, "mtime_ms", &r.MTime)
 		document.SomeNumber(x, "size", &r.Size, MaxFileSize)
 		document.SomeNumber(x, "replication", &r.Replication, dfs.MaxReplication)
@@ -46,11 +54,22 @@ func (r *record) code(x *document.Coder) {
 		document.SomeNumber(x, "deep", &r.Below.Names, math.MaxUint16)
 		document.SomeNumber(x, "long", &r.Below.Bytes, math.MaxUint16)
 		document.IDs(x, "chunks", &r.ids)
+		if r.rich {
+			document.SomeNumber(x, "version", &r.version, math.MaxUint64)
+			document.SomeBool(x, "implicit", &r.Implicit)
+			document.SomeText(x, "attributes", &r.attributes)
+			document.SomeNumber(x, "born", &r.born, maxEpoch)
+			document.SomeNumber(x, "died", &r.died, maxEpoch)
+		}
 	}
 }
 
-func (r *record) take(t *Tree) error {
-	if r.kind == "" {
+// complete makes the inode what the record says.
+func (r *record) complete() error {
+	if !r.attributes.Valid() {
+		return errAttributes
+	}
+	if r.kind == "" || r.kind == typeSymlink && !r.rich {
 		return errors.New("its type is not known")
 	}
 	if err := dfs.CheckName(r.Name); err != nil {
@@ -60,8 +79,17 @@ func (r *record) take(t *Tree) error {
 	if len(chunks) > 1 {
 		chunks = slices.Clone(chunks) // to stay
 	}
+	r.setRare(rare{attributes: r.attributes, version: r.version})
 	r.SetChunks(chunks)
-	r.Directory = r.kind == typeDirectory
+	r.Directory, r.Symlink = r.kind == typeDirectory, r.kind == typeSymlink
+	return nil
+}
+
+func (r *record) take(t *Tree) error {
+	if err := r.complete(); err != nil {
+		return err
+	}
+	t.rareBytes += r.rareBytes()
 	if _, twice := t.inodes.Load(r.Inode); twice {
 		return document.ErrTwice
 	}
@@ -78,79 +106,131 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 	if x.Reads() {
 		t.measured = measured
 	}
-	r := new(record) // for one after the other
+	r := &record{rich: t.Reserved} // for one after the other
 	x.Section("inodes", func() {
 		t.Scan(func(n *Inode) bool {
 			r.of(n).code(x)
 			return x.Good()
 		})
 	}, func() error {
-		*r = record{Inode: new(Inode), ids: r.ids[:0]}
+		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: r.rich}
 		if r.code(x); !x.Good() {
 			return nil // x has the fault
 		}
 		return r.take(t)
 	})
+	if t.Reserved {
+		t.codeHistory(x)
+		t.codeTables(x)
+	}
 }
 
-// Validate makes sure that every way up ends at the root or in the trash, that IDs are
-// unique, and that check accepts each inode.
-func (t *Tree) Validate(check func(*Inode) error) error {
-	var fault error
-	ids := make([]uint64, 0, t.inodes.Len())
-	t.inodes.Scan(func(n *Inode) bool {
-		ids = append(ids, n.ID)
-		if fault = t.validateInode(n); fault == nil {
-			fault = check(n)
-		}
-		return fault == nil
-	})
-	if fault != nil {
-		return fault
-	}
-	slices.Sort(ids)
-	if len(slices.Compact(ids)) != t.inodes.Len() {
-		return errors.New("two inodes share an ID")
-	}
-	return t.findCycle()
-}
+const maxEpoch = uint64(present - 1)
 
-func (t *Tree) validateInode(n *Inode) error {
-	if _, ok := t.dirs.Get(n.Parent); !ok && n.Parent != Trash {
-		return fmt.Errorf("inode %d is in directory %d, which is not there", n.ID, n.Parent)
-	}
-	if n.ID <= Trash || n.ID >= t.NextID {
-		return fmt.Errorf("inode %d is not within the counter", n.ID)
-	}
-	if n.Below != (Extent{}) && (!n.Directory || !t.measured) {
-		return fmt.Errorf("inode %d has something below it that it cannot have", n.ID)
-	}
-	if n.Directory && len(n.Chunks()) > 0 {
-		return fmt.Errorf("directory %d has chunks", n.ID)
+var errAttributes = errors.New("its attributes are not valid")
+
+func once(twice bool) error {
+	if twice {
+		return document.ErrTwice
 	}
 	return nil
 }
 
-// findCycle looks for directories that lie in themselves. It walks up from
-// each directory to one that is known to end at the top.
-func (t *Tree) findCycle() error {
-	good := map[uint64]bool{Root: true, Trash: true}
-	var fault error
-	t.dirs.Scan(func(id uint64, _ *Inode) bool {
-		var way []uint64
-		for !good[id] {
-			if len(way) > t.dirs.Len() {
-				fault = fmt.Errorf("directory %d lies in itself", id)
-				return false
-			}
-			way = append(way, id)
-			dir, _ := t.dirs.Get(id) // Validate has seen the parents
-			id = dir.Parent
-		}
-		for _, passed := range way {
-			good[passed] = true
-		}
-		return true
+// CodeHeader is the fields that files.json has in its header from level 4 on.
+func (t *Tree) CodeHeader(x *document.Coder) {
+	document.Number(x, "epoch", &t.epoch, maxEpoch)
+	document.SomeNumber(x, "last_death", &t.lastDeath, maxEpoch)
+	document.SomeNumber(x, "sweeps", &t.sweeps, 2)
+	document.SomeNumber(x, "swept_parent", &t.swept.parent, math.MaxUint64)
+	document.SomeText(x, "swept_name", &t.swept.name)
+	document.SomeNumber(x, "swept_died", &t.swept.died, maxEpoch)
+	attributes := t.root().Attributes()
+	if document.SomeText(x, "root_attributes", &attributes); !attributes.Valid() {
+		x.Fail(errAttributes)
+	} else if x.Reads() {
+		t.root().SetAttributes(attributes)
+	}
+}
+
+func (t *Tree) codeHistory(x *document.Coder) {
+	r := &record{rich: true} // for one after the other
+	x.Section("past", func() {
+		t.past.Scan(func(f former) bool {
+			r.died = f.died
+			r.of(f.Inode).code(x)
+			return x.Good()
+		})
+	}, func() error {
+		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: true}
+		r.code(x)
+		return cmp.Or(r.complete(), once(t.addFormer(former{r.Inode, r.died})))
 	})
-	return fault
+	document.Records(x, "snapshots", t.snapshots.Scan, (*Snapshot).code, func(s *Snapshot) error {
+		_, twice := t.snapshots.Set(s)
+		t.rareBytes += s.bytes()
+		return once(twice)
+	})
+}
+
+func (t *Tree) codeTables(x *document.Coder) {
+	document.Records(x, "quotas", document.Values(t.quotas.Scan), (*quota).code, func(q *quota) error {
+		_, twice := t.quotas.Set(q.dir, q)
+		return once(twice)
+	})
+	document.Records(x, "trash", document.Values(t.trash.Scan), (*Trashed).code, func(item *Trashed) error {
+		_, twice := t.trash.Set(item.ID, item)
+		t.rareBytes += item.bytes()
+		return once(twice)
+	})
+	document.Records(x, "copies", document.Values(t.copies.Scan), (*copying).code, func(c *copying) error {
+		_, twice := t.copies.Set(c.id, c)
+		return once(twice)
+	})
+}
+
+func (s *Snapshot) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "id", &s.id, math.MaxUint64)
+		document.Number(x, "directory", &s.dir, math.MaxUint64)
+		document.Number(x, "epoch", &s.epoch, maxEpoch)
+		document.SomeText(x, "name", &s.Name)
+		document.SomeInt(x, "taken_ms", &s.Taken)
+		document.SomeText(x, "attributes", &s.attributes)
+	}
+}
+
+func (q *quota) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "directory", &q.dir, math.MaxUint64)
+		document.SomeNumber(x, "bytes", &q.Bytes, math.MaxInt64)
+		document.SomeNumber(x, "raw_bytes", &q.Raw, math.MaxInt64)
+		document.SomeNumber(x, "files", &q.Files, math.MaxInt64)
+	}
+}
+
+func (item *Trashed) code(x *document.Coder) {
+	for x.Fields() {
+		document.Text(x, "id", &item.ID)
+		document.Path(x, "path", &item.Path)
+		document.SomeText(x, "key", &item.Key)
+		document.Int(x, "deleted_ms", &item.Deleted)
+		document.Numbers(x, "payers", &item.payers, math.MaxUint64)
+	}
+}
+
+func (c *copying) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "id", &c.id, math.MaxUint64)
+		document.Number(x, "source", &c.source, math.MaxUint64)
+		document.Number(x, "epoch", &c.epoch, maxEpoch)
+		document.List(x, "stack", &c.stack, (*copyLevel).code)
+	}
+}
+
+func (l *copyLevel) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "from", &l.from, math.MaxUint64)
+		document.Number(x, "to", &l.to, math.MaxUint64)
+		document.SomeText(x, "after", &l.after)
+	}
 }

@@ -1,8 +1,8 @@
 package tree
 
 import (
+	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -11,11 +11,25 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Inodes that are always there.
+// Root is the ID of the directory /.
+const Root = 1
+
+// The hidden roots. They are parents without an inode, and no path leads into them.
 const (
-	Root  = 1
-	Trash = 2 // holds what was deleted and is not yet purged; no path leads here
+	Discarded = 2         // what is deleted for good and waits for Purge
+	Trash     = 1 << 52   // what can be restored
+	Unlinked  = Trash + 1 // files that are deleted and still pinned
+	Staged    = Trash + 2 // copies of trees that are not complete
 )
+
+func isHiddenRoot(id uint64) bool { return id == Discarded || id >= Trash && id <= Staged }
+
+// References counts who holds a chunk. Every inode of a tree, present or past, holds each of
+// its chunks once.
+type References interface {
+	Retain([]dfs.ChunkID)
+	Release([]dfs.ChunkID)
+}
 
 // Tree is the files and directories of a state: which are there, under which names and
 // numbers.
@@ -23,69 +37,60 @@ type Tree struct {
 	inodes    *btree.BTreeG[*Inode]      // by parent and name: a listing is a range
 	keys      *sync.Pool                 // inodes to search with
 	dirs      *btree.Map[uint64, *Inode] // directories by their own ID, to walk up
-	NextID    uint64                     // of the next inode that is linked
-	nameBytes int64                      // of all inodes
+	NextID    uint64                     // see NewID
+	nameBytes int64                      // of all present inodes
+	rareBytes int64                      // of memory that attributes, lists of chunks, the past and the trash take
 	measured  bool                       // directories know their extent
+	Reserved  bool                       // nothing new may be called dfs.SnapshotDir
+	refs      References
+
+	history
+	below   totals // what lies in each directory
+	trashed totals // what each pays for in the trash
+	quotas  *btree.Map[uint64, *quota]
+	trash   *btree.Map[string, *Trashed]
+	pins    *btree.Map[uint64, pin]
+	copies  *btree.Map[uint64, *copying]
 }
 
 // New returns a tree with an empty root.
-func New() Tree {
+func New(refs References) Tree {
 	t := Tree{
-		inodes: newInodeTree(),
-		keys:   &sync.Pool{New: func() any { return new(Inode) }},
-		dirs:   new(btree.Map[uint64, *Inode]),
-		NextID: Trash + 1,
+		inodes:  newInodeTree(),
+		keys:    &sync.Pool{New: func() any { return new(Inode) }},
+		dirs:    new(btree.Map[uint64, *Inode]),
+		NextID:  Discarded + 1,
+		refs:    refs,
+		history: newHistory(),
+		below:   newTotals(),
+		trashed: newTotals(),
+		quotas:  new(btree.Map[uint64, *quota]),
+		trash:   new(btree.Map[string, *Trashed]),
+		pins:    new(btree.Map[uint64, pin]),
+		copies:  new(btree.Map[uint64, *copying]),
 	}
 	t.dirs.Set(Root, &Inode{ID: Root, Directory: true})
 	return t
 }
 
 // Copy returns a tree that later changes of t do not reach.
-func (t *Tree) Copy() Tree {
+func (t *Tree) Copy(refs References) Tree {
 	c := *t
-	c.inodes, c.dirs = t.inodes.Copy(), t.dirs.Copy()
+	c.refs, c.inodes, c.dirs, c.history = refs, t.inodes.Copy(), t.dirs.Copy(), t.history.copy()
+	c.below, c.trashed = t.below.copy(), t.trashed.copy()
+	c.quotas, c.trash, c.pins, c.copies = t.quotas.Copy(), t.trash.Copy(), t.pins.Copy(), t.copies.Copy()
 	return c
 }
 
-// Inode is a file or a directory. It is kept small: a million files are no
-// large cluster.
-type Inode struct {
-	Name        string
-	Parent      uint64
-	ID          uint64         // also the generation: an overwrite makes a new inode
-	MTime       int64          // clock
-	Size        int64          // bytes
-	only        [1]dfs.ChunkID // the chunk of a file that has just one, else 0
-	many        *[]dfs.ChunkID // the chunks of a file that has several, else nil
-	ChunkSize   int32          // bytes
-	Replication uint8
-	Directory   bool
-	Below       Extent // of a directory, once the tree is measured
+// NewID returns a number above all that inodes, versions and leases have had.
+func (t *Tree) NewID() uint64 {
+	t.NextID++
+	return t.NextID - 1
 }
 
-// Chunks returns the chunks of a file in order. The slice must not be changed.
-func (n *Inode) Chunks() []dfs.ChunkID {
-	switch {
-	case n.many != nil:
-		return *n.many
-	case n.only[0] != 0:
-		return n.only[:]
-	}
-	return nil
-}
-
-// SetChunks gives n, which is new, the chunks in order. They must not be changed
-// after that, except when there is just one.
-func (n *Inode) SetChunks(ids []dfs.ChunkID) {
-	n.only[0], n.many = 0, nil
-	switch len(ids) {
-	case 0:
-	case 1:
-		n.only[0] = ids[0]
-	default:
-		all := ids // so that only this case takes memory
-		n.many = &all
-	}
+// RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
+func (t *Tree) RareBytes() int64 {
+	return t.rareBytes + int64(t.below.Len()+t.trashed.Len()+t.quotas.Len())*recordBytes
 }
 
 func newInodeTree() *btree.BTreeG[*Inode] {
@@ -132,18 +137,18 @@ func (t *Tree) root() *Inode {
 	return n
 }
 
-// Lookup finds the inode at path. A file in the middle of the path is
+// Lookup finds the inode at path, to change it. A file in the middle of the path is
 // not_directory, anything missing not_found.
 func (t *Tree) Lookup(path dfs.Path) (*Inode, error) {
 	current := t.root()
 	names := path.Names()
 	for i, name := range names {
 		if !current.Directory {
-			return nil, notDirectory(pathTo(names[:i]))
+			return nil, notDirectory(current, pathTo(names[:i]))
 		}
 		next := t.Child(current.ID, name)
 		if next == nil {
-			return nil, notFound(path)
+			return nil, cmp.Or(t.checkNew(name), notFound(path))
 		}
 		current = next
 	}
@@ -157,12 +162,12 @@ func (t *Tree) Directory(path dfs.Path) (*Inode, error) {
 		return nil, err
 	}
 	if !n.Directory {
-		return nil, notDirectory(path.String())
+		return nil, notDirectory(n, path.String())
 	}
 	return n, nil
 }
 
-// DirectoryByID finds a directory, also one in the trash.
+// DirectoryByID finds a directory, also one below a hidden root.
 func (t *Tree) DirectoryByID(id uint64) (*Inode, bool) { return t.dirs.Get(id) }
 
 // File finds the file at path.
@@ -171,10 +176,7 @@ func (t *Tree) File(path dfs.Path) (*Inode, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.Directory {
-		return nil, dfs.Errorf(dfs.IsDirectory, "%s is a directory, not a file", path)
-	}
-	return n, nil
+	return n, n.CheckFile(path)
 }
 
 // missing checks that the directories of path that exist are directories, and
@@ -185,55 +187,14 @@ func (t *Tree) missing(path dfs.Path) (*Inode, []string, error) {
 	for i, name := range names {
 		next := t.Child(current.ID, name)
 		if next == nil {
-			return current, names[i:], nil
+			return current, names[i:], t.checkNew(names[i:]...)
 		}
 		if !next.Directory {
-			return nil, nil, notDirectory(pathTo(names[:i+1]))
+			return nil, nil, notDirectory(next, pathTo(names[:i+1]))
 		}
 		current = next
 	}
 	return current, nil, nil
-}
-
-// Link gives a new inode its number and puts it into the tree.
-func (t *Tree) Link(n *Inode) *Inode {
-	n.ID = t.NextID
-	t.NextID++
-	t.Put(n)
-	return n
-}
-
-// Put puts n in the place of the inode with its parent and name, if there is one.
-func (t *Tree) Put(n *Inode) {
-	if _, there := t.inodes.Set(n); !there {
-		t.nameBytes += int64(len(n.Name))
-	}
-	if n.Directory {
-		t.dirs.Set(n.ID, n)
-	}
-}
-
-// move puts n at another place in the tree; what is below it comes along,
-// because children name their parent by number.
-func (t *Tree) move(n *Inode, parent uint64, name string) {
-	t.inodes.Delete(n)
-	t.nameBytes -= int64(len(n.Name))
-	moved := *n
-	moved.Parent, moved.Name = parent, name
-	t.Put(&moved)
-}
-
-// unlink takes n out of the tree.
-func (t *Tree) unlink(n *Inode) {
-	t.inodes.Delete(n)
-	t.nameBytes -= int64(len(n.Name))
-	if n.Directory {
-		t.dirs.Delete(n.ID)
-	}
-}
-
-func (t *Tree) moveToTrash(n *Inode) {
-	t.move(n, Trash, strconv.FormatUint(n.ID, 16)) // a name no other has
 }
 
 // firstChild returns the first entry of a directory, nil when it is empty.
@@ -274,8 +235,23 @@ func notFound(path dfs.Path) error {
 	return dfs.Errorf(dfs.NotFound, "there is no %s", path)
 }
 
-func notDirectory(path string) error {
+func pathTo(names []string) string { return "/" + strings.Join(names, "/") }
+
+func notDirectory(n *Inode, path string) error {
+	if n.Symlink {
+		return isSymlink(path)
+	}
 	return dfs.Errorf(dfs.NotDirectory, "%s is a file, not a directory", path)
 }
 
-func pathTo(names []string) string { return "/" + strings.Join(names, "/") }
+func isSymlink(path string) error {
+	return dfs.Errorf(dfs.IsSymlink, "%s is a symbolic link; name what it leads to", path)
+}
+
+// checkNew refuses names that nothing new may have.
+func (t *Tree) checkNew(names ...string) error {
+	if t.Reserved && slices.Contains(names, dfs.SnapshotDir) {
+		return dfs.Errorf(dfs.Invalid, "%s is where snapshots are read, and nothing in it can be changed; see 'dfs snapshot --help'", dfs.SnapshotDir)
+	}
+	return nil
+}

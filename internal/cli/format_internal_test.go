@@ -51,7 +51,7 @@ func TestListingAsJSON(t *testing.T) {
 		}
 		err := (&app{stdout: &bit}).listJSON(func(yield func(client.Entry, error) bool) {
 			for _, entry := range whole.Entries {
-				if !yield(client.Entry(entry), nil) {
+				if !yield(client.Entry{Name: entry.Name, Size: entry.Size}, nil) {
 					return
 				}
 			}

@@ -22,6 +22,10 @@ const (
 	IsDirectory      Code = "is_directory"       // a file was meant
 	NotDirectory     Code = "not_directory"      // a directory was meant
 	Conflict         Code = "conflict"           // it changed meanwhile; look again, then decide
+	IsSymlink        Code = "is_symlink"         // NameNodes follow no link; read it, and ask for where it leads
+	Locked           Code = "locked"             // wait for whoever holds the lock
+	OverQuota        Code = "over_quota"         // delete something, empty the trash, or ask for more
+	TooLate          Code = "too_late"           // those events are forgotten; list the directory, and watch from now
 	WrongCluster     Code = "wrong_cluster"      // the addresses belong to two clusters
 	TooLarge         Code = "too_large"          // send less at once
 	NoSpace          Code = "no_space"           // delete something or add a DataNode

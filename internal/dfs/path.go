@@ -110,7 +110,8 @@ func (p Path) Names() []string {
 
 // Within tells whether p is dir itself or lies below it.
 func (p Path) Within(dir Path) bool {
-	return dir.IsRoot() || p.s == dir.s || strings.HasPrefix(p.s, dir.s+"/")
+	rest, ok := strings.CutPrefix(p.s, dir.s)
+	return dir.IsRoot() || ok && (rest == "" || rest[0] == '/')
 }
 
 // MarshalText writes the path with its leading slash.

@@ -20,7 +20,6 @@ const (
 	// MaxChunk is how many bytes a chunk in a frame has at most.
 	MaxChunk = 16 << 10
 
-	version    = 1
 	maxCode    = 64      // bytes
 	maxMessage = 2 << 10 // bytes
 	usualItem  = 256     // bytes, without the data of a chunk
@@ -47,16 +46,39 @@ type Kind[Q, A any] struct {
 	Alone    protocol.Route // the plain call that an item stands for; zero for IDs, which does nothing to a file
 	question func(*Q, *codec.Coder)
 	answer   func(*A, *codec.Coder)
+	earlier  *Kind[Q, A] // the version before this one; nil for version 1
+}
+
+func (k *Kind[Q, A]) version() byte {
+	if k.earlier == nil {
+		return 1
+	}
+	return k.earlier.version() + 1
+}
+
+// next returns the next version of a kind.
+func (k Kind[Q, A]) next(question func(*Q, *codec.Coder), answer func(*A, *codec.Coder)) Kind[Q, A] {
+	return Kind[Q, A]{k.Route, k.Alone, question, answer, &k}
+}
+
+// Of returns the version of the kind that a frame is in, to read it and to answer it.
+func (k *Kind[Q, A]) Of(data []byte) *Kind[Q, A] {
+	if len(data) > 0 && data[0] < k.version() && k.earlier != nil {
+		return k.earlier.Of(data)
+	}
+	return k
 }
 
 // Encode makes a frame of 1 to MaxItems questions.
-func (k *Kind[Q, A]) Encode(questions []Q) []byte { return encode(questions, k.question) }
+func (k *Kind[Q, A]) Encode(questions []Q) []byte { return encode(k.version(), questions, k.question) }
 
 // Decode reads a frame of questions. The data of chunks is not copied. Errors: dfs.Invalid.
-func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(data, k.question) }
+func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(), data, k.question) }
 
 // EncodeOutcomes makes the frame that answers a batch.
-func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte { return encode(outcomes, k.outcome) }
+func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte {
+	return encode(k.version(), outcomes, k.outcome)
+}
 
 // ReadOutcomes reads the answer to count questions, which has length bytes. Errors: those
 // of body, and dfs.Invalid.
@@ -68,7 +90,7 @@ func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Ou
 	if _, err := io.ReadFull(body, data); err != nil {
 		return nil, err
 	}
-	outcomes, err := decode(data, k.outcome)
+	outcomes, err := decode(k.version(), data, k.outcome)
 	if err == nil && len(outcomes) != count {
 		return nil, dfs.Errorf(dfs.Invalid, "a batch of %d items was answered with %d outcomes", count, len(outcomes))
 	}
@@ -108,7 +130,7 @@ func (k *Kind[Q, A]) outcome(o *Outcome[A], x *codec.Coder) {
 	}
 }
 
-func encode[T any](items []T, code func(*T, *codec.Coder)) []byte {
+func encode[T any](version byte, items []T, code func(*T, *codec.Coder)) []byte {
 	size := usualItem * len(items)
 	for i := range items {
 		switch item := any(&items[i]).(type) {
@@ -123,7 +145,7 @@ func encode[T any](items []T, code func(*T, *codec.Coder)) []byte {
 	return x.Bytes()
 }
 
-func decode[T any](data []byte, code func(*T, *codec.Coder)) (items []T, err error) {
+func decode[T any](version byte, data []byte, code func(*T, *codec.Coder)) (items []T, err error) {
 	if len(data) == 0 || data[0] != version {
 		return nil, dfs.Errorf(dfs.Invalid, "this is no batch of version %d; docs/http-api.md describes the format", version)
 	}

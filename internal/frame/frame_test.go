@@ -45,7 +45,7 @@ func sampleOf[Q, A any](kind *frame.Kind[Q, A], question Q, answer A) sample {
 		if _, err := read(s.answer, 4); err == nil {
 			t.Error("an answer that lacks an outcome is believed")
 		}
-		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{question}, frame.MaxItems+1)), slices.Concat(s.question, []byte{0}), slices.Concat([]byte{2}, s.question[1:])}
+		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{question}, frame.MaxItems+1)), slices.Concat(s.question, []byte{0}), slices.Concat([]byte{3}, s.question[1:])}
 		for end := range s.question {
 			bad = append(bad, s.question[:end])
 		}
@@ -75,17 +75,24 @@ func samples() map[string]sample {
 	at, wanted := time.UnixMilli(1893553445678).UTC(), frame.Wanted{ID: 300, Proof: "proof"}
 	targets := []protocol.Target{{ID: "dn1", URL: "http://a:1", Ticket: "ticket"}}
 	entry := protocol.Entry{Name: "b", Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024, Chunks: 1}
+	rich, first := entry, []byte{1}
+	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true
+	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
 	return map[string]sample{
-		"ids":    sampleOf(&frame.IDs, 2, frame.Reserved{AllocatedChunk: protocol.AllocatedChunk{ID: 300, Targets: targets}, Pool: 6, Claim: "claim", Replication: 2}),
-		"chunks": sampleOf(&frame.Chunks, frame.Chunk{Wanted: wanted, CRC32C: 9, Data: []byte("data")}, protocol.ChunkInfo{ID: 300, Size: 4, CRC32C: 9}),
-		"read":   sampleOf(&frame.Read, wanted, []byte("data")),
-		"stat":   sampleOf(&frame.Stat, "/a/b", entry),
-		"list":   sampleOf(&frame.List, frame.Page{Path: "/a", Cursor: "a"}, protocol.Listing{Entries: []protocol.Entry{entry}, Cursor: "b"}),
-		"put": sampleOf(&frame.Put, frame.File{RequestID: "request", PutRequest: protocol.PutRequest{
+		"level-4/stat":   sampleOf(&frame.Stat, "/a/b", rich),
+		"level-4/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
+		"level-4/put":    sampleOf(&frame.Put, frame.File{PutRequest: protocol.PutRequest{Path: "/a/b", Terms: terms}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7}}),
+		"level-4/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Attributes: rich.Attributes, Chunks: []protocol.LocatedChunk{}}),
+		"level-3/ids":    sampleOf(&frame.IDs, 2, frame.Reserved{AllocatedChunk: protocol.AllocatedChunk{ID: 300, Targets: targets}, Pool: 6, Claim: "claim", Replication: 2}),
+		"level-3/chunks": sampleOf(&frame.Chunks, frame.Chunk{Wanted: wanted, CRC32C: 9, Data: []byte("data")}, protocol.ChunkInfo{ID: 300, Size: 4, CRC32C: 9}),
+		"level-3/read":   sampleOf(&frame.Read, wanted, []byte("data")),
+		"level-3/stat":   sampleOf(frame.Stat.Of(first), "/a/b", entry),
+		"level-3/list":   sampleOf(frame.List.Of(first), frame.Page{Path: "/a", Cursor: "a"}, protocol.Listing{Entries: []protocol.Entry{entry}, Cursor: "b"}),
+		"level-3/put": sampleOf(frame.Put.Of(first), frame.File{RequestID: "request", PutRequest: protocol.PutRequest{
 			Path: "/a/b", Replication: new(2), ChunkSize: new(int64(1024)), Overwrite: true, Pool: 6, Base: 5, Claim: "claim",
 			Chunk: &protocol.CommittedChunk{ID: 300, Size: 4, CRC32C: 9, Nodes: []dfs.NodeID{"dn1"}},
 		}}, protocol.PutReply{CommitReply: protocol.CommitReply{Path: "/a/b", Size: 4}, Replication: 2}),
-		"get": sampleOf(&frame.Get, "/a/b", protocol.File{
+		"level-3/get": sampleOf(frame.Get.Of(first), "/a/b", protocol.File{
 			Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024,
 			Chunks: []protocol.LocatedChunk{{ID: 300, Size: 4, CRC32C: 9, Locations: targets}},
 		}),
@@ -97,7 +104,7 @@ func TestFrames(t *testing.T) {
 	for name, s := range samples() {
 		t.Run(name, func(t *testing.T) {
 			s.check(t)
-			file, text := filepath.Join("testdata", "level-3", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.question, s.answer)
+			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.question, s.answer)
 			golden, err := os.ReadFile(file)
 			if *goldenFlag && errors.Is(err, fs.ErrNotExist) {
 				golden, err = text, os.WriteFile(file, text, 0o644)

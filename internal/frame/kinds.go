@@ -12,19 +12,19 @@ import (
 var (
 	// IDs asks the leader for chunks for small files to come. A question is the replication,
 	// 0 for the default.
-	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.Route{}, codeReplication, (*Reserved).code}
+	IDs = Kind[int, Reserved]{protocol.BatchIDs, protocol.Route{}, codeReplication, (*Reserved).code, nil}
 	// Chunks stores chunks on a DataNode. An answer says what it holds durably.
-	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo}
+	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo, nil}
 	// Put makes files whose chunks are stored.
-	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply}
+	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply, nil}.next(codeFile2, codePutReply2)
 	// Get asks for the chunks of files, by their paths.
-	Get = Kind[string, protocol.File]{protocol.BatchGet, protocol.GetFile, codePath, codeLayout}
+	Get = Kind[string, protocol.File]{protocol.BatchGet, protocol.GetFile, codePath, codeLayout, nil}.next(codePath, codeLayout2)
 	// Read fetches whole chunks from a DataNode.
-	Read = Kind[Wanted, []byte]{protocol.BatchRead, protocol.GetChunk, (*Wanted).code, codeData}
+	Read = Kind[Wanted, []byte]{protocol.BatchRead, protocol.GetChunk, (*Wanted).code, codeData, nil}
 	// Stat asks what stands at paths.
-	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry}
+	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry, nil}.next(codePath, codeEntry2)
 	// List asks for pages of directories.
-	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, codeListing}
+	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2))
 )
 
 const (
@@ -114,9 +114,11 @@ func (p *Page) code(x *codec.Coder) {
 	codec.Text(x, &p.Cursor, dfs.MaxNameLength)
 }
 
-func codeListing(l *protocol.Listing, x *codec.Coder) {
-	codec.ListUpTo(x, &l.Entries, protocol.DefaultListLimit, codeEntry)
-	codec.Text(x, &l.Cursor, dfs.MaxNameLength)
+func listingOf(entry func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *codec.Coder) {
+	return func(l *protocol.Listing, x *codec.Coder) {
+		codec.ListUpTo(x, &l.Entries, protocol.DefaultListLimit, entry)
+		codec.Text(x, &l.Cursor, dfs.MaxNameLength)
+	}
 }
 
 func codeReplication(v *int, x *codec.Coder) { codec.UpTo(x, v, dfs.MaxReplication) }
@@ -180,4 +182,29 @@ func codeEntry(e *protocol.Entry, x *codec.Coder) {
 	x.Int(&e.ChunkSize)
 	x.Small(&e.Chunks)
 	codec.Text(x, &e.Name, dfs.MaxNameLength)
+}
+
+// Version 2 of an item is version 1, and then what came with level 4.
+
+func codeFile2(f *File, x *codec.Coder) {
+	f.code(x)
+	codec.Optional(x, &f.Terms, (*codec.Coder).Terms)
+}
+
+func codePutReply2(r *protocol.PutReply, x *codec.Coder) {
+	codePutReply(r, x)
+	x.Uint(&r.Version)
+}
+
+func codeLayout2(f *protocol.File, x *codec.Coder) {
+	codeLayout(f, x)
+	x.Uint(&f.Version)
+	x.Attributes(&f.Attributes)
+}
+
+func codeEntry2(e *protocol.Entry, x *codec.Coder) {
+	codeEntry(e, x)
+	x.Uint(&e.Version)
+	x.Attributes(&e.Attributes)
+	x.Bool(&e.Implicit)
 }

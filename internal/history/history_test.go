@@ -42,6 +42,11 @@ func TestCheck(t *testing.T) {
 			op(1, forever, create, unknown), op(2, 3, stat(0), tag(7)), op(4, 5, Call{Kind: Delete, Path: 0}, ok), op(6, 7, stat(0), tag(7)),
 		}, false},
 		{"a refusal needs its reason", []porcupine.Operation{op(1, 2, create, Answer{Code: dfs.Exists})}, false},
+		{"a lost append", []porcupine.Operation{op(1, 2, create, ok), op(3, 4, Call{Kind: Append, Tag: 8}, ok), op(5, 6, stat(0), tag(8))}, false},
+		{"two swaps of one version", []porcupine.Operation{op(1, 2, create, ok), op(3, 6, Call{Kind: Swap, Seen: 7, Tag: 8}, ok), op(3, 6, Call{Kind: Swap, Seen: 7, Tag: 9}, ok)}, false},
+		{"a copy that moves", []porcupine.Operation{op(1, 2, create, ok), op(3, 4, Call{Kind: Copy, To: 1}, ok), op(5, 6, stat(0), missing)}, false},
+		{"a move that copies", []porcupine.Operation{op(1, 2, create, ok), op(3, 4, Call{Kind: Move, To: 1}, ok), op(5, 6, stat(0), tag(7))}, false},
+		{"two holders of a lock", []porcupine.Operation{op(1, 4, Call{Kind: Lock, Tag: 1}, ok), op(2, 3, Call{Kind: Lock, Tag: 2}, ok)}, false},
 		{"a delete of nothing", []porcupine.Operation{op(1, 2, Call{Kind: Delete, Path: 0}, ok)}, false},
 		{"a rename moves", []porcupine.Operation{
 			op(1, 2, create, ok), op(3, 4, Call{Kind: Rename, Path: 0, To: 4}, ok), op(5, 6, stat(4), tag(7)), op(5, 6, stat(0), missing),

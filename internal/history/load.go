@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,7 +27,10 @@ type Load struct {
 	last atomic.Int64 // tag
 }
 
-var kinds = []Kind{Create, Create, Create, Replace, Replace, Delete, Delete, Rename, Rename, Stat, Stat, Stat, Stat, Read, List, List}
+// FirstKinds is a mix of the calls that every version knows.
+func FirstKinds() []Kind {
+	return []Kind{Create, Create, Create, Replace, Replace, Delete, Delete, Rename, Rename, Stat, Stat, Stat, Stat, Read, List, List}
+}
 
 // Prepare makes the directories of the world. The checker takes it for empty, so
 // one that exists is refused with dfs.Exists.
@@ -46,7 +50,7 @@ func (l *Load) Prepare(ctx context.Context) error {
 // Run lets the clients work until ctx ends. A call that was begun by then is
 // finished, however that ends.
 func (l *Load) Run(ctx context.Context) {
-	choice := kinds
+	choice := append(FirstKinds(), Append, Swap, Move, Copy, Lock, Unlock)
 	if l.Only != nil {
 		choice = l.Only
 	}
@@ -55,7 +59,7 @@ func (l *Load) Run(ctx context.Context) {
 		random := rand.New(rand.NewPCG(l.Seed, uint64(i)))
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				call := l.next(choice[random.IntN(len(choice))], random)
+				call := l.look(ctx, c, l.next(choice[random.IntN(len(choice))], random))
 				// The call has the client's own timeout: to cut it off here
 				// would only add unknown outcomes.
 				l.Recorder.Do(i, call, func() Answer { return l.make(context.WithoutCancel(ctx), c, call) })
@@ -72,14 +76,49 @@ func (l *Load) Run(ctx context.Context) {
 func (l *Load) next(kind Kind, random *rand.Rand) Call {
 	call := Call{Kind: kind, Path: Path(random.IntN(Paths))}
 	switch kind {
-	case Rename:
+	case Rename, Move, Copy:
 		call.To = (call.Path + 1 + Path(random.IntN(Paths-1))) % Paths
-	case Create, Replace:
-		call.Tag = Tag(l.last.Add(1))
+	case Create, Replace, Append, Swap, Lock:
+		call.Tag = tagBytes + Tag(l.last.Add(1))
 	case List:
 		call.Path, call.Dir = 0, random.IntN(Dirs)
 	}
 	return call
+}
+
+// look finds out what a Swap or an Unlock is about. When there is nothing, it becomes a Stat.
+func (l *Load) look(ctx context.Context, c *client.Client, call Call) Call {
+	switch call.Kind {
+	case Swap:
+		entry, _ := c.Stat(ctx, l.path(call.Path.String()))
+		call.Seen, call.proof = Tag(entry.Size), entry.Version
+	case Unlock:
+		if locks, _ := c.Locks(ctx, l.Root); len(locks) > 0 {
+			owner, _ := strconv.Atoi(locks[0].Owner)
+			call.Seen, call.proof = Tag(owner), locks[0].Token
+		}
+	default:
+		return call
+	}
+	if call.proof == 0 {
+		return Call{Kind: Stat, Path: call.Path}
+	}
+	return call
+}
+
+// tagBytes is how many bytes at the beginning of a Content say its tag.
+const tagBytes = 4
+
+// written tells whether a file is whole contents, one behind the other.
+func (l *Load) written(file []byte) bool {
+	for len(file) >= tagBytes {
+		tag := int(binary.LittleEndian.Uint32(file))
+		if tag < tagBytes || tag > len(file) || !bytes.HasPrefix(file, l.Content(Tag(tag))) {
+			return false
+		}
+		file = file[tag:]
+	}
+	return len(file) == 0
 }
 
 func (l *Load) path(relative string) string { return l.Root + "/" + relative }
@@ -87,17 +126,30 @@ func (l *Load) path(relative string) string { return l.Root + "/" + relative }
 func (l *Load) make(ctx context.Context, c *client.Client, call Call) Answer {
 	path := l.path(call.Path.String())
 	switch call.Kind {
-	case Create, Replace:
-		_, err := c.Upload(ctx, path, bytes.NewReader(l.Content(call.Tag)), client.UploadOptions{
-			Size: int64(call.Tag), Overwrite: call.Kind == Replace,
+	case Create, Replace, Swap, Append:
+		store := c.Upload
+		if call.Kind == Append {
+			store = c.Append
+		}
+		_, err := store(ctx, path, bytes.NewReader(l.Content(call.Tag)), client.UploadOptions{
+			Size: int64(call.Tag), Overwrite: call.Kind != Create, If: client.Condition{Version: call.proof},
 		})
 		// Any other error means that nothing was stored.
 		return mutation(err, dfs.CodeOf(err) == dfs.UnknownOutcome)
 	case Delete:
 		err := c.Remove(ctx, path)
 		return mutation(err, lost(err))
-	case Rename:
-		err := c.Rename(ctx, path, l.path(call.To.String()))
+	case Lock:
+		_, err := c.Lock(ctx, l.Root, client.LockOptions{Owner: fmt.Sprint(call.Tag), TTL: 24 * time.Hour})
+		return mutation(err, lost(err))
+	case Unlock:
+		err := c.Release(ctx, call.proof)
+		return mutation(err, lost(err))
+	case Copy:
+		err := c.Copy(ctx, path, l.path(call.To.String()), client.Placing{Replace: true})
+		return mutation(err, lost(err))
+	case Rename, Move:
+		err := c.RenameWith(ctx, path, l.path(call.To.String()), client.Placing{Replace: call.Kind == Move})
 		return mutation(err, lost(err))
 	case Read:
 		return l.read(ctx, c, path)
@@ -111,7 +163,7 @@ func (l *Load) make(ctx context.Context, c *client.Client, call Call) Answer {
 // lost tells whether it is unknown what became of a mutation.
 func lost(err error) bool {
 	switch dfs.CodeOf(err) {
-	case "", dfs.NotFound, dfs.Exists, dfs.Conflict, dfs.Invalid, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty:
+	case "", dfs.NotFound, dfs.Exists, dfs.Conflict, dfs.Locked, dfs.Invalid, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty:
 		return false
 	}
 	return true
@@ -142,7 +194,7 @@ func (l *Load) read(ctx context.Context, c *client.Client, path string) Answer {
 		// and that says nothing of any one moment.
 		return Answer{Unknown: true, Code: dfs.CodeOf(err)}
 	}
-	if want := l.Content(Tag(content.Len())); !bytes.Equal(content.Bytes(), want) {
+	if !l.written(content.Bytes()) {
 		return Answer{Tag: -1} // no call has written this
 	}
 	return Answer{Tag: Tag(content.Len())}
@@ -171,5 +223,6 @@ func (l *Load) Content(tag Tag) []byte {
 	copy(seed[:], l.Root)
 	binary.LittleEndian.PutUint64(seed[24:], uint64(tag))
 	_, _ = rand.NewChaCha8(seed).Read(content) // never fails
+	copy(content, binary.LittleEndian.AppendUint32(nil, uint32(tag)))
 	return content
 }

@@ -39,30 +39,40 @@ const (
 	Replace Kind = "replace" // a file, whatever stands there
 	Delete  Kind = "delete"
 	Rename  Kind = "rename"
-	Stat    Kind = "stat" // the tag by the size alone
-	Read    Kind = "read" // the tag by the content
-	List    Kind = "list" // the tags of one directory
+	Append  Kind = "append" // the tags add up
+	Swap    Kind = "swap"   // Replace, if the file is still the version that had the tag Seen
+	Move    Kind = "move"   // a Rename that replaces
+	Copy    Kind = "copy"   // that replaces
+	Lock    Kind = "lock"   // the world, for the holder Tag
+	Unlock  Kind = "unlock" // the lock of the holder Seen
+	Stat    Kind = "stat"   // the tag by the size alone
+	Read    Kind = "read"   // the tag by the content
+	List    Kind = "list"   // the tags of one directory
 )
 
 // Mutates tells whether a call of this kind may change something.
 func (k Kind) Mutates() bool {
-	return k == Create || k == Replace || k == Delete || k == Rename
+	return k != Stat && k != Read && k != List
 }
 
 // Tag tells the contents of files apart: it is their size in bytes, and no two
 // calls of a world write the same. 0 stands for no file.
 type Tag int64
 
-// State is what a world contains: the tag at each path.
-type State [Paths]Tag
+// State is what a world contains: the tag at each path, and that of the holder of its lock.
+type State [Paths + 1]Tag
+
+const holder = Paths
 
 // Call is what a client asked for.
 type Call struct {
-	Kind Kind
-	Path Path
-	To   Path // of a Rename
-	Tag  Tag  // of a Create or Replace
-	Dir  int  // of a List
+	Kind  Kind
+	Path  Path
+	To    Path   // of a Rename, Move or Copy
+	Tag   Tag    // that is written
+	Dir   int    // of a List
+	Seen  Tag    // of a Swap or Unlock
+	proof uint64 // the version or the token that went with Seen
 }
 
 // Answer is what a client got.
@@ -107,7 +117,9 @@ func step(s State, call Call, answer Answer) []any {
 		}
 		return nil
 	case dfs.NotFound:
-		return same(s, (call.Kind == Delete || call.Kind == Rename) && s[call.Path] == 0)
+		return same(s, (call.Kind == Delete || call.Kind == Rename || call.Kind == Move || call.Kind == Copy) && s[call.Path] == 0)
+	case dfs.Locked:
+		return same(s, s[holder] != 0)
 	case dfs.Exists:
 		occupied := call.Path
 		if call.Kind == Rename {
@@ -128,6 +140,21 @@ func effect(s State, call Call) (State, bool) {
 		s[call.Path] = call.Tag
 	case Replace:
 		s[call.Path] = call.Tag
+	case Append:
+		s[call.Path] += call.Tag
+	case Swap:
+		possible := s[call.Path] == call.Seen
+		s[call.Path] = call.Tag
+		return s, possible
+	case Lock, Unlock: // the one has seen nobody, the other leaves nobody
+		possible := s[holder] == call.Seen
+		s[holder] = call.Tag
+		return s, possible
+	case Move, Copy:
+		if s[call.To] = s[call.Path]; call.Kind == Move {
+			s[call.Path] = 0
+		}
+		return s, s[call.To] != 0
 	case Delete:
 		if s[call.Path] == 0 {
 			return s, false
@@ -169,9 +196,11 @@ func describe(call Call, answer Answer) string {
 	switch call.Kind {
 	case List:
 		fmt.Fprint(&b, DirName(call.Dir))
-	case Rename:
+	case Swap, Lock, Unlock:
+		fmt.Fprintf(&b, "%s from %d to %d", call.Path, call.Seen, call.Tag)
+	case Rename, Move, Copy:
 		fmt.Fprintf(&b, "%s to %s", call.Path, call.To)
-	case Create, Replace:
+	case Create, Replace, Append:
 		fmt.Fprintf(&b, "%s = %d", call.Path, call.Tag)
 	default:
 		fmt.Fprint(&b, call.Path)

@@ -30,7 +30,7 @@ var importRules = []importRule{
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
-		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/request", "fsm/roster", "fsm/tree"},
+		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/event", "fsm/lease", "fsm/request", "fsm/roster", "fsm/tree"},
 		nor:     []string{"net/...", "os/...", "math/rand/...", "crypto/rand", "log/...", "github.com/hashicorp/..."},
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},
@@ -209,7 +209,7 @@ var importRules = []importRule{
 		instead: "a watch on a transfer knows nothing of the transfer: let the caller tell it",
 	},
 	{
-		of: []string{"fsm", "cluster", "namenode", "datanode", "client", "internal/cli", "internal/testcluster"}, never: []string{"cluster/impostor", "internal/faultbed", "namenode/solo"},
+		of: []string{"fsm", "cluster", "namenode", "datanode", "client", "internal/cli", "internal/testcluster"}, never: []string{"cluster/impostor", "internal/faultbed", "internal/twin", "namenode/solo"},
 		instead: "that is for tests: use it from one",
 	},
 	{

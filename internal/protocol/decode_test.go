@@ -282,7 +282,7 @@ func checkTags(t *testing.T, of reflect.Type, seen map[reflect.Type]bool) {
 	default:
 		return
 	}
-	if seen[of] || of.PkgPath() == "time" {
+	if seen[of] || of.PkgPath() == "time" || of == reflect.TypeFor[dfs.Path]() {
 		return
 	}
 	seen[of] = true

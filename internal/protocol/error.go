@@ -42,6 +42,10 @@ var statuses = []struct {
 	{dfs.TooLarge, http.StatusRequestEntityTooLarge},
 	{dfs.OverLimit, http.StatusTooManyRequests},
 	{dfs.NoSpace, http.StatusInsufficientStorage},
+	{dfs.OverQuota, http.StatusInsufficientStorage},
+	{dfs.IsSymlink, http.StatusConflict},
+	{dfs.Locked, http.StatusLocked},
+	{dfs.TooLate, http.StatusGone},
 	{dfs.Unavailable, http.StatusServiceUnavailable},
 	{dfs.Unreachable, http.StatusServiceUnavailable},
 	{dfs.NotLeader, http.StatusServiceUnavailable}, // 307 when the leader is known

@@ -21,7 +21,8 @@ type FsckReply struct {
 	Repairing       int64     `json:"repairing"`  // copies that have been ordered and not yet reported
 	Problems        []Problem `json:"problems"`   // the worst first, at most MaxProblems
 	Truncated       bool      `json:"truncated,omitempty"`
-	Open            bool      `json:"open,omitempty"` // everybody on the network may do everything
+	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything
+	Miscounted      int64     `json:"miscounted,omitempty"` // its references differ from a count from scratch: a bug
 }
 
 // MaxProblems bounds the list of a FsckReply.

@@ -40,6 +40,10 @@ var sent = []any{
 	protocol.Holders{}, protocol.Key{}, protocol.KeysReply{}, protocol.WhoamiReply{}, protocol.KeyRequest{}, protocol.GrantsRequest{},
 	protocol.AccessReply{}, protocol.EnrollRequest{}, protocol.EnrollReply{}, protocol.NodeKeyRequest{}, protocol.SecretRequest{},
 	protocol.SecurityReply{},
+	protocol.DeleteRequest{}, protocol.CopyRequest{}, protocol.CopyReply{}, protocol.AttributesRequest{}, protocol.SymlinkRequest{},
+	protocol.QuotaRequest{}, protocol.UsageReply{}, protocol.DirSnapshotRequest{}, protocol.TrashReply{}, protocol.RestoreRequest{},
+	protocol.EmptyTrashRequest{}, protocol.LeaseRequest{}, protocol.Token{}, protocol.LocksReply{}, protocol.PinRequest{},
+	protocol.Pinned{}, protocol.EventPage{},
 }
 
 // fill puts a value into every field, and one element into every list.
@@ -48,6 +52,9 @@ func fill(t *testing.T, v reflect.Value) {
 	switch at := v.Addr().Interface().(type) {
 	case *time.Time:
 		*at = time.Date(2030, 1, 2, 3, 4, 5, 678e6, time.UTC)
+		return
+	case *dfs.Attributes:
+		*at = "x\x00x\x00"
 		return
 	case *dfs.Path:
 		path, err := dfs.ParsePath("/a/b")

@@ -9,8 +9,10 @@ import (
 // MkdirRequest is the body of POST /mkdir. With Parents, missing parents are
 // made and a directory that exists is no error. The answer is a PathReply.
 type MkdirRequest struct {
-	Path    string `json:"path" dfs:"required"`
-	Parents bool   `json:"parents"`
+	Path       string         `json:"path" dfs:"required"`
+	Parents    bool           `json:"parents"`
+	If         dfs.Condition  `json:"if,omitzero"`
+	Attributes dfs.Attributes `json:"attributes,omitzero"`
 }
 
 // PathReply names the path that a mutation made or changed.
@@ -18,10 +20,11 @@ type PathReply struct {
 	Path string `json:"path"`
 }
 
-// RenameRequest is the body of POST /rename. To must not exist.
+// RenameRequest is the body of POST /rename. To must not exist, unless it may be replaced.
 type RenameRequest struct {
 	From string `json:"from" dfs:"required"`
 	To   string `json:"to" dfs:"required"`
+	dfs.Placing
 }
 
 // ReplicationRequest is the body of POST /replication.
@@ -41,6 +44,7 @@ type CreateRequest struct {
 	ChunkSize   *int64       `json:"chunk_size,omitempty"`
 	Overwrite   bool         `json:"overwrite,omitempty"`
 	Exclude     []dfs.NodeID `json:"exclude,omitempty" dfs:"max=1024"` // DataNodes the caller could not reach
+	Terms       *dfs.Terms   `json:"terms,omitempty"`
 }
 
 // Target is a DataNode that a chunk should be written to or can be read from.
@@ -64,7 +68,7 @@ type AllocatedChunk struct {
 type Allocation struct {
 	UploadID    dfs.UploadID     `json:"upload_id,omitempty"`
 	Pool        dfs.UploadID     `json:"pool,omitempty"`
-	Base        uint64           `json:"base,omitempty"` // inode that stands at the path, 0 for none
+	Base        uint64           `json:"base,omitempty"` // version that stands at the path, 0 for none
 	Path        string           `json:"path"`
 	ChunkSize   int64            `json:"chunk_size"`
 	Replication int              `json:"replication"`
@@ -86,6 +90,7 @@ type PutRequest struct {
 	Base        uint64          `json:"base,omitempty"`
 	Chunk       *CommittedChunk `json:"chunk,omitempty"`
 	Claim       string          `json:"claim,omitempty"`
+	Terms       *dfs.Terms      `json:"terms,omitempty"`
 }
 
 // PutReply answers PUT /files.
@@ -113,31 +118,38 @@ type CommittedChunk struct {
 // file in their order. Allocated chunks that it leaves out are given up.
 type CommitRequest struct {
 	Chunks []CommittedChunk `json:"chunks" dfs:"required,max=131072"`
+	Terms  *dfs.Terms       `json:"terms,omitempty"`
+	Adopt  []Adoption       `json:"adopt,omitempty" dfs:"max=16384"`
 }
 
 // CommitReply answers a commit.
 type CommitReply struct {
-	Path string `json:"path"`
-	Size int64  `json:"size"`
+	Path    string `json:"path"`
+	Size    int64  `json:"size"`
+	Version uint64 `json:"version,omitempty"`
 }
 
 // File types.
 const (
 	TypeFile      = "file"
 	TypeDirectory = "directory"
+	TypeSymlink   = "symlink"
 )
 
 // Entry is one name in a directory, and the answer of GET /stat.
 type Entry struct {
-	Name        string    `json:"name"`
-	Path        string    `json:"path"`
-	Type        string    `json:"type"`
-	Size        int64     `json:"size"`
-	MTime       time.Time `json:"mtime"`
-	Inode       uint64    `json:"inode"`
-	Replication int       `json:"replication,omitempty"`
-	ChunkSize   int64     `json:"chunk_size,omitempty"`
-	Chunks      int       `json:"chunks,omitempty"`
+	Name        string         `json:"name"`
+	Path        string         `json:"path"`
+	Type        string         `json:"type"`
+	Size        int64          `json:"size"`
+	MTime       time.Time      `json:"mtime"`
+	Inode       uint64         `json:"inode"`
+	Replication int            `json:"replication,omitempty"`
+	ChunkSize   int64          `json:"chunk_size,omitempty"`
+	Chunks      int            `json:"chunks,omitempty"`
+	Version     uint64         `json:"version,omitempty"`
+	Attributes  dfs.Attributes `json:"attributes,omitzero"`
+	Implicit    bool           `json:"implicit,omitempty"`
 }
 
 // Listing answers GET /list: a page of entries ordered by name. Cursor is
@@ -166,6 +178,8 @@ type File struct {
 	Replication int            `json:"replication"`
 	ChunkSize   int64          `json:"chunk_size"`
 	Chunks      []LocatedChunk `json:"chunks"`
+	Version     uint64         `json:"version,omitempty"`
+	Attributes  dfs.Attributes `json:"attributes,omitzero"`
 }
 
 // Holders answers POST /uploads/{id}/holders, whose body is a CommitRequest: for each chunk,

@@ -67,7 +67,7 @@ type Answer struct {
 
 // Parameters is the names that the query of a call may have; those
 // at the end are "".
-type Parameters [4]string
+type Parameters [6]string
 
 // Traits is what else is to be known of a route.
 type Traits uint8
@@ -132,6 +132,11 @@ func (r *Route) Is(trait Traits) bool { return r.Traits&trait != 0 }
 const (
 	QueryPath        = "path"
 	QueryRecursive   = "recursive"
+	QueryInode       = "inode"
+	QueryPrefix      = "prefix"
+	QueryDelimiter   = "delimiter"
+	QuerySince       = "since"
+	QueryAll         = "all"
 	QueryCursor      = "cursor"
 	QueryLimit       = "limit"
 	QueryConsistency = "consistency" // "stale" is the only value besides the default

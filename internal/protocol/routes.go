@@ -15,6 +15,7 @@ const (
 
 	noBody        = 0
 	smallBody     = 64 << 10       // a path or two and some numbers
+	attributeBody = 512 << 10      // dfs.MaxAttributeBytes, each escaped
 	batchBody     = 1<<20 + 16<<10 // 64 chunks of 16 KiB, and what is said of them
 	commitBody    = 32 << 20       // MaxChunksPerFile chunks with 16 node IDs each do not fit; with 3 they do
 	heartbeatBody = 8 << 20        // MaxChunksPerReport IDs in each list
@@ -29,6 +30,7 @@ var (
 
 	noQuery    = Parameters{}
 	staleQuery = Parameters{QueryConsistency}
+	inodeQuery = Parameters{QueryPath, QueryInode, QueryConsistency}
 	pathQuery  = Parameters{QueryPath, QueryConsistency}
 )
 
@@ -37,18 +39,39 @@ var (
 var (
 	CreateFile     = Route{post, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Short | Harmless}
 	PutFile        = Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short | Slow}
-	GetFile        = Route{get, "/files", nameNode, Read, Linearizable, ClientClass, noBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, pathQuery, Short}
+	GetFile        = Route{get, "/files", nameNode, Read, Linearizable, ClientClass, noBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, inodeQuery, Short}
 	DeleteFile     = Route{remove, "/files", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QueryRecursive}, Short}
 	AddChunks      = Route{post, "/uploads/{id}/chunks", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Short | Harmless}
 	CommitUpload   = Route{post, "/uploads/{id}/commit", nameNode, Write, LeaderOnly, ClientClass, commitBody, usualAnswer, noQuery, Slow}
 	FindHolders    = Route{post, "/uploads/{id}/holders", nameNode, Write, LeaderOnly, ClientClass, commitBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, noQuery, Slow | Harmless}
 	AbortUpload    = Route{remove, "/uploads/{id}", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, noQuery, Short}
-	Stat           = Route{get, "/stat", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, Short}
+	Stat           = Route{get, "/stat", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, inodeQuery, Short}
 	List           = Route{get, "/list", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "entries", MaxListLimit}, Parameters{QueryPath, QueryCursor, QueryLimit, QueryConsistency}, 0}
 	Mkdir          = Route{post, "/mkdir", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	Rename         = Route{post, "/rename", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	SetReplication = Route{post, "/replication", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	ListNodes      = Route{get, "/nodes", nameNode, Node, Linearizable, ClientClass, noBody, Answer{32 << 20, "nodes", 1 << 16}, staleQuery, 0}
+	Delete         = Route{post, "/delete", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	Copy           = Route{post, "/copy", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	SetAttributes  = Route{post, "/attributes", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, Short}
+	Symlink        = Route{post, "/symlink", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	SetQuota       = Route{post, "/quota", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	AddSnapshot    = Route{post, "/snapshots", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	RemoveSnapshot = Route{post, "/snapshots/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	Restore        = Route{post, "/trash/restore", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	EmptyTrash     = Route{post, "/trash/empty", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	TakeLease      = Route{post, "/leases", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	RenewLease     = Route{post, "/leases/renew", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	EndLease       = Route{post, "/leases/end", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	Pin            = Route{post, "/pins", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	Unpin          = Route{post, "/pins/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	ListTree       = Route{get, "/tree", nameNode, Read, Linearizable, ClientClass, noBody, List.Answer, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryCursor, QueryLimit, QueryConsistency}, 0}
+	GetUsage       = Route{get, "/usage", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, Short}
+	ListTrash      = Route{get, "/trash", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "items", MaxListLimit}, Parameters{QueryPath, QueryAll, QueryCursor, QueryConsistency}, 0}
+	ListLocks      = Route{get, "/locks", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "locks", MaxListLimit}, pathQuery, 0}
+	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
+	Events     = Route{get, "/events", nameNode, Read, LeaderOnly, ClientClass, noBody, rawAnswer, Parameters{QueryPath, QuerySince}, 0}
+	NextEvents = Route{get, "/events/page", nameNode, Read, LeaderOnly, ClientClass, noBody, Answer{8 << 20, "events", MaxEvents}, Events.Query, 0}
 	// ReportUnreachable is a client's word that it cannot reach DataNodes.
 	ReportUnreachable = Route{post, "/nodes/unreachable", nameNode, Read, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
 	ListKept          = Route{get, "/cluster/kept", nameNode, Admin, Linearizable, ClientClass, noBody, Answer{32 << 20, "chunks", MaxKept}, Parameters{QueryCursor, QueryLimit, QueryConsistency}, 0}
@@ -128,6 +151,8 @@ func Routes() []Route {
 	return []Route{
 		CreateFile, PutFile, GetFile, DeleteFile, AddChunks, CommitUpload, FindHolders, AbortUpload, Stat,
 		List, Mkdir, Rename, SetReplication, ListNodes, ReportUnreachable, ListKept, Fsck,
+		Delete, Copy, SetAttributes, Symlink, SetQuota, AddSnapshot, RemoveSnapshot, Restore, EmptyTrash,
+		TakeLease, RenewLease, EndLease, Pin, Unpin, ListTree, GetUsage, ListTrash, ListLocks, Events, NextEvents,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
 		Whoami, ListKeys, AddKey, RenewKey, RemoveKey, ChangeGrants,

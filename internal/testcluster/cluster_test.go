@@ -84,6 +84,9 @@ func checkAllReadable(t *testing.T, c *client.Client) {
 				walk(entry.Path)
 				continue
 			}
+			if entry.Type == client.TypeSymlink {
+				continue
+			}
 			if _, err := c.Download(ctx, entry.Path, io.Discard, client.DownloadOptions{}); err != nil {
 				t.Errorf("read %s: %v", entry.Path, err)
 			}

@@ -14,7 +14,8 @@ const (
 	MaxNodes   = 1024 // of DataNodes and NameNodes
 	maxProbes  = 256  // of probes and operators
 	maxWaiting = 256  // that wait for something
-	maxBundles = 256  // of calls
+	maxFeeds   = 512
+	maxBundles = 256 // of calls
 )
 
 // decodedFactor is how many bytes a body takes for each of its own: itself, and what it
@@ -28,6 +29,8 @@ type entrance struct {
 	budget      *admission.Budget
 	connections *admission.Connections
 	shares      [protocol.Classes]*keyShares
+	feeds       *admission.Places
+	feedShares  *keyShares
 }
 
 func newEntrance(memory admission.Memory) *entrance {
@@ -42,6 +45,8 @@ func newEntrance(memory admission.Memory) *entrance {
 			protocol.ClientClass: newKeyShares(maxCalls), protocol.NodeClass: newKeyShares(MaxNodes),
 			protocol.ProbeClass: newKeyShares(maxProbes), protocol.WaitingClass: newKeyShares(maxWaiting),
 		},
+		feeds:       admission.NewPlaces("streams of events", maxFeeds),
+		feedShares:  newKeyShares(maxFeeds),
 		bundles:     admission.NewPlaces("bundles of calls", maxBundles),
 		budget:      admission.NewBudget(memory.Bytes()),
 		connections: admission.NewConnections(memory.Connections()),

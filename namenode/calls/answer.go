@@ -56,6 +56,8 @@ func (s *Server) send(c *Call, answer Reply) error {
 	case *File:
 		s.sendFile(c.w, c.Request, body)
 		return nil
+	case Feed:
+		return s.sendFeed(c, body)
 	case *Stream:
 		s.sendStream(c, answer.Status, body)
 		return nil

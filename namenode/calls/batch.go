@@ -26,6 +26,7 @@ type Item[Q, A any] struct {
 // Items are audited and counted like the plain calls that they stand for.
 func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) error) Endpoint {
 	return Endpoint{kind.Route, func(c *Call) (Reply, error) {
+		kind := kind.Of(c.body)
 		questions, err := kind.Decode(c.body)
 		if err != nil {
 			return Reply{}, err

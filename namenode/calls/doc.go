@@ -7,7 +7,7 @@
 //     becomes an answer
 //   - caller.go: who calls, as a Guard has found out
 //   - admit.go: places and memory for calls
-//   - answer.go, file.go: how answers are sent
+//   - answer.go, file.go, feed.go: how answers are sent
 //   - batch.go: how the items of a batch become calls
 //   - asked.go: by what a request is known when it comes again
 package calls

@@ -52,7 +52,7 @@ type Call struct {
 // Reply is what a handler answers with when there is no error.
 type Reply struct {
 	Status int
-	Body   any // that is sent as JSON; or a *File, a *Stream, JSON or Bytes
+	Body   any // that is sent as JSON; or a *File, a *Stream, a Feed, JSON or Bytes
 }
 
 // OK answers a call that was carried out.
@@ -423,7 +423,7 @@ func (c *Call) Flag(name string) (bool, error) {
 	return text == "true", nil
 }
 
-// Index reads a log index from the query, 0 when there is none.
+// Index reads an index or an inode from the query, 0 when there is none.
 func (c *Call) Index(name string) (uint64, error) {
 	text := c.Query.Get(name)
 	if text == "" {
@@ -431,7 +431,7 @@ func (c *Call) Index(name string) (uint64, error) {
 	}
 	index, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, dfs.Errorf(dfs.Invalid, "%s is a log index, not %.40q", name, text)
+		return 0, dfs.Errorf(dfs.Invalid, "%s is a whole number, not %.40q", name, text)
 	}
 	return index, nil
 }

@@ -20,6 +20,7 @@ type Config struct {
 	ForgetDrained     time.Duration // after which a drained DataNode that is down is forgotten
 
 	UploadExpiry  time.Duration // without a sign of life
+	TrashExpiry   time.Duration // before what is in the trash is deleted for good
 	ReclaimGrace  time.Duration // before what was deleted is taken from DataNodes; AtOnce for none
 	DeleteTimeout time.Duration // then a deletion is ordered anew
 
@@ -71,6 +72,7 @@ func (c *Config) SetDefaults() {
 	set(&c.ForgetAfter, 7*24*time.Hour)
 	set(&c.ForgetDrained, time.Minute)
 	set(&c.UploadExpiry, time.Hour)
+	set(&c.TrashExpiry, 24*time.Hour)
 	set(&c.ReclaimGrace, time.Minute)
 	set(&c.DeleteTimeout, 30*time.Second)
 	set(&c.RepairInterval, 250*time.Millisecond)
@@ -113,6 +115,9 @@ func (c *Config) Faults() (faults []error) {
 	}
 	if c.ForgetAfter < 0 && c.ForgetAfter != Never {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "a DataNode cannot be forgotten before it is down: choose a time above 0, not %s", c.ForgetAfter))
+	}
+	if c.TrashExpiry < 0 {
+		faults = append(faults, dfs.Errorf(dfs.Invalid, "the trash cannot be kept for %s: choose a time above 0", c.TrashExpiry))
 	}
 	if c.TrimDelay < 0 {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "a trim delay of %s is not possible: choose one above 0", c.TrimDelay))

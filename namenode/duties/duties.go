@@ -112,6 +112,8 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	tasks.Go(d.Stock.keep)
 	every(d.config.HeartbeatInterval/4, d.Liveness.judge)
 	every(min(d.config.UploadExpiry/10, expiryTick), func() { d.uploads.expire(d.config.UploadExpiry, d.Stock.has) })
+	every(leaseInterval, (&leases{group: d.group}).round)
+	every(trashInterval, (&trash{group: d.group, keep: d.config.TrashExpiry}).round)
 	every(purgeInterval, d.purge)
 	every(flightRefresh, d.Flights.refresh)
 	every(d.config.RepairInterval, d.Repair.round)

@@ -8,7 +8,7 @@ import (
 
 const (
 	purgeInterval = 200 * time.Millisecond
-	purgeLimit    = 2000 // names and chunks in one entry
+	purgeLimit    = 1000 // names and chunks in one entry
 	sweepInterval = 200 * time.Millisecond
 	sweepLimit    = 2000 // chunks looked at by one entry: a millisecond of everybody's time
 )
@@ -16,7 +16,7 @@ const (
 // purge works off what was deleted.
 func (g *group) purge() {
 	for more := true; more && g.ctx.Err() == nil; {
-		g.Read(func(s *fsm.State) { more = s.Trashed() })
+		g.Read(func(s *fsm.State) { more = s.Purgeable() })
 		if more {
 			_, more = g.Try("purge", &fsm.Purge{Limit: purgeLimit})
 		}

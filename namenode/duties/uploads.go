@@ -140,7 +140,7 @@ func (o *uploads) expire(life time.Duration, inStock func(dfs.UploadID) bool) {
 	for len(over) > 0 {
 		var command fsm.ExpireUploads
 		for chunks := 0; len(over) > 0 && len(command.Uploads) < expiryBatch; over = over[1:] {
-			if chunks += over[0].Chunks; chunks > expiryChunks && len(command.Uploads) > 0 {
+			if chunks += over[0].Chunks + over[0].Sealed; chunks > expiryChunks && len(command.Uploads) > 0 {
 				break
 			}
 			command.Uploads = append(command.Uploads, fsm.ExpiredUpload{Upload: over[0].ID, Touched: over[0].Touched})

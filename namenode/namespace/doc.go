@@ -4,6 +4,8 @@
 //
 //   - namespace.go: what the handlers need, and the table of their routes
 //   - files.go: directories, listings, and where a file lies
+//   - changes.go: the calls that are one command each; queries.go: trees, usage, trash and locks
+//   - events.go: watching
 //   - uploads.go: a file from its first chunk to the commit; putfile.go: a small one
 //   - verify.go, questions.go: how DataNodes are asked before a commit
 //   - fsck.go: what is told about chunks that are not as they should be

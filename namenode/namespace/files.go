@@ -3,7 +3,6 @@ package namespace
 import (
 	"cmp"
 	"encoding/json"
-	"strconv"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/bundle"
@@ -23,7 +22,11 @@ func (n *Namespace) mkdir(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	if _, err := n.State.Propose(c.Context(), &fsm.Mkdir{Path: path, Parents: request.Parents}, c.Asked()); err != nil {
+	command := &fsm.Mkdir{Path: path, Parents: request.Parents}
+	if request.Attributes != "" || !request.If.IsZero() {
+		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes}
+	}
+	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
 		return calls.Reply{}, err
 	}
 	return calls.Created(protocol.PathReply{Path: c.Shown(path.String())}), nil
@@ -57,7 +60,11 @@ func (n *Namespace) rename(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	if _, err := n.State.Propose(c.Context(), &fsm.Rename{From: from, To: to}, c.Asked()); err != nil {
+	command := &fsm.Rename{From: from, To: to}
+	if request.Replaces() || !request.If.IsZero() {
+		command.Terms = &request.Placing
+	}
+	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
 		return calls.Reply{}, err
 	}
 	return calls.OK(protocol.PathReply{Path: c.Shown(to.String())}), nil
@@ -103,9 +110,13 @@ func (n *Namespace) enoughNodes(replication int) error {
 }
 
 func (n *Namespace) stat(c *calls.Call) (calls.Reply, error) {
+	inode, err := c.Index(protocol.QueryInode)
+	if err != nil {
+		return calls.Reply{}, err
+	}
 	var entry protocol.Entry
-	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		entry, err = statIn(v, c, c.Query.Get(protocol.QueryPath))
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		entry, err = statIn(v, c, c.Query.Get(protocol.QueryPath), inode)
 		return err
 	})
 	return calls.OK(entry), err
@@ -114,29 +125,34 @@ func (n *Namespace) stat(c *calls.Call) (calls.Reply, error) {
 func (n *Namespace) statAll(c *calls.Call, items []calls.Item[string, protocol.Entry]) error {
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		for i := range items {
-			items[i].Answer, items[i].Err = statIn(v, &items[i].Call, *items[i].Question)
+			items[i].Answer, items[i].Err = statIn(v, &items[i].Call, *items[i].Question, 0)
+			if len(items[i].Answer.Attributes) > batchAttributes {
+				items[i].Err = frame.ErrAlone
+			}
 		}
 		return nil
 	})
 }
 
-func statIn(v fsm.View, c *calls.Call, name string) (protocol.Entry, error) {
+func statIn(v fsm.View, c *calls.Call, name string, inode uint64) (protocol.Entry, error) {
 	path, err := c.ParsePath(name)
 	if err != nil {
 		return protocol.Entry{}, err
 	}
-	entry, err := v.Stat(path)
+	entry, err := v.Entry(fsm.Target{Path: path, Inode: inode})
 	entry.Path = c.Shown(entry.Path)
 	return entryOf(entry), err
 }
 
 func entryOf(e fsm.Entry) protocol.Entry {
 	entry := protocol.Entry{
-		Name: e.Name, Path: e.Path, Type: protocol.TypeFile, Size: e.Size, MTime: e.MTime.UTC(), Inode: e.Inode,
-		Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks,
+		Name: e.Name, Path: e.Path, Type: protocol.TypeFile, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode,
+		Version: e.Version, Attributes: e.Attributes, Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Implicit: e.Implicit,
 	}
 	if e.Directory {
 		entry.Type = protocol.TypeDirectory
+	} else if e.Symlink {
+		entry.Type = protocol.TypeSymlink
 	}
 	return entry
 }
@@ -146,16 +162,11 @@ func (n *Namespace) list(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	query := c.Query
-	limit := protocol.DefaultListLimit
-	if text := query.Get(protocol.QueryLimit); text != "" {
-		wanted, err := strconv.ParseUint(text, 10, 31)
-		if err != nil || wanted < 1 || wanted > protocol.MaxListLimit {
-			return calls.Reply{}, dfs.Errorf(dfs.Invalid, "limit is a number from 1 to %d, not %.40q", protocol.MaxListLimit, text)
-		}
-		limit = int(wanted)
+	limit, err := limitOf(c)
+	if err != nil {
+		return calls.Reply{}, err
 	}
-	cursor := query.Get(protocol.QueryCursor)
+	cursor := c.Query.Get(protocol.QueryCursor)
 	page := int64(calls.PageBytes)
 	if bundle.Shared(c.Context()) {
 		page = calls.SharedPageBytes
@@ -243,7 +254,7 @@ const entryBytes = 200
 // sizeOf is about how many bytes entries take, in memory or as JSON.
 func sizeOf(entries []fsm.Entry) (bytes int64) {
 	for i := range entries {
-		bytes += int64(entryBytes + len(entries[i].Path) + 2*len(entries[i].Name))
+		bytes += int64(entryBytes + len(entries[i].Path) + 2*len(entries[i].Name) + len(entries[i].Attributes))
 	}
 	return bytes
 }
@@ -253,7 +264,7 @@ func listUpTo(v fsm.View, path dfs.Path, after string, limit int, bytes int64) (
 	entries, more = make([]fsm.Entry, 0, min(int64(limit), bytes/entryBytes)), true
 	for size := int64(0); more && size < bytes && len(entries) < limit; {
 		var some []fsm.Entry
-		some, more, err = v.List(path, after, min(limit-len(entries), 4*fewEntries))
+		some, more, err = v.List(path, after, min(limit-len(entries), fewEntries))
 		if err != nil || len(some) == 0 {
 			return entries, false, err
 		}
@@ -295,17 +306,17 @@ func encodeListing(entries []fsm.Entry, more bool, bytes int) (calls.JSON, error
 }
 
 func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
-	path, err := c.Path()
+	target, err := targetOf(c)
 	if err != nil {
 		return calls.Reply{}, err
 	}
 	locate := newLocator(nil)
-	file, err := n.fileUpTo(c, path, fewChunks, locate)
+	file, err := n.fileUpTo(c, target, fewChunks, locate)
 	if err != nil {
 		return calls.Reply{}, err
 	}
 	if file.Chunks > fewChunks {
-		return n.getLargeFile(c, path, file.Chunks)
+		return n.getLargeFile(c, target, file.Chunks)
 	}
 	return calls.OK(locate.file(c, &file)), nil
 }
@@ -319,9 +330,9 @@ func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.
 		var file fsm.File
 		path, err := item.ParsePath(*item.Question)
 		if err == nil {
-			file, err = n.fileUpTo(&item.Call, path, min(left, frame.MaxLocated), locate)
+			file, err = n.fileUpTo(&item.Call, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
 		}
-		if item.Err = err; len(file.Contents) < file.Chunks {
+		if item.Err = err; len(file.Contents) < file.Chunks || len(file.Attributes) > batchAttributes {
 			item.Err = frame.ErrAlone
 		}
 		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)
@@ -331,10 +342,10 @@ func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.
 
 // fileUpTo returns a file, with its Contents if it has at most so many chunks. It adds their
 // DataNodes to locate.
-func (n *Namespace) fileUpTo(c *calls.Call, path dfs.Path, chunks int, locate locator) (file fsm.File, err error) {
+func (n *Namespace) fileUpTo(c *calls.Call, target fsm.Target, chunks int, locate locator) (file fsm.File, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		if file.Entry, err = v.Stat(path); err == nil && file.Chunks <= chunks {
-			file, err = v.File(path)
+		if file.Entry, err = v.Entry(target); err == nil && file.Chunks <= chunks {
+			file, err = v.File(target)
 		}
 		for i := range file.Contents {
 			for _, num := range file.Contents[i].Replicas {
@@ -349,20 +360,21 @@ func (n *Namespace) fileUpTo(c *calls.Call, path dfs.Path, chunks int, locate lo
 }
 
 const (
-	fewChunks     = 64  // are described without asking whether there is memory for them
-	batchChunks   = 256 // likewise, in all files of a batch
-	bytesPerChunk = 128 // that an fsm.Chunk takes with its lists
+	fewChunks       = 64      // are described without asking whether there is memory for them
+	batchChunks     = 256     // likewise, in all files of a batch
+	batchAttributes = 4 << 10 // bytes of them that an item of a batch may have
+	bytesPerChunk   = 128     // that an fsm.Chunk takes with its lists
 )
 
 // getLargeFile describes a file while the answer is written.
-func (n *Namespace) getLargeFile(c *calls.Call, path dfs.Path, chunks int) (calls.Reply, error) {
+func (n *Namespace) getLargeFile(c *calls.Call, target fsm.Target, chunks int) (calls.Reply, error) {
 	if err := c.Account.Take(c.Context(), int64(chunks)*bytesPerChunk); err != nil {
 		return calls.Reply{}, err
 	}
 	var file fsm.File
 	var nodes []fsm.Node
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		file, err = v.File(path)
+		file, err = v.File(target)
 		nodes = s.Nodes()
 		return err
 	})
@@ -380,7 +392,7 @@ func (n *Namespace) getLargeFile(c *calls.Call, path dfs.Path, chunks int) (call
 
 func describeFile(c *calls.Call, e *fsm.Entry) protocol.File {
 	return protocol.File{
-		Path: c.Shown(e.Path), Type: protocol.TypeFile, Size: e.Size, MTime: e.MTime.UTC(), Inode: e.Inode,
-		Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: []protocol.LocatedChunk{},
+		Path: c.Shown(e.Path), Type: protocol.TypeFile, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode,
+		Version: e.Version, Attributes: e.Attributes, Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: []protocol.LocatedChunk{},
 	}
 }

@@ -29,9 +29,10 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 	report := repair.Survey(view, protocol.MaxProblems, nil)
 	d.report = report
 	kept, _ := state.KeptAside()
+	miscounted := state.Miscounted()
 	answer := protocol.FsckReply{
 		KeptAside: kept, Open: c.Mode.IsOpen(),
-		Healthy: report.Healthy(), Files: report.Files, Chunks: report.Chunks,
+		Healthy: report.Healthy() && miscounted == 0, Miscounted: miscounted, Files: report.Files, Chunks: report.Chunks,
 		UnderReplicated: report.Under, OverReplicated: report.Over, Missing: report.Missing,
 		Corrupt: report.Corrupt, Misplaced: report.Misplaced, Draining: report.Draining, Orphaned: state.Orphaned(),
 		Repairing: d.copies, Truncated: report.Truncated,

@@ -24,9 +24,10 @@ type Config struct {
 	// by itself, in bounded time.
 	Holds func(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
 
-	UploadLife func(stored bool) time.Duration // without a sign of life
-	Surveys    chan struct{}                   // one place for whoever has all chunks looked at
-	Logger     hclog.Logger
+	UploadLife  func(stored bool) time.Duration // without a sign of life
+	Surveys     chan struct{}                   // one place for whoever has all chunks looked at
+	Logger      hclog.Logger
+	TrashExpiry time.Duration
 }
 
 // Namespace answers the calls for files, directories, and the chunks in them.
@@ -63,6 +64,26 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.Mkdir, Serve: n.mkdir},
 		{Route: protocol.Rename, Serve: n.rename},
 		{Route: protocol.SetReplication, Serve: n.setReplication},
+		{Route: protocol.Delete, Serve: change(n, deleteCommand, nil)},
+		{Route: protocol.Copy, Serve: change(n, copyCommand, copyReply)},
+		{Route: protocol.SetAttributes, Serve: change(n, setAttributesCommand, nil)},
+		{Route: protocol.Symlink, Serve: change(n, symlinkCommand, nil)},
+		{Route: protocol.SetQuota, Serve: change(n, setQuotaCommand, nil)},
+		{Route: protocol.AddSnapshot, Serve: change(n, addSnapshotCommand, nil)},
+		{Route: protocol.RemoveSnapshot, Serve: change(n, removeSnapshotCommand, nil)},
+		{Route: protocol.Restore, Serve: change(n, restoreCommand, nil)},
+		{Route: protocol.EmptyTrash, Serve: change(n, emptyTrashCommand, nil)},
+		{Route: protocol.TakeLease, Serve: change(n, takeLeaseCommand, tokenReply)},
+		{Route: protocol.RenewLease, Serve: change(n, renewLeaseCommand, nil)},
+		{Route: protocol.EndLease, Serve: change(n, endLeaseCommand, nil)},
+		{Route: protocol.Pin, Serve: change(n, pinCommand, pinReply)},
+		{Route: protocol.Unpin, Serve: change(n, unpinCommand, nil)},
+		{Route: protocol.ListTree, Serve: n.listTree},
+		{Route: protocol.GetUsage, Serve: n.getUsage},
+		{Route: protocol.ListTrash, Serve: n.listTrash},
+		{Route: protocol.ListLocks, Serve: n.listLocks},
+		{Route: protocol.Events, Serve: n.events},
+		{Route: protocol.NextEvents, Serve: n.nextEvents},
 		{Route: protocol.Fsck, Serve: n.fsck},
 		{Route: protocol.ListKept, Serve: n.listKept},
 		{Route: protocol.DropKept, Serve: n.dropKept},

@@ -32,7 +32,7 @@ func (n *Namespace) handOut(c *calls.Call, command *fsm.BeginUpload) (answer cal
 	var nodes []fsm.Node
 	err = n.State.Confirmed(c.Context(), func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-			if base, err = v.Base(command.Path, command.Overwrite); err == nil {
+			if base, err = v.Base(command); err == nil {
 				pool, id, done = l.Stock.Take(s, targets, command.ChunkSize)
 				nodes = s.Nodes()
 			}
@@ -103,7 +103,7 @@ func (f *smallFile) reply() (protocol.PutReply, error) {
 		return protocol.PutReply{}, f.Err
 	}
 	return protocol.PutReply{
-		CommitReply: protocol.CommitReply{Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size}, Replication: f.command.Replication,
+		CommitReply: protocol.CommitReply{Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID}, Replication: f.command.Replication,
 	}, nil
 }
 
@@ -135,14 +135,16 @@ func (n *Namespace) putFiles(c *calls.Call, items []calls.Item[frame.File, proto
 
 // putCommand checks what was asked for and fills in the defaults.
 func putCommand(c *calls.Call, request *protocol.PutRequest) (*fsm.PutFile, error) {
-	path, err := c.ParsePath(request.Path)
-	if err != nil {
-		return nil, err
+	p := parser{call: c}
+	path, terms := p.path(request.Path), p.terms(request.Terms)
+	if p.err != nil {
+		return nil, p.err
 	}
 	if (request.Chunk == nil) != (request.Pool == 0) || request.Chunk == nil && request.Base != 0 {
 		return nil, dfs.Errorf(dfs.Invalid, "a chunk needs the pool that POST /files gave with it, and an empty file has neither, nor a base")
 	}
-	command := &fsm.PutFile{Path: path, Overwrite: request.Overwrite, Pool: request.Pool, Base: request.Base}
+	command := &fsm.PutFile{Path: path, Overwrite: request.Overwrite, Pool: request.Pool, Base: request.Base, Terms: terms}
+	var err error
 	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
 	return command, err
 }

@@ -73,13 +73,11 @@ func roomFor(request *protocol.CreateRequest, chunkSize int64) int64 {
 
 // beginCommand checks what was asked for and fills in the defaults.
 func beginCommand(c *calls.Call, request *protocol.CreateRequest) (*fsm.BeginUpload, error) {
-	path, err := c.ParsePath(request.Path)
-	if err != nil {
-		return nil, err
-	}
-	command := &fsm.BeginUpload{Path: path, Overwrite: request.Overwrite}
+	p := parser{call: c}
+	command := &fsm.BeginUpload{Path: p.path(request.Path), Overwrite: request.Overwrite, Terms: p.terms(request.Terms)}
+	var err error
 	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
-	if err != nil {
+	if err = cmp.Or(p.err, err); err != nil {
 		return nil, err
 	}
 	return command, checkCount(request.NumChunks, request.Exclude)
@@ -261,7 +259,7 @@ func (n *Namespace) commitUpload(c *calls.Call) (calls.Reply, error) {
 	defer unlock()
 	result, err, known := n.State.Remembered(c.Asked(), &fsm.Commit{})
 	if !known {
-		result, err = n.commit(c, id, request.Chunks)
+		result, err = n.commit(c, id, &request)
 	}
 	if err != nil {
 		// The first try may have been under way with an earlier leader.
@@ -285,11 +283,11 @@ func (n *Namespace) committed(c *calls.Call, result fsm.Result) calls.Reply {
 	if n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Demand(dfs.RightAdd, path) }) != nil {
 		result.Path = ""
 	}
-	return calls.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size})
+	return calls.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size, Version: result.ID})
 }
 
-func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, chunks []protocol.CommittedChunk) (fsm.Result, error) {
-	ctx, request := c.Context(), c.Asked()
+func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, asked *protocol.CommitRequest) (fsm.Result, error) {
+	ctx, request, chunks := c.Context(), c.Asked(), asked.Chunks
 	upload, nodes, err := n.committing(c, id, chunks)
 	if err != nil {
 		return fsm.Result{}, err
@@ -298,19 +296,45 @@ func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, chunks []protocol.Com
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	position := 0
-	for ; len(stored)-position > commitPart; position += commitPart {
-		part := &fsm.Commit{Upload: id, Position: position, Chunks: stored[position : position+commitPart]}
+	parts, last, err := commitParts(c, id, asked, stored)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	for _, part := range parts {
 		if _, err := n.State.Propose(ctx, part, fsm.Asked{By: request.By}); err != nil {
 			return fsm.Result{}, err
 		}
 	}
-	last := &fsm.Commit{Upload: id, Position: position, Chunks: stored[position:], Final: true}
 	result, err := n.State.Propose(ctx, last, request)
-	if slices.ContainsFunc(stored, func(s fsm.StoredChunk) bool { return len(s.Nodes) < upload.Replication }) {
+	if len(asked.Adopt) > 0 || slices.ContainsFunc(stored, func(s fsm.StoredChunk) bool { return len(s.Nodes) < upload.Replication }) {
 		n.unsettle()
 	}
 	return result, err
+}
+
+// commitParts cuts a commit into commands of bounded size. The last makes the file appear.
+func commitParts(c *calls.Call, id dfs.UploadID, asked *protocol.CommitRequest, stored []fsm.StoredChunk) (parts []fsm.Command, last *fsm.Commit, err error) {
+	p, position, done := parser{call: c}, 0, 0 // in the file, and in stored
+	own := func(end int) {
+		for some := range slices.Chunk(stored[done:end], commitPart) {
+			parts, position = append(parts, &fsm.Commit{Upload: id, Position: position, Chunks: some}), position+len(some)
+		}
+		done = end
+	}
+	for i, a := range asked.Adopt {
+		if a.Before < done || a.Before > len(stored) || a.From < 0 || a.Count < 1 || a.Count > dfs.MaxChunksPerFile-max(a.From, position+len(stored)-done) {
+			return nil, nil, dfs.Errorf(dfs.Invalid, "adoption %d is out of order, names no chunk, or leads beyond the %d chunks that a file may have", i, dfs.MaxChunksPerFile)
+		}
+		own(a.Before)
+		source := fsm.Target{Path: p.path(a.Path), Inode: a.Inode}
+		for from, end := a.From, a.From+a.Count; from < end; from += fsm.MaxAdopt {
+			count := min(fsm.MaxAdopt, end-from)
+			parts, position = append(parts, &fsm.Adopt{Upload: id, Position: position, Source: source, Version: a.Version, From: from, Count: count}), position+count
+		}
+	}
+	own(max(done, len(stored)-commitPart))
+	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[done:], Final: true, Terms: p.terms(asked.Terms)}
+	return parts, last, p.err
 }
 
 // commitLocks lets one commit of an upload go on at a time. The zero value is

@@ -68,6 +68,9 @@ func (p *Proposer) Freeze() *fsm.State { return p.config.Machine.Freeze() }
 // ReadIndex makes sure that the state is not stale: see Group.
 func (p *Proposer) ReadIndex(ctx context.Context) error { return p.config.Group.ReadIndex(ctx) }
 
+// News is that of the Machine.
+func (p *Proposer) News() <-chan struct{} { return p.config.Machine.News() }
+
 // Room returns nil while there is room for more log: see Group.
 func (p *Proposer) Room() error { return p.config.Group.Room() }
 
@@ -141,7 +144,7 @@ func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.R
 	// Duties, which have no request, may use what is left: they keep the cluster
 	// together, and need little.
 	level, weight := p.measures()
-	if request.ID != "" {
+	if request.ID != "" || fsm.Grows(command) {
 		full := p.Room()
 		if full == nil && fsm.Grows(command) {
 			full = p.memory(weight)
@@ -153,7 +156,7 @@ func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.R
 			return nil, fsm.Result{}, full
 		}
 	}
-	if err := permittedAt(level, command); err != nil {
+	if err := checkLevel(level, fsm.LevelOf(command)); err != nil {
 		return nil, fsm.Result{}, err
 	}
 	if level < fsm.AskedLevel { // earlier versions could not read what was asked
@@ -180,10 +183,13 @@ func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fs
 }
 
 // Permitted returns nil when the state has the level that the command needs.
-func (p *Proposer) Permitted(command fsm.Command) error { return permittedAt(p.Level(), command) }
+func (p *Proposer) Permitted(command fsm.Command) error { return p.Reached(fsm.LevelOf(command)) }
 
-func permittedAt(level uint64, command fsm.Command) error {
-	if needed := fsm.LevelOf(command); needed > level {
+// Reached returns nil when the state has a level.
+func (p *Proposer) Reached(level uint64) error { return checkLevel(p.Level(), level) }
+
+func checkLevel(level, needed uint64) error {
+	if needed > level {
 		return dfs.Errorf(dfs.Conflict, "this needs level %d and the cluster is at level %d, which all NameNodes of earlier versions can still read: upgrade them all, then 'dfs admin upgrade finalize'", needed, level)
 	}
 	return nil

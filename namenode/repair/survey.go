@@ -2,6 +2,7 @@ package repair
 
 import (
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -115,19 +116,19 @@ func (r *Report) MassLoss() bool { return massLoss(r.Down, r.InService) }
 func Survey(view View, limit int, random *rand.Rand) *Report {
 	s := &surveyor{
 		fleet: newFleet(&view), view: &view, limit: limit, random: random,
-		shared: make(map[dfs.ChunkID]*Problem), found: make(map[degree]*sample), movable: make(map[fsm.NodeNum]*sample),
+		shared: make(map[dfs.ChunkID]uint8), found: make(map[degree]*sample), movable: make(map[fsm.NodeNum]*sample),
 	}
 	s.report.WantedOf, s.report.Needed = make(map[dfs.ChunkID]int), make(map[fsm.NodeNum]bool)
 	s.report.InService, s.report.Down = s.fleet.inService, s.fleet.down
 	for file := range view.Files {
-		s.report.Files++
+		if !file.Hidden {
+			s.report.Files++
+		}
 		for i := range file.Contents {
 			s.visit(file, &file.Contents[i])
 		}
 	}
-	for _, id := range sortedKeys(s.shared) {
-		s.judge(*s.shared[id], "")
-	}
+	s.judgeShared()
 	return s.finish()
 }
 
@@ -198,7 +199,7 @@ type surveyor struct {
 	view    *View
 	limit   int
 	random  *rand.Rand
-	shared  map[dfs.ChunkID]*Problem
+	shared  map[dfs.ChunkID]uint8 // the replicas wanted; 0 once it was found well
 	found   map[degree]*sample
 	watched []Problem // surplus
 	surplus sample
@@ -213,15 +214,42 @@ func (s *surveyor) visit(file *fsm.File, chunk *fsm.Chunk) {
 		s.judge(Problem{Chunk: *chunk, Wanted: file.Replication}, file.Path)
 		return
 	}
-	p := s.shared[chunk.ID]
-	if p == nil {
-		p = &Problem{Chunk: *chunk}
-		s.shared[chunk.ID] = p
+	s.shared[chunk.ID] = max(s.shared[chunk.ID], uint8(file.Replication))
+}
+
+// judgeShared goes through the files again. Copies and snapshots share millions of chunks, so
+// paths are kept only of those that have a problem.
+func (s *surveyor) judgeShared() {
+	if len(s.shared) == 0 {
+		return
 	}
-	p.Wanted = max(p.Wanted, file.Replication)
-	if len(p.Files) < maxPaths && !slices.Contains(p.Files, file.Path) {
-		p.Files = append(p.Files, file.Path)
+	troubled := make(map[dfs.ChunkID]*Problem)
+	for file := range s.view.Files {
+		for _, chunk := range file.Contents {
+			p, wanted := troubled[chunk.ID], int(s.shared[chunk.ID])
+			if p == nil && wanted > 0 {
+				p = s.trouble(Problem{Chunk: chunk, Wanted: wanted})
+			}
+			if p != nil && len(p.Files) < maxPaths && !slices.Contains(p.Files, file.Path) {
+				p.Files, troubled[chunk.ID] = append(p.Files, file.Path), p
+			}
+		}
 	}
+	for _, id := range slices.Sorted(maps.Keys(troubled)) {
+		s.judge(*troubled[id], "")
+	}
+}
+
+// trouble is done with a shared chunk that is well, and returns any other.
+func (s *surveyor) trouble(p Problem) *Problem {
+	judged := p
+	if s.fleet.judge(&judged); judged.Kind != 0 {
+		return new(p)
+	}
+	s.shared[p.Chunk.ID] = 0
+	s.count(&judged)
+	s.offer(&judged)
+	return nil
 }
 
 // judge decides what is wrong with the chunk of p, if anything. It belongs to
@@ -345,13 +373,4 @@ func (s *surveyor) shuffle(problems []Problem) {
 	if s.random != nil {
 		s.random.Shuffle(len(problems), func(i, j int) { problems[i], problems[j] = problems[j], problems[i] })
 	}
-}
-
-func sortedKeys(m map[dfs.ChunkID]*Problem) []dfs.ChunkID {
-	ids := make([]dfs.ChunkID, 0, len(m))
-	for id := range m {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
 }

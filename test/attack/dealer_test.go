@@ -22,7 +22,9 @@ import (
 
 // routesOf are the routes that only one kind of daemon has, or all have.
 func routesOf(server dfs.Role) []protocol.Route {
-	return slices.DeleteFunc(protocol.Routes(), func(r protocol.Route) bool { return r.Server != server })
+	return slices.DeleteFunc(protocol.Routes(), func(r protocol.Route) bool {
+		return r.Server != server || r == protocol.Events // that answer has no end; NextEvents reads the same query
+	})
 }
 
 // TestEveryRouteIsTried: the body of a new route must be made up, too.
@@ -151,11 +153,17 @@ func (d *dealer) chunks(most int) []string {
 
 // body is what a route takes, nil when it takes none.
 func (d *dealer) body(route protocol.Route) any {
+	if body := d.change(route); body != nil {
+		return body
+	}
 	switch route {
 	case protocol.CreateFile:
 		return map[string]any{"path": d.path(), "num_chunks": d.IntN(5), "replication": 1 + d.IntN(4), "chunk_size": 1024 << d.IntN(8), "overwrite": d.IntN(2) > 0, "single": d.IntN(4) == 0, "exclude": d.nodes()}
 	case protocol.PutFile:
 		body := map[string]any{"path": d.path(), "overwrite": d.IntN(2) > 0}
+		if d.IntN(3) == 0 {
+			body["terms"] = map[string]any{"append": d.IntN(2) > 0, "inode": d.IntN(2) * d.IntN(999), "consume": d.path()}
+		}
 		if d.IntN(2) > 0 {
 			body["pool"], body["chunk"], body["base"] = d.upload(), d.committed(), d.IntN(100)
 		}
@@ -348,7 +356,7 @@ func (d *dealer) value(route protocol.Route, name string) string {
 		return choose([]string{"1", "10", "10000"}, "0", "-1", "10001", "99999999999999999999", "x", "")
 	case protocol.QueryConsistency:
 		return choose([]string{protocol.Stale}, "x", "")
-	case protocol.QueryAtLeast:
+	case protocol.QueryAtLeast, protocol.QuerySince, protocol.QueryInode:
 		return choose([]string{"1"}, "-1", "x")
 	}
 	return choose([]string{"true", "false"}, "maybe", "")
@@ -400,4 +408,26 @@ func (d *dealer) header(f *field, route protocol.Route, body []byte) []string {
 		lines = append(lines, d.of("Content-Encoding: gzip", "Connection: close", "Connection: Upgrade", "A: "+strings.Repeat("a", 70_000), "Te: trailers", "Cookie: "+strings.Repeat("c", 3000)))
 	}
 	return lines
+}
+
+// change makes a body for the routes that came with level 4, nil for others.
+func (d *dealer) change(route protocol.Route) map[string]any {
+	path, token, yes := d.path(), d.IntN(999), d.IntN(2) > 0
+	id, snapshot := fmt.Sprintf("%016x", token), map[string]any{"path": path, "name": d.of("s", "t", "a/b", "")}
+	return map[protocol.Route]map[string]any{
+		protocol.Delete:         {"path": path, "recursive": true, "permanent": yes, "prune": true},
+		protocol.Copy:           {"from": path + d.of("", "/.snapshot/s"), "to": d.path(), "recursive": true, "replace_all": yes, "job": token * d.IntN(2)},
+		protocol.SetAttributes:  {"path": path, "set": map[string]string{d.of("k", "mode", "symlink"): d.of("7", "x")}, "if": map[string]any{"unlocked": yes}},
+		protocol.Symlink:        {"path": path, "target": d.path(), "overwrite": yes},
+		protocol.SetQuota:       {"path": path, "files": d.IntN(9) - 1},
+		protocol.AddSnapshot:    snapshot,
+		protocol.RemoveSnapshot: snapshot,
+		protocol.Restore:        {"id": id, "to": path},
+		protocol.EmptyTrash:     {"ids": []string{id, ""}},
+		protocol.TakeLease:      {"path": path, "shared": yes, "seconds": d.IntN(4)},
+		protocol.RenewLease:     {"token": token},
+		protocol.EndLease:       {"token": token},
+		protocol.Pin:            {"session": token, "path": path},
+		protocol.Unpin:          {"session": token, "inode": d.IntN(999)},
+	}[route]
 }

@@ -55,9 +55,9 @@ type histories struct {
 }
 
 // record is recordClients, while each NameNode is also asked itself.
-func record(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string) *histories {
+func record(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string, only ...history.Kind) *histories {
 	t.Helper()
-	h := recordClients(t, b, random, name)
+	h := recordClients(t, b, random, name, only...)
 	a := newAsker(b, probePatience)
 	for i, id := range b.NameNodes() {
 		seed := random.Uint64()
@@ -67,7 +67,7 @@ func record(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string) *hist
 }
 
 // recordClients lets clients work in directories of this name, until check.
-func recordClients(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string) *histories {
+func recordClients(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string, only ...history.Kind) *histories {
 	t.Helper()
 	h := &histories{t: t, b: b, name: name, crowd: newAsker(b, askTimeout)}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -75,7 +75,7 @@ func recordClients(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string
 	nameNodes := b.NameNodes()
 	for w := range worldsPerHistory {
 		load := &history.Load{
-			Root: fmt.Sprintf("/%s-%d", name, w), Seed: random.Uint64(), Pause: historyPause, Recorder: history.NewRecorder(),
+			Root: fmt.Sprintf("/%s-%d", name, w), Seed: random.Uint64(), Pause: historyPause, Recorder: history.NewRecorder(), Only: only,
 		}
 		for i := range clientsPerWorld {
 			load.Clients = append(load.Clients, b.ClientOf(b.URL(nameNodes[(w+i)%len(nameNodes)])))

@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/history"
 )
 
 // previousRelease is the commit of what was released before.
@@ -64,7 +65,7 @@ func (r *rollout) phase(name, binary string, ids []string) {
 	r.t.Helper()
 	r.phases++
 	c := r.b.Client()
-	h := record(r.t, r.b, r.random, fmt.Sprintf("%s%d", name, r.phases))
+	h := record(r.t, r.b, r.random, fmt.Sprintf("%s%d", name, r.phases), history.FirstKinds()...)
 	work := newLoad(r.t, c, r.l, r.random, fmt.Sprintf("%s%d", name, r.phases), 2, 2*chunkSize)
 	work.start(r.t.Context())
 	ids = slices.Clone(ids)

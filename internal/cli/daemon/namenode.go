@@ -91,6 +91,7 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "silence of a DataNode after which it gets no new chunks")
 	f.DurationVar(&config.DownAfter, "down-after", config.DownAfter, "silence of a DataNode after which it counts as lost")
 	f.DurationVar(&config.UploadExpiry, "upload-expiry", config.UploadExpiry, "how long an upload without a sign of life is kept")
+	f.DurationVar(&config.TrashExpiry, "trash-expiry", config.TrashExpiry, "how long what was moved into the trash can be restored")
 	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files stay for those who still read them; 0 for not at all")
 	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long a replica must have been too many, and no DataNode have come or gone, before it is removed")
 	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks elsewhere, before it is forgotten; 0 for never")

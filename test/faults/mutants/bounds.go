@@ -84,7 +84,7 @@ func ofExtents() []Mutant {
 			Name: "files-have-no-extent",
 			Edits: []Edit{{
 				File: "fsm/tree/change.go",
-				Old:  "\tt.widen(file.Parent, Extent{}.Under(file.Name))\n",
+				Old:  "\tt.widen(n.Parent, Extent{}.Under(n.Name))\n",
 				New:  "",
 			}},
 			Scenario: "TestFileBeyondReach", Package: "fsm", Symptom: `want "invalid"|reaches`,

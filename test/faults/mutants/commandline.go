@@ -15,8 +15,8 @@ func ofLocalFiles() []Mutant {
 			Name: "changed-source-is-stored",
 			Edits: []Edit{{
 				File: "client/upload.go",
-				Old:  "\tif err := u.check(); err != nil {\n\t\tu.abort(ctx)",
-				New:  "\tif err := u.check(); err != nil && u == nil {\n\t\tu.abort(ctx)",
+				Old:  "\tif err := u.check(); err != nil {\n\t\tu.giveUp(ctx, err)",
+				New:  "\tif err := u.check(); err != nil && u == nil {\n\t\tu.giveUp(ctx, err)",
 			}},
 			Scenario: "TestSourceThatChanges", Package: "client", Symptom: `got <nil>`,
 		},
@@ -41,9 +41,9 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "replaced-file-loses-its-owner",
 			Edits: []Edit{{
-				File: "client/localfile.go",
-				Old:  "\t\terr = localError(local, inherit(f, place, info))",
-				New:  "\t\terr = localError(local, f.Sync())",
+				File: "client/partial.go",
+				Old:  "inherit(w.f, place, replaced)",
+				New:  "nil",
 			}},
 			Scenario: "TestReplacedFileHandsOnWhatItHas", Package: "client", Symptom: `owner \d+, group`,
 		},

@@ -1,0 +1,143 @@
+package client
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Condition is what must hold at the moment of a change. When it does not, nothing changes, and
+// the error is ErrConflict or ErrLocked. The zero Condition always holds.
+type Condition struct {
+	Version  uint64   // of what is changed, moved or copied, from its Entry
+	Tokens   []uint64 // of at most 16 locks that the caller must still hold
+	Unlocked bool     // no other lock may cover what is changed
+}
+
+// Mkdir makes a directory. Its parent must exist, and it must not.
+func (c *Client) Mkdir(ctx context.Context, name string) error {
+	return c.MkdirWith(ctx, name, MkdirOptions{})
+}
+
+// MkdirAll makes a directory and its missing parents. One that exists is fine.
+func (c *Client) MkdirAll(ctx context.Context, name string) error {
+	return c.MkdirWith(ctx, name, MkdirOptions{Parents: true})
+}
+
+// MkdirOptions are for MkdirWith.
+type MkdirOptions struct {
+	Parents    bool       // as MkdirAll
+	Attributes Attributes // of the directory, if it is new
+	If         Condition
+}
+
+// MkdirWith is Mkdir with options.
+func (c *Client) MkdirWith(ctx context.Context, name string, options MkdirOptions) error {
+	return c.post(ctx, protocol.Mkdir, name, options.Parents, nil, func(path string) any {
+		return protocol.MkdirRequest{Path: path, Parents: options.Parents, Attributes: options.Attributes.packed, If: dfs.Condition(options.If)}
+	})
+}
+
+// Remove deletes a file or an empty directory for good, as os.Remove does. Delete uses the trash.
+func (c *Client) Remove(ctx context.Context, name string) error {
+	return c.Delete(ctx, name, DeleteOptions{Permanent: true})
+}
+
+// RemoveAll is Remove for a directory with all that is in it.
+func (c *Client) RemoveAll(ctx context.Context, name string) error {
+	return c.Delete(ctx, name, DeleteOptions{Permanent: true, Recursive: true})
+}
+
+// DeleteOptions are for Delete.
+type DeleteOptions struct {
+	Recursive bool // a directory with all that is in it
+	Permanent bool // not into the trash; refused for what holds snapshots
+	Prune     bool // also the implicit directories above it that are empty then
+	If        Condition
+}
+
+// Delete moves a file or directory into the trash, from which Restore brings it back.
+func (c *Client) Delete(ctx context.Context, name string, options DeleteOptions) error {
+	if options.Permanent && !options.Prune && dfs.Condition(options.If).IsZero() { // every version knows that
+		query := url.Values{}
+		if options.Recursive {
+			query.Set(protocol.QueryRecursive, "true")
+		}
+		return c.about(ctx, protocol.DeleteFile, name, keepLast, nil, query)
+	}
+	return c.post(ctx, protocol.Delete, name, keepLast, nil, func(path string) any {
+		return protocol.DeleteRequest{Path: path, Recursive: options.Recursive, Permanent: options.Permanent, Prune: options.Prune, If: dfs.Condition(options.If)}
+	})
+}
+
+// Placing says how a rename or a copy treats what stands at its target. With the zero value that
+// is ErrExists. What is replaced is deleted for good, in the same step.
+type Placing struct {
+	Replace    bool // as rename(2): a file for a file, a directory for an empty one
+	ReplaceAll bool // whatever is there, with all that is in it
+	If         Condition
+}
+
+func (p Placing) request(from, to string) protocol.RenameRequest {
+	return protocol.RenameRequest{From: from, To: to, Placing: dfs.Placing{If: dfs.Condition(p.If), Replace: p.Replace, ReplaceAll: p.ReplaceAll}}
+}
+
+// Rename moves a file or directory. The new path must not exist.
+func (c *Client) Rename(ctx context.Context, from, to string) error {
+	return c.RenameWith(ctx, from, to, Placing{})
+}
+
+// RenameWith is Rename that may replace something, or has a condition.
+func (c *Client) RenameWith(ctx context.Context, from, to string, how Placing) error {
+	return outcome(c.between(ctx, from, to, func(from, to string) error {
+		return c.call(ctx, protocol.Rename, leader.Call{Body: how.request(from, to)})
+	}))
+}
+
+// Copy copies a file or a link with its time and attributes, also out of a snapshot, and makes
+// missing parents. No byte moves: both share their chunks, and neither notices what becomes of
+// the other.
+func (c *Client) Copy(ctx context.Context, from, to string, how Placing) error {
+	return c.copy(ctx, from, to, how, false)
+}
+
+// CopyAll is Copy for a directory with all that is in it. The copy appears whole or not at all,
+// and is of one moment, whatever changes meanwhile.
+func (c *Client) CopyAll(ctx context.Context, from, to string, how Placing) error {
+	return c.copy(ctx, from, to, how, true)
+}
+
+func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursive bool) error {
+	return outcome(c.between(ctx, from, to, func(from, to string) error {
+		for request := (protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}); ; {
+			var reply protocol.CopyReply
+			err := c.call(ctx, protocol.Copy, leader.Call{Body: request, Out: &reply})
+			if err != nil && request.Job != 0 {
+				c.tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: request.Job}})
+			}
+			if request.Job = reply.Job; err != nil || reply.Job == 0 {
+				return err
+			}
+		}
+	}))
+}
+
+// tidy ends something that would also expire by itself, even when ctx is over.
+func (c *Client) tidy(ctx context.Context, route protocol.Route, call leader.Call) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	if err := c.names.Do(ctx, route, call); err != nil {
+		c.log.Debug("something could not be ended and is left to expire", "route", route.Pattern, "error", err)
+	}
+}
+
+// SetReplication changes how many replicas a file should have. The cluster
+// makes or drops replicas later.
+func (c *Client) SetReplication(ctx context.Context, name string, replication int) error {
+	return c.post(ctx, protocol.SetReplication, name, followLast, nil, func(path string) any {
+		return protocol.ReplicationRequest{Path: path, Replication: replication}
+	})
+}

@@ -1,0 +1,158 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Append adds what r gives to the end of a file, in one piece, and makes the file if there is
+// none. The commit chooses the offset, so appenders never overwrite each other; the Size of the
+// result is where this piece ends. Each append takes a chunk at least, of which a file can have
+// 131,072. Errors: those of Upload, and ErrConflict when the file is replaced meanwhile.
+func (c *Client) Append(ctx context.Context, name string, r io.Reader, options UploadOptions) (UploadResult, error) {
+	entry, err := c.Stat(ctx, name)
+	switch {
+	case err == nil:
+		name = entry.Path
+		options.editing(entry)
+	case CodeOf(err) != ErrNotFound:
+		return UploadResult{}, err
+	}
+	options.appends = true
+	return c.Upload(ctx, name, r, options)
+}
+
+// editing makes the options those for new content of a file.
+func (o *UploadOptions) editing(file Entry) {
+	o.Inode, o.ChunkSize, o.Overwrite, o.Replication = cmp.Or(o.Inode, file.Inode), cmp.Or(o.ChunkSize, file.ChunkSize), true, nil
+	if file.Type == TypeFile && file.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
+		o.Replication = &file.Replication
+	}
+}
+
+// Splice puts what r gives in the place of length bytes from offset on, or of all that follow for
+// ToTheEnd. A gap behind the end is filled with zeros. The file keeps its identity and
+// attributes, and only the chunks at the cuts are written anew. Errors: ErrConflict when
+// somebody changes the file meanwhile.
+func (c *Client) Splice(ctx context.Context, name string, offset, length int64, r io.Reader) (UploadResult, error) {
+	if offset < 0 || length < ToTheEnd {
+		return UploadResult{}, outcome(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
+	}
+	f, err := c.Open(ctx, name)
+	if err != nil {
+		return UploadResult{}, err
+	}
+	defer f.Close() // only read from
+	head := min(offset, f.Size())
+	parts := []Part{{File: f, Length: head}, {Data: io.LimitReader(zeros{}, offset-head)}, {Data: r}}
+	if rest := f.Size() - head - length; length != ToTheEnd && rest > 0 {
+		parts = append(parts, Part{File: f, Offset: head + length, Length: rest})
+	}
+	entry := f.Layout().Entry()
+	options := UploadOptions{If: Condition{Version: entry.Version}}
+	options.editing(entry)
+	return c.Compose(ctx, entry.Path, parts, options)
+}
+
+// Truncate cuts a file off, or lengthens it with zeros, as Splice does.
+func (c *Client) Truncate(ctx context.Context, name string, size int64) error {
+	_, err := c.Splice(ctx, name, size, ToTheEnd, strings.NewReader(""))
+	return err
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+// Part is a piece of a file to be composed: new Data, or a range of a File that is open.
+type Part struct {
+	Data           io.Reader
+	File           *File
+	Offset, Length int64
+}
+
+// Compose is Upload for a file that is made of parts. Whole chunks of other files are shared, and
+// only the rest moves. Size and Journal of the options are not used. Errors: ErrConflict when
+// one of those files has changed since it was opened.
+func (c *Client) Compose(ctx context.Context, name string, parts []Part, options UploadOptions) (UploadResult, error) {
+	options.Late, options.Size = true, 0
+	path, err := dfs.ParsePath(name)
+	largest := int64(0)
+	for i, p := range parts {
+		if (p.Data == nil) == (p.File == nil) || p.File != nil && (p.Offset < 0 || p.Length < 0 || p.Length > p.File.Size()-p.Offset) {
+			err = dfs.Errorf(dfs.Invalid, "part %d must be either data, or a range that lies within a file", i)
+		} else if p.File != nil {
+			largest = max(largest, p.File.v.file.ChunkSize)
+		}
+	}
+	options.ChunkSize = cmp.Or(options.ChunkSize, largest)
+	if err := cmp.Or(err, options.prepare()); err != nil {
+		return UploadResult{}, outcome(err)
+	}
+	u := c.newUpload(path, options)
+	if err := u.open(ctx, options); err != nil {
+		return UploadResult{}, outcome(notStored(ctx, path, err))
+	}
+	u.buffer = u.chunkSize
+	result, err := u.runWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) {
+		w := composer{u: u, sent: []protocol.CommittedChunk{}, shared: make(map[dfs.ChunkID]bool)}
+		for _, p := range parts {
+			if err := w.add(ctx, p); err != nil {
+				return nil, err
+			}
+		}
+		err := w.flush(ctx)
+		return w.sent, err
+	})
+	return result, outcome(err)
+}
+
+// composer goes through the parts of a file.
+type composer struct {
+	u       *upload
+	pending []io.Reader // bytes that come next and have to be sent
+	sent    []protocol.CommittedChunk
+	shared  map[dfs.ChunkID]bool // a file can have each only once
+}
+
+func (w *composer) add(ctx context.Context, part Part) error {
+	if part.File == nil {
+		w.pending = append(w.pending, part.Data)
+		return nil
+	}
+	v, offset := part.File.v, part.Offset
+	suits := v.file.ChunkSize <= w.u.chunkSize && dfs.MinReplicas(v.file.Replication) >= w.u.minReplicas
+	first, _ := slices.BinarySearch(v.ends, offset+1)
+	follows := false // the chunk before was adopted
+	for i, p := range v.pieces(offset, offset+part.Length) {
+		adopts := suits && p.to-p.from == p.Size && !w.shared[p.ID]
+		switch {
+		case !adopts:
+			w.pending = append(w.pending, io.NewSectionReader(part.File, offset, p.to-p.from))
+		case follows:
+			w.u.adopted[len(w.u.adopted)-1].Count++
+		default:
+			if err := w.flush(ctx); err != nil {
+				return err
+			}
+			w.u.adopted = append(w.u.adopted, protocol.Adoption{Before: len(w.sent), Path: v.path.String(), Inode: v.file.Inode, Version: v.file.Version, From: first + i, Count: 1})
+		}
+		offset, follows, w.shared[p.ID] = offset+p.to-p.from, adopts, adopts || w.shared[p.ID]
+	}
+	return nil
+}
+
+func (w *composer) flush(ctx context.Context) error {
+	chunks, err := w.u.cut(ctx, io.MultiReader(w.pending...))
+	w.sent, w.pending = append(w.sent, chunks...), nil
+	return err
+}

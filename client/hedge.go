@@ -1,0 +1,68 @@
+package client
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	defaultHedgeAfter = 500 * time.Millisecond
+	hedgeFactor       = 4 // times as long as is usual
+	maxHedges         = 2 // of a Client at once: each takes a buffer, and load that a busy cluster does not need
+)
+
+// hedging decides when a second replica is asked, as in Dean and Barroso, "The Tail at Scale", 2013.
+type hedging struct {
+	least  time.Duration // negative for never
+	usual  atomic.Int64  // nanoseconds of a fetch, on a moving average
+	places turns
+}
+
+// hedged fetches a piece from the first of the targets and, when that is slow, also from the
+// second. The faster one wins. An error is that of the first.
+func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece, buffer []byte) (err error) {
+	h, began := &v.c.hedging, time.Now()
+	var spare []byte // what the second has sent
+	if h.least < 0 || len(targets) == 1 {
+		err = v.c.data.get(ctx, targets[0], p, buffer)
+	} else {
+		race, end := context.WithCancel(ctx)
+		ended := make(chan struct{})
+		timer := time.AfterFunc(max(h.least, hedgeFactor*time.Duration(h.usual.Load())), func() {
+			defer close(ended)
+			if spare = v.hedge(race, targets[1], p); spare != nil {
+				end()
+			}
+		})
+		err = v.c.data.get(race, targets[0], p, buffer)
+		if end(); !timer.Stop() {
+			<-ended
+		}
+	}
+	switch {
+	case err == nil:
+		v.nodes.succeed(targets[0].ID)
+		h.usual.Add((int64(time.Since(began)) - h.usual.Load()) / 8)
+	case spare != nil:
+		v.nodes.fail(targets[0].ID, time.Now()) // the next pieces ask it last
+		copy(buffer, spare)
+		return nil
+	}
+	return err
+}
+
+// hedge returns the verified bytes of a piece, or nil. A replica that fails gets its own turn later.
+func (v *version) hedge(ctx context.Context, target protocol.Target, p piece) []byte {
+	if v.c.hedging.places.take(ctx) != nil {
+		return nil
+	}
+	defer v.c.hedging.places.give()
+	data := make([]byte, p.length())
+	if v.c.data.get(ctx, target, p, data) != nil {
+		return nil
+	}
+	return data
+}

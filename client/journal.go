@@ -1,0 +1,156 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// maxJournal bounds, in bytes, what is read of a journal.
+const maxJournal = 64 << 20
+
+// journal is a local file with a line of JSON for an upload, and one for each chunk that is safe.
+// It is only a hint: DataNodes confirm its chunks, and the source is read again and compared. So
+// it is not synced, and when it fails, more is sent. The nil journal notes nothing.
+type journal struct {
+	file  *os.File
+	log   hclog.Logger
+	head  journalHead
+	known map[int]*protocol.CommittedChunk // from earlier tries, by position
+	noted atomic.Bool
+	kept  bool
+}
+
+type journalHead struct {
+	Asked  string // what another try must ask for, too
+	Upload dfs.UploadID
+	Path   dfs.Path
+}
+
+type journalLine struct {
+	Position int
+	Chunk    *protocol.CommittedChunk
+}
+
+func (c *Client) openJournal(path dfs.Path, o UploadOptions) *journal {
+	if o.Journal == "" {
+		return nil
+	}
+	file, err := openOwn(o.Journal, 0o600)
+	if err != nil {
+		c.log.Debug("the upload goes on without a journal", "error", err)
+		return nil
+	}
+	j := &journal{file: file, log: c.log, known: make(map[int]*protocol.CommittedChunk)}
+	asked := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.terms() != nil)
+	lines := json.NewDecoder(io.LimitReader(file, maxJournal))
+	if lines.Decode(&j.head) == nil && j.head.Asked == asked {
+		for line := (journalLine{}); lines.Decode(&line) == nil && line.Chunk != nil; line = (journalLine{}) {
+			j.known[line.Position] = line.Chunk
+		}
+	}
+	j.head.Asked = asked
+	return j
+}
+
+// resume takes up the upload of the journal, if that is still open, with the chunks that enough
+// DataNodes still hold. An error means that nobody could be asked.
+func (u *upload) resume(ctx context.Context, options UploadOptions) (bool, error) {
+	j := u.journal
+	if j == nil || len(j.known) == 0 {
+		return false, nil
+	}
+	u.id = j.head.Upload
+	positions := slices.Sorted(maps.Keys(j.known))
+	chunks := make([]protocol.CommittedChunk, len(positions))
+	for i, position := range positions {
+		chunks[i] = *j.known[position]
+	}
+	var allocation protocol.Allocation
+	holders, err := u.askHolders(ctx, time.Now().Add(u.c.timeout), chunks)
+	if err == nil {
+		err = u.c.call(ctx, protocol.AddChunks, leader.Call{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
+	}
+	if err != nil && (ctx.Err() != nil || passes(err)) {
+		j.keep()
+		return false, err
+	}
+	clear(j.known)
+	if err != nil || allocation.Path != j.head.Path.String() || u.take(&allocation, options, false) != nil {
+		return false, nil
+	}
+	u.path = j.head.Path
+	j.begin(u)
+	for i, position := range positions {
+		if chunks[i].Nodes = idsOf(holders[i]); len(holders[i]) >= u.minReplicas {
+			j.known[position] = &chunks[i]
+			j.note(position, &chunks[i])
+			u.allocator.remaining--
+		}
+	}
+	return true, nil
+}
+
+// begin writes the journal anew.
+func (j *journal) begin(u *upload) {
+	if j != nil {
+		j.head.Upload, j.head.Path = u.id, u.path
+		j.check(cmp.Or(cutAt(j.file, 0), json.NewEncoder(j.file).Encode(j.head)))
+	}
+}
+
+// note may be called by several goroutines: each line is one write.
+func (j *journal) note(position int, chunk *protocol.CommittedChunk) {
+	if j != nil {
+		j.check(json.NewEncoder(j.file).Encode(journalLine{position, chunk}))
+		j.noted.Store(true)
+	}
+}
+
+// safe returns the chunk in which an earlier try has stored these bytes at this position, or nil.
+func (j *journal) safe(position int, data []byte) *protocol.CommittedChunk {
+	if j == nil {
+		return nil
+	}
+	if chunk := j.known[position]; chunk != nil && chunk.Size == int64(len(data)) && chunk.CRC32C == dfs.ChecksumOf(data) {
+		return chunk
+	}
+	return nil
+}
+
+// keep has close leave the file if there is anything in it, and tells whether there is.
+func (j *journal) keep() bool {
+	if j != nil {
+		j.kept = j.noted.Load() || len(j.known) > 0
+	}
+	return j != nil && j.kept
+}
+
+func (j *journal) close() {
+	if j == nil {
+		return
+	}
+	if !j.kept {
+		j.check(os.Remove(j.file.Name()))
+	}
+	j.check(j.file.Close())
+}
+
+func (j *journal) check(err error) {
+	if err != nil {
+		j.log.Debug("the journal of an upload has failed", "error", err)
+	}
+}

@@ -1,0 +1,144 @@
+package client
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const defaultTTL = 30 * time.Second
+
+// Lease is a lock or a session. It lasts until Release, or until it was not renewed for TTL. A
+// change of the leader only makes that longer.
+type Lease struct {
+	Token uint64 // higher than all before it; see Condition
+	TTL   time.Duration
+}
+
+// LockOptions say which lock is wanted. The zero value is an exclusive one on the path alone.
+type LockOptions struct {
+	Owner  string        // what others are told, at most 1 KiB
+	Deep   bool          // also all below the path
+	Shared bool          // together with other shared locks
+	TTL    time.Duration // up to a day, rounded up to seconds; 0 means 30 s
+}
+
+// Lock locks a path as it is written, whether anything is there or not. Locks are advisory: they
+// stop other locks, and changes whose Condition asks for that. Errors: ErrLocked.
+func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (Lease, error) {
+	path, err := dfs.ParsePath(name)
+	if err != nil {
+		return Lease{}, outcome(err)
+	}
+	return c.lease(ctx, options.TTL, protocol.LeaseRequest{Path: path.String(), Owner: options.Owner, Deep: options.Deep, Shared: options.Shared})
+}
+
+// NewSession returns a lease for OpenPinned. The ttl is as in LockOptions.
+func (c *Client) NewSession(ctx context.Context, ttl time.Duration) (Lease, error) {
+	return c.lease(ctx, ttl, protocol.LeaseRequest{})
+}
+
+func (c *Client) lease(ctx context.Context, ttl time.Duration, request protocol.LeaseRequest) (Lease, error) {
+	request.Seconds = int(math.Ceil(orDefault(ttl, defaultTTL).Seconds()))
+	var reply protocol.Token
+	err := c.call(ctx, protocol.TakeLease, leader.Call{Body: request, Out: &reply})
+	return Lease{reply.Token, time.Duration(request.Seconds) * time.Second}, outcome(err)
+}
+
+// Renew begins the time of a lease anew. Errors: ErrConflict when it is over.
+func (c *Client) Renew(ctx context.Context, token uint64) error {
+	return outcome(c.call(ctx, protocol.RenewLease, leader.Call{Body: protocol.Token{Token: token}}))
+}
+
+// Release ends a lease. An admin can end anybody's. Errors: ErrConflict when it is over.
+func (c *Client) Release(ctx context.Context, token uint64) error {
+	return outcome(c.call(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: token}}))
+}
+
+// Hold renews a lease while work runs, and releases it afterwards. The context of work ends a
+// sixth of the TTL before the lease may be lost, and the error then says so.
+func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) error) error {
+	defer c.tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: l.Token}})
+	// Renewals go on when ctx ends: work may take its time to stop.
+	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	safe := time.Now().Add(l.TTL)
+	renew := func(ctx context.Context) error {
+		ctx, cancel := context.WithDeadline(ctx, safe.Add(-l.TTL/6))
+		defer cancel()
+		safe = time.Now().Add(l.TTL) // the leader counts from later
+		return c.Renew(ctx, l.Token)
+	}
+	if err := renew(ctx); err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error {
+		defer stop()
+		return work(ctx)
+	})
+	group.Go(func() error {
+		for sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil {
+			if err := renew(renewing); err != nil && renewing.Err() == nil {
+				return outcome(dfs.Errorf(dfs.Conflict, "the lease is lost: %w", err))
+			}
+		}
+		return nil
+	})
+	return group.Wait()
+}
+
+// HeldLock is a lock that somebody holds.
+type HeldLock struct {
+	Token   uint64 `json:"token"`
+	Path    string `json:"path"`
+	Key     string `json:"key,omitempty"`
+	Owner   string `json:"owner,omitempty"`
+	Deep    bool   `json:"deep,omitempty"`
+	Shared  bool   `json:"shared,omitempty"`
+	Seconds int    `json:"seconds"`
+}
+
+// Locks returns those that cover a path or lie below it.
+func (c *Client) Locks(ctx context.Context, name string) ([]HeldLock, error) {
+	var reply protocol.LocksReply
+	err := c.about(ctx, protocol.ListLocks, name, keepLast, &reply, nil)
+	locks := make([]HeldLock, len(reply.Locks))
+	for i, l := range reply.Locks {
+		locks[i] = HeldLock(l)
+	}
+	return locks, err
+}
+
+// OpenPinned is Open for a file that stays readable when it is moved, replaced or deleted, until
+// Close or the end of the session. Meanwhile its Inode finds it, wherever it is moved.
+func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*File, error) {
+	var v *version
+	err := c.at(ctx, name, followLast, func(path dfs.Path) error {
+		var pin protocol.Pinned
+		if err := c.call(ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session.Token, Path: path.String()}, Out: &pin}); err != nil {
+			return err
+		}
+		unpin := func() { c.tidy(ctx, protocol.Unpin, leader.Call{Body: pin}) }
+		file, err := c.file(ctx, path, pin.Inode)
+		if err == nil {
+			v, err = c.newVersion(ctx, path, file)
+		}
+		if err != nil {
+			unpin()
+			return err
+		}
+		v.pinned, v.unpin = pin.Inode, unpin
+		return nil
+	})
+	if err != nil {
+		return nil, outcome(err)
+	}
+	return newFile(ctx, v), nil
+}

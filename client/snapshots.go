@@ -1,0 +1,150 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// SnapshotPath returns where a snapshot of a directory is read. With the name "" it is the
+// directory that lists them, each with the time at which it was taken.
+func SnapshotPath(dir, name string) string {
+	return strings.TrimSuffix(dir, "/") + "/" + dfs.SnapshotDir + "/" + name
+}
+
+// TakeSnapshot keeps a directory as it is, at once and whatever its size. The snapshot takes room
+// only for what changes afterwards.
+func (c *Client) TakeSnapshot(ctx context.Context, dir, name string) error {
+	return c.snapshot(ctx, protocol.AddSnapshot, dir, name)
+}
+
+// DeleteSnapshot undoes TakeSnapshot.
+func (c *Client) DeleteSnapshot(ctx context.Context, dir, name string) error {
+	return c.snapshot(ctx, protocol.RemoveSnapshot, dir, name)
+}
+
+func (c *Client) snapshot(ctx context.Context, route protocol.Route, dir, name string) error {
+	return c.post(ctx, route, dir, followLast, nil, func(path string) any { return protocol.DirSnapshotRequest{Path: path, Name: name} })
+}
+
+// Difference is one between two trees.
+type Difference struct {
+	Type string `json:"type"` // EventCreate, EventDelete, EventModify or EventAttributes
+	Key  string `json:"path"` // as in Walk
+}
+
+// Diff yields what has changed from one directory to another, which are mostly snapshots, in the
+// order of Walk. It reads no content: files are equal when they consist of the same chunks. An
+// error is the last thing it yields.
+func (c *Client) Diff(ctx context.Context, before, after string) iter.Seq2[Difference, error] {
+	return func(yield func(Difference, error) bool) {
+		nextOld, stopOld := iter.Pull2(c.Walk(ctx, before, WalkOptions{}))
+		defer stopOld()
+		nextNew, stopNew := iter.Pull2(c.Walk(ctx, after, WalkOptions{}))
+		defer stopNew()
+		old, oldErr, moreOld := nextOld()
+		now, newErr, moreNew := nextNew()
+		for moreOld || moreNew {
+			d, err := Difference{}, cmp.Or(oldErr, newErr)
+			switch {
+			case err != nil:
+			case !moreNew || moreOld && old.Name < now.Name:
+				d = Difference{EventDelete, old.Name}
+			case !moreOld || now.Name < old.Name:
+				d = Difference{EventCreate, now.Name}
+			default:
+				d, err = c.compare(ctx, old, now)
+			}
+			if (err != nil || d.Type != "") && !yield(d, err) || err != nil {
+				return
+			}
+			if d.Type != EventCreate {
+				old, oldErr, moreOld = nextOld()
+			}
+			if d.Type != EventDelete {
+				now, newErr, moreNew = nextNew()
+			}
+		}
+	}
+}
+
+func (c *Client) compare(ctx context.Context, old, now Entry) (Difference, error) {
+	same := old.Size == now.Size && old.Target() == now.Target()
+	if same && old.Size > 0 && old.Version != now.Version {
+		a, errOld := c.Layout(ctx, old.Path)
+		b, errNew := c.Layout(ctx, now.Path)
+		if err := cmp.Or(errOld, errNew); err != nil {
+			return Difference{}, err
+		}
+		same = slices.EqualFunc(a.Chunks, b.Chunks, func(a, b Chunk) bool { return a.ID == b.ID })
+	}
+	switch {
+	case !same:
+		return Difference{EventModify, now.Name}, nil
+	case old.Attributes != now.Attributes || old.Replication != now.Replication:
+		return Difference{EventAttributes, now.Name}, nil
+	}
+	return Difference{}, nil
+}
+
+// RestoreSnapshot makes a directory what it was in one of its snapshots. What was made or changed
+// since goes into the trash, and the rest is left alone. That takes a step for each difference;
+// when it is interrupted, call it again. To get all at once at another path, use CopyAll.
+func (c *Client) RestoreSnapshot(ctx context.Context, dir, name string) error {
+	if err := dfs.CheckName(name); err != nil {
+		return outcome(dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot: %w", name, err))
+	}
+	snapshot := SnapshotPath(dir, name)
+	var undo []Difference
+	whole := "/"                // the last directory that comes or goes with all that is in it
+	directories := []string{""} // that only need their attributes
+	for d, err := range c.Diff(ctx, snapshot, dir) {
+		switch isDir := strings.HasSuffix(d.Key, "/"); {
+		case err != nil:
+			return err
+		case strings.HasPrefix(d.Key, whole):
+		case isDir && d.Type == EventAttributes:
+			directories = append(directories, d.Key)
+		case isDir:
+			whole, undo = d.Key, append(undo, d)
+		default:
+			undo = append(undo, d)
+		}
+	}
+	for _, d := range undo { // first, since a file may have taken the name of a directory
+		if d.Type != EventDelete {
+			if err := c.Delete(ctx, path.Join(dir, d.Key), DeleteOptions{Recursive: true}); err != nil {
+				return err
+			}
+		}
+	}
+	for _, d := range undo {
+		if d.Type != EventCreate {
+			if err := c.CopyAll(ctx, path.Join(snapshot, d.Key), path.Join(dir, d.Key), Placing{}); err != nil {
+				return err
+			}
+		}
+	}
+	for _, key := range directories {
+		if err := c.copyAttributes(ctx, path.Join(snapshot, key), path.Join(dir, key)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Client) copyAttributes(ctx context.Context, from, to string) error {
+	source, errFrom := c.Stat(ctx, from)
+	target, errTo := c.Stat(ctx, to)
+	if err := cmp.Or(errFrom, errTo); err != nil || source.Attributes == target.Attributes {
+		return err
+	}
+	return c.SetAttributes(ctx, target.Path, AttributeChange{Set: source.Attributes, Remove: slices.Collect(maps.Keys(maps.Collect(target.Attributes.All())))})
+}

@@ -1,0 +1,68 @@
+package client
+
+import (
+	"context"
+	"iter"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Trashed is something that Delete has moved into the trash.
+type Trashed struct {
+	ID        string    `json:"id"`
+	Path      string    `json:"path"`
+	Type      string    `json:"type"`
+	Key       string    `json:"key,omitempty"` // that has deleted it
+	Deleted   time.Time `json:"deleted"`
+	Expires   time.Time `json:"expires,omitzero"` // never while it holds snapshots
+	Bytes     int64     `json:"bytes"`
+	Files     int64     `json:"files"`
+	Snapshots int64     `json:"snapshots,omitempty"`
+}
+
+// Trash goes through what the caller has deleted at or below a path, the oldest first. With
+// everybody, an admin sees that of all keys. An error is the last thing it yields.
+func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.Seq2[Trashed, error] {
+	return func(yield func(Trashed, error) bool) {
+		for cursor := ""; ; {
+			var page protocol.TrashReply
+			err := c.about(ctx, protocol.ListTrash, below, keepLast, &page, url.Values{protocol.QueryCursor: {cursor}, protocol.QueryAll: {strconv.FormatBool(everybody)}})
+			if err == nil && page.Cursor != "" && page.Cursor <= cursor {
+				err = outcome(dfs.Errorf(dfs.Internal, "the listing of the trash does not move on from %.80q", cursor))
+			}
+			if err != nil {
+				yield(Trashed{}, err)
+				return
+			}
+			for _, item := range page.Items {
+				if !yield(Trashed(item), nil) {
+					return
+				}
+			}
+			if cursor = page.Cursor; cursor == "" {
+				return
+			}
+		}
+	}
+}
+
+// Restore moves something out of the trash to a path that is free, and makes missing parents.
+func (c *Client) Restore(ctx context.Context, id, to string) error {
+	return c.post(ctx, protocol.Restore, to, keepLast, nil, func(path string) any { return protocol.RestoreRequest{ID: id, To: path} })
+}
+
+// EmptyTrash deletes things in the trash for good, with the snapshots that they hold.
+func (c *Client) EmptyTrash(ctx context.Context, ids ...string) error {
+	for some := range slices.Chunk(ids, protocol.MaxEmpty) {
+		if err := c.call(ctx, protocol.EmptyTrash, leader.Call{Body: protocol.EmptyTrashRequest{IDs: some}}); err != nil {
+			return outcome(err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Amount is so many files and directories. A copy counts in full, although it shares its chunks.
+type Amount struct {
+	Bytes       int64 `json:"bytes"`
+	Raw         int64 `json:"raw_bytes"` // bytes times replication
+	Files       int64 `json:"files"`     // and symbolic links
+	Directories int64 `json:"directories"`
+	Snapshots   int64 `json:"snapshots"`
+}
+
+// Quota bounds what lies in a directory and below it, together with what was moved from there
+// into the trash. 0 is no bound.
+type Quota struct {
+	Bytes int64 `json:"bytes,omitempty"`
+	Raw   int64 `json:"raw_bytes,omitempty"`
+	Files int64 `json:"files,omitempty"`
+}
+
+// Usage is what a file takes, or what lies below a directory. What only snapshots hold is left out.
+type Usage struct {
+	Path string `json:"path"`
+	Amount
+	Trash Amount `json:"trash"` // that counts for the quota besides
+	Quota Quota  `json:"quota"`
+}
+
+// Usage takes one call, whatever the size of a directory. One in a snapshot has to be walked.
+func (c *Client) Usage(ctx context.Context, name string) (Usage, error) {
+	var reply protocol.UsageReply
+	err := c.about(ctx, protocol.GetUsage, name, keepLast, &reply, nil)
+	if CodeOf(err) == ErrInvalid {
+		err = nil
+		for e, failed := range c.Walk(ctx, name, WalkOptions{}) {
+			if err = failed; e.IsDir() {
+				reply.Directories++
+			} else {
+				reply.Usage = reply.Plus(dfs.Usage{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1})
+			}
+		}
+	}
+	return Usage{name, Amount(reply.Usage), Amount(reply.Trash), Quota(reply.Quota)}, err
+}
+
+// SetQuota bounds a directory; the zero Quota frees it. That needs the grant own on a directory
+// above it. Errors: ErrInvalid when more is used already.
+func (c *Client) SetQuota(ctx context.Context, dir string, quota Quota) error {
+	return c.post(ctx, protocol.SetQuota, dir, followLast, nil, func(path string) any { return protocol.QuotaRequest{Path: path, Quota: dfs.Quota(quota)} })
+}

@@ -1,0 +1,104 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	maxCopyStep = 4096 // names
+	copySeconds = 120  // that the copy of a tree waits for its next step
+)
+
+// Copy copies without moving a byte, also out of a snapshot, and makes missing parents. A file
+// takes one command. For a directory the answer has More and an ID, and the same Copy is
+// proposed with that as its Job until More is gone. The last one shows the whole tree, as it
+// was at the first. A job is a lease, so one that nobody goes on with leaves nothing behind.
+type Copy struct {
+	From, To dfs.Path
+	dfs.Placing
+	Recursive bool
+	Job       uint64
+	Limit     int // names of a step
+}
+
+func (c *Copy) code(x *codec.Coder) {
+	x.Path(&c.From)
+	x.Path(&c.To)
+	x.Placing(&c.Placing)
+	x.Bool(&c.Recursive)
+	x.Uint(&c.Job)
+	codec.UpTo(x, &c.Limit, maxCopyStep)
+}
+
+func (c *Copy) apply(s *State) (Result, error) {
+	if c.Job != 0 {
+		return c.step(s, c.Job)
+	}
+	source, err := s.tree.Resolve(c.From)
+	switch {
+	case err != nil:
+		return Result{}, err
+	case source.Directory && !c.Recursive:
+		return Result{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; copy it recursively to copy all that is in it", c.From)
+	case c.To.Within(c.From):
+		return Result{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
+	}
+	at, err := s.placeFor(source.Inode, c.From, c.To, &c.Placing)
+	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
+		err = s.tree.CheckRoom(at, source.Inode, nil)
+	}
+	if err := cmp.Or(err, checkVersion(&c.If, source.Inode, c.From)); err != nil {
+		return Result{}, err
+	}
+	if source.Directory {
+		return c.begin(s, source)
+	}
+	if at.Old != nil {
+		s.tree.Discard(at.Old)
+	}
+	made := s.tree.Clone(source.Inode, s.makeParents(at, c.To.Parent(), false), strings.Clone(c.To.Name()))
+	s.emitArrival(c.To, made, at.Old)
+	return Result{ID: made.Version()}, nil
+}
+
+func (c *Copy) begin(s *State, source tree.Ref) (result Result, err error) {
+	job := &lease.Lease{Key: s.acting.Key(), Seconds: copySeconds, Source: c.From}
+	if err := s.leases.Admit(job, s.tenant); err != nil {
+		return Result{}, err
+	}
+	job.Token, err = s.tree.BeginCopy(source)
+	if err != nil {
+		return Result{}, err
+	}
+	s.leases.Set(job.Token, job)
+	return c.step(s, job.Token)
+}
+
+func (c *Copy) step(s *State, job uint64) (Result, error) {
+	top, complete := s.tree.Staging(job)
+	if l, ok := s.leases.Get(job); top == nil || !ok || l.Source != c.From {
+		return Result{}, lease.Gone(job)
+	}
+	if !complete {
+		if err := s.renewLease(job, nil); err != nil {
+			return Result{}, err
+		}
+		s.tree.AdvanceCopy(job, c.Limit)
+		return Result{ID: job, More: true}, nil
+	}
+	at, err := s.placeFor(top, c.From, c.To, &c.Placing)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := s.reveal(top, dfs.Root, c.To, at); err != nil {
+		return Result{}, err
+	}
+	s.endLease(job)
+	return Result{ID: top.Version()}, nil
+}

@@ -1,0 +1,177 @@
+package lease
+
+import (
+	"math"
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds. There are few enough leases for a command to look at all of them.
+const (
+	Max          = 4096
+	maxOfKey     = Max / 4
+	maxPins      = 1024 // of a session
+	maxPinsOfKey = 8 * maxPins
+	maxAllPins   = 4 * maxPinsOfKey
+	MaxSeconds   = 24 * 60 * 60
+	MaxOwner     = 1024 // bytes
+)
+
+// Lease is a lock when it has a Path. A Lease in a Table is replaced, never changed.
+type Lease struct {
+	Token    uint64    // higher than all before it, so it can fence
+	Key      dfs.KeyID // that holds it; "" for the operator
+	Seconds  int       // that it lasts without a sign of life
+	Renewals uint64
+	Lock
+	Pins   []Pin
+	Source dfs.Path // of a copy
+}
+
+// Lock is a claim to a path, whatever stands there or does not.
+type Lock struct {
+	Path   dfs.Path
+	Owner  string // for people
+	Deep   bool   // also to all below it
+	Shared bool   // with other shared locks
+}
+
+// Pin is a file that a session has open.
+type Pin struct {
+	Inode uint64
+	Path  dfs.Path // where it was opened; grants are judged by that once it is deleted. Zero when it may not be read then
+}
+
+// Overlaps tells whether the lock covers a path or, when deep, anything below it.
+func (l *Lock) Overlaps(path dfs.Path, deep bool) bool {
+	return !l.Path.IsZero() && (l.Path == path || l.Deep && path.Within(l.Path) || deep && l.Path.Within(path))
+}
+
+func locked(path dfs.Path) error {
+	return dfs.Errorf(dfs.Locked, "%s is locked; wait, or see who holds it with 'dfs lock ls'", path)
+}
+
+// Table is the leases by token.
+type Table struct{ *btree.Map[uint64, *Lease] }
+
+// NewTable returns an empty Table.
+func NewTable() Table { return Table{new(btree.Map[uint64, *Lease])} }
+
+// Copy returns a Table that later changes of t do not reach, in O(1).
+func (t Table) Copy() Table { return Table{t.Map.Copy()} }
+
+// Gone refuses a token that is not, or no longer, the caller's.
+func Gone(token uint64) error {
+	return dfs.Errorf(dfs.Conflict, "lease %d was released or has expired; what it protected may have changed, so begin again", token)
+}
+
+// Admit tells whether a new lease may be added. Keys with the same tenant have one share.
+// Errors: dfs.Invalid, dfs.Locked, dfs.OverLimit.
+func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
+	if l.Seconds < 1 || l.Seconds > MaxSeconds {
+		return dfs.Errorf(dfs.Invalid, "a lease of %d seconds is not possible: choose 1 to %d", l.Seconds, MaxSeconds)
+	}
+	own := 0
+	for _, other := range t.Scan {
+		if !l.Path.IsZero() && other.Overlaps(l.Path, l.Deep) && !(l.Shared && other.Shared) {
+			return locked(l.Path)
+		}
+		if l.Key != "" && tenant(other.Key) == tenant(l.Key) {
+			own++
+		}
+	}
+	if t.Len() >= Max || own >= maxOfKey {
+		return dfs.Errorf(dfs.OverLimit, "there can be %d locks, sessions and copies at once, %d of one key; release some, or try again", Max, maxOfKey)
+	}
+	return nil
+}
+
+// AdmitPin tells whether a session may pin another file. Errors: dfs.TooLarge.
+func (t Table) AdmitPin(session *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
+	own, all := 0, 0
+	for _, other := range t.Scan {
+		if all += len(other.Pins); tenant(other.Key) == tenant(session.Key) {
+			own += len(other.Pins)
+		}
+	}
+	if len(session.Pins) >= maxPins || own >= maxPinsOfKey || all >= maxAllPins {
+		return dfs.Errorf(dfs.TooLarge, "a session can pin %d files, a key %d, and all together %d; close some", maxPins, maxPinsOfKey, maxAllPins)
+	}
+	return nil
+}
+
+// Check judges what a condition says of locks, for a change of a path or, when deep, of all
+// below it. Of shared locks on one path, one is enough (RFC 4918, section 6.2).
+func (t Table) Check(c *dfs.Condition, key dfs.KeyID, path dfs.Path, deep bool) error {
+	var held []dfs.Path
+	for _, token := range c.Tokens {
+		l, ok := t.Get(token)
+		if !ok || l.Key != key {
+			return Gone(token)
+		}
+		held = append(held, l.Path)
+	}
+	if !c.Unlocked {
+		return nil
+	}
+	for _, l := range t.Scan {
+		if l.Overlaps(path, deep) && !slices.Contains(held, l.Path) {
+			return locked(path)
+		}
+	}
+	return nil
+}
+
+// PinnedAt returns where a session of the key has opened a file.
+func (t Table) PinnedAt(key dfs.KeyID, inode uint64) (dfs.Path, bool) {
+	for _, l := range t.Scan {
+		if l.Key != key {
+			continue
+		}
+		if i := l.PinOf(inode); i >= 0 {
+			return l.Pins[i].Path, true
+		}
+	}
+	return dfs.Path{}, false
+}
+
+// PinOf returns the index of a file in Pins, or -1.
+func (l *Lease) PinOf(inode uint64) int {
+	return slices.IndexFunc(l.Pins, func(p Pin) bool { return p.Inode == inode })
+}
+
+// Code writes the leases into a snapshot, or reads them into a new Table.
+func (t Table) Code(x *document.Coder) {
+	document.Records(x, "leases", document.Values(t.Scan), (*Lease).code, func(l *Lease) error {
+		if _, twice := t.Set(l.Token, l); twice {
+			return document.ErrTwice
+		}
+		return nil
+	})
+}
+
+func (l *Lease) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "token", &l.Token, math.MaxUint64)
+		document.SomeText(x, "key", &l.Key)
+		document.Number(x, "seconds", &l.Seconds, MaxSeconds)
+		document.SomeNumber(x, "renewals", &l.Renewals, math.MaxUint64)
+		document.Path(x, "path", &l.Path)
+		document.SomeText(x, "owner", &l.Owner)
+		document.SomeBool(x, "deep", &l.Deep)
+		document.SomeBool(x, "shared", &l.Shared)
+		document.Path(x, "source", &l.Source)
+		document.List(x, "pins", &l.Pins, (*Pin).code)
+	}
+}
+
+func (p *Pin) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "inode", &p.Inode, math.MaxUint64)
+		document.Path(x, "path", &p.Path)
+	}
+}

@@ -1,0 +1,114 @@
+package tree
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Inode is a file, a directory or a symbolic link. It has 80 bytes and no room for another:
+// a million files are no large cluster.
+type Inode struct {
+	Name        string
+	Parent      uint64
+	ID          uint64
+	MTime       int64          // clock
+	Size        int64          // bytes
+	only        [1]dfs.ChunkID // the chunk of a file that has just one, else 0
+	rare        *rare          // nil for most; never changed, so copies share it
+	ChunkSize   int32          // bytes
+	born        Epoch          // in which it became what it is, where it is
+	Below       Extent         // of a directory, once the tree is measured
+	Replication uint8
+	Directory   bool
+	Symlink     bool
+	Implicit    bool // a directory that nobody has made on purpose
+}
+
+// rare is what a plain small file does not have.
+type rare struct {
+	chunks     []dfs.ChunkID // when there are several
+	attributes dfs.Attributes
+	version    uint64 // 0 while it is the ID
+}
+
+// recordBytes is about what a small record and its place in a B-tree take.
+const recordBytes = 160
+
+func (n *Inode) rareBytes() int64 {
+	if n.rare == nil {
+		return 0
+	}
+	return int64(48 + 8*len(n.rare.chunks) + len(n.rare.attributes))
+}
+
+func (n *Inode) getRare() rare {
+	if n.rare == nil {
+		return rare{}
+	}
+	return *n.rare
+}
+
+func (n *Inode) setRare(r rare) {
+	if n.rare = nil; r.chunks != nil || r.attributes != "" || r.version != 0 {
+		n.rare = new(r)
+	}
+}
+
+// Chunks returns the chunks of a file in order. The slice must not be changed.
+func (n *Inode) Chunks() []dfs.ChunkID {
+	if n.only[0] != 0 {
+		return n.only[:]
+	}
+	return n.getRare().chunks
+}
+
+// SetChunks gives n, which is in no tree, the chunks in order. They must not be changed
+// after that, except when there is just one.
+func (n *Inode) SetChunks(ids []dfs.ChunkID) {
+	r := n.getRare()
+	n.only[0], r.chunks = 0, nil
+	if len(ids) == 1 {
+		n.only[0] = ids[0]
+	} else if len(ids) > 1 {
+		r.chunks = ids
+	}
+	n.setRare(r)
+}
+
+// Attributes returns the attributes.
+func (n *Inode) Attributes() dfs.Attributes { return n.getRare().attributes }
+
+// SetAttributes is for an inode that is in no tree.
+func (n *Inode) SetAttributes(attributes dfs.Attributes) {
+	r := n.getRare()
+	r.attributes = attributes
+	n.setRare(r)
+}
+
+// Version changes with the content, and no two files ever have the same. That of nil is 0.
+func (n *Inode) Version() uint64 {
+	if n == nil {
+		return 0
+	}
+	return cmp.Or(n.getRare().version, n.ID)
+}
+
+// SetVersion is for an inode that is in no tree. 0 makes its ID the version.
+func (n *Inode) SetVersion(version uint64) {
+	if r := n.getRare(); r.version != version {
+		r.version = version
+		n.setRare(r)
+	}
+}
+
+// CheckFile refuses what is no file. Errors: dfs.IsDirectory, dfs.IsSymlink.
+func (n *Inode) CheckFile(path dfs.Path) error {
+	switch {
+	case n.Directory:
+		return dfs.Errorf(dfs.IsDirectory, "%s is a directory, not a file", path)
+	case n.Symlink:
+		return isSymlink(path.String())
+	}
+	return nil
+}

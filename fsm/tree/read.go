@@ -1,0 +1,235 @@
+package tree
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Ref is an inode as a reader has reached it: in the present, or through a snapshot.
+type Ref struct {
+	*Inode
+	epoch Epoch
+	shelf bool // it stands for dfs.SnapshotDir of the directory with this ID
+}
+
+// Present returns the Ref of an inode as it is now.
+func Present(n *Inode) Ref { return Ref{Inode: n, epoch: present} }
+
+// InSnapshot tells whether the way to it led through dfs.SnapshotDir.
+func (r Ref) InSnapshot() bool { return r.epoch != present || r.shelf }
+
+func (s *Snapshot) top() Ref {
+	dir := &Inode{ID: s.dir, Name: s.Name, Directory: true, MTime: s.Taken}
+	dir.SetAttributes(s.attributes)
+	return Ref{Inode: dir, epoch: s.epoch}
+}
+
+// Resolve is Lookup for readers: it also leads into snapshots.
+func (t *Tree) Resolve(path dfs.Path) (Ref, error) {
+	current, names := Present(t.root()), path.Names()
+	for i, name := range names {
+		if !current.Directory {
+			return Ref{}, notDirectory(current.Inode, pathTo(names[:i]))
+		}
+		next := t.step(current, name)
+		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
+			next = Ref{&Inode{ID: current.ID, Name: name, Directory: true, MTime: current.MTime}, present, true}
+		}
+		if current = next; current.Inode == nil {
+			return Ref{}, notFound(path)
+		}
+	}
+	return current, nil
+}
+
+// ResolveDirectory is Resolve for a directory.
+func (t *Tree) ResolveDirectory(path dfs.Path) (Ref, error) {
+	dir, err := t.Resolve(path)
+	if err == nil && !dir.Directory {
+		err = notDirectory(dir.Inode, path.String())
+	}
+	return dir, err
+}
+
+// step returns what has a name in a directory; the zero Ref for nothing.
+func (t *Tree) step(dir Ref, name string) (found Ref) {
+	if dir.shelf {
+		if s := t.snapshot(dir.ID, name); s != nil {
+			found = s.top()
+		}
+		return found
+	}
+	if n := t.Child(dir.ID, name); n != nil && n.born <= dir.epoch {
+		return Ref{Inode: n, epoch: dir.epoch}
+	}
+	if dir.epoch != present {
+		t.past.Ascend(former{&Inode{Parent: dir.ID, Name: name}, dir.epoch + 1}, func(f former) bool {
+			if f.Parent == dir.ID && f.Name == name && f.born <= dir.epoch {
+				found = Ref{Inode: f.Inode, epoch: dir.epoch}
+			}
+			return false
+		})
+	}
+	return found
+}
+
+// List is Children for readers.
+func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
+	switch {
+	case dir.shelf:
+		all := t.Snapshots(dir.ID)
+		slices.SortFunc(all, func(a, b *Snapshot) int { return strings.Compare(a.Name, b.Name) })
+		for _, s := range all {
+			top := s.top()
+			top.SetAttributes("") // so that the listing shows when each was taken
+			if s.Name > after && !fn(top) {
+				return
+			}
+		}
+	case dir.epoch == present:
+		t.Children(dir.ID, after, func(n *Inode) bool { return fn(Present(n)) })
+	default:
+		t.everIn(dir.ID, after, func(f former) bool { return !f.livedIn(dir.epoch) || fn(Ref{Inode: f.Inode, epoch: dir.epoch}) })
+	}
+}
+
+func (f former) livedIn(e Epoch) bool { return f.born <= e && e < f.died }
+
+// everIn is Children for the present and the past together, so a name may come several times.
+func (t *Tree) everIn(dir uint64, after string, fn func(former) bool) {
+	past := t.past.Iter()
+	defer past.Release()
+	more, going := past.Seek(former{&Inode{Parent: dir, Name: after}, present}), true
+	upTo := func(name string) {
+		for ; going && more && past.Item().Parent == dir && past.Item().Name <= name; more = past.Next() {
+			going = fn(past.Item())
+		}
+	}
+	t.Children(dir, after, func(n *Inode) bool {
+		upTo(n.Name)
+		going = going && fn(former{n, present})
+		return going
+	})
+	upTo("\xff") // above all UTF-8
+}
+
+// Keys calls fn with what lies in and below a directory, in the byte order of whole
+// keys, as S3 lists. A key is the path from the directory on, and that of a directory ends in a
+// slash. It begins with the first key that is not below from. It goes down into the
+// directories that deep accepts.
+//
+// That order differs from the order of names only in that directory "a" comes after "a-b" and
+// "a.txt". So directories wait on a stack until a name comes that sorts behind them.
+func (t *Tree) Keys(dir Ref, from string, deep func(key string) bool, fn func(key string, r Ref) bool) {
+	(&keyWalk{t, from, deep, fn}).directory(dir, "")
+}
+
+type keyWalk struct {
+	t    *Tree
+	from string
+	deep func(key string) bool
+	fn   func(string, Ref) bool
+}
+
+// directory returns false when the walk is over.
+func (w *keyWalk) directory(dir Ref, prefix string) bool {
+	var waiting []Ref
+	going := true
+	upTo := func(name string) {
+		for last := len(waiting) - 1; going && last >= 0 && waiting[last].Name+"/" < name; last-- {
+			going, waiting = w.visit(waiting[last], prefix+waiting[last].Name+"/"), waiting[:last]
+		}
+	}
+	take := func(r Ref) bool {
+		if upTo(r.Name); r.Directory {
+			waiting = append(waiting, r)
+		} else {
+			going = going && w.visit(r, prefix+r.Name)
+		}
+		return going
+	}
+	first := ""
+	if rest, onTheWay := strings.CutPrefix(w.from, prefix); onTheWay {
+		first, _, _ = strings.Cut(rest, "/")
+	}
+	for end := 1; end <= min(len(first), dfs.MaxNameLength); end++ { // what would be waiting at first, and first itself
+		if end < len(first) && first[end] > '/' {
+			continue
+		}
+		if r := w.t.step(dir, first[:end]); r.Inode != nil {
+			take(r)
+		}
+	}
+	w.t.List(dir, first, take)
+	upTo("\xff")
+	return going
+}
+
+func (w *keyWalk) visit(r Ref, key string) bool {
+	if key >= w.from && !w.fn(key, r) {
+		return false
+	}
+	return !r.Directory || !w.deep(key) || key < w.from && !strings.HasPrefix(w.from, key) || w.directory(r, key)
+}
+
+// Holding is a file that holds its chunks.
+type Holding struct {
+	*Inode
+	Path   string // for people; it begins with a slash only when it leads to the file
+	Wanted bool   // somebody can still read the file, or will be able to
+}
+
+// Holdings calls fn with every file of the present and the past, until it returns false.
+func (t *Tree) Holdings(fn func(Holding) bool) {
+	var dir, root uint64 // files of a directory follow each other
+	var prefix string
+	var kept bool // a snapshot shows that directory, and so perhaps its files
+	going := true
+	visit := func(f former) bool {
+		if f.Directory {
+			return true
+		}
+		if f.Parent != dir {
+			dir = f.Parent
+			prefix, root = t.whereabouts(dir)
+			kept = root == Discarded && t.shown(dir, 0, t.epoch, new(int))
+		}
+		h := Holding{f.Inode, prefix + "/" + f.Name, true}
+		switch {
+		case f.died != present:
+			h.Path = "(snapshot) " + h.Path
+		case f.Parent == Trash:
+			h.Path = t.trashLabel(f.Inode)
+		case root == Discarded:
+			h.Wanted = t.Pinned(f.ID) != nil || kept
+		}
+		going = fn(h)
+		return going
+	}
+	if t.inodes.Scan(func(n *Inode) bool { return visit(former{n, present}) }); going {
+		t.past.Scan(visit)
+	}
+}
+
+// whereabouts describes a directory for people, and returns the root that it is below.
+func (t *Tree) whereabouts(dir uint64) (label string, root uint64) {
+	if path, ok := t.PathOf(dir); ok {
+		return path, Root
+	}
+	for n, ok := t.dirs.Get(dir); ok; n, ok = t.dirs.Get(dir) {
+		if dir = n.Parent; dir == Trash {
+			return t.trashLabel(n) + label, Trash
+		}
+		if !isHiddenRoot(dir) && len(label) < dfs.MaxPathLength {
+			label = "/" + n.Name + label
+		}
+	}
+	return "(hidden) ..." + label, dir
+}
+
+func (t *Tree) trashLabel(n *Inode) string {
+	item, _ := t.trash.Get(n.Name)
+	return "(trash) " + item.Path.String()
+}

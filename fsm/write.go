@@ -1,0 +1,243 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Content becomes a file in three steps: destination says where, draft says whether it fits, and
+// publish, which cannot fail, does it.
+
+// destination is where content goes.
+type destination struct {
+	tree.Place
+	dfs.Terms
+	path     string // below level 2 it can be longer than a dfs.Path
+	inPlace  bool   // Old gets the content, and stays what it is
+	consumed *tree.Inode
+	file     *tree.Inode // from draft, without the new chunks
+}
+
+// payload is what an upload brings.
+type payload struct {
+	size        int64
+	chunks      int
+	replication int
+	chunkSize   int64
+}
+
+// orZero returns the zero value for a tail that is missing.
+func orZero[T any](tail *T) (value T) {
+	if tail != nil {
+		value = *tail
+	}
+	return value
+}
+
+func (s *State) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
+	if d.Terms = orZero(terms); d.Inode != 0 {
+		if _, path, err = s.changeable(Target{path, d.Inode}); err != nil {
+			return d, err
+		}
+	}
+	edits := d.Append || d.Inode != 0
+	d.Place, err = s.tree.PlaceOf(path, overwrite || edits)
+	if d.path, d.inPlace = path.String(), edits && d.Old != nil; d.inPlace {
+		err = d.Old.CheckFile(path)
+	}
+	if err = cmp.Or(err, s.checkCondition(&d.If, d.Old, path, false)); err != nil || d.Consume.IsZero() {
+		return d, err
+	}
+	if path.Within(d.Consume) {
+		return d, dfs.Errorf(dfs.Invalid, "%s cannot consume %s, in which it lies", path, d.Consume)
+	}
+	if d.consumed, err = s.tree.Directory(d.Consume); err != nil {
+		return d, err
+	}
+	return d, cmp.Or(s.tree.CheckDiscard(d.consumed, d.Consume), s.checkLocks(&d.If, d.Consume, true))
+}
+
+// destinationOf is destination for an open upload.
+func (s *State) destinationOf(u *upload, terms *dfs.Terms) (destination, error) {
+	if !u.late.IsZero() {
+		return s.destination(u.late, u.overwrite, terms)
+	}
+	dir, _ := s.tree.PathOf(u.parent) // checkPlace looks
+	return destination{Place: s.tree.PlaceIn(u.parent, u.name), path: dir + "/" + u.name}, s.checkPlace(u)
+}
+
+// destination judges a final commit, whose chunks are checked.
+func (c *Commit) destination(s *State, u *upload) (d destination, err error) {
+	if u.late.IsZero() != (c.Terms == nil) {
+		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
+	}
+	d, err = s.destinationOf(u, c.Terms)
+	if err != nil {
+		return d, err
+	}
+	made := payload{0, c.Position + len(c.Chunks), u.replication, u.chunkSize}
+	for i := range c.Chunks {
+		made.size += c.Chunks[i].Size
+	}
+	if c.Position > 0 {
+		made.size += u.size
+		err = d.checkRepeats(u)
+	}
+	return d, cmp.Or(err, s.draft(&d, made))
+}
+
+// checkRepeats refuses a file that would have adopted one chunk twice: readers take that for
+// a sign of a NameNode that lies.
+func (d *destination) checkRepeats(u *upload) error {
+	if u.late.IsZero() {
+		return nil
+	}
+	all := slices.Clone(u.sealed)
+	if d.inPlace && d.Append {
+		all = slices.Concat(d.Old.Chunks(), all)
+	}
+	if slices.Sort(all); len(slices.Compact(all)) < len(all) {
+		return dfs.Errorf(dfs.Invalid, "%s would have one chunk in two places; upload the repeated bytes anew", d.path)
+	}
+	return nil
+}
+
+// draft makes d.file, and refuses what breaks a limit or a quota.
+func (s *State) draft(d *destination, c payload) error {
+	file := &tree.Inode{Replication: uint8(c.replication)}
+	if d.inPlace {
+		*file = *d.Old
+		if c.size > 0 && dfs.MinReplicas(c.replication) < dfs.MinReplicas(int(file.Replication)) {
+			return dfs.Errorf(dfs.Conflict, "%s has replication %d; write to it with the same", d.path, file.Replication)
+		}
+		if !d.Append {
+			file.Size, file.ChunkSize = 0, 0
+			file.SetChunks(nil)
+		}
+	}
+	if len(file.Chunks())+c.chunks > dfs.MaxChunksPerFile {
+		return dfs.Errorf(dfs.TooLarge, "%s would have more than %d chunks, as each append adds one at least; begin another file", d.path, dfs.MaxChunksPerFile)
+	}
+	attributes, err := file.Attributes().Change(d.Attributes, file.Attributes().OfContent())
+	if err != nil {
+		return err
+	}
+	file.SetAttributes(attributes)
+	file.MTime, file.Size, file.ChunkSize = s.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
+	d.file = file
+	return s.tree.CheckRoom(d.Place, file, d.consumed)
+}
+
+// mayGoOn stops an upload that no quota will let be committed. Chunks may have been stored
+// twice, so only half of them count; the commit judges exactly.
+func (s *State) mayGoOn(u *upload) error {
+	replacing := *u
+	replacing.overwrite = true // the commit may append
+	d, err := s.destinationOf(&replacing, nil)
+	if err != nil {
+		return nil // the commit will tell, or has other terms
+	}
+	stored := int64(max(0, len(u.allocated)-u.promised-fewestPromised) / 2)
+	return s.draft(&d, payload{stored * u.chunkSize, 0, u.replication, u.chunkSize})
+}
+
+// publish makes the file of a sealed upload appear. The file takes over the upload's references.
+func (s *State) publish(d *destination, u *upload) Result {
+	path, _ := dfs.ParsePath(d.path) // for events, of a level at which it is one
+	file := d.file
+	file.SetChunks(slices.Concat(file.Chunks(), u.sealed))
+	s.sealed -= len(u.sealed)
+	if d.inPlace {
+		s.blindPins(file.ID, path)
+		file.SetVersion(s.tree.NewID())
+		if s.tree.Update(d.Old, file); !d.Append {
+			s.tree.DiscardContent(d.Old)
+		}
+	} else {
+		if d.Old != nil {
+			s.tree.Discard(d.Old)
+		}
+		file.Parent, file.Name = s.makeParents(d.Place, path.Parent(), d.Implicit), strings.Clone(d.path[strings.LastIndexByte(d.path, '/')+1:])
+		s.tree.Add(file)
+	}
+	s.emitFile(path, d.Old)
+	if d.consumed != nil {
+		s.tree.Discard(d.consumed)
+		s.emit(event.Event{Type: event.Delete, Path: d.Consume})
+	}
+	result := Result{Path: d.path, Parent: file.Parent, Size: file.Size}
+	if s.level >= NamespaceLevel {
+		result.ID = file.Version()
+	}
+	return result
+}
+
+// MaxAdopt is how many chunks one Adopt may name.
+const MaxAdopt = 8192
+
+// Adopt makes Count chunks of a file, from number From on, the chunks of a late upload from
+// Position on, as a Commit does with new ones. No byte moves.
+type Adopt struct {
+	Upload      dfs.UploadID
+	Position    int
+	Source      Target
+	Version     uint64 // that the source must have
+	From, Count int
+}
+
+func (c *Adopt) code(x *codec.Coder) {
+	x.UploadID(&c.Upload)
+	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
+	c.Source.code(x)
+	x.Uint(&c.Version)
+	codec.UpTo(x, &c.From, dfs.MaxChunksPerFile)
+	codec.UpTo(x, &c.Count, MaxAdopt)
+}
+
+func (c *Adopt) apply(s *State) (Result, error) {
+	u, err := s.openUpload(c.Upload)
+	if err != nil {
+		return Result{}, err
+	}
+	source, _, err := s.find(c.Source)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := cmp.Or(source.CheckFile(c.Source.Path), c.check(u, source.Inode), u.checkPosition(c.Upload, c.Position, c.Count)); err != nil {
+		return Result{}, err
+	}
+	changed := *u
+	changed.touched = max(s.clock, u.touched+1)
+	if c.Position == 0 {
+		s.unseal(&changed)
+	}
+	ids := source.Chunks()[c.From : c.From+c.Count]
+	s.chunks.Retain(ids)
+	for _, id := range ids {
+		known, _ := s.chunks.Get(id)
+		changed.size += int64(known.Size)
+	}
+	changed.sealed, s.sealed = append(changed.sealed, ids...), s.sealed+len(ids)
+	s.uploads.Set(c.Upload, &changed)
+	return Result{}, nil
+}
+
+func (c *Adopt) check(u *upload, source *tree.Inode) error {
+	switch {
+	case u.late.IsZero():
+		return dfs.Errorf(dfs.Invalid, "upload %s can adopt no chunks: begin it with terms", c.Upload)
+	case source.Version() != c.Version:
+		return changedMeanwhile(c.Source.Path)
+	case c.From+c.Count > len(source.Chunks()):
+		return dfs.Errorf(dfs.Invalid, "%s has only %d chunks", c.Source.Path, len(source.Chunks()))
+	case int64(source.ChunkSize) > u.chunkSize || dfs.MinReplicas(int(source.Replication)) < dfs.MinReplicas(u.replication):
+		return dfs.Errorf(dfs.Invalid, "%s has larger chunks or fewer replicas than the upload allows; upload its bytes anew", c.Source.Path)
+	}
+	return nil
+}

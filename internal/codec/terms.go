@@ -1,0 +1,68 @@
+package codec
+
+import "github.com/dfs-go/dfs-go/internal/dfs"
+
+// Tail is the fields that a command got with a later level. It ends the command, and takes
+// no byte when it is nil, so the command is then what it always was. Else it begins with
+// the level.
+func Tail[T any](x *Coder, level uint64, v **T, code func(*Coder, *T)) {
+	if x.reads && len(x.buf) > 0 {
+		*v = new(T)
+	}
+	if *v == nil {
+		return
+	}
+	said := level
+	if x.Uint(&said); said != level {
+		x.Fail()
+	}
+	code(x, *v)
+}
+
+// Attributes are valid ones.
+func (x *Coder) Attributes(v *dfs.Attributes) {
+	if Text(x, v, dfs.MaxAttributeBytes); x.reads && !v.Valid() {
+		x.Fail()
+	}
+}
+
+// Names is a list of at most limit strings that are no longer than a name.
+func (x *Coder) Names(v *[]string, limit int) {
+	if ListUpTo(x, v, limit, func(name *string, x *Coder) { Text(x, name, dfs.MaxNameLength) }); x.reads && len(*v) == 0 {
+		*v = nil
+	}
+}
+
+// SomePath is a valid path, or the zero Path.
+func (x *Coder) SomePath(v *dfs.Path) {
+	there := !v.IsZero()
+	if x.Bool(&there); there {
+		x.Path(v)
+	}
+}
+
+// Condition is a dfs.Condition.
+func (x *Coder) Condition(v *dfs.Condition) {
+	x.Uint(&v.Version)
+	if ListUpTo(x, &v.Tokens, dfs.MaxTokens, func(token *uint64, x *Coder) { x.Uint(token) }); x.reads && len(v.Tokens) == 0 {
+		v.Tokens = nil
+	}
+	x.Bool(&v.Unlocked)
+}
+
+// Terms are dfs.Terms.
+func (x *Coder) Terms(v *dfs.Terms) {
+	x.Condition(&v.If)
+	x.Uint(&v.Inode)
+	x.Bool(&v.Append)
+	x.Bool(&v.Implicit)
+	x.Attributes(&v.Attributes)
+	x.SomePath(&v.Consume)
+}
+
+// Placing is a dfs.Placing.
+func (x *Coder) Placing(v *dfs.Placing) {
+	x.Condition(&v.If)
+	x.Bool(&v.Replace)
+	x.Bool(&v.ReplaceAll)
+}

@@ -1,0 +1,168 @@
+package dfs
+
+import (
+	"bytes"
+	"encoding/json"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Limits of attributes.
+const (
+	MaxAttributes     = 256      // of one file or directory
+	MaxAttributeBytes = 64 << 10 // of their names and values together, and 2 for each
+)
+
+// Attributes with a meaning. All other names are the user's.
+const (
+	AttrMode   = "mode"    // permission bits in octal; kept, never enforced
+	AttrMTime  = "mtime"   // RFC 3339; shown in place of the time of the commit
+	AttrTarget = "symlink" // where a symbolic link leads; nobody can set or remove it
+)
+
+// boundToContent tells whether an attribute is wrong once the content has changed.
+func boundToContent(name string) bool {
+	return name == AttrMTime || name == "etag" || strings.HasPrefix(name, "content-") || strings.HasPrefix(name, "checksum-")
+}
+
+// Attributes are the names and values of a file or directory. They lie in one string, which
+// takes little memory and never changes: sorted by name, with a NUL behind each name and
+// each value. In JSON they are an object.
+type Attributes string
+
+// NewAttributes checks and packs attributes. Errors: Invalid, TooLarge.
+func NewAttributes(all map[string]string) (Attributes, error) {
+	var packed strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if err := checkAttribute(name, all[name]); err != nil {
+			return "", err
+		}
+		packed.WriteString(name + "\x00" + all[name] + "\x00")
+	}
+	if len(all) > MaxAttributes || packed.Len() > MaxAttributeBytes {
+		return "", Errorf(TooLarge, "%d attributes of %d bytes are too much: a file may have %d, of %d bytes together", len(all), packed.Len(), MaxAttributes, MaxAttributeBytes)
+	}
+	return Attributes(packed.String()), nil
+}
+
+func checkAttribute(name, value string) error {
+	switch {
+	case name == "" || len(name) > MaxNameLength || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
+		return Errorf(Invalid, "%.40q cannot name an attribute: choose 1 to %d bytes of UTF-8 without control characters", name, MaxNameLength)
+	case !utf8.ValidString(value) || strings.Contains(value, "\x00"):
+		return Errorf(Invalid, "the value of attribute %.40q must be UTF-8 without NUL; encode other bytes, in base64 for example", name)
+	case name == AttrMode:
+		if _, err := strconv.ParseUint(value, 8, 12); err != nil {
+			return Errorf(Invalid, "%.40q is not a mode: write it in octal, like 644", value)
+		}
+	case name == AttrMTime:
+		// Only the one spelling, so that no version of Go judges it in another way.
+		if at, err := time.Parse(time.RFC3339Nano, value); err != nil || FormatTime(at) != value {
+			return Errorf(Invalid, "%.40q is not a time: write it in UTC, like 2030-01-31T12:00:00Z", value)
+		}
+	}
+	return nil
+}
+
+// FormatTime writes the value of AttrMTime.
+func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// Valid tells whether NewAttributes can have made a.
+func (a Attributes) Valid() bool {
+	last, count, length := "", 0, 0
+	for name, value := range a.All() {
+		if name <= last || checkAttribute(name, value) != nil {
+			return false
+		}
+		last, count, length = name, count+1, length+len(name)+len(value)+2
+	}
+	return length == len(a) && length <= MaxAttributeBytes && count <= MaxAttributes
+}
+
+// All yields names and values, by name.
+func (a Attributes) All() iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for rest := string(a); rest != ""; {
+			var name, value string
+			name, rest, _ = strings.Cut(rest, "\x00")
+			if value, rest, _ = strings.Cut(rest, "\x00"); !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// Get returns the value of an attribute, and whether it is there.
+func (a Attributes) Get(wanted string) (string, bool) {
+	for name, value := range a.All() {
+		if name == wanted {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+// MTime returns the time that AttrMTime says, or else committed.
+func (a Attributes) MTime(committed time.Time) time.Time {
+	if text, ok := a.Get(AttrMTime); ok {
+		committed, _ = time.Parse(time.RFC3339Nano, text) // checkAttribute has seen it
+	}
+	return committed.UTC()
+}
+
+// Change removes some attributes and then sets others. Errors: Invalid, TooLarge.
+func (a Attributes) Change(set Attributes, remove []string) (Attributes, error) {
+	if _, ok := set.Get(AttrTarget); ok || slices.Contains(remove, AttrTarget) {
+		return "", Errorf(Invalid, "the attribute %q cannot be changed; make a new symbolic link", AttrTarget)
+	}
+	if a == "" {
+		return set, nil
+	}
+	all := maps.Collect(a.All())
+	for _, name := range remove {
+		delete(all, name)
+	}
+	maps.Insert(all, set.All())
+	return NewAttributes(all)
+}
+
+// OfContent returns the names of the attributes that a change of the content removes.
+func (a Attributes) OfContent() (names []string) {
+	for name := range a.All() {
+		if boundToContent(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// MarshalJSON writes an object.
+func (a Attributes) MarshalJSON() ([]byte, error) { return json.Marshal(maps.Collect(a.All())) }
+
+// UnmarshalJSON reads an object of strings that has each name once.
+func (a *Attributes) UnmarshalJSON(data []byte) (err error) {
+	refusal := Errorf(Invalid, `attributes are an object of strings with each name once, like {"color":"red"}`)
+	d := json.NewDecoder(bytes.NewReader(data))
+	if begin, _ := d.Token(); begin != json.Delim('{') { // a token that fails is nil
+		return refusal
+	}
+	all := make(map[string]string)
+	for d.More() && len(all) <= MaxAttributes {
+		first, _ := d.Token()
+		second, _ := d.Token()
+		name, _ := first.(string)
+		value, ok := second.(string)
+		if _, twice := all[name]; twice || !ok {
+			return refusal
+		}
+		all[name] = value
+	}
+	*a, err = NewAttributes(all)
+	return err
+}

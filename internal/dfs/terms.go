@@ -1,0 +1,68 @@
+package dfs
+
+// SnapshotDir is the name under which every directory shows its snapshots. No listing has it.
+const SnapshotDir = ".snapshot"
+
+// MaxTokens is how many locks a Condition may name.
+const MaxTokens = 16
+
+// Condition is what must hold at the moment of a change. The zero Condition always holds.
+type Condition struct {
+	Version  uint64   `json:"version,omitempty"`             // of what is changed, moved or copied; 0 for any
+	Tokens   []uint64 `json:"tokens,omitempty" dfs:"max=16"` // locks that the caller must still hold
+	Unlocked bool     `json:"unlocked,omitempty"`            // no other lock may cover what is changed
+}
+
+// IsZero tells whether nothing is asked for.
+func (c Condition) IsZero() bool { return c.Version == 0 && len(c.Tokens) == 0 && !c.Unlocked }
+
+// Terms say how written content becomes a file. A write with Terms is late: its path is
+// resolved, and missing parents are made, by the commit. So the last writer wins, unless
+// If says otherwise.
+type Terms struct {
+	If Condition `json:"if,omitzero"`
+	// Inode is the file that gets the content, and keeps its identity and its attributes. It
+	// must be at the path, or pinned. With 0 a new file takes the place of what is there.
+	Inode      uint64     `json:"inode,omitempty"`
+	Append     bool       `json:"append,omitempty"`   // behind what the file has at the commit
+	Implicit   bool       `json:"implicit,omitempty"` // the parents that are made may be pruned
+	Attributes Attributes `json:"attributes,omitempty"`
+	Consume    Path       `json:"consume,omitzero"` // a directory that is deleted in the same step
+}
+
+// Placing says how a rename or a copy treats what stands at its target.
+type Placing struct {
+	If         Condition `json:"if,omitzero"`
+	Replace    bool      `json:"replace,omitempty"`     // as rename(2): a file for a file, a directory for an empty one
+	ReplaceAll bool      `json:"replace_all,omitempty"` // whatever is there, with all that is in it
+}
+
+// Replaces tells whether anything may be replaced.
+func (p *Placing) Replaces() bool { return p.Replace || p.ReplaceAll }
+
+// Usage is what lies in a directory and below it. A copy counts in full, although it shares
+// its chunks. What only snapshots hold does not count.
+type Usage struct {
+	Bytes       int64 `json:"bytes"`
+	Raw         int64 `json:"raw_bytes"` // bytes times replication
+	Files       int64 `json:"files"`     // and symbolic links
+	Directories int64 `json:"directories"`
+	Snapshots   int64 `json:"snapshots"`
+}
+
+// Plus returns the sum.
+func (u Usage) Plus(v Usage) Usage {
+	return Usage{u.Bytes + v.Bytes, u.Raw + v.Raw, u.Files + v.Files, u.Directories + v.Directories, u.Snapshots + v.Snapshots}
+}
+
+// Negated returns what undoes u in a sum.
+func (u Usage) Negated() Usage {
+	return Usage{-u.Bytes, -u.Raw, -u.Files, -u.Directories, -u.Snapshots}
+}
+
+// Quota bounds the Usage of a directory together with its trash. 0 is no bound.
+type Quota struct {
+	Bytes int64 `json:"bytes,omitempty"`
+	Raw   int64 `json:"raw_bytes,omitempty"`
+	Files int64 `json:"files,omitempty"`
+}

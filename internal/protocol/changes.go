@@ -1,0 +1,171 @@
+package protocol
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Adoption puts Count chunks of another file, from number From on, into a commit, before its own
+// chunk number Before. Adoptions come in the order of the file.
+type Adoption struct {
+	Before  int    `json:"before" dfs:"required"`
+	Path    string `json:"path" dfs:"required"`
+	Inode   uint64 `json:"inode,omitempty"`
+	Version uint64 `json:"version" dfs:"required"`
+	From    int    `json:"from" dfs:"required"`
+	Count   int    `json:"count" dfs:"required"`
+}
+
+// DeleteRequest is the body of POST /delete.
+type DeleteRequest struct {
+	Path      string        `json:"path" dfs:"required"`
+	Recursive bool          `json:"recursive,omitempty"`
+	Permanent bool          `json:"permanent,omitempty"` // else it goes into the trash
+	Prune     bool          `json:"prune,omitempty"`     // the implicit directories above it that are empty then
+	If        dfs.Condition `json:"if,omitzero"`
+}
+
+// CopyRequest is the body of POST /copy. While the answer has a Job, the request is sent again
+// with that.
+type CopyRequest struct {
+	RenameRequest
+	Recursive bool   `json:"recursive,omitempty"`
+	Job       uint64 `json:"job,omitempty"`
+}
+
+// CopyReply answers POST /copy.
+type CopyReply struct {
+	Job     uint64 `json:"job,omitempty"`
+	Version uint64 `json:"version,omitempty"` // of the copy, when it is done
+}
+
+// AttributesRequest is the body of POST /attributes.
+type AttributesRequest struct {
+	Path   string         `json:"path" dfs:"required"`
+	Inode  uint64         `json:"inode,omitempty"`
+	If     dfs.Condition  `json:"if,omitzero"`
+	Set    dfs.Attributes `json:"set,omitempty"`
+	Remove []string       `json:"remove,omitempty" dfs:"max=256"`
+}
+
+// SymlinkRequest is the body of POST /symlink.
+type SymlinkRequest struct {
+	Path       string         `json:"path" dfs:"required"`
+	Target     string         `json:"target" dfs:"required"`
+	Overwrite  bool           `json:"overwrite,omitempty"`
+	Attributes dfs.Attributes `json:"attributes,omitempty"`
+}
+
+// QuotaRequest is the body of POST /quota.
+type QuotaRequest struct {
+	Path string `json:"path" dfs:"required"`
+	dfs.Quota
+}
+
+// UsageReply answers GET /usage.
+type UsageReply struct {
+	dfs.Usage
+	Trash dfs.Usage `json:"trash"` // that counts for the quota besides
+	Quota dfs.Quota `json:"quota"`
+}
+
+// DirSnapshotRequest is the body of POST /snapshots and POST /snapshots/remove.
+type DirSnapshotRequest struct {
+	Path string `json:"path" dfs:"required"`
+	Name string `json:"name" dfs:"required"`
+}
+
+// Trashed is something in the trash.
+type Trashed struct {
+	ID        string    `json:"id"`
+	Path      string    `json:"path"`
+	Type      string    `json:"type"`
+	Key       string    `json:"key,omitempty"` // that has deleted it
+	Deleted   time.Time `json:"deleted"`
+	Expires   time.Time `json:"expires,omitzero"` // never while it holds snapshots
+	Bytes     int64     `json:"bytes"`
+	Files     int64     `json:"files"`
+	Snapshots int64     `json:"snapshots,omitempty"`
+}
+
+// TrashReply answers GET /trash, the oldest first. A page with a Cursor may be empty.
+type TrashReply struct {
+	Items  []Trashed `json:"items"`
+	Cursor string    `json:"cursor"`
+}
+
+// RestoreRequest is the body of POST /trash/restore.
+type RestoreRequest struct {
+	ID string `json:"id" dfs:"required"`
+	To string `json:"to" dfs:"required"`
+}
+
+// MaxEmpty is how many IDs an EmptyTrashRequest may have.
+const MaxEmpty = 256
+
+// EmptyTrashRequest is the body of POST /trash/empty.
+type EmptyTrashRequest struct {
+	IDs []string `json:"ids" dfs:"required,max=256"`
+}
+
+// LeaseRequest is the body of POST /leases: a lock or, without a Path, a session. The answer
+// is a Token.
+type LeaseRequest struct {
+	Path    string `json:"path,omitempty" dfs:"nonempty"`
+	Owner   string `json:"owner,omitempty"`
+	Deep    bool   `json:"deep,omitempty"`
+	Shared  bool   `json:"shared,omitempty"`
+	Seconds int    `json:"seconds" dfs:"required"`
+}
+
+// Token names a lease. It is the body of POST /leases/renew and POST /leases/end.
+type Token struct {
+	Token uint64 `json:"token" dfs:"required"`
+}
+
+// Lock is one that is held.
+type Lock struct {
+	Token   uint64 `json:"token"`
+	Path    string `json:"path"`
+	Key     string `json:"key,omitempty"`
+	Owner   string `json:"owner,omitempty"`
+	Deep    bool   `json:"deep,omitempty"`
+	Shared  bool   `json:"shared,omitempty"`
+	Seconds int    `json:"seconds"`
+}
+
+// LocksReply answers GET /locks with those that cover the path or lie below it.
+type LocksReply struct {
+	Locks []Lock `json:"locks"`
+}
+
+// PinRequest is the body of POST /pins. The answer is a Pinned.
+type PinRequest struct {
+	Session uint64 `json:"session" dfs:"required"`
+	Path    string `json:"path" dfs:"required"`
+}
+
+// Pinned is a file that a session has pinned, and the body of POST /pins/remove.
+type Pinned struct {
+	Session uint64 `json:"session" dfs:"required"`
+	Inode   uint64 `json:"inode" dfs:"required"`
+}
+
+// Event is one change of the namespace.
+type Event struct {
+	Index uint64 `json:"index"`
+	Type  string `json:"type"`
+	Path  string `json:"path"`
+	To    string `json:"to,omitempty"`
+	Tree  bool   `json:"tree,omitempty"` // of a mkdir: it came with content that has no events, so list it
+}
+
+// MaxEvents bounds an EventPage.
+const MaxEvents = 4096
+
+// EventPage answers GET /events/page. Index is the since of the next request.
+type EventPage struct {
+	Events []Event `json:"events"`
+	Index  uint64  `json:"index"`
+}

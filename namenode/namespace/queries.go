@@ -1,0 +1,146 @@
+package namespace
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/calls"
+)
+
+const (
+	// shortPage is about how many bytes a page has for which memory is taken beforehand.
+	shortPage = 256 << 10
+	// trashPage is how much of the trash is looked at for one page, whoever has deleted it.
+	trashPage = 2048
+)
+
+// targetOf reads the parameters path and inode.
+func targetOf(c *calls.Call) (fsm.Target, error) {
+	path, err := c.Path()
+	inode, bad := c.Index(protocol.QueryInode)
+	return fsm.Target{Path: path, Inode: inode}, cmp.Or(err, bad)
+}
+
+func limitOf(c *calls.Call) (int, error) {
+	text := c.Query.Get(protocol.QueryLimit)
+	if text == "" {
+		return protocol.DefaultListLimit, nil
+	}
+	wanted, err := strconv.ParseUint(text, 10, 31)
+	if err != nil || wanted < 1 || wanted > protocol.MaxListLimit {
+		return 0, dfs.Errorf(dfs.Invalid, "limit is a number from 1 to %d, not %.40q", protocol.MaxListLimit, text)
+	}
+	return int(wanted), nil
+}
+
+func (n *Namespace) listTree(c *calls.Call) (calls.Reply, error) {
+	path, err := c.Path()
+	limit, bad := limitOf(c)
+	delimiter := c.Query.Get(protocol.QueryDelimiter)
+	if delimiter != "" && delimiter != "/" {
+		bad = dfs.Errorf(dfs.Invalid, "the only delimiter is /, not %.20q", delimiter)
+	}
+	if err := cmp.Or(err, bad); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
+		return calls.Reply{}, err
+	}
+	var entries []fsm.Entry
+	size, more := int64(0), false
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		return v.Keys(path, c.Query.Get(protocol.QueryPrefix), c.Query.Get(protocol.QueryCursor), delimiter != "", func(e fsm.Entry) bool {
+			if more = len(entries) == limit || size >= shortPage; !more {
+				e.Path = c.Shown(e.Path)
+				entries, size = append(entries, e), size+sizeOf([]fsm.Entry{e})
+			}
+			return !more
+		})
+	})
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	answer, err := encodeListing(entries, more, shortPage)
+	return calls.OK(answer), err
+}
+
+func (n *Namespace) getUsage(c *calls.Call) (calls.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	var answer protocol.UsageReply
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		answer.Usage, answer.Trash, answer.Quota, err = v.Usage(path)
+		return err
+	})
+	return calls.OK(answer), err
+}
+
+// listTrash shows what the caller has deleted at or below a path; to an admin who asks for
+// all, also what others have.
+func (n *Namespace) listTrash(c *calls.Call) (calls.Reply, error) {
+	path, err := c.Path()
+	all, bad := c.Flag(protocol.QueryAll)
+	if err := cmp.Or(err, bad); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := c.Account.Take(c.Context(), shortPage); err != nil {
+		return calls.Reply{}, err
+	}
+	answer := protocol.TrashReply{Items: []protocol.Trashed{}}
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		seen, size := 0, 0
+		s.TrashAfter(c.Query.Get(protocol.QueryCursor), func(item *fsm.Trashed) bool {
+			if item.Path.Within(path) && v.OwnsTrashed(&item.Trashed) && (all || item.Key == v.Key()) {
+				answer.Items, size = append(answer.Items, n.trashed(c, item)), size+entryBytes+len(item.Entry.Path)
+			}
+			if seen++; seen == trashPage || size >= shortPage {
+				answer.Cursor = item.ID
+			}
+			return answer.Cursor == ""
+		})
+		return nil
+	})
+	return calls.OK(answer), err
+}
+
+func (n *Namespace) trashed(c *calls.Call, item *fsm.Trashed) protocol.Trashed {
+	shown := protocol.Trashed{
+		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
+		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots,
+	}
+	if shown.Snapshots == 0 {
+		shown.Expires = shown.Deleted.Add(n.TrashExpiry)
+	}
+	return shown
+}
+
+func (n *Namespace) listLocks(c *calls.Call) (calls.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	var found []*lease.Lease
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		for l := range s.Leases {
+			if l.Overlaps(path, true) && (v.May(dfs.RightRead, path) || v.May(dfs.RightRead, l.Path)) {
+				found = append(found, l)
+			}
+		}
+		return nil
+	})
+	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
+		return e.Object(protocol.LocksReply{Locks: []protocol.Lock{}}, "locks", len(found), func(i int) any {
+			l := found[i]
+			return protocol.Lock{
+				Token: l.Token, Path: cmp.Or(c.Shown(l.Path.String()), "/"), Key: string(l.Key), Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, Seconds: l.Seconds,
+			}
+		})
+	}}), err
+}
