@@ -39,6 +39,7 @@ func All() []Mutant {
 		ofPermissions(),
 		ofCredentials(),
 		ofBatches(),
+		ofNamespace(),
 	)
 }
 

@@ -1,0 +1,48 @@
+package mutants
+
+import "slices"
+
+// ofNamespace are bugs that count one holder of a chunk too few, let a condition, a quota or a
+// grant pass, or believe what an interrupted transfer has left.
+func ofNamespace() []Mutant {
+	const moments, refusals = "TestSnapshotsAndCopiesKeepTheirMoment", "TestRefusalsChangeNothing"
+	return slices.Concat(
+		in("fsm/tree/copy.go", "fsm", "TestCopiedFileTakesLittleMemory", "fsck finds the references",
+			cut{"copy-counts-one-too-few", "t.refs.Retain(c.Chunks())", ""},
+		),
+		in("fsm/tree/history.go", "fsm", "TestSnapshotHoldsOnlyWhatItShows", "references; want|nobody looks after",
+			cut{"snapshot-counts-one-too-few", "t.refs.Retain(n.Chunks())", ""},
+			cut{"snapshot-forgets-what-moved-out", "if there && now.born <= from {", "if there {"},
+			cut{"snapshot-keeps-what-moved-in", "max(from, now.born)", "from"},
+		),
+		in("fsm/tree/history.go", "fsm", moments, "shows",
+			cut{"sweep-drops-what-is-shown", "!t.shown(f.Parent, f.born, f.died, &t.searched)", "true"},
+		),
+		in("fsm/tree/read.go", "fsm", "TestSnapshotHoldsOnlyWhatItShows", "nobody looks after",
+			cut{"repair-forgets-snapshots", "!= nil || kept", "!= nil && kept"},
+		),
+		in("fsm/write.go", "fsm", "TestPartsAreAdoptedAndConsumed", "references; want",
+			cut{"adoption-counts-one-too-few", "s.chunks.Retain(ids)", ""},
+		),
+		in("fsm/tree/discard.go", "fsm", "TestPinnedFileStays", "pinned that are not there",
+			cut{"purge-ignores-pins", "limit; {\n\tcase t.Pinned(n.ID) != nil:", "limit; {\n\tcase false:"},
+		),
+		in("fsm/target.go", "fsm", refusals, `want "conflict"`, cut{"any-version-will-do", "c.Version != 0 &&", "false &&"}),
+		in("fsm/tree/change.go", "fsm", refusals, `want "over_quota"`, cut{"rename-ignores-quotas", "t.CheckRoom(at, n, n)", "error(nil)"}),
+		in("fsm/lease/table.go", "fsm", refusals, `want "locked"`, cut{"one-shared-lock-is-enough", "l.Shared && other.Shared", "other.Shared"}),
+		in("fsm/permit.go", "fsm", "TestGrantsOfLevel4", `; want "`,
+			cut{"copy-of-anything", "v.Demand(dfs.RightRead, c.From), ", ""},
+			cut{"adoption-of-anything", "v.find(dfs.RightRead, c.Source)", "v.state.find(c.Source)"},
+			cut{"add-appends", "overwrite || t.Append", "overwrite"},
+			cut{"trash-of-anybody", "item.Key == v.Key() && ", ""},
+			cut{"lease-of-anybody", "l.Key != v.Key()", "l == nil"},
+		),
+		in("fsm/view.go", "fsm", "TestGrantsOfLevel4", `; want "`, cut{"inode-goes-around-grants", " || !v.May(right, path)", ""}),
+		in("client/journal.go", "internal/testcluster", "TestResumeComparesTheBytes", "came back different",
+			cut{"journal-is-believed", " && chunk.CRC32C == dfs.ChecksumOf(data)", ""},
+		),
+		in("client/partial.go", "internal/testcluster", "TestResumeComparesTheBytes", "came back different",
+			cut{"partial-file-is-believed", " || dfs.Checksum(sum.Sum32()) != chunk.CRC32C", ""},
+		),
+	)
+}
