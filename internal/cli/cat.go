@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func (a *app) cat() *cobra.Command {
@@ -33,12 +34,8 @@ that part is fetched.`,
 		if !f.Changed("length") {
 			count = client.ToTheEnd
 		}
-		return a.each(ctx, args, func(arg string) error {
-			path, err := remotePath(arg)
-			if err != nil {
-				return err
-			}
-			_, err = c.ReadRange(ctx, path.String(), a.stdout, int64(offset), count)
+		return a.eachPath(ctx, c, args, func(path dfs.Path) error {
+			_, err := c.ReadRange(ctx, path.String(), a.stdout, int64(offset), count)
 			return err
 		})
 	})

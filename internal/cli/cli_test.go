@@ -50,12 +50,12 @@ func TestWrongCommandLines(t *testing.T) {
 		says string
 	}{
 		{"bogus", `unknown command "bogus"`},
-		{"lss", `unknown command "lss" for "dfs"; did you mean ls?`},
+		{"lss", `unknown command "lss" for "dfs"; did you mean ls or ln?`},
 		{"admin bogus", `unknown command "bogus"`},
 		{"ls --bogus", "unknown flag: --bogus"},
 		{"upload one", "at least 2"},
-		{"download", "between 1 and 2"},
-		{"download a b c", "between 1 and 2"},
+		{"download", "at least 1"},
+		{"download a b c", "several sources need one"},
 		{"cat", "at least 1"},
 		{"stat", "at least 1"},
 		{"mkdir", "at least 1"},

@@ -8,5 +8,5 @@
 // done, 1 for failed, 2 for a wrong command line.
 //
 // Start reading at main.go. To add a verb, write a file like stat.go and name
-// its constructor in clientVerbs.
+// its constructor in addClientVerbs.
 package cli

@@ -1,70 +1,114 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+type downloadFlags struct {
+	treeFlags
+	partial bool
+}
+
 func (a *app) download() *cobra.Command {
 	var chunks int
-	var noProgress bool
+	flags := downloadFlags{treeFlags: treeFlags{Options: transfer.Options{Existing: transfer.Overwrite, Checksum: true}}}
 	command := &cobra.Command{
-		Use:     "download SRC [DST]",
+		Use:     "download SRC... [DST]",
 		Aliases: []string{"get"},
-		Short:   "Fetch a file",
-		Long: `Fetch a file. DST is a local file or directory; without it the file goes into
+		Short:   "Fetch files",
+		Long: `Fetch files. DST is a local file or directory; without it the file goes into
 the working directory under its own name. DST "-" is standard output.
 
 Every byte is verified before it is written. DST is replaced when all of it has
 arrived, and left alone when something fails. It keeps its permissions, and its
 owner where that is possible. What is no plain file, like a named pipe, is
-written to as the bytes come.`,
+written to as the bytes come. What a download has left that was killed is verified
+and kept by the next; with --partial or -r, also after Ctrl-C.
+
+` + treeHelp,
 		Example: `  dfs download /backup/big.bin restored.bin
-  dfs get /logs/app.log .
+  dfs get '/logs/*.log' .
+  dfs get -r --preserve /photos restored
   dfs download /backup/dir.tar - | tar x`,
-		Args: cobra.RangeArgs(1, 2),
+		Args: cobra.MinimumNArgs(1),
 	}
 	f := command.Flags()
 	f.IntVar(&chunks, "parallel", 0, "chunks fetched at once (default 4)")
-	f.BoolVar(&noProgress, "no-progress", false, "show no progress bar")
+	f.BoolVar(&flags.partial, "partial", false, "keep what has arrived of a file when the download is interrupted")
+	flags.add(command)
+	command.ValidArgsFunction = a.completeMixed(func(n int, _ string) bool { return n == 0 })
 	command.RunE = func(command *cobra.Command, args []string) error {
 		atOnce, err := parallel(command, chunks)
 		if err != nil {
 			return err
 		}
-		c, err := a.client(atOnce)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		path, err := remotePath(args[0])
-		if err != nil {
-			return err
-		}
-		if len(args) == 2 && args[1] == "" {
-			return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
-		}
-		local := localTarget(path, args[1:])
-		file, err := a.fetch(command.Context(), c, path, local, !noProgress)
-		if err == nil && a.json && local != "-" {
-			err = a.printJSON(file)
-		}
-		return err
+		return a.with(func(ctx context.Context, c *client.Client, args []string) error {
+			last := max(1, len(args)-1)
+			return a.downloadAll(ctx, c, args[:last], args[last:], &flags)
+		}, atOnce)(command, args)
 	}
 	return command
 }
 
+// downloadAll has one DST in rest, or none.
+func (a *app) downloadAll(ctx context.Context, c *client.Client, args, rest []string, flags *downloadFlags) error {
+	dst := append(rest, ".")[0]
+	if dst == "" {
+		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
+	}
+	sources, err := expandAll(ctx, c, args)
+	if err != nil {
+		return err
+	}
+	if info, err := os.Stat(dst); len(sources) > 1 && (err != nil || !info.IsDir()) {
+		return arguments.Errorf("%s is not a directory, and several sources need one", dst)
+	}
+	return each(ctx, a, sources, func(source string) error {
+		path, name, err := remoteSource(source)
+		if err != nil {
+			return err
+		}
+		local := localTarget(name, rest)
+		if flags.recursive || flags.compares() {
+			return a.place(operands{source, dst, filepath.Clean(dst), filepath.Clean(local)}, flags.treeFlags, func(to string, flags *treeFlags) error { return a.fetchTree(ctx, c, path, to, flags) })
+		}
+		if info, err := os.Lstat(local); local != dst && !slices.Contains(args, source) && err == nil && info.Mode().Type() == fs.ModeSymlink {
+			return dfs.Errorf(dfs.Exists, "%s is a symbolic link, and a pattern writes through none; remove it, or name the file", local)
+		}
+		file, err := a.fetch(ctx, c, path, local, flags)
+		if err == nil && a.json && local != "-" {
+			err = a.printJSON(file)
+		}
+		return err
+	})
+}
+
+func (a *app) fetchTree(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
+	if local == "-" {
+		return arguments.Errorf("standard output takes one file as it is; name a directory or a file as DST")
+	}
+	if entry, err := c.Stat(ctx, path.String()); !flags.recursive && (err != nil || entry.IsDir()) {
+		return cmp.Or(err, needsRecursion(path.String()))
+	}
+	return a.moveTree(ctx, c, transfer.DownloadTree, path.String(), local, flags)
+}
+
 // localTarget returns where a file goes: "-", or a local file. A file that is
 // called "-" in the end does not become standard output by that.
-func localTarget(path dfs.Path, rest []string) string {
+func localTarget(name string, rest []string) string {
 	directory := "."
 	if len(rest) > 0 {
 		if number, open := client.Descriptor(rest[0]); open && number == syscall.Stdout {
@@ -75,21 +119,22 @@ func localTarget(path dfs.Path, rest []string) string {
 		}
 		directory = rest[0]
 	}
-	local := filepath.Join(directory, path.Name())
+	local := filepath.Join(directory, name)
 	if local == "-" {
 		return "./-"
 	}
 	return local
 }
 
-func (a *app) fetch(ctx context.Context, c *client.Client, path dfs.Path, local string, bars bool) (file client.Layout, err error) {
+func (a *app) fetch(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *downloadFlags) (file client.Layout, err error) {
 	if path.IsRoot() {
 		return file, dfs.Errorf(dfs.IsDirectory, "/ is a directory; name a file")
 	}
 	var bar *progress
 	defer func() { bar.end(err) }()
 	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n) }}
-	if bars && (local != "-" || !isTerminal(a.stdout)) {
+	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve
+	if !flags.noProgress && (local != "-" || !isTerminal(a.stdout)) {
 		options.Start = func(size int64) { bar = a.newProgress(ctx, path.Name(), size) }
 	}
 	if local == "-" {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -123,4 +125,43 @@ func humanAge(t, now time.Time) string {
 		return "never"
 	}
 	return max(0, now.Sub(t)).Truncate(100*time.Millisecond).String() + " ago"
+}
+
+// printLine prints an object on one line, for what comes as a stream.
+func (a *app) printLine(v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	_, err = a.stdout.Write(append(escapeJSON(text), '\n'))
+	return err
+}
+
+// show prints one line of a stream: the object with --json, else the text.
+func (a *app) show(v any, format string, args ...any) error {
+	if a.json {
+		return a.printLine(v)
+	}
+	_, err := fmt.Fprintf(a.stdout, format+"\n", args...)
+	return err
+}
+
+// quoted puts a name in quotes when it has something that must not reach a terminal.
+func quoted(name string) string {
+	if oneLine(name) == name {
+		return name
+	}
+	return `"` + oneLine(strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name)) + `"`
+}
+
+// painter returns what colours directories and links: only on a terminal, and not with NO_COLOR.
+func (a *app) painter() func(kind, text string) string {
+	colours := map[string]string{client.TypeDirectory: "1;34", client.TypeSymlink: "36"}
+	plain := !isTerminal(a.stdout) || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb"
+	return func(kind, text string) string {
+		if plain || colours[kind] == "" {
+			return text
+		}
+		return "\x1b[" + colours[kind] + "m" + text + "\x1b[0m"
+	}
 }

@@ -64,6 +64,7 @@ func (a *app) printFsck(report admin.Report) error {
 		{"draining", report.Draining},
 		{"over-replicated", report.OverReplicated},
 		{"orphaned replicas", report.Orphaned},
+		{"miscounted", report.Miscounted},
 		{"kept aside", report.KeptAside},
 		{"copies under way", report.Repairing},
 	} {
@@ -77,6 +78,9 @@ func (a *app) printFsck(report admin.Report) error {
 	}
 	if report.KeptAside > 0 {
 		fmt.Fprintln(a.stdout, "\nWhat is kept aside may belong to files that came after the state which was brought back: see `dfs admin kept`.")
+	}
+	if report.Miscounted > 0 {
+		fmt.Fprintln(a.stdout, "\nThe references of some chunks are wrong, which is a bug: delete nothing, take `dfs admin backup`, and report it.")
 	}
 	if report.Open {
 		fmt.Fprintln(a.stdout, "\n"+openWarning)

@@ -140,7 +140,7 @@ func TestLocalTarget(t *testing.T) {
 		if test.local != "" {
 			rest = []string{test.local}
 		}
-		if got := localTarget(path, rest); got != test.want {
+		if got := localTarget(path.Name(), rest); got != test.want {
 			t.Errorf("download %s %s: to %q, want %q", test.remote, test.local, got, test.want)
 		}
 	}

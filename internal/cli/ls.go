@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -19,7 +20,7 @@ import (
 const longPage = 1000
 
 func (a *app) ls() *cobra.Command {
-	var long bool
+	var long, recursive bool
 	command := &cobra.Command{
 		Use:   "ls [PATH...]",
 		Short: "List directories",
@@ -31,41 +32,38 @@ With -l: type, replication, size, time of the last change, name.`,
   dfs ls --json /backup`,
 	}
 	command.Flags().BoolVarP(&long, "long", "l", false, "show more than names")
+	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list all that lies below, too")
+	command.Flags().BoolVarP(&recursive, "recurse", "r", false, "the same as -R")
 	command.RunE = a.with(func(ctx context.Context, c *client.Client, args []string) error {
-		if len(args) == 0 {
-			args = []string{"/"}
-		}
-		first := true
-		return a.each(ctx, args, func(arg string) error {
-			path, err := remotePath(arg)
-			if err != nil {
-				return err
+		several, gap := len(args) > 1 || strings.ContainsAny(strings.Join(args, ""), wildcards), ""
+		return a.eachPath(ctx, c, orRoot(args), func(path dfs.Path) error {
+			heading := ""
+			if several && !a.json {
+				heading, gap = gap+quoted(path.String())+":\n", "\n"
 			}
-			if len(args) > 1 && !a.json {
-				heading := oneLine(path.String()) + ":\n"
-				if !first {
-					heading = "\n" + heading
-				}
-				first = false
-				if _, err := io.WriteString(a.stdout, heading); err != nil {
-					return err
-				}
-			}
-			return a.list(ctx, c, path, long)
+			return a.list(ctx, c, path, heading, long, recursive)
 		})
 	})
 	return command
 }
 
-func (a *app) list(ctx context.Context, c *client.Client, path dfs.Path, long bool) error {
+func (a *app) list(ctx context.Context, c *client.Client, path dfs.Path, heading string, long, recursive bool) error {
 	entry, err := c.Stat(ctx, path.String())
+	if missing(err) || errors.Is(err, client.ErrInvalid) { // a link that leads nowhere
+		entry, err = c.Lstat(ctx, path.String())
+	}
 	if err != nil {
 		return err
 	}
 	entries := c.List(ctx, path.String())
+	if recursive {
+		entries = c.Walk(ctx, path.String(), client.WalkOptions{})
+	}
 	if entry.Type != client.TypeDirectory {
 		entry.Name = path.String()
 		entries = func(yield func(client.Entry, error) bool) { yield(entry, nil) }
+	} else if _, err := io.WriteString(a.stdout, heading); err != nil {
+		return err
 	}
 	switch {
 	case a.json:
@@ -73,11 +71,12 @@ func (a *app) list(ctx context.Context, c *client.Client, path dfs.Path, long bo
 	case long:
 		return a.listLong(entries)
 	}
+	paint := a.painter()
 	for entry, err := range entries {
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintln(a.stdout, shownName(entry)); err != nil {
+		if _, err := fmt.Fprintln(a.stdout, paint(entry.Type, shownName(entry))); err != nil {
 			return err
 		}
 	}
@@ -122,7 +121,7 @@ func (a *app) listLong(entries func(func(client.Entry, error) bool)) error {
 		if entry.Type == client.TypeFile {
 			replication, size = fmt.Sprint(entry.Replication), humanSize(entry.Size)
 		}
-		t.row(entry.Type, replication, size, humanTime(entry.MTime), shownName(entry))
+		t.row(entry.Type, replication, size, humanTime(entry.MTime), shownName(entry)+arrow(entry))
 		if rows++; rows%longPage == 0 {
 			if err := t.Flush(); err != nil {
 				return err
@@ -142,7 +141,15 @@ func closing(w interface{ Flush() error }, err error) error {
 
 func shownName(entry client.Entry) string {
 	if entry.Type == client.TypeDirectory {
-		return oneLine(entry.Name) + "/"
+		return quoted(strings.TrimSuffix(entry.Name, "/")) + "/"
 	}
-	return oneLine(entry.Name)
+	return quoted(entry.Name)
+}
+
+// arrow says where a link leads.
+func arrow(entry client.Entry) string {
+	if entry.Type != client.TypeSymlink {
+		return ""
+	}
+	return " -> " + quoted(entry.Target())
 }

@@ -64,7 +64,7 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 
 The files are cut into chunks, which lie on DataNodes; NameNodes know which
 chunks a file consists of, and agree on it among themselves.`)
-	root.AddCommand(a.clientVerbs()...)
+	a.addClientVerbs(root)
 	root.AddCommand(a.console.Commands(&a.verbose)...)
 	return a.run(ctx, root, args)
 }
@@ -73,7 +73,7 @@ chunks a file consists of, and agree on it among themselves.`)
 func ClientMain(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := newApp("client", stdin, stdout, stderr)
 	root := a.root("The client of DFS-Go", "client moves files to and from a DFS-Go cluster, and looks after it.")
-	root.AddCommand(a.clientVerbs()...)
+	a.addClientVerbs(root)
 	return a.run(ctx, root, args)
 }
 
@@ -104,6 +104,7 @@ type app struct {
 	cluster    string      // name in the config file
 	secretFile string
 	json       bool
+	quiet      bool
 	verbose    bool
 	timeout    time.Duration
 	started    bool // the command line was right and a verb has begun
@@ -115,22 +116,36 @@ func newApp(name string, stdin io.Reader, stdout, stderr io.Writer) *app {
 	return a
 }
 
-func (a *app) clientVerbs() []*cobra.Command {
-	return endingAtHangup(
-		a.upload(), a.download(), a.cat(), a.ls(), a.stat(), a.mkdir(), a.rm(), a.mv(),
-		a.nodes(), a.fsck(), a.setrep(), a.bench(), a.admin(), a.secret(), a.login(), a.logout(), a.whoami(), a.version(),
-	)
+func (a *app) addClientVerbs(root *cobra.Command) {
+	add := func(title string, verbs ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, verb := range endingAtHangup(verbs...) {
+			verb.GroupID = title
+			root.AddCommand(verb)
+		}
+	}
+	add("Move data", a.completeRemote(a.upload(), a.download(), a.sync(), a.append(), a.cat(), a.head(), a.tail())...)
+	add("Look", a.completeRemote(a.ls(), a.tree(), a.find(), a.stat(), a.du(), a.df(), a.checksum(), a.watch())...)
+	add("Change", a.completeRemote(a.mkdir(), a.touch(), a.truncate(), a.cp(), a.mv(), a.ln(), a.rm(), a.attr(), a.setfattr(), a.getfattr(), a.setrep())...)
+	add("Protect", a.completeRemote(a.trash(), a.snapshot(), a.quota(), a.lock())...)
+	add("Cluster", a.nodes(), a.fsck(), a.bench(), a.admin(), a.secret(), a.login(), a.logout(), a.whoami())
+	root.AddCommand(a.version(), manCommand(root))
 }
 
 func (a *app) root(short, long string) *cobra.Command {
 	root := &cobra.Command{
-		Use:               a.name,
-		Short:             short,
-		Long:              long,
-		SilenceErrors:     true,
-		SilenceUsage:      true,
-		PersistentPreRun:  func(*cobra.Command, []string) { a.started = true },
-		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
+		Use:              a.name,
+		Short:            short,
+		Long:             long,
+		SilenceErrors:    true,
+		SilenceUsage:     true,
+		PersistentPreRun: func(*cobra.Command, []string) { a.started = true },
+		Example: `  dfs put -r photos /photos             store a directory
+  dfs sync --delete photos dfs:/photos  later, only what has changed
+  dfs snapshot create /photos monday    keep it as it is now
+  dfs rm '/photos/*.tmp'                into the trash; quote patterns
+  dfs trash restore /photos/a.tmp       and back
+  dfs help put                          every command has examples`,
 	}
 	root.Version = readVersion().String() // makes --version
 	root.SetVersionTemplate("{{.Version}}\n")
@@ -142,6 +157,7 @@ func (a *app) root(short, long string) *cobra.Command {
 	flags.StringVar(&a.secretFile, "secret-file", "", "act as the operator, with the secret in `FILE`; $"+arguments.SecretFileVariable)
 	flags.BoolVar(&a.json, "json", false, "print JSON")
 	flags.DurationVar(&a.timeout, "timeout", defaultTimeout, "of one metadata call with its retries, above zero; never cuts off a transfer")
+	flags.BoolVarP(&a.quiet, "quiet", "q", false, "show no progress and no notices; errors are still told")
 	flags.BoolVarP(&a.verbose, "verbose", "v", false, "say more: error codes, and what is tried again and why")
 	return root
 }
@@ -165,7 +181,7 @@ func (a *app) run(ctx context.Context, root *cobra.Command, args []string) int {
 	defer a.console.CloseLogs()
 	printed := &output{w: a.stdout}
 	a.stdout = printed
-	root.SetArgs(args)
+	root.SetArgs(findSpelling(root, args))
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
@@ -179,6 +195,7 @@ func (a *app) run(ctx context.Context, root *cobra.Command, args []string) int {
 // exitCode prints the error, if any, as the one line that a run ends with.
 func (a *app) exitCode(err error) int {
 	var usage *arguments.Error
+	var child childExit
 	switch {
 	case err == nil:
 		return exitDone
@@ -188,6 +205,8 @@ func (a *app) exitCode(err error) int {
 	case errors.As(err, new(*noAnswerError)):
 		a.complain(err)
 		return exitNoAnswer
+	case errors.As(err, &child):
+		return int(child)
 	case errors.Is(err, errReported):
 		return exitFailed
 	case errors.Is(err, errMisused):
@@ -214,7 +233,9 @@ func plainTime(text string) string {
 
 // notice tells, on one line, something that is no failure.
 func (a *app) notice(message string) {
-	a.printError(sentence(message))
+	if !a.quiet {
+		a.printError(sentence(message))
+	}
 }
 
 func (a *app) printError(line string) {
@@ -296,20 +317,22 @@ func (a *app) operate(f func(ctx context.Context, c *admin.Client, args []string
 }
 
 // each runs f for every argument, reports what fails, and goes on.
-func (a *app) each(ctx context.Context, args []string, f func(arg string) error) error {
+func each[T any](ctx context.Context, a *app, args []T, f func(T) error) error {
 	if len(args) == 1 {
 		return f(args[0])
 	}
 	failed, misused := false, false
 	for _, arg := range args {
 		if ctx.Err() != nil {
-			return dfs.Errorf(dfs.Unavailable, "interrupted before %s", arg)
+			return dfs.Errorf(dfs.Unavailable, "interrupted before %v", arg)
 		}
 		if err := f(arg); err != nil {
 			if printed, ok := a.stdout.(*output); ok && printed.err != nil {
 				return err // nothing more can be printed
 			}
-			a.complain(err)
+			if !errors.Is(err, errReported) && !errors.Is(err, errMisused) {
+				a.complain(err)
+			}
 			var usage *arguments.Error
 			misused = misused || errors.As(err, &usage)
 			failed = true

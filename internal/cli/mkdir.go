@@ -25,7 +25,7 @@ func (a *app) mkdir() *cobra.Command {
 		if parents {
 			mkdir = c.MkdirAll
 		}
-		return a.each(ctx, args, func(arg string) error {
+		return each(ctx, a, args, func(arg string) error {
 			path, err := remotePath(arg)
 			if err != nil {
 				return err

@@ -2,47 +2,48 @@ package cli
 
 import (
 	"context"
-	"path"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func (a *app) mv() *cobra.Command {
-	return &cobra.Command{
+	var how client.Placing
+	var dry bool
+	command := &cobra.Command{
 		Use:   "mv SRC... DST",
 		Short: "Rename or move files and directories",
-		Long: `Rename or move files and directories. DST is the new path, which must not
-exist, or a directory to move into: one that exists, or a path that ends in "/".`,
+		Long: `Rename or move files and directories. DST is the new path, or a directory to move
+into: one that exists, or a path that ends in "/". With -f, a file replaces a file
+and a directory an empty one, in one step and for good.`,
 		Example: `  dfs mv /a.txt /b.txt
-  dfs mv /a.txt /b.txt /archive/`,
+  dfs mv -f /site/index.new /site/index.html
+  dfs mv '/inbox/*.pdf' /archive/`,
 		Args: cobra.MinimumNArgs(2),
-		RunE: a.with(func(ctx context.Context, c *client.Client, args []string) error {
-			sources := args[:len(args)-1]
-			if err := apart(sources, path.Base); err != nil {
-				return err
-			}
-			place, err := destination(ctx, c, args[len(args)-1], len(sources) > 1)
-			if err != nil {
-				return err
-			}
-			return a.each(ctx, sources, func(source string) error {
-				from, err := remotePath(source)
-				if err != nil {
-					return err
-				}
-				to := place.path
-				if place.directory {
-					if to, err = place.path.Join(from.Name()); err != nil {
-						return err
-					}
-				}
-				if err := c.Rename(ctx, from.String(), to.String()); err != nil {
-					return err
-				}
-				return a.printPath(to)
-			})
-		}),
 	}
+	command.Flags().BoolVarP(&how.Replace, "force", "f", false, "replace what exists")
+	command.Flags().BoolVar(&how.Replace, "overwrite", false, "the same as --force")
+	dryRunFlag(command, &dry)
+	command.RunE = a.with(func(ctx context.Context, c *client.Client, args []string) error {
+		return a.eachPair(ctx, c, args, func(from, to dfs.Path, _ operands) error {
+			if dry {
+				return a.pretend(ctx, c, step{Action: "move", Path: from.String(), To: to.String()})
+			}
+			if err := hintForce(to, c.RenameWith(ctx, from.String(), to.String(), how)); err != nil {
+				return err
+			}
+			return a.printPath(to)
+		})
+	})
+	return command
+}
+
+// pretend prints a step of a dry run, if there is something to take it with.
+func (a *app) pretend(ctx context.Context, c *client.Client, s step) error {
+	if _, err := c.Lstat(ctx, s.Path); err != nil {
+		return err
+	}
+	return a.showStep(s)
 }

@@ -18,7 +18,7 @@ type progress struct {
 // newProgress shows a bar on stderr if that is a terminal. The size is below
 // zero when it is not known.
 func (a *app) newProgress(ctx context.Context, name string, size int64) *progress {
-	if !isTerminal(a.stderr) {
+	if a.quiet || !isTerminal(a.stderr) {
 		return nil
 	}
 	container := mpb.NewWithContext(ctx, mpb.WithOutput(a.stderr), mpb.WithWidth(40))
@@ -26,7 +26,7 @@ func (a *app) newProgress(ctx context.Context, name string, size int64) *progres
 	// turned out shorter would never end it.
 	bar := container.AddBar(0,
 		mpb.PrependDecorators(decor.Name(oneLine(name), decor.WCSyncSpaceR), decor.CountersKibiByte("% .1f / % .1f", decor.WCSyncSpace)),
-		mpb.AppendDecorators(decor.Percentage(decor.WCSyncSpace), decor.AverageSpeed(decor.SizeB1024(0), "% .1f", decor.WCSyncSpace)),
+		mpb.AppendDecorators(decor.Percentage(decor.WCSyncSpace), decor.AverageSpeed(decor.SizeB1024(0), "% .1f", decor.WCSyncSpace), decor.AverageETA(decor.ET_STYLE_GO, decor.WCSyncSpace)),
 	)
 	bar.SetTotal(max(size, 0), false)
 	return &progress{container: container, bar: bar}

@@ -10,41 +10,56 @@ import (
 )
 
 func (a *app) rm() *cobra.Command {
-	var recursive, force bool
+	var options client.DeleteOptions
+	var force, dry bool
 	command := &cobra.Command{
 		Use:   "rm PATH...",
-		Short: "Delete files and directories",
-		Long:  "Delete files and empty directories; with -r, directories with all that is in them.",
+		Short: "Move files and directories into the trash",
+		Long: `Move files and empty directories into the trash; with -r, directories with all that
+is in them. 'dfs trash restore' brings them back for 24 hours, and until then they
+take room and count for quotas. --permanent deletes at once and for good.`,
 		Example: `  dfs rm /logs/app.log
-  dfs rm -r /logs`,
+  dfs rm -r /logs
+  dfs rm --permanent '/tmp/*.iso'`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	command.Flags().BoolVarP(&recursive, "recursive", "r", false, "delete directories with all that is in them")
+	command.Flags().BoolVarP(&options.Recursive, "recursive", "r", false, "directories with all that is in them")
+	command.Flags().BoolVar(&options.Permanent, "permanent", false, "delete for good, not into the trash")
 	command.Flags().BoolVarP(&force, "force", "f", false, "what does not exist is fine")
+	dryRunFlag(command, &dry)
 	command.RunE = a.with(func(ctx context.Context, c *client.Client, args []string) error {
-		remove := c.Remove
-		if recursive {
-			remove = c.RemoveAll
-		}
-		return a.each(ctx, args, func(arg string) error {
-			path, err := remotePath(arg)
-			if err != nil {
-				return err
-			}
-			if path.IsRoot() {
-				return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
-			}
-			err = remove(ctx, path.String())
-			switch code := dfs.CodeOf(err); {
-			case code == dfs.NotFound && force:
+		forgive := func(err error) error {
+			if force && dfs.CodeOf(err) == dfs.NotFound {
 				return nil
-			case code == dfs.NotEmpty && !recursive:
-				return &dfs.Error{Code: code, Message: path.String() + " is not empty; -r deletes it with all that is in it", Cause: err}
-			case err != nil:
-				return err
 			}
-			return a.printPath(path)
+			return err
+		}
+		return each(ctx, a, args, func(arg string) error {
+			paths, err := expand(ctx, c, arg)
+			if err != nil {
+				return forgive(err)
+			}
+			return each(ctx, a, paths, func(path dfs.Path) error { return forgive(a.remove(ctx, c, path, options, dry)) })
 		})
 	})
 	return command
+}
+
+func (a *app) remove(ctx context.Context, c *client.Client, path dfs.Path, options client.DeleteOptions, dry bool) error {
+	switch {
+	case path.IsRoot():
+		return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
+	case dry:
+		return a.pretend(ctx, c, step{Action: "delete", Path: path.String()})
+	}
+	err := c.Delete(ctx, path.String(), options)
+	switch code := dfs.CodeOf(err); {
+	case code == dfs.NotEmpty && !options.Recursive:
+		return &dfs.Error{Code: code, Message: path.String() + " is not empty; -r deletes it with all that is in it", Cause: err}
+	case code == dfs.Conflict && !options.Permanent:
+		return dfs.Errorf(code, "this cluster has no trash yet, so only --permanent deletes: %w", err)
+	case err != nil:
+		return err
+	}
+	return a.printPath(path)
 }

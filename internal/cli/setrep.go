@@ -38,13 +38,7 @@ dfs fsck.`,
 			set = a.setReplicationBelow
 		}
 		return a.with(func(ctx context.Context, c *client.Client, paths []string) error {
-			return a.each(ctx, paths, func(arg string) error {
-				path, err := remotePath(arg)
-				if err != nil {
-					return err
-				}
-				return set(ctx, c, path, replication)
-			})
+			return a.eachPath(ctx, c, paths, func(path dfs.Path) error { return set(ctx, c, path, replication) })
 		})(command, args[1:])
 	}
 	return command
@@ -86,8 +80,10 @@ func (a *app) setReplicationBelow(ctx context.Context, c *client.Client, path df
 			if err != nil {
 				return err
 			}
-			if entry.Type == client.TypeDirectory {
+			if entry.IsDir() {
 				open = append(open, child)
+			}
+			if entry.Type != client.TypeFile { // a link may lead out of the directory
 				continue
 			}
 			if err := a.setReplication(ctx, c, child, replication); err != nil && dfs.CodeOf(err) != dfs.NotFound {

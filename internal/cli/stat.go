@@ -23,11 +23,7 @@ func (a *app) stat() *cobra.Command {
 	}
 	command.Flags().BoolVar(&chunks, "chunks", false, "show the chunks and where they lie")
 	command.RunE = a.with(func(ctx context.Context, c *client.Client, args []string) error {
-		return a.each(ctx, args, func(arg string) error {
-			path, err := remotePath(arg)
-			if err != nil {
-				return err
-			}
+		return a.eachPath(ctx, c, args, func(path dfs.Path) error {
 			return a.statOne(ctx, c, path, chunks)
 		})
 	})
@@ -35,7 +31,7 @@ func (a *app) stat() *cobra.Command {
 }
 
 func (a *app) statOne(ctx context.Context, c *client.Client, path dfs.Path, chunks bool) error {
-	entry, err := c.Stat(ctx, path.String())
+	entry, err := c.Lstat(ctx, path.String())
 	if err != nil {
 		return err
 	}
@@ -61,6 +57,12 @@ func (a *app) statOne(ctx context.Context, c *client.Client, path dfs.Path, chun
 		t.row("size", fmt.Sprintf("%s (%d bytes)", humanSize(entry.Size), entry.Size))
 		t.row("replication", entry.Replication)
 		t.row("chunks", fmt.Sprintf("%d of %s", entry.Chunks, humanSize(entry.ChunkSize)))
+	}
+	if entry.Version != 0 {
+		t.row("version", entry.Version)
+	}
+	for name, value := range entry.Attributes.All() {
+		t.row(name, value)
 	}
 	if err := t.Flush(); err != nil || !chunks || !isFile {
 		return err

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -12,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -19,9 +22,8 @@ import (
 type uploadFlags struct {
 	replication int
 	chunkSize   arguments.Size
-	force       bool
 	parallel    int
-	noProgress  bool
+	treeFlags
 }
 
 func (a *app) upload() *cobra.Command {
@@ -37,32 +39,38 @@ or any path that ends in "/". Missing parent directories are made. The file
 appears when all of it is safe; what it replaces stays readable until then.
 
 A file that changes while it is read is refused, and nothing is stored of it:
-dfs upload - DST <SRC takes what there is.`,
+dfs upload - DST <SRC takes what there is. An upload of a file that was
+interrupted goes on from what is safe, when it is run again within an hour.
+
+` + treeHelp,
 		Example: `  dfs upload big.bin /backup/big.bin
   dfs put --replication 2 *.log /logs/
+  dfs put -r --preserve --exclude '*.tmp' photos /photos
   tar c dir | dfs upload - /backup/dir.tar`,
 		Args: cobra.MinimumNArgs(2),
 	}
+	command.ValidArgsFunction = a.completeMixed(notFirst)
+	return a.uploading(command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
+		return a.uploadAll(ctx, c, args[:len(args)-1], args[len(args)-1], flags)
+	})
+}
+
+// uploading gives a verb the flags of an upload, and a client that goes by them.
+func (a *app) uploading(command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
+	flags.add(command)
 	f := command.Flags()
 	f.IntVar(&flags.replication, "replication", 0, fmt.Sprintf("replicas of each chunk, 1 to %d (default: the cluster's)", dfs.MaxReplication))
 	f.Var(&flags.chunkSize, "chunk-size", "like 4MiB, 512k (default: the cluster's)")
-	f.BoolVarP(&flags.force, "force", "f", false, "replace a file that exists")
 	f.IntVar(&flags.parallel, "parallel", 0, "chunks in flight at once (default 4)")
-	f.BoolVar(&flags.noProgress, "no-progress", false, "show no progress bar")
 	command.RunE = func(command *cobra.Command, args []string) error {
-		if err := flags.check(command); err != nil {
-			return err
-		}
 		atOnce, err := parallel(command, flags.parallel)
-		if err != nil {
+		if err := cmp.Or(flags.check(command), err); err != nil {
 			return err
 		}
-		c, err := a.client(atOnce)
-		if err != nil {
-			return err
+		if flags.Upload.ChunkSize = int64(flags.chunkSize); flags.replication != 0 {
+			flags.Upload.Replication = &flags.replication
 		}
-		defer c.Close()
-		return a.uploadAll(command.Context(), c, args[:len(args)-1], args[len(args)-1], flags)
+		return a.with(run, atOnce)(command, args)
 	}
 	return command
 }
@@ -98,10 +106,20 @@ func (a *app) uploadAll(ctx context.Context, c *client.Client, sources []string,
 	if err != nil {
 		return err
 	}
-	return a.each(ctx, sources, func(source string) error {
+	return each(ctx, a, sources, func(source string) error {
 		path, err := place.of(source)
 		if err != nil {
 			return err
+		}
+		switch info, err := os.Stat(source); {
+		case source == "-" && (flags.compares() || flags.Preserve):
+			return arguments.Errorf("standard input has no name, time or permissions to go by; of the flags for files only --overwrite fits it")
+		case source != "-" && err == nil && info.IsDir() && !flags.recursive:
+			return needsRecursion(source)
+		case source != "-" && (flags.recursive || flags.Preserve || flags.compares()):
+			return a.place(operands{source, target, place.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
+				return a.moveTree(ctx, c, transfer.UploadTree, source, to, flags)
+			})
 		}
 		result, err := a.uploadOne(ctx, c, source, path, flags)
 		if err != nil {
@@ -138,7 +156,9 @@ func apart(sources []string, nameOf func(string) string) error {
 		if other, there := seen[name]; there {
 			return arguments.Errorf("%s and %s have the same name, %s: they cannot both go into one directory", other, source, name)
 		}
-		seen[name] = source
+		if name != "." { // what is in several directories may be merged
+			seen[name] = source
+		}
 	}
 	return nil
 }
@@ -174,7 +194,10 @@ func (p remotePlace) of(source string) (dfs.Path, error) {
 	if source == "-" {
 		return dfs.Path{}, dfs.Errorf(dfs.Invalid, "standard input has no name: give the whole path to store it under, not a directory")
 	}
-	return p.path.Join(filepath.Base(source))
+	if name := filepath.Base(source); name != "." && name != ".." && name != "/" {
+		return p.path.Join(name)
+	}
+	return p.path, nil
 }
 
 func (a *app) uploadOne(ctx context.Context, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
@@ -188,17 +211,11 @@ func (a *app) uploadOne(ctx context.Context, c *client.Client, source string, pa
 		bar = a.newProgress(ctx, path.Name(), from.Size())
 		defer func() { bar.end(err) }()
 	}
-	options := client.UploadOptions{
-		Size: from.Size(), ChunkSize: int64(flags.chunkSize), Overwrite: flags.force, Progress: bar.add, Check: from.Check,
-	}
-	if flags.replication != 0 {
-		options.Replication = &flags.replication
-	}
+	options := flags.Upload
+	options.Size, options.Overwrite, options.Progress, options.Check = from.Size(), flags.overwrite, bar.add, from.Check
+	options.Journal = transfer.Journal(source, path.String(), options)
 	result, err = c.Upload(ctx, path.String(), from, options)
-	if dfs.CodeOf(err) == dfs.Exists {
-		err = &dfs.Error{Code: dfs.Exists, Message: path.String() + " exists; --force replaces a file", Cause: err}
-	}
-	return result, err
+	return result, hintForce(path, err)
 }
 
 // source is what a file is made of.

@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// sizeFlag adds -h, and returns what writes a size by it.
+func sizeFlag(command *cobra.Command) func(int64) string {
+	command.Flags().Bool("help", false, "help for "+command.Name()) // without its -h
+	human := command.Flags().BoolP("human-readable", "h", false, "sizes like 4.0 MiB")
+	return func(bytes int64) string {
+		if *human {
+			return humanSize(bytes)
+		}
+		return strconv.FormatInt(bytes, 10)
+	}
+}
+
+func (a *app) du() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "du [PATH...]",
+		Aliases: []string{"count"},
+		Short:   "Tell how much lies in directories",
+		Long: `Print bytes, bytes with all replicas, files and the path: of each thing in a directory,
+and last of all of it. That takes no longer for a large one. Copies count in full; the
+trash, and what only snapshots hold, do not count.`,
+		Example: `  dfs du -h /home
+  dfs du -s --json /home/alice`,
+	}
+	size := sizeFlag(command)
+	summary := command.Flags().BoolP("summarize", "s", false, "only the total")
+	command.RunE = a.with(func(ctx context.Context, c *client.Client, args []string) error {
+		line := func(u client.Usage) error {
+			return a.show(u, "%s\t%s\t%d\t%s", size(u.Bytes), size(u.Raw), u.Files, quoted(u.Path))
+		}
+		return a.eachPath(ctx, c, orRoot(args), func(path dfs.Path) error {
+			top, err := c.Stat(ctx, path.String())
+			if err != nil {
+				return err
+			}
+			return usages(ctx, c, top, !*summary, line)
+		})
+	})
+	return command
+}
+
+// usages tells that of an entry, and with parts first that of each thing in it.
+func usages(ctx context.Context, c *client.Client, e client.Entry, parts bool, tell func(client.Usage) error) error {
+	if !e.IsDir() {
+		return tell(client.Usage{Path: e.Path, Amount: client.Amount{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1}})
+	}
+	if parts {
+		for part, err := range c.List(ctx, e.Path) {
+			if err != nil {
+				return err
+			}
+			if err := unlessMissing(usages(ctx, c, part, false, tell)); err != nil {
+				return err
+			}
+		}
+	}
+	usage, err := c.Usage(ctx, e.Path)
+	if err != nil {
+		return err
+	}
+	return tell(usage)
+}
+
+// room is what df tells, in bytes.
+type room struct {
+	Capacity int64 `json:"capacity"`
+	Used     int64 `json:"used"`
+	Free     int64 `json:"free"`
+	Usable   int64 `json:"usable_free"`
+}
+
+func roomOf(nodes []admin.Node) (r room) {
+	var free []int64
+	for _, n := range nodes {
+		if n.State != "down" {
+			r.Capacity, r.Used = r.Capacity+n.Capacity, r.Used+n.Used
+		}
+		if n.State == "up" && n.Writable {
+			r.Free, free = r.Free+n.Free, append(free, n.Free)
+		}
+	}
+	// A DataNode holds one replica of a chunk at most, so the others must hold the rest.
+	slices.Sort(free)
+	r.Usable = r.Free
+	for replicas, rest := min(dfs.DefaultReplication, len(free)), r.Free; replicas > 0; replicas-- {
+		r.Usable = min(r.Usable, rest/int64(replicas))
+		rest, free = rest-free[len(free)-1], free[:len(free)-1]
+	}
+	return r
+}
+
+func (a *app) df() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "df",
+		Short: "Tell how much room the cluster has",
+		Long: `Tell how much room the DataNodes have together. USABLE is how many bytes of files still
+fit, with three replicas. It needs the grant metrics; 'dfs quota show' needs none.`,
+		Example: `  dfs df -h`,
+		Args:    cobra.NoArgs,
+	}
+	size := sizeFlag(command)
+	command.RunE = a.with(func(ctx context.Context, c *client.Client, _ []string) error {
+		nodes, err := admin.New(c).Nodes(ctx)
+		if err != nil {
+			return err
+		}
+		r := roomOf(nodes)
+		if a.json {
+			return a.printJSON(r)
+		}
+		t := newTable(a.stdout)
+		t.row("SIZE", "USED", "FREE", "USABLE")
+		t.row(size(r.Capacity), size(r.Used), size(r.Free), size(r.Usable))
+		return t.Flush()
+	})
+	return command
+}
