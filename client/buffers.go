@@ -31,6 +31,7 @@ type buffers struct {
 	size  int        // bytes
 	taken atomic.Int32
 	freed chan struct{} // has something when one was given back
+	spare chan *[]byte  // see hoard; nil without
 }
 
 func (p *bufferPool) limit(count int, size int64) *buffers {
@@ -39,6 +40,21 @@ func (p *bufferPool) limit(count int, size int64) *buffers {
 
 func (p *bufferPool) limitBy(most func() int, size int64) *buffers {
 	return &buffers{pool: p, most: most, size: int(size), freed: make(chan struct{}, 1)}
+}
+
+// hoard keeps up to count buffers within a long transfer, until release. The pool would hide one
+// for each processor, and as many more would be made.
+func (b *buffers) hoard(count int) *buffers {
+	b.spare = make(chan *[]byte, count)
+	return b
+}
+
+// release is called when nobody takes buffers any more.
+func (b *buffers) release() {
+	for len(b.spare) > 0 {
+		buffer := <-b.spare
+		b.pool.of(cap(*buffer)).Put(buffer)
+	}
 }
 
 // get waits for a buffer. It fails only when ctx ends.
@@ -53,6 +69,9 @@ func (b *buffers) get(ctx context.Context) (*[]byte, error) {
 		}
 	}
 	b.taken.Add(1)
+	if len(b.spare) > 0 {
+		return <-b.spare, nil
+	}
 	if buffer, ok := b.pool.of(b.size).Get().(*[]byte); ok && cap(*buffer) >= b.size {
 		*buffer = (*buffer)[:b.size]
 		return buffer, nil
@@ -63,7 +82,11 @@ func (b *buffers) get(ctx context.Context) (*[]byte, error) {
 
 // put gives a buffer back. Nothing may use it any more.
 func (b *buffers) put(buffer *[]byte) {
-	b.pool.of(cap(*buffer)).Put(buffer)
+	select {
+	case b.spare <- buffer:
+	default:
+		b.pool.of(cap(*buffer)).Put(buffer)
+	}
 	b.taken.Add(-1)
 	select {
 	case b.freed <- struct{}{}:

@@ -40,7 +40,7 @@ func (v *version) stream(ctx context.Context, from, to int64) *stream {
 		return &stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.c.buffers.limit(1, largest)}
 	}
 	v.c.downloads.Add(1)
-	s := &stream{v: v, buffers: v.c.buffers.limitBy(v.c.ahead, largest), queue: make(chan *fetched, v.c.parallelism)}
+	s := &stream{v: v, buffers: v.c.buffers.limitBy(v.c.ahead, largest).hoard(v.c.ahead()), queue: make(chan *fetched, v.c.parallelism)}
 	ctx, s.end = context.WithCancel(ctx)
 	s.group, s.ctx = errgroup.WithContext(ctx)
 	s.group.Go(func() error {
@@ -150,5 +150,6 @@ func (s *stream) close() {
 		default: // it failed, and a goroutine may still be using the buffer
 		}
 	}
+	s.buffers.release()
 	s.v.c.downloads.Add(-1)
 }

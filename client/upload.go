@@ -364,7 +364,8 @@ func (u *upload) whileAlive(ctx context.Context, work func(context.Context) erro
 
 func (u *upload) cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChunk, error) {
 	var sent []*protocol.CommittedChunk
-	buffers := u.c.buffers.limit(u.c.parallelism+1, u.buffer) // one is being filled
+	buffers := u.c.buffers.limit(u.c.parallelism+1, u.buffer).hoard(u.c.parallelism + 1) // one is being filled
+	defer buffers.release()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(u.c.parallelism)
 	var err error

@@ -46,10 +46,10 @@ func (f former) bytes() int64 { return recordBytes + int64(len(f.Name)) + f.rare
 // history is the snapshots, and what only they still show.
 type history struct {
 	epoch     Epoch
-	snapshots *btree.BTreeG[*Snapshot] // by directory and epoch
-	past      *btree.BTreeG[former]    // by parent, name and death
-	pastDirs  *btree.BTreeG[former]    // the directories of those, by ID and death
-	searched  int                      // directories that shown has looked at during this Purge
+	snapshots *btree.BTreeG[Snapshot] // by directory and epoch
+	past      *btree.BTreeG[former]   // by parent, name and death
+	pastDirs  *btree.BTreeG[former]   // the directories of those, by ID and death
+	searched  int                     // directories that shown has looked at during this Purge
 	lastDeath Epoch
 	sweeps    uint8    // passes over the past that are due, the one under way included
 	swept     struct { // where that pass goes on
@@ -62,7 +62,7 @@ type history struct {
 func newHistory() history {
 	plain := btree.Options{NoLocks: true}
 	return history{
-		snapshots: btree.NewBTreeGOptions(func(a, b *Snapshot) bool {
+		snapshots: btree.NewBTreeGOptions(func(a, b Snapshot) bool {
 			return cmp.Or(cmp.Compare(a.dir, b.dir), cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.id, b.id)) < 0
 		}, plain),
 		past: btree.NewBTreeGOptions(func(a, b former) bool {
@@ -82,9 +82,9 @@ func (h history) copy() history {
 
 // Snapshots returns those of a directory, the oldest first.
 func (h *history) Snapshots(dir uint64) (all []*Snapshot) {
-	h.snapshots.Ascend(&Snapshot{dir: dir}, func(s *Snapshot) bool {
+	h.snapshots.Ascend(Snapshot{dir: dir}, func(s Snapshot) bool {
 		if s.dir == dir && s.Name != "" {
-			all = append(all, s)
+			all = append(all, new(s))
 		}
 		return s.dir == dir
 	})
@@ -129,7 +129,7 @@ func (t *Tree) hold(top Ref, s *Snapshot) error {
 	}
 	s.id, s.dir, s.epoch = t.NewID(), top.ID, min(top.epoch, t.epoch)
 	t.epoch++
-	t.snapshots.Set(s)
+	t.snapshots.Set(*s)
 	t.rareBytes += s.bytes()
 	return nil
 }
@@ -150,7 +150,7 @@ func (t *Tree) DeleteSnapshot(path dfs.Path, name string) error {
 }
 
 func (t *Tree) dropSnapshot(s *Snapshot) {
-	t.snapshots.Delete(s)
+	t.snapshots.Delete(*s)
 	t.rareBytes -= s.bytes()
 	if t.lastDeath > s.epoch { // else it has shown nothing of the past
 		t.sweeps = min(t.sweeps+1, 2)
@@ -164,7 +164,7 @@ func (t *Tree) shown(dir uint64, from, until Epoch, searched *int) (found bool) 
 		return false
 	}
 	*searched++
-	t.snapshots.Ascend(&Snapshot{dir: dir, epoch: from}, func(s *Snapshot) bool {
+	t.snapshots.Ascend(Snapshot{dir: dir, epoch: from}, func(s Snapshot) bool {
 		found = s.dir == dir && s.epoch < until
 		return false
 	})
@@ -175,7 +175,10 @@ func (t *Tree) shown(dir uint64, from, until Epoch, searched *int) (found bool) 
 	if there && now.born <= from {
 		return false
 	}
-	t.pastDirs.Ascend(former{&Inode{ID: dir}, from + 1}, func(f former) bool {
+	key := t.keys.Get().(*Inode) // garbage for each name would have Purge wait for the collector
+	defer t.keys.Put(key)
+	key.ID = dir
+	t.pastDirs.Ascend(former{key, from + 1}, func(f former) bool {
 		if f.ID != dir || f.born >= until {
 			return false
 		}

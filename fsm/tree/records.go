@@ -165,8 +165,10 @@ func (t *Tree) codeHistory(x *document.Coder) {
 		r.code(x)
 		return cmp.Or(r.complete(), once(t.addFormer(former{r.Inode, r.died})))
 	})
-	document.Records(x, "snapshots", t.snapshots.Scan, (*Snapshot).code, func(s *Snapshot) error {
-		_, twice := t.snapshots.Set(s)
+	document.Records(x, "snapshots", func(yield func(*Snapshot) bool) {
+		t.snapshots.Scan(func(s Snapshot) bool { return yield(&s) })
+	}, (*Snapshot).code, func(s *Snapshot) error {
+		_, twice := t.snapshots.Set(*s)
 		t.rareBytes += s.bytes()
 		return once(twice)
 	})

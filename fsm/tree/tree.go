@@ -198,9 +198,11 @@ func (t *Tree) missing(path dfs.Path) (*Inode, []string, error) {
 }
 
 // firstChild returns the first entry of a directory, nil when it is empty.
-func (t *Tree) firstChild(dir uint64) *Inode {
-	var first *Inode
-	t.inodes.Ascend(&Inode{Parent: dir}, func(n *Inode) bool {
+func (t *Tree) firstChild(dir uint64) (first *Inode) {
+	key := t.keys.Get().(*Inode)
+	defer t.keys.Put(key)
+	key.Parent = dir
+	t.inodes.Ascend(key, func(n *Inode) bool {
 		if n.Parent == dir {
 			first = n
 		}

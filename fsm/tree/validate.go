@@ -94,7 +94,7 @@ func (t *Tree) validateTables() error {
 		}
 	}
 	for id, c := range t.copies.Scan {
-		_, good := t.snapshots.Get(c.snapshot())
+		_, good := t.snapshots.Get(*c.snapshot())
 		for _, level := range c.stack {
 			_, root := t.whereabouts(level.to)
 			good = good && root == Staged
