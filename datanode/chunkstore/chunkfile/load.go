@@ -57,7 +57,7 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 		}
 	}
 	if len(known) > 0 { // a sample shows what has befallen all files, like another owner
-		if info, err := c.examine(known[0].ID); err != nil || info != known[0] {
+		if info, err := c.examine(known[0].ID, false); err != nil || info != known[0] {
 			known = nil
 		}
 	}
@@ -77,7 +77,7 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 			continue
 		}
 		moved()
-		info, err := c.examine(id)
+		info, err := c.examine(id, e.Type().IsRegular())
 		if err == nil {
 			content.Held = append(content.Held, info)
 			continue
@@ -110,11 +110,17 @@ func (c *Files) judge(id dfs.ChunkID, why error) (damaged bool, err error) {
 	return false, disk.Unreadable(c.disk.Dir, why)
 }
 
-func (c *Files) examine(id dfs.ChunkID) (Info, error) {
-	f, foot, err := c.Open(id)
-	if f != nil {
-		defer f.Close() // only read from
+func (c *Files) examine(id dfs.ChunkID, regular bool) (Info, error) {
+	open := c.disk.Open
+	if regular {
+		open = c.disk.OpenListed
 	}
+	f, err := open(c.Path(id))
+	if err != nil {
+		return Info{}, err
+	}
+	defer f.Close() // only read from
+	foot, err := c.readFooter(f)
 	if err != nil {
 		return Info{}, err
 	}

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 )
 
 // Op names an operation on the disk.
@@ -181,6 +183,18 @@ func (d System) Open(path string) (*os.File, error) {
 		return nil, err
 	}
 	return OpenRegular(path, os.O_RDONLY)
+}
+
+// OpenListed is Open for what a listing has just shown to be a regular file. A start after a
+// crash opens millions: it does not look at each twice more, nor write its time of access.
+func (d System) OpenListed(path string) (*os.File, error) {
+	if err := d.Before(OpOpen, path); err != nil {
+		return nil, err
+	}
+	if f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|noAccessTime, 0); err == nil {
+		return f, nil
+	}
+	return OpenRegular(path, os.O_RDONLY) // it may be another user's; else this says what is wrong
 }
 
 // OpenToMark opens what four bytes of are to be changed.

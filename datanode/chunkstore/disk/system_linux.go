@@ -91,3 +91,5 @@ func Uncache(path string) error {
 	}
 	return errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }
+
+const noAccessTime = unix.O_NOATIME

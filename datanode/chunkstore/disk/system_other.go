@@ -28,3 +28,5 @@ func DataEnd(_ *os.File, size int64) int64 { return size }
 
 // Uncache does nothing where there is no posix_fadvise(2).
 func Uncache(string) error { return nil }
+
+const noAccessTime = 0
