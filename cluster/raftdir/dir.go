@@ -87,7 +87,7 @@ func (d *Dir) read(c Config) (err error) {
 	if err := d.remember(snapshotsName); err != nil {
 		return err
 	}
-	d.Snapshots = Snapshots{snapshots, d.Check, c.Moved}
+	d.Snapshots = Snapshots{snapshots, d.path, d.Check, c.Moved}
 	cache, err := raft.NewLogCache(logCacheSize, d.Store)
 	if err != nil {
 		return err

@@ -113,7 +113,7 @@ func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) 
 	if err != nil {
 		return nil, err
 	}
-	log.snapshots = Snapshots{SnapshotStore: snapshots}
+	log.snapshots = Snapshots{SnapshotStore: snapshots, dir: dir}
 	log.metas, err = log.snapshots.List()
 	return log, err
 }

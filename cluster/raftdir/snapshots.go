@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/durable"
 	"github.com/dfs-go/dfs-go/internal/owner"
 )
 
@@ -31,6 +32,7 @@ const (
 // Snapshots hands out snapshots that know where they end.
 type Snapshots struct {
 	raft.SnapshotStore
+	dir   string       // what the store was made with
 	check func() error // that the directory is still the one that was opened; nil for none
 	moved func()       // told of each write to a snapshot; nil for nobody
 }
@@ -44,22 +46,34 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 		}
 	}
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
-	if err != nil || s.moved == nil {
-		return sink, err
+	if err != nil {
+		return nil, err
 	}
-	return &watchedSink{SnapshotSink: sink, moved: s.moved}, nil
+	// raft does not hand out the file that it writes.
+	state := filepath.Join(s.dir, snapshotsName, sink.ID()+snapshotTmp, snapshotState)
+	sync := func() error {
+		file, err := os.Open(state)
+		if err != nil {
+			return err
+		}
+		return errors.Join(file.Sync(), file.Close())
+	}
+	return &watchedSink{SnapshotSink: sink, steady: durable.Steady(sink, sync), moved: s.moved}, nil
 }
 
-// watchedSink tells of each write to a snapshot.
+// watchedSink syncs a snapshot while it is written, and tells of each write.
 type watchedSink struct {
 	raft.SnapshotSink
-	moved func()
+	steady io.Writer
+	moved  func() // nil for nobody
 }
 
 // Write is part of raft.SnapshotSink.
 func (s *watchedSink) Write(p []byte) (int, error) {
-	n, err := s.SnapshotSink.Write(p)
-	s.moved()
+	n, err := s.steady.Write(p)
+	if s.moved != nil {
+		s.moved()
+	}
 	return n, err
 }
 

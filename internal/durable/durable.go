@@ -33,7 +33,7 @@ func Write(path string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(write(file), file.Sync(), file.Close())
+	return errors.Join(write(Steady(file, file.Sync)), file.Sync(), file.Close())
 }
 
 // Create makes an empty file in the place of what may be left at path: to

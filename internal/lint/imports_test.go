@@ -53,7 +53,7 @@ var importRules = []importRule{
 		instead: "words, their encoding and the judging of who is who need no connection and no disk: let cluster/raftport ask and tell",
 	},
 	{
-		of: []string{"cluster/wal", "cluster/raftdir"}, only: []string{"cluster/member", "cluster/wal", "internal/dfs", "internal/owner", "internal/pulse"},
+		of: []string{"cluster/wal", "cluster/raftdir"}, only: []string{"cluster/member", "cluster/wal", "internal/dfs", "internal/durable", "internal/owner", "internal/pulse"},
 		nor:     []string{"net/..."},
 		instead: "the directory of a member knows nothing of other members: let cluster hand over what it needs",
 	},
