@@ -258,13 +258,13 @@ func BenchmarkLargeTrees(b *testing.B) {
 		measure("copy", &Copy{From: r.path("/all/few"), To: r.path("/copy"), Recursive: true, Limit: 1000})
 		b.ReportMetric(float64(liveHeap()-before)/(files/10), "B/copy")
 		measure("snapshot", &TakeSnapshot{r.path("/all"), "s"})
-		measure("delete", &Delete{Path: r.path("/all/few"), Recursive: true}, &Delete{Path: r.path("/all/many"), Recursive: true}, &Purge{1000})
+		measure("delete", &Delete{Path: r.path("/all/few"), Recursive: true}, &Delete{Path: r.path("/all/many"), Recursive: true}, &Purge{500})
 		began, s := time.Now(), r.m.Freeze()
 		if s.Miscounted() != 0 || s.garbage.Len() != 0 {
 			b.Fatal("the snapshot has lost chunks")
 		}
 		b.ReportMetric(time.Since(began).Seconds(), "s-recount")
-		measure("release", &DeleteSnapshot{r.path("/all"), "s"}, &Delete{Path: r.path("/copy"), Recursive: true}, &Purge{1000})
+		measure("release", &DeleteSnapshot{r.path("/all"), "s"}, &Delete{Path: r.path("/copy"), Recursive: true}, &Purge{500})
 		if garbage := r.m.Freeze().garbage.Len(); garbage != files {
 			b.Fatalf("%d chunks have come back", garbage)
 		}

@@ -8,18 +8,28 @@ import (
 
 const (
 	purgeInterval = 200 * time.Millisecond
-	purgeLimit    = 1000 // names and chunks in one entry
+	purgeLimit    = 500 // names and chunks in one entry
 	sweepInterval = 200 * time.Millisecond
 	sweepLimit    = 2000 // chunks looked at by one entry: a millisecond of everybody's time
 )
 
-// purge works off what was deleted.
+// purge works off what was deleted. Nobody waits for that, so it takes a third of the
+// log's time at most.
 func (g *group) purge() {
 	for more := true; more && g.ctx.Err() == nil; {
 		g.Read(func(s *fsm.State) { more = s.Purgeable() })
 		if more {
+			began := time.Now()
 			_, more = g.Try("purge", &fsm.Purge{Limit: purgeLimit})
+			g.rest(min(2*time.Since(began), purgeInterval))
 		}
+	}
+}
+
+func (g *group) rest(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-g.ctx.Done():
 	}
 }
 
