@@ -147,8 +147,7 @@ func (a *app) root(short, long string) *cobra.Command {
   dfs trash restore /photos/a.tmp       and back
   dfs help put                          every command has examples`,
 	}
-	root.Version = readVersion().String() // makes --version
-	root.SetVersionTemplate("{{.Version}}\n")
+	addVersionFlag(root)
 	root.SetHelpCommand(helpCommand(root))
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.nameNodes, "namenodes", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base URLs of NameNodes, comma separated; $"+arguments.NameNodesVariable)

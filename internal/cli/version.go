@@ -62,3 +62,16 @@ func readVersion() versionInfo {
 	}
 	return v
 }
+
+// addVersionFlag makes --version. Cobra's own needs a template to say the same as the verb,
+// and with text/template the linker keeps every exported method: megabytes in each process.
+func addVersionFlag(root *cobra.Command) {
+	asked := root.Flags().Bool("version", false, "print the version")
+	root.RunE = func(*cobra.Command, []string) error {
+		if !*asked {
+			return root.Help()
+		}
+		_, err := fmt.Fprintln(root.OutOrStdout(), readVersion())
+		return err
+	}
+}
