@@ -117,6 +117,8 @@ func TestBounds(t *testing.T) {
 		protocol.GetFile: new(protocol.File), protocol.List: new(protocol.Listing), protocol.ListNodes: new(protocol.NodesReply),
 		protocol.Fsck: new(protocol.FsckReply), protocol.ListKept: new(protocol.KeptReply),
 		protocol.FindHolders: new(protocol.Holders), protocol.ListKeys: new(protocol.KeysReply),
+		protocol.ListTree: new(protocol.Listing), protocol.ListTrash: new(protocol.TrashReply),
+		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage),
 	}
 	for _, route := range protocol.Routes() {
 		if out := outs[route]; (out != nil) != (route.Answer.List != "") {
