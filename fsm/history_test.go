@@ -157,11 +157,12 @@ func TestSnapshotsAndCopiesKeepTheirMoment(t *testing.T) {
 func TestSnapshotHoldsOnlyWhatItShows(t *testing.T) {
 	r := richRig(t)
 	inside, outside, movedIn := r.write("/d/sub/f", 1), r.write("/other/f", 1), r.write("/in/f", 1)
+	movedIn = append(movedIn, r.write("/in/g", 1)...) // deleted while its directory stays
 	r.must(&TakeSnapshot{r.path("/d"), "s"})
 	later := r.write("/d/later", 1)
 	r.must(&Rename{From: r.path("/d/sub"), To: r.path("/other/sub")})
 	r.must(&Rename{From: r.path("/in"), To: r.path("/d/in")})
-	for _, name := range []string{"/other", "/d/in", "/d/later"} {
+	for _, name := range []string{"/other", "/d/in/g", "/d/in", "/d/later"} {
 		r.must(&Delete{Path: r.path(name), Recursive: true})
 	}
 	r.picture(r.path("/d/.snapshot/s")) // before the purge, too
