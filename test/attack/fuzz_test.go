@@ -197,8 +197,17 @@ func (f *field) lookAtLogs(r *reports) {
 func (f *field) tidy(t *testing.T) {
 	t.Helper()
 	c := f.bed.Client()
-	if err := c.RemoveAll(t.Context(), "/fuzz"); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+	// Through the trash, since there may be snapshots in it.
+	if err := c.Delete(t.Context(), "/fuzz", client.DeleteOptions{Recursive: true}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
 		t.Fatal(err)
+	}
+	for item, err := range c.Trash(t.Context(), "/", true) {
+		if err == nil {
+			err = c.EmptyTrash(t.Context(), item.ID)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	var last admin.Report
 	deadline := time.Now().Add(settleTime)
