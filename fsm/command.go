@@ -136,7 +136,7 @@ func (c *Mkdir) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, codeMkdirTerms)
 }
 
-func (c *Mkdir) hasTail() bool { return c.Terms != nil }
+func (c *Mkdir) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != nil) }
 
 // BeginUpload makes the missing parents of Path and an upload with one chunk
 // for each list of targets.
@@ -158,7 +158,9 @@ func (c *BeginUpload) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
 
-func (c *BeginUpload) hasTail() bool { return c.Terms != nil }
+func (c *BeginUpload) tailLevel() uint64 {
+	return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != 0)
+}
 
 // ReserveChunks makes a pool: Count chunks that files of one chunk may be made
 // of by PutFile. Like an upload it is open until it expires, which no use of it puts
@@ -198,7 +200,7 @@ func (c *PutFile) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
 
-func (c *PutFile) hasTail() bool { return c.Terms != nil }
+func (c *PutFile) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != 0) }
 
 // AddChunks adds a chunk to an upload for each list of targets, and is a sign
 // of life of the upload also when there is none.
@@ -247,7 +249,7 @@ func (c *Commit) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
 
-func (c *Commit) hasTail() bool { return c.Terms != nil }
+func (c *Commit) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != 0) }
 
 // AbortUpload gives an upload up.
 type AbortUpload struct {
@@ -293,7 +295,7 @@ func (c *Delete) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, codeDeleteTerms)
 }
 
-func (c *Delete) hasTail() bool { return c.Terms != nil }
+func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
 
 // Rename moves a file or directory to a path that does not exist, unless Terms
 // let it replace something.
@@ -308,7 +310,7 @@ func (c *Rename) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Placing)
 }
 
-func (c *Rename) hasTail() bool { return c.Terms != nil }
+func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
 
 // SetReplication changes how many replicas a file should have.
 type SetReplication struct {

@@ -80,7 +80,7 @@ func everyCommand(t testing.TB) []Command {
 		&UseSecret{Fingerprint: "f2", Previous: "f1", Certificate: "certificate", Lost: true},
 		&DropSecret{Fingerprint: "f1"},
 		&RequireCredentials{},
-	}, namespaceCommands(t)...)
+	}, append(namespaceCommands(t), anchoredCommands(t)...)...)
 }
 
 func namespaceCommands(t testing.TB) []Command {
@@ -88,12 +88,21 @@ func namespaceCommands(t testing.TB) []Command {
 	condition := dfs.Condition{Version: math.MaxUint64, Tokens: []uint64{1, 2}, Unlocked: true}
 	terms := &dfs.Terms{If: condition, Inode: 3, Append: true, Implicit: true, Attributes: set, Consume: b}
 	return []Command{
-		&Mkdir{a, true, &MkdirTerms{condition, set}}, &BeginUpload{Path: a, Terms: new(dfs.Terms)}, &Commit{Upload: 1, Final: true, Terms: terms},
+		&Mkdir{a, true, &MkdirTerms{condition, set, nil}}, &BeginUpload{Path: a, Terms: new(dfs.Terms)}, &Commit{Upload: 1, Final: true, Terms: terms},
 		&PutFile{Path: a, Terms: terms}, &Delete{a, true, &DeleteTerms{condition, true, false}}, &Rename{a, b, &dfs.Placing{If: condition, Replace: true}},
 		&Adopt{1, 2, Target{a, 3}, 4, 5, MaxAdopt}, &SetAttributes{Target{a, 1}, condition, set, []string{"x"}}, &Symlink{a, "../x", true, set},
 		&Copy{a, b, dfs.Placing{ReplaceAll: true}, true, 7, maxCopyStep}, &TakeSnapshot{a, "s"}, &DeleteSnapshot{a, "s"},
 		&Restore{"01", a}, &EmptyTrash{[]string{"01", "02"}}, &SetQuota{a, dfs.Quota{Bytes: 1, Raw: 2, Files: -3}},
 		&TakeLease{lease.Lock{Path: a, Owner: "me", Deep: true}, 30}, &TakeLease{Seconds: 1}, &RenewLease{1}, &EndLease{1}, &ExpireLease{1, 2}, &Pin{1, a}, &Unpin{1, 2},
+	}
+}
+
+func anchoredCommands(t testing.TB) []Command {
+	a, set := path(t, "/d/e"), attributes(t, "mode", "640", "ü", "")
+	condition := dfs.Condition{Version: math.MaxUint64, Tokens: []uint64{1, 2}, Unlocked: true}
+	return []Command{
+		&Mkdir{a, true, &MkdirTerms{condition, set, new(uint8(2))}}, &BeginUpload{Path: a, Terms: &dfs.Terms{Anchor: 1}},
+		&Commit{Upload: 1, Final: true, Terms: &dfs.Terms{Anchor: math.MaxUint8, Implicit: true}}, &PutFile{Path: a, Terms: &dfs.Terms{Anchor: 2, Implicit: true}},
 	}
 }
 

@@ -166,6 +166,11 @@ func goldenState(t *testing.T, level uint64) *State {
 		return r.m.Freeze()
 	case 4:
 		return crowdedRig(t).m.Freeze()
+	case 5:
+		r := facesRig(t)
+		r.must(&Mkdir{r.path("/bucket/implicit/marker"), true, &MkdirTerms{Attributes: attributes(t, "etag", "0"), Anchor: new(uint8(2))}})
+		r.must(&BeginUpload{r.path("/bucket/open"), 2, testChunkSize, true, nil, &dfs.Terms{Anchor: 1}})
+		return r.m.Freeze()
 	}
 	t.Fatalf("say what a state of level %d has", level)
 	return nil

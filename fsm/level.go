@@ -17,9 +17,10 @@ import (
 //	   snapshots of format 2; bounds of what is kept and remembered, and of how deep a rename may lead
 //	3  keys, secrets and enrolments; entries that say who has asked
 //	4  attributes, links, copies, snapshots of directories, trash, quotas, leases, events; tails of commands
+//	5  anchors; directories that are pruned once they are empty; lifecycle rules
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
-	MaxLevel uint64 = 4 // the highest
+	MaxLevel uint64 = 5 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -34,6 +35,8 @@ func FirstVersionOf(level uint64) string {
 		return "0.3.0"
 	case 4:
 		return "0.4.0"
+	case 5:
+		return "0.5.0"
 	}
 	return ""
 }
@@ -45,10 +48,20 @@ func LevelOf(command Command) uint64 {
 }
 
 func levelOf(n number, command Command) uint64 {
-	if c, ok := command.(interface{ hasTail() bool }); ok && c.hasTail() {
-		return NamespaceLevel
+	if c, ok := command.(interface{ tailLevel() uint64 }); ok {
+		return max(kinds[n].level, c.tailLevel())
 	}
 	return kinds[n].level
+}
+
+func levelOfTail(terms, anchor bool) uint64 {
+	switch {
+	case anchor:
+		return FacesLevel
+	case terms:
+		return NamespaceLevel
+	}
+	return MinLevel
 }
 
 // AskedLevel is the level from which entries may say what was asked.
@@ -59,6 +72,9 @@ const AccessLevel uint64 = 3
 
 // NamespaceLevel is the level from which the namespace has more than plain files and directories.
 const NamespaceLevel uint64 = 4
+
+// FacesLevel is the level that gateways and mounts need.
+const FacesLevel uint64 = 5
 
 // bounded tells whether the rules hold that came with level 2: before, all versions
 // of the group must judge as the first did.

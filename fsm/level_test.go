@@ -41,6 +41,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if slices.ContainsFunc(namespaceCommands(t), func(late Command) bool { return reflect.DeepEqual(c, late) }) {
 			want = 4
 		}
+		if slices.ContainsFunc(anchoredCommands(t), func(late Command) bool { return reflect.DeepEqual(c, late) }) {
+			want = 5
+		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)
 		}

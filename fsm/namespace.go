@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -16,21 +17,23 @@ const maxPurge = 1 << 16
 type MkdirTerms struct {
 	If         dfs.Condition
 	Attributes dfs.Attributes // of the directory, if it is new
+	Anchor     *uint8         // from level 5 on, as in dfs.Terms; the parents that are made below it are implicit
 }
 
 func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
 	x.Condition(&t.If)
 	x.Attributes(&t.Attributes)
+	codec.Tail(x, FacesLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
 }
 
 func (c *Mkdir) apply(s *State) (Result, error) {
 	terms := orZero(c.Terms)
 	at, err := s.tree.PlaceBelow(c.Path, c.Parents)
 	attributes, refusal := dfs.Attributes("").Change(terms.Attributes, nil)
-	if err := cmp.Or(err, refusal, s.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
+	if err := cmp.Or(err, refusal, checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), s.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
-	dir, _ := s.tree.DirectoryByID(s.makeParents(at, c.Path, false))
+	dir, _ := s.tree.DirectoryByID(s.makeParents(at, c.Path, terms.Anchor != nil))
 	if len(at.Missing) == 0 {
 		attributes = dir.Attributes()
 	}
@@ -52,7 +55,7 @@ func (s *State) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
 type DeleteTerms struct {
 	If    dfs.Condition
 	Trash bool // keep it for Restore
-	Prune bool // also delete the implicit directories above it that are empty then
+	Prune bool // also delete the implicit directories above it that are empty then; from level 5 on, one that is not empty becomes implicit
 }
 
 func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
@@ -64,6 +67,9 @@ func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
 func (c *Delete) apply(s *State) (Result, error) {
 	terms := orZero(c.Terms)
 	n, err := s.tree.Deletable(c.Path, c.Recursive)
+	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && s.level >= FacesLevel {
+		return Result{}, s.pruneLater(c.Path, &terms.If)
+	}
 	if err == nil && !terms.Trash {
 		err = s.tree.CheckDiscard(n, c.Path)
 	}
@@ -84,6 +90,20 @@ func (c *Delete) apply(s *State) (Result, error) {
 		s.emit(event.Event{Type: event.Delete, Path: path})
 	}
 	return Result{}, nil
+}
+
+// pruneLater makes a directory implicit, so that it goes with the last thing in it.
+func (s *State) pruneLater(path dfs.Path, condition *dfs.Condition) error {
+	dir, err := s.tree.Directory(path)
+	if err := cmp.Or(err, s.checkCondition(condition, dir, path, false)); err != nil {
+		return err
+	}
+	changed := *dir
+	changed.Implicit = true
+	changed.SetAttributes("")
+	s.tree.Update(dir, &changed)
+	s.emit(event.Event{Type: event.Attributes, Path: path})
+	return nil
 }
 
 func (c *Purge) apply(s *State) (Result, error) {

@@ -16,6 +16,9 @@ func (v View) Permit(command Command) error {
 	}
 	switch c := command.(type) {
 	case *Mkdir:
+		if _, deletes := orZero(c.Terms).Attributes.Get(dfs.AttrLifecycle); deletes && v.state.level >= FacesLevel {
+			return v.Demand(dfs.RightWrite, c.Path)
+		}
 		return v.Demand(dfs.RightAdd, c.Path)
 	case *BeginUpload:
 		return v.demandWrite(c.Path, c.Overwrite, c.Terms)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/request"
@@ -311,4 +312,37 @@ func (s *State) Unconfirmed(num NodeNum, age time.Duration) bool {
 		return r.node == num && !stale
 	})
 	return stale
+}
+
+// DirectoriesWith returns the directories that have an attribute. It looks at all, so it is for
+// a frozen state.
+func (s *State) DirectoriesWith(attribute string) (found []dfs.Path) {
+	for n := range s.tree.Directories {
+		if _, has := n.Attributes().Get(attribute); has {
+			text, reachable := s.tree.PathOf(n.ID)
+			if path, err := dfs.ParsePath(text); reachable && err == nil {
+				found = append(found, path)
+			}
+		}
+	}
+	return found
+}
+
+// ListKeys calls fn with what lies below a directory in the byte order of whole keys, until it
+// returns false. The Name of each entry is its key: the path from the directory on, with a slash
+// behind that of a directory. Keys begin with prefix and come after the key after. When shallow,
+// what lies in a directory that is listed is left out, as with the delimiter "/" of S3.
+func (s *State) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
+	dir, err := s.tree.ResolveDirectory(path)
+	if err != nil {
+		return err
+	}
+	above := strings.TrimSuffix(path.String(), "/") + "/"
+	deep := func(key string) bool { return !shallow || strings.HasPrefix(prefix, key) }
+	s.tree.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r tree.Ref) bool {
+		entry := entryView(r.Inode, above+strings.TrimSuffix(key, "/"))
+		entry.Name = key
+		return strings.HasPrefix(key, prefix) && fn(entry)
+	})
+	return nil
 }

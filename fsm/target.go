@@ -72,3 +72,14 @@ func (s *State) checkCondition(c *dfs.Condition, n *tree.Inode, path dfs.Path, d
 func (s *State) checkLocks(c *dfs.Condition, path dfs.Path, deep bool) error {
 	return s.leases.Check(c, s.acting.Key(), path, deep)
 }
+
+// checkAnchor judges dfs.Terms.Anchor for a path that lacks so many parents.
+func checkAnchor(path dfs.Path, anchor uint8, missing int) error {
+	if anchor == 0 || missing < int(anchor) {
+		return nil
+	}
+	for range anchor {
+		path = path.Parent()
+	}
+	return dfs.Errorf(dfs.NotFound, "there is no directory %s", path)
+}

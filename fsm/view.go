@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -90,23 +89,12 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 	return live, trash, quota, err
 }
 
-// Keys calls fn with what lies below a directory in the byte order of whole keys, until it
-// returns false. The Name of each entry is its key: the path from the directory on, with a slash
-// behind that of a directory. Keys begin with prefix and come after the key after. When shallow,
-// what lies in a directory that is listed is left out, as with the delimiter "/" of S3.
+// Keys is State.ListKeys.
 func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	dir, err := v.state.tree.ResolveDirectory(path)
-	if err := cmp.Or(v.Demand(dfs.RightRead, path), err); err != nil {
+	if err := v.Demand(dfs.RightRead, path); err != nil {
 		return err
 	}
-	above := strings.TrimSuffix(path.String(), "/") + "/"
-	deep := func(key string) bool { return !shallow || strings.HasPrefix(prefix, key) }
-	v.state.tree.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r tree.Ref) bool {
-		entry := entryView(r.Inode, above+strings.TrimSuffix(key, "/"))
-		entry.Name = key
-		return strings.HasPrefix(key, prefix) && fn(entry)
-	})
-	return nil
+	return v.state.ListKeys(path, prefix, after, shallow, fn)
 }
 
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.

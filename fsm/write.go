@@ -51,7 +51,7 @@ func (s *State) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d 
 	if d.path, d.inPlace = path.String(), edits && d.Old != nil; d.inPlace {
 		err = d.Old.CheckFile(path)
 	}
-	if err = cmp.Or(err, s.checkCondition(&d.If, d.Old, path, false)); err != nil || d.Consume.IsZero() {
+	if err = cmp.Or(err, checkAnchor(path, d.Anchor, len(d.Missing)), s.checkCondition(&d.If, d.Old, path, false)); err != nil || d.Consume.IsZero() {
 		return d, err
 	}
 	if path.Within(d.Consume) {

@@ -170,6 +170,11 @@ func (t *Tree) Directory(path dfs.Path) (*Inode, error) {
 // DirectoryByID finds a directory, also one below a hidden root.
 func (t *Tree) DirectoryByID(id uint64) (*Inode, bool) { return t.dirs.Get(id) }
 
+// Directories calls fn with every directory, also the hidden ones, until it returns false.
+func (t *Tree) Directories(fn func(*Inode) bool) {
+	t.dirs.Scan(func(_ uint64, n *Inode) bool { return fn(n) })
+}
+
 // File finds the file at path.
 func (t *Tree) File(path dfs.Path) (*Inode, error) {
 	n, err := t.Lookup(path)

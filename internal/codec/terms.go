@@ -1,6 +1,10 @@
 package codec
 
-import "github.com/dfs-go/dfs-go/internal/dfs"
+import (
+	"math"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
 
 // Tail is the fields that a command got with a later level. It ends the command, and takes
 // no byte when it is nil, so the command is then what it always was. Else it begins with
@@ -55,7 +59,13 @@ func (x *Coder) Terms(v *dfs.Terms) {
 	x.Condition(&v.If)
 	x.Uint(&v.Inode)
 	x.Bool(&v.Append)
-	x.Bool(&v.Implicit)
+	parents := 2 * int(v.Anchor) // without an anchor it is the Bool that level 4 has here
+	if v.Implicit {
+		parents++
+	}
+	if UpTo(x, &parents, 2*math.MaxUint8+1); x.reads {
+		v.Anchor, v.Implicit = uint8(parents/2), parents%2 == 1
+	}
 	x.Attributes(&v.Attributes)
 	x.SomePath(&v.Consume)
 }

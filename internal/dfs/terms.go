@@ -28,6 +28,9 @@ type Terms struct {
 	Implicit   bool       `json:"implicit,omitempty"` // the parents that are made may be pruned
 	Attributes Attributes `json:"attributes,omitempty"`
 	Consume    Path       `json:"consume,omitzero"` // a directory that is deleted in the same step
+	// Anchor names a directory that must exist, by how many steps it lies above the file: 1 is
+	// the parent. Only what is missing below it is made. From level 5 on.
+	Anchor uint8 `json:"anchor,omitempty"`
 }
 
 // Placing says how a rename or a copy treats what stands at its target.

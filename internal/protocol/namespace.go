@@ -13,6 +13,7 @@ type MkdirRequest struct {
 	Parents    bool           `json:"parents"`
 	If         dfs.Condition  `json:"if,omitzero"`
 	Attributes dfs.Attributes `json:"attributes,omitzero"`
+	Anchor     uint8          `json:"anchor,omitempty"` // as in dfs.Terms; the parents that are made below it are implicit
 }
 
 // PathReply names the path that a mutation made or changed.

@@ -114,6 +114,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(min(d.config.UploadExpiry/10, expiryTick), func() { d.uploads.expire(d.config.UploadExpiry, d.Stock.has) })
 	every(leaseInterval, (&leases{group: d.group}).round)
 	every(trashInterval, (&trash{group: d.group, keep: d.config.TrashExpiry}).round)
+	every(lifecycleInterval, (&lifecycle{group: d.group}).round)
 	every(purgeInterval, d.purge)
 	every(flightRefresh, d.Flights.refresh)
 	every(d.config.RepairInterval, d.Repair.round)

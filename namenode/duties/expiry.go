@@ -42,9 +42,7 @@ func (d *leases) expire(clock func() time.Time) {
 	}
 }
 
-// trash deletes for good what has been in the trash long enough, and holds no snapshots. It goes
-// by the clock of the state, because leaders may change more often than once a day; but it
-// believes no more of that clock than has passed on its own since it began.
+// trash deletes for good what has been in the trash long enough, and holds no snapshots.
 type trash struct {
 	*group
 	keep  time.Duration
@@ -55,8 +53,7 @@ type trash struct {
 func (d *trash) round() { d.expire(time.Now()) }
 
 func (d *trash) expire(now time.Time) {
-	d.began = cmp.Or(d.began, now)
-	cutoff := min(d.clock().UnixMilli(), d.began.Add(now.Sub(d.began)).UnixMilli()) - d.keep.Milliseconds()
+	cutoff := d.believed(&d.began, now).Add(-d.keep).UnixMilli()
 	for {
 		var command fsm.EmptyTrash
 		last := d.after
@@ -79,4 +76,12 @@ func (d *trash) expire(now time.Time) {
 			return
 		}
 	}
+}
+
+// believed is the time for what deletes by age. It goes by the clock of the state, because leaders
+// may change more often than once a day; but it believes no more of that clock than has passed on
+// this leader's own since the first call, which sets began.
+func (g *group) believed(began *time.Time, now time.Time) time.Time {
+	*began = cmp.Or(*began, now)
+	return time.UnixMilli(min(g.clock().UnixMilli(), began.Add(now.Sub(*began)).UnixMilli()))
 }

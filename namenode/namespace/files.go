@@ -26,6 +26,9 @@ func (n *Namespace) mkdir(c *calls.Call) (calls.Reply, error) {
 	if request.Attributes != "" || !request.If.IsZero() {
 		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes}
 	}
+	if request.Anchor != 0 {
+		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes, Anchor: &request.Anchor}
+	}
 	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
 		return calls.Reply{}, err
 	}
