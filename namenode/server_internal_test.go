@@ -21,7 +21,7 @@ func TestClasses(t *testing.T) {
 		"POST /cluster/join": protocol.WaitingClass, "POST /cluster/remove": protocol.WaitingClass, "POST /cluster/transfer": protocol.WaitingClass,
 		"POST /cluster/readdress": protocol.WaitingClass, "GET /cluster/upgrade": protocol.WaitingClass, "POST /cluster/upgrade": protocol.WaitingClass,
 		"GET /cluster/kept": protocol.ClientClass, "GET /nodes": protocol.ClientClass, "GET /whoami": protocol.ClientClass, "GET /keys": protocol.ClientClass,
-		"POST /cluster/enroll": protocol.ProbeClass, "GET /cluster/security/member": protocol.NodeClass,
+		"POST /cluster/enroll": protocol.ProbeClass, "GET /cluster/security/member": protocol.NodeClass, "GET /keys/{id}/secret": protocol.ClientClass,
 	}
 	for _, name := range []string{
 		"POST /keys", "POST /keys/renew", "POST /keys/remove", "POST /keys/grants", "POST /nodes/allow", "POST /nodes/revoke", "GET /cluster/security",

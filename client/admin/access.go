@@ -55,6 +55,13 @@ func (c *Client) Keys(ctx context.Context) ([]Key, error) {
 	return reply.Keys, err
 }
 
+// RevealKey returns the text of a key that the caller may change. Errors: client.ErrNotFound.
+func (c *Client) RevealKey(ctx context.Context, id string) (string, error) {
+	var reply Change
+	err := c.call(ctx, protocol.RevealKey, leader.Call{Args: []string{id}, Out: &reply})
+	return reply.Key, err
+}
+
 func (c *Client) change(ctx context.Context, route protocol.Route, body any) (change Change, err error) {
 	err = c.call(ctx, route, leader.Call{Body: body, Out: &change})
 	return change, err

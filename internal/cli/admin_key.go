@@ -39,23 +39,47 @@ func (a *app) adminKey() *cobra.Command {
 			}
 			return a.printKeys(keys...)
 		}),
-	}, &cobra.Command{
+	}, a.keyShow(), a.keyRenew(), a.keyRemove())
+}
+
+func (a *app) keyShow() *cobra.Command {
+	var forS3 bool
+	command := &cobra.Command{
 		Use:     "show NAME",
-		Short:   "Show a key, without its secret",
-		Example: "  dfs admin key show alice",
+		Short:   "Show a key without its secret, or its credentials for S3",
+		Example: "  dfs admin key show alice\n  dfs admin key show alice --s3 > alice.env",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			if forS3 {
+				return a.printForS3(ctx, c, args[0])
+			}
 			keys, err := c.Keys(ctx)
 			i := slices.IndexFunc(keys, func(k admin.Key) bool { return k.ID == args[0] })
 			switch {
 			case i < 0:
-				return cmp.Or(checkKey(args), err, dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", args[0]))
+				return cmp.Or(err, dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", args[0]))
 			case a.json:
 				return a.printJSON(keys[i])
 			}
 			return a.printKeys(keys[i])
 		}),
-	}, a.keyRenew(), a.keyRemove())
+	}
+	command.Flags().BoolVar(&forS3, "s3", false, "print AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which is the key itself")
+	return command
+}
+
+func (a *app) printForS3(ctx context.Context, c *admin.Client, name string) error {
+	key, err := c.RevealKey(ctx, name)
+	if err := cmp.Or(err, a.makeOutputPrivate()); err != nil {
+		return err
+	}
+	if a.json {
+		return a.printJSON(map[string]string{"access_key_id": name, "secret_access_key": key})
+	}
+	return a.printLines([]string{"AWS_ACCESS_KEY_ID=" + name, "AWS_SECRET_ACCESS_KEY=" + key})
 }
 
 func (a *app) printKeys(keys ...admin.Key) error {

@@ -96,6 +96,7 @@ var (
 
 	Whoami       = Route{get, "/whoami", nameNode, Known, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
 	ListKeys     = Route{get, "/keys", nameNode, Own, Linearizable, ClientClass, noBody, Answer{256 << 20, "keys", 1 << 16}, staleQuery, 0}
+	RevealKey    = Route{get, "/keys/{id}/secret", nameNode, Own, Linearizable, ClientClass, noBody, usualAnswer, noQuery, 0}
 	AddKey       = Route{post, "/keys", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
 	RenewKey     = Route{post, "/keys/renew", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
 	RemoveKey    = Route{post, "/keys/remove", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
@@ -155,7 +156,7 @@ func Routes() []Route {
 		TakeLease, RenewLease, EndLease, Pin, Unpin, ListTree, GetUsage, ListTrash, ListLocks, Events, NextEvents,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
-		Whoami, ListKeys, AddKey, RenewKey, RemoveKey, ChangeGrants,
+		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,
 		Enroll, AllowNode, RevokeNode, GetSecurity, Require, MemberSecurity, UseSecret, DropSecret, NodeMetrics, NodeHealth,
 		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,
 		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchChunks, BatchRead,

@@ -188,7 +188,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":        admins + users,
 		"/trash /trash/restore /trash/empty /tree /usage /events /events/page":          admins + users,
 		"/leases /leases/renew /leases/end /locks /pins /pins/remove":                   admins + users,
-		"/keys /keys/renew /keys/remove /keys/grants":                                   admins + "own",
+		"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":                 admins + "own",
 		"/metrics GET/cluster/upgrade /nodes/{id}/metrics /nodes/{id}/health":           admins + "metrics",
 		"/nodes /identity": admins + "metrics datanode",
 		"/batch/ids /batch/put /batch/get /batch/stat /batch/list": admins + users,

@@ -42,6 +42,27 @@ func (s *Security) listKeys(c *calls.Call) (calls.Reply, error) {
 	}}), err
 }
 
+// revealKey gives a key to whoever could also renew it. To check a signature of S3 takes the secret.
+func (s *Security) revealKey(c *calls.Call) (calls.Reply, error) {
+	id, err := dfs.ParseKeyID(c.PathValue("id"))
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	c.Subject = string(id)
+	var known *access.Key
+	err = s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if known = state.Key(id); known == nil || id == dfs.Anonymous || !v.Manages(known) {
+			return dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", id)
+		}
+		return nil
+	})
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	key, err := s.Guard.Keyring().Open(known)
+	return calls.OK(protocol.AccessReply{ID: id, Key: key.Text()}), err
+}
+
 // decodeAbout decodes a request about the key that id points to.
 func decodeAbout(c *calls.Call, request any, id *dfs.KeyID) error {
 	if err := c.Decode(request); err != nil {

@@ -50,6 +50,7 @@ func (s *Security) Endpoints() []calls.Endpoint {
 	return []calls.Endpoint{
 		{Route: protocol.Whoami, Serve: s.whoami},
 		{Route: protocol.ListKeys, Serve: s.secured(s.listKeys)},
+		{Route: protocol.RevealKey, Serve: s.secured(s.revealKey)},
 		{Route: protocol.AddKey, Serve: s.secured(s.addKey)},
 		{Route: protocol.RenewKey, Serve: s.secured(s.renewKey)},
 		{Route: protocol.RemoveKey, Serve: s.secured(s.removeKey)},
