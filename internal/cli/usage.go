@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -74,34 +73,6 @@ func usages(ctx context.Context, c *client.Client, e client.Entry, parts bool, t
 	return tell(usage)
 }
 
-// room is what df tells, in bytes.
-type room struct {
-	Capacity int64 `json:"capacity"`
-	Used     int64 `json:"used"`
-	Free     int64 `json:"free"`
-	Usable   int64 `json:"usable_free"`
-}
-
-func roomOf(nodes []admin.Node) (r room) {
-	var free []int64
-	for _, n := range nodes {
-		if n.State != "down" {
-			r.Capacity, r.Used = r.Capacity+n.Capacity, r.Used+n.Used
-		}
-		if n.State == "up" && n.Writable {
-			r.Free, free = r.Free+n.Free, append(free, n.Free)
-		}
-	}
-	// A DataNode holds one replica of a chunk at most, so the others must hold the rest.
-	slices.Sort(free)
-	r.Usable = r.Free
-	for replicas, rest := min(dfs.DefaultReplication, len(free)), r.Free; replicas > 0; replicas-- {
-		r.Usable = min(r.Usable, rest/int64(replicas))
-		rest, free = rest-free[len(free)-1], free[:len(free)-1]
-	}
-	return r
-}
-
 func (a *app) df() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "df",
@@ -117,7 +88,7 @@ fit, with three replicas. It needs the grant metrics; 'dfs quota show' needs non
 		if err != nil {
 			return err
 		}
-		r := roomOf(nodes)
+		r := admin.RoomOf(nodes)
 		if a.json {
 			return a.printJSON(r)
 		}
