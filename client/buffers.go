@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // smallBuffer is the size, in bytes, of the smallest buffers that are made, so
@@ -11,13 +13,19 @@ import (
 // has to be seen, too.
 const smallBuffer = maxSmall + 1
 
+// mediumBuffer is for transfers that were told to do with little memory.
+const mediumBuffer = 1<<20 + dfs.BlockSize
+
 // bufferPool keeps buffers from one transfer to the next: small and large ones
 // apart, or small files would throw away what large ones need.
-type bufferPool struct{ small, large sync.Pool }
+type bufferPool struct{ small, medium, large sync.Pool }
 
 func (p *bufferPool) of(size int) *sync.Pool {
 	if size <= smallBuffer {
 		return &p.small
+	}
+	if size <= mediumBuffer {
+		return &p.medium
 	}
 	return &p.large
 }

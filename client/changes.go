@@ -32,12 +32,13 @@ type MkdirOptions struct {
 	Parents    bool       // as MkdirAll
 	Attributes Attributes // of the directory, if it is new
 	If         Condition
+	Anchor     uint8 // with Parents, as in UploadOptions; the parents that are made are implicit
 }
 
 // MkdirWith is Mkdir with options.
 func (c *Client) MkdirWith(ctx context.Context, name string, options MkdirOptions) error {
 	return c.post(ctx, protocol.Mkdir, name, options.Parents, nil, func(path string) any {
-		return protocol.MkdirRequest{Path: path, Parents: options.Parents, Attributes: options.Attributes.packed, If: dfs.Condition(options.If)}
+		return protocol.MkdirRequest{Path: path, Parents: options.Parents, Anchor: options.Anchor, Attributes: options.Attributes.packed, If: dfs.Condition(options.If)}
 	})
 }
 
@@ -55,7 +56,7 @@ func (c *Client) RemoveAll(ctx context.Context, name string) error {
 type DeleteOptions struct {
 	Recursive bool // a directory with all that is in it
 	Permanent bool // not into the trash; refused for what holds snapshots
-	Prune     bool // also the implicit directories above it that are empty then
+	Prune     bool // also the implicit directories above it that are empty then; one that is not empty loses its attributes and becomes implicit
 	If        Condition
 }
 

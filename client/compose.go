@@ -152,6 +152,9 @@ func (w *composer) add(ctx context.Context, part Part) error {
 }
 
 func (w *composer) flush(ctx context.Context) error {
+	if len(w.pending) == 0 {
+		return nil
+	}
 	chunks, err := w.u.cut(ctx, io.MultiReader(w.pending...))
 	w.sent, w.pending = append(w.sent, chunks...), nil
 	return err

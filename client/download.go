@@ -48,7 +48,11 @@ func (c *Client) Download(ctx context.Context, name string, w io.Writer, options
 // writeTo writes the bytes of the file from one offset to another. Progress, when
 // set, is told of each bytes that were written.
 func (v *version) writeTo(ctx context.Context, w io.Writer, from, to int64, progress func(int64)) error {
-	s := v.stream(ctx, from, to)
+	return v.drain(ctx, v.stream(ctx, from, to), w, progress)
+}
+
+// drain writes all that a stream gives, and closes it.
+func (v *version) drain(ctx context.Context, s *stream, w io.Writer, progress func(int64)) error {
 	defer s.close()
 	for {
 		f, err := s.next()
@@ -106,7 +110,7 @@ func unwritable(err error) error {
 // spared when ctx cannot end or the stream cannot block.
 func interruptibly(ctx context.Context, stream any, move func() (int, error)) (int, error) {
 	switch stream.(type) {
-	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder:
+	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder, *draftReader:
 		return move()
 	}
 	if ctx.Done() == nil {

@@ -57,7 +57,7 @@ func newFile(ctx context.Context, v *version) *File {
 func (f *File) Size() int64 { return f.v.file.Size }
 
 // Stat implements fs.File. Its Sys is an Entry.
-func (f *File) Stat() (fs.FileInfo, error) { return f.Layout().Entry().Info(), nil }
+func (f *File) Stat() (fs.FileInfo, error) { return f.Entry().Info(), nil }
 
 // Layout returns the chunks that the file consists of.
 func (f *File) Layout() Layout { return layoutOf(f.v.file) }
@@ -114,6 +114,34 @@ func (f *File) WriteTo(w io.Writer) (n int64, err error) {
 		})
 	})
 	return n, err
+}
+
+// WriteRange writes length bytes from offset on to w, and holds about memory bytes meanwhile. It
+// fetches ahead when that is two chunks or more. Errors: those of Download, and ErrInvalid for a
+// range that does not lie within the file.
+func (f *File) WriteRange(w io.Writer, offset, length, memory int64) error {
+	return f.use(func() (err error) {
+		if offset < 0 || length < 0 || length > f.Size()-offset {
+			return dfs.Errorf(dfs.Invalid, "%s has no %d bytes from byte %d on", f.v.path, length, offset)
+		}
+		chunks, step := int(memory/orDefaultSize(f.v.file.ChunkSize)), length
+		if chunks < 1 {
+			chunks, step = 1, max(memory, dfs.BlockSize)
+		}
+		for end := offset + length; offset < end && err == nil; offset += step {
+			err = f.v.drain(f.ctx, f.v.streamWithin(f.ctx, offset, min(end, offset+step), chunks), w, nil)
+		}
+		return err
+	})
+}
+
+// Entry returns what the namespace said of the file when it was opened.
+func (f *File) Entry() Entry {
+	bare := f.v.file
+	bare.Chunks = nil
+	entry := layoutOf(bare).Entry()
+	entry.Chunks = len(f.v.file.Chunks)
+	return entry
 }
 
 // Seek implements io.Seeker.

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -105,6 +106,7 @@ type WalkOptions struct {
 	Prefix  string // of the keys
 	After   string // a key
 	Shallow bool   // leave out what is in the directories that are yielded
+	Page    int    // entries of one call at most, 16 or more, for a caller who stops early; 0 for hundreds
 }
 
 // Walk goes through all that lies below a directory, hundreds of entries a call, and follows no
@@ -114,6 +116,9 @@ type WalkOptions struct {
 func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) iter.Seq2[Entry, error] {
 	return c.pages(ctx, name, options.After, func(path dfs.Path, cursor string) (page protocol.Listing, err error) {
 		query := withQuery(withQuery(pathQuery(path), protocol.QueryCursor, cursor), protocol.QueryPrefix, options.Prefix)
+		if options.Page > 0 {
+			query.Set(protocol.QueryLimit, strconv.Itoa(max(options.Page, fewEntries)))
+		}
 		if options.Shallow {
 			query.Set(protocol.QueryDelimiter, "/")
 		}

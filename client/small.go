@@ -76,7 +76,7 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 		return UploadResult{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)
 	}
 	request := protocol.PutRequest{
-		Path: u.path.String(), Overwrite: options.Overwrite, Pool: u.pool, Base: u.base, Claim: u.claim, Terms: u.terms,
+		Path: u.path.String(), Overwrite: options.Overwrite, Pool: u.pool, Base: u.base, Claim: u.claim,
 	}
 	if options.Replication != nil {
 		request.Replication = new(*options.Replication) // a batch may read it after Upload has returned
@@ -95,8 +95,9 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 	if err := u.check(); err != nil {
 		return UploadResult{}, false, notStored(ctx, u.path, err)
 	}
+	request.Terms = u.terms
 	until := time.Now().Add(u.c.timeout)
-	id := dfs.NewRequestID()
+	id := dfs.RequestIDIn(ctx)
 	reply, err := ask(ctx, u.c, u.c.puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Call {
 		return leader.Call{RequestID: id, Body: request, Patience: u.c.rescueAfter}
 	})

@@ -14,7 +14,7 @@ type stream struct {
 	ctx     context.Context // of the fetching; ends with its first failure
 	end     context.CancelFunc
 	buffers *buffers
-	only    []piece // in place of what follows, when there is one piece at most
+	only    []piece // in place of what follows, when nothing is fetched ahead
 
 	queue chan *fetched
 	group *errgroup.Group
@@ -30,17 +30,23 @@ type fetched struct {
 // stream begins to fetch the bytes from one offset to another. The caller must
 // call close.
 func (v *version) stream(ctx context.Context, from, to int64) *stream {
+	return v.streamWithin(ctx, from, to, MaxParallelism)
+}
+
+// streamWithin is stream that holds so many pieces at most.
+func (v *version) streamWithin(ctx context.Context, from, to int64, most int) *stream {
 	list := v.pieces(from, to)
 	v.locate(list)
 	var largest int64
 	for _, p := range list {
 		largest = max(largest, p.length())
 	}
-	if len(list) < 2 { // as of small files: there is nothing to fetch ahead, and nobody to hand it over to
+	if len(list) < 2 || most == 1 { // as of small files: there is nothing to fetch ahead, and nobody to hand it over to
 		return &stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.c.buffers.limit(1, largest)}
 	}
 	v.c.downloads.Add(1)
-	s := &stream{v: v, buffers: v.c.buffers.limitBy(v.c.ahead, largest).hoard(v.c.ahead()), queue: make(chan *fetched, v.c.parallelism)}
+	ahead := func() int { return min(v.c.ahead(), most) }
+	s := &stream{v: v, buffers: v.c.buffers.limitBy(ahead, largest).hoard(ahead()), queue: make(chan *fetched, v.c.parallelism)}
 	ctx, s.end = context.WithCancel(ctx)
 	s.group, s.ctx = errgroup.WithContext(ctx)
 	s.group.Go(func() error {
@@ -111,7 +117,7 @@ func (s *stream) fetchOnly() (*fetched, error) {
 		return nil, io.EOF
 	}
 	p := s.only[0]
-	s.only = nil
+	s.only = s.only[1:]
 	buffer, err := s.buffers.get(s.ctx)
 	if err != nil {
 		return nil, err

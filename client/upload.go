@@ -27,6 +27,7 @@ type UploadOptions struct {
 	Replication *int  // nil: the default of the cluster
 	ChunkSize   int64 // bytes; 0: the default of the cluster, or what a larger file needs
 	Overwrite   bool  // replace a file that exists; it stays readable until the upload is complete
+	Buffers     int   // chunks in memory at most; 0: one more than Config.Parallelism
 	// Check, when set, is asked when all has been read, before the file appears:
 	// its error gives the upload up. See Source.
 	Check func() error
@@ -47,6 +48,10 @@ type UploadOptions struct {
 	Inode      uint64 // the file, at the path or pinned, that gets the content and keeps identity and attributes
 	Implicit   bool   // the parents that are made may be pruned, see DeleteOptions
 	Consume    string // a directory that is deleted for good in the same step
+	Anchor     uint8  // the directory so many steps above the file must exist, or it is ErrNotFound: 1 is the parent
+	// Describe, when set, is asked after Check for what takes the place of Attributes: a hash of
+	// the content, for example. It may be asked again.
+	Describe func() (Attributes, error)
 
 	appends bool
 }
@@ -67,10 +72,10 @@ func (o *UploadOptions) edits() bool { return o.appends || o.Inode != 0 }
 
 // terms returns nil for an upload that is not late.
 func (o *UploadOptions) terms() *dfs.Terms {
-	if !o.Late && !o.edits() && !o.Implicit && o.Consume == "" && o.Attributes.packed == "" && dfs.Condition(o.If).IsZero() {
+	if !o.Late && !o.edits() && !o.Implicit && o.Anchor == 0 && o.Describe == nil && o.Consume == "" && o.Attributes.packed == "" && dfs.Condition(o.If).IsZero() {
 		return nil
 	}
-	terms := &dfs.Terms{If: dfs.Condition(o.If), Inode: o.Inode, Append: o.appends, Implicit: o.Implicit, Attributes: o.Attributes.packed}
+	terms := &dfs.Terms{If: dfs.Condition(o.If), Inode: o.Inode, Append: o.appends, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes.packed}
 	terms.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Upload has returned
 	if o.Consume != "" {
 		terms.Consume, _ = dfs.ParsePath(o.Consume) // prepare has seen it
@@ -241,6 +246,7 @@ type upload struct {
 	allocator   *allocator
 	nodes       *nodeRecord
 	buffer      int64 // bytes that are read at once, at first
+	buffers     int   // of that size
 	terms       *dfs.Terms
 	adopted     []protocol.Adoption
 	journal     *journal // may be nil
@@ -248,11 +254,24 @@ type upload struct {
 }
 
 func (c *Client) newUpload(path dfs.Path, options UploadOptions) *upload {
-	check := options.Check
-	if check == nil {
-		check = func() error { return nil }
+	u := &upload{c: c, path: path, progress: options.Progress, nodes: newNodeRecord(c.penalty), terms: options.terms()}
+	if u.buffers = c.parallelism + 1; options.Buffers > 0 { // one is being filled
+		u.buffers = min(u.buffers, options.Buffers)
 	}
-	return &upload{c: c, path: path, progress: options.Progress, check: check, nodes: newNodeRecord(c.penalty), terms: options.terms()}
+	check, describe := options.Check, options.Describe
+	u.check = func() (err error) {
+		if check != nil {
+			err = check()
+		}
+		if err != nil || describe == nil {
+			return err
+		}
+		attributes, err := describe()
+		u.terms = new(*u.terms) // a batch may still read the earlier ones
+		u.terms.Attributes = attributes.packed
+		return err
+	}
+	return u
 }
 
 // open goes on with the upload of the journal, or begins one.
@@ -364,7 +383,7 @@ func (u *upload) whileAlive(ctx context.Context, work func(context.Context) erro
 
 func (u *upload) cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChunk, error) {
 	var sent []*protocol.CommittedChunk
-	buffers := u.c.buffers.limit(u.c.parallelism+1, u.buffer).hoard(u.c.parallelism + 1) // one is being filled
+	buffers := u.c.buffers.limit(u.buffers, u.buffer).hoard(u.buffers)
 	defer buffers.release()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(u.c.parallelism)
@@ -450,14 +469,14 @@ func (u *upload) readChunk(ctx context.Context, r io.Reader, buffer *[]byte) (in
 	return n + more, err
 }
 
-// readFull is io.ReadFull with an end of the data always called io.EOF. It
+// readFull fills the buffer, or ends with the error of r. Unlike io.ReadFull it keeps the end of
+// the data apart from an io.ErrUnexpectedEOF of r itself, as of a body that was cut off. It
 // returns when ctx ends, and leaves a Read that blocks (a terminal, a pipe) to
 // end by itself: there is no way to interrupt one.
 func readFull(ctx context.Context, r io.Reader, buffer []byte) (int, error) {
-	return interruptibly(ctx, r, func() (int, error) {
-		n, err := io.ReadFull(r, buffer)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = io.EOF
+	return interruptibly(ctx, r, func() (n int, err error) {
+		for more := 0; n < len(buffer) && err == nil; n += more {
+			more, err = r.Read(buffer[n:])
 		}
 		return n, err
 	})

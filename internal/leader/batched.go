@@ -37,7 +37,7 @@ func (b *Batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (
 	}
 	call, out := alone(), new(A)
 	call.Out = out
-	t, err := b.caller.newTask(b.kind.Alone, call)
+	t, err := b.caller.newTask(ctx, b.kind.Alone, call)
 	if err != nil {
 		return answer, err
 	}

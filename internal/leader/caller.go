@@ -124,7 +124,7 @@ func (c *Caller) ClusterID() dfs.ClusterID { return c.known.clusterID() }
 // dfs.UnknownOutcome for a mutation that may have happened, and otherwise
 // dfs.Unavailable or dfs.Timeout.
 func (c *Caller) Do(ctx context.Context, route protocol.Route, call Call) error {
-	t, err := c.newTask(route, call)
+	t, err := c.newTask(ctx, route, call)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route,
 	if err != nil {
 		return err
 	}
-	t, err := c.newTask(route, call)
+	t, err := c.newTask(ctx, route, call)
 	if err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool 
 func (c *Caller) group(ctx context.Context, baseURL string) (reply protocol.LeaderReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, learnTimeout)
 	defer cancel()
-	t, err := c.newTask(protocol.GetLeader, Call{Out: &reply})
+	t, err := c.newTask(ctx, protocol.GetLeader, Call{Out: &reply})
 	if err == nil {
 		err = c.try(ctx, t, baseURL).err
 	}

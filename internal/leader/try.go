@@ -228,7 +228,7 @@ func (t *task) lastReason() string {
 	return t.last
 }
 
-func (c *Caller) newTask(route protocol.Route, call Call) (*task, error) {
+func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (*task, error) {
 	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, begun: time.Now()}
 	if call.Read != nil {
 		t.read = func(body io.Reader, _ int64) error { return call.Read(body) }
@@ -247,7 +247,7 @@ func (c *Caller) newTask(route protocol.Route, call Call) (*task, error) {
 	if route.Mutates() {
 		t.requestID = call.RequestID
 		if t.requestID == "" {
-			t.requestID = dfs.NewRequestID()
+			t.requestID = dfs.RequestIDIn(ctx)
 		}
 	}
 	t.setting = cmp.Or(call.Setting, c.setting)
