@@ -27,6 +27,10 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 	if err != nil || len(documents) == 0 {
 		t.Fatalf("no documents: %v", err)
 	}
+	connect, err := filepath.Glob(filepath.Join(root, "docs", "connect", "*.md"))
+	if documents = append(documents, connect...); err != nil {
+		t.Fatal(err)
+	}
 	named := 0
 	for _, document := range documents {
 		content, err := os.ReadFile(document)

@@ -20,6 +20,8 @@ type importRule struct {
 	instead   string
 }
 
+var product = []string{"client", "cluster", "cmd", "datanode", "fsm", "gateway", "internal", "mount", "namenode"}
+
 var importRules = []importRule{
 	{
 		of: []string{"internal/dfs"}, only: []string{"internal/dfs"}, stdlib: true, alsoTests: true,
@@ -152,6 +154,17 @@ var importRules = []importRule{
 		instead: "what lies on a disk of a NameNode is read and written without one that serves: hand it what it needs",
 	},
 	{
+		of: []string{"gateway", "mount"}, never: []string{"namenode", "datanode", "fsm", "cluster", "internal/cli", "internal/leader", "internal/peer", "internal/session"},
+		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
+	},
+	{
+		of: product, except: []string{"gateway/s3", "internal/facebed"}, nor: []string{"github.com/versity/...", "github.com/gofiber/...", "github.com/valyala/...", "github.com/aws/..."},
+		instead: "the libraries of S3 stay in gateway/s3",
+	},
+	{of: product, except: []string{"gateway/webdav"}, nor: []string{"golang.org/x/net/webdav/..."}, instead: "the library of WebDAV stays in gateway/webdav"},
+	{of: product, except: []string{"gateway/sftp"}, nor: []string{"github.com/pkg/sftp/...", "golang.org/x/crypto/ssh/..."}, instead: "the libraries of SFTP stay in gateway/sftp"},
+	{of: product, except: []string{"mount"}, nor: []string{"github.com/hanwen/..."}, instead: "the library of FUSE stays in mount"},
+	{
 		of: []string{"cmd"}, only: []string{"internal/cli"},
 		instead: "a command is a few lines that call internal/cli: put the code there",
 	},
@@ -209,11 +222,11 @@ var importRules = []importRule{
 		instead: "a watch on a transfer knows nothing of the transfer: let the caller tell it",
 	},
 	{
-		of: []string{"fsm", "cluster", "namenode", "datanode", "client", "internal/cli", "internal/testcluster"}, never: []string{"cluster/impostor", "internal/faultbed", "internal/twin", "namenode/solo"},
+		of: []string{"fsm", "cluster", "namenode", "datanode", "client", "gateway", "mount", "internal/cli", "internal/testcluster"}, never: []string{"cluster/impostor", "internal/facebed", "internal/faultbed", "internal/twin", "namenode/solo"},
 		instead: "that is for tests: use it from one",
 	},
 	{
-		of:      []string{"fsm", "cluster", "namenode", "datanode", "client", "internal"},
+		of:      product,
 		except:  []string{"internal/logsink"}, // which takes in what libraries write with log
 		nor:     []string{"log", "io/ioutil"},
 		instead: "log with the hclog.Logger that you are given; read and write with io and os",
@@ -320,6 +333,10 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/leader/x.go", module + "internal/protocol", 0},
 		{"internal/leader/x.go", module + "fsm", 1},
 		{"datanode/x.go", "log", 1},
+		{"gateway/x.go", "github.com/versity/versitygw/s3err", 1},
+		{"gateway/s3/x.go", "github.com/versity/versitygw/s3err", 0},
+		{"gateway/s3/x.go", module + "fsm", 1},
+		{"client/x.go", "github.com/hanwen/go-fuse/v2/fuse", 1},
 		{"internal/logsink/x.go", "log", 0},
 		{"internal/logsink/x.go", module + "namenode", 1},
 		{"internal/stall/x.go", module + "internal/dfs", 1},

@@ -37,7 +37,7 @@ const (
 // logLevels are the values of -log-level.
 var logLevels = []string{"trace", "debug", "info", "warn", "error"}
 
-// daemon is what a NameNode and a DataNode have in common.
+// daemon is what a NameNode, a DataNode and a gateway have in common.
 type daemon interface {
 	Open(ctx context.Context) error
 	Wait() error // nil after Close, or the fault that ended it
@@ -178,8 +178,8 @@ func hangUp(logger hclog.Logger, reload func() error) {
 
 // keepPrivate keeps the secrets of a daemon, if it has any, out of core files, and other
 // users out of the files that its libraries make.
-func keepPrivate(secretFile string) error {
-	if secretFile == "" {
+func keepPrivate(hasSecrets bool) error {
+	if !hasSecrets {
 		return nil
 	}
 	syscall.Umask(0o077)

@@ -38,7 +38,7 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	}
 	config.Memory.Enforce()
 	config.DroppedLogLines = c.droppedLines
-	if err := keepPrivate(config.SecretFile); err != nil {
+	if err := keepPrivate(config.SecretFile != ""); err != nil {
 		return err
 	}
 	defer heedSignals(config.Logger, nil)()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -31,8 +32,9 @@ func (c *Console) dev(verbose *bool) *cobra.Command {
 		Use:   "dev",
 		Short: "Run a whole cluster in this process, for a first look",
 		Long: `Run a whole cluster in this process, for a first look: NameNodes that elect a
-leader, and DataNodes, all on 127.0.0.1. Ctrl-C ends it. Without --dir it keeps
-its data in a temporary directory, which is removed at the end.`,
+leader, DataNodes, and a gateway for S3 and WebDAV 100 and 101 ports above
+--data-port, all on 127.0.0.1. Ctrl-C ends it. Without --dir it keeps its data
+in a temporary directory, which is removed at the end.`,
 		Example: `  dfs dev
   dfs dev --dir ./dev --http-port 18000 --raft-port 17000 --data-port 19000`,
 		Args: cobra.NoArgs,
@@ -97,6 +99,11 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 	if err != nil {
 		return err
 	}
+	gateway := &faces{s3: localPort(flags.dataPort + 100), webdav: localPort(flags.dataPort + 101)}
+	gateway.gate.Client.NameNodes, gateway.gate.Logger = cluster.URLs(), logger
+	if err := gateway.Open(starting); err != nil {
+		return errors.Join(err, cluster.Close())
+	}
 	fmt.Fprintf(*c.Stdout, `%d NameNodes and %d DataNodes are running in %s. Ctrl-C ends them.
 
 In another terminal:
@@ -105,11 +112,25 @@ In another terminal:
   dfs ls -l docs
   dfs admin members
   curl %s/nodes
-`, flags.nameNodes, flags.dataNodes, flags.dir, strings.Join(cluster.URLs(), ","), cluster.URLs()[0])
+
+S3 takes any key here, and a browser can look at http://%s (WebDAV):
+  export AWS_ACCESS_KEY_ID=dev AWS_SECRET_ACCESS_KEY=dev
+  aws --endpoint-url http://%s s3 mb s3://photos
+`, flags.nameNodes, flags.dataNodes, flags.dir, strings.Join(cluster.URLs(), ","), cluster.URLs()[0], gateway.webdav, gateway.s3)
 	<-ctx.Done()
-	if err := cluster.Close(); err != nil {
+	if err := errors.Join(gateway.Close(ctx), cluster.Close()); err != nil {
 		return err
 	}
 	fmt.Fprintln(*c.Stdout, "All nodes have stopped.")
 	return nil
+}
+
+// localPort returns the address of a port on this machine, or of any port if that one is taken. A
+// first look is not to fail because of a face that nobody has asked for.
+func localPort(port int) string {
+	address := fmt.Sprintf("127.0.0.1:%d", port)
+	if l, err := net.Listen("tcp", address); err != nil || l.Close() != nil {
+		return "127.0.0.1:0"
+	}
+	return address
 }

@@ -57,7 +57,7 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	}
 	config.Memory.Enforce()
 	config.DroppedLogLines = c.droppedLines
-	if err := keepPrivate(config.SecretFile); err != nil {
+	if err := keepPrivate(config.SecretFile != ""); err != nil {
 		return err
 	}
 	var reload func() error

@@ -1,0 +1,10 @@
+// Package gateway is what the faces in the packages below it have in common. A face translates
+// another protocol into calls of package client. It keeps no state and judges nobody: each call is
+// made with the key of whoever asks, and the NameNodes decide.
+//
+//   - gate.go: the cluster, TLS, metrics and the audit log of one process
+//   - users.go: from a key, or the name of one, to a client
+//   - exchange.go: the HTTP server, and the bounds of one request
+//   - lanes.go: how transfers share the memory
+//   - root.go: the directory that a face shows, and the room in it
+package gateway

@@ -1,0 +1,296 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"maps"
+	"math"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/edge"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	maxConnections = 1024
+	budgetBytes    = 96 << 20         // for documents and listings
+	maxDocument    = 4 << 20          // bytes of a body that is not the content of a file
+	documentFactor = 8                // what it takes when it is decoded
+	stopPatience   = 10 * time.Second // for requests under way
+)
+
+// pace is lenient, because the time also runs while the cluster is what is slow.
+var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 4 << 10}
+
+// Face speaks a protocol on top of HTTP.
+type Face interface {
+	// Serve answers, or returns why it cannot. An error cuts off an answer that has begun.
+	Serve(x *Exchange) error
+	// Refuse answers with an error.
+	Refuse(x *Exchange, err error)
+}
+
+// Serve serves a face until ctx ends, and gives the requests under way ten seconds more.
+func (g *Gate) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
+	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		x := &Exchange{Request: r, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gate: g, w: w}
+		x.Record = Record{Face: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
+		x.Context, x.ID = dfs.WithTrace(r.Context())
+		defer x.end()
+		x.run(face)
+	}))
+}
+
+func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
+	var serving sync.RWMutex // held for reading by each request
+	server := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			serving.RLock()
+			defer serving.RUnlock()
+			handler.ServeHTTP(w, r)
+		}),
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 28 << 10,
+		ErrorLog: g.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
+	}
+	g.connections.Watch(server)
+	if listener = g.connections.Listen(listener); g.config.CertFile != "" {
+		listener = edge.Listen(listener, &tls.Config{GetCertificate: g.getCertificate, NextProtos: []string{"http/1.1"}})
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return server.Serve(listener) })
+	<-ctx.Done()
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopPatience)
+	defer cancel()
+	if server.Shutdown(stopping) != nil {
+		_ = server.Close() // the listener is closed already
+	}
+	serving.Lock()
+	defer serving.Unlock()
+	if err := group.Wait(); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Exchange is one request and its answer. It is the io.Reader of the body and the
+// http.ResponseWriter, and holds both to a pace. A transfer that fails may leave a Read or a Write
+// behind; that does no harm.
+type Exchange struct {
+	Record  // the face says Operation
+	Request *http.Request
+	Context context.Context
+	Account admission.Account // for what the face holds in memory
+
+	gate    *Gate
+	cleanup []func()
+
+	reading         sync.Mutex // guards body, bodyErr and Record.In
+	body            admission.Body
+	bodyErr         error
+	streams         bool
+	whole, answered atomic.Bool
+
+	writing sync.Mutex          // guards what follows, and Record.Out
+	w       http.ResponseWriter // nil after the end
+	answer  *admission.Answer
+}
+
+func (x *Exchange) run(face Face) {
+	var err error
+	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
+		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
+	}
+	if err == nil && x.gate.LocalOnly() && edge.CheckLocal(x.Request, x.gate.hosts) != nil {
+		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway answers only programs on its own machine; secure it, or give the gateway --insecure")
+	}
+	if err == nil {
+		err = face.Serve(x)
+	}
+	if err != nil {
+		if x.Err = err; x.answered.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		maps.DeleteFunc(x.Header(), func(name string, _ []string) bool { return !strings.HasPrefix(name, "Access-Control-") })
+		face.Refuse(x, err)
+	}
+	if x.WriteHeader(http.StatusOK); !x.whole.Load() {
+		admission.Linger(x.w, x.Request)
+	}
+}
+
+func (x *Exchange) end() {
+	x.reading.Lock()
+	defer x.reading.Unlock()
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	x.w = nil
+	for _, undo := range slices.Backward(x.cleanup) {
+		undo()
+	}
+	x.Account.Close()
+	x.gate.Note(&x.Record)
+}
+
+// Defer has a function called when the exchange ends.
+func (x *Exchange) Defer(undo func()) { x.cleanup = append(x.cleanup, undo) }
+
+// Admit says who asks. The connection of somebody with a key is not closed to make room for others.
+func (x *Exchange) Admit(user User) {
+	if x.Key = user.Name; x.Key != "" || x.gate.Keyless() {
+		admission.ConnectionOf(x.Context).Busy()
+	}
+}
+
+// Private tells whether a password may travel on this connection.
+func (x *Exchange) Private() bool {
+	return x.Request.TLS != nil || x.gate.config.Insecure || edge.CheckLocal(x.Request, x.gate.hosts) == nil
+}
+
+// Stream says that the rest of the body is the content of a file. Until then it is taken for a
+// document, which is short and counts as memory.
+func (x *Exchange) Stream() { x.streams = true }
+
+// Read implements io.Reader. Errors: dfs.Invalid when the body is cut off or too slow, and for a
+// document dfs.TooLarge and dfs.OverLimit.
+func (x *Exchange) Read(p []byte) (int, error) {
+	x.reading.Lock()
+	defer x.reading.Unlock()
+	switch {
+	case x.bodyErr != nil:
+		return 0, x.bodyErr
+	case x.whole.Load():
+		return 0, io.EOF
+	case x.answered.Load():
+		return 0, http.ErrBodyReadAfterClose
+	}
+	n, err := x.body.Read(p)
+	x.In += int64(n)
+	switch {
+	case err != nil && err != io.EOF:
+		x.bodyErr = dfs.Errorf(dfs.Invalid, "%s", err) // not wrapped: libraries take io.ErrUnexpectedEOF for the end
+	case x.streams:
+	case x.In > maxDocument:
+		x.bodyErr = dfs.Errorf(dfs.TooLarge, "the body of this request may have %d bytes at most", maxDocument)
+	default:
+		x.bodyErr = x.Account.Take(x.Context, documentFactor*int64(n))
+	}
+	if x.bodyErr == nil && err == io.EOF {
+		x.whole.Store(true)
+		x.bodyErr = x.body.Finish(x.w)
+	}
+	return n, cmp.Or(x.bodyErr, err)
+}
+
+// BodyErr returns why the body could not be read, for a library that keeps this to itself.
+func (x *Exchange) BodyErr() error {
+	x.reading.Lock()
+	defer x.reading.Unlock()
+	return x.bodyErr
+}
+
+// Header implements http.ResponseWriter.
+func (x *Exchange) Header() http.Header { return x.w.Header() }
+
+// WriteHeader implements http.ResponseWriter. Only the first call counts.
+func (x *Exchange) WriteHeader(status int) {
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	if x.w == nil || x.answered.Swap(true) {
+		return
+	}
+	if !x.whole.Load() {
+		admission.TurnAway(x.w)
+	}
+	if status == http.StatusServiceUnavailable {
+		x.Header().Set("Retry-After", "1")
+	}
+	x.Header().Set("X-Content-Type-Options", "nosniff")
+	x.Code, x.answer = strconv.Itoa(status), pace.Answer(x.w)
+	_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
+	x.w.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (x *Exchange) Write(p []byte) (int, error) {
+	x.WriteHeader(http.StatusOK)
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	if x.w == nil {
+		return 0, net.ErrClosed
+	}
+	n, err := x.answer.Write(p)
+	if x.Out += int64(n); err != nil {
+		err = dfs.Errorf(dfs.Invalid, "the caller does not take the answer: %w", err)
+	}
+	return n, err
+}
+
+// Reply answers with a body that is at hand.
+func (x *Exchange) Reply(status int, contentType string, body []byte) {
+	x.Header().Set("Content-Type", contentType)
+	x.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	x.WriteHeader(status)
+	_, _ = x.Write(body) // there is nobody else to tell
+}
+
+// Send answers with a range of a file. The status waits for the first bytes, so that a file that
+// cannot be read gets a refusal.
+func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
+	lane, err := x.Lane(length, 0)
+	if err != nil {
+		return err
+	}
+	w := &lateHeader{x: x, status: status}
+	if err = file.WriteRange(w, offset, length, lane.Bytes()); err == nil {
+		x.WriteHeader(status)
+	}
+	w.once.Do(func() { w.over = true })
+	if errors.Is(err, client.ErrNotFound) { // the path may well have a newer file
+		return dfs.Errorf(dfs.Unavailable, "%w", err)
+	}
+	return err
+}
+
+type lateHeader struct {
+	x      *Exchange
+	status int
+	once   sync.Once
+	over   bool // before anything was written
+}
+
+func (w *lateHeader) Write(p []byte) (int, error) {
+	if w.once.Do(func() { w.x.WriteHeader(w.status) }); w.over {
+		return 0, net.ErrClosed
+	}
+	return w.x.Write(p)
+}
+
+// Status returns the HTTP status that other people's tools expect for an error.
+func Status(err error) int {
+	switch code := dfs.CodeOf(err); code {
+	case dfs.Unavailable, dfs.Timeout, dfs.UnknownOutcome, dfs.OverLimit:
+		return http.StatusServiceUnavailable
+	case dfs.NoSpace, dfs.OverQuota:
+		return http.StatusInsufficientStorage
+	case dfs.Locked:
+		return http.StatusLocked
+	default:
+		return protocol.StatusOf(code)
+	}
+}

@@ -1,0 +1,240 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
+	"golang.org/x/time/rate"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/audit"
+	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/edge"
+)
+
+// Config says which cluster a gateway serves, and to whom.
+type Config struct {
+	// Client has the gateway's own credential. S3 serves that key, and those that it may change.
+	Client client.Config
+	// Insecure takes passwords without TLS, and opens a cluster that is not secured to other machines.
+	Insecure          bool
+	CertFile, KeyFile string // PEM, for TLS on the same ports; "" for none
+	AuditFile         string // "" for none
+	Logger            hclog.Logger
+}
+
+// Gate is the way from the faces of one process to a cluster. It is safe for concurrent use.
+type Gate struct {
+	Logger    hclog.Logger
+	Own       User // the gateway itself
+	Anonymous User // whoever shows no key
+
+	config      Config
+	mode        dfs.Mode
+	hosts       []string
+	certificate atomic.Pointer[certificate]
+
+	users   *lru.Cache[[sha256.Size]byte, User] // by the hash of the key
+	keys    *lru.Cache[string, revealed]        // by name
+	lookups singleflight.Group
+	strange *semaphore.Weighted // lookups of keys that are not known yet
+
+	connections *admission.Connections
+	budget      *admission.Budget
+	transfers   *admission.Places
+	wide        *semaphore.Weighted // bytes
+
+	registry        *prometheus.Registry
+	requests, bytes *prometheus.CounterVec
+	seconds         *prometheus.HistogramVec
+	audit           *audit.Log // may be nil
+	auditStrangers  *rate.Limiter
+
+	ctx   context.Context // ends with Close
+	end   context.CancelFunc
+	tasks sync.WaitGroup
+}
+
+// Open asks the cluster whether it is secured. The caller must call Close.
+func Open(ctx context.Context, config Config) (*Gate, error) {
+	config.Client.Notice = nil
+	g := &Gate{
+		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
+		strange: semaphore.NewWeighted(maxLookups), wide: semaphore.NewWeighted(wideBytes), auditStrangers: rate.NewLimiter(10, 500),
+		connections: admission.NewConnections(maxConnections), budget: admission.NewBudget(budgetBytes), transfers: admission.NewPlaces("transfers", maxTransfers),
+	}
+	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))
+	// They fail only for a size below 1.
+	g.users, _ = lru.NewWithEvict(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
+	g.keys, _ = lru.New[string, revealed](maxUsers)
+	g.register()
+	if err := g.open(ctx); err != nil {
+		g.Close()
+		return nil, err
+	}
+	return g, nil
+}
+
+func (g *Gate) open(ctx context.Context) (err error) {
+	if g.config.CertFile+g.config.KeyFile != "" {
+		if err := g.loadCertificate(); err != nil {
+			return err
+		}
+	}
+	if g.config.AuditFile != "" {
+		g.audit, err = audit.Open(g.config.AuditFile, audit.DefaultSize, g.Logger)
+		if err != nil {
+			return err
+		}
+		g.tasks.Go(func() { g.audit.Run(g.ctx) })
+	}
+	party, err := credential.ParseParty(g.config.Client.Credential)
+	if err != nil {
+		return err
+	}
+	fingerprint := ""
+	if len(party.Believed) > 0 {
+		fingerprint = string(party.Believed[0])
+	}
+	g.Own, err = g.newUser("", g.config.Client.Credential)
+	if err != nil {
+		return err
+	}
+	g.Anonymous, err = g.newUser("", fingerprint)
+	if err != nil {
+		return err
+	}
+	who, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
+	if g.mode = dfs.Mode(who.Mode); errors.Is(err, client.ErrUnauthenticated) && !g.HasCredential() {
+		g.mode, err = dfs.ModeSecured, nil
+	}
+	if err == nil && g.mode != dfs.ModeSecured && g.config.Insecure {
+		edge.LogMode(g.Logger, dfs.ModeOpen)
+	}
+	return err
+}
+
+// Close is called when no face is served any more.
+func (g *Gate) Close() {
+	g.end()
+	g.tasks.Wait()
+	g.users.Purge()
+	for _, u := range []User{g.Own, g.Anonymous} {
+		if u.Client != nil {
+			u.Close()
+		}
+	}
+}
+
+// Keyless tells whether the cluster has no secret. Then everybody is Anonymous, and may do everything.
+func (g *Gate) Keyless() bool { return !g.mode.HasSecret() }
+
+// LocalOnly tells whether only this machine may be answered.
+func (g *Gate) LocalOnly() bool { return g.mode != dfs.ModeSecured && !g.config.Insecure }
+
+// HasCredential tells whether the gateway has a key or the secret.
+func (g *Gate) HasCredential() bool {
+	party, err := credential.ParseParty(g.config.Client.Credential)
+	return err == nil && (party.Certificate != nil || len(party.Bearer) > 0)
+}
+
+type certificate struct {
+	tls.Certificate
+	read time.Time
+}
+
+func (g *Gate) loadCertificate() error {
+	pair, err := tls.LoadX509KeyPair(g.config.CertFile, g.config.KeyFile)
+	if err != nil {
+		return dfs.Errorf(dfs.Invalid, "--tls-cert and --tls-key must name a certificate and its key, in PEM: %w", err)
+	}
+	g.certificate.Store(&certificate{pair, time.Now()})
+	return nil
+}
+
+// getCertificate reads the files again once a minute, so that a renewal needs no restart.
+func (g *Gate) getCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	last := g.certificate.Load()
+	if time.Since(last.read) > time.Minute && g.certificate.CompareAndSwap(last, &certificate{last.Certificate, time.Now()}) {
+		if err := g.loadCertificate(); err != nil {
+			g.Logger.Warn("the earlier certificate stays in use", "error", err)
+		}
+	}
+	return &g.certificate.Load().Certificate, nil
+}
+
+func (g *Gate) register() {
+	g.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_requests_total", Help: "Requests that were answered."}, []string{"face", "operation", "code"})
+	g.bytes = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_bytes_total", Help: "Bytes of bodies, in and out."}, []string{"face", "direction"})
+	g.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "dfs_gateway_request_duration_seconds", Help: "From a request to the end of its answer.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+	}, []string{"face", "operation"})
+	g.registry = prometheus.NewRegistry()
+	g.registry.MustRegister(g.requests, g.bytes, g.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "dfs_gateway_transfers", Help: "Large transfers under way."}, func() float64 { return float64(g.transfers.Taken()) }))
+}
+
+// ServeMetrics answers GET /metrics and /health to everybody, until ctx ends.
+func (g *Gate) ServeMetrics(ctx context.Context, listener net.Listener) error {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(g.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, `{"status":"ok"}`) })
+	return g.serve(ctx, listener, mux)
+}
+
+// Record is one request, for the metrics and the audit log.
+type Record struct {
+	Face, Operation  string // from small sets
+	Code             string // of the answer; likewise
+	ID               string // that the request IDs at the NameNodes begin with
+	Key              string // name of the one that was proved
+	Address, Subject string
+	Began            time.Time
+	In, Out          int64 // bytes
+	Err              error
+}
+
+// Note counts a request that is over, and logs a failure that is not the caller's.
+func (g *Gate) Note(r *Record) {
+	g.requests.WithLabelValues(r.Face, r.Operation, r.Code).Inc()
+	g.seconds.WithLabelValues(r.Face, r.Operation).Observe(time.Since(r.Began).Seconds())
+	g.bytes.WithLabelValues(r.Face, "in").Add(float64(r.In))
+	g.bytes.WithLabelValues(r.Face, "out").Add(float64(r.Out))
+	subject := r.Subject[:min(len(r.Subject), dfs.MaxPathLength)]
+	if r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled) {
+		g.Logger.Warn("a request failed", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "request", r.ID, "error", r.Err)
+	}
+	if g.audit != nil && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // a stranger is not to flush the log
+		g.audit.Add(audit.Record{
+			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Face + " " + r.Operation, Subject: subject, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
+		})
+	}
+}
+
+// ETag returns that of a file, in quotes. One that did not come through S3 has no MD5; the "-1"
+// tells tools not to take its ETag for one.
+func ETag(e client.Entry) string {
+	if tag, ok := e.Attributes.Get("etag"); ok {
+		return `"` + tag + `"`
+	}
+	return fmt.Sprintf(`"%032x-1"`, e.Version)
+}

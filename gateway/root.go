@@ -1,0 +1,92 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// plenty is the free bytes that somebody is told who may not know them. With none, desktops
+// would not even try to write.
+const plenty = 1 << 50
+
+// Root is the directory that a face shows as "/".
+type Root struct{ dir dfs.Path }
+
+// ParseRoot takes "" for "/". Errors: dfs.Invalid.
+func ParseRoot(text string) (Root, error) {
+	dir, err := dfs.ParsePath(cmp.Or(text, "/"))
+	if err != nil {
+		return Root{}, dfs.Errorf(dfs.Invalid, "--root must name a directory of the cluster: %w", err)
+	}
+	return Root{dir}, nil
+}
+
+// Resolve returns the path in the cluster for one of the face. Neither ".." nor a symbolic link
+// leads out of the root; last says whether a link at the end will be followed. A link that is made
+// just after this call is not seen, so what binds a user is the grants of the key.
+func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
+	full, err := dfs.ParsePath(path.Join(r.dir.String(), path.Clean("/"+name)))
+	if err != nil || r.dir.IsRoot() || full == r.dir {
+		return full, err
+	}
+	followed, kept := full, ""
+	if !last {
+		followed, kept = full.Parent(), full.Name()
+	}
+	reached, err := user.RealPath(ctx, followed.String())
+	if err != nil {
+		return dfs.Path{}, err
+	}
+	if full, err = dfs.ParsePath(path.Join(reached, kept)); err == nil && !full.Within(r.dir) {
+		return dfs.Path{}, dfs.Errorf(dfs.Forbidden, "a symbolic link leads from %.200q out of the directory that this gateway serves", name)
+	}
+	return full, err
+}
+
+// Name undoes Resolve. What lies outside is the root.
+func (r Root) Name(full string) string {
+	if rest, ok := strings.CutPrefix(full, strings.TrimSuffix(r.dir.String(), "/")+"/"); ok {
+		return "/" + rest
+	}
+	return "/"
+}
+
+// Is tells whether a path in the cluster is the root.
+func (r Root) Is(full dfs.Path) bool { return full == r.dir }
+
+// Room returns how many bytes lie in a directory, and how many more fit, as far as the user may
+// know the quotas above it and the DataNodes.
+func (u User) Room(ctx context.Context, dir dfs.Path) (used, free int64, err error) {
+	nodes, err := admin.New(u.Client).Nodes(ctx)
+	if free = plenty; err == nil {
+		free = admin.RoomOf(nodes).Usable
+	}
+	for at := dir; err == nil || hidden(err); at = at.Parent() {
+		var usage client.Usage
+		if usage, err = u.Usage(ctx, at.String()); at == dir {
+			used = usage.Bytes
+		}
+		if usage.Quota.Bytes > 0 {
+			free = min(free, usage.Quota.Bytes-usage.Bytes-usage.Trash.Bytes)
+		}
+		if usage.Quota.Raw > 0 {
+			free = min(free, (usage.Quota.Raw-usage.Raw-usage.Trash.Raw)/dfs.DefaultReplication)
+		}
+		if hidden(err) || err == nil && at.IsRoot() {
+			return used, max(free, 0), nil
+		}
+	}
+	return 0, 0, err
+}
+
+func hidden(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)
+}

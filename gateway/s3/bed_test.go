@@ -1,0 +1,100 @@
+package s3
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/facebed"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
+)
+
+// bed is a cluster with a gateway, the bucket /box, and the key of alice, who may write everywhere.
+type bed struct {
+	*facebed.Bed
+	*caller
+}
+
+type caller struct {
+	*facebed.S3
+	t *testing.T
+}
+
+func newBed(t *testing.T, config testcluster.Config, change ...func(*gateway.Config)) *bed {
+	t.Helper()
+	b := &bed{Bed: facebed.New(t, config), caller: &caller{t: t}}
+	url, key := b.gateway(change...), "anything"
+	if !config.Open {
+		key = b.Bed.Key("alice", "write:/")
+	}
+	b.caller = newCaller(t, url, "alice", key)
+	b.want("200", "PUT", "/box", nil)
+	return b
+}
+
+// gateway starts one more, and returns its URL.
+func (b *bed) gateway(change ...func(*gateway.Config)) string {
+	gate := b.Gate(change...)
+	face, err := New(gate, Config{})
+	check(b.t, err)
+	return b.Serve(gate, "s3", face)
+}
+
+func (b *bed) user(name string, grants ...string) *caller {
+	return newCaller(b.t, b.URL, name, b.Bed.Key(name, grants...))
+}
+
+func newCaller(t *testing.T, url, name, key string) *caller {
+	c := &caller{facebed.NewS3(url, name, key), t}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func check(t testing.TB, err error) {
+	if t.Helper(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func random(size int) []byte {
+	data := make([]byte, size)
+	rand.Read(data)
+	return data
+}
+
+func (c *caller) want(outcome, method, target string, body []byte, headers ...string) facebed.Answer {
+	c.t.Helper()
+	a := c.Do(c.t.Context(), method, target, body, headers...)
+	if a.Outcome() != outcome {
+		c.t.Fatalf("%s %.100s %q: %s; want %s", method, target, headers, a, outcome)
+	}
+	return a
+}
+
+func (c *caller) holds(target string, content []byte) {
+	c.t.Helper()
+	if got := c.want("200", "GET", target, nil).Body; !bytes.Equal(got, content) {
+		c.t.Fatalf("%s has %d bytes, %.20q; want %d, %.20q", target, len(got), got, len(content), content)
+	}
+}
+
+// begin returns the target of a new multipart upload.
+func (c *caller) begin(target string, headers ...string) string {
+	c.t.Helper()
+	return target + "?uploadId=" + c.want("200", "POST", target+"?uploads", nil, headers...).Field("UploadId")
+}
+
+// part uploads one, and returns its ETag.
+func (c *caller) part(upload string, number int, content []byte, headers ...string) string {
+	c.t.Helper()
+	return c.want("200", "PUT", fmt.Sprint(upload, "&partNumber=", number), content, headers...).Header.Get("ETag")
+}
+
+func (c *caller) keys(target string) []string {
+	c.t.Helper()
+	page, err := c.want("200", "GET", target, nil).Listing()
+	check(c.t, err)
+	return append(page.Keys, page.Prefixes...)
+}

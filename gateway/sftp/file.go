@@ -1,0 +1,301 @@
+package sftp
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	maxHead      = dfs.BlockSize // bytes of a new file that need no lane
+	tidyPatience = 5 * time.Second
+)
+
+// file is one that is open. One that exists is a draft. A new one is a plain upload for as long as it
+// is written in order, which needs no more than the grant add; anything else takes a draft, and so
+// a file that exists. It is then stored as far as it has come, and removed if it is given up.
+type file struct {
+	s                   *session
+	ctx                 context.Context
+	name, path          string // for the client, and in the cluster
+	writable, exclusive bool   // as it was first opened
+	handles, writers    int    // that share it; those of them that may change it
+	gone                bool   // the session has removed or replaced it
+
+	entry      client.Entry      // as it was opened or first stored, with the size and time that it has now
+	attributes map[string]string // that go with the next commit
+	failure    error             // by which changes were lost; nothing is published after it
+
+	upload      *upload       // nil once the file exists
+	draft       *client.Draft // nil until it is needed
+	provisional bool          // it exists only for the sake of the draft
+}
+
+// upload is a new file.
+type upload struct {
+	head   []byte         // until there is a writer
+	writer *client.Writer // nil while it is small
+	undo   []func()       // gives its lane back
+}
+
+func (u *upload) end() {
+	if u.writer != nil {
+		u.writer.Abort()
+	}
+	for _, undo := range u.undo {
+		undo()
+	}
+}
+
+// open finds the file, or else may create it. It tells whether it was there.
+func (f *file) open(creates bool) (existed bool, _ error) {
+	opened, err := f.s.user.Open(f.ctx, f.path)
+	if errors.Is(err, client.ErrNotFound) && creates {
+		return false, f.create()
+	} else if err != nil {
+		return false, err
+	}
+	return true, f.edit(opened)
+}
+
+// create makes nothing yet, unless one client alone is to succeed: the file may be a lock.
+func (f *file) create() error {
+	writes, err := f.demand(dfs.RightAdd)
+	if err == nil && writes { // else the key may not see the directory
+		_, err = f.s.user.Stat(f.ctx, path.Dir(f.path))
+	}
+	if err != nil {
+		return err
+	}
+	f.entry, f.upload, f.attributes = client.Entry{Type: client.TypeFile, MTime: time.Now()}, new(upload), firstAttributes(f.s.request)
+	if f.exclusive && writes {
+		return f.needDraft()
+	}
+	return nil
+}
+
+// demand refuses at the open what the NameNodes would refuse at the close, of which sshfs tells
+// nobody. It protects nothing. It also tells whether the key has the grant write.
+func (f *file) demand(right dfs.Right) (writes bool, _ error) {
+	who, err := admin.New(f.s.user.Client).Whoami(f.ctx, admin.Current)
+	if err != nil || who.Key == nil {
+		return true, err
+	}
+	full, badPath := dfs.ParsePath(path.Join(who.Key.Root, f.path))
+	grants, err := dfs.ParseGrants(who.Key.Grants)
+	has := func(right dfs.Right) bool {
+		return slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Includes(dfs.Grant{Right: right, Path: full}) })
+	}
+	if err = cmp.Or(badPath, err); err == nil && !has(right) {
+		err = dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant %s:%s", who.Key.ID, right, f.path)
+	}
+	return has(dfs.RightWrite), err
+}
+
+// edit takes a file over.
+func (f *file) edit(opened *client.File) (err error) {
+	scratch := f.s.reading
+	if f.writable {
+		scratch = f.s.writing
+	}
+	f.entry = opened.Entry()
+	f.path = f.entry.Path
+	if f.draft, err = f.s.user.Edit(f.ctx, f.entry, opened, scratch); f.draft == nil {
+		_ = opened.Close() // only read from
+	}
+	return err
+}
+
+func (f *file) needDraft() error {
+	if f.failure != nil || f.draft != nil {
+		return f.failure
+	}
+	if f.upload != nil {
+		if err := f.publish(); err != nil {
+			return err
+		}
+		f.provisional = true
+	}
+	opened, err := f.s.user.Open(f.ctx, f.path)
+	if err != nil {
+		return f.fail(err)
+	}
+	if opened.Entry().Version != f.entry.Version {
+		_ = opened.Close() // only read from
+		return f.fail(dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", f.name))
+	}
+	return f.fail(f.edit(opened))
+}
+
+// fail keeps the first error that is not nil, and returns it.
+func (f *file) fail(err error) error {
+	f.failure = cmp.Or(f.failure, err)
+	return f.failure
+}
+
+func (f *file) changed() bool {
+	return f.failure == nil && (f.upload != nil || f.draft != nil && f.draft.Changed())
+}
+
+// stat returns the file as the client has made it.
+func (f *file) stat() client.Entry {
+	e := f.entry
+	e.Name, e.Path = path.Base(f.path), f.path
+	all := maps.Collect(e.Attributes.All())
+	maps.Copy(all, f.attributes)
+	if attributes, err := client.NewAttributes(all); err == nil { // else the commit will tell
+		e.Attributes = attributes
+	}
+	return e
+}
+
+func (f *file) moved(to string) {
+	if f.path = to; f.draft != nil {
+		_ = f.fail(f.draft.Moved(to)) // the next request for it is told
+	}
+}
+
+// live tells whether the file is what the session sees at its path.
+func (f *file) live() bool { return f.writers > 0 && !f.gone && f.failure == nil }
+
+func (f *file) write(p []byte, offset int64) (err error) {
+	if f.upload != nil && offset == f.entry.Size {
+		err = f.send(p)
+	} else if err = f.needDraft(); err == nil {
+		_, err = f.draft.WriteAt(p, offset)
+	}
+	if err == nil {
+		f.resized(max(f.entry.Size, offset+int64(len(p))))
+	}
+	return f.fail(err)
+}
+
+func (f *file) resized(size int64) {
+	f.entry.Size, f.entry.MTime = size, time.Now()
+	delete(f.attributes, dfs.AttrMTime)
+}
+
+func (f *file) uploadOptions(size int64) client.UploadOptions {
+	describe := func() (client.Attributes, error) { return client.NewAttributes(f.attributes) }
+	return client.UploadOptions{Size: size, Overwrite: !f.exclusive, Anchor: 1, Describe: describe}
+}
+
+// send adds to the upload.
+func (f *file) send(p []byte) error {
+	u := f.upload
+	if u.writer == nil {
+		if u.head = append(u.head, p...); len(u.head) <= maxHead {
+			return nil
+		}
+		lane, err := f.s.gate.Lane(f.ctx, f.s.remote, -1, 0, func(undo func()) { u.undo = append(u.undo, undo) })
+		if err != nil {
+			return err
+		}
+		options := f.uploadOptions(-1)
+		lane.Shape(&options)
+		if u.writer, err = f.s.user.Create(f.ctx, f.path, options); err != nil {
+			return err
+		}
+		p, u.head = u.head, nil
+	}
+	_, err := u.writer.Write(p)
+	return err
+}
+
+func (f *file) truncate(size int64) error {
+	if !f.writable {
+		return dfs.Errorf(dfs.Forbidden, "%s was opened for reading; open it again", f.name)
+	} else if size == f.entry.Size { // scp ends each upload so
+		return f.failure
+	}
+	if err := f.needDraft(); err != nil {
+		return err
+	}
+	if err := f.draft.Truncate(size); err != nil {
+		return f.fail(err)
+	}
+	f.resized(size)
+	return nil
+}
+
+// setAttributes lets them wait for the commit if there will be one, as that would remove the time.
+func (f *file) setAttributes(set map[string]string) error {
+	if f.failure != nil {
+		return f.failure
+	}
+	if !f.changed() {
+		if err := f.s.store(f.ctx, f.stat(), set); err != nil {
+			return err
+		}
+	}
+	maps.Copy(f.attributes, set)
+	if at, err := time.Parse(time.RFC3339, set[dfs.AttrMTime]); err == nil {
+		f.entry.MTime = at
+	}
+	return nil
+}
+
+// publish makes the changes durable and visible.
+func (f *file) publish() error {
+	if f.changed() && f.fail(f.commit()) == nil {
+		f.entry = f.stat()
+		clear(f.attributes)
+	}
+	f.provisional = f.provisional && f.failure != nil
+	return f.failure
+}
+
+func (f *file) commit() (err error) {
+	u := f.upload
+	if u == nil {
+		attributes, err := client.NewAttributes(f.attributes)
+		if err != nil {
+			return err
+		}
+		return f.draft.Commit(attributes)
+	}
+	defer u.end()
+	var result client.UploadResult
+	if f.upload = nil; u.writer == nil {
+		result, err = f.s.user.Upload(f.ctx, f.path, bytes.NewReader(u.head), f.uploadOptions(f.entry.Size))
+	} else {
+		err = u.writer.Close()
+		result = u.writer.Result()
+	}
+	f.entry.Version = result.Version
+	return err
+}
+
+// release is called for each handle. The last gives up what was not published.
+func (f *file) release() {
+	if f.handles--; f.handles > 0 {
+		return
+	}
+	if f.upload != nil {
+		f.upload.end()
+	}
+	if f.draft != nil {
+		f.draft.Close()
+	}
+	if f.provisional {
+		f.withdraw()
+	}
+}
+
+// withdraw removes what was stored only for the draft, unless somebody has changed it since.
+func (f *file) withdraw() {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyPatience)
+	defer cancel()
+	if err := f.s.user.Delete(ctx, f.path, client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}); err != nil {
+		f.s.gate.Logger.Warn("the beginning of a file that was given up may be left", "face", face, "path", f.path, "error", err)
+	}
+}

@@ -1,0 +1,133 @@
+package sftp
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"github.com/pkg/sftp"
+
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// handle is one open of a file. While a session has a file open for writing, its further handles
+// share that: else the first to be closed would win, and sshfs would not tell the others.
+type handle struct {
+	file   *file
+	flags  sftp.FileOpenFlags
+	record *gateway.Record // from open to close
+}
+
+// Fileread implements sftp.FileReader.
+func (s *session) Fileread(r *sftp.Request) (io.ReaderAt, error) { return s.OpenFile(r) }
+
+// Filewrite implements sftp.FileWriter.
+func (s *session) Filewrite(r *sftp.Request) (io.WriterAt, error) { return s.OpenFile(r) }
+
+// OpenFile implements sftp.OpenFileWriter.
+func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
+	flags, operation := r.Pflags(), "read"
+	if flags.Write = flags.Write || flags.Append || flags.Trunc; flags.Write {
+		operation = "write"
+	}
+	ctx, record := s.begin(operation, r.Filepath)
+	if err := s.handles.Take(s.address); err != nil {
+		return nil, s.note(record, err)
+	}
+	f, err := s.open(ctx, r.Filepath, flags)
+	if err != nil {
+		s.handles.Give(s.address)
+		return nil, s.note(record, err)
+	}
+	if s.file = f; changes(flags) {
+		f.writers++
+	}
+	return &handle{f, flags, record}, nil
+}
+
+func changes(flags sftp.FileOpenFlags) bool { return flags.Write || flags.Creat }
+
+func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlags) (*file, error) {
+	full, err := s.resolve(ctx, name, true)
+	if err != nil {
+		return nil, err
+	}
+	f, existed := s.written(full), true
+	if f == nil {
+		f = &file{s: s, ctx: ctx, name: name, path: full, writable: changes(flags), exclusive: flags.Excl, attributes: make(map[string]string)}
+		existed, err = f.open(flags.Creat)
+	}
+	switch f.handles++; {
+	case err != nil || !existed:
+	case flags.Creat && flags.Excl:
+		err = dfs.Errorf(dfs.Exists, "%s exists; choose another name", name)
+	case flags.Write:
+		if _, err = f.demand(dfs.RightWrite); err == nil && flags.Trunc {
+			err = f.truncate(0)
+		}
+	}
+	if err != nil {
+		f.release()
+		return nil, err
+	}
+	return f, nil
+}
+
+// allow refuses what the handle was not opened for. The library would take any request with one
+// that is open for writing for a write.
+func (h *handle) allow(opened bool, kind byte) error {
+	if !opened || h.file.s.request.kind() != kind {
+		return dfs.Errorf(dfs.Forbidden, "%s was not opened for this; open it again", h.file.name)
+	}
+	return h.file.failure
+}
+
+// ReadAt implements io.ReaderAt.
+func (h *handle) ReadAt(p []byte, offset int64) (n int, err error) {
+	if err = h.allow(h.flags.Read, kindRead); err == nil {
+		err = h.file.needDraft()
+	}
+	if err == nil {
+		n, err = h.file.draft.ReadAt(p, offset)
+	}
+	if h.record.Out += int64(n); err == io.EOF {
+		return n, err
+	}
+	h.record.Err = cmp.Or(h.record.Err, err)
+	return n, refusalOf(err)
+}
+
+// WriteAt implements io.WriterAt.
+func (h *handle) WriteAt(p []byte, offset int64) (int, error) {
+	if err := h.allow(h.flags.Write, kindWrite); err != nil || len(p) == 0 {
+		return 0, refusalOf(err)
+	}
+	if h.flags.Append {
+		offset = h.file.entry.Size
+	}
+	if err := h.file.write(p, offset); err != nil {
+		return 0, refusalOf(err)
+	}
+	h.record.In += int64(len(p))
+	return len(p), nil
+}
+
+// TransferError implements sftp.TransferError: the session is over, and the client has not closed
+// the handle.
+func (h *handle) TransferError(error) {
+	_ = h.file.fail(dfs.Errorf(dfs.Invalid, "the session has ended before %s was closed, so its changes are given up", h.file.name)) // Close notes it
+}
+
+// Close implements io.Closer.
+func (h *handle) Close() (err error) {
+	s := h.file.s
+	if changes(h.flags) {
+		h.file.writers--
+		err = h.file.publish()
+	}
+	h.file.release()
+	s.handles.Give(s.address)
+	_ = s.note(h.record, cmp.Or(err, h.record.Err)) // a read that has failed was told so
+	return refusalOf(err)
+}

@@ -1,0 +1,151 @@
+package sftp
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"io/fs"
+	"iter"
+	"path"
+	"strconv"
+
+	"github.com/pkg/sftp"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	knownFlags = 0xf // of attributes; extended ones come last, and are not looked at
+	umask      = 0o022
+)
+
+// decodeAttributes returns nil for values that are cut short.
+func decodeAttributes(flags uint32, data []byte) (sftp.FileAttrFlags, *sftp.FileStat) {
+	r := sftp.Request{Flags: flags & knownFlags, Attrs: data}
+	return r.AttrFlags(), r.Attributes()
+}
+
+// firstAttributes returns those of what an open or a mkdir makes. Clients leave the umask to the
+// server. The usual permissions are not stored, since they would take memory at the NameNodes.
+func firstAttributes(request packet) map[string]string {
+	set, usual := make(map[string]string), "755"
+	_, rest := request.subject()
+	if request.kind() == kindOpen {
+		rest, usual = rest[min(4, len(rest)):], "644" // behind how it is opened
+	}
+	if len(rest) >= 4 {
+		given, values := decodeAttributes(binary.BigEndian.Uint32(rest), rest[4:])
+		if values != nil && given.Permissions && formatMode(values.Mode&^umask) != usual {
+			set[dfs.AttrMode] = formatMode(values.Mode &^ umask)
+		}
+	}
+	return set
+}
+
+func formatMode(mode uint32) string { return strconv.FormatUint(uint64(mode&0o777), 8) }
+
+// Filelist implements sftp.FileLister.
+func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
+	if r.Method == "List" {
+		return do(s, "list", r.Filepath, func(ctx context.Context) (sftp.ListerAt, error) { return s.list(ctx, r.Filepath) })
+	}
+	return s.describe(r.Filepath, true)
+}
+
+// Lstat implements sftp.LstatFileLister.
+func (s *session) Lstat(r *sftp.Request) (sftp.ListerAt, error) { return s.describe(r.Filepath, false) }
+
+func (s *session) describe(name string, follow bool) (sftp.ListerAt, error) {
+	return do(s, "stat", name, func(ctx context.Context) (sftp.ListerAt, error) {
+		e, err := s.stat(ctx, name, follow)
+		return single(e), err
+	})
+}
+
+// stat shows a session its own changes.
+func (s *session) stat(ctx context.Context, name string, follow bool) (client.Entry, error) {
+	if s.file != nil {
+		return s.file.stat(), nil
+	}
+	full, err := s.resolve(ctx, name, follow)
+	if err != nil {
+		return client.Entry{}, err
+	} else if f := s.written(full); f != nil {
+		return f.stat(), nil
+	} else if follow {
+		return s.user.Stat(ctx, full)
+	}
+	return s.user.Lstat(ctx, full)
+}
+
+// single is how the library wants to be told of one entry.
+type single client.Entry
+
+func (e single) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
+	infos[0] = client.Entry(e).Info()
+	return 1, io.EOF
+}
+
+// listing is an open directory, of which one page is in memory.
+type listing struct {
+	s       *session
+	next    func() (client.Entry, error, bool)
+	stop    func()
+	failure error
+}
+
+func (s *session) list(ctx context.Context, name string) (sftp.ListerAt, error) {
+	dir, err := s.stat(ctx, name, true)
+	if err == nil && !dir.IsDir() {
+		err = dfs.Errorf(dfs.NotDirectory, "%s is no directory", name)
+	}
+	if err == nil {
+		err = s.handles.Take(s.address)
+	}
+	if err != nil {
+		return nil, err
+	}
+	own := make(map[string]client.Entry)
+	for _, f := range s.files {
+		if f.live() && path.Dir(f.path) == dir.Path {
+			own[path.Base(f.path)] = f.stat()
+		}
+	}
+	l := &listing{s: s}
+	l.next, l.stop = iter.Pull2(func(yield func(client.Entry, error) bool) {
+		for _, e := range own {
+			if !yield(e, nil) {
+				return
+			}
+		}
+		for e, err := range s.user.List(ctx, dir.Path) {
+			if _, shown := own[e.Name]; !shown && !yield(e, err) {
+				return
+			}
+		}
+	})
+	return l, nil
+}
+
+// ListAt implements sftp.ListerAt. The library only ever goes on where it was.
+func (l *listing) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
+	for i := 0; l.failure == nil; i++ {
+		if i == len(infos) {
+			return i, nil
+		}
+		e, err, more := l.next()
+		if !more {
+			return i, io.EOF
+		}
+		infos[i], l.failure = e.Info(), refusalOf(err)
+	}
+	return 0, l.failure // again and again, so that nobody takes a part for the whole
+}
+
+// Close implements io.Closer.
+func (l *listing) Close() error {
+	l.stop()
+	l.s.handles.Give(l.s.address)
+	return nil
+}

@@ -1,0 +1,250 @@
+package sftp
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/pem"
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/durable"
+	"github.com/dfs-go/dfs-go/internal/edge"
+)
+
+const (
+	face = "sftp"
+
+	// Of each of these, one address gets three quarters at most.
+	maxLogins      = 128 // connections that have not logged in yet
+	maxConnections = 128
+	maxSessions    = 128 // each can have 2 MiB waiting, which is the window of SSH
+	maxHandles     = 1024
+
+	loginPatience = time.Minute // somebody may be looking for the key
+	lastPatience  = time.Minute // for the requests of a client that has gone
+	pulse         = 30 * time.Second
+	acceptPause   = 100 * time.Millisecond
+
+	spoolBytes   = 8 << 30 // of local disk, for what is not written in order
+	readStreams  = 6       // files that are read ahead at once
+	writeStreams = 4       // existing files that are rewritten at once without the disk
+)
+
+// Config says what is served.
+type Config struct {
+	Root        string // the directory that is shown as "/"; "" for the whole cluster
+	HostKeyFile string // a private key as ssh-keygen writes it; made when it is missing
+}
+
+// Server serves SFTP. It is safe for concurrent use.
+type Server struct {
+	gate    *gateway.Gate
+	root    gateway.Root
+	hostKey ssh.Signer
+
+	logins, connections, sessions, handles *admission.Places
+	reading, writing                       *client.Scratch // apart, so that readers drive no writer to the disk
+}
+
+// New reads or makes the host key. Errors: dfs.Invalid.
+func New(gate *gateway.Gate, config Config) (*Server, error) {
+	root, err := gateway.ParseRoot(config.Root)
+	if err != nil {
+		return nil, err
+	}
+	key, err := loadHostKey(config.HostKeyFile)
+	if err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "--host-key must name a private SSH key without a passphrase, or a place where one can be made: %w", err)
+	}
+	gate.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
+	return &Server{
+		gate: gate, root: root, hostKey: key,
+		logins: admission.NewPlaces("logins", maxLogins), connections: admission.NewPlaces("connections", maxConnections),
+		sessions: admission.NewPlaces("sessions", maxSessions), handles: admission.NewPlaces("open files and directories", maxHandles),
+		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
+	}, nil
+}
+
+func loadHostKey(file string) (ssh.Signer, error) {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) && file != "" {
+		text, err = makeHostKey(file)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ssh.ParsePrivateKey(text)
+}
+
+func makeHostKey(file string) ([]byte, error) {
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
+	block, err := ssh.MarshalPrivateKey(key, "dfs gateway")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return nil, err
+	}
+	text := pem.EncodeToMemory(block)
+	return text, durable.Replace(file, text)
+}
+
+// Serve answers until ctx ends, and closes the listener. What is open then is given up.
+func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
+	var connections sync.WaitGroup
+	defer connections.Wait()
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	context.AfterFunc(ctx, func() { _ = listener.Close() }) // Accept tells
+	for {
+		conn, err := listener.Accept()
+		switch {
+		case err == nil && s.logins.Take(admission.Address(conn.RemoteAddr().String())) == nil:
+			connections.Go(func() { s.serve(ctx, conn) })
+		case err == nil:
+			_ = conn.Close() // nothing can be said before the handshake
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return err
+		default: // out of descriptors, say
+			s.gate.Logger.Warn("a connection could not be accepted", "face", face, "error", err)
+			time.Sleep(acceptPause)
+		}
+	}
+}
+
+// connection is one of SSH.
+type connection struct {
+	*Server
+	user            gateway.User
+	remote, address string // with and without the port
+}
+
+// serve is given a place among the logins.
+func (s *Server) serve(serving context.Context, conn net.Conn) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, end := context.WithCancel(serving)
+	defer end()
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // it may be closed already
+	c := &connection{Server: s, user: s.gate.Anonymous, remote: conn.RemoteAddr().String()}
+	c.address = admission.Address(c.remote)
+
+	late := time.AfterFunc(loginPatience, end)
+	secure, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
+	late.Stop()
+	if s.logins.Give(c.address); err != nil {
+		s.gate.Logger.Debug("nobody has logged in", "face", face, "address", c.remote, "error", err)
+		return
+	}
+	tasks.Go(func() { ssh.DiscardRequests(requests) })
+	tasks.Go(func() { watch(ctx, secure, end) })
+	full := s.connections.Take(c.address)
+	if full == nil {
+		defer s.connections.Give(c.address)
+	} else { // long enough to be told why
+		defer time.AfterFunc(time.Second, end).Stop()
+	}
+	for wish := range channels {
+		if full != nil {
+			_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
+		} else if wish.ChannelType() != "session" {
+			_ = wish.Reject(ssh.Prohibited, "this gateway serves only SFTP")
+		} else if err := s.sessions.Take(c.address); err != nil {
+			_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(err))
+		} else {
+			tasks.Go(func() { c.serveChannel(serving, wish) })
+		}
+	}
+}
+
+// watch ends a connection whose other side has vanished. One that is only idle stays: it may be a mount.
+func watch(ctx context.Context, conn ssh.Conn, end func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pulse):
+		}
+		silent := time.AfterFunc(4*pulse, end)
+		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any answer will do
+		silent.Stop()
+	}
+}
+
+func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfig {
+	admit := func(who ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
+		record := gateway.Record{Face: face, Operation: "login", Address: c.remote, Began: time.Now()}
+		err := c.login(ctx, conn, who.User(), string(password))
+		record.Key, record.Code, record.Err = c.user.Name, codeOf(err), err
+		if c.gate.Note(&record); err != nil {
+			return nil, &ssh.BannerError{Err: err, Message: dfs.Printable(dfs.MessageOf(err)) + "\n"}
+		}
+		return nil, nil
+	}
+	config := &ssh.ServerConfig{
+		ServerVersion: "SSH-2.0-dfs", PasswordCallback: admit, NoClientAuth: c.gate.Keyless(),
+		NoClientAuthCallback: func(who ssh.ConnMetadata) (*ssh.Permissions, error) { return admit(who, nil) },
+	}
+	safe := ssh.SupportedAlgorithms() // the defaults still have SHA-1
+	config.KeyExchanges, config.Ciphers, config.MACs = safe.KeyExchanges, safe.Ciphers, safe.MACs
+	config.AddHostKey(c.hostKey)
+	return config
+}
+
+func (c *connection) login(ctx context.Context, conn net.Conn, name, password string) error {
+	if c.gate.LocalOnly() && !edge.SameMachine(c.remote, conn.LocalAddr()) {
+		return dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway answers only programs on its own machine; secure it, or give the gateway --insecure")
+	}
+	user, err := c.gate.Login(ctx, password)
+	if err != nil || c.gate.Keyless() {
+		return err
+	}
+	if user.Name != name {
+		return dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
+	}
+	// The gate remembers a key that was removed since, which is not to hold a connection.
+	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err == nil {
+		c.user = user
+	}
+	return err
+}
+
+// serveChannel is given a place among the sessions.
+func (c *connection) serveChannel(ctx context.Context, wish ssh.NewChannel) {
+	defer c.sessions.Give(c.address)
+	channel, requests, err := wish.Accept()
+	if err != nil {
+		return
+	}
+	var session sync.WaitGroup
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	begun := false
+	for request := range requests { // until the channel is closed
+		begins := !begun && request.Type == "subsystem" && string(request.Payload) == "\x00\x00\x00\x04sftp"
+		if _ = request.Reply(begins, nil); begins { // fails only when the channel is closed
+			begun = true
+			session.Go(func() { c.serveSession(ctx, channel) })
+		}
+	}
+	// What has come is still served: sshfs sends its last close and leaves without the answer.
+	defer time.AfterFunc(lastPatience, end).Stop()
+	session.Wait()
+}

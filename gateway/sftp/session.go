@@ -1,0 +1,374 @@
+package sftp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pkg/sftp"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	restAfter = 5 * time.Second // without a read, a file loses what was read ahead
+	blockSize = 4096            // that statvfs counts in
+)
+
+// session is one channel that speaks SFTP. The turnstile has its methods called one at a time.
+type session struct {
+	*connection
+	ctx   context.Context
+	files map[string]*file // by handle
+
+	// Of the request that is being served. The library does not pass on all that is in it.
+	request packet
+	file    *file // whose handle it names, or that it has opened
+}
+
+func (c *connection) serveSession(ctx context.Context, channel ssh.Channel) {
+	var exit struct{ Status uint32 }
+	if err := c.speak(ctx, channel); !errors.Is(err, io.EOF) {
+		exit.Status = 1
+		c.gate.Logger.Debug("a session was cut off", "face", face, "address", c.remote, "error", err)
+	}
+	// They fail only when the client has gone. Without a status, scp says that it has failed.
+	_, _ = channel.SendRequest("exit-status", false, ssh.Marshal(exit))
+	_ = channel.Close()
+}
+
+// speak serves requests until there are no more, which is io.EOF when nothing was left open.
+func (c *connection) speak(ctx context.Context, channel io.ReadWriter) error {
+	var resting sync.WaitGroup
+	defer resting.Wait()
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	s := &session{connection: c, ctx: ctx, files: make(map[string]*file)}
+	t := &turnstile{channel: channel, enter: s.enter, leave: s.leave, turn: make(chan struct{}, 1)}
+	resting.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(restAfter):
+				t.between(s.rest)
+			}
+		}
+	})
+	handlers := sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s}
+	return sftp.NewRequestServer(t, handlers, sftp.WithRSMaxTxPacket(maxPacket-1024)).Serve() // sshfs takes a short read for the end
+}
+
+func (s *session) rest() {
+	for _, f := range s.files {
+		if f.draft != nil {
+			f.draft.Rest()
+		}
+	}
+}
+
+func (s *session) enter(request packet) packet {
+	s.request, s.file = request, nil
+	switch subject, rest := request.subject(); request.kind() {
+	case kindInit:
+		return version()
+	case kindClose:
+		delete(s.files, subject)
+	case kindFstat, kindFsetstat:
+		s.file = s.files[subject]
+	case kindExtended:
+		if handle, _ := cutString(rest); subject == fsync {
+			return statusOf(request, s.sync(s.files[handle]))
+		}
+	}
+	return nil
+}
+
+func (s *session) leave(answer packet) {
+	if answer.kind() == kindHandle && s.file != nil {
+		handle, _ := answer.subject()
+		s.files[handle] = s.file
+	}
+}
+
+func (s *session) sync(f *file) error {
+	if f == nil {
+		return dfs.Errorf(dfs.Invalid, "only an open file can be synced")
+	}
+	_, err := do(s, "fsync", f.name, func(context.Context) (any, error) { return nil, f.publish() })
+	return err
+}
+
+// do serves a request, and notes it.
+func do[T any](s *session, operation, subject string, serve func(context.Context) (T, error)) (T, error) {
+	ctx, record := s.begin(operation, subject)
+	result, err := serve(ctx)
+	return result, s.note(record, err)
+}
+
+func (s *session) begin(operation, subject string) (context.Context, *gateway.Record) {
+	ctx, id := dfs.WithTrace(s.ctx)
+	return ctx, &gateway.Record{Face: face, Operation: operation, ID: id, Key: s.user.Name, Address: s.remote, Subject: subject, Began: time.Now()}
+}
+
+// note returns what the library is to be told.
+func (s *session) note(record *gateway.Record, err error) error {
+	record.Code, record.Err = codeOf(err), err
+	s.gate.Note(record)
+	return refusalOf(err)
+}
+
+func codeOf(err error) string { return string(cmp.Or(dfs.CodeOf(err), "ok")) }
+
+// refusal is an error without its causes: the library would take an io.EOF among them for the end
+// of the file.
+type refusal struct {
+	message string
+	status  error
+}
+
+func (r refusal) Error() string { return r.message }
+func (r refusal) Unwrap() error { return r.status }
+
+func refusalOf(err error) error {
+	if _, done := err.(refusal); err == nil || done {
+		return err
+	}
+	r := refusal{dfs.Printable(dfs.MessageOf(err)), sftp.ErrSSHFxFailure}
+	switch dfs.CodeOf(err) {
+	case dfs.NotFound, dfs.NotDirectory:
+		r.status = sftp.ErrSSHFxNoSuchFile
+	case dfs.Forbidden, dfs.Unauthenticated:
+		r.status = sftp.ErrSSHFxPermissionDenied
+	case dfs.MethodNotAllowed:
+		r.status = sftp.ErrSSHFxOpUnsupported
+	}
+	return r
+}
+
+func (s *session) resolve(ctx context.Context, name string, follow bool) (string, error) {
+	full, err := s.root.Resolve(ctx, s.user, name, follow)
+	return full.String(), err
+}
+
+// settle is resolve for a request that has to see what the session has written at or below a path.
+// sshfs goes on without waiting for a close, so that may come after a rename.
+func (s *session) settle(ctx context.Context, name string, follow bool) (string, error) {
+	full, err := s.resolve(ctx, name, follow)
+	if err != nil {
+		return "", err
+	}
+	for _, f := range s.files {
+		if _, within := cutDir(f.path, full); within && f.live() {
+			err = cmp.Or(err, f.publish())
+		}
+	}
+	return full, err
+}
+
+// cutDir returns what follows a directory in a path, and whether that is or lies in it.
+func cutDir(full, dir string) (string, bool) {
+	rest, ok := strings.CutPrefix(full, dir)
+	return rest, ok && (rest == "" || rest[0] == '/')
+}
+
+// written returns the file that the session has open for writing at a path, or nil.
+func (s *session) written(full string) *file {
+	for _, f := range s.files {
+		if f.path == full && f.live() {
+			return f
+		}
+	}
+	return nil
+}
+
+// forget is told of a path whose file was removed or replaced.
+func (s *session) forget(full string) {
+	if f := s.written(full); f != nil {
+		f.gone = true
+	}
+}
+
+// Filecmd implements sftp.FileCmder.
+func (s *session) Filecmd(r *sftp.Request) error {
+	subject := r.Filepath
+	if r.Target != "" {
+		subject += " -> " + r.Target
+	}
+	_, err := do(s, strings.ToLower(r.Method), subject, func(ctx context.Context) (any, error) {
+		switch r.Method {
+		case "Setstat":
+			return nil, s.setstat(ctx, r)
+		case "Rename", "PosixRename":
+			return nil, s.rename(ctx, r)
+		case "Remove", "Rmdir":
+			return nil, s.remove(ctx, r.Filepath, r.Method == "Rmdir")
+		case "Mkdir":
+			return nil, s.mkdir(ctx, r.Filepath)
+		case "Symlink":
+			return nil, s.symlink(ctx, r.Filepath, r.Target)
+		}
+		return nil, dfs.Errorf(dfs.MethodNotAllowed, "there are no hard links; make a copy or a symbolic link")
+	})
+	return err
+}
+
+// PosixRename implements sftp.PosixRenameFileCmder.
+func (s *session) PosixRename(r *sftp.Request) error { return s.Filecmd(r) }
+
+func (s *session) rename(ctx context.Context, r *sftp.Request) error {
+	if r.Filepath == "/" || r.Target == "/" {
+		return dfs.Errorf(dfs.Forbidden, "the root cannot be moved or replaced; name something in it")
+	}
+	from, badFrom := s.settle(ctx, r.Filepath, false)
+	to, badTo := s.settle(ctx, r.Target, false)
+	if err := cmp.Or(badFrom, badTo); err != nil {
+		return err
+	}
+	if err := s.user.RenameWith(ctx, from, to, client.Placing{Replace: r.Method == "PosixRename"}); err != nil || from == to {
+		return err
+	}
+	s.forget(to)
+	for _, f := range s.files {
+		if rest, within := cutDir(f.path, from); within {
+			f.moved(to + rest)
+		}
+	}
+	return nil
+}
+
+// remove moves a file into the trash. An empty directory is not worth keeping.
+func (s *session) remove(ctx context.Context, name string, directory bool) error {
+	if name == "/" {
+		return dfs.Errorf(dfs.Forbidden, "the root cannot be removed; name something in it")
+	}
+	full, err := s.settle(ctx, name, false)
+	if err != nil {
+		return err
+	}
+	e, err := s.user.Lstat(ctx, full)
+	switch {
+	case err != nil:
+		return err
+	case e.IsDir() && !directory:
+		return dfs.Errorf(dfs.IsDirectory, "%s is a directory; use rmdir", name)
+	case !e.IsDir() && directory:
+		return dfs.Errorf(dfs.Invalid, "%s is no directory; use rm", name)
+	}
+	if err = s.user.Delete(ctx, full, client.DeleteOptions{Permanent: directory, If: client.Condition{Version: e.Version}}); err == nil {
+		s.forget(full)
+	}
+	return err
+}
+
+func (s *session) mkdir(ctx context.Context, name string) error {
+	full, err := s.settle(ctx, name, false)
+	if err != nil {
+		return err
+	}
+	attributes, err := client.NewAttributes(firstAttributes(s.request))
+	if err != nil {
+		return err
+	}
+	return s.user.MkdirWith(ctx, full, client.MkdirOptions{Attributes: attributes})
+}
+
+func (s *session) symlink(ctx context.Context, target, name string) error {
+	full, err := s.settle(ctx, name, false)
+	if err != nil {
+		return err
+	}
+	if _, err := s.user.Stat(ctx, path.Dir(full)); err != nil { // the cluster would make it
+		return err
+	}
+	return s.user.Symlink(ctx, target, full, client.SymlinkOptions{})
+}
+
+// setstat keeps size, permissions and the time of the last change. It takes an owner and forgets
+// it, so that cp -p and rsync -a do not fail.
+func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
+	given, values := decodeAttributes(r.Flags, r.Attrs)
+	if values == nil {
+		return dfs.Errorf(dfs.Invalid, "the attributes are shorter than their flags say")
+	}
+	set := make(map[string]string)
+	if given.Permissions {
+		set[dfs.AttrMode] = formatMode(values.Mode)
+	}
+	if given.Acmodtime {
+		set[dfs.AttrMTime] = dfs.FormatTime(values.ModTime())
+	}
+	full, err := s.resolve(ctx, r.Filepath, true)
+	if err != nil {
+		return err
+	}
+	f := cmp.Or(s.file, s.written(full))
+	if given.Size && f != nil {
+		err = f.truncate(int64(values.Size))
+	} else if given.Size {
+		err = s.user.Truncate(ctx, full, int64(values.Size))
+	}
+	switch {
+	case err != nil || len(set) == 0:
+		return err
+	case f != nil:
+		return f.setAttributes(set)
+	}
+	e, err := s.user.Stat(ctx, full) // a link would keep them for itself
+	if err != nil {
+		return err
+	}
+	return s.store(ctx, e, set)
+}
+
+func (s *session) store(ctx context.Context, e client.Entry, set map[string]string) error {
+	attributes, err := client.NewAttributes(set)
+	if err != nil {
+		return err
+	}
+	return s.user.SetAttributes(ctx, e.Path, client.AttributeChange{Set: attributes, Inode: e.Inode})
+}
+
+// StatVFS implements sftp.StatVFSFileCmder.
+func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
+	return do(s, "statvfs", r.Filepath, func(ctx context.Context) (*sftp.StatVFS, error) {
+		full, err := s.root.Resolve(ctx, s.user, r.Filepath, true)
+		if err != nil {
+			return nil, err
+		}
+		used, free, err := s.user.Room(ctx, full)
+		left := uint64(free / blockSize)
+		return &sftp.StatVFS{Bsize: blockSize, Frsize: blockSize, Blocks: uint64(used/blockSize) + left, Bfree: left, Bavail: left, Namemax: dfs.MaxNameLength}, err
+	})
+}
+
+// RealPath implements sftp.RealPathFileLister.
+func (s *session) RealPath(name string) (string, error) {
+	return do(s, "realpath", name, func(ctx context.Context) (string, error) {
+		full, err := s.resolve(ctx, name, true)
+		if err == nil {
+			full, err = s.user.RealPath(ctx, full)
+		}
+		return s.root.Name(full), err
+	})
+}
+
+// Readlink implements sftp.ReadlinkFileLister.
+func (s *session) Readlink(name string) (string, error) {
+	return do(s, "readlink", name, func(ctx context.Context) (string, error) {
+		e, err := s.stat(ctx, name, false)
+		if err == nil && e.Mode().Type() != fs.ModeSymlink {
+			err = dfs.Errorf(dfs.Invalid, "%s is no symbolic link", name)
+		}
+		return e.Target(), err
+	})
+}

@@ -1,0 +1,477 @@
+package sftp
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pkg/sftp"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/facebed"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
+)
+
+// site is a cluster with a gateway.
+type site struct {
+	*facebed.Bed
+	t            *testing.T
+	server       *Server
+	address, key string // of alice, who may write everywhere
+}
+
+func newSite(t *testing.T, cluster testcluster.Config, root string) *site {
+	t.Parallel()
+	s := &site{Bed: facebed.New(t, cluster), t: t}
+	if !cluster.Open {
+		s.key = s.Key("alice", "write:/")
+	}
+	var err error
+	s.server, err = New(s.Gate(), Config{Root: root, HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
+	s.must(err)
+	s.address = s.Listen(s.server.Serve)
+	return s
+}
+
+func (s *site) must(err error) {
+	if s.t.Helper(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *site) fails(err, want error) {
+	if s.t.Helper(); err == nil || want != nil && !errors.Is(err, want) {
+		s.t.Fatalf("the error is %v; want one like %v", err, want)
+	}
+}
+
+func second[T any](_ T, err error) error { return err }
+
+func (s *site) dial(user, key string) (*ssh.Client, error) {
+	conn, err := ssh.Dial("tcp", s.address, &ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.Password(key)}, HostKeyCallback: ssh.FixedHostKey(s.server.hostKey.PublicKey())})
+	if err == nil {
+		s.t.Cleanup(func() { conn.Close() })
+	}
+	return conn, err
+}
+
+func (s *site) connect(user, key string) (*sftp.Client, *ssh.Client) {
+	s.t.Helper()
+	conn, err := s.dial(user, key)
+	s.must(err)
+	c, err := sftp.NewClient(conn, sftp.UseConcurrentWrites(true), sftp.UseFstat(true))
+	s.must(err)
+	return c, conn
+}
+
+// begin leaves a file open.
+func (s *site) begin(c *sftp.Client, path string, flags int, content []byte) *sftp.File {
+	s.t.Helper()
+	f, err := c.OpenFile(path, flags)
+	s.must(err)
+	s.must(second(f.Write(content)))
+	return f
+}
+
+const anew = os.O_RDWR | os.O_CREATE | os.O_TRUNC
+
+func (s *site) put(c *sftp.Client, path string, content []byte) {
+	s.t.Helper()
+	s.must(s.begin(c, path, anew, content).Close())
+}
+
+// holds asks the cluster itself.
+func (s *site) holds(path string, content []byte) {
+	s.t.Helper()
+	var got bytes.Buffer
+	s.must(second(s.Operator.Download(s.t.Context(), path, &got, client.DownloadOptions{})))
+	if !bytes.Equal(got.Bytes(), content) {
+		s.t.Fatalf("%s has %d bytes, %.20q; want %d, %.20q", path, got.Len(), got.Bytes(), len(content), content)
+	}
+}
+
+func (s *site) lacks(path string) {
+	s.t.Helper()
+	s.fails(second(s.Operator.Lstat(s.t.Context(), path)), fs.ErrNotExist)
+}
+
+func (s *site) idle() bool { return s.server.handles.Taken()+s.server.sessions.Taken() == 0 }
+
+func random(size int) []byte {
+	data := make([]byte, size)
+	rand.NewChaCha8([32]byte{byte(size)}).Read(data)
+	return data
+}
+
+func TestTransfers(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	for _, size := range []int{0, 1, maxHead, maxHead + 1, 9<<20 + 17} {
+		for _, path := range []string{fmt.Sprint("/new-", size), "/again"} {
+			content := random(size)
+			s.put(c, path, content)
+			s.holds(path, content)
+			f, err := c.Open(path)
+			s.must(err)
+			var got bytes.Buffer
+			s.must(errors.Join(second(f.WriteTo(&got)), f.Close()))
+			if !bytes.Equal(got.Bytes(), content) {
+				t.Fatalf("%s of %d bytes came back as other %d", path, size, got.Len())
+			}
+		}
+	}
+	s.fails(second(c.Open("/missing")), fs.ErrNotExist)
+	s.fails(second(c.Create("/missing/file")), fs.ErrNotExist)
+	s.fails(second(c.Open("/")), nil)
+}
+
+func TestAnyOrder(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	const piece = 20_000
+	content := random(100 * piece)
+	f := s.begin(c, "/file", anew, content[:5*piece])
+	for _, i := range rand.Perm(100) {
+		s.must(second(f.WriteAt(content[i*piece:][:piece], int64(i*piece))))
+	}
+	for _, i := range rand.Perm(100) {
+		got := make([]byte, piece)
+		if s.must(second(f.ReadAt(got, int64(i*piece)))); !bytes.Equal(got, content[i*piece:][:piece]) {
+			t.Fatalf("piece %d differs", i)
+		}
+	}
+	s.must(errors.Join(f.Truncate(3*piece), f.Close()))
+	s.must(s.begin(c, "/file", os.O_WRONLY|os.O_APPEND, []byte("end")).Close())
+	s.must(s.begin(c, "/file", os.O_WRONLY, []byte("begin")).Close())
+	s.holds("/file", slices.Concat([]byte("begin"), content[5:3*piece], []byte("end")))
+	s.must(c.Truncate("/file", 2))
+	s.holds("/file", []byte("be"))
+}
+
+func TestTransferThatIsCutOffPublishesNothing(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, conn := s.connect("alice", s.key)
+	s.put(c, "/old", []byte("old"))
+	s.begin(c, "/old", anew, random(5<<20))
+	s.begin(c, "/small", anew, random(5))
+	s.begin(c, "/large", anew, random(5<<20))
+	s.begin(c, "/exclusive", anew|os.O_EXCL, random(5))
+	s.must(second(s.begin(c, "/holes", anew, random(5)).WriteAt(random(5), 1<<20)))
+	synced := s.begin(c, "/synced", anew, []byte("safe"))
+	s.must(errors.Join(synced.Sync(), second(synced.Write([]byte(" and not")))))
+	s.must(second(c.Stat("/")))
+	s.lacks("/large")
+	conn.Close()
+	s.WaitUntil("the session has ended", s.idle)
+	s.holds("/old", []byte("old"))
+	s.holds("/synced", []byte("safe"))
+	for _, path := range []string{"/small", "/large", "/exclusive", "/holes"} {
+		s.lacks(path)
+	}
+}
+
+// TestSessionSeesItsOwnChanges does what sshfs does.
+func TestSessionSeesItsOwnChanges(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	f := s.begin(c, "/draft", anew, []byte("one"))
+	info, err := c.Lstat("/draft")
+	s.must(err)
+	listed, err := c.ReadDir("/")
+	if s.must(err); info.Size() != 3 || len(listed) != 1 || listed[0].Size() != 3 {
+		t.Fatalf("stat says %d bytes, the listing %v", info.Size(), listed)
+	}
+	s.lacks("/draft")
+	s.must(c.PosixRename("/draft", "/final"))
+	s.holds("/final", []byte("one"))
+	s.must(second(f.Write([]byte(" two"))))
+	s.must(c.Rename("/final", "/last"))
+	when := time.Unix(1e9, 0)
+	s.must(errors.Join(second(f.Write([]byte(" three"))), f.Chmod(0o600), c.Chtimes("/last", when, when), f.Close()))
+	s.holds("/last", []byte("one two three"))
+	if info, err = c.Stat("/last"); err != nil || info.Mode() != 0o600 || !info.ModTime().Equal(when) {
+		t.Fatal(info, err)
+	}
+}
+
+// TestHandlesShareAFile is "program >>log 2>>log" through sshfs.
+func TestHandlesShareAFile(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	const appending = os.O_WRONLY | os.O_CREATE | os.O_APPEND
+	for _, want := range []string{"abcd", "abcdabcd"} {
+		one, other := s.begin(c, "/log", appending, []byte("a")), s.begin(c, "/log", appending, []byte("b"))
+		s.must(errors.Join(second(one.Write([]byte("c"))), one.Close(), second(other.Write([]byte("d")))))
+		reader, err := c.Open("/log")
+		s.must(err)
+		s.must(other.Close())
+		s.holds("/log", []byte(want))
+		if got, err := io.ReadAll(reader); string(got) != want || reader.Close() != nil {
+			t.Fatalf("%q, %v", got, err)
+		}
+	}
+	removed := s.begin(c, "/log", appending, []byte("e"))
+	s.must(c.Remove("/log"))
+	s.put(c, "/log", []byte("new"))
+	s.must(removed.Close())
+	s.holds("/log", []byte("new"))
+}
+
+func TestCloseTellsOfFailure(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	other, _ := s.connect("alice", s.key)
+	s.put(c, "/file", []byte("first"))
+	late := s.begin(c, "/file", os.O_WRONLY, []byte("late"))
+	s.put(other, "/file", []byte("other"))
+	s.fails(late.Close(), nil)
+	s.holds("/file", []byte("other"))
+
+	s.begin(c, "/lock", anew|os.O_EXCL, nil)
+	s.fails(second(other.OpenFile("/lock", anew|os.O_EXCL)), nil)
+
+	s.must(errors.Join(c.Mkdir("/tight"), s.Operator.SetQuota(t.Context(), "/tight", client.Quota{Bytes: 8192})))
+	if err := s.begin(c, "/tight/file", anew, random(9000)).Close(); err == nil || !strings.Contains(err.Error(), "quota") {
+		t.Fatal(err)
+	}
+	if room, err := c.StatVFS("/tight"); err != nil || room.FreeSpace() != 8192 {
+		t.Fatal(room, err)
+	}
+}
+
+func TestNamespace(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	s.must(c.Mkdir("/dir"))
+	s.fails(c.Mkdir("/dir"), nil)
+	s.fails(c.Mkdir("/no/dir"), fs.ErrNotExist)
+	s.put(c, "dir/a", []byte("a"))
+	s.put(c, "dir/b", []byte("b"))
+	s.fails(c.Rename("/dir/a", "/dir/b"), nil)
+	s.must(c.PosixRename("/dir/a", "/dir/b"))
+	s.holds("/dir/b", []byte("a"))
+	s.fails(c.RemoveDirectory("/dir"), nil)
+	s.fails(c.RemoveDirectory("/dir/b"), nil)
+	s.fails(c.Link("/dir/b", "/hard"), nil)
+	s.fails(c.Symlink("b", "/no/link"), fs.ErrNotExist)
+	s.must(errors.Join(c.Symlink("dir/b", "/link"), c.Chmod("/link", 0o751), c.Chown("/link", 1, 1)))
+	target, _ := c.ReadLink("/link")
+	reached, _ := c.RealPath("dir/../link")
+	link, _ := c.Lstat("/link")
+	file, err := c.Stat("/link")
+	if s.must(err); target != "dir/b" || reached != "/dir/b" || link.Mode().Type() != fs.ModeSymlink || file.Mode() != 0o751 {
+		t.Fatal(target, reached, link.Mode(), file.Mode())
+	}
+	s.must(errors.Join(c.Remove("/dir/b"), c.RemoveDirectory("/dir")))
+	var trashed []string
+	for item, err := range s.Operator.Trash(t.Context(), "/", true) {
+		s.must(err)
+		trashed = append(trashed, item.Path)
+	}
+	if !slices.Equal(trashed, []string{"/dir/b"}) {
+		t.Fatalf("the trash has %q", trashed)
+	}
+}
+
+func TestLongListing(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	const count = 1234
+	for _, err := range s.Operator.UploadMany(t.Context(), func(yield func(client.UploadItem) bool) {
+		open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("")), nil }
+		for i := 0; i < count && yield(client.UploadItem{Path: fmt.Sprint("/many/", i), Open: open}); i++ {
+		}
+	}) {
+		s.must(err)
+	}
+	c, _ := s.connect("alice", s.key)
+	if listed, err := c.ReadDir("/many"); err != nil || len(listed) != count {
+		t.Fatal(len(listed), err)
+	}
+}
+
+func TestNothingLeavesTheRoot(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "/jail")
+	s.must(s.Operator.MkdirAll(t.Context(), "/jail/dir"))
+	s.must(second(s.Operator.Upload(t.Context(), "/secret", strings.NewReader("secret"), client.UploadOptions{})))
+	c, _ := s.connect("alice", s.key)
+	s.put(c, "../../inside", []byte("in"))
+	s.holds("/jail/inside", []byte("in"))
+	s.must(errors.Join(c.Symlink("..", "/up"), c.Symlink("/secret", "/absolute"), c.Symlink("../inside", "/dir/fine")))
+	for _, path := range []string{"/up/secret", "/absolute"} {
+		s.fails(second(c.Open(path)), fs.ErrPermission)
+		s.fails(second(c.Create(path)), fs.ErrPermission)
+		s.fails(second(c.Stat(path)), fs.ErrPermission)
+		s.fails(c.Truncate(path, 0), fs.ErrPermission)
+	}
+	s.fails(second(c.ReadDir("/up")), fs.ErrPermission)
+	s.fails(c.Rename("/up/secret", "/mine"), fs.ErrPermission)
+	s.fails(c.RemoveDirectory("/.."), fs.ErrPermission)
+	s.must(c.Remove("/absolute"))
+	s.holds("/secret", []byte("secret"))
+	if reached, err := c.RealPath("/dir/fine"); reached != "/inside" {
+		t.Fatal(reached, err)
+	}
+}
+
+func TestKeys(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	s.fails(second(s.dial("alice", "guess")), nil)
+	s.fails(second(s.dial("bob", s.key)), nil)
+	alice, conn := s.connect("alice", s.key)
+	s.put(alice, "/file", []byte("alice"))
+	s.fails(second(conn.Dial("tcp", s.address)), nil)
+	shell, err := conn.NewSession()
+	s.must(err)
+	s.fails(shell.Run("true"), nil)
+
+	reader, _ := s.connect("reader", s.Key("reader", "read:/"))
+	s.must(second(reader.Open("/file")))
+	s.fails(second(reader.Create("/file")), fs.ErrPermission)
+	s.fails(second(reader.Create("/new")), fs.ErrPermission)
+
+	s.must(alice.MkdirAll("/drop/box"))
+	adder, _ := s.connect("adder", s.Key("adder", "add:/drop"))
+	s.put(adder, "/drop/box/file", random(1<<20))
+	s.fails(s.begin(adder, "/drop/box/file", anew, []byte("ransom")).Close(), fs.ErrPermission)
+	s.holds("/drop/box/file", random(1<<20))
+
+	boss, _ := s.connect("boss", s.Key("boss", "admin"))
+	s.put(boss, "/file", []byte("boss"))
+	s.must(s.Operator.MkdirAll(t.Context(), "/home/carol"))
+	made, err := admin.New(s.Operator).AddKey(t.Context(), admin.Key{ID: "carol", Root: "/home/carol", Grants: []string{"write:/home/carol"}})
+	s.must(err)
+	carol, _ := s.connect("carol", made.Key)
+	s.put(carol, "/file", []byte("first"))
+	s.put(carol, "/file", []byte("carol"))
+	s.holds("/home/carol/file", []byte("carol"))
+
+	s.must(second(admin.New(s.Operator).RemoveKey(t.Context(), "alice", true)))
+	s.fails(second(alice.Stat("/file")), fs.ErrPermission)
+	s.fails(second(s.dial("alice", s.key)), nil)
+}
+
+// distant makes each connection seem to come from another machine.
+type distant struct{ net.Listener }
+
+type distantConn struct{ net.Conn }
+
+func (l distant) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return distantConn{conn}, err
+}
+
+func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1} }
+
+func TestOpenClusterIsForThisMachine(t *testing.T) {
+	s := newSite(t, testcluster.Config{Open: true}, "")
+	c, _ := s.connect("anybody", "")
+	s.put(c, "/file", []byte("open"))
+	s.address = s.Listen(func(ctx context.Context, l net.Listener) error { return s.server.Serve(ctx, distant{l}) })
+	s.fails(second(s.dial("anybody", "")), nil)
+}
+
+func TestBounds(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, conn := s.connect("alice", s.key)
+	s.put(c, "/file", nil)
+	var err error
+	for i := 0; i <= maxHandles && err == nil; i++ {
+		_, err = c.Open("/file")
+	}
+	s.fails(err, nil)
+	err = nil
+	for i := 0; i <= maxSessions && err == nil; i++ {
+		_, err = conn.NewSession()
+	}
+	s.fails(err, nil)
+	conn.Close()
+	s.WaitUntil("all is given back", s.idle)
+}
+
+func TestHostKeyStays(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "new", "host-key")
+	first, err := loadHostKey(file)
+	again, errAgain := loadHostKey(file)
+	info, errStat := os.Stat(file)
+	if err := errors.Join(err, errAgain, errStat); err != nil || info.Mode() != 0o600 || !bytes.Equal(first.PublicKey().Marshal(), again.PublicKey().Marshal()) {
+		t.Fatal(info, err)
+	}
+	if err := os.WriteFile(file, []byte("no key"), 0o600); err != nil || second(loadHostKey(file)) == nil || second(loadHostKey("")) == nil {
+		t.Fatal("something that is no key was taken or replaced", err)
+	}
+}
+
+// frame makes a request of strings and numbers.
+func frame(kind byte, fields ...any) []byte {
+	body := []byte{kind, 0, 0, 0, 7}
+	for _, field := range fields {
+		if text, ok := field.(string); ok {
+			body = append(binary.BigEndian.AppendUint32(body, uint32(len(text))), text...)
+		} else {
+			body, _ = binary.Append(body, binary.BigEndian, field)
+		}
+	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
+}
+
+// TestRequestsThatNobodyWaitsFor sends all at once and leaves, as sshfs does when it is unmounted.
+// Among them are some that the library would get wrong.
+func TestRequestsThatNobodyWaitsFor(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	conn, err := s.dial("alice", s.key)
+	s.must(err)
+	channel, _, err := conn.OpenChannel("session", nil)
+	s.must(err)
+	s.must(second(channel.SendRequest("subsystem", true, ssh.Marshal(struct{ Name string }{"sftp"}))))
+	const writeAndCreate, size, permissions, extended = uint32(2 | 8), uint32(1), uint32(4), uint32(1 << 31)
+	s.must(second(channel.Write(slices.Concat(
+		frame(kindInit),
+		frame(kindOpen, "/file", writeAndCreate, permissions, uint32(0o777)),
+		frame(kindWrite, "1", uint64(0), "content"),
+		frame(kindRead, "1", uint64(0), uint32(3)),
+		frame(kindFsetstat, "1", size),
+		frame(kindFsetstat, "1", extended, uint32(1<<31)),
+		frame(kindExtended, fsync, "2"),
+		frame(kindExtended, "unknown"),
+		frame(kindClose, "1"),
+	))))
+	s.must(channel.Close())
+	s.WaitUntil("the session has ended", s.idle)
+	s.holds("/file", []byte("content"))
+	if e, err := s.Operator.Stat(t.Context(), "/file"); e.Mode() != 0o755 {
+		t.Fatal(e.Mode(), err)
+	}
+}
+
+func FuzzTurnstile(f *testing.F) {
+	f.Add(slices.Concat(frame(kindInit), frame(kindOpen, "/file", uint32(10), uint32(4), uint32(0o600)), frame(kindExtended, fsync, "1")))
+	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 1})
+	f.Fuzz(func(t *testing.T, input []byte) {
+		s := new(session)
+		enter := func(request packet) packet {
+			firstAttributes(request)
+			return statusOf(request, nil)
+		}
+		channel := struct {
+			io.Reader
+			io.Writer
+		}{bytes.NewReader(input), io.Discard}
+		if n, err := (&turnstile{channel: channel, enter: enter, leave: s.leave, turn: make(chan struct{}, 1)}).Read(make([]byte, 1)); n > 0 || err == nil {
+			t.Fatal("a request that was answered has got through")
+		}
+	})
+}

@@ -1,0 +1,149 @@
+package sftp
+
+import (
+	"encoding/binary"
+	"io"
+	"slices"
+
+	"github.com/pkg/sftp"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Kinds of packets, from draft-ietf-secsh-filexfer-02.
+const (
+	kindInit     = 1
+	kindVersion  = 2
+	kindOpen     = 3
+	kindClose    = 4
+	kindRead     = 5
+	kindWrite    = 6
+	kindFstat    = 8
+	kindFsetstat = 10
+	kindStatus   = 101
+	kindHandle   = 102
+	kindExtended = 200
+)
+
+const (
+	maxPacket = 256 << 10 // bytes, as in OpenSSH and the library
+	fsync     = "fsync@openssh.com"
+)
+
+// packet is one without its length.
+type packet []byte
+
+func (p packet) kind() byte { return p[0] }
+
+// subject returns the string that follows the ID, which is a handle, a path or the name of an
+// extension, and what comes after it.
+func (p packet) subject() (string, []byte) { return cutString(p[5:]) }
+
+func cutString(data []byte) (string, []byte) {
+	if len(data) < 4 || int64(binary.BigEndian.Uint32(data)) > int64(len(data)-4) {
+		return "", nil
+	}
+	end := 4 + binary.BigEndian.Uint32(data)
+	return string(data[4:end]), data[end:]
+}
+
+// turnstile stands between a channel and the library, and lets a request through only when the one
+// before is answered. Left to itself, the library serves reads and writes on eight goroutines: it
+// shuffles what was sent in order, lets fsetstat overtake writes, and piles up answers without bound
+// behind a slow one. Clients lose no speed, as their requests wait in the window of SSH.
+//
+// Read is for one goroutine, and Write for another.
+type turnstile struct {
+	channel io.ReadWriter
+	// enter is told of each request. When it returns an answer, the library does not get to see it.
+	enter func(request packet) (answer packet)
+	// leave is told of each answer before it is sent.
+	leave func(answer packet)
+
+	turn          chan struct{} // has a token while a request is served
+	request, rest []byte        // with its length; what the library has not read of it
+	err           error         // of reading
+	answer        []byte        // as far as the library has written it
+}
+
+// Read implements io.Reader. After an error it keeps the turn, since the library then closes files.
+func (t *turnstile) Read(p []byte) (int, error) {
+	for len(t.rest) == 0 && t.err == nil {
+		t.turn <- struct{}{} // wait until the last one is answered
+		<-t.turn
+		t.err = t.receive()
+		if t.turn <- struct{}{}; t.err != nil {
+			break
+		}
+		if answer := t.enter(t.request[4:]); answer == nil {
+			t.rest = t.request
+		} else { // that the client has gone is found out by reading
+			_, _ = t.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...))
+		}
+	}
+	n := copy(p, t.rest)
+	t.rest = t.rest[n:]
+	return n, t.err
+}
+
+func (t *turnstile) receive() error {
+	var head [4]byte
+	if _, err := io.ReadFull(t.channel, head[:]); err != nil {
+		return err
+	}
+	length := binary.BigEndian.Uint32(head[:])
+	if length < 5 || length > maxPacket {
+		return dfs.Errorf(dfs.Invalid, "a packet of %d bytes is not possible; send 5 to %d", length, maxPacket)
+	}
+	t.request = slices.Grow(append(t.request[:0], head[:]...), int(length))[:4+length]
+	_, err := io.ReadFull(t.channel, t.request[4:])
+	return err
+}
+
+// Write implements io.Writer.
+func (t *turnstile) Write(p []byte) (int, error) {
+	t.answer = append(t.answer, p...)
+	if len(t.answer) < 4 || len(t.answer)-4 < int(binary.BigEndian.Uint32(t.answer)) {
+		return len(p), nil
+	}
+	t.leave(t.answer[4:])
+	_, err := t.channel.Write(t.answer)
+	t.answer = t.answer[:0]
+	<-t.turn
+	return len(p), err
+}
+
+// Close implements io.Closer. The channel stays open for the exit status.
+func (t *turnstile) Close() error { return nil }
+
+// between does something unless a request is being served.
+func (t *turnstile) between(do func()) {
+	select {
+	case t.turn <- struct{}{}:
+		do()
+		<-t.turn
+	default:
+	}
+}
+
+// version is the answer to init. That of the library would promise hard links, and no fsync.
+func version() packet {
+	answer := packet{kindVersion, 0, 0, 0, 3}
+	for _, extension := range []struct{ Name, Version string }{{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {fsync, "1"}} {
+		answer = append(answer, ssh.Marshal(extension)...)
+	}
+	return answer
+}
+
+// statusOf is the answer to a request that has ended with err, which may be nil.
+func statusOf(request packet, err error) packet {
+	var status struct {
+		Code              uint32
+		Message, Language string
+	}
+	if err != nil {
+		status.Code, status.Message = uint32(sftp.ErrSSHFxFailure), refusalOf(err).Error()
+	}
+	return slices.Concat(packet{kindStatus}, request[1:5], ssh.Marshal(status))
+}

@@ -1,0 +1,109 @@
+package gateway
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	maxUsers   = 256 // that keep their connections
+	maxLookups = 16  // of unknown keys, at once
+	// revealedFor is how long a renewed key may not work yet. The earlier one stops at once, since
+	// each call shows it to the NameNodes.
+	revealedFor = time.Second
+)
+
+// User makes calls with somebody's key.
+type User struct {
+	*client.Client
+	Name string // of the key; "" without one
+}
+
+func (g *Gate) newUser(name, proof string) (User, error) {
+	config := g.config.Client
+	config.Credential = proof
+	c, err := client.New(config)
+	return User{c, name}, err
+}
+
+// Login returns the user who has a key. Errors: dfs.Unauthenticated, and those of any call.
+func (g *Gate) Login(ctx context.Context, text string) (User, error) {
+	if g.Keyless() {
+		return g.Anonymous, nil
+	}
+	hash := sha256.Sum256([]byte(text))
+	if known, ok := g.users.Get(hash); ok {
+		return known, nil
+	}
+	key, err := credential.ParseKey(text)
+	if err != nil {
+		return User{}, dfs.Errorf(dfs.Unauthenticated, "the password must be a key, as 'dfs admin key new' prints it: %w", err)
+	}
+	if err := g.strange.Acquire(ctx, 1); err != nil {
+		return User{}, err
+	}
+	defer g.strange.Release(1)
+	user, err := g.newUser(string(key.ID), text)
+	if err != nil {
+		return User{}, err
+	}
+	if _, err := admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
+		user.Close()
+		return User{}, err
+	}
+	if earlier, there, _ := g.users.PeekOrAdd(hash, user); there {
+		user.Close()
+		return earlier, nil
+	}
+	return user, nil
+}
+
+type revealed struct {
+	text string
+	at   time.Time
+}
+
+// KeyOf returns the key that has a name. Errors: dfs.NotFound, and those of any call.
+func (g *Gate) KeyOf(name string) (string, error) {
+	last, known := g.keys.Get(name)
+	if known && time.Since(last.at) < revealedFor {
+		return last.text, nil
+	}
+	name = strings.Clone(name)
+	text, err, _ := g.lookups.Do(name, func() (any, error) {
+		text, err := g.reveal(name, known)
+		if err == nil {
+			g.keys.Add(name, revealed{text, time.Now()})
+		}
+		return text, err
+	})
+	return text.(string), err
+}
+
+func (g *Gate) reveal(name string, known bool) (string, error) {
+	if own, err := credential.ParseKey(g.config.Client.Credential); err == nil && string(own.ID) == name {
+		return own.Text(), nil
+	}
+	if _, err := dfs.ParseKeyID(name); err != nil {
+		return "", dfs.Errorf(dfs.NotFound, "%w", err)
+	}
+	if !known {
+		if err := g.strange.Acquire(g.ctx, 1); err != nil {
+			return "", err
+		}
+		defer g.strange.Release(1)
+	}
+	text, err := admin.New(g.Own.Client).RevealKey(g.ctx, name)
+	if errors.Is(err, client.ErrForbidden) {
+		err = dfs.Errorf(dfs.NotFound, "this gateway serves only its own key: %w", err)
+	}
+	return text, err
+}

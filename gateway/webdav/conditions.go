@@ -1,0 +1,141 @@
+package webdav
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Conditions are judged here against what was just seen. What they rest on, the version and the
+// locks, then goes with the change, so that the NameNodes refuse it when that is no longer so.
+
+// state is what an If header can ask about a resource.
+type state struct {
+	resource
+	locks []client.HeldLock // that cover it
+}
+
+// checkIf judges the If header, and collects the tokens that it submits.
+func (c *call) checkIf() error {
+	lists, err := parseIf(c.header("If"))
+	if err != nil || len(lists) == 0 {
+		return err
+	}
+	holds, states := false, make(map[string]state)
+	for _, l := range lists {
+		s, known := states[l.url]
+		if !known {
+			if s, err = c.stateOf(l.url); err != nil {
+				return err
+			}
+			states[l.url] = s
+		}
+		holds = c.judge(l.terms, s) || holds
+	}
+	if !holds {
+		return refuse(http.StatusPreconditionFailed, "the If header does not hold: a lock has ended or the file has changed; look at it, then try again")
+	}
+	return nil
+}
+
+func (c *call) stateOf(url string) (s state, err error) {
+	if s.resource = c.resource; url != "" {
+		name, err := c.local(url)
+		if err != nil { // what is elsewhere has no state here
+			return state{}, nil
+		}
+		if s.resource, err = c.find(name, true); err != nil {
+			return s, err
+		}
+	}
+	s.locks, err = c.locksAt(s.path)
+	s.locks = covering(s.locks, s.path.String())
+	return s, err
+}
+
+// judge goes through all terms, as a token is submitted even by a list that does not hold.
+func (c *call) judge(terms []term, s state) bool {
+	holds, tagged := true, false
+	for _, t := range terms {
+		matches := s.exists && t.etag == gateway.ETag(s.entry)
+		if i := slices.IndexFunc(s.locks, func(l client.HeldLock) bool { return tokenOf(l) == t.token }); i >= 0 {
+			matches = true
+			c.submit(s.locks[i])
+		}
+		holds, tagged = holds && matches != t.not, tagged || t.etag != ""
+	}
+	if holds && tagged && s.path == c.path {
+		c.condition.Version = s.entry.Version
+	}
+	return holds
+}
+
+// submit leaves out the lock of another key: everybody can read its token.
+func (c *call) submit(l client.HeldLock) {
+	if c.owns(l) && !slices.Contains(c.submitted, l) {
+		c.submitted, c.condition.Tokens = append(c.submitted, l), append(c.condition.Tokens, l.Token)
+	}
+}
+
+func (c *call) owns(l client.HeldLock) bool { return l.Key == c.user.Name || c.user.Name == "" }
+
+// checkUnchanged judges If-Match or else If-Unmodified-Since (RFC 9110, section 13.2.2).
+func (c *call) checkUnchanged() error {
+	holds := true
+	if tags := c.tags("If-Match"); tags != nil {
+		holds = c.exists && (tags[0] == "*" || slices.Contains(tags, gateway.ETag(c.entry)))
+	} else if since, err := http.ParseTime(c.header("If-Unmodified-Since")); err == nil {
+		holds = !c.modified().After(since)
+	} else {
+		return nil
+	}
+	if c.condition.Version = c.entry.Version; !holds {
+		return refuse(http.StatusPreconditionFailed, "%.200q is not the version that was asked for; look at it, then try again", c.Request.URL.Path)
+	}
+	return nil
+}
+
+// known tells whether If-None-Match names what is there.
+func (c *call) known() bool {
+	return c.exists && slices.ContainsFunc(c.tags("If-None-Match"), func(tag string) bool {
+		return tag == "*" || strings.TrimPrefix(tag, "W/") == gateway.ETag(c.entry)
+	})
+}
+
+// checkChange judges the conditions of HTTP for a request that changes something.
+func (c *call) checkChange() error {
+	if c.known() {
+		return refuse(http.StatusPreconditionFailed, "%.200q exists; choose another name, or leave If-None-Match out", c.Request.URL.Path)
+	}
+	return c.checkUnchanged()
+}
+
+func (c *call) tags(header string) (tags []string) {
+	for _, line := range c.Request.Header.Values(header) {
+		for tag := range strings.SplitSeq(line, ",") {
+			tags = append(tags, strings.TrimSpace(tag))
+		}
+	}
+	return tags
+}
+
+// modified is as exact as HTTP can say it.
+func (c *call) modified() time.Time { return c.entry.MTime.Truncate(time.Second) }
+
+// verdict gives the refusal of a change the status that WebDAV wants. What was asked for has been
+// seen, so what is missing now is the directory of something new.
+func (c *call) verdict(err error) error {
+	switch conditional := c.condition.Version != 0 || len(c.condition.Tokens) > 0; {
+	case errors.Is(err, client.ErrExists), conditional && errors.Is(err, client.ErrConflict):
+		return refusal{err, http.StatusPreconditionFailed}
+	case missing(err):
+		return refusal{dfs.Errorf(dfs.Conflict, "%w", err), http.StatusConflict}
+	}
+	return err
+}

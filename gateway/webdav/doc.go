@@ -1,0 +1,16 @@
+// Package webdav is the face that speaks WebDAV, class 2 (RFC 4918). Each change is one command at
+// the NameNodes, which also judge its locks and conditions; so gateways share nothing.
+// docs/connect/webdav.md has the mapping.
+//
+//   - face.go: who asks, for what, and how it is refused
+//   - conditions.go, ifheader.go: what must hold for a change
+//   - read.go: GET, and the listing for browsers
+//   - write.go: PUT, MKCOL, DELETE, COPY, MOVE
+//   - propfind.go, proppatch.go, locks.go, and xml.go for their bodies
+//
+// It does not build on golang.org/x/net/webdav, of which no method could have stayed. That handler
+// publishes a PUT whose body broke off, deletes the target of a COPY or MOVE in a step of its own,
+// knows neither shared locks nor entity tags in the If header, takes a lock around each change, and
+// for PROPFIND reads a whole directory into memory and opens each entry. Its parsers are not
+// exported.
+package webdav

@@ -1,0 +1,230 @@
+package webdav
+
+import (
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// deadPrefix begins the attribute that keeps a property of a client. Its name goes on like
+	// {namespace}name, and its value is the whole element.
+	deadPrefix = "dav:"
+
+	maxProperties = dfs.MaxAttributes // of a request
+
+	lockKinds = "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>" +
+		"<D:lockentry><D:lockscope><D:shared/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>"
+	quotaUsed, quotaFree = "quota-used-bytes", "quota-available-bytes" // RFC 4331
+)
+
+// liveNames returns the properties that follow from an entry.
+func liveNames() []string {
+	return []string{"resourcetype", "displayname", "getcontentlength", "getcontenttype", "getetag", "getlastmodified", "creationdate", "supportedlock", "lockdiscovery"}
+}
+
+func attributeOf(name xml.Name) string { return deadPrefix + "{" + name.Space + "}" + name.Local }
+
+// protected tells whether a property is not the client's to set.
+func protected(name xml.Name) bool {
+	return name.Space == dav && name.Local != "displayname" && (name.Local == quotaUsed || name.Local == quotaFree || slices.Contains(liveNames(), name.Local))
+}
+
+// query is a PROPFIND, with what was fetched for it once and not for each entry.
+type query struct {
+	*call
+	names          []xml.Name
+	all, onlyNames bool
+
+	locks map[string][]client.HeldLock // by their path
+	quota map[string]string            // of the directory of the request, by the name of the property
+}
+
+func (c *call) propfind() error {
+	q := query{call: c}
+	if err := cmp.Or(q.parse(), c.demandVisible()); err != nil {
+		return err
+	}
+	depth := strings.ToLower(cmp.Or(c.header("Depth"), "infinity"))
+	switch {
+	case depth != "0" && depth != "1" && depth != "infinity":
+		return dfs.Errorf(dfs.Invalid, "the Depth of PROPFIND must be 0 or 1")
+	case depth == "infinity" && c.entry.IsDir():
+		c.replyXML(http.StatusForbidden, "error", "<D:propfind-finite-depth/><!-- send the header Depth with 0 or 1 -->")
+		return nil
+	}
+	if err := cmp.Or(q.fetchLocks(), q.fetchQuota()); err != nil {
+		return err
+	}
+	w := c.answer(http.StatusMultiStatus, xmlType)
+	fmt.Fprintln(w, begin("multistatus"))
+	visit := func(name string, e client.Entry) error {
+		_, err := fmt.Fprintln(w, q.response(name, e))
+		return err
+	}
+	err := visit(c.name(), c.entry)
+	if err == nil && depth == "1" && c.entry.IsDir() {
+		err = c.members(visit)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "</D:multistatus>")
+	return w.Flush()
+}
+
+func (q *query) parse() error {
+	root, given, err := q.document("propfind")
+	if err != nil {
+		return err
+	}
+	_, all := root.child("allprop")
+	_, q.onlyNames = root.child("propname")
+	wanted, named := root.child("prop")
+	if q.all = !given || all || q.onlyNames; q.all {
+		wanted, _ = root.child("include")
+	}
+	for _, property := range wanted.elements() {
+		if !slices.Contains(q.names, property.name) {
+			q.names = append(q.names, property.name)
+		}
+	}
+	if q.all == named || len(q.names) > maxProperties {
+		return dfs.Errorf(dfs.Invalid, "propfind must hold allprop, propname, or prop with %d properties at most", maxProperties)
+	}
+	return nil
+}
+
+func (q *query) asks(local string) bool { return slices.Contains(q.names, inDAV(local)) }
+
+func (q *query) fetchLocks() error {
+	if !q.all && !q.asks("lockdiscovery") {
+		return nil
+	}
+	locks, err := q.locksAt(q.path)
+	q.locks = make(map[string][]client.HeldLock)
+	for _, l := range locks {
+		q.locks[l.Path] = append(q.locks[l.Path], l)
+	}
+	return err
+}
+
+func (q *query) fetchQuota() error {
+	if !q.entry.IsDir() || !q.asks(quotaUsed) && !q.asks(quotaFree) {
+		return nil
+	}
+	used, free, err := q.user.Room(q.Context, q.path)
+	if errors.Is(err, client.ErrInvalid) { // a snapshot has no totals
+		return nil
+	}
+	q.quota = map[string]string{quotaUsed: strconv.FormatInt(used, 10), quotaFree: strconv.FormatInt(free, 10)}
+	return err
+}
+
+// response tells of one entry.
+func (q *query) response(name string, e client.Entry) string {
+	dead, names := deadProperties(e), q.names
+	if q.all {
+		names = slices.Clone(names)
+		for _, local := range liveNames() {
+			names = appendNew(names, inDAV(local))
+		}
+		for _, property := range dead {
+			names = appendNew(names, property.name)
+		}
+	}
+	var found, absent []string
+	for i, wanted := range names {
+		switch value := q.property(name, e, dead, wanted); {
+		case value != "" && q.onlyNames:
+			found = append(found, empty(wanted))
+		case value != "":
+			found = append(found, value)
+		case i < len(q.names):
+			absent = append(absent, empty(wanted))
+		}
+	}
+	statuses := propstat(http.StatusOK, found, nil) + propstat(http.StatusNotFound, absent, nil)
+	return tag("response", tag("href", href(name, e.IsDir()))+cmp.Or(statuses, tag("status", "HTTP/1.1 200 OK")))
+}
+
+func appendNew(names []xml.Name, name xml.Name) []xml.Name {
+	if slices.Contains(names, name) {
+		return names
+	}
+	return append(names, name)
+}
+
+// deadProperties leaves out what is none: attributes can be set in other ways, too.
+func deadProperties(e client.Entry) (properties []node) {
+	for name, value := range e.Attributes.All() {
+		if !strings.HasPrefix(name, deadPrefix) {
+			continue
+		}
+		if n, err := parseXML(value); err == nil && attributeOf(n.name) == name && !protected(n.name) {
+			properties = append(properties, n)
+		}
+	}
+	return properties
+}
+
+// property returns the element, "" when the entry has none.
+func (q *query) property(name string, e client.Entry, dead []node, wanted xml.Name) string {
+	if i := slices.IndexFunc(dead, func(n node) bool { return n.name == wanted }); i >= 0 {
+		return dead[i].String()
+	}
+	if wanted.Space == dav {
+		if value, ok := q.live(name, e, wanted.Local); ok {
+			return tag(wanted.Local, value)
+		}
+	}
+	return ""
+}
+
+func (q *query) live(name string, e client.Entry, local string) (string, bool) {
+	switch local {
+	case "resourcetype":
+		if e.IsDir() {
+			return "<D:collection/>", true
+		}
+		return "", true
+	case "displayname":
+		return escape(strings.TrimPrefix(path.Base(name), "/")), true
+	case "getcontentlength":
+		return strconv.FormatInt(e.Size, 10), !e.IsDir()
+	case "getcontenttype":
+		return escape(typeOf(e)), !e.IsDir()
+	case "getetag": // that of a directory would not change with what is in it, as clients believe
+		return strings.ReplaceAll(escape(gateway.ETag(e)), "&#34;", `"`), !e.IsDir()
+	case "getlastmodified":
+		return httpTime(e.MTime), true
+	case "creationdate": // is not kept, and Explorer shows 1601 without one
+		return e.MTime.UTC().Format(time.RFC3339), true
+	case "supportedlock":
+		return lockKinds, true
+	case "lockdiscovery":
+		return q.discovery(q.locksOf(e.Path), e), true
+	}
+	value, ok := q.quota[local]
+	return value, ok && e.Path == q.entry.Path
+}
+
+func (q *query) locksOf(full string) (locks []client.HeldLock) {
+	for at := full; len(q.locks) > 0; at = path.Dir(at) {
+		if locks = append(locks, q.locks[at]...); at == path.Dir(at) {
+			break
+		}
+	}
+	return covering(locks, full)
+}

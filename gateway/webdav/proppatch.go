@@ -1,0 +1,106 @@
+package webdav
+
+import (
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// patch is a PROPPATCH. Of several instructions for one property, the last counts.
+type patch struct {
+	names []xml.Name
+	set   map[string]string // attributes; the other names are removed
+}
+
+func (c *call) proppatch() error {
+	root, _, err := c.document("propertyupdate")
+	if err != nil {
+		return err
+	}
+	p, err := parsePatch(root)
+	if err := cmp.Or(err, c.demand(), c.checkChange()); err != nil {
+		return err
+	}
+	var refused, others []string
+	for _, name := range p.names {
+		if protected(name) {
+			refused = append(refused, empty(name))
+		} else {
+			others = append(others, empty(name))
+		}
+	}
+	var statuses string
+	if refused != nil {
+		statuses = propstat(http.StatusForbidden, refused, dfs.Errorf(dfs.Forbidden, "the server keeps this property; leave it out")) + propstat(http.StatusFailedDependency, others, nil)
+	} else if err := c.apply(p); errors.Is(err, client.ErrTooLarge) {
+		statuses = propstat(http.StatusInsufficientStorage, others, err)
+	} else if err != nil {
+		return c.verdict(err)
+	} else {
+		statuses = propstat(http.StatusOK, others, nil)
+	}
+	c.replyXML(http.StatusMultiStatus, "multistatus", tag("response", tag("href", href(c.name(), c.entry.IsDir()))+statuses))
+	return nil
+}
+
+func parsePatch(root node) (patch, error) {
+	p := patch{set: make(map[string]string)}
+	for _, instruction := range root.children {
+		sets := instruction.name == inDAV("set")
+		if !sets && instruction.name != inDAV("remove") {
+			continue
+		}
+		properties, _ := instruction.child("prop")
+		for _, property := range properties.elements() {
+			p.names = appendNew(p.names, property.name)
+			if delete(p.set, attributeOf(property.name)); sets {
+				p.keep(withLanguage(property, properties, instruction, root))
+			}
+		}
+	}
+	if len(p.names) == 0 || len(p.names) > maxProperties {
+		return p, dfs.Errorf(dfs.Invalid, "PROPPATCH needs a propertyupdate that sets or removes 1 to %d properties", maxProperties)
+	}
+	return p, nil
+}
+
+func (p *patch) keep(property node) {
+	p.set[attributeOf(property.name)] = property.String()
+	// This is how Explorer gives a copy the time of its original.
+	if property.name == (xml.Name{Space: "urn:schemas-microsoft-com:", Local: "Win32LastModifiedTime"}) && len(property.children) == 1 {
+		if at, err := http.ParseTime(strings.TrimSpace(property.children[0].text)); err == nil {
+			p.set[dfs.AttrMTime] = dfs.FormatTime(at)
+		}
+	}
+}
+
+// withLanguage gives a property the xml:lang that it inherits; the nearest element comes first.
+func withLanguage(property node, around ...node) node {
+	isLanguage := func(a xml.Attr) bool { return a.Name == xml.Name{Space: xmlSpace, Local: "lang"} }
+	for _, n := range around {
+		if i := slices.IndexFunc(n.attributes, isLanguage); i >= 0 && !slices.ContainsFunc(property.attributes, isLanguage) && len(n.attributes[i].Value) <= maxName {
+			property.attributes = append(slices.Clip(property.attributes), n.attributes[i])
+		}
+	}
+	return property
+}
+
+func (c *call) apply(p patch) error {
+	set, err := client.NewAttributes(p.set)
+	if err != nil {
+		return err
+	}
+	change := client.AttributeChange{Set: set, If: c.condition}
+	for _, name := range p.names {
+		if attribute := attributeOf(name); p.set[attribute] == "" {
+			change.Remove = append(change.Remove, attribute)
+		}
+	}
+	return c.user.SetAttributes(c.Context, c.path.String(), change)
+}

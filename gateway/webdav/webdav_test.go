@@ -1,0 +1,330 @@
+package webdav
+
+import (
+	"bufio"
+	"encoding/base64"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/facebed"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
+)
+
+// chunked hides how long a body is.
+func chunked(body string) io.Reader { return io.MultiReader(strings.NewReader(body)) }
+
+// TestChunkedPutAfterLock is what Finder does; in opencloud-eu/opencloud#1492 it left 0 bytes.
+func TestChunkedPutAfterLock(t *testing.T) {
+	s := newSite(t)
+	token := s.lock(201, "/file")
+	s.holds("/file", "")
+	content := strings.Repeat("0123456789", 500_000)
+	headers := []string{"If", "(" + token + ")", "X-Expected-Entity-Length", fmt.Sprint(len(content))}
+	for _, headers := range [][]string{headers, headers[:2]} {
+		if r := s.send("PUT", "/file", chunked(content), headers...); r.status != 204 {
+			t.Fatal(r)
+		}
+	}
+	s.want(400, "PUT", "/file", "", headers...) // a proxy has dropped the body
+	s.want(204, "UNLOCK", "/file", "", "Lock-Token", token)
+	s.holds("/file", content)
+}
+
+// TestDirectoryOutlivesItsLastFile deletes as S3 does; see seaweedfs/seaweedfs#8830.
+func TestDirectoryOutlivesItsLastFile(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "MKCOL", "/folder", "")
+	_, err := s.Operator.Upload(t.Context(), "/folder/implicit/file", strings.NewReader("x"), client.UploadOptions{Implicit: true})
+	s.must(err)
+	s.must(s.Operator.Delete(t.Context(), "/folder/implicit/file", client.DeleteOptions{Permanent: true, Prune: true}))
+	s.want(404, "PROPFIND", "/folder/implicit", "", "Depth", "0")
+	s.want(207, "PROPFIND", "/folder", "", "Depth", "0")
+}
+
+// beginPut returns when the gateway has judged the request and waits for its body.
+func (s site) beginPut(path, headers string) (*net.TCPConn, func() int) {
+	s.t.Helper()
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.url, "http://"))
+	s.must(err)
+	s.t.Cleanup(func() { conn.Close() })
+	fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic %s\r\nExpect: 100-continue\r\n%s\r\n\r\n", path, base64.StdEncoding.EncodeToString([]byte(s.user+":"+s.key)), headers)
+	answers := bufio.NewReader(conn)
+	status := func() int {
+		response, err := http.ReadResponse(answers, nil)
+		s.must(err)
+		return response.StatusCode
+	}
+	if got := status(); got != 100 {
+		s.t.Fatalf("%d; want 100", got)
+	}
+	return conn.(*net.TCPConn), status
+}
+
+// TestBrokenPutKeepsTheOldFile is versity/versitygw#2414, where a short PUT was published.
+func TestBrokenPutKeepsTheOldFile(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "PUT", "/file", "old")
+	for _, size := range []int{10, 5 << 20} {
+		part := strings.Repeat("x", size)
+		for header, body := range map[string]string{fmt.Sprint("Content-Length: ", size+1): part, "Transfer-Encoding: chunked": fmt.Sprintf("%x\r\n%s\r\n", size, part)} {
+			conn, status := s.beginPut("/file", header)
+			fmt.Fprint(conn, body)
+			if s.must(conn.CloseWrite()); status() < 400 {
+				t.Fatalf("a broken body with %s was taken", header)
+			}
+			s.holds("/file", "old")
+		}
+	}
+}
+
+func TestConditionsAreJudgedAtTheCommit(t *testing.T) {
+	s := newSite(t)
+	tag := s.want(201, "PUT", "/file", "old").Get("ETag")
+	for _, test := range []struct {
+		path, header string
+		meanwhile    func()
+		status       int
+	}{
+		{"/file", "If-Match: " + tag, func() { s.want(204, "PUT", "/file", "other") }, 412},
+		{"/new", "If-None-Match: *", func() { s.want(201, "PUT", "/new", "other") }, 412},
+		{"/file", "Accept: */*", func() { s.lock(200, "/file") }, 423},
+	} {
+		conn, status := s.beginPut(test.path, "Content-Length: 4\r\n"+test.header)
+		test.meanwhile()
+		fmt.Fprint(conn, "late")
+		if got := status(); got != test.status {
+			t.Fatalf("%s: %d; want %d", test.header, got, test.status)
+		}
+		s.holds(test.path, "other")
+	}
+}
+
+func TestRangesAndConditions(t *testing.T) {
+	s := newSite(t)
+	tag := s.want(201, "PUT", "/file", "0123456789").Get("ETag")
+	for wanted, body := range map[string]string{"2-4": "234", "7-": "789", "-2": "89", "8-9223372036854775807": "89"} {
+		if r := s.want(206, "GET", "/file", "", "Range", "bytes="+wanted, "If-Range", tag); r.body != body {
+			t.Errorf("%s: %q", wanted, r.body)
+		}
+	}
+	s.contains(s.want(416, "GET", "/file", "", "Range", "bytes=10-").Get("Content-Range"), "*/10")
+	s.want(200, "GET", "/file", "", "Range", "bytes=0-1,4-5")
+	s.want(200, "GET", "/file", "", "Range", "bytes=0-1", "If-Range", `"other"`)
+	s.want(304, "GET", "/file", "", "If-None-Match", `"other", W/`+tag)
+	s.want(304, "GET", "/file", "", "If-Modified-Since", s.want(200, "HEAD", "/file", "").Get("Last-Modified"))
+	for _, method := range []string{"GET", "PUT", "DELETE", "MOVE", "COPY"} {
+		s.want(412, method, "/file", "", "If-Match", `"other"`, "Destination", "/other")
+	}
+	s.want(412, "PUT", "/file", "", "If-Unmodified-Since", httpTime(time.Unix(0, 0)))
+	s.want(412, "PUT", "/file", "", "If-None-Match", "*")
+	s.want(412, "PUT", "/new", "", "If-Match", "*")
+	s.want(204, "PUT", "/file", "", "If-Match", tag)
+	s.want(200, "GET", "/file", "")
+}
+
+func TestBadRequests(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "MKCOL", "/dir", "")
+	s.want(201, "PUT", "/file", "")
+	s.want(409, "PUT", "/missing/file", "x")
+	s.want(409, "PUT", "/file/below", "x")
+	s.want(409, "LOCK", "/missing/file", lockInfo)
+	s.want(405, "PUT", "/dir", "x")
+	s.want(405, "POST", "/file", "")
+	s.want(400, "PUT", "/file", "x", "Content-Range", "bytes 1-1/2")
+	s.want(400, "PUT", "/a%00b", "x")
+	s.want(400, "PUT", "/file", "x", "If", "(")
+	s.want(403, "DELETE", "/", "")
+	s.want(400, "DELETE", "/dir", "", "Depth", "0")
+	s.want(400, "MOVE", "/file", "")
+	s.want(403, "MOVE", "/dir", "", "Destination", "/dir/below")
+	s.want(403, "COPY", "/file", "", "Destination", "/")
+	s.want(502, "COPY", "/file", "", "Destination", "http://elsewhere.example/file")
+	s.want(413, "PROPFIND", "/", strings.Repeat(" ", maxBody+1), "Depth", "0")
+	s.contains(s.want(403, "PROPFIND", "/", "").body, "propfind-finite-depth")
+	if locks, err := s.Operator.Locks(t.Context(), "/"); len(locks) > 0 || err != nil {
+		t.Fatal("a LOCK that has failed has left", locks, err)
+	}
+}
+
+func TestLocksHoldAcrossGateways(t *testing.T) {
+	s := newSite(t)
+	other := s.another(Config{})
+	bob := other.as("bob", "write:/")
+	s.want(201, "MKCOL", "/dir", "")
+	token := s.lock(201, "/dir/file", "Timeout", "Infinite")
+	held := "<" + s.url + "/dir/file> (" + token + ")"
+	s.contains(other.want(207, "PROPFIND", "/dir", "", "Depth", "1").body, strings.Trim(token, "<>"), "Second-3600", "<href>me</href>")
+	other.want(423, "PUT", "/dir/file", "x")
+	other.want(423, "DELETE", "/dir", "")
+	bob.want(423, "PUT", "/dir/file", "x", "If", held)
+	bob.want(403, "UNLOCK", "/dir/file", "", "Lock-Token", token)
+	other.want(204, "PUT", "/dir/file", "mine", "If", held)
+
+	// So davfs2 moves a file that it has just written, which fails in golang/go#43556.
+	other.want(201, "MOVE", "/dir/file", "", "If", held, "Destination", s.url+"/dir/moved")
+	s.want(201, "PUT", "/dir/file", "the lock has ended")
+	token = s.lock(200, "/dir/moved")
+	s.want(204, "MOVE", "/dir/file", "", "If", "</dir/moved> ("+token+")", "Destination", "/dir/moved")
+	s.want(204, "DELETE", "/dir", "", "If", "</dir/moved> ("+token+")")
+
+	s.lock(201, "/brief", "Timeout", "Second-1")
+	s.WaitUntil("the lock has expired", func() bool { return bob.send("PUT", "/brief", nil).status == 204 })
+}
+
+func TestDeleteUsesTheTrash(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "PUT", "/file", "kept")
+	s.want(204, "DELETE", "/file", "")
+	for item, err := range s.Operator.Trash(t.Context(), "/", true) {
+		s.must(err)
+		s.must(s.Operator.Restore(t.Context(), item.ID, item.Path))
+	}
+	s.holds("/file", "kept")
+}
+
+func TestProperties(t *testing.T) {
+	s := newSite(t)
+	const when = "Sun, 09 Sep 2001 01:46:40 GMT"
+	s.want(201, "PUT", "/file", "")
+	s.want(207, "PROPPATCH", "/file", setting(`<Z:Win32LastModifiedTime xmlns:Z="urn:schemas-microsoft-com:">`+when+`</Z:Win32LastModifiedTime><color>red</color>`))
+	s.contains(s.want(200, "HEAD", "/file", "").Get("Last-Modified"), when)
+	s.contains(s.want(207, "PROPPATCH", "/file", setting(`<color>blue</color><D:getetag/>`)).body, " 403 ", " 424 ")
+	s.contains(s.want(207, "PROPPATCH", "/file", setting(`<color>`+strings.Repeat("x", 70<<10)+`</color>`)).body, " 507 ")
+	s.want(204, "PUT", "/file", "new content")
+	s.want(201, "COPY", "/file", "", "Destination", "/copy")
+
+	forged, err := client.NewAttributes(map[string]string{"dav:{}a": "</D:prop>", "dav:{DAV:}getetag": `<getetag xmlns="DAV:">forged</getetag>`})
+	s.must(err)
+	s.must(s.Operator.SetAttributes(t.Context(), "/copy", client.AttributeChange{Set: forged}))
+	_, err = s.Operator.Lock(t.Context(), "/copy", client.LockOptions{Owner: "<a & b"})
+	s.must(err)
+	all := s.want(207, "PROPFIND", "/copy", "").body
+	s.contains(all, "<color>red</color>", "&lt;a &amp; b")
+	if _, err := parseXML(all); err != nil || strings.Contains(all, "forged") {
+		t.Fatal(err, all)
+	}
+}
+
+func TestQuota(t *testing.T) {
+	s := newSite(t)
+	s.must(s.Operator.MkdirAll(t.Context(), "/team/dir"))
+	s.must(s.Operator.SetQuota(t.Context(), "/team", client.Quota{Bytes: 10}))
+	s.want(201, "PUT", "/team/dir/file", "1234")
+	asked := propfind("<quota-used-bytes/><quota-available-bytes/>")
+	s.contains(s.want(207, "PROPFIND", "/team/dir", asked, "Depth", "0").body, "used-bytes>4<", "available-bytes>6<")
+	s.want(507, "PUT", "/team/dir/more", "1234567")
+}
+
+func TestNoQuorum(t *testing.T) {
+	t.Parallel()
+	s := site{Bed: facebed.New(t, testcluster.Config{Open: true}), t: t}
+	gate := s.Gate(func(c *gateway.Config) { c.Client.Timeout = 2 * time.Second })
+	face, err := New(gate, Config{})
+	s.must(err)
+	s.url = s.Serve(gate, "webdav", face)
+	s.WaitUntil("a cluster without keys is served", func() bool { return s.send("PUT", "/file", nil).status < 300 })
+	s.want(403, "GET", "/file", "", "X-Forwarded-For", "192.0.2.1")
+	group, err := admin.New(s.Operator).Leader(t.Context())
+	s.must(err)
+	s.must(s.Stop(dfs.NodeID(group.NodeID)))
+	s.contains(s.want(503, "PUT", "/file", "x").Get("Retry-After"), "1")
+}
+
+func TestWhoMayAsk(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "MKCOL", "/pub", "")
+	s.want(201, "PUT", "/pub/file", "for all")
+	_, err := admin.New(s.Operator).Grant(t.Context(), "anonymous", "read:/pub")
+	s.must(err)
+	stranger, guesser, misnamed := s, s, s
+	stranger.user, guesser.key, misnamed.user = "", "guess", "bob"
+	s.contains(stranger.want(200, "OPTIONS", "/", "").Get("DAV"), "2")
+	stranger.want(200, "GET", "/pub/file", "")
+	stranger.want(207, "PROPFIND", "/pub", "", "Depth", "1")
+	s.contains(stranger.want(401, "PROPFIND", "/", "", "Depth", "1").Get("WWW-Authenticate"), "Basic")
+	for _, method := range []string{"PUT", "DELETE", "MKCOL"} {
+		stranger.want(401, method, "/pub/file", "")
+	}
+	guesser.want(401, "GET", "/pub/file", "")
+	misnamed.want(401, "GET", "/pub/file", "")
+	s.as("reader", "read:/").want(403, "PUT", "/file", "")
+	adder := s.as("adder", "add:/drop")
+	s.must(s.Operator.MkdirAll(t.Context(), "/drop"))
+	adder.want(201, "PUT", "/drop/file", "backup")
+	adder.want(403, "PUT", "/drop/file", "ransom")
+	adder.want(207, "PROPFIND", "/", "", "Depth", "1")
+
+	// Through a proxy, and without TLS.
+	s.contains(s.want(403, "GET", "/pub/file", "", "X-Forwarded-For", "192.0.2.1").body, "https")
+	stranger.want(403, "GET", "/", "", "X-Forwarded-For", "192.0.2.1")
+	stranger.want(200, "GET", "/pub/file", "", "X-Forwarded-For", "192.0.2.1")
+}
+
+func TestRootAndLinks(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "PUT", "/secret", "secret")
+	for name, target := range map[string]string{"up": "..", "fine": "file", "broken": "nothing", "loop": "loop"} {
+		s.must(s.Operator.Symlink(t.Context(), target, "/jail/"+name, client.SymlinkOptions{}))
+	}
+	s = s.another(Config{Root: "/jail"})
+	s.want(201, "PUT", "/%2e%2e/file", "in")
+	s.want(204, "PUT", "/fine", "through")
+	s.holds("/jail/file", "through")
+	s.want(403, "GET", "/up/secret", "")
+	s.want(403, "MOVE", "/file", "", "Destination", "/up/out")
+	s.want(403, "DELETE", "/", "")
+	token := s.lock(200, "/fine")
+	s.want(423, "PUT", "/file", "")
+	listing := s.want(207, "PROPFIND", "/", "", "Depth", "1").body
+	if s.contains(listing, ">/fine<", strings.Trim(token, "<>")); strings.Count(listing, "<D:response>") != 3 || strings.Contains(listing, "jail") {
+		t.Fatal(listing)
+	}
+	s.want(204, "DELETE", "/up", "")
+	s.holds("/secret", "secret")
+}
+
+func TestBrowsersRunNothing(t *testing.T) {
+	s := newSite(t)
+	name := href(`/<script>"&'#?.html`, false)
+	s.want(201, "PUT", name, "<script>alert(1)</script>")
+	page := s.want(200, "GET", "/", "")
+	if s.contains(page.body, `href="`+name+`"`, "&lt;script&gt;"); strings.Contains(page.body, "<script") {
+		t.Fatal(page.body)
+	}
+	s.contains(page.Get("Content-Security-Policy"), "default-src 'none'")
+	s.contains(s.want(200, "GET", name, "").Get("Content-Security-Policy"), "sandbox;")
+}
+
+func (s site) fill(dir string, count int) {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("")), nil }
+	for _, err := range s.Operator.UploadMany(s.t.Context(), func(yield func(client.UploadItem) bool) {
+		for i := 0; i < count && yield(client.UploadItem{Path: fmt.Sprint(dir, "/", i), Open: open}); i++ {
+		}
+	}) {
+		s.must(err)
+	}
+}
+
+func TestLongListing(t *testing.T) {
+	s := newSite(t)
+	const count = 2500
+	s.fill("/many", count)
+	var listing struct {
+		Hrefs []string `xml:"response>href"`
+	}
+	s.must(xml.Unmarshal([]byte(s.want(207, "PROPFIND", "/many", propfind("<getetag/><lockdiscovery/>"), "Depth", "1").body), &listing))
+	if len(listing.Hrefs) != 1+count {
+		t.Fatalf("%d entries; want %d", len(listing.Hrefs), 1+count)
+	}
+}

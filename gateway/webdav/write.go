@@ -1,0 +1,199 @@
+package webdav
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const maxFile = dfs.MaxChunksPerFile * dfs.MaxChunkSize // bytes
+
+func (c *call) put() error {
+	switch {
+	case c.entry.IsDir() || strings.HasSuffix(c.Request.URL.Path, "/"):
+		return refuse(http.StatusMethodNotAllowed, "%.200q names a directory; make one with MKCOL, or add the name of a file", c.Request.URL.Path)
+	case c.header("Content-Range") != "":
+		return dfs.Errorf(dfs.Invalid, "a part of a file cannot be put; send all of it, without Content-Range")
+	}
+	size, err := c.announced()
+	if err := cmp.Or(err, c.checkChange()); err != nil {
+		return err
+	}
+	lane, err := c.Lane(size, size/dfs.MaxChunksPerFile+1)
+	if err != nil {
+		return err
+	}
+	// With its inode a file keeps its properties.
+	options := client.UploadOptions{Size: size, Overwrite: c.header("If-None-Match") != "*", Anchor: 1, If: c.condition, Inode: c.entry.Inode}
+	if c.exists && c.entry.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
+		options.Replication = &c.entry.Replication
+	}
+	options.Check = func() error {
+		if size >= 0 && c.In != size {
+			return dfs.Errorf(dfs.Invalid, "%d bytes were announced and %d have come, so nothing is stored; send the file again", size, c.In)
+		}
+		return nil
+	}
+	lane.Shape(&options)
+	c.Stream()
+	result, err := c.user.Upload(c.Context, c.path.String(), c.Exchange, options)
+	if err != nil {
+		return c.verdict(err)
+	}
+	c.Header().Set("ETag", gateway.ETag(client.Entry{Version: result.Version}))
+	c.placed(c.resource)
+	return nil
+}
+
+// announced returns the size of the body, or -1. Finder sends it chunked, and says the size in a
+// header of its own; a proxy that drops such a body must not empty the file.
+func (c *call) announced() (int64, error) {
+	size := c.Request.ContentLength
+	if said, err := strconv.ParseUint(c.header("X-Expected-Entity-Length"), 10, 63); err == nil {
+		size = int64(said)
+	}
+	if size >= maxFile {
+		return 0, dfs.Errorf(dfs.TooLarge, "a file must have less than %d bytes; split it", int64(maxFile))
+	}
+	return size, nil
+}
+
+// placed answers a request that has put something in the place of what was seen.
+func (c *call) placed(seen resource) {
+	if seen.exists {
+		c.WriteHeader(http.StatusNoContent)
+	} else {
+		c.WriteHeader(http.StatusCreated)
+	}
+}
+
+func (c *call) mkcol() error {
+	if n, _ := c.Read(make([]byte, 1)); n > 0 {
+		return refuse(http.StatusUnsupportedMediaType, "MKCOL takes no body; set properties with PROPPATCH")
+	}
+	if err := c.checkChange(); err != nil {
+		return err
+	}
+	err := c.user.MkdirWith(c.Context, c.path.String(), client.MkdirOptions{If: c.condition})
+	if errors.Is(err, client.ErrExists) {
+		return refusal{err, http.StatusMethodNotAllowed}
+	} else if err != nil {
+		return c.verdict(err)
+	}
+	c.WriteHeader(http.StatusCreated)
+	return nil
+}
+
+// checkRemoval judges a request that takes something away from its path.
+func (c *call) checkRemoval() error {
+	if c.face.root.Is(c.path) {
+		return dfs.Errorf(dfs.Forbidden, "the root cannot be deleted or moved; name something in it")
+	}
+	if whole, err := c.deep(); c.entry.IsDir() && (err != nil || !whole) {
+		return dfs.Errorf(dfs.Invalid, "a directory goes with all that is in it; leave the Depth header out")
+	}
+	return cmp.Or(c.demand(), c.checkChange())
+}
+
+// deep reads a Depth header that may be 0 or infinity.
+func (c *call) deep() (bool, error) {
+	switch strings.ToLower(c.header("Depth")) {
+	case "0":
+		return false, nil
+	case "", "infinity":
+		return true, nil
+	}
+	return false, dfs.Errorf(dfs.Invalid, "the Depth of %s must be 0 or infinity", c.Request.Method)
+}
+
+func (c *call) delete() error {
+	if err := c.checkRemoval(); err != nil {
+		return err
+	}
+	err := c.user.Delete(c.Context, c.path.String(), client.DeleteOptions{Recursive: true, If: c.condition})
+	if missing(err) {
+		return err
+	} else if err != nil {
+		return c.verdict(err)
+	}
+	c.releaseRemoved()
+	c.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// destination finds that of a COPY or MOVE.
+func (c *call) destination() (to resource, how client.Placing, err error) {
+	overwrite := strings.ToUpper(cmp.Or(c.header("Overwrite"), "T"))
+	if c.header("Destination") == "" || overwrite != "T" && overwrite != "F" {
+		return to, how, dfs.Errorf(dfs.Invalid, "%s needs a Destination header, and Overwrite must be T or F", c.Request.Method)
+	}
+	name, err := c.local(c.header("Destination"))
+	if err != nil {
+		return to, how, err
+	}
+	c.Subject += " -> " + name
+	if to, err = c.find(name, false); err == nil && (to.path.Within(c.path) || c.path.Within(to.path)) {
+		err = dfs.Errorf(dfs.Forbidden, "source and destination are the same, or one lies in the other; choose another destination")
+	}
+	return to, client.Placing{ReplaceAll: overwrite == "T", If: c.condition}, err
+}
+
+func (c *call) move() error {
+	if err := c.checkRemoval(); err != nil {
+		return err
+	}
+	to, how, err := c.destination()
+	if err != nil {
+		return err
+	}
+	if err := c.user.RenameWith(c.Context, c.path.String(), to.path.String(), how); err != nil {
+		return c.verdict(err)
+	}
+	c.releaseRemoved()
+	c.placed(to)
+	return nil
+}
+
+func (c *call) copy() error {
+	whole, err := c.deep()
+	if err := cmp.Or(err, c.demand(), c.checkChange()); err != nil {
+		return err
+	}
+	to, how, err := c.destination()
+	if err != nil {
+		return err
+	}
+	if !to.exists { // the cluster would make the parent, and WebDAV must not
+		_, err = c.user.Stat(c.Context, to.path.Parent().String())
+	}
+	switch {
+	case err != nil:
+	case whole || !c.entry.IsDir():
+		err = c.user.CopyAll(c.Context, c.path.String(), to.path.String(), how)
+	default:
+		err = c.copyEmpty(to, how)
+	}
+	if err != nil {
+		return c.verdict(err)
+	}
+	c.placed(to)
+	return nil
+}
+
+// copyEmpty copies a directory without what is in it. No command replaces something with an empty
+// directory, so that takes two steps, and the first can be undone from the trash.
+func (c *call) copyEmpty(to resource, how client.Placing) error {
+	how.If.Version = 0 // is that of the source
+	if to.exists && how.ReplaceAll {
+		if err := c.user.Delete(c.Context, to.path.String(), client.DeleteOptions{Recursive: true, If: how.If}); err != nil {
+			return err
+		}
+	}
+	return c.user.MkdirWith(c.Context, to.path.String(), client.MkdirOptions{Attributes: c.entry.Attributes, If: how.If})
+}
