@@ -65,7 +65,9 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 The files are cut into chunks, which lie on DataNodes; NameNodes know which
 chunks a file consists of, and agree on it among themselves.`)
 	a.addClientVerbs(root)
+	args = a.addMountVerbs(root, args)
 	root.AddCommand(a.console.Commands(&a.verbose)...)
+	root.AddCommand(a.console.Gateway(a.connectGateway))
 	return a.run(ctx, root, args)
 }
 

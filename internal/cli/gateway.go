@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
+)
+
+// gatewayTimeout is below the minute after which the tools of S3 give up, so that they hear why.
+const gatewayTimeout = 20 * time.Second
+
+// connectGateway has a gateway find its cluster and its credential as every verb does.
+func (a *app) connectGateway(command *cobra.Command, config *gateway.Config) error {
+	if !command.Flags().Changed("timeout") {
+		a.timeout = gatewayTimeout
+	}
+	c, err := a.client(func(found *client.Config) { config.Client = *found })
+	if err == nil {
+		c.Close()
+	}
+	return err
+}

@@ -1,0 +1,187 @@
+//go:build linux
+
+package mount
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	typeName    = "dfs"     // the kernel shows it as fuse.dfs
+	maxRequest  = 1 << 20   // bytes of one read or write; the kernel allows no more
+	maxInFlight = 128 << 20 // bytes of all requests that are being served
+)
+
+// Serve mounts, calls ready, and returns when the mount is gone. When ctx ends the directory is
+// unmounted at once, and files that are open are served until they are closed.
+func Serve(ctx context.Context, c *client.Client, config Config, ready func()) error {
+	if err := config.prepare(); err != nil {
+		return err
+	}
+	life, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
+	fs, err := newFileSystem(ctx, life, c, config)
+	if err != nil {
+		return err
+	}
+	defer fs.close()
+	server, err := fuse.NewServer(fs, config.Dir, config.options())
+	if err != nil {
+		const needs = "that needs /dev/fuse; a user other than root also needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
+		return dfs.Errorf(dfs.Unavailable, "%s cannot be mounted (%s); %s", config.Dir, strings.TrimSpace(err.Error()), needs)
+	}
+	fs.mounted, _ = mountedAt(config.Dir)
+	fs.mapsUncached = server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { fs.keep(life) })
+	running.Go(func() {
+		defer end()
+		server.Serve()
+	})
+	if err = server.WaitMount(); err != nil {
+		err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
+	} else {
+		widenReadAhead(fs.mounted.device)
+		ready()
+		select {
+		case <-life.Done():
+			return nil
+		case <-ctx.Done():
+		}
+	}
+	fs.leave()
+	return err
+}
+
+// leave unmounts, unless somebody else has: then what is at the directory is not this mount.
+func (fs *fileSystem) leave() {
+	if m, _ := mountedAt(fs.config.Dir); m != fs.mounted || Unmount(fs.config.Dir, false) == nil {
+		return
+	}
+	fs.log.Info("the mount is in use, and ends when its last file or directory is closed")
+	if err := Unmount(fs.config.Dir, true); err != nil {
+		fs.log.Error("the mount stays", "error", err)
+	}
+}
+
+// prepare fills in defaults, and refuses directories that will not do.
+func (c *Config) prepare() (err error) {
+	c.Root, c.SpoolSize, c.round = cmp.Or(c.Root, "/"), cmp.Or(c.SpoolSize, DefaultSpoolSize), cmp.Or(c.round, defaultRound)
+	if c.Logger == nil {
+		c.Logger = hclog.NewNullLogger()
+	}
+	if c.AttrTimeout < 0 || c.SpoolSize < 0 {
+		return dfs.Errorf(dfs.Invalid, "neither the time for attributes nor the size of the spool can be negative")
+	}
+	c.Dir, c.SpoolDir = resolve(c.Dir), resolve(cmp.Or(c.SpoolDir, os.TempDir()))
+	if _, ok := mountedAt(c.Dir); ok {
+		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first", c.Dir)
+	}
+	if info, err := os.Stat(c.Dir); err != nil || !info.IsDir() {
+		return dfs.Errorf(dfs.NotFound, "there is no local directory %s to mount on; make it first", c.Dir)
+	}
+	if c.ReadOnly {
+		return nil
+	}
+	if strings.HasPrefix(c.SpoolDir+"/", c.Dir+"/") {
+		return dfs.Errorf(dfs.Invalid, "the spool %s would lie in the mount itself; choose another with --spool-dir", c.SpoolDir)
+	}
+	if err := unix.Access(c.SpoolDir+"/.", unix.W_OK); err != nil {
+		return dfs.Errorf(dfs.Invalid, "the spool cannot be kept in %s (%w); choose a directory with --spool-dir", c.SpoolDir, err)
+	}
+	return nil
+}
+
+func (c *Config) options() *fuse.MountOptions {
+	options := []string{"default_permissions"}
+	if c.ReadOnly {
+		options = append(options, "ro")
+	}
+	if c.NoExec {
+		options = append(options, "noexec")
+	}
+	return &fuse.MountOptions{
+		Name: typeName, FsName: typeName + ":" + c.Root, Options: options, AllowOther: c.AllowOther, DirectMount: true,
+		MaxWrite: maxRequest, MaxBackground: 64, MaxInflightRequestBytes: maxInFlight,
+		SyncRead:                 true, // reads come in order, so the client sees when to fetch ahead
+		ExplicitDataCacheControl: true, // a node changes only through the kernel
+		DisableSplice:            true, // nothing is read from a descriptor
+		// With the first, O_TRUNC comes with the open, and is committed with what is written. The
+		// second spares a request before each write; it is safe as no file has set-ID bits.
+		ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP,
+		Logger:            c.Logger.Named("fuse").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
+	}
+}
+
+// widenReadAhead has the kernel read as much at once as it writes. Only root may.
+func widenReadAhead(device string) {
+	_ = os.WriteFile("/sys/class/bdi/"+device+"/read_ahead_kb", fmt.Append(nil, maxRequest>>10), 0o600) // without it reads are only slower
+}
+
+// Unmount ends the mount at a directory, also one whose process has died. It refuses while the
+// mount is in use, unless it is lazy: then the mount ends with its last user.
+func Unmount(dir string, lazy bool) error {
+	dir = resolve(dir)
+	if _, ok := mountedAt(dir); !ok {
+		return dfs.Errorf(dfs.NotFound, "no cluster is mounted at %s; `findmnt -t fuse.dfs` lists the mounts", dir)
+	}
+	flags, option := unix.UMOUNT_NOFOLLOW, "-u"
+	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.
+	if _, err := unix.Getxattr(dir, "security.alive", nil); lazy || errors.Is(err, syscall.ENOTCONN) {
+		flags, option = flags|unix.MNT_DETACH, "-uz"
+	}
+	err := unix.Unmount(dir, flags)
+	if errors.Is(err, syscall.EPERM) {
+		var said []byte
+		if said, err = exec.Command("fusermount3", option, dir).CombinedOutput(); err != nil && len(said) > 0 {
+			err = errors.New(strings.TrimSpace(string(said)))
+		}
+	}
+	if errors.Is(err, syscall.EBUSY) {
+		return dfs.Errorf(dfs.Conflict, "%s is in use; close its files and leave its directories, or add --lazy", dir)
+	}
+	if err != nil {
+		return dfs.Errorf(dfs.Forbidden, "%s cannot be unmounted: %w", dir, err)
+	}
+	return nil
+}
+
+// resolve returns the name by which the kernel lists a mount. It does not look into the directory,
+// whose mount may be dead.
+func resolve(dir string) string {
+	const maxLinks = 40
+	for range maxLinks {
+		if absolute, err := filepath.Abs(dir); err == nil {
+			dir = absolute
+		}
+		if parent, err := filepath.EvalSymlinks(filepath.Dir(dir)); err == nil {
+			dir = filepath.Join(parent, filepath.Base(dir))
+		}
+		target, err := os.Readlink(dir)
+		if err != nil {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(filepath.Dir(dir), target)
+		}
+		dir = target
+	}
+	return dir
+}

@@ -1,0 +1,191 @@
+//go:build linux
+
+package mount_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount"
+)
+
+func TestRefusals(t *testing.T) {
+	b := newBed(t, 1)
+	b.run("quota", fullQuota)
+	b.run("spool", fullSpool)
+	b.run("read-only", readOnly)
+	b.run("grants", grants)
+	b.run("mounting", mounting)
+	b.run("leaving", leaving)
+}
+
+func fullQuota(b bed, root string) {
+	must(b.t, b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 1 << 20, Files: 2}))
+	dir := b.mount(root)
+	must(b.t, writeFile(dir+"/f", random(256<<10)), writeFile(dir+"/g", ""), writeFile(dir+"/f", "old"))
+	b.refused("too many bytes", writeFile(dir+"/f", random(2<<20)), syscall.EDQUOT)
+	b.refused("too many files", writeFile(dir+"/h", ""), syscall.EDQUOT)
+	b.shows(dir+"/f", "old")
+	var room syscall.Statfs_t
+	if must(b.t, syscall.Statfs(dir, &room)); room.Blocks*uint64(room.Bsize) != 1<<20 || room.Bavail != room.Blocks-1 || room.Files != 2 || room.Ffree != 0 {
+		b.t.Errorf("statfs says %+v", room)
+	}
+}
+
+func fullSpool(b bed, root string) {
+	b.put(root+"/f", "old")
+	f := b.open(b.mount(root, func(s *setup) { s.SpoolSize = 128 << 10 })+"/f", os.O_WRONLY)
+	_, err := f.WriteAt(make([]byte, 1<<20), 1<<20)
+	b.refused("write", err, syscall.ENOSPC)
+	b.refused("close", f.Close(), syscall.ENOSPC)
+	b.shows(f.Name(), "old")
+}
+
+func (b bed) cannotChange(dir string, want syscall.Errno) {
+	b.shows(dir+"/f", "old")
+	_, err := os.OpenFile(dir+"/f", os.O_WRONLY, 0)
+	for what, err := range map[string]error{
+		"open": err, "create": writeFile(dir+"/g", ""), "mkdir": os.Mkdir(dir+"/d", 0o755), "unlink": os.Remove(dir + "/f"),
+		"rename": os.Rename(dir+"/f", dir+"/g"), "chmod": os.Chmod(dir+"/f", 0), "truncate": os.Truncate(dir+"/f", 0),
+	} {
+		b.refused(what, err, want)
+	}
+	must(b.t, syscall.Statfs(dir, new(syscall.Statfs_t)))
+}
+
+func readOnly(b bed, root string) {
+	b.put(root+"/f", "old")
+	b.cannotChange(b.mount(root, func(s *setup) { s.ReadOnly = true }), syscall.EROFS)
+}
+
+func grants(b bed, root string) {
+	b.put(root+"/f", "old")
+	b.put(root+"/own/f", "old")
+	key := b.Key("bob", "read:"+root, "write:"+root+"/own")
+	dir := b.mount(root, func(s *setup) { s.client.Credential = key })
+	b.cannotChange(dir, syscall.EACCES)
+	must(b.t, writeFile(dir+"/own/f", "bob's"))
+	_, err := admin.New(b.Operator).Grant(b.t.Context(), "bob", "write:"+root)
+	must(b.t, err, writeFile(dir+"/f", "granted"))
+	f := b.open(dir+"/f", os.O_WRONLY)
+	_, err = admin.New(b.Operator).Revoke(b.t.Context(), "bob", true, "write:"+root)
+	must(b.t, err, write(f, "revoked"))
+	b.refused("close", f.Close(), syscall.EACCES)
+	b.stored(root+"/f", "granted")
+}
+
+func mounting(b bed, root string) {
+	b.put(root+"/f", "")
+	free := b.t.TempDir()
+	for what, test := range map[string]struct {
+		mount.Config
+		want dfs.Code
+	}{
+		"no root":      {mount.Config{Dir: free, Root: root + "/none"}, dfs.NotFound},
+		"a file":       {mount.Config{Dir: free, Root: root + "/f"}, dfs.NotDirectory},
+		"no directory": {mount.Config{Dir: free + "/none"}, dfs.NotFound},
+		"twice":        {mount.Config{Dir: b.mount(root)}, dfs.Exists},
+		"spool inside": {mount.Config{Dir: free, SpoolDir: free}, dfs.Invalid},
+		"no spool":     {mount.Config{Dir: free, SpoolDir: free + "-none"}, dfs.Invalid},
+	} {
+		ctx, end := context.WithCancel(b.t.Context())
+		if err := mount.Serve(ctx, b.Operator, test.Config, end); dfs.CodeOf(err) != test.want {
+			b.t.Errorf("%s: got %v, want %s", what, err, test.want)
+		}
+		end()
+	}
+	if err := mount.Unmount("/proc", true); dfs.CodeOf(err) != dfs.NotFound {
+		b.t.Errorf("unmounting another file system: %v", err)
+	}
+}
+
+// leaving is what SIGTERM does while a file is being written.
+func leaving(b bed, root string) {
+	ctx, end := context.WithCancel(b.t.Context())
+	defer end()
+	dir, ended := b.mountUntil(ctx, root)
+	f := b.open(dir+"/f", os.O_CREATE|os.O_WRONLY)
+	if err := mount.Unmount(dir, false); dfs.CodeOf(err) != dfs.Conflict {
+		b.t.Errorf("unmounting what is in use: %v", err)
+	}
+	must(b.t, write(f, "before"))
+	end()
+	b.WaitUntil("it is unmounted", func() bool { return syscall.Access(f.Name(), 0) == syscall.ENOENT })
+	must(b.t, write(f, " and after"), f.Close())
+	<-ended
+	b.stored(root+"/f", "before and after")
+}
+
+func (b bed) leader() (id dfs.NodeID) {
+	b.WaitUntil("somebody leads", func() bool {
+		group, err := admin.New(b.Operator).Leader(b.t.Context())
+		if err == nil && group.Leader != nil {
+			id = dfs.NodeID(group.Leader.ID)
+		}
+		return id != ""
+	})
+	return id
+}
+
+// TestFailover is seaweedfs/seaweedfs#7243: a mount corrupted a file when the leader changed.
+func TestFailover(t *testing.T) {
+	b := newBed(t, 3)
+	dir, old, sum := b.mount("/"), random(1<<20), sha256.New()
+	b.put("/old", old)
+	unlinked, f := b.open(dir+"/old", os.O_RDONLY), b.open(dir+"/new", os.O_CREATE|os.O_WRONLY)
+	must(t, os.Remove(unlinked.Name()))
+	leader, stopped := b.leader(), make(chan error, 1)
+	for i := range 24 {
+		if i == 6 {
+			go func() { stopped <- b.Stop(leader) }()
+		}
+		_, err := io.WriteString(io.MultiWriter(f, sum), random(1<<20+1))
+		if must(t, err); i == 14 {
+			must(t, f.Sync(), <-stopped)
+		}
+	}
+	must(t, f.Close())
+	got, err := os.ReadFile(b.mount("/") + "/new")
+	if must(t, err); sha256.Sum256(got) != [32]byte(sum.Sum(nil)) {
+		t.Errorf("the file has %d bytes with another SHA-256", len(got))
+	}
+	b.holds(unlinked, old)
+}
+
+func TestNoQuorum(t *testing.T) {
+	b := newBed(t, 1)
+	b.put("/lost", "old")
+	dir := b.mount("/", func(s *setup) { s.client.Timeout = 2 * time.Second })
+	var lost, patient *os.File
+	b.WaitUntil("the files are open", func() bool { // on a slow machine the timeout may be too short
+		var err, other error
+		if lost == nil {
+			lost, err = os.OpenFile(dir+"/lost", os.O_WRONLY, 0)
+		}
+		if patient == nil {
+			patient, other = os.OpenFile(dir+"/patient", os.O_CREATE|os.O_WRONLY, 0o644)
+		}
+		return errors.Join(err, other) == nil
+	})
+	defer lost.Close()
+	defer patient.Close()
+	must(t, write(lost, "new"), write(patient, "before"), b.Stop("nn1"))
+	_, err := os.Stat(dir + "/other")
+	b.refused("stat", err, syscall.EIO)
+	b.refused("fsync", lost.Sync(), syscall.EIO)
+	must(t, b.StartNameNode(t.Context(), "nn1"), b.WaitReady(t.Context()))
+	b.WaitUntil("the mount works again", func() bool { return writeFile(dir+"/other", "x") == nil })
+	b.refused("close of what was lost", lost.Close(), syscall.EIO)
+	b.shows(dir+"/lost", "old")
+	must(t, write(patient, " and after"), patient.Close())
+	b.stored("/patient", "before and after")
+}

@@ -1,0 +1,88 @@
+//go:build linux
+
+package mount
+
+import (
+	"encoding/base64"
+	"strings"
+	"syscall"
+	"unicode/utf8"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	userPrefix = "user." // of the only extended attributes that are kept
+	// encodedPrefix marks a value in base64, as getfattr does: attributes of a cluster are text.
+	encodedPrefix = "0s"
+)
+
+func encodeValue(data []byte) string {
+	if text := string(data); utf8.Valid(data) && !strings.Contains(text, "\x00") && !strings.HasPrefix(text, encodedPrefix) {
+		return text
+	}
+	return encodedPrefix + base64.StdEncoding.EncodeToString(data)
+}
+
+func decodeValue(text string) []byte {
+	if encoded, ok := strings.CutPrefix(text, encodedPrefix); ok {
+		if data, err := base64.StdEncoding.DecodeString(encoded); err == nil {
+			return data
+		}
+	}
+	return []byte(text)
+}
+
+// fill returns the size also when there is no room: that is how programs ask for it.
+func fill(dest, data []byte) (uint32, fuse.Status) {
+	if copy(dest, data) < len(data) {
+		return uint32(len(data)), fuse.ERANGE
+	}
+	return uint32(len(data)), fuse.OK
+}
+
+// GetXAttr implements fuse.RawFileSystem.
+func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
+	text, ok := fs.entry(fs.node(in.NodeId)).Attributes.Get(name)
+	if !ok || !strings.HasPrefix(name, userPrefix) {
+		return 0, fuse.ENOATTR
+	}
+	return fill(dest, decodeValue(text))
+}
+
+// ListXAttr implements fuse.RawFileSystem.
+func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
+	var names []byte
+	for name := range fs.entry(fs.node(in.NodeId)).Attributes.All() {
+		if strings.HasPrefix(name, userPrefix) {
+			names = append(append(names, name...), 0)
+		}
+	}
+	return fill(dest, names)
+}
+
+// SetXAttr implements fuse.RawFileSystem.
+func (fs *fileSystem) SetXAttr(_ <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
+	return fs.changeXAttr(in.NodeId, name, in.Flags, map[string]string{name: encodeValue(data)})
+}
+
+// RemoveXAttr implements fuse.RawFileSystem.
+func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	return fs.changeXAttr(in.NodeId, name, unix.XATTR_REPLACE, nil, name)
+}
+
+func (fs *fileSystem) changeXAttr(id uint64, name string, flags uint32, set map[string]string, remove ...string) fuse.Status {
+	n := fs.node(id)
+	n.using.Lock()
+	defer n.using.Unlock()
+	switch _, there := fs.entry(n).Attributes.Get(name); {
+	case !strings.HasPrefix(name, userPrefix):
+		return fuse.ENOTSUP
+	case there && flags&unix.XATTR_CREATE != 0:
+		return fuse.Status(syscall.EEXIST)
+	case !there && flags&unix.XATTR_REPLACE != 0:
+		return fuse.ENOATTR
+	}
+	return fs.status(fs.setAttributes(n, set, remove...))
+}
