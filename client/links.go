@@ -12,6 +12,14 @@ import (
 // Whether a symbolic link at the end of a path is followed. Those before it always are.
 const followLast, keepLast = true, false
 
+type noLinks struct{}
+
+// WithoutLinks returns a context in which calls follow no symbolic link, and fail with
+// ErrIsSymlink instead. The NameNodes judge that, so no link can slip in between.
+func WithoutLinks(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noLinks{}, true)
+}
+
 // at calls do with the path that a name stands for. NameNodes follow no symbolic link, so when
 // one is in the way, the links are read here and do is called again. Paths without links cost
 // nothing more, and each step is judged by the caller's grants.
@@ -20,7 +28,7 @@ func (c *Client) at(ctx context.Context, name string, last bool, do func(dfs.Pat
 	if err == nil {
 		err = do(path)
 	}
-	if dfs.CodeOf(err) == dfs.IsSymlink {
+	if dfs.CodeOf(err) == dfs.IsSymlink && ctx.Value(noLinks{}) == nil {
 		if path, err = c.follow(ctx, path, last); err == nil {
 			err = do(path)
 		}

@@ -31,6 +31,7 @@ const (
 	maxConnections = 1024
 	budgetBytes    = 96 << 20         // for documents and listings
 	maxDocument    = 4 << 20          // bytes of a body that is not the content of a file
+	freeDocument   = 32 << 10         // bytes of it that take nothing of the budget; a stranger may send no more
 	documentFactor = 8                // what it takes when it is decoded
 	stopPatience   = 10 * time.Second // for requests under way
 )
@@ -103,6 +104,7 @@ type Exchange struct {
 	reading         sync.Mutex // guards body, bodyErr and Record.In
 	body            admission.Body
 	bodyErr         error
+	expected        bool
 	streams         bool
 	whole, answered atomic.Bool
 
@@ -154,8 +156,12 @@ func (x *Exchange) Defer(undo func()) { x.cleanup = append(x.cleanup, undo) }
 func (x *Exchange) Admit(user User) {
 	if x.Key = user.Name; x.Key != "" || x.gate.Keyless() {
 		admission.ConnectionOf(x.Context).Busy()
+		x.Expect()
 	}
 }
+
+// Expect says that the body will be read only for somebody with a key. Admit implies it.
+func (x *Exchange) Expect() { x.expected = true }
 
 // Private tells whether a password may travel on this connection.
 func (x *Exchange) Private() bool {
@@ -184,7 +190,9 @@ func (x *Exchange) Read(p []byte) (int, error) {
 	switch {
 	case err != nil && err != io.EOF:
 		x.bodyErr = dfs.Errorf(dfs.Invalid, "%s", err) // not wrapped: libraries take io.ErrUnexpectedEOF for the end
-	case x.streams:
+	case x.streams || x.In <= freeDocument:
+	case !x.expected:
+		x.bodyErr = dfs.Errorf(dfs.TooLarge, "until a key is shown, a body may have %d bytes at most", freeDocument)
 	case x.In > maxDocument:
 		x.bodyErr = dfs.Errorf(dfs.TooLarge, "the body of this request may have %d bytes at most", maxDocument)
 	default:
@@ -252,12 +260,12 @@ func (x *Exchange) Reply(status int, contentType string, body []byte) {
 // Send answers with a range of a file. The status waits for the first bytes, so that a file that
 // cannot be read gets a refusal.
 func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
-	lane, err := x.Lane(length, 0)
+	allowance, err := x.Allowance(length, 0)
 	if err != nil {
 		return err
 	}
 	w := &lateHeader{x: x, status: status}
-	if err = file.WriteRange(w, offset, length, lane.Bytes()); err == nil {
+	if err = file.WriteRange(w, offset, length, allowance.Bytes()); err == nil {
 		x.WriteHeader(status)
 	}
 	w.once.Do(func() { w.over = true })

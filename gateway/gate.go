@@ -58,6 +58,8 @@ type Gate struct {
 	lookups singleflight.Group
 	strange *semaphore.Weighted // lookups of keys that are not known yet
 
+	unknownNames *rate.Limiter
+
 	connections *admission.Connections
 	budget      *admission.Budget
 	transfers   *admission.Places
@@ -79,7 +81,7 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	config.Client.Notice = nil
 	g := &Gate{
 		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
-		strange: semaphore.NewWeighted(maxLookups), wide: semaphore.NewWeighted(wideBytes), auditStrangers: rate.NewLimiter(10, 500),
+		strange: semaphore.NewWeighted(maxLookups), wide: semaphore.NewWeighted(wideBytes), auditStrangers: rate.NewLimiter(10, 500), unknownNames: rate.NewLimiter(10, maxUsers),
 		connections: admission.NewConnections(maxConnections), budget: admission.NewBudget(budgetBytes), transfers: admission.NewPlaces("transfers", maxTransfers),
 	}
 	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))

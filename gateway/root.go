@@ -17,6 +17,9 @@ import (
 // would not even try to write.
 const plenty = 1 << 50
 
+// ChunkRecord is about how many bytes of memory an open file takes for each of its chunks.
+const ChunkRecord = 256
+
 // Root is the directory that a face shows as "/".
 type Root struct{ dir dfs.Path }
 
@@ -37,18 +40,36 @@ func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (d
 	if err != nil || r.dir.IsRoot() || full == r.dir {
 		return full, err
 	}
+	if full, err = user.reach(ctx, full, last); err == nil && !full.Within(r.dir) {
+		return dfs.Path{}, dfs.Errorf(dfs.Forbidden, "a symbolic link leads from %.200q out of the directory that this gateway serves", name)
+	}
+	return full, err
+}
+
+// Reach is Resolve for a face that compares paths: also without a root, the result has no link on
+// the way, unless the user may not look at the directories there.
+func (r Root) Reach(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
+	full, err := r.Resolve(ctx, user, name, last)
+	if err != nil || !r.dir.IsRoot() || full == r.dir {
+		return full, err
+	}
+	reached, err := user.reach(ctx, full, last)
+	if errors.Is(err, fs.ErrPermission) {
+		return full, nil
+	}
+	return reached, err
+}
+
+func (u User) reach(ctx context.Context, full dfs.Path, last bool) (dfs.Path, error) {
 	followed, kept := full, ""
 	if !last {
 		followed, kept = full.Parent(), full.Name()
 	}
-	reached, err := user.RealPath(ctx, followed.String())
+	reached, err := u.RealPath(ctx, followed.String())
 	if err != nil {
 		return dfs.Path{}, err
 	}
-	if full, err = dfs.ParsePath(path.Join(reached, kept)); err == nil && !full.Within(r.dir) {
-		return dfs.Path{}, dfs.Errorf(dfs.Forbidden, "a symbolic link leads from %.200q out of the directory that this gateway serves", name)
-	}
-	return full, err
+	return dfs.ParsePath(path.Join(reached, kept))
 }
 
 // Name undoes Resolve. What lies outside is the root.

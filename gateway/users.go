@@ -15,7 +15,7 @@ import (
 
 const (
 	maxUsers   = 256 // that keep their connections
-	maxLookups = 16  // of unknown keys, at once
+	maxLookups = 64  // of unknown keys, at once
 	// revealedFor is how long a renewed key may not work yet. The earlier one stops at once, since
 	// each call shows it to the NameNodes.
 	revealedFor = time.Second
@@ -82,6 +82,8 @@ func (g *Gate) KeyOf(name string) (string, error) {
 		text, err := g.reveal(name, known)
 		if err == nil {
 			g.keys.Add(name, revealed{text, time.Now()})
+		} else if dfs.CodeOf(err) == dfs.NotFound {
+			g.keys.Remove(name)
 		}
 		return text, err
 	})
@@ -96,8 +98,9 @@ func (g *Gate) reveal(name string, known bool) (string, error) {
 		return "", dfs.Errorf(dfs.NotFound, "%w", err)
 	}
 	if !known {
-		if err := g.strange.Acquire(g.ctx, 1); err != nil {
-			return "", err
+		// Each goes into the audit log of a NameNode, under the name of the gateway.
+		if !g.unknownNames.Allow() || !g.strange.TryAcquire(1) {
+			return "", dfs.Errorf(dfs.OverLimit, "this gateway is asked for too many keys that it does not know yet; try again")
 		}
 		defer g.strange.Release(1)
 	}

@@ -92,6 +92,7 @@ func (fs *fileSystem) edited(n *node, err error) error {
 	if err == nil {
 		n.entry.Size, n.entry.MTime, n.dirty = n.draft.Size(), time.Now(), true
 	} else if n.draft.Err() != nil {
+		n.lost = true
 		n.detach()
 	}
 	return err
@@ -148,6 +149,7 @@ func (fs *fileSystem) commit(n *node) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if n.committing = false; err != nil {
+		n.lost = true
 		n.detach()
 		return err
 	}

@@ -43,7 +43,7 @@ type fileSystem struct {
 	listings map[uint64]*listing
 	retries  map[uint32]*retry // by thread
 	session  client.Lease      // zero while there is none
-	grants   []dfs.Grant       // of the key, when it was asked last
+	rights   rights            // of the key, when it was asked last
 }
 
 // newFileSystem asks the cluster until ctx ends. The result works until life ends.

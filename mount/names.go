@@ -4,6 +4,7 @@ package mount
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"syscall"
 	"time"
@@ -12,6 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+)
+
+const (
+	attrNone    = "dfs-none" // an attribute that nothing has
+	removeTries = 4          // with a condition, before a file that changes all the time goes without
 )
 
 // add has something made under a name, and returns its node. The mode is stored unless it is the
@@ -107,45 +113,87 @@ func (fs *fileSystem) displace(dir *node, name string, do func() error) error {
 	if err := do(); err != nil {
 		return err
 	}
-	fs.locked(func() { n.deleted = true })
+	deleted := n.draft == nil || !fs.survives(n)
+	fs.locked(func() { n.deleted = deleted })
 	return nil
 }
 
-// remove does not use the trash: programs delete what they mean to be gone, temporary files above all.
-func (fs *fileSystem) remove(dir *node, name, path string) error {
-	if snapshotOf(path) != "" {
-		return syscall.EROFS
+// survives tells whether an open file has a name still, because somebody has moved it away at the
+// last moment. A pinned file can be read either way, but changed only while it has one; so this
+// asks for a change that is none.
+func (fs *fileSystem) survives(n *node) bool {
+	err := fs.store(n, client.AttributeChange{Remove: []string{attrNone}})
+	return err == nil || unanswered(err) // in doubt, its commit is to tell
+}
+
+// confirm says ESTALE when the path of a directory leads to another one now, in which the names mean
+// other files. The caller holds moving.
+func (fs *fileSystem) confirm(dir *node) error {
+	path, err := fs.pathIn(dir, "")
+	if err != nil || dir.id == fuse.FUSE_ROOT_ID {
+		return err
 	}
-	err := fs.c.Remove(fs.ctx, path)
-	if err == nil {
-		fs.locked(func() {
-			delete(dir.children, name)
-			dir.changed = time.Now()
-		})
+	if err := fs.restat(dir, path); err != nil {
+		return err
 	}
+	_, err = fs.pathIn(dir, "")
 	return err
+}
+
+// remove does not use the trash: programs delete what they mean to be gone, temporary files above all.
+func (fs *fileSystem) remove(dir *node, name string, directory bool) error {
+	return fs.displace(dir, name, func() error {
+		return fs.at(dir, name, func(path string) error {
+			if snapshotOf(path) != "" {
+				return syscall.EROFS
+			}
+			var known client.Entry
+			if n := fs.child(dir, name); n != nil && !directory {
+				known = fs.entry(n)
+			}
+			err := fs.removeSeen(dir, path, known, directory, true)
+			for try := 1; try <= removeTries && errors.Is(err, client.ErrConflict); try++ {
+				err = fs.removeSeen(dir, path, client.Entry{}, directory, try < removeTries)
+			}
+			if err == nil {
+				fs.locked(func() {
+					delete(dir.children, name)
+					dir.changed = time.Now()
+				})
+			}
+			return err
+		})
+	})
+}
+
+// removeSeen looks at the file unless it is known, then at its directory, and deletes that version:
+// in this order it cannot be one of a directory that has taken the place of dir.
+func (fs *fileSystem) removeSeen(dir *node, path string, seen client.Entry, directory, conditional bool) (err error) {
+	if seen.Version == 0 {
+		seen, err = fs.c.Lstat(fs.ctx, path)
+	}
+	options := client.DeleteOptions{Permanent: true}
+	switch err := cmp.Or(fs.confirm(dir), err); { // the kernel may not know yet what has the name now
+	case err != nil:
+		return err
+	case directory && !seen.IsDir():
+		return syscall.ENOTDIR
+	case !directory && seen.IsDir():
+		return syscall.EISDIR
+	case conditional && !directory:
+		options.If.Version = seen.Version
+	}
+	return fs.c.Delete(fs.ctx, path, options)
 }
 
 // Unlink implements fuse.RawFileSystem.
 func (fs *fileSystem) Unlink(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	dir := fs.node(in.NodeId)
-	return fs.status(fs.displace(dir, name, func() error {
-		return fs.at(dir, name, func(path string) error { return fs.remove(dir, name, path) })
-	}))
+	return fs.status(fs.remove(fs.node(in.NodeId), name, false))
 }
 
 // Rmdir implements fuse.RawFileSystem.
 func (fs *fileSystem) Rmdir(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	dir := fs.node(in.NodeId)
-	return fs.status(fs.displace(dir, name, func() error {
-		return fs.at(dir, name, func(path string) error {
-			// The kernel may not know yet that a file has taken its place.
-			if entry, err := fs.c.Lstat(fs.ctx, path); err != nil || !entry.IsDir() {
-				return cmp.Or(err, error(syscall.ENOTDIR))
-			}
-			return fs.remove(dir, name, path)
-		})
-	}))
+	return fs.status(fs.remove(fs.node(in.NodeId), name, true))
 }
 
 // Rename implements fuse.RawFileSystem.
@@ -154,8 +202,11 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, name, newName
 		return fuse.EINVAL
 	}
 	dir, newDir := fs.node(in.NodeId), fs.node(in.Newdir)
-	if err := fs.settle(fs.child(dir, name)); err != nil {
-		return fs.status(err)
+	status := fs.status(fs.settle(fs.child(dir, name)))
+	if status == fuse.Status(syscall.ESTALE) || status.Ok() && fs.lostAt(dir, name) {
+		return fuse.EIO // after ESTALE the kernel would try again, and move what is left of the file
+	} else if !status.Ok() {
+		return status
 	}
 	return fs.status(fs.displace(newDir, newName, func() error {
 		return fs.move(dir, name, newDir, newName, client.Placing{Replace: in.Flags == 0})
@@ -176,6 +227,19 @@ func (fs *fileSystem) settle(n *node) error {
 	return fs.commit(n)
 }
 
+// lostAt tells whether the file of a name is still open for somebody whose changes were dropped.
+func (fs *fileSystem) lostAt(dir *node, name string) bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	now := dir.children[name]
+	for _, h := range fs.handles {
+		if n := h.node; n.lost && n.parent == dir && n.name == name && (now == nil || now.entry.Inode == n.entry.Inode) {
+			return true
+		}
+	}
+	return false
+}
+
 func (fs *fileSystem) move(dir *node, name string, newDir *node, newName string, how client.Placing) error {
 	fs.moving.Lock()
 	defer fs.moving.Unlock()
@@ -186,6 +250,12 @@ func (fs *fileSystem) move(dir *node, name string, newDir *node, newName string,
 	}
 	if snapshotOf(from) != "" || snapshotOf(to) != "" {
 		return syscall.EROFS
+	}
+	if err = fs.confirm(dir); err == nil && newDir != dir {
+		err = fs.confirm(newDir)
+	}
+	if err != nil {
+		return err
 	}
 	if err := fs.c.RenameWith(fs.ctx, from, to, how); err != nil {
 		return err

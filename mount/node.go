@@ -29,6 +29,7 @@ type node struct {
 	dirty      bool         // there are changes that are not committed
 	committing bool         // so a newer version may be its own
 	deleted    bool         // through this mount
+	lost       bool         // changes were dropped, so it is detached
 
 	using   sync.Mutex    // held during calls; guards what follows, and handle.wrote
 	draft   *client.Draft // nil unless it is open

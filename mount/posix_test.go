@@ -25,13 +25,22 @@ import (
 
 const posixDirVariable = "DFS_POSIXTEST_DIR"
 
+// posixCases leaves out a case of a thousand rounds, unless long tests were asked for.
+func posixCases() map[string]func(*testing.T, string) {
+	cases := maps.Clone(posixtest.All)
+	if os.Getenv("DFS_FAULTS") == "" {
+		delete(cases, "OpenSymlinkRace")
+	}
+	return cases
+}
+
 // TestPosixCases is run by TestPosix, in a process of its own: there a case may fail.
 func TestPosixCases(t *testing.T) {
 	dir := os.Getenv(posixDirVariable)
 	if dir == "" {
 		t.Skip("TestPosix runs these")
 	}
-	for name, test := range posixtest.All {
+	for name, test := range posixCases() {
 		t.Run(name, func(t *testing.T) {
 			must(t, os.Mkdir(dir+"/"+name, 0o755))
 			test(t, dir+"/"+name)
@@ -47,7 +56,7 @@ func TestPosix(t *testing.T) {
 	page, err := os.ReadFile("../docs/connect/mount.md")
 	must(t, err)
 	want := make(map[string]string)
-	for name := range posixtest.All {
+	for name := range posixCases() {
 		want[name] = "PASS"
 	}
 	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (FAIL|SKIP) \\|").FindAllStringSubmatch(string(page), -1) {

@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"path"
 	"slices"
 	"syscall"
 
@@ -51,26 +52,36 @@ func (fs *fileSystem) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.Stat
 	return fuse.OK
 }
 
+// rights are those of a key. Its grants name paths of the cluster, while it sees root as "/".
+type rights struct {
+	root   string
+	grants []dfs.Grant
+}
+
+func (r rights) allowWrite(name string) bool {
+	full, err := dfs.ParsePath(path.Join(r.root, name))
+	return err == nil && slices.ContainsFunc(r.grants, func(g dfs.Grant) bool { return g.Includes(dfs.Grant{Right: dfs.RightWrite, Path: full}) })
+}
+
 // mayWrite refuses at the open what the cluster would refuse at the close, where a shell does not
 // look. It asks only when the grants that it knows do not suffice.
 func (fs *fileSystem) mayWrite(name string) error {
 	if snapshotOf(name) != "" {
 		return syscall.EROFS
 	}
-	path, err := dfs.ParsePath(name)
-	allows := func(g dfs.Grant) bool { return g.Includes(dfs.Grant{Right: dfs.RightWrite, Path: path}) }
-	var grants []dfs.Grant
-	if fs.locked(func() { grants = fs.grants }); err != nil || slices.ContainsFunc(grants, allows) {
-		return err
+	var known rights
+	if fs.locked(func() { known = fs.rights }); known.allowWrite(name) {
+		return nil
 	}
 	who, err := admin.New(fs.c).Whoami(fs.ctx, admin.Current)
-	if grants = []dfs.Grant{{Right: dfs.RightAdmin, Path: dfs.Root}}; who.Key != nil {
-		grants, err = dfs.ParseGrants(who.Key.Grants)
+	if known = (rights{grants: []dfs.Grant{{Right: dfs.RightAdmin, Path: dfs.Root}}}); who.Key != nil {
+		known.root = who.Key.Root
+		known.grants, err = dfs.ParseGrants(who.Key.Grants)
 	}
 	if err != nil {
 		return err
 	}
-	if fs.locked(func() { fs.grants = grants }); !slices.ContainsFunc(grants, allows) {
+	if fs.locked(func() { fs.rights = known }); !known.allowWrite(name) {
 		return syscall.EACCES
 	}
 	return nil

@@ -22,6 +22,8 @@ func TestTwoMounts(t *testing.T) {
 	b.run("close-to-open", closeToOpen)
 	b.run("two-writers", twoWriters)
 	b.run("outdated-names", outdatedNames)
+	b.run("swapped-directory", swappedDirectory)
+	b.run("rename-after-loss", renameAfterLoss)
 	b.run("hot", hotFile)
 	b.run("create-against-rename", createAgainstRename)
 	b.run("long-reader", longReader)
@@ -84,6 +86,43 @@ func outdatedNames(b bed, root string) {
 	_, err := b.Operator.Append(b.t.Context(), root+"/log", strings.NewReader("theirs"), client.UploadOptions{})
 	must(b.t, err, os.Truncate(name, 0))
 	b.stored(root+"/log", "")
+}
+
+// swappedDirectory is "rm -rf" in a directory whose place another has taken.
+func swappedDirectory(b bed, root string) {
+	dir, ctx := b.mount(root), b.t.Context()
+	for name, act := range map[string]func(int) error{
+		"/unlink": func(fd int) error { return syscall.Unlinkat(fd, "f") },
+		"/rename": func(fd int) error { return syscall.Renameat(fd, "f", fd, "g") },
+	} {
+		b.put(root+name+"/f", "old")
+		b.put(root+"/new/f", "new")
+		inside := b.open(dir+name, os.O_RDONLY)
+		b.stat(dir + name + "/f")
+		must(b.t, b.Operator.Rename(ctx, root+name, root+name+".old"), b.Operator.Rename(ctx, root+"/new", root+name))
+		b.refused(name, act(int(inside.Fd())), syscall.ESTALE)
+		b.stored(root+name+"/f", "new")
+		b.stat(dir + name + "/f")
+		b.put(root+name+"/f", "changed")
+		must(b.t, os.Remove(dir+name+"/f"))
+	}
+}
+
+// renameAfterLoss would put a file without its changes in the place of a good one.
+func renameAfterLoss(b bed, root string) {
+	dir := b.mount(root)
+	b.put(root+"/good", "good")
+	for _, name := range []string{"/unsynced", "/synced"} {
+		f := b.open(dir+name, os.O_CREATE|os.O_WRONLY)
+		_, err := b.Operator.Append(b.t.Context(), root+name, strings.NewReader("theirs"), client.UploadOptions{})
+		if must(b.t, err, write(f, "ours")); name == "/synced" {
+			b.refused("fsync", f.Sync(), syscall.ESTALE)
+		}
+		for range 2 {
+			b.refused("rename of "+name, os.Rename(f.Name(), dir+"/good"), syscall.EIO)
+		}
+		b.stored(root+"/good", "good")
+	}
 }
 
 // hotFile is read while it changes all the time. Each open works, and gets one whole version that is

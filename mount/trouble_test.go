@@ -24,6 +24,7 @@ func TestRefusals(t *testing.T) {
 	b.run("spool", fullSpool)
 	b.run("read-only", readOnly)
 	b.run("grants", grants)
+	b.run("key-with-root", keyWithRoot)
 	b.run("mounting", mounting)
 	b.run("leaving", leaving)
 }
@@ -81,6 +82,17 @@ func grants(b bed, root string) {
 	must(b.t, err, write(f, "revoked"))
 	b.refused("close", f.Close(), syscall.EACCES)
 	b.stored(root+"/f", "granted")
+}
+
+func keyWithRoot(b bed, root string) {
+	b.put(root+"/f", "old")
+	b.put(root+"/own/f", "old")
+	made, err := admin.New(b.Operator).AddKey(b.t.Context(), admin.Key{ID: "carol", Root: root, Grants: []string{"read:" + root, "write:" + root + "/own"}})
+	must(b.t, err)
+	dir := b.mount("/", func(s *setup) { s.client.Credential = made.Key })
+	b.cannotChange(dir, syscall.EACCES)
+	must(b.t, writeFile(dir+"/own/f", "carol's"))
+	b.stored(root+"/own/f", "carol's")
 }
 
 func mounting(b bed, root string) {

@@ -87,7 +87,7 @@ func (store) DeleteBucket(ctx context.Context, bucket string) error {
 		}
 		for _, dir := range slices.Backward(empty) {
 			e, err := c.user.Lstat(c.Context, dir)
-			if err == nil && !e.IsDir() {
+			if err == nil && (!e.IsDir() || dir != c.dir && isObject(e)) {
 				return notEmpty
 			} else if err == nil {
 				err = c.user.Delete(c.Context, dir, client.DeleteOptions{Permanent: true, If: client.Condition{Version: e.Version}})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"path"
 	"strings"
@@ -32,7 +33,10 @@ type call struct {
 	*gateway.Exchange
 	face  *Face
 	inner *fasthttp.RequestCtx
+	body  io.Reader              // as the library gets it
 	send  func(status int) error // the content of an object, when the library has made the headers
+
+	reserved bool // memory for a copy
 
 	// Set by in.
 	user        gateway.User
@@ -100,7 +104,7 @@ func (c *call) statBucket(bucket string) (client.Entry, error) {
 }
 
 func missing(err error) bool {
-	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory)
+	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || errors.Is(err, client.ErrIsSymlink)
 }
 
 // isMarker tells whether a key stands for a directory.
@@ -154,7 +158,8 @@ func incomplete(err error) error {
 // codes are S3's names for ours. The sentence stays ours.
 var codes = map[dfs.Code]string{
 	dfs.Invalid: "InvalidArgument", dfs.Exists: "OperationAborted", dfs.Conflict: "OperationAborted", dfs.NotEmpty: "BucketNotEmpty",
-	dfs.IsDirectory: "ExistingObjectIsDirectory", dfs.NotDirectory: "ObjectParentIsFile", dfs.NoSpace: "InsufficientStorage", dfs.OverQuota: "QuotaExceeded",
+	dfs.IsDirectory: "ExistingObjectIsDirectory", dfs.NotDirectory: "ObjectParentIsFile", dfs.IsSymlink: "ObjectParentIsFile",
+	dfs.NoSpace: "InsufficientStorage", dfs.OverQuota: "QuotaExceeded",
 }
 
 func refusal(err error) s3err.S3Error {

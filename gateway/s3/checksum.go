@@ -1,16 +1,12 @@
 package s3
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"crypto/md5"
 	"encoding/hex"
 	"hash"
 	"io"
-	"net/http/httputil"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +17,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // defaultAlgorithm is Amazon's, for an object that comes without a checksum.
@@ -106,15 +103,22 @@ func newContent(r io.Reader, size int64, promised checksum) (*content, error) {
 	return &content{source: r, sums: sums, left: size, md5: md5.New(), checksum: promised}, nil
 }
 
-func (c *content) Read(p []byte) (int, error) {
-	n, err := c.sums.Read(p)
+func (c *content) Read(p []byte) (n int, err error) {
+	defer func() { // the library's readers run on a goroutine of the upload, which no server guards
+		if reason := recover(); reason != nil {
+			n, err = 0, dfs.Errorf(dfs.Invalid, "the body cannot be read (%v); send it again", reason)
+		}
+	}()
+	n, err = c.sums.Read(p)
 	c.md5.Write(p[:n])
 	if c.left -= int64(n); c.left < 0 || err == io.EOF && c.left > 0 {
-		return 0, s3err.GetAPIError(s3err.ErrIncompleteBody)
+		return 0, s3err.GetAPIError(s3err.ErrContentLengthMismatch)
 	}
 	if err == io.EOF {
 		if trailer, ok := c.source.(middlewares.ChecksumReader); ok {
-			c.checksum.value = cmp.Or(c.checksum.value, trailer.Checksum())
+			if c.checksum.value = cmp.Or(c.checksum.value, trailer.Checksum()); trailer.Algorithm() != "" && trailer.Checksum() == "" {
+				return 0, s3err.GetAPIError(s3err.ErrMalformedTrailer)
+			}
 		}
 		if c.checksum.value = cmp.Or(c.checksum.value, c.sums.Sum()); c.checksum.value != c.sums.Sum() {
 			return 0, s3err.GetChecksumBadDigestErr(c.checksum.algorithm)
@@ -130,68 +134,4 @@ func (c *content) describe(m metadata) (client.Attributes, error) {
 	m[attrETag] = strings.Trim(c.etag(), `"`)
 	c.checksum.addTo(m)
 	return m.pack()
-}
-
-// unverifiedChunks reads a body of signed chunks without the signatures. It is a
-// middlewares.ChecksumReader.
-type unverifiedChunks struct {
-	raw            *bufio.Reader
-	chunks         io.Reader
-	trailer, value string
-}
-
-func newUnverifiedChunks(r io.Reader, trailer string) *unverifiedChunks {
-	raw := bufio.NewReader(r)
-	return &unverifiedChunks{raw: raw, chunks: httputil.NewChunkedReader(raw), trailer: strings.ToLower(trailer)}
-}
-
-func (u *unverifiedChunks) Read(p []byte) (int, error) {
-	n, err := u.chunks.Read(p)
-	if err != nil && err != io.EOF {
-		return n, s3err.GetAPIError(s3err.ErrIncompleteBody)
-	}
-	if err == io.EOF && u.trailer != "" && u.value == "" {
-		line, _ := u.raw.ReadSlice('\n') // without one it is refused
-		name, value, _ := strings.Cut(string(line), ":")
-		if u.value = strings.TrimSpace(value); !strings.EqualFold(name, u.trailer) || u.value == "" {
-			return n, s3err.GetAPIError(s3err.ErrMalformedTrailer)
-		}
-	}
-	return n, err
-}
-
-func (u *unverifiedChunks) Algorithm() string {
-	return strings.TrimPrefix(u.trailer, "x-amz-checksum-")
-}
-func (u *unverifiedChunks) Checksum() string { return u.value }
-
-// tailBytes is more than the line with the signature of a trailer has.
-const tailBytes = 128
-
-// plainTrailer takes from a body of size bytes the line feed that minio-go writes behind the
-// checksum in a signed trailer. The library would take it for a part of the checksum.
-func plainTrailer(body io.Reader, size int64) io.Reader {
-	return io.MultiReader(io.LimitReader(body, size-tailBytes), &tail{body: body})
-}
-
-var strayLineFeed = regexp.MustCompile(`([^\r])\n(\r\nx-amz-trailer-signature:)`)
-
-type tail struct {
-	body   io.Reader
-	mended *bytes.Reader
-}
-
-func (t *tail) Read(p []byte) (int, error) {
-	if t.mended == nil {
-		text, err := io.ReadAll(io.LimitReader(t.body, tailBytes))
-		if err != nil {
-			return 0, err
-		}
-		t.mended = bytes.NewReader(strayLineFeed.ReplaceAll(text, []byte("$1$2")))
-	}
-	n, err := t.mended.Read(p)
-	if t.mended.Len() == 0 { // the library wants the end together with the last bytes
-		err = io.EOF
-	}
-	return n, err
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -62,6 +64,10 @@ func (c *call) complete(q *s3.CompleteMultipartUploadInput) (out client.Entry, _
 	}
 	to.Attributes, err = u.describe(q, parts)
 	if err != nil {
+		return out, err
+	}
+	largest := slices.MaxFunc(parts, func(a, b client.Part) int { return cmp.Compare(a.File.Entry().ChunkSize, b.File.Entry().ChunkSize) })
+	if err := c.reserve(math.MaxInt64, largest.File.Entry().ChunkSize); err != nil {
 		return out, err
 	}
 	to.Consume, to.Buffers = u.Path, 1

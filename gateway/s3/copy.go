@@ -19,7 +19,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // source opens what a copy is made from.
@@ -54,6 +53,15 @@ func digest(o object, offset, length int64, algorithm types.ChecksumAlgorithm) (
 	return out, err
 }
 
+// reserve takes the memory for what a copy cannot share, and has to write anew: one chunk.
+func (c *call) reserve(size, chunkSize int64) (err error) {
+	if !c.reserved {
+		_, err = c.Allowance(min(size, chunkSize), chunkSize)
+	}
+	c.reserved = true
+	return err
+}
+
 // share makes a file of a range of an object, whose chunks both then have.
 func (c *call) share(to commit, from object, offset, length int64) (client.UploadResult, error) {
 	var parts []client.Part
@@ -65,11 +73,10 @@ func (c *call) share(to commit, from object, offset, length int64) (client.Uploa
 
 func (store) CopyObject(ctx context.Context, q s3response.CopyObjectInput) (s3response.CopyObjectOutput, error) {
 	return in(ctx, *q.Bucket, func(c *call) (out s3response.CopyObjectOutput, _ error) {
-		_, err := c.Lane(dfs.DefaultChunkSize, 0)
-		if err := cmp.Or(err, checkUnlocked(q.ObjectLockMode, q.ObjectLockLegalHoldStatus)); err != nil {
+		if err := checkUnlocked(q.ObjectLockMode, q.ObjectLockLegalHoldStatus); err != nil {
 			return out, err
 		}
-		err = retry(func() (err error) {
+		err := retry(func() (err error) {
 			out.CopyObjectResult, err = c.copy(&q)
 			return err
 		})
@@ -80,6 +87,9 @@ func (store) CopyObject(ctx context.Context, q s3response.CopyObjectInput) (s3re
 func (c *call) copy(q *s3response.CopyObjectInput) (out *s3response.CopyObjectResult, _ error) {
 	from, err := c.source(*q.CopySource, q.ExpectedSourceBucketOwner)
 	if err := cmp.Or(err, checkRead(from.Entry, q.CopySourceIfMatch, q.CopySourceIfNoneMatch, q.CopySourceIfModifiedSince, q.CopySourceIfUnmodifiedSince)); err != nil {
+		return out, err
+	}
+	if err := c.reserve(from.Size, from.ChunkSize); err != nil {
 		return out, err
 	}
 	header := func(name string) *string { return backend.TrimEtag(some(c.Request.Header.Get(name))) }
@@ -159,8 +169,7 @@ func (store) UploadPartCopy(ctx context.Context, q *s3.UploadPartCopyInput) (s3r
 		if length = min(length, from.Size-offset); length > maxPut { // the library counts one too many up to an open end
 			return out, s3err.GetCopySourceObjectTooLargeErr(maxPut)
 		}
-		_, err = c.Lane(dfs.DefaultChunkSize, from.ChunkSize)
-		if err != nil {
+		if err := c.reserve(length, from.ChunkSize); err != nil {
 			return out, err
 		}
 		read, err := digest(from, offset, length, u.algorithm())

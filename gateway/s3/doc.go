@@ -7,6 +7,7 @@
 //   - buckets.go, lifecycle.go, list.go
 //   - read.go, write.go, copy.go, multipart.go, complete.go: objects
 //   - metadata.go, checksum.go: what is kept with an object
+//   - chunks.go: bodies in the encoding aws-chunked
 //
 // Strings that come from the library lie in buffers that it uses again. None outlives its request.
 package s3

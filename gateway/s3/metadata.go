@@ -117,7 +117,7 @@ func (c *call) annotate(e client.Entry, name, value string) error {
 	return c.user.SetAttributes(c.Context, e.Path, client.AttributeChange{Set: set, Remove: []string{name}, Inode: e.Inode})
 }
 
-// createdAt is for directories, whose own time moves on.
+// createdAt stays when another face sets the time of a directory.
 func createdAt(e client.Entry) time.Time {
 	if at, err := time.Parse(time.RFC3339Nano, attribute(e, attrCreated)); err == nil {
 		return at

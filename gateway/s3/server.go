@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"math"
 	"net"
 	"net/http"
@@ -25,6 +24,7 @@ import (
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -86,6 +86,7 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 
 // Serve implements gateway.Face.
 func (f *Face) Serve(x *gateway.Exchange) error {
+	x.Context = client.WithoutLinks(x.Context) // they would lead out of the bucket that a URL was signed for
 	c := &call{Exchange: x, face: f, inner: f.contexts.Get().(*fasthttp.RequestCtx)}
 	if err := c.translate(); err != nil {
 		return err
@@ -151,10 +152,11 @@ func (c *call) translate() error {
 	if err := request.Header.Read(bufio.NewReaderSize(head, head.Len())); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the headers of the request cannot be read") // err repeats them, with the signature
 	}
-	if r.ContentLength > 0 && r.Header.Get("X-Amz-Content-Sha256") == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" {
-		request.SetBodyStream(plainTrailer(c.Exchange, r.ContentLength), int(r.ContentLength))
-	} else if r.ContentLength != 0 {
-		request.SetBodyStream(c.Exchange, int(r.ContentLength))
+	if c.body = c.Exchange; utils.IsStreamingPayload(r.Header.Get("X-Amz-Content-Sha256")) {
+		c.body = newFraming(c.Exchange)
+	}
+	if r.ContentLength != 0 {
+		request.SetBodyStream(c.body, int(r.ContentLength))
 	}
 	c.inner.SetUserValue(callKey{}, c)
 	c.inner.SetUserValue(string(utils.ContextKeyRequestID), c.ID)
@@ -186,6 +188,10 @@ func (f *Face) before(ctx fiber.Ctx) error {
 				return notImplemented("The header " + name)
 			}
 		}
+		// The library reads a form before it knows whose that is, and all else after the signature.
+		if signed := ctx.Get("Authorization") != "" || utils.IsPresignedURLAuth(ctx); f.gate.Keyless() || signed && !isForm(c.Request) {
+			c.Expect()
+		}
 		if f.gate.Keyless() {
 			return f.trust(ctx, c)
 		}
@@ -194,6 +200,10 @@ func (f *Face) before(ctx fiber.Ctx) error {
 		}
 		return nil
 	}, nil, nil)(ctx)
+}
+
+func isForm(r *http.Request) bool {
+	return r.Method == http.MethodPost && strings.Contains(strings.ToLower(r.Header.Get("Content-Type")), "multipart/")
 }
 
 // anybody is the account in a cluster that has no keys.
@@ -216,7 +226,7 @@ func (f *Face) trust(ctx fiber.Ctx, c *call) (err error) {
 		}
 	}
 	utils.ContextKeyAuthenticated.Set(ctx, true)
-	var body io.Reader = c.Exchange
+	body := c.body
 	switch payload := ctx.Get("X-Amz-Content-Sha256"); {
 	case utils.IsUnsignedStreamingPayload(payload):
 		length, bad := utils.ParseDecodedContentLength(ctx)

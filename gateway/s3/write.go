@@ -77,12 +77,12 @@ func (c *call) receive(to commit, body *content, m metadata, least int64) error 
 	if body.left < 0 || body.left > maxPut {
 		return s3err.GetEntityTooLargeErr(body.left, maxPut)
 	}
-	lane, err := c.Lane(body.left, least)
+	allowance, err := c.Allowance(body.left, least)
 	if err != nil {
 		return err
 	}
 	c.Stream()
-	lane.Shape(&to.UploadOptions)
+	allowance.Shape(&to.UploadOptions)
 	to.Size, to.Describe = body.left, func() (client.Attributes, error) { return body.describe(m) }
 	if _, err = c.user.Upload(c.Context, to.path, body, to.UploadOptions); err == nil {
 		_, _ = io.CopyN(io.Discard, c, 1<<10) // what follows a trailer; else the connection is closed

@@ -12,11 +12,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
-	maxHead      = dfs.BlockSize // bytes of a new file that need no lane
+	maxHead      = dfs.BlockSize // bytes of a new file that need no allowance
+	maxZeros     = 1 << 30       // bytes that a commit may add without their having been sent: others wait for its turn
 	tidyPatience = 5 * time.Second
 )
 
@@ -38,13 +41,16 @@ type file struct {
 	upload      *upload       // nil once the file exists
 	draft       *client.Draft // nil until it is needed
 	provisional bool          // it exists only for the sake of the draft
+
+	layout admission.Account // for the list of chunks that the draft holds
+	backed int64             // bytes of the draft that were stored or sent, at most; the rest are zeros
 }
 
 // upload is a new file.
 type upload struct {
 	head   []byte         // until there is a writer
 	writer *client.Writer // nil while it is small
-	undo   []func()       // gives its lane back
+	undo   []func()       // gives its allowance back
 }
 
 func (u *upload) end() {
@@ -108,8 +114,11 @@ func (f *file) edit(opened *client.File) (err error) {
 		scratch = f.s.writing
 	}
 	f.entry = opened.Entry()
-	f.path = f.entry.Path
-	if f.draft, err = f.s.user.Edit(f.ctx, f.entry, opened, scratch); f.draft == nil {
+	f.path, f.backed = f.entry.Path, f.entry.Size
+	if err = f.layout.TryTake(int64(f.entry.Chunks) * gateway.ChunkRecord); err == nil {
+		f.draft, err = f.s.user.Edit(f.ctx, f.entry, opened, scratch)
+	}
+	if f.draft == nil {
 		_ = opened.Close() // only read from
 	}
 	return err
@@ -174,13 +183,14 @@ func (f *file) write(p []byte, offset int64) (err error) {
 		_, err = f.draft.WriteAt(p, offset)
 	}
 	if err == nil {
+		f.backed += int64(len(p))
 		f.resized(max(f.entry.Size, offset+int64(len(p))))
 	}
 	return f.fail(err)
 }
 
 func (f *file) resized(size int64) {
-	f.entry.Size, f.entry.MTime = size, time.Now()
+	f.entry.Size, f.entry.MTime, f.backed = size, time.Now(), min(f.backed, size)
 	delete(f.attributes, dfs.AttrMTime)
 }
 
@@ -196,12 +206,12 @@ func (f *file) send(p []byte) error {
 		if u.head = append(u.head, p...); len(u.head) <= maxHead {
 			return nil
 		}
-		lane, err := f.s.gate.Lane(f.ctx, f.s.remote, -1, 0, func(undo func()) { u.undo = append(u.undo, undo) })
+		allowance, err := f.s.gate.Allowance(f.ctx, f.s.remote, -1, 0, func(undo func()) { u.undo = append(u.undo, undo) })
 		if err != nil {
 			return err
 		}
 		options := f.uploadOptions(-1)
-		lane.Shape(&options)
+		allowance.Shape(&options)
 		if u.writer, err = f.s.user.Create(f.ctx, f.path, options); err != nil {
 			return err
 		}
@@ -247,7 +257,7 @@ func (f *file) setAttributes(set map[string]string) error {
 // publish makes the changes durable and visible.
 func (f *file) publish() error {
 	if f.changed() && f.fail(f.commit()) == nil {
-		f.entry = f.stat()
+		f.entry, f.backed = f.stat(), f.entry.Size
 		clear(f.attributes)
 	}
 	f.provisional = f.provisional && f.failure != nil
@@ -257,6 +267,9 @@ func (f *file) publish() error {
 func (f *file) commit() (err error) {
 	u := f.upload
 	if u == nil {
+		if f.entry.Size-f.backed > maxZeros {
+			return dfs.Errorf(dfs.TooLarge, "%s would grow by more than %d bytes that were never written; there are no holes, so write them", f.name, maxZeros)
+		}
 		attributes, err := client.NewAttributes(f.attributes)
 		if err != nil {
 			return err
@@ -286,7 +299,7 @@ func (f *file) release() {
 	if f.draft != nil {
 		f.draft.Close()
 	}
-	if f.provisional {
+	if f.layout.Close(); f.provisional {
 		f.withdraw()
 	}
 }

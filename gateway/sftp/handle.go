@@ -55,13 +55,13 @@ func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlag
 	}
 	f, existed := s.written(full), true
 	if f == nil {
-		f = &file{s: s, ctx: ctx, name: name, path: full, writable: changes(flags), exclusive: flags.Excl, attributes: make(map[string]string)}
+		f = &file{s: s, ctx: ctx, name: name, path: full, writable: changes(flags), exclusive: flags.Excl, attributes: make(map[string]string), layout: s.layouts.Open(s.address)}
 		existed, err = f.open(flags.Creat)
 	}
 	switch f.handles++; {
 	case err != nil || !existed:
 	case flags.Creat && flags.Excl:
-		err = dfs.Errorf(dfs.Exists, "%s exists; choose another name", name)
+		err = errExists(name)
 	case flags.Write:
 		if _, err = f.demand(dfs.RightWrite); err == nil && flags.Trunc {
 			err = f.truncate(0)

@@ -37,9 +37,10 @@ const (
 	pulse         = 30 * time.Second
 	acceptPause   = 100 * time.Millisecond
 
-	spoolBytes   = 8 << 30 // of local disk, for what is not written in order
-	readStreams  = 6       // files that are read ahead at once
-	writeStreams = 4       // existing files that are rewritten at once without the disk
+	layoutBytes  = 128 << 20 // of memory, for the lists of chunks of open files
+	spoolBytes   = 8 << 30   // of local disk, for what is not written in order
+	readStreams  = 6         // files that are read ahead at once
+	writeStreams = 4         // existing files that are rewritten at once without the disk
 )
 
 // Config says what is served.
@@ -55,6 +56,7 @@ type Server struct {
 	hostKey ssh.Signer
 
 	logins, connections, sessions, handles *admission.Places
+	layouts                                *admission.Budget
 	reading, writing                       *client.Scratch // apart, so that readers drive no writer to the disk
 }
 
@@ -70,7 +72,7 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 	}
 	gate.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
 	return &Server{
-		gate: gate, root: root, hostKey: key,
+		gate: gate, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
 		logins: admission.NewPlaces("logins", maxLogins), connections: admission.NewPlaces("connections", maxConnections),
 		sessions: admission.NewPlaces("sessions", maxSessions), handles: admission.NewPlaces("open files and directories", maxHandles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),

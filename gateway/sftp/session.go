@@ -156,23 +156,45 @@ func refusalOf(err error) error {
 }
 
 func (s *session) resolve(ctx context.Context, name string, follow bool) (string, error) {
-	full, err := s.root.Resolve(ctx, s.user, name, follow)
+	full, err := s.root.Reach(ctx, s.user, name, follow)
 	return full.String(), err
 }
 
-// settle is resolve for a request that has to see what the session has written at or below a path.
-// sshfs goes on without waiting for a close, so that may come after a rename.
-func (s *session) settle(ctx context.Context, name string, follow bool) (string, error) {
-	full, err := s.resolve(ctx, name, follow)
-	if err != nil {
-		return "", err
-	}
+// settle stores what the session has written at or below a path. sshfs goes on without waiting for
+// a close, so that may come after a rename. A request that will be refused must not get here: it
+// would publish half a file.
+func (s *session) settle(full string) (err error) {
 	for _, f := range s.files {
 		if _, within := cutDir(f.path, full); within && f.live() {
 			err = cmp.Or(err, f.publish())
 		}
 	}
+	return err
+}
+
+// writesBelow tells whether the session has a file open for writing somewhere in a directory.
+func (s *session) writesBelow(dir string) bool {
+	for _, f := range s.files {
+		if rest, within := cutDir(f.path, dir); within && rest != "" && f.live() {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *session) occupies(full string) bool { return s.written(full) != nil || s.writesBelow(full) }
+
+// vacant is resolve for something new. The cluster may not know yet what the session has there.
+func (s *session) vacant(ctx context.Context, name string) (string, error) {
+	full, err := s.resolve(ctx, name, false)
+	if err == nil && s.occupies(full) {
+		err = errExists(name)
+	}
 	return full, err
+}
+
+func errExists(name string) error {
+	return dfs.Errorf(dfs.Exists, "%s exists; choose another name", name)
 }
 
 // cutDir returns what follows a directory in a path, and whether that is or lies in it.
@@ -193,8 +215,8 @@ func (s *session) written(full string) *file {
 
 // forget is told of a path whose file was removed or replaced.
 func (s *session) forget(full string) {
-	if f := s.written(full); f != nil {
-		f.gone = true
+	for _, f := range s.files {
+		f.gone = f.gone || f.path == full
 	}
 }
 
@@ -229,10 +251,18 @@ func (s *session) rename(ctx context.Context, r *sftp.Request) error {
 	if r.Filepath == "/" || r.Target == "/" {
 		return dfs.Errorf(dfs.Forbidden, "the root cannot be moved or replaced; name something in it")
 	}
-	from, badFrom := s.settle(ctx, r.Filepath, false)
-	to, badTo := s.settle(ctx, r.Target, false)
+	from, badFrom := s.resolve(ctx, r.Filepath, false)
+	to, badTo := s.resolve(ctx, r.Target, false)
 	if err := cmp.Or(badFrom, badTo); err != nil {
 		return err
+	}
+	if err := s.checkRename(ctx, r, from, to); err != nil {
+		return err
+	}
+	for _, full := range []string{from, to} {
+		if err := s.settle(full); err != nil {
+			return err
+		}
 	}
 	if err := s.user.RenameWith(ctx, from, to, client.Placing{Replace: r.Method == "PosixRename"}); err != nil || from == to {
 		return err
@@ -246,14 +276,53 @@ func (s *session) rename(ctx context.Context, r *sftp.Request) error {
 	return nil
 }
 
+// checkRename refuses what it can foresee, before open files are stored for the sake of a rename.
+func (s *session) checkRename(ctx context.Context, r *sftp.Request, from, to string) error {
+	for _, f := range s.files {
+		if _, within := cutDir(f.path, from); within && f.writers > 0 && !f.gone && f.failure != nil {
+			return f.failure // or what is left of it would take the place of a good file
+		}
+	}
+	if !s.occupies(from) && !s.occupies(to) {
+		return nil
+	}
+	source, err := s.stat(ctx, r.Filepath, false)
+	if err != nil {
+		return err
+	}
+	target, err := s.stat(ctx, r.Target, false)
+	switch {
+	case errors.Is(err, client.ErrNotFound):
+		return nil
+	case err != nil:
+		return err
+	case r.Method != "PosixRename":
+		return errExists(r.Target)
+	case source.IsDir() != target.IsDir():
+		return dfs.Errorf(dfs.Invalid, "a file and a directory cannot replace each other; remove %s first", r.Target)
+	case from != to && s.writesBelow(to):
+		return errNotEmpty(r.Target)
+	}
+	return nil
+}
+
+func errNotEmpty(name string) error {
+	return dfs.Errorf(dfs.NotEmpty, "a file is being written in %s; close and remove it first", name)
+}
+
 // remove moves a file into the trash. An empty directory is not worth keeping.
 func (s *session) remove(ctx context.Context, name string, directory bool) error {
 	if name == "/" {
 		return dfs.Errorf(dfs.Forbidden, "the root cannot be removed; name something in it")
 	}
-	full, err := s.settle(ctx, name, false)
+	full, err := s.resolve(ctx, name, false)
 	if err != nil {
 		return err
+	}
+	if f := s.written(full); f != nil && !directory {
+		if err := f.publish(); err != nil {
+			return err
+		}
 	}
 	e, err := s.user.Lstat(ctx, full)
 	switch {
@@ -263,6 +332,8 @@ func (s *session) remove(ctx context.Context, name string, directory bool) error
 		return dfs.Errorf(dfs.IsDirectory, "%s is a directory; use rmdir", name)
 	case !e.IsDir() && directory:
 		return dfs.Errorf(dfs.Invalid, "%s is no directory; use rm", name)
+	case s.writesBelow(full):
+		return errNotEmpty(name)
 	}
 	if err = s.user.Delete(ctx, full, client.DeleteOptions{Permanent: directory, If: client.Condition{Version: e.Version}}); err == nil {
 		s.forget(full)
@@ -271,7 +342,7 @@ func (s *session) remove(ctx context.Context, name string, directory bool) error
 }
 
 func (s *session) mkdir(ctx context.Context, name string) error {
-	full, err := s.settle(ctx, name, false)
+	full, err := s.vacant(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -283,7 +354,7 @@ func (s *session) mkdir(ctx context.Context, name string) error {
 }
 
 func (s *session) symlink(ctx context.Context, target, name string) error {
-	full, err := s.settle(ctx, name, false)
+	full, err := s.vacant(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -315,7 +386,7 @@ func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
 	if given.Size && f != nil {
 		err = f.truncate(int64(values.Size))
 	} else if given.Size {
-		err = s.user.Truncate(ctx, full, int64(values.Size))
+		err = s.resize(ctx, r.Filepath, int64(values.Size))
 	}
 	switch {
 	case err != nil || len(set) == 0:
@@ -328,6 +399,19 @@ func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
 		return err
 	}
 	return s.store(ctx, e, set)
+}
+
+// resize opens the file for a moment, so that the bounds of open files hold for it too.
+func (s *session) resize(ctx context.Context, name string, size int64) error {
+	f, err := s.open(ctx, name, sftp.FileOpenFlags{Write: true})
+	if err != nil {
+		return err
+	}
+	defer f.release()
+	if err := f.truncate(size); err != nil {
+		return err
+	}
+	return f.publish()
 }
 
 func (s *session) store(ctx context.Context, e client.Entry, set map[string]string) error {
@@ -355,9 +439,6 @@ func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 func (s *session) RealPath(name string) (string, error) {
 	return do(s, "realpath", name, func(ctx context.Context) (string, error) {
 		full, err := s.resolve(ctx, name, true)
-		if err == nil {
-			full, err = s.user.RealPath(ctx, full)
-		}
 		return s.root.Name(full), err
 	})
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/facebed"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
@@ -181,6 +182,74 @@ func TestTransferThatIsCutOffPublishesNothing(t *testing.T) {
 	s.holds("/synced", []byte("safe"))
 	for _, path := range []string{"/small", "/large", "/exclusive", "/holes"} {
 		s.lacks(path)
+	}
+}
+
+func TestRefusedRequestPublishesNothing(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, conn := s.connect("alice", s.key)
+	s.must(errors.Join(c.Mkdir("/d"), c.Mkdir("/empty")))
+	s.put(c, "/d/big", []byte("old"))
+	s.put(c, "/other", nil)
+	s.begin(c, "/d/big", anew, []byte("half"))
+	s.begin(c, "/d/new", anew, []byte("half"))
+	for _, path := range []string{"/d", "/d/big", "/d/new"} {
+		for _, err := range []error{
+			c.Mkdir(path), c.RemoveDirectory(path), c.Symlink("other", path), c.Rename("/other", path), c.Rename(path, "/other"),
+			c.PosixRename("/missing", path), c.PosixRename("/empty", path),
+		} {
+			s.fails(err, nil)
+		}
+	}
+	s.fails(c.Remove("/d"), nil)
+	conn.Close()
+	s.WaitUntil("the session has ended", s.idle)
+	s.holds("/d/big", []byte("old"))
+	s.lacks("/d/new")
+}
+
+func TestOpenFileBehindALink(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	s.must(errors.Join(c.Mkdir("/real"), c.Symlink("real", "/link")))
+	s.put(c, "/link/f", []byte("old"))
+	f := s.begin(c, "/link/f", anew, []byte("new"))
+	s.must(errors.Join(c.PosixRename("/link/f", "/link/g"), second(f.Write([]byte("er"))), f.Close()))
+	s.holds("/real/g", []byte("newer"))
+}
+
+func TestFileThatLostItsChangesIsNotRenamed(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	other, _ := s.connect("alice", s.key)
+	s.put(c, "/good", []byte("good"))
+	f := s.begin(c, "/next", anew|os.O_EXCL, []byte("ours"))
+	s.put(other, "/next", []byte("theirs"))
+	s.fails(f.Sync(), nil)
+	s.fails(c.PosixRename("/next", "/good"), nil)
+	s.holds("/good", []byte("good"))
+	s.must(c.Remove("/next"))
+	s.put(c, "/next", []byte("again"))
+	s.must(c.PosixRename("/next", "/good"))
+}
+
+func TestZerosAndLayoutsAreBounded(t *testing.T) {
+	s := newSite(t, testcluster.Config{}, "")
+	c, _ := s.connect("alice", s.key)
+	s.put(c, "/file", nil)
+	s.fails(c.Truncate("/file", maxZeros+1), nil)
+	f := s.begin(c, "/file", os.O_WRONLY, nil)
+	s.must(second(f.WriteAt([]byte("x"), maxZeros+1)))
+	s.fails(f.Close(), nil)
+	s.must(c.Truncate("/file", 3))
+	s.holds("/file", make([]byte, 3))
+
+	s.must(second(s.Operator.Upload(t.Context(), "/many", bytes.NewReader(random(20*dfs.BlockSize)), client.UploadOptions{ChunkSize: dfs.BlockSize})))
+	f, err := c.Open("/many")
+	s.must(err)
+	held := s.server.layouts.Taken()
+	if s.must(f.Close()); held == 0 || s.server.layouts.Taken() != 0 {
+		t.Fatalf("its layout counted as %d bytes, and as %d after the close", held, s.server.layouts.Taken())
 	}
 }
 

@@ -113,6 +113,9 @@ func (c *call) checkChange() error {
 	if c.known() {
 		return refuse(http.StatusPreconditionFailed, "%.200q exists; choose another name, or leave If-None-Match out", c.Request.URL.Path)
 	}
+	if c.header("If-None-Match") != "" { // the next version might be one that it names
+		c.condition.Version = c.entry.Version
+	}
 	return c.checkUnchanged()
 }
 

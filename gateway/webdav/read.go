@@ -34,6 +34,9 @@ func (c *call) get() error {
 	if c.entry.IsDir() {
 		return c.browse()
 	}
+	if err := c.Account.Take(c.Context, int64(c.entry.Chunks)*gateway.ChunkRecord); err != nil { // held while it waits for an allowance, too
+		return err
+	}
 	file, err := c.user.Open(c.Context, c.path.String())
 	if err != nil {
 		return err

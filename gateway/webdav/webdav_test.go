@@ -2,12 +2,19 @@ package webdav
 
 import (
 	"bufio"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
+	"encoding/pem"
 	"encoding/xml"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -97,6 +104,7 @@ func TestConditionsAreJudgedAtTheCommit(t *testing.T) {
 	}{
 		{"/file", "If-Match: " + tag, func() { s.want(204, "PUT", "/file", "other") }, 412},
 		{"/new", "If-None-Match: *", func() { s.want(201, "PUT", "/new", "other") }, 412},
+		{"/new", `If-None-Match: "some"`, func() { s.want(204, "PUT", "/new", "other") }, 412},
 		{"/file", "Accept: */*", func() { s.lock(200, "/file") }, 423},
 	} {
 		conn, status := s.beginPut(test.path, "Content-Length: 4\r\n"+test.header)
@@ -107,6 +115,73 @@ func TestConditionsAreJudgedAtTheCommit(t *testing.T) {
 		}
 		s.holds(test.path, "other")
 	}
+}
+
+// TestPutStaysAtItsPath has the file pinned, as by a mount, and moved while the body comes.
+func TestPutStaysAtItsPath(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "PUT", "/report", "old")
+	entry, err := s.Operator.Stat(t.Context(), "/report")
+	s.must(err)
+	session, err := s.Operator.NewSession(t.Context(), time.Hour)
+	s.must(err)
+	draft, err := s.Operator.Edit(t.Context(), entry, nil, client.NewScratch("", 0, 0))
+	s.must(err)
+	defer draft.Close()
+	s.must(draft.Pin(session))
+	conn, status := s.beginPut("/report", "Content-Length: 3")
+	s.must(s.Operator.Rename(t.Context(), "/report", "/report.bak"))
+	if fmt.Fprint(conn, "new"); status() != 204 {
+		t.Fatal("the PUT was refused")
+	}
+	s.holds("/report.bak", "old")
+	s.holds("/report", "new")
+}
+
+func TestBodyLongerThanAnnounced(t *testing.T) {
+	s := newSite(t)
+	conn, status := s.beginPut("/file", "Transfer-Encoding: chunked\r\nX-Expected-Entity-Length: 1")
+	fmt.Fprint(conn, "2\r\nxx\r\n")                                // and no end
+	s.must(conn.SetReadDeadline(time.Now().Add(20 * time.Second))) // before the gateway would call it idle
+	if got := status(); got != 400 {
+		t.Fatalf("%d; want 400", got)
+	}
+	s.want(404, "GET", "/file", "")
+}
+
+func TestPasswordsNeedTLS(t *testing.T) {
+	s := newSite(t)
+	public, private, err := ed25519.GenerateKey(nil)
+	s.must(err)
+	template := &x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().Add(time.Hour)}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	s.must(err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	s.must(err)
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	file := filepath.Join(t.TempDir(), "both.pem")
+	s.must(os.WriteFile(file, both, 0o600))
+	gate := s.Gate(func(c *gateway.Config) { c.CertFile, c.KeyFile = file, file })
+	face, err := New(gate, Config{})
+	s.must(err)
+	address := strings.TrimPrefix(s.Serve(gate, "webdav", face), "http://")
+
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(both)
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
+	for scheme, want := range map[string]int{"https": 201, "http": 403} {
+		request, err := http.NewRequestWithContext(t.Context(), "PUT", scheme+"://"+address+"/"+scheme, strings.NewReader("x"))
+		s.must(err)
+		request.Host = "files.example.com"
+		request.SetBasicAuth(s.user, s.key)
+		response, err := transport.RoundTrip(request)
+		s.must(err)
+		if response.Body.Close(); response.StatusCode != want {
+			t.Errorf("%s: %d; want %d", scheme, response.StatusCode, want)
+		}
+	}
+	s.holds("/https", "x")
+	s.want(404, "GET", "/http", "")
 }
 
 func TestRangesAndConditions(t *testing.T) {
@@ -202,6 +277,9 @@ func TestProperties(t *testing.T) {
 	s.contains(s.want(207, "PROPPATCH", "/file", setting(`<color>blue</color><D:getetag/>`)).body, " 403 ", " 424 ")
 	s.contains(s.want(207, "PROPPATCH", "/file", setting(`<color>`+strings.Repeat("x", 70<<10)+`</color>`)).body, " 507 ")
 	s.want(204, "PUT", "/file", "new content")
+	if s.want(200, "HEAD", "/file", "").Get("Last-Modified") == when {
+		t.Error("the time has outlived the content")
+	}
 	s.want(201, "COPY", "/file", "", "Destination", "/copy")
 
 	forged, err := client.NewAttributes(map[string]string{"dav:{}a": "</D:prop>", "dav:{DAV:}getetag": `<getetag xmlns="DAV:">forged</getetag>`})

@@ -3,6 +3,8 @@ package webdav
 import (
 	"cmp"
 	"errors"
+	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,12 +27,15 @@ func (c *call) put() error {
 	if err := cmp.Or(err, c.checkChange()); err != nil {
 		return err
 	}
-	lane, err := c.Lane(size, size/dfs.MaxChunksPerFile+1)
+	allowance, err := c.Allowance(size, size/dfs.MaxChunksPerFile+1)
 	if err != nil {
 		return err
 	}
-	// With its inode a file keeps its properties.
-	options := client.UploadOptions{Size: size, Overwrite: c.header("If-None-Match") != "*", Anchor: 1, If: c.condition, Inode: c.entry.Inode}
+	// Not by its inode: the commit would follow a file that is pinned to wherever it is moved meanwhile.
+	options := client.UploadOptions{Size: size, Overwrite: c.exists || c.header("If-None-Match") == "", Anchor: 1, If: c.condition}
+	if options.Attributes, err = lasting(c.entry.Attributes); err != nil {
+		return err
+	}
 	if c.exists && c.entry.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
 		options.Replication = &c.entry.Replication
 	}
@@ -40,15 +45,42 @@ func (c *call) put() error {
 		}
 		return nil
 	}
-	lane.Shape(&options)
+	allowance.Shape(&options)
 	c.Stream()
-	result, err := c.user.Upload(c.Context, c.path.String(), c.Exchange, options)
+	result, err := c.user.Upload(c.Context, c.path.String(), &announcedBody{body: c.Exchange, size: size}, options)
 	if err != nil {
 		return c.verdict(err)
 	}
 	c.Header().Set("ETag", gateway.ETag(client.Entry{Version: result.Version}))
 	c.placed(c.resource)
 	return nil
+}
+
+// lasting returns the attributes that a file keeps when it gets another content.
+func lasting(attributes client.Attributes) (client.Attributes, error) {
+	all := maps.Collect(attributes.All())
+	packed, err := dfs.NewAttributes(all)
+	if err != nil {
+		return client.Attributes{}, err
+	}
+	for _, name := range packed.OfContent() {
+		delete(all, name)
+	}
+	return client.NewAttributes(all)
+}
+
+// announcedBody fails as soon as more has come than the allowance was chosen for.
+type announcedBody struct {
+	body       io.Reader
+	size, read int64 // bytes; size is -1 when none was announced
+}
+
+func (b *announcedBody) Read(p []byte) (int, error) {
+	n, err := b.body.Read(p)
+	if b.read += int64(n); b.size >= 0 && b.read > b.size {
+		return 0, dfs.Errorf(dfs.Invalid, "%d bytes were announced and more have come, so nothing is stored; send the file again", b.size)
+	}
+	return n, err
 }
 
 // announced returns the size of the body, or -1. Finder sends it chunked, and says the size in a

@@ -1,0 +1,96 @@
+package s3
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
+)
+
+func TestMalformedChunks(t *testing.T) {
+	inBothModes(t, func(t *testing.T, b *bed) {
+		const signed, trailed = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
+		junk := ";chunk-signature=" + strings.Repeat("0", 64) + "\r\n"
+		for _, test := range []struct{ name, payload, body string }{
+			{"a negative size", signed, "-1" + junk + "x"},
+			{"a chunk that no other follows", signed, "1" + junk + "x"},
+			{"half a last chunk", signed, "1" + junk + "x\r\n0;chunk-sig"},
+			{"no trailer", trailed, "1\r\nx\r\n0\r\n"},
+			{"a trailer without an end", trailed, "1\r\nx\r\n0\r\n" + strings.Repeat("x", 64<<10)},
+			{"a size without an end", trailed, strings.Repeat("0", 64<<10)},
+		} {
+			headers := []string{"X-Amz-Content-Sha256", test.payload, "X-Amz-Decoded-Content-Length", "1"}
+			if test.payload == trailed {
+				headers = append(headers, "X-Amz-Trailer", "x-amz-checksum-crc32")
+			}
+			if a := b.Do(t.Context(), "PUT", "/box/k", []byte(test.body), headers...); a.Status != http.StatusBadRequest {
+				t.Errorf("%s: %s", test.name, a)
+			}
+		}
+		b.want("404 NoSuchKey", "GET", "/box/k", nil)
+	})
+}
+
+func FuzzFraming(f *testing.F) {
+	f.Add([]byte("1;chunk-signature=00\r\nx\r\n0;chunk-signature=00\r\nx-amz-checksum-crc32:jNwWgw==\n\r\nx-amz-trailer-signature:00\r\n\r\n"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		whole, err := io.ReadAll(newFraming(bytes.NewReader(body)))
+		bytewise, again := io.ReadAll(iotest.OneByteReader(newFraming(iotest.OneByteReader(bytes.NewReader(body)))))
+		if (err == nil) != (again == nil) || !bytes.Equal(whole, bytewise) || err == nil && !bytes.Equal(whole, body) && !strayLineFeed.Match(body) {
+			t.Errorf("%q, %v; byte by byte %q, %v", whole, err, bytewise, again)
+		}
+	})
+}
+
+// TestStrangersSendLittle: the library reads a form before it looks at its signature.
+func TestStrangersSendLittle(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, testcluster.Config{})
+	form := "--b\r\nContent-Disposition: form-data; name=\"x-amz-meta-a\"\r\n\r\n" + strings.Repeat("x", 60<<10) + "\r\n--b--\r\n"
+	for _, c := range []*caller{newCaller(t, b.URL, "", ""), newCaller(t, b.URL, "alice", "wrong")} {
+		c.want("400 EntityTooLarge", "POST", "/box", []byte(form), "Content-Type", "multipart/form-data; boundary=b")
+	}
+	batch := []byte("<Delete>" + strings.Repeat("<Object><Key>"+strings.Repeat("k", 200)+"</Key></Object>", 200) + "</Delete>")
+	b.want("200", "POST", "/box?delete", batch, "Content-MD5", sum("md5", batch))
+
+	guesses := 0
+	b.WaitUntil("made-up keys are turned away", func() bool {
+		for range 100 {
+			guesses++
+			if newCaller(t, b.URL, fmt.Sprint("guess", guesses), "x").Do(t.Context(), "GET", "/box", nil, "Connection", "close").Status == http.StatusServiceUnavailable {
+				return true
+			}
+		}
+		return false
+	})
+	b.want("200", "GET", "/box", nil)
+}
+
+func TestLinksAreNotFollowed(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, testcluster.Config{})
+	_, err := b.Operator.Upload(t.Context(), "/home/x", strings.NewReader("private"), client.UploadOptions{})
+	check(t, err)
+	for link, target := range map[string]string{"/s3/box/out": "/home", "/s3/box/file": "/home/x", "/s3/linked": "/home"} {
+		check(t, b.Operator.Symlink(t.Context(), target, link, client.SymlinkOptions{}))
+	}
+	b.want("404 NoSuchKey", "GET", "/box/out/x", nil)
+	b.want("404 NoSuchKey", "GET", "/box/file", nil)
+	b.want("404 NoSuchKey", "PUT", "/box/copy", nil, "X-Amz-Copy-Source", "/box/out/x")
+	b.want("404 NoSuchBucket", "GET", "/linked/x", nil)
+	b.want("404 NoSuchBucket", "PUT", "/linked?lifecycle", []byte(someRules))
+	b.want("409 ObjectParentIsFile", "PUT", "/box/out/x", []byte("lost"))
+	b.want("204", "DELETE", "/box/out/x", nil)
+	if keys := b.keys("/box?prefix=out/"); len(keys) > 0 {
+		t.Errorf("%q", keys)
+	}
+	if e, err := b.Operator.Stat(t.Context(), "/home/x"); err != nil || e.Size != int64(len("private")) {
+		t.Errorf("%+v, %v", e, err)
+	}
+}
