@@ -13,11 +13,19 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 time=${1:-20000x}
 pick=${FUZZ_TARGETS:-.}
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+work=$(mktemp -d)
+log=$work/log
+trap 'rm -rf "$work"' EXIT
+cache=$(${GO:-go} env GOCACHE)/fuzz/$(${GO:-go} list -m)
+built=""
 
-fuzz() { # DIRECTORY TARGET
-  ${GO:-go} test "./$1" -run '^$' -fuzz "^$2\$" -fuzztime "$time" -fuzzminimizetime 200x >"$log" 2>&1
+# fuzz DIRECTORY TARGET does what `go test -fuzz` does, but links a package once for all its targets.
+fuzz() {
+  if [[ $built != "$1" ]]; then
+    ${GO:-go} test "./$1" -c -fuzz . -vet off -ldflags '-s -w' -o "$work/test" >"$log" 2>&1 || return
+    built=$1
+  fi
+  (cd "$1" && "$work/test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 200x -test.fuzzcachedir "$cache/$1") >"$log" 2>&1
 }
 
 only_deadline() {

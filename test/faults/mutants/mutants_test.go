@@ -3,7 +3,14 @@ package mutants_test
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,62 +46,78 @@ func TestMutants(t *testing.T) {
 	}
 }
 
-// TestMutantsCompile builds as many mutants at once as can stand side by side: to
-// build them one by one takes half an hour.
+// TestMutantsCompile checks the types of the packages that each mutant changes. To build the
+// mutants would take half an hour.
 func TestMutantsCompile(t *testing.T) {
-	for left := mutants.All(); len(left) > 0; {
-		var group, others []mutants.Mutant
-		for _, m := range left {
-			if _, err := together(append(group, m)).Changed(root); err != nil {
-				others = append(others, m)
-				continue
+	c := newChecker(t)
+	for _, m := range mutants.All() {
+		if changed, err := m.Changed(root); err == nil { // else see TestMutants
+			if err := c.check(changed); err != nil {
+				t.Errorf("%s does not compile: %v", m.Name, err)
 			}
-			group = append(group, m)
 		}
-		if len(group) == 0 {
-			return // the texts of those that are left are not there: see TestMutants
-		}
-		compile(t, group)
-		left = others
+	}
+	broken := mutants.Mutant{Edits: []mutants.Edit{{File: "fsm/target.go", Old: "c.Version != 0 &&", New: "c.Versions != 0 &&"}}}
+	if changed, err := broken.Changed(root); err != nil || c.check(changed) == nil {
+		t.Errorf("a mutant that cannot compile passes: %v", err)
 	}
 }
 
-// compile finds the mutants of a group that do not compile, by halves.
-func compile(t *testing.T, group []mutants.Mutant) {
-	t.Helper()
-	err := build(t, together(group))
-	switch half := len(group) / 2; {
-	case err == nil:
-	case half == 0:
-		t.Errorf("%s does not compile: %v", group[0].Name, err)
-	default:
-		compile(t, group[:half])
-		compile(t, group[half:])
-	}
+// checker knows the packages of the product as they are.
+type checker struct {
+	files    *token.FileSet
+	sources  map[string][]string // by directory
+	parsed   map[string]*ast.File
+	importer types.Importer
 }
 
-func together(group []mutants.Mutant) (all mutants.Mutant) {
-	for _, m := range group {
-		all.Edits = append(all.Edits, m.Edits...)
-	}
-	return all
-}
-
-// build compiles the packages that a mutant changes.
-func build(t *testing.T, m mutants.Mutant) error {
-	t.Helper()
-	overlay, err := m.Overlay(root, t.TempDir())
+func newChecker(t *testing.T) *checker {
+	list := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles", "./cmd/dfs")
+	list.Dir = root
+	out, err := list.Output()
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
-	args := []string{"build", "-overlay", overlay}
-	for _, edit := range m.Edits {
-		args = append(args, "./"+filepath.Dir(edit.File))
+	c := &checker{files: token.NewFileSet(), sources: make(map[string][]string), parsed: make(map[string]*ast.File)}
+	exports := make(map[string]string)
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p struct {
+			ImportPath, Dir, Export string
+			GoFiles                 []string
+		}
+		if err := decoder.Decode(&p); err != nil {
+			t.Fatal(err)
+		}
+		exports[p.ImportPath], c.sources[p.Dir] = p.Export, p.GoFiles
 	}
-	command := exec.Command("go", args...)
-	command.Dir = root
-	if out, err := command.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
+	c.importer = importer.ForCompiler(c.files, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
+	return c
+}
+
+// check is given the new texts of some files, by their names.
+func (c *checker) check(changed map[string]string) error {
+	for name := range changed {
+		dir, err := filepath.Abs(filepath.Join(root, filepath.Dir(name)))
+		if err != nil || c.sources[dir] == nil {
+			return cmp.Or(err, fmt.Errorf("%s is no part of dfs", name))
+		}
+		var files []*ast.File
+		for _, base := range c.sources[dir] {
+			path := filepath.Join(dir, base)
+			file := c.parsed[path]
+			if text, ok := changed[filepath.Join(filepath.Dir(name), base)]; ok {
+				file, err = parser.ParseFile(c.files, path, text, parser.SkipObjectResolution)
+			} else if file == nil {
+				file, err = parser.ParseFile(c.files, path, nil, parser.SkipObjectResolution)
+				c.parsed[path] = file
+			}
+			if files = append(files, file); err != nil {
+				return err
+			}
+		}
+		if _, err := (&types.Config{Importer: c.importer}).Check(dir, c.files, files, nil); err != nil {
+			return err
+		}
 	}
 	return nil
 }
