@@ -7,10 +7,11 @@ FAULT_LONG_ROUNDS ?= 20
 FAULT_LONG_SLOW_ROUNDS ?= 6
 FAULT_LONG_KILLS ?= 200
 FAULT_ROUNDS ?= 50
+FACE_ROUNDS ?= 20
 FAULT_MUTANTS ?= all
 VULNDB ?= https://vuln.go.dev
 
-.PHONY: all build test lint vulnerabilities fuzz faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills clean
+.PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills clean
 
 all: lint test
 
@@ -34,6 +35,10 @@ vulnerabilities: ## govulncheck; skipped with a message where VULNDB cannot be r
 
 fuzz: ## each fuzz target for FUZZTIME: a count (20000x) or a time (3m)
 	GO="$(GO)" scripts/fuzz.sh $(FUZZTIME)
+
+faces: ## gateways and the mount, with other people's tools and suites, and FACE_ROUNDS kills; as root in part
+	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -count=1 -parallel 3 -timeout 1h -v ./test/faces
+	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 ./mount ./gateway/...
 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults

@@ -12,6 +12,7 @@ usage() {
   cat <<EOF
 usage: scripts/bench.sh [quick]           the table of docs/performance.md; quick: smaller, in minutes
        scripts/bench.sh curves [quick]    the plots in docs/performance
+       scripts/bench.sh faces             S3 and the mount beside the command line; ROWS of: large small mount memory list
        scripts/bench.sh publish FILE...   puts the table of a run into docs/performance.md; rows of later files take the
                                           place of those with the same title
 
@@ -148,6 +149,7 @@ case ${1:-} in
   "") ;;
   quick) quick=true ;;
   curves) mode=curves; if [[ ${2:-} == quick ]]; then quick=true; fi ;;
+  faces) mode=faces ;;
   publish) mode=publish; [[ -f ${2:-} ]] || { usage >&2; exit 2; } ;;
   -h | --help | help) usage; exit 0 ;;
   *) usage >&2; exit 2 ;;
@@ -155,6 +157,11 @@ esac
 
 command -v go >/dev/null || { say "Go is not installed; see https://go.dev/dl"; exit 1; }
 mkdir -p "$home"
+if [[ $mode == faces ]]; then
+  rows=${ROWS:-}
+  cd "$root"
+  DFS_FAULTS=1s TMPDIR=$home exec go test ./test/faces -run '^$' -bench "Faces/(${rows//,/|})" -benchtime 1x -timeout 2h
+fi
 export BENCH_ROOT=$root BENCH_HOME=$home
 export PATH=$PATH:/usr/sbin # where Debian has nginx
 (cd "$root/scripts/reference" && go build -o "$home/reference" .)

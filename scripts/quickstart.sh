@@ -59,7 +59,11 @@ done
 say "The file outlived the leader. $killed is back, and these are left running:"
 "$quorum" status
 look="curl http://localhost:${DFS_HTTP_BASE:-8000}/nodes"
-if [[ -e $home/secret ]]; then look="$dfs admin key new alice --grant write:/home/alice"; fi
+keys="AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any"
+if [[ -e $home/secret ]]; then
+  look="$dfs admin key new alice --grant write:/home/alice"
+  keys="\$($dfs admin key show alice --s3)"
+fi
 cat <<EOF
 
 Look at next:
@@ -69,4 +73,9 @@ Look at next:
   $look
   less $home/nn1.log
   scripts/quorum.sh stop               end everything listed above
+
+Or by S3, before you stop it (docs/connect has more tools):
+  $dfs gateway s3 --listen localhost:9100 --root / &
+  export $keys
+  aws --endpoint-url http://localhost:9100 s3 ls
 EOF

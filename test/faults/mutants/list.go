@@ -40,6 +40,7 @@ func All() []Mutant {
 		ofCredentials(),
 		ofBatches(),
 		ofNamespace(),
+		ofFaces(),
 	)
 }
 

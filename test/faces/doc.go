@@ -1,0 +1,3 @@
+// Package faces tests gateways and the mount as processes of their own, with other people's tools
+// and suites, and kills them. 'make faces' runs it, and 'scripts/bench.sh faces' its benchmark.
+package faces
