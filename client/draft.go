@@ -146,6 +146,23 @@ func (d *Draft) ReadAt(p []byte, offset int64) (int, error) {
 	return n, nil
 }
 
+// Lend is ReadAt without a copy, for reads that follow each other. The bytes are valid until the
+// next call of any method. It returns nil when they are not at hand in one piece: use ReadAt then.
+func (d *Draft) Lend(offset int64, n int) ([]byte, error) {
+	end := offset + int64(n)
+	if d.failure != nil || !d.reading || offset != d.readTo || n == 0 || end > d.kept || d.spool.overlaps(offset, end) {
+		return nil, nil
+	}
+	if _, err := d.base.Seek(offset, io.SeekStart); err != nil {
+		return nil, err
+	}
+	data, err := d.base.peek(n)
+	if data != nil {
+		d.readTo, d.idle = end, false
+	}
+	return data, err
+}
+
 // read fills p, with zeros behind the end.
 func (d *Draft) read(p []byte, offset int64) error {
 	for len(p) > 0 {

@@ -96,6 +96,15 @@ func (m *draftModel) read(offset, length int) {
 	if !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < length) || err != nil && err != io.EOF {
 		m.t.Fatalf("%d bytes at %d of %d are wrong: got %d, %v", length, offset, len(m.content), n, err)
 	}
+	for offset += n; length > 0; offset += length { // and on from there, for as long as it is lent
+		lent, err := m.d.Lend(int64(offset), length)
+		if succeeds(m.t, err); lent == nil {
+			return
+		}
+		if len(lent) != length || !bytes.HasPrefix(m.content[offset:], lent) {
+			m.t.Fatalf("the %d bytes that were lent at %d are wrong", length, offset)
+		}
+	}
 }
 
 func (m *draftModel) commit() {

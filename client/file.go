@@ -144,6 +144,23 @@ func (f *File) Entry() Entry {
 	return entry
 }
 
+// peek returns what Read would give next, if that is n bytes in one piece, and else nil. They stay
+// valid until the next call.
+func (f *File) peek(n int) (data []byte, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	err = f.use(func() (err error) {
+		if len(f.rest) == 0 {
+			err = f.fetch(int64(n))
+		}
+		if len(f.rest) >= n {
+			data = f.rest[:n:n]
+		}
+		return err
+	})
+	return data, err
+}
+
 // Seek implements io.Seeker.
 func (f *File) Seek(offset int64, whence int) (int64, error) {
 	f.mu.Lock()

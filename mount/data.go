@@ -17,17 +17,24 @@ import (
 
 // use does something with an open file, while nobody else does.
 func (fs *fileSystem) use(id uint64, do func(*handle) error) fuse.Status {
-	var h *handle
+	h, status := fs.seize(id, do)
+	if h != nil {
+		h.node.using.Unlock()
+	}
+	return status
+}
+
+// seize is use that leaves node.using to the caller, unless there is no such handle.
+func (fs *fileSystem) seize(id uint64, do func(*handle) error) (h *handle, _ fuse.Status) {
 	if fs.locked(func() { h = fs.handles[id] }); h == nil {
-		return fuse.EBADF
+		return nil, fuse.EBADF
 	}
 	h.node.using.Lock()
-	defer h.node.using.Unlock()
 	err := do(h)
 	if missing(err) { // not the name, but the content or the upload
 		err = dfs.Errorf(dfs.Conflict, "%w", err)
 	}
-	return fs.status(err)
+	return h, fs.status(err)
 }
 
 // draftOf returns that of an open node, told where the file is now. The caller holds n.using, as
@@ -38,17 +45,40 @@ func (fs *fileSystem) draftOf(n *node) *client.Draft {
 }
 
 // Read implements fuse.RawFileSystem.
-func (fs *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (result fuse.ReadResult, status fuse.Status) {
-	status = fs.use(in.Fh, func(h *handle) error {
-		n, err := fs.draftOf(h.node).ReadAt(buffer[:min(len(buffer), int(in.Size))], int64(in.Offset))
-		if err != nil && err != io.EOF {
+func (fs *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fuse.ReadResult, fuse.Status) {
+	buffer = buffer[:min(len(buffer), int(in.Size))]
+	var lent []byte
+	h, status := fs.seize(in.Fh, func(h *handle) (err error) {
+		draft := fs.draftOf(h.node)
+		if lent, err = draft.Lend(int64(in.Offset), len(buffer)); err != nil || lent != nil {
 			return err
 		}
-		result = fuse.ReadResultData(buffer[:n])
-		return nil
+		n, err := draft.ReadAt(buffer, int64(in.Offset))
+		if buffer = buffer[:n]; err == io.EOF {
+			return nil
+		}
+		return err
 	})
-	return result, status
+	if status.Ok() && lent != nil {
+		return loan{lent, h.node}, status
+	}
+	if h != nil {
+		h.node.using.Unlock()
+	}
+	return fuse.ReadResultData(buffer), status
 }
+
+// loan is bytes of a draft on their way to the kernel, which spares a quarter of the time of a long
+// read. It holds node.using until they are there. Without Slices, go-fuse would call Done before.
+type loan struct {
+	data []byte
+	node *node
+}
+
+func (l loan) Bytes([]byte) ([]byte, fuse.Status) { return l.data, fuse.OK }
+func (l loan) Slices() ([][]byte, fuse.Status)    { return [][]byte{l.data}, fuse.OK }
+func (l loan) Size() int                          { return len(l.data) }
+func (l loan) Done()                              { l.node.using.Unlock() }
 
 // Write implements fuse.RawFileSystem. For O_APPEND the kernel has chosen the offset.
 func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (written uint32, status fuse.Status) {

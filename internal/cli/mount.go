@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/mount"
 )
+
+// mountThreads may run Go code at once, at least. A thread that waits for the kernel's next request
+// keeps its turn for a while, which on two processors makes long reads a sixth slower.
+const mountThreads = 8
 
 // addMountVerbs returns the arguments, in the words of dfs mount if they are those of mount(8).
 func (a *app) addMountVerbs(root *cobra.Command, args []string) []string {
@@ -115,6 +120,9 @@ NameNodes, calls wait for --timeout and then fail with EIO. See docs/connect/mou
 func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() error) error {
 	if err := a.console.OpenLogs(); err != nil {
 		return err
+	}
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < mountThreads {
+		runtime.GOMAXPROCS(mountThreads)
 	}
 	level := hclog.Info
 	if a.verbose {
