@@ -5,6 +5,7 @@
 //   - gate.go: the cluster, TLS, metrics and the audit log of one process
 //   - users.go: from a key, or the name of one, to a client
 //   - exchange.go: the HTTP server, and the bounds of one request
+//   - cork.go: short answers in one write
 //   - allowance.go: how transfers share the memory
 //   - root.go: the directory that a face shows, and the room in it
 package gateway

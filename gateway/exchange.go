@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -70,7 +71,8 @@ func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Ha
 		ErrorLog: g.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
 	}
 	g.connections.Watch(server)
-	if listener = g.connections.Listen(listener); g.config.CertFile != "" {
+	tellConns(server)
+	if listener = g.connections.Listen(corkingListener{listener}); g.config.CertFile != "" {
 		listener = edge.Listen(listener, &tls.Config{GetCertificate: g.getCertificate, NextProtos: []string{"http/1.1"}})
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -243,10 +245,15 @@ func (x *Exchange) Write(p []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	n, err := x.answer.Write(p)
-	if x.Out += int64(n); err != nil {
+	x.Out += int64(n)
+	return n, untaken(err)
+}
+
+func untaken(err error) error {
+	if err != nil {
 		err = dfs.Errorf(dfs.Invalid, "the caller does not take the answer: %w", err)
 	}
-	return n, err
+	return err
 }
 
 // Reply answers with a body that is at hand.
@@ -260,6 +267,13 @@ func (x *Exchange) Reply(status int, contentType string, body []byte) {
 // Send answers with a range of a file. The status waits for the first bytes, so that a file that
 // cannot be read gets a refusal.
 func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
+	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
+		var whole bytes.Buffer
+		if err := file.WriteRange(&whole, offset, length, length); err != nil {
+			return replaced(err)
+		}
+		return x.sendWhole(status, whole.Bytes())
+	}
 	allowance, err := x.Allowance(length, 0)
 	if err != nil {
 		return err
@@ -269,7 +283,12 @@ func (x *Exchange) Send(status int, file *client.File, offset, length int64) err
 		x.WriteHeader(status)
 	}
 	w.once.Do(func() { w.over = true })
-	if errors.Is(err, client.ErrNotFound) { // the path may well have a newer file
+	return replaced(err)
+}
+
+// replaced has the caller try again when the content is gone: the path may well have a newer file.
+func replaced(err error) error {
+	if errors.Is(err, client.ErrNotFound) {
 		return dfs.Errorf(dfs.Unavailable, "%w", err)
 	}
 	return err

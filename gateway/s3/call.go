@@ -38,7 +38,7 @@ type call struct {
 
 	reserved bool // memory for a copy
 
-	// Set by in.
+	// Set by enter.
 	user        gateway.User
 	bucket, dir string // its name and its path
 }
@@ -68,12 +68,7 @@ func (c *call) owner() string { return cmp.Or(c.account().Access, string(dfs.Ano
 // bucket exists is asked only when something was not found.
 func in[T any](ctx context.Context, bucket string, do func(*call) (T, error)) (out T, err error) {
 	c := callOf(ctx)
-	c.user, c.bucket, c.dir = c.face.gate.Anonymous, bucket, path.Join(c.face.root.String(), bucket)
-	if account := c.account(); account.Access != "" {
-		c.user, err = c.face.gate.Login(c.Context, account.Secret)
-	}
-	if err == nil {
-		c.Admit(c.user)
+	if err = c.enter(bucket, c.account().Secret); err == nil {
 		out, err = do(c)
 	}
 	if err == nil {
@@ -87,6 +82,18 @@ func in[T any](ctx context.Context, bucket string, do func(*call) (T, error)) (o
 		c.Err = err
 	}
 	return *new(T), refusal(err)
+}
+
+// enter has the call act in a bucket with a key that was proved, or with none.
+func (c *call) enter(bucket, key string) (err error) {
+	c.user, c.bucket, c.dir = c.face.gate.Anonymous, bucket, path.Join(c.face.root.String(), bucket)
+	if key != "" {
+		c.user, err = c.face.gate.Login(c.Context, key)
+	}
+	if err == nil {
+		c.Admit(c.user)
+	}
+	return err
 }
 
 // change is in for what has no result.

@@ -3,6 +3,7 @@
 // file, and what S3 knows of either lies in attributes. docs/connect/s3.md has the mapping.
 //
 //   - server.go: from a request of net/http to the library and back
+//   - shortcut.go: the plain GET, which does without the library
 //   - call.go: who asks, names, errors
 //   - buckets.go, lifecycle.go, list.go
 //   - read.go, write.go, copy.go, multipart.go, complete.go: objects

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/gofiber/fiber/v3"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/s3api"
@@ -46,6 +47,8 @@ type Face struct {
 	root     dfs.Path
 	handler  fasthttp.RequestHandler
 	contexts sync.Pool // of *fasthttp.RequestCtx
+
+	signingKeys *lru.Cache[[2]string, []byte] // by secret and scope
 }
 
 // New returns the face. Errors: dfs.Invalid.
@@ -59,6 +62,7 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 	}
 	config.Region = cmp.Or(config.Region, "us-east-1")
 	f := &Face{gate: gate, config: config, root: root}
+	f.signingKeys, _ = lru.New[[2]string, []byte](256) // it fails only for a size below 1
 	f.contexts.New = func() any { return new(fasthttp.RequestCtx) }
 	// The library wants an account that may do everything. Nobody gets to know it.
 	nobody, keys := middlewares.RootUserConfig{Access: rand.Text(), Secret: rand.Text()}, accounts{gate: gate}
@@ -87,7 +91,11 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 // Serve implements gateway.Face.
 func (f *Face) Serve(x *gateway.Exchange) error {
 	x.Context = client.WithoutLinks(x.Context) // they would lead out of the bucket that a URL was signed for
-	c := &call{Exchange: x, face: f, inner: f.contexts.Get().(*fasthttp.RequestCtx)}
+	c := &call{Exchange: x, face: f}
+	if done, err := c.shortcut(); done {
+		return err
+	}
+	c.inner = f.contexts.Get().(*fasthttp.RequestCtx)
 	if err := c.translate(); err != nil {
 		return err
 	}

@@ -22,7 +22,8 @@ const unsigned = "UNSIGNED-PAYLOAD"
 // S3 calls a gateway request by request, with nothing that an SDK would add, check or repeat.
 type S3 struct {
 	URL       string
-	Name, Key string // without a name nothing is signed
+	Name, Key string        // without a name nothing is signed
+	Skew      time.Duration // of the clock that signs
 
 	http   *http.Client
 	signer *v4.Signer
@@ -31,7 +32,7 @@ type S3 struct {
 // NewS3 returns a caller. Its Close is to follow.
 func NewS3(url, name, key string) *S3 {
 	return &S3{
-		url, name, key, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}},
+		url, name, key, 0, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}},
 		v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }),
 	}
 }
@@ -60,7 +61,7 @@ func (s *S3) Request(ctx context.Context, method, target string, body []byte, he
 		r.Header.Set(headers[i-1], headers[i])
 	}
 	if s.Name != "" {
-		err = s.signer.SignHTTP(ctx, s.credentials(), r, r.Header.Get("X-Amz-Content-Sha256"), "s3", "us-east-1", time.Now())
+		err = s.signer.SignHTTP(ctx, s.credentials(), r, r.Header.Get("X-Amz-Content-Sha256"), "s3", "us-east-1", time.Now().Add(s.Skew))
 	}
 	return r, err
 }

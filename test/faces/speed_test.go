@@ -3,6 +3,7 @@
 package faces
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -10,12 +11,14 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -189,26 +192,58 @@ func (m *meter) large() {
 		}})...)
 }
 
+// replay returns how many requests some connections get answered in a second. They are signed
+// before, and sent without net/http: this machine's processors are also those of the cluster.
+func (m *meter) replay(c *facebed.S3, clients, first, count int, method string, body []byte) float64 {
+	requests := make([]bytes.Buffer, count)
+	for i := range requests {
+		r, err := c.Request(m.b.Context(), method, fmt.Sprint("/box/", first+i), body)
+		check(m.b, err)
+		check(m.b, r.Write(&requests[i]))
+	}
+	idle := make(chan *bufio.ReadWriter, clients)
+	for range clients {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(c.URL, "http://"))
+		check(m.b, err)
+		defer conn.Close()
+		idle <- bufio.NewReadWriter(bufio.NewReaderSize(conn, 8<<10), bufio.NewWriterSize(conn, 8<<10))
+	}
+	return m.together(clients, count, func(_ context.Context, i int) error {
+		conn := <-idle
+		defer func() { idle <- conn }()
+		if _, err := requests[i-1].WriteTo(conn); cmp.Or(err, conn.Flush()) != nil {
+			return cmp.Or(err, conn.Flush())
+		}
+		response, err := http.ReadResponse(conn.Reader, nil)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(io.Discard, response.Body)
+		return cmp.Or(err, expect(facebed.Answer{Status: response.StatusCode}))
+	})
+}
+
 func (m *meter) small() {
 	const clients, count = 16, 5000
-	data, first := noise(4<<10), 0
+	data, first := noise(4<<10), make(map[*facebed.S3]int)
 	m.startWeed()
-	var native [2]struct { // put, get
-		Rate float64 `json:"operations_per_second"`
-	}
-	bench := func() {
-		printed, err := m.Command("--json", "bench", "small", "--duration", "2s").Output()
-		check(m.b, cmp.Or(err, json.Unmarshal(printed, &native)))
+	native := func(row int) turn { // put, get
+		return turn{"`dfs bench small`", func() float64 {
+			var rows [2]struct {
+				Rate float64 `json:"operations_per_second"`
+			}
+			printed, err := m.Command("--json", "bench", "small", "--duration", "2s").Output()
+			check(m.b, cmp.Or(err, json.Unmarshal(printed, &rows)))
+			return rows[row].Rate
+		}}
 	}
 	m.compare("S3 PUT of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *facebed.S3) float64 {
-		defer func() { first += count }() // new objects each time, as the reference makes
-		return m.together(clients, count, func(ctx context.Context, i int) error { return put(c, data)(ctx, first+i) })
-	}, turn{"`dfs bench small`", func() float64 { bench(); return native[0].Rate }})...)
-	if m.weed != nil {
-		m.together(clients, count, put(m.weed, data))
-	}
-	m.compare("S3 GET of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *facebed.S3) float64 { return m.together(clients, count, get(c, len(data))) },
-		turn{"`dfs bench small`", func() float64 { bench(); return native[1].Rate }})...)
+		defer func() { first[c] += count }() // new objects each time, as the reference makes
+		return m.replay(c, clients, first[c], count, "PUT", data)
+	}, native(0))...)
+	m.compare("S3 GET of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *facebed.S3) float64 {
+		return m.replay(c, clients, 0, count, "GET", nil)
+	}, native(1))...)
 }
 
 func (m *meter) mount() {

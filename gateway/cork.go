@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+)
+
+// corkable is a connection on which a short answer can go out in one write. net/http makes two of
+// what is above 4 KiB with its headers, and each wakes the caller.
+type corkable struct {
+	*net.TCPConn
+	held []byte // nil unless it is corked; only the goroutine of the request writes then
+}
+
+func (c *corkable) Write(p []byte) (int, error) {
+	if c.held == nil {
+		return c.TCPConn.Write(p)
+	}
+	c.held = append(c.held, p...)
+	return len(p), nil
+}
+
+type corkingListener struct{ net.Listener }
+
+func (l corkingListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		return &corkable{TCPConn: tcp}, err
+	}
+	return conn, err
+}
+
+type connKey struct{}
+
+// tellConns lets sendWhole find the connection of a request.
+func tellConns(server *http.Server) {
+	earlier := server.ConnContext
+	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return context.WithValue(earlier(ctx, conn), connKey{}, conn)
+	}
+}
+
+// sendWhole answers with a short body, whose length the headers say.
+func (x *Exchange) sendWhole(status int, body []byte) error {
+	conn, plain := x.Context.Value(connKey{}).(*corkable)
+	if plain = plain && x.whole.Load(); plain { // else a reader may write "100 Continue"
+		conn.held = make([]byte, 0, len(body)+1<<10)
+	}
+	x.WriteHeader(status)
+	_, err := x.Write(body)
+	if !plain {
+		return err
+	}
+	flushed := http.NewResponseController(x.w).Flush()
+	held := conn.held
+	conn.held = nil
+	_, lost := conn.Write(held)
+	return untaken(cmp.Or(err, flushed, lost))
+}
