@@ -78,6 +78,7 @@ type Client struct {
 	puts   *leader.Batched[frame.File, protocol.PutReply]
 	gets   *leader.Batched[string, protocol.File]
 	stats  *leader.Batched[string, protocol.Entry]
+	trees  *leader.Batched[frame.Keys, protocol.Listing]
 	lists  *leader.Batched[frame.Page, protocol.Listing]
 	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 
@@ -133,6 +134,7 @@ func newClient(config Config) (*Client, error) {
 		gets:          leader.NewBatched(names, crew, &frame.Get),
 		stats:         leader.NewBatched(names, crew, &frame.Stat),
 		lists:         leader.NewBatched(names, crew, &frame.List),
+		trees:         leader.NewBatched(names, crew, &frame.Tree),
 		sightings:     sightings,
 		notice:        config.Notice,
 		names:         names,

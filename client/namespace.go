@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
@@ -115,14 +116,11 @@ type WalkOptions struct {
 // Walk a snapshot to see one moment. An error is the last thing it yields.
 func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) iter.Seq2[Entry, error] {
 	return c.pages(ctx, name, options.After, func(path dfs.Path, cursor string) (page protocol.Listing, err error) {
-		query := withQuery(withQuery(pathQuery(path), protocol.QueryCursor, cursor), protocol.QueryPrefix, options.Prefix)
+		keys := frame.Keys{Path: path.String(), Prefix: options.Prefix, Cursor: cursor, Shallow: options.Shallow, Limit: protocol.DefaultListLimit}
 		if options.Page > 0 {
-			query.Set(protocol.QueryLimit, strconv.Itoa(max(options.Page, fewEntries)))
+			keys.Limit = min(max(options.Page, fewEntries), protocol.MaxListLimit)
 		}
-		if options.Shallow {
-			query.Set(protocol.QueryDelimiter, "/")
-		}
-		err = c.call(ctx, protocol.ListTree, leader.Call{Query: query, Out: &page})
+		page, err = c.askKeys(ctx, path, keys)
 		for _, entry := range page.Entries { // callers make local paths of keys
 			if key := strings.TrimSuffix(entry.Name, "/"); key == "." || !fs.ValidPath(key) {
 				return page, dfs.Errorf(dfs.Internal, "%.80q is said to lie below %s, which is not possible", entry.Name, path)
@@ -130,6 +128,21 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 		}
 		return page, err
 	})
+}
+
+func (c *Client) askKeys(ctx context.Context, path dfs.Path, keys frame.Keys) (page protocol.Listing, err error) {
+	alone := func() leader.Call {
+		query := withQuery(withQuery(pathQuery(path), protocol.QueryCursor, keys.Cursor), protocol.QueryPrefix, keys.Prefix)
+		if query.Set(protocol.QueryLimit, strconv.Itoa(keys.Limit)); keys.Shallow {
+			query.Set(protocol.QueryDelimiter, "/")
+		}
+		return leader.Call{Query: query, Out: &page}
+	}
+	if text := keys.Prefix + "/" + keys.Cursor; len(text) > dfs.MaxPathLength || !utf8.ValidString(text) { // it would spoil the frame of others
+		err = c.call(ctx, protocol.ListTree, alone())
+		return page, err
+	}
+	return ask(ctx, c, c.trees, keys, alone)
 }
 
 func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Path, string) (protocol.Listing, error)) iter.Seq2[Entry, error] {

@@ -79,6 +79,7 @@ func samples() map[string]sample {
 	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true
 	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
 	return map[string]sample{
+		"level-5/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
 		"level-4/stat":   sampleOf(&frame.Stat, "/a/b", rich),
 		"level-4/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
 		"level-4/put":    sampleOf(&frame.Put, frame.File{PutRequest: protocol.PutRequest{Path: "/a/b", Terms: terms}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7}}),

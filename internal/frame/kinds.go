@@ -25,6 +25,8 @@ var (
 	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry, nil}.next(codePath, codeEntry2)
 	// List asks for pages of directories.
 	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2))
+	// Tree asks for pages of all that lies below directories.
+	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, codeKeyed, nil}
 )
 
 const (
@@ -114,6 +116,33 @@ func (p *Page) code(x *codec.Coder) {
 	codec.Text(x, &p.Cursor, dfs.MaxNameLength)
 }
 
+// Keys names a page of a tree. Limit is 1 to protocol.MaxListLimit.
+type Keys struct {
+	Path, Prefix, Cursor string
+	Shallow              bool
+	Limit                int
+}
+
+func (k *Keys) code(x *codec.Coder) {
+	codePath(&k.Path, x)
+	codePath(&k.Prefix, x)
+	codePath(&k.Cursor, x)
+	x.Bool(&k.Shallow)
+	if codec.UpTo(x, &k.Limit, protocol.MaxListLimit); x.Reads() && k.Limit < 1 {
+		x.Fail()
+	}
+}
+
+// codeKeyed is for entries whose name is a key, which can be as long as a path.
+func codeKeyed(l *protocol.Listing, x *codec.Coder) {
+	codec.ListUpTo(x, &l.Entries, protocol.MaxListLimit, func(e *protocol.Entry, x *codec.Coder) {
+		codeHead(e, x)
+		codePath(&e.Name, x)
+		codeLevel4(e, x)
+	})
+	codePath(&l.Cursor, x)
+}
+
 func listingOf(entry func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *codec.Coder) {
 	return func(l *protocol.Listing, x *codec.Coder) {
 		codec.ListUpTo(x, &l.Entries, protocol.DefaultListLimit, entry)
@@ -173,6 +202,11 @@ func codeLayout(f *protocol.File, x *codec.Coder) {
 }
 
 func codeEntry(e *protocol.Entry, x *codec.Coder) {
+	codeHead(e, x)
+	codec.Text(x, &e.Name, dfs.MaxNameLength)
+}
+
+func codeHead(e *protocol.Entry, x *codec.Coder) {
 	codePath(&e.Path, x)
 	codec.Text(x, &e.Type, maxWord)
 	x.Int(&e.Size)
@@ -181,7 +215,6 @@ func codeEntry(e *protocol.Entry, x *codec.Coder) {
 	codeReplication(&e.Replication, x)
 	x.Int(&e.ChunkSize)
 	x.Small(&e.Chunks)
-	codec.Text(x, &e.Name, dfs.MaxNameLength)
 }
 
 // Version 2 of an item is version 1, and then what came with level 4.
@@ -204,6 +237,10 @@ func codeLayout2(f *protocol.File, x *codec.Coder) {
 
 func codeEntry2(e *protocol.Entry, x *codec.Coder) {
 	codeEntry(e, x)
+	codeLevel4(e, x)
+}
+
+func codeLevel4(e *protocol.Entry, x *codec.Coder) {
 	x.Uint(&e.Version)
 	x.Attributes(&e.Attributes)
 	x.Bool(&e.Implicit)

@@ -96,7 +96,7 @@ var (
 
 	Whoami       = Route{get, "/whoami", nameNode, Known, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
 	ListKeys     = Route{get, "/keys", nameNode, Own, Linearizable, ClientClass, noBody, Answer{256 << 20, "keys", 1 << 16}, staleQuery, 0}
-	RevealKey    = Route{get, "/keys/{id}/secret", nameNode, Own, Linearizable, ClientClass, noBody, usualAnswer, noQuery, 0}
+	RevealKey    = Route{get, "/keys/{id}/secret", nameNode, Own, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
 	AddKey       = Route{post, "/keys", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
 	RenewKey     = Route{post, "/keys/renew", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
 	RemoveKey    = Route{post, "/keys/remove", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
@@ -136,6 +136,7 @@ var (
 	BatchPut  = Route{post, "/batch/put", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, Framed | Slow}
 	BatchGet  = Route{post, "/batch/get", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
 	BatchStat = Route{post, "/batch/stat", nameNode, Read, Linearizable, ClientClass, batchBody, usualAnswer, staleQuery, Framed}
+	BatchTree = Route{post, "/batch/tree", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
 	BatchList = Route{post, "/batch/list", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
 	// BatchChunks and BatchRead name their first chunk. Its ticket signs the request, so a
 	// stranger is refused before the body.
@@ -159,7 +160,7 @@ func Routes() []Route {
 		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,
 		Enroll, AllowNode, RevokeNode, GetSecurity, Require, MemberSecurity, UseSecret, DropSecret, NodeMetrics, NodeHealth,
 		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,
-		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchChunks, BatchRead,
+		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchTree, BatchChunks, BatchRead,
 		Health, Ready, Metrics, Identity, Reach, Bundle,
 	}
 }

@@ -79,6 +79,7 @@ func TestEachItemIsJudged(t *testing.T) {
 
 	paths := []string{"/a/0", "/a/1", "/hidden", "/a/..", "/a/4"}
 	inBatch(t, alice, nn+"stat", &frame.Stat, paths, "", dfs.NotFound, dfs.NotFound, dfs.Invalid, "")
+	inBatch(t, alice, nn+"tree", &frame.Tree, []frame.Keys{{Path: "/a", Limit: 1}, {Path: "/hidden", Limit: 1}}, "", dfs.NotFound)
 	inBatch(t, alice, nn+"list", &frame.List, []frame.Page{{Path: "/a"}, {Path: "/hidden"}, {Path: "/a", Cursor: "/"}}, "", dfs.NotFound, dfs.Invalid)
 	held := inBatch(t, alice, nn+"get", &frame.Get, paths, "", dfs.NotFound, dfs.NotFound, dfs.Invalid, "")[0].Answer.Chunks[0].Locations[0].Ticket
 	wanted := []frame.Wanted{{ID: chunks[0].ID, Proof: ticket.Prove(held, "")}, {ID: chunks[4].ID, Proof: ticket.Prove(held, "")}}

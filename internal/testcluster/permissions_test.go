@@ -191,7 +191,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":                 admins + "own",
 		"/metrics GET/cluster/upgrade /nodes/{id}/metrics /nodes/{id}/health":           admins + "metrics",
 		"/nodes /identity": admins + "metrics datanode",
-		"/batch/ids /batch/put /batch/get /batch/stat /batch/list": admins + users,
+		"/batch/ids /batch/put /batch/get /batch/stat /batch/list /batch/tree": admins + users,
 		"/heartbeat":      "datanode",
 		"/cluster/enroll": "datanode another-datanode",
 		"/cluster/announce /reach /cluster/security/member": "namenode",

@@ -92,6 +92,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		calls.Batch(&frame.Get, n.getFiles),
 		calls.Batch(&frame.Stat, n.statAll),
 		calls.Batch(&frame.List, n.listAll),
+		calls.Batch(&frame.Tree, n.listTrees),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 )
@@ -51,22 +52,53 @@ func (n *Namespace) listTree(c *calls.Call) (calls.Reply, error) {
 	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
 		return calls.Reply{}, err
 	}
-	var entries []fsm.Entry
-	size, more := int64(0), false
+	entries, more, err := n.keys(c, path, frame.Keys{Prefix: c.Query.Get(protocol.QueryPrefix), Cursor: c.Query.Get(protocol.QueryCursor), Shallow: delimiter != "", Limit: limit})
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	answer, err := encodeListing(entries, more, shortPage)
+	return calls.OK(answer), err
+}
+
+// keys returns a page of a tree, which takes about shortPage at most.
+func (n *Namespace) keys(c *calls.Call, path dfs.Path, page frame.Keys) (entries []fsm.Entry, more bool, err error) {
+	size := int64(0)
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
-		return v.Keys(path, c.Query.Get(protocol.QueryPrefix), c.Query.Get(protocol.QueryCursor), delimiter != "", func(e fsm.Entry) bool {
-			if more = len(entries) == limit || size >= shortPage; !more {
+		return v.Keys(path, page.Prefix, page.Cursor, page.Shallow, func(e fsm.Entry) bool {
+			if more = len(entries) == page.Limit || size >= shortPage; !more {
 				e.Path = c.Shown(e.Path)
 				entries, size = append(entries, e), size+sizeOf([]fsm.Entry{e})
 			}
 			return !more
 		})
 	})
-	if err != nil {
-		return calls.Reply{}, err
+	return entries, more, err
+}
+
+// listTrees is listAll for trees.
+func (n *Namespace) listTrees(c *calls.Call, items []calls.Item[frame.Keys, protocol.Listing]) error {
+	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
+		return err
 	}
-	answer, err := encodeListing(entries, more, shortPage)
-	return calls.OK(answer), err
+	left := int64(shortPage)
+	for i := range items {
+		item := &items[i]
+		path, err := item.ParsePath(item.Question.Path)
+		if err != nil || left <= 0 {
+			item.Err = cmp.Or(err, frame.ErrAlone)
+			continue
+		}
+		entries, more, err := n.keys(c, path, *item.Question)
+		left -= sizeOf(entries)
+		item.Err, item.Answer.Entries = err, make([]protocol.Entry, len(entries))
+		for j, entry := range entries {
+			item.Answer.Entries[j] = entryOf(entry)
+		}
+		if more {
+			item.Answer.Cursor = entries[len(entries)-1].Name
+		}
+	}
+	return nil
 }
 
 func (n *Namespace) getUsage(c *calls.Call) (calls.Reply, error) {

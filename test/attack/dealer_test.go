@@ -172,6 +172,10 @@ func (d *dealer) body(route protocol.Route) any {
 		return frameOf(d, &frame.IDs, func() int { return d.IntN(5) })
 	case protocol.BatchGet, protocol.BatchStat:
 		return frameOf(d, &frame.Get, d.path)
+	case protocol.BatchTree:
+		return frameOf(d, &frame.Tree, func() frame.Keys {
+			return frame.Keys{Path: d.path(), Prefix: d.of("", "a"), Cursor: d.of("", "a", "/"), Limit: 16}
+		})
 	case protocol.BatchList:
 		return frameOf(d, &frame.List, func() frame.Page { return frame.Page{Path: d.path(), Cursor: d.of("", "a", "/")} })
 	case protocol.BatchPut:

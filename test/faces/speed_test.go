@@ -282,19 +282,24 @@ func (m *meter) list() {
 	for i := range keys {
 		keys[i] = key(i)
 	}
-	c := m.Client()
+	c := m.Client() // faster than PUT, with the attributes that it would give
+	attributes, err := client.NewAttributes(map[string]string{"etag": "d41d8cd98f00b204e9800998ecf8427e", "checksum-crc64nvme": "AAAAAAAAAAA="})
+	check(m.b, err)
 	m.together(256, len(keys), func(ctx context.Context, i int) error {
-		_, err := c.Upload(ctx, "/s3/box/"+keys[i-1], http.NoBody, client.UploadOptions{})
+		_, err := c.Upload(ctx, "/s3/box/"+keys[i-1], http.NoBody, client.UploadOptions{Attributes: attributes})
 		return err
 	})
 	slices.Sort(keys)
-	pages := func(size, from, to int) {
+	pages := func(size, from, to int) (waited time.Duration) {
 		query := url.Values{"list-type": {"2"}, "max-keys": {strconv.Itoa(size)}}
 		if from > 0 {
 			query.Set("start-after", keys[from-1])
 		}
 		for from < to {
-			page, err := m.s3.Do(m.b.Context(), "GET", "/box?"+query.Encode(), nil).Listing()
+			began := time.Now()
+			answer := m.s3.Do(m.b.Context(), "GET", "/box?"+query.Encode(), nil)
+			waited += time.Since(began)
+			page, err := answer.Listing()
 			check(m.b, err)
 			if want := keys[from:min(from+size, len(keys))]; !slices.Equal(page.Keys, want) || page.IsTruncated != (from+size < len(keys)) {
 				m.b.Fatalf("a page of %d from %q on differs from the sorted keys", size, want[0])
@@ -302,13 +307,15 @@ func (m *meter) list() {
 			query.Set("continuation-token", page.NextContinuationToken)
 			from += size
 		}
+		return waited
 	}
 	began := time.Now()
-	pages(1000, 0, len(keys))
+	waited := pages(1000, 0, len(keys))
 	took := time.Since(began)
 	for size := 1; size <= 1000; size++ {
 		from := rand.IntN(len(keys))
 		pages(size, from, min(from+size+1, len(keys)))
 	}
-	fmt.Printf("| S3 listing of %d keys | %.0f keys a second | gateway: %.0f MiB |\n", len(keys), float64(len(keys))/took.Seconds(), m.gateway.peakMiB())
+	fmt.Printf("| S3 listing of %d keys | %.0f keys a second | %.0f with this client's reading of the XML | gateway: %.0f MiB |\n",
+		len(keys), float64(len(keys))/waited.Seconds(), float64(len(keys))/took.Seconds(), m.gateway.peakMiB())
 }
