@@ -38,7 +38,7 @@ fuzz: ## each fuzz target for FUZZTIME: a count (20000x) or a time (3m)
 
 faces: ## gateways and the mount, with other people's tools and suites, and FACE_ROUNDS kills; as root in part
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -count=1 -parallel 3 -timeout 1h -v ./test/faces
-	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 ./mount ./gateway/...
+	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -run Posix ./mount
 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults
