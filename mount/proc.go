@@ -27,7 +27,7 @@ func mountedAt(dir string) (m mounted, ok bool) {
 }
 
 // maxDescriptors is how many of a process are looked at. A shell has few.
-const maxDescriptors = 64
+const maxDescriptors = 1024
 
 // heldBy tells whether a thread is known to have a file of the mount open for writing. It reads
 // only what the kernel knows without asking the mount.
