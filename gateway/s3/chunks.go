@@ -47,7 +47,7 @@ func (f *framing) Read(p []byte) (n int, err error) {
 	}
 	n, err = f.raw.Read(p[:min(int64(len(p)), f.data)])
 	if f.data -= int64(n); err != nil {
-		f.err = s3err.GetAPIError(s3err.ErrContentLengthMismatch)
+		f.err = s3err.GetAPIError(s3err.ErrIncompleteBody)
 	}
 	return n, f.err
 }
