@@ -76,6 +76,6 @@ Look at next:
 
 Or by S3, before you stop it (docs/connect has more tools):
   $dfs gateway s3 --listen localhost:9100 --root / &
-  export $keys
+  export AWS_REGION=us-east-1 $keys
   aws --endpoint-url http://localhost:9100 s3 ls
 EOF

@@ -114,7 +114,7 @@ In another terminal:
   curl %s/nodes
 
 S3 takes any key here, and a browser can look at http://%s (WebDAV):
-  export AWS_ACCESS_KEY_ID=dev AWS_SECRET_ACCESS_KEY=dev
+  export AWS_REGION=us-east-1 AWS_ACCESS_KEY_ID=dev AWS_SECRET_ACCESS_KEY=dev
   aws --endpoint-url http://%s s3 mb s3://photos
 `, flags.nameNodes, flags.dataNodes, flags.dir, strings.Join(cluster.URLs(), ","), cluster.URLs()[0], gateway.webdav, gateway.s3)
 	<-ctx.Done()
