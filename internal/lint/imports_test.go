@@ -20,7 +20,7 @@ type importRule struct {
 	instead   string
 }
 
-var product = []string{"client", "cluster", "cmd", "datanode", "fsm", "gateway", "internal", "mount", "namenode"}
+var product = []string{"client", "cluster", "cmd", "datanode", "fsm", "gateway", "health", "internal", "mount", "namenode"}
 
 var importRules = []importRule{
 	{

@@ -1,0 +1,49 @@
+package health
+
+import "time"
+
+// Event is something that happened to the cluster, or that somebody did to it.
+type Event struct {
+	Time     time.Time `json:"time"`
+	Observer string    `json:"observer"` // the NameNode that noted it
+	Kind     string    `json:"kind"`     // Began, Ended, Elected, Joined or Ordered
+	Cause    Cause     `json:"cause,omitempty"`
+	State    State     `json:"state,omitempty"` // of a finding that began
+	Subject  string    `json:"subject,omitempty"`
+	Message  string    `json:"message"`
+}
+
+// Kinds of events.
+const (
+	Began   = "began"   // a finding appeared
+	Ended   = "ended"   // a finding is gone
+	Elected = "elected" // a NameNode became the leader
+	Joined  = "joined"  // a daemon became part of the cluster, or was started again
+	Ordered = "ordered" // an operator changed something; Message says who and what
+)
+
+// Traffic is what the cluster did in the TrafficInterval before Time.
+type Traffic struct {
+	Time         time.Time `json:"time"`
+	ReadBytes    float64   `json:"read_bytes_per_second"`    // sent by DataNodes
+	WrittenBytes float64   `json:"written_bytes_per_second"` // received by them: every replica counts
+	Calls        float64   `json:"calls_per_second"`         // of clients to the leader
+	P50          float64   `json:"p50_seconds"`              // of those calls; 0 without any
+	P99          float64   `json:"p99_seconds"`
+}
+
+// TrafficInterval is the time between two samples of Traffic. An hour of them is kept.
+const TrafficInterval = 10 * time.Second
+
+// Usage is how many bytes the DataNodes held at a time. A week of them is kept, one an hour.
+type Usage struct {
+	Time    time.Time `json:"time"`
+	RawUsed int64     `json:"raw_used"`
+}
+
+// History answers GET /events/cluster. Each list has the oldest first.
+type History struct {
+	Events  []Event   `json:"events"`
+	Traffic []Traffic `json:"traffic"`
+	Usage   []Usage   `json:"usage"`
+}

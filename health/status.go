@@ -1,0 +1,173 @@
+package health
+
+import "time"
+
+// State is how a cluster is, in one word.
+type State string
+
+// The states, from the best to the worst.
+const (
+	Healthy   State = "healthy"   // nobody has to do anything now
+	Repairing State = "repairing" // something is broken, and the cluster mends it by itself
+	AtRisk    State = "at_risk"   // somebody has to act
+	NoQuorum  State = "no_quorum" // no NameNode leads: nothing can be changed
+)
+
+// Status is the first screen. All sizes are bytes. Times are those of the daemon that
+// they are about, and the zero time means unknown.
+type Status struct {
+	State    State     `json:"state"`
+	Reason   string    `json:"reason"`   // a sentence: that of the worst finding
+	Open     bool      `json:"open"`     // everybody on the network may do everything
+	Advice   []string  `json:"advice"`   // that of all findings, the worst first
+	Findings []Finding `json:"findings"` // the worst first
+
+	Time       time.Time `json:"time"`
+	ClusterID  string    `json:"cluster_id"`
+	AnsweredBy string    `json:"answered_by"`
+	Leader     string    `json:"leader"` // "" while there is none; then all else may be old
+	Level      uint64    `json:"level"`  // of the formats in use
+
+	Capacity  Capacity   `json:"capacity"`
+	Totals    Totals     `json:"totals"`
+	Chunks    Chunks     `json:"chunks"`
+	Queues    []Queue    `json:"queues"`
+	NameNodes []NameNode `json:"namenodes"`
+	DataNodes []DataNode `json:"datanodes"`
+}
+
+// Finding is one thing that is not as it should be.
+type Finding struct {
+	Cause   Cause    `json:"cause"`
+	State   State    `json:"state"`             // that it puts the cluster into; Healthy for a notice
+	Subject string   `json:"subject,omitempty"` // the ID of a daemon, if it is about one
+	Reason  string   `json:"reason"`            // a sentence
+	Advice  []string `json:"advice"`            // sentences; commands stand between backticks
+}
+
+// Cause names a kind of finding, for programs.
+type Cause string
+
+// Capacity is the room on all DataNodes that are not down.
+type Capacity struct {
+	Raw         int64  `json:"raw"`
+	RawUsed     int64  `json:"raw_used"`
+	RawFree     int64  `json:"raw_free"`    // on those that take chunks
+	UsableFree  int64  `json:"usable_free"` // bytes of files that still fit, with Replication copies
+	Replication int    `json:"replication"` // in use: the mean over what is stored, rounded
+	Fullness    string `json:"fullness"`    // Roomy, NearFull or Full
+
+	// RawPerDay is by how much RawUsed has grown each day of the last week; 0 in the first hour.
+	RawPerDay int64     `json:"raw_per_day"`
+	FullAt    time.Time `json:"full_at,omitzero"` // at that pace; zero when it does not grow
+}
+
+// Totals counts what the namespace holds.
+type Totals struct {
+	Names   int64 `json:"names"` // files, directories and links
+	Chunks  int64 `json:"chunks"`
+	Bytes   int64 `json:"bytes"` // of files, each counted once
+	Uploads int64 `json:"uploads"`
+}
+
+// Chunks counts those that are not as they should be, as the leader last found them.
+// `dfs fsck` looks anew, and names them with their files.
+type Chunks struct {
+	Surveyed        bool  `json:"surveyed"`         // false: the leader has not looked yet
+	UnderReplicated int64 `json:"under_replicated"` // the missing ones included
+	Missing         int64 `json:"missing"`
+	Corrupt         int64 `json:"corrupt"`
+	Misplaced       int64 `json:"misplaced"`
+	OverReplicated  int64 `json:"over_replicated"`
+	Draining        int64 `json:"draining"`
+	KeptAside       int64 `json:"kept_aside"`
+	Stuck           bool  `json:"stuck"`     // some need another replica, and no DataNode can take one
+	Partition       bool  `json:"partition"` // so many DataNodes are down that only single replicas are copied
+}
+
+// Queue is work of the leader.
+type Queue struct {
+	Name        string  `json:"name"`         // repair, drain or balance
+	Chunks      int64   `json:"chunks"`       // still to be copied
+	PerSecond   float64 `json:"per_second"`   // chunks, over the last minute
+	SecondsLeft int64   `json:"seconds_left"` // at that rate; 0 when unknown
+}
+
+// NameNode is a member of the group. All from Term on is what it said itself just now.
+type NameNode struct {
+	ID        string `json:"id"`
+	URL       string `json:"url"`
+	RaftAddr  string `json:"raft_addr"`
+	Role      string `json:"role"` // leader, voter or nonvoter
+	Reachable bool   `json:"reachable"`
+	Problem   string `json:"problem,omitempty"` // why it is not reachable, or is ill
+	Lag       uint64 `json:"lag"`               // log entries behind the leader
+
+	Term         uint64    `json:"term"`
+	Follows      string    `json:"follows"` // whom it takes for the leader
+	AppliedIndex uint64    `json:"applied_index"`
+	Version      string    `json:"version"`
+	Level        uint64    `json:"level"`                // the highest that it supports
+	ClockOffset  float64   `json:"clock_offset_seconds"` // ahead of the one that answers, beyond doubt
+	MetaFree     int64     `json:"meta_free"`            // on the disk of its meta-dir
+	MetaFull     bool      `json:"meta_full"`            // there is no room for more log
+	SnapshotAt   time.Time `json:"snapshot_at,omitzero"`
+	Unsaved      uint64    `json:"entries_since_snapshot"`
+	Backup       Backup    `json:"backup"`
+}
+
+// Backup is how the backups go that a NameNode makes by itself.
+type Backup struct {
+	Interval float64   `json:"interval_seconds"`  // 0: it makes none
+	At       time.Time `json:"at,omitzero"`       // of the state in the newest good one
+	Failure  string    `json:"failure,omitempty"` // why the last try failed
+}
+
+// DataNode is a DataNode. All from Version on is known to the leader alone.
+type DataNode struct {
+	ID            string    `json:"id"`
+	URL           string    `json:"url"`
+	Rack          string    `json:"rack"`
+	State         string    `json:"state"`   // up, suspect, down, draining or drained
+	Service       string    `json:"service"` // in_service, draining or drained
+	Healed        bool      `json:"healed"`  // it is down, and all that it held has its replicas elsewhere
+	Writable      bool      `json:"writable"`
+	Capacity      int64     `json:"capacity"`
+	Used          int64     `json:"used"`
+	Free          int64     `json:"free"`
+	Chunks        int64     `json:"chunks"`
+	LastHeartbeat time.Time `json:"last_heartbeat"`
+
+	Version     string  `json:"version"`
+	Reason      string  `json:"reason,omitempty"`      // why it takes no chunks: full, inodes, quota, read_only, silent, broken or reading
+	Unreachable string  `json:"unreachable,omitempty"` // a sentence: who cannot reach it
+	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of the leader, beyond doubt
+	Vitals
+}
+
+// Vitals is what a DataNode says of itself in a heartbeat, and what the leader keeps in
+// memory only. The counters begin at 0 with each start.
+type Vitals struct {
+	Disks        []Disk `json:"disks"`
+	Scrub        Scrub  `json:"scrub"`
+	Quarantined  int64  `json:"quarantined"` // replicas found damaged
+	ReadBytes    int64  `json:"read_bytes"`
+	WrittenBytes int64  `json:"written_bytes"`
+}
+
+// Disk is a data directory.
+type Disk struct {
+	Dir      string `json:"dir"`
+	Capacity int64  `json:"capacity"`
+	Used     int64  `json:"used"` // by chunks
+	Free     int64  `json:"free"`
+	Reason   string `json:"reason,omitempty"` // why it takes no chunks, as in DataNode
+}
+
+// Scrub is how far a DataNode has come in reading all its chunks again.
+type Scrub struct {
+	Started time.Time `json:"started,omitzero"` // the pass that runs, or ran last
+	Done    bool      `json:"done"`
+	Chunks  int64     `json:"chunks"` // read in it; DataNode.Chunks is how many there are
+	Damaged int64     `json:"damaged"`
+}
