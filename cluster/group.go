@@ -24,6 +24,7 @@ type Group struct {
 	logger    hclog.Logger
 	address   string // advertised
 	dir       *raftdir.Dir
+	due       dueSnapshot
 	machine   *stateMachine
 	view      *raftport.View // what the Raft port knows of this node
 	port      *raftport.Port

@@ -156,6 +156,7 @@ func (d *DataNode) start(listener net.Listener) {
 	}
 	listener = connections.Listen(listener)
 	heartbeats := newHeartbeater(n, d.self, d.caller, nodes, work)
+	heartbeats.scrubbed = work.Progress
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopDuties = cancel

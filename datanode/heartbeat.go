@@ -39,6 +39,7 @@ type heartbeater struct {
 	standing  *standing
 	enrolment *enrolment.Enrolment
 	orders    orderTaker
+	scrubbed  func() chunkstore.ScrubState
 	metrics   *metrics
 	log       hclog.Logger
 	steps     *pulse.Steps
@@ -71,7 +72,8 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, orders
 			Instance: identity.Instance, Incarnation: identity.Incarnation,
 		},
 		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, orders: orders, metrics: n.metrics,
-		log: n.log.Named("heartbeat"), limit: n.config.Limits.ReportSize, interval: n.config.HeartbeatInterval, era: identity.Era(),
+		scrubbed: func() (none chunkstore.ScrubState) { return none },
+		log:      n.log.Named("heartbeat"), limit: n.config.Limits.ReportSize, interval: n.config.HeartbeatInterval, era: identity.Era(),
 	}
 }
 
@@ -186,7 +188,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	if space, err := h.store.Space(); err == nil { // Writable has said the same
 		request.Capacity, request.Free = space.Capacity, space.Free
 	}
-	request.Unreachable = h.nodes.unreachable()
+	request.Unreachable, request.Vitals = h.nodes.unreachable(), h.vitals()
 	request.ChunkCount, request.Digest = report.Count, report.Digest
 	request.Added, request.Removed, request.Corrupt = report.Added, report.Removed, report.Corrupt
 	if page := report.Page; page != nil {

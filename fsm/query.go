@@ -64,6 +64,9 @@ func (s *State) AppliedIndex() uint64 { return s.applied }
 // Clock returns the time of the state: that of the latest stamp.
 func (s *State) Clock() time.Time { return time.UnixMilli(s.clock) }
 
+// Held returns what all files take, those in the trash included. Copies count in full.
+func (s *State) Held() dfs.Usage { return s.tree.Held() }
+
 // Counts returns how many names (the root not counted), chunks and open
 // uploads there are. Chunks in pools are not counted: they are IDs in stock.
 func (s *State) Counts() (inodes, chunks, uploads int) {

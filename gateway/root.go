@@ -88,7 +88,7 @@ func (r Root) Is(full dfs.Path) bool { return full == r.dir }
 func (u User) Room(ctx context.Context, dir dfs.Path) (used, free int64, err error) {
 	nodes, err := admin.New(u.Client).Nodes(ctx)
 	if free = plenty; err == nil {
-		free = admin.RoomOf(nodes).Usable
+		free = admin.UsableRoom(nodes)
 	}
 	for at := dir; err == nil || hidden(err); at = at.Parent() {
 		var usage client.Usage

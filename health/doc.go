@@ -1,4 +1,10 @@
 // Package health says how a cluster is: whether its data is safe, what is broken, and what
 // to do about it. It is pure: a NameNode gathers the facts, and `dfs status`, the
 // dashboard, the metrics and the events all show the one judgement made here.
+//
+//   - status.go: the facts and the verdict, as GET /status sends them
+//   - judge.go: the causes, and how findings become a verdict
+//   - namenodes.go, datanodes.go, chunks.go: the findings about each
+//   - room.go: how much still fits, and for how long
+//   - history.go: events and traffic over time
 package health

@@ -18,7 +18,7 @@ const (
 	Began   = "began"   // a finding appeared
 	Ended   = "ended"   // a finding is gone
 	Elected = "elected" // a NameNode became the leader
-	Joined  = "joined"  // a daemon became part of the cluster, or was started again
+	Joined  = "joined"  // a DataNode became part of the cluster, or was started again
 	Ordered = "ordered" // an operator changed something; Message says who and what
 )
 

@@ -25,8 +25,9 @@ type Status struct {
 	Time       time.Time `json:"time"`
 	ClusterID  string    `json:"cluster_id"`
 	AnsweredBy string    `json:"answered_by"`
-	Leader     string    `json:"leader"` // "" while there is none; then all else may be old
-	Level      uint64    `json:"level"`  // of the formats in use
+	Leader     string    `json:"leader"`    // "" while there is none; then all else may be old
+	Level      uint64    `json:"level"`     // of the formats in use
+	Elections  int       `json:"elections"` // within the last ElectionWindow
 
 	Capacity  Capacity   `json:"capacity"`
 	Totals    Totals     `json:"totals"`
@@ -66,7 +67,7 @@ type Capacity struct {
 type Totals struct {
 	Names   int64 `json:"names"` // files, directories and links
 	Chunks  int64 `json:"chunks"`
-	Bytes   int64 `json:"bytes"` // of files, each counted once
+	Bytes   int64 `json:"bytes"` // of files, the trash included; copies count in full
 	Uploads int64 `json:"uploads"`
 }
 
@@ -103,17 +104,18 @@ type NameNode struct {
 	Problem   string `json:"problem,omitempty"` // why it is not reachable, or is ill
 	Lag       uint64 `json:"lag"`               // log entries behind the leader
 
-	Term         uint64    `json:"term"`
-	Follows      string    `json:"follows"` // whom it takes for the leader
-	AppliedIndex uint64    `json:"applied_index"`
-	Version      string    `json:"version"`
-	Level        uint64    `json:"level"`                // the highest that it supports
-	ClockOffset  float64   `json:"clock_offset_seconds"` // ahead of the one that answers, beyond doubt
-	MetaFree     int64     `json:"meta_free"`            // on the disk of its meta-dir
-	MetaFull     bool      `json:"meta_full"`            // there is no room for more log
-	SnapshotAt   time.Time `json:"snapshot_at,omitzero"`
-	Unsaved      uint64    `json:"entries_since_snapshot"`
-	Backup       Backup    `json:"backup"`
+	Term            uint64    `json:"term"`
+	Follows         string    `json:"follows"` // whom it takes for the leader
+	AppliedIndex    uint64    `json:"applied_index"`
+	Version         string    `json:"version"`
+	Level           uint64    `json:"level"`                // the highest that it supports
+	ClockOffset     float64   `json:"clock_offset_seconds"` // ahead of the one that answers, beyond doubt
+	MetaFree        int64     `json:"meta_free"`            // on the disk of its meta-dir
+	MetaFull        bool      `json:"meta_full"`            // there is no room for more log
+	SnapshotAt      time.Time `json:"snapshot_at,omitzero"`
+	Unsaved         uint64    `json:"entries_since_snapshot"`
+	SnapshotOverdue bool      `json:"snapshot_overdue"` // several should have been taken since
+	Backup          Backup    `json:"backup"`
 }
 
 // Backup is how the backups go that a NameNode makes by itself.
@@ -136,11 +138,13 @@ type DataNode struct {
 	Used          int64     `json:"used"`
 	Free          int64     `json:"free"`
 	Chunks        int64     `json:"chunks"`
+	Incarnation   uint64    `json:"incarnation"` // counts its starts
 	LastHeartbeat time.Time `json:"last_heartbeat"`
 
 	Version     string  `json:"version"`
 	Reason      string  `json:"reason,omitempty"`      // why it takes no chunks: full, inodes, quota, read_only, silent, broken or reading
 	Unreachable string  `json:"unreachable,omitempty"` // a sentence: who cannot reach it
+	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, and do not count for that
 	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of the leader, beyond doubt
 	Vitals
 }
@@ -148,12 +152,15 @@ type DataNode struct {
 // Vitals is what a DataNode says of itself in a heartbeat, and what the leader keeps in
 // memory only. The counters begin at 0 with each start.
 type Vitals struct {
-	Disks        []Disk `json:"disks"`
+	Disks        []Disk `json:"disks" dfs:"max=64"`
 	Scrub        Scrub  `json:"scrub"`
 	Quarantined  int64  `json:"quarantined"` // replicas found damaged
 	ReadBytes    int64  `json:"read_bytes"`
 	WrittenBytes int64  `json:"written_bytes"`
 }
+
+// MaxDisks bounds Vitals.Disks.
+const MaxDisks = 64
 
 // Disk is a data directory.
 type Disk struct {

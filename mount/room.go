@@ -32,7 +32,7 @@ func (fs *fileSystem) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.Stat
 		}
 	}
 	if nodes, err := admin.New(fs.c).Nodes(fs.ctx); err == nil { // it needs the grant metrics
-		bytes = admin.RoomOf(nodes).Usable
+		bytes = admin.UsableRoom(nodes)
 	}
 	if usage.Quota.Bytes > 0 {
 		bytes = min(bytes, usage.Quota.Bytes-usage.Bytes-usage.Trash.Bytes)

@@ -24,6 +24,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 	"github.com/dfs-go/dfs-go/namenode/namespace"
 	"github.com/dfs-go/dfs-go/namenode/nodetable"
+	"github.com/dfs-go/dfs-go/namenode/overview"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
 	"github.com/dfs-go/dfs-go/namenode/renewal"
 	"github.com/dfs-go/dfs-go/namenode/security"
@@ -39,6 +40,7 @@ type NameNode struct {
 	nodes     *nodetable.Table     // likewise
 	members   *members.Members     // likewise
 	security  *security.Security   // likewise
+	overview  *overview.Overview   // likewise
 	surveys   chan struct{}        // one for the caller of fsck being served
 	backups   *backups
 	keeper    *backup.Keeper // nil when none are kept
@@ -146,6 +148,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	n.background.Go(func() { n.progress.run(n.ctx) })
 	n.background.Go(func() { n.proposals.Recollect(n.ctx) })
 	n.background.Go(func() { n.security.Run(n.ctx) })
+	n.background.Go(func() { n.overview.Run(n.ctx) })
 	if auditLog != nil {
 		n.background.Go(func() { auditLog.Run(n.ctx) })
 	}
@@ -174,6 +177,7 @@ func (n *NameNode) openHandlers() {
 		ID: n.config.ID, Starts: n.incarnation.Count, ClusterID: n.clusterID, Group: n.group, State: n.proposals, Leading: n.leadingMembers,
 		Leader: n.leader, URLOf: n.urlOf, Dialer: n.dialer(), MoveDataNode: n.nodes.Readdress, FinalizeAfter: n.config.FinalizeAfter, Logger: n.logger,
 	})
+	n.overview = n.newOverview()
 }
 
 func (n *NameNode) listen() (net.Listener, error) {

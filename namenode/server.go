@@ -13,7 +13,7 @@ import (
 // endpoints is the table of everything this server answers, but for metrics and
 // bundles. See calls.Reply for what is answered.
 func (n *NameNode) endpoints() []calls.Endpoint {
-	return slices.Concat(n.namespace.Endpoints(), n.nodes.Endpoints(), n.members.Endpoints(), n.security.Endpoints(), []calls.Endpoint{
+	all := slices.Concat(n.namespace.Endpoints(), n.nodes.Endpoints(), n.members.Endpoints(), n.security.Endpoints(), n.overview.Endpoints(), []calls.Endpoint{
 		{Route: protocol.TakeSnapshot, Serve: n.backups.takeSnapshot},
 		{Route: protocol.BackupCluster, Serve: n.backups.backupCluster},
 		{Route: protocol.Identity, Serve: n.getIdentity},
@@ -21,6 +21,10 @@ func (n *NameNode) endpoints() []calls.Endpoint {
 		{Route: protocol.Health, Serve: discreet(n.health)},
 		{Route: protocol.Ready, Serve: discreet(n.ready)},
 	})
+	for i := range all {
+		all[i] = n.overview.Noting(all[i])
+	}
+	return all
 }
 
 func (n *NameNode) newCalls() *calls.Server {
@@ -32,6 +36,14 @@ func (n *NameNode) newCalls() *calls.Server {
 		ReadIndex: func(ctx context.Context) error { return n.group.ReadIndex(ctx) },
 		CheckAge:  func(request dfs.RequestID, age string) error { return n.proposals.CheckAge(request, age) },
 		Memory:    n.config.Memory, Serving: n.serving, Guard: n.guard, Logger: n.logger,
-		Observe: func(route *protocol.Route, status int, took time.Duration) { n.metrics.observe(route, status, took) },
+		Observe: n.observe,
 	})
+}
+
+// observe measures a call that is over. Those that wait for events say nothing of how fast others are.
+func (n *NameNode) observe(route *protocol.Route, status int, took time.Duration) {
+	n.metrics.observe(route, status, took)
+	if route.Class == protocol.ClientClass && route.Pattern != protocol.Events.Pattern && route.Pattern != protocol.NextEvents.Pattern {
+		n.overview.Called(took)
+	}
 }

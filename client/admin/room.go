@@ -1,36 +1,18 @@
 package admin
 
 import (
-	"slices"
+	"time"
 
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Room is the bytes of all DataNodes together. Usable is how many of files still fit, with three replicas.
-type Room struct {
-	Capacity int64 `json:"capacity"`
-	Used     int64 `json:"used"`
-	Free     int64 `json:"free"`
-	Usable   int64 `json:"usable_free"`
-}
-
-// RoomOf adds up what Client.Nodes returns.
-func RoomOf(nodes []Node) (r Room) {
-	var free []int64
-	for _, n := range nodes {
-		if n.State != "down" {
-			r.Capacity, r.Used = r.Capacity+n.Capacity, r.Used+n.Used
-		}
-		if n.State == "up" && n.Writable {
-			r.Free, free = r.Free+n.Free, append(free, n.Free)
-		}
+// UsableRoom is how many bytes of files still fit on the DataNodes that Client.Nodes returns, with
+// three replicas. Client.Status says more, and costs more.
+func UsableRoom(nodes []Node) int64 {
+	rooms := make([]health.DataNode, len(nodes))
+	for i, n := range nodes {
+		rooms[i] = health.DataNode{State: n.State, Writable: n.Writable, Reason: n.Reason, Free: n.Free}
 	}
-	// A DataNode holds one replica of a chunk at most, so the others must hold the rest.
-	slices.Sort(free)
-	r.Usable = r.Free
-	for replicas, rest := min(dfs.DefaultReplication, len(free)), r.Free; replicas > 0; replicas-- {
-		r.Usable = min(r.Usable, rest/int64(replicas))
-		rest, free = rest-free[len(free)-1], free[:len(free)-1]
-	}
-	return r
+	return health.CapacityOf(rooms, dfs.DefaultReplication, nil, time.Time{}).UsableFree
 }

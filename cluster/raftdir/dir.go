@@ -156,6 +156,9 @@ func (d *Dir) checkInTime() error {
 // Full tells whether the disk had no room for more log at the last look.
 func (d *Dir) Full() bool { return d.Store.room.full.Load() }
 
+// Free is how many bytes were free at the last look for room.
+func (d *Dir) Free() int64 { return d.Store.room.left.Load() }
+
 // SetFull has the disk count as full, or not, with nothing taken in advance, until
 // the next look. It is for tests.
 func (d *Dir) SetFull(full bool) {

@@ -29,6 +29,7 @@ type room struct {
 
 	taken atomic.Int64 // how far, in bytes from its beginning, the file has its blocks
 	full  atomic.Bool
+	left  atomic.Int64 // bytes that were free at the last look
 }
 
 // look takes what is missing, and tells whether the disk is full.
@@ -46,6 +47,7 @@ func (r *room) short() bool {
 	if wanted := info.Size() + r.reserve; wanted > r.taken.Load() {
 		switch err := r.take(r.path, wanted); {
 		case isFull(err):
+			r.left.Store(0)
 			return true
 		case err != nil && !errors.Is(err, errors.ErrUnsupported):
 			return r.full.Load() // says nothing of the room
@@ -53,6 +55,7 @@ func (r *room) short() bool {
 		r.taken.Store(wanted)
 	}
 	free, err := r.free(filepath.Dir(r.path))
+	r.left.Store(free)
 	return err == nil && free < roomLeft
 }
 

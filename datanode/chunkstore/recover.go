@@ -177,6 +177,7 @@ func (s *Store) takeIn(all []found, contents []volumeContent) {
 	}
 	s.inventory.Begin()
 	for _, content := range contents {
+		s.quarantined.Add(int64(len(content.lost)))
 		for _, id := range content.lost {
 			if _, held := s.inventory.Get(id); !held { // it is nowhere else
 				s.inventory.Lost(id)

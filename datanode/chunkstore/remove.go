@@ -107,6 +107,9 @@ func (s *Store) Quarantine(id dfs.ChunkID, why string) error {
 	return s.quarantine(id, e.Place, why)
 }
 
+// Quarantined counts the chunks that were found damaged since Open.
+func (s *Store) Quarantined() int64 { return s.quarantined.Load() }
+
 // quarantine leaves alone what has taken the place of the damaged bytes.
 func (s *Store) quarantine(id dfs.ChunkID, where segment.Place, why string) error {
 	release, err := s.claim(id)
@@ -122,6 +125,7 @@ func (s *Store) quarantine(id dfs.ChunkID, where segment.Place, why string) erro
 	}
 	s.inventory.Condemn(id) // whatever becomes of the file
 	s.mu.Unlock()
+	s.quarantined.Add(1)
 	s.Hurry()
 	v := s.volumes[e.Volume]
 	v.Log.Error("a damaged chunk goes into quarantine", "chunk", id, "why", why)

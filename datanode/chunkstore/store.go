@@ -60,6 +60,8 @@ type Store struct {
 	claims    map[dfs.ChunkID]chan struct{} // IDs whose file is being changed
 	unready   error                         // why chunks cannot be asked for yet, or at all
 
+	quarantined atomic.Int64 // chunks found damaged since Open
+
 	urgent chan struct{} // holds one when there is news that should not wait
 
 	loaded   chan struct{} // closed when the directories have been read

@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -26,6 +27,7 @@ type scrubber struct {
 	log      hclog.Logger
 
 	state chunkstore.ScrubState
+	shown atomic.Pointer[chunkstore.ScrubState] // a copy of state for other goroutines
 	saved time.Time
 	due   time.Time // when the rate allows the next chunk
 
@@ -67,6 +69,7 @@ func (s *scrubber) resume() {
 	if s.state.Started.After(s.saved) { // the clock was wrong then or is now
 		s.state.Started = s.saved
 	}
+	s.shown.Store(new(s.state))
 }
 
 // pass reads what is left of a pass, and tells whether it came to the end.
@@ -83,12 +86,14 @@ func (s *scrubber) pass(ctx context.Context) bool {
 			return false
 		}
 		s.check(next[0])
+		s.shown.Store(new(s.state))
 		if time.Since(s.saved) >= scrubSaveInterval {
 			s.save()
 		}
 	}
 	s.condemnUnreadable()
 	s.state.Done = true
+	s.shown.Store(new(s.state))
 	s.metrics.scrubPasses.Inc()
 	s.log.Info("all chunks have been read again", "chunks", s.state.Chunks, "bytes", s.state.Bytes, "damaged", s.state.Damaged, "since", s.state.Started)
 	s.save()

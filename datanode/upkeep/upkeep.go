@@ -68,6 +68,14 @@ func (u *Upkeep) Run(ctx context.Context, steps *pulse.Steps) {
 // loaded.
 func (u *Upkeep) Scrub(ctx context.Context) { u.scrubber.run(ctx) }
 
+// Progress tells how far Scrub has come.
+func (u *Upkeep) Progress() (state chunkstore.ScrubState) {
+	if shown := u.scrubber.shown.Load(); shown != nil {
+		state = *shown
+	}
+	return state
+}
+
 // Take puts the orders of an answer, given by a leader of an era, into their queues. It
 // does not wait, and is not for concurrent use.
 func (u *Upkeep) Take(era chunkstore.Era, list []protocol.Order) { u.orders.take(era, list) }

@@ -86,6 +86,9 @@ func (t *Tree) Usage(n *Inode) (live, trash dfs.Usage) {
 	return t.below.of(n.ID), t.trashed.of(n.ID)
 }
 
+// Held returns what all files take, those in the trash included.
+func (t *Tree) Held() dfs.Usage { return t.used(Root) }
+
 func (t *Tree) used(dir uint64) dfs.Usage { return t.below.of(dir).Plus(t.trashed.of(dir)) }
 
 // QuotaOf returns the quota of a directory itself.

@@ -18,7 +18,7 @@ const pollInterval = 200 * time.Millisecond
 func (a *app) admin() *cobra.Command {
 	return family("admin", "Look after NameNodes, DataNodes, keys and secrets",
 		a.adminMembers(), a.adminLeader(), a.adminJoin(), a.adminRemove(), a.adminReaddress(), a.adminTransfer(), a.adminSnapshot(), a.adminBackup(), a.adminKept(),
-		a.adminDrain(), a.adminUndrain(), a.adminForget(), a.adminUpgrade(),
+		a.adminDrain(), a.adminUndrain(), a.adminForget(), a.adminUpgrade(), a.adminEvents(),
 		a.adminKey(), a.adminGrant(), a.adminRevoke(), a.adminNode(), a.adminSecret(), a.adminSecure(),
 	)
 }

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -101,15 +102,10 @@ func (t *table) Flush() error {
 
 // humanSize writes a number of bytes for people: 4.0 MiB.
 func humanSize(bytes int64) string {
-	if bytes < 1024 && bytes > -1024 {
-		return strconv.FormatInt(bytes, 10) + " B"
+	if bytes < 0 {
+		return "-" + health.Size(-max(bytes, -math.MaxInt64))
 	}
-	value, unit := float64(bytes)/1024, 0
-	for (value >= 1023.95 || value <= -1023.95) && unit < len("KMGTPE")-1 {
-		value /= 1024
-		unit++
-	}
-	return fmt.Sprintf("%.1f %ciB", value, "KMGTPE"[unit])
+	return health.Size(bytes)
 }
 
 func humanTime(t time.Time) string {
@@ -154,10 +150,15 @@ func quoted(name string) string {
 	return `"` + oneLine(strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name)) + `"`
 }
 
-// painter returns what colours directories and links: only on a terminal, and not with NO_COLOR.
+// colours tells whether the output may have some: only on a terminal, and not with NO_COLOR.
+func (a *app) colours() bool {
+	return isTerminal(a.stdout) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+}
+
+// painter returns what colours directories and links.
 func (a *app) painter() func(kind, text string) string {
 	colours := map[string]string{client.TypeDirectory: "1;34", client.TypeSymlink: "36"}
-	plain := !isTerminal(a.stdout) || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb"
+	plain := !a.colours()
 	return func(kind, text string) string {
 		if plain || colours[kind] == "" {
 			return text

@@ -3,129 +3,205 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/cli/screen"
 )
 
-const (
-	// leaderless is how long a status waits for a NameNode that leads, or for any
-	// that answers: longer than an election. What is said then is soon said.
-	leaderless   = 4 * time.Second
-	leaderlessAt = 500 * time.Millisecond // between two looks
+func (a *app) status() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Tell whether the data is safe, what is broken, and what to do",
+		Long: `Tell how the cluster is, in one word and one sentence, and what to do about it:
 
-	exitHelp  = "The exit code is 0 when all is well, 1 when somebody has to look, and 3 when\nnobody answers, so that a cron job can tell."
-	staleHelp = "When no NameNode leads for some seconds, any other is asked, whose answer may be\nold; that is said, and the exit code is 1. --stale asks any from the start."
-)
+  HEALTHY    nobody has to do anything now
+  REPAIRING  something is broken, and the cluster mends it by itself
+  AT RISK    somebody has to act
+  NO QUORUM  no NameNode leads, so nothing can be changed
 
-// noAnswerError is that nobody could be asked.
-type noAnswerError struct{ cause error }
+OPEN beside it means that everybody on the network may do everything. It needs the
+grant metrics, and no leader.
 
-func (e *noAnswerError) Error() string { return e.cause.Error() }
+The exit code is 0 when it is healthy, 1 when it is not, and 3 when nobody answers.`,
+		Example: "  dfs status\n  dfs status --json | jq -r '.findings[].cause'",
+		Args:    cobra.NoArgs,
+		RunE: a.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			status, err := settledStatus(ctx, c)
+			if err != nil {
+				return err
+			}
+			if a.json {
+				err = a.printJSON(status)
+			} else {
+				s := screen.Screen{Colour: a.colours()}
+				s.Status(&status)
+				_, err = io.WriteString(a.stdout, s.String())
+			}
+			if err == nil && status.State != health.Healthy {
+				return errReported
+			}
+			return err
+		}, unannounced),
+	}
+}
 
-func (e *noAnswerError) Unwrap() error { return e.cause }
+// settledStatus sits out an election, and the moment that a new leader needs to look around.
+func settledStatus(ctx context.Context, c *admin.Client) (health.Status, error) {
+	for begun := time.Now(); ; {
+		status, err := c.Status(ctx)
+		if err == nil && status.Chunks.Surveyed || err != nil && !silent(err) {
+			return status, err
+		}
+		if time.Since(begun) > leaderless || !pause(ctx, leaderlessAt) {
+			if err != nil {
+				return status, &noAnswerError{err}
+			}
+			return status, nil
+		}
+	}
+}
 
-// silent tells whether an error means that nobody could answer.
-func silent(err error) bool {
-	switch dfs.CodeOf(err) {
-	case dfs.Unavailable, dfs.Timeout, dfs.NotLeader:
+// pause waits, and tells whether ctx has lasted.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
 		return true
 	}
-	return false
 }
 
-func staleFlag(command *cobra.Command, stale *bool) {
-	command.Flags().BoolVar(stale, "stale", false, "ask any NameNode, whose answer may be old, instead of the leader")
-}
-
-// unannounced keeps a client from saying that it will wait for --timeout: a
-// status gives up sooner, and a change of access waits for the daemons.
-func unannounced(config *client.Config) { config.Notice = nil }
-
-// ask gets an answer from the leader. When that is not wanted, or nobody leads
-// for a while, any NameNode is asked, and old tells so.
-func ask[T any](ctx context.Context, a *app, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (answer T, old bool, err error) {
-	if !stale {
-		watch := watchGroup(ctx, c, true)
-		answer, err = get(watch.ctx, admin.Current)
-		watch.stop()
-		if err == nil || !silent(err) {
-			return answer, false, err
-		}
-		if !watch.answered {
-			return answer, false, &noAnswerError{err}
-		}
+func (a *app) top() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "top",
+		Short: "Watch the cluster live",
+		Long: `Show the verdict of 'dfs status', the traffic, every daemon and the latest events,
+again and again until Ctrl-C. It goes on through failovers and outages. Where the
+output is no terminal, one frame follows the other; with --json, a status a line.`,
+		Example: "  dfs top\n  dfs top --count 1",
+		Args:    cobra.NoArgs,
 	}
-	watch := watchGroup(ctx, c, false)
-	defer watch.stop()
-	answer, failure := get(watch.ctx, admin.Stale)
+	interval := command.Flags().Duration("interval", 2*time.Second, "between two frames")
+	count := command.Flags().Int("count", 0, "end after so many frames; 0 for never")
+	command.RunE = a.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		if *interval < pollInterval || *count < 0 {
+			return arguments.Errorf("--interval must be at least %s, and --count cannot be negative", pollInterval)
+		}
+		live := isTerminal(a.stdout) && !a.json && *count == 0
+		if live {
+			fmt.Fprint(a.stdout, screen.Enter)
+			defer fmt.Fprint(a.stdout, screen.Leave)
+		}
+		var history health.History
+		for frame := 1; ; frame++ {
+			if err := a.showFrame(ctx, c, &history, live); err != nil {
+				return err
+			}
+			if frame == *count || !pause(ctx, *interval) {
+				return nil
+			}
+		}
+	}, unannounced)
+	return command
+}
+
+// showFrame shows one frame of top. History is kept for when it cannot be had.
+func (a *app) showFrame(ctx context.Context, c *admin.Client, history *health.History, live bool) error {
+	status, err := c.Status(ctx)
+	var text string
 	switch {
-	case failure != nil && silent(failure):
-		return answer, false, &noAnswerError{failure}
-	case failure == nil && !stale:
-		a.notice(fmt.Sprintf("nobody leads, so this is what one of the other NameNodes knows, and may be old: %s", dfs.MessageOf(err)))
-		return answer, true, nil
+	case ctx.Err() != nil:
+		return nil
+	case err != nil && !silent(err):
+		return err
+	case err != nil && a.json:
+		a.notice(err.Error())
+		return nil
+	case err != nil:
+		text = fmt.Sprintf("NO ANSWER at %s: %s\n", humanTime(time.Now()), sentence(err.Error()))
+	case a.json:
+		return a.printLine(status)
+	default:
+		asking, cancel := context.WithTimeout(ctx, leaderless)
+		defer cancel()
+		if fresh, err := c.History(asking, time.Time{}); err == nil {
+			*history = fresh
+		}
+		s := screen.Screen{Colour: a.colours()}
+		s.Top(&status, history)
+		text = s.String()
 	}
-	return answer, false, failure
+	if live {
+		_, err = io.WriteString(a.stdout, screen.Frame(text, terminalRows()))
+	} else {
+		_, err = fmt.Fprintln(a.stdout, text)
+	}
+	return err
 }
 
-// groupWatch looks at the group while something is asked of it.
-type groupWatch struct {
-	ctx      context.Context // ends when there is nobody to wait for
-	cancel   context.CancelCauseFunc
-	ended    chan struct{}
-	answered bool // at the last look; to be read after stop
+// terminalRows is 0 when the terminal does not say.
+func terminalRows() int {
+	size, err := unix.IoctlGetWinsize(int(os.Stdout.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return 0
+	}
+	return int(size.Row)
 }
 
-// watchGroup watches until stop for a NameNode that leads, or for any.
-func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
-	w := &groupWatch{ended: make(chan struct{}), answered: true}
-	w.ctx, w.cancel = context.WithCancelCause(ctx)
-	go func() {
-		defer close(w.ended)
-		defer func() { w.cancel(w.cause()) }()
-		for last := time.Now(); time.Since(last) < leaderless; {
-			select {
-			case <-w.ctx.Done():
-				return
-			case <-time.After(leaderlessAt):
+func (a *app) adminEvents() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "events",
+		Short: "Tell what has happened to the cluster, and who did what to it",
+		Long: `List the last 1,000 events of the cluster, the oldest first: elections, what 'dfs status'
+began and ceased to find, DataNodes that came, and each change that an operator made
+to nodes, keys or secrets. It needs the grant metrics, and no leader. Changes of
+files are in 'dfs watch', and who made them in the audit log.`,
+		Example: "  dfs admin events --since 1h\n  dfs admin events --follow --json",
+		Args:    cobra.NoArgs,
+	}
+	since := command.Flags().Duration("since", 0, "only those of this much time; 0 for all")
+	follow := command.Flags().BoolP("follow", "f", false, "go on with new ones until Ctrl-C")
+	command.RunE = a.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		var from time.Time
+		if *since < 0 {
+			return arguments.Errorf("--since cannot be negative; say 1h for the last hour")
+		} else if *since > 0 {
+			from = time.Now().Add(-*since)
+		}
+		// An event may reach a NameNode after later ones, so all are fetched each time.
+		var told []health.Event
+		for {
+			history, err := c.History(ctx, from)
+			switch {
+			case *follow && ctx.Err() != nil:
+				return nil
+			case *follow && silent(err):
+				a.notice(err.Error())
+				history.Events = told
+			case err != nil:
+				return err
 			}
-			group, _, err := c.Members(w.ctx)
-			if w.ctx.Err() != nil {
-				return
+			for _, e := range history.Events {
+				if slices.Contains(told, e) {
+					continue
+				}
+				if err := a.show(e, "%s  %-8s %s", humanTime(e.Time), oneLine(e.Kind), oneLine(e.Message)); err != nil {
+					return err
+				}
 			}
-			w.answered = err == nil
-			if w.answered && (group.Leads() || !leader) {
-				last = time.Now()
+			if told = history.Events; !*follow || !pause(ctx, 2*time.Second) {
+				return nil
 			}
 		}
-	}()
-	return w
-}
-
-// cause is why there is nobody to wait for.
-func (w *groupWatch) cause() error {
-	if w.answered {
-		return dfs.Errorf(dfs.Unavailable, "no NameNode leads")
-	}
-	return dfs.Errorf(dfs.Unavailable, "no NameNode answers")
-}
-
-func (w *groupWatch) stop() {
-	w.cancel(nil)
-	<-w.ended
-}
-
-// printLines prints sentences under a table.
-func (a *app) printLines(lines []string) error {
-	for _, line := range lines {
-		if _, err := fmt.Fprintln(a.stdout, oneLine(line)); err != nil {
-			return err
-		}
-	}
-	return nil
+	})
+	return command
 }

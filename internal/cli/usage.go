@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -78,23 +80,39 @@ func (a *app) df() *cobra.Command {
 		Use:   "df",
 		Short: "Tell how much room the cluster has",
 		Long: `Tell how much room the DataNodes have together. USABLE is how many bytes of files still
-fit, with three replicas. It needs the grant metrics; 'dfs quota show' needs none.`,
+fit, with as many COPIES as the stored files have on average. FULLNESS is near_full
+from 85 %, and full when no chunk of 4 MiB fits. PER DAY is how the used bytes have
+grown over the last week, and FULL when they reach the limit at that pace.
+It needs the grant metrics; 'dfs quota show' needs none.`,
 		Example: `  dfs df -h`,
 		Args:    cobra.NoArgs,
 	}
 	size := sizeFlag(command)
 	command.RunE = a.with(func(ctx context.Context, c *client.Client, _ []string) error {
-		nodes, err := admin.New(c).Nodes(ctx)
+		status, err := settledStatus(ctx, admin.New(c))
 		if err != nil {
 			return err
 		}
-		r := admin.RoomOf(nodes)
+		if status.Leader == "" {
+			a.notice("nobody leads, so this is what " + status.AnsweredBy + " knows, and may be old")
+		}
+		r := &status.Capacity
 		if a.json {
-			return a.printJSON(r)
+			return a.printJSON(struct {
+				Size int64 `json:"capacity"`
+				Used int64 `json:"used"`
+				Free int64 `json:"free"`
+				*health.Capacity
+				Totals health.Totals `json:"totals"`
+			}{r.Raw, r.RawUsed, r.RawFree, r, status.Totals})
+		}
+		full := ""
+		if !r.FullAt.IsZero() {
+			full = r.FullAt.Local().Format(time.DateOnly)
 		}
 		t := newTable(a.stdout)
-		t.row("SIZE", "USED", "FREE", "USABLE")
-		t.row(size(r.Capacity), size(r.Used), size(r.Free), size(r.Usable))
+		t.row("SIZE", "USED", "FREE", "USABLE", "COPIES", "FULLNESS", "PER DAY", "FULL")
+		t.row(size(r.Raw), size(r.RawUsed), size(r.RawFree), size(r.UsableFree), r.Replication, r.Fullness, size(r.RawPerDay), full)
 		return t.Flush()
 	})
 	return command

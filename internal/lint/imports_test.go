@@ -28,7 +28,11 @@ var importRules = []importRule{
 		instead: "the vocabulary stands on nothing: move what needs the import to the package that uses it",
 	},
 	{
-		of: []string{"internal/protocol"}, only: []string{"internal/dfs"}, stdlib: true,
+		of: []string{"health"}, only: []string{"health"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
+		instead: "a judgement is a pure function of the facts: let namenode/overview gather them",
+	},
+	{
+		of: []string{"internal/protocol"}, only: []string{"health", "internal/dfs"}, stdlib: true,
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
@@ -145,7 +149,7 @@ var importRules = []importRule{
 		instead: "handlers change the group through the interface that they declare: let namenode hand them what they need",
 	},
 	{
-		of: []string{"namenode/contacts"}, only: []string{"cluster", "fsm", "internal/dfs", "internal/protocol", "internal/reach"},
+		of: []string{"namenode/contacts"}, only: []string{"cluster", "fsm", "health", "internal/dfs", "internal/protocol", "internal/reach"},
 		instead: "contacts see the group through the interfaces in prober.go and namenodes.go: let namenode hand them what they need",
 	},
 	{

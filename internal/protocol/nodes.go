@@ -3,6 +3,7 @@ package protocol
 import (
 	"time"
 
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -41,6 +42,8 @@ type HeartbeatRequest struct {
 	Unreachable []dfs.NodeID `json:"unreachable,omitempty" dfs:"max=64"`
 	// Stamp is that of the EnrollReply by which the node works.
 	Stamp string `json:"stamp,omitempty"`
+	// Vitals are only shown: the leader acts on none of them.
+	Vitals *health.Vitals `json:"vitals,omitempty"`
 }
 
 // UnreachableRequest is the body of POST /nodes/unreachable: DataNodes that a

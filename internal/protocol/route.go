@@ -141,6 +141,7 @@ const (
 	QueryLimit       = "limit"
 	QueryConsistency = "consistency" // "stale" is the only value besides the default
 	Stale            = "stale"
+	QueryOwn         = "own"      // true: what this NameNode knows itself, also when another leads
 	QueryAtLeast     = "at_least" // a log index that the answer must not be behind
 	QueryLeader      = "leader"   // true: only the leader answers, after it has made sure that it leads
 )

@@ -25,8 +25,9 @@ const (
 var (
 	smallAnswer = Answer{Bytes: 64 << 10} // a chunk, or one daemon about itself
 	usualAnswer = Answer{Bytes: 1 << 20}
-	largeAnswer = Answer{Bytes: 8 << 20} // what of all DataNodes, orders of MaxOrderChunks, or MaxChunksPerReport chunks
-	rawAnswer   = Answer{}               // no JSON: whoever reads it knows how long it may be
+	largeAnswer = Answer{Bytes: 8 << 20}  // what of all DataNodes, orders of MaxOrderChunks, or MaxChunksPerReport chunks
+	longAnswer  = Answer{Bytes: 32 << 20} // all DataNodes with their disks, or all events
+	rawAnswer   = Answer{}                // no JSON: whoever reads it knows how long it may be
 
 	noQuery    = Parameters{}
 	staleQuery = Parameters{QueryConsistency}
@@ -77,6 +78,10 @@ var (
 	ListKept          = Route{get, "/cluster/kept", nameNode, Admin, Linearizable, ClientClass, noBody, Answer{32 << 20, "chunks", MaxKept}, Parameters{QueryCursor, QueryLimit, QueryConsistency}, 0}
 	Fsck              = Route{get, "/fsck", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{32 << 20, "problems", MaxProblems}, staleQuery, 0}
 	GetLeader         = Route{get, "/leader", nameNode, Known, AnyNode, ProbeClass, noBody, usualAnswer, noQuery, 0}
+
+	GetStatus    = Route{get, "/status", nameNode, Monitor, AnyNode, WaitingClass, noBody, longAnswer, Parameters{QueryOwn}, Slow}
+	GetHistory   = Route{get, "/events/cluster", nameNode, Monitor, AnyNode, WaitingClass, noBody, longAnswer, Parameters{QuerySince}, Slow}
+	MemberStatus = Route{get, "/status/member", nameNode, NameNode, AnyNode, NodeClass, noBody, longAnswer, Parameters{QuerySince}, 0}
 
 	Heartbeat = Route{post, "/heartbeat", nameNode, DataNode, LeaderOnly, NodeClass, inventoryBody, largeAnswer, noQuery, Lenient}
 	Announce  = Route{post, "/cluster/announce", nameNode, NameNode, LeaderOnly, NodeClass, smallBody, usualAnswer, noQuery, Lenient}
@@ -155,6 +160,7 @@ func Routes() []Route {
 		List, Mkdir, Rename, SetReplication, ListNodes, ReportUnreachable, ListKept, Fsck,
 		Delete, Copy, SetAttributes, Symlink, SetQuota, AddSnapshot, RemoveSnapshot, Restore, EmptyTrash,
 		TakeLease, RenewLease, EndLease, Pin, Unpin, ListTree, GetUsage, ListTrash, ListLocks, Events, NextEvents,
+		GetStatus, GetHistory, MemberStatus,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
 		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,

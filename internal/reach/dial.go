@@ -83,7 +83,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 		return Answer{}, protocol.ReachAnother
 	}
 	answer.Version = dfs.SaidVersion(answer.Version)
-	answer.Skew = skew(time.UnixMilli(answer.Time), asked, d.now())
+	answer.Skew = Skew(time.UnixMilli(answer.Time), asked, d.now())
 	if !want.is(&answer.IdentityReply) {
 		return answer, protocol.ReachAnother
 	}
@@ -139,9 +139,9 @@ func (w *Want) is(who *protocol.IdentityReply) bool {
 		(w.Nonce == 0 || w.Nonce == who.Nonce)
 }
 
-// skew tells how far a clock that was read between asked and answered is ahead
+// Skew tells how far a clock that was read between asked and answered is ahead
 // for certain.
-func skew(theirs, asked, answered time.Time) time.Duration {
+func Skew(theirs, asked, answered time.Time) time.Duration {
 	switch asked, answered := asked.Truncate(time.Millisecond), answered; {
 	case theirs.Before(asked):
 		return theirs.Sub(asked)

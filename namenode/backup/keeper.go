@@ -48,7 +48,8 @@ type Keeper struct {
 	KeeperConfig
 	newest atomic.Pointer[keptBackup] // that is good; nil for none
 
-	failing string // how the last one failed, "" when it did not; only Run uses it
+	failing string       // how the last one failed, "" when it did not; only Run uses it
+	shown   atomic.Value // failing, for others
 }
 
 // NewKeeper returns a Keeper; Run makes it work.
@@ -138,6 +139,13 @@ func (k *Keeper) note(ctx context.Context, err error) {
 		}
 		k.failing = err.Error()
 	}
+	k.shown.Store(k.failing)
+}
+
+// Failure says why the last backup failed, "" when it did not.
+func (k *Keeper) Failure() string {
+	failure, _ := k.shown.Load().(string)
+	return failure
 }
 
 // next returns when the next one is due.

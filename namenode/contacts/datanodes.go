@@ -3,14 +3,13 @@ package contacts
 import (
 	"context"
 	"maps"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/reach"
@@ -27,7 +26,6 @@ const (
 	hintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
 	hintAge   = 30 * time.Second // for which a complaint is shown
 	maxHints  = 16               // of one DataNode
-	maxReason = 20               // bytes of the word why one takes no chunks
 )
 
 // Claim is who a DataNode says it is, and where.
@@ -65,7 +63,8 @@ type contact struct {
 	stranger bool // its ID was not registered when it was last heard
 
 	problem string
-	reason  string // why it takes no chunks, as it said last; "" while it takes some
+	reason  string        // why it takes no chunks, as it said last; "" while it takes some
+	vitals  health.Vitals // as it said last
 	version string
 	skew    time.Duration
 	hints   map[string]time.Time // who complained, and when
@@ -423,49 +422,6 @@ func (k *contact) forgetHints(now time.Time) {
 			delete(k.hints, from)
 		}
 	}
-}
-
-// Obstructed notes why a DataNode takes no chunks, as its heartbeat says. What is no
-// word of this version's or a later one's is not shown to anybody.
-func (c *DataNodes) Obstructed(id dfs.NodeID, reason string) {
-	if len(reason) > maxReason || strings.Trim(reason, "abcdefghijklmnopqrstuvwxyz_") != "" {
-		reason = ""
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if k := c.nodes[id]; k != nil {
-		k.reason = reason
-	}
-}
-
-// Show adds what is known of a DataNode to what others are told of it.
-func (c *DataNodes) Show(info *protocol.NodeInfo) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	k := c.nodes[info.ID]
-	if k == nil {
-		return
-	}
-	info.Version = k.version
-	if !info.Writable {
-		info.Reason = k.reason
-	}
-	k.forgetHints(time.Now())
-	var problems []string
-	if k.problem != "" {
-		problems = append(problems, k.problem)
-	} else if len(k.hints) > 0 {
-		from := make([]string, 0, len(k.hints))
-		for who := range k.hints {
-			from = append(from, who)
-		}
-		slices.Sort(from)
-		problems = append(problems, listed(from)+" cannot reach it")
-	}
-	if problem := clockProblem(k.skew, c.ID); problem != "" {
-		problems = append(problems, problem)
-	}
-	info.Problem = strings.Join(problems, "; ")
 }
 
 // Skews returns how far the clocks of the DataNodes are ahead of the leader's,

@@ -3,6 +3,7 @@ package duties
 import (
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -291,4 +292,39 @@ func (d *Repair) Plans(view *repair.View) Plans {
 		Copies:   slices.DeleteFunc(d.orders.copies.Ongoing(), func(c repair.Copy) bool { return !needed(&c) }),
 		Obstacle: repair.ObstacleTo(d.trimView(*view, time.Now())),
 	}
+}
+
+// Outlook is how repair stands, for those who watch.
+type Outlook struct {
+	Report *repair.Report // of the last survey; nil before the first
+	Stuck  bool           // one of the worst problems needs another replica, and no DataNode can take one
+	Excess int64          // bytes that balancing is still to move
+}
+
+// outlookLimit bounds the problems that Outlook looks at.
+const outlookLimit = 200
+
+// Outlook looks at no chunk but those that the last survey listed.
+func (d *Repair) Outlook() Outlook {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.orders.mu.Lock()
+	defer d.orders.mu.Unlock()
+	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess()}
+	problems := d.report.Problems
+	problems = problems[sort.Search(len(problems), func(i int) bool { return problems[i].Kind != repair.Missing }):]
+	if len(problems) == 0 {
+		return outlook
+	}
+	nodes, ongoing := d.targets(), d.orders.copies.Ongoing()
+	for i := range problems[:min(len(problems), outlookLimit)] {
+		p := &problems[i]
+		worst := p.Kind == problems[0].Kind && p.Kind > repair.Over
+		coming := slices.ContainsFunc(ongoing, func(c repair.Copy) bool { return c.Chunk.ID == p.Chunk.ID })
+		if worst && !coming && repair.OutlookOf(p, nodes, d.dice) != repair.Possible {
+			outlook.Stuck = true
+			break
+		}
+	}
+	return outlook
 }

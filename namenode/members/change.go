@@ -24,6 +24,7 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	c.Subject = string(request.ID)
 	l := m.Leading()
 	if l == nil {
 		return calls.Reply{}, calls.NotLeader()
@@ -87,6 +88,7 @@ func (m *Members) removeMember(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	c.Subject = string(id)
 	err = m.Group.Remove(c.Context(), id)
 	// Not being a member is no error for one that was: a retry, or the rest of a
 	// removal or of a join that was not finished.
@@ -114,6 +116,7 @@ func (m *Members) transferLead(c *calls.Call) (calls.Reply, error) {
 		if _, err := dfs.ParseNodeID(string(request.ID)); err != nil {
 			return calls.Reply{}, err
 		}
+		c.Subject = string(request.ID)
 	}
 	if err := m.Group.Transfer(c.Context(), request.ID); err != nil {
 		return calls.Reply{}, err
@@ -136,6 +139,7 @@ func (m *Members) readdress(c *calls.Call) (calls.Reply, error) {
 	if request.ID, err = dfs.ParseNodeID(string(request.ID)); err != nil {
 		return calls.Reply{}, err
 	}
+	c.Subject = string(request.ID)
 	if request.URL, err = dfs.ParseBaseURL(request.URL); err != nil {
 		return calls.Reply{}, err
 	}

@@ -77,15 +77,22 @@ func (m *Members) Endpoints() []calls.Endpoint {
 }
 
 func (m *Members) getLeader(*calls.Call) (calls.Reply, error) {
-	members, err := m.Group.Members()
+	members, err := m.List()
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	answer := protocol.LeaderReply{ClusterID: m.ClusterID(), Term: m.Group.Term(), NodeID: m.ID, Members: []protocol.Member{}}
+	answer := protocol.LeaderReply{ClusterID: m.ClusterID(), Term: m.Group.Term(), NodeID: m.ID, Members: members}
 	m.State.Read(func(s *fsm.State) { answer.Generation, answer.AppliedIndex = s.Generation(), s.AppliedIndex() })
 	if target, ok := m.Leader(); ok {
 		answer.Leader = &target
 	}
+	return calls.OK(answer), nil
+}
+
+// List returns the members by ID, with what the leader knows of them if this NameNode leads.
+func (m *Members) List() ([]protocol.Member, error) {
+	members, err := m.Group.Members()
+	list := []protocol.Member{}
 	for _, known := range members {
 		member := protocol.Member{ID: known.ID, URL: m.URLOf(known.ID), RaftAddr: known.RaftAddr, Role: roleOf(known)}
 		switch l := m.Leading(); {
@@ -95,10 +102,10 @@ func (m *Members) getLeader(*calls.Call) (calls.Reply, error) {
 		default:
 			l.Contacts.Show(&member)
 		}
-		answer.Members = append(answer.Members, member)
+		list = append(list, member)
 	}
-	slices.SortFunc(answer.Members, func(a, b protocol.Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	return calls.OK(answer), nil
+	slices.SortFunc(list, func(a, b protocol.Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	return list, err
 }
 
 func roleOf(m cluster.Member) string {

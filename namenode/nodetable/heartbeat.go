@@ -41,7 +41,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	}
 	l.Liveness.Saw(num)
 	l.Contacts.Complain(string(request.ID), request.Unreachable)
-	l.Contacts.Obstructed(request.ID, request.Reason)
+	l.Contacts.Heard(&request)
 	report, page := reportOf(num, &request)
 	need, err := l.Reports.Take(c.Context(), duties.Report{NodeReport: report, Instance: request.Instance, Page: page})
 	if err != nil {

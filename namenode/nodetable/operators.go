@@ -42,6 +42,7 @@ func (t *Table) changeService(c *calls.Call, change func(fsm.Service) fsm.Servic
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	c.Subject = string(id)
 	node, err := l.Services.Change(c.Context(), id, change, c.Asked())
 	if err != nil {
 		return calls.Reply{}, err
@@ -63,6 +64,7 @@ func (t *Table) forgetNode(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	c.Subject = string(id)
 	if request.Lose != nil && *request.Lose < 0 {
 		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "%d chunks cannot be lost", *request.Lose)
 	}

@@ -25,6 +25,7 @@ const (
 type Balancer struct {
 	slack  int64 // bytes
 	active bool
+	excess int64                 // bytes above their shares on the fuller nodes, at the last look
 	moves  map[dfs.ChunkID]*Copy // ordered, until the surplus is gone
 }
 
@@ -51,6 +52,14 @@ func (i *Imbalance) lackedByEmpty(holders []fsm.NodeNum) bool {
 
 // Moving tells how many moves are not through.
 func (b *Balancer) Moving() int { return len(b.moves) }
+
+// Excess is how many bytes are still to be moved, 0 while none are moving.
+func (b *Balancer) Excess() int64 {
+	if !b.active || len(b.moves) == 0 {
+		return 0
+	}
+	return b.excess
+}
 
 // Look finds out whether there is something to balance, nil if not.
 func (b *Balancer) Look(view View, copies *Ledger, trims *Trims) *Imbalance {
@@ -135,6 +144,10 @@ func (b *Balancer) scale(view View, copies *Ledger, trims *Trims) *scale {
 		share = stopShare
 	}
 	b.active = slices.ContainsFunc(s.nodes, func(num fsm.NodeNum) bool { return s.off(num, share) })
+	b.excess = 0
+	for _, num := range s.nodes {
+		b.excess += int64(max(0, s.deviation(num)))
+	}
 	return s
 }
 

@@ -1,0 +1,90 @@
+package admin
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// statusTimeout is for one NameNode, which asks the others first.
+const statusTimeout = 8 * time.Second
+
+// Status tells how the cluster is. It needs the grant metrics, and no leader: when the first
+// NameNode that answers knows none, or none answers soon, all are asked once, since that one may
+// be cut off. It does not wait for an election. The error is client.ErrUnavailable when nobody answers.
+func (c *Client) Status(ctx context.Context) (health.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, min(c.session.Timeout, statusTimeout))
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	defer cancel()
+	type answer struct {
+		status health.Status
+		err    error
+	}
+	endpoints := c.session.NameNodes.Endpoints()
+	answers := make(chan answer, len(endpoints))
+	var best *answer
+	next := time.NewTimer(0)
+	defer next.Stop()
+	for asked, heard := 0, 0; heard < len(endpoints); {
+		select {
+		case <-next.C:
+			if asked == len(endpoints) {
+				continue
+			}
+			endpoint := endpoints[asked]
+			asking.Go(func() {
+				var a answer
+				a.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Call{Out: &a.status})
+				answers <- a
+			})
+			asked++
+			next.Reset(time.Second / 2)
+		case a := <-answers:
+			if a.err == nil && a.status.Leader != "" {
+				return a.status, nil
+			}
+			if best == nil || worth(&a.status, a.err) > worth(&best.status, best.err) {
+				best = &a
+			}
+			heard++
+			next.Reset(0)
+		}
+	}
+	return best.status, c.session.Outcome(best.err)
+}
+
+// worth ranks answers without a leader: that of who reaches most, then a refusal, then silence.
+func worth(s *health.Status, err error) (rank int) {
+	if err != nil {
+		if slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout}, dfs.CodeOf(err)) {
+			return -2
+		}
+		return -1
+	}
+	for _, n := range s.NameNodes {
+		if n.Reachable {
+			rank++
+		}
+	}
+	return rank
+}
+
+// History returns the events of the cluster, its traffic of the last hour and its usage of the last
+// week, as far as they are later than since. It needs the grant metrics, and no leader.
+func (c *Client) History(ctx context.Context, since time.Time) (health.History, error) {
+	var history health.History
+	call := leader.Call{Out: &history}
+	if !since.IsZero() {
+		call.Query = url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}
+	}
+	err := c.call(ctx, protocol.GetHistory, call)
+	return history, err
+}

@@ -1,0 +1,101 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+)
+
+// usualReplication is how many replicas a file has unless somebody says otherwise.
+const usualReplication = 3
+
+// answers tells whether its heartbeats arrive.
+func (n *DataNode) answers() bool { return n.State != "down" && n.State != "suspect" }
+
+func (j *judge) dataNodes() {
+	serving := 0
+	for i := range j.DataNodes {
+		n := &j.DataNodes[i]
+		j.dataNode(n)
+		if n.answers() {
+			j.disks(n)
+		}
+		if n.Service == "in_service" && !n.Healed {
+			serving++
+		}
+	}
+	another := "Start a DataNode on another machine: `systemctl start dfs-datanode`."
+	switch {
+	case serving == 0:
+		j.add(NoDataNodes, AtRisk, "", "There is no DataNode in service, so no file can be stored.", another)
+	case serving < usualReplication:
+		j.add(FewDataNodes, Healthy, "", fmt.Sprintf("The cluster has %s in service, too few for %d replicas.", counted(serving, "DataNode", "DataNodes"), usualReplication), another)
+	}
+}
+
+func (j *judge) dataNode(n *DataNode) {
+	start := fmt.Sprintf("On %s, see why with `journalctl -u dfs-datanode -n 20`, and start it with `systemctl start dfs-datanode`.", hostOf(n.ID, n.URL))
+	forget := fmt.Sprintf("If it is gone for good, take it off the list with `dfs admin forget %s`.", n.ID)
+	switch {
+	case n.Service == "drained":
+		j.add(DataNodeDrained, Healthy, n.ID, fmt.Sprintf("DataNode %s is drained: it holds nothing that is needed.", n.ID),
+			fmt.Sprintf("Switch it off and run `dfs admin forget %s`, or put it back into service with `dfs admin undrain %s`.", n.ID, n.ID))
+	case n.Unreachable != "" && (n.answers() || n.Refused):
+		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s reports, but cannot be reached: %s.", n.ID, n.Unreachable),
+			"Open its port in the firewall, or set its -self to a URL that all reach; `dfs nodes` shows when that has helped.")
+	case n.State == "down" && n.Healed:
+		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and all that it held has its replicas elsewhere.", n.ID), start, forget)
+	case n.State == "down":
+		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), start)
+	case n.State == "suspect":
+		j.add(DataNodeSilent, Repairing, n.ID, fmt.Sprintf("DataNode %s has fallen silent. If it stays so, its chunks are copied from their other replicas.", n.ID), start)
+	case n.Service == "draining":
+		j.add(DataNodeDraining, Healthy, n.ID, fmt.Sprintf("DataNode %s is being drained, and still holds %s.", n.ID, counted(n.Chunks, "chunk", "chunks")),
+			fmt.Sprintf("`dfs admin drain %s` returns when it may be switched off.", n.ID))
+	}
+}
+
+// disks makes one finding of all directories of a node that have the same trouble.
+func (j *judge) disks(n *DataNode) {
+	host := hostOf(n.ID, n.URL)
+	for _, trouble := range []struct {
+		reason, is string
+		cause      Cause
+		state      State
+		advice     string
+	}{
+		{"broken", "has failed or is not mounted", DiskBroken, AtRisk, "On %s, look at `dmesg`, mount or replace the disk, and run `systemctl restart dfs-datanode`."},
+		{"silent", "does not answer", DiskSilent, AtRisk, "On %s, look at `dmesg`. After five minutes its chunks are copied from elsewhere; then replace the disk."},
+		{"read_only", "is read-only", DiskReadOnly, AtRisk, "On %s, look at `dmesg`, repair the file system, and mount it for writing: `mount -o remount,rw MOUNTPOINT`."},
+		{"inodes", "has no inodes left", DiskInodes, Healthy, "On %s, find what uses them with `df -i` and `du --inodes`."},
+		{"quota", "is over its quota", DiskQuota, Healthy, "On %s, raise the quota of the user that runs the DataNode; `quota -s` shows it."},
+		{"full", "is full", DiskFull, Healthy, "On %s, `df -h` shows whether others than DFS-Go fill it. New chunks go to the other disks."},
+	} {
+		var dirs []string
+		for _, d := range n.Disks {
+			if d.Reason == trouble.reason {
+				dirs = append(dirs, d.Dir)
+			}
+		}
+		switch {
+		case len(dirs) > 0:
+			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, the disk of %s %s.", n.ID, listed(dirs), trouble.is), fmt.Sprintf(trouble.advice, host))
+		case n.Reason == trouble.reason: // an earlier version does not name its disks
+			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, a disk %s.", n.ID, trouble.is), fmt.Sprintf(trouble.advice, host))
+		}
+	}
+	if n.Quarantined > 0 {
+		j.add(ReplicasDamaged, Healthy, n.ID, fmt.Sprintf("DataNode %s has found %s since its start.", n.ID, counted(n.Quarantined, "damaged replica", "damaged replicas")),
+			fmt.Sprintf("They are replaced from the good ones. A disk may be failing: check the rest with `dfs admin scrub %s --wait`.", n.ID))
+	}
+}
+
+// absent names the DataNodes that are down and hold something that is needed.
+func (j *judge) absent() (ids []string) {
+	for _, n := range j.DataNodes {
+		if n.State == "down" && !n.Healed && n.Service != "drained" {
+			ids = append(ids, n.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}

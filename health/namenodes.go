@@ -1,0 +1,186 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+)
+
+const (
+	maxLag       = 10_000    // log entries that a NameNode may be behind
+	lowMetaFree  = 256 << 20 // bytes: room for the log, and for a snapshot of a modest namespace
+	maxOffset    = 1.0       // seconds that a clock may be off
+	maxElections = 5         // within ElectionWindow; a rolling restart takes up to three
+	oldBackup    = 3         // intervals
+)
+
+// ElectionWindow is the time for which Status.Elections is counted.
+const ElectionWindow = 10 * time.Minute
+
+// voters counts the NameNodes with a vote, and names those of them that do not answer.
+func (j *judge) voters() (all int, down []*NameNode) {
+	for i := range j.NameNodes {
+		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
+			all++
+			if !n.Reachable {
+				down = append(down, n)
+			}
+		}
+	}
+	return all, down
+}
+
+func startNameNode(n *NameNode) string {
+	return fmt.Sprintf("On %s, see why with `journalctl -u dfs-namenode -n 20`, and start it with `systemctl start dfs-namenode`.", hostOf(n.ID, n.URL))
+}
+
+// quorum says why nobody leads.
+func (j *judge) quorum() {
+	all, down := j.voters()
+	if all == 0 {
+		j.add(NoElection, NoQuorum, "", fmt.Sprintf("NameNode %s belongs to no group yet.", j.AnsweredBy),
+			"Start the other NameNodes of its -peers, or let it in with `dfs admin join`.")
+		return
+	}
+	if all-len(down) > all/2 {
+		var addresses []string
+		for _, n := range j.NameNodes {
+			addresses = append(addresses, n.RaftAddr)
+		}
+		j.add(NoElection, NoQuorum, "", fmt.Sprintf("No NameNode leads, although %d of %d answer. Nothing can be changed.", all-len(down), all),
+			fmt.Sprintf("An election takes a few seconds. If this lasts, make sure that they reach each other at %s; `dfs admin members` shows what each knows.", listed(addresses)))
+		return
+	}
+	var ids, advice []string
+	for _, n := range down {
+		ids, advice = append(ids, n.ID), append(advice, startNameNode(n))
+	}
+	advice = append(advice, fmt.Sprintf("Only if their meta-dirs are lost for good, stop all NameNodes and go on with `dfs namenode recover -id %s -meta-dir DIR`, as docs/operations.md says.", j.AnsweredBy))
+	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("No NameNode leads: %s cannot be reached, which leaves %d of %d. Nothing can be changed.", listed(ids), all-len(down), all), advice...)
+}
+
+func (j *judge) nameNodes() {
+	all, down := j.voters()
+	margin := "No more may fail."
+	if spare := all - len(down) - (all/2 + 1); spare > 0 {
+		margin = fmt.Sprintf("%d more may fail.", spare)
+	}
+	for i := range j.NameNodes {
+		j.nameNode(&j.NameNodes[i], margin)
+	}
+	if all < 3 {
+		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The group has %s, so the loss of one machine stops the cluster.", counted(all, "NameNode", "NameNodes")),
+			"Start NameNodes with -join until there are three, and let each in with `dfs admin join`.")
+	}
+	if j.Elections > maxElections {
+		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes.", j.Elections),
+			"`dfs admin events` shows when. Look for a busy disk under a meta-dir, or for a network that loses packets.")
+	}
+}
+
+func (j *judge) nameNode(n *NameNode, margin string) {
+	host := hostOf(n.ID, n.URL)
+	switch {
+	case !n.Reachable:
+		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s does not answer. %s", n.ID, margin), startNameNode(n),
+			fmt.Sprintf("If its meta-dir is lost, take it out with `dfs admin remove %s`, start it empty with -join, and let it in with `dfs admin join %s %s %s`.", n.ID, n.ID, n.RaftAddr, n.URL))
+		return
+	case n.Problem != "":
+		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("The work of NameNode %s stands still: %s.", n.ID, n.Problem),
+			fmt.Sprintf("It ends by itself if this lasts. On %s, look at its disk and at `journalctl -u dfs-namenode -n 20`.", host))
+	case n.Term == 0: // an earlier version, which says no more than that it is there
+	case n.Follows != j.Leader:
+		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s runs, but does not hear from the leader %s.", n.ID, j.Leader),
+			fmt.Sprintf("Make sure that the others reach it at %s; `dfs admin members` shows what each knows.", n.RaftAddr))
+	case n.Lag > maxLag:
+		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
+			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, look at the disk and the network of %s.", host))
+	case n.Role == "nonvoter":
+		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s has no vote yet.", n.ID),
+			fmt.Sprintf("`dfs admin join %s %s %s` gives it one when it has caught up.", n.ID, n.RaftAddr, n.URL))
+	}
+	free := fmt.Sprintf("On %s, find the disk with `df -h` and free some space; delete nothing in the meta-dir.", host)
+	switch {
+	case n.MetaFull:
+		j.add(MetaDirFull, AtRisk, n.ID, fmt.Sprintf("The disk of NameNode %s is full, so it cannot lead.", n.ID), free)
+	case n.MetaFree > 0 && n.MetaFree < lowMetaFree:
+		j.add(MetaDirLow, Healthy, n.ID, fmt.Sprintf("The disk of NameNode %s has only %s left.", n.ID, Size(n.MetaFree)), free)
+	}
+	if n.SnapshotOverdue {
+		j.add(SnapshotOverdue, AtRisk, n.ID, fmt.Sprintf("NameNode %s has taken no snapshot for %d log entries, so its log grows.", n.ID, n.Unsaved),
+			"`dfs admin snapshot` tries one now, and says why it fails.")
+	}
+}
+
+func (j *judge) backups() {
+	kept := false
+	for _, n := range j.NameNodes {
+		b := n.Backup
+		kept = kept || b.Interval > 0 || n.Term == 0 // nothing is known of one that does not say
+		byHand := fmt.Sprintf("Mend the -backup-dir of %s. Until then, take backups with `dfs admin backup FILE`.", n.ID)
+		switch age := j.Time.Sub(b.At).Seconds() + n.ClockOffset; {
+		case b.Failure != "":
+			j.add(BackupFailing, AtRisk, n.ID, fmt.Sprintf("The backups of NameNode %s fail: %s.", n.ID, b.Failure), byHand)
+		case b.Interval > 0 && !b.At.IsZero() && age > max(oldBackup*b.Interval, time.Minute.Seconds()):
+			j.add(BackupOld, AtRisk, n.ID, fmt.Sprintf("The newest backup of NameNode %s is %s old.", n.ID, Span(age)), byHand)
+		}
+	}
+	if !kept {
+		j.add(NoBackups, Healthy, "", "No NameNode keeps backups of the namespace.", "Give the NameNodes a -backup-dir on another machine, or run `dfs admin backup FILE` from cron.")
+	}
+}
+
+// clocks takes the median of all for the right time: the leader's clock may be the wrong one.
+func (j *judge) clocks() {
+	type clock struct {
+		kind, id, url string
+		offset        float64
+	}
+	var clocks []clock
+	var offsets []float64
+	for _, n := range j.NameNodes {
+		if n.Reachable {
+			clocks, offsets = append(clocks, clock{"NameNode", n.ID, n.URL, n.ClockOffset}), append(offsets, n.ClockOffset)
+		}
+	}
+	for _, n := range j.DataNodes {
+		if n.answers() && n.Version != "" { // else the leader has not dialled it yet
+			clocks, offsets = append(clocks, clock{"DataNode", n.ID, n.URL, n.ClockOffset}), append(offsets, n.ClockOffset)
+		}
+	}
+	slices.Sort(offsets)
+	for _, c := range clocks {
+		if off := c.offset - offsets[len(offsets)/2]; math.Abs(off) > maxOffset {
+			way := "ahead of"
+			if off < 0 {
+				way = "behind"
+			}
+			j.add(ClockWrong, AtRisk, c.id, fmt.Sprintf("The clock of %s %s is %s %s the others.", c.kind, c.id, Span(math.Abs(off)), way),
+				fmt.Sprintf("On %s, have the time kept: `timedatectl set-ntp true`.", hostOf(c.id, c.url)))
+		}
+	}
+}
+
+func (j *judge) versions() {
+	versions := make(map[string]bool)
+	level := uint64(math.MaxUint64)
+	for _, n := range j.NameNodes {
+		versions[n.Version], level = true, min(level, n.Level)
+	}
+	for _, n := range j.DataNodes {
+		if n.answers() {
+			versions[n.Version] = true
+		}
+	}
+	delete(versions, "")
+	switch {
+	case len(versions) > 1:
+		j.add(MixedVersions, Healthy, "", fmt.Sprintf("The daemons run the versions %s.", listed(slices.Sorted(maps.Keys(versions)))),
+			"`dfs admin upgrade status` shows which are still to be restarted.")
+	case len(j.NameNodes) > 0 && level > j.Level:
+		j.add(UpgradeOpen, Healthy, "", fmt.Sprintf("The cluster is at level %d, and its NameNodes support level %d.", j.Level, level),
+			"When the new version has proved itself, run `dfs admin upgrade finalize`. There is no way back from then on.")
+	}
+}

@@ -1,0 +1,144 @@
+package health
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// How full a cluster is. The share is that of its own chunks in all that they may take:
+// what others keep on the same disks makes the cluster smaller, not fuller.
+const (
+	Roomy    = "roomy"
+	NearFull = "near_full" // more than NearFullShare is taken
+	Full     = "full"      // not one more chunk of the usual size fits
+
+	NearFullShare = 0.85
+)
+
+const (
+	usualChunk = 4 << 20
+	day        = 24 * time.Hour
+	fillsSoon  = 14 * day
+	farFuture  = 100 * 365 * day // beyond which nobody is told a date
+)
+
+// CapacityOf adds up the room of DataNodes. Replication is the one in use, and usage is
+// earlier samples, the oldest first.
+func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time) Capacity {
+	c := Capacity{Replication: replication, Fullness: Roomy}
+	var free []int64 // of each that could take a chunk if it had room
+	for i := range nodes {
+		n := &nodes[i]
+		if n.State != "down" {
+			c.Raw, c.RawUsed = plus(c.Raw, n.Capacity), plus(c.RawUsed, n.Used)
+		}
+		switch {
+		case n.State != "up":
+		case n.Writable:
+			c.RawFree, free = plus(c.RawFree, n.Free), append(free, n.Free)
+		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
+			free = append(free, 0)
+		}
+	}
+	if len(free) == 0 {
+		return c // other findings say why
+	}
+	copies := min(replication, len(free))
+	c.UsableFree = fitting(free, copies)
+	left := float64(c.UsableFree) * float64(copies)
+	switch {
+	case c.UsableFree < usualChunk:
+		c.Fullness = Full
+	case float64(c.RawUsed) > NearFullShare*(float64(c.RawUsed)+left):
+		c.Fullness = NearFull
+	}
+	c.RawPerDay = pace(usage)
+	if days := left / float64(c.RawPerDay); c.RawPerDay > 0 && days < float64(farFuture/day) {
+		c.FullAt = now.Add(time.Duration(days * float64(day))).Truncate(time.Second)
+	}
+	return c
+}
+
+// plus adds sizes that DataNodes have claimed, without running over.
+func plus(a, b int64) int64 { return a + min(max(b, 0), math.MaxInt64-a) }
+
+// fitting is how many bytes fit with so many copies. A DataNode holds one replica of a
+// chunk at most, so however large the k largest are, the others must hold the other copies.
+func fitting(free []int64, copies int) int64 {
+	slices.Sort(free)
+	usable := int64(math.MaxInt64)
+	for ; copies > 0; copies-- {
+		var rest int64
+		for _, f := range free {
+			rest = plus(rest, f)
+		}
+		usable, free = min(usable, rest/int64(copies)), free[:len(free)-1]
+	}
+	return usable
+}
+
+// pace is the slope of the least-squares line through the samples, in bytes a day. One
+// sample that was taken while a DataNode was down bends it little.
+func pace(usage []Usage) int64 {
+	if len(usage) < 2 {
+		return 0
+	}
+	var meanX, meanY float64
+	x := func(u Usage) float64 { return u.Time.Sub(usage[0].Time).Hours() / 24 }
+	for _, u := range usage {
+		meanX, meanY = meanX+x(u)/float64(len(usage)), meanY+float64(u.RawUsed)/float64(len(usage))
+	}
+	var rise, run float64
+	for _, u := range usage {
+		rise, run = rise+(x(u)-meanX)*(float64(u.RawUsed)-meanY), run+(x(u)-meanX)*(x(u)-meanX)
+	}
+	if slope := rise / run; math.Abs(slope) < math.MaxInt64/2 { // and is a number
+		return int64(math.Round(slope))
+	}
+	return 0
+}
+
+func (j *judge) room() {
+	c := &j.Capacity
+	advice := "Add a DataNode or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty` frees what was deleted."
+	switch {
+	case c.Fullness == Full:
+		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits with %s.", counted(c.Replication, "copy", "copies")), advice)
+	case c.Fullness == NearFull:
+		j.add(ClusterNearFull, AtRisk, "", fmt.Sprintf("The cluster is nearly full: there is %s.", c.Room()), advice)
+	case !c.FullAt.IsZero() && c.FullAt.Sub(j.Time) < fillsSoon:
+		j.add(ClusterFilling, Healthy, "", fmt.Sprintf("At the pace of the last week, the cluster is full in %s.", Span(c.FullAt.Sub(j.Time).Seconds())), advice)
+	}
+}
+
+// Room says how much fits, like "room for 1.2 TiB at 3 copies".
+func (c *Capacity) Room() string {
+	return fmt.Sprintf("room for %s at %s", Size(c.UsableFree), counted(c.Replication, "copy", "copies"))
+}
+
+// Size writes bytes for people, like "4.0 MiB".
+func Size(bytes int64) string {
+	if bytes < 1024 {
+		return fmt.Sprintf("%d B", bytes)
+	}
+	value, unit := float64(bytes)/1024, 0
+	for math.Round(value*10) >= 10240 {
+		value, unit = value/1024, unit+1
+	}
+	return fmt.Sprintf("%.1f %ciB", value, "KMGTPE"[unit])
+}
+
+// Span writes seconds for people, in one unit, like "3 minutes".
+func Span(seconds float64) string {
+	for _, unit := range []struct {
+		name   string
+		length time.Duration
+	}{{"year", 365 * day}, {"day", day}, {"hour", time.Hour}, {"minute", time.Minute}} {
+		if n := seconds / unit.length.Seconds(); n >= 2 {
+			return fmt.Sprintf("%.0f %ss", n, unit.name)
+		}
+	}
+	return counted(int64(math.Round(seconds)), "second", "seconds")
+}

@@ -1,0 +1,272 @@
+package screen
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	barWidth     = 20
+	sparkWidth   = 36 // samples: six minutes
+	recentEvents = 8
+)
+
+// Screen is text that is being written. All that other machines have said is made printable.
+type Screen struct {
+	Colour bool
+	text   strings.Builder
+}
+
+// String returns what has been written.
+func (s *Screen) String() string { return s.text.String() }
+
+func (s *Screen) line(format string, args ...any) {
+	s.text.WriteString(dfs.Printable(fmt.Sprintf(format, args...)) + "\n")
+}
+
+// table writes rows in columns, after an empty line.
+func (s *Screen) table(rows [][]string) {
+	var aligned strings.Builder
+	w := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		for _, cell := range row {
+			fmt.Fprint(w, dfs.Printable(cell), "\t")
+		}
+		fmt.Fprintln(w)
+	}
+	_ = w.Flush() // into memory
+	s.line("")
+	for line := range strings.Lines(aligned.String()) {
+		s.text.WriteString(strings.TrimRight(line, " \n") + "\n")
+	}
+}
+
+// word is a state as people read it.
+func word(state health.State) string {
+	return strings.ToUpper(strings.ReplaceAll(dfs.Printable(string(state)), "_", " "))
+}
+
+func (s *Screen) paint(state health.State, text string) string {
+	colour := map[health.State]string{health.Healthy: "32", health.Repairing: "33", health.AtRisk: "31", health.NoQuorum: "31"}[state]
+	if !s.Colour || colour == "" {
+		return text
+	}
+	return "\x1b[1;" + colour + "m" + text + "\x1b[0m"
+}
+
+// Status writes the verdict, what to do, and the figures behind it.
+func (s *Screen) Status(status *health.Status) {
+	s.headline(status)
+	notices := slices.IndexFunc(status.Findings, func(f health.Finding) bool { return f.State == health.Healthy })
+	if notices < 0 {
+		notices = len(status.Findings)
+	}
+	s.findings(status.Findings[:notices], true)
+	s.summary(status)
+	if notices < len(status.Findings) {
+		s.line("")
+		s.line("Worth knowing:")
+		s.findings(status.Findings[notices:], false)
+	}
+}
+
+func (s *Screen) headline(status *health.Status) {
+	s.text.WriteString(s.paint(status.State, word(status.State)))
+	if status.Open {
+		s.text.WriteString(", " + s.paint(health.AtRisk, "OPEN"))
+	}
+	s.line(": %s", status.Reason)
+}
+
+// findings writes each with its advice. The reason of the first may be the headline already.
+func (s *Screen) findings(findings []health.Finding, headed bool) {
+	for i, f := range findings {
+		if i > 0 || !headed {
+			s.line("- %s", f.Reason)
+		}
+		for _, advice := range f.Advice {
+			s.line("  > %s", advice)
+		}
+	}
+}
+
+func (s *Screen) summary(status *health.Status) {
+	rows := [][]string{
+		{"NameNodes", nameNodes(status)},
+		{"DataNodes", dataNodes(status)},
+		{"Stored", fmt.Sprintf("%s in %d files and directories, %d chunks", health.Size(status.Totals.Bytes), status.Totals.Names, status.Totals.Chunks)},
+		{"Capacity", Capacity(&status.Capacity, status.Time)},
+		{"Backup", backup(status)},
+	}
+	for _, q := range status.Queues {
+		if q.Chunks > 0 {
+			rows = append(rows, []string{"To " + q.Name, queue(q)})
+		}
+	}
+	s.table(rows)
+	if status.Leader == "" {
+		s.line("These figures are those of %s, and may be old.", status.AnsweredBy)
+	}
+}
+
+func nameNodes(status *health.Status) string {
+	answer, leads := 0, "none leads"
+	for _, n := range status.NameNodes {
+		if n.Reachable {
+			answer++
+		}
+		if n.ID == status.Leader {
+			leads = fmt.Sprintf("%s leads in term %d, version %s, level %d", n.ID, n.Term, n.Version, status.Level)
+		}
+	}
+	return fmt.Sprintf("%d of %d answer; %s", answer, len(status.NameNodes), leads)
+}
+
+func dataNodes(status *health.Status) string {
+	counts := make(map[string]int)
+	for _, n := range status.DataNodes {
+		counts[n.State]++
+	}
+	text := fmt.Sprintf("%d of %d up", counts["up"], len(status.DataNodes))
+	for _, state := range []string{"suspect", "down", "draining", "drained"} {
+		if counts[state] > 0 {
+			text += fmt.Sprintf(", %d %s", counts[state], state)
+		}
+	}
+	return text
+}
+
+// Capacity says how much fits, and for how long.
+func Capacity(c *health.Capacity, now time.Time) string {
+	text := fmt.Sprintf("%s; %s of %s raw are used", c.Room(), health.Size(c.RawUsed), health.Size(c.Raw))
+	if c.Fullness != health.Roomy {
+		text = word(health.State(c.Fullness)) + ": " + text
+	}
+	if !c.FullAt.IsZero() {
+		text += fmt.Sprintf("; at %s a day it is full in %s", health.Size(c.RawPerDay), health.Span(c.FullAt.Sub(now).Seconds()))
+	}
+	return text
+}
+
+func backup(status *health.Status) string {
+	var newest *health.NameNode
+	for i := range status.NameNodes {
+		if n := &status.NameNodes[i]; !n.Backup.At.IsZero() && (newest == nil || n.Backup.At.After(newest.Backup.At)) {
+			newest = n
+		}
+	}
+	if newest == nil {
+		return "none is known"
+	}
+	return fmt.Sprintf("the newest is %s old, kept by %s", age(newest.Backup.At, status.Time), newest.ID)
+}
+
+func age(t, now time.Time) string { return health.Span(max(0, now.Sub(t).Seconds())) }
+
+func queue(q health.Queue) string {
+	if q.PerSecond == 0 {
+		return fmt.Sprintf("%d chunks", q.Chunks)
+	}
+	return fmt.Sprintf("%d chunks, at %.1f a second: %s left", q.Chunks, q.PerSecond, health.Span(float64(q.SecondsLeft)))
+}
+
+// Top writes the verdict, the traffic, every daemon, and the latest events.
+func (s *Screen) Top(status *health.Status, history *health.History) {
+	s.headline(status)
+	s.summary(status)
+	s.traffic(history.Traffic[max(0, len(history.Traffic)-sparkWidth):])
+	rows := [][]string{{"NAMENODE", "ROLE", "TERM", "APPLIED", "LAG", "VERSION", "DISK FREE"}}
+	for _, n := range status.NameNodes {
+		if n.Reachable {
+			rows = append(rows, []string{n.ID, n.Role, fmt.Sprint(n.Term), fmt.Sprint(n.AppliedIndex), fmt.Sprint(n.Lag), n.Version, health.Size(n.MetaFree)})
+		} else {
+			rows = append(rows, []string{n.ID, "no answer", "", "", "", "", ""})
+		}
+	}
+	s.table(rows)
+	rows = [][]string{{"DATANODE", "STATE", "RACK", "", "USED", "FREE", "CHUNKS", "HEARTBEAT", "SCRUBBED"}}
+	for _, n := range status.DataNodes {
+		rows = append(rows, []string{
+			n.ID, strings.TrimSuffix(n.State+","+n.Reason, ","), n.Rack, bar(n.Used, n.Free), health.Size(n.Used), health.Size(n.Free), fmt.Sprint(n.Chunks),
+			age(n.LastHeartbeat, status.Time), scrubbed(&n),
+		})
+	}
+	s.table(rows)
+	s.line("")
+	for _, e := range slices.Backward(history.Events[max(0, len(history.Events)-recentEvents):]) {
+		s.line("%s  %s", e.Time.Local().Format(time.DateTime), e.Message)
+	}
+}
+
+func scrubbed(n *health.DataNode) string {
+	switch {
+	case n.Scrub.Done:
+		return "all"
+	case n.Scrub.Started.IsZero() || n.Chunks <= 0:
+		return ""
+	}
+	return fmt.Sprintf("%.0f %%", min(99, 100*float64(n.Scrub.Chunks)/float64(n.Chunks)))
+}
+
+func bar(used, free int64) string {
+	filled := 0
+	if used > 0 && free >= 0 {
+		filled = int(barWidth*float64(used)/(float64(used)+float64(free)) + 0.5)
+	}
+	return "[" + strings.Repeat("#", filled) + strings.Repeat(".", barWidth-filled) + "]"
+}
+
+func (s *Screen) traffic(samples []health.Traffic) {
+	if len(samples) == 0 {
+		return
+	}
+	bytes := func(v float64) string { return health.Size(int64(v)) + "/s" }
+	row := func(name string, of func(health.Traffic) float64, format func(float64) string) []string {
+		values := make([]float64, len(samples))
+		for i, sample := range samples {
+			values[i] = max(0, of(sample))
+		}
+		return []string{name, spark(values), format(values[len(values)-1])}
+	}
+	s.table([][]string{
+		row("Read", func(t health.Traffic) float64 { return t.ReadBytes }, bytes),
+		row("Written", func(t health.Traffic) float64 { return t.WrittenBytes }, bytes),
+		row("Calls", func(t health.Traffic) float64 { return t.Calls }, func(v float64) string { return fmt.Sprintf("%.1f/s", v) }),
+		row("Latency", func(t health.Traffic) float64 { return t.P99 }, func(v float64) string { return fmt.Sprintf("p99 %.1f ms", v*1000) }),
+	})
+}
+
+// spark draws values from 0 to the highest of them.
+func spark(values []float64) string {
+	steps, highest := []rune("▁▂▃▄▅▆▇█"), slices.Max(values)
+	line := make([]rune, len(values))
+	for i, v := range values {
+		line[i] = steps[0]
+		if highest > 0 {
+			line[i] = steps[int(v/highest*float64(len(steps)-1)+0.5)]
+		}
+	}
+	return string(line)
+}
+
+// Frame returns what replaces the content of a terminal with so many rows by the text. The
+// terminal cuts long lines off itself.
+func Frame(text string, rows int) string {
+	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
+	if rows > 0 && len(lines) > rows {
+		lines = append(lines[:rows-1], fmt.Sprintf("... and %d more lines", len(lines)-rows+1))
+	}
+	return "\x1b[H" + strings.Join(lines, "\x1b[K\n") + "\x1b[K\x1b[J"
+}
+
+// What begins and ends the showing of frames: the alternate screen, without cursor and wrapping.
+const (
+	Enter = "\x1b[?1049h\x1b[?25l\x1b[?7l"
+	Leave = "\x1b[?7h\x1b[?25h\x1b[?1049l"
+)

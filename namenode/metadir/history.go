@@ -1,0 +1,41 @@
+package metadir
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/durable"
+	"github.com/dfs-go/dfs-go/internal/owner"
+)
+
+// historyFile holds events and samples. Nothing depends on it: it may be deleted.
+const historyFile = "history.json"
+
+// History returns what SetHistory has kept, at most so many bytes; nil when there is nothing.
+func (d *Dir) History(most int64) ([]byte, error) {
+	content, err := owner.ReadFile(filepath.Join(d.path, historyFile), most)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return content, err
+}
+
+// SetHistory keeps the history of the cluster. In a directory that was made anew it writes nothing.
+func (d *Dir) SetHistory(content []byte) error {
+	if err := d.Check(); err != nil {
+		return err
+	}
+	return durable.Replace(filepath.Join(d.path, historyFile), content)
+}
+
+// SnapshotTime is when this NameNode wrote its newest snapshot; zero when it has written none.
+func (d *Dir) SnapshotTime() time.Time {
+	info, err := os.Stat(filepath.Join(d.path, "nodes.json"))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime().UTC()
+}

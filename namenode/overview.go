@@ -1,0 +1,42 @@
+package namenode
+
+import (
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/overview"
+)
+
+func (n *NameNode) newOverview() *overview.Overview {
+	return overview.New(overview.Config{
+		ID: n.config.ID, State: n.proposals, Group: n.members.List, Self: n.vitals, Ask: n.peers.Ask, Now: n.config.Now, Logger: n.logger,
+		Open:  func() bool { return n.guard.Party().Mode.IsOpen() },
+		Load:  func() ([]byte, error) { return n.meta.History(overview.MaxHistoryBytes) },
+		Store: n.meta.SetHistory,
+		Leading: func() *overview.Leadership {
+			if l := n.lead.Load(); l != nil {
+				return &overview.Leadership{Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term}
+			}
+			return nil
+		},
+	})
+}
+
+// vitals is what this NameNode says of itself.
+func (n *NameNode) vitals() health.NameNode {
+	v := health.NameNode{Reachable: true, Version: dfs.Version, Level: fsm.MaxLevel}
+	if err := n.progress.standstill(); err != nil {
+		v.Problem = dfs.MessageOf(err)
+		return v // what would be asked may be what stands still
+	}
+	leader, _, _ := n.group.Leader()
+	v.Term, v.Follows, v.AppliedIndex = n.group.Term(), string(leader), n.appliedIndex()
+	disk := n.group.Disk()
+	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.log().Room() != nil, disk.Unsaved, disk.SnapshotOverdue
+	v.SnapshotAt = n.meta.SnapshotTime()
+	if n.keeper != nil {
+		v.Backup.Interval, v.Backup.Failure = n.config.BackupInterval.Seconds(), n.keeper.Failure()
+		v.Backup.At, _ = n.keeper.Newest()
+	}
+	return v
+}

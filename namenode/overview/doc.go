@@ -1,0 +1,12 @@
+// Package overview gathers what package health judges, and keeps the history of the
+// cluster: its events, its traffic, and how full it was.
+//
+// None of this is in the Raft log, because what is most worth telling happens when nothing
+// can be committed. Each NameNode keeps a history, asks the others for what is new in
+// theirs, and merges that in (docs/decisions/0033-status.md).
+//
+//   - overview.go: the handlers, and the round that each NameNode makes
+//   - gather.go: from the state, the duties and the other NameNodes to a health.Status
+//   - history.go: events and samples, merged and bounded, and their file
+//   - meters.go: rates of queues and of traffic
+package overview

@@ -1,0 +1,176 @@
+package overview
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/peer"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/namenode/duties"
+)
+
+// overlap is how much of another NameNode's history is fetched twice: an event gets its time
+// a moment before it can be seen.
+const overlap = 5 * time.Second
+
+// status returns what this NameNode knows. Its Leader is "" unless this one leads. One
+// gathering runs at a time, and answers all who came before it began or soon after.
+func (o *Overview) status(ctx context.Context) (*health.Status, error) {
+	came := time.Now()
+	select {
+	case o.gathering <- struct{}{}:
+		defer func() { <-o.gathering }()
+	case <-ctx.Done():
+		return nil, dfs.Errorf(dfs.Timeout, "the status is being gathered, and takes long; try again: %w", ctx.Err())
+	}
+	if came.Sub(o.gathered) < sharedFor {
+		return o.latest.Load(), nil
+	}
+	began := time.Now()
+	status, err := o.gather(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil { // the others were not waited for, which says nothing of them
+		return nil, dfs.Errorf(dfs.Timeout, "the status was not gathered in time; try again: %w", ctx.Err())
+	}
+	o.gathered = began
+	o.latest.Store(status)
+	return status, nil
+}
+
+func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
+	members, err := o.Group()
+	if err != nil {
+		return nil, err
+	}
+	s := &health.Status{AnsweredBy: string(o.ID), Open: o.Open(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
+	s.Time = o.Now().UTC()
+	replication := o.readState(s)
+	l := o.Leading()
+	s.DataNodes = o.dataNodes(l)
+	if l != nil {
+		s.Leader = string(o.ID)
+		o.readRepair(s, l.Duties)
+	}
+	var usage []health.Usage
+	usage, s.Elections = o.history.trends(s.Time)
+	s.Capacity = health.CapacityOf(s.DataNodes, replication, usage, s.Time)
+	s.Judge()
+	return s, nil
+}
+
+// readState fills in the totals, and returns the replication in use.
+func (o *Overview) readState(s *health.Status) (replication int) {
+	var held dfs.Usage
+	o.State.Read(func(state *fsm.State) {
+		names, chunks, uploads := state.Counts()
+		held = state.Held()
+		s.ClusterID, s.Level = string(state.ClusterID()), state.Level()
+		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
+		s.Chunks.KeptAside, _ = state.KeptAside()
+	})
+	if held.Bytes <= 0 {
+		return dfs.DefaultReplication
+	}
+	return max(1, int(math.Round(float64(held.Raw)/float64(held.Bytes))))
+}
+
+func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
+	outlook := d.Repair.Outlook()
+	r := outlook.Report
+	if r == nil {
+		return
+	}
+	s.Chunks = health.Chunks{
+		Surveyed: true, UnderReplicated: r.Under, Missing: r.Missing, Corrupt: r.Corrupt, Misplaced: r.Misplaced, OverReplicated: r.Over,
+		Draining: r.Draining, KeptAside: s.Chunks.KeptAside, Stuck: outlook.Stuck, Partition: r.MassLoss(),
+	}
+	var toBalance int64
+	if outlook.Excess > 0 && s.Totals.Chunks > 0 {
+		toBalance = max(1, outlook.Excess/max(1, s.Totals.Bytes/s.Totals.Chunks))
+	}
+	s.Queues = o.queues.measure(time.Now(), []health.Queue{
+		{Name: health.RepairQueue, Chunks: r.Under - r.Missing + r.Misplaced},
+		{Name: health.DrainQueue, Chunks: r.Draining},
+		{Name: health.BalanceQueue, Chunks: toBalance},
+	})
+}
+
+func (o *Overview) dataNodes(l *Leadership) []health.DataNode {
+	var leading *duties.Duties
+	if l != nil {
+		leading = l.Duties
+	}
+	nodes := []health.DataNode{}
+	for _, n := range duties.KnownNodes(o.State, leading) {
+		node := health.DataNode{
+			ID: string(n.ID), URL: n.URL, Rack: n.Rack, State: duties.StateOf(&n), Service: duties.ServiceOf(n.Service), Healed: n.Healed, Writable: n.Writable,
+			Capacity: n.Capacity, Used: n.Used, Free: n.Free, Chunks: n.Chunks, Incarnation: n.Incarnation, LastHeartbeat: n.LastHeartbeat.UTC(),
+			Vitals: health.Vitals{Disks: []health.Disk{}},
+		}
+		if l != nil {
+			l.DataNodes.Describe(&node)
+		}
+		nodes = append(nodes, node)
+	}
+	slices.SortFunc(nodes, func(a, b health.DataNode) int { return strings.Compare(a.ID, b.ID) })
+	return nodes
+}
+
+// nameNodes asks all members at once, and takes in what is new in their histories.
+func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []health.NameNode {
+	own := o.Self() // first, so that nobody seems to lag by what is applied while it is asked
+	nodes := make([]health.NameNode, len(members))
+	cursors := make([]time.Time, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		if m.ID == o.ID {
+			nodes[i] = own
+		} else {
+			asking.Go(func() { nodes[i], cursors[i] = o.askMember(ctx, m, o.cursors[m.ID]) })
+		}
+	}
+	asking.Wait()
+	clear(o.cursors)
+	for i, m := range members {
+		n := &nodes[i]
+		n.ID, n.URL, n.RaftAddr, n.Role = string(m.ID), m.URL, m.RaftAddr, m.Role
+		if n.Term > 0 && own.Follows == string(o.ID) && own.AppliedIndex > n.AppliedIndex {
+			n.Lag = own.AppliedIndex - n.AppliedIndex
+		}
+		o.cursors[m.ID] = cursors[i]
+	}
+	return nodes
+}
+
+// askMember returns how a member is, and up to when its history is known now. All of the
+// history is fetched again from one that did not answer: it may have learnt of older events.
+func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.Time) (health.NameNode, time.Time) {
+	if m.URL == "" {
+		return health.NameNode{Problem: "it has not said its URL yet"}, time.Time{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var reply protocol.MemberStatusReply
+	asked := o.Now()
+	err := o.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
+	answered := o.Now()
+	switch {
+	case dfs.CodeOf(err) == dfs.NotFound: // an earlier version
+		return health.NameNode{Reachable: true, Version: m.Version}, time.Time{}
+	case err != nil:
+		return health.NameNode{Problem: dfs.MessageOf(err)}, time.Time{}
+	}
+	o.history.merge(reply.History, answered)
+	reply.NameNode.Reachable, reply.NameNode.ClockOffset = true, reach.Skew(reply.Time, asked, answered).Seconds()
+	return reply.NameNode, reply.Time.Add(-overlap)
+}

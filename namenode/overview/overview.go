@@ -1,0 +1,281 @@
+package overview
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/peer"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/contacts"
+	"github.com/dfs-go/dfs-go/namenode/duties"
+)
+
+const (
+	roundInterval = 2 * time.Second
+	// followerRounds is how many rounds pass between two of a follower that has a leader.
+	followerRounds = 5
+	// sharedFor is how long one gathering answers all who ask, however many pages are open.
+	sharedFor    = 250 * time.Millisecond
+	askTimeout   = 2 * time.Second // for another NameNode to say how it is
+	relayTimeout = 2 * askTimeout  // for the leader, which asks the others first
+)
+
+// Config is a NameNode, as far as its overview needs it.
+type Config struct {
+	ID      dfs.NodeID
+	State   duties.Reader
+	Leading func() *Leadership // nil while another NameNode leads
+	// Group is the members with their roles; Self is what this one says of itself.
+	Group func() ([]protocol.Member, error)
+	Self  func() health.NameNode
+	Open  func() bool // everybody on the network may do everything
+	Ask   func(ctx context.Context, call peer.Call, question, answer any) error
+	// Load and Store keep the history over a restart. Load returns nil when there is none.
+	Load   func() ([]byte, error)
+	Store  func([]byte) error
+	Now    func() time.Time
+	Logger hclog.Logger
+}
+
+// Leadership is what only a leader knows.
+type Leadership struct {
+	Duties    *duties.Duties
+	DataNodes *contacts.DataNodes
+	Term      uint64
+}
+
+// Overview answers how the cluster is. It is safe for concurrent use.
+type Overview struct {
+	Config
+	history *history
+	traffic traffic
+	latest  atomic.Pointer[health.Status]
+
+	gathering chan struct{}            // held while a status is gathered; guards what follows
+	gathered  time.Time                // when that of latest began
+	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
+	queues    queues
+
+	// Of Run alone.
+	term     uint64 // in which this NameNode has noted its election
+	previous *health.Status
+}
+
+// New returns an Overview; Run makes it keep a history.
+func New(config Config) *Overview {
+	return &Overview{Config: config, history: new(history), gathering: make(chan struct{}, 1), cursors: make(map[dfs.NodeID]time.Time)}
+}
+
+// Endpoints says which calls are answered here.
+func (o *Overview) Endpoints() []calls.Endpoint {
+	return []calls.Endpoint{
+		{Route: protocol.GetStatus, Serve: o.getStatus},
+		{Route: protocol.GetHistory, Serve: o.getHistory},
+		{Route: protocol.MemberStatus, Serve: o.memberStatus},
+	}
+}
+
+// Latest is the status that this NameNode gathered last, nil before the first. It waits for
+// nothing. The caller must not change it.
+func (o *Overview) Latest() *health.Status { return o.latest.Load() }
+
+// Called takes note of how long a call of a client took.
+func (o *Overview) Called(took time.Duration) { o.traffic.calls.add(took) }
+
+func (o *Overview) getStatus(c *calls.Call) (calls.Reply, error) {
+	own, err := c.Flag(protocol.QueryOwn)
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	status, err := o.status(c.Context())
+	if err != nil || own || status.Leader != "" {
+		return calls.OK(status), err
+	}
+	// Whoever says that it leads is asked, also if this NameNode does not hear it over Raft.
+	for _, n := range status.NameNodes {
+		if n.Follows == n.ID && n.ID != string(o.ID) {
+			if leaders := o.relay(c.Context(), &n); leaders != nil {
+				return calls.OK(leaders), nil
+			}
+		}
+	}
+	return calls.OK(status), nil
+}
+
+// relay returns the status of a leader, nil when it does not answer as one.
+func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.Status {
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	defer cancel()
+	var status health.Status
+	call := peer.Call{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
+	if err := o.Ask(ctx, call, nil, &status); err != nil || status.Leader == "" {
+		o.Logger.Debug("the leader gave no status", "leader", leader.ID, "error", err)
+		return nil
+	}
+	status.AnsweredBy = string(o.ID)
+	return &status
+}
+
+func (o *Overview) getHistory(c *calls.Call) (calls.Reply, error) {
+	since, err := sinceOf(c)
+	if err == nil {
+		_, err = o.status(c.Context()) // which fetches the news of the others
+	}
+	return calls.OK(o.history.after(since)), err
+}
+
+func (o *Overview) memberStatus(c *calls.Call) (calls.Reply, error) {
+	since, err := sinceOf(c)
+	history := o.history.after(since)
+	return calls.OK(protocol.MemberStatusReply{NameNode: o.Self(), History: history, Time: o.Now().UTC()}), err
+}
+
+func sinceOf(c *calls.Call) (since time.Time, err error) {
+	if text := c.Query.Get(protocol.QuerySince); text != "" {
+		if since, err = time.Parse(time.RFC3339, text); err != nil {
+			return since, dfs.Errorf(dfs.Invalid, "since is a time like 2026-01-31T12:00:00Z, not %.40q", text)
+		}
+	}
+	return since, nil
+}
+
+func sinceTarget(since time.Time) string {
+	return protocol.MemberStatus.Pattern + "?" + url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}.Encode()
+}
+
+// Noting has an endpoint leave an event when an operator has changed something through it.
+func (o *Overview) Noting(e calls.Endpoint) calls.Endpoint {
+	if !e.Mutates() || e.Permission != protocol.Admin && e.Permission != protocol.Own {
+		return e
+	}
+	serve := e.Serve
+	e.Serve = func(c *calls.Call) (calls.Reply, error) {
+		reply, err := serve(c)
+		if err == nil {
+			who := "The operator"
+			if c.By.Key != "" {
+				who = "Key " + string(c.By.Key)
+			}
+			what := strings.TrimSpace(e.Pattern + " " + c.Subject)
+			o.note(health.Event{Kind: health.Ordered, Subject: c.Subject, Message: fmt.Sprintf("%s called %s from %s.", who, what, dfs.HostOf(c.RemoteAddr))})
+		}
+		return reply, err
+	}
+	return e
+}
+
+func (o *Overview) note(e health.Event) {
+	e.Time, e.Observer = o.Now().UTC(), string(o.ID)
+	o.history.note(e)
+}
+
+// Run watches the cluster and keeps its history until ctx ends.
+func (o *Overview) Run(ctx context.Context) {
+	if err := o.history.load(o.Load, o.Now()); err != nil {
+		o.Logger.Warn("the history of the cluster cannot be read; it is fetched from the other NameNodes", "error", err)
+	}
+	var saving sync.WaitGroup
+	defer saving.Wait()
+	saving.Go(func() { o.history.keep(ctx, o.Store, o.Logger) })
+	rounds := 0
+	_ = duties.Every(ctx, roundInterval, func() { // ends with ctx alone
+		if rounds++; o.Leading() != nil || o.Self().Follows == "" || rounds%followerRounds == 1 {
+			o.round(ctx)
+		}
+	})
+}
+
+// round turns what has changed into events, and takes samples.
+func (o *Overview) round(ctx context.Context) {
+	l := o.Leading()
+	status, err := o.status(ctx)
+	if err != nil || ctx.Err() != nil {
+		return
+	}
+	previous := o.previous
+	o.previous = status
+	if l == nil || status.Leader == "" {
+		o.traffic.reset()
+		o.noteLeaderless(previous, status)
+		return
+	}
+	if o.term != l.Term {
+		o.term, previous = l.Term, nil
+		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: fmt.Sprintf("NameNode %s leads in term %d.", o.ID, l.Term)})
+	}
+	if sample, ok := o.traffic.sample(status); ok {
+		o.history.sample(sample, status.Capacity.RawUsed)
+	}
+	if previous != nil && previous.Chunks.Surveyed {
+		o.noteFindings(previous, status)
+		o.noteStarts(previous, status)
+	}
+}
+
+// noteLeaderless tells of a time without a leader, which no leader can. The next leader
+// tells of its end.
+func (o *Overview) noteLeaderless(previous, status *health.Status) {
+	leaderless := func(s *health.Status) bool {
+		for _, n := range s.NameNodes {
+			if n.Reachable && n.Follows != "" {
+				return false
+			}
+		}
+		return s.ClusterID != ""
+	}
+	if previous != nil && leaderless(previous) && leaderless(status) {
+		o.begin(&status.Findings[0], o.history.open())
+	}
+}
+
+// noteFindings tells of what has begun and ended. What is open follows from the history, so a
+// new leader goes on where the last one stopped. A finding begins when two rounds have seen it.
+func (o *Overview) noteFindings(previous, status *health.Status) {
+	open := o.history.open()
+	before := make(map[topic]bool)
+	for _, f := range previous.Findings {
+		before[topic{f.Cause, f.Subject}] = true
+	}
+	for i := range status.Findings {
+		f := &status.Findings[i]
+		if before[topic{f.Cause, f.Subject}] {
+			o.begin(f, open)
+		}
+		delete(open, topic{f.Cause, f.Subject})
+	}
+	for _, began := range open {
+		o.note(health.Event{Kind: health.Ended, Cause: began.Cause, Subject: began.Subject, Message: "No longer so: " + began.Message})
+	}
+}
+
+func (o *Overview) begin(f *health.Finding, open map[topic]health.Event) {
+	if _, told := open[topic{f.Cause, f.Subject}]; !told {
+		o.note(health.Event{Kind: health.Began, Cause: f.Cause, State: f.State, Subject: f.Subject, Message: f.Reason})
+	}
+}
+
+// noteStarts tells of DataNodes that are new or were started again.
+func (o *Overview) noteStarts(previous, status *health.Status) {
+	starts := make(map[string]uint64)
+	for _, n := range previous.DataNodes {
+		starts[n.ID] = n.Incarnation
+	}
+	for _, n := range status.DataNodes {
+		switch before, known := starts[n.ID]; {
+		case !known:
+			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s has joined, at %s.", n.ID, n.URL)})
+		case before != n.Incarnation:
+			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s was started again.", n.ID)})
+		}
+	}
+}
