@@ -92,9 +92,10 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 	if d.self == "" {
 		d.self = selfURL(d.config.Addr, listener.Addr())
 	}
+	syncs := newSyncTimes()
 	d.store, err = chunkstore.Open(chunkstore.Config{
 		Dirs: d.config.DataDirs, NodeID: d.config.ID, Reserve: d.config.Reserve,
-		TrashKeep: d.config.TrashKeep, Unpacked: d.config.Unpacked, Hook: d.config.DiskHook, Logger: d.log,
+		TrashKeep: d.config.TrashKeep, Unpacked: d.config.Unpacked, Hook: d.config.DiskHook, Synced: syncs.of, Logger: d.log,
 	})
 	if err != nil {
 		return err
@@ -112,7 +113,7 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, d.store.Close())
 	}
-	d.start(listener)
+	d.start(listener, syncs)
 	return nil
 }
 
@@ -127,14 +128,14 @@ type node struct {
 }
 
 // start sets the parts to work. From here on only Close ends them.
-func (d *DataNode) start(listener net.Listener) {
+func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	progress := newProgress()
 	n := node{config: d.config, store: d.store, enrolment: d.enrolment, standing: &standing{progress: progress}, metrics: newMetrics(d.store), log: d.log}
 	n.metrics.registerProgress(progress, d.config.DroppedLogLines)
 	nodes := newDirectory(d.caller)
 	d.forward = newForwarder(n, nodes)
 	work := d.newUpkeep()
-	n.metrics.registry.MustRegister(append(work.Collectors(), d.enrolment.Collector())...)
+	n.metrics.registry.MustRegister(append(work.Collectors(), d.enrolment.Collector(), syncs)...)
 	server := newServer(n, d.gate, d.forward, work)
 	connections := admission.NewConnections(d.config.Memory.Connections())
 	d.http = &http.Server{

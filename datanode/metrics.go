@@ -3,6 +3,7 @@ package datanode
 import (
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/buildinfo"
 )
 
 // metrics has a registry of its own, so that several nodes live in one process.
@@ -37,7 +39,7 @@ func newMetrics(store *chunkstore.Store) *metrics {
 		confirmations:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_confirmations_total", Help: "Replicas that other nodes asked about before they gave up theirs, by result: confirmed or refused."}, []string{"result"}),
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	registry.MustRegister(buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		m.requests, m.seconds, m.received, m.sent, m.forwardFailures, m.heartbeats, m.confirmations)
 	gauge := func(name, help string, value func() float64) {
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
@@ -63,7 +65,9 @@ func newMetrics(store *chunkstore.Store) *metrics {
 		}
 		return float64(silent)
 	})
-	registry.MustRegister(newVolumeCollector(store))
+	registry.MustRegister(newVolumeCollector(store), prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "dfs_datanode_quarantined_total", Help: "Replicas that were found damaged, by whomever, and put into quarantine.",
+	}, func() float64 { return float64(store.Quarantined()) }))
 	m.registry = registry
 	m.handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 	return m
@@ -79,6 +83,20 @@ func (m *metrics) serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// syncTimes measures the fsyncs of each data directory.
+type syncTimes struct{ *prometheus.HistogramVec }
+
+func newSyncTimes() syncTimes {
+	return syncTimes{prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "dfs_datanode_fsync_seconds", Help: "Time of an fsync in a data directory.", Buckets: prometheus.ExponentialBuckets(0.00025, 4, 9),
+	}, []string{"dir"})}
+}
+
+func (s syncTimes) of(dir string) func(time.Duration) {
+	seconds := s.WithLabelValues(strings.ToValidUTF8(dir, "?"))
+	return func(took time.Duration) { seconds.Observe(took.Seconds()) }
+}
+
 // volumeCollector tells of each data directory.
 type volumeCollector struct {
 	store                                                                *chunkstore.Store
@@ -89,22 +107,22 @@ type volumeCollector struct {
 
 func newVolumeCollector(store *chunkstore.Store) *volumeCollector {
 	desc := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc("dfs_datanode_"+name, help, []string{"dir"}, nil)
+		return prometheus.NewDesc(name, help, []string{"dir"}, nil)
 	}
 	return &volumeCollector{
 		store:      store,
-		capacity:   desc("volume_capacity_bytes", "Size of the file system of a data directory."),
-		free:       desc("volume_free_bytes", "Bytes that chunks may still take in a data directory; what is in its trash counts as free."),
-		freeFiles:  desc("volume_free_inodes", "Files that can still be made in a data directory beyond the reserve, those in its trash included; missing where their number is not limited."),
-		used:       desc("volume_chunk_bytes", "Bytes of chunks held in a data directory."),
-		chunks:     desc("volume_chunks", "Chunks held in a data directory."),
-		writable:   desc("volume_writable", "0 when the disk of a data directory has failed or does not answer."),
-		gone:       desc("volume_gone", "1 when a data directory is out of service: its chunks do not count."),
-		trashBytes: desc("trash_bytes", "Bytes of chunks in the trash of a data directory."),
-		trashFiles: desc("trash_files", "Chunks in the trash of a data directory."),
+		capacity:   desc("dfs_datanode_volume_capacity_bytes", "Size of the file system of a data directory."),
+		free:       desc("dfs_datanode_volume_free_bytes", "Bytes that chunks may still take in a data directory; what is in its trash counts as free."),
+		freeFiles:  desc("dfs_datanode_volume_free_inodes", "Files that can still be made in a data directory beyond the reserve, those in its trash included; missing where their number is not limited."),
+		used:       desc("dfs_datanode_volume_chunk_bytes", "Bytes of chunks held in a data directory."),
+		chunks:     desc("dfs_datanode_volume_chunks", "Chunks held in a data directory."),
+		writable:   desc("dfs_datanode_volume_writable", "0 when the disk of a data directory has failed or does not answer."),
+		gone:       desc("dfs_datanode_volume_gone", "1 when a data directory is out of service: its chunks do not count."),
+		trashBytes: desc("dfs_datanode_trash_bytes", "Bytes of chunks in the trash of a data directory."),
+		trashFiles: desc("dfs_datanode_trash_files", "Chunks in the trash of a data directory."),
 
-		segmentBytes: desc("segment_bytes", "Bytes of small chunks in the segments of a data directory, removed ones too."),
-		deadBytes:    desc("segment_dead_bytes", "Bytes of them that are given back when their segment is compacted."),
+		segmentBytes: desc("dfs_datanode_segment_bytes", "Bytes of small chunks in the segments of a data directory, removed ones too."),
+		deadBytes:    desc("dfs_datanode_segment_dead_bytes", "Bytes of them that are given back when their segment is compacted."),
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/audit"
+	"github.com/dfs-go/dfs-go/internal/buildinfo"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/edge"
@@ -191,7 +192,7 @@ func (g *Gate) register() {
 		Name: "dfs_gateway_request_duration_seconds", Help: "From a request to the end of its answer.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 	}, []string{"face", "operation"})
 	g.registry = prometheus.NewRegistry()
-	g.registry.MustRegister(g.requests, g.bytes, g.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	g.registry.MustRegister(g.requests, g.bytes, g.seconds, buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "dfs_gateway_transfers", Help: "Large transfers under way."}, func() float64 { return float64(g.transfers.Taken()) }))
 }
 

@@ -1,6 +1,7 @@
 package namenode
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 	"time"
@@ -10,14 +11,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/buildinfo"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 
 // metrics is what GET /metrics shows.
 type metrics struct {
 	registry       *prometheus.Registry
 	calls          *prometheus.HistogramVec
+	commits        prometheus.Histogram
 	deletes        prometheus.Counter
 	backupFailures prometheus.Counter
 }
@@ -30,6 +34,11 @@ func newMetrics(n *NameNode) *metrics {
 			Help:    "Calls by route and HTTP status.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16),
 		}, []string{"method", "route", "status"}),
+		commits: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    "dfs_namenode_raft_commit_seconds",
+			Help:    "From proposing a log entry until a majority has it and this NameNode has applied it.",
+			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16),
+		}),
 		deletes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "dfs_namenode_deletes_ordered_total",
 			Help: "Replicas of garbage, and orphans, that this NameNode has ordered DataNodes to delete.",
@@ -39,7 +48,7 @@ func newMetrics(n *NameNode) *metrics {
 		Name: "dfs_namenode_backup_failures_total",
 		Help: "Backups to the directory of backups that failed.",
 	})
-	m.registry.MustRegister(m.calls, m.deletes, m.backupFailures, collectors.NewGoCollector(),
+	m.registry.MustRegister(m.calls, m.commits, buildinfo.Collector(), m.deletes, m.backupFailures, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n), n.calls.Collector())
 	m.registry.MustRegister(n.guard.Collectors()...)
 	n.progress.register(m.registry)
@@ -54,11 +63,28 @@ func (m *metrics) observe(route *protocol.Route, status int, took time.Duration)
 	m.calls.WithLabelValues(route.Method, route.Pattern, strconv.Itoa(status)).Observe(took.Seconds())
 }
 
+// timedLog measures how long entries take.
+type timedLog struct {
+	proposals.Group
+	seconds prometheus.Histogram
+}
+
+// Apply is part of proposals.Group.
+func (l timedLog) Apply(ctx context.Context, entry []byte) (any, error) {
+	began := time.Now()
+	response, err := l.Group.Apply(ctx, entry)
+	if err == nil {
+		l.seconds.Observe(time.Since(began).Seconds())
+	}
+	return response, err
+}
+
 // stateCollector reads the state when it is asked, so that nothing has to be
 // kept up to date.
 type stateCollector struct {
 	n                                                  *NameNode
 	leads, term, applied, inodes, chunks, uploads, dns *prometheus.Desc
+	weight, mostWeight                                 *prometheus.Desc
 	garbage, orphans, kept, backupAge                  *prometheus.Desc
 	under, missing, draining, over, copies, trims      *prometheus.Desc // of the leader only
 	unreachable, skew                                  *prometheus.Desc // likewise
@@ -66,35 +92,37 @@ type stateCollector struct {
 
 func newStateCollector(n *NameNode) *stateCollector {
 	describe := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("dfs_namenode_"+name, help, labels, nil)
+		return prometheus.NewDesc(name, help, labels, nil)
 	}
 	return &stateCollector{
 		n:           n,
-		leads:       describe("leads", "1 while this NameNode is the leader."),
-		term:        describe("raft_term", "Raft term."),
-		applied:     describe("applied_index", "Index of the last log entry applied."),
-		inodes:      describe("inodes", "Files and directories."),
-		chunks:      describe("chunks", "Chunks that the namespace knows."),
-		uploads:     describe("uploads", "Uploads that are open."),
-		dns:         describe("datanodes", "DataNodes by state; those that are down and were drained, or are healed, count as that.", "state"),
-		under:       describe("chunks_under_replicated", "Chunks with too few live replicas when the leader last looked."),
-		missing:     describe("chunks_missing", "Chunks without a live replica when the leader last looked."),
-		draining:    describe("chunks_draining", "Chunks with too few replicas on DataNodes in service, but enough in all, when the leader last looked."),
-		over:        describe("chunks_over_replicated", "Chunks with more live replicas than wanted when the leader last looked."),
-		trims:       describe("trims_under_way", "Replicas too many that the leader has ordered to be removed and that are not reported as gone yet."),
-		copies:      describe("copies_under_way", "Copies that the leader has ordered and that are not reported yet."),
-		unreachable: describe("datanodes_unreachable", "DataNodes that report and do not count, because nobody reaches them at their URL."),
-		skew:        describe("clock_skew_seconds", "How far the clock of another daemon is ahead of that of the leader, beyond doubt.", "id"),
-		garbage:     describe("chunks_garbage", "Chunks that no file and no upload uses and that DataNodes still hold."),
-		orphans:     describe("replicas_orphaned", "Replicas on DataNodes of chunks that the namespace does not know."),
-		kept:        describe("chunks_kept_aside", "Chunks of lost histories that DataNodes hold and nobody deletes."),
-		backupAge:   describe("backup_age_seconds", "Since the state of the newest good backup of this NameNode in its directory of backups."),
+		leads:       describe("dfs_namenode_leads", "1 while this NameNode is the leader."),
+		term:        describe("dfs_namenode_raft_term", "Raft term."),
+		applied:     describe("dfs_namenode_applied_index", "Index of the last log entry applied."),
+		inodes:      describe("dfs_namenode_inodes", "Files and directories."),
+		chunks:      describe("dfs_namenode_chunks", "Chunks that the namespace knows."),
+		uploads:     describe("dfs_namenode_uploads", "Uploads that are open."),
+		weight:      describe("dfs_namenode_state_bytes", "Memory that the namespace takes, as it is estimated."),
+		mostWeight:  describe("dfs_namenode_state_limit_bytes", "Memory that it may take before changes that make it grow are refused."),
+		dns:         describe("dfs_namenode_datanodes", "DataNodes by state; those that are down and were drained, or are healed, count as that.", "state"),
+		under:       describe("dfs_namenode_chunks_under_replicated", "Chunks with too few live replicas when the leader last looked."),
+		missing:     describe("dfs_namenode_chunks_missing", "Chunks without a live replica when the leader last looked."),
+		draining:    describe("dfs_namenode_chunks_draining", "Chunks with too few replicas on DataNodes in service, but enough in all, when the leader last looked."),
+		over:        describe("dfs_namenode_chunks_over_replicated", "Chunks with more live replicas than wanted when the leader last looked."),
+		trims:       describe("dfs_namenode_trims_under_way", "Replicas too many that the leader has ordered to be removed and that are not reported as gone yet."),
+		copies:      describe("dfs_namenode_copies_under_way", "Copies that the leader has ordered and that are not reported yet."),
+		unreachable: describe("dfs_namenode_datanodes_unreachable", "DataNodes that report and do not count, because nobody reaches them at their URL."),
+		skew:        describe("dfs_namenode_clock_skew_seconds", "How far the clock of another daemon is ahead of that of the leader, beyond doubt.", "id"),
+		garbage:     describe("dfs_namenode_chunks_garbage", "Chunks that no file and no upload uses and that DataNodes still hold."),
+		orphans:     describe("dfs_namenode_replicas_orphaned", "Replicas on DataNodes of chunks that the namespace does not know."),
+		kept:        describe("dfs_namenode_chunks_kept_aside", "Chunks of lost histories that DataNodes hold and nobody deletes."),
+		backupAge:   describe("dfs_namenode_backup_age_seconds", "Since the state of the newest good backup of this NameNode in its directory of backups."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (s *stateCollector) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.leads, s.term, s.applied, s.inodes, s.chunks, s.uploads, s.dns, s.garbage, s.orphans, s.kept, s.backupAge, s.under, s.missing, s.draining, s.over, s.copies, s.trims, s.unreachable, s.skew} {
+	for _, d := range []*prometheus.Desc{s.leads, s.term, s.applied, s.inodes, s.chunks, s.uploads, s.weight, s.mostWeight, s.dns, s.garbage, s.orphans, s.kept, s.backupAge, s.under, s.missing, s.draining, s.over, s.copies, s.trims, s.unreachable, s.skew} {
 		descriptions <- d
 	}
 }
@@ -136,12 +164,13 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 		}
 	}
 	var inodes, chunks, uploads, garbage, orphans int
-	var kept int64
+	var kept, weight int64
 	nodes := duties.KnownNodes(s.n.proposals, s.n.leading())
 	s.n.machine.Read(func(state *fsm.State) {
 		inodes, chunks, uploads = state.Counts()
 		garbage, orphans = state.Reclaimable()
 		kept, _ = state.KeptAside()
+		weight = state.Weight()
 	})
 	states := map[string]int{
 		protocol.StateUp: 0, protocol.StateSuspect: 0, protocol.StateDown: 0,
@@ -156,6 +185,8 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 	gauge(s.inodes, float64(inodes))
 	gauge(s.chunks, float64(chunks))
 	gauge(s.uploads, float64(uploads))
+	gauge(s.weight, float64(weight))
+	gauge(s.mostWeight, float64(s.n.config.StateBytes))
 	gauge(s.garbage, float64(garbage))
 	gauge(s.orphans, float64(orphans))
 	gauge(s.kept, float64(kept))

@@ -140,7 +140,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if n.group, err = n.openGroup(ctx); err != nil {
 		return err
 	}
-	n.proposals = proposals.New(n.ctx, proposals.Config{Group: n.log(), Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.config.Now})
+	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.config.Now})
 	n.openHandlers()
 	close(n.opened)
 	n.serveHTTP(listener)
@@ -178,6 +178,7 @@ func (n *NameNode) openHandlers() {
 		Leader: n.leader, URLOf: n.urlOf, Dialer: n.dialer(), MoveDataNode: n.nodes.Readdress, FinalizeAfter: n.config.FinalizeAfter, Logger: n.logger,
 	})
 	n.overview = n.newOverview()
+	n.metrics.registry.MustRegister(n.overview.Collector())
 }
 
 func (n *NameNode) listen() (net.Listener, error) {

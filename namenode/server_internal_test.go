@@ -22,8 +22,10 @@ func TestClasses(t *testing.T) {
 		"POST /cluster/readdress": protocol.WaitingClass, "GET /cluster/upgrade": protocol.WaitingClass, "POST /cluster/upgrade": protocol.WaitingClass,
 		"GET /cluster/kept": protocol.ClientClass, "GET /nodes": protocol.ClientClass, "GET /whoami": protocol.ClientClass, "GET /keys": protocol.ClientClass,
 		"POST /cluster/enroll": protocol.ProbeClass, "GET /cluster/security/member": protocol.NodeClass, "GET /keys/{id}/secret": protocol.ClientClass,
+		"GET /status/member": protocol.NodeClass,
 	}
 	for _, name := range []string{
+		"GET /status", "GET /events/cluster",
 		"POST /keys", "POST /keys/renew", "POST /keys/remove", "POST /keys/grants", "POST /nodes/allow", "POST /nodes/revoke", "GET /cluster/security",
 		"POST /cluster/security", "POST /cluster/secret/use", "POST /cluster/secret/drop", "GET /nodes/{id}/metrics", "GET /nodes/{id}/health",
 	} {

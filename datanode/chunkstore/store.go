@@ -38,6 +38,8 @@ type Config struct {
 	Unpacked  bool          // new small chunks get files of their own, like large ones
 	Hook      disk.Hook     // nil outside tests
 	Logger    hclog.Logger
+	// Synced returns who is told of each fsync in a directory; it may be nil.
+	Synced func(dir string) func(took time.Duration)
 }
 
 // Store keeps chunks in some data directories, its volumes. Its methods may be

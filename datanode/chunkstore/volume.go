@@ -3,6 +3,7 @@ package chunkstore
 import (
 	"path/filepath"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -29,8 +30,12 @@ type volume struct {
 }
 
 func (s *Store) newVolume(dir string, config Config) *volume {
+	var synced func(time.Duration)
+	if config.Synced != nil {
+		synced = config.Synced(dir)
+	}
 	v := &volume{Disk: disk.New(disk.Config{
-		Dir: dir, Reserve: config.Reserve, Hook: config.Hook, Alarm: s.Hurry, Logger: config.Logger,
+		Dir: dir, Reserve: config.Reserve, Hook: config.Hook, Alarm: s.Hurry, Synced: synced, Logger: config.Logger,
 		Smallest: chunkfile.SizeOf(PackLimit), Usual: chunkfile.SizeOf(dfs.DefaultChunkSize),
 	})}
 	v.coldReads = semaphore.NewWeighted(maxColdReads)

@@ -17,16 +17,16 @@ type entranceCollector struct {
 
 func newEntranceCollector(of *entrance) *entranceCollector {
 	describe := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("dfs_namenode_"+name, help, labels, nil)
+		return prometheus.NewDesc(name, help, labels, nil)
 	}
 	return &entranceCollector{
 		of:          of,
-		places:      describe("places_taken", "Calls that are being served, by class; bundles count besides the calls in them.", "class"),
-		refused:     describe("refused_total", "Calls that were refused since something was full, by what: the places of a class, memory, or connections.", "reason"),
-		size:        describe("budget_bytes", "Bytes of memory for bodies, decoded requests and answers."),
-		taken:       describe("budget_taken_bytes", "Those of them that are taken."),
-		connections: describe("connections", "Connections to the HTTP port."),
-		evicted:     describe("connections_evicted_total", "Quiet connections that were closed to make room for others."),
+		places:      describe("dfs_namenode_places_taken", "Calls that are being served, by class; bundles count besides the calls in them.", "class"),
+		refused:     describe("dfs_namenode_refused_total", "Calls that were refused since something was full, by what: the places of a class, memory, or connections.", "reason"),
+		size:        describe("dfs_namenode_budget_bytes", "Bytes of memory for bodies, decoded requests and answers."),
+		taken:       describe("dfs_namenode_budget_taken_bytes", "Those of them that are taken."),
+		connections: describe("dfs_namenode_connections", "Connections to the HTTP port."),
+		evicted:     describe("dfs_namenode_connections_evicted_total", "Quiet connections that were closed to make room for others."),
 	}
 }
 

@@ -9,4 +9,5 @@
 //   - gather.go: from the state, the duties and the other NameNodes to a health.Status
 //   - history.go: events and samples, merged and bounded, and their file
 //   - meters.go: rates of queues and of traffic
+//   - metrics.go: the same facts for Prometheus
 package overview

@@ -67,6 +67,12 @@ func (h *history) merge(other health.History, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.addEvents(other.Events)
+	for i := range other.Traffic { // JSON can read zones that it cannot write
+		other.Traffic[i].Time = other.Traffic[i].Time.UTC()
+	}
+	for i := range other.Usage {
+		other.Usage[i].Time = other.Usage[i].Time.UTC()
+	}
 	h.all.Traffic = thinned(h.all.Traffic, other.Traffic, trafficTime, now, trafficSpan, health.TrafficInterval/2)
 	usage := thinned(h.all.Usage, other.Usage, usageTime, now, usageSpan, usageInterval)
 	h.unsaved = h.unsaved || !slices.Equal(usage, h.all.Usage)

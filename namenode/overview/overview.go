@@ -85,10 +85,6 @@ func (o *Overview) Endpoints() []calls.Endpoint {
 	}
 }
 
-// Latest is the status that this NameNode gathered last, nil before the first. It waits for
-// nothing. The caller must not change it.
-func (o *Overview) Latest() *health.Status { return o.latest.Load() }
-
 // Called takes note of how long a call of a client took.
 func (o *Overview) Called(took time.Duration) { o.traffic.calls.add(took) }
 

@@ -17,11 +17,12 @@ const MaxDisks = 64
 // Config says where a Disk is and what is to be put there.
 type Config struct {
 	Dir      string
-	Reserve  int64  // bytes that stay free; 0: the larger of 128 MiB and 1 %
-	Smallest int64  // bytes of a file that must fit for the disk to count as writable
-	Usual    int64  // bytes of a file of the usual size: without room for one the disk is full
-	Hook     Hook   // nil outside tests
-	Alarm    func() // tells that there is news that should not wait; may be nil
+	Reserve  int64                    // bytes that stay free; 0: the larger of 128 MiB and 1 %
+	Smallest int64                    // bytes of a file that must fit for the disk to count as writable
+	Usual    int64                    // bytes of a file of the usual size: without room for one the disk is full
+	Hook     Hook                     // nil outside tests
+	Alarm    func()                   // tells that there is news that should not wait; may be nil
+	Synced   func(took time.Duration) // is told of each fsync; may be nil
 	Logger   hclog.Logger
 }
 
@@ -72,7 +73,7 @@ type Disk struct {
 // New is a disk that nobody has asked anything yet.
 func New(config Config) *Disk {
 	d := &Disk{
-		System: System{hook: config.Hook}, Dir: config.Dir, config: config,
+		System: System{hook: config.Hook, synced: config.Synced}, Dir: config.Dir, config: config,
 		Ask: askDisk, Log: config.Logger.With("dir", config.Dir), idle: make(chan struct{}),
 	}
 	d.refused = d.learn

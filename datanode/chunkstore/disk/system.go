@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -40,6 +41,17 @@ type Hook func(op Op, path string) error
 type System struct {
 	hook    Hook
 	refused func(op Op, size int64, err error) // nil when nobody does
+	synced  func(took time.Duration)           // nil when nobody measures
+}
+
+// timed makes an fsync, and tells how long it took.
+func (d System) timed(sync func(*os.File) error, f *os.File) error {
+	began := time.Now()
+	err := sync(f)
+	if d.synced != nil {
+		d.synced(time.Since(began))
+	}
+	return err
 }
 
 // Before asks the hook: for those who read by themselves.
@@ -107,7 +119,7 @@ func (d System) Write(f *os.File, p []byte) error {
 func (d System) SyncFile(f *os.File) error {
 	err := d.Before(OpSyncFile, f.Name())
 	if err == nil {
-		err = f.Sync()
+		err = d.timed((*os.File).Sync, f)
 	}
 	return d.wrote(OpSyncFile, 0, err)
 }
@@ -125,7 +137,7 @@ func (d System) WriteAt(f *os.File, p []byte, offset int64) error {
 func (d System) SyncData(f *os.File) error {
 	err := d.Before(OpSyncData, f.Name())
 	if err == nil {
-		err = fdatasync(f)
+		err = d.timed(fdatasync, f)
 	}
 	return d.wrote(OpSyncData, 0, err)
 }
@@ -166,7 +178,7 @@ func (d System) SyncDir(path string) error {
 	if err != nil {
 		return err
 	}
-	return d.wrote(OpSyncDir, 0, errors.Join(dir.Sync(), dir.Close()))
+	return d.wrote(OpSyncDir, 0, errors.Join(d.timed((*os.File).Sync, dir), dir.Close()))
 }
 
 // Remove removes a file.

@@ -1,0 +1,211 @@
+package health
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+
+// well is a cluster of which there is nothing to say.
+func well() *Status {
+	s := &Status{Time: noon, Leader: "nn1", AnsweredBy: "nn1", Level: 5, Chunks: Chunks{Surveyed: true}, Capacity: Capacity{Fullness: Roomy, Replication: 3}}
+	for i := 1; i <= 3; i++ {
+		s.NameNodes = append(s.NameNodes, NameNode{
+			ID: fmt.Sprint("nn", i), URL: fmt.Sprintf("https://host%d:8000", i), RaftAddr: fmt.Sprintf("host%d:7000", i), Role: "voter", Reachable: true,
+			Term: 2, Follows: "nn1", Version: "1", Level: 5, MetaFree: 1 << 40, Backup: Backup{Interval: 3600, At: noon.Add(-time.Hour)},
+		})
+	}
+	for i := 1; i <= 4; i++ {
+		s.DataNodes = append(s.DataNodes, DataNode{
+			ID: fmt.Sprint("dn", i), URL: fmt.Sprintf("http://host%d:9000", i), State: "up", Service: "in_service", Writable: true, Version: "1",
+			Vitals: Vitals{Disks: []Disk{{Dir: "/disk1"}, {Dir: "/disk2"}}},
+		})
+	}
+	return s
+}
+
+type change func(*Status)
+
+func disk(reason string) change { return func(s *Status) { s.DataNodes[1].Disks[1].Reason = reason } }
+
+func down(s *Status, nodes ...int) {
+	for _, i := range nodes {
+		s.DataNodes[i].State = "down"
+	}
+}
+
+var cases = []struct {
+	cause  Cause
+	state  State
+	change change
+	says   string // in the reason or the advice
+}{
+	{MajorityDown, NoQuorum, func(s *Status) { s.Leader, s.NameNodes[1].Reachable, s.NameNodes[2].Reachable = "", false, false }, "dfs namenode recover -id nn1"},
+	{NoElection, NoQuorum, func(s *Status) { s.Leader, s.NameNodes[2].Reachable = "", false }, "host1:7000, host2:7000 and host3:7000"},
+	{NoElection, NoQuorum, func(s *Status) { s.Leader, s.NameNodes = "", nil }, "dfs admin join"},
+	{NameNodeDown, AtRisk, func(s *Status) { s.NameNodes[1].Reachable = false }, "dfs admin join nn2 host2:7000 https://host2:8000"},
+	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},
+	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
+	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Lag = maxLag + 1 }, "10001 log entries"},
+	{NameNodeJoining, Healthy, func(s *Status) { s.NameNodes[1].Role = "nonvoter" }, "no vote"},
+	{FewNameNodes, Healthy, func(s *Status) { s.NameNodes = s.NameNodes[:1] }, "1 NameNode,"},
+	{MetaDirFull, AtRisk, func(s *Status) { s.NameNodes[2].MetaFull = true }, "On host3"},
+	{MetaDirLow, Healthy, func(s *Status) { s.NameNodes[2].MetaFree = 100 << 20 }, "100.0 MiB"},
+	{SnapshotOverdue, AtRisk, func(s *Status) { s.NameNodes[2].SnapshotOverdue = true }, "dfs admin snapshot"},
+	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no room"},
+	{BackupOld, AtRisk, func(s *Status) { s.NameNodes[0].Backup.At = noon.Add(-4 * time.Hour) }, "4 hours old"},
+	{NoBackups, Healthy, func(s *Status) {
+		s.NameNodes[0].Backup, s.NameNodes[1].Backup, s.NameNodes[2].Backup = Backup{}, Backup{}, Backup{}
+	}, "-backup-dir"},
+	{LeaderUnstable, Healthy, func(s *Status) { s.Elections = 6 }, "6 times"},
+	{ClockWrong, AtRisk, func(s *Status) { s.DataNodes[3].ClockOffset = -300 }, "DataNode dn4 is 5 minutes behind"},
+	{ClockWrong, AtRisk, func(s *Status) {
+		s.NameNodes[1].ClockOffset, s.NameNodes[2].ClockOffset = -30, -30
+		for i := range s.DataNodes {
+			s.DataNodes[i].ClockOffset = -30
+		}
+	}, "NameNode nn1 is 30 seconds ahead"},
+	{MixedVersions, Healthy, func(s *Status) { s.DataNodes[0].Version = "2" }, "1 and 2"},
+	{UpgradeOpen, Healthy, func(s *Status) { s.Level = 4 }, "dfs admin upgrade finalize"},
+	{NoDataNodes, AtRisk, func(s *Status) { s.DataNodes = nil }, "systemctl start dfs-datanode"},
+	{FewDataNodes, Healthy, func(s *Status) { s.DataNodes = s.DataNodes[:2] }, "2 DataNodes"},
+	{DataNodeSilent, Repairing, func(s *Status) { s.DataNodes[1].State = "suspect" }, "On host2"},
+	{DataNodeDown, Repairing, func(s *Status) {
+		down(s, 1)
+		s.DataNodes[1].Unreachable, s.Chunks.UnderReplicated = "nobody answers", 5
+	}, "On host2"},
+	{DataNodeHealed, Healthy, func(s *Status) { down(s, 1); s.DataNodes[1].Healed = true }, "dfs admin forget dn2"},
+	{DataNodeCutOff, AtRisk, func(s *Status) {
+		down(s, 1)
+		s.DataNodes[1].Unreachable, s.DataNodes[1].Refused = "nobody answers", true
+	}, "-self"},
+	{DataNodeDraining, Healthy, func(s *Status) { s.DataNodes[1].Service, s.Chunks.Draining = "draining", 4 }, "dfs admin drain dn2"},
+	{DataNodeDrained, Healthy, func(s *Status) { down(s, 1); s.DataNodes[1].Service = "drained" }, "dfs admin forget dn2"},
+	{DiskBroken, AtRisk, disk("broken"), "dn2, the disk of /disk2"},
+	{DiskBroken, AtRisk, func(s *Status) { s.DataNodes[1].Disks, s.DataNodes[1].Reason = nil, "broken" }, "dn2, a disk"},
+	{DiskSilent, AtRisk, disk("silent"), "dmesg"},
+	{DiskReadOnly, AtRisk, disk("read_only"), "remount,rw"},
+	{DiskFull, Healthy, disk("full"), "df -h"},
+	{DiskInodes, Healthy, disk("inodes"), "df -i"},
+	{DiskQuota, Healthy, disk("quota"), "quota -s"},
+	{ReplicasDamaged, Healthy, func(s *Status) { s.DataNodes[2].Quarantined = 1 }, "dfs admin scrub dn3"},
+	{NotSurveyed, Repairing, func(s *Status) { s.Chunks.Surveyed = false }, "has not looked"},
+	{ChunksMissing, AtRisk, func(s *Status) {
+		down(s, 0, 2)
+		s.Chunks.Missing, s.Chunks.UnderReplicated, s.Chunks.Partition = 1, 9, true
+	}, "Bring back dn1 and dn3"},
+	{ChunksMissing, AtRisk, func(s *Status) { s.Chunks.Missing, s.Chunks.UnderReplicated = 2, 2 }, "from elsewhere"},
+	{Partition, AtRisk, func(s *Status) { down(s, 0, 2); s.Chunks.UnderReplicated, s.Chunks.Partition = 9, true }, "dn1 and dn3 are down at once"},
+	{RepairStuck, AtRisk, func(s *Status) { down(s, 1); s.Chunks.UnderReplicated, s.Chunks.Stuck = 9, true }, "With dn2 down, 9 chunks lack"},
+	{DrainStuck, AtRisk, func(s *Status) { s.Chunks.Draining, s.Chunks.Stuck = 9, true }, "undrain"},
+	{UnderReplicated, Repairing, func(s *Status) {
+		s.Chunks.UnderReplicated, s.Queues = 1, []Queue{{Name: RepairQueue, SecondsLeft: 180}}
+	}, "1 chunk lacks a replica; the cluster is copying, for about 3 minutes more."},
+	{Misplaced, Repairing, func(s *Status) { s.Chunks.Misplaced = 2 }, "racks"},
+	{Misplaced, AtRisk, func(s *Status) { s.Chunks.Misplaced, s.Chunks.Stuck = 2, true }, "no room"},
+	{KeptAside, Healthy, func(s *Status) { s.Chunks.KeptAside = 2 }, "dfs admin kept"},
+	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},
+	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "room for 1.0 TiB at 3 copies"},
+	{ClusterFilling, Healthy, func(s *Status) { s.Capacity.FullAt = noon.Add(5 * day) }, "in 5 days"},
+	{ClusterOpen, Healthy, func(s *Status) { s.Open = true }, "dfs admin secure status"},
+}
+
+func TestEachCauseComesFirstAndSaysWhatToDo(t *testing.T) {
+	s := well()
+	s.Judge()
+	if text, _ := json.Marshal(s); s.State != Healthy || !strings.Contains(string(text), `"advice":[],"findings":[]`) {
+		t.Fatalf("a cluster that is well: %s", text)
+	}
+	for _, c := range cases {
+		s := well()
+		c.change(s)
+		s.Judge()
+		if len(s.Findings) == 0 {
+			t.Errorf("%s is not found", c.cause)
+			continue
+		}
+		first := s.Findings[0]
+		if first.Cause != c.cause || s.State != c.state || !strings.Contains(first.Reason+strings.Join(first.Advice, " "), c.says) {
+			t.Errorf("want %s, %s, %q; got %s: %+v", c.cause, c.state, c.says, s.State, s.Findings)
+		}
+		if c.state != Healthy && s.Reason != first.Reason || len(first.Advice) == 0 || s.Advice[0] != first.Advice[0] {
+			t.Errorf("%s: the verdict is %q, %q", c.cause, s.Reason, s.Advice)
+		}
+	}
+}
+
+func TestEachCauseIsTestedAndDocumented(t *testing.T) {
+	source, err := os.ReadFile("judge.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("../docs/status.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tested := make(map[Cause]bool)
+	for _, c := range cases {
+		tested[c.cause] = true
+	}
+	declared := regexp.MustCompile(`Cause = "(\w+)"`).FindAllSubmatch(source, -1)
+	for _, match := range declared {
+		if cause := string(match[1]); !tested[Cause(cause)] || !strings.Contains(string(page), "`"+cause+"`") {
+			t.Errorf("%s needs a case here, and a place in docs/status.md", cause)
+		}
+	}
+	if len(declared) != len(tested) {
+		t.Errorf("%d causes were found in judge.go, and %d are tested", len(declared), len(tested))
+	}
+}
+
+func TestCapacity(t *testing.T) {
+	const gib = 1 << 30
+	up := func(used, free int64) DataNode { return DataNode{State: "up", Writable: true, Used: used, Free: free} }
+	full := DataNode{State: "up", Reason: "full", Used: gib}
+	for name, c := range map[string]struct {
+		nodes       []DataNode
+		replication int
+		usable      int64
+		fullness    string
+	}{
+		"even":                     {[]DataNode{up(0, 9*gib), up(0, 9*gib), up(0, 9*gib), up(0, 9*gib)}, 3, 12 * gib, Roomy},
+		"one is huge":              {[]DataNode{up(0, 900*gib), up(0, 3*gib), up(0, 5*gib)}, 3, 3 * gib, Roomy},
+		"two copies":               {[]DataNode{up(0, 900*gib), up(0, 3*gib), up(0, 5*gib)}, 2, 8 * gib, Roomy},
+		"one is down":              {[]DataNode{up(0, gib), up(0, gib), {State: "down", Writable: true, Free: 9 * gib}}, 3, gib, Roomy},
+		"one of three is full":     {[]DataNode{up(0, gib), up(0, gib), full}, 3, 0, Full},
+		"one of four is full":      {[]DataNode{up(0, gib), up(0, gib), up(0, gib), full}, 3, gib, Roomy},
+		"just below the threshold": {[]DataNode{up(84*gib, 16*gib)}, 1, 16 * gib, Roomy},
+		"just above":               {[]DataNode{up(86*gib, 14*gib)}, 1, 14 * gib, NearFull},
+		"all are starting":         {[]DataNode{{State: "up", Reason: "reading"}}, 3, 0, Roomy},
+		"liars":                    {[]DataNode{up(0, math.MaxInt64), up(0, math.MaxInt64)}, 1, math.MaxInt64, Roomy},
+	} {
+		if got := CapacityOf(c.nodes, c.replication, nil, noon); got.UsableFree != c.usable || got.Fullness != c.fullness || !got.FullAt.IsZero() {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestPace(t *testing.T) {
+	nodes := []DataNode{{State: "up", Writable: true, Free: 2400 << 20}}
+	week := func(perHour int64) (usage []Usage) {
+		for hour := range int64(168) {
+			usage = append(usage, Usage{Time: noon.Add(time.Duration(hour-168) * time.Hour), RawUsed: 1<<40 + hour*perHour})
+		}
+		return usage
+	}
+	if c := CapacityOf(nodes, 1, week(10<<20), noon); c.RawPerDay != 240<<20 || !c.FullAt.Equal(noon.Add(10*day)) {
+		t.Errorf("growing: %+v", c)
+	}
+	for _, usage := range [][]Usage{week(-1 << 20), week(0), week(1)[:1], week(1), {{Time: noon}, {Time: noon, RawUsed: 1}}} {
+		if c := CapacityOf(nodes, 1, usage, noon); !c.FullAt.IsZero() {
+			t.Errorf("it never gets full: %+v", c)
+		}
+	}
+}

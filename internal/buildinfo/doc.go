@@ -1,0 +1,2 @@
+// Package buildinfo is the one metric that all daemons share: which version runs.
+package buildinfo

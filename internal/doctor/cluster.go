@@ -1,0 +1,121 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+const (
+	maxOffset = time.Second
+	dials     = 32 // at a time
+)
+
+// peer is a daemon that the cluster hears from.
+type peer struct{ name, address string }
+
+func (e *exam) peers() (peers []peer) {
+	if e.Status == nil {
+		return nil
+	}
+	add := func(name, baseURL string) {
+		if u, err := url.Parse(baseURL); err == nil && u.Hostname() != "" {
+			port := u.Port()
+			if port == "" {
+				port = u.Scheme
+			}
+			peers = append(peers, peer{name, net.JoinHostPort(u.Hostname(), port)})
+		}
+	}
+	for _, n := range e.Status.NameNodes {
+		if n.Reachable {
+			add("NameNode "+n.ID, n.URL)
+		}
+	}
+	for _, n := range e.Status.DataNodes {
+		if e.runs(n.ID) {
+			add("DataNode "+n.ID, n.URL)
+		}
+	}
+	return peers
+}
+
+func (e *exam) cluster(ctx context.Context) {
+	s := e.Status
+	if s == nil {
+		e.add("cluster", Warning, fmt.Sprintf("The cluster was not checked: %s", e.NoStatus), "Before its first start that is as it should be. Run `dfs doctor` again afterwards.")
+		return
+	}
+	e.reach(ctx)
+	if ahead, behind := e.Asked.Sub(s.Time), s.Time.Sub(e.Answered); max(ahead, behind) > maxOffset {
+		e.add("clocks", Failed, fmt.Sprintf("The clock of this machine is %s off that of the NameNode which answered.", health.Span(max(ahead, behind).Seconds())),
+			"Have the time kept on both: `timedatectl set-ntp true`.")
+	}
+	rest := slices.Clone(s.Findings)
+	for _, group := range []struct {
+		check, well string
+		causes      []health.Cause
+	}{
+		{"leadership", fmt.Sprintf("%s leads; there were %d elections in the last ten minutes.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
+		{"clocks", "The clocks of all daemons agree within a second.", []health.Cause{health.ClockWrong}},
+		{"versions", fmt.Sprintf("All daemons run the same version, at level %d.", s.Level), []health.Cause{health.MixedVersions, health.UpgradeOpen}},
+		{"snapshots", "No snapshot is overdue. " + newest(s, "snapshot", func(n *health.NameNode) time.Time { return n.SnapshotAt }), []health.Cause{health.SnapshotOverdue}},
+		{"backups", newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At }), []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},
+		{"cluster", "Every file has all its replicas, and there is " + s.Capacity.Room() + ".", nil},
+	} {
+		before := len(e.found)
+		rest = slices.DeleteFunc(rest, func(f health.Finding) bool {
+			if group.causes != nil && !slices.Contains(group.causes, f.Cause) {
+				return false
+			}
+			result := Warning
+			if f.State == health.AtRisk || f.State == health.NoQuorum {
+				result = Failed
+			}
+			e.add(group.check, result, f.Reason, f.Advice...)
+			return true
+		})
+		if len(e.found) == before && s.Leader != "" { // without one, nothing else was judged
+			e.ok(group.check, "%s", group.well)
+		}
+	}
+}
+
+func newest(s *health.Status, what string, of func(*health.NameNode) time.Time) string {
+	var at time.Time
+	for i := range s.NameNodes {
+		if t := of(&s.NameNodes[i]); t.After(at) {
+			at = t
+		}
+	}
+	if at.IsZero() {
+		return "No " + what + " has been written yet."
+	}
+	return fmt.Sprintf("The newest %s is %s old.", what, health.Span(max(0, s.Time.Sub(at).Seconds())))
+}
+
+// reach dials every daemon from here: a client needs them all.
+func (e *exam) reach(ctx context.Context) {
+	peers := e.peers()
+	failures := make([]error, len(peers))
+	var dialling errgroup.Group
+	dialling.SetLimit(dials)
+	for i, p := range peers {
+		dialling.Go(func() error { failures[i] = dial(ctx, p.address); return failures[i] })
+	}
+	if dialling.Wait() == nil {
+		e.ok("network", "This machine reaches all %d daemons that run.", len(peers))
+	}
+	for i, err := range failures {
+		if err != nil {
+			e.add("network", Failed, fmt.Sprintf("This machine does not reach %s: %s", peers[i].name, err), "Open the way to "+peers[i].address+" in the firewalls.")
+		}
+	}
+}

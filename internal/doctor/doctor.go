@@ -1,0 +1,106 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// Result is how a check went.
+type Result string
+
+// The results.
+const (
+	OK      Result = "ok"
+	Warning Result = "warning" // it works, and may cause trouble
+	Failed  Result = "failed"
+)
+
+// Finding is the outcome of one check of one thing.
+type Finding struct {
+	Check   string   `json:"check"`
+	Result  Result   `json:"result"`
+	Message string   `json:"message"`
+	Advice  []string `json:"advice,omitempty"`
+}
+
+// Daemon is one that is to run on this machine.
+type Daemon struct {
+	Name       string   // like "namenode nn1"
+	ID         string   // "" for a gateway
+	Listen     []string // [HOST]:PORT
+	Addresses  []string // base URLs or HOST:PORT: its own for others, and those that it calls
+	Dirs       []string
+	Reserve    int64 // bytes that stay free on each disk; 0 when it has none of its own
+	SecretFile string
+	// Check judges its settings as a start would, and reads its secret file.
+	Check func() error
+}
+
+// Resolver looks names up: a *net.Resolver.
+type Resolver interface {
+	LookupHost(ctx context.Context, host string) ([]string, error)
+	LookupAddr(ctx context.Context, addr string) ([]string, error)
+}
+
+// Exam is what is to be checked.
+type Exam struct {
+	Daemons []Daemon
+	Dirs    []string // more directories, of no daemon yet
+	// Status is that of the cluster, asked for at Asked and here at Answered; nil when it could
+	// not be had, and NoStatus says why.
+	Status          *health.Status
+	NoStatus        error
+	Asked, Answered time.Time
+
+	Resolver Resolver                          // nil: that of the system
+	ReadFile func(name string) ([]byte, error) // for /proc, /sys and /etc/fstab; nil: os.ReadFile
+}
+
+// patience is for one lookup or one connection.
+const patience = 3 * time.Second
+
+// exam collects findings.
+type exam struct {
+	Exam
+	found []Finding
+}
+
+// Run makes all checks. A disk that hangs ends it after half a minute, with a finding.
+func Run(ctx context.Context, what Exam) []Finding {
+	e := &exam{Exam: what}
+	if e.Resolver == nil {
+		e.Resolver = net.DefaultResolver
+	}
+	if e.ReadFile == nil {
+		e.ReadFile = os.ReadFile
+	}
+	for i := range e.Daemons {
+		d := &e.Daemons[i]
+		e.settings(d)
+		e.ports(ctx, d)
+	}
+	e.disks(ctx)
+	e.openFiles()
+	e.names(ctx)
+	e.cluster(ctx)
+	return e.found
+}
+
+// Passed tells whether nothing has failed.
+func Passed(findings []Finding) bool {
+	return !slices.ContainsFunc(findings, func(f Finding) bool { return f.Result == Failed })
+}
+
+func (e *exam) ok(check, format string, args ...any) {
+	e.found = append(e.found, Finding{Check: check, Result: OK, Message: fmt.Sprintf(format, args...)})
+}
+
+func (e *exam) add(check string, result Result, message string, advice ...string) {
+	e.found = append(e.found, Finding{Check: check, Result: result, Message: message, Advice: advice})
+}

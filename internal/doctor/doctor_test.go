@@ -1,0 +1,145 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// table is a resolver: names to addresses, and addresses to names.
+type table map[string][]string
+
+func (t table) LookupHost(_ context.Context, host string) ([]string, error) {
+	if net.ParseIP(host) != nil {
+		return []string{host}, nil
+	}
+	return t.LookupAddr(context.Background(), host)
+}
+
+func (t table) LookupAddr(_ context.Context, key string) ([]string, error) {
+	if t[key] == nil {
+		return nil, errors.New("no such host")
+	}
+	return t[key], nil
+}
+
+func listen(t *testing.T) net.Listener {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	return listener
+}
+
+func TestFindings(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(dir+"/file", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	taken := listen(t).Addr().String()
+	const closed = "127.0.0.1:1"
+	type files = map[string]string
+	mounted := func(kind, options string) string {
+		return "1 0 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n2 1 8:17 / " + dir + " rw - " + kind + " /dev/sdb1 " + options + "\n"
+	}
+	for name, c := range map[string]struct {
+		change func(*Exam, *Daemon, files)
+		check  string
+		result Result
+		says   string
+	}{
+		"a free port":       {func(_ *Exam, d *Daemon, _ files) { d.Listen = []string{closed} }, "ports", OK, "is free"},
+		"its own port":      {func(_ *Exam, d *Daemon, _ files) { d.Listen = []string{taken} }, "ports", OK, "runs"},
+		"another's port":    {func(_ *Exam, d *Daemon, _ files) { d.ID, d.Listen = "nn7", []string{taken} }, "ports", Failed, "ss -ltnp"},
+		"a foreign address": {func(_ *Exam, d *Daemon, _ files) { d.Listen = []string{"192.0.2.1:8000"} }, "ports", Failed, "ip address"},
+		"a bad secret file": {func(_ *Exam, d *Daemon, _ files) { d.Check = func() error { return errors.New("others can read it") } }, "settings", Failed, "others can read it"},
+		"no secret":         {func(_ *Exam, d *Daemon, _ files) { d.SecretFile = "" }, "secret", Warning, "dfs secret new"},
+		"a new directory":   {func(*Exam, *Daemon, files) {}, "disks", OK, "can be written"},
+		"below a file":      {func(_ *Exam, d *Daemon, _ files) { d.Dirs = []string{dir + "/file/meta"} }, "disks", Failed, "cannot be a directory"},
+		"a file":            {func(_ *Exam, d *Daemon, _ files) { d.Dirs = []string{dir + "/file"} }, "disks", Failed, "cannot be written"},
+		"all is reserve":    {func(_ *Exam, d *Daemon, _ files) { d.Reserve = 1 << 60 }, "disks", Failed, "reserve"},
+		"one disk twice":    {func(_ *Exam, d *Daemon, _ files) { d.Dirs = []string{dir + "/a", dir + "/b"} }, "disks", Warning, "fail together"},
+		"not mounted": {func(_ *Exam, _ *Daemon, f files) {
+			f["/etc/fstab"] = "# disks\n/dev/sdc " + dir + "/new xfs defaults 0 2\n"
+		}, "disks", Failed, "mount " + dir + "/new"},
+		"mounted":            {func(_ *Exam, _ *Daemon, f files) { f["/etc/fstab"] = "/dev/sdb1 " + dir + "/ xfs defaults 0 2\n" }, "disks", OK, ""},
+		"in memory":          {func(_ *Exam, _ *Daemon, f files) { f["/proc/self/mountinfo"] = mounted("tmpfs", "rw") }, "fsync", Failed, "power cut"},
+		"no barriers":        {func(_ *Exam, _ *Daemon, f files) { f["/proc/self/mountinfo"] = mounted("ext4", "rw,nobarrier") }, "fsync", Failed, "nobarrier"},
+		"over the network":   {func(_ *Exam, _ *Daemon, f files) { f["/proc/self/mountinfo"] = mounted("nfs4", "rw") }, "fsync", Warning, "nfs4"},
+		"good names":         {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"https://self:8000"} }, "names", OK, ""},
+		"an unknown name":    {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"nowhere:7000"} }, "names", Failed, "getent hosts nowhere"},
+		"no way back":        {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"stale:7000"} }, "names", Warning, "leads back"},
+		"a name of loopback": {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"self:7000", "host2:7000"} }, "names", Warning, "self is 127.0.1.1"},
+		"no cluster yet":     {func(e *Exam, _ *Daemon, _ files) { e.Status, e.NoStatus = nil, errors.New("nobody answers") }, "cluster", Warning, "nobody answers"},
+		"a firewall":         {func(e *Exam, _ *Daemon, _ files) { e.Status.NameNodes[0].URL = "https://" + closed }, "network", Failed, "NameNode nn1"},
+		"the clock here":     {func(e *Exam, _ *Daemon, _ files) { e.Status.Time = e.Answered.Add(time.Hour) }, "clocks", Failed, "60 minutes"},
+		"no backups":         {func(*Exam, *Daemon, files) {}, "backups", Warning, "-backup-dir"},
+		"many elections":     {func(e *Exam, _ *Daemon, _ files) { e.Status.Elections = 9 }, "leadership", Warning, "9 times"},
+		"no snapshots":       {func(e *Exam, _ *Daemon, _ files) { e.Status.NameNodes[0].SnapshotOverdue = true }, "snapshots", Failed, "dfs admin snapshot"},
+		"anything else":      {func(*Exam, *Daemon, files) {}, "cluster", Failed, "no DataNode"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			now := time.Now()
+			system := files{"/proc/self/mountinfo": mounted("ext4", "rw")}
+			e := Exam{
+				Daemons: []Daemon{{Name: "namenode nn1", ID: "nn1", Dirs: []string{dir + "/new/meta"}, Reserve: 1, SecretFile: "secret", Check: func() error { return nil }}},
+				Status: &health.Status{
+					Leader: "nn1", Time: now, Chunks: health.Chunks{Surveyed: true},
+					NameNodes: []health.NameNode{{ID: "nn1", URL: "http://" + taken, Reachable: true, Term: 1, Follows: "nn1"}},
+				},
+				Asked: now, Answered: now,
+				Resolver: table{"self": {"127.0.1.1"}, "host2": {"192.0.2.2"}, "192.0.2.2": {"host2"}, "stale": {"192.0.2.3"}},
+				ReadFile: func(name string) ([]byte, error) {
+					if content, ok := system[name]; ok {
+						return []byte(content), nil
+					}
+					return nil, fs.ErrNotExist
+				},
+			}
+			if c.change(&e, &e.Daemons[0], system); e.Status != nil {
+				e.Status.Judge()
+			}
+			found := Run(t.Context(), e)
+			if !slices.ContainsFunc(found, func(f Finding) bool {
+				return f.Check == c.check && f.Result == c.result && strings.Contains(f.Message+strings.Join(f.Advice, " "), c.says)
+			}) {
+				t.Errorf("no %s finding of %s says %q: %+v", c.result, c.check, c.says, found)
+			}
+			for _, f := range found {
+				if f.Result != OK && len(f.Advice) == 0 {
+					t.Errorf("nothing is advised for %+v", f)
+				}
+			}
+		})
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
+		t.Errorf("the doctor has left something behind: %v, %v", left, err)
+	}
+}
+
+func TestFsyncIsJudgedByItsTime(t *testing.T) {
+	for _, c := range []struct {
+		rotational string
+		took       time.Duration
+		want       Result
+	}{{"1", 100 * time.Microsecond, Warning}, {"1", 8 * time.Millisecond, OK}, {"0", 100 * time.Microsecond, OK}, {"0", time.Second, Warning}} {
+		e := &exam{Exam: Exam{ReadFile: func(string) ([]byte, error) { return []byte(c.rotational + "\n"), nil }}}
+		if e.honesty("/data", &mount{kind: "xfs"}, c.took); e.found[0].Result != c.want {
+			t.Errorf("%+v: %+v", c, e.found)
+		}
+	}
+}

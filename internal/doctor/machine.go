@@ -1,0 +1,153 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// wantedFiles is what a daemon needs for all its 10,000 connections: it takes half of its files for them.
+const wantedFiles = 20_000
+
+func (e *exam) settings(d *Daemon) {
+	switch err := d.Check(); {
+	case err != nil:
+		e.add("settings", Failed, fmt.Sprintf("%s would not start: %s", d.Name, err), "Mend that. Run the doctor as the user of the daemon, or as root.")
+	case d.SecretFile == "":
+		e.add("secret", Warning, d.Name+" has no secret file, so it answers only this machine, or with -insecure everybody.",
+			"Make one with `dfs secret new`, as docs/security.md says, and name it as secret-file.")
+	default:
+		e.ok("secret", "%s has a good secret file, %s, which no other user can read.", d.Name, d.SecretFile)
+	}
+}
+
+// ports never listens on a port itself: the daemon may be starting just now.
+func (e *exam) ports(ctx context.Context, d *Daemon) {
+	for _, address := range d.Listen {
+		host, port, err := net.SplitHostPort(address)
+		if err == nil {
+			var listener net.Listener
+			if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0")); err == nil {
+				err = listener.Close()
+			}
+		}
+		who := "`ss -ltnp sport = :" + port + "` shows who has it. Stop that, or choose another port."
+		switch {
+		case err != nil:
+			e.add("ports", Failed, fmt.Sprintf("%s cannot listen on %s: %s", d.Name, address, err), "Choose an address of this machine; `ip address` lists them.")
+		case dial(ctx, address) != nil:
+			e.ok("ports", "%s is free for %s.", address, d.Name)
+		case e.runs(d.ID):
+			e.ok("ports", "%s is in use, and %s runs.", address, d.Name)
+		case e.Status == nil || d.ID == "":
+			e.add("ports", Warning, fmt.Sprintf("%s is in use, which is right only if %s runs.", address, d.Name), who)
+		default:
+			e.add("ports", Failed, fmt.Sprintf("%s is in use, and the cluster does not hear from %s.", address, d.Name), who)
+		}
+	}
+}
+
+func dial(ctx context.Context, address string) error {
+	connection, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return connection.Close()
+}
+
+// runs tells whether the cluster hears from a daemon.
+func (e *exam) runs(id string) bool {
+	return e.Status != nil && (slices.ContainsFunc(e.Status.NameNodes, func(n health.NameNode) bool { return n.ID == id && n.Reachable }) ||
+		slices.ContainsFunc(e.Status.DataNodes, func(n health.DataNode) bool { return n.ID == id && n.State != "down" }))
+}
+
+// openFiles looks at the hard limit, to which a Go program raises its own.
+func (e *exam) openFiles() {
+	var limit syscall.Rlimit
+	switch err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); {
+	case err != nil:
+		e.add("ulimit", Warning, "The limit of open files cannot be read: "+err.Error(), "Look at `ulimit -Hn`.")
+	case limit.Max < wantedFiles:
+		e.add("ulimit", Warning, fmt.Sprintf("A daemon started from here may open %d files, and takes half as many connections.", limit.Max),
+			"Raise nofile to 65536 in /etc/security/limits.conf, or start daemons by their systemd units, which do that.")
+	default:
+		e.ok("ulimit", "A daemon started from here may open %d files.", limit.Max)
+	}
+}
+
+// hosts are those of all daemons that are known.
+func (e *exam) hosts() []string {
+	hosts := make(map[string]bool)
+	for _, d := range e.Daemons {
+		for _, address := range d.Addresses {
+			hosts[dfs.HostOf(address)] = true
+		}
+	}
+	for _, p := range e.peers() {
+		hosts[dfs.HostOf(p.address)] = true
+	}
+	delete(hosts, "")
+	return slices.Sorted(maps.Keys(hosts))
+}
+
+// lookup is what is known of a host, both ways.
+type lookup struct {
+	addresses []string
+	err       error
+	local     bool // all addresses are those of loopback
+	back      bool // one of them has a name that leads to it again
+}
+
+func (e *exam) lookUp(ctx context.Context, host string) (l lookup) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if l.addresses, l.err = e.Resolver.LookupHost(ctx, host); l.err != nil {
+		return l
+	}
+	l.local = true
+	for _, address := range l.addresses {
+		ip, _ := netip.ParseAddr(address) // the zero Addr is no loopback
+		l.local = l.local && ip.IsLoopback()
+		names, _ := e.Resolver.LookupAddr(ctx, address) // without any there is no way back
+		for _, name := range names {
+			again, _ := e.Resolver.LookupHost(ctx, name)
+			l.back = l.back || slices.Contains(again, address)
+		}
+	}
+	return l
+}
+
+func (e *exam) names(ctx context.Context) {
+	hosts := e.hosts()
+	lookups := make([]lookup, len(hosts))
+	var looking sync.WaitGroup
+	for i, host := range hosts {
+		looking.Go(func() { lookups[i] = e.lookUp(ctx, host) })
+	}
+	looking.Wait()
+	spread := slices.ContainsFunc(lookups, func(l lookup) bool { return l.err == nil && !l.local })
+	before := len(e.found)
+	for i, l := range lookups {
+		switch host := hosts[i]; {
+		case l.err != nil:
+			e.add("names", Failed, fmt.Sprintf("%s has no address here: %s", host, l.err), "Put it into DNS or /etc/hosts; `getent hosts "+host+"` tries it.")
+		case l.local && spread:
+			e.add("names", Warning, fmt.Sprintf("%s is %s here, which other machines cannot use.", host, l.addresses[0]),
+				"Give it the address of this machine in /etc/hosts, or a daemon that listens on that name is reached by nobody.")
+		case !l.back && !l.local:
+			e.add("names", Warning, fmt.Sprintf("%s, the address of %s, has no name that leads back to it.", l.addresses[0], host),
+				"DFS-Go needs none, but it may be a stale entry: compare `getent hosts "+l.addresses[0]+"` with `getent hosts "+host+"`.")
+		}
+	}
+	if len(hosts) > 0 && len(e.found) == before {
+		e.ok("names", "All names of hosts lead to an address, and back.")
+	}
+}

@@ -1,0 +1,148 @@
+package overview
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+
+func TestMergingIsAUnion(t *testing.T) {
+	var a, b history
+	for i := range 50 {
+		at := noon.Add(time.Duration(i) * health.TrafficInterval)
+		h := []*history{&a, &b}[i%2]
+		h.note(health.Event{Time: at, Observer: fmt.Sprint("nn", i%2), Kind: health.Joined})
+		h.sample(health.Traffic{Time: at}, int64(i))
+	}
+	now := noon.Add(10 * time.Minute)
+	for range 2 {
+		a.merge(b.after(time.Time{}), now)
+		b.merge(a.after(time.Time{}), now)
+	}
+	all := a.after(time.Time{})
+	if !reflect.DeepEqual(all, b.after(time.Time{})) || len(all.Events) != 50 || len(all.Traffic) != 50 || len(all.Usage) != 1 {
+		t.Errorf("%+v\n%+v", all, b.after(time.Time{}))
+	}
+	if late := a.after(all.Events[47].Time); len(late.Events) != 2 || len(late.Traffic) != 2 || len(late.Usage) != 0 {
+		t.Errorf("the last two: %+v", late)
+	}
+}
+
+func TestHistoryIsBounded(t *testing.T) {
+	var h history
+	long := strings.Repeat("\x01", 2*maxText)
+	h.note(health.Event{Time: noon, Kind: health.Elected})
+	for i := range 2 * maxEvents {
+		h.note(health.Event{Time: noon.Add(time.Duration(i+1) * time.Second), Kind: health.Ordered})
+	}
+	if events := h.after(time.Time{}).Events; len(events) != maxOrdered+1 || events[0].Kind != health.Elected {
+		t.Errorf("a script has pushed out the election: %d events", len(events))
+	}
+	var flood health.History
+	for i := range 3 * maxEvents {
+		at := noon.Add(time.Duration(i) * time.Hour / 3)
+		flood.Events = append(flood.Events, health.Event{Time: at, Observer: long, Kind: long, Cause: health.Cause(long), State: health.State(long), Subject: long, Message: long})
+		flood.Usage = append(flood.Usage, health.Usage{Time: at})
+		flood.Traffic = append(flood.Traffic, health.Traffic{Time: at})
+	}
+	h.merge(flood, noon.Add(500*time.Hour))
+	all := h.after(time.Time{})
+	content, err := json.Marshal(all)
+	if err != nil || len(content) > MaxHistoryBytes || len(all.Events) != maxEvents || len(all.Usage) != 169 || len(all.Traffic) != 4 {
+		t.Errorf("%d bytes, %d events, %d and %d samples, %v", len(content), len(all.Events), len(all.Usage), len(all.Traffic), err)
+	}
+}
+
+func TestFindingsBeginAndEndOnce(t *testing.T) {
+	now := noon
+	leader := func(id dfs.NodeID) *Overview {
+		return New(Config{ID: id, Now: func() time.Time { return now }})
+	}
+	down := &health.Status{Findings: []health.Finding{{Cause: health.DataNodeDown, Subject: "dn1"}}}
+	well := new(health.Status)
+	kinds := func(o *Overview) (all string) {
+		for _, e := range o.history.after(time.Time{}).Events {
+			all += e.Kind + " "
+		}
+		return all
+	}
+	first := leader("nn1")
+	first.noteFindings(well, down)
+	first.noteFindings(down, well)
+	if got := kinds(first); got != "" {
+		t.Errorf("what one round has seen left %q", got)
+	}
+	first.noteFindings(down, down)
+	first.noteFindings(down, down)
+	second := leader("nn2")
+	now = noon.Add(-time.Hour) // its clock is behind
+	second.history.merge(first.history.after(time.Time{}), now)
+	second.noteFindings(down, down)
+	second.noteFindings(down, well)
+	second.noteFindings(well, well)
+	if got := kinds(second); got != "began ended " {
+		t.Errorf("over two leaders: %q", got)
+	}
+}
+
+func TestRateOfAQueue(t *testing.T) {
+	var q queues
+	var last health.Queue
+	for second, chunks := range []int64{100, 90, 80, 180, 170} {
+		last = q.measure(noon.Add(time.Duration(second)*time.Second), []health.Queue{{Name: "repair", Chunks: chunks}})[0]
+	}
+	if last.PerSecond != 7.5 || last.SecondsLeft != 23 {
+		t.Errorf("%+v", last)
+	}
+	q.measure(noon.Add(5*time.Second), []health.Queue{{Name: "repair"}})
+	if next := q.measure(noon.Add(6*time.Second), []health.Queue{{Name: "repair", Chunks: 5}})[0]; next.PerSecond != 0 {
+		t.Errorf("the next repair has the rate of the last: %+v", next)
+	}
+}
+
+func TestTraffic(t *testing.T) {
+	var meter traffic
+	at := func(seconds int, incarnation uint64, read int64) (health.Traffic, bool) {
+		node := health.DataNode{ID: "dn1", Incarnation: incarnation, Vitals: health.Vitals{Disks: make([]health.Disk, 1), ReadBytes: read, WrittenBytes: 2 * read}}
+		return meter.sample(&health.Status{Time: noon.Add(time.Duration(seconds) * time.Second), DataNodes: []health.DataNode{node}})
+	}
+	if _, ok := at(0, 1, 5000); ok {
+		t.Error("there is a sample before any time has passed")
+	}
+	for i := range 100 {
+		meter.calls.add([]time.Duration{3 * time.Millisecond, 200 * time.Millisecond}[i/95])
+	}
+	if _, ok := at(2, 1, 5500); ok {
+		t.Error("there is a sample before its time")
+	}
+	s, ok := at(10, 1, 6000)
+	if !ok || s.ReadBytes != 100 || s.WrittenBytes != 200 || s.Calls != 10 || s.P50 < 0.002 || s.P50 > 0.0042 || s.P99 < 0.13 || s.P99 > 0.27 {
+		t.Errorf("%+v, %t", s, ok)
+	}
+	if s, _ := at(20, 2, 9000); s != (health.Traffic{Time: s.Time}) {
+		t.Errorf("counters of two starts were compared: %+v", s)
+	}
+}
+
+// FuzzHistory: whatever lies in the file, what is made of it can be sent.
+func FuzzHistory(f *testing.F) {
+	f.Add([]byte(`{"events":[{"time":"2026-01-31T12:00:00Z","kind":"began","cause":"x"}],"traffic":[{"time":"2026-01-31T12:00:00Z"}],"usage":[{"time":"2026-01-31T11:00:00Z","raw_used":1}]}`))
+	f.Add([]byte(`{"events":[{"time":"0000-01-01T00:00:00+01:00"}],"usage":[{"time":"2026-02-01T12:00:00+24:00"}]}`))
+	f.Fuzz(func(t *testing.T, content []byte) {
+		var h history
+		if h.load(func() ([]byte, error) { return content, nil }, noon) != nil {
+			return
+		}
+		if _, err := json.Marshal(h.after(time.Time{})); err != nil {
+			t.Fatal(err)
+		}
+	})
+}

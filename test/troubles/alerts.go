@@ -1,0 +1,103 @@
+//go:build linux
+
+package troubles
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+// samples are the values of series, which are written as Prometheus does.
+type samples map[string]string
+
+// rulesFile is where the alert rules are.
+func rulesFile() string {
+	_, here, _, _ := runtime.Caller(0)
+	return filepath.Join(filepath.Dir(here), "../../docs/monitoring/alerts.yml")
+}
+
+// scrape reads the metrics of all daemons that answer, and has promtool judge their names.
+func (s *scene) scrape() samples {
+	s.t.Helper()
+	all := make(samples)
+	for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
+		if !s.Running(id) {
+			continue
+		}
+		text, err := s.admin.Metrics(s.t.Context(), s.URL(id))
+		if err != nil {
+			s.t.Logf("no metrics of %s: %v", id, err)
+			continue
+		}
+		if id == "nn1" || id == "dn1" {
+			if output, err := s.promtool(text, "check", "metrics"); err != nil {
+				s.t.Errorf("the metrics of %s: %v: %s", id, err, output)
+			}
+		}
+		for line := range strings.Lines(text) {
+			space := strings.LastIndexByte(line, ' ')
+			if name, labels, _ := strings.Cut(line[:max(space, 0)], "{"); strings.HasPrefix(name, "dfs_") && !strings.HasSuffix(name, "_bucket") {
+				all[fmt.Sprintf(`%s{instance=%q,%s}`, name, id, strings.TrimSuffix(labels, "}"))] = strings.TrimSpace(line[space:])
+			}
+		}
+	}
+	return all
+}
+
+// checkAlerts has Prometheus evaluate the rules as they are, for a cluster that was as before for ten
+// minutes and then stays as after for two hours. Without alerts, none may fire.
+func (s *scene) checkAlerts(before, after samples, alerts []string) {
+	s.t.Helper()
+	if alerts != nil {
+		// The metrics of the leader are those of its last round.
+		deadline := time.Now().Add(time.Minute)
+		for output, err := s.evaluate(before, after, alerts); err != nil; output, err = s.evaluate(before, s.scrape(), alerts) {
+			if time.Now().After(deadline) {
+				s.t.Fatalf("%v do not fire: %v: %s", alerts, err, output)
+			}
+		}
+	} else if output, err := s.evaluate(before, after, nil); err != nil {
+		s.t.Fatalf("an alert fires for a cluster that is well: %v: %s", err, output)
+	}
+}
+
+func (s *scene) evaluate(before, after samples, alerts []string) (string, error) {
+	s.t.Helper()
+	var test strings.Builder
+	fmt.Fprintf(&test, "rule_files: [%q]\nevaluation_interval: 1m\ntests:\n- interval: 1m\n  input_series:\n", rulesFile())
+	for series, value := range after {
+		first := "_x10"
+		if was, there := before[series]; there {
+			first = was + "+0x9"
+		}
+		fmt.Fprintf(&test, "  - {series: %q, values: \"%s %s+0x120\"}\n", series, first, value)
+	}
+	test.WriteString("  promql_expr_test:\n")
+	if alerts == nil {
+		test.WriteString("  - {expr: 'max_over_time(ALERTS[2h])', eval_time: 2h, exp_samples: []}\n")
+	}
+	for _, name := range alerts {
+		fmt.Fprintf(&test, "  - {expr: 'max(max_over_time(ALERTS{alertname=%q,alertstate=\"firing\"}[110m]))', eval_time: 2h, exp_samples: [{labels: '{}', value: 1}]}\n", name)
+	}
+	file := s.Path("alerts-test.yml")
+	s.must(os.WriteFile(file, []byte(test.String()), 0o600))
+	return s.promtool("", "test", "rules", file)
+}
+
+// promtool passes, with a message, where it is not installed.
+func (s *scene) promtool(input string, args ...string) (string, error) {
+	if _, err := exec.LookPath("promtool"); err != nil {
+		s.t.Log("SKIPPED: promtool is not installed, so metrics and alerts are not checked")
+		return "", nil
+	}
+	command := exec.CommandContext(s.t.Context(), "promtool", args...)
+	command.Stdin = strings.NewReader(input)
+	output, err := command.CombinedOutput()
+	return string(output), err
+}
