@@ -2,6 +2,7 @@ package logsink
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"sync"
@@ -44,6 +45,7 @@ type Sink struct {
 	missing uint64   // lines dropped and not said yet: they came before those in lines
 	dropped uint64   // lines dropped in all
 	closed  bool
+	json    bool
 }
 
 // New returns a Sink in front of out, which may block and fail as it likes and
@@ -71,9 +73,13 @@ func (s *Sink) Write(line []byte) (int, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	taken := len(line)
+	if s.json && !bytes.HasPrefix(line, []byte(`{"`)) {
+		line = jsonLine(hclog.Error, string(bytes.TrimSpace(line)))
+	}
 	if s.closed || len(line) > s.limit {
 		s.drop(line)
-		return len(line), nil
+		return taken, nil
 	}
 	for s.size+len(line) > s.limit {
 		s.drop(s.pop())
@@ -84,7 +90,24 @@ func (s *Sink) Write(line []byte) (int, error) {
 	case s.wake <- struct{}{}:
 	default: // there is a token already
 	}
-	return len(line), nil
+	return taken, nil
+}
+
+// UseJSON says that the log is one JSON object a line from now on. The Sink's own lines are then,
+// too, and a line that is none, as from a library or the last words of the process, becomes the
+// message of an error.
+func (s *Sink) UseJSON() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.json = true
+}
+
+// jsonLine has the fields that hclog writes.
+func jsonLine(level hclog.Level, message string) []byte {
+	line, _ := json.Marshal(map[string]string{ // strings never fail
+		"@level": level.String(), "@message": message, "@timestamp": time.Now().Format(hclog.TimeFormatJSON),
+	})
+	return append(line, '\n')
 }
 
 // drop counts a line that nobody will read. The caller holds mu.
@@ -159,7 +182,12 @@ func (s *Sink) take() []byte {
 	defer s.mu.Unlock()
 	var batch []byte
 	if s.missing > 0 {
-		batch = fmt.Appendf(nil, "%s [WARN]  log: %s dropped while nobody read it\n", time.Now().Format(hclog.TimeFormat), counted(s.missing))
+		message := counted(s.missing) + " dropped while nobody read it"
+		if s.json {
+			batch = jsonLine(hclog.Warn, message)
+		} else {
+			batch = fmt.Appendf(nil, "%s [WARN]  log: %s\n", time.Now().Format(hclog.TimeFormat), message)
+		}
 		s.missing = 0
 	}
 	for len(s.lines) > 0 && (batch == nil || len(batch)+len(s.lines[0]) <= batchSize) {

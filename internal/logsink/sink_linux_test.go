@@ -269,3 +269,22 @@ func TestWhatLibrariesLog(t *testing.T) {
 		t.Errorf("got %q", out.text.String())
 	}
 }
+
+// TestJSON: what is JSON passes as it is; other lines, and the word about those that were
+// dropped, become JSON.
+func TestJSON(t *testing.T) {
+	var out bytes.Buffer
+	s := open(t, &out, 200)
+	s.UseJSON()
+	write(t, s, strings.Repeat("x", 200)+"\n")
+	write(t, s, `{"@message":"whole"}`+"\n")
+	write(t, s, "a \"plain\" line\n")
+	s.Close(patience)
+	want := regexp.MustCompile(`^{"@level":"warn","@message":"1 line of the log was dropped[^"]*","@timestamp":"[^"]+"}
+{"@message":"whole"}
+{"@level":"error","@message":"a \\"plain\\" line","@timestamp":"[^"]+"}
+$`)
+	if !want.Match(out.Bytes()) {
+		t.Errorf("got %s", &out)
+	}
+}
