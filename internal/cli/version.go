@@ -4,13 +4,19 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// versionInfo is what the Go toolchain has put into the binary.
+// versionInfo is the release, and what the Go toolchain has put into the binary.
 type versionInfo struct {
 	Version  string `json:"version"`
+	MinLevel uint64 `json:"min_level"` // of a cluster that its daemons can work in
+	MaxLevel uint64 `json:"max_level"`
 	Revision string `json:"revision,omitempty"`
 	Modified bool   `json:"modified,omitempty"` // built from a checkout with changes
 	Go       string `json:"go"`
@@ -21,7 +27,7 @@ func (a *app) version() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "Show the version",
-		Example: "  dfs version",
+		Example: "  dfs version\n  dfs version --json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			v := readVersion()
@@ -36,21 +42,18 @@ func (a *app) version() *cobra.Command {
 
 // String is the version for people, in one line.
 func (v versionInfo) String() string {
-	modified := ""
+	source := strings.TrimSpace(v.Version + " " + v.Revision)
 	if v.Modified {
-		modified = " (modified)"
+		source += " (modified)"
 	}
-	return fmt.Sprintf("dfs-go %s %s%s %s %s", v.Version, v.Revision, modified, v.Go, v.Platform)
+	return fmt.Sprintf("dfs-go %s %s %s", source, v.Go, v.Platform)
 }
 
 func readVersion() versionInfo {
-	v := versionInfo{Version: "(devel)", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	v := versionInfo{Version: dfs.Version, MinLevel: fsm.MinLevel, MaxLevel: fsm.MaxLevel, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
-	}
-	if info.Main.Version != "" {
-		v.Version = info.Main.Version
 	}
 	for _, setting := range info.Settings {
 		switch setting.Key {
