@@ -92,6 +92,13 @@ const (
 	ByHand = duties.ByHand
 )
 
+// WithDefaults returns the configuration as New fills it in.
+func (c *Config) WithDefaults() Config {
+	full := *c
+	full.setDefaults()
+	return full
+}
+
 func (c *Config) setDefaults() {
 	set(&c.ID, "nn1")
 	set(&c.Addr, ":8000")

@@ -1,16 +1,24 @@
 package cli
 
 import (
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/cli/daemon"
 )
 
 // gatewayTimeout is below the minute after which the tools of S3 give up, so that they hear why.
 const gatewayTimeout = 20 * time.Second
+
+// gatewayRoot is daemon.Console.NewRoot.
+func gatewayRoot() (*cobra.Command, daemon.Connect) {
+	a := &app{stdout: io.Discard, stderr: io.Discard, name: "dfs"}
+	return a.root("", ""), a.connectGateway
+}
 
 // connectGateway has a gateway find its cluster and its credential as every verb does.
 func (a *app) connectGateway(command *cobra.Command, config *gateway.Config) error {

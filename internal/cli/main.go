@@ -67,7 +67,7 @@ chunks a file consists of, and agree on it among themselves.`)
 	a.addClientVerbs(root)
 	args = a.addMountVerbs(root, args)
 	root.AddCommand(a.console.Commands(&a.verbose)...)
-	root.AddCommand(a.console.Gateway(a.connectGateway))
+	root.AddCommand(a.console.Gateway(a.connectGateway), a.config())
 	return a.run(ctx, root, args)
 }
 
@@ -114,7 +114,7 @@ type app struct {
 
 func newApp(name string, stdin io.Reader, stdout, stderr io.Writer) *app {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, name: name}
-	a.console = &daemon.Console{Stdout: &a.stdout, Stderr: &a.stderr, Version: readVersion().String()}
+	a.console = &daemon.Console{Stdout: &a.stdout, Stderr: &a.stderr, Version: readVersion().String(), NewRoot: gatewayRoot}
 	return a
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
+	"github.com/dfs-go/dfs-go/internal/cli/daemon"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -18,6 +19,11 @@ func manCommand(root *cobra.Command) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o777); err != nil {
 				return err
+			}
+			for _, command := range root.Commands() {
+				if manual := daemon.Manual(command.Name()); manual != "" {
+					command.Long = "```\n" + manual + "```"
+				}
 			}
 			root.DisableAutoGenTag = true
 			return doc.GenManTree(root, &doc.GenManHeader{Source: "DFS-Go " + dfs.Version, Manual: "DFS-Go"}, args[0])

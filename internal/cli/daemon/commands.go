@@ -1,10 +1,30 @@
 package daemon
 
-import "github.com/spf13/cobra"
+import (
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
 
 // Commands are those of dfs that run daemons. Verbose is asked when one begins.
 func (c *Console) Commands(verbose *bool) []*cobra.Command {
 	return []*cobra.Command{c.nameNode(), c.dataNode(), c.dev(verbose)}
+}
+
+// Manual returns the help of the command namenode or datanode, whose flags cobra does not know;
+// "" for any other.
+func Manual(command string) string {
+	var text strings.Builder
+	output := io.Writer(&text)
+	c, help := &Console{Stdout: &output}, []string{"-help"}
+	switch command { // both return flag.ErrHelp
+	case "namenode":
+		_, _ = c.nameNodeConfig(help)
+	case "datanode":
+		_, _ = c.dataNodeConfig(help)
+	}
+	return text.String()
 }
 
 func (c *Console) nameNode() *cobra.Command {

@@ -5,6 +5,10 @@ import (
 	"io"
 	"os"
 
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/internal/cli/settings"
 	"github.com/dfs-go/dfs-go/internal/logsink"
 )
 
@@ -12,9 +16,13 @@ import (
 type Console struct {
 	Stdout, Stderr *io.Writer // OpenLogs replaces both
 	Version        string
+	// NewRoot makes a command with the flags by which a gateway finds its cluster, and what reads
+	// them. Describe sets those flags, so they are not the ones of this run.
+	NewRoot func() (*cobra.Command, Connect)
 
-	sinks []*logsink.Sink
-	undo  func() // takes from the libraries where they log to
+	settings *settings.Flags // of the daemon whose flags were read last
+	sinks    []*logsink.Sink
+	undo     func() // takes from the libraries where they log to
 }
 
 // OpenLogs puts a Sink before both outputs: nobody who does not read them can
@@ -32,6 +40,22 @@ func (c *Console) OpenLogs() error {
 		*output = sink
 	}
 	return nil
+}
+
+// logger returns the log of a daemon. With the format json, all else that the process writes to
+// standard error is JSON from now on, too.
+func (c *Console) logger(name, level, format string) hclog.Logger {
+	json := format == "json"
+	if sink, ok := (*c.Stderr).(*logsink.Sink); ok && json {
+		sink.UseJSON()
+	}
+	logger := hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.LevelFromString(level), JSONFormat: json, Output: *c.Stderr})
+	if c.settings != nil {
+		if strays := c.settings.Strays(); strays != nil {
+			logger.Warn("these variables belong to no flag and are ignored; --help lists the flags", "variables", strays)
+		}
+	}
+	return logger
 }
 
 // CloseLogs writes what is still to be written, if somebody reads it.

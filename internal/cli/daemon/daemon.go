@@ -16,8 +16,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/cli/settings"
 )
 
 const (
@@ -36,6 +38,19 @@ const (
 
 // logLevels are the values of -log-level.
 var logLevels = []string{"trace", "debug", "info", "warn", "error"}
+
+// The help of the flags that all daemons have.
+const (
+	logFormatUsage = "`format` of the log: text, or json for one object a line"
+	configUsage    = "`file` with settings, in YAML"
+)
+
+func checkLogFormat(flag, format string) error {
+	if format != "text" && format != "json" {
+		return arguments.Errorf("%s cannot be %.40q: choose text or json", flag, format)
+	}
+	return nil
+}
 
 // daemon is what a NameNode, a DataNode and a gateway have in common.
 type daemon interface {
@@ -193,15 +208,22 @@ func keepPrivate(hasSecrets bool) error {
 // one dash.
 type daemonFlags struct {
 	*flag.FlagSet
-	logLevel string
-	version  bool
-	synopsis string
+	logLevel  string
+	logFormat string
+	version   bool
+	synopsis  string
+	settings  *settings.Flags
 }
 
-func newDaemonFlags(name, synopsis string) *daemonFlags {
-	f := &daemonFlags{FlagSet: flag.NewFlagSet(name, flag.ContinueOnError), synopsis: synopsis}
+// newDaemonFlags begins the flags of a daemon. Lists are those that take several values.
+func (c *Console) newDaemonFlags(role settings.Role, synopsis string, lists ...string) *daemonFlags {
+	c.settings = &settings.Flags{Role: role, Set: pflag.NewFlagSet(string(role), pflag.ContinueOnError), Lists: lists}
+	f := &daemonFlags{FlagSet: flag.NewFlagSet(string(role), flag.ContinueOnError), settings: c.settings}
+	f.synopsis = synopsis + "\n\n" + settings.Help(role, "log-level", "debug")
 	f.SetOutput(io.Discard) // parse tells what is wrong
 	f.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")
+	f.StringVar(&f.logFormat, "log-format", "text", logFormatUsage)
+	f.String(settings.ConfigFlag, "", configUsage)
 	f.BoolVar(&f.version, "version", false, "print the version and end")
 	return f
 }
@@ -209,13 +231,13 @@ func newDaemonFlags(name, synopsis string) *daemonFlags {
 // access adds the flags that say whom a daemon answers and dials. What is what its secret
 // file holds.
 func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
-	f.StringVar(secretFile, "secret-file", os.Getenv(arguments.SecretFileVariable), "`file` with "+what+"; without it only this machine is answered; $"+arguments.SecretFileVariable)
+	f.StringVar(secretFile, "secret-file", os.Getenv(arguments.SecretFileVariable), "`file` with "+what+"; without it only this machine is answered; its default is $"+arguments.SecretFileVariable)
 	f.BoolVar(insecure, "insecure", false, "let everybody on the network do everything; with -secret-file, until 'dfs admin secure require'")
 	f.BoolVar(linkLocal, "allow-link-local", false, "also dial daemons at link-local addresses, where clouds hand out credentials")
 }
 
-// parse reads the flags. It returns flag.ErrHelp after it has printed the help or
-// the version. Zero means "off" for those of zeroIsOff.
+// parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has
+// printed the help or the version. Zero means "off" for those of zeroIsOff.
 func (f *daemonFlags) parse(args []string, stdout io.Writer, version string, zeroIsOff ...string) error {
 	err := f.Parse(args)
 	switch {
@@ -233,12 +255,27 @@ func (f *daemonFlags) parse(args []string, stdout io.Writer, version string, zer
 		return flag.ErrHelp
 	case f.NArg() > 0:
 		return arguments.Errorf("%q is not a flag; -help lists the flags", f.Arg(0))
-	case !slices.Contains(logLevels, f.logLevel):
-		return arguments.Errorf("-log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel)
 	}
-	return f.checkGiven(zeroIsOff...)
+	if err := f.fill(); err != nil {
+		return err
+	}
+	if !slices.Contains(logLevels, f.logLevel) {
+		return f.settings.Locate(arguments.Errorf("-log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel))
+	}
+	return f.settings.Locate(firstOf(checkLogFormat("-log-format", f.logFormat), f.checkGiven(zeroIsOff...)))
 }
 
-func (f *daemonFlags) logger(id string, stderr io.Writer) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Name: id, Level: hclog.LevelFromString(f.logLevel), Output: stderr})
+// fill sets what the command line has left open.
+func (f *daemonFlags) fill() error {
+	f.VisitAll(func(one *flag.Flag) {
+		if one.Name != "version" {
+			f.settings.Set.AddFlag(pflag.PFlagFromGoFlag(one))
+		}
+	})
+	f.Visit(func(given *flag.Flag) {
+		if setting := f.settings.Set.Lookup(given.Name); setting != nil {
+			setting.Changed = true
+		}
+	})
+	return f.settings.Fill()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/cli/settings"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -34,7 +35,7 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	}
 	d, err := datanode.New(config)
 	if err != nil {
-		return arguments.Errorf("%s", err)
+		return c.settings.Locate(err)
 	}
 	config.Memory.Enforce()
 	config.DroppedLogLines = c.droppedLines
@@ -50,11 +51,11 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	var id, nameNodes, dataDirs string
 	var reserve arguments.Size
 	scrubRate := arguments.Size(datanode.DefaultScrubRate)
-	f := newDaemonFlags("datanode", dataNodeSynopsis)
+	f := c.newDaemonFlags(settings.DataNode, dataNodeSynopsis, "namenode", "data-dir")
 	f.StringVar(&id, "id", "dn1", "`ID` in the cluster; stays with the data directory")
 	f.StringVar(&config.Addr, "addr", ":9000", "`address` to serve HTTP on")
 	f.StringVar(&config.Self, "self", "", "base `URL` that others reach -addr by; https:// encrypts the chunks (default http://localhost:PORT)")
-	f.StringVar(&nameNodes, "namenode", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base `URLs` of NameNodes, comma separated; $"+arguments.NameNodesVariable)
+	f.StringVar(&nameNodes, "namenode", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base `URLs` of NameNodes, comma separated; its default is $"+arguments.NameNodesVariable)
 	f.StringVar(&dataDirs, "data-dir", "./data", "`directories` for the chunks, comma separated: one on each disk")
 	f.DurationVar(&config.TrashKeep, "trash-keep", datanode.DefaultTrashKeep, "how long removed chunks stay in trash/ of their directory, unless the room is needed; 0 removes them at once")
 	f.StringVar((*string)(&config.Cache), "cache", string(datanode.CacheFirst), "`which` large chunks stay in the page cache after an upload: first (one replica in the cluster), all or none")
@@ -75,11 +76,11 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	config.NameNodes = arguments.SplitList(nameNodes)
 	config.DataDirs = arguments.SplitList(dataDirs)
 	if err := checkDataNodeFlags(config); err != nil {
-		return config, err
+		return config, f.settings.Locate(err)
 	}
 	config.Reserve = int64(reserve)
 	config.ScrubRate = int64(scrubRate)
-	config.Logger = f.logger(id, *c.Stderr)
+	config.Logger = c.logger(id, f.logLevel, f.logFormat)
 	return config, nil
 }
 

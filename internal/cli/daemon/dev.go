@@ -21,7 +21,7 @@ import (
 const devStart = time.Minute
 
 type devFlags struct {
-	dir                          string
+	dir, logFormat               string
 	httpPort, raftPort, dataPort int
 	nameNodes, dataNodes         int
 }
@@ -46,6 +46,7 @@ in a temporary directory, which is removed at the end.`,
 	f.IntVar(&flags.dataPort, "data-port", 9000, "port of the first DataNode")
 	f.IntVar(&flags.nameNodes, "name-nodes", 3, "how many NameNodes")
 	f.IntVar(&flags.dataNodes, "data-nodes", 3, "how many DataNodes")
+	f.StringVar(&flags.logFormat, "log-format", "text", logFormatUsage+"; the nodes log with --verbose only")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if flags.nameNodes < 1 || flags.nameNodes > 9 || flags.dataNodes < 1 || flags.dataNodes > 99 {
 			return arguments.Errorf("--name-nodes must be 1 to 9 and --data-nodes 1 to 99")
@@ -71,7 +72,7 @@ func (f devFlags) check(dirGiven bool) error {
 			return arguments.Errorf("%s is %d and must be from 1 to %d", ports.name, ports.first, last)
 		}
 	}
-	return nil
+	return checkLogFormat("--log-format", f.logFormat)
 }
 
 func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err error) {
@@ -84,11 +85,12 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(flags.dir)) }()
 	}
+	own := c.logger("dev", "info", flags.logFormat)
 	logger := hclog.NewNullLogger() // the nodes of one process that ends tell each other off
 	if verbose {
-		logger = hclog.New(&hclog.LoggerOptions{Name: "dev", Level: hclog.Info, Output: *c.Stderr})
+		logger = own
 	}
-	defer heedSignals(hclog.New(&hclog.LoggerOptions{Name: "dev", Level: hclog.Info, Output: *c.Stderr}), nil)()
+	defer heedSignals(own, nil)()
 	starting, cancel := context.WithTimeout(ctx, devStart)
 	defer cancel()
 	cluster, err := testcluster.Start(starting, testcluster.Config{

@@ -15,12 +15,14 @@ import (
 // kind: an empty text, which is never a default; a number below zero, and zero,
 // unless that means "off" for one of zeroIsOff.
 func (f *daemonFlags) checkGiven(zeroIsOff ...string) (err error) {
-	f.Visit(func(given *flag.Flag) {
-		if err != nil {
+	f.VisitAll(func(given *flag.Flag) {
+		setting := f.settings.Set.Lookup(given.Name)
+		getter, plain := given.Value.(flag.Getter) // any other kind has judged its value in Set
+		if err != nil || !plain || setting == nil || !setting.Changed {
 			return
 		}
 		sign, text := 1, given.Value.String()
-		switch value := given.Value.(flag.Getter).Get().(type) {
+		switch value := getter.Get().(type) {
 		case string:
 			if strings.TrimSpace(value) == "" {
 				err = arguments.Errorf("-%s is empty: give it a value, or leave it away", given.Name)

@@ -3,18 +3,17 @@ package daemon
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/cli/settings"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -26,15 +25,19 @@ const gatewayMemory = 208 << 20
 type Connect func(*cobra.Command, *gateway.Config) error
 
 type gatewayCommand struct {
-	console  *Console
-	connect  Connect
-	faces    faces
-	logLevel string
+	console   *Console
+	connect   Connect
+	faces     faces
+	logLevel  string
+	logFormat string
 }
 
 // Gateway is the command that serves other protocols, with a command below it for each.
 func (c *Console) Gateway(connect Connect) *cobra.Command {
-	g := &gatewayCommand{console: c, connect: connect}
+	return (&gatewayCommand{console: c, connect: connect}).command()
+}
+
+func (g *gatewayCommand) command() *cobra.Command {
 	all := &cobra.Command{
 		Use:   "gateway",
 		Short: "Serve the cluster by S3, WebDAV or SFTP",
@@ -43,7 +46,10 @@ func (c *Console) Gateway(connect Connect) *cobra.Command {
 A gateway keeps no state, so any number can run side by side. Users show their
 own keys, and the NameNodes judge each call. To check signatures of S3 the
 gateway looks keys up: give it --secret-file, or a key with admin or own.
-Without an answer of the cluster within --timeout (here 20s), callers get 503.`,
+Without an answer of the cluster within --timeout (here 20s), callers get 503.
+
+` + settings.Help(settings.Gateway, "s3-root", "/buckets") + `
+The commands for a single protocol take flags only.`,
 		Example: "  dfs gateway --s3 :9100 --webdav :9101 --sftp :9102\n  dfs gateway s3 --listen :9100 --tls-cert cert.pem --tls-key key.pem",
 		Args:    cobra.NoArgs,
 		RunE:    g.run,
@@ -55,6 +61,8 @@ Without an answer of the cluster within --timeout (here 20s), callers get 503.`,
 	f.StringVar(&config.AuditFile, "audit-file", "", "`FILE` that gets a line of JSON for each request")
 	f.StringVar(&g.faces.metrics, "metrics", "", "`ADDRESS` that answers /metrics and /health to everybody")
 	f.StringVar(&g.logLevel, "log-level", "info", "trace, debug, info, warn or error")
+	f.StringVar(&g.logFormat, "log-format", "text", logFormatUsage)
+	all.Flags().String(settings.ConfigFlag, "", configUsage)
 	all.Flags().StringVar(&g.faces.s3, "s3", "", "`ADDRESS` for S3, like :9100")
 	all.Flags().StringVar(&g.faces.webdav, "webdav", "", "`ADDRESS` for WebDAV, like :9101")
 	all.Flags().StringVar(&g.faces.sftp, "sftp", "", "`ADDRESS` for SFTP, like :9102")
@@ -100,13 +108,13 @@ func (g *gatewayCommand) sftpFlags(f *pflag.FlagSet, prefix string) {
 }
 
 func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
-	flags.Visit(func(f *pflag.Flag) {
-		if f.Value.String() == "" {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Value.String() == "" {
 			err = arguments.Errorf("--%s is empty: give it a value, or leave it away", f.Name)
 		}
 	})
 	f := &g.faces
-	switch {
+	switch err = firstOf(err, checkLogFormat("--log-format", g.logFormat)); {
 	case err != nil:
 		return err
 	case f.s3+f.webdav+f.sftp == "":
@@ -116,15 +124,16 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 	case !slices.Contains(logLevels, g.logLevel):
 		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", g.logLevel)
 	}
-	for _, address := range []string{f.s3, f.webdav, f.sftp, f.metrics} {
-		if _, _, err := net.SplitHostPort(address); address != "" && err != nil {
-			return arguments.Errorf("%q is no address to listen on: write HOST:PORT, or :PORT", address)
+	flags.VisitAll(func(given *pflag.Flag) {
+		switch name := given.Name; name {
+		case "s3", "webdav", "sftp", "metrics", "listen":
+			err = firstOf(err, checkEach("--"+name, checkListen, given.Value.String()))
+		case "s3-root", "webdav-root", "sftp-root", "root":
+			err = firstOf(err, checkEach("--"+name, dfs.ParsePath, given.Value.String()))
 		}
-	}
-	for _, root := range []string{f.s3Config.Root, f.webdavConfig.Root, f.sftpConfig.Root} {
-		if _, err := dfs.ParsePath(root); err != nil {
-			return arguments.Errorf("the root cannot be served: %s", err)
-		}
+	})
+	if err != nil {
+		return err
 	}
 	if f.sftp != "" && f.sftpConfig.HostKeyFile == "" {
 		home, err := os.UserConfigDir()
@@ -136,24 +145,41 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 	return nil
 }
 
+// configure sets what the command line has left open, and checks it all.
+func (g *gatewayCommand) configure(command *cobra.Command) error {
+	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes"}}
+	g.console.settings = flags
+	if command.Flag(settings.ConfigFlag) != nil {
+		command.Flags().VisitAll(func(f *pflag.Flag) {
+			if !slices.Contains([]string{"help", "json", "quiet", "verbose"}, f.Name) { // they change nothing of a gateway
+				flags.Set.AddFlag(f)
+			}
+		})
+		if err := flags.Fill(); err != nil {
+			return err
+		}
+	}
+	return flags.Locate(g.check(command.Flags()))
+}
+
 func (g *gatewayCommand) run(command *cobra.Command, _ []string) error {
-	if err := g.check(command.Flags()); err != nil {
+	if err := g.configure(command); err != nil {
 		return err
 	}
 	if err := g.connect(command, &g.faces.gate); err != nil {
-		return err
+		return g.console.settings.Locate(err)
 	}
-	return g.console.runGateway(command.Context(), &g.faces, hclog.LevelFromString(g.logLevel))
+	return g.console.runGateway(command.Context(), &g.faces, g.logLevel, g.logFormat)
 }
 
-func (c *Console) runGateway(ctx context.Context, f *faces, level hclog.Level) error {
+func (c *Console) runGateway(ctx context.Context, f *faces, logLevel, logFormat string) error {
 	if err := keepPrivate(true); err != nil { // it sees the keys of users
 		return err
 	}
 	if err := c.OpenLogs(); err != nil {
 		return err
 	}
-	logger := hclog.New(&hclog.LoggerOptions{Name: "gateway", Level: level, Output: *c.Stderr})
+	logger := c.logger("gateway", logLevel, logFormat)
 	f.gate.Logger, f.gate.Client.Logger = logger, logger.Named("client")
 	defer heedSignals(logger, nil)()
 	if os.Getenv("GOMEMLIMIT") == "" {

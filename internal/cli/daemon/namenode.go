@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/cli/settings"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/duties"
@@ -53,7 +54,7 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	}
 	n, err := namenode.New(config)
 	if err != nil {
-		return arguments.Errorf("%s", err)
+		return c.settings.Locate(err)
 	}
 	config.Memory.Enforce()
 	config.DroppedLogLines = c.droppedLines
@@ -72,7 +73,7 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	config := namenode.Config{Config: duties.DefaultConfig()}
 	var id, peers, join string
 	timing := cluster.DefaultTiming()
-	f := newDaemonFlags("namenode", nameNodeSynopsis)
+	f := c.newDaemonFlags(settings.NameNode, nameNodeSynopsis, "peers", "join")
 	f.StringVar(&id, "id", "nn1", "`ID` in the group; stays with the meta-dir")
 	f.StringVar(&config.Addr, "addr", ":8000", "`address` to serve HTTP on")
 	f.StringVar(&config.MetaDir, "meta-dir", "./meta", "`directory` for the namespace, the log and the snapshots")
@@ -127,17 +128,17 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	if peers != "" {
 		var err error
 		if config.Peers, err = cluster.ParsePeers(peers); err != nil {
-			return config, arguments.Errorf("-peers: %s", err)
+			return config, f.settings.Locate(arguments.Errorf("-peers: %s", err))
 		}
 	}
 	if err := checkNameNodeFlags(config, timing, id); err != nil {
-		return config, err
+		return config, f.settings.Locate(err)
 	}
 	timing.LeaderLease = timing.HeartbeatTimeout / 2
 	config.ID = dfs.NodeID(id)
 	config.Timing = timing
 	config.NoBalance = !*balance
-	config.Logger = f.logger(id, *c.Stderr)
+	config.Logger = c.logger(id, f.logLevel, f.logFormat)
 	return config, setClock(&config)
 }
 
