@@ -182,8 +182,8 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// bytesOn is what of the four files below root a DataNode holds.
-func bytesOn(ctx context.Context, t *testing.T, c *client.Client, root string, id string) (sum int64) {
+// heldBy is what of the four files below root a DataNode holds.
+func heldBy(ctx context.Context, t *testing.T, c *client.Client, root string, id string) (chunks, bytes int64) {
 	t.Helper()
 	for i := range 4 {
 		file, err := c.Layout(ctx, fmt.Sprintf("%s/files/0/%d", root, i))
@@ -193,12 +193,12 @@ func bytesOn(ctx context.Context, t *testing.T, c *client.Client, root string, i
 		for _, chunk := range file.Chunks {
 			for _, at := range chunk.Locations {
 				if at.ID == id {
-					sum += chunk.Size
+					chunks, bytes = chunks+1, bytes+chunk.Size
 				}
 			}
 		}
 	}
-	return sum
+	return chunks, bytes
 }
 
 func TestRecover(t *testing.T) {
@@ -222,11 +222,11 @@ func TestRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	var done []string
-	lost := int64(0)
+	var chunks, lost int64
 	faults := Faults{
 		Kill: func(_ context.Context, id string) error {
 			done = append(done, "kill")
-			lost = bytesOn(ctx, t, caller, f.Root(), id)
+			chunks, lost = heldBy(ctx, t, caller, f.Root(), id)
 			return c.Stop(dfs.NodeID(id))
 		},
 		Wipe: func(_ context.Context, id string) error {
@@ -247,7 +247,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("done: %v", done)
 	}
 	r, repair := results[0], results[0].Repair
-	if repair == nil || repair.Chunks < 6 || repair.Bytes != lost || repair.Down <= 0 || repair.Copying <= 0 ||
+	if repair == nil || int64(repair.Chunks) != chunks || repair.Bytes != lost || repair.Down <= 0 || repair.Copying <= 0 ||
 		repair.Total != repair.Down+repair.Copying || repair.BytesPerSec <= 0 || repair.Returning <= 0 || r.Seconds != repair.Total {
 		t.Errorf("%+v, %+v", r, repair)
 	}
