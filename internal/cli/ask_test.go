@@ -31,9 +31,10 @@ func (s session) waitFor(code int, words []string, args ...string) (got result) 
 	}
 }
 
-// TestStatus: what cron asks tells by its exit code whether somebody has to
+// TestExitCodesForCron: what cron asks tells by its exit code whether somebody has to
 // look, while a cluster loses one daemon after the other.
-func TestStatus(t *testing.T) {
+func TestExitCodesForCron(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	c, err := testcluster.Start(ctx, testcluster.Config{Open: true, NameNodes: 3, DataNodes: 3, Dir: t.TempDir(), Change: func(config *namenode.Config) {

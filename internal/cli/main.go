@@ -67,7 +67,7 @@ chunks a file consists of, and agree on it among themselves.`)
 	a.addClientVerbs(root)
 	args = a.addMountVerbs(root, args)
 	root.AddCommand(a.console.Commands(&a.verbose)...)
-	root.AddCommand(a.console.Gateway(a.connectGateway), a.config())
+	root.AddCommand(a.console.Gateway(a.connectGateway), a.config(), a.doctor())
 	return a.run(ctx, root, args)
 }
 

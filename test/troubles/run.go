@@ -157,10 +157,9 @@ func (s *scene) store(path string, size int64, replication int) {
 // holder returns a DataNode that has the first chunk of a file, and that chunk.
 func (s *scene) holder(path string) (node, chunk string) {
 	s.t.Helper()
-	file, err := s.client.Open(s.t.Context(), path)
+	layout, err := s.client.Layout(s.t.Context(), path)
 	s.must(err)
-	defer file.Close()
-	first := file.Info().Chunks[0]
+	first := layout.Chunks[0]
 	return first.Locations[0].ID, fmt.Sprint(first.ID)
 }
 

@@ -1,0 +1,2 @@
+datanode:
+  colour: red
