@@ -247,7 +247,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("done: %v", done)
 	}
 	r, repair := results[0], results[0].Repair
-	if repair == nil || int64(repair.Chunks) != chunks || repair.Bytes != lost || repair.Down <= 0 || repair.Copying <= 0 ||
+	if repair == nil || repair.Chunks != chunks || repair.Bytes != lost || repair.Down <= 0 || repair.Copying <= 0 ||
 		repair.Total != repair.Down+repair.Copying || repair.BytesPerSec <= 0 || repair.Returning <= 0 || r.Seconds != repair.Total {
 		t.Errorf("%+v, %+v", r, repair)
 	}

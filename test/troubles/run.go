@@ -150,7 +150,7 @@ func (s *scene) lead(id string) {
 
 func (s *scene) store(path string, size int64, replication int) {
 	s.t.Helper()
-	_, err := s.client.Upload(s.t.Context(), path, bytes.NewReader(make([]byte, size)), client.UploadOptions{Size: size, Replication: replication})
+	_, err := s.client.Upload(s.t.Context(), path, bytes.NewReader(make([]byte, size)), client.UploadOptions{Size: size, Replication: &replication})
 	s.must(err)
 }
 
