@@ -82,6 +82,13 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 	}}), nil
 }
 
+// cluster is the ID in the state. After a start the meta-dir knows it before the log is applied,
+// when there is nothing to back up yet.
+func (b *backups) cluster() (id dfs.ClusterID) {
+	b.machine.Read(func(s *fsm.State) { id = s.ClusterID() })
+	return id
+}
+
 // freeze returns a state for a backup, and what it cannot say itself.
 func (b *backups) freeze() (*fsm.State, backup.Header, error) {
 	if err := b.machine.Halted(); err != nil {

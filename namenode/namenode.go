@@ -99,7 +99,7 @@ func New(config Config) (*NameNode, error) {
 	if config.BackupDir != "" {
 		n.keeper = backup.NewKeeper(backup.KeeperConfig{
 			ID: config.ID, Dir: config.BackupDir, Interval: config.BackupInterval, Keep: config.BackupKeep,
-			ClusterID: n.clusterID, Freeze: n.backups.freeze, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
+			ClusterID: n.backups.cluster, Freeze: n.backups.freeze, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
 	}
 	return n, nil

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/dfs-go/dfs-go/health"
@@ -77,12 +78,18 @@ func nameNodeTroubles() []trouble {
 			s.SetFlag("nn1", "-backup-dir", s.Path("backups"))
 			s.SetFlag("nn1", "-backup-interval", "1s")
 			s.Restart("nn1")
-			s.WaitReady()
+			s.WaitUntil("a backup is written", func() bool {
+				written, _ := filepath.Glob(s.Path("backups/*.dfsbackup")) // the pattern is good
+				return len(written) > 0
+			})
+			if strings.Contains(s.Log("nn1"), "a backup failed") {
+				s.t.Error("the first backup after a start was tried before the log was applied")
+			}
 			s.WaitUntil("the directory has given way to a file", func() bool {
 				return os.RemoveAll(s.Path("backups")) == nil && os.WriteFile(s.Path("backups"), nil, 0o600) == nil
 			})
 			return func() { s.must(os.Remove(s.Path("backups"))) }
-		}, health.AtRisk, health.BackupFailing, "nn1", "dfs admin backup", []string{"DFSBackupFailing"}},
+		}, health.AtRisk, health.BackupFailing, "not a directory", "dfs admin backup", []string{"DFSBackupFailing"}},
 	}
 }
 
@@ -182,8 +189,8 @@ func openTroubles() []trouble {
 		{"everybody is let in", func(s *scene) func() {
 			for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
 				s.SetMode(id, dfs.ModeOpen)
+				s.Restart(id)
 			}
-			s.Restart()
 			return func() {}
 		}, health.Healthy, health.ClusterOpen, "OPEN", "dfs admin secure status", []string{"DFSOpen"}},
 	}
