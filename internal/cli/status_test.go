@@ -12,7 +12,7 @@ func TestFirstScreen(t *testing.T) {
 	t.Parallel()
 	s := newCluster(t, 1, 3)
 	s.ok("upload", "--replication", "2", "-", "/f")
-	s.waitFor(0, []string{"HEALTHY: Every file", "3 of 3 up", "19 B in 1 files", "at 2 copies", "Worth knowing", "-backup-dir"}, "status")
+	s.waitFor(0, []string{"HEALTHY: Every file", "3 of 3 up", "19 B; files and directories: 1;", "at 2 copies", "Worth knowing", "-backup-dir"}, "status")
 	var status health.Status
 	decode(t, s.run("status", "--json"), &status)
 	if status.State != health.Healthy || status.Capacity.UsableFree <= 0 || status.Capacity.RawFree < 2*status.Capacity.UsableFree {

@@ -63,11 +63,11 @@ func (e *exam) cluster(ctx context.Context) {
 		check, well string
 		causes      []health.Cause
 	}{
-		{"leadership", fmt.Sprintf("%s leads; there were %d elections in the last ten minutes.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
+		{"leadership", fmt.Sprintf("%s leads. Elections in the last ten minutes: %d.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
 		{"clocks", "The clocks of all daemons agree within a second.", []health.Cause{health.ClockWrong}},
 		{"versions", fmt.Sprintf("All daemons run the same version, at level %d.", s.Level), []health.Cause{health.MixedVersions, health.UpgradeOpen}},
 		{"snapshots", "No snapshot is overdue. " + newest(s, "snapshot", func(n *health.NameNode) time.Time { return n.SnapshotAt }), []health.Cause{health.SnapshotOverdue}},
-		{"backups", newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At }), []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},
+		{"backups", "No backup fails. " + newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At }), []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},
 		{"cluster", "Every file has all its replicas, and there is " + s.Capacity.Room() + ".", nil},
 	} {
 		before := len(e.found)
@@ -96,7 +96,7 @@ func newest(s *health.Status, what string, of func(*health.NameNode) time.Time) 
 		}
 	}
 	if at.IsZero() {
-		return "No " + what + " has been written yet."
+		return "None has been written yet."
 	}
 	return fmt.Sprintf("The newest %s is %s old.", what, health.Span(max(0, s.Time.Sub(at).Seconds())))
 }

@@ -100,7 +100,7 @@ func (s *Screen) summary(status *health.Status) {
 	rows := [][]string{
 		{"NameNodes", nameNodes(status)},
 		{"DataNodes", dataNodes(status)},
-		{"Stored", fmt.Sprintf("%s in %d files and directories, %d chunks", health.Size(status.Totals.Bytes), status.Totals.Names, status.Totals.Chunks)},
+		{"Stored", fmt.Sprintf("%s; files and directories: %d; chunks: %d", health.Size(status.Totals.Bytes), status.Totals.Names, status.Totals.Chunks)},
 		{"Capacity", Capacity(&status.Capacity, status.Time)},
 		{"Backup", backup(status)},
 	}
