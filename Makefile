@@ -10,7 +10,11 @@ FAULT_ROUNDS ?= 50
 FACE_ROUNDS ?= 20
 FAULT_MUTANTS ?= all
 VULNDB ?= https://vuln.go.dev
+RACE_PACKAGES = ./client ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
+	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./internal/logsink ./internal/peer
+RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
+.PHONY: race race-quick
 .PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills clean
 
 all: lint test
@@ -18,8 +22,15 @@ all: lint test
 build: ## build bin/dfs and the three classic commands
 	$(GO) build -o bin/ ./cmd/...
 
-test: ## everything that must pass, with the race detector
-	$(GO) test -race -timeout 15m ./...
+test: ## all that needs no other process; many of these tests wait more than they work
+	$(GO) test -p 4 -parallel 4 -timeout 20m ./...
+
+race: ## the same with the race detector; half an hour on two cores
+	$(GO) test -race -timeout 30m ./...
+
+race-quick: ## the race detector on the small concurrent packages, the client, and whole clusters under faults
+	$(GO) test -race -vet=off -p 3 -timeout 15m $(RACE_PACKAGES)
+	$(GO) test -race -vet=off -parallel 3 -timeout 15m -run '$(RACE_CLUSTERS)' ./internal/testcluster
 
 lint: ## formatting, vet, staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
