@@ -45,12 +45,12 @@ func (j *judge) repair() {
 		j.add(RepairStuck, AtRisk, "", lacks+", and no DataNode can take another.", another)
 	case lacking > 0:
 		j.add(UnderReplicated, Repairing, "", lacks+"; the cluster is copying"+j.left(RepairQueue)+".", "`dfs top` shows how the repair gets on, and `dfs fsck` names the files.")
-	case c.Draining > 0 && c.Stuck:
-		j.add(DrainStuck, AtRisk, "", "A drain cannot finish: no DataNode can take "+counted(c.Draining, "chunk", "chunks")+".", another, "`dfs admin undrain NODE` gives the drain up.")
 	case c.Misplaced > 0 && c.Stuck:
 		j.add(Misplaced, AtRisk, "", counted(c.Misplaced, "chunk lies", "chunks lie")+" on too few racks, and the other racks have no room.", "Make room on the other racks; `dfs fsck` names the files.")
 	case c.Misplaced > 0:
 		j.add(Misplaced, Repairing, "", counted(c.Misplaced, "chunk lies", "chunks lie")+" on too few racks; the cluster is moving them.", "`dfs fsck` names the files.")
+	case c.Draining > 0 && c.Stuck:
+		j.add(DrainStuck, AtRisk, "", "A drain cannot finish: no DataNode can take "+counted(c.Draining, "chunk", "chunks")+".", another, "`dfs admin undrain NODE` gives the drain up.")
 	}
 	if c.KeptAside > 0 {
 		j.add(KeptAside, Healthy, "", counted(c.KeptAside, "chunk is", "chunks are")+" kept aside since a restore or a recovery.", "`dfs admin kept` lists them, and deletes them when they are not wanted.")

@@ -50,6 +50,7 @@ var cases = []struct {
 	{MajorityDown, NoQuorum, func(s *Status) { s.Leader, s.NameNodes[1].Reachable, s.NameNodes[2].Reachable = "", false, false }, "dfs namenode recover -id nn1"},
 	{NoElection, NoQuorum, func(s *Status) { s.Leader, s.NameNodes[2].Reachable = "", false }, "host1:7000, host2:7000 and host3:7000"},
 	{NoElection, NoQuorum, func(s *Status) { s.Leader, s.NameNodes = "", nil }, "dfs admin join"},
+	{LeaderMute, AtRisk, func(s *Status) { s.Leader, s.AnsweredBy, s.NameNodes[0].Follows = "", "nn2", "" }, "nn1 leads"},
 	{NameNodeDown, AtRisk, func(s *Status) { s.NameNodes[1].Reachable = false }, "dfs admin join nn2 host2:7000 https://host2:8000"},
 	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},
 	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
@@ -109,7 +110,7 @@ var cases = []struct {
 		s.Chunks.UnderReplicated, s.Queues = 1, []Queue{{Name: RepairQueue, SecondsLeft: 180}}
 	}, "1 chunk lacks a replica; the cluster is copying, for about 3 minutes more."},
 	{Misplaced, Repairing, func(s *Status) { s.Chunks.Misplaced = 2 }, "racks"},
-	{Misplaced, AtRisk, func(s *Status) { s.Chunks.Misplaced, s.Chunks.Stuck = 2, true }, "no room"},
+	{Misplaced, AtRisk, func(s *Status) { s.Chunks.Misplaced, s.Chunks.Draining, s.Chunks.Stuck = 2, 9, true }, "no room"},
 	{KeptAside, Healthy, func(s *Status) { s.Chunks.KeptAside = 2 }, "dfs admin kept"},
 	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},
 	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "room for 1.0 TiB at 3 copies"},

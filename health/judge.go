@@ -13,6 +13,7 @@ import (
 const (
 	MajorityDown     Cause = "majority_down"
 	NoElection       Cause = "no_election"
+	LeaderMute       Cause = "leader_mute"
 	NameNodeDown     Cause = "namenode_down"
 	NameNodeCutOff   Cause = "namenode_cut_off"
 	NameNodeStalled  Cause = "namenode_stalled"

@@ -44,6 +44,13 @@ func (j *judge) quorum() {
 			"Start the other NameNodes of its -peers, or let it in with `dfs admin join`.")
 		return
 	}
+	for _, n := range j.NameNodes {
+		if n.ID == j.AnsweredBy && n.Follows != "" && n.Follows != n.ID {
+			j.add(LeaderMute, AtRisk, n.Follows, fmt.Sprintf("NameNode %s leads, but gives no status: it runs an earlier version, is overloaded, or has just ended.", n.Follows),
+				"Ask again in a moment. Until it is upgraded, use `dfs admin members`, `dfs nodes` and `dfs fsck`.")
+			return
+		}
+	}
 	if all-len(down) > all/2 {
 		var addresses []string
 		for _, n := range j.NameNodes {

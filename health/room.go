@@ -46,7 +46,7 @@ func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time)
 		return c // other findings say why
 	}
 	copies := min(replication, len(free))
-	c.UsableFree = fitting(free, copies)
+	c.Replication, c.UsableFree = copies, fitting(free, copies)
 	left := float64(c.UsableFree) * float64(copies)
 	switch {
 	case c.UsableFree < usualChunk:

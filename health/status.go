@@ -55,7 +55,7 @@ type Capacity struct {
 	RawUsed     int64  `json:"raw_used"`
 	RawFree     int64  `json:"raw_free"`    // on those that take chunks
 	UsableFree  int64  `json:"usable_free"` // bytes of files that still fit, with Replication copies
-	Replication int    `json:"replication"` // in use: the mean over what is stored, rounded
+	Replication int    `json:"replication"` // in use: the mean over what is stored, or as many as DataNodes can take
 	Fullness    string `json:"fullness"`    // Roomy, NearFull or Full
 
 	// RawPerDay is by how much RawUsed has grown each day of the last week; 0 in the first hour.
@@ -82,7 +82,7 @@ type Chunks struct {
 	OverReplicated  int64 `json:"over_replicated"`
 	Draining        int64 `json:"draining"`
 	KeptAside       int64 `json:"kept_aside"`
-	Stuck           bool  `json:"stuck"`     // some need another replica, and no DataNode can take one
+	Stuck           bool  `json:"stuck"`     // some of the worst kind need another replica, and no DataNode can take one
 	Partition       bool  `json:"partition"` // so many DataNodes are down that only single replicas are copied
 }
 

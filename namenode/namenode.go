@@ -126,6 +126,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		return err
 	}
 	cleanup = append(cleanup, n.meta.Close)
+	n.meta.NoteSnapshot()
 	n.incarnation = newIncarnation(n.meta.Current().Incarnation)
 	auditLog, err := n.openGuard()
 	if err != nil {
@@ -211,7 +212,7 @@ func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
 		Foresee:           n.foresight.Read,
 		Refused:           n.membership.noteOutcast,
 		Join:              len(n.config.Join) > 0,
-		FSM:               &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.meta.Check, OnState: n.learnCluster, Steps: &n.progress.applies},
+		FSM:               &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.meta.Check, OnState: n.learnCluster, Saved: n.meta.NoteSnapshot, Steps: &n.progress.applies},
 		VerifySnapshot:    n.verifySnapshot,
 		CheckEntry:        fsm.CheckGroup,
 		ClusterID:         n.clusterID,

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/cli/screen"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func (a *app) status() *cobra.Command {
@@ -58,6 +59,9 @@ The exit code is 0 when it is healthy, 1 when it is not, and 3 when nobody answe
 func settledStatus(ctx context.Context, c *admin.Client) (health.Status, error) {
 	for begun := time.Now(); ; {
 		status, err := c.Status(ctx)
+		if dfs.CodeOf(err) == dfs.NotFound {
+			return status, dfs.Errorf(dfs.Conflict, "the NameNodes run an earlier version, which gives no status; use 'dfs admin members', 'dfs nodes' and 'dfs fsck'")
+		}
 		if err == nil && status.Chunks.Surveyed || err != nil && !silent(err) {
 			return status, err
 		}

@@ -56,6 +56,7 @@ type contact struct {
 	heard   time.Time     // last heartbeat
 	reached time.Time     // last by anybody, or when the leader began to look
 	tried   time.Time     // last attempt
+	lost    time.Time     // when the leader ceased to reach it
 	own     bool          // the leader itself reached it then
 	refusal error         // why it does not count
 	dialing chan struct{} // closed when the attempt under way is over; nil when there is none
@@ -340,6 +341,9 @@ func (c *DataNodes) dialOwn(k *contact) reach.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
+	if k.own && problem != "" {
+		k.lost = now
+	}
 	k.own, k.tried = problem == "", now
 	c.note(k, answer)
 	if problem == "" {

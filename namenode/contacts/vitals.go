@@ -54,7 +54,10 @@ func (c *DataNodes) Describe(node *health.DataNode) {
 	if k == nil {
 		return
 	}
-	node.Version, node.ClockOffset, node.Unreachable = k.version, k.skew.Seconds(), k.problem
+	node.Version, node.ClockOffset = k.version, k.skew.Seconds()
+	if k.heard.After(k.lost) { // else it may simply have ended
+		node.Unreachable = k.problem
+	}
 	node.Refused = k.refusal != nil && time.Since(k.heard) < c.SuspectAfter
 	if !node.Writable {
 		node.Reason = k.reason

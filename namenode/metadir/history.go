@@ -31,11 +31,16 @@ func (d *Dir) SetHistory(content []byte) error {
 	return durable.Replace(filepath.Join(d.path, historyFile), content)
 }
 
-// SnapshotTime is when this NameNode wrote its newest snapshot; zero when it has written none.
+// SnapshotTime is when this NameNode wrote its newest snapshot; zero when it has written none. It
+// does not wait for the disk.
 func (d *Dir) SnapshotTime() time.Time {
-	info, err := os.Stat(filepath.Join(d.path, "nodes.json"))
-	if err != nil {
-		return time.Time{}
+	at, _ := d.snapshotAt.Load().(time.Time)
+	return at
+}
+
+// NoteSnapshot is to be called at the start, and after each snapshot.
+func (d *Dir) NoteSnapshot() {
+	if info, err := os.Stat(filepath.Join(d.path, "nodes.json")); err == nil {
+		d.snapshotAt.Store(info.ModTime().UTC())
 	}
-	return info.ModTime().UTC()
 }

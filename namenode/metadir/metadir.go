@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -45,6 +46,8 @@ type Dir struct {
 	path string
 	lock *os.File
 	held owner.Opened // the lock
+
+	snapshotAt atomic.Value // a time.Time
 
 	mu       sync.Mutex
 	identity Identity

@@ -22,6 +22,7 @@ type StateMachine struct {
 	Dir     string
 	Check   func() error                              // whether dir is still the directory that was opened
 	OnState func(id dfs.ClusterID, generation uint64) // told when the cluster's ID is first seen, and of each restored state
+	Saved   func()                                    // told of each snapshot that was written; may be nil
 	Steps   *pulse.Steps                              // of what Raft waits for
 	cluster dfs.ClusterID
 }
@@ -92,13 +93,14 @@ func (s *StateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if err := s.Machine.Halted(); err != nil {
 		return nil, err
 	}
-	return &frozenState{state: s.Machine.Freeze(), dir: s.Dir, check: s.Check}, nil
+	return &frozenState{state: s.Machine.Freeze(), dir: s.Dir, check: s.Check, saved: s.Saved}, nil
 }
 
 type frozenState struct {
 	state *fsm.State
 	dir   string
 	check func() error // whether dir is still the directory that was opened
+	saved func()       // may be nil
 }
 
 // Release has nothing to do: the copy is garbage collected.
@@ -121,6 +123,9 @@ func (f *frozenState) Persist(sink raft.SnapshotSink) error {
 	}
 	if err != nil {
 		return errors.Join(err, f.discard())
+	}
+	if f.saved != nil {
+		f.saved()
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (o *Overview) status(ctx context.Context) (*health.Status, error) {
 
 func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	members, err := o.Group()
-	if err != nil {
+	if err != nil && dfs.CodeOf(err) != dfs.Unavailable { // which says that it belongs to no group yet
 		return nil, err
 	}
 	s := &health.Status{AnsweredBy: string(o.ID), Open: o.Open(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}

@@ -17,9 +17,12 @@ import (
 )
 
 const (
-	maxEvents     = 1000
-	maxOrdered    = maxEvents / 2 // so that no script pushes out what happened to the cluster
-	maxText       = 500           // bytes of each text in an event
+	// Each sort of events has its own bound, so that neither a script nor a DataNode that
+	// crashes again and again pushes out the others.
+	maxOrdered    = 300
+	maxJoined     = 200
+	maxOthers     = 500
+	maxText       = 500 // bytes of each text in an event
 	trafficSpan   = time.Hour
 	usageSpan     = 7 * 24 * time.Hour
 	usageInterval = time.Hour
@@ -112,23 +115,32 @@ func (h *history) addEvents(events []health.Event) {
 			continue
 		}
 		h.all.Events, h.unsaved = slices.Insert(h.all.Events, at, e), true
-		h.dropOldest()
+		h.dropOldest(e.Kind)
 	}
 }
 
-func (h *history) dropOldest() {
-	ordered, oldest := 0, 0
+// dropOldest keeps the sort of events that a kind belongs to within its bound.
+func (h *history) dropOldest(kind string) {
+	most, count, oldest := boundOf(kind), 0, 0
 	for i, e := range slices.Backward(h.all.Events) {
-		if e.Kind == health.Ordered {
-			ordered, oldest = ordered+1, i
+		if boundOf(e.Kind) == most {
+			count, oldest = count+1, i
 		}
 	}
-	switch {
-	case ordered > maxOrdered:
+	if count > most {
 		h.all.Events = slices.Delete(h.all.Events, oldest, oldest+1)
-	case len(h.all.Events) > maxEvents:
-		h.all.Events = slices.Delete(h.all.Events, 0, 1)
 	}
+}
+
+// boundOf is another one for each sort of events.
+func boundOf(kind string) int {
+	switch kind {
+	case health.Ordered:
+		return maxOrdered
+	case health.Joined:
+		return maxJoined
+	}
+	return maxOthers
 }
 
 func cut[T ~string](text T) T {

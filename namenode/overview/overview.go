@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/peer"
@@ -25,9 +26,10 @@ const (
 	// followerRounds is how many rounds pass between two of a follower that has a leader.
 	followerRounds = 5
 	// sharedFor is how long one gathering answers all who ask, however many pages are open.
-	sharedFor    = 250 * time.Millisecond
-	askTimeout   = 2 * time.Second // for another NameNode to say how it is
-	relayTimeout = 2 * askTimeout  // for the leader, which asks the others first
+	sharedFor       = 250 * time.Millisecond
+	askTimeout      = 2 * time.Second // for another NameNode to say how it is
+	lastSaveTimeout = 2 * time.Second // that the stop of a NameNode waits for the history
+	relayTimeout    = 2 * askTimeout  // for the leader, which asks the others first
 )
 
 // Config is a NameNode, as far as its overview needs it.
@@ -127,7 +129,19 @@ func (o *Overview) getHistory(c *calls.Call) (calls.Reply, error) {
 	if err == nil {
 		_, err = o.status(c.Context()) // which fetches the news of the others
 	}
-	return calls.OK(o.history.after(since)), err
+	history := o.history.after(since)
+	if !o.isAdmin(c) { // they name keys and addresses
+		history.Events = slices.DeleteFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Ordered })
+	}
+	return calls.OK(history), err
+}
+
+func (o *Overview) isAdmin(c *calls.Call) (is bool) {
+	o.State.Read(func(s *fsm.State) {
+		view, err := s.As(c.By)
+		is = err == nil && view.Rights.Admin()
+	})
+	return is
 }
 
 func (o *Overview) memberStatus(c *calls.Call) (calls.Reply, error) {
@@ -149,15 +163,16 @@ func sinceTarget(since time.Time) string {
 	return protocol.MemberStatus.Pattern + "?" + url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}.Encode()
 }
 
-// Noting has an endpoint leave an event when an operator has changed something through it.
+// Noting has an endpoint leave an event when an admin has changed something through it.
 func (o *Overview) Noting(e calls.Endpoint) calls.Endpoint {
 	if !e.Mutates() || e.Permission != protocol.Admin && e.Permission != protocol.Own {
 		return e
 	}
 	serve := e.Serve
 	e.Serve = func(c *calls.Call) (calls.Reply, error) {
+		admin := o.isAdmin(c) // before the call, which may remove or renew its own key
 		reply, err := serve(c)
-		if err == nil {
+		if err == nil && admin {
 			who := "The operator"
 			if c.By.Key != "" {
 				who = "Key " + string(c.By.Key)
@@ -180,9 +195,17 @@ func (o *Overview) Run(ctx context.Context) {
 	if err := o.history.load(o.Load, o.Now()); err != nil {
 		o.Logger.Warn("the history of the cluster cannot be read; it is fetched from the other NameNodes", "error", err)
 	}
-	var saving sync.WaitGroup
-	defer saving.Wait()
-	saving.Go(func() { o.history.keep(ctx, o.Store, o.Logger) })
+	saved := make(chan struct{})
+	go func() { // on a disk that hangs, it ends with the process
+		defer close(saved)
+		o.history.keep(ctx, o.Store, o.Logger)
+	}()
+	defer func() {
+		select {
+		case <-saved:
+		case <-time.After(lastSaveTimeout):
+		}
+	}()
 	rounds := 0
 	_ = duties.Every(ctx, roundInterval, func() { // ends with ctx alone
 		if rounds++; o.Leading() != nil || o.Self().Follows == "" || rounds%followerRounds == 1 {

@@ -40,14 +40,14 @@ func TestHistoryIsBounded(t *testing.T) {
 	var h history
 	long := strings.Repeat("\x01", 2*maxText)
 	h.note(health.Event{Time: noon, Kind: health.Elected})
-	for i := range 2 * maxEvents {
-		h.note(health.Event{Time: noon.Add(time.Duration(i+1) * time.Second), Kind: health.Ordered})
+	for i := range 2000 {
+		h.note(health.Event{Time: noon.Add(time.Duration(i+1) * time.Second), Kind: []string{health.Ordered, health.Joined}[i%2]})
 	}
-	if events := h.after(time.Time{}).Events; len(events) != maxOrdered+1 || events[0].Kind != health.Elected {
+	if events := h.after(time.Time{}).Events; len(events) != maxOrdered+maxJoined+1 || events[0].Kind != health.Elected {
 		t.Errorf("a script has pushed out the election: %d events", len(events))
 	}
 	var flood health.History
-	for i := range 3 * maxEvents {
+	for i := range 3000 {
 		at := noon.Add(time.Duration(i) * time.Hour / 3)
 		flood.Events = append(flood.Events, health.Event{Time: at, Observer: long, Kind: long, Cause: health.Cause(long), State: health.State(long), Subject: long, Message: long})
 		flood.Usage = append(flood.Usage, health.Usage{Time: at})
@@ -56,7 +56,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	h.merge(flood, noon.Add(500*time.Hour))
 	all := h.after(time.Time{})
 	content, err := json.Marshal(all)
-	if err != nil || len(content) > MaxHistoryBytes || len(all.Events) != maxEvents || len(all.Usage) != 169 || len(all.Traffic) != 4 {
+	if err != nil || len(content) > MaxHistoryBytes || len(all.Events) != 1000 || len(all.Usage) != 169 || len(all.Traffic) != 4 {
 		t.Errorf("%d bytes, %d events, %d and %d samples, %v", len(content), len(all.Events), len(all.Usage), len(all.Traffic), err)
 	}
 }

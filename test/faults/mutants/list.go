@@ -51,7 +51,7 @@ func ofDurability() []Mutant {
 			Name: "chunks-without-directory-fsync",
 			Edits: []Edit{{
 				File: "datanode/chunkstore/disk/system.go",
-				Old:  "return d.wrote(OpSyncDir, 0, errors.Join(dir.Sync(), dir.Close()))",
+				Old:  "return d.wrote(OpSyncDir, 0, errors.Join(d.timed((*os.File).Sync, dir), dir.Close()))",
 				New:  "return d.wrote(OpSyncDir, 0, dir.Close())",
 			}},
 			Scenario: "TestPowerCut", Symptom: `may only hold|cannot be read|acknowledged and is gone`, Rounds: 4,
@@ -60,7 +60,7 @@ func ofDurability() []Mutant {
 			Name: "chunks-without-file-fsync",
 			Edits: []Edit{{
 				File: "datanode/chunkstore/disk/system.go",
-				Old:  "err = f.Sync()",
+				Old:  "err = d.timed((*os.File).Sync, f)",
 				New:  "err = nil",
 			}},
 			Scenario: "TestPowerCut", Symptom: `may only hold|cannot be read|acknowledged and is gone`, Rounds: 4,
@@ -69,7 +69,7 @@ func ofDurability() []Mutant {
 			Name: "segments-without-fsync",
 			Edits: []Edit{{
 				File: "datanode/chunkstore/disk/system.go",
-				Old:  "err = fdatasync(f)",
+				Old:  "err = d.timed(fdatasync, f)",
 				New:  "err = nil",
 			}},
 			Scenario: "TestPowerCut", Symptom: `may only hold|cannot be read|acknowledged and is gone`, Rounds: 4,
