@@ -1,0 +1,67 @@
+# shellcheck shell=bash
+# The parts of a release. Sourced in the root of the repository, by run.sh and by ../packages/run.sh.
+
+GO=${GO:-go}
+version=$(sed -n 's/^const Version = "\(.*\)"$/\1/p' internal/dfs/version.go)
+# Every time in a release is that of the commit, and every order that of C, so that two builds are equal.
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC
+umask 022
+
+# licenses BINARY... prints our license, and those of all that is linked into the binaries.
+licenses() {
+  local modules module dir file
+  cat LICENSE
+  printf '\n\n==== The Go standard library\n\n'
+  cat "$("$GO" env GOROOT)/LICENSE"
+  mapfile -t modules < <("$GO" version -m "$@" | awk '$1 == "dep" { print $2 }' | sort -u)
+  "$GO" list -m -f '{{.Path}}@{{.Version}} {{.Dir}}' "${modules[@]}" | while read -r module dir; do
+    printf '\n\n==== %s\n' "$module"
+    find "$dir" -maxdepth 1 -type f \( -iname 'licen[sc]e*' -o -iname 'copying*' -o -iname 'notice*' \) | sort | while read -r file; do
+      echo
+      cat "$file"
+    done
+  done
+}
+
+# sbom BINARY prints in CycloneDX what the Go toolchain has recorded in a binary.
+sbom() {
+  local sum
+  sum=$(sha256sum "$1")
+  "$GO" version -m -json "$1" |
+    jq -f scripts/release/sbom.jq --arg name "${1##*/}" --arg version "$version" --arg sha256 "${sum%% *}" --argjson time "$SOURCE_DATE_EPOCH"
+}
+
+# deb DIST ARCH DFS makes the Debian package of DIST/dfs-linux-ARCH and DIST/LICENSES.txt.
+# DFS runs on this machine, and writes the manual pages and the completions.
+deb() (
+  local dist=$1 arch=$2 dfs=$3 root doc maintainer
+  root=$(mktemp -d)
+  trap 'rm -rf "$root"' EXIT
+  doc=$root/usr/share/doc/dfs-go
+  install -D "$dist/dfs-linux-$arch" "$root/usr/bin/dfs"
+  install -D -m 644 -t "$root/lib/systemd/system" packaging/systemd/*.service
+  install -D -m 644 -t "$root/etc/dfs" packaging/etc/*.yaml
+  install -D -m 644 packaging/debian/lintian-overrides "$root/usr/share/lintian/overrides/dfs-go"
+  install -D -m 644 "$dist/LICENSES.txt" "$doc/copyright"
+  install -m 644 -t "$doc" docs/*.md
+  install -m 644 CHANGELOG.md "$doc/NEWS.md"
+  maintainer=$(sed -n 's/^Maintainer: //p' packaging/debian/control)
+  printf 'dfs-go (%s) stable; urgency=medium\n\n  * See NEWS.md.gz.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R -d "@$SOURCE_DATE_EPOCH")" >"$doc/changelog"
+
+  # Without the environment, whose variables would show as defaults.
+  env -i SOURCE_DATE_EPOCH="$SOURCE_DATE_EPOCH" TZ=UTC "$dfs" man "$root/usr/share/man/man1"
+  "$dfs" completion bash | install -D -m 644 /dev/stdin "$root/usr/share/bash-completion/completions/dfs"
+  "$dfs" completion zsh | install -D -m 644 /dev/stdin "$root/usr/share/zsh/vendor-completions/_dfs"
+  "$dfs" completion fish | install -D -m 644 /dev/stdin "$root/usr/share/fish/vendor_completions.d/dfs.fish"
+  gzip -9n "$root"/usr/share/man/man1/* "$doc"/*.md "$doc/changelog"
+
+  local size # in KiB, and not by du, which depends on the file system
+  size=$(find "$root" -type f -printf '%s\n' | awk '{ sum += int(($1 + 1023) / 1024) } END { print sum }')
+  install -D -t "$root/DEBIAN" packaging/debian/{postinst,prerm,postrm}
+  sed "s/@VERSION@/$version/; s/@ARCH@/$arch/; s/@SIZE@/$size/" packaging/debian/control >"$root/DEBIAN/control"
+  (cd "$root" && printf '/%s\n' etc/dfs/* >DEBIAN/conffiles && find lib usr -type f | sort | xargs md5sum >DEBIAN/md5sums)
+  chmod 755 "$root"
+  find "$root" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+  dpkg-deb --root-owner-group -Zgzip -z"${COMPRESSION:-9}" --build "$root" "$dist/dfs-go_${version}_$arch.deb" >/dev/null
+)

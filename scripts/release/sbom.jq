@@ -1,0 +1,21 @@
+# From 'go version -m -json' to CycloneDX 1.6.
+def component($type):
+  "pkg:golang/\(.Path)@\(.Version | @uri)" as $purl
+  | {type: $type, "bom-ref": $purl, name: .Path, version: .Version, purl: $purl};
+
+({Path: .Main.Path, Version: "v\($version)"} | component("application")) as $program
+| [({Path: "stdlib", Version: (.GoVersion | ltrimstr("go"))}, (.Deps[] | .Replace // .)) | component("library")] as $libraries
+| {
+    bomFormat: "CycloneDX", specVersion: "1.6", version: 1,
+    metadata: {
+      timestamp: ($time | todate),
+      component: ($program + {
+        name: $name,
+        licenses: [{license: {id: "MIT"}}],
+        hashes: [{alg: "SHA-256", content: $sha256}],
+        properties: [.Settings[] | {name: "go:build:\(.Key)", value: (.Value // "")}]
+      })
+    },
+    components: $libraries,
+    dependencies: [{ref: $program.purl, dependsOn: [$libraries[].purl]}]
+  }
