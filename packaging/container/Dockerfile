@@ -1,0 +1,17 @@
+# The image is the binary of a release on a base without a shell. From the root of the repository:
+#   make release && docker build -f packaging/container/Dockerfile -t dfs-go .
+# The base adds the CAs of the web, /tmp and a name for the user; dfs also runs on scratch.
+ARG BASE=gcr.io/distroless/static-debian12:nonroot
+FROM ${BASE}
+ARG TARGETARCH
+LABEL org.opencontainers.image.title="DFS-Go" \
+      org.opencontainers.image.source="https://github.com/dfs-go/dfs-go" \
+      org.opencontainers.image.licenses="MIT"
+COPY dist/dfs-linux-${TARGETARCH} /usr/bin/dfs
+COPY dist/LICENSES.txt /usr/share/doc/dfs-go/copyright
+# A new volume gets the owner of this directory.
+COPY --chown=65532:65532 packaging/container/state /var/lib/dfs
+USER 65532:65532
+WORKDIR /var/lib/dfs
+EXPOSE 7000 8000 9000 9100
+ENTRYPOINT ["/usr/bin/dfs"]
