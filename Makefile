@@ -9,13 +9,14 @@ FAULT_LONG_KILLS ?= 200
 FAULT_ROUNDS ?= 50
 FACE_ROUNDS ?= 20
 FAULT_MUTANTS ?= all
+RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
 RACE_PACKAGES = ./client ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./internal/logsink ./internal/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
 .PHONY: race race-quick
-.PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills clean
+.PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills release packages clean
 
 all: lint test
 
@@ -74,6 +75,12 @@ attack: ## strangers attack a cluster of real processes; DFS_ATTACK_TIME (4s) ea
 drills: ## what an operator does in bad hours, as docs/operations.md and security.md print it, against real processes
 	scripts/drills/run.sh
 
+release: ## binaries, Debian packages, SBOMs and checksums for RELEASE_TARGETS, in dist/
+	GO="$(GO)" scripts/release/run.sh $(RELEASE_TARGETS)
+
+packages: ## the package under systemd, the image, compose and Kubernetes; as root in part; RELEASE=dist tests a release
+	GO="$(GO)" scripts/packages/run.sh $(RELEASE)
+
 bench: ## micro-benchmarks; compare two runs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
@@ -85,4 +92,4 @@ bench-curves: ## how speed changes with concurrency and sizes, as plots in docs/
 	scripts/bench.sh curves $(BENCH)
 
 clean:
-	rm -rf bin run
+	rm -rf bin run dist

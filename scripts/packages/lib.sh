@@ -1,0 +1,35 @@
+# shellcheck shell=bash
+# What the tests of packages share. run.sh exports work, a directory that it removes, and dist.
+
+step() { printf -- '-- %s: %s (%ss)\n' "${0##*/}" "$*" "$SECONDS"; }
+
+fail() {
+  echo "FAILED: $*" >&2
+  exit 1
+}
+
+# can WHAT NEED... tells whether all programs are there, and "root"; if not, it says that WHAT is skipped.
+can() {
+  local what=$1 need
+  for need in "${@:2}"; do
+    if [[ $need == root ]]; then ((EUID == 0)) && continue; else command -v "$need" >/dev/null && continue; fi
+    echo "SKIPPED: $what needs $need"
+    return 1
+  done
+}
+
+# await COMMAND... tries until it succeeds, for three minutes.
+await() {
+  local deadline=$((SECONDS + 180)) said
+  until said=$("$@" 2>&1); do
+    ((SECONDS < deadline)) || fail "waited in vain for: $*: $said"
+    sleep 0.5
+  done
+}
+
+# isolate runs this script again where its mounts, its network and its processes end with it.
+isolate() {
+  (($$ == 1)) || exec unshare --mount --net --uts --pid --fork --kill-child --mount-proc "$0"
+  mount -t tmpfs run /run
+  ip link set lo up
+}

@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# What can be told without a start. Called by run.sh.
+# shellcheck disable=SC2154 # run.sh exports them
+set -euo pipefail
+# shellcheck source=scripts/packages/lib.sh
+. scripts/packages/lib.sh
+# shellcheck source=scripts/release/lib.sh
+. scripts/release/lib.sh
+
+step "versions and SBOM"
+[[ $("$dfs" version --json | jq -r .version) == "$version" ]] || fail "the binary is not version $version"
+grep -q "newTag: $version\$" packaging/kubernetes/kustomization.yaml || fail "kustomization.yaml does not name version $version"
+grep -q "^## .*$version" CHANGELOG.md || fail "CHANGELOG.md has no section for $version"
+sbom "$dfs" | jq -e 'any(.components[]; .purl | startswith("pkg:golang/github.com/hashicorp/raft@v"))' >/dev/null || fail "the SBOM does not list Raft"
+
+if can "the lint of scripts" shellcheck; then
+  step shellcheck
+  shellcheck -x --exclude SC2031 scripts/release/*.sh scripts/packages/*.sh packaging/debian/{postinst,prerm,postrm}
+fi
+
+if can "the lint of the package" lintian; then
+  step lintian
+  lintian --allow-root --fail-on error,warning "$package"
+fi
+
+if can "the lint of the units" systemd-analyze; then
+  step "systemd-analyze security"
+  for unit in packaging/systemd/dfs-{namenode,datanode,gateway}.service; do
+    said=$(systemd-analyze security --offline=true --threshold=20 "$unit" 2>&1) || fail "$said"
+    echo "${said##*$'\n'}"
+  done
+fi
+
+if can "the lint of the compose file" docker-compose; then
+  step "docker-compose config"
+  docker-compose -f packaging/container/compose.yaml config --quiet
+fi

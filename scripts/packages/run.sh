@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Tests the Debian package, the units, the image, the compose file and the manifests for Kubernetes.
+#
+#   run.sh        of this tree; the binary is linked from Go's ordinary cache, which saves minutes
+#   run.sh DIR    of the release in DIR
+#
+# PARTS chooses among: lint systemd containers kubernetes. What needs root or a program that is
+# missing is skipped with a message. Nothing is installed on this machine.
+set -euo pipefail
+dist=${1:+$(realpath "$1")}
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=scripts/release/lib.sh
+. scripts/release/lib.sh
+# shellcheck source=scripts/packages/lib.sh
+. scripts/packages/lib.sh
+can "all of this" dpkg-deb jq || exit 0
+
+work=$(mktemp -d -t dfs-packages.XXXXXX)
+trap 'rm -rf --one-file-system "$work"' EXIT
+chmod 755 "$work"
+arch=$("$GO" env GOHOSTARCH)
+unset "${!DFS_@}"
+
+if [[ $dist ]]; then
+  (cd "$dist" && sha256sum --check --quiet SHA256SUMS)
+else
+  step "build"
+  dist=$work/dist
+  flags='-s -w'
+  [[ $("$GO" env CGO_ENABLED) == 0 ]] || flags+=' -linkmode external -extldflags -static'
+  # The linker warns of names that a static glibc cannot look up; Go looks them up itself.
+  said=$("$GO" build -ldflags "$flags" -o "$dist/dfs-linux-$arch" ./cmd/dfs 2>&1) || fail "$said"
+  licenses "$dist/dfs-linux-$arch" >"$dist/LICENSES.txt"
+  COMPRESSION=1 deb "$dist" "$arch" "$dist/dfs-linux-$arch"
+fi
+export work dist version dfs=$dist/dfs-linux-$arch package=$dist/dfs-go_${version}_$arch.deb
+
+for part in ${PARTS:-lint systemd containers kubernetes}; do
+  "scripts/packages/$part.sh"
+done
+step "done"
