@@ -16,7 +16,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 can "all of this" dpkg-deb jq || exit 0
 
 work=$(mktemp -d -t dfs-packages.XXXXXX)
-trap 'rm -rf --one-file-system "$work"' EXIT
+trap 'wait; rm -rf --one-file-system "$work"' EXIT
 chmod 755 "$work"
 arch=$("$GO" env GOHOSTARCH)
 unset "${!DFS_@}"
@@ -33,9 +33,19 @@ else
   licenses "$dist/dfs-linux-$arch" >"$dist/LICENSES.txt"
   COMPRESSION=1 deb "$dist" "$arch" "$dist/dfs-linux-$arch"
 fi
-export work dist version dfs=$dist/dfs-linux-$arch package=$dist/dfs-go_${version}_$arch.deb
+export dist version dfs=$dist/dfs-linux-$arch package=$dist/dfs-go_${version}_$arch.deb
 
+# Side by side, as they mostly wait. Each has a directory of its own.
+declare -A running=()
 for part in ${PARTS:-lint systemd containers kubernetes}; do
-  "scripts/packages/$part.sh"
+  mkdir "$work/$part"
+  env work="$work/$part" "scripts/packages/$part.sh" >"$work/$part.out" 2>&1 &
+  running[$part]=$!
 done
+failed=()
+for part in "${!running[@]}"; do
+  wait "${running[$part]}" || failed+=("$part")
+  cat "$work/$part.out"
+done
+((${#failed[@]} == 0)) || fail "${failed[*]}"
 step "done"

@@ -35,8 +35,9 @@ boot() {
   echo '127.0.0.1 localhost' >"$root/etc/hosts"
 
   mount -t cgroup2 cgroup /sys/fs/cgroup
-  group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/${work##*/}
-  mkdir "$group"
+  group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)
+  group=$(mktemp -d "$group/dfs-packages.XXXXXX")
+  chmod 755 "$group"
   trap halt EXIT
   (
     echo 0 >"$group/cgroup.procs"
