@@ -68,9 +68,14 @@ install_package() {
 # configure puts a disk and the backups outside of /var/lib/dfs, and turns on all that writes somewhere.
 configure() {
   inside install -d -o dfs -g dfs /disk1/dfs /backup/dfs
-  inside sed -i 's|# backup-dir|backup-dir|; s|# audit-file|audit-file|; s|# webdav|webdav|; s|# sftp|sftp|; s|^    - /var/lib/dfs/data|&\n    - /disk1/dfs|' \
+  inside sed -i 's|# backup-dir|backup-dir|; s|# audit-file|audit-file|; s|# webdav.*|webdav: :80|; s|# sftp|sftp|; s|^    - /var/lib/dfs/data|&\n    - /disk1/dfs|' \
     /etc/dfs/{namenode,datanode,gateway}.yaml
   inside sh -c 'echo "  backup-interval: 1s" >>/etc/dfs/namenode.yaml'
+  # The port of WebDAV needs what docs/install.md says.
+  inside mkdir -p /run/systemd/system/dfs-gateway.service.d
+  printf '[Service]\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n' |
+    inside tee /run/systemd/system/dfs-gateway.service.d/port.conf >/dev/null
+  inside systemctl daemon-reload
 }
 
 start() {
@@ -121,7 +126,7 @@ step "the daemons are confined"
 daemons=$(state MainPID)
 for pid in $daemons; do
   status=$(inside cat "/proc/$pid/status")
-  [[ $status == *$'NoNewPrivs:\t1'* && $status == *$'CapBnd:\t0000000000000000'* && $status != *$'Uid:\t0'* ]] || fail "$status"
+  [[ $status == *$'NoNewPrivs:\t1'* && $status == *$'CapBnd:\t0000000000000'[04]00* && $status != *$'Uid:\t0'* ]] || fail "$status"
   said=$(inside nsenter --mount --target "$pid" touch /etc/dfs/x 2>&1) && fail "$pid can write to /etc"
   [[ $said == *Read-only* ]] || fail "$said"
 done
