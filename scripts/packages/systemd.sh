@@ -43,7 +43,7 @@ boot() {
     echo 0 >"$group/cgroup.procs"
     exec systemd-nspawn --quiet --directory "$root" --machine dfs --register=no --keep-unit --link-journal=no --resolv-conf=off --timezone=off \
       --console=passive --bind "$work/disk:/disk1" --bind "$work/backup:/backup" --bind-ro "$package:/dfs-go.deb" --boot -- --unit=basic.target
-  ) &
+  ) >"$work/console" 2>&1 &
   nspawn=$!
   await find_init
   init=$(find_init)
@@ -52,7 +52,7 @@ boot() {
 
 halt() {
   local code=$?
-  ((code == 0)) || inside journalctl --no-pager --lines 60 || true
+  ((code == 0)) || inside journalctl --no-pager --lines 60 || tail -n 20 "$work/console"
   kill -KILL "${init:-$nspawn}" # the container ends with its first process
   wait "$nspawn" 2>/dev/null || true
   await find "$group" -depth -type d -delete
@@ -157,4 +157,4 @@ configure
 start
 inside dfs cat /s3/bucket/file | cmp - "$work/file"
 await by_s3
-inside dfs fsck
+inside dfs fsck >/dev/null
