@@ -17,7 +17,7 @@ licenses() {
   mapfile -t modules < <("$GO" version -m "$@" | awk '$1 == "dep" { print $2 }' | sort -u)
   "$GO" list -m -f '{{.Path}}@{{.Version}} {{.Dir}}' "${modules[@]}" | while read -r module dir; do
     printf '\n\n==== %s\n' "$module"
-    find "$dir" -maxdepth 1 -type f \( -iname 'licen[sc]e*' -o -iname 'copying*' -o -iname 'notice*' \) | sort | while read -r file; do
+    find "$dir" -maxdepth 1 -type f \( -iname '*licen[sc]e*' ! -name '*.go' -o -iname 'copying*' -o -iname 'notice*' \) | sort | while read -r file; do
       echo
       cat "$file"
     done
