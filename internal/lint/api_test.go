@@ -10,7 +10,7 @@ import (
 )
 
 // publicPackages are what programs outside this module may import.
-var publicPackages = []string{"client"}
+var publicPackages = []string{"client", "health"}
 
 // TestPublicAPI makes sure that a program outside this module can name all that
 // the public packages take and return.
