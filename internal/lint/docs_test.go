@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -62,5 +63,25 @@ func TestReadmeShowsAProgramThatRuns(t *testing.T) {
 	}
 	if !strings.Contains(string(readme), "```go\n"+string(program)+"```\n") {
 		t.Error("README.md shows another program than test/outside/hello/main.go: copy that into it")
+	}
+}
+
+// TestBookExplainsEveryAlert: whoever is woken by an alert looks for its name in the book.
+func TestBookExplainsEveryAlert(t *testing.T) {
+	names := func(file, pattern string) (found []string) {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(content), -1) {
+			found = append(found, match[1])
+		}
+		slices.Sort(found)
+		return found
+	}
+	rules := names("../../docs/monitoring/alerts.yml", `- alert: (\w+)`)
+	explained := names("../../docs/operations.md", `(?m)^### (DFS\w+)$`)
+	if len(rules) == 0 || !slices.Equal(rules, explained) {
+		t.Errorf("alerts.yml has %v\noperations.md has %v", rules, explained)
 	}
 }

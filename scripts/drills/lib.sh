@@ -1,53 +1,59 @@
 # shellcheck shell=bash
-# What the drills share. Each plays one section of docs/operations.md or
-# docs/security.md on this machine: it starts the cluster that the page is about, brings the misfortune
-# about, and runs the lines that the page prints, from the page itself, so that
-# what is printed is what works.
+# What the drills share. Each plays one page of docs/operations.md or docs/security.md on
+# this machine: it starts a cluster by the lines of the first page, puts it under load,
+# brings the misfortune about, and runs the lines of its own page, so that what is printed
+# is what works.
 #
-# A drill reads its lines from the blocks behind <!-- drill: NAME --> and runs
-# them in their order with step; it fails when one of them is not run. What is
-# printed is changed only where several hosts have to be one:
+# A drill reads its lines from the blocks behind <!-- drill: NAME -->. It fails when one of
+# them fails or is not run, when a call of the load fails outside an outage that the page
+# announces, and when a file that was acknowledged is not there in the end. What is printed
+# is changed only where several hosts have to be one:
 #
 #   printed                        run
 #   host2:8000, :7000, :9000       localhost and a port for each host
-#   /var/lib/dfs/meta  # on host2  the same under host2/ in a temporary directory
+#   /var/lib/dfs/meta  # on host2  the same under host2/ in a temporary directory; so are
+#                                  /etc, /usr, /tmp and /disk2
 #   host4:/var/lib/dfs             the same under host4/
-#   /backup/...                    the same under backup/, which all hosts share
-#   dfs namenode -..., datanode    in the background, with -addr (and -raft-addr, if
-#                                  it is not there) for the ports above, a log, and
-#                                  shorter times, so that nobody waits for minutes
-#   /usr/local/bin/dfs             that of the host, the binary of this tree at first
-#   systemctl                      starts the ExecStart line of the page, with the
-#                                  number of the host in it, and ends it with SIGTERM
+#   /backup                        backup/, which all hosts share
+#   dfs                            /usr/local/bin/dfs of the host, or else of the operator's
+#   systemctl                      runs the ExecStart line of the unit, with the ports above,
+#                                  a log, and shorter times, so that nobody waits for minutes
 #   scp                            cp
 #
-# A line with "# on host2 and host3" behind it is run on each of them, the others
-# where $DFS_NAMENODES is set.
+# The comment behind a line counts as the book says: "on host2 and host3", "one at a time"
+# and "until".
 set -euo pipefail
 shopt -s inherit_errexit
 exec 3>&2 # what a line prints is caught; complaints are not
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-page=$root/docs/operations.md
-drill=$(basename "$0")
+drill=${0##*/}
 http_base=${DFS_HTTP_BASE:-28000}
 raft_base=${DFS_RAFT_BASE:-27000}
 data_base=${DFS_DATA_BASE:-29000}
 patience=${DFS_PATIENCE:-60} # seconds to wait for anything
-namenode_flags="-heartbeat 500ms -suspect-after 2s -down-after 4s -reclaim-grace 1s -trim-delay 2s ${NAMENODE_FLAGS:-}"
-datanode_flags="-heartbeat 500ms ${DATANODE_FLAGS:-}"
+# Times are shorter than usual, but for those of an election: a busy machine must not cause one.
+namenode_flags="-heartbeat-timeout 1s -election-timeout 1s -heartbeat 500ms -suspect-after 2s -down-after 4s -reclaim-grace 1s -trim-delay 2s ${NAMENODE_FLAGS:-}"
+datanode_flags="-heartbeat 500ms -trash-keep 1s ${DATANODE_FLAGS:-}"
 work=$(mktemp -d "${TMPDIR:-/tmp}/dfs-drill-$drill.XXXXXX")
 binary=${DFS_BINARY:-$work/dfs}
-acknowledged=$work/acknowledged # paths of files whose upload has returned well
+load_binary=${DFS_LOAD_BINARY:-$work/load}
 
-declare -a lines=() # of the page, as printed
-declare -A running=() # process IDs by host and role
-next=0 host="" loader="" installed=$binary again=""
-open="" # set by a drill whose cluster begins without a secret
+declare -a lines=()     # of the page, as printed
+declare -a mounts=()    # to be undone in the end
+declare -A running=()   # process IDs by host and role
+declare -A clocks=()    # by how much that of a host is wrong
+next=0                  # of the lines
+host=""                 # where a line is run; "" at the operator's desk
+operator=host1          # whose binary and secret the desk uses
+installed=$binary       # what the hosts begin with
+open=""                 # set by a drill whose cluster begins without a secret
+loader="" loads=0       # the process of the load, and how many there have been
+outage=""               # set while the page promises clients nothing
 export XDG_CONFIG_HOME=$work/desk/config
-unset DFS_SECRET_FILE DFS_KEY DFS_KEY_FILE
+unset DFS_SECRET_FILE DFS_KEY DFS_KEY_FILE DFS_NAMENODES
 
-say() { printf '== %s: %s\n' "$drill" "$*"; }
+say() { printf '== %s (%ss): %s\n' "$drill" "$SECONDS" "$*"; }
 
 # fail ends the drill with what is not as it should be.
 fail() {
@@ -56,17 +62,18 @@ fail() {
 }
 
 cleanup() {
-  local code=$? pid
+  local code=$? log
   trap - EXIT INT TERM
+  set +e
   exec 2>/dev/null # bash tells of everybody who is killed
-  stop_load
-  for pid in "${running[@]}"; do kill -KILL "$pid" 2>/dev/null || true; done
+  kill -KILL ${loader:+"$loader"} "${running[@]}"
   wait
   if ((code != 0)); then
-    for log in "$work"/*/*.log; do
-      [[ -e $log ]] && { echo "--- the end of ${log#"$work"/}" && tail -n 5 "$log"; } >&3
+    for log in "$work"/*/*.log "$work/failed"; do
+      [[ -s $log ]] && { echo "--- the end of ${log#"$work"/}" && tail -n 8 "$log"; } >&3
     done
   fi
+  if ((${#mounts[@]})); then umount "${mounts[@]}"; fi
   rm -rf "$work"
   exit "$code"
 }
@@ -74,156 +81,214 @@ trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+# until_true SENTENCE COMMAND... waits until the command succeeds. It asks less and less
+# often, since most questions start a process.
+until_true() {
+  local deadline=$((SECONDS + patience)) sentence=$1 tries=0
+  shift
+  until "$@"; do
+    ((SECONDS < deadline)) || fail "$sentence, after $patience seconds${said:+; the last answer was:$'\n'$said}"
+    sleep "0.$((++tries < 5 ? tries : 5))"
+  done
+  said=""
+}
+
 # --- the page
 
-# read_page takes the lines of the drill from the pages.
+# read_page NAME takes the lines of a drill from the pages.
 read_page() {
-  local text marked="" inside="" long=""
-  while IFS= read -r text; do
-    if [[ $inside ]]; then
-      if [[ $text == '```' ]]; then inside="" marked=""; continue; fi
-      [[ $text =~ ^[[:space:]]*(#|$) ]] && continue # nothing to run
-      if [[ $text == *\\ ]]; then long+=${text%\\}; continue; fi
-      lines+=("$long$text") long=""
-    elif [[ $text == "<!-- drill: $drill -->" ]]; then
-      marked=yes
-    elif [[ $text == '```sh' && $marked ]]; then
-      inside=yes
-    elif [[ $text ]]; then
-      marked=""
-    fi
-  done < <(cat "$page" "$root/docs/security.md")
-  ((${#lines[@]} > 0)) || fail "the pages print no lines behind <!-- drill: $drill -->"
+  mapfile -t lines < <(awk -v mark="<!-- drill: $1 -->" '
+    $0 == mark { getline; inside = 1; next }
+    $0 == "```" { inside = 0 }
+    !inside || /^ *(#|$)/ { next }
+    sub(/\\$/, "") { long = long $0; next }
+    { print long $0; long = "" }' "$root/docs/operations.md" "$root/docs/security.md")
+  ((${#lines[@]} > 0)) || fail "the pages print no lines behind <!-- drill: $1 -->"
 }
 
-# unit ROLE prints the command line with which the page runs a daemon, as it is
-# on the current host.
-unit() {
-  local text number=${host#host}
-  text=$(grep -m 1 "^ExecStart=/usr/local/bin/dfs $1 " "$page") || fail "docs/operations.md has no unit for dfs $1"
-  text=${text#ExecStart=/usr/local/bin/}
-  if [[ $open ]]; then text=${text/ -secret-file \/etc\/dfs\/secret/} && text=${text//https:/http:}; fi
-  text=${text/-id nn1/-id nn$number}
-  text=${text/-id dn1/-id dn$number}
-  echo "${text/-self http:\/\/host1:/-self http://host$number:}"
-}
-
-# port HOST PRINTED is where on this machine a port of the host is.
+# port HOST PRINTED sets $port to where on this machine a port of the host is.
 port() {
-  local number=$((${1#host} - 1))
   case $2 in
-    8000) echo $((http_base + number)) ;;
-    7000) echo $((raft_base + number)) ;;
-    9000) echo $((data_base + number)) ;;
+    8000) port=$http_base ;;
+    7000) port=$raft_base ;;
+    9000) port=$data_base ;;
     *) fail "port $2 has no place in the drills" ;;
   esac
+  port=$((port + ${1#host} - 1))
 }
 
-# translate TEXT makes of what is printed what is run on the current host.
+# translate TEXT sets $translated to what is run on the current host for what is printed.
 translate() {
-  local text=$1
+  local text=$1 rest port path='(^|[ ,|=])((host[1-9]):)?/(etc|var|usr|tmp|disk2|backup)'
   while [[ $text =~ (host[1-9]):([0-9]{4}) ]]; do
-    text=${text//"${BASH_REMATCH[0]}"/localhost:$(port "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}")}
+    port "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
+    text=${text//"${BASH_REMATCH[0]}"/localhost:$port}
   done
-  sed -E "s#(^|[ ,])/(backup/)?#\1@\2/#g; s#(^|[ ,])(host[1-9]):/#\1$work/\2/#g; s#@backup//#$work/backup/#g; s#@/#$work/${host:-desk}/#g" <<<"$text"
+  translated=""
+  while [[ $text =~ $path ]]; do
+    rest=${text#*"${BASH_REMATCH[0]}"}
+    translated+=${text%"${BASH_REMATCH[0]}$rest"}${BASH_REMATCH[1]}$work
+    [[ ${BASH_REMATCH[4]} == backup ]] || translated+=/${BASH_REMATCH[3]:-${host:-desk}}
+    translated+=/${BASH_REMATCH[4]}
+    text=$rest
+  done
+  translated+=$text
 }
 
-# step WORD... runs the next line of the page, which has all these words in it.
-# What it prints is in $output and on the terminal. It must end with exit code 0.
+# here TEXT prints what an address of the page is on this machine.
+here() { translate "$1" && echo "$translated"; }
+
+# step WORD... runs the next line of the page, which has all these words in it. It must
+# end with exit code 0, or with one of $codes. What it prints is in $output and on the
+# terminal. Then the load has its turn, so that it meets every state between two lines.
 step() {
   ((next < ${#lines[@]})) || fail "the page has no line left for: $*"
-  local printed=${lines[next]} word text places="" one
+  local printed=${lines[next]} text word remark="" places=desk place
   next=$((next + 1))
   for word in "$@"; do
     [[ $printed == *"$word"* ]] || fail "the page has \"$printed\" where \"$*\" was expected"
   done
-  if [[ $printed =~ \#\ on\ (.*)$ ]]; then places=$(grep -o 'host[1-9]' <<<"${BASH_REMATCH[1]}"); fi
-  text=${printed%%#*}
-  for one in ${places:-desk}; do
-    if [[ $one == desk ]]; then host=""; else host=$one; fi
-    printf '%s$ %s\n' "${host:+$host }" "$(sed 's/ *$//' <<<"$text")"
-    run "$(translate "$text")" || fail "this line of the page ends with exit code $?: $printed"
+  read -r text <<<"${printed%%# *}"
+  if [[ $printed == *"# "* ]]; then remark=${printed#*# }; fi
+  if [[ $remark == "on "* ]]; then places=${remark//,/ }; fi
+  for place in $places; do
+    case $place in desk) host="" ;; host?) host=$place ;; *) continue ;; esac
+    printf '%3ss %s$ %s\n' "$SECONDS" "${host:-}" "$text"
+    case $text in
+      # Flags are written as they are printed, and translated by the host that starts with them.
+      "echo FLAGS="* | "sed "*) translate "${text##* }" && translated="${text% *} $translated" ;;
+      *) translate "$text" ;;
+    esac
+    if [[ $remark == "until "* ]]; then
+      until_true "this line of the page does not come to end well: $printed" run "$translated"
+    else
+      run "$translated" || fail "this line of the page fails: $printed"$'\n'"$output"
+    fi
+    if [[ $output ]]; then printf '   %s\n' "${output//$'\n'/$'\n'   }"; fi
+    if [[ $remark == *"one at a time" ]]; then until_true "the cluster does not settle after $host" settled "$text"; fi
+    if [[ $loader && ! $outage ]]; then more 1; fi
   done
+  host="" said=""
 }
 
-# repeat WORD... is step for a line that tells how things stand: it is run again
-# until it says with its exit code that all is well.
-repeat() {
-  again=yes
-  step "$@"
-  again=""
-}
-
-# run TEXT runs a command line, and shows what it says in the end.
 run() {
-  local code=0 deadline=$((SECONDS + patience))
-  while :; do
-    code=0
-    eval "$1" >"$work/output" 2>&1 || code=$?
-    ((code != 0 && SECONDS < deadline)) && [[ $again ]] || break
-    sleep 0.2
-  done
+  local code=0
+  eval "$1" >"$work/output" 2>&1 || code=$?
   output=$(<"$work/output")
-  if [[ $output ]]; then sed 's/^/   /' "$work/output"; fi
-  return "$code"
+  said=$output
+  [[ " 0 ${codes:-} " == *" $code "* ]]
 }
 
-# finish ends a drill that has gone well.
+# settled TEXT tells whether the restart in it may go on to the next host.
+settled() { if [[ $1 == *namenode ]]; then said=$(dfs admin members 2>&1); else said=$(dfs status 2>&1); fi; }
+
+# through WORDS runs the lines up to and with the next one that has the words in it.
+through() {
+  while ((next < ${#lines[@]})) && [[ ${lines[next]} != *"$1"* ]]; do step; done
+  step "$1"
+}
+
+# follow NAME [WORDS] runs the lines of another page, silently: all, or through the words.
+follow() {
+  local lines next=0
+  read_page "$1"
+  if (($# > 1)); then through "$2"; else while ((next < ${#lines[@]})); do step; done; fi >/dev/null
+}
+
+# trouble CAUSE [SUBJECT] waits until `dfs status` has found it, and runs that line.
+trouble() {
+  until_true "dfs status does not find $*" found "$@"
+  codes=1 step "dfs status"
+}
+
+found() {
+  said=$(ask status | jq -r '.findings[]? | "\(.cause) \(.subject // "") \(.reason)"')
+  [[ $'\n'$said == *$'\n'"$* "* ]]
+}
+
+# printed WORDS makes sure that the last line has said them.
+printed() { [[ $output == *"$1"* ]] || fail "\"${lines[next - 1]}\" does not say \"$1\""; }
+
+# finish ends a drill that has gone well, if the page has kept its promises.
 finish() {
   ((next == ${#lines[@]})) || fail "the page has a line that was not run: ${lines[next]}"
-  say "all is as the page says (${SECONDS}s)"
+  more 3
+  stop_load
+  all_there
+  say "all is as the page says"
 }
 
 # --- what the lines call
 
-dfs() {
-  case "${1:-} ${2:-}" in
-    "namenode -"* | "datanode -"*) launch "$@" ;;
-    *) "$binary" "$@" ;;
-  esac
-}
+dfs() { "$work/${host:-$operator}/usr/local/bin/dfs" "$@"; }
 
 scp() { cp "$@"; }
 
+timedatectl() { unset "clocks[$host]"; }
+
 systemctl() {
-  local role=${*: -1}
-  role=${role#dfs-}
-  case $1 in
-    start | enable) eval "$(sed -n 's/^ExecStart=//p' "$work/$host/etc/systemd/system/dfs-$role.service")" ;;
-    daemon-reload) ;;
-    reload) kill -HUP "${running[$host/$role]}" ;;
-    stop | disable) end "$host" "$role" ;;
-    restart) end "$host" "$role" && systemctl start "dfs-$role" ;;
-    *) fail "there is no systemctl $1 in the drills" ;;
+  local verb=$1 unit
+  shift
+  case $verb in
+    daemon-reload) return ;;
+    reboot) reboot_host && return ;;
+    enable | disable) [[ $1 == --now ]] && shift ;;
   esac
+  for unit in "$@"; do
+    case $verb in
+      start | enable) launch "$host" "${unit#dfs-}" ;;
+      stop | disable) end "$host" "${unit#dfs-}" ;;
+      restart) end "$host" "${unit#dfs-}" && launch "$host" "${unit#dfs-}" ;;
+      reload) kill -HUP "${running[$host/${unit#dfs-}]}" ;;
+      *) fail "there is no systemctl $verb in the drills" ;;
+    esac
+  done
 }
 
-# launch runs a daemon in the background, on the current host, and waits until it
-# answers there or has ended, as one does who looks at its terminal.
+reboot_host() {
+  systemctl stop dfs-namenode dfs-datanode
+  more 6
+  systemctl start dfs-namenode dfs-datanode
+}
+
+# launch HOST ROLE runs a unit in the background, and waits until the daemon answers or has
+# ended: that takes less time than a person needs to turn to the next host.
 launch() {
-  local role=$1 addr
-  addr=:$(port "$host" "$([[ $role == namenode ]] && echo 8000 || echo 9000)")
-  local -a flags=(-addr "$addr")
-  if [[ $role == namenode && "$*" != *-raft-addr* ]]; then flags+=(-raft-addr ":$(port "$host" 7000)"); fi
+  local host=$1 role=$2 port raft command flags
   if runs "$host" "$role"; then fail "the $role on $host runs already"; fi
-  # shellcheck disable=SC2206 # they are several words
-  if [[ $role == namenode ]]; then flags+=($namenode_flags); else flags+=($datanode_flags); fi
-  DFS_SECRET_FILE="" "$work/$host/usr/local/bin/dfs" "$@" "${flags[@]}" </dev/null >>"$work/$host/$role.log" 2>&1 &
+  command=$(sed -n 's/^ExecStart=//p' "$work/$host/etc/systemd/system/dfs-$role.service")
+  flags=$(<"$work/$host/etc/dfs/$role.flags")
+  translate "${command/\$FLAGS/${flags#FLAGS=}}"
+  command=$translated
+  if [[ $role == namenode ]]; then
+    port "$host" 7000 && raft=$port
+    port "$host" 8000
+    command="${command/ -raft-addr :7000/} -addr :$port -raft-addr :$raft $namenode_flags"
+  else
+    port "$host" 9000
+    command+=" -addr :$port $datanode_flags"
+  fi
+  # shellcheck disable=SC2086 # systemd splits it, too
+  env -u DFS_SECRET_FILE -u DFS_NAMENODES ${clocks[$host]:+DFS_TEST_CLOCK_OFFSET=${clocks[$host]}} $command </dev/null >>"$work/$host/$role.log" 2>&1 &
   running[$host/$role]=$!
-  until_true "the $role on $host does not answer" answers_or_ended "$host" "$role" "$addr"
+  until_true "the $role on $host does not answer" answers_or_ended "$host" "$role" "$port"
 }
 
-answers_or_ended() { ended "$1" "$2" || curl -s -o "$work/health" --max-time 2 "http://localhost$3/health"; }
+answers_or_ended() {
+  ended "$1" "$2" || { : <>"/dev/tcp/localhost/$3" && curl -s -o /dev/null --max-time 2 "http://localhost:$3/health"; } 2>/dev/null
+}
 
 # --- hosts
 
 runs() { [[ ${running[$1/$2]:-} ]] && kill -0 "${running[$1/$2]}" 2>/dev/null; }
+ended() { ! runs "$1" "$2"; }
 
-# end HOST ROLE ends a daemon in good order, as Ctrl-C does.
+# end HOST ROLE ends a daemon in good order.
 end() {
-  runs "$1" "$2" || { unset "running[$1/$2]"; return 0; }
-  kill -TERM "${running[$1/$2]}" 2>/dev/null || true
-  wait "${running[$1/$2]}" || true
+  if runs "$1" "$2"; then
+    kill -TERM "${running[$1/$2]}" 2>/dev/null || true # it may just have ended by itself
+    wait "${running[$1/$2]}" || true
+  fi
   unset "running[$1/$2]"
 }
 
@@ -238,16 +303,12 @@ crash() {
 meta() { echo "$work/$1/var/lib/dfs/meta"; }
 data() { echo "$work/$1/var/lib/dfs/data"; }
 
-# wipe DIR leaves the directory empty, as a new disk is.
-wipe() {
-  [[ -d $1 ]] || fail "$1 is not there"
-  find "$1" -mindepth 1 -delete
-}
-
 # lose HOST ROLE kills a daemon, and its disk is lost: there is an empty one now.
 lose() {
+  local dir
   crash "$1" "$2"
-  if [[ $2 == namenode ]]; then wipe "$(meta "$1")"; else wipe "$(data "$1")"; fi
+  if [[ $2 == namenode ]]; then dir=$(meta "$1"); else dir=$(data "$1"); fi
+  find "$dir" -mindepth 1 -delete
 }
 
 # ends HOST ROLE WORDS waits until a daemon has ended by itself and said so.
@@ -258,161 +319,204 @@ ends() {
   local last
   last=$(tail -n 3 "$work/$1/$2.log")
   grep -qiE -- "$3" <<<"$last" || fail "the $2 on $1 ended, but not because of: $3"
-  tail -n 1 "$work/$1/$2.log" | sed 's/^/   /'
+  echo "   ${last##*$'\n'}"
 }
-ended() { ! runs "$1" "$2"; }
 
 # says HOST ROLE WORDS waits until the log of a daemon has the words in it.
 says() {
   until_true "the $2 on $1 does not say \"$3\"" grep -q -- "$3" "$work/$1/$2.log"
-  grep -- "$3" "$work/$1/$2.log" | tail -n 1 | sed 's/^/   /'
+  grep -m 1 -- "$3" "$work/$1/$2.log"
 }
 
 # refused WORDS COMMAND... makes sure that the command fails and says why.
 refused() {
-  local said words=$1
+  local answer words=$1
   shift
-  if said=$("$@" 2>&1); then fail "this must be refused: $*"; fi
-  [[ $said == *"$words"* ]] || fail "\"$*\" is refused, but not because of \"$words\": $said"
-  printf '   refused: %s\n' "$said"
+  if answer=$("$@" 2>&1); then fail "this must be refused: $*"; fi
+  [[ $answer == *"$words"* ]] || fail "\"$*\" is refused, but not because of \"$words\": $answer"
+  printf '   refused: %s\n' "$answer"
 }
 
-# leads_without_first ID hands the leadership over, and has the NameNode of host1
-# die.
-leads_without_first() {
-  say "$1 leads, and nn1 dies"
-  step_aside "$1" || fail "$1 does not take the leadership over"
-  crash host1 namenode
-  until_true "nobody leads" leader_is_there
-}
-step_aside() { "$binary" admin transfer "$1" >"$work/transfer.log" 2>&1; }
-leader_is_there() { "$binary" --timeout 5s admin leader >"$work/leader.log" 2>&1; }
+# lead ID has a NameNode lead.
+lead() { until_true "$1 does not take the leadership over" hand_over "$1"; }
+hand_over() { said=$(dfs --timeout 5s admin transfer "$1" 2>&1); }
 
-# make_hosts gives each host the binary and the units of the page.
+# survives HOST... shows that the group goes on without the NameNodes of these hosts, and
+# so that the others are working members.
+survives() {
+  local one
+  say "the NameNode dies on: $*"
+  for one in "$@"; do crash "$one" namenode; done
+  more 3
+}
+
+# make_hosts prepares six hosts as the first page says: with the binary and the units.
 make_hosts() {
-  local role
-  read_page
-  [[ ${DFS_BINARY:-} ]] || (cd "$root" && go build -o "$binary" ./cmd/dfs)
-  mkdir -p "$work/backup" "$work"/host{1..5}/{var/lib/dfs,usr/local/bin,etc/dfs,etc/systemd/system}
+  local one role
+  read_page "$drill"
+  [[ ${DFS_BINARY:-} ]] || go build -C "$root" -o "$binary" ./cmd/dfs
+  [[ ${DFS_LOAD_BINARY:-} ]] || go build -C "$root/test/outside" -o "$load_binary" ./load
   cd "$work"
-  for host in host{1..5}; do
-    ln -s "$installed" "$work/$host/usr/local/bin/dfs"
-    for role in namenode datanode; do
-      echo "ExecStart=$(translate "$(unit $role)")" >"$work/$host/etc/systemd/system/dfs-$role.service"
-    done
+  mkdir -p backup desk/tmp units host{1..6}/{usr/local/bin,etc/systemd/system}
+  touch stored read failed lost
+  for role in namenode datanode; do
+    sed -n "\\|^# /etc/systemd/system/dfs-$role.service|,/^WantedBy/p" "$root/docs/operations.md" >"units/dfs-$role.service"
   done
-  DFS_NAMENODES=$(translate http://host1:8000,http://host2:8000,http://host3:8000,http://host4:8000)
-  [[ $open ]] || DFS_NAMENODES=${DFS_NAMENODES//http:/https:}
-  export DFS_NAMENODES
+  if [[ $open ]]; then sed -i 's|-secret-file [^ ]*|-insecure|' units/*; fi
+  for one in host{1..6}; do
+    ln -s "$installed" "$one/usr/local/bin/dfs"
+    cp units/* "$one/etc/systemd/system"
+  done
 }
 
-# be_operator has later commands use the secret of host1, as they would there.
-be_operator() { export DFS_SECRET_FILE=$work/host1/etc/dfs/secret; }
+# be_operator HOST has later lines use the binary and the secret of the host.
+be_operator() {
+  operator=$1
+  export DFS_SECRET_FILE=$work/$1/etc/dfs/secret
+}
 
 # stranger runs a command on a machine that has no secret.
 stranger() { DFS_SECRET_FILE="" "$@"; }
 
-# start_cluster NAMENODES DATANODES runs the units of the page on as many hosts.
+# start_cluster runs the first page, and puts the cluster under load.
 start_cluster() {
-  local i
   make_hosts
-  say "$1 NameNodes and $2 DataNodes, ${#lines[@]} lines of the page"
-  if [[ ! $open ]]; then
-    be_operator
-    "$binary" secret new >"$DFS_SECRET_FILE"
-    for i in 2 3 4 5; do cp "$DFS_SECRET_FILE" "$work/host$i/etc/dfs"; done
-  fi
-  for ((i = 1; i <= $1; i++)); do host=host$i && systemctl start dfs-namenode; done
-  for ((i = 1; i <= $2; i++)); do host=host$i && systemctl start dfs-datanode; done
-  until_true "the cluster does not get ready" ready "$1" "$2"
+  be_operator host1
+  follow start "export DFS_NAMENODES" # an earlier version has no `dfs status`
+  until_true "the cluster does not get ready" ready 3 3
+  start_load
+  more 6
+  say "three NameNodes and three DataNodes run, under load"
 }
 
-ready() { members_well "$1" && (($(nodes_in up) >= $2)); }
+# earlier_version has the hosts begin with the version before this one. It is built once,
+# into bin/: without optimizing, and with the libraries of this tree, which are compiled already.
+earlier_version() {
+  local revision=960a9d9 # the last commit of 0.4.0
+  installed=$root/bin/dfs-$revision
+  mkdir -p "$root/bin" "$work/earlier"
+  {
+    flock 4
+    if [[ -x $installed ]]; then return; fi
+    if ! git -C "$root" archive -o "$work/earlier.tar" "$revision" 2>"$work/git.log"; then
+      say "SKIPPED: the history of this clone does not reach back to $revision; 'git fetch --unshallow' gets it"
+      exit 0
+    fi
+    tar -C "$work/earlier" -xf "$work/earlier.tar"
+    cp "$root"/go.{mod,sum} "$work/earlier"
+    go build -C "$work/earlier" -gcflags='./...=-N -l' -ldflags='-s -w' -o "$installed" ./cmd/dfs
+  } 4>"$installed.lock"
+}
 
 # --- what there is
 
-# ask VERB... prints what dfs --json does; what it has to complain of is in there.
-ask() { "$binary" --timeout 5s --json "$@" 2>/dev/null || true; }
+# ask VERB... prints what dfs --json does, whatever its exit code.
+ask() { "$binary" --timeout 20s --json "$@" 2>/dev/null || true; }
+
+# holds FILTER VERB... tells whether the filter of jq is true of the answer.
+holds() {
+  said=$(ask "${@:2}")
+  [[ $said ]] && jq -e "$1" <<<"$said" >/dev/null 2>&1
+}
+
+# shows SENTENCE FILTER waits until the filter is true of `dfs status`; dn("dn2") and
+# nn("nn2") stand for a daemon in it, or for null.
+shows() {
+  until_true "dfs status does not show that $1" holds \
+    "def dn(\$id): first((.datanodes[] | select(.id == \$id)), null); def nn(\$id): first((.namenodes[] | select(.id == \$id)), null); $2" status
+}
 
 # members_well N tells whether N NameNodes have votes, answer and agree.
-members_well() {
-  ask admin members | jq -e --argjson n "$1" '.agree and (.members | length) == $n and all(.members[]; .reachable and .role != "nonvoter")' >/dev/null
-}
+members_well() { holds ".agree and (.members | length) == $1 and all(.members[]; .reachable and .role != \"nonvoter\")" admin members; }
 
-# nodes_in STATE counts the DataNodes in it.
-nodes_in() { ask nodes | jq -n --arg state "$1" '[inputs.nodes[] | select(.state == $state)] | length'; }
+# ready NAMENODES DATANODES tells whether so many work.
+ready() { holds "[.nodes[] | select(.state == \"up\" and .writable)] | length == $2" nodes && members_well "$1"; }
 
-# node ID FILTER prints something of a DataNode.
-node() { ask nodes | jq -r --arg id "$1" ".nodes[] | select(.id == \$id) | $2"; }
+# --- the load: see test/outside/load
 
-healthy() { [[ $(ask fsck | jq .healthy) == true ]]; }
-
-# until_true SENTENCE COMMAND... waits until the command succeeds.
-until_true() {
-  local deadline=$((SECONDS + patience)) sentence=$1
-  shift
-  until "$@"; do
-    ((SECONDS < deadline)) || fail "$sentence, after $patience seconds"
-    sleep 0.2
-  done
-}
-
-# --- load
-
-# start_load NAME begins to upload small files, one after the other, and notes
-# those that are acknowledged. What is in a file is its path, several times if
-# it is to be too large for a segment.
+# start_load [KEY] starts a client, with a key of its own unless it is given one.
 start_load() {
-  rm -f "$work/enough"
-  load "$1" &
+  if (($#)); then load_key=$1; else load_key=$(dfs admin key new load --grant write:/load 2>key.log) || fail "$(<key.log)"; fi
+  loads=$((loads + 1))
+  DFS_KEY=$load_key "$load_binary" "client$loads" >>desk/load.log 2>&1 &
   loader=$!
 }
 
-load() {
-  local i path
-  trap - EXIT INT TERM
-  for ((i = 1; i <= 500; i++)); do
-    if [[ -e $work/enough ]]; then return; fi
-    path=/load/$1-$i
-    if content "$path" | "$binary" --timeout 20s upload --no-progress - "$path" >>"$work/load.log" 2>&1; then echo "$path" >>"$acknowledged"; else echo "$path" >>"$work/failed"; fi
-    sleep 0.05
-  done
-}
-
-content() {
-  if (((${1##*-} % 5) == 0)); then
-    head -n 20000 < <(yes "$1")
-  else
-    echo "$1"
-  fi
-}
-
-# stop_load waits until the upload that is under way is over.
+# stop_load waits until the calls under way are over. None may have failed.
 stop_load() {
-  [[ $loader ]] || return 0
-  touch "$work/enough"
-  wait "$loader" || true
+  kill -TERM "$loader"
+  wait "$loader" || fail "the load has ended badly"
+  loader=""
+  none_failed
+}
+
+# kill_load ends a client that cannot work any more.
+kill_load() {
+  none_failed
+  kill -KILL "$loader"
+  wait "$loader" 2>/dev/null || true
   loader=""
 }
 
-# none_failed makes sure that every upload of the load was acknowledged.
-none_failed() { [[ ! -e $work/failed ]] || fail "uploads have failed: $(<"$work/load.log")"; }
-
-# count FILE prints how many paths are in it.
-count() { if [[ -e $1 ]]; then wc -l <"$1"; else echo 0; fi; }
-
-# more N waits until N more files are acknowledged.
-more() {
-  local wanted=$(($(count "$acknowledged") + $1))
-  until_true "uploads do not get on" has_acknowledged "$wanted"
+# none_failed makes sure that no call has failed, but for reads of files that the page gives up.
+none_failed() {
+  local failures
+  failures=$(awk 'FILENAME == "lost" { lost["read " $1 ":"]; next } !(($1 " " $2) in lost)' lost failed)
+  [[ ! $failures ]] || fail "calls have failed where the page promises that none does:"$'\n'"$failures"
 }
-has_acknowledged() { (($(count "$acknowledged") >= $1)); }
 
-# all_there FILE makes sure that the files with these paths can be read.
+# outage_begins and outage_ends enclose the time in which the page lets calls fail.
+outage_begins() {
+  none_failed
+  outage=yes
+}
+
+outage_ends() {
+  more 2 # the first may have been noted before a failure of the same moment
+  say "the client works again; $(wc -l <failed) of its calls have failed"
+  sed 's/^/   /; 3q' failed
+  : >failed
+  outage=""
+}
+
+# more N waits until N more files are acknowledged, and N more are read.
+more() {
+  local -a stored read
+  mapfile stored <stored
+  mapfile read <read
+  said=""
+  until_true "the load does not get on" load_is_at $((${#stored[@]} + $1)) $((${#read[@]} + $1))
+}
+
+load_is_at() {
+  local -a stored read
+  kill -0 "$loader" 2>/dev/null || fail "the load has ended"
+  mapfile stored <stored
+  mapfile read <read
+  ((${#stored[@]} >= $1 && ${#read[@]} >= $2))
+}
+
+# all_there makes sure that every file that was acknowledged, and not given up, has its bytes.
 all_there() {
-  local path
-  while read -r path; do
-    [[ $("$binary" --timeout 20s cat "$path" 2>"$work/cat.log" | cksum) == "$(content "$path" | cksum)" ]] || fail "$path was acknowledged and cannot be read: $(<"$work/cat.log")"
-  done <"$1"
-  say "$(count "$1") files that were acknowledged are there"
+  awk 'FILENAME == "lost" { lost[$1]; next } !($2 in lost)' lost stored >expected
+  rm -rf fetched
+  "$binary" get -r --quiet /load fetched >get.log 2>&1 || fail "the files cannot be fetched: $(<get.log)"
+  (cd fetched && sha256sum --quiet -c ../expected >&3) || fail "files that were acknowledged are not as they were written"
+  say "$(wc -l <expected) files that were acknowledged are there; $(wc -l <read) reads were verified meanwhile"
+}
+
+# back_up takes a backup under load, and lets the load write more.
+back_up() {
+  cp stored before-backup
+  dfs admin backup backup/dfs.dfsbackup
+  more 6
+}
+
+# give_up_later FILE notes as lost those of the stored files in it that a restore has not
+# brought back. None of them may be from before the backup.
+give_up_later() {
+  "$binary" ls /load | sort >present
+  cut -d ' ' -f 3 "$1" | sort | comm -23 - present >lost
+  [[ -s lost ]] || fail "what came after the backup is still there"
+  if grep -wFf lost before-backup >&3; then fail "these were acknowledged before the backup, and are lost"; fi
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the drills in the order of their pages, or those that are named;
-# before that it makes sure that no line of the pages goes unrun.
+# Runs all drills, or those that are named, DFS_LANES (4) at a time; before that it makes
+# sure that no line of the pages goes unrun.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 pages=(docs/operations.md docs/security.md)
@@ -8,7 +8,7 @@ page="${pages[0]} or ${pages[1]}"
 
 fail() { echo "drills: $*" >&2; exit 1; }
 
-for tool in jq curl go; do
+for tool in jq curl go flock; do
   command -v "$tool" >/dev/null || fail "$tool is not installed, and the drills need it"
 done
 
@@ -25,22 +25,25 @@ unmarked=$(awk '/^```sh/ && before !~ /^<!-- drill: .* -->$/ { print FNR } { bef
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export DFS_BINARY=${DFS_BINARY:-$work/dfs}
+export DFS_BINARY=${DFS_BINARY:-$work/dfs} DFS_LOAD_BINARY=${DFS_LOAD_BINARY:-$work/load}
 [[ -x $DFS_BINARY ]] || go build -o "$DFS_BINARY" ./cmd/dfs
+[[ -x $DFS_LOAD_BINARY ]] || go build -C test/outside -o "$DFS_LOAD_BINARY" ./load
 
 if (($#)); then drills=("$@"); fi
 
-# lane N runs every third drill, on ports of its own: drills wait more than they work.
+# lane N runs the drills that no other lane has taken, on ports of its own: drills wait more
+# than they work.
 lane() {
-  local i code=0
+  local drill
   export DFS_HTTP_BASE=$((${DFS_HTTP_BASE:-28000} + 10 * $1)) DFS_RAFT_BASE=$((${DFS_RAFT_BASE:-27000} + 10 * $1)) DFS_DATA_BASE=$((${DFS_DATA_BASE:-29000} + 10 * $1))
-  for ((i = $1; i < ${#drills[@]} && code == 0; i += 3)); do
-    scripts/drills/"${drills[i]}" >"$work/lane$1" 2>&1 || code=$?
-    cat "$work/lane$1"
-    if ((code != 0)); then echo "${drills[i]}" >>"$work/failed"; fi
+  for drill in "${drills[@]}"; do
+    mkdir "$work/$drill.taken" 2>/dev/null || continue
+    scripts/drills/"$drill" >"$work/$drill.log" 2>&1 || echo "$drill" >>"$work/failed"
+    flock "$work" cat "$work/$drill.log"
   done
 }
-for number in 0 1 2; do lane "$number" & done
+for ((number = 0; number < ${DFS_LANES:-4}; number++)); do lane "$number" & done
 wait
 [[ ! -e $work/failed ]] || fail "these have failed: $(paste -sd ' ' "$work/failed")"
-echo "${#drills[@]} drills have gone well (${SECONDS}s)"
+grep -h SKIPPED "$work"/*.log || true
+echo "${#drills[@]} drills have ended without a failure (${SECONDS}s)"
