@@ -180,7 +180,7 @@ run() {
 }
 
 # settled TEXT tells whether the restart in it may go on to the next host.
-settled() { if [[ $1 == *namenode ]]; then said=$(dfs admin members 2>&1); else said=$(dfs status 2>&1); fi; }
+settled() { if [[ $1 == *namenode ]]; then said=$(dfs admin members 2>&1); else said=$("$binary" status 2>&1); fi; }
 
 # through WORDS runs the lines up to and with the next one that has the words in it.
 through() {
