@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/ticket"
 )
@@ -88,7 +89,7 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	release()
 	took := time.Since(started)
 	for i := range outcomes {
-		outcomes[i].Err = s.itemEnded(r, &kind.Alone, outcomes[i].Err, took)
+		outcomes[i].Err = s.itemEnded(&kind.Alone, inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&questions[i]), Took: took, Err: outcomes[i].Err})
 	}
 	answer := kind.EncodeOutcomes(outcomes)
 	if signer, ok := w.(protocol.Signer); ok && kind.Route.Is(protocol.Proven) {
@@ -102,17 +103,28 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 
 // itemEnded counts and logs an item like the plain call that it stands for, and returns what
 // the caller is told.
-func (s *server) itemEnded(r *http.Request, route *protocol.Route, err error, took time.Duration) error {
-	status := http.StatusOK
+func (s *server) itemEnded(route *protocol.Route, item inspect.Ended) error {
+	item.Status = http.StatusOK
 	switch {
-	case errors.Is(err, chunkstore.ErrAlone):
+	case errors.Is(item.Err, chunkstore.ErrAlone):
 		return frame.ErrAlone
-	case err != nil:
-		s.logFailure(r, err)
-		status = protocol.StatusOf(dfs.CodeOf(err))
+	case item.Err != nil:
+		item.Status = protocol.StatusOf(dfs.CodeOf(item.Err))
 	case route.Mutates():
-		status = http.StatusCreated
+		item.Status = http.StatusCreated
 	}
-	s.metrics.answered(route.Pattern, status, took)
-	return err
+	s.metrics.answered(route.Pattern, item.Status, item.Took)
+	s.calls.Note(route, item)
+	return item.Err
+}
+
+// chunkOf returns the chunk that an item of a batch is about.
+func chunkOf(question any) dfs.ChunkID {
+	switch q := question.(type) {
+	case *frame.Chunk:
+		return q.ID
+	case *frame.Wanted:
+		return q.ID
+	}
+	return 0
 }

@@ -140,7 +140,7 @@ func (f *forwarder) send(ctx context.Context, up upload, data []byte) *transfer 
 }
 
 func (f *forwarder) start(ctx context.Context, up upload, data *tail, file io.Closer) *transfer {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(dfs.Traced(ctx, up.trace))
 	t := &transfer{f: f, up: up, tail: data, file: file, cancel: cancel, done: make(chan struct{})}
 	go func() { // ended and waited for by stop
 		defer close(t.done)
@@ -185,7 +185,7 @@ func (t *transfer) run(ctx context.Context) outcome {
 		behind := t.up.pipeline[i+1:]
 		reply, err := t.attempt(ctx, id, behind)
 		if err != nil {
-			t.f.log.Info("a chunk was not passed on", "chunk", t.up.id, "to", id, "error", dfs.DetailOf(err))
+			t.f.log.Info("a chunk was not passed on", "chunk", t.up.id, "to", id, "trace", t.up.trace, "error", dfs.DetailOf(err))
 			all.fail(id, err)
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -20,6 +21,7 @@ type upload struct {
 	size       int64
 	crc        dfs.Checksum
 	pipeline   []dfs.NodeID // to forward to, in order
+	trace      string       // "" for none
 	signatures string       // of the sender, for this node and for each of the pipeline
 }
 
@@ -46,7 +48,7 @@ func (s *server) parseUpload(r *http.Request) (upload, error) {
 	if err != nil {
 		return upload{}, err
 	}
-	return upload{id: id, size: r.ContentLength, crc: crc, pipeline: pipeline, signatures: r.Header.Get(protocol.HeaderGrant)}, nil
+	return upload{id: id, size: r.ContentLength, crc: crc, pipeline: pipeline, trace: inspect.TraceOf(r), signatures: r.Header.Get(protocol.HeaderGrant)}, nil
 }
 
 // parsePipeline accepts different node IDs, none of them self, few enough that

@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/inspect"
 	"github.com/dfs-go/dfs-go/internal/malformed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/reach"
@@ -49,6 +50,7 @@ type server struct {
 	upkeep    caretaker
 	metrics   *metrics
 	log       hclog.Logger
+	calls     *inspect.CallLog
 	nonce     uint64      // of this start
 	desk      *reach.Desk // where others ask what this node reaches
 
@@ -89,6 +91,7 @@ func newServer(n node, gate *gate, forward *forwarder, upkeep caretaker) *server
 	s := &server{
 		id: n.config.ID, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
 		forward: forward, upkeep: upkeep, metrics: n.metrics, log: n.log.Named("http"),
+		calls:         inspect.NewCallLog(n.log.Named("http")),
 		nonce:         max(1, rand.Uint64()),
 		desk:          reach.NewDesk(&reach.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
@@ -230,26 +233,18 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 		admission.ConnectionOf(r.Context()).Busy()
 	}
 	started := time.Now()
+	var err error
 	defer func() {
 		// Connections may be closed as soon as the gate is empty, and an answer
 		// must be on its way by then.
 		recorder.finish()
-		s.metrics.answered(e.Pattern, recorder.status, time.Since(started))
+		took := time.Since(started)
+		s.metrics.answered(e.Pattern, recorder.status, took)
+		s.calls.Note(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeCall, Status: recorder.status, Took: took, Err: err})
 	}()
-	if err := s.guarded(recorder, r, e); err != nil {
-		s.logFailure(r, err)
-		if recorder.status == 0 {
-			protocol.WriteError(recorder, err)
-		}
+	if err = s.guarded(recorder, r, e); err != nil && recorder.status == 0 {
+		protocol.WriteError(recorder, err)
 	}
-}
-
-func (s *server) logFailure(r *http.Request, err error) {
-	level, message := hclog.Debug, "a request was refused"
-	if code := dfs.CodeOf(err); code == dfs.Internal || code == dfs.Corrupt {
-		level, message = hclog.Error, "a request failed"
-	}
-	s.log.Log(level, message, "method", r.Method, "path", dfs.Printable(r.URL.Path), "from", r.RemoteAddr, "error", dfs.DetailOf(err))
 }
 
 // guarded serves a request that is meant for this node, and survives its panic.

@@ -208,7 +208,7 @@ func (g *Gate) ServeMetrics(ctx context.Context, listener net.Listener) error {
 type Record struct {
 	Face, Operation  string // from small sets
 	Code             string // of the answer; likewise
-	ID               string // that the request IDs at the NameNodes begin with
+	ID               string // the trace ID
 	Key              string // name of the one that was proved
 	Address, Subject string
 	Began            time.Time
@@ -216,15 +216,18 @@ type Record struct {
 	Err              error
 }
 
-// Note counts a request that is over, and logs a failure that is not the caller's.
+// Note counts and logs a request that is over. A failure that is not the caller's is a warning.
 func (g *Gate) Note(r *Record) {
 	g.requests.WithLabelValues(r.Face, r.Operation, r.Code).Inc()
 	g.seconds.WithLabelValues(r.Face, r.Operation).Observe(time.Since(r.Began).Seconds())
 	g.bytes.WithLabelValues(r.Face, "in").Add(float64(r.In))
 	g.bytes.WithLabelValues(r.Face, "out").Add(float64(r.Out))
 	subject := r.Subject[:min(len(r.Subject), dfs.MaxPathLength)]
-	if r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled) {
-		g.Logger.Warn("a request failed", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "request", r.ID, "error", r.Err)
+	switch {
+	case r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled):
+		g.Logger.Warn("a request failed", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "trace", r.ID, "error", r.Err)
+	case g.Logger.IsDebug():
+		g.Logger.Debug("request answered", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "code", r.Code, "took", time.Since(r.Began), "from", r.Address, "trace", r.ID)
 	}
 	if g.audit != nil && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // a stranger is not to flush the log
 		g.audit.Add(audit.Record{

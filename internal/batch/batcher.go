@@ -6,10 +6,12 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/bundle"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/stack"
 )
 
@@ -22,6 +24,10 @@ type Batcher[Q, A any] struct {
 	Limit int                   // batches under way at once
 	Fit   func(waiting []Q) int // how many, from the first on, can share a batch; at least one
 	Carry func(batch []Q) []A   // an answer for each question; ends by itself, in bounded time
+
+	// Traced, if set, takes the place of Carry for a batch in which some question was asked
+	// with a trace ID. Traces is the list that dfs.ParseTrace reads.
+	Traced func(traces string, batch []Q) []A
 
 	// Patience, if not 0, is how long a batch counts towards the limit: a slow one must not
 	// hold up those that could go.
@@ -40,6 +46,7 @@ type Batcher[Q, A any] struct {
 // Pending is a question whose answer has not been taken.
 type Pending[Q, A any] struct {
 	of     *Batcher[Q, A] // nil when the question was never queued
+	trace  string         // of who asks, if the batcher has Traced
 	begun  bool           // guarded by the mutex of the batcher
 	done   chan struct{}  // closed when answer is set
 	answer A
@@ -60,6 +67,12 @@ func (b *Batcher[Q, A]) Submit(ctx context.Context, questions ...Q) []Pending[Q,
 	if ctx.Err() != nil || len(all) == 0 {
 		return all
 	}
+	trace := ""
+	if b.Traced != nil {
+		if found := dfs.TraceIn(ctx); found != nil {
+			trace = found[0]
+		}
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.senders < b.Limit {
@@ -69,7 +82,7 @@ func (b *Batcher[Q, A]) Submit(ctx context.Context, questions ...Q) []Pending[Q,
 		b.senders++
 	}
 	for i := range all {
-		all[i].of, all[i].done = b, make(chan struct{})
+		all[i].of, all[i].done, all[i].trace = b, make(chan struct{}), trace
 		b.askers = append(b.askers, &all[i])
 	}
 	b.waiting = append(b.waiting, questions...)
@@ -142,12 +155,36 @@ func (b *Batcher[Q, A]) send() {
 			return
 		}
 		inTime = b.patiently(func() {
-			for i, answer := range b.Carry(batch) {
+			for i, answer := range b.carry(batch, askers) {
 				askers[i].answer = answer
 				close(askers[i].done)
 			}
 		})
 	}
+}
+
+func (b *Batcher[Q, A]) carry(batch []Q, askers []*Pending[Q, A]) []A {
+	if traces := tracesOf(askers); traces != "" {
+		return b.Traced(traces, batch)
+	}
+	return b.Carry(batch)
+}
+
+// tracesOf returns the trace ID that all askers have, or else that of each.
+func tracesOf[Q, A any](askers []*Pending[Q, A]) string {
+	first := askers[0].trace
+	if !slices.ContainsFunc(askers, func(p *Pending[Q, A]) bool { return p.trace != first }) {
+		return first
+	}
+	var list strings.Builder
+	list.Grow(len(askers) * (len(first) + 1))
+	for i, p := range askers {
+		if i > 0 {
+			list.WriteByte(',')
+		}
+		list.WriteString(p.trace)
+	}
+	return list.String()
 }
 
 // patiently runs the work of a sender, and tells whether it still has its place afterwards.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
 )
 
@@ -54,6 +55,9 @@ func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Outco
 		Start: crew.Start, Limit: 1, Patience: lanePatience, Yield: true,
 		Fit:   func(waiting []Q) int { return min(len(waiting), frame.MaxItems) },
 		Carry: func(questions []Q) []frame.Outcome[A] { return l.Carry(crew.ctx, questions) },
+		Traced: func(traces string, questions []Q) []frame.Outcome[A] {
+			return l.Carry(dfs.Traced(crew.ctx, traces), questions)
+		},
 	}
 	return l
 }

@@ -159,7 +159,7 @@ func (a *app) root(short, long string) *cobra.Command {
 	flags.BoolVar(&a.json, "json", false, "print JSON")
 	flags.DurationVar(&a.timeout, "timeout", defaultTimeout, "of one metadata call with its retries, above zero; never cuts off a transfer")
 	flags.BoolVarP(&a.quiet, "quiet", "q", false, "show no progress and no notices; errors are still told")
-	flags.BoolVarP(&a.verbose, "verbose", "v", false, "say more: error codes, and what is tried again and why")
+	flags.BoolVarP(&a.verbose, "verbose", "v", false, "say more: the trace ID, error codes, and what is tried again and why")
 	return root
 }
 
@@ -308,7 +308,13 @@ func (a *app) with(f func(ctx context.Context, c *client.Client, args []string) 
 			return err
 		}
 		defer c.Close()
-		return f(command.Context(), c, args)
+		ctx := command.Context()
+		if a.verbose {
+			var trace string
+			ctx, trace = client.WithTrace(ctx)
+			a.printError("trace ID " + trace)
+		}
+		return f(ctx, c, args)
 	}
 }
 

@@ -1,18 +1,90 @@
 package dfs
 
-import "context"
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"strings"
+)
+
+const (
+	traceLength    = 16 // of the trace IDs that are made here
+	maxTraceLength = 64 // of those that others send
+	maxTraces      = 64 // in a list: the items of a batch
+)
 
 type traceKey struct{}
 
-// WithTrace returns 16 random hexadecimal digits, and a context in which every request ID begins
-// with them. So the audit log of a NameNode shows which request to a gateway a change came from.
+// traced is a context with a trace ID. It keeps the ID in the form of a header's value,
+// so that a call takes no allocation to send it.
+type traced struct {
+	context.Context
+	id [1]string
+}
+
+// Value implements context.Context.
+func (t *traced) Value(key any) any {
+	if key == (traceKey{}) {
+		return t
+	}
+	return t.Context.Value(key)
+}
+
+// WithTrace returns a new trace ID, 16 random hexadecimal digits, and a context whose calls
+// all carry it. The request IDs of its changes begin with it, so audit logs have it too.
 func WithTrace(ctx context.Context) (context.Context, string) {
-	trace := RandomHex()[:16]
-	return context.WithValue(ctx, traceKey{}, trace), trace
+	var random [traceLength / 2]byte
+	_, _ = rand.Read(random[:]) // never fails: see crypto/rand
+	id := hex.EncodeToString(random[:])
+	return Traced(ctx, id), id
+}
+
+// Traced returns a context whose calls carry the trace ID of somebody else, or the list of
+// a batch. For "" it returns ctx.
+func Traced(ctx context.Context, id string) context.Context {
+	if id == "" {
+		return ctx
+	}
+	return &traced{ctx, [1]string{id}}
+}
+
+// TraceIn returns the trace ID of a context as the only element, or nil. The caller must
+// not change it.
+func TraceIn(ctx context.Context) []string {
+	if t, ok := ctx.Value(traceKey{}).(*traced); ok {
+		return t.id[:]
+	}
+	return nil
 }
 
 // RequestIDIn is NewRequestID for a context that may come from WithTrace.
 func RequestIDIn(ctx context.Context) RequestID {
-	trace, _ := ctx.Value(traceKey{}).(string)
-	return RequestID(trace) + NewRequestID()[len(trace):]
+	id := NewRequestID()
+	if trace := TraceIn(ctx); trace != nil && len(trace[0]) == traceLength {
+		return RequestID(trace[0]) + id[traceLength:]
+	}
+	return id
+}
+
+// WholeCall is the item of ParseTrace that stands for a call with all its items.
+const WholeCall = -1
+
+// ParseTrace reads what a caller has sent as its trace: one ID of at most 64 letters, digits,
+// '.', '_' and '-', or for a batch one for each item, with commas between. It returns the ID
+// of an item, or all of them for WholeCall. Anything else gives "": no call fails for its trace.
+func ParseTrace(sent string, item int) string {
+	found, count := "", 0
+	for id := range strings.SplitSeq(sent, ",") {
+		if count == maxTraces || len(id) > maxTraceLength || !isWord(id) {
+			return ""
+		}
+		if count == item {
+			found = id
+		}
+		count++
+	}
+	if count == 1 || item == WholeCall {
+		return sent
+	}
+	return found
 }

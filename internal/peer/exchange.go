@@ -74,6 +74,9 @@ func (c *Client) Begin(ctx context.Context, call Call) (*Exchange, error) {
 	*x.request.URL, x.request.Host, x.request.Close = address, address.Host, call.Anybody
 	x.Header = x.request.Header
 	x.identify()
+	if trace := dfs.TraceIn(ctx); trace != nil {
+		x.Header[protocol.HeaderTrace] = trace
+	}
 	return x, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -23,7 +24,7 @@ type Item[Q, A any] struct {
 
 // Batch makes the endpoint for a kind of batch, which takes one place and one check of the
 // leadership. Serve sets the outcome of each item, or returns an error and has done nothing.
-// Items are audited and counted like the plain calls that they stand for.
+// Items are audited, logged and counted like the plain calls that they stand for.
 func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) error) Endpoint {
 	return Endpoint{kind.Route, func(c *Call) (Reply, error) {
 		kind := kind.Of(c.body)
@@ -49,13 +50,13 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) err
 		}
 		took := time.Since(c.w.started)
 		for i := range items {
-			c.server.itemEnded(&items[i].Call, outcomes[i].Err, took)
+			c.server.itemEnded(&items[i].Call, i, outcomes[i].Err, took)
 		}
 		return OK(Bytes{frame.ContentType, answer}), nil
 	}}
 }
 
-func (s *Server) itemEnded(item *Call, err error, took time.Duration) {
+func (s *Server) itemEnded(item *Call, place int, err error, took time.Duration) {
 	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
 		return
 	}
@@ -64,6 +65,7 @@ func (s *Server) itemEnded(item *Call, err error, took time.Duration) {
 		status = protocol.StatusOf(dfs.CodeOf(err))
 	}
 	s.Guard.Audit(item, item.route, err)
+	s.log.Note(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
 	s.Observe(item.route, status, took)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/edge"
+	"github.com/dfs-go/dfs-go/internal/inspect"
 	"github.com/dfs-go/dfs-go/internal/malformed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
@@ -92,11 +93,12 @@ type Config struct {
 type Server struct {
 	Config
 	entrance *entrance
+	log      *inspect.CallLog
 }
 
 // New returns a Server; HTTPServer and Routes make it serve.
 func New(config Config) *Server {
-	return &Server{Config: config, entrance: newEntrance(config.Memory)}
+	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewCallLog(config.Logger)}
 }
 
 // HTTPServer returns the HTTP server for a handler, whose calls end with ctx, and the
@@ -196,7 +198,10 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 	if err == nil {
 		err = s.enter(r, class)
 	}
-	defer func() { s.Guard.Audit(c, route, err) }()
+	defer func() {
+		s.Guard.Audit(c, route, err)
+		s.log.Note(route, inspect.Ended{Request: r, Item: dfs.WholeCall, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
+	}()
 	if err != nil {
 		s.fail(w, r, err)
 		return
@@ -355,12 +360,10 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	s.setIdentity(w)
 	if detail := dfs.DetailOf(err); detail != err.Error() { // more than the caller is told
-		s.Logger.Info("call refused", "method", r.Method, "path", dfs.Printable(r.URL.Path), "error", detail)
+		s.Logger.Info("call refused", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "error", detail)
 	}
 	var lasting proposals.Final
-	if errors.Is(err, context.Canceled) && dfs.CodeOf(err) == dfs.Internal {
-		err = dfs.Errorf(dfs.Unavailable, "nobody waits for the answer any more: %w", err)
-	}
+	err = unlessAbandoned(err)
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.NotLeader:
 		err = s.pointToLeader(w, r)
@@ -369,10 +372,16 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	case code == dfs.Timeout, code == dfs.OverLimit,
 		(code == dfs.UnknownOutcome || code == dfs.Unavailable) && !errors.As(err, &lasting):
 		w.Header().Set("Retry-After", "1")
-	case code == dfs.Internal || code == dfs.Corrupt:
-		s.Logger.Error("call failed", "method", r.Method, "path", dfs.Printable(r.URL.Path), "request_id", dfs.Printable(r.Header.Get(protocol.HeaderRequestID)), "error", dfs.DetailOf(err))
 	}
 	protocol.WriteError(w, err)
+}
+
+// unlessAbandoned keeps a caller who has left from looking like a fault of this NameNode.
+func unlessAbandoned(err error) error {
+	if errors.Is(err, context.Canceled) && dfs.CodeOf(err) == dfs.Internal {
+		return dfs.Errorf(dfs.Unavailable, "nobody waits for the answer any more: %w", err)
+	}
+	return err
 }
 
 // pointToLeader sends the caller on, or tells it to come back.
@@ -398,7 +407,7 @@ func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	default:
 		s.setIdentity(w)
-		s.Logger.Error("a handler panicked", "method", r.Method, "path", dfs.Printable(r.URL.Path), "panic", p, "stack", string(debug.Stack()))
+		s.Logger.Error("a handler panicked", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "panic", p, "stack", string(debug.Stack()))
 		protocol.WriteError(w, dfs.Errorf(dfs.Internal, "internal error; the log of NameNode %s has the details", s.ID))
 	}
 }

@@ -1,0 +1,109 @@
+package inspect
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Anybody can send a trace ID, and must not be able to flush the log with it.
+const (
+	warningsPerSecond = 5
+	warningBurst      = 100
+)
+
+// shortened keeps a method or a path that no route has from filling the log.
+func shortened(text string) string { return dfs.Printable(text[:min(len(text), 200)]) }
+
+// CallLog writes one line for each call that has ended, with its trace ID. It is safe for
+// concurrent use.
+type CallLog struct {
+	logger   hclog.Logger
+	warnings *rate.Limiter
+}
+
+// NewCallLog returns a CallLog that writes to logger.
+func NewCallLog(logger hclog.Logger) *CallLog {
+	return &CallLog{logger, rate.NewLimiter(warningsPerSecond, warningBurst)}
+}
+
+// Ended is a call that is over, or an item of a batch.
+type Ended struct {
+	Request *http.Request
+	Item    int         // its place in the batch, or dfs.WholeCall
+	Paths   []dfs.Path  // of the namespace, that it names
+	Chunk   dfs.ChunkID // of an item; other calls name theirs in the URL
+	Status  int
+	Took    time.Duration
+	Err     error
+}
+
+// TraceOf returns the trace ID of a request, "" when it has none that can be logged.
+func TraceOf(r *http.Request) string { return traceOf(r, dfs.WholeCall) }
+
+func traceOf(r *http.Request, item int) string {
+	if sent := r.Header[protocol.HeaderTrace]; len(sent) == 1 {
+		return dfs.ParseTrace(sent[0], item)
+	}
+	return ""
+}
+
+// Note logs a call. The route of an item is that of the plain call which it stands for. A call
+// that succeeds while debug is off costs one look at the level.
+func (l *CallLog) Note(route *protocol.Route, e Ended) {
+	if e.Err == nil && !l.logger.IsDebug() {
+		return
+	}
+	trace := traceOf(e.Request, e.Item)
+	level, message := l.judge(route, trace != "", e.Err)
+	if level < l.logger.GetLevel() {
+		return
+	}
+	method, path := e.Request.Method, e.Request.URL.Path
+	if e.Item != dfs.WholeCall {
+		method, path = route.Method, route.Pattern
+	}
+	args := []any{"method", shortened(method), "path", shortened(path), "status", e.Status, "took", e.Took, "from", e.Request.RemoteAddr}
+	if trace != "" {
+		args = append(args, "trace", trace)
+	}
+	if id, err := dfs.ParseRequestID(e.Request.Header.Get(protocol.HeaderRequestID)); err == nil {
+		args = append(args, "request_id", string(id))
+	}
+	if e.Chunk != 0 {
+		args = append(args, "chunk", e.Chunk.String())
+	}
+	for i, name := range []string{"name", "to"}[:min(len(e.Paths), 2)] {
+		args = append(args, name, dfs.Printable(e.Paths[i].String()))
+	}
+	if e.Err != nil {
+		args = append(args, "error", dfs.Printable(dfs.DetailOf(e.Err)))
+	}
+	l.logger.Log(level, message, args...)
+}
+
+// judge says how much a call matters.
+func (l *CallLog) judge(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
+	switch dfs.CodeOf(err) {
+	case "":
+		// The items of a batch have their own lines, and heartbeats and probes would bury all others.
+		if route.Is(protocol.Framed) || !traced && (route.Class == protocol.NodeClass || route.Class == protocol.ProbeClass) {
+			return hclog.Trace, "call answered"
+		}
+		return hclog.Debug, "call answered"
+	case dfs.Internal, dfs.Corrupt:
+		return hclog.Error, "call failed"
+	case dfs.NotLeader, dfs.NotFound, dfs.Exists, dfs.NotEmpty, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict, dfs.Locked:
+		// These are answers: gateways get them all day, and go on.
+	default:
+		if traced && l.warnings.Allow() {
+			return hclog.Warn, "call refused"
+		}
+	}
+	return hclog.Debug, "call refused"
+}
