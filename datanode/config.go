@@ -42,6 +42,7 @@ type Config struct {
 	Limits            Limits
 	Logger            hclog.Logger  // nil logs nothing
 	DroppedLogLines   func() uint64 // counts lines that Logger's output has dropped; nil counts none
+	RecentLog         func() []byte // returns the latest lines of Logger's output; nil when none are remembered
 	DiskHook          disk.Hook     // nil outside tests
 	Unpacked          bool          // small chunks get files of their own; false outside tests
 }

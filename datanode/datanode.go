@@ -19,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/edge"
+	"github.com/dfs-go/dfs-go/internal/inspect"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/malformed"
 )
@@ -44,6 +45,7 @@ type DataNode struct {
 	gate    *gate
 	forward *forwarder
 
+	inspector *inspect.Inspector
 	secrets   credential.Secrets
 	enrolment *enrolment.Enrolment
 
@@ -161,6 +163,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopDuties = cancel
+	d.inspector = server.inspector
 	d.goroutines.Go(func() { progress.run(ctx, d.log) })
 	d.goroutines.Go(func() { admission.Relieve(ctx, server.budget, connections) })
 	d.goroutines.Go(func() { heartbeats.run(ctx) })
@@ -226,6 +229,7 @@ func (d *DataNode) Close(ctx context.Context) error {
 	closed := d.http.Close()
 	d.stopDuties()
 	left := d.awaitRest()
+	d.inspector.Close()
 	d.forward.close()
 	d.caller.Close()
 	err := errors.Join(closed, left, d.store.Close())

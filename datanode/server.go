@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
+	"github.com/dfs-go/dfs-go/datanode/upkeep"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -47,7 +48,8 @@ type server struct {
 	standing  *standing
 	enrolment *enrolment.Enrolment
 	forward   *forwarder
-	upkeep    caretaker
+	upkeep    *upkeep.Upkeep
+	inspector *inspect.Inspector
 	metrics   *metrics
 	log       hclog.Logger
 	calls     *inspect.CallLog
@@ -62,12 +64,6 @@ type server struct {
 	buffers       sync.Pool // of *[transferBuffer]byte
 	smallBuffers  sync.Pool // of *[]byte with room for any chunk that is kept in memory
 	tinyBuffers   sync.Pool // of *[]byte of tinyChunk
-}
-
-// caretaker is package upkeep, as far as requests have to do with it.
-type caretaker interface {
-	Suspect(dfs.ChunkID)
-	Promise(dfs.ChunkID) (settle func(good bool), ok bool)
 }
 
 // newBuffers is a pool of *[]byte of a length.
@@ -86,11 +82,11 @@ type endpoint struct {
 	serve handler
 }
 
-func newServer(n node, gate *gate, forward *forwarder, upkeep caretaker) *server {
+func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *server {
 	limits := n.config.Limits
 	s := &server{
 		id: n.config.ID, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
-		forward: forward, upkeep: upkeep, metrics: n.metrics, log: n.log.Named("http"),
+		forward: forward, upkeep: work, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
 		calls:         inspect.NewCallLog(n.log.Named("http")),
 		nonce:         max(1, rand.Uint64()),
 		desk:          reach.NewDesk(&reach.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
@@ -109,7 +105,7 @@ func newServer(n node, gate *gate, forward *forwarder, upkeep caretaker) *server
 }
 
 func (s *server) endpoints() []endpoint {
-	return []endpoint{
+	return append([]endpoint{
 		{protocol.PutChunk, s.putChunk},
 		{protocol.GetChunk, s.getChunk},
 		{protocol.BatchChunks, s.putChunks},
@@ -122,7 +118,7 @@ func (s *server) endpoints() []endpoint {
 		{protocol.Health, s.health},
 		{protocol.Ready, s.ready},
 		{protocol.Metrics, s.metrics.serve},
-	}
+	}, s.inspection()...)
 }
 
 // handler puts the endpoints together. Methods are told apart here, not by the
@@ -280,7 +276,7 @@ func checkRequest(r *http.Request, route protocol.Route) error {
 	if err := protocol.CheckHeader(r.Header); err != nil {
 		return err
 	}
-	_, err := route.ParseQuery(r.URL.RawQuery) // none has any
+	_, err := route.ParseQuery(r.URL.RawQuery)
 	return err
 }
 

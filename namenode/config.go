@@ -70,6 +70,8 @@ type Config struct {
 
 	// DroppedLogLines counts lines that Logger's output has dropped; default none.
 	DroppedLogLines func() uint64
+	// RecentLog returns the latest lines of Logger's output; nil when none are remembered.
+	RecentLog func() []byte
 
 	// Listener and RaftListener, when set, are used in place of Addr and
 	// RaftAddr, so that a test knows the ports beforehand.

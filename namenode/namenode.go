@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/reach"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/inspection"
 	"github.com/dfs-go/dfs-go/namenode/members"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 	"github.com/dfs-go/dfs-go/namenode/namespace"
@@ -45,7 +46,8 @@ type NameNode struct {
 	backups   *backups
 	keeper    *backup.Keeper // nil when none are kept
 
-	progress *progress
+	progress   *progress
+	inspection *inspection.Inspection
 
 	began  time.Time
 	server *http.Server
@@ -89,6 +91,7 @@ func New(config Config) (*NameNode, error) {
 		Party: n.guard.Party, Mint: n.guard.Mint, RefuseLinkLocal: !config.AllowLinkLocal,
 	})
 	n.desk = reach.NewDesk(n.dialer(), n.clusterID, n.dialRaft)
+	n.inspection = n.newInspection()
 	n.backups = newBackups(n.self, n.leads)
 	n.progress = newProgress(n.self, &n.background)
 	n.membership = newMembershipWatch(n.self, n.leads, n.fatal)
@@ -335,6 +338,7 @@ func (n *NameNode) Close(ctx context.Context) error {
 	n.proposals.Close()
 	n.namespace.Close()
 	n.background.Wait()
+	n.inspection.Inspector.Close()
 	n.peers.Close()
 	return errors.Join(err, n.meta.Close())
 }

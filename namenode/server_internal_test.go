@@ -2,6 +2,7 @@ package namenode
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -29,6 +30,15 @@ func TestClasses(t *testing.T) {
 		"POST /keys", "POST /keys/renew", "POST /keys/remove", "POST /keys/grants", "POST /nodes/allow", "POST /nodes/revoke", "GET /cluster/security",
 		"POST /cluster/security", "POST /cluster/secret/use", "POST /cluster/secret/drop", "GET /nodes/{id}/metrics", "GET /nodes/{id}/health",
 	} {
+		want[name] = protocol.WaitingClass
+	}
+	want["GET /replicas"] = protocol.WaitingClass
+	for _, prefix := range []string{" ", " /nodes/{id}"} {
+		for _, name := range []string{"GET /debug/log-level", "POST /debug/log-level", "GET /debug/about", "GET /debug/log", "GET /debug/pprof/{name}"} {
+			want[strings.Replace(name, " ", prefix, 1)] = protocol.WaitingClass
+		}
+	}
+	for _, name := range []string{"POST /nodes/{id}/scrubs", "DELETE /nodes/{id}/scrubs", "GET /nodes/{id}/scrubs/{name}", "POST /nodes/{id}/places"} {
 		want[name] = protocol.WaitingClass
 	}
 	for _, e := range new(NameNode).endpoints() {

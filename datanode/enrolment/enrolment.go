@@ -200,7 +200,7 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	mode := e.Party().Mode
 	switch mode {
 	case dfs.ModeOpen:
-		return Pass{}, nil
+		return Pass{}, e.admitOpenly(r, route)
 	case dfs.ModeLocal:
 		return Pass{}, e.count("not_local", edge.CheckLocal(r, e.config.Hosts))
 	}
@@ -215,11 +215,19 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	case !errors.Is(err, ticket.ErrMissing):
 		return Pass{Signature: signature}, e.count("bad_ticket", err)
 	case mode == dfs.ModeMixed:
-		return Pass{}, nil
-	case route.Permission == protocol.Public, *route == protocol.Metrics && edge.CheckLocal(r, e.config.Hosts) == nil:
+		return Pass{}, e.admitOpenly(r, route)
+	case route.Permission == protocol.Public, (*route == protocol.Metrics || *route == protocol.Profile) && edge.CheckLocal(r, e.config.Hosts) == nil:
 		return Pass{Stranger: true}, nil
 	}
 	return Pass{}, e.count("no_credentials", err)
+}
+
+// admitOpenly judges a request without a ticket while the cluster is open.
+func (e *Enrolment) admitOpenly(r *http.Request, route *protocol.Route) error {
+	if !route.Is(protocol.Private) {
+		return nil
+	}
+	return e.count("not_local", edge.CheckPrivate(r, e.config.Hosts))
 }
 
 // AdmitItem judges one chunk of a batch whose head Admit has let in. Errors:

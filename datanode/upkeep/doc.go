@@ -26,7 +26,8 @@
 // One goroutine reads all chunks again, in the order of their IDs and at a
 // bounded rate (scrub.go), so that a replica that the disk has damaged is found
 // and replaced while there are good ones. What a reader found bad is read again
-// soon (suspicion.go), but not believed. A chunk found damaged, by whomever, is
+// soon (suspicion.go), but not believed. What an operator asks for is read at once,
+// from the disk itself (request.go). A chunk found damaged, by whomever, is
 // put into quarantine and reported at once.
 //
 // # Data directories

@@ -33,6 +33,7 @@ type Upkeep struct {
 	store      *chunkstore.Store
 	keeps      *keeps
 	suspicions *suspicions
+	scrubs     *Scrubs
 	orders     *orders
 	scrubber   *scrubber
 	metrics    *metrics
@@ -46,7 +47,7 @@ func New(config Config, store *chunkstore.Store, peers *peer.Client, log hclog.L
 	fetcher := newFetcher(config, store, peers, metrics, log)
 	trimmer := newTrimmer(config, store, keeps, peers, metrics, log)
 	return &Upkeep{
-		store: store, keeps: keeps, suspicions: suspicions, metrics: metrics,
+		store: store, keeps: keeps, suspicions: suspicions, scrubs: newScrubs(store, metrics, log), metrics: metrics,
 		orders:   newOrders(config, store, fetcher, trimmer, metrics, log),
 		scrubber: newScrubber(config, store, metrics, log),
 	}
@@ -61,6 +62,7 @@ func (u *Upkeep) Run(ctx context.Context, steps *pulse.Steps) {
 	work.Go(func() { compactStore(ctx, u.store) })
 	work.Go(func() { u.orders.run(ctx) })
 	work.Go(func() { u.suspicions.run(ctx) })
+	work.Go(func() { u.scrubs.run(ctx) })
 	work.Wait()
 }
 
@@ -82,6 +84,9 @@ func (u *Upkeep) Take(era chunkstore.Era, list []protocol.Order) { u.orders.take
 
 // Suspect has a chunk read again soon, because a reader found it bad.
 func (u *Upkeep) Suspect(id dfs.ChunkID) { u.suspicions.raise(id) }
+
+// Scrubs returns those that operators ask for. Run carries them out.
+func (u *Upkeep) Scrubs() *Scrubs { return u.scrubs }
 
 // Promise promises another DataNode to keep a replica, unless it is about to be given
 // up: then ok is false. The caller reads the replica next, and says with settle whether

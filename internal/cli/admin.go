@@ -19,6 +19,7 @@ func (a *app) admin() *cobra.Command {
 	return family("admin", "Look after NameNodes, DataNodes, keys and secrets",
 		a.adminMembers(), a.adminLeader(), a.adminJoin(), a.adminRemove(), a.adminReaddress(), a.adminTransfer(), a.adminSnapshot(), a.adminBackup(), a.adminKept(),
 		a.adminDrain(), a.adminUndrain(), a.adminForget(), a.adminUpgrade(), a.adminEvents(),
+		a.adminScrub(), a.adminLocate(), a.adminLogLevel(),
 		a.adminKey(), a.adminGrant(), a.adminRevoke(), a.adminNode(), a.adminSecret(), a.adminSecure(),
 	)
 }

@@ -130,7 +130,7 @@ func (a *app) addClientVerbs(root *cobra.Command) {
 	add("Look", a.completeRemote(a.ls(), a.tree(), a.find(), a.stat(), a.du(), a.df(), a.checksum(), a.watch())...)
 	add("Change", a.completeRemote(a.mkdir(), a.touch(), a.truncate(), a.cp(), a.mv(), a.ln(), a.rm(), a.attr(), a.setfattr(), a.getfattr(), a.setrep())...)
 	add("Protect", a.completeRemote(a.trash(), a.snapshot(), a.quota(), a.lock())...)
-	add("Cluster", a.status(), a.top(), a.nodes(), a.fsck(), a.bench(), a.admin(), a.secret(), a.login(), a.logout(), a.whoami())
+	add("Cluster", a.status(), a.top(), a.nodes(), a.fsck(), a.bench(), a.admin(), a.debug(), a.secret(), a.login(), a.logout(), a.whoami())
 	root.AddCommand(a.version(), manCommand(root))
 }
 

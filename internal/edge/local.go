@@ -62,3 +62,12 @@ func Hosts(addresses ...string) []string {
 	}
 	return hosts
 }
+
+// CheckPrivate is CheckLocal for what a cluster that is open does not show to the network.
+// Errors: dfs.Forbidden.
+func CheckPrivate(r *http.Request, hosts []string) error {
+	if CheckLocal(r, hosts) != nil {
+		return dfs.Errorf(dfs.Forbidden, "this is answered on the daemon's own machine, or for an admin of a cluster that has a secret")
+	}
+	return nil
+}

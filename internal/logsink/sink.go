@@ -46,6 +46,7 @@ type Sink struct {
 	dropped uint64   // lines dropped in all
 	closed  bool
 	json    bool
+	recent  recent
 }
 
 // New returns a Sink in front of out, which may block and fail as it likes and
@@ -77,6 +78,7 @@ func (s *Sink) Write(line []byte) (int, error) {
 	if s.json && !bytes.HasPrefix(line, []byte(`{"`)) {
 		line = jsonLine(hclog.Error, string(bytes.TrimSpace(line)))
 	}
+	s.recent.add(line)
 	if s.closed || len(line) > s.limit {
 		s.drop(line)
 		return taken, nil

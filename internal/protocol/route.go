@@ -92,6 +92,9 @@ const (
 	// Framed calls are batches: body and answer are frames of package frame, and each item
 	// has its own outcome and, if it changes something, its own request ID.
 	Framed
+	// Private calls are answered for another machine only when it shows credentials, also in a
+	// cluster that is open to all.
+	Private
 )
 
 // Route is one call, and all that is to be known of it. It is comparable.
@@ -141,7 +144,10 @@ const (
 	QueryLimit       = "limit"
 	QueryConsistency = "consistency" // "stale" is the only value besides the default
 	Stale            = "stale"
-	QueryOwn         = "own"      // true: what this NameNode knows itself, also when another leads
+	QueryOwn         = "own"     // true: what this NameNode knows itself, also when another leads
+	QueryChunks      = "chunks"  // IDs, comma separated
+	QuerySeconds     = "seconds" // of a profile, like debug: as 'go tool pprof' sends them
+	QueryDebug       = "debug"
 	QueryAtLeast     = "at_least" // a log index that the answer must not be behind
 	QueryLeader      = "leader"   // true: only the leader answers, after it has made sure that it leads
 )
@@ -166,6 +172,9 @@ const (
 	HeaderAnswerMAC     = "X-Dfs-Answer-Mac"    // the signature of a DataNode's answer
 	HeaderAuthorization = "Authorization"       // to NameNodes: "Bearer " and the key of a user
 )
+
+// PlainText is the content type of an answer that is for people.
+const PlainText = "text/plain; charset=utf-8"
 
 // WantBlocks is the value of HeaderWantBlocks that means yes.
 const WantBlocks = "1"

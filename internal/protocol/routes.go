@@ -18,6 +18,7 @@ const (
 	attributeBody = 512 << 10      // dfs.MaxAttributeBytes, each escaped
 	batchBody     = 1<<20 + 16<<10 // 64 chunks of 16 KiB, and what is said of them
 	commitBody    = 32 << 20       // MaxChunksPerFile chunks with 16 node IDs each do not fit; with 3 they do
+	scrubBody     = 2 << 20        // MaxScrubChunks IDs
 	heartbeatBody = 8 << 20        // MaxChunksPerReport IDs in each list
 	inventoryBody = 64 << 20       // the short heartbeat: a full inventory in one list
 )
@@ -148,10 +149,38 @@ var (
 	BatchChunks = Route{post, "/batch/chunks/{id}", dataNode, Write, AnyNode, ClientClass, batchBody, usualAnswer, noQuery, Framed | Proven}
 	BatchRead   = Route{post, "/batch/read/{id}", dataNode, Read, AnyNode, ClientClass, smallBody, Answer{Bytes: batchBody}, noQuery, Framed}
 
+	// With these an operator looks inside a daemon: see docs/troubleshooting.md.
+	ListReplicas = Route{get, "/replicas", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{Bytes: 32 << 20}, Parameters{QueryPath, QueryChunks, QueryCursor, QueryConsistency}, Slow}
+	GetLogLevel  = Route{get, "/debug/log-level", everyone, Admin, AnyNode, WaitingClass, noBody, smallAnswer, noQuery, Proven}
+	SetLogLevel  = Route{post, "/debug/log-level", everyone, Admin, AnyNode, WaitingClass, smallBody, smallAnswer, noQuery, Harmless | Proven}
+	About        = Route{get, "/debug/about", everyone, Admin, AnyNode, WaitingClass, noBody, usualAnswer, noQuery, Proven}
+	RecentLog    = Route{get, "/debug/log", everyone, Admin, AnyNode, WaitingClass, noBody, Answer{Bytes: 2 << 20}, noQuery, 0}
+	Profile      = Route{get, "/debug/pprof/{name}", everyone, Admin, AnyNode, WaitingClass, noBody, Answer{Bytes: 4 << 20}, Parameters{QuerySeconds, QueryDebug}, Private}
+	BeginScrub   = Route{post, "/scrubs", dataNode, Admin, AnyNode, WaitingClass, scrubBody, usualAnswer, noQuery, Harmless | Proven}
+	GetScrub     = Route{get, "/scrubs/{name}", dataNode, Admin, AnyNode, WaitingClass, noBody, usualAnswer, noQuery, Proven}
+	StopScrubs   = Route{remove, "/scrubs", dataNode, Admin, AnyNode, WaitingClass, noBody, smallAnswer, noQuery, Harmless | Proven}
+	FindPlaces   = Route{post, "/places", dataNode, Admin, AnyNode, WaitingClass, smallBody, Answer{Bytes: 4 << 20}, noQuery, Harmless | Proven}
+	// A NameNode passes these on to a DataNode, as the routes above.
+	NodeGetLogLevel = relayed(GetLogLevel)
+	NodeSetLogLevel = relayed(SetLogLevel)
+	NodeAbout       = relayed(About)
+	NodeRecentLog   = relayed(RecentLog)
+	NodeProfile     = relayed(Profile)
+	NodeBeginScrub  = relayed(BeginScrub)
+	NodeGetScrub    = relayed(GetScrub)
+	NodeStopScrubs  = relayed(StopScrubs)
+	NodeFindPlaces  = relayed(FindPlaces)
+
 	// Bundle is several requests at once, as package bundle makes them. Each needs
 	// its own permission and follows its own rule.
 	Bundle = Route{post, "/bundle", everyone, Public, AnyNode, ProbeClass, noBody, rawAnswer, noQuery, 0}
 )
+
+// relayed returns the route by which a NameNode makes a call to a DataNode for its caller.
+func relayed(r Route) Route {
+	r.Pattern, r.Server, r.Traits = "/nodes/{id}"+r.Pattern, nameNode, r.Traits&^Proven
+	return r
+}
 
 // Routes returns every route.
 func Routes() []Route {
@@ -165,6 +194,8 @@ func Routes() []Route {
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
 		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,
 		Enroll, AllowNode, RevokeNode, GetSecurity, Require, MemberSecurity, UseSecret, DropSecret, NodeMetrics, NodeHealth,
+		ListReplicas, GetLogLevel, SetLogLevel, About, RecentLog, Profile, BeginScrub, GetScrub, StopScrubs, FindPlaces,
+		NodeGetLogLevel, NodeSetLogLevel, NodeAbout, NodeRecentLog, NodeProfile, NodeBeginScrub, NodeGetScrub, NodeStopScrubs, NodeFindPlaces,
 		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,
 		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchTree, BatchChunks, BatchRead,
 		Health, Ready, Metrics, Identity, Reach, Bundle,

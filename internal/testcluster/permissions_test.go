@@ -291,6 +291,12 @@ func TestWhoMayCallADataNode(t *testing.T) {
 		protocol.BatchChunks: ticket.Write, protocol.BatchRead: ticket.Read,
 		protocol.Identity: ticket.Probe, protocol.Reach: ticket.Probe, protocol.Metrics: ticket.Probe, protocol.Health: ticket.Probe, protocol.Ready: ticket.Probe,
 	}
+	for _, route := range []protocol.Route{
+		protocol.GetLogLevel, protocol.SetLogLevel, protocol.About, protocol.RecentLog, protocol.Profile,
+		protocol.BeginScrub, protocol.GetScrub, protocol.StopScrubs, protocol.FindPlaces,
+	} {
+		needs[route] = ticket.Inspect
+	}
 	codes := map[bool]dfs.Code{true: dfs.Invalid, false: dfs.Unauthenticated}
 	baseURL := cluster.DataNode("dn1").URL()
 	walk := func(hasKeys bool) {
@@ -301,7 +307,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 			for _, bearer := range []string{"", key} {
 				visitor{bearer: bearer, header: fromAfar()}.walk(t, "no ticket", baseURL, route, codes[route == protocol.Health || route == protocol.Ready])
 			}
-			for _, operation := range []ticket.Operation{ticket.Read, ticket.Write, ticket.Stat, ticket.Probe} {
+			for _, operation := range []ticket.Operation{ticket.Read, ticket.Write, ticket.Stat, ticket.Probe, ticket.Inspect} {
 				holder(secret, 2, operation, "").walk(t, string(operation), baseURL, route, codes[hasKeys && needs[route] == operation])
 				holder(secret, 0, operation, "").walk(t, "expired", baseURL, route, dfs.Unauthenticated)
 				holder(secret, 2, operation, "x").walk(t, "tampered", baseURL, route, dfs.Unauthenticated)

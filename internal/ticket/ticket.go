@@ -16,10 +16,11 @@ type Operation byte
 
 // The operations, by their letters in the text of a ticket.
 const (
-	Read  Operation = 'r' // get a chunk, or say that it looks bad
-	Write Operation = 'w' // store a chunk
-	Stat  Operation = 's' // ask which chunks are held
-	Probe Operation = 'p' // ask the DataNode about itself
+	Read    Operation = 'r' // get a chunk, or say that it looks bad
+	Write   Operation = 'w' // store a chunk
+	Stat    Operation = 's' // ask which chunks are held
+	Probe   Operation = 'p' // ask the DataNode about itself
+	Inspect Operation = 'i' // what only admins may: logs, profiles, scrubs, where chunks lie
 )
 
 // OperationOf returns the operation that a route of a DataNode needs, 0 when no ticket
@@ -30,6 +31,8 @@ func OperationOf(route *protocol.Route) Operation {
 		return Read
 	case route.Permission == protocol.Write:
 		return Write
+	case route.Permission == protocol.Admin:
+		return Inspect
 	case *route == protocol.StatChunks:
 		return Stat
 	case route.Server == "":
@@ -41,7 +44,7 @@ func OperationOf(route *protocol.Route) Operation {
 // Scope is what a ticket is for.
 type Scope struct {
 	Operation Operation
-	Chunk     dfs.ChunkID // 0 for Stat and Probe
+	Chunk     dfs.ChunkID // 0 but for Read and Write
 	MaxSize   int64       // bytes; of Write only
 }
 

@@ -445,6 +445,12 @@ func (c *Call) Index(name string) (uint64, error) {
 	return index, nil
 }
 
+// Prolong gives a call so much more time to be answered. It has to be called beforehand: HTTP/2
+// ends a stream when its time is up, whether anybody writes or not.
+func (c *Call) Prolong(by time.Duration) {
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(by + writeTimeout)) // fails only when the connection is closed
+}
+
 // UploadID reads the upload ID of the URL.
 func (c *Call) UploadID() (dfs.UploadID, error) { return dfs.ParseUploadID(c.PathValue("id")) }
 

@@ -62,6 +62,8 @@ func (g *Guard) refuse(r *http.Request, reason string, err error) error {
 // judge fills in who calls. The reason goes with an error.
 func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller *calls.Caller) (reason string, err error) {
 	switch {
+	case caller.Mode == dfs.ModeOpen && route.Is(protocol.Private):
+		return notLocal, edge.CheckPrivate(r, g.Hosts)
 	case caller.Mode == dfs.ModeOpen:
 		return "", nil
 	case caller.Mode == dfs.ModeLocal:
@@ -93,8 +95,11 @@ func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller
 
 // authorize holds a caller against the permission of a route.
 func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.Caller) (reason string, err error) {
-	free := route.Permission == protocol.Public || *route == protocol.Metrics && caller.IsStranger() && edge.CheckLocal(r, g.Hosts) == nil
+	free := route.Permission == protocol.Public || (*route == protocol.Metrics || *route == protocol.Profile) && caller.IsStranger() && edge.CheckLocal(r, g.Hosts) == nil
 	if caller.Mode == dfs.ModeMixed && caller.IsStranger() {
+		if route.Is(protocol.Private) {
+			return notLocal, edge.CheckPrivate(r, g.Hosts)
+		}
 		if caller.By = (access.Caller{}); !free {
 			g.callers.at(r.RemoteAddr).unchecked.Store(time.Now().Unix())
 		}

@@ -68,7 +68,8 @@ func (g *Guard) Audit(c *calls.Call, route *protocol.Route, err error) {
 		return
 	}
 	code := dfs.CodeOf(err)
-	routine := route.Server == "" || route.Class == protocol.NodeClass || *route == protocol.GetLeader || route.Is(protocol.Framed)
+	routine := route.Server == "" && route.Permission != protocol.Admin || route.Class == protocol.NodeClass ||
+		*route == protocol.GetLeader || *route == protocol.NodeGetScrub || route.Is(protocol.Framed)
 	unproved := c.Peer.Role == "" && c.By.Generation == 0
 	if code == dfs.NotLeader || err == nil && routine || err != nil && unproved && !g.callers.at(c.RemoteAddr).lines.Allow() {
 		return

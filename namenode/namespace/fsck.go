@@ -14,15 +14,24 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
 
-// fsck looks at all chunks. Its cost grows with the namespace, so one caller is
-// served at a time.
-func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
+// enterSurvey waits for the turn of a caller who has all chunks looked at. That costs more
+// as the namespace grows, so one is served at a time.
+func (n *Namespace) enterSurvey(c *calls.Call) (leave func(), err error) {
 	select {
 	case n.Surveys <- struct{}{}:
-		defer func() { <-n.Surveys }()
+		return func() { <-n.Surveys }, nil
 	case <-c.Context().Done():
-		return calls.Reply{}, dfs.Errorf(dfs.Timeout, "others are waiting for the same survey; try again: %w", c.Context().Err())
+		return nil, dfs.Errorf(dfs.Timeout, "others are waiting for the same survey; try again: %w", c.Context().Err())
 	}
+}
+
+// fsck looks at all chunks.
+func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
+	leave, err := n.enterSurvey(c)
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	defer leave()
 	state := n.State.Freeze()
 	view := repair.ViewOf(state)
 	d := n.describer(&view)

@@ -85,6 +85,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.Events, Serve: n.events},
 		{Route: protocol.NextEvents, Serve: n.nextEvents},
 		{Route: protocol.Fsck, Serve: n.fsck},
+		{Route: protocol.ListReplicas, Serve: n.listReplicas},
 		{Route: protocol.ListKept, Serve: n.listKept},
 		{Route: protocol.DropKept, Serve: n.dropKept},
 		calls.Batch(&frame.IDs, n.handOutAhead),

@@ -3,7 +3,7 @@
 //
 //   - security.go: what the handlers need, their routes, and the leader's duty
 //   - keys.go: the keys of users
-//   - nodes.go: the enrolment of DataNodes, and questions that are passed on to them
+//   - nodes.go: the enrolment of DataNodes
 //   - secrets.go: rotation, and the step from open to secured
 //   - spread.go: waiting until the other daemons know a change
 package security

@@ -1,24 +1,16 @@
 package security
 
 import (
-	"context"
 	"encoding/base64"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
-	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
-
-const relayTimeout = 5 * time.Second
 
 // enroll gives a DataNode its certificate and its keys for tickets. The handshake has
 // proved that it has its private key; the join string is needed only the first time.
@@ -102,44 +94,4 @@ func (s *Security) revokeNode(c *calls.Call) (calls.Reply, error) {
 	}
 	_, answer, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, true)
 	return calls.OK(answer), err
-}
-
-// relay asks a DataNode about itself for the caller, whose key no DataNode is to see.
-func (s *Security) relay(route protocol.Route, contentType string) calls.Handler {
-	return func(c *calls.Call) (calls.Reply, error) {
-		var node fsm.Node
-		s.State.Read(func(state *fsm.State) { node, _ = state.Node(dfs.NodeID(c.PathValue("id"))) })
-		if node.URL == "" {
-			return calls.Reply{}, dfs.Errorf(dfs.NotFound, "there is no DataNode %.80q; 'dfs nodes' lists them", c.PathValue("id"))
-		}
-		if err := c.Bill(int(route.Answer.Bytes)); err != nil {
-			return calls.Reply{}, err
-		}
-		status, content, err := s.fetch(c.Context(), route, protocol.Target{ID: node.ID, URL: node.URL})
-		if err != nil {
-			return calls.Reply{}, proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not answer%w", node.ID, dfs.Private(err, ""))}
-		}
-		return calls.Reply{Status: status, Body: calls.Bytes{ContentType: contentType, Content: content}}, nil
-	}
-}
-
-func (s *Security) fetch(ctx context.Context, route protocol.Route, node protocol.Target) (status int, content []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
-	defer cancel()
-	x, err := s.Peers.Begin(ctx, peer.Call{Route: route, Role: dfs.RoleDataNode, To: node})
-	if err != nil {
-		return 0, nil, err
-	}
-	defer x.End()
-	response, err := x.Send()
-	if err != nil {
-		return 0, nil, err
-	}
-	defer response.Body.Close()
-	status = response.StatusCode
-	if response.Header.Get(protocol.HeaderNodeID) != string(node.ID) || status != http.StatusOK && status != http.StatusServiceUnavailable {
-		return 0, nil, protocol.ReadError(response)
-	}
-	content, err = io.ReadAll(io.LimitReader(response.Body, route.Answer.Bytes))
-	return status, content, err
 }

@@ -63,8 +63,6 @@ func (s *Security) Endpoints() []calls.Endpoint {
 		{Route: protocol.MemberSecurity, Serve: s.memberSecurity},
 		{Route: protocol.UseSecret, Serve: s.secured(s.useSecret)},
 		{Route: protocol.DropSecret, Serve: s.secured(s.dropSecret)},
-		{Route: protocol.NodeMetrics, Serve: s.relay(protocol.Metrics, "text/plain; version=0.0.4; charset=utf-8")},
-		{Route: protocol.NodeHealth, Serve: s.relay(protocol.Health, "application/json")},
 	}
 }
 

@@ -37,6 +37,12 @@ func TestEveryRouteIsTried(t *testing.T) {
 	}
 }
 
+var (
+	wrongLevels = []string{`{"level":"loud"}`, `{"level":"info","for_ms":-1}`, `{"level":"info","for_ms":1e99}`, `{}`, `[`}
+	wrongScrubs = []string{`{"name":"no name","all":true}`, `{"name":"a"}`, `{"name":"a","chunks":["1"]}`, `{}`, `{`}
+	anyPlaces   = []string{`{"chunks":["0000000000000001"]}`, `{"chunks":[null]}`, `{"chunks":7}`, `{}`, `[`}
+)
+
 // byOperators are routes that change the cluster when the request is right. So
 // only requests that do not are made up.
 var byOperators = map[protocol.Route][]string{
@@ -53,7 +59,12 @@ var byOperators = map[protocol.Route][]string{
 	protocol.DrainNode:    {`{"id":"nobody"}`, `{"id":""}`, `{}`, `{"id":{}}`, `{`},
 	protocol.Finalize:     {`{"no":1}`, `[`, `[]`, `7`, `{`},
 	protocol.TakeSnapshot: {`{"at_least":1}`, `{"at_least":-1}`, `{"at_least":"x"}`, `{"at_least":1e99}`, `[`}, // one far ahead waits for a minute
-	protocol.DropKept:     {`{"lose":-5}`, `{"lose":99999999}`, `{}`, `{"lose":"x"}`, `[`},
+
+	protocol.SetLogLevel: wrongLevels, protocol.NodeSetLogLevel: wrongLevels,
+	protocol.BeginScrub: wrongScrubs, protocol.NodeBeginScrub: wrongScrubs,
+	protocol.FindPlaces: anyPlaces, protocol.NodeFindPlaces: anyPlaces,
+
+	protocol.DropKept: {`{"lose":-5}`, `{"lose":99999999}`, `{}`, `{"lose":"x"}`, `[`},
 }
 
 // dealer makes up requests. Everything in them follows from its dice and from what

@@ -109,6 +109,16 @@ func (g *Segments) lookup(number uint32) *segment {
 	return g.known[number]
 }
 
+// Locate returns the file of a place, and where in it the data of the record begins. Known
+// is false when the segment has been given up.
+func (g *Segments) Locate(place Place) (path string, offset int64, known bool) {
+	seg := g.lookup(place.Segment)
+	if seg == nil {
+		return "", 0, false
+	}
+	return g.path(seg.segmentName), int64(place.At) + recordHead, true
+}
+
 // acquire opens the file of a segment, or finds it open. Who acquires must
 // release.
 func (g *Segments) acquire(number uint32) (*segment, *os.File, error) {

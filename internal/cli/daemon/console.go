@@ -75,3 +75,6 @@ func (c *Console) droppedLines() (lines uint64) {
 	}
 	return lines
 }
+
+// recentLines returns the latest lines of the log, which goes to Stderr. OpenLogs comes first.
+func (c *Console) recentLines() []byte { return c.sinks[len(c.sinks)-1].Recent() }

@@ -33,12 +33,12 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	config.DroppedLogLines, config.RecentLog = c.droppedLines, c.recentLines
 	d, err := datanode.New(config)
 	if err != nil {
 		return c.settings.Locate(err)
 	}
 	config.Memory.Enforce()
-	config.DroppedLogLines = c.droppedLines
 	if err := keepPrivate(config.SecretFile != ""); err != nil {
 		return err
 	}

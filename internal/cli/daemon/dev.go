@@ -12,8 +12,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
+	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/namenode"
 )
 
 // devStart is how long the cluster may take to elect a leader and to register
@@ -97,6 +99,8 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 		NameNodes: flags.nameNodes, DataNodes: flags.dataNodes, Dir: flags.dir,
 		HTTPPort: flags.httpPort, RaftPort: flags.raftPort, DataPort: flags.dataPort,
 		Open: true, Logger: logger,
+		Change:         func(n *namenode.Config) { n.RecentLog = c.recentLines },
+		ChangeDataNode: func(d *datanode.Config) { d.RecentLog = c.recentLines },
 	})
 	if err != nil {
 		return err

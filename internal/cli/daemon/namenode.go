@@ -52,12 +52,12 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	config.DroppedLogLines, config.RecentLog = c.droppedLines, c.recentLines
 	n, err := namenode.New(config)
 	if err != nil {
 		return c.settings.Locate(err)
 	}
 	config.Memory.Enforce()
-	config.DroppedLogLines = c.droppedLines
 	if err := keepPrivate(config.SecretFile != ""); err != nil {
 		return err
 	}

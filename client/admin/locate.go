@@ -1,0 +1,178 @@
+package admin
+
+import (
+	"context"
+	"net/url"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// nodesAtATime is how many DataNodes are asked side by side.
+const nodesAtATime = 16
+
+// Chunk is a chunk with all its replicas.
+type Chunk struct {
+	ID        string    `json:"id"`
+	Size      int64     `json:"size"` // bytes
+	CRC32C    string    `json:"crc32c"`
+	Files     []Use     `json:"files"`                // at most 100
+	MoreFiles int       `json:"more_files,omitempty"` // that use it and are not listed
+	Replicas  []Replica `json:"replicas"`             // by DataNode
+}
+
+// Use is the place of a chunk in a file.
+type Use struct {
+	Path        string `json:"path"`   // begins with "(trash)", "(snapshot)" or "(hidden)" for a file that lies there
+	Offset      int64  `json:"offset"` // bytes
+	Replication int    `json:"replication"`
+}
+
+// States of a replica.
+const (
+	ReplicaHeld    = "held"    // its DataNode has said where it lies; it was not read for that
+	ReplicaDamaged = "damaged" // it lies in quarantine, and no other has taken its place yet
+	ReplicaAbsent  = "absent"  // its DataNode does not have it, and has yet to report that
+	ReplicaUnknown = "unknown" // its DataNode is down, or does not answer
+)
+
+// Replica is a chunk on one DataNode. Only one that is held has a disk and a file.
+type Replica struct {
+	Node      string `json:"node"`
+	Rack      string `json:"rack"`
+	NodeState string `json:"node_state"`
+	State     string `json:"state"`
+	Problem   string `json:"problem,omitempty"` // why the state is unknown
+	Disk      string `json:"disk,omitempty"`    // the data directory
+	File      string `json:"file,omitempty"`    // on the machine of the DataNode
+	Packed    bool   `json:"packed,omitempty"`  // the file is a segment, which other chunks share
+	Offset    int64  `json:"offset"`            // of the first byte of the chunk in the file
+}
+
+// Locate calls visit with the chunks of a file, or of all files in and below a directory, in
+// order, until that fails. Files lists only the file that a chunk was found by. The error is
+// client.ErrNotFound when nothing is at the path.
+func (c *Client) Locate(ctx context.Context, path string, fresh Freshness, visit func(Chunk) error) error {
+	silent := make(map[dfs.NodeID]error)
+	return c.replicasBelow(ctx, path, fresh, func(page []protocol.ReplicatedChunk) error {
+		for _, chunk := range c.place(ctx, page, silent) {
+			if err := visit(chunk); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// LocateChunk returns the chunk with an ID of 16 hexadecimal digits, and the files that use it.
+// For those the NameNode looks at all files. The error is client.ErrNotFound when the namespace
+// does not know the chunk.
+func (c *Client) LocateChunk(ctx context.Context, id string, fresh Freshness) (Chunk, error) {
+	found, err := c.replicasOf(ctx, []string{id}, fresh)
+	if err != nil {
+		return Chunk{}, err
+	}
+	if len(found) == 0 {
+		return Chunk{}, c.session.Outcome(dfs.Errorf(dfs.NotFound, "the namespace knows no chunk %s", id))
+	}
+	return c.place(ctx, found, make(map[dfs.NodeID]error))[0], nil
+}
+
+func (c *Client) replicasBelow(ctx context.Context, path string, fresh Freshness, visit func([]protocol.ReplicatedChunk) error) error {
+	for cursor := ""; ; {
+		page, err := c.replicas(ctx, url.Values{protocol.QueryPath: {path}, protocol.QueryCursor: {cursor}}, fresh)
+		if err == nil {
+			err = visit(page.Chunks)
+		}
+		if cursor = page.Cursor; err != nil || cursor == "" {
+			return err
+		}
+	}
+}
+
+func (c *Client) replicasOf(ctx context.Context, ids []string, fresh Freshness) ([]protocol.ReplicatedChunk, error) {
+	page, err := c.replicas(ctx, url.Values{protocol.QueryChunks: {strings.Join(ids, ",")}}, fresh)
+	return page.Chunks, err
+}
+
+func (c *Client) replicas(ctx context.Context, query url.Values, fresh Freshness) (page protocol.ReplicasReply, err error) {
+	if fresh == Stale {
+		query.Set(protocol.QueryConsistency, protocol.Stale)
+	}
+	err = c.call(ctx, protocol.ListReplicas, leader.Call{Query: query, Out: &page})
+	return page, err
+}
+
+// nodePlaces is a question to one DataNode, and its answer.
+type nodePlaces struct {
+	protocol.PlacesRequest
+	found map[dfs.ChunkID]protocol.Place
+	err   error
+}
+
+// place asks the DataNodes where their replicas lie. Those that do not answer are noted in
+// silent, so that nobody waits for them again on the next page.
+func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, silent map[dfs.NodeID]error) []Chunk {
+	nodes := make(map[dfs.NodeID]*nodePlaces)
+	for _, chunk := range page {
+		for _, r := range chunk.Replicas {
+			if nodes[r.Node] == nil {
+				nodes[r.Node] = &nodePlaces{found: make(map[dfs.ChunkID]protocol.Place), err: silent[r.Node]}
+			}
+			nodes[r.Node].Chunks = append(nodes[r.Node].Chunks, chunk.ID)
+			if r.NodeState == StateDown {
+				nodes[r.Node].err = errDown(string(r.Node))
+			}
+		}
+	}
+	var asking errgroup.Group
+	asking.SetLimit(nodesAtATime)
+	for id, node := range nodes {
+		asking.Go(func() error {
+			var reply protocol.PlacesReply
+			if node.err == nil {
+				node.err = c.askDataNode(ctx, string(id), protocol.NodeFindPlaces, leader.Call{Body: node.PlacesRequest, Out: &reply})
+			}
+			for _, place := range reply.Places {
+				node.found[place.Chunk] = place
+			}
+			return nil
+		})
+	}
+	_ = asking.Wait() // each node keeps its own error
+	for id, node := range nodes {
+		silent[id] = node.err
+	}
+	chunks := make([]Chunk, len(page))
+	for i := range page {
+		chunks[i] = chunkOf(&page[i], nodes)
+	}
+	return chunks
+}
+
+func errDown(node string) error { return dfs.Errorf(dfs.Unavailable, "DataNode %s is down", node) }
+
+func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodePlaces) Chunk {
+	chunk := Chunk{ID: c.ID.String(), Size: c.Size, CRC32C: c.CRC32C.String(), Files: []Use{}, MoreFiles: c.MoreUses, Replicas: []Replica{}}
+	for _, use := range c.Uses {
+		chunk.Files = append(chunk.Files, Use(use))
+	}
+	for _, r := range c.Replicas {
+		node := nodes[r.Node]
+		replica := Replica{Node: string(r.Node), Rack: r.Rack, NodeState: r.NodeState, State: ReplicaAbsent}
+		switch at, held := node.found[c.ID]; {
+		case r.Damaged:
+			replica.State = ReplicaDamaged
+		case node.err != nil:
+			replica.State, replica.Problem = ReplicaUnknown, node.err.Error()
+		case held:
+			replica.State, replica.Disk, replica.File, replica.Packed, replica.Offset = ReplicaHeld, at.Disk, at.File, at.Packed, at.Offset
+		}
+		chunk.Replicas = append(chunk.Replicas, replica)
+	}
+	return chunk
+}

@@ -1,0 +1,137 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// inspectPatience is how long a NameNode may be silent when a daemon is looked into: longer
+// than it waits for a DataNode itself.
+const inspectPatience = 10 * time.Second
+
+// Server is a NameNode or a DataNode. The methods that take one need the grant admin, and no
+// leader. They ask a NameNode at its URL, and a DataNode through any NameNode; the error is
+// client.ErrUnavailable when it does not answer.
+type Server struct {
+	ID       string `json:"id"`
+	URL      string `json:"url"`
+	DataNode bool   `json:"datanode"`
+}
+
+// Servers returns the NameNodes and then the DataNodes, as far as one NameNode that answers
+// knows them. When only the DataNodes cannot be listed, the NameNodes come with the error.
+func (c *Client) Servers(ctx context.Context) ([]Server, error) {
+	group, err := c.anyView(ctx)
+	if err != nil {
+		return nil, c.session.Outcome(err)
+	}
+	var all []Server
+	for _, m := range group.Members {
+		all = append(all, Server{ID: m.ID, URL: m.URL})
+	}
+	nodes, err := c.NodesAs(ctx, Stale)
+	for _, n := range nodes {
+		all = append(all, Server{ID: n.ID, URL: n.URL, DataNode: true})
+	}
+	return all, err
+}
+
+// askDaemon calls the route own of a NameNode, or relayed for a DataNode.
+func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.Route, call leader.Call) error {
+	if d.DataNode {
+		return c.askDataNode(ctx, d.ID, relayed, call)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+call.TryTimeout)
+	defer cancel()
+	call.TryTimeout += inspectPatience
+	return c.session.Outcome(c.session.NameNodes.DoAt(ctx, d.URL, own, call))
+}
+
+// askDataNode has a NameNode pass a call on. The TryTimeout of the call is the time that the
+// DataNode works on it.
+func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Route, call leader.Call) error {
+	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+call.TryTimeout)
+	defer cancel()
+	call.Args, call.TryTimeout = append([]string{id}, call.Args...), call.TryTimeout+inspectPatience
+	return c.session.Outcome(c.session.NameNodes.Do(ctx, route, call))
+}
+
+// fetch is askDaemon for an answer that is taken as it is.
+func (c *Client) fetch(ctx context.Context, d Server, own, relayed protocol.Route, call leader.Call) (content []byte, err error) {
+	call.Read = func(r io.Reader) (err error) {
+		if content, err = io.ReadAll(io.LimitReader(r, own.Answer.Bytes+1)); int64(len(content)) > own.Answer.Bytes {
+			return dfs.Errorf(dfs.TooLarge, "the answer has more than %d bytes", own.Answer.Bytes)
+		}
+		return err
+	}
+	if err := c.askDaemon(ctx, d, own, relayed, call); err != nil {
+		return nil, err
+	}
+	return content, nil
+}
+
+// LogLevel is how much a daemon logs.
+type LogLevel struct {
+	Level string `json:"level"`             // trace, debug, info, warn or error; none without a log
+	Then  string `json:"then,omitempty"`    // what it falls back to; "" when it stays
+	Left  int64  `json:"left_ms,omitempty"` // milliseconds until then
+}
+
+// LogLevel returns how much a daemon logs.
+func (c *Client) LogLevel(ctx context.Context, d Server) (level LogLevel, err error) {
+	err = c.askDaemon(ctx, d, protocol.GetLogLevel, protocol.NodeGetLogLevel, leader.Call{Out: &level})
+	return level, err
+}
+
+// SetLogLevel changes how much a daemon logs: for a while of up to a week, or with 0 until it
+// ends. The error is client.ErrInvalid for what is no level.
+func (c *Client) SetLogLevel(ctx context.Context, d Server, name string, while time.Duration) (level LogLevel, err error) {
+	request := protocol.LogLevelRequest{Level: name, For: while.Milliseconds()}
+	if while > 0 {
+		request.For = max(1, request.For) // 0 would mean for ever
+	}
+	err = c.askDaemon(ctx, d, protocol.SetLogLevel, protocol.NodeSetLogLevel, leader.Call{Body: request, Out: &level})
+	return level, err
+}
+
+// About returns a daemon's version, its settings and the sizes of its state. The fields are
+// for people, and differ from version to version.
+func (c *Client) About(ctx context.Context, d Server) (about json.RawMessage, err error) {
+	err = c.askDaemon(ctx, d, protocol.About, protocol.NodeAbout, leader.Call{Out: &about})
+	return about, err
+}
+
+// RecentLog returns the latest lines of a daemon's log, about 1 MiB at most.
+func (c *Client) RecentLog(ctx context.Context, d Server) ([]byte, error) {
+	return c.fetch(ctx, d, protocol.RecentLog, protocol.NodeRecentLog, leader.Call{})
+}
+
+// MetricsOf is Metrics for a daemon that may be on another machine of a secured cluster.
+func (c *Client) MetricsOf(ctx context.Context, d Server) ([]byte, error) {
+	return c.fetch(ctx, d, protocol.Metrics, protocol.NodeMetrics, leader.Call{})
+}
+
+// Profile returns the profile goroutine, heap, allocs or threadcreate: for 'go tool pprof', or
+// as text. The error is client.ErrForbidden when the cluster is open and the daemon is on
+// another machine.
+func (c *Client) Profile(ctx context.Context, d Server, name string, text bool) ([]byte, error) {
+	call := leader.Call{Args: []string{name}}
+	if text {
+		call.Query = url.Values{protocol.QueryDebug: {"1"}}
+	}
+	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, call)
+}
+
+// CPUProfile is Profile for the processor, which is watched for 1 to 30 whole seconds.
+func (c *Client) CPUProfile(ctx context.Context, d Server, while time.Duration) ([]byte, error) {
+	query := url.Values{protocol.QuerySeconds: {strconv.Itoa(int(while / time.Second))}}
+	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, leader.Call{Args: []string{"profile"}, Query: query, TryTimeout: while})
+}

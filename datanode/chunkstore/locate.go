@@ -1,0 +1,57 @@
+package chunkstore
+
+import (
+	"errors"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Location is where the data of a chunk lies. That of a packed chunk changes when its
+// segment is compacted.
+type Location struct {
+	Info
+	Dir    string // the data directory
+	File   string // in Dir
+	Packed bool   // File is a segment
+	Offset int64  // of the first byte of the data in File
+
+	volume *volume
+}
+
+// Locate says where a chunk lies, without asking the disk. It fails like Ready, and with
+// NotFound.
+func (s *Store) Locate(id dfs.ChunkID) (Location, error) {
+	e, err := s.entry(id)
+	for err == nil {
+		v := s.volumes[e.Volume]
+		at := Location{Info: e.Info(id), Dir: v.Dir, File: v.files.Path(id), Packed: e.Packed(), volume: v}
+		known := true
+		if at.Packed {
+			at.File, at.Offset, known = v.segments.Locate(e.Place)
+		}
+		if known {
+			return at, nil
+		}
+		before := e // its segment was compacted just now
+		if e, err = s.entry(id); e == before {
+			err = notHeld(id)
+		}
+	}
+	return Location{}, err
+}
+
+// Uncache drops the whole file of a location from the page cache, so that the next read is
+// one of the disk. It fails with Unavailable when the disk does not answer, and else like
+// the system.
+func (l *Location) Uncache() error {
+	if err := l.volume.Silent(l.ID); err != nil {
+		return err
+	}
+	file := l.File
+	err := l.volume.NewReading("drop a chunk from the cache").Run(disk.HangTimeout, func(*disk.Task) error { return disk.Uncache(file) }, nil)
+	if errors.As(err, new(*disk.NoAnswer)) {
+		return disk.Unanswered(l.ID)
+	}
+	return err
+}

@@ -1,0 +1,118 @@
+package datanode
+
+import (
+	"errors"
+	"net/http"
+	"path/filepath"
+	"strconv"
+
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/inspect"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// inspection is what operators ask a DataNode, through a NameNode.
+func (s *server) inspection() []endpoint {
+	scrubs := s.upkeep.Scrubs()
+	return []endpoint{
+		{protocol.GetLogLevel, told(func(*http.Request) (any, error) { return s.inspector.LogLevel(), nil })},
+		{protocol.SetLogLevel, asked(s, protocol.SetLogLevel, s.inspector.SetLogLevel)},
+		{protocol.About, told(func(*http.Request) (any, error) { return s.inspector.About(), nil })},
+		{protocol.RecentLog, s.recentLog},
+		{protocol.Profile, s.profile},
+		{protocol.BeginScrub, asked(s, protocol.BeginScrub, scrubs.Begin)},
+		{protocol.GetScrub, told(func(r *http.Request) (any, error) { return scrubs.State(dfs.RequestID(r.PathValue("name"))) })},
+		{protocol.StopScrubs, told(func(*http.Request) (any, error) { return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil })},
+		{protocol.FindPlaces, asked(s, protocol.FindPlaces, s.places)},
+	}
+}
+
+func newInspector(n node) *inspect.Inspector {
+	return inspect.New(inspect.Config{
+		ID: n.config.ID, Role: dfs.RoleDataNode, Logger: n.config.Logger, RecentLog: n.config.RecentLog, Settings: n.config,
+		Sizes: func() map[string]int64 {
+			sizes := make(map[string]int64)
+			for _, v := range n.store.Volumes() {
+				sizes["chunks"] += v.Chunks
+				sizes["chunk_bytes"] += v.Used
+				sizes["segment_bytes"] += v.SegmentBytes
+				sizes["dead_segment_bytes"] += v.DeadBytes
+				sizes["trash_bytes"] += v.TrashBytes
+			}
+			return sizes
+		},
+	})
+}
+
+// told makes the handler of a call without a body whose answer is JSON.
+func told(answer func(*http.Request) (any, error)) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		reply, err := answer(r)
+		if err == nil {
+			protocol.WriteJSON(w, http.StatusOK, reply)
+		}
+		return err
+	}
+}
+
+// asked makes the handler of a call whose body and answer are JSON.
+func asked[Q, A any](s *server, route protocol.Route, answer func(Q) (A, error)) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		var question Q
+		account := s.budget.Open(admission.Address(r.RemoteAddr))
+		defer account.Close()
+		if err := s.decode(w, r, route, &account, &question); err != nil {
+			return err
+		}
+		return told(func(*http.Request) (any, error) { return answer(question) })(w, r)
+	}
+}
+
+func (s *server) recentLog(w http.ResponseWriter, _ *http.Request) error {
+	writeBytes(w, protocol.PlainText, s.inspector.RecentLog())
+	return nil
+}
+
+func (s *server) profile(w http.ResponseWriter, r *http.Request) error {
+	query, err := protocol.Profile.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return err
+	}
+	wanted, err := inspect.ParseProfile(r.PathValue("name"), query)
+	if err != nil {
+		return err
+	}
+	content, err := s.inspector.Profile(r.Context(), wanted)
+	if err == nil {
+		writeBytes(w, wanted.ContentType(), content)
+	}
+	return err
+}
+
+func writeBytes(w http.ResponseWriter, contentType string, content []byte) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Content-Length", strconv.Itoa(len(content)))
+	_, _ = admission.Calls.Answer(w).Write(content) // fails when the caller is gone
+}
+
+// places says where chunks lie, with paths that hold in any working directory.
+func (s *server) places(request protocol.PlacesRequest) (protocol.PlacesReply, error) {
+	reply := protocol.PlacesReply{Places: []protocol.Place{}}
+	for _, id := range request.Chunks {
+		at, err := s.store.Locate(id)
+		if dfs.CodeOf(err) == dfs.NotFound {
+			continue
+		}
+		if err != nil {
+			return reply, err
+		}
+		dir, badDir := filepath.Abs(at.Dir)
+		file, badFile := filepath.Abs(at.File)
+		if err := errors.Join(badDir, badFile); err != nil {
+			return reply, err
+		}
+		reply.Places = append(reply.Places, protocol.Place{Chunk: id, Disk: dir, File: file, Packed: at.Packed, Offset: at.Offset})
+	}
+	return reply, nil
+}

@@ -1,0 +1,97 @@
+package inspect
+
+import (
+	"bytes"
+	"context"
+	"runtime/pprof"
+	"strconv"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	maxProfiles    = 2 // at a time
+	cpuProfile     = "profile"
+	defaultCPUTime = 10 * time.Second
+)
+
+// Profile is a profile that somebody asks for.
+type Profile struct {
+	name string
+	text bool
+	Time time.Duration // that it takes; 0 for all but that of the processor
+}
+
+// ParseProfile reads the name and the parameters that 'go tool pprof' knows. Errors:
+// dfs.NotFound, dfs.Invalid.
+func ParseProfile(name string, query protocol.Query) (Profile, error) {
+	p, seconds, debug := Profile{name: name}, query.Get(protocol.QuerySeconds), query.Get(protocol.QueryDebug)
+	switch name {
+	case "goroutine", "heap", "allocs", "threadcreate":
+		// With debug=2 the runtime prints the arguments of functions, and some of those are keys.
+		if p.text = debug == "1"; seconds != "" || debug != "" && debug != "0" && !p.text {
+			return p, dfs.Errorf(dfs.Invalid, "the profile %s takes debug=1 for text, and nothing else", name)
+		}
+		return p, nil
+	case cpuProfile:
+		p.Time = defaultCPUTime
+		if seconds != "" {
+			count, _ := strconv.ParseUint(seconds, 10, 16) // what is no number is out of range
+			p.Time = time.Duration(count) * time.Second
+		}
+		if debug != "" || p.Time < time.Second || p.Time > dfs.MaxProfileTime {
+			return p, dfs.Errorf(dfs.Invalid, "the profile of the processor takes seconds=1 to %.0f, and nothing else", dfs.MaxProfileTime.Seconds())
+		}
+		return p, nil
+	}
+	return p, dfs.Errorf(dfs.NotFound, "there is no profile %.40q: choose goroutine, heap, allocs, threadcreate, or profile for the processor", name)
+}
+
+// ContentType is that of the profile.
+func (p Profile) ContentType() string {
+	if p.text {
+		return protocol.PlainText
+	}
+	return "application/octet-stream"
+}
+
+// Profile takes a profile. It holds names of functions and counts, and none of the data that
+// they work on. Errors: dfs.OverLimit, dfs.Conflict, dfs.Unavailable when ctx ends.
+func (i *Inspector) Profile(ctx context.Context, p Profile) ([]byte, error) {
+	select {
+	case i.profiles <- struct{}{}:
+		defer func() { <-i.profiles }()
+	default:
+		return nil, dfs.Errorf(dfs.OverLimit, "%d profiles are being taken; try again", maxProfiles)
+	}
+	if p.name == cpuProfile {
+		return watchProcessor(ctx, p.Time)
+	}
+	var content bytes.Buffer
+	debug := 0
+	if p.text {
+		debug = 1
+	}
+	if err := pprof.Lookup(p.name).WriteTo(&content, debug); err != nil {
+		return nil, dfs.Errorf(dfs.Internal, "the profile %s cannot be written: %w", p.name, err)
+	}
+	return content.Bytes(), nil
+}
+
+func watchProcessor(ctx context.Context, while time.Duration) ([]byte, error) {
+	var content bytes.Buffer
+	if err := pprof.StartCPUProfile(&content); err != nil {
+		return nil, dfs.Errorf(dfs.Conflict, "the processor is being watched for another profile (%w); try again when that is done", err)
+	}
+	select {
+	case <-time.After(while):
+	case <-ctx.Done():
+	}
+	pprof.StopCPUProfile()
+	if ctx.Err() != nil {
+		return nil, dfs.Errorf(dfs.Unavailable, "the profile was broken off: %w", ctx.Err())
+	}
+	return content.Bytes(), nil
+}

@@ -1,0 +1,26 @@
+package namenode
+
+import (
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/inspect"
+	"github.com/dfs-go/dfs-go/namenode/inspection"
+)
+
+func (n *self) newInspection() *inspection.Inspection {
+	return &inspection.Inspection{Read: n.machine.Read, Peers: n.peers, Inspector: inspect.New(inspect.Config{
+		ID: n.config.ID, Role: dfs.RoleNameNode, Logger: n.config.Logger, RecentLog: n.config.RecentLog, Settings: n.config, Sizes: n.sizes,
+	})}
+}
+
+// sizes says how large the state is.
+func (n *self) sizes() (sizes map[string]int64) {
+	n.machine.Read(func(s *fsm.State) {
+		names, chunks, uploads := s.Counts()
+		sizes = map[string]int64{
+			"names": int64(names), "files": int64(s.Files()), "chunks": int64(chunks), "uploads": int64(uploads), "datanodes": int64(len(s.Nodes())),
+			"state_bytes": s.Weight(), "applied_index": int64(s.AppliedIndex()), "level": int64(s.Level()), "generation": int64(s.Generation()),
+		}
+	})
+	return sizes
+}
