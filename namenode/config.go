@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/audit"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/security"
 )
@@ -56,6 +57,7 @@ type Config struct {
 	AuditSize      int64         // bytes at which it is rotated; default 64 MiB
 
 	BackupDir      string        // where backups of the namespace are kept; "" for nowhere
+	BackupShelf    backup.Shelf  // when BackupDir names no directory; default that directory
 	BackupInterval time.Duration // between two of them; default 1 hour
 	BackupKeep     int           // how many of this NameNode are kept; default 24
 
@@ -109,6 +111,9 @@ func (c *Config) setDefaults() {
 	set(&c.foundingTime, foundingTime)
 	set(&c.BackupInterval, time.Hour)
 	set(&c.BackupKeep, 24)
+	if c.BackupShelf == nil {
+		c.BackupShelf = backup.Directory(c.BackupDir)
+	}
 	set(&c.Epoch, security.DefaultEpoch)
 	set(&c.AuditSize, audit.DefaultSize)
 	set(&c.Timing, cluster.DefaultTiming())
@@ -197,7 +202,7 @@ func (c *Config) checkSecretFile() error {
 // checkBackupDir refuses a directory of backups that would be lost together with
 // what they are of.
 func (c *Config) checkBackupDir() error {
-	if c.BackupDir == "" {
+	if _, local := c.BackupShelf.(backup.Directory); !local || c.BackupDir == "" {
 		return nil
 	}
 	meta, err := filepath.Abs(c.MetaDir)

@@ -101,7 +101,7 @@ func New(config Config) (*NameNode, error) {
 	n.metrics = newMetrics(n)
 	if config.BackupDir != "" {
 		n.keeper = backup.NewKeeper(backup.KeeperConfig{
-			ID: config.ID, Dir: config.BackupDir, Interval: config.BackupInterval, Keep: config.BackupKeep,
+			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Interval: config.BackupInterval, Keep: config.BackupKeep,
 			ClusterID: n.backups.cluster, Freeze: n.backups.freeze, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
 	}

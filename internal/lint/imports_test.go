@@ -162,8 +162,8 @@ var importRules = []importRule{
 		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
 	},
 	{
-		of: product, except: []string{"gateway/s3", "internal/facebed"}, nor: []string{"github.com/versity/...", "github.com/gofiber/...", "github.com/valyala/...", "github.com/aws/..."},
-		instead: "the libraries of S3 stay in gateway/s3",
+		of: product, except: []string{"gateway/s3", "namenode/backup/bucket", "internal/facebed"}, nor: []string{"github.com/versity/...", "github.com/gofiber/...", "github.com/valyala/...", "github.com/aws/..."},
+		instead: "the libraries of S3 stay in gateway/s3 and namenode/backup/bucket",
 	},
 	{of: product, except: []string{"gateway/webdav"}, nor: []string{"golang.org/x/net/webdav/..."}, instead: "the library of WebDAV stays in gateway/webdav"},
 	{of: product, except: []string{"gateway/sftp"}, nor: []string{"github.com/pkg/sftp/...", "golang.org/x/crypto/ssh/..."}, instead: "the libraries of SFTP stay in gateway/sftp"},

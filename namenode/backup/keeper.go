@@ -1,13 +1,10 @@
 package backup
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,8 +15,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/durable"
-	"github.com/dfs-go/dfs-go/internal/owner"
 )
 
 const (
@@ -32,7 +27,8 @@ const (
 // KeeperConfig says which backups a Keeper keeps, and of what.
 type KeeperConfig struct {
 	ID       dfs.NodeID // of the NameNode whose backups they are
-	Dir      string
+	Shelf    Shelf
+	Dir      string        // what the log calls the shelf
 	Interval time.Duration // between two of them
 	Keep     int           // how many
 
@@ -43,7 +39,7 @@ type KeeperConfig struct {
 	Logger    hclog.Logger
 }
 
-// Keeper keeps backups of one NameNode in a directory.
+// Keeper keeps backups of one NameNode on a shelf.
 type Keeper struct {
 	KeeperConfig
 	newest atomic.Pointer[keptBackup] // that is good; nil for none
@@ -55,7 +51,7 @@ type Keeper struct {
 // NewKeeper returns a Keeper; Run makes it work.
 func NewKeeper(config KeeperConfig) *Keeper { return &Keeper{KeeperConfig: config} }
 
-// keptBackup is one backup in the directory.
+// keptBackup is one backup on the shelf.
 type keptBackup struct {
 	name              string
 	generation, index uint64
@@ -115,7 +111,7 @@ func (k *Keeper) await(ctx context.Context, done <-chan error) bool {
 			k.note(ctx, err)
 			return ctx.Err() == nil
 		case <-patience.C:
-			k.note(ctx, dfs.Errorf(dfs.Timeout, "it is not written after %s: the disk may hang", writeTimeout))
+			k.note(ctx, dfs.Errorf(dfs.Timeout, "it is not written after %s: the disk or the network may hang", writeTimeout))
 		case <-ctx.Done():
 			select {
 			case <-done:
@@ -160,17 +156,16 @@ func (k *Keeper) next() time.Duration {
 // write writes a backup, unless the newest is young or says the same, and
 // removes the oldest.
 func (k *Keeper) write(ctx context.Context) error {
-	dir := k.Dir
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	own := ownPrefix(k.ClusterID(), k.ID)
-	kept, err := keptIn(dir, own)
+	kept, err := k.own(ctx)
 	if err != nil {
 		return err
 	}
 	if k.newest.Load() == nil {
-		k.newest.Store(newestGood(dir, kept))
+		newest, err := newestGood(ctx, k.Shelf, kept)
+		if err != nil {
+			return err
+		}
+		k.newest.Store(newest)
 	}
 	state, header, err := k.Freeze()
 	if err != nil {
@@ -191,40 +186,20 @@ func (k *Keeper) write(ctx context.Context) error {
 		name: Name(header.ClusterID, k.ID, state.AppliedIndex()), generation: state.Generation(),
 		index: state.AppliedIndex(), created: header.Created, checked: k.Now(),
 	}
-	if err := writeBackup(ctx, filepath.Join(dir, written.name), state, header); err != nil {
+	write := func(w io.Writer) error {
+		_, err := Write(endingWriter{ctx, w}, state, header)
+		return err
+	}
+	if err := k.Shelf.Put(ctx, written.name, write, verify); err != nil {
 		return err
 	}
 	k.newest.Store(&written)
 	kept = slices.DeleteFunc(kept, func(k keptBackup) bool { return k.name == written.name })
-	return prune(dir, append(kept, written), k.Keep, written.name)
+	return k.prune(ctx, append(kept, written), written.name)
 }
 
-// writeBackup writes a backup, reads it again, and only then gives it its name.
-func writeBackup(ctx context.Context, path string, s *fsm.State, header Header) error {
-	temporary := path + ".tmp"
-	err := durable.Write(temporary, func(w io.Writer) error {
-		_, err := Write(endingWriter{ctx, w}, s, header)
-		return err
-	})
-	if err == nil {
-		err = verifyBackup(temporary)
-	}
-	if err == nil {
-		err = os.Rename(temporary, path)
-	}
-	if err != nil {
-		return errors.Join(err, durable.Remove(temporary))
-	}
-	return durable.SyncDir(filepath.Dir(path))
-}
-
-func verifyBackup(path string) error {
-	f, err := owner.OpenFile(path, MaxSize)
-	if err != nil {
-		return err
-	}
-	defer f.Close() // only read from
-	_, err = Verify(bufio.NewReaderSize(f, 1<<20))
+func verify(r io.Reader) error {
+	_, err := Verify(r)
 	return err
 }
 
@@ -241,28 +216,28 @@ func (e endingWriter) Write(p []byte) (int, error) {
 	return e.w.Write(p)
 }
 
-// keptIn returns the backups in dir whose names begin with own, the oldest
-// first, and removes what is left of one that was not finished. One whose header
-// cannot be read counts as the oldest.
-func keptIn(dir, own string) ([]keptBackup, error) {
-	entries, err := os.ReadDir(dir)
+// own returns the backups of this NameNode, the oldest first, and removes what is left of
+// one that was not finished.
+func (k *Keeper) own(ctx context.Context) ([]keptBackup, error) {
+	prefix := ownPrefix(k.ClusterID(), k.ID)
+	names, err := k.Shelf.List(ctx, prefix)
 	if err != nil {
 		return nil, err
 	}
 	var kept []keptBackup
-	for _, entry := range entries {
-		name, unfinished := strings.CutSuffix(entry.Name(), ".tmp")
-		index, ok := indexIn(name, own)
-		switch {
-		case !ok || !entry.Type().IsRegular():
-		case unfinished:
-			if err := durable.Remove(filepath.Join(dir, entry.Name())); err != nil {
-				return nil, err
-			}
+	for _, name := range names {
+		whole, left := strings.CutSuffix(name, unfinished)
+		switch index, ok := indexIn(whole, prefix); {
+		case !ok:
+		case left:
+			err = k.Shelf.Remove(ctx, name)
 		default:
-			k := keptBackup{name: name, index: index}
-			k.generation, k.created = headerOf(filepath.Join(dir, name))
-			kept = append(kept, k)
+			var header Header
+			header, err = headerOf(ctx, k.Shelf, name)
+			kept = append(kept, keptBackup{name: name, generation: header.Generation, index: index, created: header.Created})
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
 	sortBackups(kept)
@@ -277,17 +252,17 @@ func indexIn(name, own string) (index uint64, ok bool) {
 	return index, ours && complete && err == nil && strconv.FormatUint(index, 10) == text
 }
 
-func headerOf(path string) (generation uint64, created time.Time) {
-	f, err := owner.OpenFile(path, MaxSize)
-	if err != nil {
-		return 0, time.Time{}
+// headerOf returns the zero Header for one that cannot be read, which so counts as the oldest.
+// It fails only with ErrUnreachable: a fault of the network must not decide what is removed.
+func headerOf(ctx context.Context, shelf Shelf, name string) (header Header, err error) {
+	err = Look(ctx, shelf, name, func(r io.Reader) (err error) {
+		header, err = ReadHeader(r)
+		return err
+	})
+	if errors.Is(err, ErrUnreachable) {
+		return header, err
 	}
-	defer f.Close() // only read from
-	header, err := ReadHeader(f)
-	if err != nil {
-		return 0, time.Time{}
-	}
-	return header.Generation, header.Created
+	return header, nil
 }
 
 func sortBackups(kept []keptBackup) {
@@ -297,23 +272,54 @@ func sortBackups(kept []keptBackup) {
 	})
 }
 
-// newestGood returns the last of the backups that can be verified, nil for none.
-func newestGood(dir string, kept []keptBackup) *keptBackup {
+// newestGood returns the last of the backups that can be verified, nil for none. It fails only
+// with ErrUnreachable.
+func newestGood(ctx context.Context, shelf Shelf, kept []keptBackup) (*keptBackup, error) {
 	for _, k := range slices.Backward(kept) {
-		if verifyBackup(filepath.Join(dir, k.name)) == nil {
-			return &k
+		switch err := Look(ctx, shelf, k.name, verify); {
+		case err == nil:
+			return &k, nil
+		case errors.Is(err, ErrUnreachable):
+			return nil, err
 		}
 	}
-	return nil
+	return nil, nil
 }
 
-// prune removes the oldest backups beyond keep, and never the one called spare.
-func prune(dir string, kept []keptBackup, keep int, spare string) error {
+// Latest returns the name of the newest good backup on a shelf, of whichever NameNode. Errors:
+// dfs.NotFound, dfs.Conflict when there are backups of several clusters, and those of the shelf.
+func Latest(ctx context.Context, shelf Shelf) (string, error) {
+	names, err := shelf.List(ctx, namePrefix)
+	if err != nil {
+		return "", err
+	}
+	var kept []keptBackup
+	var cluster dfs.ClusterID
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return !IsName(name) }) {
+		header, err := headerOf(ctx, shelf, name)
+		if err != nil {
+			return "", err
+		}
+		if cluster = cmp.Or(cluster, header.ClusterID); header.ClusterID != cluster && header.ClusterID != "" {
+			return "", dfs.Errorf(dfs.Conflict, "there are backups of the clusters %s and %s; name the one that you mean", cluster, header.ClusterID)
+		}
+		kept = append(kept, keptBackup{name: name, generation: header.Generation, index: header.Index, created: header.Created})
+	}
+	sortBackups(kept)
+	newest, err := newestGood(ctx, shelf, kept)
+	if newest == nil {
+		return "", cmp.Or(err, dfs.Errorf(dfs.NotFound, "there is no good backup, and %d that are damaged", len(kept)))
+	}
+	return newest.name, nil
+}
+
+// prune removes the oldest backups beyond Keep, and never the one called spare.
+func (k *Keeper) prune(ctx context.Context, kept []keptBackup, spare string) error {
 	sortBackups(kept)
 	var faults []error
-	for _, k := range kept[:max(len(kept)-keep, 0)] {
-		if k.name != spare {
-			faults = append(faults, durable.Remove(filepath.Join(dir, k.name)))
+	for _, old := range kept[:max(len(kept)-k.Keep, 0)] {
+		if old.name != spare {
+			faults = append(faults, k.Shelf.Remove(ctx, old.name))
 		}
 	}
 	return errors.Join(faults...)

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -20,4 +21,9 @@ func ownPrefix(cluster dfs.ClusterID, id dfs.NodeID) string {
 // Name is what a backup that a NameNode makes at a log index is called.
 func Name(cluster dfs.ClusterID, id dfs.NodeID, index uint64) string {
 	return fmt.Sprintf("%s%d%s", ownPrefix(cluster, id), index, nameSuffix)
+}
+
+// IsName tells whether a name may have come from Name.
+func IsName(name string) bool {
+	return strings.HasPrefix(name, namePrefix) && strings.HasSuffix(name, nameSuffix)
 }

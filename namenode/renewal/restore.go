@@ -26,10 +26,11 @@ const maxNamed = 5
 // RestoreConfig says what is to be brought back, and where to.
 type RestoreConfig struct {
 	ID       dfs.NodeID
-	MetaDir  string // missing, or without anything in it
-	File     string // a backup; or files.json, with nodes.json beside it; or the directory of both
-	RaftAddr string // where the NameNode will be dialled; default as the backup says
-	URL      string // likewise
+	MetaDir  string       // missing, or without anything in it
+	File     string       // a backup; or files.json, with nodes.json beside it; or the directory of both
+	Shelf    backup.Shelf // when set, File is the name of a backup there
+	RaftAddr string       // where the NameNode will be dialled; default as the backup says
+	URL      string       // likewise
 
 	// Reached is told of each step that is behind; an error ends it there, as a crash
 	// would. For tests.
@@ -44,14 +45,14 @@ func Restore(ctx context.Context, config RestoreConfig) (Renewed, error) {
 	if _, err := dfs.ParseNodeID(string(config.ID)); err != nil {
 		return Renewed{}, err
 	}
-	sources, err := sourcesOf(config.File)
+	sources, err := config.sources()
 	if err != nil {
 		return Renewed{}, err
 	}
 	if _, err := r.checkEmpty(sources); err != nil {
 		return Renewed{}, err
 	}
-	from, err := sources.read()
+	from, err := sources.read(ctx)
 	if err != nil {
 		return Renewed{}, err
 	}
@@ -175,6 +176,16 @@ func memberIDs(members []backup.Member) string {
 // sources is the files that a state is read from: a backup, or the two documents.
 type sources struct {
 	backup, files, nodes string // paths; "" for none
+
+	shelf backup.Shelf // in place of those
+	name  string       // of the backup there
+}
+
+func (c *RestoreConfig) sources() (*sources, error) {
+	if c.Shelf != nil {
+		return &sources{shelf: c.Shelf, name: c.File}, nil
+	}
+	return sourcesOf(c.File)
 }
 
 // sourcesOf finds out what file is.
@@ -238,12 +249,18 @@ type original struct {
 	created time.Time
 }
 
-func (s *sources) read() (*original, error) {
+func (s *sources) read(ctx context.Context) (*original, error) {
 	var from *original
 	var err error
-	if s.backup != "" {
+	switch {
+	case s.shelf != nil:
+		err = backup.Look(ctx, s.shelf, s.name, func(r io.Reader) (err error) {
+			from, err = readStream(s.name, r)
+			return err
+		})
+	case s.backup != "":
 		from, err = readBackup(s.backup)
-	} else {
+	default:
 		from, err = readPair(s.files, s.nodes)
 	}
 	if err != nil {
@@ -264,9 +281,13 @@ func readBackup(path string) (*original, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the backup cannot be read: %w", err)
 	}
 	defer f.Close() // only read from
-	header, state, err := backup.Read(bufio.NewReaderSize(f, 1<<20))
+	return readStream(path, bufio.NewReaderSize(f, 1<<20))
+}
+
+func readStream(name string, r io.Reader) (*original, error) {
+	header, state, err := backup.Read(r)
 	if err != nil {
-		return nil, dfs.Errorf(dfs.CodeOf(err), "%s: %w", path, err)
+		return nil, dfs.Errorf(dfs.CodeOf(err), "%s: %w", name, err)
 	}
 	return &original{state: state, members: header.Members, term: header.Term, created: header.Created}, nil
 }

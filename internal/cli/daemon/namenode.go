@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/cli/settings"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 )
 
@@ -97,7 +98,7 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long a replica must have been too many, and no DataNode have come or gone, before it is removed")
 	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks elsewhere, before it is forgotten; 0 for never")
 	f.DurationVar(&config.FinalizeAfter, "finalize-after", 24*time.Hour, "how long all NameNodes must have been upgraded before there is no way back; 0 for 'dfs admin upgrade finalize' only")
-	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` to keep backups of the namespace in, best on another machine's disk (default: none)")
+	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` to keep backups of the namespace in, best on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
 	f.DurationVar(&config.BackupInterval, "backup-interval", time.Hour, "how often to write a backup to -backup-dir; 0 for never")
 	f.IntVar(&config.BackupKeep, "backup-keep", 24, "how many backups of this NameNode stay in -backup-dir")
 	f.Var(&config.Memory, "memory", "`SIZE` that the process may take in all, like 512MiB; what calls may hold and how many connections there may be follows from it (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
@@ -117,6 +118,9 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	}
 	if config.BackupInterval == 0 {
 		config.BackupDir = ""
+	}
+	if err := setBackupShelf(&config); err != nil {
+		return config, err
 	}
 	if config.ReclaimGrace == 0 {
 		config.ReclaimGrace = namenode.AtOnce
@@ -140,6 +144,20 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	config.NoBalance = !*balance
 	config.Logger = c.logger(id, f.logLevel, f.logFormat)
 	return config, setClock(&config)
+}
+
+// setBackupShelf opens the bucket, if -backup-dir names one. That is done here so that whoever
+// imports package namenode does not link the library of AWS.
+func setBackupShelf(config *namenode.Config) error {
+	if !bucket.IsURL(config.BackupDir) {
+		return nil
+	}
+	shelf, err := bucket.Open(context.Background(), config.BackupDir)
+	if err != nil {
+		return arguments.Errorf("-backup-dir: %s", err)
+	}
+	config.BackupShelf = shelf
+	return nil
 }
 
 // checkNameNodeFlags finds what is wrong with the flags, and names them.

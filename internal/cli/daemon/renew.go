@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
+	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
 	"github.com/dfs-go/dfs-go/namenode/renewal"
 )
 
@@ -23,6 +24,8 @@ are lost. The one that is then started in it leads alone; others join as new.
 
 FILE is a backup, written by 'dfs admin backup' or to a -backup-dir; or the
 files.json of a snapshot, with nodes.json beside it; or the directory of both.
+s3://BUCKET/PREFIX/NAME is a backup in a bucket, and s3://BUCKET/PREFIX the newest
+good one there; endpoint and key come from the usual AWS_ variables or files.
 DIR must be empty or missing. Everything in FILE is verified before anything is
 written. No NameNode of the cluster may run.`
 
@@ -78,6 +81,14 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 		return err
 	}
 	config.ID, config.File = dfs.NodeID(id), rest[0]
+	if bucket.IsURL(config.File) {
+		shelf, name, err := bucket.Find(ctx, config.File)
+		if err != nil {
+			return err
+		}
+		config.Shelf, config.File = shelf, name
+		fmt.Fprintf(*c.Stdout, "Reading %s\n", dfs.Printable(shelf.URL(name)))
+	}
 	renewed, err := renewal.Restore(ctx, config)
 	if err != nil {
 		return err

@@ -1,0 +1,5 @@
+// Package bucket keeps backups in an S3 bucket. Endpoint, region and credentials come from
+// where the tools of AWS look for them, and never from an argument.
+//
+// Where to start: Open, and backup.Shelf, which a Bucket is.
+package bucket

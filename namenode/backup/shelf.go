@@ -1,0 +1,88 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/durable"
+	"github.com/dfs-go/dfs-go/internal/owner"
+)
+
+// Shelf is where backups are kept: a Directory, or a bucket. Each backup has a name
+// without a slash.
+type Shelf interface {
+	// List returns the names that begin with prefix, in any order.
+	List(ctx context.Context, prefix string) ([]string, error)
+	// Open returns the content of one.
+	Open(ctx context.Context, name string) (io.ReadCloser, error)
+	// Put stores what write writes, reads it back for check, and keeps it only if that
+	// returns nil. Nobody ever finds a part of it under the name.
+	Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error
+	// Remove removes one.
+	Remove(ctx context.Context, name string) error
+}
+
+// ErrUnreachable is among the causes of an error of a Shelf that says nothing about the
+// backup itself.
+var ErrUnreachable = errors.New("the backups cannot be reached")
+
+// Directory is a Shelf in a directory, which is made when it is missing.
+type Directory string
+
+// unfinished is the end of the name of a file that is being written.
+const unfinished = ".tmp"
+
+func (d Directory) path(name string) string { return filepath.Join(string(d), name) }
+
+// List is part of Shelf. It also lists what is left of a Put that was not finished.
+func (d Directory) List(_ context.Context, prefix string) (names []string, err error) {
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(string(d))
+	for _, entry := range entries {
+		if entry.Type().IsRegular() && strings.HasPrefix(entry.Name(), prefix) {
+			names = append(names, entry.Name())
+		}
+	}
+	return names, err
+}
+
+// Open is part of Shelf.
+func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
+	return owner.OpenFile(d.path(name), MaxSize)
+}
+
+// Put is part of Shelf. The file gets its name only after the check.
+func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
+	temporary := name + unfinished
+	err := durable.Write(d.path(temporary), write)
+	if err == nil {
+		err = Look(ctx, d, temporary, check)
+	}
+	if err == nil {
+		err = os.Rename(d.path(temporary), d.path(name))
+	}
+	if err != nil {
+		return errors.Join(err, d.Remove(ctx, temporary))
+	}
+	return durable.SyncDir(string(d))
+}
+
+// Remove is part of Shelf.
+func (d Directory) Remove(_ context.Context, name string) error { return durable.Remove(d.path(name)) }
+
+// Look lets read take a backup on a shelf, or its beginning.
+func Look(ctx context.Context, shelf Shelf, name string, read func(io.Reader) error) error {
+	content, err := shelf.Open(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer content.Close() // only read from
+	return read(bufio.NewReaderSize(content, bufferSize))
+}
