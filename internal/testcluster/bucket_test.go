@@ -24,7 +24,7 @@ import (
 
 // One cluster keeps its backups in another, through that one's S3 gateway.
 func TestBackupsInABucket(t *testing.T) {
-	safe := facebed.New(t, testcluster.Config{DataNodes: 1})
+	safe := facebed.New(t, testcluster.Config{})
 	gate := safe.Gate()
 	face, err := s3.New(gate, s3.Config{})
 	if err != nil {
@@ -45,7 +45,7 @@ func TestBackupsInABucket(t *testing.T) {
 		t.Errorf("before the first backup: %v", err)
 	}
 
-	cluster, c := start(t, 1, 1, onNameNodes(func(n *namenode.Config) {
+	cluster, c := start(t, 1, 2, onNameNodes(func(n *namenode.Config) {
 		n.BackupDir, n.BackupShelf, n.BackupInterval, n.BackupKeep = "s3://safe/dfs", shelf, 200*time.Millisecond, 2
 	}))
 	put(t, c, "/f", content(100, 1))
@@ -62,7 +62,9 @@ func TestBackupsInABucket(t *testing.T) {
 	says(t, visitor{}.expect(t, "", "GET", cluster.URLs()[0]+"/metrics", ""), `(?m)^dfs_namenode_\w*backup\w*_seconds`)
 	expect(t, safe.Operator, "/s3/safe/dfs/not-ours", []byte("stays"))
 
-	stopNameNodes(t, cluster)
+	if err := cluster.Stop("nn1"); err != nil {
+		t.Fatal(err)
+	}
 	dirs := t.TempDir()
 	restore := func(url string) (int, string) {
 		var out bytes.Buffer

@@ -154,7 +154,7 @@ func operatorJSON(t *testing.T, cluster *testcluster.Cluster, args ...string) st
 // A page ends in the middle of a file, and the next goes on there.
 func TestLocateInPages(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, 1, 1)
+	_, c := start(t, 1, 2)
 	const size = 64 << 10
 	store(t, c, "/d/a", content(10, 1), size)
 	store(t, c, "/d/b", make([]byte, 514*size), size)
@@ -167,7 +167,7 @@ func TestLocateInPages(t *testing.T) {
 			count++
 			return nil
 		})
-		if err != nil || count != want || len(seen) != want || !seen[admin.Use{Path: "/d/b", Offset: 513 * size, Replication: 1}] && !seen[admin.Use{Path: "/d/b", Offset: 513 * size, Replication: 3}] {
+		if err != nil || count != want || len(seen) != want || !seen[admin.Use{Path: "/d/b", Offset: 513 * size, Replication: 3}] {
 			t.Errorf("%s has %d chunks, %d of them different; want %d: %v", path, count, len(seen), want, err)
 		}
 	}
@@ -176,7 +176,7 @@ func TestLocateInPages(t *testing.T) {
 func TestScrubOutlivesTheLeader(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool
-	cluster, c := start(t, 3, 1, onDataNodes(func(d *datanode.Config) {
+	cluster, c := start(t, 3, 2, onDataNodes(func(d *datanode.Config) {
 		d.DiskHook = func(op disk.Op, _ string) error {
 			if op == disk.OpRead && slow.Load() {
 				<-time.After(time.Second) // a slow disk, but none that hangs
@@ -202,7 +202,7 @@ func TestScrubOutlivesTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	report, err := scrub.Wait(t.Context(), func(admin.ScrubReport) { slow.Store(false) })
-	if err != nil || !report.Clean || report.Good != 60 {
+	if err != nil || !report.Clean || report.Good != 120 {
 		t.Errorf("%+v, %v", report, err)
 	}
 }
@@ -229,7 +229,7 @@ func TestLogLevelAndTraces(t *testing.T) {
 		waitUntil(t, id+" logs "+pattern, func() bool { return regexp.MustCompile(pattern).MatchString(recentLog(t, c, id)) })
 	}
 	ctx, trace := client.WithTrace(t.Context())
-	if _, err := clientWith(t, cluster, newKey(t, c, "reader", "read:/a")).Stat(ctx, "/b"); !errors.Is(err, client.ErrForbidden) {
+	if _, err := admin.New(clientWith(t, cluster, newKey(t, c, "reader", "read:/a"))).Fsck(ctx); !errors.Is(err, client.ErrForbidden) {
 		t.Fatal(err)
 	}
 	logged("nn1", `WARN.*trace=`+trace)

@@ -133,6 +133,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 		methods[e.Pattern] = append(methods[e.Pattern], e.Method)
 	}
 	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Call) (Reply, error) {
+		s.setIdentity(c.w)
 		metrics.ServeHTTP(c.w, c.Request) // in its place, which bounds how many are gathered at once
 		return OK(sent{}), nil
 	}))
