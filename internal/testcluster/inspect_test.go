@@ -257,7 +257,12 @@ func TestLogLevelAndTraces(t *testing.T) {
 	}
 	putting.Wait()
 	for i, trace := range traces {
-		logged("nn1", fmt.Sprintf(`PUT.*trace=%s .*name=/small%d`, trace, i))
+		logged("nn1", `(PUT|/commit) .*trace=`+trace+`\s`) // without a chunk in stock it is uploaded like a large one
+		for line := range strings.Lines(recentLog(t, c, "nn1")) {
+			if strings.Contains(line, fmt.Sprint("name=/small", i)) && !strings.Contains(line, "trace="+trace+" ") {
+				t.Errorf("the trace ID is not %s in %s", trace, line)
+			}
+		}
 		logged("dn1", `PUT.*trace=`+trace+`\s`)
 	}
 
