@@ -1,6 +1,7 @@
 package namenode
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/http"
@@ -74,6 +75,9 @@ type Config struct {
 	DroppedLogLines func() uint64
 	// RecentLog returns the latest lines of Logger's output; nil when none are remembered.
 	RecentLog func() []byte
+
+	// Page, when set, makes what answers browsers. Its work ends with the context.
+	Page func(context.Context, Site) Page
 
 	// Listener and RaftListener, when set, are used in place of Addr and
 	// RaftAddr, so that a test knows the ports beforehand.

@@ -51,6 +51,7 @@ type NameNode struct {
 
 	began  time.Time
 	server *http.Server
+	page   Page // nil for none
 
 	membership *membershipWatch
 	desk       *reach.Desk // where others ask what this NameNode reaches
@@ -275,7 +276,7 @@ func (n *NameNode) serveHTTP(listener net.Listener) {
 	if n.config.SecretFile != "" {
 		listener = edge.Listen(listener, credential.ServerConfig(n.guard.Party, "h2", "http/1.1"))
 	}
-	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.calls.Routes(n.endpoints(), n.metrics.handler()))
+	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler())))
 	n.background.Go(func() {
 		if err := n.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			n.fatal(dfs.Errorf(dfs.Internal, "the HTTP server ended: %w", err))
@@ -335,6 +336,9 @@ func (n *NameNode) Close(ctx context.Context) error {
 		err = errors.Join(err, n.server.Close())
 	}
 	n.cancel()
+	if n.page != nil {
+		n.page.Close()
+	}
 	n.proposals.Close()
 	n.namespace.Close()
 	n.background.Wait()

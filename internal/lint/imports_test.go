@@ -20,7 +20,7 @@ type importRule struct {
 	instead   string
 }
 
-var product = []string{"client", "cluster", "cmd", "datanode", "fsm", "gateway", "health", "internal", "mount", "namenode"}
+var product = []string{"client", "cluster", "cmd", "dashboard", "datanode", "fsm", "gateway", "health", "internal", "mount", "namenode"}
 
 var importRules = []importRule{
 	{
@@ -68,7 +68,7 @@ var importRules = []importRule{
 		instead: "the port of a member knows of the group what its View tells: add it there",
 	},
 	{
-		of: []string{"namenode"}, never: []string{"datanode", "client", "internal/cli"},
+		of: []string{"namenode"}, never: []string{"datanode", "client", "dashboard", "internal/cli"},
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
@@ -158,7 +158,7 @@ var importRules = []importRule{
 		instead: "what lies on a disk of a NameNode is read and written without one that serves: hand it what it needs",
 	},
 	{
-		of: []string{"gateway", "mount"}, never: []string{"namenode", "datanode", "fsm", "cluster", "internal/cli", "internal/leader", "internal/peer", "internal/session"},
+		of: []string{"dashboard", "gateway", "mount"}, never: []string{"namenode", "datanode", "fsm", "cluster", "internal/cli", "internal/leader", "internal/peer", "internal/session"},
 		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
 	},
 	{

@@ -99,7 +99,7 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 		NameNodes: flags.nameNodes, DataNodes: flags.dataNodes, Dir: flags.dir,
 		HTTPPort: flags.httpPort, RaftPort: flags.raftPort, DataPort: flags.dataPort,
 		Open: true, Logger: logger,
-		Change:         func(n *namenode.Config) { n.RecentLog = c.recentLines },
+		Change:         func(n *namenode.Config) { n.RecentLog = c.recentLines; withDashboard(n) },
 		ChangeDataNode: func(d *datanode.Config) { d.RecentLog = c.recentLines },
 	})
 	if err != nil {
@@ -112,6 +112,8 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 	}
 	fmt.Fprintf(*c.Stdout, `%d NameNodes and %d DataNodes are running in %s. Ctrl-C ends them.
 
+The dashboard is at %s/
+
 In another terminal:
   export DFS_NAMENODES=%s
   dfs upload README.md docs/readme.md
@@ -122,7 +124,7 @@ In another terminal:
 S3 takes any key here, and a browser can look at http://%s (WebDAV):
   export AWS_REGION=us-east-1 AWS_ACCESS_KEY_ID=dev AWS_SECRET_ACCESS_KEY=dev
   aws --endpoint-url http://%s s3 mb s3://photos
-`, flags.nameNodes, flags.dataNodes, flags.dir, strings.Join(cluster.URLs(), ","), cluster.URLs()[0], gateway.webdav, gateway.s3)
+`, flags.nameNodes, flags.dataNodes, flags.dir, cluster.URLs()[0], strings.Join(cluster.URLs(), ","), cluster.URLs()[0], gateway.webdav, gateway.s3)
 	<-ctx.Done()
 	if err := errors.Join(gateway.Close(ctx), cluster.Close()); err != nil {
 		return err

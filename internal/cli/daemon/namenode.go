@@ -54,6 +54,7 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 		return err
 	}
 	config.DroppedLogLines, config.RecentLog = c.droppedLines, c.recentLines
+	withDashboard(&config)
 	n, err := namenode.New(config)
 	if err != nil {
 		return c.settings.Locate(err)

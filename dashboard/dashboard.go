@@ -1,0 +1,303 @@
+package dashboard
+
+import (
+	"context"
+	"crypto/sha256"
+	"embed"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// What all viewers of one NameNode may have at once. It runs the cluster; they only look.
+const (
+	maxCalls     = 32
+	maxStreams   = 64
+	maxTransfers = 6  // of transferBytes each
+	maxClients   = 64 // keys that keep their connections
+	maxTickets   = 1024
+
+	placePatience = 5 * time.Second  // that a request waits for its turn
+	retryTimeout  = 15 * time.Second // of one call to the leader: longer than an election
+	callTimeout   = time.Minute      // of a request that is no stream and no transfer
+)
+
+const apiPrefix = "/ui/api/"
+
+// pace is lenient, because the time also runs while the cluster is what is slow.
+var pace = admission.Pace{Idle: 30 * time.Second, Grace: time.Minute, Rate: 16 << 10}
+
+//go:embed static
+var static embed.FS
+
+// Host is the NameNode that serves a Dashboard.
+type Host interface {
+	Mode() dfs.Mode
+	// Members returns the base URLs of the group, the host's own first.
+	Members() []string
+	// CheckLocal refuses a request that no program on the host's machine has made for itself.
+	CheckLocal(*http.Request) error
+	// Admit refuses a request as the host would refuse a call of its own API: for a wrong key,
+	// a key in the clear, or another machine where there is no secret.
+	Admit(*http.Request) error
+}
+
+// Dashboard is an http.Handler for "/" and all below "/ui/". It is safe for concurrent use.
+type Dashboard struct {
+	host    Host
+	logger  hclog.Logger
+	ctx     context.Context
+	routes  map[string]route // by method and name
+	clients *lru.Cache[[sha256.Size]byte, *client.Client]
+	tickets *lru.Cache[string, ticket]
+
+	calls, streams, transfers *admission.Places
+
+	serving sync.RWMutex // held for reading by each request
+}
+
+// route answers with what it returns, as JSON, unless it has begun an answer itself.
+type route struct {
+	places *admission.Places
+	serve  func(*call) (any, error)
+}
+
+// New returns a Dashboard whose streams and transfers end with ctx. After that the caller
+// must call Close.
+func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
+	d := &Dashboard{
+		host: host, logger: logger, ctx: ctx,
+		calls:     admission.NewPlaces("calls of the dashboard", maxCalls),
+		streams:   admission.NewPlaces("open dashboards", maxStreams),
+		transfers: admission.NewPlaces("transfers of the dashboard", maxTransfers),
+	}
+	// They fail only for a size below 1.
+	d.clients, _ = lru.NewWithEvict(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
+	d.tickets, _ = lru.New[string, ticket](maxTickets)
+	d.routes = map[string]route{
+		"GET session": {d.calls, d.session},
+		"GET live":    {d.streams, d.live},
+		"GET fsck":    {d.calls, func(c *call) (any, error) { return c.admin.Fsck(c.ctx) }},
+
+		"GET list":    {d.calls, list},
+		"GET search":  {d.calls, search},
+		"POST mkdir":  {d.calls, mkdir},
+		"POST rename": {d.calls, rename},
+		"POST delete": {d.calls, moveToTrash},
+
+		"GET layout":    {d.transfers, layout}, // that of a large file takes as much memory
+		"GET content":   {d.transfers, preview},
+		"PUT content":   {d.transfers, upload},
+		"POST download": {d.calls, d.issueTicket},
+		"GET download":  {d.transfers, download},
+
+		"GET trash":              {d.calls, listTrash},
+		"POST trash/restore":     {d.calls, restoreTrash},
+		"POST trash/empty":       {d.calls, emptyTrash},
+		"GET snapshots":          {d.calls, listSnapshots},
+		"POST snapshots":         {d.calls, takeSnapshot},
+		"POST snapshots/restore": {d.calls, restoreSnapshot},
+		"POST snapshots/remove":  {d.calls, removeSnapshot},
+		"GET usage":              {d.calls, usage},
+		"POST quota":             {d.calls, setQuota},
+
+		"GET keys":         {d.calls, listKeys},
+		"POST keys":        {d.calls, addKey},
+		"POST keys/renew":  {d.calls, renewKey},
+		"POST keys/remove": {d.calls, removeKey},
+		"POST keys/grant":  {d.calls, grant},
+		"POST keys/revoke": {d.calls, revoke},
+	}
+	return d
+}
+
+// Close waits for the requests under way, and closes the connections of all viewers.
+func (d *Dashboard) Close() {
+	d.serving.Lock()
+	defer d.serving.Unlock()
+	d.clients.Purge()
+}
+
+// call is one request of a viewer.
+type call struct {
+	ctx      context.Context
+	w        http.ResponseWriter
+	r        *http.Request
+	query    url.Values
+	key      string // the viewer's; "" where none is needed
+	client   *client.Client
+	admin    *admin.Client
+	unread   bool // some of the body has not come
+	answered bool // the status has been sent
+}
+
+func (c *call) path() string { return c.query.Get("path") }
+
+// begin sends the status, and returns the writer of a body that has to be taken at a pace.
+func (c *call) begin(contentType string) *admission.Answer {
+	c.answered = true
+	c.w.Header().Set("Content-Type", contentType)
+	c.allowWriting(time.Now().Add(pace.Idle))
+	c.w.WriteHeader(http.StatusOK)
+	return pace.Answer(c.w)
+}
+
+func (c *call) allowWriting(until time.Time) {
+	_ = http.NewResponseController(c.w).SetWriteDeadline(until) // fails only when the viewer is gone
+}
+
+// ServeHTTP implements http.Handler.
+func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	d.serving.RLock()
+	defer d.serving.RUnlock()
+	c := &call{w: w, r: r, unread: r.ContentLength != 0}
+	defer d.bind(c)()
+	answer, err := d.serve(c)
+	if c.answered {
+		if err != nil {
+			d.logger.Debug("an answer is cut off", "route", dfs.Printable(r.URL.Path), "error", err)
+			panic(http.ErrAbortHandler) // a part of a file must not look like all of it
+		}
+		return
+	}
+	if c.unread {
+		admission.TurnAway(w)
+		defer admission.Linger(w, r)
+	}
+	c.allowWriting(time.Now().Add(pace.Idle))
+	if err == nil {
+		protocol.WriteJSON(w, http.StatusOK, answer)
+		return
+	}
+	if dfs.CodeOf(err) == dfs.Internal && c.ctx.Err() == nil {
+		d.logger.Warn("a request failed", "route", dfs.Printable(r.URL.Path), "error", err)
+	}
+	protocol.WriteError(w, err)
+}
+
+// bind has a call end when the host stops, also one that waits for its viewer.
+func (d *Dashboard) bind(c *call) (release func()) {
+	ctx, cancel := context.WithCancel(c.r.Context())
+	c.ctx = ctx
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(d.ctx, func() {
+		defer close(interrupted)
+		cancel()
+		c.allowWriting(time.Now())
+		_ = http.NewResponseController(c.w).SetReadDeadline(time.Now()) // fails only when the viewer is gone
+	})
+	return func() {
+		if cancel(); !stop() {
+			<-interrupted // a ResponseWriter must not be touched after its handler
+		}
+	}
+}
+
+func (d *Dashboard) serve(c *call) (any, error) {
+	if c.unread && c.r.Method != http.MethodPut {
+		return nil, dfs.Errorf(dfs.Invalid, "%.20s %.200q takes no body; send none", c.r.Method, c.r.URL.Path)
+	}
+	name, isAPI := strings.CutPrefix(c.r.URL.Path, apiPrefix)
+	if !isAPI {
+		return nil, d.serveFile(c)
+	}
+	name = c.r.Method + " " + name
+	var err error
+	if c.query, err = url.ParseQuery(c.r.URL.RawQuery); err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "the query cannot be read: %w", err)
+	}
+	if name == "GET download" {
+		err = d.redeemTicket(c)
+	} else if err = d.checkOrigin(c); err == nil {
+		switch {
+		case c.r.Method == http.MethodOptions:
+			return nil, preflight(c)
+		case name == "GET session" && d.lacksKey(c.r):
+			return session{Login: true}, nil // no refusal: browsers report each as an error
+		}
+		err = d.admit(c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	route, known := d.routes[name]
+	if !known {
+		return nil, dfs.Errorf(dfs.NotFound, "the dashboard has no %.200q; programs use the routes in docs/http-api.md", name)
+	}
+	return d.serveInPlace(c, route)
+}
+
+func (d *Dashboard) serveInPlace(c *call, route route) (any, error) {
+	// HTTP/2 ends a request at the server's deadline for writing, even while nothing is written.
+	c.allowWriting(time.Time{})
+	address := admission.Address(c.r.RemoteAddr)
+	if err := route.places.Wait(c.ctx, address, placePatience); err != nil {
+		return nil, err
+	}
+	defer route.places.Give(address)
+	admission.ConnectionOf(c.ctx).Busy()
+	if err := d.connect(c); err != nil {
+		return nil, err
+	}
+	if route.places == d.calls {
+		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+		defer cancel()
+		c.ctx = ctx
+	}
+	return route.serve(c)
+}
+
+// serveFile answers with a part of the page, which is the same for everybody.
+func (d *Dashboard) serveFile(c *call) error {
+	if c.r.TLS == nil && (d.host.Mode() == dfs.ModeLocal || d.host.Mode() == dfs.ModeSecured) {
+		// A link from elsewhere may lead to the page: only its calls can do anything.
+		if err := d.host.CheckLocal(without(c.r, "Sec-Fetch-Site")); err != nil {
+			if d.host.Mode() == dfs.ModeLocal {
+				return err
+			}
+			c.w.Header().Set("Location", "https://"+c.r.Host+"/") // before anybody types a key
+			c.w.WriteHeader(http.StatusTemporaryRedirect)
+			c.answered = true
+			return nil
+		}
+	}
+	name := strings.TrimPrefix(c.r.URL.Path, "/ui/")
+	if name == "/" {
+		name = "index.html"
+	}
+	content, err := static.ReadFile("static/" + name)
+	if err != nil || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
+		return dfs.Errorf(dfs.NotFound, "the dashboard has no %.20s %.200q; it begins at /", c.r.Method, c.r.URL.Path)
+	}
+	h := c.w.Header()
+	h.Set("Content-Security-Policy", policy(d.origins(c.r)))
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	_, err = c.begin(typeOf(name)).Write(content)
+	return err
+}
+
+// typeOf does not ask package mime, which believes the tables of the machine.
+func typeOf(name string) string {
+	switch path.Ext(name) {
+	case ".js":
+		return "text/javascript; charset=utf-8"
+	case ".css":
+		return "text/css; charset=utf-8"
+	case ".svg":
+		return "image/svg+xml"
+	}
+	return "text/html; charset=utf-8"
+}

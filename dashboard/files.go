@@ -1,0 +1,199 @@
+package dashboard
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// One request does a bounded piece of work, however large the directory or the cluster.
+const (
+	pageSize    = 100    // rows of an answer
+	searchNames = 20_000 // that a search looks at before it answers
+	usageNames  = 2_000  // that are looked at for directories
+)
+
+// page is some rows of a list.
+type page[T any] struct {
+	Rows []T    `json:"rows"`
+	Next string `json:"next,omitempty"` // "after" of the page that follows; "" at the end
+	Seen int    `json:"seen"`           // how many were looked at
+}
+
+// collect fills a page with the rows that pick makes of at most so many items.
+func collect[I, T any](items iter.Seq2[I, error], most int, name func(I) string, pick func(I) (T, bool)) (page[T], error) {
+	p, last := page[T]{Rows: []T{}}, ""
+	for item, err := range items {
+		if err != nil {
+			return p, err
+		}
+		if len(p.Rows) == pageSize || p.Seen == most {
+			p.Next = last
+			break
+		}
+		if row, ok := pick(item); ok {
+			p.Rows = append(p.Rows, row)
+		}
+		p.Seen, last = p.Seen+1, name(item)
+	}
+	return p, nil
+}
+
+// behind leaves out the items up to the one named after, for lists that have no cursor.
+func behind[I any](items iter.Seq2[I, error], after string, name func(I) string) iter.Seq2[I, error] {
+	return func(yield func(I, error) bool) {
+		reached := after == ""
+		for item, err := range items {
+			if err == nil && !reached {
+				reached = name(item) == after
+			} else if !yield(item, err) {
+				return
+			}
+		}
+	}
+}
+
+// entry is a client.Entry without its attributes, which may be long.
+type entry struct {
+	Name   string    `json:"name"` // from the directory that was asked for
+	Type   string    `json:"type"`
+	Size   int64     `json:"size"`
+	MTime  time.Time `json:"mtime"`
+	Target string    `json:"target,omitempty"`
+}
+
+func entryOf(e client.Entry) (entry, bool) {
+	return entry{strings.TrimSuffix(e.Name, "/"), e.Type, e.Size, e.MTime, e.Target()}, true
+}
+
+func nameOf(e client.Entry) string { return e.Name }
+
+func list(c *call) (any, error) {
+	options := client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: pageSize + 1}
+	return collect(c.client.Walk(c.ctx, c.path(), options), pageSize, nameOf, entryOf)
+}
+
+// search finds the names below a directory that hold a text, in either case.
+func search(c *call) (any, error) {
+	text := strings.ToLower(c.query.Get("text"))
+	return collect(c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after")}), searchNames, nameOf, func(e client.Entry) (entry, bool) {
+		row, _ := entryOf(e)
+		return row, strings.Contains(strings.ToLower(path.Base(row.Name)), text)
+	})
+}
+
+func mkdir(c *call) (any, error) { return nil, c.client.Mkdir(c.ctx, c.path()) }
+
+func rename(c *call) (any, error) { return nil, c.client.Rename(c.ctx, c.path(), c.query.Get("to")) }
+
+func moveToTrash(c *call) (any, error) {
+	return nil, c.client.Delete(c.ctx, c.path(), client.DeleteOptions{Recursive: true})
+}
+
+// layout tells of a file, and of a page of its chunks from the one numbered "first" on.
+func layout(c *call) (any, error) {
+	first, err := c.number("first")
+	if err != nil {
+		return nil, err
+	}
+	file, err := c.client.Layout(c.ctx, c.path())
+	if err != nil {
+		return nil, err
+	}
+	count := int64(len(file.Chunks))
+	first = min(first, count)
+	file.Chunks = file.Chunks[first:min(first+pageSize, count)]
+	for _, chunk := range file.Chunks {
+		for i := range chunk.Locations {
+			chunk.Locations[i].Ticket = "" // it would outlive the key, and the page has no use for it
+		}
+	}
+	return struct {
+		client.Layout
+		Count int64 `json:"count"`
+	}{file, count}, nil
+}
+
+func listTrash(c *call) (any, error) {
+	id := func(t client.Trashed) string { return t.ID }
+	items := behind(c.client.Trash(c.ctx, "/", c.query.Has("everybody")), c.query.Get("after"), id)
+	return collect(items, pageSize, id, func(t client.Trashed) (client.Trashed, bool) { return t, true })
+}
+
+func restoreTrash(c *call) (any, error) {
+	return nil, c.client.Restore(c.ctx, c.query.Get("id"), c.query.Get("to"))
+}
+
+func emptyTrash(c *call) (any, error) { return nil, c.client.EmptyTrash(c.ctx, c.query.Get("id")) }
+
+func listSnapshots(c *call) (any, error) {
+	items := behind(c.client.List(c.ctx, client.SnapshotPath(c.path(), "")), c.query.Get("after"), nameOf)
+	return collect(items, pageSize, nameOf, entryOf)
+}
+
+func takeSnapshot(c *call) (any, error) {
+	return nil, c.client.TakeSnapshot(c.ctx, c.path(), c.query.Get("name"))
+}
+
+func restoreSnapshot(c *call) (any, error) {
+	name := c.query.Get("name")
+	if err := dfs.CheckName(name); err != nil { // it becomes part of a path
+		return nil, err
+	}
+	return nil, c.client.RestoreSnapshot(c.ctx, c.path(), name)
+}
+
+func removeSnapshot(c *call) (any, error) {
+	return nil, c.client.DeleteSnapshot(c.ctx, c.path(), c.query.Get("name"))
+}
+
+// usage tells what a directory takes and may take, and a page of the directories in it. Those
+// that only lead to the viewer's grants have a path and nothing else.
+func usage(c *call) (any, error) {
+	walk := c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, After: c.query.Get("after")})
+	below, err := collect(walk, usageNames, nameOf, func(e client.Entry) (string, bool) { return path.Join(c.path(), e.Name), e.IsDir() })
+	if err != nil {
+		return nil, err
+	}
+	answer := page[any]{Next: below.Next, Seen: below.Seen}
+	for _, dir := range append([]string{c.path()}, below.Rows...) {
+		used, err := c.client.Usage(c.ctx, dir)
+		switch {
+		case err == nil:
+			used.Path = dir // not where links have led
+			answer.Rows = append(answer.Rows, used)
+		case errors.Is(err, client.ErrForbidden), errors.Is(err, client.ErrNotFound):
+			answer.Rows = append(answer.Rows, map[string]string{"path": dir})
+		default:
+			return nil, err
+		}
+	}
+	return answer, nil
+}
+
+func setQuota(c *call) (any, error) {
+	bytes, badBytes := c.number("bytes")
+	raw, badRaw := c.number("raw_bytes")
+	files, badFiles := c.number("files")
+	if err := cmp.Or(badBytes, badRaw, badFiles); err != nil {
+		return nil, err
+	}
+	return nil, c.client.SetQuota(c.ctx, c.path(), client.Quota{Bytes: bytes, Raw: raw, Files: files})
+}
+
+// number reads one from the query, 0 when there is none.
+func (c *call) number(name string) (int64, error) {
+	text := cmp.Or(c.query.Get(name), "0")
+	n, err := strconv.ParseUint(text, 10, 62)
+	if err != nil {
+		return 0, dfs.Errorf(dfs.Invalid, "%s is a whole number from 0 on, not %.40q", name, text)
+	}
+	return int64(n), nil
+}

@@ -1,0 +1,112 @@
+// The way to the cluster: through the NameNode that served the page, and through another member
+// when that one is gone.
+
+const silence = 12000; // ms without news after which a NameNode counts as gone; see live.go
+
+let base = location.origin;
+let members = [];
+
+// The key stays with this tab. No cookie holds it, so no other page can make the browser send it.
+export const key = {
+  get: () => sessionStorage.getItem('key'),
+  set: text => sessionStorage.setItem('key', text),
+  forget: () => sessionStorage.removeItem('key'),
+};
+
+export const through = () => new URL(base).host;
+export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
+
+const failure = ({ code, message }) => Object.assign(new Error(message), { code });
+const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not answer. Try again: the page is looking for another one.` });
+const authorization = () => key.get() ? { Authorization: `Bearer ${key.get()}` } : {};
+
+function url(route, query) {
+  const pairs = Object.entries(query).flatMap(([name, values]) => [values].flat().filter(Boolean).map(value => [name, value]));
+  return `${base}/ui/api/${route}?${new URLSearchParams(pairs)}`;
+}
+
+// request resolves to a response that is no refusal. Errors have a code and a sentence.
+export async function request(method, route, query = {}, signal) {
+  const response = await fetch(url(route, query), { method, headers: authorization(), signal }).catch(() => { throw gone(); });
+  if (response.ok) return response;
+  throw await response.json().then(body => failure(body.error), gone);
+}
+
+export const get = async (route, query) => (await request('GET', route, query)).json();
+export const post = async (route, query) => (await request('POST', route, query)).json();
+
+export async function session() {
+  const answer = await get('session');
+  members = answer.members ?? members;
+  return answer;
+}
+
+// download leaves the bytes to the browser, which writes them to disk as they come.
+export async function download(path) {
+  const from = base;
+  const { url } = await post('download', { path });
+  // To another origin the link is a navigation, and a refusal must not take the place of the page.
+  const target = from === location.origin ? '' : '_blank';
+  Object.assign(document.createElement('a'), { href: from + url, download: '', target, rel: 'noopener' }).click();
+}
+
+// upload uses XMLHttpRequest because fetch tells no progress.
+export function upload(query, file, progress, signal) {
+  return new Promise((resolve, reject) => {
+    const xhr = new XMLHttpRequest();
+    xhr.open('PUT', url('content', query));
+    xhr.responseType = 'json';
+    for (const header of Object.entries(authorization())) xhr.setRequestHeader(...header);
+    xhr.upload.onprogress = event => progress(event.loaded);
+    xhr.onload = () => xhr.status === 200 ? resolve() : reject(xhr.response ? failure(xhr.response.error) : gone());
+    xhr.onerror = () => reject(gone());
+    xhr.onabort = () => reject(failure({ code: 'cancelled', message: 'Cancelled.' }));
+    signal.onabort = () => xhr.abort();
+    xhr.send(file);
+  });
+}
+
+// follow tells of news until stop is aborted. When all members have failed in a row, it tells
+// {error}, and goes on trying.
+export async function follow(tell, stop) {
+  for (let failures = 0; !stop.aborted;) {
+    try {
+      await listen(news => { failures = 0; tell(news); }, stop);
+    } catch (error) {
+      if (error.code === 'unauthenticated') return tell({ error });
+      if (stop.aborted) return;
+      if (++failures >= candidates().length) tell({ error });
+    }
+    const all = candidates();
+    base = all[(all.indexOf(base) + 1) % all.length];
+    await pause(failures < all.length ? 200 : 2000);
+  }
+}
+
+const candidates = () => [...new Set([location.origin, ...members.map(member => new URL(member).origin).sort()])];
+
+// listen reads server-sent events with fetch, because an EventSource cannot send a key.
+async function listen(tell, stop) {
+  const watchdog = new AbortController();
+  let timer = setTimeout(() => watchdog.abort(), silence);
+  try {
+    const response = await request('GET', 'live', {}, AbortSignal.any([stop, watchdog.signal]));
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let rest = ''; ;) {
+      const { value, done } = await reader.read().catch(() => { throw gone(); });
+      if (done) return;
+      clearTimeout(timer);
+      timer = setTimeout(() => watchdog.abort(), silence);
+      const events = (rest + value).split('\n\n');
+      rest = events.pop();
+      for (const event of events) {
+        const news = JSON.parse(event.slice('data: '.length));
+        members = news.members;
+        tell(news);
+      }
+    }
+  } finally {
+    clearTimeout(timer);
+    watchdog.abort();
+  }
+}

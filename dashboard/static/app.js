@@ -1,0 +1,171 @@
+// The frame of the page: login, navigation, the headline, and the view that the URL names. A view
+// is a function of the query behind "#name?" that returns the function which draws it.
+
+import * as api from './api.js';
+import { h, draw, icon, iconButton, button, field, sentence, empty } from './dom.js';
+import { clock } from './format.js';
+import { state, learn, has, redraw, dismiss } from './state.js';
+import { overview, nodes, problems, events, states } from './cluster.js';
+import { charts } from './charts.js';
+import { files, file, trash, snapshots } from './files.js';
+import { keys, quotas } from './access.js';
+import { uploads } from './uploads.js';
+
+const watches = () => has('metrics') || Boolean(state.status);
+const anybody = () => true;
+
+const views = {
+  overview: { title: 'Overview', open: overview, listed: watches, live: true },
+  nodes: { title: 'Nodes', open: nodes, listed: watches, live: true },
+  problems: { title: 'Problems', open: problems, listed: watches, live: true },
+  charts: { title: 'Charts', open: charts, listed: watches, live: true },
+  events: { title: 'Events', open: events, listed: watches, live: true },
+  files: { title: 'Files', open: files, listed: anybody, icon: 'directory' },
+  file: { title: 'File', open: file, under: 'files' },
+  snapshots: { title: 'Snapshots', open: snapshots, under: 'files' },
+  trash: { title: 'Trash', open: trash, listed: anybody },
+  quotas: { title: 'Quotas', open: quotas, listed: anybody },
+  keys: { title: 'Keys', open: keys, listed: () => Boolean(state.identity.key) && has('own') },
+};
+
+const root = document.getElementById('app');
+let current; // {id, show}
+let refusal = ''; // of the last login
+let following;
+let frame = 0;
+
+function navigate() {
+  if (!state.identity) return;
+  const [, wanted, query] = /^#?([^?]*)\??(.*)$/s.exec(location.hash);
+  const id = Object.hasOwn(views, wanted) ? wanted : watches() ? 'overview' : 'files';
+  current = { id, key: location.hash, show: views[id].open(new URLSearchParams(query)) };
+  render();
+}
+
+function render() {
+  frame = 0;
+  draw(root, state.identity ? page() : login());
+  document.title = state.identity ? `${verdict().word} · ${views[current.id].title} · DFS-Go` : 'Log in · DFS-Go';
+}
+
+// verdict is the headline: the cluster's own word, or else what the page can tell.
+function verdict() {
+  const { news, status } = state;
+  if (!news) return { state: 'connecting', tone: 'plain', word: 'Connecting', reason: 'Asking the cluster how it is.' };
+  if (news.status) return { state: status.state, ...states[status.state], reason: status.reason };
+  const old = status ? ` What is shown here is of ${clock(status.time)}.` : '';
+  if (news.error?.code === 'unreachable') {
+    return { state: 'unreachable', tone: 'bad', word: 'No answer', reason: `No NameNode answers this browser. Look at your network, and run \`dfs status\` on one of their machines. The page keeps trying.${old}` };
+  }
+  if (news.error) return { state: 'unknown', tone: 'bad', word: 'Not known', reason: `The NameNode at ${api.through()} cannot say how the cluster is: ${news.error.message}.${old}` };
+  if (!news.led) return { state: 'no_quorum', ...states.no_quorum, reason: 'No NameNode leads, so files can be neither read nor changed. Tell whoever runs the cluster.' };
+  return { state: 'connected', tone: 'plain', word: 'Connected', reason: 'A key with the grant `metrics` would also see how the cluster is.' };
+}
+
+function headline() {
+  const { state: id, tone, word, reason } = verdict();
+  return h('section.headline', { id: 'headline', 'data-state': id, 'data-tone': tone, 'data-large': current.id === 'overview', 'aria-label': 'State of the cluster' },
+    h('span.mark', icon(tone)),
+    h('div', h('p.word', { role: 'status' }, word, state.status?.open && h('span.badge', { 'data-tone': 'bad' }, 'OPEN')), h('p.reason', sentence(reason))));
+}
+
+function page() {
+  const view = views[current.id];
+  const { identity, status, news, message } = state;
+  return h('div.page', { 'data-key': 'page' },
+    button('Skip to the content', focusContent, '.skip'),
+    h('header.side',
+      h('div.brand', h('img', { src: '/ui/icon.svg', alt: '', width: 26, height: 26 }), 'DFS-Go'),
+      h('nav', { 'aria-label': 'Views' }, Object.entries(views).filter(([, v]) => v.listed?.()).map(([id, v]) =>
+        h('a', { href: `#${id}`, 'aria-current': id === (view.under ?? current.id) && 'page' }, icon(v.icon ?? id), v.title))),
+      h('div.viewer',
+        h('span.who', identity.key?.id ?? 'No key needed'),
+        iconButton('theme', 'Switch between light and dark', switchTheme),
+        identity.key && button('Log out', logOut, '.quiet'))),
+    h('main',
+      headline(),
+      h('h1', { tabindex: -1 }, view.title),
+      h('div.view', { 'data-key': current.key, 'data-view': current.id }, view.live && !status ? waiting() : current.show()),
+      h('p.note.through', { 'data-through': api.through() }, `Through ${api.through()}`, news?.status && ` · as of ${clock(status.time)} · cluster ${status.cluster_id.slice(0, 8)}`),
+      h('div.corner', uploads(),
+        h('div', { role: 'status' }, message && h('div.toast', { 'data-tone': message.tone }, h('span', message.text), iconButton('close', 'Dismiss', dismiss))))));
+}
+
+const waiting = () => state.news ? empty('There is nothing to show: the line above says why.') : h('p.empty', { 'aria-busy': 'true' }, 'Loading…');
+const focusContent = () => root.querySelector('h1').focus({ preventScroll: true });
+
+function login() {
+  const onsubmit = event => {
+    event.preventDefault();
+    const text = new FormData(event.target).get('key').trim();
+    // Whatever else was pasted, the secret of the cluster above all, is not to leave the browser.
+    if (/^dfs-key-[!-~]+$/i.test(text)) {
+      api.key.set(text);
+      return begin();
+    }
+    refusal = 'That is no key. A key is one line that begins with dfs-key-.';
+    render();
+  };
+  return h('main.login', { 'data-key': 'login' }, h('form.card', { onsubmit },
+    h('img', { src: '/ui/icon.svg', alt: '', width: 44, height: 44 }),
+    h('h1', 'Log in to DFS-Go'),
+    field({ label: 'Key', name: 'key', type: 'password', required: true, autofocus: true, autocomplete: 'current-password', hint: 'It stays in this tab, until you log out or close it.' }),
+    h('p.failure', { role: 'alert' }, refusal),
+    h('button.primary', { type: 'submit' }, 'Log in'),
+    h('p.note', sentence('Whoever runs the cluster makes one with `dfs admin key new NAME --grant admin`.'))));
+}
+
+async function begin() {
+  try {
+    const session = await api.session();
+    state.identity = session.login ? null : session.identity;
+    refusal = '';
+  } catch (error) {
+    if (error.code === 'unauthenticated') api.key.forget();
+    refusal = error.message;
+  }
+  if (!state.identity) return render();
+  navigate();
+  follow();
+}
+
+// follow listens only while somebody can see the page: a forgotten tab costs the cluster nothing.
+function follow() {
+  following?.abort();
+  if (document.hidden || !state.identity) return;
+  following = new AbortController();
+  api.follow(news => {
+    if (news.error?.code === 'unauthenticated') return logOut(news.error.message);
+    learn(news);
+    redraw();
+  }, following.signal);
+}
+
+// logOut leaves nothing of what the key has seen for the next one.
+function logOut(why) {
+  api.key.forget();
+  following.abort();
+  document.querySelector('dialog')?.close();
+  dispatchEvent(new Event('logout'));
+  Object.assign(state, { identity: null, news: null, status: null, message: null, history: { events: [], traffic: [], usage: [] } });
+  refusal = typeof why === 'string' ? why : '';
+  history.replaceState(null, '', '/');
+  render();
+}
+
+function switchTheme() {
+  const { style } = document.documentElement;
+  const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
+  style.colorScheme = style.colorScheme ? '' : system === 'dark' ? 'light' : 'dark';
+  localStorage.setItem('theme', style.colorScheme);
+}
+
+document.documentElement.style.colorScheme = localStorage.getItem('theme') ?? '';
+addEventListener('redraw', () => { frame ||= requestAnimationFrame(render); });
+addEventListener('hashchange', () => {
+  navigate();
+  scrollTo(0, 0);
+  if (state.identity) focusContent();
+});
+document.addEventListener('visibilitychange', follow);
+begin();

@@ -1,0 +1,164 @@
+// The views of how the cluster is. They judge nothing: words and advice are those of `dfs status`.
+
+import { get } from './api.js';
+import { h, badge, bar, button, card, empty, facts, fullness, link, name, note, sentence, sub, table } from './dom.js';
+import { ago, clock, count, day, duration, known, plural, size } from './format.js';
+import { Loaded, has, pager, redraw, state } from './state.js';
+import { trafficCharts } from './charts.js';
+
+export const states = {
+  healthy: { word: 'Healthy', tone: 'good' },
+  repairing: { word: 'Repairing', tone: 'busy' },
+  at_risk: { word: 'At risk', tone: 'bad' },
+  no_quorum: { word: 'No quorum', tone: 'bad' },
+};
+
+const words = text => text.replaceAll('_', ' ');
+const more = (view, text) => h('a', { href: `#${view}` }, text);
+
+function findings({ findings }) {
+  return findings?.length > 0 && card('What to do', null, h('ul.findings', findings.map(f => {
+    const { word, tone } = f.state === 'healthy' ? { word: 'Notice', tone: 'plain' } : states[f.state];
+    return h('li', { 'data-key': `${f.cause} ${f.subject}`, 'data-cause': f.cause, 'data-subject': f.subject },
+      badge(tone, word),
+      h('div', h('p.reason', sentence(f.reason)), f.advice?.map(advice => h('p.advice', sentence(advice)))));
+  })));
+}
+
+const tile = (label, value, ...rest) => h('section.card.tile', h('h2', label), h('p.figure', value), rest);
+
+function room({ capacity: c, time }) {
+  let pace = 'No growth has been measured yet.';
+  if (known(c.full_at)) pace = `At ${size(c.raw_per_day)} a day it is full in ${duration((Date.parse(c.full_at) - Date.parse(time)) / 1000)}, on ${day(c.full_at)}.`;
+  else if (c.raw_per_day < 0) pace = `It has shrunk by ${size(-c.raw_per_day)} a day.`;
+  return h('section.card.tile.wide', h('h2', 'Room'),
+    h('p.figure', size(c.usable_free), h('small', ` at ${plural(c.replication, 'copy', 'copies')}`)),
+    fullness(c.raw - c.raw_free, c.raw, 'Disks taken'),
+    note(`Chunks take ${size(c.raw_used)} of ${size(c.raw)} on the disks; ${size(c.raw_free)} are free. ${pace}`));
+}
+
+function backup({ namenodes, time }) {
+  const backups = (namenodes ?? []).map(n => n.backup);
+  const newest = backups.map(b => b.at).filter(known).sort((a, b) => Date.parse(a) - Date.parse(b)).at(-1);
+  return newest ? `Last backup ${ago(newest, time)}` : backups.some(b => b.interval_seconds) ? 'No backup yet' : 'No backups are made';
+}
+
+const dataNodeTone = n => n.state === 'down' ? 'bad' : n.state === 'up' && n.writable ? 'good' : n.state === 'drained' ? 'plain' : 'busy';
+const dots = (all, tone) => h('div.dots', { 'aria-hidden': 'true' }, all.map(n => h('span', { 'data-tone': tone(n), title: n.id })));
+
+export const overview = () => () => {
+  const { status, history } = state;
+  const nameNodes = status.namenodes ?? [], dataNodes = status.datanodes ?? [];
+  const of = (some, all) => [count(some.length), h('small', ` of ${count(all.length)} up`)];
+  const busy = (status.queues ?? []).filter(q => q.chunks > 0);
+  return [
+    findings(status),
+    h('div.tiles',
+      room(status),
+      tile('Stored', size(status.totals.bytes), note(plural(status.totals.names, 'name'), h('br'), plural(status.totals.chunks, 'chunk'))),
+      tile('NameNodes', of(nameNodes.filter(n => n.reachable), nameNodes), dots(nameNodes, n => n.reachable ? 'good' : 'bad'),
+        note(status.leader ? `${status.leader} leads` : 'Nobody leads', h('br'), backup(status))),
+      tile('DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(dataNodes, dataNodeTone),
+        note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} take new chunks`))),
+    busy.length > 0 && queues(busy),
+    h('div.charts', trafficCharts().slice(0, 2)),
+    card('Latest events', more('events', 'All events'), eventList(history.events.slice(-5))),
+  ];
+};
+
+export const nodes = () => () => {
+  const { namenodes, datanodes, time, level } = state.status;
+  const said = cell => n => n.reachable ? cell(n) : '–';
+  const trouble = text => text && h('span.sub.trouble', text);
+  const skew = n => trouble(Math.abs(n.clock_offset_seconds) >= 1 && `clock ${duration(Math.abs(n.clock_offset_seconds))} ${n.clock_offset_seconds > 0 ? 'ahead' : 'behind'}`);
+  return [
+    card('NameNodes', sub(`The cluster is at level ${level}`), table([
+      ['Node', n => [h('strong', n.id), sub(n.url), trouble(n.problem), skew(n)], 'lead'],
+      ['Role', n => n.reachable ? badge(n.role === 'leader' ? 'accent' : 'plain', n.role) : badge('bad', 'no answer')],
+      ['Term', said(n => count(n.term)), 'number'],
+      ['Applied', said(n => count(n.applied_index)), 'number'],
+      ['Lag', said(n => count(n.lag)), 'number'],
+      ['Version', said(n => n.version)],
+      ['Level', said(n => count(n.level)), 'number'],
+      ['Free', said(n => n.meta_full ? badge('bad', 'full') : size(n.meta_free)), 'number'],
+      ['Snapshot', said(n => ago(n.snapshot_at, time))],
+      ['Backup', said(n => [n.backup.interval_seconds ? ago(n.backup.at, time) : 'none', trouble(n.backup.failure)])],
+    ], namenodes ?? [], n => n.id)),
+    card('DataNodes', null, datanodes?.length ? table([
+      ['Node', n => [h('strong', n.id), sub(n.url), trouble(n.unreachable), skew(n)], 'lead'],
+      ['State', n => [badge(dataNodeTone(n), n.state), n.healed && sub('all copied elsewhere'), trouble(n.reason && words(n.reason))]],
+      ['Rack', n => n.rack || '–'],
+      ['Disks', disks, 'wide'],
+      ['Chunks', n => [count(n.chunks), trouble(n.quarantined > 0 && `${count(n.quarantined)} damaged`)], 'number'],
+      ['Heartbeat', n => ago(n.last_heartbeat, time), 'number'],
+      ['Scrub', n => scrub(n, time)],
+      ['Version', n => n.version || '–'],
+    ], datanodes, n => n.id) : empty('No DataNode has reported yet.')),
+  ];
+};
+
+// disks shows how full each is, also with what is not ours.
+const disks = node => (node.disks?.length ? node.disks : [node]).map(d => h('div.disk',
+  d.reason ? bar(d.capacity - d.free, d.capacity, 'Taken', 'bad') : fullness(d.capacity - d.free, d.capacity, 'Taken'),
+  sub(`${size(d.free)} free of ${size(d.capacity)}`, d.dir && d.reason && h('span.trouble', ` · ${words(d.reason)}`)),
+  d.dir && (node.disks.length > 1 || d.reason) && sub(d.dir)));
+
+function scrub({ scrub, chunks }, now) {
+  if (!known(scrub.started)) return '–';
+  if (scrub.done) return ['done', sub(`began ${ago(scrub.started, now)}`)];
+  return [bar(scrub.chunks, chunks, 'Read again'), sub(`${count(scrub.chunks)} of ${count(chunks)}`)];
+}
+
+const queues = all => card('Queues', null, all.length ? table([
+  ['Work', q => h('strong', q.name[0].toUpperCase() + q.name.slice(1)), 'lead'],
+  ['Chunks left', q => count(q.chunks), 'number'],
+  ['Per second', q => count(q.per_second), 'number'],
+  ['Time left', q => !q.chunks ? 'idle' : q.seconds_left ? duration(q.seconds_left) : 'not known yet', 'number'],
+], all, q => q.name) : empty('Only a leader has queues.'));
+
+export function problems() {
+  let first = 0;
+  const report = new Loaded(() => get('fsck').finally(() => { first = 0; }));
+  const turn = by => () => { first += by; redraw(); };
+  const chunkTable = ({ problems, truncated, chunks }) => !problems?.length ? empty(`All ${plural(chunks, 'chunk')} are as they should be.`) : [
+    table([
+      ['Files', p => [p.files?.map(path => h('a.block', { href: link('file', { path }) }, name(path))), sub(`chunk ${p.chunk}`)], 'lead'],
+      ['Problem', p => badge(p.kind === 'missing' || p.stuck ? 'bad' : 'busy', words(p.kind))],
+      ['Copies', p => [`${p.live?.length ?? 0} of ${p.wanted}`, sub(p.live?.join(', ')), p.lost?.length > 0 && h('span.sub.trouble', `lost on ${p.lost.join(', ')}`)]],
+      ['What is being done', p => sentence(p.action), 'wide'],
+    ], problems.slice(first, first + 100), p => `${p.chunk} ${p.kind}`),
+    pager(`From ${first + 1} of ${count(problems.length)}`, first > 0 && turn(-100), first + 100 < problems.length && turn(100)),
+    truncated && note('These are the worst; there are more.'),
+  ];
+  return () => {
+    const { status } = state, c = status.chunks;
+    return [
+      findings(status),
+      card('Chunks', null, c.surveyed ? facts([
+        ['Missing', c.missing], ['Too few copies', c.under_replicated], ['Damaged', c.corrupt], ['On too few racks', c.misplaced],
+        ['Draining', c.draining], ['Too many copies', c.over_replicated], ['Kept aside', c.kept_aside],
+      ].map(([term, n]) => [term, h('span.figure', count(n))])) : empty('The leader has not counted them yet.')),
+      queues(status.queues ?? []),
+      card('Which files', has('admin') && button(report.value ? 'Check again' : 'Check all files', () => report.busy || report.load()),
+        report.busy || report.value || report.error ? report.show(chunkTable) : empty(sentence(has('admin')
+          ? 'The leader goes through every chunk for this, as for `dfs fsck`, so it is done only when you ask.'
+          : 'To name the files takes a key with the grant `admin`.'))),
+    ];
+  };
+}
+
+const eventTone = e => e.kind === 'ended' ? 'good' : e.kind === 'began' ? (e.state === 'healthy' ? 'plain' : states[e.state]?.tone) : e.kind === 'elected' ? 'accent' : 'plain';
+
+const eventList = all => !all.length ? empty('Nothing has happened yet.') : h('ol.events', all.toReversed().map(e => h('li',
+  h('time', { datetime: e.time }, `${day(e.time)} ${clock(e.time)}`), badge(eventTone(e), e.kind), h('span', sentence(e.message)))));
+
+export function events() {
+  let text = '';
+  const oninput = event => { text = event.target.value.toLowerCase(); redraw(); };
+  return () => {
+    const found = state.history.events.filter(e => `${e.kind} ${e.subject ?? ''} ${e.message}`.toLowerCase().includes(text));
+    return card('The newest first', h('input', { type: 'search', 'aria-label': 'Filter the events', placeholder: 'Filter', oninput }),
+      text && !found.length ? empty('No event has that text.') : eventList(found.slice(-200)),
+      found.length > 200 && note(`${count(found.length - 200)} older ones are left out; the filter finds them.`));
+  };
+}

@@ -1,0 +1,199 @@
+// The views of the namespace: a directory, a file, the trash, and snapshots.
+
+import { download, get, post, request } from './api.js';
+import { h, ask, badge, button, card, crumbs, empty, facts, icon, iconButton, join, link, name, note, parentOf, sub, table } from './dom.js';
+import { count, moment, plural, size } from './format.js';
+import { Loaded, Pages, attempt, has, pager, say } from './state.js';
+import { dropped, enqueue } from './uploads.js';
+
+const pathOf = query => query.get('path') || '/';
+const frozen = path => path.split('/').includes('.snapshot');
+const base = path => path.slice(path.lastIndexOf('/') + 1);
+
+let shown = null; // the directory that was opened last: {path, pages}
+const takesDrops = () => document.querySelector('[data-view=files]') && !frozen(shown.path);
+
+addEventListener('uploaded', () => shown?.pages.load());
+addEventListener('logout', () => { shown = null; });
+addEventListener('dragover', event => {
+  event.preventDefault(); // or a drop beside the list would open the file in the place of the page
+  event.dataTransfer.dropEffect = takesDrops() ? 'copy' : 'none';
+  document.body.classList.toggle('dragging', Boolean(takesDrops()));
+});
+addEventListener('dragleave', event => { if (!event.relatedTarget) document.body.classList.remove('dragging'); });
+addEventListener('drop', event => {
+  event.preventDefault();
+  document.body.classList.remove('dragging');
+  if (takesDrops()) attempt(async () => enqueue(shown.path, await dropped(event.dataTransfer)));
+});
+
+const rename = path => ask({
+  title: 'Rename or move', confirm: 'Rename',
+  fields: [{ name: 'to', label: 'New name', value: base(path), required: true, hint: 'A path that begins with / moves it.' }],
+  act: ({ to }) => post('rename', { path, to: to.startsWith('/') ? to : join(parentOf(path), to) }),
+});
+
+const moveToTrash = path => ask({
+  title: 'Move to the trash?', text: [name(path), ' can be restored from there for a while.'], confirm: 'Move to the trash', danger: true,
+  act: () => post('delete', { path }),
+});
+
+export function files(query) {
+  const path = pathOf(query);
+  const pages = new Pages('list', { path });
+  shown = { path, pages };
+  const reload = done => done && pages.load();
+  const mkdir = () => ask({
+    title: 'New directory', confirm: 'Create', fields: [{ name: 'name', label: 'Name', required: true }],
+    act: values => post('mkdir', { path: join(path, values.name) }),
+  }).then(reload);
+  const choose = event => {
+    enqueue(path, [...event.target.files].map(file => [file.name, file]));
+    event.target.value = '';
+  };
+  let typing;
+  const oninput = ({ target }) => {
+    clearTimeout(typing);
+    typing = setTimeout(() => pages.begin('list', { path, prefix: target.value }), 150);
+  };
+  const onsubmit = event => {
+    event.preventDefault();
+    clearTimeout(typing);
+    const text = new FormData(event.target).get('text');
+    pages.begin(text ? 'search' : 'list', { path, text });
+  };
+  const actions = e => {
+    const full = join(path, e.name);
+    return [
+      e.type === 'file' && iconButton('download', `Download ${e.name}`, () => attempt(() => download(full))),
+      !frozen(path) && [iconButton('rename', `Rename ${e.name}`, () => rename(full).then(reload)), iconButton('trash', `Move ${e.name} to the trash`, () => moveToTrash(full).then(reload))],
+    ];
+  };
+  const nothing = () => {
+    if (pages.route === 'search') return pages.value?.next ? `No match among these ${count(pages.value.seen)} names. Next goes on searching.` : 'No more names below here have that text.';
+    return pages.query.prefix ? 'No name here begins like that. "Search below" looks further.' : frozen(path) ? 'This directory was empty.' : 'Nothing is here yet. Drop files on this page to upload them.';
+  };
+  return () => [
+    h('div.toolbar', crumbs('files', path), frozen(path) ? badge('plain', 'snapshot, read-only') : h('div.tools',
+      h('a.button', { href: link('snapshots', { path }) }, 'Snapshots'),
+      button('New directory', mkdir),
+      button([icon('upload'), 'Upload'], () => document.getElementById('chooser').click(), '.primary'),
+      h('input', { id: 'chooser', type: 'file', multiple: true, hidden: true, onchange: choose }))),
+    h('section.card.listing', { 'aria-label': 'Names', 'aria-busy': pages.busy && 'true' },
+      h('form.search', { role: 'search', onsubmit },
+        h('input', { type: 'search', name: 'text', 'aria-label': 'Name', placeholder: 'Name begins with…', autocomplete: 'off', autocapitalize: 'off', oninput }),
+        h('button', { type: 'submit' }, 'Search below')),
+      pages.rows(nothing(), rows => table([
+        ['Name', e => [
+          h('a.entry', { href: link(e.type === 'directory' ? 'files' : 'file', { path: join(path, e.name) }), 'data-type': e.type }, icon(e.type), name(e.name)),
+          e.target && sub('leads to ', name(e.target)),
+        ], 'lead'],
+        ['Size', e => e.type === 'file' && size(e.size), 'number'],
+        ['Changed', e => moment(e.mtime), 'number'],
+        ['Actions', actions, 'actions'],
+      ], rows, e => e.name))),
+  ];
+}
+
+const images = new Map(Object.entries({ png: 'png', jpg: 'jpeg', jpeg: 'jpeg', gif: 'gif', webp: 'webp', avif: 'avif', svg: 'svg+xml' }));
+const textBytes = 64 << 10, imageBytes = 8 << 20; // the latter is maxPreview in transfer.go
+
+// previewOf shows an image by a data: URL, which has no origin, so that an SVG cannot run a script
+// as this page even when it is opened by itself. All else is text, or is not shown.
+async function previewOf(path, bytes) {
+  const image = bytes <= imageBytes && images.get(path.split('.').at(-1).toLowerCase());
+  const content = await (await request('GET', 'content', { path, length: image ? imageBytes : textBytes })).arrayBuffer();
+  if (image) {
+    const reader = new FileReader();
+    await new Promise(resolve => { reader.onloadend = resolve; reader.readAsDataURL(new Blob([content], { type: `image/${image}` })); });
+    return { image: reader.result };
+  }
+  const text = new TextDecoder().decode(content, { stream: true });
+  return { text: /[\0-\x08]/.test(text) ? null : text, cut: bytes > textBytes };
+}
+
+export function file(query) {
+  const path = pathOf(query);
+  let first = 0;
+  const preview = new Loaded(() => previewOf(path, layout.value.size));
+  const layout = new Loaded(() => get('layout', { path, first }).catch(error => {
+    if (error.code === 'is_directory') location.replace(link('files', { path })); // a link has led there
+    throw error;
+  }));
+  const turn = by => () => { if (!layout.busy) { first += by; layout.load(); } };
+  const leave = done => { if (done) location.hash = link('files', { path: parentOf(path) }); };
+  const showPreview = ({ image, text, cut }) => {
+    if (image) return h('img.preview', { src: image, alt: `Preview of ${base(path)}` });
+    if (!text) return empty(text === '' ? 'The file is empty.' : 'This is neither text nor an image of up to 8 MiB.');
+    return [h('pre.preview', { tabindex: 0, role: 'region', 'aria-label': 'Text of the file' }, text), cut && note('These are the first 64 KiB.')];
+  };
+  layout.load();
+  return () => [
+    h('div.toolbar', crumbs('files', path), h('div.tools',
+      !frozen(path) && [button('Rename', () => rename(path).then(leave)), button('Move to the trash', () => moveToTrash(path).then(leave))],
+      button([icon('download'), 'Download'], () => attempt(() => download(path)), '.primary'))),
+    layout.show(f => {
+      if (!preview.busy && !preview.value && !preview.error) preview.load();
+      return [
+        card('About', null, facts([
+          ['Size', [size(f.size), sub(plural(f.size, 'byte'))]], ['Changed', moment(f.mtime)], ['Copies wanted', count(f.replication)], ['Chunks', count(f.count)],
+          ...Object.entries(f.attributes ?? {}).map(([term, value]) => [name(term), name(value)]),
+        ])),
+        card('Preview', null, preview.show(showPreview)),
+        f.count > 0 && card('Where its chunks lie', null, table([
+          ['Chunk', c => [h('strong', count(c.number)), ' ', h('code', c.id)], 'lead'],
+          ['Size', c => size(c.size), 'number'],
+          ['CRC-32C', c => h('code', c.crc32c)],
+          ['DataNodes', c => h('div.chips', c.locations?.length ? c.locations.map(l => badge(c.locations.length < f.replication ? 'busy' : 'plain', l.id)) : badge('bad', 'none that answers'))],
+        ], f.chunks.map((c, i) => ({ ...c, number: first + i + 1 })), c => c.number),
+        pager(`From ${count(first + 1)} of ${count(f.count)}`, first > 0 && turn(-100), first + 100 < f.count && turn(100))),
+      ];
+    }),
+  ];
+}
+
+export function trash() {
+  const pages = new Pages('trash', { everybody: has('admin') });
+  const after = text => done => { if (done) { say(text); pages.load(); } };
+  const restore = t => ask({
+    title: 'Restore', confirm: 'Restore', fields: [{ name: 'to', label: 'To the path', value: t.path, required: true }],
+    act: ({ to }) => post('trash/restore', { id: t.id, to }),
+  }).then(after('Restored.'));
+  const purge = t => ask({
+    title: 'Delete for good?', text: [name(t.path), ` cannot be brought back${t.snapshots ? `, nor its ${plural(t.snapshots, 'snapshot')}` : ''}.`], confirm: 'Delete for good', danger: true,
+    act: () => post('trash/empty', { id: t.id }),
+  }).then(after('Deleted for good.'));
+  return () => card('The oldest first', null, pages.rows('The trash is empty.', rows => table([
+    ['Path', t => h('span.entry', { 'data-type': t.type }, icon(t.type), name(t.path)), 'lead'],
+    ['Size', t => [size(t.bytes), t.type === 'directory' && sub(plural(t.files, 'file'))], 'number'],
+    ['Deleted', t => [moment(t.deleted), t.key && sub(`by ${t.key}`)]],
+    ['Kept until', t => moment(t.expires) || 'it is deleted'],
+    ['Actions', t => [button('Restore', () => restore(t)), button('Delete', () => purge(t))], 'actions'],
+  ], rows, t => t.id)));
+}
+
+export function snapshots(query) {
+  const path = pathOf(query);
+  const pages = new Pages('snapshots', { path });
+  const after = text => done => { if (done) { say(text); pages.load(); } };
+  const take = () => ask({
+    title: 'Take a snapshot', text: 'It takes room only for what changes afterwards.', confirm: 'Take it', fields: [{ name: 'name', label: 'Name', required: true }],
+    act: values => post('snapshots', { path, name: values.name }),
+  }).then(after('The snapshot is taken.'));
+  const restore = s => ask({
+    title: 'Go back to this snapshot?', text: [name(path), ' becomes what it was in ', name(s.name), '. What was made or changed since goes into the trash. If this is interrupted, do it again.'], confirm: 'Go back', danger: true,
+    act: () => post('snapshots/restore', { path, name: s.name }),
+  }).then(after('The directory is as it was.'));
+  const remove = s => ask({
+    title: 'Delete the snapshot?', text: ['What only ', name(s.name), ' holds will be gone for good.'], confirm: 'Delete for good', danger: true,
+    act: () => post('snapshots/remove', { path, name: s.name }),
+  }).then(after('The snapshot is deleted.'));
+  return () => [
+    h('div.toolbar', crumbs('files', path), h('div.tools', h('a.button', { href: link('files', { path }) }, 'Back to the files'), button('Take a snapshot', take, '.primary'))),
+    card('Of this directory', null, pages.rows('It has no snapshots.', rows => table([
+      ['Name', s => h('a.entry', { href: link('files', { path: join(path, `.snapshot/${s.name}`) }), 'data-type': 'directory' }, icon('directory'), name(s.name)), 'lead'],
+      ['Taken', s => moment(s.mtime)],
+      ['Actions', s => [button('Go back to it', () => restore(s)), button('Delete', () => remove(s))], 'actions'],
+    ], rows, s => s.name))),
+  ];
+}

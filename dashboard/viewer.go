@@ -1,0 +1,150 @@
+package dashboard
+
+import (
+	"crypto/sha256"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// checkOrigin refuses what a web page asks, unless a member of the group has served it.
+func (d *Dashboard) checkOrigin(c *call) error {
+	origin, site := c.r.Header.Get("Origin"), c.r.Header.Get("Sec-Fetch-Site")
+	own := "http://" + c.r.Host
+	if c.r.TLS != nil {
+		own = "https://" + c.r.Host
+	}
+	switch {
+	case origin == own, origin == "" && (site == "" || site == "none" || site == "same-origin"):
+		return nil
+	case origin != "" && slices.ContainsFunc(d.host.Members(), func(member string) bool { return samePort(origin, member) }):
+		c.w.Header().Set("Access-Control-Allow-Origin", origin)
+		c.w.Header().Set("Vary", "Origin")
+		return nil
+	}
+	return dfs.Errorf(dfs.Forbidden, "a web page of another origin has made this request; open the dashboard at the URL that 'dfs admin members' shows")
+}
+
+// samePort tells whether two base URLs lead to one port. A NameNode has http and https on
+// the same, and "localhost" is what people type for 127.0.0.1.
+func samePort(a, b string) bool {
+	return portOf(a) != "" && portOf(a) == portOf(b)
+}
+
+func portOf(baseURL string) string {
+	u, err := url.Parse(baseURL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+		return ""
+	}
+	host, port := strings.ToLower(u.Hostname()), u.Port()
+	if host == "localhost" {
+		host = "127.0.0.1"
+	}
+	if port == "" {
+		port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// preflight tells a browser that the page of another member may call. It is asked without the key.
+func preflight(c *call) error {
+	h := c.w.Header()
+	h.Set("Access-Control-Allow-Methods", "GET, POST, PUT")
+	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type")
+	h.Set("Access-Control-Max-Age", "600")
+	return nil
+}
+
+// origins returns where the page that r is of can go on when its NameNode is gone. A key
+// leaves the machine only over TLS.
+func (d *Dashboard) origins(r *http.Request) []string {
+	origins := d.host.Members()
+	for i, member := range origins {
+		_, address, _ := strings.Cut(member, "://")
+		if r.TLS != nil || d.host.Mode() == dfs.ModeSecured && !dfs.IsLoopback(member) {
+			origins[i] = "https://" + address
+		} else {
+			origins[i] = "http://" + address
+		}
+	}
+	return origins
+}
+
+// policy lets the page run its own scripts, make no HTML of text, and call the members.
+func policy(members []string) string {
+	sources := []string{"'self'"}
+	for _, member := range members {
+		if open, end := strings.Index(member, "["), strings.Index(member, "]"); 0 < open && open < end {
+			member = member[:open] + "*" + member[end+1:] // a policy cannot name an IPv6 address
+		}
+		sources = append(sources, member)
+	}
+	return "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src " + strings.Join(sources, " ") +
+		"; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+}
+
+// without returns a copy of a request that lacks some headers.
+func without(r *http.Request, headers ...string) *http.Request {
+	r = r.Clone(r.Context())
+	for _, name := range headers {
+		r.Header.Del(name)
+	}
+	return r
+}
+
+func (d *Dashboard) lacksKey(r *http.Request) bool {
+	return d.host.Mode() == dfs.ModeSecured && r.Header.Get(protocol.HeaderAuthorization) == ""
+}
+
+// admit finds the key of a viewer whose origin has been checked. The host judges it first, so
+// that a stranger gets no client, and failures count against the stranger's address.
+func (d *Dashboard) admit(c *call) error {
+	if d.lacksKey(c.r) {
+		return dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with a key")
+	}
+	err := d.host.Admit(without(c.r, "Origin", "Sec-Fetch-Site"))
+	if dfs.CodeOf(err) == dfs.NotLeader {
+		return dfs.Errorf(dfs.Unavailable, "this NameNode is behind the others, and does not know the key yet; try again")
+	}
+	authorization := c.r.Header.Get(protocol.HeaderAuthorization)
+	if err != nil || authorization == "" || !d.host.Mode().HasSecret() {
+		return err
+	}
+	_, text, _ := strings.Cut(authorization, " ")
+	key, err := credential.ParseKey(text) // a client would take the secret of the cluster, too
+	if err != nil {
+		return dfs.Errorf(dfs.Unauthenticated, "the key cannot be used: %w", err)
+	}
+	c.key = key.Text()
+	return nil
+}
+
+// connect gives a call the client of its key.
+func (d *Dashboard) connect(c *call) error {
+	if d.ctx.Err() != nil {
+		return dfs.Errorf(dfs.Unavailable, "this NameNode is stopping; ask another one")
+	}
+	hash := sha256.Sum256([]byte(c.key))
+	own, known := d.clients.Get(hash)
+	if !known {
+		var err error
+		own, err = client.New(client.Config{NameNodes: d.host.Members(), Credential: c.key, Parallelism: transferChunks, Timeout: retryTimeout})
+		if err != nil {
+			return err
+		}
+		if earlier, there, _ := d.clients.PeekOrAdd(hash, own); there {
+			own.Close()
+			own = earlier
+		}
+	}
+	c.client, c.admin = own, admin.New(own)
+	return nil
+}

@@ -1,0 +1,65 @@
+package namenode
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/edge"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/calls"
+)
+
+// Page answers browsers: GET /, and all below /ui/. Close is called when nothing is served any more.
+type Page interface {
+	http.Handler
+	Close()
+}
+
+// Site is all that a Page gets of its NameNode: neither its state nor its credentials.
+type Site struct{ n *self }
+
+// Mode says whom the NameNode answers.
+func (s Site) Mode() dfs.Mode { return s.n.guard.Party().Mode }
+
+// Members returns the base URLs of the group as far as they are known, the NameNode's own first.
+func (s Site) Members() []string {
+	urls := []string{s.n.ownURL()}
+	members, _ := s.n.memberTargets() // fails only while the NameNode stops
+	for _, m := range members {
+		if m.ID != s.n.config.ID && m.URL != "" {
+			urls = append(urls, m.URL)
+		}
+	}
+	return urls
+}
+
+// CheckLocal is edge.CheckLocal with the names of the NameNode.
+func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.guard.Hosts) }
+
+// Admit judges who has made a request, and counts and audits a refusal, as for any call.
+func (s Site) Admit(r *http.Request) error {
+	route := protocol.Route{Method: r.Method, Pattern: pagePrefix, Permission: protocol.Known, Rule: protocol.AnyNode}
+	caller, err := s.n.guard.Admit(r, &route)
+	if err != nil {
+		s.n.guard.Audit(&calls.Call{Request: r, Caller: caller}, &route, err)
+	}
+	return err
+}
+
+const pagePrefix = "/ui/"
+
+// withPage puts the page, if there is one, before the routes. So no bundle leads to it.
+func (n *NameNode) withPage(routes http.Handler) http.Handler {
+	if n.config.Page == nil {
+		return routes
+	}
+	n.page = n.config.Page(n.serving, Site{n.self})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/" && (r.Method == http.MethodGet || r.Method == http.MethodHead) || strings.HasPrefix(r.URL.Path, pagePrefix) {
+			n.page.ServeHTTP(w, r)
+			return
+		}
+		routes.ServeHTTP(w, r)
+	})
+}
