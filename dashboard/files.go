@@ -75,10 +75,29 @@ func entryOf(e client.Entry) (entry, bool) {
 
 func nameOf(e client.Entry) string { return e.Name }
 
-func list(c *call) (any, error) {
-	options := client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: pageSize + 1}
-	return collect(c.client.Walk(c.ctx, c.path(), options), pageSize, nameOf, entryOf)
+// children goes through the directory of a call, from "after" on, as far as names have the "prefix".
+func (c *call) children(page int) iter.Seq2[client.Entry, error] {
+	prefix, after := c.query.Get("prefix"), c.query.Get("after")
+	return func(yield func(client.Entry, error) bool) {
+		hidden := false
+		for e, err := range c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: prefix, After: after, Page: page}) {
+			if hidden = errors.Is(err, client.ErrNotFound); !hidden && !yield(e, err) {
+				return
+			}
+		}
+		if !hidden {
+			return
+		}
+		// Only List shows a directory above the viewer's grants, with the few names that lead to them.
+		for e, err := range behind(c.client.List(c.ctx, c.path()), after, nameOf) {
+			if (err != nil || strings.HasPrefix(e.Name, prefix)) && !yield(e, err) {
+				return
+			}
+		}
+	}
 }
+
+func list(c *call) (any, error) { return collect(c.children(pageSize+1), pageSize, nameOf, entryOf) }
 
 // search finds the names below a directory that hold a text, in either case.
 func search(c *call) (any, error) {
@@ -157,8 +176,7 @@ func removeSnapshot(c *call) (any, error) {
 // usage tells what a directory takes and may take, and a page of the directories in it. Those
 // that only lead to the viewer's grants have a path and nothing else.
 func usage(c *call) (any, error) {
-	walk := c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, After: c.query.Get("after")})
-	below, err := collect(walk, usageNames, nameOf, func(e client.Entry) (string, bool) { return path.Join(c.path(), e.Name), e.IsDir() })
+	below, err := collect(c.children(0), usageNames, nameOf, func(e client.Entry) (string, bool) { return path.Join(c.path(), e.Name), e.IsDir() })
 	if err != nil {
 		return nil, err
 	}
