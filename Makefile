@@ -15,7 +15,7 @@ RACE_PACKAGES = ./client ./cluster/raftport ./datanode/upkeep ./namenode/calls .
 	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./internal/logsink ./internal/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
-.PHONY: race race-quick
+.PHONY: race race-quick browser browser-scale
 .PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills release packages clean
 
 all: lint test
@@ -51,6 +51,17 @@ fuzz: ## each fuzz target for FUZZTIME: a count (20000x) or a time (3m)
 faces: ## gateways and the mount, with other people's tools and suites, and FACE_ROUNDS kills; as root in part
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -count=1 -parallel 3 -timeout 1h -v ./test/faces
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -run Posix ./mount
+
+BROWSER_TEST = cd test/browser && DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -count=1 -timeout 30m -v
+
+browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also takes screenshots, with cwebp
+	$(GO) build -o bin/ ./cmd/dfs
+	cd test/browser && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet .
+	export DFS_BROWSER_SHOTS=$(abspath $(SHOTS)); $(BROWSER_TEST) .
+
+browser-scale: ## the dashboard with 50 DataNodes and a million files, and what it costs the leader; minutes
+	$(GO) build -o bin/ ./cmd/dfs
+	export DFS_BROWSER_SCALE=1; $(BROWSER_TEST) -run Scale .
 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults

@@ -1,0 +1,138 @@
+//go:build linux
+
+package browser
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp"
+
+	"github.com/dfs-go/dfs-go/internal/faultbed"
+)
+
+func TestMain(m *testing.M) {
+	if os.Getenv(faultbed.BinaryVariable) == "" { // this module lacks what it takes to build one
+		fmt.Fprintf(os.Stderr, "run 'make browser', or name a dfs in %s\n", faultbed.BinaryVariable)
+		os.Exit(1)
+	}
+	os.Exit(faultbed.Main(m))
+}
+
+// click moves the mouse to the link or button that has a text or a label, and clicks there.
+func (b *Tab) click(within, label string) {
+	b.t.Helper()
+	var at []float64
+	b.waitUntil(label+" in "+within, func() bool {
+		at = eval[[]float64](b, `(label => {
+			const e = [...document.querySelectorAll(%s + ' :is(a, button)')].find(e => (e.ariaLabel ?? e.textContent) === label);
+			e?.scrollIntoView({block: 'center'});
+			const box = e?.getBoundingClientRect();
+			return box ? [box.x + box.width / 2, box.y + box.height / 2] : [];
+		})(%s)`, within, label)
+		return len(at) > 0
+	})
+	run(b, chromedp.MouseClickXY(at[0], at[1]))
+}
+
+// answer fills the fields of the dialog, as pairs of name and text, and confirms.
+func (b *Tab) answer(confirm string, fields ...string) {
+	b.t.Helper()
+	for i := 0; i < len(fields); i += 2 {
+		b.fill("dialog [name="+fields[i]+"]", fields[i+1])
+	}
+	b.click("dialog", confirm)
+	b.waitUntil("the end of the dialog", func() bool {
+		return eval[bool](b, `document.querySelector('dialog [type=submit]')?.textContent !== %s`, confirm)
+	})
+}
+
+// visit goes to a view, and waits until it has all that it asks for.
+func (b *Tab) visit(fragment string) {
+	b.t.Helper()
+	eval[string](b, `location.hash = %s`, fragment)
+	b.waitUntil(fragment, func() bool {
+		return eval[bool](b, `document.querySelector('.view').dataset.key === location.hash && !document.querySelector('[aria-busy]')`)
+	})
+}
+
+func (b *Tab) names() []string {
+	b.t.Helper()
+	return eval[[]string](b, `[...document.querySelectorAll('.entry bdi')].map(e => e.textContent)`)
+}
+
+// drop drags local files and directories onto the page.
+func (b *Tab) drop(files ...string) {
+	b.t.Helper()
+	for _, step := range []input.DispatchDragEventType{"dragEnter", "dragOver", "drop"} {
+		_, err := chromedp.Call(b.ctx, input.DispatchDragEvent, input.DispatchDragEventParams{
+			Type: step, X: 700, Y: 300, Data: &input.DragData{Items: []*input.DragDataItem{}, Files: files, DragOperationsMask: 1},
+		})
+		b.must(err)
+	}
+}
+
+// download fetches a file of the directory that is shown, and compares it.
+func (b *Tab) download(name string, want []byte) {
+	b.t.Helper()
+	b.click(".listing", "Download "+name)
+	var got []byte
+	local := filepath.Join(b.downloads, name)
+	b.waitUntil("the download of "+name, func() bool {
+		got, _ = os.ReadFile(local) // it gets its name when it is whole
+		return len(got) > 0
+	})
+	if b.must(os.Remove(local)); !bytes.Equal(got, want) {
+		b.t.Errorf("%s came back as %d other bytes", name, len(got))
+	}
+}
+
+// shotsVariable names a directory for screenshots, which cwebp makes small.
+const shotsVariable = "DFS_BROWSER_SHOTS"
+
+// inspect holds what is shown to axe-core, in both themes and both widths, and photographs it if asked to.
+func (b *Tab) inspect(name string) {
+	b.t.Helper()
+	if !eval[bool](b, `'axe' in window`) {
+		axe, err := os.ReadFile("node_modules/axe-core/axe.min.js")
+		if err != nil {
+			b.t.Fatalf("run 'npm ci' here, or 'make browser': %v", err)
+		}
+		eval[chromedp.Void](b, string(axe))
+	}
+	for _, look := range []struct {
+		theme, width string
+		pixels       int64
+		judged       bool // each theme and each width once
+	}{{"light", "narrow", 390, false}, {"dark", "narrow", 390, true}, {"dark", "wide", 1360, false}, {"light", "wide", 1360, true}} {
+		dir := os.Getenv(shotsVariable)
+		if !look.judged && dir == "" {
+			continue
+		}
+		_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: look.theme}}})
+		b.must(err)
+		run(b, chromedp.EmulateViewport(look.pixels, 800))
+		title := fmt.Sprintf("%s-%s-%s", name, look.theme, look.width)
+		if eval[bool](b, `scrollTo(0, 0), document.documentElement.scrollWidth > innerWidth`) {
+			b.t.Errorf("%s is wider than the screen", title)
+		}
+		if dir != "" {
+			shrink := exec.Command("cwebp", "-quiet", "-q", "80", "-m", "2", "-o", filepath.Join(dir, title+".webp"), "--", "-")
+			shrink.Stdin = bytes.NewReader(run(b, chromedp.FullScreenshot(100)))
+			b.must(shrink.Run())
+		}
+		if !look.judged {
+			continue
+		}
+		for _, violation := range eval[[]string](b, `axe.run({preload: false, resultTypes: ['violations'], rules: {'target-size': {enabled: true}}}).then(r =>
+			r.violations.map(v => v.id + ': ' + v.nodes[0].html + ' ' + v.nodes[0].failureSummary))`) {
+			b.t.Errorf("%s: %s", title, violation)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+//go:build linux
+
+package browser
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/faultbed"
+)
+
+// TestScale measures the page with 50 DataNodes, and ten directories of 100,000 files each.
+func TestScale(t *testing.T) {
+	if os.Getenv("DFS_BROWSER_SCALE") == "" {
+		t.Skip("it takes minutes, and runs with 'make browser-scale'")
+	}
+	bed := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 50, NameNodeFlags: []string{"-heartbeat-timeout", "5s", "-election-timeout", "5s"}})
+	fill(t, bed.Client())
+	key, leader := NewKey(t, bed, "ops", "admin"), bed.Leader()
+	for _, id := range bed.NameNodes() { // now, and not while the time is measured
+		if _, err := admin.New(bed.Client()).Snapshot(t.Context(), bed.URL(id), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tab := Open(t, bed)
+	closed := busyShare(t, bed.PID(leader))
+	tab.LogIn(leader, key) // the worst case: the leader also serves the page
+	tab.visit("#nodes")
+	open := busyShare(t, bed.PID(leader))
+	t.Logf("the leader takes %.2f%% of a core without the page, and %.2f%% with it", 100*closed, 100*open)
+	if open-closed > 0.01 || bed.Leader() != leader {
+		t.Error("the page costs the leader more than 1% of a core, or another one leads now")
+	}
+
+	for _, step := range []struct{ what, script, selector, text string }{
+		{"the overview", `location.hash = 'overview'`, ".tile", "1,000,0"},
+		{"50 DataNodes", `location.hash = 'nodes'`, "tr", "dn50"},
+		{"a directory", `location.hash = 'files?path=/d9'`, ".entry", "photo-000099"},
+		{"its next page", `document.querySelector('.pager :last-child').click()`, ".entry", "photo-000199"},
+		{"its last name, by the beginning", `document.querySelector('.search input').focus(), document.execCommand('insertText', false, 'photo-09999')`, ".entry", "photo-099999"},
+		{"a search of 20,000 names", `document.querySelector('.search').requestSubmit()`, ".empty", "20,000"},
+		{"the quotas of all", `location.hash = 'quotas'`, "td", "1,000,000"},
+	} {
+		took := eval[float64](tab, `new Promise(resolve => {
+			const began = performance.now();
+			const look = () => [...document.querySelectorAll(%s)].some(e => e.textContent.includes(%s)) ? resolve(performance.now() - began) : requestAnimationFrame(look);
+			`+step.script+`; look();
+		})`, step.selector, step.text)
+		elements := eval[int](tab, `document.querySelectorAll('*').length`)
+		if t.Logf("%s: %.0f ms, %d elements", step.what, took, elements); elements > 3000 {
+			t.Errorf("%s takes too many elements", step.what)
+		}
+	}
+}
+
+// fill makes copies, which move no bytes.
+func fill(t *testing.T, c *client.Client) {
+	_, err := c.Upload(t.Context(), "/d0/photo-000000.jpg", strings.NewReader("x"), client.UploadOptions{})
+	var group errgroup.Group
+	group.SetLimit(256)
+	for i := 1; i < 100_000 && err == nil; i++ {
+		group.Go(func() error {
+			return c.Copy(t.Context(), "/d0/photo-000000.jpg", fmt.Sprintf("/d0/photo-%06d.jpg", i), client.Placing{})
+		})
+	}
+	if err == nil {
+		err = group.Wait()
+	}
+	for i := 1; i < 10 && err == nil; i++ {
+		err = c.CopyAll(t.Context(), "/d0", fmt.Sprint("/d", i), client.Placing{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// busyShare returns how much of a core a process takes: the median of three times ten seconds,
+// so that a collection of its whole heap does not decide.
+func busyShare(t *testing.T, pid int) float64 {
+	const window = 10 * time.Second
+	var shares []float64
+	for range 3 {
+		before := cpuTime(t, pid)
+		time.Sleep(window)
+		shares = append(shares, float64(cpuTime(t, pid)-before)/float64(window))
+	}
+	t.Logf("shares of a core: %.4f", shares)
+	slices.Sort(shares)
+	return shares[1]
+}
+
+func cpuTime(t *testing.T, pid int) (sum time.Duration) {
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	if err != nil || len(threads) == 0 {
+		t.Fatalf("the kernel does not tell the time of process %d: %v", pid, err)
+	}
+	for _, name := range threads {
+		var ran time.Duration
+		text, err := os.ReadFile(name)
+		if err == nil {
+			_, err = fmt.Sscan(string(text), &ran)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum += ran
+	}
+	return sum
+}
