@@ -85,6 +85,7 @@ function page() {
     h('main',
       headline(),
       h('h1', { tabindex: -1 }, view.title),
+      h('p.note.old', Boolean(view.live && status && !(news.status && news.led)) && 'No leader has confirmed these figures: they may be old.'),
       h('div.view', { 'data-key': current.key, 'data-view': current.id }, view.live && !status ? waiting() : current.show()),
       h('p.note.through', { 'data-through': api.through() }, `Through ${api.through()}`, news?.status && ` · as of ${clock(status.time)} · cluster ${status.cluster_id.slice(0, 8)}`),
       h('div.corner', uploads(),

@@ -1,7 +1,7 @@
 // Small charts of the last hour, and of the last week.
 
 import { h, note } from './dom.js';
-import { clock, count, moment, size } from './format.js';
+import { clock, count, duration, moment, size } from './format.js';
 import { redraw, state } from './state.js';
 
 const width = 600, height = 100; // of the drawing, which is stretched to fit
@@ -29,8 +29,8 @@ function chart(title, { samples, interval, span, time }, format, lines) {
   const at = sample => Date.parse(sample.time);
   const end = samples.length ? at(samples.at(-1)) : 0;
   samples = samples.filter(sample => at(sample) >= end - span);
-  if (!samples.length) return h('section.card.chart', h('h2', title), h('p.empty', 'Nothing has been measured yet.'));
-  const start = Math.min(at(samples[0]), end - interval);
+  if (samples.length < 2) return h('section.card.chart', h('h2', title), h('p.empty', `It is measured every ${duration(interval / 1000)}, and a line takes two points.`));
+  const start = at(samples[0]);
   const peak = Math.max(...samples.flatMap(sample => lines.map(([, field]) => sample[field])));
   const x = t => (width * (t - start) / (end - start)).toFixed(1);
   const y = value => (height - (peak ? height * value / peak : 0)).toFixed(1);
@@ -57,5 +57,5 @@ function chart(title, { samples, interval, span, time }, format, lines) {
         h('path.trace', { 'data-line': i, d: runs.map(run => `M${trace(run, field)}h0`).join('') }),
       ]),
       hovered && h('line.cursor', { x1: x(at(shown)), x2: x(at(shown)), y1: 0, y2: height })),
-    h('p.axis', h('span', time(new Date(start).toISOString())), h('span', time(samples.at(-1).time))));
+    h('p.axis', h('span', time(samples[0].time)), h('span', time(samples.at(-1).time))));
 }

@@ -136,7 +136,7 @@ export function file(query) {
       if (!preview.busy && !preview.value && !preview.error) preview.load();
       return [
         card('About', null, facts([
-          ['Size', [size(f.size), sub(plural(f.size, 'byte'))]], ['Changed', moment(f.mtime)], ['Copies wanted', count(f.replication)], ['Chunks', count(f.count)],
+          ['Size', [size(f.size), f.size >= 1024 && sub(plural(f.size, 'byte'))]], ['Changed', moment(f.mtime)], ['Copies wanted', count(f.replication)], ['Chunks', count(f.count)],
           ...Object.entries(f.attributes ?? {}).map(([term, value]) => [name(term), name(value)]),
         ])),
         card('Preview', null, preview.show(showPreview)),

@@ -1,18 +1,18 @@
 // Uploads, one after the other. They go on while the viewer looks at other views.
 
 import { get, pause, upload } from './api.js';
-import { h, ask, bar, button, iconButton, join, name, parentOf, sub } from './dom.js';
+import { h, ask, bar, button, iconButton, join, name, sub } from './dom.js';
 import { count, plural, size } from './format.js';
 import { redraw } from './state.js';
 
-let waiting = []; // of {path, file}; the first is under way, and has sent and abort
+let waiting = []; // of {dir, rest, path, file, sent}; the first is under way, and has abort
 let failed = []; // of {path, message}
 let stored = 0;
 
 // enqueue takes [path from dir on, File] pairs.
 export function enqueue(dir, files) {
   const idle = !waiting.length;
-  waiting = waiting.concat(files.map(([path, file]) => ({ path: join(dir, path), file, sent: 0 })));
+  waiting = waiting.concat(files.map(([rest, file]) => ({ dir, rest, path: join(dir, rest), file, sent: 0 })));
   if (idle) work();
 }
 
@@ -26,11 +26,10 @@ async function work() {
 }
 
 async function send(item) {
-  const { path, file } = item;
+  const { dir, rest, path, file } = item;
   item.abort = new AbortController();
   // A refusal would come only when the browser has sent much of the file. Who may not list just tries.
-  const prefix = path.slice(path.lastIndexOf('/') + 1);
-  const overwrite = await get('list', { path: parentOf(path), prefix }).then(page => page.rows[0]?.name === prefix, () => false);
+  const overwrite = await get('list', { path: dir, prefix: rest }).then(page => page.rows[0]?.name === rest, () => false);
   if (overwrite && !await ask({ title: 'Replace the file?', text: [name(path), ' exists. What it holds now will be gone for good.'], confirm: 'Replace', danger: true, act() {} })) {
     throw new Error('It exists, and was left as it is.');
   }

@@ -123,7 +123,7 @@ func (b *Tab) inspect(name string) {
 			b.t.Errorf("%s is wider than the screen", title)
 		}
 		if dir != "" {
-			shrink := exec.Command("cwebp", "-quiet", "-q", "80", "-m", "2", "-o", filepath.Join(dir, title+".webp"), "--", "-")
+			shrink := exec.Command("cwebp", "-quiet", "-q", "72", "-m", "3", "-o", filepath.Join(dir, title+".webp"), "--", "-")
 			shrink.Stdin = bytes.NewReader(run(b, chromedp.FullScreenshot(100)))
 			b.must(shrink.Run())
 		}
