@@ -32,14 +32,23 @@ func TestScale(t *testing.T) {
 		}
 	}
 	tab := Open(t, bed)
-	closed := busyShare(t, bed.PID(leader))
 	tab.LogIn(leader, key) // the worst case: the leader also serves the page
-	tab.visit("#nodes")
-	open := busyShare(t, bed.PID(leader))
-	t.Logf("the leader takes %.2f%% of a core without the page, and %.2f%% with it", 100*closed, 100*open)
-	if open-closed > 0.01 || bed.Leader() != leader {
+	var closed, open []float64
+	for range 4 {
+		tab.click("header", "Log out")
+		closed = append(closed, busyShare(t, bed.PID(leader)))
+		tab.enter(key)
+		tab.waitFor(".tile", "")
+		open = append(open, busyShare(t, bed.PID(leader)))
+	}
+	// The quietest turns are compared: a collection of the whole heap, or a survey of the leader,
+	// falls into some of them with the page and without it.
+	cost := slices.Min(open) - slices.Min(closed)
+	t.Logf("percent of a core that the leader takes without the page: %.2f; with it: %.2f; the page costs %.2f", closed, open, cost)
+	if cost > 1 || bed.Leader() != leader {
 		t.Error("the page costs the leader more than 1% of a core, or another one leads now")
 	}
+	tab.visit("#events")
 
 	for _, step := range []struct{ what, script, selector, text string }{
 		{"the overview", `location.hash = 'overview'`, ".tile", "1,000,0"},
@@ -83,19 +92,12 @@ func fill(t *testing.T, c *client.Client) {
 	}
 }
 
-// busyShare returns how much of a core a process takes: the median of three times ten seconds,
-// so that a collection of its whole heap does not decide.
+// busyShare returns the percent of a core that a process takes in ten seconds, in which a page
+// asks for the status five times and for the history once.
 func busyShare(t *testing.T, pid int) float64 {
-	const window = 10 * time.Second
-	var shares []float64
-	for range 3 {
-		before := cpuTime(t, pid)
-		time.Sleep(window)
-		shares = append(shares, float64(cpuTime(t, pid)-before)/float64(window))
-	}
-	t.Logf("shares of a core: %.4f", shares)
-	slices.Sort(shares)
-	return shares[1]
+	before, began := cpuTime(t, pid), time.Now()
+	time.Sleep(10 * time.Second)
+	return 100 * float64(cpuTime(t, pid)-before) / float64(time.Since(began))
 }
 
 func cpuTime(t *testing.T, pid int) (sum time.Duration) {
