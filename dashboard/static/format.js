@@ -45,4 +45,4 @@ export function day(time) {
 }
 
 export const clock = time => new Date(time).toTimeString().slice(0, 8);
-export const moment = time => known(time) ? `${day(time)}\u00a0${clock(time).slice(0, 5)}` : '';
+export const moment = time => known(time) ? `${day(time)} ${clock(time).slice(0, 5)}` : '';

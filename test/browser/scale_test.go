@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/faultbed"
 )
 
@@ -23,14 +22,11 @@ func TestScale(t *testing.T) {
 	if os.Getenv("DFS_BROWSER_SCALE") == "" {
 		t.Skip("it takes minutes, and runs with 'make browser-scale'")
 	}
-	bed := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 50, NameNodeFlags: []string{"-heartbeat-timeout", "5s", "-election-timeout", "5s"}})
+	bed := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 50, NameNodeFlags: []string{
+		"-heartbeat-timeout", "5s", "-election-timeout", "5s", "-snapshot-interval", "1h", // neither is to fall into the measurement
+	}})
 	fill(t, bed.Client())
 	key, leader := NewKey(t, bed, "ops", "admin"), bed.Leader()
-	for _, id := range bed.NameNodes() { // now, and not while the time is measured
-		if _, err := admin.New(bed.Client()).Snapshot(t.Context(), bed.URL(id), 0); err != nil {
-			t.Fatal(err)
-		}
-	}
 	tab := Open(t, bed)
 	tab.LogIn(leader, key) // the worst case: the leader also serves the page
 	var closed, open []float64
