@@ -3,11 +3,15 @@
 package browser
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -35,12 +39,14 @@ func TestScale(t *testing.T) {
 		closed = append(closed, busyShare(t, bed.PID(leader)))
 		tab.enter(key)
 		tab.waitFor(".tile", "")
+		leave := watch(t, bed, leader, key, viewers-1)
 		open = append(open, busyShare(t, bed.PID(leader)))
+		leave()
 	}
 	// The quietest turns are compared: a collection of the whole heap, or a survey of the leader,
 	// falls into some of them with the page and without it.
-	cost := slices.Min(open) - slices.Min(closed)
-	t.Logf("percent of a core that the leader takes without the page: %.2f; with it: %.2f; the page costs %.2f", closed, open, cost)
+	cost := (slices.Min(open) - slices.Min(closed)) / viewers
+	t.Logf("percent of a core that the leader takes without the page: %.2f; with %d: %.2f; one costs %.2f", closed, viewers, open, cost)
 	if cost > 1 || bed.Leader() != leader {
 		t.Error("the page costs the leader more than 1% of a core, or another one leads now")
 	}
@@ -64,6 +70,37 @@ func TestScale(t *testing.T) {
 		if t.Logf("%s: %.0f ms, %d elements", step.what, took, elements); elements > 3000 {
 			t.Errorf("%s takes too many elements", step.what)
 		}
+	}
+}
+
+// viewers is how many pages are open at once: what one costs is less than the leader's own work varies by.
+const viewers = 20
+
+// watch takes the news as so many pages would, until leave is called.
+func watch(t *testing.T, bed *faultbed.Bed, nameNode, key string, pages int) (leave func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	transport := bed.Transport()
+	var reading sync.WaitGroup
+	for range pages {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, bed.URL(nameNode)+"/ui/api/live", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("Authorization", "Bearer "+key)
+		response, err := transport.RoundTrip(request)
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatalf("a viewer is refused: %v %v", response, err)
+		}
+		reading.Go(func() {
+			defer response.Body.Close()
+			if _, err := io.Copy(io.Discard, response.Body); ctx.Err() == nil {
+				t.Errorf("the news have ended early: %v", err)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		reading.Wait()
 	}
 }
 
