@@ -32,6 +32,7 @@ type Tab struct {
 	ctx       context.Context
 	bed       *faultbed.Bed
 	downloads string // directory
+	scheme    string
 
 	mu       sync.Mutex // guards what follows
 	faults   []string
@@ -43,13 +44,18 @@ type Tab struct {
 // Open starts the chromium that is in PATH. It ends with the test.
 func Open(t *testing.T, bed *faultbed.Bed) *Tab {
 	t.Helper()
+	return open(t, bed, "https:")
+}
+
+func open(t *testing.T, bed *faultbed.Bed, scheme string) *Tab {
+	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.DisableGPU, chromedp.WindowSize(1360, 860),
 		chromedp.IgnoreCertErrors, // each bed has a CA of its own
 		chromedp.Flag("no-sandbox", os.Geteuid() == 0))
 	for _, flag := range []string{"disable-background-networking", "disable-component-update", "disable-sync", "disable-quic", "no-first-run", "no-proxy-server"} {
 		options = append(options, chromedp.Flag(flag, true))
 	}
-	tab := &Tab{t: t, bed: bed, downloads: t.TempDir()}
+	tab := &Tab{t: t, bed: bed, downloads: t.TempDir(), scheme: scheme}
 	var members []string
 	for _, id := range bed.NameNodes() {
 		members = append(members, tab.origin(id)+"/")
@@ -85,7 +91,7 @@ func NewKey(t *testing.T, bed *faultbed.Bed, name string, grants ...string) stri
 	return change.Key
 }
 
-func (b *Tab) origin(id string) string { return strings.Replace(b.bed.URL(id), "http:", "https:", 1) }
+func (b *Tab) origin(id string) string { return strings.Replace(b.bed.URL(id), "http:", b.scheme, 1) }
 
 func (b *Tab) note(event any, members []string) {
 	b.mu.Lock()

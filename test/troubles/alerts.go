@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/faultbed"
 )
 
 // samples are the values of series, which are written as Prometheus does.
@@ -27,7 +29,8 @@ func (s *scene) scrape() samples {
 	s.t.Helper()
 	all := make(samples)
 	for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
-		if !s.Running(id) {
+		// A DataNode on another machine shows its metrics through a NameNode only.
+		if !s.Running(id) || s.network == faultbed.Namespaces && slices.Contains(s.DataNodes(), id) {
 			continue
 		}
 		text, err := s.admin.Metrics(s.t.Context(), s.URL(id))

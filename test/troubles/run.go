@@ -20,17 +20,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/faultbed"
 )
 
-// Page opens the dashboard of a cluster that is well. What it returns tells what the page shows
-// at the moment, without a reload: the state, and for each finding its cause, its text as Reason,
-// and no more.
-type Page func(t *testing.T, b *faultbed.Bed) (shown func() (health.State, []health.Finding))
+// Page opens the dashboard of a cluster that is well; one that is open has no keys. What it returns
+// tells what the page shows at the moment, without a reload.
+type Page func(t *testing.T, b *faultbed.Bed, open bool) (shown func() (health.State, []health.Finding))
 
 // scene is a cluster that troubles befall.
 type scene struct {
 	*faultbed.Bed
-	t      *testing.T
-	client *client.Client
-	admin  *admin.Client
+	t       *testing.T
+	client  *client.Client
+	admin   *admin.Client
+	network faultbed.Network
 }
 
 // Run brings about every trouble. Without a page, the rest is checked.
@@ -42,7 +42,7 @@ func Run(t *testing.T, page Page) {
 			options := series.options
 			options.NameNodeFlags = []string{"-heartbeat", "500ms", "-suspect-after", "3s", "-down-after", "5s", "-reclaim-grace", "1s", "-trim-delay", "2s"}
 			options.DataNodeFlags = []string{"-heartbeat", "500ms", "-reserve", "1MiB"}
-			s := &scene{Bed: faultbed.New(t, options), t: t}
+			s := &scene{Bed: faultbed.New(t, options), t: t, network: options.Network}
 			s.client = s.Client()
 			s.admin = admin.New(s.client)
 			s.store("/thrice", 1<<20, 3)
@@ -51,7 +51,7 @@ func Run(t *testing.T, page Page) {
 			s.checkAlerts(well, well, nil)
 			var shown func() (health.State, []health.Finding)
 			if page != nil {
-				shown = page(t, s.Bed)
+				shown = page(t, s.Bed, options.Open)
 			}
 			for i := range series.troubles {
 				s.suffer(&series.troubles[i], well, shown)
