@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -108,7 +109,7 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"POST trash/empty":       {d.calls, emptyTrash},
 		"GET snapshots":          {d.calls, listSnapshots},
 		"POST snapshots":         {d.calls, takeSnapshot},
-		"POST snapshots/restore": {d.calls, restoreSnapshot},
+		"POST snapshots/restore": {d.transfers, d.restoreSnapshot},
 		"POST snapshots/remove":  {d.calls, removeSnapshot},
 		"GET usage":              {d.calls, usage},
 		"POST quota":             {d.calls, setQuota},
@@ -242,11 +243,14 @@ func (d *Dashboard) serve(c *call) (any, error) {
 func (d *Dashboard) serveInPlace(c *call, route route) (any, error) {
 	// HTTP/2 ends a request at the server's deadline for writing, even while nothing is written.
 	c.allowWriting(time.Time{})
-	address := admission.Address(c.r.RemoteAddr)
-	if err := route.places.Wait(c.ctx, address, placePatience); err != nil {
+	who := admission.Address(c.r.RemoteAddr)
+	if key, err := credential.ParseKey(c.key); err == nil {
+		who = "key " + string(key.ID) // from however many addresses
+	}
+	if err := route.places.Wait(c.ctx, who, placePatience); err != nil {
 		return nil, err
 	}
-	defer route.places.Give(address)
+	defer route.places.Give(who)
 	admission.ConnectionOf(c.ctx).Busy()
 	if err := d.connect(c); err != nil {
 		return nil, err

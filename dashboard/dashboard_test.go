@@ -278,6 +278,7 @@ func TestListsComeInPages(t *testing.T) {
 		{"GET snapshots?path=/d&after=a", `"rows":[{"name":"b",`},
 		{"POST snapshots/remove?path=/d&name=b", ""},
 		{"GET snapshots?path=/d&after=a", `"rows":[]`},
+		{"GET snapshots?path=/d&after=0", `"rows":[{"name":"a",`},
 		{"POST delete?path=/d/00", ""},
 		{"POST snapshots/restore?path=/d&name=a", ""},
 		{"GET list?path=/d/00", `"seen":10}`},

@@ -18,6 +18,9 @@ const (
 	pageSize    = 100    // rows of an answer
 	searchNames = 20_000 // that a search looks at before it answers
 	usageNames  = 2_000  // that are looked at for directories
+
+	maxDifferences = 10_000 // that going back to a snapshot may undo
+	maxChunks      = 16_384 // of a file that is opened: its list of chunks takes about as much memory as a transfer
 )
 
 // page is some rows of a list.
@@ -46,14 +49,12 @@ func collect[I, T any](items iter.Seq2[I, error], most int, name func(I) string,
 	return p, nil
 }
 
-// behind leaves out the items up to the one named after, for lists that have no cursor.
+// behind leaves out the items up to the name after, which may be gone, for lists that are in the
+// order of their names and have no cursor.
 func behind[I any](items iter.Seq2[I, error], after string, name func(I) string) iter.Seq2[I, error] {
 	return func(yield func(I, error) bool) {
-		reached := after == ""
 		for item, err := range items {
-			if err == nil && !reached {
-				reached = name(item) == after
-			} else if !yield(item, err) {
+			if (err != nil || name(item) > after) && !yield(item, err) {
 				return
 			}
 		}
@@ -116,10 +117,22 @@ func moveToTrash(c *call) (any, error) {
 	return nil, c.client.Delete(c.ctx, c.path(), client.DeleteOptions{Recursive: true})
 }
 
+// modestFile refuses a file whose list of chunks is too long for the memory of a NameNode.
+func (c *call) modestFile() (client.Entry, error) {
+	file, err := c.client.Stat(c.ctx, c.path())
+	if err == nil && file.Chunks > maxChunks {
+		err = dfs.Errorf(dfs.TooLarge, "%s has more than %d chunks, too many for the dashboard; use 'dfs get' and 'dfs admin locate'", file.Path, maxChunks)
+	}
+	return file, err
+}
+
 // layout tells of a file, and of a page of its chunks from the one numbered "first" on.
 func layout(c *call) (any, error) {
 	first, err := c.number("first")
 	if err != nil {
+		return nil, err
+	}
+	if _, err := c.modestFile(); err != nil {
 		return nil, err
 	}
 	file, err := c.client.Layout(c.ctx, c.path())
@@ -161,12 +174,23 @@ func takeSnapshot(c *call) (any, error) {
 	return nil, c.client.TakeSnapshot(c.ctx, c.path(), c.query.Get("name"))
 }
 
-func restoreSnapshot(c *call) (any, error) {
+// restoreSnapshot takes a step for each difference. So it counts them before it changes anything,
+// and then goes on to the end, also when the viewer leaves.
+func (d *Dashboard) restoreSnapshot(c *call) (any, error) {
 	name := c.query.Get("name")
 	if err := dfs.CheckName(name); err != nil { // it becomes part of a path
 		return nil, err
 	}
-	return nil, c.client.RestoreSnapshot(c.ctx, c.path(), name)
+	differences := 0
+	for _, err := range c.client.Diff(c.ctx, client.SnapshotPath(c.path(), name), c.path()) {
+		if err != nil {
+			return nil, err
+		}
+		if differences++; differences > maxDifferences {
+			return nil, dfs.Errorf(dfs.TooLarge, "more than %d names differ from the snapshot; go back to it with 'dfs snapshot restore'", maxDifferences)
+		}
+	}
+	return nil, c.client.RestoreSnapshot(d.ctx, c.path(), name)
 }
 
 func removeSnapshot(c *call) (any, error) {

@@ -20,7 +20,7 @@ import (
 const (
 	transferChunks = 2
 	transferBytes  = transferChunks * dfs.DefaultChunkSize
-	maxUpload      = int64(dfs.DefaultChunkSize) * dfs.MaxChunksPerFile // larger chunks would take more memory
+	maxUpload      = int64(dfs.DefaultChunkSize) * maxChunks
 	maxPreview     = 8 << 20
 	ticketLife     = 30 * time.Second
 )
@@ -66,6 +66,9 @@ func download(c *call) (any, error) { return nil, c.send(client.ToTheEnd) }
 // send answers with at most so many bytes of a file, as something that no browser shows or runs.
 // The status waits for the first bytes, so that a file that cannot be read gets a refusal.
 func (c *call) send(length int64) error {
+	if _, err := c.modestFile(); err != nil {
+		return err
+	}
 	file, err := c.client.Open(c.ctx, c.path())
 	if err != nil {
 		return err
@@ -102,7 +105,7 @@ type ticket struct {
 
 func (d *Dashboard) issueTicket(c *call) (any, error) {
 	// The page can show a refusal now; of the download itself it learns nothing.
-	file, err := c.client.Stat(c.ctx, c.path())
+	file, err := c.modestFile()
 	if err != nil {
 		return nil, err
 	}

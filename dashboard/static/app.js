@@ -146,7 +146,10 @@ function follow() {
 function logOut(why) {
   api.key.forget();
   following.abort();
-  document.querySelector('dialog')?.close();
+  // The cluster was secured since the page was loaded: a reload leads to HTTPS before anybody types a key.
+  if (location.protocol === 'http:' && !isSecureContext) return location.reload();
+  // Who renews their own key is logged out by that, and still has to see the new one.
+  document.querySelector('dialog:not(:has([name=made], [type=submit][aria-disabled]))')?.close();
   dispatchEvent(new Event('logout'));
   Object.assign(state, { identity: null, news: null, status: null, message: null, history: { events: [], traffic: [], usage: [] } });
   refusal = typeof why === 'string' ? why : '';

@@ -143,7 +143,9 @@ export function ask({ title, text, fields = [], confirm, danger, act }) {
     };
     const dialog = h('dialog', { 'aria-labelledby': 'dialog-title' }, h('form', { onsubmit },
       h('h2', { id: 'dialog-title' }, title), text && h('p', text), fields.map(field), failure,
-      h('div.tools', act && button('Cancel', () => dialog.close()), submit)));
+      h('div.tools', act && button('Cancel', () => submit.ariaDisabled || dialog.close()), submit)));
+    // What has been sent cannot be taken back, so its outcome is waited for.
+    dialog.addEventListener('cancel', event => submit.ariaDisabled && event.preventDefault());
     dialog.addEventListener('close', () => { dialog.remove(); resolve(outcome); });
     document.body.append(dialog);
     dialog.showModal();

@@ -197,6 +197,20 @@ func (p *person) makesKeyAndQuota() {
 	alice := eval[string](p.Tab, `document.querySelector('dialog [name=made]').value`)
 	p.answer("Done")
 
+	// Who renews their own key is logged out, and still gets the new one.
+	p.MayFail(p.bed.NameNodes()...) // with the old key
+	p.click(`tr[data-key="ops"]`, "Renew")
+	p.answer("Renew")
+	p.waitFor("h1", "Log in")
+	p.waitFor("dialog [name=made]", "dfs-key-")
+	p.key = eval[string](p.Tab, `document.querySelector('dialog [name=made]').value`)
+	p.answer("Done")
+	p.enter(p.key)
+	p.WaitForState("healthy")
+	p.mu.Lock()
+	p.mayFail = nil
+	p.mu.Unlock()
+
 	// Her key has no grant for the state of the cluster, and gets her files and no others.
 	p.click("header", "Log out")
 	p.enter(alice)
