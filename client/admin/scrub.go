@@ -244,6 +244,8 @@ func (s *Scrub) Report() ScrubReport {
 			switch {
 			case state.Stopped:
 				node.Problem = "an operator has stopped the scrub"
+			case state.Problem != "":
+				node.Problem = state.Problem
 			case !state.Done && n.failure != nil:
 				node.Problem = n.failure.Error()
 			case !state.Done:

@@ -36,6 +36,7 @@ type scrub struct {
 	name  dfs.RequestID
 	state protocol.ScrubReply // guarded by the mutex of Scrubs
 
+	volumes  int // that were in service when it began
 	all      bool
 	after    dfs.ChunkID         // how far one of all chunks has come
 	last     dfs.ChunkID         // where it ends: it must not run after uploads for ever
@@ -59,7 +60,7 @@ func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply
 	if err := s.store.Ready(); err != nil {
 		return state, err
 	}
-	job := &scrub{name: request.Name, all: request.All, chunks: request.Chunks, uncached: make(map[string]struct{})}
+	job := &scrub{name: request.Name, volumes: inService(s.store), all: request.All, chunks: request.Chunks, uncached: make(map[string]struct{})}
 	if job.state.Total = int64(len(job.chunks)); job.all {
 		job.state.Total, job.last = s.store.Totals().Count, highest(s.store)
 	}
@@ -77,6 +78,15 @@ func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply
 	default: // there is a token already
 	}
 	return job.copyState(), nil
+}
+
+func inService(store *chunkstore.Store) (volumes int) {
+	for _, v := range store.Volumes() {
+		if !v.Gone {
+			volumes++
+		}
+	}
+	return volumes
 }
 
 // highest finds the highest ID that a store holds, bit by bit.
@@ -170,6 +180,7 @@ func (s *Scrubs) turn(job *scrub) {
 	if more {
 		size, err = s.reread(job, id)
 	}
+	lost := !more && inService(s.store) < job.volumes
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -178,6 +189,10 @@ func (s *Scrubs) turn(job *scrub) {
 		s.count(&job.state, id, size, err)
 		s.running = append(slices.Delete(s.running, 0, 1), job)
 	default:
+		if state := &job.state; lost { // its chunks were not deleted, they are lost
+			state.Problem = "a data directory has gone out of service, with all its chunks; 'dfs status' says which"
+			state.Unreadable, state.Gone = max(state.Unreadable, state.Total-state.Good-state.Damaged), 0
+		}
 		s.endFirst()
 	}
 }

@@ -50,6 +50,7 @@ type ScrubRequest struct {
 
 // ScrubReply says how far a scrub has come on one DataNode.
 type ScrubReply struct {
+	Problem    string         `json:"problem,omitempty"` // a sentence: why a part could not be checked
 	Done       bool           `json:"done"`
 	Stopped    bool           `json:"stopped,omitempty"` // it is done because an operator said so
 	Total      int64          `json:"total"`             // chunks, when it began

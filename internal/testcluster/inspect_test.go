@@ -373,3 +373,31 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestScrubThatLosesADiskIsNotClean(t *testing.T) {
+	t.Parallel()
+	second := filepath.Join(t.TempDir(), "second")
+	var slow atomic.Bool
+	_, c := start(t, 1, 1, onDataNodes(func(d *datanode.Config) {
+		d.DataDirs = append(d.DataDirs, second)
+		d.DiskHook = func(op disk.Op, _ string) error {
+			if op == disk.OpRead && slow.Load() {
+				<-time.After(time.Second)
+			}
+			return nil
+		}
+	}))
+	data := content(60*128<<10, 1)
+	if _, err := c.Upload(t.Context(), "/f", bytes.NewReader(data), client.UploadOptions{Size: int64(len(data)), ChunkSize: 128 << 10, Replication: new(1)}); err != nil {
+		t.Fatal(err)
+	}
+	slow.Store(true)
+	scrub, err := admin.New(c).ScrubNodes(t.Context(), "dn1")
+	if err = errors.Join(err, os.Rename(second, second+".gone")); err != nil {
+		t.Fatal(err)
+	}
+	slow.Store(false)
+	if report, err := scrub.Wait(t.Context(), func(admin.ScrubReport) {}); err != nil || report.Clean || report.Good+report.Damaged+report.Unchecked != 60 {
+		t.Errorf("%+v, %v", report, err)
+	}
+}
