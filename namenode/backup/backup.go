@@ -227,7 +227,9 @@ func (b *opened) finish() error {
 	if got != want {
 		return dfs.Errorf(dfs.Corrupt, "%d bytes with checksum %s were read and %d with %s were written", got.Bytes, got.CRC32C, want.Bytes, want.CRC32C)
 	}
-	if _, err := b.archive.Next(); err != io.EOF {
+	if _, err := b.archive.Next(); errors.Is(err, ErrUnreachable) {
+		return err
+	} else if err != io.EOF {
 		return dfs.Errorf(dfs.Corrupt, "it goes on behind %s", endDocument)
 	}
 	whole := want.Bytes + block + (entry.Size+block-1)/block*block + 2*block

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -160,7 +161,7 @@ func (k *Keeper) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if k.newest.Load() == nil {
+	if known := k.newest.Load(); known == nil || !slices.ContainsFunc(kept, func(b keptBackup) bool { return b.name == known.name }) {
 		newest, err := newestGood(ctx, k.Shelf, kept)
 		if err != nil {
 			return err
@@ -232,8 +233,11 @@ func (k *Keeper) own(ctx context.Context) ([]keptBackup, error) {
 		case left:
 			err = k.Shelf.Remove(ctx, name)
 		default:
-			var header Header
-			header, err = headerOf(ctx, k.Shelf, name)
+			header, fault := headerOf(ctx, k.Shelf, name)
+			if errors.Is(fault, ErrUnreachable) { // it may be archived for good, which must not stop new ones
+				k.Logger.Warn("a backup cannot be read; it is neither counted nor removed", "error", fault)
+				continue
+			}
 			kept = append(kept, keptBackup{name: name, generation: header.Generation, index: index, created: header.Created})
 		}
 		if err != nil {
@@ -253,16 +257,13 @@ func indexIn(name, own string) (index uint64, ok bool) {
 }
 
 // headerOf returns the zero Header for one that cannot be read, which so counts as the oldest.
-// It fails only with ErrUnreachable: a fault of the network must not decide what is removed.
+// ErrUnreachable must not be taken so: a fault of the network is not to decide what is removed.
 func headerOf(ctx context.Context, shelf Shelf, name string) (header Header, err error) {
 	err = Look(ctx, shelf, name, func(r io.Reader) (err error) {
 		header, err = ReadHeader(r)
 		return err
 	})
-	if errors.Is(err, ErrUnreachable) {
-		return header, err
-	}
-	return header, nil
+	return header, err
 }
 
 func sortBackups(kept []keptBackup) {
@@ -297,8 +298,8 @@ func Latest(ctx context.Context, shelf Shelf) (string, error) {
 	var cluster dfs.ClusterID
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return !IsName(name) }) {
 		header, err := headerOf(ctx, shelf, name)
-		if err != nil {
-			return "", err
+		if errors.Is(err, ErrUnreachable) || dfs.CodeOf(err) == dfs.Invalid { // a later version has written it
+			return "", fmt.Errorf("%s may be the newest backup; name the one that you mean: %w", name, err)
 		}
 		if cluster = cmp.Or(cluster, header.ClusterID); header.ClusterID != cluster && header.ClusterID != "" {
 			return "", dfs.Errorf(dfs.Conflict, "there are backups of the clusters %s and %s; name the one that you mean", cluster, header.ClusterID)

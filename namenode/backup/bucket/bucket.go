@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
@@ -140,16 +141,15 @@ func (d *download) Close() error {
 }
 
 // Put is part of backup.Shelf. S3 shows an object only when all of it is there, but cannot
-// rename: so it has its name while it is checked, and is removed when it is found wrong.
+// rename: so it has its name while it is checked, and is removed unless it is found right.
 func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
 	if err := b.upload(ctx, name, write); err != nil {
 		return err
 	}
-	err := backup.Look(ctx, b, name, check)
-	if err != nil && !errors.Is(err, backup.ErrUnreachable) {
-		return errors.Join(err, b.Remove(ctx, name))
+	if err := backup.Look(ctx, b, name, check); err != nil {
+		return errors.Join(err, b.Remove(ctx, name)) // or it would push out one that was checked
 	}
-	return err
+	return nil
 }
 
 func (b *Bucket) upload(ctx context.Context, name string, write func(io.Writer) error) error {
@@ -183,6 +183,9 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 // failed says what went wrong without the IDs of requests, so that the same fault is logged once.
 func (b *Bucket) failed(what, name string, err error) error {
 	why := err.Error()
+	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok {
+		why = "the credential_process has failed; run it by hand" // the error quotes what it printed
+	}
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
 		if refusal.ErrorCode() == "NoSuchKey" {
 			return dfs.Errorf(dfs.NotFound, "there is no %s", b.URL(name))
