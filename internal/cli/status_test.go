@@ -30,9 +30,9 @@ func TestFirstScreen(t *testing.T) {
 	s.misused("--interval", "top", "--interval", "0s")
 	s.misused("--since", "admin", "events", "--since", "-1h")
 
-	good := writeFile(t, "good.yaml", "datanode:\n  id: dn4\n  addr: 127.0.0.1:1\n  reserve: 1MiB\n  data-dir: ["+t.TempDir()+"/data]\n")
+	good := writeFile(t, t.TempDir()+"/good.yaml", "datanode:\n  id: dn4\n  addr: 127.0.0.1:1\n  reserve: 1MiB\n  data-dir: ["+t.TempDir()+"/data]\n")
 	s.waitFor(0, []string{"127.0.0.1:1 is free for datanode dn4", "reaches all 4 daemons", "WARNING  backups"}, "doctor", good)
-	s.waitFor(1, []string{"FAILED   settings", "bad.yaml:2"}, "doctor", writeFile(t, "bad.yaml", "datanode:\n  colour: red\n"))
+	s.waitFor(1, []string{"FAILED   settings", "bad.yaml:2"}, "doctor", writeFile(t, t.TempDir()+"/bad.yaml", "datanode:\n  colour: red\n"))
 }
 
 func TestFirstScreenWithoutACluster(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -44,6 +45,9 @@ var sent = []any{
 	protocol.QuotaRequest{}, protocol.UsageReply{}, protocol.DirSnapshotRequest{}, protocol.TrashReply{}, protocol.RestoreRequest{},
 	protocol.EmptyTrashRequest{}, protocol.LeaseRequest{}, protocol.Token{}, protocol.LocksReply{}, protocol.PinRequest{},
 	protocol.Pinned{}, protocol.EventPage{},
+	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
+	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
+	health.Status{}, health.History{},
 }
 
 // fill puts a value into every field, and one element into every list.
@@ -74,6 +78,12 @@ func fill(t *testing.T, v reflect.Value) {
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(t, v.Index(0))
+	case reflect.Map:
+		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		fill(t, key)
+		fill(t, element)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, element)
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(t, v.Elem())

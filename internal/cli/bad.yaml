@@ -1,2 +1,0 @@
-datanode:
-  colour: red
