@@ -52,7 +52,7 @@ faces: ## gateways and the mount, with other people's tools and suites, and FACE
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -count=1 -parallel 3 -timeout 1h -v ./test/faces
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -run Posix ./mount
 
-BROWSER_TEST = cd test/browser && DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -count=1 -parallel 3 -timeout 30m -v
+BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -count=1 -parallel 3 -timeout 30m -v
 
 browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also takes screenshots, with cwebp
 	$(GO) build -o bin/ ./cmd/dfs
