@@ -92,7 +92,7 @@ async function listen(tell, stop) {
   try {
     const response = await request('GET', 'live', {}, AbortSignal.any([stop, watchdog.signal]));
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-    for (let rest = ''; ;) {
+    for (let rest = '', leaderless = 0; ;) {
       const { value, done } = await reader.read().catch(() => { throw gone(); });
       if (done) return;
       clearTimeout(timer);
@@ -103,6 +103,9 @@ async function listen(tell, stop) {
         const news = JSON.parse(event.slice('data: '.length));
         members = news.members;
         tell(news);
+        // This NameNode may be the one that is cut off, and the browser may reach the others.
+        leaderless = news.status?.state === 'no_quorum' ? leaderless + 1 : 0;
+        if (leaderless > 2 && members.length > 1) return;
       }
     }
   } finally {

@@ -19,7 +19,7 @@ import (
 // trouble is a fault, and what must be said of it.
 type trouble struct {
 	name    string
-	bring   func(*scene) (cure func()) // nil for one after which the cluster is given up
+	bring   func(*scene) (cure func()) // nil for one that stays
 	state   health.State
 	cause   health.Cause // that comes first, unless the state is Healthy
 	names   string       // what the reason says
@@ -112,7 +112,7 @@ func dataNodeTroubles() []trouble {
 		{"one is drained and forgotten about", func(s *scene) func() {
 			_, err := s.admin.Drain(s.t.Context(), "dn3")
 			s.must(err)
-			return func() {}
+			return nil
 		}, health.Healthy, health.DataNodeDrained, "dn3", "dfs admin undrain dn3", nil},
 		{"one of three dies", kill("dn1"),
 			health.AtRisk, health.RepairStuck, "dn1", "systemctl start dfs-datanode", []string{"DFSRepairStuck", "DFSRepairSlow"}},
