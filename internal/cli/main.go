@@ -40,9 +40,14 @@ type Program func(ctx context.Context, args []string, stdin io.Reader, stdout, s
 // context, so that it can stop in good order; the second ends the process. One
 // that was ignored when the process began stays ignored.
 func Execute(program Program) int {
-	ctx, stop := endingContext(os.Interrupt, syscall.SIGTERM)
+	signalled, stop := endingContext(os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop)
+	ctx, end := context.WithCancelCause(context.Background())
+	defer end(nil)
+	context.AfterFunc(signalled, func() {
+		stop() // first: whoever sees the program stopping can count on the second signal
+		end(context.Cause(signalled))
+	})
 	relaxTimers()
 	return closeOutput(os.Stdout, os.Stderr, program(ctx, os.Args[1:], standardInput(os.Stdin), os.Stdout, os.Stderr))
 }
