@@ -400,4 +400,7 @@ func TestScrubThatLosesADiskIsNotClean(t *testing.T) {
 	if report, err := scrub.Wait(t.Context(), func(admin.ScrubReport) {}); err != nil || report.Clean || report.Good+report.Damaged+report.Unchecked != 60 {
 		t.Errorf("%+v, %v", report, err)
 	}
+	if err := c.Remove(t.Context(), "/f"); err != nil { // all that is left is read in the end
+		t.Fatal(err)
+	}
 }
