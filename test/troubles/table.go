@@ -114,7 +114,7 @@ func dataNodeTroubles() []trouble {
 			s.must(err)
 			return nil
 		}, health.Healthy, health.DataNodeDrained, "dn3", "dfs admin undrain dn3", nil},
-		{"one of three dies", kill("dn1"),
+		{"one of three dies", func(s *scene) func() { s.Kill("dn1"); return nil },
 			health.AtRisk, health.RepairStuck, "dn1", "systemctl start dfs-datanode", []string{"DFSRepairStuck", "DFSRepairSlow"}},
 	}
 }
