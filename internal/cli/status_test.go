@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -21,6 +22,15 @@ func TestFirstScreen(t *testing.T) {
 	s.waitFor(0, []string{"COPIES", " 2 ", "roomy"}, "df")
 	s.waitFor(0, []string{`"usable_free"`, `"capacity"`, `"replication": 2`}, "df", "--json")
 
+	for i := range int64(5) {
+		s.ok("mkdir", fmt.Sprint("/d", i))
+		if decode(t, s.run("status", "--json"), &status); status.Totals.Names != i+2 {
+			t.Errorf("%d names are counted after %d were made", status.Totals.Names, i+2)
+		}
+	}
+	if s.ok("admin", "locate", "/f"); strings.Contains(s.ok("admin", "events"), "ordered") {
+		t.Error("a look at where chunks lie counts as an order")
+	}
 	s.ok("admin", "undrain", "dn2")
 	s.waitFor(0, []string{"ordered  The operator called /nodes/undrain dn2 from 127.0.0.1.", "NameNode nn1 leads"}, "admin", "events", "--since", "1h")
 	s.equal("", "admin", "events", "--since", "1ns")

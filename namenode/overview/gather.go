@@ -22,7 +22,8 @@ import (
 const overlap = 5 * time.Second
 
 // status returns what this NameNode knows. Its Leader is "" unless this one leads. One
-// gathering runs at a time, and answers all who came before it began or soon after.
+// gathering runs at a time. It answers all who came before it began, and those who come soon
+// after while nothing has been applied: whoever has stored a file finds it counted.
 func (o *Overview) status(ctx context.Context) (*health.Status, error) {
 	came := time.Now()
 	select {
@@ -31,7 +32,9 @@ func (o *Overview) status(ctx context.Context) (*health.Status, error) {
 	case <-ctx.Done():
 		return nil, dfs.Errorf(dfs.Timeout, "the status is being gathered, and takes long; try again: %w", ctx.Err())
 	}
-	if came.Sub(o.gathered) < sharedFor {
+	var applied uint64
+	o.State.Read(func(s *fsm.State) { applied = s.AppliedIndex() })
+	if since := came.Sub(o.gathered); since < 0 || since < sharedFor && applied == o.applied {
 		return o.latest.Load(), nil
 	}
 	began := time.Now()
@@ -42,7 +45,7 @@ func (o *Overview) status(ctx context.Context) (*health.Status, error) {
 	if ctx.Err() != nil { // the others were not waited for, which says nothing of them
 		return nil, dfs.Errorf(dfs.Timeout, "the status was not gathered in time; try again: %w", ctx.Err())
 	}
-	o.gathered = began
+	o.gathered, o.applied = began, applied
 	o.latest.Store(status)
 	return status, nil
 }

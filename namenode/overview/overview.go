@@ -65,6 +65,7 @@ type Overview struct {
 
 	gathering chan struct{}            // held while a status is gathered; guards what follows
 	gathered  time.Time                // when that of latest began
+	applied   uint64                   // the log index by then
 	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
 	queues    queues
 
@@ -164,8 +165,9 @@ func sinceTarget(since time.Time) string {
 }
 
 // Noting has an endpoint leave an event when an admin has changed something through it.
+// Harmless calls only look, or have a daemon look; a large locate would push out all real orders.
 func (o *Overview) Noting(e calls.Endpoint) calls.Endpoint {
-	if !e.Mutates() || e.Permission != protocol.Admin && e.Permission != protocol.Own {
+	if !e.Mutates() || e.Is(protocol.Harmless) || e.Permission != protocol.Admin && e.Permission != protocol.Own {
 		return e
 	}
 	serve := e.Serve
