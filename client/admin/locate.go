@@ -85,6 +85,9 @@ func (c *Client) LocateChunk(ctx context.Context, id string, fresh Freshness) (C
 func (c *Client) replicasBelow(ctx context.Context, path string, fresh Freshness, visit func([]protocol.ReplicatedChunk) error) error {
 	for cursor := ""; ; {
 		page, err := c.replicas(ctx, url.Values{protocol.QueryPath: {path}, protocol.QueryCursor: {cursor}}, fresh)
+		if err == nil && page.Cursor != "" && page.Cursor == cursor {
+			err = c.session.Outcome(dfs.Errorf(dfs.Internal, "the list of the replicas of %s does not move on from %.80q", path, cursor))
+		}
 		if err == nil {
 			err = visit(page.Chunks)
 		}
