@@ -123,15 +123,6 @@ func (s *State) fileView(n *tree.Inode, path dfs.Path) (File, error) {
 	return file, nil
 }
 
-// Chunk returns a chunk that the namespace knows, whether a file uses it or not.
-func (s *State) Chunk(id dfs.ChunkID) (Chunk, bool) {
-	c, ok := s.chunks.Get(id)
-	if !ok {
-		return Chunk{}, false
-	}
-	return chunkView(id, &c, c.Replicas()), true
-}
-
 // Garbage is a chunk that no file and no open upload uses, nor ever will, and
 // that some nodes are said to hold.
 type Garbage struct {

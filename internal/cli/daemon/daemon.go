@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/cli/settings"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -35,9 +35,6 @@ const (
 	// the log.
 	flushTimeout = time.Second
 )
-
-// logLevels are the values of -log-level.
-var logLevels = []string{"trace", "debug", "info", "warn", "error"}
 
 // The help of the flags that all daemons have.
 const (
@@ -259,7 +256,7 @@ func (f *daemonFlags) parse(args []string, stdout io.Writer, version string, zer
 	if err := f.fill(); err != nil {
 		return err
 	}
-	if !slices.Contains(logLevels, f.logLevel) {
+	if dfs.CheckLogLevel(f.logLevel) != nil {
 		return f.settings.Locate(arguments.Errorf("-log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel))
 	}
 	return f.settings.Locate(firstOf(checkLogFormat("-log-format", f.logFormat), f.checkGiven(zeroIsOff...)))

@@ -121,7 +121,7 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 		return arguments.Errorf("say what to serve: --s3 :9100, --webdav :9101 or --sftp :9102")
 	case (f.gate.CertFile == "") != (f.gate.KeyFile == ""):
 		return arguments.Errorf("--tls-cert and --tls-key are needed together")
-	case !slices.Contains(logLevels, g.logLevel):
+	case dfs.CheckLogLevel(g.logLevel) != nil:
 		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", g.logLevel)
 	}
 	flags.VisitAll(func(given *pflag.Flag) {
