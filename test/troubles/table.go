@@ -101,8 +101,11 @@ func dataNodeTroubles() []trouble {
 		}, health.Healthy, health.ReplicasDamaged, "1 damaged replica", "dfs admin scrub", []string{"DFSReplicasDamaged"}},
 		{"one of four dies", kill("dn2"),
 			health.Healthy, health.DataNodeHealed, "dn2", "dfs admin forget dn2", []string{"DFSDataNodeDown"}},
-		{"two of four die", kill("dn1", "dn4"),
-			health.AtRisk, health.Partition, "dn1 and dn4", "dfs nodes", []string{"DFSPartition"}},
+		{"two of four die", func(s *scene) func() {
+			s.store("/everywhere", 1<<20, 4) // one that holds nothing counts as healed, and speaks for no partition
+			s.Kill("dn1", "dn4")
+			return func() { s.StartAll(); s.must(s.client.Remove(s.t.Context(), "/everywhere")) }
+		}, health.AtRisk, health.Partition, "dn1 and dn4", "dfs nodes", []string{"DFSPartition"}},
 		{"the only holder dies", func(s *scene) func() {
 			s.store("/once", 1<<20, 1)
 			id, _ := s.holder("/once")
