@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,14 +41,19 @@ func ReadFile(path string, most int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close() // only read from
-	content, err := io.ReadAll(io.LimitReader(f, most+1))
-	if err == nil && int64(len(content)) > most { // it grows
-		err = tooLarge(path, most)
-	}
+	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	return content, nil
+	// In one piece: to grow a buffer to the size of a journal takes longer than to read it.
+	content := bytes.NewBuffer(make([]byte, 0, min(info.Size(), most)+bytes.MinRead))
+	if _, err := content.ReadFrom(io.LimitReader(f, most+1)); err != nil {
+		return nil, err
+	}
+	if int64(content.Len()) > most { // it grows
+		return nil, tooLarge(path, most)
+	}
+	return content.Bytes(), nil
 }
 
 // OpenFile opens a file for reading that a daemon has written, or an operator has
