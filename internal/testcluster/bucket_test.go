@@ -111,6 +111,11 @@ func testShelf(t *testing.T, shelf backup.Shelf) {
 	if err := shelf.Put(t.Context(), "test-damaged", write, func(io.Reader) error { return wrong }); !errors.Is(err, wrong) {
 		t.Errorf("one that is found damaged: %v", err)
 	}
+	for _, name := range []string{"test-good", "test-unread"} {
+		if err := shelf.Put(t.Context(), name, write, func(io.Reader) error { return backup.ErrUnreachable }); !errors.Is(err, backup.ErrUnreachable) {
+			t.Errorf("%s, when it cannot be read back: %v", name, err)
+		}
+	}
 	if err := shelf.Put(t.Context(), "test-cut", func(w io.Writer) error { return errors.Join(write(w), wrong) }, nil); err == nil {
 		t.Error("one that is cut off is kept")
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -142,14 +143,20 @@ func (d *download) Close() error {
 
 // Put is part of backup.Shelf. S3 shows an object only when all of it is there, but cannot
 // rename: so it has its name while it is checked, and is removed unless it is found right.
+// One that has replaced another stays unless it is found wrong, or both would be gone.
 func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
+	before, err := b.List(ctx, name)
+	if err != nil {
+		return err
+	}
 	if err := b.upload(ctx, name, write); err != nil {
 		return err
 	}
-	if err := backup.Look(ctx, b, name, check); err != nil {
-		return errors.Join(err, b.Remove(ctx, name)) // or it would push out one that was checked
+	err = backup.Look(ctx, b, name, check)
+	if err == nil || errors.Is(err, backup.ErrUnreachable) && slices.Contains(before, name) {
+		return err
 	}
-	return nil
+	return errors.Join(err, b.Remove(ctx, name)) // or it would push out one that was checked
 }
 
 func (b *Bucket) upload(ctx context.Context, name string, write func(io.Writer) error) error {
