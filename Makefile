@@ -11,11 +11,13 @@ FACE_ROUNDS ?= 20
 FAULT_MUTANTS ?= all
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
+# They begin first, so that they wait while the others are compiled and linked.
+SLOW_PACKAGES = ./namenode ./internal/testcluster ./datanode ./cluster ./internal/cli
 RACE_PACKAGES = ./client ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./internal/logsink ./internal/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
-.PHONY: race race-quick browser browser-scale
+.PHONY: race race-quick race-compile browser browser-scale
 .PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills release packages clean
 
 all: lint test
@@ -23,8 +25,8 @@ all: lint test
 build: ## build bin/dfs and the three classic commands
 	$(GO) build -o bin/ ./cmd/...
 
-test: ## all that needs no other process; many of these tests wait more than they work
-	$(GO) test -p 4 -parallel 4 -timeout 20m ./...
+test: ## all that needs no other process; vet is part of lint
+	$(GO) test -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./...
 
 race: ## the same with the race detector; half an hour on two cores
 	$(GO) test -race -timeout 30m ./...
@@ -32,6 +34,9 @@ race: ## the same with the race detector; half an hour on two cores
 race-quick: ## the race detector on the small concurrent packages, the client, and whole clusters under faults
 	$(GO) test -race -vet=off -p 3 -timeout 15m $(RACE_PACKAGES)
 	$(GO) test -race -vet=off -parallel 3 -timeout 15m -run '$(RACE_CLUSTERS)' ./internal/testcluster
+
+race-compile: ## compile what race-quick needs, ahead of time
+	$(GO) list -race -export -test -f '{{""}}' $(RACE_PACKAGES) ./internal/testcluster
 
 lint: ## formatting, vet, staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
@@ -49,8 +54,8 @@ fuzz: ## each fuzz target for FUZZTIME: a count (20000x) or a time (3m)
 	GO="$(GO)" scripts/fuzz.sh $(FUZZTIME)
 
 faces: ## gateways and the mount, with other people's tools and suites, and FACE_ROUNDS kills; as root in part
-	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -count=1 -parallel 3 -timeout 1h -v ./test/faces
-	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -run Posix ./mount
+	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -vet=off -count=1 -parallel 3 -timeout 1h -v ./test/faces
+	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -run Posix ./mount
 
 BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -count=1 -parallel 3 -timeout 30m -v
 
@@ -64,7 +69,7 @@ browser-scale: ## the dashboard with 50 DataNodes and a million files, and what 
 	export DFS_BROWSER_SCALE=1; $(BROWSER_TEST) -run Scale .
 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
-	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults
+	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults
 
 faults-long: ## everything of 'make faults' for longer, about 45 minutes on two cores; needs root
 	DFS_FAULTS=$(FAULT_LONG_TIME) DFS_FAULT_ROUNDS=$(FAULT_LONG_ROUNDS) DFS_FAULT_SLOW_ROUNDS=$(FAULT_LONG_SLOW_ROUNDS) \
