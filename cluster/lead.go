@@ -87,7 +87,8 @@ func (g *Group) rule(r *reign) {
 		if err == nil {
 			err = g.lead(r)
 		}
-		if r.ctx.Err() != nil || g.cfg.closing.Load() {
+		// Raft fails the calls of a deposed leader before it says that the reign is over.
+		if r.ctx.Err() != nil || g.cfg.closing.Load() || g.raft.State() != raft.Leader {
 			return
 		}
 		g.logger.Error("cannot perform the duties of the leader; handing over", "term", g.Term(), "error", err)

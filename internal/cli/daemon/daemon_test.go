@@ -127,7 +127,7 @@ func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n.ID != "nn2" || n.Addr != ":1" || n.MetaDir != "m" || n.RaftAddr != "127.0.0.1:2" || n.Advertise != "http://h:3" ||
-		n.Timing.HeartbeatTimeout != 2*time.Second || n.Timing.ElectionTimeout != 3*time.Second || n.Timing.LeaderLease != time.Second ||
+		n.Timing.HeartbeatTimeout != 2*time.Second || n.Timing.ElectionTimeout != 3*time.Second || n.Timing.LeaderLease != 1500*time.Millisecond ||
 		n.SnapshotThreshold != 10 || n.SnapshotInterval != 4*time.Second || n.TrailingLogs != 20 || n.SuspectAfter != 5*time.Second ||
 		n.DownAfter != 7*time.Second || n.UploadExpiry != 8*time.Second || n.ReclaimGrace != 9*time.Second || n.TrimDelay != 11*time.Second || n.ForgetAfter != 12*time.Hour || len(n.Peers) != 2 || n.Logger == nil {
 		t.Errorf("got %+v", n)

@@ -139,7 +139,7 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	if err := checkNameNodeFlags(config, timing, id); err != nil {
 		return config, f.settings.Locate(err)
 	}
-	timing.LeaderLease = timing.HeartbeatTimeout / 2
+	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // as in cluster.DefaultTiming
 	config.ID = dfs.NodeID(id)
 	config.Timing = timing
 	config.NoBalance = !*balance
