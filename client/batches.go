@@ -27,6 +27,12 @@ type ticketed[Q any] struct {
 	ticket protocol.Ticket
 }
 
+// lane is what is used of a batch.Lane. It is an interface for the same reason as leader.Batched.
+type lane[Q, A any] interface {
+	Submit(ctx context.Context, question ticketed[Q]) (wait func() (A, error))
+	Ask(ctx context.Context, question ticketed[Q]) (A, error)
+}
+
 // lanes has a lane to each DataNode for one kind of batch.
 type lanes[Q, A any] struct {
 	nodes *dataNodes
@@ -36,7 +42,7 @@ type lanes[Q, A any] struct {
 	known map[protocol.Target]*batch.Lane[ticketed[Q], A] // guarded by mu
 }
 
-func (l *lanes[Q, A]) to(target protocol.Target) *batch.Lane[ticketed[Q], A] {
+func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
 	node := protocol.Target{ID: target.ID, URL: target.URL}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,7 +111,7 @@ func (d *dataNodes) putEach(ctx context.Context, id dfs.ChunkID, targets []proto
 	waits := make([]func() (protocol.ChunkInfo, error), len(targets))
 	for i, target := range targets {
 		chunk.Wanted = frame.Wanted{ID: id, Proof: ticket.Prove(target.Ticket, digest)}
-		waits[i] = d.puts.to(target).Submit(ctx, ticketed[frame.Chunk]{chunk, id, target.Ticket})
+		waits[i] = d.puts(target).Submit(ctx, ticketed[frame.Chunk]{chunk, id, target.Ticket})
 	}
 	errs := make([]error, len(targets))
 	var alone sync.WaitGroup
@@ -126,7 +132,7 @@ func (d *dataNodes) putEach(ctx context.Context, id dfs.ChunkID, targets []proto
 // getSmall is get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
 func (d *dataNodes) getSmall(ctx context.Context, target protocol.Target, p piece, buffer []byte) error {
 	wanted := frame.Wanted{ID: p.ID, Proof: ticket.Prove(target.Ticket, "")}
-	data, err := d.gets.to(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
+	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
 	if err != nil {
 		return err
 	}
@@ -138,13 +144,13 @@ func (d *dataNodes) getSmall(ctx context.Context, target protocol.Target, p piec
 }
 
 // ask makes a metadata call whose first try is in a batch.
-func ask[Q, A any](ctx context.Context, c *Client, calls *leader.Batched[Q, A], question Q, alone func() leader.Call) (A, error) {
+func ask[Q, A any](ctx context.Context, c *Client, calls leader.Batched[Q, A], question Q, alone func() leader.Call) (A, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	return calls.Do(ctx, question, alone)
 }
 
 // askAbout is ask for what lies at a path.
-func askAbout[A any](ctx context.Context, c *Client, calls *leader.Batched[string, A], path dfs.Path) (A, error) {
+func askAbout[A any](ctx context.Context, c *Client, calls leader.Batched[string, A], path dfs.Path) (A, error) {
 	return ask(ctx, c, calls, path.String(), func() leader.Call { return leader.Call{Query: pathQuery(path)} })
 }

@@ -74,12 +74,12 @@ type Client struct {
 	sightings *sightings
 
 	crew   *batch.Crew // of all batches
-	ids    *leader.Batched[int, frame.Reserved]
-	puts   *leader.Batched[frame.File, protocol.PutReply]
-	gets   *leader.Batched[string, protocol.File]
-	stats  *leader.Batched[string, protocol.Entry]
-	trees  *leader.Batched[frame.Keys, protocol.Listing]
-	lists  *leader.Batched[frame.Page, protocol.Listing]
+	ids    leader.Batched[int, frame.Reserved]
+	puts   leader.Batched[frame.File, protocol.PutReply]
+	gets   leader.Batched[string, protocol.File]
+	stats  leader.Batched[string, protocol.Entry]
+	trees  leader.Batched[frame.Keys, protocol.Listing]
+	lists  leader.Batched[frame.Page, protocol.Listing]
 	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 
 	cache   *blockCache

@@ -36,15 +36,15 @@ type dataNodes struct {
 	sightings *sightings
 	stall     time.Duration
 	crew      *batch.Crew
-	puts      *lanes[frame.Chunk, protocol.ChunkInfo]
-	gets      *lanes[frame.Wanted, []byte]
+	puts      func(protocol.Target) lane[frame.Chunk, protocol.ChunkInfo]
+	gets      func(protocol.Target) lane[frame.Wanted, []byte]
 }
 
 func newDataNodes(stallTimeout time.Duration, cluster func() dfs.ClusterID, party func() *credential.Party, sightings *sightings, crew *batch.Crew) *dataNodes {
 	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: cluster, Party: party})
 	d := &dataNodes{peers: peers, sightings: sightings, stall: stallTimeout, crew: crew}
-	d.puts = &lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}
-	d.gets = &lanes[frame.Wanted, []byte]{nodes: d, kind: &frame.Read}
+	d.puts = (&lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}).to
+	d.gets = (&lanes[frame.Wanted, []byte]{nodes: d, kind: &frame.Read}).to
 	return d
 }
 

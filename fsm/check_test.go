@@ -8,9 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidwall/btree"
-
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -67,7 +66,7 @@ func checkTotals(s *State) error {
 // checkSums counts anew what is counted by small steps.
 func checkSums(s *State) error {
 	counted := s.copy()
-	counted.uploads, counted.nodes = new(btree.Map[dfs.UploadID, *upload]), new(btree.Map[NodeNum, *node])
+	counted.uploads, counted.nodes = ordered.NewMap[dfs.UploadID, *upload](), ordered.NewMap[NodeNum, *node]()
 	s.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
 		own := *u
 		counted.uploads.Set(id, &own)

@@ -3,20 +3,19 @@ package fsm
 import (
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // nodeTable is the DataNodes of a State.
 type nodeTable struct {
 	nextNode  NodeNum
-	nodes     *btree.Map[NodeNum, *node]
-	nodesByID *btree.Map[dfs.NodeID, NodeNum]
+	nodes     ordered.Map[NodeNum, *node]
+	nodesByID ordered.Map[dfs.NodeID, NodeNum]
 }
 
 func newNodeTable() nodeTable {
-	return nodeTable{nextNode: 1, nodes: new(btree.Map[NodeNum, *node]), nodesByID: new(btree.Map[dfs.NodeID, NodeNum])}
+	return nodeTable{nextNode: 1, nodes: ordered.NewMap[NodeNum, *node](), nodesByID: ordered.NewMap[dfs.NodeID, NodeNum]()}
 }
 
 func (t nodeTable) copy() nodeTable {

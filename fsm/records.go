@@ -6,10 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -23,7 +22,7 @@ const checksumDigits = 8
 var errNoID = errors.New("it has no ID")
 
 // setOnce puts a record into its tree, which must not hold one of this key.
-func setOnce[K cmp.Ordered, V any](tree *btree.Map[K, V], key K, value V) error {
+func setOnce[K cmp.Ordered, V any](tree ordered.Map[K, V], key K, value V) error {
 	if _, replaced := tree.Load(key, value); replaced {
 		return document.ErrTwice
 	}

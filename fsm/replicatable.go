@@ -3,9 +3,8 @@ package fsm
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -14,17 +13,17 @@ import (
 type replicaTable struct {
 	nextChunk   dfs.ChunkID
 	chunks      *chunk.Table
-	unconfirmed *btree.BTreeG[replica] // known from a commit, not yet from the node itself
-	orphans     *btree.BTreeG[orphan]
-	unissued    *btree.Map[dfs.ChunkID, int]    // orphans whose ID was never handed out, and on how many nodes; no upload gets such an ID
-	garbage     *btree.Map[dfs.ChunkID, uint64] // chunks that nothing uses and some node holds, and the log index since when
-	lost        []chunk.Range                   // of histories that were given up, in order; replaced, never changed
+	unconfirmed ordered.Set[replica] // known from a commit, not yet from the node itself
+	orphans     ordered.Set[orphan]
+	unissued    ordered.Map[dfs.ChunkID, int]    // orphans whose ID was never handed out, and on how many nodes; no upload gets such an ID
+	garbage     ordered.Map[dfs.ChunkID, uint64] // chunks that nothing uses and some node holds, and the log index since when
+	lost        []chunk.Range                    // of histories that were given up, in order; replaced, never changed
 }
 
 func newReplicaTable() replicaTable {
 	return replicaTable{
 		nextChunk: 1, chunks: chunk.NewTable(), unconfirmed: newReplicaTree(), orphans: newOrphanTree(),
-		unissued: new(btree.Map[dfs.ChunkID, int]), garbage: new(btree.Map[dfs.ChunkID, uint64]),
+		unissued: ordered.NewMap[dfs.ChunkID, int](), garbage: ordered.NewMap[dfs.ChunkID, uint64](),
 	}
 }
 
@@ -50,22 +49,22 @@ type orphan struct {
 	since uint64
 }
 
-func newReplicaTree() *btree.BTreeG[replica] {
-	return btree.NewBTreeGOptions(func(a, b replica) bool {
+func newReplicaTree() ordered.Set[replica] {
+	return ordered.NewSet(func(a, b replica) bool {
 		if a.node != b.node {
 			return a.node < b.node
 		}
 		return a.chunk < b.chunk
-	}, btree.Options{NoLocks: true})
+	})
 }
 
-func newOrphanTree() *btree.BTreeG[orphan] {
-	return btree.NewBTreeGOptions(func(a, b orphan) bool {
+func newOrphanTree() ordered.Set[orphan] {
+	return ordered.NewSet(func(a, b orphan) bool {
 		if a.node != b.node {
 			return a.node < b.node
 		}
 		return a.chunk < b.chunk
-	}, btree.Options{NoLocks: true})
+	})
 }
 
 // Chunk is one chunk of a file, with the nodes that are said to hold it.

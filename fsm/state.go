@@ -40,8 +40,8 @@ type State struct {
 // newState returns the state before the first log entry: an empty root.
 func newState() *State {
 	s := &State{
-		level: MinLevel, leases: lease.NewTable(), requests: request.NewMemory(), members: new(roster.Roster),
-		keys: new(access.Keys), policy: new(access.Policy),
+		level: MinLevel, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
+		keys: access.NewKeys(), policy: new(access.Policy),
 		uploadTable: newUploadTable(), replicaTable: newReplicaTable(), nodeTable: newNodeTable(),
 	}
 	s.tree = tree.New(references{s})

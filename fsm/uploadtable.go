@@ -1,24 +1,23 @@
 package fsm
 
 import (
-	"github.com/tidwall/btree"
-
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // uploadTable is the open uploads and pools of a State.
 type uploadTable struct {
 	nextUpload dfs.UploadID // of uploads and pools alike
-	uploads    *btree.Map[dfs.UploadID, *upload]
-	pools      *btree.Map[dfs.UploadID, *pool]
+	uploads    ordered.Map[dfs.UploadID, *upload]
+	pools      ordered.Map[dfs.UploadID, *pool]
 	promised   int // chunks of open uploads that no node holds
 	pooled     int // chunks left in pools
 	sealed     int // chunks that open uploads have named or adopted
 }
 
 func newUploadTable() uploadTable {
-	return uploadTable{nextUpload: 1, uploads: new(btree.Map[dfs.UploadID, *upload]), pools: new(btree.Map[dfs.UploadID, *pool])}
+	return uploadTable{nextUpload: 1, uploads: ordered.NewMap[dfs.UploadID, *upload](), pools: ordered.NewMap[dfs.UploadID, *pool]()}
 }
 
 func (t uploadTable) copy() uploadTable {

@@ -3,8 +3,7 @@ package access
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -32,11 +31,14 @@ type Sealed struct {
 	By   dfs.Fingerprint
 }
 
-// Keys is all keys. The zero Keys has none.
-type Keys struct{ byID btree.Map[dfs.KeyID, *Key] }
+// Keys is all keys.
+type Keys struct{ byID ordered.Map[dfs.KeyID, *Key] }
+
+// NewKeys returns Keys without any.
+func NewKeys() *Keys { return &Keys{ordered.NewMap[dfs.KeyID, *Key]()} }
 
 // Copy returns keys that later changes of k do not reach.
-func (k *Keys) Copy() *Keys { return &Keys{*k.byID.Copy()} }
+func (k *Keys) Copy() *Keys { return &Keys{k.byID.Copy()} }
 
 // Get returns a key, which must not be changed; nil when there is none.
 func (k *Keys) Get(id dfs.KeyID) *Key {

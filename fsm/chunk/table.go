@@ -4,8 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -20,7 +19,7 @@ const (
 // is copied in O(1): a page that a copy may know is replaced when it changes,
 // one that only this table knows is changed in place.
 type Table struct {
-	pages *btree.Map[uint64, *chunkPage] // by the high bits of the ID
+	pages ordered.Map[uint64, *chunkPage] // by the high bits of the ID
 	count int
 	owner *pageOwner
 }
@@ -38,7 +37,7 @@ type chunkPage struct {
 
 // NewTable returns a table without chunks.
 func NewTable() *Table {
-	return &Table{pages: new(btree.Map[uint64, *chunkPage]), owner: new(pageOwner)}
+	return &Table{pages: ordered.NewMap[uint64, *chunkPage](), owner: new(pageOwner)}
 }
 
 // Copy returns a table that later changes of t do not reach. From then on

@@ -4,9 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -56,10 +55,10 @@ func locked(path dfs.Path) error {
 }
 
 // Table is the leases by token.
-type Table struct{ *btree.Map[uint64, *Lease] }
+type Table struct{ ordered.Map[uint64, *Lease] }
 
 // NewTable returns an empty Table.
-func NewTable() Table { return Table{new(btree.Map[uint64, *Lease])} }
+func NewTable() Table { return Table{ordered.NewMap[uint64, *Lease]()} }
 
 // Copy returns a Table that later changes of t do not reach, in O(1).
 func (t Table) Copy() Table { return Table{t.Map.Copy()} }

@@ -1,8 +1,7 @@
 package request
 
 import (
-	"github.com/tidwall/btree"
-
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -14,11 +13,11 @@ const Max = 1 << 17
 // Memory holds the answers to the last Max requests.
 type Memory struct {
 	byID  *table
-	order *btree.Map[uint64, *Answer] // later ones have higher keys; where the keys begin does not matter
+	order ordered.Map[uint64, *Answer] // later ones have higher keys; where the keys begin does not matter
 }
 
 // NewMemory returns a Memory without answers.
-func NewMemory() Memory { return Memory{newTable(), new(btree.Map[uint64, *Answer])} }
+func NewMemory() Memory { return Memory{newTable(), ordered.NewMap[uint64, *Answer]()} }
 
 // Copy returns a Memory that later changes of m do not reach, in O(1).
 func (m Memory) Copy() Memory { return Memory{m.byID.Copy(), m.order.Copy()} }

@@ -3,9 +3,8 @@ package roster
 import (
 	"math"
 
-	"github.com/tidwall/btree"
-
 	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -45,13 +44,16 @@ func (i Incarnation) Supersedes(known Incarnation) error {
 	return dfs.Errorf(dfs.Conflict, "its meta-dir is an old copy: it was started %d times, and the one that the group knows %d times", i.Count, known.Count)
 }
 
-// Roster is the NameNodes that are or were members. The zero Roster has none.
+// Roster is the NameNodes that are or were members.
 type Roster struct {
-	members btree.Map[dfs.NodeID, Member]
+	members ordered.Map[dfs.NodeID, Member]
 }
 
+// New returns a Roster without anybody.
+func New() *Roster { return &Roster{ordered.NewMap[dfs.NodeID, Member]()} }
+
 // Copy returns a Roster that later changes of r do not reach, in O(1).
-func (r *Roster) Copy() *Roster { return &Roster{*r.members.Copy()} }
+func (r *Roster) Copy() *Roster { return &Roster{r.members.Copy()} }
 
 // Len returns how many NameNodes are known.
 func (r *Roster) Len() int { return r.members.Len() }
@@ -116,8 +118,8 @@ func (r *Roster) Remove(id dfs.NodeID) {
 
 // Renew removes all members and makes own the only one, which has acknowledged nothing yet.
 func (r *Roster) Renew(own Member) {
-	for _, id := range r.members.Keys() {
-		r.Remove(id)
+	for _, m := range r.All() {
+		r.Remove(m.ID)
 	}
 	own.Removed, own.Term, own.Durable = false, 0, 0
 	r.members.Set(own.ID, own)

@@ -5,8 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -46,10 +45,10 @@ func (f former) bytes() int64 { return recordBytes + int64(len(f.Name)) + f.rare
 // history is the snapshots, and what only they still show.
 type history struct {
 	epoch     Epoch
-	snapshots *btree.BTreeG[Snapshot] // by directory and epoch
-	past      *btree.BTreeG[former]   // by parent, name and death
-	pastDirs  *btree.BTreeG[former]   // the directories of those, by ID and death
-	searched  int                     // directories that shown has looked at during this Purge
+	snapshots ordered.Set[Snapshot] // by directory and epoch
+	past      ordered.Set[former]   // by parent, name and death
+	pastDirs  ordered.Set[former]   // the directories of those, by ID and death
+	searched  int                   // directories that shown has looked at during this Purge
 	lastDeath Epoch
 	sweeps    uint8    // passes over the past that are due, the one under way included
 	swept     struct { // where that pass goes on
@@ -60,18 +59,17 @@ type history struct {
 }
 
 func newHistory() history {
-	plain := btree.Options{NoLocks: true}
 	return history{
-		snapshots: btree.NewBTreeGOptions(func(a, b Snapshot) bool {
+		snapshots: ordered.NewSet(func(a, b Snapshot) bool {
 			return cmp.Or(cmp.Compare(a.dir, b.dir), cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.id, b.id)) < 0
-		}, plain),
-		past: btree.NewBTreeGOptions(func(a, b former) bool {
+		}),
+		past: ordered.NewSet(func(a, b former) bool {
 			if a.Parent != b.Parent {
 				return a.Parent < b.Parent
 			}
 			return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.died, b.died)) < 0
-		}, plain),
-		pastDirs: btree.NewBTreeGOptions(func(a, b former) bool { return a.ID < b.ID || a.ID == b.ID && a.died < b.died }, plain),
+		}),
+		pastDirs: ordered.NewSet(func(a, b former) bool { return a.ID < b.ID || a.ID == b.ID && a.died < b.died }),
 	}
 }
 

@@ -99,12 +99,11 @@ func (f former) livedIn(e Epoch) bool { return f.born <= e && e < f.died }
 
 // everIn is Children for the present and the past together, so a name may come several times.
 func (t *Tree) everIn(dir uint64, after string, fn func(former) bool) {
-	past := t.past.Iter()
-	defer past.Release()
-	more, going := past.Seek(former{&Inode{Parent: dir, Name: after}, present}), true
+	next, going := t.past.Cursor(former{&Inode{Parent: dir, Name: after}, present}), true
+	past, more := next()
 	upTo := func(name string) {
-		for ; going && more && past.Item().Parent == dir && past.Item().Name <= name; more = past.Next() {
-			going = fn(past.Item())
+		for ; going && more && past.Parent == dir && past.Name <= name; past, more = next() {
+			going = fn(past)
 		}
 	}
 	t.Children(dir, after, func(n *Inode) bool {

@@ -6,8 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tidwall/btree"
-
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -34,23 +33,23 @@ type References interface {
 // Tree is the files and directories of a state: which are there, under which names and
 // numbers.
 type Tree struct {
-	inodes    *btree.BTreeG[*Inode]      // by parent and name: a listing is a range
-	keys      *sync.Pool                 // inodes to search with
-	dirs      *btree.Map[uint64, *Inode] // directories by their own ID, to walk up
-	NextID    uint64                     // see NewID
-	nameBytes int64                      // of all present inodes
-	rareBytes int64                      // of memory that attributes, lists of chunks, the past and the trash take
-	measured  bool                       // directories know their extent
-	Reserved  bool                       // nothing new may be called dfs.SnapshotDir
+	inodes    ordered.Set[*Inode]         // by parent and name: a listing is a range
+	keys      *sync.Pool                  // inodes to search with
+	dirs      ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
+	NextID    uint64                      // see NewID
+	nameBytes int64                       // of all present inodes
+	rareBytes int64                       // of memory that attributes, lists of chunks, the past and the trash take
+	measured  bool                        // directories know their extent
+	Reserved  bool                        // nothing new may be called dfs.SnapshotDir
 	refs      References
 
 	history
 	below   totals // what lies in each directory
 	trashed totals // what each pays for in the trash
-	quotas  *btree.Map[uint64, *quota]
-	trash   *btree.Map[string, *Trashed]
-	pins    *btree.Map[uint64, pin]
-	copies  *btree.Map[uint64, *copying]
+	quotas  ordered.Map[uint64, *quota]
+	trash   ordered.Map[string, *Trashed]
+	pins    ordered.Map[uint64, pin]
+	copies  ordered.Map[uint64, *copying]
 }
 
 // New returns a tree with an empty root.
@@ -58,16 +57,16 @@ func New(refs References) Tree {
 	t := Tree{
 		inodes:  newInodeTree(),
 		keys:    &sync.Pool{New: func() any { return new(Inode) }},
-		dirs:    new(btree.Map[uint64, *Inode]),
+		dirs:    ordered.NewMap[uint64, *Inode](),
 		NextID:  Discarded + 1,
 		refs:    refs,
 		history: newHistory(),
 		below:   newTotals(),
 		trashed: newTotals(),
-		quotas:  new(btree.Map[uint64, *quota]),
-		trash:   new(btree.Map[string, *Trashed]),
-		pins:    new(btree.Map[uint64, pin]),
-		copies:  new(btree.Map[uint64, *copying]),
+		quotas:  ordered.NewMap[uint64, *quota](),
+		trash:   ordered.NewMap[string, *Trashed](),
+		pins:    ordered.NewMap[uint64, pin](),
+		copies:  ordered.NewMap[uint64, *copying](),
 	}
 	t.dirs.Set(Root, &Inode{ID: Root, Directory: true})
 	return t
@@ -93,13 +92,13 @@ func (t *Tree) RareBytes() int64 {
 	return t.rareBytes + int64(t.below.Len()+t.trashed.Len()+t.quotas.Len())*recordBytes
 }
 
-func newInodeTree() *btree.BTreeG[*Inode] {
-	return btree.NewBTreeGOptions(func(a, b *Inode) bool {
+func newInodeTree() ordered.Set[*Inode] {
+	return ordered.NewSet(func(a, b *Inode) bool {
 		if a.Parent != b.Parent {
 			return a.Parent < b.Parent
 		}
 		return a.Name < b.Name
-	}, btree.Options{NoLocks: true})
+	})
 }
 
 // Child returns what has a name in a directory, nil for nothing.

@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // totals are sums by directory, without those that are zero. They follow from the inodes, so no
 // snapshot of the state has them.
-type totals struct{ *btree.Map[uint64, dfs.Usage] }
+type totals struct{ ordered.Map[uint64, dfs.Usage] }
 
-func newTotals() totals { return totals{new(btree.Map[uint64, dfs.Usage])} }
+func newTotals() totals { return totals{ordered.NewMap[uint64, dfs.Usage]()} }
 
 func (t totals) copy() totals { return totals{t.Copy()} }
 

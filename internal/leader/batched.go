@@ -13,22 +13,29 @@ import (
 
 // Batched makes calls of one kind whose first try goes to the last leader in a batch. All
 // further tries are those of Caller.Do, so there is one way to follow a leader and to fail.
-type Batched[Q, A any] struct {
+// It is an interface so that its users' importers do not compile it again; see fsm/ordered.
+type Batched[Q, A any] interface {
+	// Do is Caller.Do for a question. Alone returns the same as a plain call, without Out, and
+	// with the request ID of the question if that has one.
+	Do(ctx context.Context, question Q, alone func() Call) (A, error)
+	// Carry is that of batch.Lane.
+	Carry(ctx context.Context, questions []Q) []frame.Outcome[A]
+}
+
+type batched[Q, A any] struct {
 	*batch.Lane[Q, A]
 	caller *Caller
 	kind   *frame.Kind[Q, A]
 }
 
 // NewBatched returns the Batched for a kind of batch to NameNodes.
-func NewBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *Batched[Q, A] {
-	b := &Batched[Q, A]{caller: c, kind: kind}
+func NewBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) Batched[Q, A] {
+	b := &batched[Q, A]{caller: c, kind: kind}
 	b.Lane = batch.NewLane(crew, b.send)
 	return b
 }
 
-// Do is Caller.Do for a question. Alone returns the same as a plain call, without Out, and
-// with the request ID of the question if that has one.
-func (b *Batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (A, error) {
+func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (A, error) {
 	begun, leader := time.Now(), b.caller.known.lastLeader()
 	answer, first := b.Ask(ctx, question)
 	switch dfs.CodeOf(first) {
@@ -61,7 +68,7 @@ type lostBatch struct{ failure }
 
 func (l *lostBatch) Error() string { return l.reason() }
 
-func (b *Batched[Q, A]) send(ctx context.Context, questions []Q) (outcomes []frame.Outcome[A]) {
+func (b *batched[Q, A]) send(ctx context.Context, questions []Q) (outcomes []frame.Outcome[A]) {
 	c, route := b.caller, b.kind.Route
 	leader := c.known.lastLeader()
 	if leader == "" {
