@@ -20,6 +20,10 @@ RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|G
 .PHONY: race race-quick race-compile browser browser-scale
 .PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills release packages clean
 
+# Checks need no data for debuggers, which takes a third of the time of compiler and linker.
+CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -gcflags=github.com/dfs-go/...=-dwarf=false -ldflags=-w
+test race race-quick race-compile lint fuzz faces browser browser-scale faults faults-long powercut faults-mutants chaos attack drills packages: export GOFLAGS := $(CHECK_FLAGS)
+
 all: lint test
 
 build: ## build bin/dfs and the three classic commands
@@ -32,7 +36,7 @@ race: ## the same with the race detector; half an hour on two cores
 	$(GO) test -race -timeout 30m ./...
 
 race-quick: ## the race detector on the small concurrent packages, the client, and whole clusters under faults
-	$(GO) test -race -vet=off -p 3 -timeout 15m $(RACE_PACKAGES)
+	$(GO) test -race -vet=off -p 5 -timeout 15m $(RACE_PACKAGES)
 	$(GO) test -race -vet=off -parallel 3 -timeout 15m -run '$(RACE_CLUSTERS)' ./internal/testcluster
 
 race-compile: ## compile what race-quick needs, ahead of time
@@ -57,7 +61,7 @@ faces: ## gateways and the mount, with other people's tools and suites, and FACE
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -vet=off -count=1 -parallel 3 -timeout 1h -v ./test/faces
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -run Posix ./mount
 
-BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -count=1 -parallel 3 -timeout 30m -v
+BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -parallel 3 -timeout 30m -v
 
 browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also takes screenshots, with cwebp
 	$(GO) build -o bin/ ./cmd/dfs
