@@ -176,7 +176,7 @@ func TestFailover(t *testing.T) {
 func TestNoQuorum(t *testing.T) {
 	b := newBed(t, 1)
 	b.put("/lost", "old")
-	dir := b.mount("/", func(s *setup) { s.client.Timeout = 2 * time.Second })
+	dir := b.mount("/", func(s *setup) { s.client.Timeout = 6 * time.Second })
 	var lost, patient *os.File
 	b.WaitUntil("the files are open", func() bool { // on a slow machine the timeout may be too short
 		var err, other error

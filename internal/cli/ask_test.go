@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
@@ -39,6 +40,8 @@ func TestExitCodesForCron(t *testing.T) {
 	defer cancel()
 	c, err := testcluster.Start(ctx, testcluster.Config{Open: true, NameNodes: 3, DataNodes: 3, Dir: t.TempDir(), Change: func(config *namenode.Config) {
 		config.HeartbeatInterval, config.SuspectAfter, config.DownAfter = 500*time.Millisecond, 4*time.Second, 8*time.Second
+		config.Timing = cluster.DefaultTiming() // the leader is to stay, as in newCluster
+		config.Timing.HeartbeatTimeout, config.Timing.ElectionTimeout, config.Timing.LeaderLease = 4*time.Second, 4*time.Second, 4*time.Second
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -28,6 +28,7 @@ func (b *Bed) layNetwork() {
 	b.system("ip", "link", "add", bridge, "type", "bridge")
 	b.t.Cleanup(func() { b.undo("ip", "link", "del", bridge) })
 	b.system("ip", "addr", "add", b.clientAddress()+"/24", "dev", bridge)
+	b.withoutIPv6(bridge)
 	b.system("ip", "link", "set", bridge, "up")
 	for _, n := range b.nodes {
 		b.layLink(n)
@@ -45,6 +46,7 @@ func (b *Bed) layLink(n *node) {
 	b.t.Cleanup(func() { b.undo("ip", "netns", "del", name) })
 	n.netns = name
 	b.system("ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", name)
+	b.withoutIPv6(name)
 	b.system("ip", "link", "set", name, "master", b.stake.name(), "up")
 	b.system("ip", "-n", name, "addr", "add", n.address+"/24", "dev", "eth0")
 	b.system("ip", "-n", name, "link", "set", "eth0", "up")
@@ -225,4 +227,10 @@ func tryNamespace() (err error) {
 		return err
 	}
 	return run("ip", "-n", name, "link", "add", "one", "type", "veth", "peer", "name", "other")
+}
+
+// withoutIPv6 keeps a device of this machine from getting an address by itself, seconds after it has
+// come up: a browser drops its requests whenever an address appears.
+func (b *Bed) withoutIPv6(device string) {
+	_ = run("ip", "link", "set", device, "addrgenmode", "none") // a kernel without IPv6 refuses, and makes none
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/debugbundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -353,7 +354,8 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 	}
 	waitUntil(t, "nobody leads", func() bool {
 		group, _, err := admin.New(c).Members(t.Context())
-		return err == nil && !group.Leads()
+		status, noStatus := admin.New(c).Status(t.Context()) // which may be a moment older
+		return err == nil && !group.Leads() && noStatus == nil && status.State == health.NoQuorum
 	})
 	says(t, operator(t, cluster, 0, "debug", "bundle", bundle), "2 of 5 daemons answered", "datanodes/dn2/ is missing", "namenodes/"+string(others[0])+"/ is missing")
 	files := unpack(t, bundle, dir)

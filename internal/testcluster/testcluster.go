@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -199,12 +200,24 @@ func (c *Cluster) openNameNode(ctx context.Context, id dfs.NodeID, change func(*
 func (c *Cluster) StartNameNode(ctx context.Context, id dfs.NodeID) error {
 	for _, peer := range c.peers {
 		if peer.ID == id {
-			return c.openNameNode(ctx, id, func(config *namenode.Config) {
-				config.Addr, config.RaftAddr = hostPort(peer.URL), peer.RaftAddr
+			return whenPortIsFree(ctx, func() error {
+				return c.openNameNode(ctx, id, func(config *namenode.Config) {
+					config.Addr, config.RaftAddr = hostPort(peer.URL), peer.RaftAddr
+				})
 			})
 		}
 	}
 	return dfs.Errorf(dfs.NotFound, "there is no NameNode %s", id)
+}
+
+// whenPortIsFree repeats a start while its port is taken: the system may have given that of a
+// stopped node to another test, which will end.
+func whenPortIsFree(ctx context.Context, start func() error) error {
+	for until := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * pollInterval) {
+		if err := start(); !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil || time.Now().After(until) {
+			return err
+		}
+	}
 }
 
 // StartJoiner starts a NameNode that waits to be let in.

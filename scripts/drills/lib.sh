@@ -33,7 +33,7 @@ raft_base=${DFS_RAFT_BASE:-27000}
 data_base=${DFS_DATA_BASE:-29000}
 patience=${DFS_PATIENCE:-60} # seconds to wait for anything
 # Times are shorter than usual, but for those of an election: a busy machine must not cause one.
-namenode_flags="-heartbeat-timeout 1s -election-timeout 1s -heartbeat 500ms -suspect-after 2s -down-after 4s -reclaim-grace 1s -trim-delay 2s ${NAMENODE_FLAGS:-}"
+namenode_flags="-heartbeat-timeout 1s -election-timeout 1s -heartbeat 500ms -suspect-after 5s -down-after 7s -reclaim-grace 1s -trim-delay 2s ${NAMENODE_FLAGS:-}"
 datanode_flags="-heartbeat 500ms -trash-keep 1s ${DATANODE_FLAGS:-}"
 work=$(mktemp -d "${TMPDIR:-/tmp}/dfs-drill-$drill.XXXXXX")
 binary=${DFS_BINARY:-$work/dfs}
@@ -404,7 +404,7 @@ earlier_version() {
     fi
     tar -C "$work/earlier" -xf "$work/earlier.tar"
     cp "$root"/go.{mod,sum} "$work/earlier"
-    go build -C "$work/earlier" -gcflags='./...=-N -l' -ldflags='-s -w' -o "$installed" ./cmd/dfs
+    go build -C "$work/earlier" -gcflags='./...=-N -l -dwarf=false' -ldflags='-s -w' -o "$installed" ./cmd/dfs
   } 4>"$installed.lock"
 }
 

@@ -196,6 +196,7 @@ func (p *person) makesKeyAndQuota() {
 	p.waitFor("dialog [name=made]", "dfs-key-")
 	alice := eval[string](p.Tab, `document.querySelector('dialog [name=made]').value`)
 	p.answer("Done")
+	p.waitFor(`tr[data-key="alice"]`, "") // it moves the rows below
 
 	// Who renews their own key is logged out, and still gets the new one.
 	p.MayFail(p.bed.NameNodes()...) // with the old key
@@ -283,7 +284,10 @@ func (p *person) losesNameNodes() {
 	p.waitFor(fmt.Sprintf("tr[data-key=%s]", first), "leader")
 	p.MayFail(first)
 	p.bed.Kill(first)
-	p.waitFor(fmt.Sprintf("tr[data-key=%s]", p.bed.LeaderAmong(p.bed.Others(first)...)), "leader")
+	p.waitUntil("the next leader", func() bool {
+		row := fmt.Sprintf("tr[data-key=%s]", p.bed.LeaderAmong(p.bed.Others(first)...))
+		return eval[bool](p.Tab, `!!document.querySelector(%s)?.textContent.includes('leader')`, row)
+	})
 	p.waitFor(fmt.Sprintf("tr[data-key=%s]", first), "no answer")
 
 	// Files go both ways through the other member.
@@ -294,6 +298,7 @@ func (p *person) losesNameNodes() {
 
 	p.visit("#overview")
 	last := p.through()
+	p.MayFail(p.bed.Others(first, last)...) // without a leader the page soon tries the others
 	p.bed.Kill(p.bed.Others(first, last)...)
 	p.WaitForState("no_quorum")
 	p.inspect("no-quorum")

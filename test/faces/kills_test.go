@@ -177,7 +177,7 @@ func (m *mount) reader(ctx context.Context, name string) ([]byte, error) {
 // killed is a client that dies at a random moment of its work.
 func killed(random *rand.Rand, write way) way {
 	return func(ctx context.Context, name string, data []byte) bool {
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(random.Int64N(int64(time.Millisecond)<<random.IntN(10))))
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(random.Int64N(int64(time.Millisecond)<<random.IntN(13))))
 		defer cancel()
 		return write(ctx, name, data)
 	}

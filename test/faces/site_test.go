@@ -4,7 +4,6 @@ package faces
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -13,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -107,10 +107,13 @@ type gateway struct {
 	s3, webdav, sftp string // ports
 }
 
+// portsTried makes tests take ports in turn: one that was handed out may not be bound yet.
+var portsTried atomic.Int64
+
 // freePort returns one below those that connections get, so that it is free again after a kill.
 func freePort(t testing.TB) string {
 	for range 1000 {
-		port := strconv.Itoa(10000 + rand.IntN(6000))
+		port := strconv.Itoa(10000 + (100*os.Getpid()+int(portsTried.Add(1)))%6000)
 		if l, err := net.Listen("tcp", ":"+port); err == nil && l.Close() == nil {
 			return port
 		}

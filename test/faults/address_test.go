@@ -160,10 +160,18 @@ func (h *healing) joinWithoutAdvertise(l *ledger) (id string) {
 	// A new leader records its URL before it takes changes.
 	count := l.count()
 	h.b.WaitUntil("work goes on", func() bool { return l.count() >= count+fewChanges })
-	reply, err := admin.New(h.b.ClientOf(h.b.URL(members[0]))).Leader(h.t.Context())
-	if err != nil || reply.Leader == nil || reply.Leader.URL != h.b.URL(id) {
-		h.t.Errorf("the group knows the leader by %+v, %v", reply.Leader, err)
-	}
+	member := admin.New(h.b.ClientOf(h.b.URL(members[0])))
+	h.b.WaitUntil(id+" is known as the leader", func() bool {
+		reply, err := member.Leader(h.t.Context())
+		if err != nil || reply.Leader == nil || reply.Leader.ID != id {
+			_ = transfer(h.b, h.c, id) // another may have been elected meanwhile
+			return false
+		}
+		if reply.Leader.URL != h.b.URL(id) {
+			h.t.Errorf("the group knows the leader by %+v", reply.Leader)
+		}
+		return true
+	})
 	return id
 }
 

@@ -61,7 +61,7 @@ func TestFailoverDuringUpload(t *testing.T) {
 // leader, and kills that at the given step.
 func (h *healing) failover(at step, path string) {
 	h.t.Helper()
-	leader := h.b.LeaderAmong(h.b.NameNodes()...)
+	term, leader := h.term(), h.b.LeaderAmong(h.b.NameNodes()...)
 	others := ""
 	for _, id := range h.b.Others(leader) {
 		others += h.b.URL(id) + ","
@@ -93,6 +93,13 @@ func (h *healing) failover(at step, path string) {
 		close(dead)
 	case err := <-ended:
 		close(dead)
+		if err == nil && h.term() != term { // it went to the next leader, past the front
+			if err := h.c.Remove(h.t.Context(), path); err != nil {
+				h.t.Fatal(err)
+			}
+			h.failover(at, path)
+			return
+		}
 		h.t.Fatalf("%s: the upload has ended without this step: %v", at.name, err)
 	}
 	if err := <-ended; err != nil {

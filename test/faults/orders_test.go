@@ -29,7 +29,8 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		o.MoreNameNodes, o.Patience = []string{old.URL}, 2*time.Second
 	})
 	h.fill(9)
-	h.b.Kill(h.b.Leader()) // so that there is an earlier term
+	earlier := h.term()
+	h.b.Kill(h.b.Leader()) // so that there is a later term
 	h.b.StartAll()
 	h.b.WaitReady()
 	h.heartbeats(2, h.b.DataNodes()...) // which have heard of the new one then
@@ -48,7 +49,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		t.Fatal(err)
 	}
 	var asked atomic.Int64
-	stale := answerAs(dfs.ClusterID(leader.ClusterID), leader.Term-1, all, &asked)
+	stale := answerAs(dfs.ClusterID(leader.ClusterID), earlier, all, &asked)
 	old.stand(t, h.b.URL("nn1")) // which is never asked
 	old.do(stale)
 	h.b.Kill(h.b.NameNodes()...)

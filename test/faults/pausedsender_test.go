@@ -73,8 +73,10 @@ func TestPausedSender(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.Limit(sender, pausedLink)
+		b.Limit(third, pausedLink) // it may have been elected meanwhile
 		b.Start(late)
 		b.WaitUntil("the snapshot is on its way: "+round.moment, round.reach)
+		b.Unlimit(third)
 		paused := round.who(sender, late, third)
 		b.Pause(paused)
 		began := time.Now()

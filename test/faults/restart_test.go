@@ -42,7 +42,7 @@ func TestRestartOneByOne(t *testing.T) {
 			}
 			h.b.Start(id)
 			began := time.Now()
-			h.waitState(id, protocol.StateUp)
+			h.b.WaitReady() // the state may still say "up" from before
 			started = append(started, id)
 			h.readReported(started)
 			time.Sleep(startGap - time.Since(began)) // an operator's pace

@@ -176,6 +176,9 @@ func snapshotIndex(t *testing.T, dir string) (index uint64) {
 	t.Helper()
 	var meta struct{ Index uint64 }
 	data, err := os.ReadFile(filepath.Join(dir, "meta.json"))
+	if os.IsNotExist(err) {
+		return 0 // the oldest, which a running NameNode has just removed
+	}
 	if err == nil {
 		err = json.Unmarshal(data, &meta)
 	}

@@ -54,19 +54,23 @@ func (s *scene) scrape() samples {
 }
 
 // checkAlerts has Prometheus evaluate the rules as they are, for a cluster that was as before for ten
-// minutes and then stays as after for two hours. Without alerts, none may fire.
-func (s *scene) checkAlerts(before, after samples, alerts []string) {
+// minutes and then stays as it is now for two hours. Without alerts, none may fire, and the cluster has
+// always been as it is now. It returns the samples that have passed.
+func (s *scene) checkAlerts(before samples, alerts []string) samples {
 	s.t.Helper()
-	if alerts != nil {
-		// The metrics of the leader are those of its last round.
-		deadline := time.Now().Add(time.Minute)
-		for output, err := s.evaluate(before, after, alerts); err != nil; output, err = s.evaluate(before, s.scrape(), alerts) {
-			if time.Now().After(deadline) {
-				s.t.Fatalf("%v do not fire: %v: %s", alerts, err, output)
-			}
+	// The metrics of the leader are those of its last round, and a scrape may fall into an election.
+	for deadline := time.Now().Add(time.Minute); ; {
+		now := s.scrape()
+		if alerts == nil {
+			before = now
 		}
-	} else if output, err := s.evaluate(before, after, nil); err != nil {
-		s.t.Fatalf("an alert fires for a cluster that is well: %v: %s", err, output)
+		output, err := s.evaluate(before, now, alerts)
+		if err == nil {
+			return now
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("the alerts that fire are not %v: %v: %s", alerts, err, output)
+		}
 	}
 }
 

@@ -38,7 +38,10 @@ func Run(t *testing.T, page Page) {
 	faultbed.Duration(t)
 	for _, series := range allSeries() {
 		t.Run(series.name, func(t *testing.T) {
-			t.Parallel() // they wait more than they work
+			// They wait more than they work. But a browser drops its requests when a bridge comes or goes.
+			if page == nil || series.options.Network != faultbed.Namespaces {
+				t.Parallel()
+			}
 			options := series.options
 			options.NameNodeFlags = []string{"-heartbeat", "500ms", "-suspect-after", "3s", "-down-after", "5s", "-reclaim-grace", "1s", "-trim-delay", "2s"}
 			options.DataNodeFlags = []string{"-heartbeat", "500ms", "-reserve", "1MiB"}
@@ -47,8 +50,7 @@ func Run(t *testing.T, page Page) {
 			s.admin = admin.New(s.client)
 			s.store("/thrice", 1<<20, 3)
 			s.waitHealthy()
-			well := s.scrape()
-			s.checkAlerts(well, well, nil)
+			well := s.checkAlerts(nil, nil)
 			var shown func() (health.State, []health.Finding)
 			if page != nil {
 				shown = page(t, s.Bed, options.Open)
@@ -88,7 +90,7 @@ func (s *scene) suffer(tr *trouble, well samples, shown func() (health.State, []
 		s.WaitUntil(tr.name+": the page says so", func() bool { return tr.fits(shown()) })
 	}
 	if tr.alerts != nil {
-		s.checkAlerts(well, s.scrape(), tr.alerts)
+		s.checkAlerts(well, tr.alerts)
 	}
 	s.t.Logf("%s: %s, %s (%s)", tr.name, tr.cause, status.Reason, time.Since(began).Round(time.Second))
 	if cure != nil {
