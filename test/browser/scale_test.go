@@ -33,21 +33,24 @@ func TestScale(t *testing.T) {
 	key, leader := NewKey(t, bed, "ops", "admin"), bed.Leader()
 	tab := Open(t, bed)
 	tab.LogIn(leader, key) // the worst case: the leader also serves the page
-	var closed, open []float64
+	var closed, one, open []float64
 	for range 4 {
 		tab.click("header", "Log out")
 		closed = append(closed, busyShare(t, bed.PID(leader)))
 		tab.enter(key)
 		tab.waitFor(".tile", "")
+		one = append(one, busyShare(t, bed.PID(leader)))
 		leave := watch(t, bed, leader, key, viewers-1)
 		open = append(open, busyShare(t, bed.PID(leader)))
 		leave()
 	}
 	// The quietest turns are compared: a collection of the whole heap, or a survey of the leader,
 	// falls into some of them with the page and without it.
-	cost := (slices.Min(open) - slices.Min(closed)) / viewers
-	t.Logf("percent of a core that the leader takes without the page: %.2f; with %d: %.2f; one costs %.2f", closed, viewers, open, cost)
-	if cost > 1 || bed.Leader() != leader {
+	// Pages share some of the work, so the first is measured alone, too.
+	first, each := slices.Min(one)-slices.Min(closed), (slices.Min(open)-slices.Min(closed))/viewers
+	t.Logf("percent of a core that the leader takes without a page: %.2f; with one: %.2f; with %d: %.2f", closed, one, viewers, open)
+	t.Logf("the first costs %.2f, and each of %d costs %.2f", first, viewers, each)
+	if max(first, each) > 1 || bed.Leader() != leader {
 		t.Error("the page costs the leader more than 1% of a core, or another one leads now")
 	}
 	tab.visit("#events")
