@@ -136,7 +136,7 @@ clean_up() {
     base=$((port + 100))
   done
   if [[ -s $home/raw/nginx.pid && $(ps -o comm= -p "$(<"$home/raw/nginx.pid")") == nginx ]]; then kill "$(<"$home/raw/nginx.pid")" || true; fi
-  rm -rf "$home/raw"
+  rm -rf "$home/raw" "$home/chunks"
   if [[ -n $temporary ]]; then
     git -C "$root" worktree remove --force "$temporary/previous" 2>/dev/null || true
     rm -rf "$temporary"

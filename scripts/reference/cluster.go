@@ -113,8 +113,10 @@ func clientMemory(size int64) measure {
 }
 
 // chunksAtStart starts a DataNode on a directory with so many chunks. It needs no
-// NameNode for that: what it holds it finds out alone.
+// NameNode for that: what it holds it finds out alone. All sides take the same files, since
+// their places on the disk and in its caches count for more than the code does.
 func chunksAtStart(chunks int64) measure {
+	made := false
 	return func(ctx context.Context, c *cluster) (results, error) {
 		if err := c.fresh(ctx, 0); err != nil {
 			return nil, err
@@ -122,16 +124,24 @@ func chunksAtStart(chunks int64) measure {
 		if _, err := c.startWith(ctx, 0); err != nil { // makes the directory ready
 			return nil, err
 		}
-		if err := makeChunks(ctx, filepath.Join(c.home, "dn1", "chunks"), chunks); err != nil {
+		dir, files := filepath.Join(c.home, "dn1", "chunks"), filepath.Join(c.home, "..", "chunks")
+		take := `rm -rf "$DFS_HOME"/../chunks`
+		if made {
+			take = `rm -r "$DFS_HOME"/dn1/chunks && mv "$DFS_HOME"/../chunks "$DFS_HOME"/dn1`
+		} else if err := makeChunks(ctx, dir, chunks); err != nil {
 			return nil, err
 		}
-		scan, err := c.startWith(ctx, chunks) // without an inventory, as after a crash
+		made = true
+		if _, _, err := c.run(ctx, take+" && sync && { echo 3 >/proc/sys/vm/drop_caches || true; }"); err != nil { // only root may
+			return nil, err
+		}
+		scan, err := c.startWith(ctx, chunks) // without an inventory, as after a power cut
 		if err != nil {
 			return nil, err
 		}
 		scan["name"] = "scan"
 		r, err := c.startWith(ctx, chunks)
-		return results{scan, r}, err
+		return results{scan, r}, errors.Join(err, os.Rename(dir, files))
 	}
 }
 

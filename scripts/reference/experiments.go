@@ -21,9 +21,9 @@ type figure struct {
 // experiment gives some figures at once.
 type experiment struct {
 	id        string
-	dataNodes int  // of a fresh cluster; 0: none is needed
-	once      bool // it is too long for several runs at the full size
-	anew      bool // each run needs an empty cluster: the one before leaves work behind
+	dataNodes int   // of a fresh cluster; 0: none is needed
+	runs      int64 // at most, at the full size; 0: as many as are asked for
+	anew      bool  // each run needs an empty cluster: the one before leaves work behind
 	ours      measure
 	figures   []figure
 }
@@ -67,22 +67,22 @@ func experiments(r run) []experiment {
 			{title: "create an empty file, 128 clients", unit: "/s", of: "create", ratio: 0.75, versus: "etcd put of 200 bytes", reference: etcd(etcdPort, 128, r.Seconds, false)}}},
 		{id: "stat", dataNodes: 3, ours: bench("dfs --json bench meta --operations stat --concurrency 64 --warm-up 500ms --duration %ds", r.Seconds), figures: []figure{
 			{title: "stat, linearizable, 64 clients", unit: "/s", of: "stat", ratio: 1, versus: "etcd get, linearizable", reference: etcd(etcdPort, 64, r.Seconds, true)}}},
-		{id: "list", dataNodes: 3, once: true, ours: bench("dfs --json bench meta --operations list --names %d --per-directory %[1]d --concurrency 1 --count %d", r.Names, r.Runs), figures: []figure{
+		{id: "list", dataNodes: 3, runs: 1, ours: bench("dfs --json bench meta --operations list --names %d --per-directory %[1]d --concurrency 1 --count %d", r.Names, r.Runs), figures: []figure{
 			{title: "list " + thousands(r.Names) + " names of one directory", unit: "s", of: "list", field: "p50", atMost: 1}}},
-		{id: "failover", dataNodes: 3, once: true, ours: bench("dfs --json bench failover --count %d"+kills, r.Kills), figures: []figure{
+		{id: "failover", dataNodes: 3, runs: 1, ours: bench("dfs --json bench failover --count %d"+kills, r.Kills), figures: []figure{
 			{title: fmt.Sprintf("leader killed → next write acknowledged, median of %d", r.Kills), unit: "s", of: "failover: write", field: "p50", atMost: 1},
 			{title: "the same, longest", unit: "s", of: "failover: write", field: "max", atMost: 2}}},
 		{id: "recover", dataNodes: 4, anew: true, ours: bench("dfs --json bench recover --count 32 --size %d"+kills, stored), figures: []figure{
 			{title: "one dead DataNode of four, " + size(r.Repair) + " stored, copying only", unit: "MiB/s", of: "recover", ratio: 0.6,
 				versus: "raw copy of its bytes, fsync", reference: rawCopy}}},
-		{id: "memory", dataNodes: 3, once: true, anew: true, ours: clientMemory(r.Memory), figures: []figure{
+		{id: "memory", dataNodes: 3, runs: 1, anew: true, ours: clientMemory(r.Memory), figures: []figure{
 			{title: "client, at most, uploading " + size(r.Memory), unit: "MiB", of: "upload", field: "peak", atMost: 64},
 			{title: "client, at most, downloading it", unit: "MiB", of: "download", field: "peak", atMost: 64}}},
-		{id: "files", once: true, ours: filesInMemory(r.Files), figures: []figure{
+		{id: "files", runs: 1, ours: filesInMemory(r.Files), figures: []figure{
 			{title: "NameNode, " + files + " files of one chunk: live heap for each", unit: "B", of: "files", field: "heap-B/file", atMost: 320},
 			{title: "longest Apply while a snapshot of them is written", unit: "ms", of: "files", field: "s-longest-apply", atMost: 50},
 			{title: "restart from it until a read is answered", unit: "s", of: "files", field: "s-restart", atMost: 5}}},
-		{id: "chunks", once: true, ours: chunksAtStart(r.Chunks), figures: []figure{
+		{id: "chunks", runs: 2, ours: chunksAtStart(r.Chunks), figures: []figure{
 			{title: "DataNode with " + chunks + " chunks: start after a crash", unit: "s", of: "scan", field: "start", atMost: 15},
 			{title: "start after a clean end", unit: "s", of: "chunks", field: "start", atMost: 3},
 			{title: "its resident memory after that", unit: "MB", of: "chunks", field: "resident", atMost: 150}}},

@@ -128,8 +128,8 @@ func (e *experiment) measure(ctx context.Context, r run, clusters map[string]*cl
 	if r.Previous != "" {
 		sides = append(sides, previous)
 	}
-	if e.once && !r.Quick {
-		r.Runs = 1
+	if e.runs > 0 && !r.Quick {
+		r.Runs = min(r.Runs, e.runs)
 	}
 	for i := range r.Runs {
 		if i == 0 || e.anew {
@@ -148,6 +148,7 @@ func (e *experiment) measure(ctx context.Context, r run, clusters map[string]*cl
 				got, err = e.ours(ctx, clusters[side])
 			}
 			if err != nil && side == previous { // an earlier revision that cannot measure this is left out
+				fmt.Fprintf(os.Stderr, " (without %s: %v)", r.Previous, err)
 				sides = []string{ours, others}
 				continue
 			}
