@@ -36,7 +36,7 @@ race: ## the same with the race detector; half an hour on two cores
 	$(GO) test -race -timeout 30m ./...
 
 race-quick: ## the race detector on the small concurrent packages, the client, and whole clusters under faults
-	$(GO) test -race -vet=off -p 5 -timeout 15m $(RACE_PACKAGES)
+	$(GO) test -race -vet=off -p 3 -timeout 15m $(RACE_PACKAGES)
 	$(GO) test -race -vet=off -parallel 3 -timeout 15m -run '$(RACE_CLUSTERS)' ./internal/testcluster
 
 race-compile: ## compile what race-quick needs, ahead of time

@@ -287,7 +287,8 @@ func TestImpossibleFiles(t *testing.T) {
 		if f.raw, err = json.Marshal(file); err != nil { // once: the race detector makes it slow
 			t.Fatal(err)
 		}
-		_, err = f.client().Download(t.Context(), "/file", new(bytes.Buffer), client.DownloadOptions{})
+		c := f.client(func(config *client.Config) { config.Timeout = 5 * time.Minute }) // and decoding, too
+		_, err = c.Download(t.Context(), "/file", new(bytes.Buffer), client.DownloadOptions{})
 		if code := dfs.CodeOf(err); code != dfs.Internal && code != dfs.IsDirectory {
 			t.Errorf("%s: got %v", name, err)
 		}
