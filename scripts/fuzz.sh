@@ -3,8 +3,7 @@
 #
 #   scripts/fuzz.sh [TIME]     TIME as for `go test -fuzztime`: 3m, or 20000x
 #
-# FUZZ_TARGETS, a regular expression, picks some of them. FUZZ_SKIP, another,
-# leaves out the files whose names match.
+# FUZZ_TARGETS, a regular expression, picks some of them.
 #
 # A count ends by itself. A time ends by a deadline, and Go's fuzzer sometimes
 # calls its own deadline a failure (golang.org/issue/75804) without having
@@ -35,7 +34,6 @@ only_deadline() {
 
 while IFS=: read -r file target; do
   grep -qE "$pick" <<<"$target" || continue
-  if [[ -n ${FUZZ_SKIP:-} && $file =~ $FUZZ_SKIP ]]; then continue; fi
   echo "== $target in $(dirname "$file") for $time"
   if ! fuzz "$(dirname "$file")" "$target" && ! only_deadline; then
     cat "$log"
