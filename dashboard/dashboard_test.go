@@ -15,11 +15,10 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/dashboard"
+	"github.com/dfs-go/dfs-go/internal/leak"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/namenode"
 )
@@ -54,7 +53,8 @@ func must(t *testing.T, err error) {
 
 func start(t *testing.T, config testcluster.Config) *site {
 	t.Parallel()
-	config.Dir, config.Logger = t.TempDir(), hclog.NewNullLogger()
+	leaks := leak.NewWatch(t)
+	config.Dir, config.Logger = t.TempDir(), leaks.Logger()
 	config.Change = func(c *namenode.Config) {
 		c.Page = func(ctx context.Context, host namenode.Site) namenode.Page {
 			return disguising{dashboard.New(ctx, host, c.Logger)}
@@ -62,6 +62,7 @@ func start(t *testing.T, config testcluster.Config) *site {
 	}
 	cluster, err := testcluster.Start(t.Context(), config)
 	must(t, err)
+	leaks.Mark(cluster.Credential())
 	operator, err := cluster.Client()
 	must(t, err)
 	browser := &http.Client{
@@ -72,6 +73,7 @@ func start(t *testing.T, config testcluster.Config) *site {
 		browser.CloseIdleConnections()
 		operator.Close()
 		must(t, cluster.Close())
+		leaks.Files(cluster.MetaDir("nn*"))
 	})
 	return &site{t, cluster, operator, browser, cluster.URLs()[0]}
 }

@@ -3,6 +3,7 @@ package facebed
 import (
 	"cmp"
 	"context"
+	"io"
 	"net"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/leak"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
@@ -22,6 +24,7 @@ type Bed struct {
 	*testcluster.Cluster
 	Operator *client.Client // may do everything
 	t        testing.TB
+	leaks    *leak.Watch
 }
 
 // New starts a cluster. Without counts it has one NameNode and two DataNodes.
@@ -30,10 +33,18 @@ func New(t testing.TB, config testcluster.Config) *Bed {
 	config.NameNodes, config.DataNodes, config.Dir = cmp.Or(config.NameNodes, 1), cmp.Or(config.DataNodes, 2), t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
+	leaks := leak.NewWatch(t)
+	if config.Logger == nil {
+		config.Logger = leaks.Logger()
+	}
 	cluster, err := testcluster.Start(ctx, config)
-	b := &Bed{Cluster: cluster, t: t}
+	b := &Bed{Cluster: cluster, t: t, leaks: leaks}
 	b.must(err)
-	t.Cleanup(func() { b.must(cluster.Close()) })
+	leaks.Mark(cluster.Credential())
+	t.Cleanup(func() {
+		b.must(cluster.Close())
+		leaks.Files(cluster.MetaDir("nn*"))
+	})
 	b.Operator, err = cluster.Client()
 	b.must(err)
 	t.Cleanup(b.Operator.Close)
@@ -51,6 +62,7 @@ func (b *Bed) Key(name string, grants ...string) string {
 	b.t.Helper()
 	change, err := admin.New(b.Operator).AddKey(b.t.Context(), admin.Key{ID: name, Grants: grants})
 	b.must(err)
+	b.leaks.Mark(change.Key)
 	return change.Key
 }
 
@@ -59,7 +71,7 @@ func (b *Bed) Gate(change ...func(*gateway.Config)) *gateway.Gate {
 	b.t.Helper()
 	config := gateway.Config{
 		Client: client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
-		Logger: hclog.New(&hclog.LoggerOptions{Name: "gateway", Output: b.t.Output()}),
+		Logger: hclog.New(&hclog.LoggerOptions{Name: "gateway", Level: hclog.Trace, Output: io.MultiWriter(b.t.Output(), b.leaks)}),
 	}
 	for _, f := range change {
 		f(&config)

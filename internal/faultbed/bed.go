@@ -14,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leak"
 )
 
 // Ports that every node has on an address of its own, so that nobody else uses
@@ -68,6 +69,7 @@ type Bed struct {
 	copies  int     // of directories and processes, for names
 	started time.Time
 	secret  credential.Secret
+	leaks   *leak.Watch
 }
 
 // node is one machine of the bed.

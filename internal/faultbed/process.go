@@ -28,6 +28,8 @@ type process struct {
 	cmd   *exec.Cmd
 	ended chan struct{} // closed when it has ended
 	err   error         // set before ended is closed
+
+	secured bool // it was started with a secret
 }
 
 // StartAll starts the nodes that do not run.
@@ -72,7 +74,7 @@ func (b *Bed) start(n *node) {
 	if err := cmd.Start(); err != nil {
 		b.t.Fatalf("start %s: %v", n.id, err)
 	}
-	p := &process{cmd: cmd, ended: make(chan struct{})}
+	p := &process{cmd: cmd, ended: make(chan struct{}), secured: n.mode.HasSecret()}
 	go func() { // ends with the process, which endProcesses waits for
 		p.err = cmd.Wait()
 		close(p.ended)
@@ -231,15 +233,16 @@ func (b *Bed) signal(n *node, signal syscall.Signal) {
 // endProcesses is the clean-up: it kills what runs, looks for signs of trouble
 // in the logs, and shows their ends when the test has failed.
 func (b *Bed) endProcesses() {
+	b.searchProcesses()
 	if err := kill(slices.Concat(b.nodes, b.strays)); err != nil {
 		b.t.Error(err)
 	}
+	b.searchFiles()
 	for _, n := range b.everybody() {
 		data, err := os.ReadFile(b.logPath(n))
 		if err != nil {
 			continue // it was never started
 		}
-		b.lookForSecrets(n, data)
 		for _, sign := range []string{"WARNING: DATA RACE", "\npanic: ", "\nfatal error: "} {
 			if at := bytes.Index(data, []byte(sign)); at >= 0 {
 				b.t.Errorf("the log of %s tells of trouble:\n%s", n.id, data[at:min(at+logTail, len(data))])

@@ -5,17 +5,26 @@ package faultbed
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
 
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leak"
 )
 
 func (b *Bed) writeSecret() {
 	b.secret = credential.NewSecret()
+	b.leaks = leak.NewWatch(b.t)
+	b.leaks.Mark(b.secret.Text(), b.secret.Join().Text())
 	err := errors.Join(os.WriteFile(b.Path("secret"), []byte(b.secret.Text()), 0o600), os.WriteFile(b.Path("join"), []byte(b.secret.Join().Text()), 0o600))
 	if err != nil {
 		b.t.Fatal(err)
@@ -62,11 +71,17 @@ func (b *Bed) credential() string {
 // Transport returns a transport for calls to NameNodes that a test makes by hand, as the
 // operator. It has TLS below http://, unless the bed is Open.
 func (b *Bed) Transport() *http.Transport {
+	transport := b.transport()
+	b.t.Cleanup(transport.CloseIdleConnections)
+	return transport
+}
+
+func (b *Bed) transport() *http.Transport {
 	party, err := credential.ParseParty(b.credential())
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	transport := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+	return &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		if err != nil || party.Anonymous() {
 			return conn, err
@@ -77,16 +92,57 @@ func (b *Bed) Transport() *http.Transport {
 		}
 		return secured, nil
 	}}
-	b.t.Cleanup(transport.CloseIdleConnections)
-	return transport
 }
 
-// anySecret matches secrets, join strings, keys and tickets.
-var anySecret = regexp.MustCompile(`dfs-(secret|join|key)-1-[a-z2-7]{8}|\b[rwsp]\.\d+\.\d+\.[\w-]{22}`)
+// metricsWait is how long the end of a test waits for the metrics of a node, which may be
+// paused or cut off.
+const metricsWait = 500 * time.Millisecond
 
-// lookForSecrets fails every test in which a node has logged a secret.
-func (b *Bed) lookForSecrets(n *node, log []byte) {
-	if found := anySecret.Find(log); found != nil {
-		b.t.Errorf("the log of %s has a secret: %s", n.id, found)
+// searchProcesses fails every test at whose end a node shows a secret in its arguments or its
+// metrics, or could leave one in a core file.
+func (b *Bed) searchProcesses() {
+	operator := &http.Client{Transport: b.transport(), Timeout: metricsWait}
+	defer operator.CloseIdleConnections()
+	running := slices.DeleteFunc(slices.Clone(b.nodes), func(n *node) bool { return n.running == nil || n.running.hasEnded() })
+	relay := slices.IndexFunc(running, func(n *node) bool { return !n.isDataNode() }) // DataNodes are asked through a NameNode
+	var group sync.WaitGroup
+	for _, n := range running {
+		b.leaks.Search("the arguments of "+n.id, []byte(strings.Join(n.running.cmd.Args, " ")))
+		group.Go(func() {
+			url := n.url() + "/metrics"
+			if n.isDataNode() && relay >= 0 {
+				url = running[relay].url() + "/nodes/" + n.id + "/metrics"
+			}
+			response, err := operator.Get(url)
+			if err != nil {
+				return
+			}
+			defer response.Body.Close()
+			body, _ := io.ReadAll(response.Body) // what came before an error is searched
+			b.leaks.Search("the metrics of "+n.id, body)
+			if response.StatusCode == http.StatusOK && n.running.secured && mayDumpCore(n.running.cmd.Process.Pid) {
+				b.t.Errorf("%s may write a core file, with its secret", n.id)
+			}
+		})
+	}
+	group.Wait()
+}
+
+// someCore matches the limits of a process that may write a core file, or allow itself to.
+var someCore = regexp.MustCompile(`Max core file size +\S+ +[^0 ]`)
+
+func mayDumpCore(pid int) bool {
+	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid))
+	return err == nil && someCore.Match(limits)
+}
+
+// searchFiles fails every test that leaves a secret in a log, also of a gateway or a mount, or in
+// a meta-dir. Those on disks that can be harmed are left out: they may be frozen.
+func (b *Bed) searchFiles() {
+	b.leaks.Files(b.Path("*.log"))
+	for _, n := range b.everybody() {
+		if !n.isDataNode() && n.disk == nil {
+			b.leaks.Files(n.dir)
+		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -20,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leak"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/namenode"
 )
@@ -33,6 +33,7 @@ func start(t *testing.T, nameNodes, dataNodes int, changes ...func(*testcluster.
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
+	leaks := leak.NewWatch(t)
 	config := testcluster.Config{
 		NameNodes: nameNodes, DataNodes: dataNodes, Dir: t.TempDir(),
 		Change: func(config *namenode.Config) {
@@ -44,7 +45,7 @@ func start(t *testing.T, nameNodes, dataNodes int, changes ...func(*testcluster.
 			config.SuspectAfter, config.DownAfter = 5*time.Second, 15*time.Second
 		},
 		ChangeDataNode: func(config *datanode.Config) { config.HeartbeatInterval = 500 * time.Millisecond },
-		Logger:         hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: io.Discard}),
+		Logger:         leaks.Logger(),
 	}
 	for _, change := range changes {
 		change(&config)
@@ -53,6 +54,7 @@ func start(t *testing.T, nameNodes, dataNodes int, changes ...func(*testcluster.
 	if err != nil {
 		t.Fatal(err)
 	}
+	leaks.Mark(c.Credential())
 	caller, err := c.Client()
 	if err != nil {
 		t.Fatal(err)
@@ -63,6 +65,7 @@ func start(t *testing.T, nameNodes, dataNodes int, changes ...func(*testcluster.
 		if err := c.Close(); err != nil {
 			t.Errorf("close the cluster: %v", err)
 		}
+		leaks.Files(c.MetaDir("nn*"))
 	})
 	return c, caller
 }

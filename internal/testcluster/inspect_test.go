@@ -342,7 +342,10 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 	cluster, c := start(t, 3, 2, ownLogs(t))
 	key, bundle, dir := newKey(t, c, "alice", "write:/"), filepath.Join(t.TempDir(), "bundle.tar.gz"), t.TempDir()
 	operator(t, cluster, 0, "admin", "log-level", "trace")
-	put(t, clientWith(t, cluster, key), "/"+key[:60], content(100, 1)) // somebody has pasted a key into the wrong place
+	put(t, clientWith(t, cluster, key), "/f", content(100, 1))
+	if _, err := c.Usage(t.Context(), "/"+key[:60]); !errors.Is(err, client.ErrNotFound) { // somebody has pasted a key into the wrong place
+		t.Errorf("a path that is not there: %v", err)
+	}
 	leader := leaderID(t, c)
 	if _, err := debugbundle.Write(t.Context(), admin.New(clientWith(t, cluster, key)), io.Discard, debugbundle.Options{}); !errors.Is(err, client.ErrForbidden) {
 		t.Errorf("a user collects a bundle: %v", err)

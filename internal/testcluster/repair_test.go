@@ -4,19 +4,17 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leak"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/namenode"
 )
@@ -26,6 +24,7 @@ import (
 func startRepairing(t *testing.T, nameNodes, dataNodes int) (c *testcluster.Cluster, caller *client.Client, dir string) {
 	t.Helper()
 	dir = t.TempDir()
+	leaks := leak.NewWatch(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	c, err := testcluster.Start(ctx, testcluster.Config{
@@ -42,11 +41,12 @@ func startRepairing(t *testing.T, nameNodes, dataNodes int) (c *testcluster.Clus
 			config.HeartbeatInterval = 300 * time.Millisecond
 			config.ScrubRate, config.ScrubInterval = 1<<30, time.Second
 		},
-		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: io.Discard}),
+		Logger: leaks.Logger(),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	leaks.Mark(c.Credential())
 	if caller, err = c.Client(); err != nil {
 		t.Fatal(err)
 	}
@@ -56,6 +56,7 @@ func startRepairing(t *testing.T, nameNodes, dataNodes int) (c *testcluster.Clus
 		if err := c.Close(); err != nil {
 			t.Errorf("close the cluster: %v", err)
 		}
+		leaks.Files(c.MetaDir("nn*"))
 	})
 	return c, caller, dir
 }

@@ -1,20 +1,14 @@
 package testcluster_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
-	"encoding/base32"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +23,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/leak"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/namenode"
 )
@@ -215,27 +210,9 @@ func TestRotation(t *testing.T) {
 
 // lookForSecrets searches files for what is secret in some texts, in all usual spellings.
 func lookForSecrets(t *testing.T, roots []string, texts ...string) {
-	var markers []string
-	for _, text := range texts {
-		digits := text[strings.LastIndexByte(text, '-')+1:][:24]
-		raw, err := base32.StdEncoding.DecodeString(strings.ToUpper(digits))
-		if err != nil {
-			t.Fatal(err)
-		}
-		markers = append(markers, digits, string(raw), hex.EncodeToString(raw), base64.StdEncoding.EncodeToString(raw), strings.Trim(fmt.Sprint(raw), "[]"))
-	}
-	for _, root := range roots {
-		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error {
-			content, _ := os.ReadFile(path) // a directory has none, and files come and go
-			if slices.ContainsFunc(markers, func(marker string) bool { return bytes.Contains(content, []byte(marker)) }) {
-				return errors.New("a secret is in " + path)
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	leaks := leak.NewWatch(t)
+	leaks.Mark(texts...)
+	leaks.Files(roots...)
 }
 
 // Nomad and RKE2 have lost data with their keyrings: here all files are read after

@@ -215,6 +215,7 @@ finish() {
   more 3
   stop_load
   all_there
+  ! grep -lE 'dfs-(secret|join|key)-1-[a-z2-7]{8}' "$work"/*/*.log >&3 || fail "a secret is in that log"
   say "all is as the page says"
 }
 

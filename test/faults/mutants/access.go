@@ -116,3 +116,22 @@ func ofCredentials() []Mutant {
 		),
 	)
 }
+
+// ofLeaks are bugs that show the secret. Every scenario looks for that at its end.
+func ofLeaks() []Mutant {
+	const (
+		file    = "internal/cli/daemon/namenode.go"
+		private = "keepPrivate(config.SecretFile != \"\")"
+		anchor  = "config.Memory.Enforce()"
+		read    = anchor + "\nsecret, _ := os.ReadFile(config.SecretFile)\n"
+	)
+	all := slices.Concat(
+		in(file, "", "TestClockJumps", `a secret is in .*\.log`, cut{"secret-in-the-log", anchor, read + "os.Stderr.Write(secret)"}),
+		in(file, "", "TestClockJumps", `a secret is in .*/copy`, cut{"secret-in-the-meta-dir", anchor, read + `time.AfterFunc(time.Second, func() { os.WriteFile(config.MetaDir+"/copy", secret, 0o600) })`}),
+		in(file, "", "TestClockJumps", "may write a core file", cut{"secret-in-a-core-file", private, "keepPrivate(false)"}),
+	)
+	for i := range all {
+		all[i].Rounds = 1
+	}
+	return all
+}

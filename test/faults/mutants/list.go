@@ -38,6 +38,7 @@ func All() []Mutant {
 		ofFullness(),
 		ofPermissions(),
 		ofCredentials(),
+		ofLeaks(),
 		ofBatches(),
 		ofNamespace(),
 		ofFaces(),
