@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/client/internal/memory"
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -57,7 +59,7 @@ type Client struct {
 	session     *session.Session
 	names       *leader.Caller // that of the session
 	data        *dataNodes
-	buffers     bufferPool
+	buffers     memory.Pool
 	parallelism int
 	downloads   atomic.Int32 // under way, of more than one chunk
 	timeout     time.Duration
@@ -114,9 +116,9 @@ func newClient(config Config) (*Client, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
 	party := func() *credential.Party { return own }
-	var waiting sync.Once
+	var told sync.Once
 	names, err := leader.New(leader.Config{Endpoints: config.NameNodes, Setting: "--namenodes", Party: party, Logger: config.Logger, Notice: func(reason string) {
-		waiting.Do(func() {
+		told.Do(func() {
 			config.Notice(fmt.Sprintf("no NameNode answers yet (%s); trying for %gs, see --timeout", reason, timeout.Seconds()))
 		})
 	}})
@@ -127,7 +129,7 @@ func newClient(config Config) (*Client, error) {
 	crew := batch.NewCrew()
 	c := &Client{
 		cache:         newBlockCache(config.CacheSize),
-		hedging:       hedging{least: orDefault(config.HedgeAfter, defaultHedgeAfter), places: make(turns, maxHedges)},
+		hedging:       hedging{least: orDefault(config.HedgeAfter, defaultHedgeAfter), places: make(waiting.Turns, maxHedges)},
 		crew:          crew,
 		ids:           leader.NewBatched(names, crew, &frame.IDs),
 		puts:          leader.NewBatched(names, crew, &frame.Put),

@@ -1,12 +1,11 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
-	"strings"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -78,13 +77,13 @@ func (v *version) drain(ctx context.Context, s *stream, w io.Writer, progress fu
 // interrupted is err, unless that is only what came of the end of ctx.
 func (v *version) interrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return interrupted(ctx, "the download of "+v.path.String()+" was interrupted")
+		return waiting.Interrupted(ctx, "the download of "+v.path.String()+" was interrupted")
 	}
 	return err
 }
 
 func writeOut(ctx context.Context, w io.Writer, data []byte) error {
-	n, err := interruptibly(ctx, w, func() (int, error) { return w.Write(data) })
+	n, err := waiting.Interruptibly(ctx, w, func() (int, error) { return w.Write(data) })
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -103,32 +102,4 @@ func unwritable(err error) error {
 		return dfs.Errorf(dfs.Internal, "the output cannot be written: %w", err)
 	}
 	return nil
-}
-
-// interruptibly reads or writes a stream of the caller. It returns when ctx ends, and leaves a
-// call that blocks (a terminal, a pipe) to end by itself. That takes a goroutine, which is
-// spared when ctx cannot end or the stream cannot block.
-func interruptibly(ctx context.Context, stream any, move func() (int, error)) (int, error) {
-	switch stream.(type) {
-	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder, *draftReader:
-		return move()
-	}
-	if ctx.Done() == nil {
-		return move()
-	}
-	type result struct {
-		n   int
-		err error
-	}
-	done := make(chan result, 1)
-	go func() {
-		n, err := move()
-		done <- result{n, err}
-	}()
-	select {
-	case got := <-done:
-		return got.n, got.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/dfs-go/dfs-go/client/internal/spool"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -32,7 +33,7 @@ type Draft struct {
 	tail    []byte
 	buffer  *[]byte // of the staging, in which tail lies
 	size    int64
-	spool   spool
+	spool   spool.Spool
 	changed bool
 
 	reading, writing bool  // it has a turn of the Scratch for that
@@ -51,7 +52,7 @@ func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *S
 	if err != nil {
 		return nil, outcome(err)
 	}
-	return &Draft{c: c, ctx: ctx, scratch: scratch, entry: entry, path: path, base: opened, kept: entry.Size, size: entry.Size, spool: spool{scratch: scratch}}, nil
+	return &Draft{c: c, ctx: ctx, scratch: scratch, entry: entry, path: path, base: opened, kept: entry.Size, size: entry.Size, spool: spool.New(scratch.disk)}, nil
 }
 
 // Size returns how many bytes the draft has.
@@ -150,7 +151,7 @@ func (d *Draft) ReadAt(p []byte, offset int64) (int, error) {
 // next call of any method. It returns nil when they are not at hand in one piece: use ReadAt then.
 func (d *Draft) Lend(offset int64, n int) ([]byte, error) {
 	end := offset + int64(n)
-	if d.failure != nil || !d.reading || offset != d.readTo || n == 0 || end > d.kept || d.spool.overlaps(offset, end) {
+	if d.failure != nil || !d.reading || offset != d.readTo || n == 0 || end > d.kept || d.spool.Overlaps(offset, end) {
 		return nil, nil
 	}
 	if _, err := d.base.Seek(offset, io.SeekStart); err != nil {
@@ -166,14 +167,13 @@ func (d *Draft) Lend(offset int64, n int) ([]byte, error) {
 // read fills p, with zeros behind the end.
 func (d *Draft) read(p []byte, offset int64) error {
 	for len(p) > 0 {
-		n := min(int64(len(p)), pageSize-offset%pageSize)
+		n := min(int64(len(p)), spool.PageSize-offset%spool.PageSize)
 		var err error
-		if at, ok := d.spool.at(offset); ok {
-			_, err = d.spool.file.ReadAt(p[:n], at)
-			err = spoolError(err)
+		if at, ok := d.spool.At(offset); ok {
+			err = d.spool.Read(p[:n], at)
 		} else {
-			for n < int64(len(p)) && !d.spool.overlaps(offset+n, offset+n+1) {
-				n = min(int64(len(p)), n+pageSize)
+			for n < int64(len(p)) && !d.spool.Overlaps(offset+n, offset+n+1) {
+				n = min(int64(len(p)), n+spool.PageSize)
 			}
 			n, err = d.readBelow(p[:n], offset)
 		}
@@ -211,7 +211,7 @@ func (d *Draft) readBase(p []byte, offset int64) (err error) {
 	}
 	follows := offset == d.readTo || offset == d.base.offset
 	d.readTo, d.idle = offset+int64(len(p)), false
-	if !follows || !hold(d.scratch.reads, &d.reading) {
+	if !follows || !d.scratch.reads.Hold(&d.reading) {
 		_, err = d.base.ReadAt(p, offset)
 	} else if _, err = d.base.Seek(offset, io.SeekStart); err == nil {
 		_, err = io.ReadFull(d.base, p)
@@ -223,7 +223,7 @@ func (d *Draft) readBase(p []byte, offset int64) (err error) {
 func (d *Draft) Rest() {
 	if d.idle && d.reading {
 		d.base.jump(0)
-		letGo(d.scratch.reads, &d.reading)
+		d.scratch.reads.LetGo(&d.reading)
 	}
 	d.idle = true
 }
@@ -254,7 +254,7 @@ func (d *Draft) WriteAt(p []byte, offset int64) (int, error) {
 	}
 	for rest := p; len(rest) > 0; {
 		d.changed = true
-		n, err := d.write(rest[:min(int64(len(rest)), pageSize-offset%pageSize)], offset)
+		n, err := d.write(rest[:min(int64(len(rest)), spool.PageSize-offset%spool.PageSize)], offset)
 		if err != nil {
 			return 0, d.fail(err)
 		}
@@ -266,14 +266,13 @@ func (d *Draft) WriteAt(p []byte, offset int64) (int, error) {
 
 // write takes some bytes of one page.
 func (d *Draft) write(p []byte, offset int64) (int, error) {
-	if at, ok := d.spool.at(offset); ok {
-		n, err := d.spool.file.WriteAt(p, at)
-		return n, spoolError(err)
+	if at, ok := d.spool.At(offset); ok {
+		return d.spool.Write(p, at)
 	}
 	if at := offset - d.tailStart(); at >= 0 && at <= int64(len(d.tail)) {
 		end := min(at+int64(len(p)), d.entry.ChunkSize)
-		if end > pageSize || end == d.entry.ChunkSize {
-			if !hold(d.scratch.writes, &d.writing) {
+		if end > spool.PageSize || end == d.entry.ChunkSize {
+			if !d.scratch.writes.Hold(&d.writing) {
 				return len(p), d.writePage(p, offset)
 			}
 			if err := d.growTail(); err != nil {
@@ -287,14 +286,14 @@ func (d *Draft) write(p []byte, offset int64) (int, error) {
 
 func (d *Draft) writePage(p []byte, offset int64) error {
 	page := p
-	if len(p) < pageSize {
-		page = make([]byte, pageSize)
-		if err := d.read(page, offset-offset%pageSize); err != nil {
+	if len(p) < spool.PageSize {
+		page = make([]byte, spool.PageSize)
+		if err := d.read(page, offset-offset%spool.PageSize); err != nil {
 			return err
 		}
-		copy(page[offset%pageSize:], p)
+		copy(page[offset%spool.PageSize:], p)
 	}
-	return d.spool.add(offset/pageSize, page)
+	return d.spool.Add(offset/spool.PageSize, page)
 }
 
 func (d *Draft) stage() (err error) {
@@ -309,7 +308,7 @@ func (d *Draft) growTail() (err error) {
 	if err := d.stage(); err != nil || d.buffer != nil {
 		return err
 	}
-	if d.buffer, err = d.staging.buffers.get(d.staging.ctx); err != nil {
+	if d.buffer, err = d.staging.buffers.Get(d.staging.ctx); err != nil {
 		return context.Cause(d.staging.ctx)
 	}
 	d.tail = append((*d.buffer)[:0], d.tail...)
@@ -352,7 +351,7 @@ func (d *Draft) Truncate(size int64) error {
 			d.staging.chunks = nil
 		}
 	}
-	return d.fail(d.spool.truncate(size))
+	return d.fail(d.spool.Truncate(size))
 }
 
 // Close gives up what was not committed.
@@ -373,10 +372,10 @@ func (d *Draft) reset() {
 		_ = d.base.Close() // only read from
 	}
 	if d.buffer != nil {
-		d.c.buffers.of(cap(*d.buffer)).Put(d.buffer)
+		d.c.buffers.Put(d.buffer)
 	}
-	d.spool.clear()
-	letGo(d.scratch.reads, &d.reading)
-	letGo(d.scratch.writes, &d.writing)
+	d.spool.Clear()
+	d.scratch.reads.LetGo(&d.reading)
+	d.scratch.writes.LetGo(&d.writing)
 	d.base, d.staging, d.tail, d.buffer = nil, nil, nil, nil
 }

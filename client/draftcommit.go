@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -31,13 +32,13 @@ func (d *Draft) Commit(attributes Attributes) error {
 
 func (d *Draft) commit(options UploadOptions) (UploadResult, error) {
 	if d.size <= maxSmall {
-		return d.c.upload(d.ctx, d.path, &draftReader{d, 0, d.size}, options, nil)
+		return d.c.upload(d.ctx, d.path, &draftReader{d: d, to: d.size}, options, nil)
 	}
 	if !d.writing { // else it has its memory already
-		if err := d.scratch.commits.take(d.ctx); err != nil {
+		if err := d.scratch.commits.Take(d.ctx); err != nil {
 			return UploadResult{}, notStored(d.ctx, d.path, err)
 		}
-		defer d.scratch.commits.give()
+		defer d.scratch.commits.Give()
 	}
 	if err := d.stage(); err != nil {
 		return UploadResult{}, err
@@ -74,7 +75,7 @@ func (w *draftComposer) compose(ctx context.Context) error {
 		}
 	}
 	for i, chunk := range d.staging.chunks {
-		if from := d.kept + int64(i)*chunk.Size; !d.spool.overlaps(from, from+chunk.Size) {
+		if from := d.kept + int64(i)*chunk.Size; !d.spool.Overlaps(from, from+chunk.Size) {
 			if err := w.sendUpTo(ctx, from); err != nil {
 				return err
 			}
@@ -92,7 +93,7 @@ func (w *draftComposer) adopt(ctx context.Context) error {
 	for i, to := range d.base.v.ends {
 		from := to - d.base.v.file.Chunks[i].Size
 		switch short := to == d.kept && to-from < min(shortChunk, d.entry.ChunkSize); {
-		case to > d.kept || short || d.spool.overlaps(from, to):
+		case to > d.kept || short || d.spool.Overlaps(from, to):
 			continue
 		case i > 0 && w.done == from:
 			w.u.adopted[len(w.u.adopted)-1].Count++
@@ -112,13 +113,14 @@ func (w *draftComposer) sendUpTo(ctx context.Context, offset int64) error {
 		return nil
 	}
 	w.u.buffer = min(w.u.chunkSize, offset-w.done+1)
-	chunks, err := w.u.cut(ctx, &draftReader{w.d, w.done, offset})
+	chunks, err := w.u.cut(ctx, &draftReader{d: w.d, from: w.done, to: offset})
 	w.sent, w.done = append(w.sent, chunks...), offset
 	return err
 }
 
 // draftReader is a range of a draft. No Read of it is left behind when a context ends.
 type draftReader struct {
+	waiting.Prompt
 	d        *Draft
 	from, to int64
 }

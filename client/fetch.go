@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -41,7 +42,7 @@ func (v *version) fetch(ctx context.Context, p piece, buffer []byte) error {
 				v.c.notice(fmt.Sprintf("%s; trying for %gs", v.unreadable(p.ID, failures), v.c.patience.Seconds()))
 			})
 		}
-		if err := sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
+		if err := waiting.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
 			return err
 		}
 		if err := v.refresh(ctx, refreshes, until); dfs.CodeOf(err) == dfs.Unauthenticated {

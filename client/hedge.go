@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -18,7 +19,7 @@ const (
 type hedging struct {
 	least  time.Duration // negative for never
 	usual  atomic.Int64  // nanoseconds of a fetch, on a moving average
-	places turns
+	places waiting.Turns
 }
 
 // hedged fetches a piece from the first of the targets and, when that is slow, also from the
@@ -56,10 +57,10 @@ func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece
 
 // hedge returns the verified bytes of a piece, or nil. A replica that fails gets its own turn later.
 func (v *version) hedge(ctx context.Context, target protocol.Target, p piece) []byte {
-	if v.c.hedging.places.take(ctx) != nil {
+	if v.c.hedging.places.Take(ctx) != nil {
 		return nil
 	}
-	defer v.c.hedging.places.give()
+	defer v.c.hedging.places.Give()
 	data := make([]byte, p.length())
 	if v.c.data.get(ctx, target, p, data) != nil {
 		return nil

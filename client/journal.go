@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/client/internal/localfile"
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -49,7 +51,7 @@ func (c *Client) openJournal(path dfs.Path, o UploadOptions) *journal {
 	if o.Journal == "" {
 		return nil
 	}
-	file, err := openOwn(o.Journal, 0o600)
+	file, err := localfile.OpenOwn(o.Journal, 0o600)
 	if err != nil {
 		c.log.Debug("the upload goes on without a journal", "error", err)
 		return nil
@@ -84,7 +86,7 @@ func (u *upload) resume(ctx context.Context, options UploadOptions) (bool, error
 	if err == nil {
 		err = u.c.call(ctx, protocol.AddChunks, leader.Call{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
 	}
-	if err != nil && (ctx.Err() != nil || passes(err)) {
+	if err != nil && (ctx.Err() != nil || waiting.Passes(err)) {
 		j.keep()
 		return false, err
 	}
@@ -108,7 +110,7 @@ func (u *upload) resume(ctx context.Context, options UploadOptions) (bool, error
 func (j *journal) begin(u *upload) {
 	if j != nil {
 		j.head.Upload, j.head.Path = u.id, u.path
-		j.check(cmp.Or(cutAt(j.file, 0), json.NewEncoder(j.file).Encode(j.head)))
+		j.check(cmp.Or(localfile.CutAt(j.file, 0), json.NewEncoder(j.file).Encode(j.head)))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -84,7 +85,7 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 		return work(ctx)
 	})
 	group.Go(func() error {
-		for sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil {
+		for waiting.Sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil {
 			if err := renew(renewing); err != nil && renewing.Err() == nil {
 				return outcome(dfs.Errorf(dfs.Conflict, "the lease is lost: %w", err))
 			}

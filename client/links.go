@@ -12,6 +12,9 @@ import (
 // Whether a symbolic link at the end of a path is followed. Those before it always are.
 const followLast, keepLast = true, false
 
+// maxLinks is how many symbolic links are followed from one name.
+const maxLinks = 40
+
 type noLinks struct{}
 
 // WithoutLinks returns a context in which calls follow no symbolic link, and fail with

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/stack"
@@ -45,7 +46,7 @@ type DownloadItem struct {
 // Nothing is yielded while items blocks, so items must not wait for results.
 // To leave the loop interrupts the files under way, of which each is stored wholly or not at all.
 func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) iter.Seq2[UploadResult, error] {
-	large := make(turns, manyLarge)
+	large := make(waiting.Turns, manyLarge)
 	return many(ctx, items, func(ctx context.Context, item UploadItem) (UploadResult, error) {
 		result, err := c.uploadItem(ctx, item, large)
 		result.Path = item.Path
@@ -53,7 +54,7 @@ func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) ite
 	})
 }
 
-func (c *Client) uploadItem(ctx context.Context, item UploadItem, large turns) (UploadResult, error) {
+func (c *Client) uploadItem(ctx context.Context, item UploadItem, large waiting.Turns) (UploadResult, error) {
 	path, err := dfs.ParsePath(item.Path)
 	if err != nil {
 		return UploadResult{}, err
@@ -69,7 +70,7 @@ func (c *Client) uploadItem(ctx context.Context, item UploadItem, large turns) (
 
 // DownloadMany is to Download what UploadMany is to Upload.
 func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem]) iter.Seq2[Entry, error] {
-	large := make(turns, manyLarge)
+	large := make(waiting.Turns, manyLarge)
 	return many(ctx, items, func(ctx context.Context, item DownloadItem) (Entry, error) {
 		entry, err := c.downloadItem(ctx, item, large)
 		entry.Path = item.Path
@@ -77,14 +78,14 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 	})
 }
 
-func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large turns) (Entry, error) {
+func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Turns) (Entry, error) {
 	v, err := c.open(ctx, item.Path)
 	if err == nil && v.file.Size > maxSmall {
 		v.close() // by its turn the file may be another, and the tickets old
-		if err := large.take(ctx); err != nil {
+		if err := large.Take(ctx); err != nil {
 			return Entry{}, v.interrupted(ctx, err)
 		}
-		defer large.give()
+		defer large.Give()
 		v, err = c.open(ctx, item.Path)
 	}
 	if err != nil {
@@ -135,27 +136,6 @@ func (s *lentStream) Close() error {
 	return s.close()
 }
 
-// turns lets only so many go on at once. The nil turns lets all.
-type turns chan struct{}
-
-func (t turns) take(ctx context.Context) error {
-	if t == nil {
-		return nil
-	}
-	select {
-	case t <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (t turns) give() {
-	if t != nil {
-		<-t
-	}
-}
-
 // many does work for manyFiles items at once. Items are taken, and results yielded, on the
 // caller's goroutine.
 func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Context, I) (R, error)) iter.Seq2[R, error] {
@@ -188,7 +168,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 			}
 		}
 		if downTo(0) && ctx.Err() != nil {
-			yield(*new(R), outcome(interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
+			yield(*new(R), outcome(waiting.Interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -58,7 +59,7 @@ func (u *upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 			return p.durable, p.failures
 		}
 		wait := max(pause, p.wait)
-		if sleep(ctx, wait+rand.N(wait/2)) != nil {
+		if waiting.Sleep(ctx, wait+rand.N(wait/2)) != nil {
 			return p.durable, p.failures
 		}
 		p.retryBusy()

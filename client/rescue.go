@@ -112,12 +112,12 @@ func idsOf(targets []protocol.Target) []dfs.NodeID {
 // resend fetches a chunk from one of its holders and stores it as a new one. The
 // old one is garbage when the commit does not name it.
 func (u *upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target) error {
-	buffers := u.c.buffers.limit(1, chunk.Size)
-	buffer, err := buffers.get(ctx)
+	buffers := u.c.buffers.Limit(1, chunk.Size)
+	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return err
 	}
-	defer buffers.put(buffer)
+	defer buffers.Put(buffer)
 	data := (*buffer)[:chunk.Size]
 	if err := u.fetchBack(ctx, chunk, holders, data); err != nil {
 		return err

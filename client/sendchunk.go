@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -43,7 +44,7 @@ func (u *upload) store(ctx context.Context, chunk allocated, data []byte) (proto
 		if replaced == maxReplacements {
 			return protocol.CommittedChunk{}, u.tooFewNodes(stored.Nodes, failures)
 		}
-		if err := sleep(ctx, pause/2+rand.N(pause)); err != nil {
+		if err := waiting.Sleep(ctx, pause/2+rand.N(pause)); err != nil {
 			return protocol.CommittedChunk{}, err
 		}
 		pause *= 2
@@ -98,13 +99,4 @@ func (f nodeFailures) only(codes ...dfs.Code) bool {
 		}
 	}
 	return true
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

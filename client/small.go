@@ -27,7 +27,7 @@ type head struct {
 // readHead reads a stream as far as is needed to know whether it is a small
 // file.
 func (c *Client) readHead(ctx context.Context, r io.Reader, limit int64) (head, error) {
-	buffer, err := c.buffers.limit(1, limit+1).get(ctx) // one more, to see the end
+	buffer, err := c.buffers.Limit(1, limit+1).Get(ctx) // one more, to see the end
 	if err != nil {
 		return head{}, err
 	}

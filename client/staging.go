@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -21,7 +22,7 @@ type staging struct {
 	ctx            context.Context // ends with the first failure, which is its cause
 	fail           context.CancelCauseFunc
 	alive, sending sync.WaitGroup
-	buffers        *buffers
+	buffers        *memory.Buffers
 	chunks         []*protocol.CommittedChunk // each is filled in when it is sent
 
 	last     *protocol.CommittedChunk // that was read back
@@ -38,7 +39,7 @@ func (c *Client) stage(ctx context.Context, path dfs.Path, file Entry) (*staging
 		return nil, notStored(ctx, path, err)
 	}
 	u.buffer = u.chunkSize
-	s := &staging{u: u, buffers: c.buffers.limit(stagingBuffers, u.chunkSize).hoard(stagingBuffers)}
+	s := &staging{u: u, buffers: c.buffers.Limit(stagingBuffers, u.chunkSize).Hoard(stagingBuffers)}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	s.alive.Go(func() {
 		if err := u.keepAlive(s.ctx, nil); err != nil {
@@ -57,7 +58,7 @@ func (s *staging) send(buffer *[]byte) error {
 	chunk := new(protocol.CommittedChunk)
 	s.chunks = append(s.chunks, chunk)
 	s.sending.Go(func() {
-		defer s.buffers.put(buffer)
+		defer s.buffers.Put(buffer)
 		if *chunk, err = s.u.send(s.ctx, next, *buffer); err != nil {
 			s.fail(err)
 		}
@@ -95,5 +96,5 @@ func (s *staging) stop() {
 	s.fail(context.Canceled)
 	s.sending.Wait()
 	s.alive.Wait()
-	s.buffers.release()
+	s.buffers.Release()
 }

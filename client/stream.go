@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client/internal/memory"
 )
 
 // stream gives the bytes of a range in order, verified, in pieces that are
@@ -13,7 +15,7 @@ type stream struct {
 	v       *version
 	ctx     context.Context // of the fetching; ends with its first failure
 	end     context.CancelFunc
-	buffers *buffers
+	buffers *memory.Buffers
 	only    []piece // in place of what follows, when nothing is fetched ahead
 
 	queue chan *fetched
@@ -42,11 +44,11 @@ func (v *version) streamWithin(ctx context.Context, from, to int64, most int) *s
 		largest = max(largest, p.length())
 	}
 	if len(list) < 2 || most == 1 { // as of small files: there is nothing to fetch ahead, and nobody to hand it over to
-		return &stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.c.buffers.limit(1, largest)}
+		return &stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.c.buffers.Limit(1, largest)}
 	}
 	v.c.downloads.Add(1)
 	ahead := func() int { return min(v.c.ahead(), most) }
-	s := &stream{v: v, buffers: v.c.buffers.limitBy(ahead, largest).hoard(ahead()), queue: make(chan *fetched, v.c.parallelism)}
+	s := &stream{v: v, buffers: v.c.buffers.LimitBy(ahead, largest).Hoard(ahead()), queue: make(chan *fetched, v.c.parallelism)}
 	ctx, s.end = context.WithCancel(ctx)
 	s.group, s.ctx = errgroup.WithContext(ctx)
 	s.group.Go(func() error {
@@ -70,7 +72,7 @@ func (c *Client) ahead() int {
 func (s *stream) fetchAll(list []piece) error {
 	group, ctx := errgroup.WithContext(s.ctx)
 	for _, p := range list {
-		buffer, err := s.buffers.get(ctx)
+		buffer, err := s.buffers.Get(ctx)
 		if err != nil {
 			break
 		}
@@ -118,7 +120,7 @@ func (s *stream) fetchOnly() (*fetched, error) {
 	}
 	p := s.only[0]
 	s.only = s.only[1:]
-	buffer, err := s.buffers.get(s.ctx)
+	buffer, err := s.buffers.Get(s.ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +142,7 @@ func (s *stream) failure() error {
 }
 
 // done gives a piece back. Nothing may use it any more.
-func (s *stream) done(f *fetched) { s.buffers.put(f.buffer) }
+func (s *stream) done(f *fetched) { s.buffers.Put(f.buffer) }
 
 // close ends the fetching, and waits until it has ended.
 func (s *stream) close() {
@@ -156,6 +158,6 @@ func (s *stream) close() {
 		default: // it failed, and a goroutine may still be using the buffer
 		}
 	}
-	s.buffers.release()
+	s.buffers.Release()
 	s.v.c.downloads.Add(-1)
 }

@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dfs-go/dfs-go/client/internal/memory"
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -117,7 +119,7 @@ func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options U
 }
 
 // upload takes one of the turns for a file that is not small.
-func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large turns) (UploadResult, error) {
+func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large waiting.Turns) (UploadResult, error) {
 	if err := options.prepare(); err != nil {
 		return UploadResult{}, notStored(ctx, path, err)
 	}
@@ -134,7 +136,7 @@ func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options
 				return err
 			})
 			if !again { // else a Read of it may have been left behind
-				c.buffers.small.Put(head.buffer)
+				c.buffers.Put(head.buffer)
 			}
 			return result, err
 		}
@@ -143,10 +145,10 @@ func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options
 			options.Size = -1 // nothing was said of it
 		}
 	}
-	if err := large.take(ctx); err != nil {
+	if err := large.Take(ctx); err != nil {
 		return UploadResult{}, notStored(ctx, path, err)
 	}
-	defer large.give()
+	defer large.Give()
 	u := c.newUpload(path, options)
 	u.journal = c.openJournal(path, options)
 	defer u.journal.close()
@@ -206,7 +208,7 @@ func (u *upload) result(reply protocol.CommitReply, chunks []protocol.CommittedC
 func notStored(ctx context.Context, path dfs.Path, err error) error {
 	switch {
 	case ctx.Err() != nil:
-		return interrupted(ctx, "the upload of "+path.String()+" was interrupted; nothing is stored")
+		return waiting.Interrupted(ctx, "the upload of "+path.String()+" was interrupted; nothing is stored")
 	case dfs.CodeOf(err) == dfs.UnknownOutcome:
 		return &dfs.Error{
 			Code:    dfs.Unavailable,
@@ -222,11 +224,6 @@ func deepest(err error) error {
 		err = cause
 	}
 	return err
-}
-
-// interrupted is the error of a transfer whose context ended.
-func interrupted(ctx context.Context, message string) error {
-	return &dfs.Error{Code: dfs.Unavailable, Message: message, Cause: ctx.Err()}
 }
 
 // upload is one under way.
@@ -383,8 +380,8 @@ func (u *upload) whileAlive(ctx context.Context, work func(context.Context) erro
 
 func (u *upload) cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChunk, error) {
 	var sent []*protocol.CommittedChunk
-	buffers := u.c.buffers.limit(u.buffers, u.buffer).hoard(u.buffers)
-	defer buffers.release()
+	buffers := u.c.buffers.Limit(u.buffers, u.buffer).Hoard(u.buffers)
+	defer buffers.Release()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(u.c.parallelism)
 	var err error
@@ -406,8 +403,8 @@ func (u *upload) cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChun
 
 // cutOne reads the next chunk and has it sent. It returns io.EOF when there is
 // no more.
-func (u *upload) cutOne(ctx context.Context, r io.Reader, buffers *buffers, group *errgroup.Group, sent []*protocol.CommittedChunk) ([]*protocol.CommittedChunk, error) {
-	buffer, err := buffers.get(ctx)
+func (u *upload) cutOne(ctx context.Context, r io.Reader, buffers *memory.Buffers, group *errgroup.Group, sent []*protocol.CommittedChunk) ([]*protocol.CommittedChunk, error) {
+	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return sent, err
 	}
@@ -419,7 +416,7 @@ func (u *upload) cutOne(ctx context.Context, r io.Reader, buffers *buffers, grou
 		return sent, unreadable(readErr)
 	}
 	if n == 0 {
-		buffers.put(buffer)
+		buffers.Put(buffer)
 		return sent, io.EOF
 	}
 	if len(sent) == dfs.MaxChunksPerFile {
@@ -427,7 +424,7 @@ func (u *upload) cutOne(ctx context.Context, r io.Reader, buffers *buffers, grou
 	}
 	position := len(sent)
 	if safe := u.journal.safe(position, (*buffer)[:n]); safe != nil {
-		buffers.put(buffer)
+		buffers.Put(buffer)
 		if u.resumed += safe.Size; u.progress != nil {
 			u.progress(safe.Size)
 		}
@@ -439,7 +436,7 @@ func (u *upload) cutOne(ctx context.Context, r io.Reader, buffers *buffers, grou
 	}
 	chunk := new(protocol.CommittedChunk)
 	group.Go(func() (err error) {
-		defer buffers.put(buffer)
+		defer buffers.Put(buffer)
 		if *chunk, err = u.send(ctx, next, (*buffer)[:n]); err == nil {
 			u.journal.note(position, chunk)
 		}
@@ -474,7 +471,7 @@ func (u *upload) readChunk(ctx context.Context, r io.Reader, buffer *[]byte) (in
 // returns when ctx ends, and leaves a Read that blocks (a terminal, a pipe) to
 // end by itself: there is no way to interrupt one.
 func readFull(ctx context.Context, r io.Reader, buffer []byte) (int, error) {
-	return interruptibly(ctx, r, func() (n int, err error) {
+	return waiting.Interruptibly(ctx, r, func() (n int, err error) {
 		for more := 0; n < len(buffer) && err == nil; n += more {
 			more, err = r.Read(buffer[n:])
 		}
@@ -520,12 +517,7 @@ func (u *upload) addChunks(ctx context.Context, count int64, exclude ...dfs.Node
 
 // giveUp aborts the upload, unless the journal lets another try go on with it.
 func (u *upload) giveUp(ctx context.Context, why error) {
-	if passing := ctx.Err() != nil || passes(why); !passing || !u.journal.keep() {
+	if passing := ctx.Err() != nil || waiting.Passes(why); !passing || !u.journal.keep() {
 		u.c.tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
 	}
-}
-
-// passes tells whether the same transfer may succeed later.
-func passes(err error) bool {
-	return slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout, dfs.UnknownOutcome}, dfs.CodeOf(err))
 }

@@ -12,11 +12,15 @@ import (
 // publicPackages are what programs outside this module may import.
 var publicPackages = []string{"client", "health"}
 
+func isPublic(dir string) bool {
+	return within(dir, publicPackages...) && !within(dir, "client/internal")
+}
+
 // TestPublicAPI makes sure that a program outside this module can name all that
 // the public packages take and return.
 func TestPublicAPI(t *testing.T) {
 	for _, file := range sources(t) {
-		if !file.test && within(file.dir, publicPackages...) {
+		if !file.test && isPublic(file.dir) {
 			for _, breach := range insideShown(file) {
 				t.Error(breach)
 			}
@@ -28,7 +32,7 @@ func TestPublicAPI(t *testing.T) {
 func insideShown(file *source) (breaches []string) {
 	inside := make(map[string]bool) // names that packages have in the file
 	for i, spec := range file.tree.Imports {
-		if of := file.imports[i]; of.local && !within(of.path, publicPackages...) {
+		if of := file.imports[i]; of.local && !isPublic(of.path) {
 			name := path.Base(of.path)
 			if spec.Name != nil {
 				name = spec.Name.Name
@@ -119,6 +123,7 @@ func TestPublicAPIRuleBites(t *testing.T) {
 		{"type T struct{}\nfunc (*T) F() dfs.Path", 1},
 		{"const C = dfs.MaxChunkSize", 1},
 		{"func F(inside.File)", 1},
+		{"import \"" + module + "client/internal/spool\"\nfunc F(spool.Disk)", 1},
 		{"// F fails with dfs.Invalid.\nfunc F()", 1},
 	}
 	for _, test := range tests {

@@ -105,6 +105,14 @@ var importRules = []importRule{
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
+		of: []string{"client/internal/waiting", "client/internal/memory", "client/internal/spool"}, only: []string{"internal/dfs"}, stdlib: true,
+		instead: "what waits or keeps bytes knows nothing of the transfer: let the caller tell it",
+	},
+	{
+		of: []string{"client/internal/localfile"}, only: []string{"client/internal/waiting", "internal/dfs", "internal/protocol"},
+		instead: "the local end of a transfer calls no cluster: let client join the two",
+	},
+	{
 		of:      []string{"internal/cli", "internal/bench"},
 		never:   []string{"internal/bundle", "internal/carrier", "internal/leader", "internal/peer", "internal/protocol", "internal/reach", "internal/session"},
 		nor:     []string{"net/http/..."},

@@ -32,7 +32,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "source-may-be-another-file",
 			Edits: []Edit{{
-				File: "client/source.go",
+				File: "client/internal/localfile/source.go",
 				Old:  "named.Ino != s.before.Ino",
 				New:  "named.Ino == 0",
 			}},
@@ -41,7 +41,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "replaced-file-loses-its-owner",
 			Edits: []Edit{{
-				File: "client/partial.go",
+				File: "client/internal/localfile/partial.go",
 				Old:  "inherit(w.f, place, replaced)",
 				New:  "nil",
 			}},
@@ -50,7 +50,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "descriptors-of-our-own",
 			Edits: []Edit{{
-				File: "client/localfile.go",
+				File: "client/internal/localfile/localfile.go",
 				Old:  "\tif err != nil || flags&unix.FD_CLOEXEC != 0 {",
 				New:  "\tif err != nil || flags < 0 {",
 			}},
@@ -59,7 +59,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "pipe-is-waited-for-in-silence",
 			Edits: []Edit{{
-				File: "client/localfile.go",
+				File: "client/internal/localfile/localfile.go",
 				Old:  "\t\t\tnotice(name + \": waiting until somebody \" + whom)",
 				New:  "\t\t\tnotice = func(string) { panic(whom) }",
 			}},

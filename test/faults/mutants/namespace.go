@@ -41,7 +41,7 @@ func ofNamespace() []Mutant {
 		in("client/journal.go", "internal/testcluster", "TestResumeComparesTheBytes", "came back different",
 			cut{"journal-is-believed", " && chunk.CRC32C == dfs.ChecksumOf(data)", ""},
 		),
-		in("client/partial.go", "internal/testcluster", "TestResumeComparesTheBytes", "came back different",
+		in("client/internal/localfile/partial.go", "internal/testcluster", "TestResumeComparesTheBytes", "came back different",
 			cut{"partial-file-is-believed", " || dfs.Checksum(sum.Sum32()) != chunk.CRC32C", ""},
 		),
 	)

@@ -1,4 +1,4 @@
-package client
+package memory
 
 import (
 	"context"
@@ -11,16 +11,16 @@ import (
 // smallBuffer is the size, in bytes, of the smallest buffers that are made, so
 // that those of small files and pieces do for each other. The end of a small file
 // has to be seen, too.
-const smallBuffer = maxSmall + 1
+const smallBuffer = dfs.BlockSize + 1
 
 // mediumBuffer is for transfers that were told to do with little memory.
 const mediumBuffer = 1<<20 + dfs.BlockSize
 
-// bufferPool keeps buffers from one transfer to the next: small and large ones
+// Pool keeps buffers from one transfer to the next: small and large ones
 // apart, or small files would throw away what large ones need.
-type bufferPool struct{ small, medium, large sync.Pool }
+type Pool struct{ small, medium, large sync.Pool }
 
-func (p *bufferPool) of(size int) *sync.Pool {
+func (p *Pool) of(size int) *sync.Pool {
 	if size <= smallBuffer {
 		return &p.small
 	}
@@ -30,43 +30,48 @@ func (p *bufferPool) of(size int) *sync.Pool {
 	return &p.large
 }
 
-// buffers are those of one transfer: only so many exist at once, and that bounds
+// Put keeps a buffer that is not given back to its Buffers. Nothing may use it any more.
+func (p *Pool) Put(buffer *[]byte) { p.of(cap(*buffer)).Put(buffer) }
+
+// Buffers are those of one transfer: only so many exist at once, and that bounds
 // its memory, whatever the size of the file. One goroutine takes them; any may
 // give them back.
-type buffers struct {
-	pool  *bufferPool
+type Buffers struct {
+	pool  *Pool
 	most  func() int // that may exist at once; may change
 	size  int        // bytes
 	taken atomic.Int32
 	freed chan struct{} // has something when one was given back
-	spare chan *[]byte  // see hoard; nil without
+	spare chan *[]byte  // see Hoard; nil without
 }
 
-func (p *bufferPool) limit(count int, size int64) *buffers {
-	return p.limitBy(func() int { return count }, size)
+// Limit allows a transfer count buffers of size bytes at once.
+func (p *Pool) Limit(count int, size int64) *Buffers {
+	return p.LimitBy(func() int { return count }, size)
 }
 
-func (p *bufferPool) limitBy(most func() int, size int64) *buffers {
-	return &buffers{pool: p, most: most, size: int(size), freed: make(chan struct{}, 1)}
+// LimitBy is Limit for a count that may change.
+func (p *Pool) LimitBy(most func() int, size int64) *Buffers {
+	return &Buffers{pool: p, most: most, size: int(size), freed: make(chan struct{}, 1)}
 }
 
-// hoard keeps up to count buffers within a long transfer, until release. The pool would hide one
+// Hoard keeps up to count buffers within a long transfer, until Release. The pool would hide one
 // for each processor, and as many more would be made.
-func (b *buffers) hoard(count int) *buffers {
+func (b *Buffers) Hoard(count int) *Buffers {
 	b.spare = make(chan *[]byte, count)
 	return b
 }
 
-// release is called when nobody takes buffers any more.
-func (b *buffers) release() {
+// Release is called when nobody takes buffers any more.
+func (b *Buffers) Release() {
 	for len(b.spare) > 0 {
 		buffer := <-b.spare
-		b.pool.of(cap(*buffer)).Put(buffer)
+		b.pool.Put(buffer)
 	}
 }
 
-// get waits for a buffer. It fails only when ctx ends.
-func (b *buffers) get(ctx context.Context) (*[]byte, error) {
+// Get waits for a buffer. It fails only when ctx ends.
+func (b *Buffers) Get(ctx context.Context) (*[]byte, error) {
 	for int(b.taken.Load()) >= b.most() {
 		select {
 		case <-b.freed:
@@ -88,12 +93,12 @@ func (b *buffers) get(ctx context.Context) (*[]byte, error) {
 	return &buffer, nil
 }
 
-// put gives a buffer back. Nothing may use it any more.
-func (b *buffers) put(buffer *[]byte) {
+// Put gives a buffer back. Nothing may use it any more.
+func (b *Buffers) Put(buffer *[]byte) {
 	select {
 	case b.spare <- buffer:
 	default:
-		b.pool.of(cap(*buffer)).Put(buffer)
+		b.pool.Put(buffer)
 	}
 	b.taken.Add(-1)
 	select {

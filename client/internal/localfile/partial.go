@@ -1,4 +1,4 @@
-package client
+package localfile
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -26,22 +27,32 @@ func IsPartial(name string) bool {
 	return ok && dfs.IsRandomHex(rest)
 }
 
-// localWriter names the place in its errors, not what is there meanwhile.
-type localWriter struct {
-	f         *os.File
-	local     string
-	partial   bool   // f will be renamed to the place
-	keep      bool   // f, after a failure that may pass
-	preserved *Entry // whose permissions and time f gets
+// Writer is a local file that is being written. It names the place in its errors,
+// not what is there meanwhile.
+type Writer struct {
+	f       *os.File
+	local   string
+	partial bool // f will be renamed to the place
+
+	Keep      bool       // the partial file, after a failure that may pass
+	Preserved *Preserved // nil for nothing; to be set before Begin
 }
 
-func (w *localWriter) Write(p []byte) (int, error) {
+// Preserved is what a file gets of the one that it is a copy of.
+type Preserved struct {
+	MTime   time.Time
+	Mode    fs.FileMode
+	HasMode bool // otherwise the permissions are as without Preserved
+}
+
+// Write implements io.Writer.
+func (w *Writer) Write(p []byte) (int, error) {
 	n, err := w.f.Write(p)
 	return n, localError(w.local, err)
 }
 
-// begin keeps of what is in a partial file as much as is these chunks, and returns its length.
-func (w *localWriter) begin(chunks []protocol.LocatedChunk) (good int64, err error) {
+// Begin keeps of what is in a partial file as much as is these chunks, and returns its length.
+func (w *Writer) Begin(chunks []protocol.LocatedChunk) (good int64, err error) {
 	if !w.partial {
 		return 0, nil
 	}
@@ -52,28 +63,25 @@ func (w *localWriter) begin(chunks []protocol.LocatedChunk) (good int64, err err
 		}
 		good += chunk.Size
 	}
-	return good, localError(w.local, cmp.Or(cutAt(w.f, good), w.chmod(0, 0o600)))
+	return good, localError(w.local, cmp.Or(CutAt(w.f, good), w.chmod(0, 0o600)))
 }
 
 // chmod gives the file the permissions that are to be preserved, if any: those in mask, and
 // more. Until it is complete it is private.
-func (w *localWriter) chmod(mask, more fs.FileMode) error {
-	if w.preserved == nil {
+func (w *Writer) chmod(mask, more fs.FileMode) error {
+	if w.Preserved == nil || !w.Preserved.HasMode {
 		return nil
 	}
-	if _, stored := w.preserved.Attributes.Get(dfs.AttrMode); !stored {
-		return nil
-	}
-	return w.f.Chmod(w.preserved.Mode()&mask | more)
+	return w.f.Chmod(w.Preserved.Mode&mask | more)
 }
 
 // finish makes the file what it is to be, and durable.
-func (w *localWriter) finish(place string, replaced fs.FileInfo) (err error) {
+func (w *Writer) finish(place string, replaced fs.FileInfo) (err error) {
 	if replaced != nil {
 		err = inherit(w.f, place, replaced)
 	}
-	if err == nil && w.preserved != nil {
-		err = cmp.Or(w.chmod(fs.ModePerm, 0), os.Chtimes(w.f.Name(), time.Time{}, w.preserved.MTime))
+	if err == nil && w.Preserved != nil {
+		err = cmp.Or(w.chmod(fs.ModePerm, 0), os.Chtimes(w.f.Name(), time.Time{}, w.Preserved.MTime))
 	}
 	if err = cmp.Or(err, w.f.Sync()); err != nil {
 		return err
@@ -82,20 +90,20 @@ func (w *localWriter) finish(place string, replaced fs.FileInfo) (err error) {
 }
 
 // replace writes a file to a place where there is none, or the one that info is of.
-func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, write func(*localWriter) error) error {
+func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, write func(*Writer) error) error {
 	f, err := createBeside(place, info, permissions)
 	if err != nil {
 		return dfs.Errorf(dfs.CodeOf(localError(local, err)), "%s: no file can be made in its directory: %s", local, reason(err))
 	}
 	defer f.Close() // last, for its lock; Sync has said what there is to say
-	w := &localWriter{f: f, local: local, partial: true}
+	w := &Writer{f: f, local: local, partial: true}
 	if err = write(w); err == nil {
 		err = localError(local, w.finish(place, info))
 	}
 	if err == nil {
 		return syncDirectory(filepath.Dir(place))
 	}
-	if left, _ := f.Stat(); !w.keep || !passes(err) || left == nil || left.Size() == 0 {
+	if left, _ := f.Stat(); !w.Keep || !waiting.Passes(err) || left == nil || left.Size() == 0 {
 		_ = os.Remove(f.Name()) // the first error is the one to tell
 	}
 	return err
@@ -110,15 +118,15 @@ func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (
 	}
 	dir, name := filepath.Split(place)
 	sum := sha256.Sum256([]byte(name))
-	if f, err := openOwn(dir+partialPrefix+hex.EncodeToString(sum[:16]), permissions); err == nil {
+	if f, err := OpenOwn(dir+partialPrefix+hex.EncodeToString(sum[:16]), permissions); err == nil {
 		return f, nil
 	}
 	return os.OpenFile(dir+partialPrefix+dfs.RandomHex(), os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)
 }
 
-// openOwn opens or makes a file whose name others can guess, and locks it. It refuses one that
+// OpenOwn opens or makes a file whose name others can guess, and locks it. It refuses one that
 // another process uses, or that somebody else may have put there.
-func openOwn(name string, permissions fs.FileMode) (*os.File, error) {
+func OpenOwn(name string, permissions fs.FileMode) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)
 	made := err == nil
 	if errors.Is(err, fs.ErrExist) {
@@ -140,8 +148,8 @@ func openOwn(name string, permissions fs.FileMode) (*os.File, error) {
 	return f, nil
 }
 
-// cutAt cuts a file off, and has it go on there.
-func cutAt(f *os.File, size int64) error {
+// CutAt cuts a file off, and has it go on there.
+func CutAt(f *os.File, size int64) error {
 	end, err := f.Seek(0, io.SeekEnd)
 	if err == nil && end != size {
 		_, err = f.Seek(size, io.SeekStart)

@@ -1,4 +1,4 @@
-package client
+package localfile
 
 import (
 	"context"
@@ -23,23 +23,23 @@ type Source struct {
 	read   atomic.Int64
 }
 
-// OpenSource opens a local file. It waits for somebody at the other end of a named
-// pipe, until ctx ends; Config.Notice is told so.
-func (c *Client) OpenSource(ctx context.Context, name string) (*Source, error) {
-	f, err := openLocal(ctx, name, os.O_RDONLY, c.notice)
+// Open makes the zero Source a local file. It waits for somebody at the other end of a named
+// pipe, until ctx ends; notice is told so.
+func (s *Source) Open(ctx context.Context, name string, notice func(string)) error {
+	f, err := openLocal(ctx, name, os.O_RDONLY, notice)
 	if err != nil {
-		return nil, outcome(err)
+		return err
 	}
-	s := &Source{f: f, name: name}
+	s.f, s.name = f, name
 	switch err := s.stat(&s.before); {
 	case err != nil:
 		_ = f.Close() // nothing was read
-		return nil, outcome(err)
+		return err
 	case s.before.Mode&unix.S_IFMT == unix.S_IFDIR:
 		_ = f.Close() // likewise
-		return nil, outcome(dfs.Errorf(dfs.Invalid, "%s is a directory; upload it recursively, or name the files in it", name))
+		return dfs.Errorf(dfs.Invalid, "%s is a directory; upload it recursively, or name the files in it", name)
 	}
-	return s, nil
+	return nil
 }
 
 func (s *Source) stat(into *unix.Stat_t) error {
@@ -77,7 +77,7 @@ func (s *Source) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Check tells whether what was read is the file. It is for UploadOptions.Check.
+// Check tells whether what was read is the file.
 func (s *Source) Check() error {
 	if !s.regular() {
 		return nil

@@ -1,0 +1,65 @@
+package waiting
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Sleep waits for a time. It fails only when ctx ends before.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+// Interruptibly reads or writes a stream of the caller. It returns when ctx ends, and leaves a
+// call that blocks (a terminal, a pipe) to end by itself. That takes a goroutine, which is
+// spared when ctx cannot end or the stream cannot block.
+func Interruptibly(ctx context.Context, stream any, move func() (int, error)) (int, error) {
+	switch stream.(type) {
+	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder, interface{ prompt() }:
+		return move()
+	}
+	if ctx.Done() == nil {
+		return move()
+	}
+	type result struct {
+		n   int
+		err error
+	}
+	done := make(chan result, 1)
+	go func() {
+		n, err := move()
+		done <- result{n, err}
+	}()
+	select {
+	case got := <-done:
+		return got.n, got.err
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+// Prompt is embedded by a stream whose calls end with their context by themselves, and must not
+// be left behind. Interruptibly calls it directly.
+type Prompt struct{}
+
+func (Prompt) prompt() {}
+
+// Interrupted is the error of a transfer whose context ended.
+func Interrupted(ctx context.Context, message string) error {
+	return &dfs.Error{Code: dfs.Unavailable, Message: message, Cause: ctx.Err()}
+}
+
+// Passes tells whether the same transfer may succeed later.
+func Passes(err error) bool {
+	return slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout, dfs.UnknownOutcome}, dfs.CodeOf(err))
+}
