@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -53,7 +54,7 @@ type AttributeChange struct {
 
 // SetAttributes changes attributes in one step; of a symbolic link, its own.
 func (c *Client) SetAttributes(ctx context.Context, name string, change AttributeChange) error {
-	return c.post(ctx, protocol.SetAttributes, name, keepLast, nil, func(path string) any {
+	return c.post(ctx, protocol.SetAttributes, name, namenodes.KeepLast, nil, func(path string) any {
 		return protocol.AttributesRequest{Path: path, Inode: change.Inode, If: dfs.Condition(change.If), Set: change.Set.packed, Remove: change.Remove}
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -38,10 +39,10 @@ func newBlockCache(size int64) *blockCache {
 }
 
 // get fills the buffer with a piece, and tells whether all of it was there.
-func (c *blockCache) get(p piece, buffer []byte) bool {
+func (c *blockCache) get(p piece.Piece, buffer []byte) bool {
 	for at := 0; c != nil && at < len(buffer); at += dfs.BlockSize {
 		c.mu.Lock()
-		data, _ := c.blocks.Get(blockKey{p.ID, p.start + int64(at)})
+		data, _ := c.blocks.Get(blockKey{p.ID, p.Start + int64(at)})
 		c.mu.Unlock()
 		if copy(buffer[at:], data) != min(dfs.BlockSize, len(buffer)-at) {
 			return false
@@ -50,9 +51,9 @@ func (c *blockCache) get(p piece, buffer []byte) bool {
 	return c != nil
 }
 
-func (c *blockCache) put(p piece, buffer []byte) {
+func (c *blockCache) put(p piece.Piece, buffer []byte) {
 	for at := 0; c != nil && at < len(buffer); at += dfs.BlockSize {
-		key, data := blockKey{p.ID, p.start + int64(at)}, bytes.Clone(buffer[at:min(at+dfs.BlockSize, len(buffer))])
+		key, data := blockKey{p.ID, p.Start + int64(at)}, bytes.Clone(buffer[at:min(at+dfs.BlockSize, len(buffer))])
 		c.mu.Lock()
 		c.blocks.Remove(key)
 		c.blocks.Add(key, data)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -67,9 +68,9 @@ func (c *Client) Delete(ctx context.Context, name string, options DeleteOptions)
 		if options.Recursive {
 			query.Set(protocol.QueryRecursive, "true")
 		}
-		return c.about(ctx, protocol.DeleteFile, name, keepLast, nil, query)
+		return c.about(ctx, protocol.DeleteFile, name, namenodes.KeepLast, nil, query)
 	}
-	return c.post(ctx, protocol.Delete, name, keepLast, nil, func(path string) any {
+	return c.post(ctx, protocol.Delete, name, namenodes.KeepLast, nil, func(path string) any {
 		return protocol.DeleteRequest{Path: path, Recursive: options.Recursive, Permanent: options.Permanent, Prune: options.Prune, If: dfs.Condition(options.If)}
 	})
 }
@@ -93,8 +94,8 @@ func (c *Client) Rename(ctx context.Context, from, to string) error {
 
 // RenameWith is Rename that may replace something, or has a condition.
 func (c *Client) RenameWith(ctx context.Context, from, to string, how Placing) error {
-	return outcome(c.between(ctx, from, to, func(from, to string) error {
-		return c.call(ctx, protocol.Rename, leader.Call{Body: how.request(from, to)})
+	return outcome(c.names.Between(ctx, from, to, func(from, to string) error {
+		return c.names.Call(ctx, protocol.Rename, leader.Call{Body: how.request(from, to)})
 	}))
 }
 
@@ -112,12 +113,12 @@ func (c *Client) CopyAll(ctx context.Context, from, to string, how Placing) erro
 }
 
 func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursive bool) error {
-	return outcome(c.between(ctx, from, to, func(from, to string) error {
+	return outcome(c.names.Between(ctx, from, to, func(from, to string) error {
 		for request := (protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}); ; {
 			var reply protocol.CopyReply
-			err := c.call(ctx, protocol.Copy, leader.Call{Body: request, Out: &reply})
+			err := c.names.Call(ctx, protocol.Copy, leader.Call{Body: request, Out: &reply})
 			if err != nil && request.Job != 0 {
-				c.tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: request.Job}})
+				c.names.Tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: request.Job}})
 			}
 			if request.Job = reply.Job; err != nil || reply.Job == 0 {
 				return err
@@ -126,19 +127,10 @@ func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursi
 	}))
 }
 
-// tidy ends something that would also expire by itself, even when ctx is over.
-func (c *Client) tidy(ctx context.Context, route protocol.Route, call leader.Call) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-	defer cancel()
-	if err := c.names.Do(ctx, route, call); err != nil {
-		c.log.Debug("something could not be ended and is left to expire", "route", route.Pattern, "error", err)
-	}
-}
-
 // SetReplication changes how many replicas a file should have. The cluster
 // makes or drops replicas later.
 func (c *Client) SetReplication(ctx context.Context, name string, replication int) error {
-	return c.post(ctx, protocol.SetReplication, name, followLast, nil, func(path string) any {
+	return c.post(ctx, protocol.SetReplication, name, namenodes.FollowLast, nil, func(path string) any {
 		return protocol.ReplicationRequest{Path: path, Replication: replication}
 	})
 }

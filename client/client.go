@@ -1,23 +1,22 @@
 package client
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/leader"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/session"
 )
 
@@ -57,8 +56,8 @@ type Config struct {
 // Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
 	session     *session.Session
-	names       *leader.Caller // that of the session
-	data        *dataNodes
+	names       *namenodes.Caller
+	data        *datanodes.Caller
 	buffers     memory.Pool
 	parallelism int
 	downloads   atomic.Int32 // under way, of more than one chunk
@@ -72,16 +71,9 @@ type Client struct {
 	reportTimeout time.Duration // for telling a DataNode of a bad replica
 	reportGrace   time.Duration // for that, when the download is over
 
-	notice    func(message string)
-	sightings *sightings
+	notice func(message string)
 
-	crew   *batch.Crew // of all batches
-	ids    leader.Batched[int, frame.Reserved]
-	puts   leader.Batched[frame.File, protocol.PutReply]
-	gets   leader.Batched[string, protocol.File]
-	stats  leader.Batched[string, protocol.Entry]
-	trees  leader.Batched[frame.Keys, protocol.Listing]
-	lists  leader.Batched[frame.Page, protocol.Listing]
+	crew   *batch.Crew                   // of all batches
 	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 
 	cache   *blockCache
@@ -125,38 +117,32 @@ func newClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	sightings := newSightings(names, config.Logger.Named("client"))
-	crew := batch.NewCrew()
+	crew, log := batch.NewCrew(), config.Logger.Named("client")
+	s := &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome}
 	c := &Client{
 		cache:         newBlockCache(config.CacheSize),
 		hedging:       hedging{least: orDefault(config.HedgeAfter, defaultHedgeAfter), places: make(waiting.Turns, maxHedges)},
 		crew:          crew,
-		ids:           leader.NewBatched(names, crew, &frame.IDs),
-		puts:          leader.NewBatched(names, crew, &frame.Put),
-		gets:          leader.NewBatched(names, crew, &frame.Get),
-		stats:         leader.NewBatched(names, crew, &frame.Stat),
-		lists:         leader.NewBatched(names, crew, &frame.List),
-		trees:         leader.NewBatched(names, crew, &frame.Tree),
-		sightings:     sightings,
 		notice:        config.Notice,
-		names:         names,
-		data:          newDataNodes(orDefault(config.StallTimeout, defaultStallTimeout), names.ClusterID, party, sightings, crew),
+		session:       s,
+		names:         namenodes.New(s, crew, log),
+		data:          datanodes.New(names, party, crew, orDefault(config.StallTimeout, defaultStallTimeout), log),
 		parallelism:   orDefault(config.Parallelism, defaultParallelism),
 		timeout:       timeout,
 		patience:      orDefault(config.Patience, defaultPatience),
-		penalty:       defaultPenalty,
+		penalty:       datanodes.DefaultPenalty,
 		fanOut:        fanOutLimit,
 		rescueAfter:   defaultRescueAfter,
 		reportTimeout: defaultReportTimeout,
 		reportGrace:   defaultReportGrace,
-		log:           config.Logger.Named("client"),
+		log:           log,
 	}
 	for replication := range c.stocks {
 		c.stocks[replication] = stock{start: crew.Start, fetch: func(count int) []frame.Outcome[frame.Reserved] {
-			return c.ids.Carry(crew.Context(), slices.Repeat([]int{replication}, count))
+			return c.names.Reserve(replication, count)
 		}}
 	}
-	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics}
+	s.CheckDataNode, s.Metrics = c.checkDataNode, c.metrics
 	return c, nil
 }
 
@@ -171,16 +157,10 @@ func orDefault[T int | time.Duration](value, fallback T) T {
 // not be reached. Transfers under way go on.
 func (c *Client) Close() {
 	c.crew.Close()
-	c.sightings.close()
-	c.names.Close()
-	c.data.close()
+	c.data.Close() // which may be calling the NameNodes
+	c.session.NameNodes.Close()
 }
 
 // Session is for the other packages of this module that work with the same
 // connections, like client/admin. Nobody else can do anything with it.
 func (c *Client) Session() any { return c.session }
-
-// call makes one metadata call.
-func (c *Client) call(ctx context.Context, route protocol.Route, call leader.Call) error {
-	return c.session.Call(ctx, route, call)
-}

@@ -134,10 +134,10 @@ func (w *composer) add(ctx context.Context, part Part) error {
 	first, _ := slices.BinarySearch(v.ends, offset+1)
 	follows := false // the chunk before was adopted
 	for i, p := range v.pieces(offset, offset+part.Length) {
-		adopts := suits && p.to-p.from == p.Size && !w.shared[p.ID]
+		adopts := suits && p.To-p.From == p.Size && !w.shared[p.ID]
 		switch {
 		case !adopts:
-			w.pending = append(w.pending, io.NewSectionReader(part.File, offset, p.to-p.from))
+			w.pending = append(w.pending, io.NewSectionReader(part.File, offset, p.To-p.From))
 		case follows:
 			w.u.adopted[len(w.u.adopted)-1].Count++
 		default:
@@ -146,7 +146,7 @@ func (w *composer) add(ctx context.Context, part Part) error {
 			}
 			w.u.adopted = append(w.u.adopted, protocol.Adoption{Before: len(w.sent), Path: v.path.String(), Inode: v.file.Inode, Version: v.file.Version, From: first + i, Count: 1})
 		}
-		offset, follows, w.shared[p.ID] = offset+p.to-p.from, adopts, adopts || w.shared[p.ID]
+		offset, follows, w.shared[p.ID] = offset+p.To-p.From, adopts, adopts || w.shared[p.ID]
 	}
 	return nil
 }

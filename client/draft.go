@@ -89,11 +89,11 @@ func (d *Draft) Pin(session Lease) error {
 		return nil
 	}
 	var pin protocol.Pinned
-	if err := d.c.call(d.ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session.Token, Path: d.path.String()}, Out: &pin}); err != nil {
+	if err := d.c.names.Call(d.ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session.Token, Path: d.path.String()}, Out: &pin}); err != nil {
 		return outcome(err)
 	}
 	if pin.Inode != d.entry.Inode {
-		d.c.tidy(d.ctx, protocol.Unpin, leader.Call{Body: pin})
+		d.c.names.Tidy(d.ctx, protocol.Unpin, leader.Call{Body: pin})
 		return outcome(d.stale())
 	}
 	if d.pin = pin; d.base != nil {
@@ -113,7 +113,7 @@ func (d *Draft) load() error {
 	if d.base != nil {
 		return nil
 	}
-	file, err := d.c.file(d.ctx, d.path, d.entry.Inode)
+	file, err := d.c.names.File(d.ctx, d.path, d.entry.Inode)
 	if err != nil || file.Version != d.entry.Version {
 		return cmp.Or(err, d.stale())
 	}
@@ -357,7 +357,7 @@ func (d *Draft) Truncate(size int64) error {
 // Close gives up what was not committed.
 func (d *Draft) Close() {
 	if d.reset(); d.pin.Session != 0 {
-		d.c.tidy(d.ctx, protocol.Unpin, leader.Call{Body: d.pin})
+		d.c.names.Tidy(d.ctx, protocol.Unpin, leader.Call{Body: d.pin})
 	}
 	d.pin, d.failure = protocol.Pinned{}, outcome(errClosed(d.path))
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -22,7 +24,7 @@ const (
 // fetch fills buffer with a piece from whichever replica is good. When none is,
 // the NameNode is asked again where the chunk lies, until the patience is over:
 // a DataNode may be about to come back, or a repair about to finish.
-func (v *version) fetch(ctx context.Context, p piece, buffer []byte) error {
+func (v *version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error {
 	if v.c.cache.get(p, buffer) {
 		return nil
 	}
@@ -50,16 +52,16 @@ func (v *version) fetch(ctx context.Context, p piece, buffer []byte) error {
 		} else if err != nil {
 			v.c.log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
 		}
-		if v.isGone(p.ID) && failures.only(dfs.NotFound, dfs.Unauthenticated) {
+		if v.isGone(p.ID) && failures.Only(dfs.NotFound, dfs.Unauthenticated) {
 			return dfs.Errorf(dfs.NotFound, "%s was replaced or removed during the download, and its old content is gone; start again", v.path)
 		}
 	}
 }
 
 // tryReplicas asks every location once, those that failed before last.
-func (v *version) tryReplicas(ctx context.Context, p piece, buffer []byte) (nodeFailures, error) {
-	failures := make(nodeFailures)
-	good, bad := v.nodes.split(v.locationsOf(p.ID))
+func (v *version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
+	failures := make(datanodes.Failures)
+	good, bad := v.nodes.Split(v.locationsOf(p.ID))
 	targets := slices.Concat(good, bad)
 	for i, target := range targets {
 		err := v.hedged(ctx, targets[i:], p, buffer)
@@ -71,8 +73,8 @@ func (v *version) tryReplicas(ctx context.Context, p piece, buffer []byte) (node
 			return nil, ctx.Err()
 		}
 		v.c.log.Warn("a replica could not be read", "chunk", p.ID, "node", target.ID, "url", target.URL, "error", err)
-		v.nodes.fail(target.ID, time.Now())
-		var mismatch *mismatchError
+		v.nodes.Fail(target.ID, time.Now())
+		var mismatch *datanodes.MismatchError
 		if errors.As(err, &mismatch) {
 			v.reports.tell(p.ID, target)
 		}
@@ -81,9 +83,9 @@ func (v *version) tryReplicas(ctx context.Context, p piece, buffer []byte) (node
 	return failures, v.unreadable(p.ID, failures)
 }
 
-func (v *version) unreadable(id dfs.ChunkID, failures nodeFailures) error {
+func (v *version) unreadable(id dfs.ChunkID, failures datanodes.Failures) error {
 	code := dfs.Unavailable
-	if len(failures) > 0 && failures.only(dfs.Corrupt) {
+	if len(failures) > 0 && failures.Only(dfs.Corrupt) {
 		code = dfs.Corrupt
 	}
 	if len(failures) == 0 {
@@ -121,7 +123,7 @@ func (v *version) refresh(ctx context.Context, since int, until time.Time) error
 	}
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	file, err := v.c.file(ctx, v.path, v.pinned)
+	file, err := v.c.names.File(ctx, v.path, v.pinned)
 	switch dfs.CodeOf(err) {
 	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict:
 	default:

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -65,10 +66,10 @@ func (t *tree) Open(name string) (fs.File, error) {
 }
 
 // Stat implements fs.StatFS.
-func (t *tree) Stat(name string) (fs.FileInfo, error) { return t.stat(name, followLast) }
+func (t *tree) Stat(name string) (fs.FileInfo, error) { return t.stat(name, namenodes.FollowLast) }
 
 // Lstat implements fs.ReadLinkFS.
-func (t *tree) Lstat(name string) (fs.FileInfo, error) { return t.stat(name, keepLast) }
+func (t *tree) Lstat(name string) (fs.FileInfo, error) { return t.stat(name, namenodes.KeepLast) }
 
 // ReadLink implements fs.ReadLinkFS.
 func (t *tree) ReadLink(name string) (string, error) {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -24,11 +25,11 @@ type hedging struct {
 
 // hedged fetches a piece from the first of the targets and, when that is slow, also from the
 // second. The faster one wins. An error is that of the first.
-func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece, buffer []byte) (err error) {
+func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece.Piece, buffer []byte) (err error) {
 	h, began := &v.c.hedging, time.Now()
 	var spare []byte // what the second has sent
 	if h.least < 0 || len(targets) == 1 {
-		err = v.c.data.get(ctx, targets[0], p, buffer)
+		err = v.c.data.Get(ctx, targets[0], p, buffer)
 	} else {
 		race, end := context.WithCancel(ctx)
 		ended := make(chan struct{})
@@ -38,17 +39,17 @@ func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece
 				end()
 			}
 		})
-		err = v.c.data.get(race, targets[0], p, buffer)
+		err = v.c.data.Get(race, targets[0], p, buffer)
 		if end(); !timer.Stop() {
 			<-ended
 		}
 	}
 	switch {
 	case err == nil:
-		v.nodes.succeed(targets[0].ID)
+		v.nodes.Succeed(targets[0].ID)
 		h.usual.Add((int64(time.Since(began)) - h.usual.Load()) / 8)
 	case spare != nil:
-		v.nodes.fail(targets[0].ID, time.Now()) // the next pieces ask it last
+		v.nodes.Fail(targets[0].ID, time.Now()) // the next pieces ask it last
 		copy(buffer, spare)
 		return nil
 	}
@@ -56,13 +57,13 @@ func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece
 }
 
 // hedge returns the verified bytes of a piece, or nil. A replica that fails gets its own turn later.
-func (v *version) hedge(ctx context.Context, target protocol.Target, p piece) []byte {
+func (v *version) hedge(ctx context.Context, target protocol.Target, p piece.Piece) []byte {
 	if v.c.hedging.places.Take(ctx) != nil {
 		return nil
 	}
 	defer v.c.hedging.places.Give()
-	data := make([]byte, p.length())
-	if v.c.data.get(ctx, target, p, data) != nil {
+	data := make([]byte, p.Length())
+	if v.c.data.Get(ctx, target, p, data) != nil {
 		return nil
 	}
 	return data

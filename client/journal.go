@@ -84,7 +84,7 @@ func (u *upload) resume(ctx context.Context, options UploadOptions) (bool, error
 	var allocation protocol.Allocation
 	holders, err := u.askHolders(ctx, time.Now().Add(u.c.timeout), chunks)
 	if err == nil {
-		err = u.c.call(ctx, protocol.AddChunks, leader.Call{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
+		err = u.c.names.Call(ctx, protocol.AddChunks, leader.Call{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
 	}
 	if err != nil && (ctx.Err() != nil || waiting.Passes(err)) {
 		j.keep()

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
@@ -48,24 +49,24 @@ func (c *Client) NewSession(ctx context.Context, ttl time.Duration) (Lease, erro
 func (c *Client) lease(ctx context.Context, ttl time.Duration, request protocol.LeaseRequest) (Lease, error) {
 	request.Seconds = int(math.Ceil(orDefault(ttl, defaultTTL).Seconds()))
 	var reply protocol.Token
-	err := c.call(ctx, protocol.TakeLease, leader.Call{Body: request, Out: &reply})
+	err := c.names.Call(ctx, protocol.TakeLease, leader.Call{Body: request, Out: &reply})
 	return Lease{reply.Token, time.Duration(request.Seconds) * time.Second}, outcome(err)
 }
 
 // Renew begins the time of a lease anew. Errors: ErrConflict when it is over.
 func (c *Client) Renew(ctx context.Context, token uint64) error {
-	return outcome(c.call(ctx, protocol.RenewLease, leader.Call{Body: protocol.Token{Token: token}}))
+	return outcome(c.names.Call(ctx, protocol.RenewLease, leader.Call{Body: protocol.Token{Token: token}}))
 }
 
 // Release ends a lease. An admin can end anybody's. Errors: ErrConflict when it is over.
 func (c *Client) Release(ctx context.Context, token uint64) error {
-	return outcome(c.call(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: token}}))
+	return outcome(c.names.Call(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: token}}))
 }
 
 // Hold renews a lease while work runs, and releases it afterwards. The context of work ends a
 // sixth of the TTL before the lease may be lost, and the error then says so.
 func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) error) error {
-	defer c.tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: l.Token}})
+	defer c.names.Tidy(ctx, protocol.EndLease, leader.Call{Body: protocol.Token{Token: l.Token}})
 	// Renewals go on when ctx ends: work may take its time to stop.
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -109,7 +110,7 @@ type HeldLock struct {
 // Locks returns those that cover a path or lie below it.
 func (c *Client) Locks(ctx context.Context, name string) ([]HeldLock, error) {
 	var reply protocol.LocksReply
-	err := c.about(ctx, protocol.ListLocks, name, keepLast, &reply, nil)
+	err := c.about(ctx, protocol.ListLocks, name, namenodes.KeepLast, &reply, nil)
 	locks := make([]HeldLock, len(reply.Locks))
 	for i, l := range reply.Locks {
 		locks[i] = HeldLock(l)
@@ -121,13 +122,13 @@ func (c *Client) Locks(ctx context.Context, name string) ([]HeldLock, error) {
 // Close or the end of the session. Meanwhile its Inode finds it, wherever it is moved.
 func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*File, error) {
 	var v *version
-	err := c.at(ctx, name, followLast, func(path dfs.Path) error {
+	err := c.names.At(ctx, name, namenodes.FollowLast, func(path dfs.Path) error {
 		var pin protocol.Pinned
-		if err := c.call(ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session.Token, Path: path.String()}, Out: &pin}); err != nil {
+		if err := c.names.Call(ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session.Token, Path: path.String()}, Out: &pin}); err != nil {
 			return err
 		}
-		unpin := func() { c.tidy(ctx, protocol.Unpin, leader.Call{Body: pin}) }
-		file, err := c.file(ctx, path, pin.Inode)
+		unpin := func() { c.names.Tidy(ctx, protocol.Unpin, leader.Call{Body: pin}) }
+		file, err := c.names.File(ctx, path, pin.Inode)
 		if err == nil {
 			v, err = c.newVersion(ctx, path, file)
 		}

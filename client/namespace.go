@@ -6,10 +6,9 @@ import (
 	"iter"
 	"maps"
 	"net/url"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/leader"
@@ -18,39 +17,35 @@ import (
 
 // about makes a call whose query has a path, and perhaps more.
 func (c *Client) about(ctx context.Context, route protocol.Route, name string, last bool, out any, more url.Values) error {
-	return outcome(c.at(ctx, name, last, func(path dfs.Path) error {
-		query := pathQuery(path)
+	return outcome(c.names.At(ctx, name, last, func(path dfs.Path) error {
+		query := namenodes.PathQuery(path)
 		maps.Copy(query, more)
-		return c.call(ctx, route, leader.Call{Query: query, Out: out})
+		return c.names.Call(ctx, route, leader.Call{Query: query, Out: out})
 	}))
 }
 
 // post makes a call whose body has a path.
 func (c *Client) post(ctx context.Context, route protocol.Route, name string, last bool, out any, body func(path string) any) error {
-	return outcome(c.at(ctx, name, last, func(path dfs.Path) error {
-		return c.call(ctx, route, leader.Call{Body: body(path.String()), Out: out})
+	return outcome(c.names.At(ctx, name, last, func(path dfs.Path) error {
+		return c.names.Call(ctx, route, leader.Call{Body: body(path.String()), Out: out})
 	}))
-}
-
-func pathQuery(path dfs.Path) url.Values {
-	return url.Values{protocol.QueryPath: {path.String()}}
 }
 
 // Stat returns what the namespace says of a file or directory. It follows symbolic links, and
 // the Path of the result is where they have led.
 func (c *Client) Stat(ctx context.Context, name string) (Entry, error) {
-	return c.stat(ctx, name, followLast)
+	return c.stat(ctx, name, namenodes.FollowLast)
 }
 
 // Lstat is Stat, but of a symbolic link it tells itself.
 func (c *Client) Lstat(ctx context.Context, name string) (Entry, error) {
-	return c.stat(ctx, name, keepLast)
+	return c.stat(ctx, name, namenodes.KeepLast)
 }
 
 func (c *Client) stat(ctx context.Context, name string, last bool) (Entry, error) {
 	var entry protocol.Entry
-	err := c.at(ctx, name, last, func(path dfs.Path) (err error) {
-		if entry, err = askAbout(ctx, c, c.stats, path); last && entry.Type == TypeSymlink {
+	err := c.names.At(ctx, name, last, func(path dfs.Path) (err error) {
+		if entry, err = c.names.Stat(ctx, path); last && entry.Type == TypeSymlink {
 			return dfs.Errorf(dfs.IsSymlink, "%s has just become a symbolic link; try again", path)
 		}
 		return err
@@ -63,14 +58,14 @@ func (c *Client) stat(ctx context.Context, name string, last bool) (Entry, error
 
 // Layout returns a file with its chunks and where they lie.
 func (c *Client) Layout(ctx context.Context, name string) (Layout, error) {
-	_, file, err := c.find(ctx, name)
+	_, file, err := c.names.Find(ctx, name)
 	return layoutOf(file), outcome(err)
 }
 
 // CRC32C returns the checksum of a whole file. It follows from those of the chunks, so no byte
 // is read.
 func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
-	_, file, err := c.find(ctx, name)
+	_, file, err := c.names.Find(ctx, name)
 	var sum dfs.Checksum
 	for _, chunk := range file.Chunks {
 		sum = dfs.Combine(sum, chunk.CRC32C, chunk.Size)
@@ -88,18 +83,8 @@ const (
 // is the last thing it yields.
 func (c *Client) List(ctx context.Context, name string) iter.Seq2[Entry, error] {
 	return c.pages(ctx, name, "", func(path dfs.Path, cursor string) (protocol.Listing, error) {
-		return ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: cursor}, func() leader.Call {
-			return leader.Call{Query: withQuery(pathQuery(path), protocol.QueryCursor, cursor)}
-		})
+		return c.names.List(ctx, path, cursor)
 	})
-}
-
-// withQuery adds a parameter, unless its value is empty.
-func withQuery(query url.Values, name, value string) url.Values {
-	if value != "" {
-		query.Set(name, value)
-	}
-	return query
 }
 
 // WalkOptions choose a part of a tree, as a listing of S3 does. The zero value is all of it.
@@ -120,7 +105,7 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 		if options.Page > 0 {
 			keys.Limit = min(max(options.Page, fewEntries), protocol.MaxListLimit)
 		}
-		page, err = c.askKeys(ctx, path, keys)
+		page, err = c.names.Keys(ctx, path, keys)
 		for _, entry := range page.Entries { // callers make local paths of keys
 			if key := strings.TrimSuffix(entry.Name, "/"); key == "." || !fs.ValidPath(key) {
 				return page, dfs.Errorf(dfs.Internal, "%.80q is said to lie below %s, which is not possible", entry.Name, path)
@@ -130,25 +115,10 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 	})
 }
 
-func (c *Client) askKeys(ctx context.Context, path dfs.Path, keys frame.Keys) (page protocol.Listing, err error) {
-	alone := func() leader.Call {
-		query := withQuery(withQuery(pathQuery(path), protocol.QueryCursor, keys.Cursor), protocol.QueryPrefix, keys.Prefix)
-		if query.Set(protocol.QueryLimit, strconv.Itoa(keys.Limit)); keys.Shallow {
-			query.Set(protocol.QueryDelimiter, "/")
-		}
-		return leader.Call{Query: query, Out: &page}
-	}
-	if text := keys.Prefix + "/" + keys.Cursor; len(text) > dfs.MaxPathLength || !utf8.ValidString(text) { // it would spoil the frame of others
-		err = c.call(ctx, protocol.ListTree, alone())
-		return page, err
-	}
-	return ask(ctx, c, c.trees, keys, alone)
-}
-
 func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Path, string) (protocol.Listing, error)) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		listing := listing{cursor: after}
-		err := c.at(ctx, name, followLast, func(path dfs.Path) error {
+		err := c.names.At(ctx, name, namenodes.FollowLast, func(path dfs.Path) error {
 			for {
 				page, err := next(path, listing.cursor)
 				if err == nil {

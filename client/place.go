@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
@@ -31,7 +32,7 @@ type placement struct {
 	sum      dfs.Checksum
 	untried  []protocol.Target // have not had their turn as the first of a pipeline
 	durable  []dfs.NodeID      // hold the chunk
-	failures nodeFailures
+	failures datanodes.Failures
 	busy     map[dfs.NodeID]protocol.Target // have no slot free; not in untried
 	wait     time.Duration                  // that a busy node asked for
 }
@@ -41,10 +42,10 @@ type placement struct {
 // pipeline. It returns those that hold it. Sending one chunk twice to a node is
 // fine. A node that is busy is waited for: it is there, and what it lacks
 // another chunk would not find either.
-func (u *upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, nodeFailures) {
+func (u *upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
 	p := &placement{
 		u: u, chunk: chunk, data: data, sum: sum,
-		untried: chunk.Targets, failures: make(nodeFailures), busy: make(map[dfs.NodeID]protocol.Target),
+		untried: chunk.Targets, failures: make(datanodes.Failures), busy: make(map[dfs.NodeID]protocol.Target),
 	}
 	until := time.Now().Add(u.c.patience)
 	for pause := firstBusyPause; ; pause = min(2*pause, longestBusyPause) {
@@ -85,7 +86,7 @@ func (p *placement) round(ctx context.Context) {
 			return
 		}
 		first := pipeline[0]
-		reply, err := p.u.c.data.put(ctx, p.chunk.ID, pipeline, p.data, p.sum)
+		reply, err := p.u.c.data.Put(ctx, p.chunk.ID, pipeline, p.data, p.sum)
 		if err != nil {
 			p.untried = without(p.untried, first.ID)
 			if ctx.Err() == nil {
@@ -94,7 +95,7 @@ func (p *placement) round(ctx context.Context) {
 			continue
 		}
 		p.hold(reply.Nodes)
-		p.u.nodes.succeed(reply.Nodes...)
+		p.u.nodes.Succeed(reply.Nodes...)
 		p.untried = without(p.untried, reply.Nodes...)
 		p.judge(pipeline, reply)
 	}
@@ -112,13 +113,13 @@ func (p *placement) hold(nodes []dfs.NodeID) {
 // fanOut sends the chunk to all targets that are worth it at the same time.
 func (p *placement) fanOut(ctx context.Context) {
 	targets := p.pipeline()
-	errs := p.u.c.data.putEach(ctx, p.chunk.ID, targets, p.data, p.sum)
+	errs := p.u.c.data.PutEach(ctx, p.chunk.ID, targets, p.data, p.sum)
 	for i, target := range targets {
 		p.untried = without(p.untried, target.ID)
 		switch {
 		case errs[i] == nil:
 			p.hold([]dfs.NodeID{target.ID})
-			p.u.nodes.succeed(target.ID)
+			p.u.nodes.Succeed(target.ID)
 		case ctx.Err() == nil:
 			p.failed(target, errs[i])
 		}
@@ -129,7 +130,7 @@ func (p *placement) fanOut(ctx context.Context) {
 // then those on trial, and the others as well only when there are not enough
 // without them. One frozen node would otherwise hold up every chunk.
 func (p *placement) pipeline() []protocol.Target {
-	good, bad := p.u.nodes.split(p.untried)
+	good, bad := p.u.nodes.Split(p.untried)
 	var trial []protocol.Target
 	for _, target := range bad {
 		if slices.Contains(p.chunk.trial, target.ID) && p.failures[target.ID] == nil {
@@ -171,9 +172,9 @@ func (p *placement) failed(target protocol.Target, err error) {
 		p.u.blame(p.chunk.ID, target.ID, err)
 		return
 	}
-	var busy *busyError
+	var busy *datanodes.BusyError
 	if errors.As(err, &busy) {
-		p.wait = max(p.wait, busy.after)
+		p.wait = max(p.wait, busy.After)
 	}
 	p.busy[target.ID] = target
 	p.untried = without(p.untried, target.ID)
@@ -193,6 +194,6 @@ func (p *placement) retryBusy() {
 
 // blame leaves a DataNode out for a while.
 func (u *upload) blame(chunk dfs.ChunkID, id dfs.NodeID, err error) {
-	penalty := u.nodes.fail(id, time.Now())
+	penalty := u.nodes.Fail(id, time.Now())
 	u.c.log.Warn("a DataNode failed and is left out for a while", "node", id, "chunk", chunk, "for", penalty, "error", err)
 }

@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -19,12 +18,6 @@ const (
 	defaultReportTimeout = 5 * time.Second // of one
 	defaultReportGrace   = time.Second     // for those under way when the download is over
 )
-
-// mismatchError is what a replica is found out by when it is compared with the
-// namespace.
-type mismatchError struct{ error }
-
-func (e *mismatchError) Unwrap() error { return e.error }
 
 // reports tells DataNodes, in the background, of replicas that looked bad, so
 // that they read them again. It does not matter whether a report arrives: the
@@ -65,7 +58,7 @@ func (r *reports) tell(id dfs.ChunkID, target protocol.Target) {
 	begun := r.group.TryGo(func() error {
 		ctx, cancel := context.WithTimeout(r.ctx, r.c.reportTimeout)
 		defer cancel()
-		if err := r.c.data.suspect(ctx, id, target); err != nil {
+		if err := r.c.data.Suspect(ctx, id, target); err != nil {
 			r.c.log.Debug("a bad replica could not be reported", "chunk", id, "node", target.ID, "error", err)
 		}
 		return nil
@@ -90,9 +83,4 @@ func (r *reports) none() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.told) == 0
-}
-
-// suspect asks a DataNode to read its replica again.
-func (d *dataNodes) suspect(ctx context.Context, id dfs.ChunkID, target protocol.Target) error {
-	return d.peers.Ask(ctx, peer.Call{Route: protocol.VerifyChunk, To: target, Target: protocol.VerifyChunk.Path(id.String())}, nil, nil)
 }

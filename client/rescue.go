@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -39,7 +41,7 @@ func (u *upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (
 
 func (u *upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
 	var reply protocol.CommitReply
-	err := u.c.call(ctx, protocol.CommitUpload, leader.Call{
+	err := u.c.names.Call(ctx, protocol.CommitUpload, leader.Call{
 		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply, Patience: u.c.rescueAfter,
 	})
 	return reply, err
@@ -83,7 +85,7 @@ func (u *upload) askHolders(ctx context.Context, until time.Time, chunks []proto
 	defer cancel()
 	var reply protocol.Holders
 	call := leader.Call{Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks}, Out: &reply}
-	if err := u.c.call(ctx, protocol.FindHolders, call); err != nil {
+	if err := u.c.names.Call(ctx, protocol.FindHolders, call); err != nil {
 		return nil, err
 	}
 	if len(reply.Chunks) != len(chunks) {
@@ -94,7 +96,7 @@ func (u *upload) askHolders(ctx context.Context, until time.Time, chunks []proto
 		holders[i] = reply.Chunks[i].Locations
 		for _, id := range chunk.Nodes {
 			if !slices.Contains(idsOf(holders[i]), id) {
-				u.nodes.fail(id, time.Now())
+				u.nodes.Fail(id, time.Now())
 			}
 		}
 	}
@@ -135,10 +137,10 @@ func (u *upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, hol
 }
 
 func (u *upload) fetchBack(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target, data []byte) error {
-	whole := newPiece(protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}, 0, chunk.Size)
-	failures := make(nodeFailures)
+	whole := piece.New(protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}, 0, chunk.Size)
+	failures := make(datanodes.Failures)
 	for _, holder := range holders {
-		err := u.c.data.get(ctx, holder, whole, data)
+		err := u.c.data.Get(ctx, holder, whole, data)
 		if err == nil {
 			return nil
 		}

@@ -2,13 +2,11 @@ package client
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -58,7 +56,7 @@ func (u *upload) store(ctx context.Context, chunk allocated, data []byte) (proto
 
 // storeOnce makes data durable on the targets of the chunk, as far as that goes.
 // It is for the caller to see whether those are enough.
-func (u *upload) storeOnce(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, nodeFailures) {
+func (u *upload) storeOnce(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, datanodes.Failures) {
 	sum := dfs.ChecksumOf(data)
 	nodes, failures := u.place(ctx, chunk, data, sum)
 	if len(nodes) < u.minReplicas && ctx.Err() == nil {
@@ -67,36 +65,11 @@ func (u *upload) storeOnce(ctx context.Context, chunk allocated, data []byte) (p
 	return protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: sum, Nodes: nodes}, failures
 }
 
-func (u *upload) tooFewNodes(nodes []dfs.NodeID, failures nodeFailures) error {
+func (u *upload) tooFewNodes(nodes []dfs.NodeID, failures datanodes.Failures) error {
 	return dfs.Errorf(dfs.Unavailable, "a chunk of %s could be stored on %d DataNodes, but %d are needed; see `dfs nodes` (%s)",
 		u.path, len(nodes), u.minReplicas, failures)
 }
 
 func without(targets []protocol.Target, ids ...dfs.NodeID) []protocol.Target {
 	return slices.DeleteFunc(slices.Clone(targets), func(t protocol.Target) bool { return slices.Contains(ids, t.ID) })
-}
-
-// nodeFailures is what went wrong at which DataNode.
-type nodeFailures map[dfs.NodeID]error
-
-// String lists the failures in the order of node IDs.
-func (f nodeFailures) String() string {
-	if len(f) == 0 {
-		return "no DataNode to ask"
-	}
-	var list []string
-	for _, id := range slices.Sorted(maps.Keys(f)) {
-		list = append(list, fmt.Sprintf("%s: %s", id, dfs.MessageOf(f[id])))
-	}
-	return strings.Join(list, "; ")
-}
-
-// only tells whether all failures have one of the codes.
-func (f nodeFailures) only(codes ...dfs.Code) bool {
-	for _, err := range f {
-		if !slices.Contains(codes, dfs.CodeOf(err)) {
-			return false
-		}
-	}
-	return true
 }

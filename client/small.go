@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/frame"
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -55,7 +53,7 @@ func (c *Client) uploadSmall(ctx context.Context, path dfs.Path, data []byte, op
 	if u.id == 0 {
 		result, again, err = u.put(ctx, data, options)
 		if stock != nil && len(data) > 0 {
-			stock.note(time.Now(), err == nil && len(u.nodes.failed()) == 0)
+			stock.note(time.Now(), err == nil && len(u.nodes.Failed()) == 0)
 		}
 		if !again {
 			return result, false, err
@@ -97,10 +95,7 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 	}
 	request.Terms = u.terms
 	until := time.Now().Add(u.c.timeout)
-	id := dfs.RequestIDIn(ctx)
-	reply, err := ask(ctx, u.c, u.c.puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Call {
-		return leader.Call{RequestID: id, Body: request, Patience: u.c.rescueAfter}
-	})
+	reply, err := u.c.names.Put(ctx, request, u.c.rescueAfter)
 	switch code := dfs.CodeOf(err); {
 	case err == nil:
 		u.replication = reply.Replication

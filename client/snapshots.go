@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -31,7 +32,7 @@ func (c *Client) DeleteSnapshot(ctx context.Context, dir, name string) error {
 }
 
 func (c *Client) snapshot(ctx context.Context, route protocol.Route, dir, name string) error {
-	return c.post(ctx, route, dir, followLast, nil, func(path string) any { return protocol.DirSnapshotRequest{Path: path, Name: name} })
+	return c.post(ctx, route, dir, namenodes.FollowLast, nil, func(path string) any { return protocol.DirSnapshotRequest{Path: path, Name: name} })
 }
 
 // Difference is one between two trees.

@@ -50,10 +50,10 @@ func (c *Client) probe(ctx context.Context, baseURL string, route protocol.Route
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var role dfs.Role
-	if slices.Contains(c.names.Endpoints(), baseURL) {
+	if slices.Contains(c.session.NameNodes.Endpoints(), baseURL) {
 		role = dfs.RoleNameNode // which gets the key, once it has proved to be one
 	}
-	x, err := c.data.peers.Begin(ctx, peer.Call{Route: route, Role: role, To: protocol.Target{URL: baseURL}, Anybody: true})
+	x, err := c.data.Peers().Begin(ctx, peer.Call{Route: route, Role: role, To: protocol.Target{URL: baseURL}, Anybody: true})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client/internal/memory"
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 )
 
 // stream gives the bytes of a range in order, verified, in pieces that are
@@ -16,7 +17,7 @@ type stream struct {
 	ctx     context.Context // of the fetching; ends with its first failure
 	end     context.CancelFunc
 	buffers *memory.Buffers
-	only    []piece // in place of what follows, when nothing is fetched ahead
+	only    []piece.Piece // in place of what follows, when nothing is fetched ahead
 
 	queue chan *fetched
 	group *errgroup.Group
@@ -41,7 +42,7 @@ func (v *version) streamWithin(ctx context.Context, from, to int64, most int) *s
 	v.locate(list)
 	var largest int64
 	for _, p := range list {
-		largest = max(largest, p.length())
+		largest = max(largest, p.Length())
 	}
 	if len(list) < 2 || most == 1 { // as of small files: there is nothing to fetch ahead, and nobody to hand it over to
 		return &stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.c.buffers.Limit(1, largest)}
@@ -69,15 +70,15 @@ func (c *Client) ahead() int {
 
 // fetchAll starts fetching the pieces in order, as buffers become free, and
 // puts them into the queue in that order.
-func (s *stream) fetchAll(list []piece) error {
+func (s *stream) fetchAll(list []piece.Piece) error {
 	group, ctx := errgroup.WithContext(s.ctx)
 	for _, p := range list {
 		buffer, err := s.buffers.Get(ctx)
 		if err != nil {
 			break
 		}
-		all := (*buffer)[:p.length()]
-		f := &fetched{ready: make(chan struct{}), buffer: buffer, data: p.wanted(all)}
+		all := (*buffer)[:p.Length()]
+		f := &fetched{ready: make(chan struct{}), buffer: buffer, data: p.Wanted(all)}
 		s.queue <- f // has room for all buffers there are
 		group.Go(func() error {
 			if err := s.v.fetch(ctx, p, all); err != nil {
@@ -124,11 +125,11 @@ func (s *stream) fetchOnly() (*fetched, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := (*buffer)[:p.length()]
+	all := (*buffer)[:p.Length()]
 	if err := s.v.fetch(s.ctx, p, all); err != nil {
 		return nil, err
 	}
-	return &fetched{buffer: buffer, data: p.wanted(all)}, nil
+	return &fetched{buffer: buffer, data: p.Wanted(all)}, nil
 }
 
 // failure is why the context of the fetching has ended.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -32,7 +33,7 @@ func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.S
 	return func(yield func(Trashed, error) bool) {
 		for cursor := ""; ; {
 			var page protocol.TrashReply
-			err := c.about(ctx, protocol.ListTrash, below, keepLast, &page, url.Values{protocol.QueryCursor: {cursor}, protocol.QueryAll: {strconv.FormatBool(everybody)}})
+			err := c.about(ctx, protocol.ListTrash, below, namenodes.KeepLast, &page, url.Values{protocol.QueryCursor: {cursor}, protocol.QueryAll: {strconv.FormatBool(everybody)}})
 			if err == nil && page.Cursor != "" && page.Cursor <= cursor {
 				err = outcome(dfs.Errorf(dfs.Internal, "the listing of the trash does not move on from %.80q", cursor))
 			}
@@ -54,13 +55,13 @@ func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.S
 
 // Restore moves something out of the trash to a path that is free, and makes missing parents.
 func (c *Client) Restore(ctx context.Context, id, to string) error {
-	return c.post(ctx, protocol.Restore, to, keepLast, nil, func(path string) any { return protocol.RestoreRequest{ID: id, To: path} })
+	return c.post(ctx, protocol.Restore, to, namenodes.KeepLast, nil, func(path string) any { return protocol.RestoreRequest{ID: id, To: path} })
 }
 
 // EmptyTrash deletes things in the trash for good, with the snapshots that they hold.
 func (c *Client) EmptyTrash(ctx context.Context, ids ...string) error {
 	for some := range slices.Chunk(ids, protocol.MaxEmpty) {
-		if err := c.call(ctx, protocol.EmptyTrash, leader.Call{Body: protocol.EmptyTrashRequest{IDs: some}}); err != nil {
+		if err := c.names.Call(ctx, protocol.EmptyTrash, leader.Call{Body: protocol.EmptyTrashRequest{IDs: some}}); err != nil {
 			return outcome(err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -18,10 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-const (
-	abortTimeout = 5 * time.Second
-	maxExpiry    = 1 << 30 // seconds; what is longer comes to the same
-)
+const maxExpiry = 1 << 30 // seconds; what is longer comes to the same
 
 // UploadOptions say how a file is stored. The zero value is fine.
 type UploadOptions struct {
@@ -131,7 +129,7 @@ func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options
 		if head.whole {
 			var result UploadResult
 			var again bool
-			err := c.at(ctx, path.String(), options.edits(), func(path dfs.Path) (err error) {
+			err := c.names.At(ctx, path.String(), options.edits(), func(path dfs.Path) (err error) {
 				result, again, err = c.uploadSmall(ctx, path, head.data, options)
 				return err
 			})
@@ -241,7 +239,7 @@ type upload struct {
 	progress    func(int64)
 	check       func() error // whether what was read is to be stored
 	allocator   *allocator
-	nodes       *nodeRecord
+	nodes       *datanodes.Record
 	buffer      int64 // bytes that are read at once, at first
 	buffers     int   // of that size
 	terms       *dfs.Terms
@@ -251,7 +249,7 @@ type upload struct {
 }
 
 func (c *Client) newUpload(path dfs.Path, options UploadOptions) *upload {
-	u := &upload{c: c, path: path, progress: options.Progress, nodes: newNodeRecord(c.penalty), terms: options.terms()}
+	u := &upload{c: c, path: path, progress: options.Progress, nodes: datanodes.NewRecord(c.penalty), terms: options.terms()}
 	if u.buffers = c.parallelism + 1; options.Buffers > 0 { // one is being filled
 		u.buffers = min(u.buffers, options.Buffers)
 	}
@@ -276,7 +274,7 @@ func (u *upload) open(ctx context.Context, options UploadOptions) error {
 	if resumed, err := u.resume(ctx, options); resumed || err != nil {
 		return err
 	}
-	err := u.c.at(ctx, u.path.String(), options.edits(), func(path dfs.Path) error {
+	err := u.c.names.At(ctx, u.path.String(), options.edits(), func(path dfs.Path) error {
 		u.path = path
 		return u.begin(ctx, options, false)
 	})
@@ -298,14 +296,14 @@ func (u *upload) begin(ctx context.Context, options UploadOptions, single bool) 
 	switch {
 	case options.Size < 0:
 		request.NumChunks = firstBatch
-	case len(u.nodes.failed()) > 0:
+	case len(u.nodes.Failed()) > 0:
 		request.NumChunks = 0 // the allocator knows how to ask for others
 	}
 	if options.ChunkSize != 0 {
 		request.ChunkSize = &options.ChunkSize
 	}
 	var allocation protocol.Allocation
-	if err := u.c.call(ctx, protocol.CreateFile, leader.Call{Body: request, Out: &allocation}); err != nil {
+	if err := u.c.names.Call(ctx, protocol.CreateFile, leader.Call{Body: request, Out: &allocation}); err != nil {
 		return err
 	}
 	return u.take(&allocation, options, single)
@@ -507,7 +505,7 @@ func (u *upload) keepAlive(ctx context.Context, done <-chan struct{}) error {
 
 func (u *upload) addChunks(ctx context.Context, count int64, exclude ...dfs.NodeID) ([]protocol.AllocatedChunk, error) {
 	var allocation protocol.Allocation
-	err := u.c.call(ctx, protocol.AddChunks, leader.Call{
+	err := u.c.names.Call(ctx, protocol.AddChunks, leader.Call{
 		Args: []string{u.id.String()},
 		Body: protocol.AddChunksRequest{NumChunks: count, Exclude: exclude},
 		Out:  &allocation,
@@ -518,6 +516,6 @@ func (u *upload) addChunks(ctx context.Context, count int64, exclude ...dfs.Node
 // giveUp aborts the upload, unless the journal lets another try go on with it.
 func (u *upload) giveUp(ctx context.Context, why error) {
 	if passing := ctx.Err() != nil || waiting.Passes(why); !passing || !u.journal.keep() {
-		u.c.tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
+		u.c.names.Tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
 	}
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -35,7 +36,7 @@ type Usage struct {
 // Usage takes one call, whatever the size of a directory. One in a snapshot has to be walked.
 func (c *Client) Usage(ctx context.Context, name string) (Usage, error) {
 	var reply protocol.UsageReply
-	err := c.about(ctx, protocol.GetUsage, name, keepLast, &reply, nil)
+	err := c.about(ctx, protocol.GetUsage, name, namenodes.KeepLast, &reply, nil)
 	if CodeOf(err) == ErrInvalid {
 		err = nil
 		for e, failed := range c.Walk(ctx, name, WalkOptions{}) {
@@ -52,5 +53,5 @@ func (c *Client) Usage(ctx context.Context, name string) (Usage, error) {
 // SetQuota bounds a directory; the zero Quota frees it. That needs the grant own on a directory
 // above it. Errors: ErrInvalid when more is used already.
 func (c *Client) SetQuota(ctx context.Context, dir string, quota Quota) error {
-	return c.post(ctx, protocol.SetQuota, dir, followLast, nil, func(path string) any { return protocol.QuotaRequest{Path: path, Quota: dfs.Quota(quota)} })
+	return c.post(ctx, protocol.SetQuota, dir, namenodes.FollowLast, nil, func(path string) any { return protocol.QuotaRequest{Path: path, Quota: dfs.Quota(quota)} })
 }

@@ -3,11 +3,11 @@ package client
 import (
 	"context"
 	"sort"
-	"strconv"
 	"sync"
 
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -20,7 +20,7 @@ type version struct {
 	pinned  uint64  // its inode, when a session has pinned it
 	unpin   func()  // likewise
 	ends    []int64 // of the chunks in the file
-	nodes   *nodeRecord
+	nodes   *datanodes.Record
 	reports *reports
 
 	waiting sync.Once // tells the user that a chunk is waited for
@@ -36,7 +36,7 @@ type version struct {
 // open finds out what a file consists of. Reading may go on until ctx ends. The
 // caller must call close.
 func (c *Client) open(ctx context.Context, name string) (*version, error) {
-	path, file, err := c.find(ctx, name)
+	path, file, err := c.names.Find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (c *Client) newVersion(ctx context.Context, path dfs.Path, file protocol.Fi
 		path:      path,
 		file:      file,
 		ends:      endsOf(file.Chunks),
-		nodes:     newNodeRecord(c.penalty),
+		nodes:     datanodes.NewRecord(c.penalty),
 		reports:   newReports(ctx, c),
 		locations: make(map[dfs.ChunkID][]protocol.Target),
 		gone:      make(map[dfs.ChunkID]bool),
@@ -66,25 +66,6 @@ func endsOf(chunks []protocol.LocatedChunk) []int64 {
 		ends[i] = end
 	}
 	return ends
-}
-
-// find returns the file that a name leads to.
-func (c *Client) find(ctx context.Context, name string) (path dfs.Path, file protocol.File, err error) {
-	err = c.at(ctx, name, followLast, func(at dfs.Path) (err error) {
-		path = at
-		file, err = c.file(ctx, at, 0)
-		return err
-	})
-	return path, file, err
-}
-
-// file returns the file at a path, or the one with an inode that was pinned there.
-func (c *Client) file(ctx context.Context, path dfs.Path, inode uint64) (file protocol.File, err error) {
-	if inode == 0 {
-		return askAbout(ctx, c, c.gets, path)
-	}
-	err = c.call(ctx, protocol.GetFile, leader.Call{Query: withQuery(pathQuery(path), protocol.QueryInode, strconv.FormatUint(inode, 10)), Out: &file})
-	return file, err
 }
 
 // close ends what goes on in the background. Nobody may be reading.
@@ -121,19 +102,19 @@ func checkFile(file protocol.File) error {
 }
 
 // pieces cuts the bytes of the file from one offset to another along its chunks.
-func (v *version) pieces(from, to int64) []piece {
-	var list []piece
+func (v *version) pieces(from, to int64) []piece.Piece {
+	var list []piece.Piece
 	for i := sort.Search(len(v.ends), func(i int) bool { return v.ends[i] > from }); from < to; i++ {
 		chunk, end := v.file.Chunks[i], v.ends[i]
 		start := end - chunk.Size
-		list = append(list, newPiece(chunk, from-start, min(to, end)-start))
+		list = append(list, piece.New(chunk, from-start, min(to, end)-start))
 		from = end
 	}
 	return list
 }
 
 // locate notes where the chunks of pieces lie, unless newer locations are known.
-func (v *version) locate(list []piece) {
+func (v *version) locate(list []piece.Piece) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, p := range list {

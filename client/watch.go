@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -31,7 +32,7 @@ type Event struct {
 // LastEvent returns the index from which Watch sees all that happens after this call.
 func (c *Client) LastEvent(ctx context.Context, name string) (uint64, error) {
 	var page protocol.EventPage
-	err := c.about(ctx, protocol.NextEvents, name, keepLast, &page, nil)
+	err := c.about(ctx, protocol.NextEvents, name, namenodes.KeepLast, &page, nil)
 	return page.Index, err
 }
 
@@ -43,7 +44,7 @@ func (c *Client) Watch(ctx context.Context, name string, since uint64) iter.Seq2
 	return func(yield func(Event, error) bool) {
 		for index := since; ; {
 			var page protocol.EventPage
-			if err := c.about(ctx, protocol.NextEvents, name, keepLast, &page, url.Values{protocol.QuerySince: {strconv.FormatUint(index, 10)}}); err != nil {
+			if err := c.about(ctx, protocol.NextEvents, name, namenodes.KeepLast, &page, url.Values{protocol.QuerySince: {strconv.FormatUint(index, 10)}}); err != nil {
 				yield(Event{}, err)
 				return
 			}

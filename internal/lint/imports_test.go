@@ -113,6 +113,18 @@ var importRules = []importRule{
 		instead: "the local end of a transfer calls no cluster: let client join the two",
 	},
 	{
+		of: []string{"client/internal/piece"}, only: []string{"internal/dfs", "internal/protocol"}, stdlib: true,
+		instead: "a piece judges an answer and calls nobody: let client/internal/datanodes ask",
+	},
+	{
+		of: []string{"client/internal/namenodes"}, only: []string{"internal/batch", "internal/dfs", "internal/frame", "internal/leader", "internal/protocol", "internal/session"},
+		instead: "a metadata call knows nothing of the transfer that makes it: let the caller decide",
+	},
+	{
+		of: []string{"client/internal/datanodes"}, only: []string{"client/internal/piece", "internal/batch", "internal/credential", "internal/dfs", "internal/frame", "internal/leader", "internal/peer", "internal/protocol", "internal/stall", "internal/ticket"},
+		instead: "a call to a DataNode is one try: let upload or download decide what follows",
+	},
+	{
 		of:      []string{"internal/cli", "internal/bench"},
 		never:   []string{"internal/bundle", "internal/carrier", "internal/leader", "internal/peer", "internal/protocol", "internal/reach", "internal/session"},
 		nor:     []string{"net/http/..."},

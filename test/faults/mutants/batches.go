@@ -25,7 +25,7 @@ func ofBatches() []Mutant {
 		in("internal/ticket/sign.go", "internal/ticket", "TestProofIsForOneItem", "other bytes",
 			cut{"proof-for-any-bytes", `"item", digest)`, `"item")`},
 		),
-		in("client/small.go", "internal/testcluster", "TestLostAnswerOfABatch", "upload /",
+		in("client/internal/namenodes/batches.go", "internal/testcluster", "TestLostAnswerOfABatch", "upload /",
 			cut{"retry-of-item-is-new", "leader.Call{RequestID: id, ", "leader.Call{"},
 		),
 		in("namenode/calls/asked.go", "internal/testcluster", "TestLostAnswerOfABatch", "upload /",

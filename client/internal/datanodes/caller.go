@@ -1,4 +1,4 @@
-package client
+package datanodes
 
 import (
 	"context"
@@ -10,10 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/stall"
@@ -29,9 +33,9 @@ const (
 	shortPipeline   = 3         // nodes that can judge each other within the stall timeout
 )
 
-// dataNodes speaks with DataNodes. It makes one try at a time; what to do about
+// Caller speaks with DataNodes. It makes one try at a time; what to do about
 // a failure is the business of those who call it.
-type dataNodes struct {
+type Caller struct {
 	peers     *peer.Client
 	sightings *sightings
 	stall     time.Duration
@@ -40,20 +44,29 @@ type dataNodes struct {
 	gets      func(protocol.Target) lane[frame.Wanted, []byte]
 }
 
-func newDataNodes(stallTimeout time.Duration, cluster func() dfs.ClusterID, party func() *credential.Party, sightings *sightings, crew *batch.Crew) *dataNodes {
-	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: cluster, Party: party})
-	d := &dataNodes{peers: peers, sightings: sightings, stall: stallTimeout, crew: crew}
+// New returns a Caller for the cluster of some NameNodes, which it tells of DataNodes that cannot
+// be reached. The crew carries its batches. The caller must call Close.
+func New(names *leader.Caller, party func() *credential.Party, crew *batch.Crew, stallTimeout time.Duration, log hclog.Logger) *Caller {
+	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: names.ClusterID, Party: party})
+	d := &Caller{peers: peers, sightings: newSightings(names, log), stall: stallTimeout, crew: crew}
 	d.puts = (&lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}).to
 	d.gets = (&lanes[frame.Wanted, []byte]{nodes: d, kind: &frame.Read}).to
 	return d
 }
 
-func (d *dataNodes) close() { d.peers.Close() }
+// Close gives up telling of DataNodes that could not be reached, and closes idle connections.
+func (d *Caller) Close() {
+	d.sightings.close()
+	d.peers.Close()
+}
 
-// put sends a chunk to the first of targets, which forwards it to the others.
+// Peers returns the connections, for calls that are not about chunks.
+func (d *Caller) Peers() *peer.Client { return d.peers }
+
+// Put sends a chunk to the first of targets, which forwards it to the others.
 // The error is about the first one; the reply says what became of the rest.
-// The data is not touched any more once put has returned.
-func (d *dataNodes) put(ctx context.Context, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) (protocol.ChunkReply, error) {
+// The data is not touched any more once Put has returned.
+func (d *Caller) Put(ctx context.Context, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) (protocol.ChunkReply, error) {
 	var reply protocol.ChunkReply
 	// Each node waits for those behind it. Those of a long pipeline get more
 	// time, so that the first one can still say which of them stalled.
@@ -89,14 +102,15 @@ func (d *dataNodes) put(ctx context.Context, id dfs.ChunkID, targets []protocol.
 	return reply, checkReply(reply, id, targets, data, sum)
 }
 
-// busyError is a refusal for lack of a free slot. The same request will do
+// BusyError is a refusal for lack of a free slot. The same request will do
 // later.
-type busyError struct {
+type BusyError struct {
 	error
-	after time.Duration // that the node asks to wait
+	After time.Duration // that the node asks to wait
 }
 
-func (e *busyError) Unwrap() error { return e.error }
+// Unwrap returns the refusal.
+func (e *BusyError) Unwrap() error { return e.error }
 
 func refusalOf(response *http.Response) error {
 	err := protocol.ReadError(response)
@@ -104,7 +118,7 @@ func refusalOf(response *http.Response) error {
 		return err
 	}
 	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // none, or a date: as we like
-	return &busyError{err, min(time.Duration(seconds)*time.Second, maxRetryAfter)}
+	return &BusyError{err, min(time.Duration(seconds)*time.Second, maxRetryAfter)}
 }
 
 // checkReply believes only what can be true of the chunk that was sent.
@@ -123,10 +137,10 @@ func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Ta
 	return nil
 }
 
-// get fills buffer, which is as long as what is fetched for the piece, with
-// verified bytes. It fails with a mismatchError when the node sends something
+// Get fills buffer, which is as long as what is fetched for the piece, with
+// verified bytes. It fails with a MismatchError when the node sends something
 // else than the namespace says it should.
-func (d *dataNodes) get(ctx context.Context, target protocol.Target, p piece, buffer []byte) error {
+func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
 	if p.Size <= frame.MaxChunk {
 		if err := d.getSmall(ctx, target, p, buffer); !errors.Is(err, frame.ErrAlone) {
 			return err
@@ -139,7 +153,7 @@ func (d *dataNodes) get(ctx context.Context, target protocol.Target, p piece, bu
 		return err
 	}
 	defer x.End()
-	p.ask(x.Header)
+	p.Ask(x.Header)
 	response, err := x.Send()
 	if err != nil {
 		d.sightings.missed(x.Context(), target.ID)
@@ -149,15 +163,15 @@ func (d *dataNodes) get(ctx context.Context, target protocol.Target, p piece, bu
 	if response.StatusCode/100 != 2 {
 		return protocol.ReadError(response)
 	}
-	proof, err := p.accept(response)
+	proof, err := p.Accept(response)
 	if err != nil {
-		return &mismatchError{err}
+		return &MismatchError{err}
 	}
 	body := x.Guard.Paced(response.Body, readPace)
 	for n := 0; n < len(buffer); {
 		got, err := body.Read(buffer[n:min(n+readStep, len(buffer))])
-		if bad := proof.add(buffer[n : n+got]); bad != nil {
-			return &mismatchError{bad}
+		if bad := proof.Add(buffer[n : n+got]); bad != nil {
+			return &MismatchError{bad}
 		}
 		n += got
 		switch {
@@ -169,7 +183,7 @@ func (d *dataNodes) get(ctx context.Context, target protocol.Target, p piece, bu
 		}
 	}
 	if more, _ := io.ReadFull(body, make([]byte, 1)); more > 0 {
-		return &mismatchError{dfs.Errorf(dfs.Corrupt, "it sends more than %d bytes of its replica", len(buffer))}
+		return &MismatchError{dfs.Errorf(dfs.Corrupt, "it sends more than %d bytes of its replica", len(buffer))}
 	}
 	return nil
 }
@@ -214,3 +228,15 @@ func (m *moving) WriteTo(w io.Writer) (all int64, err error) {
 
 // Close implements io.Closer.
 func (m *moving) Close() error { return nil }
+
+// Suspect asks a DataNode to read its replica again.
+func (d *Caller) Suspect(ctx context.Context, id dfs.ChunkID, target protocol.Target) error {
+	return d.peers.Ask(ctx, peer.Call{Route: protocol.VerifyChunk, To: target, Target: protocol.VerifyChunk.Path(id.String())}, nil, nil)
+}
+
+// MismatchError is what a replica is found out by when it is compared with the
+// namespace.
+type MismatchError struct{ error }
+
+// Unwrap returns what does not match.
+func (e *MismatchError) Unwrap() error { return e.error }

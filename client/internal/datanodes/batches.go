@@ -1,4 +1,4 @@
-package client
+package datanodes
 
 import (
 	"bytes"
@@ -6,12 +6,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 
+	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/ticket"
@@ -35,7 +36,7 @@ type lane[Q, A any] interface {
 
 // lanes has a lane to each DataNode for one kind of batch.
 type lanes[Q, A any] struct {
-	nodes *dataNodes
+	nodes *Caller
 	kind  *frame.Kind[Q, A]
 
 	mu    sync.Mutex
@@ -100,12 +101,12 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 	return outcomes, nil
 }
 
-// putEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time, and
-// says of each why it does not hold it. The data is not touched once putEach has returned.
-func (d *dataNodes) putEach(ctx context.Context, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) []error {
+// PutEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time, and
+// says of each why it does not hold it. The data is not touched once PutEach has returned.
+func (d *Caller) PutEach(ctx context.Context, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) []error {
 	chunk := frame.Chunk{CRC32C: sum, Data: bytes.Clone(data)} // a batch goes on when ctx ends
 	digest := ""
-	if hasTickets(targets) {
+	if HasTickets(targets) {
 		digest = ticket.Digest(data)
 	}
 	waits := make([]func() (protocol.ChunkInfo, error), len(targets))
@@ -118,7 +119,7 @@ func (d *dataNodes) putEach(ctx context.Context, id dfs.ChunkID, targets []proto
 	for i, wait := range waits {
 		switch held, err := wait(); {
 		case errors.Is(err, frame.ErrAlone):
-			alone.Go(func() { _, errs[i] = d.put(ctx, id, targets[i:i+1], data, sum) })
+			alone.Go(func() { _, errs[i] = d.Put(ctx, id, targets[i:i+1], data, sum) })
 		case err != nil:
 			errs[i] = err
 		case held != protocol.ChunkInfo{ID: id, Size: int64(len(data)), CRC32C: sum}:
@@ -129,28 +130,21 @@ func (d *dataNodes) putEach(ctx context.Context, id dfs.ChunkID, targets []proto
 	return errs
 }
 
-// getSmall is get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
-func (d *dataNodes) getSmall(ctx context.Context, target protocol.Target, p piece, buffer []byte) error {
+// getSmall is Get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
+func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
 	wanted := frame.Wanted{ID: p.ID, Proof: ticket.Prove(target.Ticket, "")}
 	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
 	if err != nil {
 		return err
 	}
 	if sum := dfs.ChecksumOf(data); len(data) != len(buffer) || sum != p.CRC32C {
-		return &mismatchError{dfs.Errorf(dfs.Corrupt, "its replica has %d bytes with the checksum %s, not %d with %s", len(data), sum, p.Size, p.CRC32C)}
+		return &MismatchError{dfs.Errorf(dfs.Corrupt, "its replica has %d bytes with the checksum %s, not %d with %s", len(data), sum, p.Size, p.CRC32C)}
 	}
 	copy(buffer, data)
 	return nil
 }
 
-// ask makes a metadata call whose first try is in a batch.
-func ask[Q, A any](ctx context.Context, c *Client, calls leader.Batched[Q, A], question Q, alone func() leader.Call) (A, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	return calls.Do(ctx, question, alone)
-}
-
-// askAbout is ask for what lies at a path.
-func askAbout[A any](ctx context.Context, c *Client, calls leader.Batched[string, A], path dfs.Path) (A, error) {
-	return ask(ctx, c, calls, path.String(), func() leader.Call { return leader.Call{Query: pathQuery(path)} })
+// HasTickets tells whether the targets are those of a secured cluster.
+func HasTickets(targets []protocol.Target) bool {
+	return slices.ContainsFunc(targets, func(t protocol.Target) bool { return t.Ticket != "" })
 }

@@ -1,4 +1,4 @@
-package client
+package piece
 
 import (
 	"fmt"
@@ -8,55 +8,56 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// piece is what is read of one chunk. Only whole blocks can be verified, so
+// Piece is what is read of one chunk. Only whole blocks can be verified, so
 // those around the wanted bytes are fetched, and only the wanted ones are
 // handed out. Offsets are in bytes from the start of the chunk.
-type piece struct {
+type Piece struct {
 	protocol.LocatedChunk
-	from, to   int64 // wanted
-	start, end int64 // fetched
+	From, To   int64 // wanted
+	Start, End int64 // fetched
 }
 
-func newPiece(chunk protocol.LocatedChunk, from, to int64) piece {
+// New returns the piece for the bytes of a chunk from one offset to another.
+func New(chunk protocol.LocatedChunk, from, to int64) Piece {
 	end := (to + dfs.BlockSize - 1) / dfs.BlockSize * dfs.BlockSize
-	return piece{
+	return Piece{
 		LocatedChunk: chunk,
-		from:         from,
-		to:           to,
-		start:        from / dfs.BlockSize * dfs.BlockSize,
-		end:          min(end, chunk.Size),
+		From:         from,
+		To:           to,
+		Start:        from / dfs.BlockSize * dfs.BlockSize,
+		End:          min(end, chunk.Size),
 	}
 }
 
-// length is how many bytes are fetched.
-func (p piece) length() int64 { return p.end - p.start }
+// Length is how many bytes are fetched.
+func (p Piece) Length() int64 { return p.End - p.Start }
 
-// wanted takes from the fetched bytes those that were wanted.
-func (p piece) wanted(data []byte) []byte { return data[p.from-p.start : p.to-p.start] }
+// Wanted takes from the fetched bytes those that were wanted.
+func (p Piece) Wanted(data []byte) []byte { return data[p.From-p.Start : p.To-p.Start] }
 
-// whole tells whether all of the chunk is fetched. Then its own checksum says
+// Whole tells whether all of the chunk is fetched. Then its own checksum says
 // whether it is right; otherwise those of its blocks are needed.
-func (p piece) whole() bool { return p.length() == p.Size }
+func (p Piece) Whole() bool { return p.Length() == p.Size }
 
-// ask puts into a request what the DataNode is to send.
-func (p piece) ask(header http.Header) {
-	if p.whole() {
+// Ask puts into a request what the DataNode is to send.
+func (p Piece) Ask(header http.Header) {
+	if p.Whole() {
 		return
 	}
-	header.Set("Range", fmt.Sprintf("bytes=%d-%d", p.start, p.end-1))
+	header.Set("Range", fmt.Sprintf("bytes=%d-%d", p.Start, p.End-1))
 	header.Set(protocol.HeaderWantBlocks, protocol.WantBlocks)
 }
 
-// accept looks at an answer with data before its body is read, and returns the
+// Accept looks at an answer with data before its body is read, and returns the
 // proof that the body has to pass.
-func (p piece) accept(response *http.Response) (*proof, error) {
-	if response.ContentLength >= 0 && response.ContentLength != p.length() {
-		return nil, dfs.Errorf(dfs.Corrupt, "it sends %d bytes of its replica, not %d", response.ContentLength, p.length())
+func (p Piece) Accept(response *http.Response) (*Proof, error) {
+	if response.ContentLength >= 0 && response.ContentLength != p.Length() {
+		return nil, dfs.Errorf(dfs.Corrupt, "it sends %d bytes of its replica, not %d", response.ContentLength, p.Length())
 	}
-	if p.whole() {
-		return &proof{sums: []dfs.Checksum{p.CRC32C}, each: p.Size, end: p.Size}, p.expect(response, http.StatusOK, "")
+	if p.Whole() {
+		return &Proof{sums: []dfs.Checksum{p.CRC32C}, each: p.Size, end: p.Size}, p.expect(response, http.StatusOK, "")
 	}
-	place := fmt.Sprintf("bytes %d-%d/%d", p.start, p.end-1, p.Size)
+	place := fmt.Sprintf("bytes %d-%d/%d", p.Start, p.End-1, p.Size)
 	if err := p.expect(response, http.StatusPartialContent, place); err != nil {
 		return nil, err
 	}
@@ -64,11 +65,11 @@ func (p piece) accept(response *http.Response) (*proof, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &proof{sums: blocks[p.start/dfs.BlockSize : (p.end+dfs.BlockSize-1)/dfs.BlockSize], each: dfs.BlockSize, at: p.start, end: p.end}, nil
+	return &Proof{sums: blocks[p.Start/dfs.BlockSize : (p.End+dfs.BlockSize-1)/dfs.BlockSize], each: dfs.BlockSize, at: p.Start, end: p.End}, nil
 }
 
 // expect refuses an answer about other bytes than were asked for.
-func (p piece) expect(response *http.Response, status int, place string) error {
+func (p Piece) expect(response *http.Response, status int, place string) error {
 	if got := response.Header.Get("Content-Range"); response.StatusCode != status || got != place {
 		return dfs.Errorf(dfs.Corrupt, "it answered %d with the range %.60q, which was not asked for", response.StatusCode, got)
 	}
@@ -77,7 +78,7 @@ func (p piece) expect(response *http.Response, status int, place string) error {
 
 // blocks takes the checksums of the blocks from an answer. They are as good as
 // that of the whole chunk in the namespace when they amount to it.
-func (p piece) blocks(header http.Header) ([]dfs.Checksum, error) {
+func (p Piece) blocks(header http.Header) ([]dfs.Checksum, error) {
 	blocks, err := protocol.ParseBlocks(header.Get(protocol.HeaderBlocks), p.Size)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Corrupt, "its block checksums cannot be read: %w", err)
@@ -94,8 +95,8 @@ func (p piece) blocks(header http.Header) ([]dfs.Checksum, error) {
 	return blocks, nil
 }
 
-// proof checks bytes while they come, and the processor's cache still has them.
-type proof struct {
+// Proof checks bytes while they come, and the processor's cache still has them.
+type Proof struct {
 	sums []dfs.Checksum // of the parts that follow each other, the current one first
 	each int64          // bytes of a part; only the last of a chunk may have fewer
 	at   int64          // offset of the next byte in the chunk
@@ -103,9 +104,9 @@ type proof struct {
 	sum  dfs.Checksum   // of the current part so far
 }
 
-// add fails when data ends a part that is not what it should be. There must not
+// Add fails when data ends a part that is not what it should be. There must not
 // be more data than was expected.
-func (p *proof) add(data []byte) error {
+func (p *Proof) Add(data []byte) error {
 	for len(data) > 0 {
 		begin := p.at / p.each * p.each
 		end := min(begin+p.each, p.end)

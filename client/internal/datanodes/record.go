@@ -1,0 +1,114 @@
+package datanodes
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// DefaultPenalty is how long a DataNode is left out after its first failure.
+const DefaultPenalty = 10 * time.Second
+
+const maxDoublings = 3 // of the penalty, for a DataNode that fails each new trial
+
+// Record remembers which DataNodes failed a transfer. One that did is bad
+// until it succeeds again, for which it gets a trial from time to time.
+type Record struct {
+	penalty time.Duration
+
+	mu         sync.Mutex
+	bad        map[dfs.NodeID]*badNode // guarded by mu
+	failures   int                     // how often a node turned bad; guarded by mu
+	recoveries int                     // how often a bad node succeeded; guarded by mu
+}
+
+type badNode struct {
+	penalty time.Duration // doubles when it fails a trial
+	trialAt time.Time
+}
+
+// NewRecord returns a Record that leaves a node out for penalty after its first failure.
+func NewRecord(penalty time.Duration) *Record {
+	return &Record{penalty: penalty, bad: make(map[dfs.NodeID]*badNode)}
+}
+
+// Fail notes a failure, and returns how long the node is left out from now on.
+// Chunks that were on their way together fail together: they count as one.
+func (r *Record) Fail(id dfs.NodeID, now time.Time) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	node := r.bad[id]
+	if node == nil {
+		node = &badNode{penalty: r.penalty}
+		r.bad[id] = node
+		r.failures++
+	}
+	node.trialAt = now.Add(node.penalty)
+	return node.penalty
+}
+
+// Succeed notes that nodes are good.
+func (r *Record) Succeed(ids ...dfs.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, id := range ids {
+		if r.bad[id] != nil {
+			delete(r.bad, id)
+			r.recoveries++
+		}
+	}
+}
+
+// TakeTrial returns the bad nodes whose time is over, each to one caller: the
+// next trial is twice as far away, in case this one fails.
+func (r *Record) TakeTrial(now time.Time) []dfs.NodeID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var due []dfs.NodeID
+	for _, id := range slices.Sorted(maps.Keys(r.bad)) {
+		if node := r.bad[id]; !now.Before(node.trialAt) {
+			node.penalty = min(2*node.penalty, r.penalty<<maxDoublings)
+			node.trialAt = now.Add(node.penalty)
+			due = append(due, id)
+		}
+	}
+	return due
+}
+
+// Counts returns how often a node turned bad, and good again.
+func (r *Record) Counts() (failures, recoveries int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failures, r.recoveries
+}
+
+// Failed returns the bad nodes, in the order of their IDs.
+func (r *Record) Failed() []dfs.NodeID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Sorted(maps.Keys(r.bad))
+}
+
+// AnyFailed tells whether one of the targets is bad.
+func (r *Record) AnyFailed(targets []protocol.Target) bool {
+	_, bad := r.Split(targets)
+	return len(bad) > 0
+}
+
+// Split keeps the order of targets in both parts.
+func (r *Record) Split(targets []protocol.Target) (good, bad []protocol.Target) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, target := range targets {
+		if r.bad[target.ID] != nil {
+			bad = append(bad, target)
+		} else {
+			good = append(good, target)
+		}
+	}
+	return good, bad
+}

@@ -1,0 +1,76 @@
+package namenodes
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// ask makes a metadata call whose first try is in a batch.
+func ask[Q, A any](ctx context.Context, c *Caller, calls leader.Batched[Q, A], question Q, alone func() leader.Call) (A, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
+	defer cancel()
+	return calls.Do(ctx, question, alone)
+}
+
+// askAbout is ask for what lies at a path.
+func askAbout[A any](ctx context.Context, c *Caller, calls leader.Batched[string, A], path dfs.Path) (A, error) {
+	return ask(ctx, c, calls, path.String(), func() leader.Call { return leader.Call{Query: PathQuery(path)} })
+}
+
+// Stat returns what lies at a path.
+func (c *Caller) Stat(ctx context.Context, path dfs.Path) (protocol.Entry, error) {
+	return askAbout(ctx, c, c.stats, path)
+}
+
+// File returns the file at a path, or the one with an inode that was pinned there.
+func (c *Caller) File(ctx context.Context, path dfs.Path, inode uint64) (file protocol.File, err error) {
+	if inode == 0 {
+		return askAbout(ctx, c, c.gets, path)
+	}
+	err = c.Call(ctx, protocol.GetFile, leader.Call{Query: withQuery(PathQuery(path), protocol.QueryInode, strconv.FormatUint(inode, 10)), Out: &file})
+	return file, err
+}
+
+// List returns the page of a directory that follows a cursor.
+func (c *Caller) List(ctx context.Context, path dfs.Path, cursor string) (protocol.Listing, error) {
+	return ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: cursor}, func() leader.Call {
+		return leader.Call{Query: withQuery(PathQuery(path), protocol.QueryCursor, cursor)}
+	})
+}
+
+// Keys returns a page of what lies below a directory.
+func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page protocol.Listing, err error) {
+	alone := func() leader.Call {
+		query := withQuery(withQuery(PathQuery(path), protocol.QueryCursor, keys.Cursor), protocol.QueryPrefix, keys.Prefix)
+		if query.Set(protocol.QueryLimit, strconv.Itoa(keys.Limit)); keys.Shallow {
+			query.Set(protocol.QueryDelimiter, "/")
+		}
+		return leader.Call{Query: query, Out: &page}
+	}
+	if text := keys.Prefix + "/" + keys.Cursor; len(text) > dfs.MaxPathLength || !utf8.ValidString(text) { // it would spoil the frame of others
+		err = c.Call(ctx, protocol.ListTree, alone())
+		return page, err
+	}
+	return ask(ctx, c, c.trees, keys, alone)
+}
+
+// Put makes a small file in one call. Patience is that of a leader.Call.
+func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, patience time.Duration) (protocol.PutReply, error) {
+	id := dfs.RequestIDIn(ctx)
+	return ask(ctx, c, c.puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Call {
+		return leader.Call{RequestID: id, Body: request, Patience: patience}
+	})
+}
+
+// Reserve asks once for count chunks for small files of a replication, 0 for the default.
+func (c *Caller) Reserve(replication, count int) []frame.Outcome[frame.Reserved] {
+	return c.ids.Carry(c.crew.Context(), slices.Repeat([]int{replication}, count))
+}

@@ -1,0 +1,75 @@
+package namenodes
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/session"
+)
+
+// tidyTimeout is how long Tidy tries.
+const tidyTimeout = 5 * time.Second
+
+// Caller makes the metadata calls of one client. It is safe for concurrent use.
+type Caller struct {
+	session *session.Session
+	log     hclog.Logger
+
+	crew  *batch.Crew
+	ids   leader.Batched[int, frame.Reserved]
+	puts  leader.Batched[frame.File, protocol.PutReply]
+	gets  leader.Batched[string, protocol.File]
+	stats leader.Batched[string, protocol.Entry]
+	trees leader.Batched[frame.Keys, protocol.Listing]
+	lists leader.Batched[frame.Page, protocol.Listing]
+}
+
+// New returns a Caller whose batches the crew carries. Session and crew stay the caller's to close.
+func New(s *session.Session, crew *batch.Crew, log hclog.Logger) *Caller {
+	return &Caller{
+		session: s,
+		log:     log,
+		crew:    crew,
+		ids:     leader.NewBatched(s.NameNodes, crew, &frame.IDs),
+		puts:    leader.NewBatched(s.NameNodes, crew, &frame.Put),
+		gets:    leader.NewBatched(s.NameNodes, crew, &frame.Get),
+		stats:   leader.NewBatched(s.NameNodes, crew, &frame.Stat),
+		lists:   leader.NewBatched(s.NameNodes, crew, &frame.List),
+		trees:   leader.NewBatched(s.NameNodes, crew, &frame.Tree),
+	}
+}
+
+// Call makes one metadata call.
+func (c *Caller) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	return c.session.Call(ctx, route, call)
+}
+
+// Tidy ends something that would also expire by itself, even when ctx is over.
+func (c *Caller) Tidy(ctx context.Context, route protocol.Route, call leader.Call) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
+	defer cancel()
+	if err := c.session.NameNodes.Do(ctx, route, call); err != nil {
+		c.log.Debug("something could not be ended and is left to expire", "route", route.Pattern, "error", err)
+	}
+}
+
+// PathQuery returns the query of a call about a path.
+func PathQuery(path dfs.Path) url.Values {
+	return url.Values{protocol.QueryPath: {path.String()}}
+}
+
+// withQuery adds a parameter, unless its value is empty.
+func withQuery(query url.Values, name, value string) url.Values {
+	if value != "" {
+		query.Set(name, value)
+	}
+	return query
+}
