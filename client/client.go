@@ -3,15 +3,14 @@ package client
 import (
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -60,24 +59,20 @@ type Client struct {
 	data        *datanodes.Caller
 	buffers     memory.Pool
 	parallelism int
-	downloads   atomic.Int32 // under way, of more than one chunk
+	downloads   *download.Downloader
 	timeout     time.Duration
 	patience    time.Duration
 	penalty     time.Duration // that a DataNode is left out for when it failed
 	log         hclog.Logger
 
-	fanOut        int           // bytes of a chunk at most that is sent to all its targets at once
-	rescueAfter   time.Duration // that a commit is refused before it is looked why
-	reportTimeout time.Duration // for telling a DataNode of a bad replica
-	reportGrace   time.Duration // for that, when the download is over
+	fanOut      int           // bytes of a chunk at most that is sent to all its targets at once
+	rescueAfter time.Duration // that a commit is refused before it is looked why
 
 	notice func(message string)
 
 	crew   *batch.Crew                   // of all batches
 	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 
-	cache   *blockCache
-	hedging hedging
 }
 
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
@@ -120,23 +115,23 @@ func newClient(config Config) (*Client, error) {
 	crew, log := batch.NewCrew(), config.Logger.Named("client")
 	s := &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome}
 	c := &Client{
-		cache:         newBlockCache(config.CacheSize),
-		hedging:       hedging{least: orDefault(config.HedgeAfter, defaultHedgeAfter), places: make(waiting.Turns, maxHedges)},
-		crew:          crew,
-		notice:        config.Notice,
-		session:       s,
-		names:         namenodes.New(s, crew, log),
-		data:          datanodes.New(names, party, crew, orDefault(config.StallTimeout, defaultStallTimeout), log),
-		parallelism:   orDefault(config.Parallelism, defaultParallelism),
-		timeout:       timeout,
-		patience:      orDefault(config.Patience, defaultPatience),
-		penalty:       datanodes.DefaultPenalty,
-		fanOut:        fanOutLimit,
-		rescueAfter:   defaultRescueAfter,
-		reportTimeout: defaultReportTimeout,
-		reportGrace:   defaultReportGrace,
-		log:           log,
+		crew:        crew,
+		notice:      config.Notice,
+		session:     s,
+		names:       namenodes.New(s, crew, log),
+		data:        datanodes.New(names, party, crew, orDefault(config.StallTimeout, defaultStallTimeout), log),
+		parallelism: orDefault(config.Parallelism, defaultParallelism),
+		timeout:     timeout,
+		patience:    orDefault(config.Patience, defaultPatience),
+		penalty:     datanodes.DefaultPenalty,
+		fanOut:      fanOutLimit,
+		rescueAfter: defaultRescueAfter,
+		log:         log,
 	}
+	c.downloads = download.New(download.Config{
+		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
+		Parallelism: c.parallelism, Patience: c.patience, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
+	})
 	for replication := range c.stocks {
 		c.stocks[replication] = stock{start: crew.Start, fetch: func(count int) []frame.Outcome[frame.Reserved] {
 			return c.names.Reserve(replication, count)

@@ -91,7 +91,7 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 		if (p.Data == nil) == (p.File == nil) || p.File != nil && (p.Offset < 0 || p.Length < 0 || p.Length > p.File.Size()-p.Offset) {
 			err = dfs.Errorf(dfs.Invalid, "part %d must be either data, or a range that lies within a file", i)
 		} else if p.File != nil {
-			largest = max(largest, p.File.v.file.ChunkSize)
+			largest = max(largest, p.File.v.File.ChunkSize)
 		}
 	}
 	options.ChunkSize = cmp.Or(options.ChunkSize, largest)
@@ -130,10 +130,10 @@ func (w *composer) add(ctx context.Context, part Part) error {
 		return nil
 	}
 	v, offset := part.File.v, part.Offset
-	suits := v.file.ChunkSize <= w.u.chunkSize && dfs.MinReplicas(v.file.Replication) >= w.u.minReplicas
-	first, _ := slices.BinarySearch(v.ends, offset+1)
+	suits := v.File.ChunkSize <= w.u.chunkSize && dfs.MinReplicas(v.File.Replication) >= w.u.minReplicas
+	first, _ := slices.BinarySearch(v.Ends, offset+1)
 	follows := false // the chunk before was adopted
-	for i, p := range v.pieces(offset, offset+part.Length) {
+	for i, p := range v.Pieces(offset, offset+part.Length) {
 		adopts := suits && p.To-p.From == p.Size && !w.shared[p.ID]
 		switch {
 		case !adopts:
@@ -144,7 +144,7 @@ func (w *composer) add(ctx context.Context, part Part) error {
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
-			w.u.adopted = append(w.u.adopted, protocol.Adoption{Before: len(w.sent), Path: v.path.String(), Inode: v.file.Inode, Version: v.file.Version, From: first + i, Count: 1})
+			w.u.adopted = append(w.u.adopted, protocol.Adoption{Before: len(w.sent), Path: v.Path.String(), Inode: v.File.Inode, Version: v.File.Version, From: first + i, Count: 1})
 		}
 		offset, follows, w.shared[p.ID] = offset+p.To-p.From, adopts, adopts || w.shared[p.ID]
 	}

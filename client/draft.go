@@ -76,7 +76,7 @@ func (d *Draft) Moved(name string) error {
 	}
 	if d.path = path; d.base != nil {
 		d.base.jump(0) // so that nobody uses the old one
-		d.base.v.path = path
+		d.base.v.Path = path
 	}
 	return nil
 }
@@ -97,9 +97,7 @@ func (d *Draft) Pin(session Lease) error {
 		return outcome(d.stale())
 	}
 	if d.pin = pin; d.base != nil {
-		d.base.v.refreshing.Lock()
-		defer d.base.v.refreshing.Unlock()
-		d.base.v.pinned = pin.Inode
+		d.base.v.Pin(pin.Inode)
 	}
 	return nil
 }
@@ -117,11 +115,12 @@ func (d *Draft) load() error {
 	if err != nil || file.Version != d.entry.Version {
 		return cmp.Or(err, d.stale())
 	}
-	v, err := d.c.newVersion(d.ctx, d.path, file)
+	v, err := d.c.downloads.NewVersion(d.ctx, d.path, file)
 	if err != nil {
 		return err
 	}
-	v.pinned, d.base = d.entry.Inode, newFile(d.ctx, v)
+	v.Pin(d.entry.Inode)
+	d.base = newFile(d.ctx, v)
 	return nil
 }
 

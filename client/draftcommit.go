@@ -90,8 +90,8 @@ func (w *draftComposer) adopt(ctx context.Context) error {
 	if err := d.load(); err != nil {
 		return err
 	}
-	for i, to := range d.base.v.ends {
-		from := to - d.base.v.file.Chunks[i].Size
+	for i, to := range d.base.v.Ends {
+		from := to - d.base.v.File.Chunks[i].Size
 		switch short := to == d.kept && to-from < min(shortChunk, d.entry.ChunkSize); {
 		case to > d.kept || short || d.spool.Overlaps(from, to):
 			continue

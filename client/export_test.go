@@ -6,7 +6,9 @@ import "time"
 func Outcome(err error) error { return outcome(err) }
 
 // SetPenalty changes how long a DataNode that failed is left out.
-func (c *Client) SetPenalty(penalty time.Duration) { c.penalty = penalty }
+func (c *Client) SetPenalty(penalty time.Duration) {
+	c.penalty, c.downloads.Penalty = penalty, penalty
+}
 
 // SetFanOut changes how long a chunk is at most that is sent to all its targets at
 // once.
@@ -18,5 +20,5 @@ func (c *Client) SetRescueAfter(after time.Duration) { c.rescueAfter = after }
 // SetReportPatience changes how long a report of a bad replica may take, and how
 // long it is waited for when the download is over.
 func (c *Client) SetReportPatience(timeout, grace time.Duration) {
-	c.reportTimeout, c.reportGrace = timeout, grace
+	c.downloads.ReportTimeout, c.downloads.ReportGrace = timeout, grace
 }

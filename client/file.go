@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"sync"
 
+	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -22,7 +23,7 @@ const firstRead, steadyRead = 4 * dfs.BlockSize, 16 << 20
 // fetches only the blocks around what is wanted. Memory is bounded as in Download.
 // ReadAt may be called at any time, also while others are reading.
 type File struct {
-	v   *version
+	v   *download.Version
 	ctx context.Context // of all reading; ends with Close
 	end context.CancelFunc
 
@@ -31,36 +32,36 @@ type File struct {
 
 	mu     sync.Mutex // held by Read, Seek and WriteTo; guards what follows
 	offset int64
-	window int64    // bytes that were fetched at once last; 0 after a jump
-	ahead  *stream  // that goes on at offset, behind rest; nil when nothing is fetched
-	piece  *fetched // that rest is of; nil when rest is empty
-	rest   []byte   // that was fetched and comes next
+	window int64             // bytes that were fetched at once last; 0 after a jump
+	ahead  *download.Stream  // that goes on at offset, behind rest; nil when nothing is fetched
+	piece  *download.Fetched // that rest is of; nil when rest is empty
+	rest   []byte            // that was fetched and comes next
 }
 
 // Open opens a file for reading, which may go on until ctx ends. The caller must
 // call Close. Errors are those of Download.
 func (c *Client) Open(ctx context.Context, name string) (*File, error) {
-	v, err := c.open(ctx, name)
+	v, err := c.downloads.Open(ctx, name)
 	if err != nil {
 		return nil, outcome(err)
 	}
 	return newFile(ctx, v), nil
 }
 
-func newFile(ctx context.Context, v *version) *File {
+func newFile(ctx context.Context, v *download.Version) *File {
 	f := &File{v: v}
 	f.ctx, f.end = context.WithCancel(ctx)
 	return f
 }
 
 // Size returns how many bytes the file has.
-func (f *File) Size() int64 { return f.v.file.Size }
+func (f *File) Size() int64 { return f.v.File.Size }
 
 // Stat implements fs.File. Its Sys is an Entry.
 func (f *File) Stat() (fs.FileInfo, error) { return f.Entry().Info(), nil }
 
 // Layout returns the chunks that the file consists of.
-func (f *File) Layout() Layout { return layoutOf(f.v.file) }
+func (f *File) Layout() Layout { return layoutOf(f.v.File) }
 
 // Read implements io.Reader.
 func (f *File) Read(p []byte) (int, error) {
@@ -83,18 +84,18 @@ func (f *File) Read(p []byte) (int, error) {
 // ReadAt implements io.ReaderAt.
 func (f *File) ReadAt(p []byte, offset int64) (n int, err error) {
 	if offset < 0 {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.path, offset))
+		return 0, outcome(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.Path, offset))
 	}
 	err = f.use(func() error {
-		s := f.v.stream(f.ctx, offset, min(f.Size(), offset+int64(len(p))))
-		defer s.close()
+		s := f.v.Stream(f.ctx, offset, min(f.Size(), offset+int64(len(p))))
+		defer s.Close()
 		for n < len(p) {
-			piece, err := s.next()
+			fetched, err := s.Next()
 			if err != nil {
 				return err
 			}
-			n += copy(p[n:], piece.data)
-			s.done(piece)
+			n += copy(p[n:], fetched.Data)
+			s.Done(fetched)
 		}
 		return nil
 	})
@@ -108,7 +109,7 @@ func (f *File) WriteTo(w io.Writer) (n int64, err error) {
 	defer f.mu.Unlock()
 	err = f.use(func() error {
 		f.jump(f.offset)
-		return f.v.writeTo(f.ctx, w, f.offset, max(f.offset, f.Size()), func(written int64) {
+		return f.v.Write(f.ctx, w, f.offset, max(f.offset, f.Size()), func(written int64) {
 			n += written
 			f.offset += written
 		})
@@ -122,14 +123,14 @@ func (f *File) WriteTo(w io.Writer) (n int64, err error) {
 func (f *File) WriteRange(w io.Writer, offset, length, memory int64) error {
 	return f.use(func() (err error) {
 		if offset < 0 || length < 0 || length > f.Size()-offset {
-			return dfs.Errorf(dfs.Invalid, "%s has no %d bytes from byte %d on", f.v.path, length, offset)
+			return dfs.Errorf(dfs.Invalid, "%s has no %d bytes from byte %d on", f.v.Path, length, offset)
 		}
-		chunks, step := int(memory/orDefaultSize(f.v.file.ChunkSize)), length
+		chunks, step := int(memory/orDefaultSize(f.v.File.ChunkSize)), length
 		if chunks < 1 {
 			chunks, step = 1, max(memory, dfs.BlockSize)
 		}
 		for end := offset + length; offset < end && err == nil; offset += step {
-			err = f.v.drain(f.ctx, f.v.streamWithin(f.ctx, offset, min(end, offset+step), chunks), w, nil)
+			err = f.v.WriteWithin(f.ctx, w, offset, min(end, offset+step), chunks)
 		}
 		return err
 	})
@@ -137,10 +138,10 @@ func (f *File) WriteRange(w io.Writer, offset, length, memory int64) error {
 
 // Entry returns what the namespace said of the file when it was opened.
 func (f *File) Entry() Entry {
-	bare := f.v.file
+	bare := f.v.File
 	bare.Chunks = nil
 	entry := layoutOf(bare).Entry()
-	entry.Chunks = len(f.v.file.Chunks)
+	entry.Chunks = len(f.v.File.Chunks)
 	return entry
 }
 
@@ -175,7 +176,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 		return 0, outcome(dfs.Errorf(dfs.Invalid, "%d is no place to seek from", whence))
 	}
 	if offset < 0 {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.path, offset))
+		return 0, outcome(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.Path, offset))
 	}
 	err := f.use(func() error {
 		if ahead := offset - f.offset; ahead >= 0 && ahead <= int64(len(f.rest)) {
@@ -196,11 +197,11 @@ func (f *File) Close() error {
 	f.using.Lock()
 	defer f.using.Unlock()
 	if f.closed {
-		return outcome(errClosed(f.v.path))
+		return outcome(errClosed(f.v.Path))
 	}
 	f.closed = true
 	f.jump(0)
-	f.v.close()
+	f.v.Close()
 	return nil
 }
 
@@ -209,13 +210,13 @@ func (f *File) use(read func() error) error {
 	f.using.RLock()
 	defer f.using.RUnlock()
 	if f.closed {
-		return outcome(errClosed(f.v.path))
+		return outcome(errClosed(f.v.Path))
 	}
 	err := read()
 	if err == nil || err == io.EOF {
 		return err
 	}
-	return outcome(f.v.interrupted(f.ctx, err))
+	return outcome(f.v.Interrupted(f.ctx, err))
 }
 
 func errClosed(path dfs.Path) error {
@@ -232,18 +233,18 @@ func (f *File) fetch(wanted int64) error {
 		if f.window = max(wanted, firstRead, min(4*f.window, steadyRead)); f.window < max(steadyRead, wanted+1) { // up to the end of a block, which is fetched as a whole
 			end = min(end, (f.offset+f.window)/dfs.BlockSize*dfs.BlockSize)
 		}
-		f.ahead = f.v.stream(f.ctx, f.offset, end)
+		f.ahead = f.v.Stream(f.ctx, f.offset, end)
 	}
-	piece, err := f.ahead.next()
+	fetched, err := f.ahead.Next()
 	if err != nil {
-		f.ahead.close()
+		f.ahead.Close()
 		f.ahead = nil
 		if err == io.EOF { // of what was begun
 			return nil
 		}
 		return err
 	}
-	f.piece, f.rest = piece, piece.data
+	f.piece, f.rest = fetched, fetched.Data
 	return nil
 }
 
@@ -252,7 +253,7 @@ func (f *File) skip(n int) {
 	f.offset += int64(n)
 	f.rest = f.rest[n:]
 	if len(f.rest) == 0 && f.piece != nil {
-		f.ahead.done(f.piece)
+		f.ahead.Done(f.piece)
 		f.piece = nil
 	}
 }
@@ -261,7 +262,7 @@ func (f *File) skip(n int) {
 func (f *File) jump(offset int64) {
 	f.skip(len(f.rest))
 	if f.ahead != nil {
-		f.ahead.close()
+		f.ahead.Close()
 		f.ahead = nil
 	}
 	f.offset, f.window = offset, 0

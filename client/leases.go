@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -121,7 +122,7 @@ func (c *Client) Locks(ctx context.Context, name string) ([]HeldLock, error) {
 // OpenPinned is Open for a file that stays readable when it is moved, replaced or deleted, until
 // Close or the end of the session. Meanwhile its Inode finds it, wherever it is moved.
 func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*File, error) {
-	var v *version
+	var v *download.Version
 	err := c.names.At(ctx, name, namenodes.FollowLast, func(path dfs.Path) error {
 		var pin protocol.Pinned
 		if err := c.names.Call(ctx, protocol.Pin, leader.Call{Body: protocol.PinRequest{Session: session.Token, Path: path.String()}, Out: &pin}); err != nil {
@@ -130,13 +131,14 @@ func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*F
 		unpin := func() { c.names.Tidy(ctx, protocol.Unpin, leader.Call{Body: pin}) }
 		file, err := c.names.File(ctx, path, pin.Inode)
 		if err == nil {
-			v, err = c.newVersion(ctx, path, file)
+			v, err = c.downloads.NewVersion(ctx, path, file)
 		}
 		if err != nil {
 			unpin()
 			return err
 		}
-		v.pinned, v.unpin = pin.Inode, unpin
+		v.Pin(pin.Inode)
+		v.Unpin = unpin
 		return nil
 	})
 	if err != nil {

@@ -15,26 +15,26 @@ import (
 func (c *Client) DownloadFile(ctx context.Context, name, local string, options DownloadOptions) (layout Layout, err error) {
 	err = localfile.Write(ctx, local, 0o666, c.notice, func(w *localfile.Writer) error {
 		w.Keep = options.KeepPartial
-		v, err := c.open(ctx, name)
+		v, err := c.downloads.Open(ctx, name)
 		if err != nil {
 			return err
 		}
-		defer v.close()
-		if layout = layoutOf(v.file); options.Start != nil {
+		defer v.Close()
+		if layout = layoutOf(v.File); options.Start != nil {
 			options.Start(layout.Size)
 		}
 		if options.Preserve {
 			_, hasMode := layout.Attributes.Get(dfs.AttrMode)
 			w.Preserved = &localfile.Preserved{MTime: layout.MTime, Mode: layout.Entry().Mode(), HasMode: hasMode}
 		}
-		from, err := w.Begin(v.file.Chunks)
+		from, err := w.Begin(v.File.Chunks)
 		if err != nil {
 			return err
 		}
 		if options.Resumed != nil {
 			options.Resumed(from)
 		}
-		return v.writeTo(ctx, w, from, layout.Size, options.Progress)
+		return v.Write(ctx, w, from, layout.Size, options.Progress)
 	})
 	return layout, outcome(err)
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
@@ -79,27 +80,27 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 }
 
 func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Turns) (Entry, error) {
-	v, err := c.open(ctx, item.Path)
-	if err == nil && v.file.Size > maxSmall {
-		v.close() // by its turn the file may be another, and the tickets old
+	v, err := c.downloads.Open(ctx, item.Path)
+	if err == nil && v.File.Size > maxSmall {
+		v.Close() // by its turn the file may be another, and the tickets old
 		if err := large.Take(ctx); err != nil {
-			return Entry{}, v.interrupted(ctx, err)
+			return Entry{}, v.Interrupted(ctx, err)
 		}
 		defer large.Give()
-		v, err = c.open(ctx, item.Path)
+		v, err = c.downloads.Open(ctx, item.Path)
 	}
 	if err != nil {
 		return Entry{}, err
 	}
-	defer v.close()
-	entry := layoutOf(v.file).Entry()
+	defer v.Close()
+	entry := layoutOf(v.File).Entry()
 	w, err := item.Create(entry)
 	if err != nil {
-		return entry, unwritable(err)
+		return entry, download.Unwritable(err)
 	}
 	lent := &lentStream{move: w.Write, close: w.Close}
-	err = v.writeTo(ctx, lent, 0, v.file.Size, nil)
-	return entry, cmp.Or(err, unwritable(lent.Close()))
+	err = v.Write(ctx, lent, 0, v.File.Size, nil)
+	return entry, cmp.Or(err, download.Unwritable(lent.Close()))
 }
 
 // lentStream is a source or an output that is never closed during a Read or Write: one that an

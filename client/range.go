@@ -22,19 +22,19 @@ func (c *Client) ReadRange(ctx context.Context, name string, w io.Writer, offset
 	if offset < 0 || length < 0 && length != ToTheEnd {
 		return 0, outcome(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
 	}
-	v, err := c.open(ctx, name)
+	v, err := c.downloads.Open(ctx, name)
 	if err != nil {
 		return 0, outcome(err)
 	}
-	defer v.close()
-	left := v.file.Size - offset
+	defer v.Close()
+	left := v.File.Size - offset
 	if left < 0 {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "byte %d lies beyond the end of %s, which has %d bytes", offset, v.path, v.file.Size))
+		return 0, outcome(dfs.Errorf(dfs.Invalid, "byte %d lies beyond the end of %s, which has %d bytes", offset, v.Path, v.File.Size))
 	}
 	if length == ToTheEnd {
 		length = left
 	}
 	var written int64
-	err = v.writeTo(ctx, w, offset, offset+min(length, left), func(n int64) { written += n })
+	err = v.Write(ctx, w, offset, offset+min(length, left), func(n int64) { written += n })
 	return written, outcome(err)
 }

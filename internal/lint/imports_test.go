@@ -125,6 +125,10 @@ var importRules = []importRule{
 		instead: "a call to a DataNode is one try: let upload or download decide what follows",
 	},
 	{
+		of: []string{"client/internal/download"}, only: []string{"client/internal/datanodes", "client/internal/memory", "client/internal/namenodes", "client/internal/piece", "client/internal/waiting", "internal/dfs", "internal/protocol"},
+		instead: "reading knows nothing of writing, nor of the public types: let client join and translate",
+	},
+	{
 		of:      []string{"internal/cli", "internal/bench"},
 		never:   []string{"internal/bundle", "internal/carrier", "internal/leader", "internal/peer", "internal/protocol", "internal/reach", "internal/session"},
 		nor:     []string{"net/http/..."},

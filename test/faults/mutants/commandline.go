@@ -134,7 +134,7 @@ func ofBelief() []Mutant {
 		{
 			Name: "one-chunk-in-two-places",
 			Edits: []Edit{{
-				File: "client/version.go",
+				File: "client/internal/download/version.go",
 				Old:  "\tif len(seen) < len(file.Chunks) {",
 				New:  "\tif len(seen) < 0 {",
 			}},

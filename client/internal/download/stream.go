@@ -1,8 +1,9 @@
-package client
+package download
 
 import (
 	"context"
 	"io"
+	"math"
 
 	"golang.org/x/sync/errgroup"
 
@@ -10,46 +11,46 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/piece"
 )
 
-// stream gives the bytes of a range in order, verified, in pieces that are
+// Stream gives the bytes of a range in order, verified, in pieces that are
 // fetched ahead, several at once. It is for one goroutine.
-type stream struct {
-	v       *version
+type Stream struct {
+	v       *Version
 	ctx     context.Context // of the fetching; ends with its first failure
 	end     context.CancelFunc
 	buffers *memory.Buffers
 	only    []piece.Piece // in place of what follows, when nothing is fetched ahead
 
-	queue chan *fetched
+	queue chan *Fetched
 	group *errgroup.Group
 }
 
-// fetched is a piece on its way: data is there when ready is closed.
-type fetched struct {
+// Fetched is a piece on its way: Data is there when ready is closed.
+type Fetched struct {
 	ready  chan struct{}
 	buffer *[]byte
-	data   []byte
+	Data   []byte
 }
 
-// stream begins to fetch the bytes from one offset to another. The caller must
-// call close.
-func (v *version) stream(ctx context.Context, from, to int64) *stream {
-	return v.streamWithin(ctx, from, to, MaxParallelism)
+// Stream begins to fetch the bytes from one offset to another. The caller must
+// call Close.
+func (v *Version) Stream(ctx context.Context, from, to int64) *Stream {
+	return v.streamWithin(ctx, from, to, math.MaxInt)
 }
 
-// streamWithin is stream that holds so many pieces at most.
-func (v *version) streamWithin(ctx context.Context, from, to int64, most int) *stream {
-	list := v.pieces(from, to)
+// streamWithin is Stream that holds so many pieces at most.
+func (v *Version) streamWithin(ctx context.Context, from, to int64, most int) *Stream {
+	list := v.Pieces(from, to)
 	v.locate(list)
 	var largest int64
 	for _, p := range list {
 		largest = max(largest, p.Length())
 	}
 	if len(list) < 2 || most == 1 { // as of small files: there is nothing to fetch ahead, and nobody to hand it over to
-		return &stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.c.buffers.Limit(1, largest)}
+		return &Stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.d.Buffers.Limit(1, largest)}
 	}
-	v.c.downloads.Add(1)
-	ahead := func() int { return min(v.c.ahead(), most) }
-	s := &stream{v: v, buffers: v.c.buffers.LimitBy(ahead, largest).Hoard(ahead()), queue: make(chan *fetched, v.c.parallelism)}
+	v.d.downloads.Add(1)
+	ahead := func() int { return min(v.d.ahead(), most) }
+	s := &Stream{v: v, buffers: v.d.Buffers.LimitBy(ahead, largest).Hoard(ahead()), queue: make(chan *Fetched, v.d.Parallelism)}
 	ctx, s.end = context.WithCancel(ctx)
 	s.group, s.ctx = errgroup.WithContext(ctx)
 	s.group.Go(func() error {
@@ -62,15 +63,15 @@ func (v *version) streamWithin(ctx context.Context, from, to int64, most int) *s
 // ahead is how many chunks each download may hold now. A single one is fast only
 // with some ahead of its reader; many keep each other's DataNodes busy, and
 // memory that was never touched is slow, so they share what four may have.
-func (c *Client) ahead() int {
+func (d *Downloader) ahead() int {
 	const sharers = 4
-	share := sharers * c.parallelism / max(int(c.downloads.Load()), 1)
-	return min(c.parallelism, max(share, 2))
+	share := sharers * d.Parallelism / max(int(d.downloads.Load()), 1)
+	return min(d.Parallelism, max(share, 2))
 }
 
 // fetchAll starts fetching the pieces in order, as buffers become free, and
 // puts them into the queue in that order.
-func (s *stream) fetchAll(list []piece.Piece) error {
+func (s *Stream) fetchAll(list []piece.Piece) error {
 	group, ctx := errgroup.WithContext(s.ctx)
 	for _, p := range list {
 		buffer, err := s.buffers.Get(ctx)
@@ -78,7 +79,7 @@ func (s *stream) fetchAll(list []piece.Piece) error {
 			break
 		}
 		all := (*buffer)[:p.Length()]
-		f := &fetched{ready: make(chan struct{}), buffer: buffer, data: p.Wanted(all)}
+		f := &Fetched{ready: make(chan struct{}), buffer: buffer, Data: p.Wanted(all)}
 		s.queue <- f // has room for all buffers there are
 		group.Go(func() error {
 			if err := s.v.fetch(ctx, p, all); err != nil {
@@ -94,9 +95,9 @@ func (s *stream) fetchAll(list []piece.Piece) error {
 	return s.ctx.Err()
 }
 
-// next waits for the next piece, and returns io.EOF when there is none. The one
-// before must have been given back with done.
-func (s *stream) next() (*fetched, error) {
+// Next waits for the next piece, and returns io.EOF when there is none. The one
+// before must have been given back with Done.
+func (s *Stream) Next() (*Fetched, error) {
 	if s.queue == nil {
 		return s.fetchOnly()
 	}
@@ -115,7 +116,7 @@ func (s *stream) next() (*fetched, error) {
 	}
 }
 
-func (s *stream) fetchOnly() (*fetched, error) {
+func (s *Stream) fetchOnly() (*Fetched, error) {
 	if len(s.only) == 0 {
 		return nil, io.EOF
 	}
@@ -129,11 +130,11 @@ func (s *stream) fetchOnly() (*fetched, error) {
 	if err := s.v.fetch(s.ctx, p, all); err != nil {
 		return nil, err
 	}
-	return &fetched{buffer: buffer, data: p.Wanted(all)}, nil
+	return &Fetched{buffer: buffer, Data: p.Wanted(all)}, nil
 }
 
 // failure is why the context of the fetching has ended.
-func (s *stream) failure() error {
+func (s *Stream) failure() error {
 	if s.group != nil {
 		if err := s.group.Wait(); err != nil {
 			return err
@@ -142,11 +143,11 @@ func (s *stream) failure() error {
 	return s.ctx.Err()
 }
 
-// done gives a piece back. Nothing may use it any more.
-func (s *stream) done(f *fetched) { s.buffers.Put(f.buffer) }
+// Done gives a piece back. Nothing may use it any more.
+func (s *Stream) Done(f *Fetched) { s.buffers.Put(f.buffer) }
 
-// close ends the fetching, and waits until it has ended.
-func (s *stream) close() {
+// Close ends the fetching, and waits until it has ended.
+func (s *Stream) Close() {
 	s.end()
 	if s.queue == nil {
 		return
@@ -155,10 +156,10 @@ func (s *stream) close() {
 	for f := range s.queue {
 		select {
 		case <-f.ready:
-			s.done(f)
+			s.Done(f)
 		default: // it failed, and a goroutine may still be using the buffer
 		}
 	}
 	s.buffers.Release()
-	s.v.c.downloads.Add(-1)
+	s.v.d.downloads.Add(-1)
 }

@@ -1,4 +1,4 @@
-package client
+package download
 
 import (
 	"context"
@@ -11,19 +11,20 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// version is one version of a file, as it was when it was opened. Whoever reads
+// Version is one version of a file, as it was when it was opened. Whoever reads
 // through it meets no other one, also when the file is replaced meanwhile.
-type version struct {
-	c       *Client
-	path    dfs.Path
-	file    protocol.File
-	pinned  uint64  // its inode, when a session has pinned it
-	unpin   func()  // likewise
-	ends    []int64 // of the chunks in the file
+type Version struct {
+	Path  dfs.Path // where the NameNode is asked again; may be changed while nobody reads
+	File  protocol.File
+	Ends  []int64 // of the chunks in the file
+	Unpin func()  // when set, is called by Close
+
+	d       *Downloader
+	pinned  uint64 // its inode, when a session has pinned it
 	nodes   *datanodes.Record
 	reports *reports
 
-	waiting sync.Once // tells the user that a chunk is waited for
+	noticed sync.Once // tells the user that a chunk is waited for
 
 	refreshing sync.Mutex // held while the NameNode is asked: one question serves all who wait
 
@@ -33,27 +34,28 @@ type version struct {
 	refreshes int                               // guarded by mu
 }
 
-// open finds out what a file consists of. Reading may go on until ctx ends. The
-// caller must call close.
-func (c *Client) open(ctx context.Context, name string) (*version, error) {
-	path, file, err := c.names.Find(ctx, name)
+// Open finds out what a file consists of. Reading may go on until ctx ends. The
+// caller must call Close.
+func (d *Downloader) Open(ctx context.Context, name string) (*Version, error) {
+	path, file, err := d.Names.Find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	return c.newVersion(ctx, path, file)
+	return d.NewVersion(ctx, path, file)
 }
 
-func (c *Client) newVersion(ctx context.Context, path dfs.Path, file protocol.File) (*version, error) {
+// NewVersion is Open for a file that the NameNode has described already.
+func (d *Downloader) NewVersion(ctx context.Context, path dfs.Path, file protocol.File) (*Version, error) {
 	if err := checkFile(file); err != nil {
 		return nil, err
 	}
-	return &version{
-		c:         c,
-		path:      path,
-		file:      file,
-		ends:      endsOf(file.Chunks),
-		nodes:     datanodes.NewRecord(c.penalty),
-		reports:   newReports(ctx, c),
+	return &Version{
+		d:         d,
+		Path:      path,
+		File:      file,
+		Ends:      endsOf(file.Chunks),
+		nodes:     datanodes.NewRecord(d.Penalty),
+		reports:   newReports(ctx, d),
 		locations: make(map[dfs.ChunkID][]protocol.Target),
 		gone:      make(map[dfs.ChunkID]bool),
 	}, nil
@@ -68,10 +70,17 @@ func endsOf(chunks []protocol.LocatedChunk) []int64 {
 	return ends
 }
 
-// close ends what goes on in the background. Nobody may be reading.
-func (v *version) close() {
-	if v.reports.wait(); v.unpin != nil {
-		v.unpin()
+// Pin has the file asked for by its inode from now on, which a session has pinned.
+func (v *Version) Pin(inode uint64) {
+	v.refreshing.Lock()
+	defer v.refreshing.Unlock()
+	v.pinned = inode
+}
+
+// Close ends what goes on in the background. Nobody may be reading.
+func (v *Version) Close() {
+	if v.reports.wait(); v.Unpin != nil {
+		v.Unpin()
 	}
 }
 
@@ -101,11 +110,11 @@ func checkFile(file protocol.File) error {
 	return nil
 }
 
-// pieces cuts the bytes of the file from one offset to another along its chunks.
-func (v *version) pieces(from, to int64) []piece.Piece {
+// Pieces cuts the bytes of the file from one offset to another along its chunks.
+func (v *Version) Pieces(from, to int64) []piece.Piece {
 	var list []piece.Piece
-	for i := sort.Search(len(v.ends), func(i int) bool { return v.ends[i] > from }); from < to; i++ {
-		chunk, end := v.file.Chunks[i], v.ends[i]
+	for i := sort.Search(len(v.Ends), func(i int) bool { return v.Ends[i] > from }); from < to; i++ {
+		chunk, end := v.File.Chunks[i], v.Ends[i]
 		start := end - chunk.Size
 		list = append(list, piece.New(chunk, from-start, min(to, end)-start))
 		from = end
@@ -114,7 +123,7 @@ func (v *version) pieces(from, to int64) []piece.Piece {
 }
 
 // locate notes where the chunks of pieces lie, unless newer locations are known.
-func (v *version) locate(list []piece.Piece) {
+func (v *Version) locate(list []piece.Piece) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, p := range list {

@@ -1,4 +1,4 @@
-package client
+package download
 
 import (
 	"context"
@@ -24,12 +24,12 @@ const (
 // fetch fills buffer with a piece from whichever replica is good. When none is,
 // the NameNode is asked again where the chunk lies, until the patience is over:
 // a DataNode may be about to come back, or a repair about to finish.
-func (v *version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error {
-	if v.c.cache.get(p, buffer) {
+func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error {
+	if v.d.cache.get(p, buffer) {
 		return nil
 	}
 	started := time.Now()
-	until := started.Add(v.c.patience)
+	until := started.Add(v.d.Patience)
 	for pause := firstFetchPause; ; pause = min(2*pause, longestFetchPause) {
 		refreshes := v.refreshCount()
 		failures, err := v.tryReplicas(ctx, p, buffer)
@@ -39,9 +39,9 @@ func (v *version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error
 		if time.Now().After(until) {
 			return v.unreadable(p.ID, failures)
 		}
-		if time.Since(started) >= min(noticeAfter, v.c.patience/4) {
-			v.waiting.Do(func() {
-				v.c.notice(fmt.Sprintf("%s; trying for %gs", v.unreadable(p.ID, failures), v.c.patience.Seconds()))
+		if time.Since(started) >= min(noticeAfter, v.d.Patience/4) {
+			v.noticed.Do(func() {
+				v.d.Notice(fmt.Sprintf("%s; trying for %gs", v.unreadable(p.ID, failures), v.d.Patience.Seconds()))
 			})
 		}
 		if err := waiting.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
@@ -50,29 +50,29 @@ func (v *version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error
 		if err := v.refresh(ctx, refreshes, until); dfs.CodeOf(err) == dfs.Unauthenticated {
 			return err
 		} else if err != nil {
-			v.c.log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
+			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
 		}
 		if v.isGone(p.ID) && failures.Only(dfs.NotFound, dfs.Unauthenticated) {
-			return dfs.Errorf(dfs.NotFound, "%s was replaced or removed during the download, and its old content is gone; start again", v.path)
+			return dfs.Errorf(dfs.NotFound, "%s was replaced or removed during the download, and its old content is gone; start again", v.Path)
 		}
 	}
 }
 
 // tryReplicas asks every location once, those that failed before last.
-func (v *version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
+func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
 	failures := make(datanodes.Failures)
 	good, bad := v.nodes.Split(v.locationsOf(p.ID))
 	targets := slices.Concat(good, bad)
 	for i, target := range targets {
 		err := v.hedged(ctx, targets[i:], p, buffer)
 		if err == nil {
-			v.c.cache.put(p, buffer)
+			v.d.cache.put(p, buffer)
 			return nil, nil
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		v.c.log.Warn("a replica could not be read", "chunk", p.ID, "node", target.ID, "url", target.URL, "error", err)
+		v.d.Log.Warn("a replica could not be read", "chunk", p.ID, "node", target.ID, "url", target.URL, "error", err)
 		v.nodes.Fail(target.ID, time.Now())
 		var mismatch *datanodes.MismatchError
 		if errors.As(err, &mismatch) {
@@ -83,30 +83,30 @@ func (v *version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte)
 	return failures, v.unreadable(p.ID, failures)
 }
 
-func (v *version) unreadable(id dfs.ChunkID, failures datanodes.Failures) error {
+func (v *Version) unreadable(id dfs.ChunkID, failures datanodes.Failures) error {
 	code := dfs.Unavailable
 	if len(failures) > 0 && failures.Only(dfs.Corrupt) {
 		code = dfs.Corrupt
 	}
 	if len(failures) == 0 {
-		return dfs.Errorf(code, "chunk %s of %s lies on no DataNode that is up; see `dfs nodes`", id, v.path)
+		return dfs.Errorf(code, "chunk %s of %s lies on no DataNode that is up; see `dfs nodes`", id, v.Path)
 	}
-	return dfs.Errorf(code, "no replica of chunk %s of %s could be read (%s)", id, v.path, failures)
+	return dfs.Errorf(code, "no replica of chunk %s of %s could be read (%s)", id, v.Path, failures)
 }
 
-func (v *version) locationsOf(id dfs.ChunkID) []protocol.Target {
+func (v *Version) locationsOf(id dfs.ChunkID) []protocol.Target {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.locations[id]
 }
 
-func (v *version) refreshCount() int {
+func (v *Version) refreshCount() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.refreshes
 }
 
-func (v *version) isGone(id dfs.ChunkID) bool {
+func (v *Version) isGone(id dfs.ChunkID) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.gone[id]
@@ -115,7 +115,7 @@ func (v *version) isGone(id dfs.ChunkID) bool {
 // refresh asks the NameNode for the locations anew, unless another chunk's
 // trouble has made that happen since. Chunks that the file no longer has keep
 // their old locations, because deleted chunks are kept for a while.
-func (v *version) refresh(ctx context.Context, since int, until time.Time) error {
+func (v *Version) refresh(ctx context.Context, since int, until time.Time) error {
 	v.refreshing.Lock()
 	defer v.refreshing.Unlock()
 	if v.refreshCount() != since {
@@ -123,7 +123,7 @@ func (v *version) refresh(ctx context.Context, since int, until time.Time) error
 	}
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	file, err := v.c.names.File(ctx, v.path, v.pinned)
+	file, err := v.d.Names.File(ctx, v.Path, v.pinned)
 	switch dfs.CodeOf(err) {
 	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict:
 	default:
@@ -136,7 +136,7 @@ func (v *version) refresh(ctx context.Context, since int, until time.Time) error
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.refreshes++
-	for _, chunk := range v.file.Chunks { // also those not read yet: their tickets are as old
+	for _, chunk := range v.File.Chunks { // also those not read yet: their tickets are as old
 		id := chunk.ID
 		if locations, there := now[id]; there {
 			v.locations[id] = locations

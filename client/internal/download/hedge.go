@@ -1,4 +1,4 @@
-package client
+package download
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 const (
 	defaultHedgeAfter = 500 * time.Millisecond
 	hedgeFactor       = 4 // times as long as is usual
-	maxHedges         = 2 // of a Client at once: each takes a buffer, and load that a busy cluster does not need
+	maxHedges         = 2 // of a Downloader at once: each takes a buffer, and load that a busy cluster does not need
 )
 
 // hedging decides when a second replica is asked, as in Dean and Barroso, "The Tail at Scale", 2013.
@@ -25,11 +25,11 @@ type hedging struct {
 
 // hedged fetches a piece from the first of the targets and, when that is slow, also from the
 // second. The faster one wins. An error is that of the first.
-func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece.Piece, buffer []byte) (err error) {
-	h, began := &v.c.hedging, time.Now()
+func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece.Piece, buffer []byte) (err error) {
+	h, began := &v.d.hedging, time.Now()
 	var spare []byte // what the second has sent
 	if h.least < 0 || len(targets) == 1 {
-		err = v.c.data.Get(ctx, targets[0], p, buffer)
+		err = v.d.Data.Get(ctx, targets[0], p, buffer)
 	} else {
 		race, end := context.WithCancel(ctx)
 		ended := make(chan struct{})
@@ -39,7 +39,7 @@ func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece
 				end()
 			}
 		})
-		err = v.c.data.Get(race, targets[0], p, buffer)
+		err = v.d.Data.Get(race, targets[0], p, buffer)
 		if end(); !timer.Stop() {
 			<-ended
 		}
@@ -57,13 +57,13 @@ func (v *version) hedged(ctx context.Context, targets []protocol.Target, p piece
 }
 
 // hedge returns the verified bytes of a piece, or nil. A replica that fails gets its own turn later.
-func (v *version) hedge(ctx context.Context, target protocol.Target, p piece.Piece) []byte {
-	if v.c.hedging.places.Take(ctx) != nil {
+func (v *Version) hedge(ctx context.Context, target protocol.Target, p piece.Piece) []byte {
+	if v.d.hedging.places.Take(ctx) != nil {
 		return nil
 	}
-	defer v.c.hedging.places.Give()
+	defer v.d.hedging.places.Give()
 	data := make([]byte, p.Length())
-	if v.c.data.Get(ctx, target, p, data) != nil {
+	if v.d.Data.Get(ctx, target, p, data) != nil {
 		return nil
 	}
 	return data

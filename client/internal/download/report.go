@@ -1,4 +1,4 @@
-package client
+package download
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const (
 // that they read them again. It does not matter whether a report arrives: the
 // download goes on with the next replica in any case.
 type reports struct {
-	c      *Client
+	d      *Downloader
 	ctx    context.Context // of the download
 	cancel context.CancelFunc
 	group  errgroup.Group
@@ -39,8 +39,8 @@ type report struct {
 }
 
 // newReports makes the reports of one download. The caller must call wait.
-func newReports(ctx context.Context, c *Client) *reports {
-	r := &reports{c: c, told: make(map[report]struct{})}
+func newReports(ctx context.Context, d *Downloader) *reports {
+	r := &reports{d: d, told: make(map[report]struct{})}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	r.group.SetLimit(reportsAtATime)
 	return r
@@ -56,10 +56,10 @@ func (r *reports) tell(id dfs.ChunkID, target protocol.Target) {
 		return
 	}
 	begun := r.group.TryGo(func() error {
-		ctx, cancel := context.WithTimeout(r.ctx, r.c.reportTimeout)
+		ctx, cancel := context.WithTimeout(r.ctx, r.d.ReportTimeout)
 		defer cancel()
-		if err := r.c.data.Suspect(ctx, id, target); err != nil {
-			r.c.log.Debug("a bad replica could not be reported", "chunk", id, "node", target.ID, "error", err)
+		if err := r.d.Data.Suspect(ctx, id, target); err != nil {
+			r.d.Log.Debug("a bad replica could not be reported", "chunk", id, "node", target.ID, "error", err)
 		}
 		return nil
 	})
@@ -74,7 +74,7 @@ func (r *reports) wait() {
 	if r.none() {
 		return
 	}
-	timer := time.AfterFunc(r.c.reportGrace, r.cancel)
+	timer := time.AfterFunc(r.d.ReportGrace, r.cancel)
 	defer timer.Stop()
 	_ = r.group.Wait() // failures were logged
 }

@@ -1,4 +1,4 @@
-package client
+package download
 
 import (
 	"bytes"
@@ -58,7 +58,7 @@ func checkPlan(t *testing.T, file protocol.File, from, to int64) {
 		at += chunk.Size
 	}
 	next, number := from, 0
-	for _, p := range (&version{file: file, ends: endsOf(file.Chunks)}).pieces(from, to) {
+	for _, p := range (&Version{File: file, Ends: endsOf(file.Chunks)}).Pieces(from, to) {
 		for number < len(starts)-1 && starts[number+1] <= next { // the chunk that holds the next byte
 			number++
 		}
@@ -69,7 +69,7 @@ func checkPlan(t *testing.T, file protocol.File, from, to int64) {
 		next += p.To - p.From
 		aligned := p.Start%dfs.BlockSize == 0 && (p.End%dfs.BlockSize == 0 || p.End == chunk.Size)
 		if !aligned || p.Start < 0 || p.Start > p.From || p.End < p.To || p.End > chunk.Size || p.Length() > dfs.MaxChunkSize || p.Whole() != (p.Start == 0 && p.End == chunk.Size) {
-			t.Fatalf("%+v is to be fetched of %+v", p, chunk)
+			t.Fatalf("%+v is to be Fetched of %+v", p, chunk)
 		}
 		header := http.Header{}
 		if p.Ask(header); p.Whole() != (header.Get("Range") == "") {
