@@ -11,10 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/session"
 )
@@ -24,7 +24,6 @@ const (
 	defaultTimeout      = 60 * time.Second
 	defaultStallTimeout = 10 * time.Second
 	defaultPatience     = 30 * time.Second
-	defaultRescueAfter  = 3 * time.Second // longer than a DataNode takes to start again
 )
 
 // MaxParallelism is how many chunks of one transfer may be in flight.
@@ -54,25 +53,14 @@ type Config struct {
 
 // Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
-	session     *session.Session
-	names       *namenodes.Caller
-	data        *datanodes.Caller
-	buffers     memory.Pool
-	parallelism int
-	downloads   *download.Downloader
-	timeout     time.Duration
-	patience    time.Duration
-	penalty     time.Duration // that a DataNode is left out for when it failed
-	log         hclog.Logger
-
-	fanOut      int           // bytes of a chunk at most that is sent to all its targets at once
-	rescueAfter time.Duration // that a commit is refused before it is looked why
-
-	notice func(message string)
-
-	crew   *batch.Crew                   // of all batches
-	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
-
+	session   *session.Session
+	crew      *batch.Crew // of all batches
+	names     *namenodes.Caller
+	data      *datanodes.Caller
+	buffers   memory.Pool
+	uploads   *upload.Uploader
+	downloads *download.Downloader
+	notice    func(message string)
 }
 
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.
@@ -112,32 +100,20 @@ func newClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	crew, log := batch.NewCrew(), config.Logger.Named("client")
-	s := &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome}
-	c := &Client{
-		crew:        crew,
-		notice:      config.Notice,
-		session:     s,
-		names:       namenodes.New(s, crew, log),
-		data:        datanodes.New(names, party, crew, orDefault(config.StallTimeout, defaultStallTimeout), log),
-		parallelism: orDefault(config.Parallelism, defaultParallelism),
-		timeout:     timeout,
-		patience:    orDefault(config.Patience, defaultPatience),
-		penalty:     datanodes.DefaultPenalty,
-		fanOut:      fanOutLimit,
-		rescueAfter: defaultRescueAfter,
-		log:         log,
-	}
+	c := &Client{crew: batch.NewCrew(), notice: config.Notice}
+	log := config.Logger.Named("client")
+	parallelism, patience := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultPatience)
+	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics}
+	c.names = namenodes.New(c.session, c.crew, log)
+	c.data = datanodes.New(names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
+	c.uploads = upload.New(upload.Config{
+		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Start: c.crew.Start,
+		Parallelism: parallelism, Timeout: timeout, Patience: patience,
+	})
 	c.downloads = download.New(download.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
-		Parallelism: c.parallelism, Patience: c.patience, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
+		Parallelism: parallelism, Patience: patience, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
 	})
-	for replication := range c.stocks {
-		c.stocks[replication] = stock{start: crew.Start, fetch: func(count int) []frame.Outcome[frame.Reserved] {
-			return c.names.Reserve(replication, count)
-		}}
-	}
-	s.CheckDataNode, s.Metrics = c.checkDataNode, c.metrics
 	return c, nil
 }
 

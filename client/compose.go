@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -26,14 +27,6 @@ func (c *Client) Append(ctx context.Context, name string, r io.Reader, options U
 	}
 	options.appends = true
 	return c.Upload(ctx, name, r, options)
-}
-
-// editing makes the options those for new content of a file.
-func (o *UploadOptions) editing(file Entry) {
-	o.Inode, o.ChunkSize, o.Overwrite, o.Replication = cmp.Or(o.Inode, file.Inode), cmp.Or(o.ChunkSize, file.ChunkSize), true, nil
-	if file.Type == TypeFile && file.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
-		o.Replication = &file.Replication
-	}
 }
 
 // Splice puts what r gives in the place of length bytes from offset on, or of all that follow for
@@ -95,15 +88,15 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 		}
 	}
 	options.ChunkSize = cmp.Or(options.ChunkSize, largest)
-	if err := cmp.Or(err, options.prepare()); err != nil {
+	prepared := options.inside()
+	if err := cmp.Or(err, prepared.Prepare()); err != nil {
 		return UploadResult{}, outcome(err)
 	}
-	u := c.newUpload(path, options)
-	if err := u.open(ctx, options); err != nil {
-		return UploadResult{}, outcome(notStored(ctx, path, err))
+	u, err := c.uploads.Begin(ctx, path, prepared)
+	if err != nil {
+		return UploadResult{}, outcome(err)
 	}
-	u.buffer = u.chunkSize
-	result, err := u.runWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) {
+	result, err := u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) {
 		w := composer{u: u, sent: []protocol.CommittedChunk{}, shared: make(map[dfs.ChunkID]bool)}
 		for _, p := range parts {
 			if err := w.add(ctx, p); err != nil {
@@ -113,12 +106,12 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 		err := w.flush(ctx)
 		return w.sent, err
 	})
-	return result, outcome(err)
+	return UploadResult(result), outcome(err)
 }
 
 // composer goes through the parts of a file.
 type composer struct {
-	u       *upload
+	u       *upload.Upload
 	pending []io.Reader // bytes that come next and have to be sent
 	sent    []protocol.CommittedChunk
 	shared  map[dfs.ChunkID]bool // a file can have each only once
@@ -130,7 +123,7 @@ func (w *composer) add(ctx context.Context, part Part) error {
 		return nil
 	}
 	v, offset := part.File.v, part.Offset
-	suits := v.File.ChunkSize <= w.u.chunkSize && dfs.MinReplicas(v.File.Replication) >= w.u.minReplicas
+	suits := w.u.Suits(&v.File)
 	first, _ := slices.BinarySearch(v.Ends, offset+1)
 	follows := false // the chunk before was adopted
 	for i, p := range v.Pieces(offset, offset+part.Length) {
@@ -139,12 +132,12 @@ func (w *composer) add(ctx context.Context, part Part) error {
 		case !adopts:
 			w.pending = append(w.pending, io.NewSectionReader(part.File, offset, p.To-p.From))
 		case follows:
-			w.u.adopted[len(w.u.adopted)-1].Count++
+			w.u.AdoptNext()
 		default:
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
-			w.u.adopted = append(w.u.adopted, protocol.Adoption{Before: len(w.sent), Path: v.Path.String(), Inode: v.File.Inode, Version: v.File.Version, From: first + i, Count: 1})
+			w.u.Adopt(protocol.Adoption{Before: len(w.sent), Path: v.Path.String(), Inode: v.File.Inode, Version: v.File.Version, From: first + i, Count: 1})
 		}
 		offset, follows, w.shared[p.ID] = offset+p.To-p.From, adopts, adopts || w.shared[p.ID]
 	}
@@ -155,7 +148,7 @@ func (w *composer) flush(ctx context.Context) error {
 	if len(w.pending) == 0 {
 		return nil
 	}
-	chunks, err := w.u.cut(ctx, io.MultiReader(w.pending...))
+	chunks, err := w.u.Cut(ctx, io.MultiReader(w.pending...))
 	w.sent, w.pending = append(w.sent, chunks...), nil
 	return err
 }

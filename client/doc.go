@@ -26,15 +26,10 @@
 // and in the log of a majority; one that failed left nothing visible. Nobody
 // reads a byte that was not verified against the checksum in the namespace.
 //
-// Start reading at upload.go (cutting the stream, several chunks at once),
-// small.go (files that take a shorter way), sendchunk.go (one chunk to enough
-// DataNodes), rescue.go (the commit, and what is done when replicas are gone by
-// then). The way back is version.go (what a file consisted of when it was
-// opened), stream.go (its pieces, fetched ahead), fetch.go (one piece, from
-// whichever replica is good) and piece.go (how it is verified). datanode.go is the
-// HTTP spoken with DataNodes, report.go how they learn of replicas that look bad.
-// batches.go and stock.go let small files share requests, and many.go keeps them full.
-// changes.go, compose.go, snapshots.go, trash.go, leases.go and watch.go are the rest of the
-// namespace; links.go follows symbolic links for all of them. journal.go and partial.go let
-// transfers resume; cache.go and hedge.go make reads faster.
+// Start reading at client.go, which puts together the machinery in the folder
+// internal: upload and download move the bytes, namenodes and datanodes make the
+// calls, and localfile is the local end. Here, upload.go, download.go and file.go
+// lead to those, and many.go keeps the batches of small files full. namespace.go,
+// changes.go, compose.go, links.go, snapshots.go, trash.go, leases.go and watch.go
+// are the namespace; draft.go edits a file at any offset.
 package client

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/dfs-go/dfs-go/client/internal/spool"
+	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -27,9 +28,9 @@ type Draft struct {
 
 	// The content is the first bytes of base, the staged chunks, tail, and zeros up to size. The
 	// pages of the spool lie over all that.
-	base    *File    // nil until it is needed
-	kept    int64    // bytes of base
-	staging *staging // nil until tail outgrows a page
+	base    *File           // nil until it is needed
+	kept    int64           // bytes of base
+	staging *upload.Staging // nil until tail outgrows a page
 	tail    []byte
 	buffer  *[]byte // of the staging, in which tail lies
 	size    int64
@@ -128,7 +129,7 @@ func (d *Draft) tailStart() int64 {
 	if d.staging == nil {
 		return d.kept
 	}
-	return d.kept + int64(len(d.staging.chunks))*d.entry.ChunkSize
+	return d.kept + int64(len(d.staging.Chunks))*d.entry.ChunkSize
 }
 
 // ReadAt implements io.ReaderAt, but not for several goroutines.
@@ -191,7 +192,7 @@ func (d *Draft) readBelow(p []byte, offset int64) (int64, error) {
 		n := min(int64(len(p)), d.kept-offset)
 		return n, d.readBase(p[:n], offset)
 	case inTail < 0:
-		data, err := d.staging.read((offset - d.kept) / d.entry.ChunkSize)
+		data, err := d.staging.Read((offset - d.kept) / d.entry.ChunkSize)
 		if err != nil {
 			return 0, err
 		}
@@ -297,7 +298,9 @@ func (d *Draft) writePage(p []byte, offset int64) error {
 
 func (d *Draft) stage() (err error) {
 	if d.staging == nil {
-		d.staging, err = d.c.stage(d.ctx, d.path, d.entry)
+		var options UploadOptions
+		options.editing(d.entry)
+		d.staging, err = d.c.uploads.Stage(d.ctx, d.path, options.inside())
 	}
 	return err
 }
@@ -307,8 +310,8 @@ func (d *Draft) growTail() (err error) {
 	if err := d.stage(); err != nil || d.buffer != nil {
 		return err
 	}
-	if d.buffer, err = d.staging.buffers.Get(d.staging.ctx); err != nil {
-		return context.Cause(d.staging.ctx)
+	if d.buffer, err = d.staging.Buffer(); err != nil {
+		return err
 	}
 	d.tail = append((*d.buffer)[:0], d.tail...)
 	return nil
@@ -320,7 +323,7 @@ func (d *Draft) writeTail(p []byte, at int64) error {
 	}
 	full := d.buffer
 	d.tail, d.buffer = nil, nil
-	if err := d.staging.send(full); err != nil {
+	if err := d.staging.Send(full); err != nil {
 		return err
 	}
 	return d.growTail()
@@ -340,14 +343,14 @@ func (d *Draft) Truncate(size int64) error {
 		d.tail = d.tail[:min(int64(len(d.tail)), size-start)]
 	case size > d.kept:
 		whole, rest := (size-d.kept)/d.entry.ChunkSize, (size-d.kept)%d.entry.ChunkSize
-		data, err := d.staging.read(whole)
+		data, err := d.staging.Read(whole)
 		if err != nil {
 			return d.fail(err)
 		}
-		d.staging.chunks, d.tail = d.staging.chunks[:whole], append(d.tail[:0], data[:rest]...)
+		d.staging.Chunks, d.tail = d.staging.Chunks[:whole], append(d.tail[:0], data[:rest]...)
 	default:
 		if d.kept, d.tail = size, d.tail[:0]; d.staging != nil {
-			d.staging.chunks = nil
+			d.staging.Chunks = nil
 		}
 	}
 	return d.fail(d.spool.Truncate(size))
@@ -364,8 +367,7 @@ func (d *Draft) Close() {
 // reset frees all that the content takes.
 func (d *Draft) reset() {
 	if d.staging != nil {
-		d.staging.stop()
-		d.staging.u.giveUp(d.ctx, nil)
+		d.staging.Abort(d.ctx)
 	}
 	if d.base != nil {
 		_ = d.base.Close() // only read from

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -31,42 +32,38 @@ func (d *Draft) Commit(attributes Attributes) error {
 }
 
 func (d *Draft) commit(options UploadOptions) (UploadResult, error) {
-	if d.size <= maxSmall {
+	if d.size <= upload.MaxSmall {
 		return d.c.upload(d.ctx, d.path, &draftReader{d: d, to: d.size}, options, nil)
 	}
 	if !d.writing { // else it has its memory already
 		if err := d.scratch.commits.Take(d.ctx); err != nil {
-			return UploadResult{}, notStored(d.ctx, d.path, err)
+			return UploadResult{}, upload.NotStored(d.ctx, d.path, err)
 		}
 		defer d.scratch.commits.Give()
 	}
 	if err := d.stage(); err != nil {
 		return UploadResult{}, err
 	}
-	s := d.staging
-	defer func() { // runWith ends the upload in any case
-		s.stop()
-		d.staging = nil
-	}()
-	s.u.terms = options.terms()
-	return s.u.runWith(d.ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) {
-		w := draftComposer{d: d, u: s.u, sent: []protocol.CommittedChunk{}}
+	result, err := d.staging.Commit(d.ctx, options.inside(), func(ctx context.Context, u *upload.Upload) ([]protocol.CommittedChunk, error) {
+		w := draftComposer{d: d, u: u, sent: []protocol.CommittedChunk{}}
 		err := w.compose(ctx)
 		return w.sent, err
 	})
+	d.staging = nil // it has ended in any case
+	return UploadResult(result), err
 }
 
 // draftComposer goes through a draft, takes the chunks that are still right, and sends the rest.
 type draftComposer struct {
 	d    *Draft
-	u    *upload
+	u    *upload.Upload
 	done int64 // bytes
 	sent []protocol.CommittedChunk
 }
 
 func (w *draftComposer) compose(ctx context.Context) error {
 	d := w.d
-	if err := d.staging.wait(); err != nil {
+	if err := d.staging.Wait(); err != nil {
 		return err
 	}
 	if d.kept > 0 {
@@ -74,7 +71,7 @@ func (w *draftComposer) compose(ctx context.Context) error {
 			return err
 		}
 	}
-	for i, chunk := range d.staging.chunks {
+	for i, chunk := range d.staging.Chunks {
 		if from := d.kept + int64(i)*chunk.Size; !d.spool.Overlaps(from, from+chunk.Size) {
 			if err := w.sendUpTo(ctx, from); err != nil {
 				return err
@@ -96,12 +93,12 @@ func (w *draftComposer) adopt(ctx context.Context) error {
 		case to > d.kept || short || d.spool.Overlaps(from, to):
 			continue
 		case i > 0 && w.done == from:
-			w.u.adopted[len(w.u.adopted)-1].Count++
+			w.u.AdoptNext()
 		default:
 			if err := w.sendUpTo(ctx, from); err != nil {
 				return err
 			}
-			w.u.adopted = append(w.u.adopted, protocol.Adoption{Before: len(w.sent), Path: d.path.String(), Inode: d.entry.Inode, Version: d.entry.Version, From: i, Count: 1})
+			w.u.Adopt(protocol.Adoption{Before: len(w.sent), Path: d.path.String(), Inode: d.entry.Inode, Version: d.entry.Version, From: i, Count: 1})
 		}
 		w.done = to
 	}
@@ -112,8 +109,8 @@ func (w *draftComposer) sendUpTo(ctx context.Context, offset int64) error {
 	if offset == w.done {
 		return nil
 	}
-	w.u.buffer = min(w.u.chunkSize, offset-w.done+1)
-	chunks, err := w.u.cut(ctx, &draftReader{d: w.d, from: w.done, to: offset})
+	w.u.Expect(offset - w.done)
+	chunks, err := w.u.Cut(ctx, &draftReader{d: w.d, from: w.done, to: offset})
 	w.sent, w.done = append(w.sent, chunks...), offset
 	return err
 }

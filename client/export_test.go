@@ -7,15 +7,15 @@ func Outcome(err error) error { return outcome(err) }
 
 // SetPenalty changes how long a DataNode that failed is left out.
 func (c *Client) SetPenalty(penalty time.Duration) {
-	c.penalty, c.downloads.Penalty = penalty, penalty
+	c.uploads.Penalty, c.downloads.Penalty = penalty, penalty
 }
 
 // SetFanOut changes how long a chunk is at most that is sent to all its targets at
 // once.
-func (c *Client) SetFanOut(limit int) { c.fanOut = limit }
+func (c *Client) SetFanOut(limit int) { c.uploads.FanOut = limit }
 
 // SetRescueAfter changes how long a commit is refused before it is looked why.
-func (c *Client) SetRescueAfter(after time.Duration) { c.rescueAfter = after }
+func (c *Client) SetRescueAfter(after time.Duration) { c.uploads.RescueAfter = after }
 
 // SetReportPatience changes how long a report of a bad replica may take, and how
 // long it is waited for when the download is over.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"io/fs"
@@ -125,7 +126,7 @@ func (f *File) WriteRange(w io.Writer, offset, length, memory int64) error {
 		if offset < 0 || length < 0 || length > f.Size()-offset {
 			return dfs.Errorf(dfs.Invalid, "%s has no %d bytes from byte %d on", f.v.Path, length, offset)
 		}
-		chunks, step := int(memory/orDefaultSize(f.v.File.ChunkSize)), length
+		chunks, step := int(memory/cmp.Or(max(f.v.File.ChunkSize, 0), dfs.DefaultChunkSize)), length
 		if chunks < 1 {
 			chunks, step = 1, max(memory, dfs.BlockSize)
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/client/internal/download"
+	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
@@ -62,7 +63,7 @@ func (c *Client) uploadItem(ctx context.Context, item UploadItem, large waiting.
 	}
 	source, err := item.Open()
 	if err != nil {
-		return UploadResult{}, unreadable(err)
+		return UploadResult{}, upload.Unreadable(err)
 	}
 	lent := &lentStream{move: source.Read, close: source.Close}
 	defer lent.Close() // only read from
@@ -81,7 +82,7 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 
 func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Turns) (Entry, error) {
 	v, err := c.downloads.Open(ctx, item.Path)
-	if err == nil && v.File.Size > maxSmall {
+	if err == nil && v.File.Size > upload.MaxSmall {
 		v.Close() // by its turn the file may be another, and the tickets old
 		if err := large.Take(ctx); err != nil {
 			return Entry{}, v.Interrupted(ctx, err)

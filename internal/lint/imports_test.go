@@ -129,6 +129,10 @@ var importRules = []importRule{
 		instead: "reading knows nothing of writing, nor of the public types: let client join and translate",
 	},
 	{
+		of: []string{"client/internal/upload"}, only: []string{"client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "client/internal/piece", "client/internal/waiting", "internal/dfs", "internal/frame", "internal/leader", "internal/protocol"},
+		instead: "writing knows nothing of reading files, nor of the public types: let client join and translate",
+	},
+	{
 		of:      []string{"internal/cli", "internal/bench"},
 		never:   []string{"internal/bundle", "internal/carrier", "internal/leader", "internal/peer", "internal/protocol", "internal/reach", "internal/session"},
 		nor:     []string{"net/http/..."},
@@ -355,6 +359,9 @@ func TestImportRulesBite(t *testing.T) {
 		{"datanode/x.go", module + "internal/leader", 0},
 		{"client/x.go", module + "datanode", 1},
 		{"client/x_test.go", module + "datanode", 0},
+		{"client/internal/upload/x.go", module + "client/internal/datanodes", 0},
+		{"client/internal/upload/x.go", module + "client/internal/download", 1},
+		{"client/internal/datanodes/x.go", module + "client", 1},
 		{"clients/x.go", module + "datanode", 0},
 		{"cmd/dfs/main.go", module + "internal/cli", 0},
 		{"cmd/dfs/main.go", module + "client", 1},

@@ -14,7 +14,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "changed-source-is-stored",
 			Edits: []Edit{{
-				File: "client/upload.go",
+				File: "client/internal/upload/upload.go",
 				Old:  "\tif err := u.check(); err != nil {\n\t\tu.giveUp(ctx, err)",
 				New:  "\tif err := u.check(); err != nil && u == nil {\n\t\tu.giveUp(ctx, err)",
 			}},
@@ -23,7 +23,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "changed-small-source-is-stored",
 			Edits: []Edit{{
-				File: "client/small.go",
+				File: "client/internal/upload/small.go",
 				Old:  "\tif err := u.check(); err != nil {",
 				New:  "\tif err := u.check(); err != nil && u == nil {",
 			}},

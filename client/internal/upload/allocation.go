@@ -1,4 +1,4 @@
-package client
+package upload
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type allocated struct {
 // allocator hands out allocated chunks and asks for more in batches. Only the
 // goroutine that cuts the stream uses it.
 type allocator struct {
-	u          *upload
+	u          *Upload
 	queue      []protocol.AllocatedChunk
 	remaining  int64 // chunks still to be asked for, as far as the size is known
 	batch      int64
@@ -74,7 +74,7 @@ func (a *allocator) onTrial(ctx context.Context, trial []dfs.NodeID) (allocated,
 	exclude := slices.DeleteFunc(a.u.nodes.Failed(), func(id dfs.NodeID) bool { return slices.Contains(trial, id) })
 	chunks, err := a.u.addChunks(ctx, 1, exclude...)
 	if err != nil || len(chunks) == 0 {
-		a.u.c.log.Debug("no chunk for a DataNode that failed before", "nodes", trial, "error", err)
+		a.u.by.Log.Debug("no chunk for a DataNode that failed before", "nodes", trial, "error", err)
 		return allocated{}, false
 	}
 	a.remaining = max(0, a.remaining-1)
@@ -103,7 +103,7 @@ func (a *allocator) fill(ctx context.Context) error {
 
 // allocate asks for chunks on DataNodes that have not failed this upload. When
 // there are too few of those, any will do: what failed may have come back.
-func (u *upload) allocate(ctx context.Context, count int64) ([]protocol.AllocatedChunk, error) {
+func (u *Upload) allocate(ctx context.Context, count int64) ([]protocol.AllocatedChunk, error) {
 	exclude := u.nodes.Failed()
 	chunks, err := u.addChunks(ctx, count, exclude...)
 	if code := dfs.CodeOf(err); len(exclude) > 0 && (code == dfs.Unavailable || code == dfs.NoSpace) && ctx.Err() == nil {

@@ -1,4 +1,4 @@
-package client
+package upload
 
 import (
 	"context"
@@ -16,22 +16,22 @@ import (
 // other chunks in place of those that have lost replicas since they were sent.
 // The list changes only after a plain refusal: while a try may have been carried
 // out, the caller repeats it as it was.
-func (u *upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
-	until := time.Now().Add(u.c.timeout)
+func (u *Upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
+	until := time.Now().Add(u.by.Timeout)
 	for {
 		began := time.Now()
 		reply, err := u.tryCommit(ctx, chunks)
-		lasting := dfs.CodeOf(err) == dfs.Unavailable && time.Since(began) >= u.c.rescueAfter
+		lasting := dfs.CodeOf(err) == dfs.Unavailable && time.Since(began) >= u.by.RescueAfter
 		if !lasting || ctx.Err() != nil || time.Now().After(until) {
 			return reply, err
 		}
 		rescued, failed := u.rescue(ctx, until, chunks)
 		if failed != nil {
-			u.c.log.Warn("a refused commit could not be helped", "upload", u.id, "refusal", err, "error", failed)
+			u.by.Log.Warn("a refused commit could not be helped", "upload", u.id, "refusal", err, "error", failed)
 		}
 		if rescued > 0 { // that is progress: the time begins anew
-			u.c.log.Warn("chunks had lost replicas before the commit and were sent again", "upload", u.id, "chunks", rescued)
-			until = time.Now().Add(u.c.timeout)
+			u.by.Log.Warn("chunks had lost replicas before the commit and were sent again", "upload", u.id, "chunks", rescued)
+			until = time.Now().Add(u.by.Timeout)
 		}
 		if ctx.Err() != nil {
 			return reply, err
@@ -39,10 +39,10 @@ func (u *upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (
 	}
 }
 
-func (u *upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
+func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
 	var reply protocol.CommitReply
-	err := u.c.names.Call(ctx, protocol.CommitUpload, leader.Call{
-		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply, Patience: u.c.rescueAfter,
+	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Call{
+		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply, Patience: u.by.RescueAfter,
 	})
 	return reply, err
 }
@@ -50,7 +50,7 @@ func (u *upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 // rescue finds out which of the chunks the DataNodes still hold, and puts new
 // chunks in the place of those that too few of them do. It returns how many. As
 // long as one chunk is held by nobody, no commit can succeed, and nothing is sent.
-func (u *upload) rescue(ctx context.Context, until time.Time, chunks []protocol.CommittedChunk) (rescued int, err error) {
+func (u *Upload) rescue(ctx context.Context, until time.Time, chunks []protocol.CommittedChunk) (rescued int, err error) {
 	holders, err := u.askHolders(ctx, until, chunks)
 	if err != nil {
 		return 0, err
@@ -80,12 +80,12 @@ func (u *upload) rescue(ctx context.Context, until time.Time, chunks []protocol.
 
 // askHolders has the leader ask the DataNodes which of the chunks they hold as they were
 // sent. A DataNode that does not confirm one gets nothing new for a while.
-func (u *upload) askHolders(ctx context.Context, until time.Time, chunks []protocol.CommittedChunk) ([][]protocol.Target, error) {
+func (u *Upload) askHolders(ctx context.Context, until time.Time, chunks []protocol.CommittedChunk) ([][]protocol.Target, error) {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	var reply protocol.Holders
 	call := leader.Call{Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks}, Out: &reply}
-	if err := u.c.names.Call(ctx, protocol.FindHolders, call); err != nil {
+	if err := u.by.Names.Call(ctx, protocol.FindHolders, call); err != nil {
 		return nil, err
 	}
 	if len(reply.Chunks) != len(chunks) {
@@ -113,8 +113,8 @@ func idsOf(targets []protocol.Target) []dfs.NodeID {
 
 // resend fetches a chunk from one of its holders and stores it as a new one. The
 // old one is garbage when the commit does not name it.
-func (u *upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target) error {
-	buffers := u.c.buffers.Limit(1, chunk.Size)
+func (u *Upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target) error {
+	buffers := u.by.Buffers.Limit(1, chunk.Size)
 	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return err
@@ -136,11 +136,11 @@ func (u *upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, hol
 	return nil
 }
 
-func (u *upload) fetchBack(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target, data []byte) error {
+func (u *Upload) fetchBack(ctx context.Context, chunk *protocol.CommittedChunk, holders []protocol.Target, data []byte) error {
 	whole := piece.New(protocol.LocatedChunk{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}, 0, chunk.Size)
 	failures := make(datanodes.Failures)
 	for _, holder := range holders {
-		err := u.c.data.Get(ctx, holder, whole, data)
+		err := u.by.Data.Get(ctx, holder, whole, data)
 		if err == nil {
 			return nil
 		}

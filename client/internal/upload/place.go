@@ -1,4 +1,4 @@
-package client
+package upload
 
 import (
 	"context"
@@ -26,7 +26,7 @@ const (
 
 // placement is one chunk on its way to its targets.
 type placement struct {
-	u        *upload
+	u        *Upload
 	chunk    allocated
 	data     []byte
 	sum      dfs.Checksum
@@ -42,12 +42,12 @@ type placement struct {
 // pipeline. It returns those that hold it. Sending one chunk twice to a node is
 // fine. A node that is busy is waited for: it is there, and what it lacks
 // another chunk would not find either.
-func (u *upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
+func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
 	p := &placement{
 		u: u, chunk: chunk, data: data, sum: sum,
 		untried: chunk.Targets, failures: make(datanodes.Failures), busy: make(map[dfs.NodeID]protocol.Target),
 	}
-	until := time.Now().Add(u.c.patience)
+	until := time.Now().Add(u.by.Patience)
 	for pause := firstBusyPause; ; pause = min(2*pause, longestBusyPause) {
 		p.round(ctx)
 		if len(p.busy) == 0 || ctx.Err() != nil {
@@ -69,7 +69,7 @@ func (u *upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 
 // round gives every target that is worth it a turn.
 func (p *placement) round(ctx context.Context) {
-	if len(p.data) <= p.u.c.fanOut {
+	if len(p.data) <= p.u.by.FanOut {
 		p.fanOut(ctx)
 		if len(p.durable)+len(p.busy) >= p.u.minReplicas {
 			return
@@ -86,7 +86,7 @@ func (p *placement) round(ctx context.Context) {
 			return
 		}
 		first := pipeline[0]
-		reply, err := p.u.c.data.Put(ctx, p.chunk.ID, pipeline, p.data, p.sum)
+		reply, err := p.u.by.Data.Put(ctx, p.chunk.ID, pipeline, p.data, p.sum)
 		if err != nil {
 			p.untried = without(p.untried, first.ID)
 			if ctx.Err() == nil {
@@ -113,7 +113,7 @@ func (p *placement) hold(nodes []dfs.NodeID) {
 // fanOut sends the chunk to all targets that are worth it at the same time.
 func (p *placement) fanOut(ctx context.Context) {
 	targets := p.pipeline()
-	errs := p.u.c.data.PutEach(ctx, p.chunk.ID, targets, p.data, p.sum)
+	errs := p.u.by.Data.PutEach(ctx, p.chunk.ID, targets, p.data, p.sum)
 	for i, target := range targets {
 		p.untried = without(p.untried, target.ID)
 		switch {
@@ -193,7 +193,7 @@ func (p *placement) retryBusy() {
 }
 
 // blame leaves a DataNode out for a while.
-func (u *upload) blame(chunk dfs.ChunkID, id dfs.NodeID, err error) {
+func (u *Upload) blame(chunk dfs.ChunkID, id dfs.NodeID, err error) {
 	penalty := u.nodes.Fail(id, time.Now())
-	u.c.log.Warn("a DataNode failed and is left out for a while", "node", id, "chunk", chunk, "for", penalty, "error", err)
+	u.by.Log.Warn("a DataNode failed and is left out for a while", "node", id, "chunk", chunk, "for", penalty, "error", err)
 }

@@ -1,4 +1,4 @@
-package client
+package upload
 
 import (
 	"bytes"
@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// maxSmall is how many bytes a file has at most that is put with a single entry
+// MaxSmall is how many bytes a file has at most that is put with a single entry
 // of the namespace's log. It has to lie in memory as a whole.
-const maxSmall = dfs.BlockSize
+const MaxSmall = dfs.BlockSize
 
 // head is the beginning of a stream.
 type head struct {
@@ -24,8 +24,8 @@ type head struct {
 
 // readHead reads a stream as far as is needed to know whether it is a small
 // file.
-func (c *Client) readHead(ctx context.Context, r io.Reader, limit int64) (head, error) {
-	buffer, err := c.buffers.Limit(1, limit+1).Get(ctx) // one more, to see the end
+func (up *Uploader) readHead(ctx context.Context, r io.Reader, limit int64) (head, error) {
+	buffer, err := up.Buffers.Limit(1, limit+1).Get(ctx) // one more, to see the end
 	if err != nil {
 		return head{}, err
 	}
@@ -34,7 +34,7 @@ func (c *Client) readHead(ctx context.Context, r io.Reader, limit int64) (head, 
 	case ctx.Err() != nil:
 		return head{}, ctx.Err() // the buffer is lost: a Read may still be using it
 	case err != nil && err != io.EOF:
-		return head{}, unreadable(err)
+		return head{}, Unreadable(err)
 	}
 	return head{buffer, (*buffer)[:n], err == io.EOF && int64(n) <= limit}, nil
 }
@@ -42,12 +42,12 @@ func (c *Client) readHead(ctx context.Context, r io.Reader, limit int64) (head, 
 // uploadSmall stores a file of one chunk, or an empty one. When that cannot be
 // done in one call of the NameNode, it is done as for a large file, from the
 // beginning; so what cannot be stored is refused in the same way.
-func (c *Client) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options UploadOptions) (result UploadResult, again bool, err error) {
+func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options Options) (result Result, again bool, err error) {
 	options.Size = int64(len(data))
-	u, stock := c.newUpload(path, options), c.stockFor(options)
+	u, stock := up.newUpload(path, options), up.stockFor(options)
 	if len(data) > 0 && !u.fromStock(stock) {
 		if err := u.begin(ctx, options, true); err != nil {
-			return UploadResult{}, false, notStored(ctx, path, err)
+			return Result{}, false, NotStored(ctx, path, err)
 		}
 	}
 	if u.id == 0 {
@@ -58,9 +58,9 @@ func (c *Client) uploadSmall(ctx context.Context, path dfs.Path, data []byte, op
 		if !again {
 			return result, false, err
 		}
-		c.log.Info("a small file could not be put at once and is uploaded again", "path", path, "error", err)
+		up.Log.Info("a small file could not be put at once and is uploaded again", "path", path, "error", err)
 		if err := u.begin(ctx, options, false); err != nil {
-			return UploadResult{}, true, notStored(ctx, path, err)
+			return Result{}, true, NotStored(ctx, path, err)
 		}
 	}
 	result, err = u.run(ctx, bytes.NewReader(data))
@@ -69,15 +69,15 @@ func (c *Client) uploadSmall(ctx context.Context, path dfs.Path, data []byte, op
 
 // put sends the chunk, if there is one, and makes the file. Again says that
 // nothing came of it, nor ever will, and that another way may do.
-func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (result UploadResult, again bool, err error) {
+func (u *Upload) put(ctx context.Context, data []byte, options Options) (result Result, again bool, err error) {
 	if len(data) > 0 && options.Size > u.chunkSize {
-		return UploadResult{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)
+		return Result{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)
 	}
 	request := protocol.PutRequest{
 		Path: u.path.String(), Overwrite: options.Overwrite, Pool: u.pool, Base: u.base, Claim: u.claim,
 	}
 	if options.Replication != nil {
-		request.Replication = new(*options.Replication) // a batch may read it after Upload has returned
+		request.Replication = new(*options.Replication) // a batch may read it after Store has returned
 	}
 	if options.ChunkSize != 0 {
 		request.ChunkSize = &options.ChunkSize
@@ -86,16 +86,16 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 	if len(data) > 0 {
 		stored, failures := u.storeOnce(ctx, allocated{AllocatedChunk: u.allocator.queue[0]}, data)
 		if len(stored.Nodes) < u.minReplicas {
-			return UploadResult{}, ctx.Err() == nil, notStored(ctx, u.path, u.tooFewNodes(stored.Nodes, failures))
+			return Result{}, ctx.Err() == nil, NotStored(ctx, u.path, u.tooFewNodes(stored.Nodes, failures))
 		}
 		request.Chunk, chunks = &stored, []protocol.CommittedChunk{stored}
 	}
 	if err := u.check(); err != nil {
-		return UploadResult{}, false, notStored(ctx, u.path, err)
+		return Result{}, false, NotStored(ctx, u.path, err)
 	}
 	request.Terms = u.terms
-	until := time.Now().Add(u.c.timeout)
-	reply, err := u.c.names.Put(ctx, request, u.c.rescueAfter)
+	until := time.Now().Add(u.by.Timeout)
+	reply, err := u.by.Names.Put(ctx, request, u.by.RescueAfter)
 	switch code := dfs.CodeOf(err); {
 	case err == nil:
 		u.replication = reply.Replication
@@ -108,7 +108,7 @@ func (u *upload) put(ctx context.Context, data []byte, options UploadOptions) (r
 	case ctx.Err() == nil && time.Now().Before(until):
 		again = slices.Contains(helped(), code)
 	}
-	return UploadResult{}, again, notStored(ctx, u.path, err)
+	return Result{}, again, NotStored(ctx, u.path, err)
 }
 
 // helped lists the refusals of a put that an upload from the beginning may not

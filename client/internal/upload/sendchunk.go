@@ -1,4 +1,4 @@
-package client
+package upload
 
 import (
 	"context"
@@ -18,7 +18,7 @@ const (
 )
 
 // send stores data and says so.
-func (u *upload) send(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, error) {
+func (u *Upload) send(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, error) {
 	stored, err := u.store(ctx, chunk, data)
 	if err == nil && u.progress != nil {
 		u.progress(int64(len(data)))
@@ -29,7 +29,7 @@ func (u *upload) send(ctx context.Context, chunk allocated, data []byte) (protoc
 // store makes data durable on enough DataNodes: on all targets of the allocated
 // chunk if that goes, on minReplicas of them at least, and under a new ID on
 // other DataNodes when even that fails.
-func (u *upload) store(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, error) {
+func (u *Upload) store(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, error) {
 	pause := firstReplacePace
 	for replaced := 0; ; replaced++ {
 		stored, failures := u.storeOnce(ctx, chunk, data)
@@ -56,16 +56,16 @@ func (u *upload) store(ctx context.Context, chunk allocated, data []byte) (proto
 
 // storeOnce makes data durable on the targets of the chunk, as far as that goes.
 // It is for the caller to see whether those are enough.
-func (u *upload) storeOnce(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, datanodes.Failures) {
+func (u *Upload) storeOnce(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, datanodes.Failures) {
 	sum := dfs.ChecksumOf(data)
 	nodes, failures := u.place(ctx, chunk, data, sum)
 	if len(nodes) < u.minReplicas && ctx.Err() == nil {
-		u.c.log.Warn("a chunk found too few DataNodes", "chunk", chunk.ID, "nodes", nodes, "failures", failures)
+		u.by.Log.Warn("a chunk found too few DataNodes", "chunk", chunk.ID, "nodes", nodes, "failures", failures)
 	}
 	return protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: sum, Nodes: nodes}, failures
 }
 
-func (u *upload) tooFewNodes(nodes []dfs.NodeID, failures datanodes.Failures) error {
+func (u *Upload) tooFewNodes(nodes []dfs.NodeID, failures datanodes.Failures) error {
 	return dfs.Errorf(dfs.Unavailable, "a chunk of %s could be stored on %d DataNodes, but %d are needed; see `dfs nodes` (%s)",
 		u.path, len(nodes), u.minReplicas, failures)
 }

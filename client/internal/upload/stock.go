@@ -1,4 +1,4 @@
-package client
+package upload
 
 import (
 	"sync"
@@ -38,25 +38,25 @@ type stocked struct {
 
 // stockFor returns the stock for a file, or nil. One that replaces another has none: it has to
 // learn what stands at its path, unless it is late.
-func (c *Client) stockFor(options UploadOptions) *stock {
+func (up *Uploader) stockFor(options Options) *stock {
 	switch {
 	case options.Overwrite && options.terms() == nil:
 	case options.Replication == nil:
-		return &c.stocks[0]
+		return &up.stocks[0]
 	case dfs.CheckReplication(*options.Replication) == nil:
-		return &c.stocks[*options.Replication]
+		return &up.stocks[*options.Replication]
 	}
 	return nil
 }
 
 // fromStock has the upload use a chunk in stock, and tells whether there was one.
-func (u *upload) fromStock(s *stock) bool {
+func (u *Upload) fromStock(s *stock) bool {
 	if s == nil {
 		return false
 	}
 	chunk, ok := s.take(time.Now())
 	if ok {
-		u.pool, u.claim, u.chunkSize = chunk.Pool, chunk.Claim, maxSmall
+		u.pool, u.claim, u.chunkSize = chunk.Pool, chunk.Claim, MaxSmall
 		u.replication, u.minReplicas = chunk.Replication, max(1, dfs.MinReplicas(chunk.Replication))
 		u.allocator = &allocator{u: u, queue: []protocol.AllocatedChunk{chunk.AllocatedChunk}}
 	}

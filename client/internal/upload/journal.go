@@ -1,4 +1,4 @@
-package client
+package upload
 
 import (
 	"cmp"
@@ -47,16 +47,16 @@ type journalLine struct {
 	Chunk    *protocol.CommittedChunk
 }
 
-func (c *Client) openJournal(path dfs.Path, o UploadOptions) *journal {
+func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
 	if o.Journal == "" {
 		return nil
 	}
 	file, err := localfile.OpenOwn(o.Journal, 0o600)
 	if err != nil {
-		c.log.Debug("the upload goes on without a journal", "error", err)
+		up.Log.Debug("the upload goes on without a journal", "error", err)
 		return nil
 	}
-	j := &journal{file: file, log: c.log, known: make(map[int]*protocol.CommittedChunk)}
+	j := &journal{file: file, log: up.Log, known: make(map[int]*protocol.CommittedChunk)}
 	asked := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.terms() != nil)
 	lines := json.NewDecoder(io.LimitReader(file, maxJournal))
 	if lines.Decode(&j.head) == nil && j.head.Asked == asked {
@@ -70,7 +70,7 @@ func (c *Client) openJournal(path dfs.Path, o UploadOptions) *journal {
 
 // resume takes up the upload of the journal, if that is still open, with the chunks that enough
 // DataNodes still hold. An error means that nobody could be asked.
-func (u *upload) resume(ctx context.Context, options UploadOptions) (bool, error) {
+func (u *Upload) resume(ctx context.Context, options Options) (bool, error) {
 	j := u.journal
 	if j == nil || len(j.known) == 0 {
 		return false, nil
@@ -82,9 +82,9 @@ func (u *upload) resume(ctx context.Context, options UploadOptions) (bool, error
 		chunks[i] = *j.known[position]
 	}
 	var allocation protocol.Allocation
-	holders, err := u.askHolders(ctx, time.Now().Add(u.c.timeout), chunks)
+	holders, err := u.askHolders(ctx, time.Now().Add(u.by.Timeout), chunks)
 	if err == nil {
-		err = u.c.names.Call(ctx, protocol.AddChunks, leader.Call{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
+		err = u.by.Names.Call(ctx, protocol.AddChunks, leader.Call{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
 	}
 	if err != nil && (ctx.Err() != nil || waiting.Passes(err)) {
 		j.keep()
@@ -107,7 +107,7 @@ func (u *upload) resume(ctx context.Context, options UploadOptions) (bool, error
 }
 
 // begin writes the journal anew.
-func (j *journal) begin(u *upload) {
+func (j *journal) begin(u *Upload) {
 	if j != nil {
 		j.head.Upload, j.head.Path = u.id, u.path
 		j.check(cmp.Or(localfile.CutAt(j.file, 0), json.NewEncoder(j.file).Encode(j.head)))

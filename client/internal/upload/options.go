@@ -1,0 +1,95 @@
+package upload
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Options say how a file is stored. They mean what those of client.UploadOptions do.
+type Options struct {
+	Size        int64 // bytes that will come, -1 when unknown
+	Replication *int
+	ChunkSize   int64
+	Overwrite   bool
+	Buffers     int // chunks in memory at most
+	Check       func() error
+	Progress    func(bytes int64)
+	Journal     string // the name of a local file
+
+	// Each of what follows makes the upload late.
+	Late       bool
+	If         dfs.Condition
+	Attributes dfs.Attributes
+	Inode      uint64
+	Implicit   bool
+	Consume    string
+	Anchor     uint8
+	Describer  Describer
+	Append     bool // the commit chooses the offset
+}
+
+// Describer is asked after Check for what takes the place of the Attributes.
+type Describer interface {
+	Describe() (dfs.Attributes, error)
+}
+
+// Prepare checks the options, and chooses a chunk size if it has to.
+func (o *Options) Prepare() error {
+	if _, err := dfs.ParsePath(cmp.Or(o.Consume, "/")); err != nil {
+		return err
+	}
+	if len(o.If.Tokens) > dfs.MaxTokens { // that would spoil a batch that others share
+		return dfs.Errorf(dfs.TooLarge, "a condition may name %d locks, not %d", dfs.MaxTokens, len(o.If.Tokens))
+	}
+	return fitChunkSize(o)
+}
+
+// edits tells whether a file that exists gets the content. Then a link to it is followed.
+func (o *Options) edits() bool { return o.Append || o.Inode != 0 }
+
+// terms returns nil for an upload that is not late.
+func (o *Options) terms() *dfs.Terms {
+	if !o.Late && !o.edits() && !o.Implicit && o.Anchor == 0 && o.Describer == nil && o.Consume == "" && o.Attributes == "" && o.If.IsZero() {
+		return nil
+	}
+	terms := &dfs.Terms{If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes}
+	terms.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Store has returned
+	if o.Consume != "" {
+		terms.Consume, _ = dfs.ParsePath(o.Consume) // Prepare has seen it
+	}
+	return terms
+}
+
+// fitChunkSize makes sure that a file of a known size has no more chunks than a
+// file may have. A chunk size that was asked for is not changed.
+func fitChunkSize(options *Options) error {
+	if chunksOf(options.Size, orDefaultSize(options.ChunkSize)) <= dfs.MaxChunksPerFile {
+		return nil
+	}
+	const unit = 64 << 10
+	needed := chunksOf(chunksOf(options.Size, dfs.MaxChunksPerFile), unit) * unit
+	switch {
+	case needed > dfs.MaxChunkSize:
+		return dfs.Errorf(dfs.TooLarge, "a file may have %d GiB at most, and this one has %d bytes: split it", dfs.MaxChunksPerFile*dfs.MaxChunkSize>>30, options.Size)
+	case options.ChunkSize > 0:
+		return dfs.Errorf(dfs.TooLarge, "%d bytes would be more than %d chunks of %d bytes: choose a chunk size of at least %d KiB", options.Size, dfs.MaxChunksPerFile, options.ChunkSize, needed>>10)
+	}
+	options.ChunkSize = needed
+	return nil
+}
+
+func orDefaultSize(size int64) int64 {
+	if size <= 0 {
+		return dfs.DefaultChunkSize
+	}
+	return size
+}
+
+func chunksOf(size, chunkSize int64) int64 {
+	if size <= 0 {
+		return 0
+	}
+	return (size-1)/chunkSize + 1
+}

@@ -1,0 +1,106 @@
+package upload
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/client/internal/memory"
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/frame"
+)
+
+const defaultRescueAfter = 3 * time.Second // longer than a DataNode takes to start again
+
+// Config is what an Uploader works with.
+type Config struct {
+	Names       *namenodes.Caller
+	Data        *datanodes.Caller
+	Buffers     *memory.Pool
+	Log         hclog.Logger
+	Start       func(func()) bool // runs a function in the background, unless the client is closed
+	Parallelism int               // chunks in flight in each upload
+	Timeout     time.Duration     // of one metadata call with all its retries
+	Patience    time.Duration     // with a DataNode that is busy
+}
+
+// Uploader is what the uploads of one client share. It is safe for concurrent use; its fields
+// must not be changed once it is used.
+type Uploader struct {
+	Config
+	Penalty     time.Duration // that a DataNode is left out for when it failed
+	FanOut      int           // bytes of a chunk at most that is sent to all its targets at once
+	RescueAfter time.Duration // that a commit is refused before it is looked why
+
+	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
+}
+
+// New makes an Uploader.
+func New(config Config) *Uploader {
+	up := &Uploader{Config: config, Penalty: datanodes.DefaultPenalty, FanOut: fanOutLimit, RescueAfter: defaultRescueAfter}
+	for replication := range up.stocks {
+		up.stocks[replication] = stock{start: up.Start, fetch: func(count int) []frame.Outcome[frame.Reserved] {
+			return up.Names.Reserve(replication, count)
+		}}
+	}
+	return up
+}
+
+// Result says what became of an upload. It has the fields of client.UploadResult.
+type Result struct {
+	Path            string
+	Size            int64
+	Chunks          int
+	Replication     int // replicas wanted of each chunk
+	UnderReplicated int // chunks that have fewer
+	LeastReplicas   int // of those
+	Version         uint64
+	Resumed         int64 // bytes that the journal has spared
+}
+
+// Store stores what r gives, to its end, as a file. It takes one of the turns for a file that
+// is not small.
+func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, large waiting.Turns) (Result, error) {
+	if err := options.Prepare(); err != nil {
+		return Result{}, NotStored(ctx, path, err)
+	}
+	if limit := min(MaxSmall, orDefaultSize(options.ChunkSize)); options.Size <= limit {
+		head, err := up.readHead(ctx, r, limit)
+		if err != nil {
+			return Result{}, NotStored(ctx, path, err)
+		}
+		if head.whole {
+			var result Result
+			var again bool
+			err := up.Names.At(ctx, path.String(), options.edits(), func(path dfs.Path) (err error) {
+				result, again, err = up.uploadSmall(ctx, path, head.data, options)
+				return err
+			})
+			if !again { // else a Read of it may have been left behind
+				up.Buffers.Put(head.buffer)
+			}
+			return result, err
+		}
+		r = io.MultiReader(bytes.NewReader(head.data), r)
+		if options.Size == 0 {
+			options.Size = -1 // nothing was said of it
+		}
+	}
+	if err := large.Take(ctx); err != nil {
+		return Result{}, NotStored(ctx, path, err)
+	}
+	defer large.Give()
+	u := up.newUpload(path, options)
+	u.journal = up.openJournal(path, options)
+	defer u.journal.close()
+	if err := u.open(ctx, options); err != nil {
+		return Result{}, NotStored(ctx, path, err)
+	}
+	return u.run(ctx, r)
+}
