@@ -69,7 +69,7 @@ func checkPlan(t *testing.T, file protocol.File, from, to int64) {
 		next += p.To - p.From
 		aligned := p.Start%dfs.BlockSize == 0 && (p.End%dfs.BlockSize == 0 || p.End == chunk.Size)
 		if !aligned || p.Start < 0 || p.Start > p.From || p.End < p.To || p.End > chunk.Size || p.Length() > dfs.MaxChunkSize || p.Whole() != (p.Start == 0 && p.End == chunk.Size) {
-			t.Fatalf("%+v is to be Fetched of %+v", p, chunk)
+			t.Fatalf("%+v is to be fetched of %+v", p, chunk)
 		}
 		header := http.Header{}
 		if p.Ask(header); p.Whole() != (header.Get("Range") == "") {

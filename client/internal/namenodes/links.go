@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Whether a symbolic link at the end of a path is followed. Those before it always are.
+// FollowLast and KeepLast say whether a symbolic link at the end of a path is followed. Those
+// before it always are.
 const FollowLast, KeepLast = true, false
 
 // maxLinks is how many symbolic links are followed from one name.
