@@ -4,10 +4,12 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/internal/cli/verb"
 )
 
 func (a *app) config() *cobra.Command {
-	return family("config", "Look at the config files of daemons", &cobra.Command{
+	return verb.Family("config", "Look at the config files of daemons", &cobra.Command{
 		Use:   "check FILE",
 		Short: "Tell whether the daemons would start with a config file",
 		Long: `Tell whether the daemons would start with a config file and this environment.
@@ -26,15 +28,15 @@ beside the daemons. The exit code is 2 when the file will not do.`,
 					return err
 				}
 			}
-			if a.json {
-				return a.printJSON(map[string]any{"daemons": daemons})
+			if a.JSON {
+				return a.PrintJSON(map[string]any{"daemons": daemons})
 			}
 			for _, d := range daemons {
 				line := strings.TrimSpace(string(d.Role)+" "+d.ID) + ": good; listens on " + strings.Join(d.Listen, ", ")
 				if d.Dirs != nil {
 					line += "; keeps its state in " + strings.Join(d.Dirs, ", ")
 				}
-				if err := a.say("%s", line); err != nil {
+				if err := a.Say("%s", line); err != nil {
 					return err
 				}
 			}

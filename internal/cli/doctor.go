@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/doctor"
 )
 
@@ -41,8 +43,8 @@ has; and 3 when there is neither a daemon nor a directory nor a cluster to check
 			exam.Daemons = append(exam.Daemons, a.daemonsOf(file)...)
 		}
 		if a.examineCluster(ctx, &exam); exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
-			if silent(exam.NoStatus) {
-				return &noAnswerError{fmt.Errorf("there is no config file in %s, and no cluster answers; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus)}
+			if inquiry.Silent(exam.NoStatus) {
+				return verb.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster answers; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
 			}
 			return exam.NoStatus
 		}
@@ -53,7 +55,7 @@ has; and 3 when there is neither a daemon nor a directory nor a cluster to check
 		if err := a.printFindings(findings); err != nil || doctor.Passed(findings) {
 			return err
 		}
-		return errReported
+		return verb.ErrReported
 	}
 	return command
 }
@@ -74,7 +76,7 @@ func (a *app) daemonsOf(file string) (daemons []doctor.Daemon) {
 }
 
 func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) {
-	c, err := a.client(unannounced)
+	c, err := a.Client(inquiry.Unannounced)
 	if err != nil {
 		exam.NoStatus = err
 		return
@@ -82,15 +84,15 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) {
 	defer c.Close()
 	// A status is shared for a moment, so it may be a little older than the question.
 	exam.Asked = time.Now().Add(-time.Second)
-	status, err := settledStatus(ctx, admin.New(c))
+	status, err := inquiry.SettledStatus(ctx, admin.New(c))
 	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
 		exam.Status = &status
 	}
 }
 
 func (a *app) printFindings(findings []doctor.Finding) error {
-	if a.json {
-		return a.printJSON(map[string]any{"passed": doctor.Passed(findings), "findings": findings})
+	if a.JSON {
+		return a.PrintJSON(map[string]any{"passed": doctor.Passed(findings), "findings": findings})
 	}
 	var lines []string
 	counts := make(map[doctor.Result]int)
@@ -105,5 +107,5 @@ func (a *app) printFindings(findings []doctor.Finding) error {
 			lines = append(lines, fmt.Sprintf("%21s> %s", "", advice))
 		}
 	}
-	return a.printLines(append(lines, "", fmt.Sprintf("Failed: %d. Warnings: %d. Good: %d.", counts[doctor.Failed], counts[doctor.Warning], counts[doctor.OK])))
+	return a.PrintLines(append(lines, "", fmt.Sprintf("Failed: %d. Warnings: %d. Good: %d.", counts[doctor.Failed], counts[doctor.Warning], counts[doctor.OK])))
 }

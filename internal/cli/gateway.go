@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/cli/daemon"
+	"github.com/dfs-go/dfs-go/internal/cli/verb"
 )
 
 // gatewayTimeout is below the minute after which the tools of S3 give up, so that they hear why.
@@ -16,16 +17,16 @@ const gatewayTimeout = 20 * time.Second
 
 // gatewayRoot is daemon.Console.NewRoot.
 func gatewayRoot() (*cobra.Command, daemon.Connect) {
-	a := &app{stdout: io.Discard, stderr: io.Discard, name: "dfs"}
+	a := &app{Run: &verb.Run{Name: "dfs", Stdout: io.Discard, Stderr: io.Discard}}
 	return a.root("", ""), a.connectGateway
 }
 
 // connectGateway has a gateway find its cluster and its credential as every verb does.
 func (a *app) connectGateway(command *cobra.Command, config *gateway.Config) error {
 	if !command.Flags().Changed("timeout") {
-		a.timeout = gatewayTimeout
+		a.Timeout = gatewayTimeout
 	}
-	c, err := a.client(func(found *client.Config) { config.Client = *found })
+	c, err := a.Client(func(found *client.Config) { config.Client = *found })
 	if err == nil {
 		c.Close()
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/mount"
 )
 
@@ -26,9 +27,9 @@ const mountThreads = 8
 func (a *app) addMountVerbs(root *cobra.Command, args []string) []string {
 	args = fromFstab(args)
 	root.AddGroup(&cobra.Group{ID: "Mount", Title: "Mount:"})
-	for _, verb := range endingAtHangup(a.mount(args), a.umount()) {
-		verb.GroupID = "Mount"
-		root.AddCommand(verb)
+	for _, command := range endingAtHangup(a.mount(args), a.umount()) {
+		command.GroupID = "Mount"
+		root.AddCommand(command)
 	}
 	return args
 }
@@ -95,16 +96,16 @@ NameNodes, calls wait for --timeout and then fail with EIO. See docs/connect/mou
 	f.Var(&m.cacheSize, "cache-size", "of memory for blocks that were read, besides the kernel's cache (default none)")
 	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` where changes wait that are not written in order (default $TMPDIR or /tmp)")
 	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "of what may wait there (default 8GiB)")
-	f.StringVar(&m.keyFile, "key-file", "", "act with the key in `FILE`; $"+keyFileVariable)
+	f.StringVar(&m.keyFile, "key-file", "", "act with the key in `FILE`; $"+verb.KeyFileVariable)
 	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: no log)")
 	command.RunE = func(command *cobra.Command, args []string) error {
-		if _, err := remotePath(m.Root); err != nil || m.AttrTimeout < 0 {
+		if _, err := arguments.RemotePath(m.Root); err != nil || m.AttrTimeout < 0 {
 			return cmp.Or(err, arguments.Errorf("--attr-timeout cannot be negative; 0s has the kernel ask each time"))
 		}
 		if m.foreground && m.logFile != "" {
 			return arguments.Errorf("with --foreground the log goes to standard error; leave --log-file out")
 		}
-		m.Dir, a.secretFile = args[0], cmp.Or(m.keyFile, a.secretFile)
+		m.Dir, a.SecretFile = args[0], cmp.Or(m.keyFile, a.SecretFile)
 		switch {
 		case m.foreground:
 			return a.serveMount(command.Context(), m, notifySystemd)
@@ -125,11 +126,11 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		runtime.GOMAXPROCS(mountThreads)
 	}
 	level := hclog.Info
-	if a.verbose {
+	if a.Verbose {
 		level = hclog.Debug
 	}
-	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.stderr})
-	c, err := a.client(func(config *client.Config) { config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger })
+	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
+	c, err := a.Client(func(config *client.Config) { config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger })
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dfs-go/dfs-go/internal/cli/display"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -21,7 +22,7 @@ const backgroundVariable = "DFS_MOUNT_BACKGROUND"
 
 // startInBackground runs this program again in a session of its own, and waits for its word.
 func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string) error {
-	c, err := a.client()
+	c, err := a.Client()
 	if err != nil {
 		return err
 	}
@@ -31,7 +32,7 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 	}
 	logFile, err := os.OpenFile(cmp.Or(m.logFile, os.DevNull), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
-		return dfs.Errorf(dfs.Invalid, "the log cannot be written to %s: %s", m.logFile, systemReason(err))
+		return dfs.Errorf(dfs.Invalid, "the log cannot be written to %s: %s", m.logFile, display.SystemReason(err))
 	}
 	defer logFile.Close() // the child has its own
 	program, err := os.Executable()
@@ -65,7 +66,7 @@ func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 		return err
 	}
 	if err := a.serveMount(ctx, m, func() error { return tell("") }); err != nil {
-		return errors.Join(err, tell(sentence(err.Error())))
+		return errors.Join(err, tell(display.Sentence(err.Error())))
 	}
 	return nil
 }

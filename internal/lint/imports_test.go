@@ -143,6 +143,23 @@ var importRules = []importRule{
 		instead: "a process that serves is no client: put what calls a cluster into internal/cli",
 	},
 	{
+		of:      []string{"internal/cli/files", "internal/cli/operator", "internal/cli/benchmark"},
+		never:   []string{"internal/cli/files", "internal/cli/operator", "internal/cli/benchmark", "internal/cli/daemon", "datanode", "gateway", "mount"},
+		instead: "verbs know neither each other nor daemons: put what they share into internal/cli/verb, and let internal/cli bring them together",
+	},
+	{
+		of: []string{"internal/cli/inquiry"}, only: []string{"client", "client/admin", "health", "internal/cli/verb", "internal/dfs"}, stdlib: true,
+		instead: "an inquiry knows whom to ask and for how long, not what for: let the verb tell it",
+	},
+	{
+		of: []string{"internal/cli/verb"}, only: []string{"client", "internal/cli/arguments", "internal/cli/display", "internal/cli/logins", "internal/credential", "internal/dfs"},
+		instead: "a run knows none of its verbs: put what only some of them need with those",
+	},
+	{
+		of: []string{"internal/cli/display"}, only: []string{"health", "internal/dfs"}, stdlib: true,
+		instead: "what makes text knows nothing of a run or a cluster: hand it the values",
+	},
+	{
 		of: []string{"internal/cli/arguments"}, only: []string{"internal/dfs"}, stdlib: true,
 		instead: "what reads arguments knows nothing of what they are for: let the verb decide",
 	},
@@ -384,6 +401,11 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/cli/x.go", module + "internal/faultbed", 1},
 		{"internal/cli/x.go", module + "internal/leader", 1},
 		{"internal/cli/x.go", module + "client/admin", 0},
+		{"internal/cli/files/x.go", module + "internal/cli/verb", 0},
+		{"internal/cli/files/x.go", module + "internal/cli/operator", 1},
+		{"internal/cli/operator/x.go", module + "internal/cli/daemon", 1},
+		{"internal/cli/verb/x.go", module + "internal/cli/files", 1},
+		{"internal/cli/display/x.go", module + "client", 1},
 		{"internal/bench/x.go", "net/http", 1},
 		{"internal/cli/x_test.go", module + "internal/faultbed", 0},
 	}

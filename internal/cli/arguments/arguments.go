@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Where to find NameNodes.
@@ -59,4 +61,22 @@ func SplitList(list string) []string {
 		}
 	}
 	return items
+}
+
+// RemotePath reads a path from the command line.
+func RemotePath(text string) (dfs.Path, error) {
+	path, err := dfs.ParsePath(text)
+	if err != nil {
+		return path, Errorf("%s", err)
+	}
+	return path, nil
+}
+
+// Named reads an argument, and names it when it makes no sense.
+func Named[T any](name string, parse func(string) (T, error), text string) (T, error) {
+	value, err := parse(text)
+	if err != nil {
+		return value, Errorf("%s: %s", name, err)
+	}
+	return value, nil
 }

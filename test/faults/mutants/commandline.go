@@ -74,7 +74,7 @@ func ofVerbs() []Mutant {
 		{
 			Name: "closed-input-is-an-empty-file",
 			Edits: []Edit{{
-				File: "internal/cli/process.go",
+				File: "internal/cli/verb/streams.go",
 				Old:  "flags&unix.O_ACCMODE == unix.O_RDWR {",
 				New:  "flags&unix.O_ACCMODE == unix.O_ACCMODE {",
 			}},
@@ -83,9 +83,9 @@ func ofVerbs() []Mutant {
 		{
 			Name: "lost-output-is-no-failure",
 			Edits: []Edit{{
-				File: "internal/cli/process.go",
-				Old:  "\tif o.err != nil && (err == nil || errors.Is(err, errReported)) {",
-				New:  "\tif o.err != nil && errors.Is(err, errReported) {",
+				File: "internal/cli/verb/streams.go",
+				Old:  "\tif o.err != nil && (err == nil || errors.Is(err, ErrReported)) {",
+				New:  "\tif o.err != nil && errors.Is(err, ErrReported) {",
 			}},
 			Scenario: "TestOutputThatIsLost", Package: "internal/cli", Symptom: `exit 0`,
 		},
@@ -110,7 +110,7 @@ func ofVerbs() []Mutant {
 		{
 			Name: "sources-of-one-name",
 			Edits: []Edit{{
-				File: "internal/cli/upload.go",
+				File: "internal/cli/files/upload.go",
 				Old:  "\t\tif other, there := seen[name]; there {",
 				New:  "\t\tif other, there := seen[name]; there && name == \"\" {",
 			}},
@@ -119,11 +119,11 @@ func ofVerbs() []Mutant {
 		{
 			Name: "names-in-json-as-they-are",
 			Edits: []Edit{{
-				File: "internal/cli/format.go",
+				File: "internal/cli/display/json.go",
 				Old:  "\treturn escapeJSON(text.Bytes()), nil",
 				New:  "\treturn text.Bytes(), nil",
 			}},
-			Scenario: "TestJSONIsPrintable", Package: "internal/cli", Symptom: `is printed as it is`,
+			Scenario: "TestJSONIsPrintable", Package: "internal/cli/verb", Symptom: `is printed as it is`,
 		},
 	}
 }

@@ -1,0 +1,6 @@
+// Package display turns values into text for a terminal: sizes, times, tables and JSON. Names
+// and messages may come from other machines, so nothing that it returns plays with the
+// terminal or the eye.
+//
+// Start reading at text.go.
+package display

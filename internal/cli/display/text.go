@@ -1,0 +1,63 @@
+package display
+
+import (
+	"errors"
+	"math"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Line keeps a message or a name, which may be from other machines, from playing
+// with the terminal and the eye.
+func Line(text string) string { return dfs.Printable(text) }
+
+// Sentence is Line for several errors, one on each line.
+func Sentence(text string) string {
+	return Line(strings.ReplaceAll(strings.TrimSpace(text), "\n", "; "))
+}
+
+// Quoted puts a name in quotes when it has something that must not reach a terminal.
+func Quoted(name string) string {
+	if Line(name) == name {
+		return name
+	}
+	return `"` + Line(strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name)) + `"`
+}
+
+// Size writes a number of bytes for people: 4.0 MiB.
+func Size(bytes int64) string {
+	if bytes < 0 {
+		return "-" + health.Size(-max(bytes, -math.MaxInt64))
+	}
+	return health.Size(bytes)
+}
+
+// Time writes a time in the local zone, and nothing for none.
+func Time(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format("2006-01-02 15:04:05")
+}
+
+// Age writes how long ago t was.
+func Age(t, now time.Time) string {
+	if t.IsZero() {
+		return "never"
+	}
+	return max(0, now.Sub(t)).Truncate(100*time.Millisecond).String() + " ago"
+}
+
+// SystemReason is what the operating system says, without the call and the name
+// that it says it of.
+func SystemReason(err error) string {
+	var number syscall.Errno
+	if errors.As(err, &number) {
+		return number.Error()
+	}
+	return err.Error()
+}

@@ -1,0 +1,44 @@
+package display
+
+import (
+	"testing"
+	"time"
+)
+
+func TestSizes(t *testing.T) {
+	for bytes, want := range map[int64]string{
+		0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 4 << 20: "4.0 MiB", 1<<20 - 1: "1.0 MiB", 30_000_000: "28.6 MiB", 1 << 62: "4.0 EiB", -5: "-5 B",
+	} {
+		if got := Size(bytes); got != want {
+			t.Errorf("%d: got %q, want %q", bytes, got, want)
+		}
+	}
+}
+
+func TestTimes(t *testing.T) {
+	now := time.Now()
+	for want, at := range map[string]time.Time{"never": {}, "1.5s ago": now.Add(-1500 * time.Millisecond), "0s ago": now.Add(time.Hour)} {
+		if got := Age(at, now); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if got := Time(time.Time{}); got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+// Names from elsewhere must not control the terminal.
+func TestOneLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"a\nb\x1b[31mc\u0085d":   `a\nb\x1b[31mc\u0085d`,
+		"a\u202eb\u2066c\u2028d": `a\u202eb\u2066c\u2028d`,
+		"häßlich 文件 ✓":           "häßlich 文件 ✓",
+	} {
+		if got := Line(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if got := Sentence("one\ntwo\n"); got != "one; two" {
+		t.Errorf("got %q", got)
+	}
+}
