@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/document"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -129,21 +128,11 @@ func VerifyDocument(r io.Reader, size int64) error {
 // complete adds what the documents do not say, and makes sure that all fits
 // together.
 func (s *State) complete() (*State, error) {
-	s.findGarbage()
-	s.recount()
+	s.store.FindGarbage(s.now())
+	s.store.Recount()
 	if err := cmp.Or(s.validate(), s.repin()); err != nil {
 		return nil, dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
 	}
 	s.tree.Recount()
 	return s, nil
-}
-
-// findGarbage takes up the garbage that an older snapshot does not mark as such.
-func (s *State) findGarbage() {
-	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-		if c.ReplicaCount() > 0 {
-			s.settle(id, c)
-		}
-		return true
-	})
 }

@@ -7,9 +7,12 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -268,17 +271,17 @@ func TestPromisedChunksAreBounded(t *testing.T) {
 	r := raised(t)
 	r.nodes(2)
 	const most = dfs.MaxChunksPerAllocation
-	for range maxPromised / 2 / most {
+	for range upload.MaxPromised / 2 / most {
 		if _, err := r.ask(most); err != nil {
 			t.Fatal(err)
 		}
 	}
 	r.m = restored(t, r.m)
-	r.refused(dfs.OverLimit, begin(r.path("/x"), fewPromised+1))
-	if err := r.m.Freeze().MayAllocate(0, fewPromised+1); dfs.CodeOf(err) != dfs.OverLimit {
+	r.refused(dfs.OverLimit, begin(r.path("/x"), upload.FewPromised+1))
+	if err := r.m.Freeze().MayAllocate(0, upload.FewPromised+1); dfs.CodeOf(err) != dfs.OverLimit {
 		t.Errorf("before it is proposed: %v", err)
 	}
-	few := opened(r.must(begin(r.path("/x"), fewPromised)))
+	few := opened(r.must(begin(r.path("/x"), upload.FewPromised)))
 	r.refused(dfs.OverLimit, &AddChunks{Upload: few.id, Targets: [][]NodeNum{{1}}})
 	r.must(&AddChunks{Upload: few.id}) // a sign of life
 	disk1 := newDisk(1)
@@ -287,12 +290,12 @@ func TestPromisedChunksAreBounded(t *testing.T) {
 	r.beat(disk1.report(nil, few.chunks[:1]))
 	r.refused(dfs.OverLimit, &AddChunks{Upload: few.id, Targets: [][]NodeNum{{1}}})
 	r.must(&AbortUpload{Upload: 1})
-	r.must(begin(r.path("/y"), fewPromised+1))
-	for _, test := range []struct{ each, most int }{{fewPromised, maxPromised / 4 * 3}, {fewestPromised, maxPromised}} {
+	r.must(begin(r.path("/y"), upload.FewPromised+1))
+	for _, test := range []struct{ each, most int }{{upload.FewPromised, upload.MaxPromised / 4 * 3}, {upload.FewestPromised, upload.MaxPromised}} {
 		for err := error(nil); err == nil; _, err = r.ask(test.each) {
 		}
-		if s := r.m.Freeze(); s.promised > test.most || s.promised <= test.most-test.each {
-			t.Errorf("%d chunks are promised by %d each; %d can be", s.promised, test.each, test.most)
+		if s := r.m.Freeze(); s.store.Open.Promised > test.most || s.store.Open.Promised <= test.most-test.each {
+			t.Errorf("%d chunks are promised by %d each; %d can be", s.store.Open.Promised, test.each, test.most)
 		}
 	}
 	if !r.m.Freeze().UploadsCrowded() {
@@ -317,12 +320,12 @@ func TestPromisedChunksOfOneUpload(t *testing.T) {
 func TestNoBoundsAtTheFirstLevel(t *testing.T) {
 	r := newRig(t)
 	r.nodes(2)
-	for range maxPromised/dfs.MaxChunksPerAllocation + 1 {
+	for range upload.MaxPromised/dfs.MaxChunksPerAllocation + 1 {
 		if _, err := r.ask(dfs.MaxChunksPerAllocation); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for range maxPooled/dfs.MaxChunksPerAllocation + 1 {
+	for range upload.MaxPooled/dfs.MaxChunksPerAllocation + 1 {
 		r.must(&ReserveChunks{Count: dfs.MaxChunksPerAllocation})
 	}
 	r.raise()
@@ -333,7 +336,7 @@ func TestNoBoundsAtTheFirstLevel(t *testing.T) {
 func TestOpenUploadsAreBounded(t *testing.T) {
 	r := raised(t)
 	r.nodes(2)
-	for range maxUploads {
+	for range upload.Max {
 		if _, err := r.ask(0); err != nil {
 			t.Fatal(err)
 		}
@@ -356,7 +359,7 @@ func TestPooledChunksAreBounded(t *testing.T) {
 	r := raised(t)
 	r.nodes(2)
 	var first stock
-	for i := range maxPooled / 4096 {
+	for i := range upload.MaxPooled / 4096 {
 		if stock := r.reserve(4096); i == 0 {
 			first = stock
 		}
@@ -376,35 +379,35 @@ func TestOrphansAreBounded(t *testing.T) {
 	r.nodes(1)
 	s := r.m.state
 	claim := func(orphans, id int) (taken bool) {
-		n, _ := s.nodes.Get(1)
+		n, _ := s.store.Nodes.Rows.Get(1)
 		full := *n
-		full.orphans = orphans
-		s.nodes.Set(1, &full)
-		seq := n.seq + 1
-		wanted := r.beat(NodeReport{Node: 1, Incarnation: 1, Seq: seq, Count: n.held + 1, Digest: n.digest.Add(dfs.ChunkID(id)), Added: []dfs.ChunkID{dfs.ChunkID(id)}})
+		full.Orphans = orphans
+		s.store.Nodes.Rows.Set(1, &full)
+		seq := n.Seq + 1
+		wanted := r.beat(NodeReport{Node: 1, Incarnation: 1, Seq: seq, Count: n.Held + 1, Digest: n.Digest.Add(dfs.ChunkID(id)), Added: []dfs.ChunkID{dfs.ChunkID(id)}})
 		return len(wanted) == 0
 	}
-	if !claim(maxOrphansEach-1, 1000) {
+	if !claim(storage.MaxOrphansEach-1, 1000) {
 		t.Error("the last one that may be is not taken")
 	}
-	if claim(maxOrphansEach, 1001) {
+	if claim(storage.MaxOrphansEach, 1001) {
 		t.Error("one too many is taken")
 	}
-	if _, known := s.orphans.Get(orphan{node: 1, chunk: 1001}); known {
+	if _, known := s.store.Orphans.Get(storage.OrphanReplica{Node: 1, Chunk: 1001}); known {
 		t.Error("one too many is kept")
 	}
-	s.recount()
+	s.store.Recount()
 }
 
 // However many DataNodes say that they hold a chunk, so many are believed.
 func TestReplicasAreBounded(t *testing.T) {
 	r := raised(t)
-	r.nodes(maxReplicas + 2)
+	r.nodes(storage.MaxReplicas + 2)
 	id := r.begin("/f", 1).chunks[0]
-	for i := range maxReplicas + 2 {
+	for i := range storage.MaxReplicas + 2 {
 		num := NodeNum(i + 1)
 		wanted := r.beat(newDisk(num).report([]dfs.ChunkID{id}, nil))
-		if taken := len(wanted) == 0; taken != (i < maxReplicas) {
+		if taken := len(wanted) == 0; taken != (i < storage.MaxReplicas) {
 			t.Errorf("replica %d is taken: %t", i+1, taken)
 		}
 	}
@@ -417,24 +420,24 @@ func TestReplicasAreBounded(t *testing.T) {
 
 func TestRegisteredDataNodesAreBounded(t *testing.T) {
 	r := raised(t)
-	for i := range maxUnaddressed {
+	for i := range fleet.MaxUnaddressed {
 		unaddressed := registration(i + 1)
 		unaddressed.URL = ""
 		r.must(unaddressed)
 	}
-	unaddressed := registration(maxUnaddressed + 1)
+	unaddressed := registration(fleet.MaxUnaddressed + 1)
 	unaddressed.URL = ""
 	r.refused(dfs.OverLimit, unaddressed)
-	for i := maxUnaddressed; i < maxRegistered; i++ {
+	for i := fleet.MaxUnaddressed; i < fleet.Max; i++ {
 		r.must(registration(i + 1))
 	}
-	r.refused(dfs.OverLimit, registration(maxRegistered+1))
-	r.must(registration(maxRegistered)) // one that is known
+	r.refused(dfs.OverLimit, registration(fleet.Max+1))
+	r.must(registration(fleet.Max)) // one that is known
 	r.down(1)
 	r.must(&ForgetNode{Node: 1})
-	r.refused(dfs.OverLimit, registration(maxRegistered+1)) // its row stands for what may refer to it
+	r.refused(dfs.OverLimit, registration(fleet.Max+1)) // its row stands for what may refer to it
 	r.must(&SweepNode{Node: 1, Limit: 1})
-	r.must(registration(maxRegistered + 1))
+	r.must(registration(fleet.Max + 1))
 }
 
 func TestMembersAreBounded(t *testing.T) {

@@ -9,9 +9,12 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/fsm/request"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -66,31 +69,31 @@ func checkTotals(s *State) error {
 // checkSums counts anew what is counted by small steps.
 func checkSums(s *State) error {
 	counted := s.copy()
-	counted.uploads, counted.nodes = ordered.NewMap[dfs.UploadID, *upload](), ordered.NewMap[NodeNum, *node]()
-	s.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
+	counted.store.Open.Uploads, counted.store.Nodes.Rows = ordered.NewMap[dfs.UploadID, *upload.Upload](), ordered.NewMap[NodeNum, *fleet.Row]()
+	s.store.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
 		own := *u
-		counted.uploads.Set(id, &own)
+		counted.store.Open.Uploads.Set(id, &own)
 		return true
 	})
-	s.nodes.Scan(func(num NodeNum, n *node) bool {
+	s.store.Nodes.Rows.Scan(func(num NodeNum, n *fleet.Row) bool {
 		own := *n
-		counted.nodes.Set(num, &own)
+		counted.store.Nodes.Rows.Set(num, &own)
 		return true
 	})
-	counted.recount()
+	counted.store.Recount()
 	var faults []error
-	if s.promised != counted.promised || s.pooled != counted.pooled || s.sealed != counted.sealed {
-		faults = append(faults, fmt.Errorf("it counts %d promised and %d pooled chunks; there are %d and %d", s.promised, s.pooled, counted.promised, counted.pooled))
+	if s.store.Open.Promised != counted.store.Open.Promised || s.store.Open.Pooled != counted.store.Open.Pooled || s.store.Open.Sealed != counted.store.Open.Sealed {
+		faults = append(faults, fmt.Errorf("it counts %d promised and %d pooled chunks; there are %d and %d", s.store.Open.Promised, s.store.Open.Pooled, counted.store.Open.Promised, counted.store.Open.Pooled))
 	}
-	counted.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
-		if known, _ := s.uploads.Get(id); known.promised != u.promised {
-			faults = append(faults, fmt.Errorf("upload %s counts %d promised chunks and has %d", id, known.promised, u.promised))
+	counted.store.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
+		if known, _ := s.store.Open.Uploads.Get(id); known.Promised != u.Promised {
+			faults = append(faults, fmt.Errorf("upload %s counts %d promised chunks and has %d", id, known.Promised, u.Promised))
 		}
 		return true
 	})
-	counted.nodes.Scan(func(num NodeNum, n *node) bool {
-		if known, _ := s.nodes.Get(num); known.orphans != n.orphans {
-			faults = append(faults, fmt.Errorf("DataNode %d counts %d orphans and has %d", num, known.orphans, n.orphans))
+	counted.store.Nodes.Rows.Scan(func(num NodeNum, n *fleet.Row) bool {
+		if known, _ := s.store.Nodes.Rows.Get(num); known.Orphans != n.Orphans {
+			faults = append(faults, fmt.Errorf("DataNode %d counts %d orphans and has %d", num, known.Orphans, n.Orphans))
 		}
 		return true
 	})
@@ -113,14 +116,14 @@ func checkExtents(s *State) error {
 // checkPools counts what is left of each pool.
 func checkPools(s *State) error {
 	left := make(map[dfs.UploadID]int)
-	s.chunks.Scan(func(_ dfs.ChunkID, c *chunk.Chunk) bool {
+	s.store.Chunks.Scan(func(_ dfs.ChunkID, c *chunk.Chunk) bool {
 		left[c.Upload]++
 		return true
 	})
 	var faults []error
-	s.pools.Scan(func(id dfs.UploadID, p *pool) bool {
-		if left[id] != p.left {
-			faults = append(faults, fmt.Errorf("pool %s counts %d chunks that are left and has %d", id, p.left, left[id]))
+	s.store.Open.Pools.Scan(func(id dfs.UploadID, p *upload.Pool) bool {
+		if left[id] != p.Left {
+			faults = append(faults, fmt.Errorf("pool %s counts %d chunks that are left and has %d", id, p.Left, left[id]))
 		}
 		return true
 	})
@@ -138,7 +141,7 @@ func checkRefs(s *State) error {
 		size := int64(0)
 		for _, id := range n.Chunks() {
 			refs[id]++
-			if c, ok := s.chunks.Get(id); ok {
+			if c, ok := s.store.Chunks.Get(id); ok {
 				size += int64(c.Size)
 			}
 		}
@@ -148,25 +151,25 @@ func checkRefs(s *State) error {
 		}
 		return true
 	})
-	s.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
+	s.store.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
 		size := int64(0)
-		for _, sealed := range u.sealed {
+		for _, sealed := range u.Sealed {
 			refs[sealed]++
-			if c, ok := s.chunks.Get(sealed); ok {
+			if c, ok := s.store.Chunks.Get(sealed); ok {
 				size += int64(c.Size)
 			}
 		}
-		if size != u.size {
-			faults = append(faults, fmt.Errorf("upload %s says it has %d bytes; its chunks have %d", id, u.size, size))
+		if size != u.Size {
+			faults = append(faults, fmt.Errorf("upload %s says it has %d bytes; its chunks have %d", id, u.Size, size))
 		}
 		return true
 	})
-	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+	s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		if c.Refs != refs[id] {
 			faults = append(faults, fmt.Errorf("chunk %s counts %d references and has %d", id, c.Refs, refs[id]))
 		}
-		_, upload := s.uploads.Get(c.Upload)
-		_, pool := s.pools.Get(c.Upload)
+		_, upload := s.store.Open.Uploads.Get(c.Upload)
+		_, pool := s.store.Open.Pools.Get(c.Upload)
 		if c.Refs == 0 && !upload && !pool && c.ReplicaCount() == 0 {
 			faults = append(faults, fmt.Errorf("nothing is left of chunk %s, but it is not forgotten", id))
 		}
@@ -192,25 +195,25 @@ func checkHeld(s *State) error {
 		held[num]++
 		digests[num] = digests[num].Add(id)
 	}
-	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+	s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		for _, num := range c.Replicas() {
-			if _, waiting := s.unconfirmed.Get(replica{node: num, chunk: id}); !waiting {
+			if _, waiting := s.store.Unconfirmed.Get(storage.Replica{Node: num, Chunk: id}); !waiting {
 				hold(num, id)
 			}
 		}
 		return true
 	})
-	s.orphans.Scan(func(o orphan) bool {
-		hold(o.node, o.chunk)
+	s.store.Orphans.Scan(func(o storage.OrphanReplica) bool {
+		hold(o.Node, o.Chunk)
 		return true
 	})
 	var faults []error
-	s.nodes.Scan(func(num NodeNum, n *node) bool {
-		if n.held != held[num] || n.digest != digests[num] {
-			faults = append(faults, fmt.Errorf("DataNode number %d counts %d chunks (%s) and has %d (%s)", num, n.held, n.digest, held[num], digests[num]))
+	s.store.Nodes.Rows.Scan(func(num NodeNum, n *fleet.Row) bool {
+		if n.Held != held[num] || n.Digest != digests[num] {
+			faults = append(faults, fmt.Errorf("DataNode number %d counts %d chunks (%s) and has %d (%s)", num, n.Held, n.Digest, held[num], digests[num]))
 		}
-		if n.inventoried && (n.count != n.held) {
-			faults = append(faults, fmt.Errorf("DataNode number %d is said to agree with %d chunks of %d", num, n.held, n.count))
+		if n.Inventoried && (n.Count != n.Held) {
+			faults = append(faults, fmt.Errorf("DataNode number %d is said to agree with %d chunks of %d", num, n.Held, n.Count))
 		}
 		return true
 	})
@@ -226,25 +229,25 @@ func checkGarbage(s *State) error {
 		}
 		return true
 	})
-	s.uploads.Scan(func(_ dfs.UploadID, u *upload) bool {
-		for _, id := range u.sealed {
+	s.store.Open.Uploads.Scan(func(_ dfs.UploadID, u *upload.Upload) bool {
+		for _, id := range u.Sealed {
 			used[id] = true
 		}
-		for _, a := range u.allocated {
-			used[a.id] = true
+		for _, a := range u.Allocated {
+			used[a.ID] = true
 		}
 		return true
 	})
-	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-		if _, open := s.pools.Get(c.Upload); open {
+	s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+		if _, open := s.store.Open.Pools.Get(c.Upload); open {
 			used[id] = true
 		}
 		return true
 	})
-	garbage, replicas := 0, int64(s.orphans.Len())
+	garbage, replicas := 0, int64(s.store.Orphans.Len())
 	var faults []error
-	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-		since, listed := s.garbage.Get(id)
+	s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+		since, listed := s.store.Garbage.Get(id)
 		if is := !used[id] && c.ReplicaCount() > 0; is != listed {
 			faults = append(faults, fmt.Errorf("chunk %s is garbage: %v; listed as garbage: %v", id, is, listed))
 		}
@@ -256,8 +259,8 @@ func checkGarbage(s *State) error {
 		}
 		return true
 	})
-	if garbage != s.garbage.Len() || replicas != s.Orphaned() {
-		faults = append(faults, fmt.Errorf("%d chunks are garbage, %d are listed; %d replicas belong to nothing, %d are counted", garbage, s.garbage.Len(), replicas, s.Orphaned()))
+	if garbage != s.store.Garbage.Len() || replicas != s.Orphaned() {
+		faults = append(faults, fmt.Errorf("%d chunks are garbage, %d are listed; %d replicas belong to nothing, %d are counted", garbage, s.store.Garbage.Len(), replicas, s.Orphaned()))
 	}
 	return errors.Join(faults...)
 }
@@ -265,16 +268,16 @@ func checkGarbage(s *State) error {
 func checkOrphans(s *State) error {
 	unissued := make(map[dfs.ChunkID]int)
 	var faults []error
-	s.orphans.Scan(func(o orphan) bool {
-		if _, known := s.chunks.Get(o.chunk); known {
-			faults = append(faults, fmt.Errorf("chunk %s is known and an orphan", o.chunk))
+	s.store.Orphans.Scan(func(o storage.OrphanReplica) bool {
+		if _, known := s.store.Chunks.Get(o.Chunk); known {
+			faults = append(faults, fmt.Errorf("chunk %s is known and an orphan", o.Chunk))
 		}
-		if _, listed := s.unissued.Get(o.chunk); listed || o.chunk >= s.nextChunk {
-			unissued[o.chunk]++
+		if _, listed := s.store.Unissued.Get(o.Chunk); listed || o.Chunk >= s.store.NextChunk {
+			unissued[o.Chunk]++
 		}
 		return true
 	})
-	s.unissued.Scan(func(id dfs.ChunkID, nodes int) bool {
+	s.store.Unissued.Scan(func(id dfs.ChunkID, nodes int) bool {
 		if unissued[id] != nodes {
 			faults = append(faults, fmt.Errorf("chunk %s, never handed out, is counted on %d nodes and is on %d", id, nodes, unissued[id]))
 		}
@@ -291,20 +294,20 @@ func checkOrphans(s *State) error {
 // reclaimed.
 func checkLost(s *State) error {
 	var faults []error
-	for i, r := range s.lost {
-		if r.First == 0 || r.Count == 0 || r.End() > s.nextChunk || i > 0 && s.lost[i-1].End() >= r.First {
-			faults = append(faults, fmt.Errorf("the lost chunks %v are out of order or none", s.lost))
+	for i, r := range s.store.Lost {
+		if r.First == 0 || r.Count == 0 || r.End() > s.store.NextChunk || i > 0 && s.store.Lost[i-1].End() >= r.First {
+			faults = append(faults, fmt.Errorf("the lost chunks %v are out of order or none", s.store.Lost))
 		}
 	}
-	s.chunks.Scan(func(id dfs.ChunkID, _ *chunk.Chunk) bool {
-		if s.isLost(id) {
+	s.store.Chunks.Scan(func(id dfs.ChunkID, _ *chunk.Chunk) bool {
+		if s.store.IsLost(id) {
 			faults = append(faults, fmt.Errorf("chunk %s is known and lost", id))
 		}
 		return true
 	})
 	for _, n := range s.Nodes() {
 		s.OrphansAfter(n.Num, 0, func(o Orphan) bool {
-			if o.Issued && s.isLost(o.ID) {
+			if o.Issued && s.store.IsLost(o.ID) {
 				faults = append(faults, fmt.Errorf("chunk %s of a lost history would be deleted", o.ID))
 			}
 			return true
@@ -316,13 +319,13 @@ func checkLost(s *State) error {
 // checkNodes: nothing refers to a forgotten node where it was swept already.
 func checkNodes(s *State) error {
 	var faults []error
-	s.nodes.Scan(func(num NodeNum, n *node) bool {
-		if !n.forgotten {
+	s.store.Nodes.Rows.Scan(func(num NodeNum, n *fleet.Row) bool {
+		if !n.Forgotten {
 			return true
 		}
-		s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-			if id <= n.swept && (c.HeldBy(num) || slices.Contains(c.Damaged(), num)) {
-				faults = append(faults, fmt.Errorf("chunk %s refers to DataNode number %d, which was swept up to %s", id, num, n.swept))
+		s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+			if id <= n.Swept && (c.HeldBy(num) || slices.Contains(c.Damaged(), num)) {
+				faults = append(faults, fmt.Errorf("chunk %s refers to DataNode number %d, which was swept up to %s", id, num, n.Swept))
 			}
 			return true
 		})
@@ -333,14 +336,14 @@ func checkNodes(s *State) error {
 
 func checkNames(s *State) error {
 	var faults []error
-	s.nodesByID.Scan(func(id dfs.NodeID, num NodeNum) bool {
-		if n, ok := s.nodes.Get(num); !ok || n.id != id || n.num != num {
+	s.store.Nodes.ByID.Scan(func(id dfs.NodeID, num NodeNum) bool {
+		if n, ok := s.store.Nodes.Rows.Get(num); !ok || n.ID != id || n.Num != num {
 			faults = append(faults, fmt.Errorf("the name %s does not lead to DataNode number %d", id, num))
 		}
 		return true
 	})
-	if present := s.nodes.Len() - len(s.Forgotten()); present != s.nodesByID.Len() {
-		faults = append(faults, fmt.Errorf("%d DataNodes, %d in their index", present, s.nodesByID.Len()))
+	if present := s.store.Nodes.Rows.Len() - len(s.Forgotten()); present != s.store.Nodes.ByID.Len() {
+		faults = append(faults, fmt.Errorf("%d DataNodes, %d in their index", present, s.store.Nodes.ByID.Len()))
 	}
 	return errors.Join(faults...)
 }
@@ -409,9 +412,9 @@ func busyRig(t testing.TB) *rig {
 }
 
 func changeChunk(s *State, id dfs.ChunkID, change func(*chunk.Chunk)) {
-	c, _ := s.chunks.Get(id)
+	c, _ := s.store.Chunks.Get(id)
 	change(&c)
-	s.chunks.Set(id, c)
+	s.store.Chunks.Set(id, c)
 }
 
 // TestInvariantsAreSeen breaks each invariant, so that the checks of the other
@@ -426,7 +429,7 @@ func TestInvariantsAreSeen(t *testing.T) {
 		return file
 	}
 	anyGarbage := func(s *State) dfs.ChunkID {
-		id, _, _ := s.garbage.Min()
+		id, _, _ := s.store.Garbage.Min()
 		return id
 	}
 	tests := []struct {
@@ -450,91 +453,95 @@ func TestInvariantsAreSeen(t *testing.T) {
 		{"directory with chunks", "has chunks", func(s *State) {
 			s.tree.Link(&tree.Inode{Parent: tree.Root, Name: "x", Directory: true}).SetChunks([]dfs.ChunkID{1})
 		}},
-		{"chunk beyond the counter", "counter", func(s *State) { s.nextChunk-- }},
-		{"upload beyond the counter", "counter", func(s *State) { s.nextUpload-- }},
-		{"node beyond the counter", "counter", func(s *State) { s.nextNode-- }},
-		{"missing counter", "counter", func(s *State) { s.nextNode = 0 }},
+		{"chunk beyond the counter", "counter", func(s *State) { s.store.NextChunk-- }},
+		{"upload beyond the counter", "counter", func(s *State) { s.store.Open.Next-- }},
+		{"node beyond the counter", "counter", func(s *State) { s.store.Nodes.Next-- }},
+		{"missing counter", "counter", func(s *State) { s.store.Nodes.Next = 0 }},
 		{"clock out of range", "clock", func(s *State) { s.clock = -1 }},
 		{"wrong number of references", "references", func(s *State) { changeChunk(s, anyFile(s).Chunks()[0], func(c *chunk.Chunk) { c.Refs = 5 }) }},
-		{"file of a chunk that is not there", "not there", func(s *State) { s.chunks.Delete(anyFile(s).Chunks()[0]) }},
+		{"file of a chunk that is not there", "not there", func(s *State) { s.store.Chunks.Delete(anyFile(s).Chunks()[0]) }},
 		{"size of a file", "bytes", func(s *State) { anyFile(s).Size++ }},
-		{"size of an upload", "bytes", func(s *State) { u, _ := s.uploads.Get(s.nextUpload - 1); u.size++ }},
-		{"chunk that nothing is left of", "forgotten", func(s *State) { s.allocate(new(upload), 12345, [][]NodeNum{{1}}) }},
+		{"size of an upload", "bytes", func(s *State) { u, _ := s.store.Open.Uploads.Get(s.store.Open.Next - 1); u.Size++ }},
+		{"chunk that nothing is left of", "forgotten", func(s *State) { s.store.Allocate(new(upload.Upload), 12345, [][]NodeNum{{1}}) }},
 		{"chunk of another upload", "not its own", func(s *State) {
-			u, _ := s.uploads.Get(s.nextUpload - 1)
-			u.allocated = append(u.allocated, allocated{1, nil})
+			u, _ := s.store.Open.Uploads.Get(s.store.Open.Next - 1)
+			u.Allocated = append(u.Allocated, Allocation{ID: 1})
 		}},
 		{"sealed chunk of another upload", "not its own", func(s *State) {
-			u, _ := s.uploads.Get(s.nextUpload - 1)
-			u.sealed = append(u.sealed, 1)
+			u, _ := s.store.Open.Uploads.Get(s.store.Open.Next - 1)
+			u.Sealed = append(u.Sealed, 1)
 		}},
-		{"upload without a name", "name", func(s *State) { u, _ := s.uploads.Get(s.nextUpload - 1); u.name = "" }},
+		{"upload without a name", "name", func(s *State) { u, _ := s.store.Open.Uploads.Get(s.store.Open.Next - 1); u.Name = "" }},
 		{"level without a meaning", "level", func(s *State) { s.level = 0 }},
 		{"generation at the first level", "level", func(s *State) { s.generation = 1 }},
-		{"lost chunks beyond the counter", "lost", func(s *State) { s.level, s.lost = MaxLevel, []chunk.Range{{First: s.nextChunk, Count: 1}} }},
+		{"lost chunks beyond the counter", "lost", func(s *State) { s.level, s.store.Lost = MaxLevel, []chunk.Range{{First: s.store.NextChunk, Count: 1}} }},
 		{"lost chunks out of order", "out of order", func(s *State) {
-			s.level, s.nextChunk, s.lost = MaxLevel, 1<<20, []chunk.Range{{First: 900, Count: 2}, {First: 902, Count: 1}}
+			s.level, s.store.NextChunk, s.store.Lost = MaxLevel, 1<<20, []chunk.Range{{First: 900, Count: 2}, {First: 902, Count: 1}}
 		}},
-		{"no lost chunk", "none", func(s *State) { s.level, s.lost = MaxLevel, []chunk.Range{{First: 1, Count: 0}} }},
+		{"no lost chunk", "none", func(s *State) { s.level, s.store.Lost = MaxLevel, []chunk.Range{{First: 1, Count: 0}} }},
 		{"lost chunk that is known", "known and lost", func(s *State) {
-			s.level, s.lost = MaxLevel, []chunk.Range{{First: anyFile(s).Chunks()[0], Count: 1}}
+			s.level, s.store.Lost = MaxLevel, []chunk.Range{{First: anyFile(s).Chunks()[0], Count: 1}}
 		}},
 		{"orphan of a lost history that would be deleted", "would be deleted", func(s *State) {
-			s.level, s.nextChunk, s.lost = MaxLevel, 1_000_000, []chunk.Range{{First: 900_000, Count: 1}}
-			s.unissued.Delete(900_000)
+			s.level, s.store.NextChunk, s.store.Lost = MaxLevel, 1_000_000, []chunk.Range{{First: 900_000, Count: 1}}
+			s.store.Unissued.Delete(900_000)
 		}},
-		{"healed node that is up", "healed", func(s *State) { s.level = MaxLevel; n, _ := s.nodes.Get(1); n.healed, n.liveness = true, Up }},
-		{"healed node at the first level", "level 1", func(s *State) { n, _ := s.nodes.Get(3); n.healed = true }},
-		{"forgotten node at the first level", "level 1", func(s *State) { n, _ := s.nodes.Get(3); n.forgotten = true }},
-		{"node that is swept and there", "swept", func(s *State) { n, _ := s.nodes.Get(3); n.swept = 1 }},
+		{"healed node that is up", "healed", func(s *State) { s.level = MaxLevel; n, _ := s.store.Nodes.Rows.Get(1); n.Healed, n.Liveness = true, Up }},
+		{"healed node at the first level", "level 1", func(s *State) { n, _ := s.store.Nodes.Rows.Get(3); n.Healed = true }},
+		{"forgotten node at the first level", "level 1", func(s *State) { n, _ := s.store.Nodes.Rows.Get(3); n.Forgotten = true }},
+		{"node that is swept and there", "swept", func(s *State) { n, _ := s.store.Nodes.Rows.Get(3); n.Swept = 1 }},
 		{"reference that the sweep has passed", "swept up to", func(s *State) {
 			s.level = MaxLevel
-			n, _ := s.nodes.Get(1)
-			n.forgotten, n.swept = true, s.nextChunk
-			s.nodesByID.Delete(n.id)
+			n, _ := s.store.Nodes.Rows.Get(1)
+			n.Forgotten, n.Swept = true, s.store.NextChunk
+			s.store.Nodes.ByID.Delete(n.ID)
 		}},
-		{"pool beyond the counter", "counter", func(s *State) { s.pools.Set(s.nextUpload, &pool{first: 1, reserved: 1, left: 1}) }},
+		{"pool beyond the counter", "counter", func(s *State) {
+			s.store.Open.Pools.Set(s.store.Open.Next, &upload.Pool{First: 1, Reserved: 1, Left: 1})
+		}},
 		{"pool with the ID of an upload", "ID of an upload", func(s *State) {
-			s.uploads.Scan(func(id dfs.UploadID, _ *upload) bool {
-				s.pools.Set(id, &pool{first: 1, reserved: 1, left: 1})
+			s.store.Open.Uploads.Scan(func(id dfs.UploadID, _ *upload.Upload) bool {
+				s.store.Open.Pools.Set(id, &upload.Pool{First: 1, Reserved: 1, Left: 1})
 				return false
 			})
 		}},
-		{"pool of no chunk", "beyond the counter", func(s *State) { _, p, _ := s.pools.Min(); p.first = 0 }},
-		{"pool of chunks that are none yet", "beyond the counter", func(s *State) { _, p, _ := s.pools.Min(); p.first = s.nextChunk - 1 }},
-		{"pool of chunks beyond all numbers", "beyond the counter", func(s *State) { _, p, _ := s.pools.Min(); p.first = ^dfs.ChunkID(0) }},
-		{"empty pool", "left", func(s *State) { _, p, _ := s.pools.Min(); p.left = 0 }},
-		{"overfull pool", "left", func(s *State) { _, p, _ := s.pools.Min(); p.left = p.reserved + 1 }},
-		{"pool that counts wrongly", "left", func(s *State) { _, p, _ := s.pools.Min(); p.left++ }},
+		{"pool of no chunk", "beyond the counter", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); p.First = 0 }},
+		{"pool of chunks that are none yet", "beyond the counter", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); p.First = s.store.NextChunk - 1 }},
+		{"pool of chunks beyond all numbers", "beyond the counter", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); p.First = ^dfs.ChunkID(0) }},
+		{"empty pool", "left", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); p.Left = 0 }},
+		{"overfull pool", "left", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); p.Left = p.Reserved + 1 }},
+		{"pool that counts wrongly", "left", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); p.Left++ }},
 		{"file of a chunk in a pool", "can have left", func(s *State) {
-			id, _, _ := s.pools.Min()
+			id, _, _ := s.store.Open.Pools.Min()
 			changeChunk(s, anyFile(s).Chunks()[0], func(c *chunk.Chunk) { c.Upload = id })
 		}},
-		{"chunk of a pool that has others", "can have left", func(s *State) { _, p, _ := s.pools.Min(); p.first += 2 }},
-		{"garbage in a pool", "is not", func(s *State) { _, p, _ := s.pools.Min(); s.garbage.Set(p.first+1, 1) }},
+		{"chunk of a pool that has others", "can have left", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); p.First += 2 }},
+		{"garbage in a pool", "is not", func(s *State) { _, p, _ := s.store.Open.Pools.Min(); s.store.Garbage.Set(p.First+1, 1) }},
 		{"replicas out of order", "order", func(s *State) { changeChunk(s, 1, func(c *chunk.Chunk) { c.SetReplicas([]NodeNum{2, 1}) }) }},
 		{"replica on a node that is not there", "not there", func(s *State) { changeChunk(s, 1, func(c *chunk.Chunk) { c.SetReplicas([]NodeNum{1, 2, 99}) }) }},
 		{"replica that was not counted", "counts", func(s *State) { changeChunk(s, 1, func(c *chunk.Chunk) { c.SetReplicas([]NodeNum{1, 2, 3}) }) }},
-		{"digest", "counts", func(s *State) { n, _ := s.nodes.Get(1); n.digest++ }},
-		{"false agreement", "agree", func(s *State) { n, _ := s.nodes.Get(1); n.inventoried, n.count = true, n.held+1 }},
-		{"state of a node", "state", func(s *State) { n, _ := s.nodes.Get(1); n.liveness = Down + 1 }},
-		{"unconfirmed without replica", "no replica", func(s *State) { s.unconfirmed.Set(replica{3, 1, 1}) }},
-		{"orphan on no node", "not there", func(s *State) { s.orphans.Set(orphan{99, 77, 1}) }},
-		{"orphan of the future", "log entry", func(s *State) { s.orphans.Set(orphan{1, 77, s.applied + 1}) }},
-		{"orphan that is a chunk", "known and an orphan", func(s *State) { s.orphans.Set(orphan{1, anyFile(s).Chunks()[0], 1}) }},
-		{"chunk in use that never was handed out", "handed out", func(s *State) { s.unissued.Set(anyFile(s).Chunks()[0], 1) }},
-		{"orphan never handed out that is not listed", "not listed", func(s *State) { s.unissued.Delete(900_000) }},
-		{"orphan miscounted", "counted on", func(s *State) { s.unissued.Set(900_000, 2) }},
-		{"garbage that is in use", "is not", func(s *State) { s.garbage.Set(anyFile(s).Chunks()[0], 1) }},
-		{"garbage of an open upload", "is not", func(s *State) {
-			u, _ := s.uploads.Get(s.nextUpload - 1)
-			s.garbage.Set(u.allocated[0].id, 1)
+		{"digest", "counts", func(s *State) { n, _ := s.store.Nodes.Rows.Get(1); n.Digest++ }},
+		{"false agreement", "agree", func(s *State) { n, _ := s.store.Nodes.Rows.Get(1); n.Inventoried, n.Count = true, n.Held+1 }},
+		{"state of a node", "state", func(s *State) { n, _ := s.store.Nodes.Rows.Get(1); n.Liveness = Down + 1 }},
+		{"unconfirmed without replica", "no replica", func(s *State) { s.store.Unconfirmed.Set(storage.Replica{Node: 3, Chunk: 1, Since: 1}) }},
+		{"orphan on no node", "not there", func(s *State) { s.store.Orphans.Set(storage.OrphanReplica{Node: 99, Chunk: 77, Since: 1}) }},
+		{"orphan of the future", "log entry", func(s *State) { s.store.Orphans.Set(storage.OrphanReplica{Node: 1, Chunk: 77, Since: s.applied + 1}) }},
+		{"orphan that is a chunk", "known and an orphan", func(s *State) {
+			s.store.Orphans.Set(storage.OrphanReplica{Node: 1, Chunk: anyFile(s).Chunks()[0], Since: 1})
 		}},
-		{"garbage that is not there", "is not", func(s *State) { s.garbage.Set(77, 1) }},
-		{"garbage of the future", "log entry", func(s *State) { s.garbage.Set(anyGarbage(s), s.applied+1) }},
-		{"garbage that is not listed", "listed", func(s *State) { s.garbage.Delete(anyGarbage(s)) }},
-		{"name of a node", "lead to", func(s *State) { s.nodesByID.Set("dn1", 2) }},
-		{"node without a name", "index", func(s *State) { s.nodesByID.Delete("dn1") }},
+		{"chunk in use that never was handed out", "handed out", func(s *State) { s.store.Unissued.Set(anyFile(s).Chunks()[0], 1) }},
+		{"orphan never handed out that is not listed", "not listed", func(s *State) { s.store.Unissued.Delete(900_000) }},
+		{"orphan miscounted", "counted on", func(s *State) { s.store.Unissued.Set(900_000, 2) }},
+		{"garbage that is in use", "is not", func(s *State) { s.store.Garbage.Set(anyFile(s).Chunks()[0], 1) }},
+		{"garbage of an open upload", "is not", func(s *State) {
+			u, _ := s.store.Open.Uploads.Get(s.store.Open.Next - 1)
+			s.store.Garbage.Set(u.Allocated[0].ID, 1)
+		}},
+		{"garbage that is not there", "is not", func(s *State) { s.store.Garbage.Set(77, 1) }},
+		{"garbage of the future", "log entry", func(s *State) { s.store.Garbage.Set(anyGarbage(s), s.applied+1) }},
+		{"garbage that is not listed", "listed", func(s *State) { s.store.Garbage.Delete(anyGarbage(s)) }},
+		{"name of a node", "lead to", func(s *State) { s.store.Nodes.ByID.Set("dn1", 2) }},
+		{"node without a name", "index", func(s *State) { s.store.Nodes.ByID.Delete("dn1") }},
 		{"name in the trash", "in the trash", func(s *State) { s.tree.Link(&tree.Inode{Parent: tree.Discarded, Name: "x"}) }},
 		{"request twice in the order", "in their order", func(s *State) { r, _ := s.requests.Get("request-4"); s.requests.Add(r) }},
 		{"order without request", "remembered", func(s *State) { r, _ := s.requests.Get("request-0"); r.ID = "other" }},

@@ -3,14 +3,11 @@ package fsm
 import (
 	"reflect"
 
-	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/roster"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
-
-// NodeNum is a DataNode's row in the node table.
-type NodeNum = chunk.NodeNum
 
 // Command is one change of the state. Encode turns it into a log entry.
 type Command interface {
@@ -195,7 +192,7 @@ func (c *PutFile) code(x *codec.Coder) {
 	x.Bool(&c.Overwrite)
 	if x.UploadID(&c.Pool); c.Pool != 0 {
 		x.Uint(&c.Base)
-		c.Chunk.code(x)
+		c.Chunk.Code(x)
 	}
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
@@ -214,22 +211,6 @@ func (c *AddChunks) code(x *codec.Coder) {
 	codec.Targets(x, &c.Targets)
 }
 
-// StoredChunk is a chunk that has been stored, with the nodes that hold it
-// durably.
-type StoredChunk struct {
-	ID       dfs.ChunkID
-	Size     int64
-	Checksum dfs.Checksum
-	Nodes    []NodeNum
-}
-
-func (c *StoredChunk) code(x *codec.Coder) {
-	x.ChunkID(&c.ID)
-	x.Int(&c.Size)
-	x.Uint32((*uint32)(&c.Checksum))
-	codec.Nodes(x, &c.Nodes)
-}
-
 // Commit takes note of the chunks of an upload, in their order: Chunks are
 // those from Position on. A file with many chunks is committed by several
 // commands; the last, with Final, makes the file appear.
@@ -245,7 +226,7 @@ func (c *Commit) code(x *codec.Coder) {
 	x.UploadID(&c.Upload)
 	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
 	x.Bool(&c.Final)
-	codec.List(x, &c.Chunks, (*StoredChunk).code)
+	codec.List(x, &c.Chunks, (*StoredChunk).Code)
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
 
@@ -341,64 +322,14 @@ func (c *RegisterNode) code(x *codec.Coder) {
 	x.Uint(&c.Incarnation)
 }
 
-// NodeReport is what one DataNode reported in a heartbeat.
-type NodeReport struct {
-	Node          NodeNum
-	Incarnation   uint64
-	Seq           uint64
-	Capacity      int64 // bytes
-	Used          int64 // bytes
-	Free          int64 // bytes
-	Writable      bool
-	Count         int64      // chunks the node says it holds
-	Digest        dfs.Digest // of those chunks
-	Added         []dfs.ChunkID
-	Removed       []dfs.ChunkID
-	Corrupt       []dfs.ChunkID
-	InventoryDone bool // this report ends a full inventory
-}
-
-func (r *NodeReport) code(x *codec.Coder) {
-	codec.Node(x, &r.Node)
-	x.Uint(&r.Incarnation)
-	x.Uint(&r.Seq)
-	x.Int(&r.Capacity)
-	x.Int(&r.Used)
-	x.Int(&r.Free)
-	x.Bool(&r.Writable)
-	x.Int(&r.Count)
-	x.Uint64((*uint64)(&r.Digest))
-	x.ChunkIDs(&r.Added)
-	x.ChunkIDs(&r.Removed)
-	x.ChunkIDs(&r.Corrupt)
-	x.Bool(&r.InventoryDone)
-}
-
-// EncodedSize returns how many bytes the report takes in a Heartbeats command.
-func (r *NodeReport) EncodedSize() int {
-	var x codec.Coder
-	r.code(&x)
-	return len(x.Bytes())
-}
-
 // Heartbeats carries what all DataNodes reported in one tick.
 type Heartbeats struct {
 	Reports []NodeReport
 }
 
 func (c *Heartbeats) code(x *codec.Coder) {
-	codec.List(x, &c.Reports, (*NodeReport).code)
+	codec.List(x, &c.Reports, (*NodeReport).Code)
 }
-
-// Liveness is what the leader thinks of a DataNode's being there.
-type Liveness uint8
-
-// Livenesses, in the log as these numbers.
-const (
-	Up      Liveness = 0
-	Suspect Liveness = 1 // no new chunks, read last
-	Down    Liveness = 2 // its replicas do not count
-)
 
 // NodeLiveness is the liveness of one node.
 type NodeLiveness struct {
@@ -420,16 +351,6 @@ type SetLiveness struct {
 func (c *SetLiveness) code(x *codec.Coder) {
 	codec.List(x, &c.Nodes, (*NodeLiveness).code)
 }
-
-// Service is what the operator wants of a DataNode.
-type Service uint8
-
-// Services, in the log as these numbers.
-const (
-	InService Service = 0
-	Draining  Service = 1 // no new chunks; being emptied
-	Drained   Service = 2 // empty as far as the namespace is concerned
-)
 
 // SetService changes the service of a DataNode.
 type SetService struct {
@@ -560,7 +481,7 @@ type SweepNode struct {
 
 func (c *SweepNode) code(x *codec.Coder) {
 	codec.Node(x, &c.Node)
-	codec.UpTo(x, &c.Limit, maxSweep)
+	codec.UpTo(x, &c.Limit, storage.MaxSweep)
 }
 
 // SettleNode takes note that all chunks which a DataNode held that is down have
@@ -584,5 +505,5 @@ type DropLost struct {
 func (c *DropLost) code(x *codec.Coder) {
 	x.ChunkID(&c.After)
 	x.ChunkID(&c.Through)
-	codec.UpTo(x, &c.Limit, maxSweep)
+	codec.UpTo(x, &c.Limit, storage.MaxSweep)
 }

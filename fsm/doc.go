@@ -13,13 +13,12 @@
 //     each as they stand in the log; package codec and entry.go are how
 //   - machine.go: Apply, the clock, and exactly-once through request IDs
 //   - state.go: what there is. Parts with rules of their own are the packages tree,
-//     chunk, lease, event, request and roster; uploadtable.go, replicatable.go and nodetable.go change
-//     together
+//     storage (with chunk, upload and fleet), lease, event, access, request and roster
 //   - namespace.go, upload.go, pool.go, node.go, member.go: what each command does
 //   - write.go, copy.go, trash.go, leases.go: likewise; target.go and events.go serve them all
 //   - references.go: who holds a chunk; permit.go, view.go: what a caller may do and see
-//   - query.go: what may be asked without changing anything
-//   - snapshot.go, records.go, validate.go: files.json and nodes.json, which package
+//   - query.go: what may be asked without changing anything; stored.go: in which terms
+//   - snapshot.go, validate.go: files.json and nodes.json, which package
 //     document below writes and reads; archive.go: both in one file
 //
 // A file of one chunk with three replicas takes about 160 bytes of memory: 80 for

@@ -7,8 +7,11 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/request"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -228,7 +231,7 @@ func referenceFiles(t testing.TB, s *State) []byte {
 	d := &reference{t: t}
 	header := filesHeader{
 		Format: 1, ClusterID: s.clusterID, AppliedIndex: s.applied, ClockMS: s.clock,
-		NextInode: s.tree.NextID, NextChunk: s.nextChunk, NextUpload: s.nextUpload,
+		NextInode: s.tree.NextID, NextChunk: s.store.NextChunk, NextUpload: s.store.Open.Next,
 	}
 	if s.level > 1 {
 		header.Format, header.Needs, header.Level, header.Generation = 2, s.needs, s.level, &s.generation
@@ -246,23 +249,23 @@ func referenceFiles(t testing.TB, s *State) []byte {
 		return d.record(r)
 	})
 	d.begin("chunks")
-	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-		since, _ := s.garbage.Get(id)
+	s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+		since, _ := s.store.Garbage.Get(id)
 		return d.record(chunkJSON{id, int64(c.Size), c.Checksum, c.Refs, uint64(c.Upload), c.Replicas(), c.Damaged(), since})
 	})
 	d.begin("uploads")
-	s.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
+	s.store.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
 		r := uploadJSON{
-			ID: id, Parent: u.parent, Name: u.name, Base: u.base, Overwrite: u.overwrite, Key: u.key,
-			Replication: u.replication, ChunkSize: u.chunkSize, TouchedMS: u.touched, Sealed: u.sealed, Size: u.size,
+			ID: id, Parent: u.Parent, Name: u.Name, Base: u.Base, Overwrite: u.Overwrite, Key: u.Key,
+			Replication: u.Replication, ChunkSize: u.ChunkSize, TouchedMS: u.Touched, Sealed: u.Sealed, Size: u.Size,
 		}
-		for _, a := range u.allocated {
-			r.Allocated = append(r.Allocated, allocatedJSON{a.id, a.targets})
+		for _, a := range u.Allocated {
+			r.Allocated = append(r.Allocated, allocatedJSON{a.ID, a.Targets})
 		}
 		return d.record(r)
 	})
-	s.pools.Scan(func(id dfs.UploadID, p *pool) bool {
-		return d.record(poolJSON{id, p.touched, p.first, p.reserved, p.left})
+	s.store.Open.Pools.Scan(func(id dfs.UploadID, p *upload.Pool) bool {
+		return d.record(poolJSON{id, p.Touched, p.First, p.Reserved, p.Left})
 	})
 	d.begin("requests")
 	s.requests.Scan(func(known *request.Answer) bool {
@@ -281,7 +284,7 @@ func referenceFiles(t testing.TB, s *State) []byte {
 	})
 	if s.level > 1 {
 		d.begin("lost")
-		for _, r := range s.lost {
+		for _, r := range s.store.Lost {
 			d.record(lostJSON{r.First, r.Count})
 		}
 	}
@@ -290,22 +293,22 @@ func referenceFiles(t testing.TB, s *State) []byte {
 
 func referenceNodes(t testing.TB, s *State) []byte {
 	d := &reference{t: t}
-	header := nodesHeader{Format: 1, ClusterID: s.clusterID, AppliedIndex: s.applied, NextNode: s.nextNode, Secured: s.policy.Required, Epoch: s.policy.Epoch}
+	header := nodesHeader{Format: 1, ClusterID: s.clusterID, AppliedIndex: s.applied, NextNode: s.store.Nodes.Next, Secured: s.policy.Required, Epoch: s.policy.Epoch}
 	if s.level > 1 {
 		header.Format, header.Needs, header.Level, header.Generation = 2, s.needs, s.level, &s.generation
 	}
 	d.header(header)
 	d.begin("nodes")
-	s.nodes.Scan(func(_ NodeNum, n *node) bool {
+	s.store.Nodes.Rows.Scan(func(_ NodeNum, n *fleet.Row) bool {
 		swept := ""
-		if n.forgotten {
-			swept = n.swept.String()
+		if n.Forgotten {
+			swept = n.Swept.String()
 		}
 		return d.record(nodeJSON{
-			Num: n.num, ID: n.id, URL: n.url, Rack: n.rack, Instance: n.instance,
-			Incarnation: n.incarnation, Seq: n.seq, Capacity: n.capacity, Used: n.used, Free: n.free,
-			Writable: n.writable, Liveness: n.liveness, Service: n.service, LastHeartbeatMS: n.lastHeartbeat,
-			Count: n.count, Held: n.held, Digest: n.digest, Inventoried: n.inventoried, Healed: n.healed, Forgotten: n.forgotten, Swept: swept,
+			Num: n.Num, ID: n.ID, URL: n.URL, Rack: n.Rack, Instance: n.Instance,
+			Incarnation: n.Incarnation, Seq: n.Seq, Capacity: n.Capacity, Used: n.Used, Free: n.Free,
+			Writable: n.Writable, Liveness: n.Liveness, Service: n.Service, LastHeartbeatMS: n.LastHeartbeat,
+			Count: n.Count, Held: n.Held, Digest: n.Digest, Inventoried: n.Inventoried, Healed: n.Healed, Forgotten: n.Forgotten, Swept: swept,
 		})
 	})
 	d.begin("members")
@@ -320,11 +323,11 @@ func referenceNodes(t testing.TB, s *State) []byte {
 		referenceAccess(d, s)
 	}
 	d.begin("unconfirmed")
-	s.unconfirmed.Scan(func(r replica) bool { return d.record(replicaJSON{r.node, r.chunk, r.since}) })
+	s.store.Unconfirmed.Scan(func(r storage.Replica) bool { return d.record(replicaJSON{r.Node, r.Chunk, r.Since}) })
 	d.begin("orphans")
-	s.orphans.Scan(func(o orphan) bool {
-		_, unissued := s.unissued.Get(o.chunk)
-		return d.record(orphanJSON{Node: o.node, Chunk: o.chunk, Since: o.since, Unissued: unissued})
+	s.store.Orphans.Scan(func(o storage.OrphanReplica) bool {
+		_, unissued := s.store.Unissued.Get(o.Chunk)
+		return d.record(orphanJSON{Node: o.Node, Chunk: o.Chunk, Since: o.Since, Unissued: unissued})
 	})
 	return d.finish()
 }
@@ -394,10 +397,10 @@ func TestDocumentsAreWhatEncodingJSONWrites(t *testing.T) {
 	})
 	t.Run("extremes", func(t *testing.T) {
 		s := restored(t, busyRig(t).m).Freeze() // records of its own
-		s.applied, s.tree.NextID, s.nextChunk, s.nextUpload = 1<<64-1, 1<<64-1, 1<<64-1, 1<<64-1
-		n, _ := s.nodes.Get(1)
-		n.incarnation, n.seq, n.capacity, n.free, n.digest = 1<<64-1, 1<<64-1, -1<<63, 1<<63-1, 1<<64-1
-		n.url, n.rack = "\"\\/\b\f\n\r\t\x00\x1f\x7f", "<&>\u2028\u2029\xff\u00e9\U0001f600"
+		s.applied, s.tree.NextID, s.store.NextChunk, s.store.Open.Next = 1<<64-1, 1<<64-1, 1<<64-1, 1<<64-1
+		n, _ := s.store.Nodes.Rows.Get(1)
+		n.Incarnation, n.Seq, n.Capacity, n.Free, n.Digest = 1<<64-1, 1<<64-1, -1<<63, 1<<63-1, 1<<64-1
+		n.URL, n.Rack = "\"\\/\b\f\n\r\t\x00\x1f\x7f", "<&>\u2028\u2029\xff\u00e9\U0001f600"
 		s.clock = -5
 		sameAsReference(t, s)
 		s.requests.Add(&request.Answer{ID: "x", Index: 1<<64 - 1, Result: Result{

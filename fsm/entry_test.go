@@ -12,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -65,9 +66,9 @@ func everyCommand(t testing.TB) []Command {
 		&SeatMember{ID: "nn1", Instance: long, Incarnation: Incarnation{Count: math.MaxUint64, Nonce: math.MaxUint64}, URL: "http://nn1:8000", RaftAddr: "nn1:7000", Ordered: true},
 		&NoteProgress{Members: []MemberProgress{{"nn1", math.MaxUint64, math.MaxUint64, math.MaxUint64}, {"nn2", 1, 2, 3}}},
 		&ForgetNode{Node: math.MaxUint32},
-		&SweepNode{Node: 1, Limit: maxSweep},
+		&SweepNode{Node: 1, Limit: storage.MaxSweep},
 		&SettleNode{Node: 1},
-		&DropLost{After: 1, Through: math.MaxUint64, Limit: maxSweep},
+		&DropLost{After: 1, Through: math.MaxUint64, Limit: storage.MaxSweep},
 		&AddKey{ID: "alice", Secret: access.Sealed{Text: "sealed", By: "f1"}, Root: path(t, "/home"), Grants: grants(t, "own:/home/ä", "metrics")},
 		&RenewKey{ID: "alice", Secret: access.Sealed{Text: "sealed", By: "f1"}},
 		&ResealKey{ID: "alice", Generation: 7, Secret: access.Sealed{Text: "sealed", By: "f2"}},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -98,7 +99,7 @@ func TestForgetNode(t *testing.T) {
 // TestSweepNode takes everything that can refer to a node, in steps of every
 // size, and on a machine that is restored between them.
 func TestSweepNode(t *testing.T) {
-	for _, limit := range []int{1, 2, 3, 5, maxSweep} {
+	for _, limit := range []int{1, 2, 3, 5, storage.MaxSweep} {
 		r := busyRig(t)
 		r.raise()
 		r.must(&Heartbeats{Reports: []NodeReport{{Node: 1, Incarnation: 1, Seq: 9, Corrupt: []dfs.ChunkID{1}}}}) // a trace of a damaged replica
@@ -116,24 +117,24 @@ func TestSweepNode(t *testing.T) {
 			r.check()
 		}
 		s := r.m.Freeze()
-		if len(s.Forgotten()) > 0 || limit == 1 && steps < 5 || limit == maxSweep && steps > 1 {
+		if len(s.Forgotten()) > 0 || limit == 1 && steps < 5 || limit == storage.MaxSweep && steps > 1 {
 			t.Errorf("by %d: %d steps, and %v are left", limit, steps, s.Forgotten())
 		}
-		s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+		s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 			if c.HeldBy(1) || slices.Contains(c.Damaged(), 1) {
 				t.Errorf("by %d: chunk %s still refers to the node", limit, id)
 			}
 			return true
 		})
-		s.orphans.Scan(func(o orphan) bool {
-			if o.node == 1 {
-				t.Errorf("by %d: orphan %s is still on the node", limit, o.chunk)
+		s.store.Orphans.Scan(func(o storage.OrphanReplica) bool {
+			if o.Node == 1 {
+				t.Errorf("by %d: orphan %s is still on the node", limit, o.Chunk)
 			}
 			return true
 		})
-		s.unconfirmed.Scan(func(waiting replica) bool {
-			if waiting.node == 1 {
-				t.Errorf("by %d: chunk %s is still waited for", limit, waiting.chunk)
+		s.store.Unconfirmed.Scan(func(waiting storage.Replica) bool {
+			if waiting.Node == 1 {
+				t.Errorf("by %d: chunk %s is still waited for", limit, waiting.Chunk)
 			}
 			return true
 		})
@@ -147,7 +148,7 @@ func TestSweepRefusals(t *testing.T) {
 	r := raised(t)
 	r.nodes(2)
 	kept := r.write("/f", 1)
-	for _, limit := range []int{0, -1, maxSweep + 1} {
+	for _, limit := range []int{0, -1, storage.MaxSweep + 1} {
 		r.refused(dfs.Invalid, &SweepNode{Node: 1, Limit: limit})
 	}
 	before := content(t, r.m.Freeze())
@@ -201,16 +202,16 @@ func TestAllNumbersAreUsed(t *testing.T) {
 		t.Skip("65,535 DataNodes")
 	}
 	r := newRig(t)
-	for i := range maxNodes - 1 {
+	for i := range chunk.MaxNodes - 1 {
 		if num := r.must(registration(i + 1)).Node; num != NodeNum(i+1) {
 			t.Fatalf("DataNode %d has number %d", i+1, num)
 		}
 	}
-	r.refused(dfs.OverLimit, registration(maxNodes))
+	r.refused(dfs.OverLimit, registration(chunk.MaxNodes))
 	r.raise()
-	r.refused(dfs.OverLimit, registration(maxNodes))
+	r.refused(dfs.OverLimit, registration(chunk.MaxNodes))
 	r.m = restored(t, r.m)
-	r.refused(dfs.OverLimit, registration(maxNodes))
+	r.refused(dfs.OverLimit, registration(chunk.MaxNodes))
 }
 
 // A number is used again only when all were used, the lowest to which nothing refers,
@@ -218,8 +219,8 @@ func TestAllNumbersAreUsed(t *testing.T) {
 func TestNumbersAreUsedAgain(t *testing.T) {
 	r := raised(t)
 	r.nodes(8)
-	r.m.state.nextNode = maxNodes - 1 // as if there had been so many
-	const edge = maxNodes - 1
+	r.m.state.store.Nodes.Next = chunk.MaxNodes - 1 // as if there had been so many
+	const edge = chunk.MaxNodes - 1
 	if num := r.must(registration(edge)).Node; num != edge {
 		t.Fatalf("the last number is %d", num)
 	}
@@ -281,7 +282,7 @@ func TestSweepingMeanwhile(t *testing.T) {
 		for gone := false; !gone; {
 			apply(Encode(&SweepNode{Node: num, Limit: 1 + d.rng.IntN(20)}, "", d.now))
 			apply(d.next())
-			_, there := m.Freeze().nodes.Get(num)
+			_, there := m.Freeze().store.Nodes.Rows.Get(num)
 			gone = !there
 		}
 		swept++

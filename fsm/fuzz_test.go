@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -27,7 +28,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(driver.next())
 	}
 	for _, c := range []Command{
-		&ForgetNode{Node: 4}, &SweepNode{Node: 2, Limit: 1}, &SweepNode{Node: 2, Limit: maxSweep}, &SettleNode{Node: 4},
+		&ForgetNode{Node: 4}, &SweepNode{Node: 2, Limit: 1}, &SweepNode{Node: 2, Limit: storage.MaxSweep}, &SettleNode{Node: 4},
 		&SeatMember{ID: "nn2", Instance: "i2", Incarnation: Incarnation{Count: 4, Nonce: 1}}, &NoteProgress{Members: []MemberProgress{{"nn2", 0xabc, 9, 9}}},
 		registration(2), &Heartbeats{Reports: []NodeReport{{Node: 1, Incarnation: 1, Seq: 99, Added: []dfs.ChunkID{901, 910}}}},
 	} {

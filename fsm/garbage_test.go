@@ -165,12 +165,12 @@ func TestLateReports(t *testing.T) {
 	if got := r.replicas(first); !slices.Equal(got, []NodeNum{1, 2}) {
 		t.Errorf("the garbage is on %v", got)
 	}
-	if got := r.orphans(2); !slices.Equal(got, []Orphan{{second, r.index, true}}) {
+	if got := r.orphans(2); !slices.Equal(got, []Orphan{{ID: second, Since: r.index, Issued: true}}) {
 		t.Errorf("orphans %+v", got)
 	}
 	since := r.index
 	r.beat(d2.report(u.chunks, nil)) // again
-	if got := r.orphans(2); !slices.Equal(got, []Orphan{{second, since, true}}) {
+	if got := r.orphans(2); !slices.Equal(got, []Orphan{{ID: second, Since: since, Issued: true}}) {
 		t.Errorf("reported again: %+v", got)
 	}
 }
@@ -317,7 +317,7 @@ func TestGarbageForEver(t *testing.T) {
 		_, _ = m.Apply(index, d.next()) // refusals are fine
 		s := m.Freeze()
 		s.GarbageAfter(0, func(g Garbage) bool {
-			if since, was := before.garbage.Get(g.ID); was && since != g.Since || !was && g.Since != index {
+			if since, was := before.store.Garbage.Get(g.ID); was && since != g.Since || !was && g.Since != index {
 				t.Errorf("entry %d: chunk %s is garbage since %d; it was since %d", index, g.ID, g.Since, since)
 			}
 			return true
@@ -328,7 +328,7 @@ func TestGarbageForEver(t *testing.T) {
 			}
 			return true
 		})
-		for id := dfs.ChunkID(1); id < before.nextChunk; id++ {
+		for id := dfs.ChunkID(1); id < before.store.NextChunk; id++ {
 			_, known := before.Chunk(id)
 			if c, again := s.Chunk(id); again && !known {
 				t.Errorf("entry %d: chunk %s was not known any more and is again: %+v", index, id, c)
@@ -337,7 +337,7 @@ func TestGarbageForEver(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		most = max(most, s.garbage.Len())
+		most = max(most, s.store.Garbage.Len())
 		before = s
 	}
 	if most < 5 {
@@ -346,6 +346,6 @@ func TestGarbageForEver(t *testing.T) {
 }
 
 func has(s *State, id dfs.ChunkID) bool {
-	_, garbage := s.garbage.Get(id)
+	_, garbage := s.store.Garbage.Get(id)
 	return garbage
 }

@@ -149,8 +149,8 @@ func TestSnapshotsAndCopiesKeepTheirMoment(t *testing.T) {
 	}
 	r.m.Freeze().TrashAfter("", func(item *Trashed) bool { r.must(&EmptyTrash{[]string{item.ID}}); return true })
 	r.purgeAll()
-	if s := r.m.Freeze(); s.tree.Len() != 0 || s.tree.RareBytes() != 0 || s.garbage.Len() != s.chunks.Len() {
-		t.Errorf("%d names and %d bytes are left, and %d of %d chunks are garbage; want nothing left", s.tree.Len(), s.tree.RareBytes(), s.garbage.Len(), s.chunks.Len())
+	if s := r.m.Freeze(); s.tree.Len() != 0 || s.tree.RareBytes() != 0 || s.store.Garbage.Len() != s.store.Chunks.Len() {
+		t.Errorf("%d names and %d bytes are left, and %d of %d chunks are garbage; want nothing left", s.tree.Len(), s.tree.RareBytes(), s.store.Garbage.Len(), s.store.Chunks.Len())
 	}
 }
 
@@ -261,12 +261,12 @@ func BenchmarkLargeTrees(b *testing.B) {
 		measure("snapshot", &TakeSnapshot{r.path("/all"), "s"})
 		measure("delete", &Delete{Path: r.path("/all/few"), Recursive: true}, &Delete{Path: r.path("/all/many"), Recursive: true}, &Purge{500})
 		began, s := time.Now(), r.m.Freeze()
-		if s.Miscounted() != 0 || s.garbage.Len() != 0 {
+		if s.Miscounted() != 0 || s.store.Garbage.Len() != 0 {
 			b.Fatal("the snapshot has lost chunks")
 		}
 		b.ReportMetric(time.Since(began).Seconds(), "s-recount")
 		measure("release", &DeleteSnapshot{r.path("/all"), "s"}, &Delete{Path: r.path("/copy"), Recursive: true}, &Purge{500})
-		if garbage := r.m.Freeze().garbage.Len(); garbage != files {
+		if garbage := r.m.Freeze().store.Garbage.Len(); garbage != files {
 			b.Fatalf("%d chunks have come back", garbage)
 		}
 	}

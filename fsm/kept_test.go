@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -18,10 +19,10 @@ func lostRig(t *testing.T) (r *rig, upload dfs.ChunkID, later, beyond dfs.ChunkI
 	r.write("/f", 1)
 	upload = r.begin("/open", 1).chunks[0]
 	s := r.m.Freeze()
-	later = s.nextChunk + 5
+	later = s.store.NextChunk + 5
 	s.Renew(Renewal{Generation: 7, Member: Member{ID: "nn1", Instance: "i", URL: "http://x", RaftAddr: "x:1"}})
 	r.m.Replace(s)
-	beyond = s.nextChunk + 5
+	beyond = s.store.NextChunk + 5
 	for _, num := range []NodeNum{1, 2} {
 		n := r.node(num)
 		report := NodeReport{Node: num, Incarnation: n.Incarnation, Seq: 100, Added: []dfs.ChunkID{upload, later, beyond}, Count: n.Chunks}
@@ -63,7 +64,7 @@ func TestDropLost(t *testing.T) {
 		t.Fatalf("%v may be deleted", got)
 	}
 	r.refused(dfs.Invalid, &DropLost{Through: beyond})
-	r.refused(dfs.Invalid, &DropLost{Through: beyond, Limit: maxSweep + 1})
+	r.refused(dfs.Invalid, &DropLost{Through: beyond, Limit: storage.MaxSweep + 1})
 	if got := r.must(&DropLost{Through: beyond, Limit: 1}); got.First != upload || !got.More {
 		t.Fatalf("the first step: %+v", got)
 	}

@@ -315,7 +315,7 @@ func (r *rig) wantTree(want ...string) {
 
 // replicas returns who is said to hold a chunk, nil when it is not known.
 func (r *rig) replicas(id dfs.ChunkID) []NodeNum {
-	c, ok := r.m.Freeze().chunks.Get(id)
+	c, ok := r.m.Freeze().store.Chunks.Get(id)
 	if !ok {
 		return nil
 	}

@@ -124,8 +124,8 @@ func leveledRig(t testing.TB) *rig {
 	r.must(&SweepNode{Node: 2, Limit: 2})
 	r.must(&SettleNode{Node: 4})
 	state := restored(t, r.m).Freeze()
-	state.lost = []chunk.Range{{First: 900, Count: 3}, {First: 910, Count: 1}} // as a renewal would leave it, with all the rest still there
-	state.nextChunk, state.generation = 1000, 5
+	state.store.Lost = []chunk.Range{{First: 900, Count: 3}, {First: 910, Count: 1}} // as a renewal would leave it, with all the rest still there
+	state.store.NextChunk, state.generation = 1000, 5
 	r.m.Replace(state)
 	return r
 }
@@ -136,7 +136,7 @@ func TestSnapshotOfLevelTwo(t *testing.T) {
 	again := restored(t, machineOf(s)).Freeze()
 	compare(t, s, again)
 	if again.Level() != 2 || again.Generation() != 5 || len(again.Lost()) != 2 || again.Lost()[0] != (chunk.Range{First: 900, Count: 3}) ||
-		len(again.Forgotten()) != 1 || !again.isLost(902) || again.isLost(903) || again.isLost(899) || !again.isLost(910) {
+		len(again.Forgotten()) != 1 || !again.store.IsLost(902) || again.store.IsLost(903) || again.store.IsLost(899) || !again.store.IsLost(910) {
 		t.Errorf("it came back as level %d, generation %d, lost %v, forgotten %v", again.Level(), again.Generation(), again.Lost(), again.Forgotten())
 	}
 	if n, _ := again.NodeByNum(4); !n.Healed {
@@ -145,8 +145,8 @@ func TestSnapshotOfLevelTwo(t *testing.T) {
 	if m, _ := again.Member("nn2"); m.Incarnation != (Incarnation{Count: 3, Nonce: 0xabc}) || m.Term != 7 || m.Durable != 5 {
 		t.Errorf("%+v", m)
 	}
-	if n, _ := again.nodes.Get(2); n.swept != 2 {
-		t.Errorf("the sweep is at %s", n.swept)
+	if n, _ := again.store.Nodes.Rows.Get(2); n.Swept != 2 {
+		t.Errorf("the sweep is at %s", n.Swept)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestSnapshotGoldenOfLevelTwo(t *testing.T) {
 	r.must(&ForgetNode{Node: 1})
 	r.must(&SettleNode{Node: 2})
 	state := restored(t, r.m).Freeze()
-	state.lost, state.nextChunk, state.generation = []chunk.Range{{First: 1, Count: 4}}, 5, 9
+	state.store.Lost, state.store.NextChunk, state.generation = []chunk.Range{{First: 1, Count: 4}}, 5, 9
 	files, nodes := documents(t, state)
 	const wantFiles = `{"format":2,"needs":"0.2.0","level":2,"generation":9,"cluster_id":"","applied_index":8,"clock_ms":1893456000008,"next_inode":3,"next_chunk":"0000000000000005","next_upload":"0000000000000001",
 "inodes":[],

@@ -234,7 +234,7 @@ func (c *Symlink) apply(s *State) (Result, error) {
 	}
 	d.file.Symlink = true
 	d.file.SetAttributes(attributes)
-	return s.publish(&d, new(upload)), nil
+	return s.publish(&d, nil), nil
 }
 
 // SetQuota bounds a directory. The zero Quota removes the bound.

@@ -176,7 +176,7 @@ func TestDeleteBigFile(t *testing.T) {
 				r.must(&Purge{Limit: 500})
 			}
 			for _, id := range ids {
-				if c, ok := r.m.Freeze().chunks.Get(id); !ok || c.Refs != 0 {
+				if c, ok := r.m.Freeze().store.Chunks.Get(id); !ok || c.Refs != 0 {
 					t.Fatalf("chunk %s: %+v; it should be garbage that two nodes hold", id, c)
 				}
 			}

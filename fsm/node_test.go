@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -85,7 +87,7 @@ func TestNodeNumbers(t *testing.T) {
 func TestTooManyNodes(t *testing.T) {
 	r := newRig(t)
 	r.nodes(1)
-	r.m.state.nextNode = maxNodes - 1 // as after that many
+	r.m.state.store.Nodes.Next = chunk.MaxNodes - 1 // as after that many
 	r.must(registration(2))
 	r.refused(dfs.OverLimit, registration(3))
 	r.must(registration(1))
@@ -337,7 +339,7 @@ func TestForgottenChunkComesBack(t *testing.T) {
 	if need := r.beat(d1.report(ids, nil)); need != nil {
 		t.Fatal("a chunk that came back keeps the two from agreeing")
 	}
-	if _, known := r.m.Freeze().chunks.Get(ids[0]); known || !r.m.Freeze().Reported(1, ids[0]) {
+	if _, known := r.m.Freeze().store.Chunks.Get(ids[0]); known || !r.m.Freeze().Reported(1, ids[0]) {
 		t.Fatal("a chunk that came back is no orphan")
 	}
 }
@@ -372,10 +374,10 @@ func TestOrphanThatWasAllocated(t *testing.T) {
 			d := newDisk(1)
 			r.begin("/f", 1)
 			report := d.report(next, nil)
-			n, _ := r.m.state.nodes.Get(1)
-			r.m.state.orphans.Set(orphan{1, 1, r.index})
-			r.m.state.recount()
-			n.hold(1)
+			n, _ := r.m.state.store.Nodes.Rows.Get(1)
+			r.m.state.store.Orphans.Set(storage.OrphanReplica{Node: 1, Chunk: 1, Since: r.index})
+			r.m.state.store.Recount()
+			n.Hold(1)
 			report.Added = nil
 			r.beat(report)
 			if orphans := r.orphans(1); len(orphans) > 0 {
@@ -461,7 +463,7 @@ func TestEmpty(t *testing.T) {
 // What only a commit says is believed until the node had the time to report it
 // and an inventory does not list it.
 func TestUnconfirmedExpires(t *testing.T) {
-	const grace = unconfirmedGrace * time.Millisecond
+	const grace = storage.UnconfirmedGrace * time.Millisecond
 	r := newRig(t)
 	r.nodes(2)
 	ids := r.write("/f", 1)

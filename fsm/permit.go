@@ -5,6 +5,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -93,10 +94,10 @@ func (v View) demandFile(path dfs.Path, overwrite bool) error {
 }
 
 // ownUpload hides the uploads of other keys.
-func (v View) ownUpload(id dfs.UploadID) (*upload, error) {
-	u, err := v.state.openUpload(id)
-	if err == nil && u.key != v.Key() {
-		return nil, noUpload(id)
+func (v View) ownUpload(id dfs.UploadID) (*upload.Upload, error) {
+	u, err := v.state.store.Open.Get(id)
+	if err == nil && u.Key != v.Key() {
+		return nil, upload.Gone(id)
 	}
 	return u, err
 }
@@ -108,15 +109,15 @@ func (v View) demandUpload(id dfs.UploadID, terms *dfs.Terms) error {
 	if err != nil {
 		return err
 	}
-	if !u.late.IsZero() {
-		return v.demandWrite(u.late, u.overwrite, terms)
+	if !u.Late.IsZero() {
+		return v.demandWrite(u.Late, u.Overwrite, terms)
 	}
-	dir, there := v.state.tree.PathOf(u.parent)
+	dir, there := v.state.tree.PathOf(u.Parent)
 	if !there {
 		return nil // no commit can succeed, and each says why
 	}
-	if path, err := dfs.ParsePath(dir + "/" + u.name); err != nil || v.demandFile(path, u.overwrite) != nil {
-		return dfs.Errorf(dfs.Forbidden, "key %s may not make %q any more: a grant was revoked, or the directory was moved", v.Key(), u.name)
+	if path, err := dfs.ParsePath(dir + "/" + u.Name); err != nil || v.demandFile(path, u.Overwrite) != nil {
+		return dfs.Errorf(dfs.Forbidden, "key %s may not make %q any more: a grant was revoked, or the directory was moved", v.Key(), u.Name)
 	}
 	return nil
 }

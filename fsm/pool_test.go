@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -107,7 +108,7 @@ func TestPutEmptyFile(t *testing.T) {
 		t.Fatalf("%+v", file)
 	}
 	for _, id := range old {
-		if c, _ := r.m.Freeze().chunks.Get(id); c.Refs != 0 {
+		if c, _ := r.m.Freeze().store.Chunks.Get(id); c.Refs != 0 {
 			t.Errorf("chunk %s of the file that was replaced is still referred to", id)
 		}
 	}
@@ -302,12 +303,12 @@ func TestChunkLeavesItsPoolOnce(t *testing.T) {
 			t.Errorf("%d chunks are garbage; want that of the deleted file", garbage)
 		}
 		if !stored { // it is known from the put only; the inventories find nothing
-			r.now = r.now.Add(2 * unconfirmedGrace * 1e6)
+			r.now = r.now.Add(2 * storage.UnconfirmedGrace * 1e6)
 			r.beat(disk1.inventory(r.m.Freeze()), disk2.inventory(r.m.Freeze()))
 		} else {
 			r.beat(disk1.report(nil, stock.chunks[:1]), disk2.report(nil, stock.chunks[:1]))
 		}
-		if _, known := r.m.Freeze().chunks.Get(stock.chunks[0]); known {
+		if _, known := r.m.Freeze().store.Chunks.Get(stock.chunks[0]); known {
 			t.Errorf("stored: %t: a chunk that nobody holds and nothing uses is not forgotten", stored)
 		}
 		r.refused(dfs.Conflict, again)
@@ -353,7 +354,7 @@ func TestPoolExpires(t *testing.T) {
 	r.must(&ExpireUploads{Uploads: []ExpiredUpload{{stock.pool, touched()}, {stock.pool, math.MaxInt64}}})
 	reclaimable(2)
 	r.refused(dfs.Conflict, late)
-	if _, known := r.m.Freeze().chunks.Get(stock.chunks[3]); known {
+	if _, known := r.m.Freeze().store.Chunks.Get(stock.chunks[3]); known {
 		t.Error("a chunk that nobody got and nobody holds is not forgotten")
 	}
 	r.beat(disk1.report([]dfs.ChunkID{stock.chunks[3]}, nil)) // its client was slow

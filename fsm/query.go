@@ -1,13 +1,14 @@
 package fsm
 
 import (
-	"math"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -49,12 +50,6 @@ type Upload struct {
 	Allocated   []Allocation
 }
 
-// Allocation is a chunk that was allocated and where it should go.
-type Allocation struct {
-	ID      dfs.ChunkID
-	Targets []NodeNum
-}
-
 // ClusterID returns the cluster's ID, "" before it is minted.
 func (s *State) ClusterID() dfs.ClusterID { return s.clusterID }
 
@@ -70,12 +65,12 @@ func (s *State) Held() dfs.Usage { return s.tree.Held() }
 // Counts returns how many names (the root not counted), chunks and open
 // uploads there are. Chunks in pools are not counted: they are IDs in stock.
 func (s *State) Counts() (inodes, chunks, uploads int) {
-	chunks = s.chunks.Len()
-	s.pools.Scan(func(_ dfs.UploadID, p *pool) bool {
-		chunks -= p.left
+	chunks = s.store.Chunks.Len()
+	s.store.Open.Pools.Scan(func(_ dfs.UploadID, p *upload.Pool) bool {
+		chunks -= p.Left
 		return true
 	})
-	return s.tree.Len(), chunks, s.uploads.Len()
+	return s.tree.Len(), chunks, s.store.Open.Uploads.Len()
 }
 
 // Files returns how many files there are, those among them that were deleted
@@ -114,56 +109,13 @@ func (s *State) fileView(n *tree.Inode, path dfs.Path) (File, error) {
 	}
 	file := File{Entry: entryView(n, path.String()), Contents: make([]Chunk, 0, len(n.Chunks()))}
 	for _, id := range n.Chunks() {
-		c, ok := s.chunks.Get(id)
+		c, ok := s.store.Chunks.Get(id)
 		if !ok {
 			return File{}, dfs.Errorf(dfs.Corrupt, "%s refers to chunk %s, which the namespace does not know", path, id)
 		}
-		file.Contents = append(file.Contents, chunkView(id, &c, c.Replicas()))
+		file.Contents = append(file.Contents, storage.ChunkOf(id, &c, c.Replicas()))
 	}
 	return file, nil
-}
-
-// Garbage is a chunk that no file and no open upload uses, nor ever will, and
-// that some nodes are said to hold.
-type Garbage struct {
-	ID       dfs.ChunkID
-	Since    uint64 // log index of the entry that made it garbage
-	Replicas []NodeNum
-}
-
-// Orphaned returns how many replicas on DataNodes belong to no file and no
-// open upload. The time it takes grows with the garbage.
-func (s *State) Orphaned() int64 {
-	count := int64(s.orphans.Len())
-	s.GarbageAfter(0, func(g Garbage) bool {
-		count += int64(len(g.Replicas))
-		return true
-	})
-	return count
-}
-
-// GarbageAfter calls fn with the garbage of IDs above after, in order, until it
-// returns false.
-func (s *State) GarbageAfter(after dfs.ChunkID, fn func(Garbage) bool) {
-	s.OldGarbageAfter(after, math.MaxUint64, fn)
-}
-
-// OldGarbageAfter is GarbageAfter with Replicas only for what is garbage since the log index
-// cutoff or longer. The rest is not looked up, and so costs next to nothing.
-func (s *State) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbage) bool) {
-	if after == ^dfs.ChunkID(0) {
-		return
-	}
-	s.garbage.Ascend(after+1, func(id dfs.ChunkID, since uint64) bool {
-		if since > cutoff {
-			return fn(Garbage{ID: id, Since: since})
-		}
-		// What is deleted for it had better be looked at twice.
-		if c, ok := s.chunks.Get(id); ok && s.unused(&c) {
-			return fn(Garbage{id, since, c.Replicas()})
-		}
-		return true
-	})
 }
 
 // List returns up to limit entries of the directory at path whose names come
@@ -216,22 +168,20 @@ func (s *State) Remembers(id dfs.RequestID) bool {
 
 // Upload returns an open upload, or why there is none.
 func (s *State) Upload(id dfs.UploadID) (Upload, error) {
-	u, err := s.openUpload(id)
+	u, err := s.store.Open.Get(id)
 	if err != nil {
 		return Upload{}, err
 	}
 	return s.uploadView(id, u), nil
 }
 
-func (s *State) uploadView(id dfs.UploadID, u *upload) Upload {
-	view := Upload{ID: id, Path: u.late.String(), Replication: u.replication, ChunkSize: u.chunkSize, Touched: u.touched, Stored: u.promised < len(u.allocated)}
-	if dir, ok := s.tree.PathOf(u.parent); ok {
-		view.Path = dir + "/" + u.name
+func (s *State) uploadView(id dfs.UploadID, u *upload.Upload) Upload {
+	view := Upload{ID: id, Path: u.Late.String(), Replication: u.Replication, ChunkSize: u.ChunkSize, Touched: u.Touched, Stored: u.Promised < len(u.Allocated)}
+	if dir, ok := s.tree.PathOf(u.Parent); ok {
+		view.Path = dir + "/" + u.Name
 	}
-	view.Allocated = make([]Allocation, len(u.allocated))
-	for i, a := range u.allocated {
-		view.Allocated[i] = Allocation{a.id, a.targets}
-	}
+	view.Allocated = make([]Allocation, len(u.Allocated))
+	copy(view.Allocated, u.Allocated)
 	return view
 }
 
@@ -245,76 +195,13 @@ func (s *State) Base(path dfs.Path, overwrite bool) (version uint64, err error) 
 	return at.Old.Version(), err
 }
 
-// InPool tells whether the chunk is one of an open pool that no file has got,
-// and which nodes are said to hold it.
-func (s *State) InPool(id dfs.ChunkID) (held func(NodeNum) bool, ok bool) {
-	c, known := s.chunks.Get(id)
-	if !known || !s.PoolOpen(c.Upload) {
-		return nil, false
-	}
-	return c.HeldBy, true
-}
-
-// Untouched tells whether the chunk is one of an open pool that no file has got
-// and no node is said to hold. One that was not handed out and is not so, a node
-// holds from a future that this namespace has lost, or its caller made its ID up.
-func (s *State) Untouched(id dfs.ChunkID) bool {
-	c, known := s.chunks.Get(id)
-	return known && s.PoolOpen(c.Upload) && c.ReplicaCount() == 0
-}
-
-// InFlight calls fn with chunks that were allocated but not yet reported by a target,
-// and that target: what may be on its way. Of each upload, window says how many chunks
-// may be before the last one that a DataNode holds, and how many behind it.
-func (s *State) InFlight(window func(Open) int, fn func(target NodeNum, chunkSize int64)) {
-	s.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
-		few := window(Open{ID: id, Touched: u.touched, Chunks: len(u.allocated), Stored: len(u.allocated) - u.promised})
-		if few == 0 {
-			return true
-		}
-		next := s.afterStored(u)
-		for _, a := range u.allocated[max(0, next-few):min(next+few, len(u.allocated))] {
-			c, ok := s.chunks.Get(a.id)
-			if !ok {
-				continue
-			}
-			for _, num := range a.targets {
-				if !c.HeldBy(num) {
-					fn(num, u.chunkSize)
-				}
-			}
-		}
-		return true
-	})
-}
-
 // Purgeable tells whether there is anything to Purge.
 func (s *State) Purgeable() bool { return s.tree.Purgeable() }
-
-// Empty tells whether nothing lies on the node: nothing that it reported itself,
-// and nothing that a commit named.
-func (s *State) Empty(num NodeNum) bool {
-	n, ok := s.nodes.Get(num)
-	if !ok || n.held != 0 || n.count != 0 {
-		return false
-	}
-	empty := true
-	s.unconfirmed.Ascend(replica{node: num}, func(r replica) bool {
-		empty = r.node != num
-		return false
-	})
-	return empty
-}
 
 // Unconfirmed tells whether a replica of the node, known from a commit, has
 // waited for the node's own report for longer than age.
 func (s *State) Unconfirmed(num NodeNum, age time.Duration) bool {
-	stale := false
-	s.unconfirmed.Ascend(replica{node: num}, func(r replica) bool {
-		stale = r.node == num && r.since+age.Milliseconds() < s.clock
-		return r.node == num && !stale
-	})
-	return stale
+	return s.store.Overdue(s.now(), num, age)
 }
 
 // DirectoriesWith returns the directories that have an attribute. It looks at all, so it is for

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -174,11 +175,11 @@ func (d *driver) namespace(s *State) Command {
 	l := leases[d.rng.IntN(len(leases))]
 	s.TrashAfter("", func(item *Trashed) bool { trash = item.ID; return d.chance(2) })
 	upload, pinned := d.upload(s), append(slices.Clone(l.Pins), lease.Pin{})[0].Inode
-	u, _ := s.uploads.Get(upload)
+	u, _ := s.store.Open.Uploads.Get(upload)
 	all := []Command{
 		&Mkdir{to, true, &MkdirTerms{Attributes: terms.Attributes}}, &BeginUpload{to, 1, testChunkSize, true, d.targets(), terms},
 		&BeginUpload{from, 1, testChunkSize, true, nil, new(dfs.Terms)}, &Delete{from, true, &DeleteTerms{terms.If, d.chance(2), d.chance(2)}}, &Rename{from, to, &how},
-		&Adopt{upload, sometimes(d, 2, len(orZero(u).sealed)), Target{from, terms.Inode}, e.Version, 0, e.Chunks},
+		&Adopt{upload, sometimes(d, 2, len(orZero(u).Sealed)), Target{from, terms.Inode}, e.Version, 0, e.Chunks},
 		&SetAttributes{Target{from, sometimes(d, 4, pinned)}, terms.If, terms.Attributes, []string{"k"}}, &Symlink{to, "a", d.chance(2), terms.Attributes},
 		&Copy{from, to, how, true, 0, d.rng.IntN(9)}, &Copy{from, to, how, true, l.Token, 9}, &TakeSnapshot{from, name}, &DeleteSnapshot{from, name},
 		&Restore{trash, to}, &EmptyTrash{[]string{trash}}, &SetQuota{from, dfs.Quota{Bytes: d.rng.Int64N(9000), Files: d.rng.Int64N(9)}},
@@ -304,21 +305,21 @@ func (d *driver) upload(s *State) dfs.UploadID {
 
 func (d *driver) commit(s *State) Command {
 	c := &Commit{Upload: d.upload(s), Final: !d.chance(3)}
-	u, ok := s.uploads.Get(c.Upload)
+	u, ok := s.store.Open.Uploads.Get(c.Upload)
 	if !ok {
 		return c
 	}
-	if !u.late.IsZero() {
-		c.Terms = d.terms(s, u.late)
+	if !u.Late.IsZero() {
+		c.Terms = d.terms(s, u.Late)
 	}
 	if d.chance(2) {
-		c.Position = len(u.sealed)
+		c.Position = len(u.Sealed)
 	}
-	for _, a := range u.allocated {
+	for _, a := range u.Allocated {
 		if d.chance(5) {
 			continue
 		}
-		chunk := StoredChunk{ID: a.id, Size: int64(d.rng.IntN(testChunkSize + 2)), Checksum: dfs.Checksum(d.rng.Uint32()), Nodes: a.targets}
+		chunk := StoredChunk{ID: a.ID, Size: int64(d.rng.IntN(testChunkSize + 2)), Checksum: dfs.Checksum(d.rng.Uint32()), Nodes: a.Targets}
 		if d.chance(4) && chunk.Size > 0 {
 			chunk.Nodes = append(slices.Clone(chunk.Nodes), d.node())
 		}
@@ -342,7 +343,7 @@ func (d *driver) put(s *State) Command {
 		return c
 	}
 	var pools []dfs.UploadID
-	s.pools.Scan(func(id dfs.UploadID, _ *pool) bool {
+	s.store.Open.Pools.Scan(func(id dfs.UploadID, _ *upload.Pool) bool {
 		pools = append(pools, id)
 		return true
 	})
@@ -350,9 +351,9 @@ func (d *driver) put(s *State) Command {
 		return &ReserveChunks{Count: 1 + d.rng.IntN(6)}
 	}
 	c.Pool = pools[d.rng.IntN(len(pools))]
-	p, _ := s.pools.Get(c.Pool)
+	p, _ := s.store.Open.Pools.Get(c.Pool)
 	c.Chunk = StoredChunk{
-		ID: p.first + dfs.ChunkID(d.rng.IntN(p.reserved+1)), Size: 1 + int64(d.rng.IntN(testChunkSize)), Checksum: dfs.Checksum(d.rng.Uint32()),
+		ID: p.First + dfs.ChunkID(d.rng.IntN(p.Reserved+1)), Size: 1 + int64(d.rng.IntN(testChunkSize)), Checksum: dfs.Checksum(d.rng.Uint32()),
 	}
 	for len(c.Chunk.Nodes) < dfs.MinReplicas(c.Replication) || d.chance(4) {
 		c.Chunk.Nodes = append(c.Chunk.Nodes, d.node())
@@ -420,7 +421,7 @@ func (d *driver) chunkID(s *State) dfs.ChunkID {
 		last := lost[len(lost)-1]
 		from = last.First + dfs.ChunkID(last.Count) - 1
 	}
-	return from + dfs.ChunkID(d.rng.Uint64N(uint64(s.nextChunk-from)+3))
+	return from + dfs.ChunkID(d.rng.Uint64N(uint64(s.store.NextChunk-from)+3))
 }
 
 func (d *driver) chunkIDs(s *State, node *disk) (added, removed []dfs.ChunkID) {
@@ -465,7 +466,7 @@ func TestSameLogSameState(t *testing.T) {
 		t.Errorf("the commands are too wild or too tame: %v", done)
 	}
 	inodes, chunks, uploads := straight.Freeze().Counts()
-	t.Logf("%d names, %d chunks, %d uploads, %d pools; answers %v", inodes, chunks, uploads, straight.Freeze().pools.Len(), done)
+	t.Logf("%d names, %d chunks, %d uploads, %d pools; answers %v", inodes, chunks, uploads, straight.Freeze().store.Open.Pools.Len(), done)
 }
 
 // TestChunksAreUsedOnce: what deletion rests on. No ID is handed out twice, no
@@ -497,14 +498,14 @@ func TestChunksAreUsedOnce(t *testing.T) {
 				if first, known := owner[id]; known && first != n.ID && s.level < NamespaceLevel || gone[id] {
 					t.Fatalf("entry %d: inode %d has chunk %s, which was garbage: %t, and one of inode %d", index, n.ID, id, gone[id], first)
 				}
-				if c, _ := s.chunks.Get(id); owner[id] == 0 && c.Upload == 0 {
+				if c, _ := s.store.Chunks.Get(id); owner[id] == 0 && c.Upload == 0 {
 					put++
 				}
 				owner[id] = n.ID
 			}
 			return true
 		})
-		s.garbage.Scan(func(id dfs.ChunkID, _ uint64) bool {
+		s.store.Garbage.Scan(func(id dfs.ChunkID, _ uint64) bool {
 			gone[id] = true
 			return true
 		})

@@ -1,12 +1,6 @@
 package fsm
 
-import (
-	"slices"
-
-	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/event"
-	"github.com/dfs-go/dfs-go/internal/dfs"
-)
+import "github.com/dfs-go/dfs-go/fsm/event"
 
 const (
 	// counterJump is how far the counters jump at least when a history is given up:
@@ -51,83 +45,11 @@ type Renewal struct {
 func (s *State) Renew(r Renewal) {
 	s.raiseLevel(MaxLevel, FirstVersionOf(MaxLevel))
 	s.generation = max(s.generation+1, r.Generation)
-	lost := s.closeUploads()
-	next := dfs.ChunkID(afterJump(uint64(s.nextChunk), s.generation))
-	lost = append(lost, chunk.Range{First: s.nextChunk, Count: uint64(next - s.nextChunk)})
-	s.nextChunk = next
-	s.nextUpload = dfs.UploadID(afterJump(uint64(s.nextUpload), s.generation))
+	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })
 	s.tree.NextID += counterJump
-	s.lost = chunk.Merged(append(lost, s.lost...))
 	if s.policy.InUse() != "" {
 		s.policy = s.policy.Advance(s.generation) // beyond all tickets of the lost history
 	}
 	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)} // every watcher is too late
-	s.renewNodes()
 	s.members.Renew(r.Member)
-}
-
-// closeUploads takes all open uploads and pools, and their chunks, out of the
-// state, and returns the IDs of the chunks. What nodes hold of them are orphans
-// of a lost history from then on.
-func (s *State) closeUploads() (lost []chunk.Range) {
-	for _, u := range s.uploads.Scan {
-		s.unseal(new(*u)) // it may have adopted chunks of others
-	}
-	var ids []dfs.ChunkID
-	s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-		_, upload := s.uploads.Get(c.Upload)
-		_, pool := s.pools.Get(c.Upload)
-		if upload || pool {
-			ids = append(ids, id)
-		}
-		return true
-	})
-	for _, id := range ids {
-		lost = chunk.AppendID(lost, id)
-	}
-	s.lost = chunk.Merged(append(slices.Clone(lost), s.lost...)) // what becomes an orphan now is one of these
-	for _, id := range ids {
-		s.makeOrphan(id)
-	}
-	s.uploads.Clear()
-	s.pools.Clear()
-	s.promised, s.pooled = 0, 0
-	return lost
-}
-
-// makeOrphan takes a chunk out of the table. The nodes that have reported it go
-// on holding it, as an orphan.
-func (s *State) makeOrphan(id dfs.ChunkID) {
-	c, _ := s.chunks.Get(id)
-	s.chunks.Delete(id)
-	s.garbage.Delete(id)
-	for _, num := range c.Replicas() {
-		if _, waiting := s.unconfirmed.Delete(replica{node: num, chunk: id}); waiting {
-			continue // it is not among what the node reported
-		}
-		s.orphans.Set(orphan{num, id, s.applied})
-		if n, ok := s.nodes.Get(num); ok {
-			more := *n
-			more.orphans++
-			s.nodes.Set(num, &more)
-		}
-		s.countUnissued(id)
-	}
-}
-
-func (s *State) renewNodes() {
-	var rows []node
-	s.nodes.Scan(func(_ NodeNum, n *node) bool {
-		rows = append(rows, *n)
-		return true
-	})
-	for i := range rows {
-		n := &rows[i]
-		n.inventoried, n.healed, n.seq = false, false, 0
-		n.lastHeartbeat = s.clock
-		if !n.forgotten {
-			n.liveness = Suspect
-		}
-		s.nodes.Set(n.num, n)
-	}
 }

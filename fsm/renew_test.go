@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -30,12 +31,12 @@ func TestRenew(t *testing.T) {
 	for name, r := range map[string]*rig{"from the first level": busyRig(t), "from level 2": leveledRig(t)} {
 		t.Run(name, func(t *testing.T) {
 			before := r.m.Freeze()
-			nodes := make(map[NodeNum]node)
-			before.nodes.Scan(func(num NodeNum, n *node) bool { nodes[num] = *n; return true })
+			nodes := make(map[NodeNum]fleet.Row)
+			before.store.Nodes.Rows.Scan(func(num NodeNum, n *fleet.Row) bool { nodes[num] = *n; return true })
 			var open []dfs.ChunkID
-			before.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-				_, upload := before.uploads.Get(c.Upload)
-				_, pool := before.pools.Get(c.Upload)
+			before.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+				_, upload := before.store.Open.Uploads.Get(c.Upload)
+				_, pool := before.store.Open.Pools.Get(c.Upload)
 				if upload || pool {
 					open = append(open, id)
 				}
@@ -47,21 +48,21 @@ func TestRenew(t *testing.T) {
 			if s.Level() != MaxLevel || s.Generation() != max(3, before.Generation()+1) || s.ClusterID() != before.ClusterID() || s.AppliedIndex() != before.AppliedIndex() {
 				t.Errorf("level %d, generation %d", s.Level(), s.Generation())
 			}
-			if s.uploads.Len()+s.pools.Len() > 0 {
+			if s.store.Open.Uploads.Len()+s.store.Open.Pools.Len() > 0 {
 				t.Error("uploads or pools are open")
 			}
-			if s.nextChunk-before.nextChunk != counterJump || s.nextUpload-before.nextUpload != counterJump || s.tree.NextID-before.tree.NextID != counterJump || s.nextNode != before.nextNode {
-				t.Errorf("the counters went from %d, %d, %d to %d, %d, %d", before.nextChunk, before.nextUpload, before.tree.NextID, s.nextChunk, s.nextUpload, s.tree.NextID)
+			if s.store.NextChunk-before.store.NextChunk != counterJump || s.store.Open.Next-before.store.Open.Next != counterJump || s.tree.NextID-before.tree.NextID != counterJump || s.store.Nodes.Next != before.store.Nodes.Next {
+				t.Errorf("the counters went from %d, %d, %d to %d, %d, %d", before.store.NextChunk, before.store.Open.Next, before.tree.NextID, s.store.NextChunk, s.store.Open.Next, s.tree.NextID)
 			}
 			if len(open) < 6 {
 				t.Fatalf("only chunks %v were open", open)
 			}
-			for _, id := range slices.Concat(open, []dfs.ChunkID{before.nextChunk, s.nextChunk - 1}) {
-				if !s.isLost(id) {
+			for _, id := range slices.Concat(open, []dfs.ChunkID{before.store.NextChunk, s.store.NextChunk - 1}) {
+				if !s.store.IsLost(id) {
 					t.Errorf("chunk %s is not lost", id)
 				}
 			}
-			if s.isLost(s.nextChunk) || s.isLost(content.Contents[0].ID) {
+			if s.store.IsLost(s.store.NextChunk) || s.store.IsLost(content.Contents[0].ID) {
 				t.Error("too much is lost")
 			}
 			r.wantTree(tree...)
@@ -72,11 +73,11 @@ func TestRenew(t *testing.T) {
 			}
 			for _, n := range s.Nodes() {
 				was := nodes[n.Num]
-				if n.Liveness != Suspect || n.Inventoried || n.Healed || n.Seq != 0 || n.Incarnation != was.incarnation || !n.LastHeartbeat.Equal(s.Clock()) {
+				if n.Liveness != Suspect || n.Inventoried || n.Healed || n.Seq != 0 || n.Incarnation != was.Incarnation || !n.LastHeartbeat.Equal(s.Clock()) {
 					t.Errorf("%+v", n)
 				}
-				if now, _ := s.nodes.Get(n.Num); now.held != was.held || now.digest != was.digest {
-					t.Errorf("DataNode number %d held %d chunks (%s) and holds %d (%s)", n.Num, was.held, was.digest, now.held, now.digest)
+				if now, _ := s.store.Nodes.Rows.Get(n.Num); now.Held != was.Held || now.Digest != was.Digest {
+					t.Errorf("DataNode number %d held %d chunks (%s) and holds %d (%s)", n.Num, was.Held, was.Digest, now.Held, now.Digest)
 				}
 			}
 			if !slices.Equal(s.Forgotten(), before.Forgotten()) {
@@ -101,7 +102,7 @@ func TestReportAfterRenewal(t *testing.T) {
 	stock := r.reserve(2)
 	disk := newDisk(1)
 	r.beat(disk.report(slices.Concat(kept, u.chunks[:1], stock.chunks[:1]), nil))
-	lost := r.m.Freeze().nextChunk // handed out after the copy was taken, as far as anybody knows
+	lost := r.m.Freeze().store.NextChunk // handed out after the copy was taken, as far as anybody knows
 	r.renewed(0)
 	if r.m.Freeze().Generation() != 1 {
 		t.Errorf("generation %d", r.m.Freeze().Generation())
@@ -129,12 +130,12 @@ func TestReportAfterRenewal(t *testing.T) {
 	r.refused(dfs.NotFound, u.commit())
 	r.refused(dfs.Conflict, stock.put("/small", stock.chunks[1]))
 	fresh := r.write("/new", 1)
-	if r.m.Freeze().isLost(fresh[0]) || fresh[0] < lost+counterJump {
+	if r.m.Freeze().store.IsLost(fresh[0]) || fresh[0] < lost+counterJump {
 		t.Errorf("chunk %s was given out again", fresh[0])
 	}
 	// A second time nothing of the first is forgotten.
 	r.renewed(0)
-	if s := r.m.Freeze(); s.Generation() != 2 || !s.isLost(lost+1000) || !s.isLost(u.chunks[2]) || s.isLost(fresh[0]) || !s.isLost(fresh[0]+1) {
+	if s := r.m.Freeze(); s.Generation() != 2 || !s.store.IsLost(lost+1000) || !s.store.IsLost(u.chunks[2]) || s.store.IsLost(fresh[0]) || !s.store.IsLost(fresh[0]+1) {
 		t.Errorf("generation %d, lost %v", s.Generation(), s.Lost())
 	}
 	// A disk that had been started anew meanwhile is asked for its inventory.
@@ -168,15 +169,15 @@ func TestRenewTheSameCopyTwice(t *testing.T) {
 		return state
 	}
 	first, second := renewed(begun), renewed(begun+1000)
-	for _, id := range []dfs.ChunkID{first.nextChunk, first.nextChunk + 1<<20} { // as many as it may give out in a second, and more
-		if !second.isLost(id) || id >= second.nextChunk {
+	for _, id := range []dfs.ChunkID{first.store.NextChunk, first.store.NextChunk + 1<<20} { // as many as it may give out in a second, and more
+		if !second.store.IsLost(id) || id >= second.store.NextChunk {
 			t.Errorf("chunk %s can be given out again", id)
 		}
 	}
-	if second.nextUpload < first.nextUpload+1<<20 {
-		t.Errorf("upload %s can be given out again", first.nextUpload)
+	if second.store.Open.Next < first.store.Open.Next+1<<20 {
+		t.Errorf("upload %s can be given out again", first.store.Open.Next)
 	}
-	if odd := renewed(math.MaxUint64); odd.nextChunk != r.m.Freeze().nextChunk+counterJump {
-		t.Errorf("a generation that is no time goes on with chunk %s", odd.nextChunk)
+	if odd := renewed(math.MaxUint64); odd.store.NextChunk != r.m.Freeze().store.NextChunk+counterJump {
+		t.Errorf("a generation that is no time goes on with chunk %s", odd.store.NextChunk)
 	}
 }

@@ -94,8 +94,8 @@ func (s *State) codeFiles(x *document.Coder) {
 		h.code(x)
 		document.Int(x, "clock_ms", &s.clock)
 		document.Number(x, "next_inode", &s.tree.NextID, math.MaxUint64)
-		document.ID(x, "next_chunk", &s.nextChunk)
-		document.ID(x, "next_upload", &s.nextUpload)
+		document.ID(x, "next_chunk", &s.store.NextChunk)
+		document.ID(x, "next_upload", &s.store.Open.Next)
 		if h.level >= NamespaceLevel {
 			s.tree.CodeHeader(x)
 			document.Number(x, "forgotten_events", &s.events.Forgotten, math.MaxInt64)
@@ -106,59 +106,16 @@ func (s *State) codeFiles(x *document.Coder) {
 		s.tree.Reserved = s.level >= NamespaceLevel
 	}
 	s.tree.Code(x, s.bounded())
-	s.codeChunks(x)
-	s.codeUploads(x)
+	s.store.CodeChunks(x)
+	s.store.Open.Code(x)
 	if s.level >= NamespaceLevel {
 		s.leases.Code(x)
 		s.events.Code(x)
 	}
 	s.requests.Code(x, s.bounded())
 	if h.format >= levelFormat {
-		x.Section("lost", func() {
-			for _, r := range s.lost {
-				(*lostRecord)(&r).code(x)
-			}
-		}, func() error { return read(x, s, new(lostRecord)) })
+		s.store.CodeLost(x)
 	}
-}
-
-// read reads a record and puts it into the state.
-func read(x *document.Coder, s *State, record interface {
-	code(*document.Coder)
-	take(*State) error
-}) error {
-	if record.code(x); !x.Good() {
-		return nil // x has the fault
-	}
-	return record.take(s)
-}
-
-func (s *State) codeChunks(x *document.Coder) {
-	r := new(chunkRecord) // for one after the other
-	x.Section("chunks", func() {
-		s.chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-			r.of(s, id, c).code(x)
-			return x.Good()
-		})
-	}, func() error {
-		*r = chunkRecord{replicas: r.replicas[:0]}
-		return read(x, s, r)
-	})
-}
-
-func (s *State) codeUploads(x *document.Coder) {
-	x.Section("uploads", func() {
-		s.uploads.Scan(func(id dfs.UploadID, u *upload) bool {
-			r := uploadRecord{id: id, upload: *u}
-			r.code(x)
-			return x.Good()
-		})
-		s.pools.Scan(func(id dfs.UploadID, p *pool) bool {
-			r := uploadRecord{id: id, upload: upload{touched: p.touched}, pool: *p}
-			r.code(x)
-			return x.Good()
-		})
-	}, func() error { return read(x, s, new(uploadRecord)) })
 }
 
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.
@@ -167,7 +124,7 @@ func (s *State) codeNodes(x *document.Coder) {
 	h.begin(x)
 	for x.Header() {
 		h.code(x)
-		document.Number(x, "next_node", &s.nextNode, maxNodes)
+		document.Number(x, "next_node", &s.store.Nodes.Next, chunk.MaxNodes)
 		if s.level >= AccessLevel {
 			s.policy.CodeHeader(x)
 		}
@@ -175,36 +132,11 @@ func (s *State) codeNodes(x *document.Coder) {
 	if x.Reads() && h != s.header() {
 		x.Fail(fmt.Errorf("it is of another moment than %s", FilesDocument))
 	}
-	x.Section("nodes", func() {
-		s.nodes.Scan(func(_ NodeNum, n *node) bool {
-			n.code(x)
-			return x.Good()
-		})
-	}, func() error { return read(x, s, new(node)) })
+	s.store.Nodes.Code(x)
 	s.members.Code(x)
 	if s.level >= AccessLevel {
 		s.policy.Code(x)
 		s.keys.Code(x)
 	}
-	waiting, o := new(replica), new(orphanRecord) // for one after the other: there may be millions
-	x.Section("unconfirmed", func() {
-		s.unconfirmed.Scan(func(r replica) bool {
-			r.code(x)
-			return x.Good()
-		})
-	}, func() error {
-		*waiting = replica{}
-		return read(x, s, waiting)
-	})
-	x.Section("orphans", func() {
-		s.orphans.Scan(func(known orphan) bool {
-			_, unissued := s.unissued.Get(known.chunk)
-			*o = orphanRecord{orphan: known, unissued: unissued}
-			o.code(x)
-			return x.Good()
-		})
-	}, func() error {
-		*o = orphanRecord{}
-		return read(x, s, o)
-	})
+	s.store.CodeReplicas(x, s.now())
 }

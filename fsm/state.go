@@ -6,6 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -31,10 +32,8 @@ type State struct {
 	policy   *access.Policy
 	acting   access.Rights // of whoever has asked for the command that is being carried out
 
-	// Each of these answers what it knows alone. Steps that change several are methods of State.
-	uploadTable
-	replicaTable
-	nodeTable
+	store          storage.Ledger
+	storage.Reader // of store: its queries are those of the state, its changes are not
 }
 
 // newState returns the state before the first log entry: an empty root.
@@ -42,9 +41,9 @@ func newState() *State {
 	s := &State{
 		level: MinLevel, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
 		keys: access.NewKeys(), policy: new(access.Policy),
-		uploadTable: newUploadTable(), replicaTable: newReplicaTable(), nodeTable: newNodeTable(),
+		store: storage.NewLedger(),
 	}
-	s.tree = tree.New(references{s})
+	s.tree, s.Reader = tree.New(references{s}), s.store.Reader()
 	return s
 }
 
@@ -53,7 +52,12 @@ func newState() *State {
 func (s *State) copy() *State {
 	c := *s
 	c.tree, c.requests, c.members, c.keys = s.tree.Copy(references{&c}), s.requests.Copy(), s.members.Copy(), s.keys.Copy()
-	c.uploadTable, c.replicaTable, c.nodeTable = s.uploadTable.copy(), s.replicaTable.copy(), s.nodeTable.copy()
+	c.store, c.Reader = s.store.Copy(), c.store.Reader()
 	c.leases, c.events = s.leases.Copy(), s.events.Copy()
 	return &c
+}
+
+// now tells the ledger where the state stands.
+func (s *State) now() storage.Moment {
+	return storage.Moment{Index: s.applied, Clock: s.clock, Bounded: s.bounded()}
 }

@@ -228,7 +228,7 @@ func TestCommit(t *testing.T) {
 		t.Fatalf("%+v", file)
 	}
 	for _, unused := range []dfs.ChunkID{u.chunks[1], u.chunks[3]} {
-		if _, known := r.m.Freeze().chunks.Get(unused); known {
+		if _, known := r.m.Freeze().store.Chunks.Get(unused); known {
 			t.Errorf("chunk %s is part of nothing and on no node, and not forgotten", unused)
 		}
 	}
@@ -281,7 +281,7 @@ func TestCommitInPieces(t *testing.T) {
 		t.Fatalf("chunks %v, %d bytes (%d answered); want %v, %d bytes", got, file.Size, result.Size, want, size)
 	}
 	// What the first attempt named and the second did not is garbage on its nodes.
-	if c, ok := r.m.Freeze().chunks.Get(u.chunks[1]); !ok || c.Refs != 0 {
+	if c, ok := r.m.Freeze().store.Chunks.Get(u.chunks[1]); !ok || c.Refs != 0 {
 		t.Fatalf("the chunk that was left out is %+v, %t", c, ok)
 	}
 }
@@ -403,7 +403,7 @@ func TestOverwrite(t *testing.T) {
 			}
 			r.must(&Purge{Limit: 2 * tree.MaxDirectRelease})
 			for _, id := range old {
-				if c, _ := r.m.Freeze().chunks.Get(id); c.Refs != 0 {
+				if c, _ := r.m.Freeze().store.Chunks.Get(id); c.Refs != 0 {
 					t.Fatalf("chunk %s of the old content is still referred to", id)
 				}
 			}
@@ -435,13 +435,13 @@ func TestUploadEnds(t *testing.T) {
 			r.refused(dfs.NotFound, &AbortUpload{Upload: u.id})
 			r.absent("/f")
 			for i, known := range []bool{true, true, false, false} {
-				c, ok := r.m.Freeze().chunks.Get(u.chunks[i])
+				c, ok := r.m.Freeze().store.Chunks.Get(u.chunks[i])
 				if ok != known || ok && c.Refs != 0 {
 					t.Errorf("chunk %d: known: %t; want %t without references", i, ok, known)
 				}
 			}
 			r.beat(disk1.report(nil, u.chunks[1:2]))
-			if _, ok := r.m.Freeze().chunks.Get(u.chunks[1]); ok {
+			if _, ok := r.m.Freeze().store.Chunks.Get(u.chunks[1]); ok {
 				t.Error("garbage that its last node has removed is not forgotten")
 			}
 		})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -64,29 +65,29 @@ func (s *State) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d 
 }
 
 // destinationOf is destination for an open upload.
-func (s *State) destinationOf(u *upload, terms *dfs.Terms) (destination, error) {
-	if !u.late.IsZero() {
-		return s.destination(u.late, u.overwrite, terms)
+func (s *State) destinationOf(u *upload.Upload, terms *dfs.Terms) (destination, error) {
+	if !u.Late.IsZero() {
+		return s.destination(u.Late, u.Overwrite, terms)
 	}
-	dir, _ := s.tree.PathOf(u.parent) // checkPlace looks
-	return destination{Place: s.tree.PlaceIn(u.parent, u.name), path: dir + "/" + u.name}, s.checkPlace(u)
+	dir, _ := s.tree.PathOf(u.Parent) // checkPlace looks
+	return destination{Place: s.tree.PlaceIn(u.Parent, u.Name), path: dir + "/" + u.Name}, s.checkPlace(u)
 }
 
 // destination judges a final commit, whose chunks are checked.
-func (c *Commit) destination(s *State, u *upload) (d destination, err error) {
-	if u.late.IsZero() != (c.Terms == nil) {
+func (c *Commit) destination(s *State, u *upload.Upload) (d destination, err error) {
+	if u.Late.IsZero() != (c.Terms == nil) {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
 	}
 	d, err = s.destinationOf(u, c.Terms)
 	if err != nil {
 		return d, err
 	}
-	made := payload{0, c.Position + len(c.Chunks), u.replication, u.chunkSize}
+	made := payload{0, c.Position + len(c.Chunks), u.Replication, u.ChunkSize}
 	for i := range c.Chunks {
 		made.size += c.Chunks[i].Size
 	}
 	if c.Position > 0 {
-		made.size += u.size
+		made.size += u.Size
 		err = d.checkRepeats(u)
 	}
 	return d, cmp.Or(err, s.draft(&d, made))
@@ -94,11 +95,11 @@ func (c *Commit) destination(s *State, u *upload) (d destination, err error) {
 
 // checkRepeats refuses a file that would have adopted one chunk twice: readers take that for
 // a sign of a NameNode that lies.
-func (d *destination) checkRepeats(u *upload) error {
-	if u.late.IsZero() {
+func (d *destination) checkRepeats(u *upload.Upload) error {
+	if u.Late.IsZero() {
 		return nil
 	}
-	all := slices.Clone(u.sealed)
+	all := slices.Clone(u.Sealed)
 	if d.inPlace && d.Append {
 		all = slices.Concat(d.Old.Chunks(), all)
 	}
@@ -136,23 +137,23 @@ func (s *State) draft(d *destination, c payload) error {
 
 // mayGoOn stops an upload that no quota will let be committed. Chunks may have been stored
 // twice, so only half of them count; the commit judges exactly.
-func (s *State) mayGoOn(u *upload) error {
+func (s *State) mayGoOn(u *upload.Upload) error {
 	replacing := *u
-	replacing.overwrite = true // the commit may append
+	replacing.Overwrite = true // the commit may append
 	d, err := s.destinationOf(&replacing, nil)
 	if err != nil {
 		return nil // the commit will tell, or has other terms
 	}
-	stored := int64(max(0, len(u.allocated)-u.promised-fewestPromised) / 2)
-	return s.draft(&d, payload{stored * u.chunkSize, 0, u.replication, u.chunkSize})
+	stored := int64(max(0, len(u.Allocated)-u.Promised-upload.FewestPromised) / 2)
+	return s.draft(&d, payload{stored * u.ChunkSize, 0, u.Replication, u.ChunkSize})
 }
 
 // publish makes the file of a sealed upload appear. The file takes over the upload's references.
-func (s *State) publish(d *destination, u *upload) Result {
+func (s *State) publish(d *destination, sealed []dfs.ChunkID) Result {
 	path, _ := dfs.ParsePath(d.path) // for events, of a level at which it is one
 	file := d.file
-	file.SetChunks(slices.Concat(file.Chunks(), u.sealed))
-	s.sealed -= len(u.sealed)
+	file.SetChunks(slices.Concat(file.Chunks(), sealed))
+	s.store.HandOver(sealed)
 	if d.inPlace {
 		s.blindPins(file.ID, path)
 		file.SetVersion(s.tree.NewID())
@@ -201,7 +202,7 @@ func (c *Adopt) code(x *codec.Coder) {
 }
 
 func (c *Adopt) apply(s *State) (Result, error) {
-	u, err := s.openUpload(c.Upload)
+	u, err := s.store.Open.Get(c.Upload)
 	if err != nil {
 		return Result{}, err
 	}
@@ -209,34 +210,22 @@ func (c *Adopt) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(source.CheckFile(c.Source.Path), c.check(u, source.Inode), u.checkPosition(c.Upload, c.Position, c.Count)); err != nil {
+	if err := cmp.Or(source.CheckFile(c.Source.Path), c.check(u, source.Inode), u.CheckPosition(c.Upload, c.Position, c.Count)); err != nil {
 		return Result{}, err
 	}
-	changed := *u
-	changed.touched = max(s.clock, u.touched+1)
-	if c.Position == 0 {
-		s.unseal(&changed)
-	}
-	ids := source.Chunks()[c.From : c.From+c.Count]
-	s.chunks.Retain(ids)
-	for _, id := range ids {
-		known, _ := s.chunks.Get(id)
-		changed.size += int64(known.Size)
-	}
-	changed.sealed, s.sealed = append(changed.sealed, ids...), s.sealed+len(ids)
-	s.uploads.Set(c.Upload, &changed)
+	s.store.Adopt(s.now(), c.Upload, u, c.Position, source.Chunks()[c.From:c.From+c.Count])
 	return Result{}, nil
 }
 
-func (c *Adopt) check(u *upload, source *tree.Inode) error {
+func (c *Adopt) check(u *upload.Upload, source *tree.Inode) error {
 	switch {
-	case u.late.IsZero():
+	case u.Late.IsZero():
 		return dfs.Errorf(dfs.Invalid, "upload %s can adopt no chunks: begin it with terms", c.Upload)
 	case source.Version() != c.Version:
 		return changedMeanwhile(c.Source.Path)
 	case c.From+c.Count > len(source.Chunks()):
 		return dfs.Errorf(dfs.Invalid, "%s has only %d chunks", c.Source.Path, len(source.Chunks()))
-	case int64(source.ChunkSize) > u.chunkSize || dfs.MinReplicas(int(source.Replication)) < dfs.MinReplicas(u.replication):
+	case int64(source.ChunkSize) > u.ChunkSize || dfs.MinReplicas(int(source.Replication)) < dfs.MinReplicas(u.Replication):
 		return dfs.Errorf(dfs.Invalid, "%s has larger chunks or fewer replicas than the upload allows; upload its bytes anew", c.Source.Path)
 	}
 	return nil

@@ -315,6 +315,9 @@ func (x *Coder) read() {
 // ErrTwice is the fault of a record whose key another record has.
 var ErrTwice = errors.New("it is there twice")
 
+// ErrNoID is for a record that lacks the ID by which it is found.
+var ErrNoID = errors.New("it has no ID")
+
 // Records is a Section of what scan yields. A reader hands each record to take.
 func Records[T any](x *Coder, name string, scan iter.Seq[*T], code func(*T, *Coder), take func(*T) error) {
 	x.Section(name, func() {

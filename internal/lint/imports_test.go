@@ -36,7 +36,7 @@ var importRules = []importRule{
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
-		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/event", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/tree"},
+		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/event", "fsm/fleet", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/storage", "fsm/tree", "fsm/upload"},
 		nor:     []string{"net/...", "os/...", "math/rand/...", "crypto/rand", "log/...", "github.com/hashicorp/..."},
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},
@@ -44,6 +44,14 @@ var importRules = []importRule{
 		of: []string{"internal/codec", "internal/frame"}, only: []string{"internal/codec", "internal/dfs", "internal/protocol"}, stdlib: true,
 		nor:     []string{"net/...", "os/..."},
 		instead: "a format is bytes and fields: let its user send and store them",
+	},
+	{
+		of: []string{"fsm/storage"}, only: []string{"internal/dfs", "internal/codec", "fsm/chunk", "fsm/document", "fsm/fleet", "fsm/ordered", "fsm/upload"},
+		instead: "the ledger knows chunks and no files: let a command of fsm join it with the tree",
+	},
+	{
+		of: []string{"fsm/fleet", "fsm/upload"}, never: []string{"fsm/storage", "fsm/access", "fsm/lease", "fsm/request"},
+		instead: "a table answers what it knows alone: a step that changes several belongs to fsm/storage",
 	},
 	{
 		of: []string{"fsm/document"}, only: []string{"internal/dfs"}, stdlib: true,

@@ -102,7 +102,7 @@ func ofCredentials() []Mutant {
 			cut{"leaf-of-another-key", "itsKey == key", "len(itsKey) == len(key)"},
 		),
 		in("fsm/permit.go", "fsm", "TestUploadFollowsItsKey", "bob",
-			cut{"upload-of-anybody", "u.key != v.Key()", "false"},
+			cut{"upload-of-anybody", "u.Key != v.Key()", "false"},
 		),
 		in("fsm/permit.go", "fsm", "TestWhatGrantsAllow", `want "forbidden"`,
 			cut{"add-replaces", "err != nil || !overwrite", "true"},

@@ -116,16 +116,16 @@ func ofTables() []Mutant {
 		{
 			Name: "promised-chunks-without-bound",
 			Edits: []Edit{{
-				File: "fsm/bounds.go",
-				Old:  "case s.promised+count > limit:",
-				New:  "case s.promised+count > limit<<20:",
+				File: "fsm/upload/bounds.go",
+				Old:  "case t.Promised+count > limit:",
+				New:  "case t.Promised+count > limit<<20:",
 			}},
 			Scenario: "TestPromisedChunksAreBounded", Package: "fsm", Symptom: `want "over_limit"`,
 		},
 		{
 			Name: "no-promised-chunks-for-others",
 			Edits: []Edit{{
-				File: "fsm/bounds.go",
+				File: "fsm/upload/bounds.go",
 				Old:  "\t\tlimit /= 2\n",
 				New:  "\t\tlimit /= 1\n",
 			}},
@@ -134,54 +134,54 @@ func ofTables() []Mutant {
 		{
 			Name: "promised-chunks-of-one-without-bound",
 			Edits: []Edit{{
-				File: "fsm/bounds.go",
-				Old:  "case own > maxPromisedEach:",
-				New:  "case own > maxPromised:",
+				File: "fsm/upload/bounds.go",
+				Old:  "case own > MaxPromisedEach:",
+				New:  "case own > MaxPromised:",
 			}},
 			Scenario: "TestPromisedChunksOfOneUpload", Package: "fsm", Symptom: `want "over_limit"`,
 		},
 		{
 			Name: "open-uploads-without-bound",
 			Edits: []Edit{{
-				File: "fsm/bounds.go",
-				Old:  "if begins && s.uploads.Len() >= maxUploads {",
-				New:  "if begins && s.uploads.Len() > maxUploads {",
+				File: "fsm/upload/bounds.go",
+				Old:  "if begins && t.Uploads.Len() >= Max {",
+				New:  "if begins && t.Uploads.Len() > Max {",
 			}},
 			Scenario: "TestOpenUploadsAreBounded", Package: "fsm", Symptom: `want "over_limit"`,
 		},
 		{
 			Name: "pooled-chunks-without-bound",
 			Edits: []Edit{{
-				File: "fsm/bounds.go",
-				Old:  "s.pooled+count <= maxPooled }",
-				New:  "s.pooled <= maxPooled }",
+				File: "fsm/upload/bounds.go",
+				Old:  "t.Pooled+count <= MaxPooled }",
+				New:  "t.Pooled <= MaxPooled }",
 			}},
 			Scenario: "TestPooledChunksAreBounded", Package: "fsm", Symptom: `want "over_limit"`,
 		},
 		{
 			Name: "orphans-without-bound",
 			Edits: []Edit{{
-				File: "fsm/node.go",
-				Old:  "n.orphans >= maxOrphansEach",
-				New:  "n.orphans > maxOrphansEach",
+				File: "fsm/storage/report.go",
+				Old:  "n.Orphans >= MaxOrphansEach",
+				New:  "n.Orphans > MaxOrphansEach",
 			}},
 			Scenario: "TestOrphansAreBounded", Package: "fsm", Symptom: `one too many`,
 		},
 		{
 			Name: "replicas-without-bound",
 			Edits: []Edit{{
-				File: "fsm/node.go",
-				Old:  "if s.bounded() && count >= maxReplicas &&",
-				New:  "if s.bounded() && count > maxReplicas &&",
+				File: "fsm/storage/report.go",
+				Old:  "if now.Bounded && count >= MaxReplicas &&",
+				New:  "if now.Bounded && count > MaxReplicas &&",
 			}},
 			Scenario: "TestReplicasAreBounded", Package: "fsm", Symptom: `is taken: true`,
 		},
 		{
 			Name: "datanodes-without-bound",
 			Edits: []Edit{{
-				File: "fsm/bounds.go",
-				Old:  "if s.nodes.Len() >= maxRegistered {",
-				New:  "if s.nodes.Len() > maxRegistered {",
+				File: "fsm/fleet/register.go",
+				Old:  "if t.Rows.Len() >= Max {",
+				New:  "if t.Rows.Len() > Max {",
 			}},
 			Scenario: "TestRegisteredDataNodesAreBounded", Package: "fsm", Symptom: `want "over_limit"`,
 		},

@@ -144,17 +144,17 @@ func ofRevival() []Mutant {
 		{
 			Name: "lost-chunks-are-garbage",
 			Edits: []Edit{{
-				File: "fsm/replicatable.go",
-				Old:  "unissued || id >= t.nextChunk || t.isLost(id) {",
-				New:  "unissued || id >= t.nextChunk {",
+				File: "fsm/storage/report.go",
+				Old:  "unissued || id >= l.NextChunk || l.IsLost(id) {",
+				New:  "unissued || id >= l.NextChunk {",
 			}},
 			Scenario: "TestRestore", Symptom: `was deleted from`, Rounds: 2,
 		},
 		{
 			Name: "counters-go-on",
 			Edits: []Edit{{
-				File: "fsm/renew.go",
-				Old:  "\tnext := dfs.ChunkID(afterJump(uint64(s.nextChunk), s.generation))\n\tlost = append(lost, chunk.Range{First: s.nextChunk, Count: uint64(next - s.nextChunk)})\n\ts.nextChunk = next\n",
+				File: "fsm/storage/lost.go",
+				Old:  "\tnext := dfs.ChunkID(jump(uint64(l.NextChunk)))\n\tlost = append(lost, chunk.Range{First: l.NextChunk, Count: uint64(next - l.NextChunk)})\n\tl.NextChunk = next\n",
 				New:  "",
 			}},
 			Scenario: "TestRenew", Package: "fsm", Symptom: `FAIL: TestRenew`,

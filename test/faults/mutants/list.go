@@ -240,11 +240,11 @@ func ofDeletion() []Mutant {
 		{
 			Name: "chunks-of-open-uploads-are-garbage",
 			Edits: []Edit{
-				{File: "fsm/uploadtable.go", Old: "return !open", New: "return open || !open"},
+				{File: "fsm/upload/table.go", Old: "return !open", New: "return open || !open"},
 				{
-					File: "fsm/node.go",
-					Old:  "s.chunks.Set(id, c)\n\tn.hold(id)\n",
-					New:  "s.chunks.Set(id, c)\n\ts.settle(id, &c)\n\tn.hold(id)\n",
+					File: "fsm/storage/report.go",
+					Old:  "l.Chunks.Set(id, c)\n\tn.Hold(id)\n",
+					New:  "l.Chunks.Set(id, c)\n\tl.settle(now, id, &c)\n\tn.Hold(id)\n",
 				},
 			},
 			Scenario: "TestSpaceComesBack", Symptom: `a slow upload: `, Rounds: 1,

@@ -1,0 +1,70 @@
+package fleet
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// SetLiveness takes note of what the leader thinks of a DataNode, if that is known.
+func (t *Table) SetLiveness(num chunk.NodeNum, liveness Liveness) {
+	if old, ok := t.Present(num); ok {
+		n := *old
+		n.Liveness, n.Healed = liveness, n.Healed && liveness == Down
+		t.Rows.Set(n.Num, &n)
+	}
+}
+
+// SetService takes note of what the operator wants of a DataNode.
+func (t *Table) SetService(num chunk.NodeNum, service Service) error {
+	old, ok := t.Present(num)
+	if !ok {
+		return dfs.Errorf(dfs.NotFound, "there is no such DataNode")
+	}
+	n := *old
+	n.Service = service
+	t.Rows.Set(n.Num, &n)
+	return nil
+}
+
+// Settle takes note that what a DataNode held that is down has its replicas elsewhere.
+func (t *Table) Settle(num chunk.NodeNum) {
+	if old, ok := t.Present(num); ok && old.Liveness == Down {
+		n := *old
+		n.Healed = true
+		t.Rows.Set(n.Num, &n)
+	}
+}
+
+// Forget frees the ID of a DataNode that is down. Its row stays while something may refer to it.
+func (t *Table) Forget(num chunk.NodeNum) error {
+	old, ok := t.Present(num)
+	switch {
+	case !ok:
+		return dfs.Errorf(dfs.NotFound, "there is no such DataNode")
+	case old.Liveness != Down:
+		return dfs.Errorf(dfs.Conflict, "DataNode %s is not down; stop it first", old.ID)
+	}
+	n := *old
+	n.Forgotten, n.Inventoried, n.Healed = true, false, false
+	t.Rows.Set(n.Num, &n)
+	t.ByID.Delete(n.ID)
+	return nil
+}
+
+// Renew makes all DataNodes suspect until they report, and has them asked for their inventory.
+func (t *Table) Renew(clock int64) {
+	var rows []Row
+	t.Rows.Scan(func(_ chunk.NodeNum, n *Row) bool {
+		rows = append(rows, *n)
+		return true
+	})
+	for i := range rows {
+		n := &rows[i]
+		n.Inventoried, n.Healed, n.Seq = false, false, 0
+		n.LastHeartbeat = clock
+		if !n.Forgotten {
+			n.Liveness = Suspect
+		}
+		t.Rows.Set(n.Num, n)
+	}
+}

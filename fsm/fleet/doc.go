@@ -1,0 +1,8 @@
+// Package fleet is what the replicated state knows of DataNodes: where each is, whether it is up,
+// what the operator wants of it, and the sums of what it has reported. Which chunks those are,
+// package storage knows.
+//
+//   - row.go: one DataNode; table.go: all of them, by number and by ID
+//   - register.go: how one gets its number; change.go: what becomes of it
+//   - snapshot.go: their records in nodes.json
+package fleet

@@ -1,0 +1,111 @@
+package fleet
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds of the table. They hold from level 2 on. Decision 0024 says why these numbers.
+const (
+	// Max bounds the DataNodes, which most of what a leader does looks at
+	// one by one; before, their numbers were the bound. MaxUnaddressed bounds those of
+	// them that say no address: nobody has made sure that there is one.
+	Max            = 1 << 12
+	MaxUnaddressed = 1 << 8
+)
+
+// Registration is what a DataNode says of itself when it starts.
+type Registration struct {
+	ID          dfs.NodeID
+	URL         string
+	Rack        string
+	Instance    string
+	Incarnation uint64
+}
+
+// Register makes a DataNode known, or takes note of a new start or another address, and returns
+// its number. bounded says that the rules of level 2 hold.
+func (t *Table) Register(r *Registration, clock int64, bounded bool) (chunk.NodeNum, error) {
+	num, known := t.ByID.Get(r.ID)
+	if !known {
+		return t.add(r, clock, bounded)
+	}
+	old, _ := t.Rows.Get(num)
+	replaced := r.Instance != old.Instance // another disk, which counts its starts anew
+	if r.Incarnation < old.Incarnation && !replaced {
+		return 0, dfs.Errorf(dfs.Conflict, "DataNode %s has been started again since; this is an earlier start of it", r.ID)
+	}
+	changed := *old
+	if r.Incarnation > old.Incarnation || replaced {
+		changed.Incarnation, changed.Seq, changed.Inventoried = r.Incarnation, 0, false
+	}
+	changed.URL, changed.Rack, changed.Instance = r.URL, r.Rack, r.Instance
+	t.Rows.Set(num, &changed)
+	return num, nil
+}
+
+func (t *Table) add(r *Registration, clock int64, bounded bool) (chunk.NodeNum, error) {
+	if err := t.mayRegister(r.URL, bounded); err != nil {
+		return 0, err
+	}
+	num := t.freeNumber(bounded)
+	if num == 0 {
+		return 0, dfs.Errorf(dfs.OverLimit, "%d DataNodes are registered; no more can be before some are forgotten: dfs admin forget NODE", chunk.MaxNodes-1)
+	}
+	t.Rows.Set(num, &Row{
+		Num: num, ID: r.ID, URL: r.URL, Rack: r.Rack, Instance: r.Instance,
+		Incarnation: r.Incarnation, LastHeartbeat: clock,
+		Liveness: Suspect, // until its first report says how much room it has
+	})
+	t.ByID.Set(r.ID, num)
+	return num, nil
+}
+
+// freeNumber returns a number for a new row, 0 when there is none. One that was
+// used before is taken only when all others were: nothing refers to it any more
+// once its row is gone.
+func (t *Table) freeNumber(bounded bool) chunk.NodeNum {
+	if t.Next < chunk.MaxNodes {
+		t.Next++
+		return t.Next - 1
+	}
+	if !bounded {
+		return 0 // no row has ever gone
+	}
+	free := chunk.NodeNum(1)
+	t.Rows.Scan(func(num chunk.NodeNum, _ *Row) bool {
+		if num != free {
+			return false
+		}
+		free++
+		return true
+	})
+	if free >= chunk.MaxNodes {
+		return 0
+	}
+	return free
+}
+
+// mayRegister judges a DataNode that is not known yet.
+func (t *Table) mayRegister(url string, bounded bool) error {
+	if !bounded {
+		return nil
+	}
+	if t.Rows.Len() >= Max {
+		return dfs.Errorf(dfs.OverLimit, "%d DataNodes are registered; no more can be before some are forgotten: dfs admin forget NODE", t.Rows.Len())
+	}
+	if url != "" {
+		return nil
+	}
+	without := 0
+	t.Rows.Scan(func(_ chunk.NodeNum, n *Row) bool {
+		if n.URL == "" {
+			without++
+		}
+		return true
+	})
+	if without >= MaxUnaddressed {
+		return dfs.Errorf(dfs.OverLimit, "%d DataNodes without an address are registered; no more can be before some are forgotten: dfs admin forget NODE", without)
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package fleet
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Liveness is what the leader thinks of a DataNode's being there.
+type Liveness uint8
+
+// Livenesses, in the log as these numbers.
+const (
+	Up      Liveness = 0
+	Suspect Liveness = 1 // no new chunks, read last
+	Down    Liveness = 2 // its replicas do not count
+)
+
+// Service is what the operator wants of a DataNode.
+type Service uint8
+
+// Services, in the log as these numbers.
+const (
+	InService Service = 0
+	Draining  Service = 1 // no new chunks; being emptied
+	Drained   Service = 2 // empty as far as the namespace is concerned
+)
+
+// Row is a DataNode as the table keeps it. One that is in a table is replaced, never changed.
+type Row struct {
+	Num           chunk.NodeNum
+	ID            dfs.NodeID
+	URL           string
+	Rack          string
+	Instance      string
+	Incarnation   uint64
+	Seq           uint64 // of the last report taken in
+	Capacity      int64
+	Used          int64
+	Free          int64
+	Writable      bool
+	Liveness      Liveness
+	Service       Service
+	LastHeartbeat int64       // clock
+	Count         int64       // chunks the node said it holds
+	Held          int64       // chunks the state knows from the node's own reports
+	Digest        dfs.Digest  // of those
+	Inventoried   bool        // the two agreed at the last report of this incarnation
+	Healed        bool        // it is down, and what it held has its replicas elsewhere
+	Forgotten     bool        // the row only stands for what still refers to it
+	Swept         dfs.ChunkID // of a forgotten one: no chunk up to here refers to it
+	Orphans       int         // of the node
+}
+
+// Hold adds a chunk to the count and digest of what the node reported.
+func (n *Row) Hold(id dfs.ChunkID) {
+	n.Held++
+	n.Digest = n.Digest.Add(id)
+}
+
+// LetGo undoes Hold.
+func (n *Row) LetGo(id dfs.ChunkID) {
+	n.Held--
+	n.Digest = n.Digest.Remove(id)
+}
+
+// Node is a Row as a reader sees it.
+type Node struct {
+	Num           chunk.NodeNum
+	ID            dfs.NodeID
+	URL           string
+	Rack          string
+	Instance      string
+	Incarnation   uint64
+	Seq           uint64
+	Capacity      int64 // bytes
+	Used          int64 // bytes
+	Free          int64 // bytes
+	Writable      bool
+	Liveness      Liveness
+	Service       Service
+	LastHeartbeat time.Time
+	Chunks        int64
+	Inventoried   bool // its reports and the state agree
+	Healed        bool // it is down, and what it held has its replicas elsewhere
+}
+
+func (n *Row) view() Node {
+	return Node{
+		Num: n.Num, ID: n.ID, URL: n.URL, Rack: n.Rack, Instance: n.Instance,
+		Incarnation: n.Incarnation, Seq: n.Seq, Capacity: n.Capacity, Used: n.Used, Free: n.Free,
+		Writable: n.Writable, Liveness: n.Liveness, Service: n.Service,
+		LastHeartbeat: time.UnixMilli(n.LastHeartbeat), Chunks: n.Count, Inventoried: n.Inventoried, Healed: n.Healed,
+	}
+}

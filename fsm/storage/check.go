@@ -1,0 +1,93 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// CheckTargets judges the DataNodes of new chunks, for an upload that has so many already.
+func (l *Ledger) CheckTargets(targets [][]chunk.NodeNum, already int) error {
+	if len(targets) > dfs.MaxChunksPerAllocation {
+		return dfs.Errorf(dfs.TooLarge, "%d chunks were asked for at once; at most %d are allowed", len(targets), dfs.MaxChunksPerAllocation)
+	}
+	// Chunks that went wrong are replaced by new ones, so an upload may use up
+	// more than a file can have.
+	if already+len(targets) > 2*dfs.MaxChunksPerFile {
+		return dfs.Errorf(dfs.TooLarge, "the upload has used up %d chunks; a file has at most %d, so choose a larger chunk size", already, dfs.MaxChunksPerFile)
+	}
+	for _, nodes := range targets {
+		if len(nodes) == 0 || len(nodes) > dfs.MaxReplication {
+			return dfs.Errorf(dfs.Invalid, "a chunk was given %d DataNodes; 1 to %d are possible", len(nodes), dfs.MaxReplication)
+		}
+		if repeats(nodes) {
+			return dfs.Errorf(dfs.Invalid, "a chunk was given the same DataNode twice")
+		}
+		for _, num := range nodes {
+			if _, ok := l.Nodes.Present(num); !ok {
+				return dfs.Errorf(dfs.Conflict, "DataNode number %d is not known any more; try again", num)
+			}
+		}
+	}
+	return nil
+}
+
+// repeats tells whether a node is named twice. The list is a short one.
+func repeats(nodes []chunk.NodeNum) bool {
+	for i, num := range nodes {
+		if slices.Contains(nodes[:i], num) {
+			return true
+		}
+	}
+	return false
+}
+
+// CheckCommit makes sure that every chunk can be part of u, before anything changes.
+func (l *Ledger) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, chunks []Stored) error {
+	if err := u.CheckPosition(id, position, len(chunks)); err != nil {
+		return err
+	}
+	named := make(map[dfs.ChunkID]struct{}, len(chunks))
+	for i := range chunks {
+		stored := &chunks[i]
+		if _, twice := named[stored.ID]; twice {
+			return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", stored.ID)
+		}
+		named[stored.ID] = struct{}{}
+		if err := l.checkChunk(id, u, position, stored); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Ledger) checkChunk(id dfs.UploadID, u *upload.Upload, position int, stored *Stored) error {
+	known, ok := l.Chunks.Get(stored.ID)
+	switch {
+	case !ok || known.Upload != id:
+		return dfs.Errorf(dfs.Invalid, "chunk %s is not one of upload %s", stored.ID, id)
+	case known.Refs > 0 && position > 0:
+		return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", stored.ID)
+	}
+	return l.CheckStored(stored, u.Replication, u.ChunkSize)
+}
+
+// CheckStored makes sure that the chunk is stored as one of a file must be.
+func (l *Ledger) CheckStored(stored *Stored, replication int, chunkSize int64) error {
+	switch needed := dfs.MinReplicas(replication); {
+	case stored.Size < 1 || stored.Size > chunkSize:
+		return dfs.Errorf(dfs.Invalid, "chunk %s has %d bytes; 1 to %d, the chunk size, are possible", stored.ID, stored.Size, chunkSize)
+	case len(stored.Nodes) < needed || len(stored.Nodes) > dfs.MaxReplication:
+		return dfs.Errorf(dfs.Invalid, "chunk %s is stored on %d DataNodes; replication %d needs at least %d", stored.ID, len(stored.Nodes), replication, needed)
+	case repeats(stored.Nodes):
+		return dfs.Errorf(dfs.Invalid, "chunk %s names a DataNode twice", stored.ID)
+	}
+	for _, num := range stored.Nodes {
+		if _, ok := l.Nodes.Present(num); !ok {
+			return dfs.Errorf(dfs.Invalid, "chunk %s is said to be on a DataNode that is not known", stored.ID)
+		}
+	}
+	return nil
+}

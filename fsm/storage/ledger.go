@@ -1,0 +1,134 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Ledger is the chunks, whether a file uses them or not, with the DataNodes that hold them and
+// the uploads that bring them. Its methods keep the fields in step; package fsm reads the fields.
+type Ledger struct {
+	Nodes fleet.Table
+	Open  upload.Table
+
+	NextChunk   dfs.ChunkID
+	Chunks      *chunk.Table
+	Unconfirmed ordered.Set[Replica] // known from a commit, not yet from the node itself
+	Orphans     ordered.Set[OrphanReplica]
+	Unissued    ordered.Map[dfs.ChunkID, int]    // orphans whose ID was never handed out, and on how many nodes; no upload gets such an ID
+	Garbage     ordered.Map[dfs.ChunkID, uint64] // chunks that nothing uses and some node holds, and the log index since when
+	Lost        []chunk.Range                    // of histories that were given up, in order; replaced, never changed
+}
+
+// Moment is where the state stands when the ledger is changed.
+type Moment struct {
+	Index   uint64 // of the log entry
+	Clock   int64  // Unix milliseconds
+	Bounded bool   // the rules of level 2 hold
+}
+
+// NewLedger returns an empty Ledger.
+func NewLedger() Ledger {
+	return Ledger{
+		Nodes: fleet.NewTable(), Open: upload.NewTable(),
+		NextChunk: 1, Chunks: chunk.NewTable(), Unconfirmed: newReplicaTree(), Orphans: newOrphanTree(),
+		Unissued: ordered.NewMap[dfs.ChunkID, int](), Garbage: ordered.NewMap[dfs.ChunkID, uint64](),
+	}
+}
+
+// Copy returns a Ledger that later changes of l do not reach, in O(1).
+func (l Ledger) Copy() Ledger {
+	l.Nodes, l.Open = l.Nodes.Copy(), l.Open.Copy()
+	l.Chunks, l.Unconfirmed, l.Garbage = l.Chunks.Copy(), l.Unconfirmed.Copy(), l.Garbage.Copy()
+	l.Orphans, l.Unissued = l.Orphans.Copy(), l.Unissued.Copy()
+	return l
+}
+
+// Replica is a chunk on a node, and the clock when that was first known.
+// Ordered by node, then chunk.
+type Replica struct {
+	Node  chunk.NodeNum
+	Chunk dfs.ChunkID
+	Since int64
+}
+
+// OrphanReplica is a chunk on a node that the namespace does not know, and the log
+// index at which it was first heard of. Ordered by node, then chunk.
+type OrphanReplica struct {
+	Node  chunk.NodeNum
+	Chunk dfs.ChunkID
+	Since uint64
+}
+
+func newReplicaTree() ordered.Set[Replica] {
+	return ordered.NewSet(func(a, b Replica) bool {
+		if a.Node != b.Node {
+			return a.Node < b.Node
+		}
+		return a.Chunk < b.Chunk
+	})
+}
+
+func newOrphanTree() ordered.Set[OrphanReplica] {
+	return ordered.NewSet(func(a, b OrphanReplica) bool {
+		if a.Node != b.Node {
+			return a.Node < b.Node
+		}
+		return a.Chunk < b.Chunk
+	})
+}
+
+// Release takes one reference from each chunk of a file that is gone.
+func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
+	for _, id := range ids {
+		known, ok := l.Chunks.Get(id)
+		if !ok || known.Refs == 0 {
+			continue
+		}
+		known.Refs--
+		l.Chunks.Set(id, known)
+		l.settle(now, id, &known)
+	}
+}
+
+// settle decides what becomes of a chunk. It has to be called whenever one loses
+// a reference, its upload or a replica: what nothing uses is garbage from then
+// on, and forgotten when no node holds it any more.
+func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
+	switch _, garbage := l.Garbage.Get(id); {
+	case !l.Open.Unused(c):
+	case c.ReplicaCount() == 0:
+		l.Garbage.Delete(id)
+		l.Chunks.Delete(id)
+	case !garbage:
+		l.Garbage.Set(id, now.Index)
+	}
+}
+
+// Miscounted returns of how many chunks the ledger says another number of references than they
+// have in held, which it reorders, and in the open uploads.
+func (l *Ledger) Miscounted(held []dfs.ChunkID) (wrong int64) {
+	for _, u := range l.Open.Uploads.Scan {
+		held = append(held, u.Sealed...)
+	}
+	slices.Sort(held)
+	for id, c := range l.Chunks.Scan {
+		holders := uint32(0)
+		for ; len(held) > 0 && held[0] <= id; held = held[1:] {
+			if held[0] == id {
+				holders++
+			} else {
+				wrong++ // it is held, and was forgotten
+			}
+		}
+		if holders != c.Refs {
+			wrong++
+		}
+	}
+	return wrong + int64(len(held))
+}

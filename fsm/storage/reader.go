@@ -1,0 +1,169 @@
+package storage
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Reader is what anybody may ask of a Ledger. It can change nothing, so the state shows it to all.
+type Reader struct{ ledger *Ledger }
+
+// Reader returns the queries of l, which see its later changes.
+func (l *Ledger) Reader() Reader { return Reader{l} }
+
+// Nodes returns the node table in order of numbers.
+func (r Reader) Nodes() []fleet.Node { return r.ledger.Nodes.All() }
+
+// Node returns the row of a DataNode.
+func (r Reader) Node(id dfs.NodeID) (fleet.Node, bool) { return r.ledger.Nodes.Find(id) }
+
+// NodeByNum returns the row with a number.
+func (r Reader) NodeByNum(num chunk.NodeNum) (fleet.Node, bool) { return r.ledger.Nodes.Get(num) }
+
+// Forgotten returns the numbers of forgotten DataNodes that are to be swept.
+func (r Reader) Forgotten() []chunk.NodeNum { return r.ledger.Nodes.Forgotten() }
+
+// OpenUploads calls fn with each open upload, and then with each open pool.
+func (r Reader) OpenUploads(fn func(upload.Summary)) { r.ledger.Open.Summaries(fn) }
+
+// UploadsCrowded tells whether open uploads have come to half of one of their bounds.
+func (r Reader) UploadsCrowded() bool { return r.ledger.Open.Crowded() }
+
+// PoolOpen tells whether files may be made of chunks of the pool.
+func (r Reader) PoolOpen(id dfs.UploadID) bool { return r.ledger.Open.PoolOpen(id) }
+
+// Chunk is one chunk of a file, with the nodes that are said to hold it.
+type Chunk struct {
+	ID       dfs.ChunkID
+	Size     int64 // bytes
+	Checksum dfs.Checksum
+	Refs     int // files that use it
+	Replicas []chunk.NodeNum
+	Damaged  []chunk.NodeNum // where a replica was found damaged and no new one has taken its place
+}
+
+// ChunkOf shows the chunk with a list of its replicas.
+func ChunkOf(id dfs.ChunkID, c *chunk.Chunk, replicas []chunk.NodeNum) Chunk {
+	return Chunk{id, int64(c.Size), c.Checksum, int(c.Refs), replicas, c.Damaged()}
+}
+
+// Chunk returns what is known of a chunk.
+func (r Reader) Chunk(id dfs.ChunkID) (Chunk, bool) {
+	c, ok := r.ledger.Chunks.Get(id)
+	if !ok {
+		return Chunk{}, false
+	}
+	return ChunkOf(id, &c, c.Replicas()), true
+}
+
+// Reported tells whether the node itself reported that it holds the chunk.
+func (r Reader) Reported(num chunk.NodeNum, id dfs.ChunkID) bool {
+	if c, ok := r.ledger.Chunks.Get(id); ok {
+		_, waiting := r.ledger.Unconfirmed.Get(Replica{Node: num, Chunk: id})
+		return !waiting && c.HeldBy(num)
+	}
+	_, known := r.ledger.Orphans.Get(OrphanReplica{Node: num, Chunk: id})
+	return known
+}
+
+// ReportedBetween calls fn with the chunks above after and up to
+// through that the node itself reported to hold. Replicas that are known only
+// from a commit are left out: their report may still be on its way.
+func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, fn func(dfs.ChunkID)) {
+	if after == ^dfs.ChunkID(0) {
+		return
+	}
+	r.ledger.Chunks.Ascend(after+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
+		if id > through {
+			return false
+		}
+		if c.HeldBy(num) {
+			if _, waiting := r.ledger.Unconfirmed.Get(Replica{Node: num, Chunk: id}); !waiting {
+				fn(id)
+			}
+		}
+		return true
+	})
+	r.ledger.Orphans.Ascend(OrphanReplica{Node: num, Chunk: after + 1}, func(o OrphanReplica) bool {
+		if o.Node != num || o.Chunk > through {
+			return false
+		}
+		fn(o.Chunk)
+		return true
+	})
+}
+
+// Empty tells whether nothing lies on the node: nothing that it reported itself,
+// and nothing that a commit named.
+func (r Reader) Empty(num chunk.NodeNum) bool {
+	n, ok := r.ledger.Nodes.Rows.Get(num)
+	if !ok || n.Held != 0 || n.Count != 0 {
+		return false
+	}
+	empty := true
+	r.ledger.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
+		empty = waiting.Node != num
+		return false
+	})
+	return empty
+}
+
+// InPool tells whether the chunk is one of an open pool that no file has got,
+// and which nodes are said to hold it.
+func (r Reader) InPool(id dfs.ChunkID) (held func(chunk.NodeNum) bool, ok bool) {
+	c, known := r.ledger.Chunks.Get(id)
+	if !known || !r.PoolOpen(c.Upload) {
+		return nil, false
+	}
+	return c.HeldBy, true
+}
+
+// Untouched tells whether the chunk is one of an open pool that no file has got
+// and no node is said to hold. One that was not handed out and is not so, a node
+// holds from a future that this namespace has lost, or its caller made its ID up.
+func (r Reader) Untouched(id dfs.ChunkID) bool {
+	c, known := r.ledger.Chunks.Get(id)
+	return known && r.PoolOpen(c.Upload) && c.ReplicaCount() == 0
+}
+
+// InFlight calls fn with chunks that were allocated but not yet reported by a target,
+// and that target: what may be on its way. Of each upload, window says how many chunks
+// may be before the last one that a DataNode holds, and how many behind it.
+func (r Reader) InFlight(window func(upload.Summary) int, fn func(target chunk.NodeNum, chunkSize int64)) {
+	r.ledger.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
+		few := window(upload.Summary{ID: id, Touched: u.Touched, Chunks: len(u.Allocated), Stored: len(u.Allocated) - u.Promised})
+		if few == 0 {
+			return true
+		}
+		next := r.afterStored(u)
+		for _, a := range u.Allocated[max(0, next-few):min(next+few, len(u.Allocated))] {
+			c, ok := r.ledger.Chunks.Get(a.ID)
+			if !ok {
+				continue
+			}
+			for _, num := range a.Targets {
+				if !c.HeldBy(num) {
+					fn(num, u.ChunkSize)
+				}
+			}
+		}
+		return true
+	})
+}
+
+// afterStored returns the number of the first allocated chunk behind all that some
+// node holds.
+func (r Reader) afterStored(u *upload.Upload) int {
+	if u.Promised == len(u.Allocated) {
+		return 0
+	}
+	next := len(u.Allocated)
+	for ; next > 0; next-- {
+		if c, ok := r.ledger.Chunks.Get(u.Allocated[next-1].ID); ok && c.ReplicaCount() > 0 {
+			break
+		}
+	}
+	return next
+}

@@ -1,0 +1,227 @@
+package storage
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds of what DataNodes can make the ledger keep. They hold from level 2 on. Decision 0024 says why these numbers.
+const (
+	// MaxReplicas bounds the DataNodes that are said to hold one chunk: twice as many
+	// as any file may have. The word of further ones is not taken.
+	MaxReplicas = 2 * dfs.MaxReplication
+	// maxOrphans bounds the chunks on DataNodes that the namespace does not know, and
+	// MaxOrphansEach those of one of them. A DataNode that reports more is told of none
+	// that it may delete, because its reports and the state do not agree.
+	maxOrphans     = 1 << 22
+	MaxOrphansEach = 1 << 20
+)
+
+// UnconfirmedGrace is how long, in clock milliseconds, a replica that is
+// known from a commit may be missing from its node's inventories: the
+// TakeReport of the new chunk may still be on its way.
+const UnconfirmedGrace = 30_000
+
+// Report is what one DataNode reported in a heartbeat.
+type Report struct {
+	Node          chunk.NodeNum
+	Incarnation   uint64
+	Seq           uint64
+	Capacity      int64 // bytes
+	Used          int64 // bytes
+	Free          int64 // bytes
+	Writable      bool
+	Count         int64      // chunks the node says it holds
+	Digest        dfs.Digest // of those chunks
+	Added         []dfs.ChunkID
+	Removed       []dfs.ChunkID
+	Corrupt       []dfs.ChunkID
+	InventoryDone bool // this report ends a full inventory
+}
+
+// Code writes or reads the report as it stands in the log.
+func (r *Report) Code(x *codec.Coder) {
+	codec.Node(x, &r.Node)
+	x.Uint(&r.Incarnation)
+	x.Uint(&r.Seq)
+	x.Int(&r.Capacity)
+	x.Int(&r.Used)
+	x.Int(&r.Free)
+	x.Bool(&r.Writable)
+	x.Int(&r.Count)
+	x.Uint64((*uint64)(&r.Digest))
+	x.ChunkIDs(&r.Added)
+	x.ChunkIDs(&r.Removed)
+	x.ChunkIDs(&r.Corrupt)
+	x.Bool(&r.InventoryDone)
+}
+
+// EncodedSize returns how many bytes the report takes in a Heartbeats command.
+func (r *Report) EncodedSize() int {
+	var x codec.Coder
+	r.Code(&x)
+	return len(x.Bytes())
+}
+
+// TakeReport takes in one node's report and tells whether a full inventory of the
+// node is needed. A report of an earlier start is ignored; one that was taken
+// in before is only a sign of life.
+func (l *Ledger) TakeReport(now Moment, r *Report) (needInventory bool) {
+	old, ok := l.Nodes.Present(r.Node)
+	if !ok || r.Incarnation != old.Incarnation {
+		return false
+	}
+	n := *old
+	n.Liveness, n.LastHeartbeat, n.Healed = fleet.Up, now.Clock, false
+	if r.Seq >= n.Seq { // equal: another part of the same report, or the same again, which changes nothing
+		n.Seq = r.Seq
+		n.Capacity, n.Used, n.Free, n.Writable, n.Count = r.Capacity, r.Used, r.Free, r.Writable, r.Count
+		l.changeReplicas(now, &n, r)
+		n.Inventoried = n.Held == r.Count && n.Digest == r.Digest
+	}
+	l.Nodes.Rows.Set(n.Num, &n)
+	return !n.Inventoried
+}
+
+func (l *Ledger) changeReplicas(now Moment, n *fleet.Row, r *Report) {
+	for _, id := range r.Removed {
+		l.dropReplica(now, n, id)
+	}
+	for _, id := range r.Corrupt {
+		l.dropDamaged(now, n, id)
+	}
+	for _, id := range r.Added {
+		l.addReplica(now, n, id)
+	}
+	if r.InventoryDone {
+		l.dropUnconfirmed(now, n)
+	}
+}
+
+// addReplica takes note that the node itself says it holds the chunk.
+func (l *Ledger) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
+	c, known := l.Chunks.Get(id)
+	if !known {
+		l.addOrphan(now, n, id)
+		return
+	}
+	l.dropOrphan(n, id) // of a snapshot from before allocation kept clear of orphans
+	count := c.ReplicaCount()
+	if now.Bounded && count >= MaxReplicas && !c.HeldBy(n.Num) {
+		return
+	}
+	if !c.AddReplica(n.Num) {
+		if _, waiting := l.Unconfirmed.Delete(Replica{Node: n.Num, Chunk: id}); waiting {
+			n.Hold(id)
+		}
+		return
+	}
+	l.Chunks.Set(id, c)
+	n.Hold(id)
+	if count == 0 {
+		l.Open.Promise(c.Upload, -1)
+	}
+}
+
+func (l *Ledger) addOrphan(now Moment, n *fleet.Row, id dfs.ChunkID) {
+	if _, known := l.Orphans.Get(OrphanReplica{Node: n.Num, Chunk: id}); known {
+		return
+	}
+	if now.Bounded && (n.Orphans >= MaxOrphansEach || l.Orphans.Len() >= maxOrphans) {
+		return
+	}
+	l.Orphans.Set(OrphanReplica{n.Num, id, now.Index})
+	n.Orphans++
+	l.countUnissued(id)
+	n.Hold(id)
+}
+
+// countUnissued takes note of another node with the chunk when its ID was not
+// handed out: it comes from a future that this namespace has lost.
+func (l *Ledger) countUnissued(id dfs.ChunkID) {
+	if nodes, unissued := l.Unissued.Get(id); unissued || id >= l.NextChunk || l.IsLost(id) {
+		l.Unissued.Set(id, nodes+1)
+	}
+}
+
+func (l *Ledger) dropOrphan(n *fleet.Row, id dfs.ChunkID) {
+	if _, known := l.Orphans.Delete(OrphanReplica{Node: n.Num, Chunk: id}); !known {
+		return
+	}
+	n.LetGo(id)
+	n.Orphans--
+	if nodes, unissued := l.Unissued.Get(id); unissued && nodes > 1 {
+		l.Unissued.Set(id, nodes-1)
+	} else {
+		l.Unissued.Delete(id)
+	}
+}
+
+// dropDamaged takes note that the node's replica was damaged. The chunk
+// remembers it until it has a new replica instead.
+func (l *Ledger) dropDamaged(now Moment, n *fleet.Row, id dfs.ChunkID) {
+	if !l.dropReplica(now, n, id) {
+		return
+	}
+	c, known := l.Chunks.Get(id)
+	if !known {
+		return
+	}
+	if now.Bounded && len(c.Damaged()) >= MaxReplicas {
+		return
+	}
+	c.AddDamaged(n.Num)
+	l.Chunks.Set(id, c)
+}
+
+// dropReplica takes note that the node does not hold the chunk any more, and
+// tells whether it was known to.
+func (l *Ledger) dropReplica(now Moment, n *fleet.Row, id dfs.ChunkID) bool {
+	l.dropOrphan(n, id)
+	c, known := l.Chunks.Get(id)
+	if !known {
+		return false
+	}
+	if !c.DropReplica(n.Num) {
+		return false
+	}
+	if _, waiting := l.Unconfirmed.Delete(Replica{Node: n.Num, Chunk: id}); !waiting {
+		n.LetGo(id)
+	}
+	l.Chunks.Set(id, c)
+	if c.ReplicaCount() == 0 {
+		l.Open.Promise(c.Upload, 1)
+	}
+	l.settle(now, id, &c)
+	return true
+}
+
+// dropUnconfirmed drops the replicas that a full inventory of the node did not
+// confirm in time.
+func (l *Ledger) dropUnconfirmed(now Moment, n *fleet.Row) {
+	var stale []dfs.ChunkID
+	l.Unconfirmed.Ascend(Replica{Node: n.Num}, func(r Replica) bool {
+		if r.Node == n.Num && r.Since+UnconfirmedGrace < now.Clock {
+			stale = append(stale, r.Chunk)
+		}
+		return r.Node == n.Num
+	})
+	for _, id := range stale {
+		l.dropReplica(now, n, id)
+	}
+}
+
+// Overdue tells whether a replica of the node, known from a commit, has
+// waited for the node's own report for longer than age.
+func (l *Ledger) Overdue(now Moment, num chunk.NodeNum, age time.Duration) bool {
+	stale := false
+	l.Unconfirmed.Ascend(Replica{Node: num}, func(r Replica) bool {
+		stale = r.Node == num && r.Since+age.Milliseconds() < now.Clock
+		return r.Node == num && !stale
+	})
+	return stale
+}

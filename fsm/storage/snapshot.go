@@ -1,0 +1,199 @@
+package storage
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// CodeChunks writes the chunks into a snapshot, or reads them into an empty Ledger.
+func (l *Ledger) CodeChunks(x *document.Coder) {
+	r := new(chunkRecord) // for one after the other
+	x.Section("chunks", func() {
+		l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
+			r.of(l, id, c).code(x)
+			return x.Good()
+		})
+	}, func() error {
+		*r = chunkRecord{replicas: r.replicas[:0]}
+		return read(x, l, r)
+	})
+}
+
+// CodeLost is CodeChunks for the IDs of histories that were given up.
+func (l *Ledger) CodeLost(x *document.Coder) {
+	x.Section("lost", func() {
+		for _, r := range l.Lost {
+			(*lostRecord)(&r).code(x)
+		}
+	}, func() error { return read(x, l, new(lostRecord)) })
+}
+
+// CodeReplicas is CodeChunks for the replicas that are unconfirmed or orphans.
+func (l *Ledger) CodeReplicas(x *document.Coder, now Moment) {
+	waiting, o := new(Replica), new(orphanRecord) // for one after the other: there may be millions
+	x.Section("unconfirmed", func() {
+		l.Unconfirmed.Scan(func(r Replica) bool {
+			r.code(x)
+			return x.Good()
+		})
+	}, func() error {
+		*waiting = Replica{}
+		return read(x, l, waiting)
+	})
+	x.Section("orphans", func() {
+		l.Orphans.Scan(func(known OrphanReplica) bool {
+			_, unissued := l.Unissued.Get(known.Chunk)
+			*o = orphanRecord{OrphanReplica: known, unissued: unissued}
+			o.code(x)
+			return x.Good()
+		})
+	}, func() error {
+		*o = orphanRecord{applied: now.Index}
+		return read(x, l, o)
+	})
+}
+
+// read reads a record and puts it into the ledger.
+func read(x *document.Coder, l *Ledger, record interface {
+	code(*document.Coder)
+	take(*Ledger) error
+}) error {
+	if record.code(x); !x.Good() {
+		return nil // x has the fault
+	}
+	return record.take(l)
+}
+
+// The records of a snapshot. Each has a method code, which names its fields and goes both
+// ways, and one called take, which puts what was read into the ledger.
+
+// checksumDigits is how long the text of a checksum is.
+const checksumDigits = 8
+
+func nodeNums(x *document.Coder, name string, v *[]chunk.NodeNum) {
+	document.SomeNumbers(x, name, v, chunk.MaxNodes-1)
+}
+
+// chunkRecord is a chunk with what stands elsewhere in the ledger.
+type chunkRecord struct {
+	id       dfs.ChunkID
+	chunk    chunk.Chunk
+	replicas []chunk.NodeNum
+	damaged  []chunk.NodeNum
+	since    uint64 // that it is garbage; 0 when it is none
+}
+
+func (r *chunkRecord) of(l *Ledger, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord {
+	r.id, r.chunk, r.replicas, r.damaged, r.since = id, *c, c.AppendReplicas(r.replicas[:0]), c.Damaged(), 0
+	if c.Refs == 0 {
+		r.since, _ = l.Garbage.Get(id)
+	}
+	return r
+}
+
+func (r *chunkRecord) code(x *document.Coder) {
+	for x.Fields() {
+		document.ID(x, "id", &r.id)
+		document.Number(x, "size", &r.chunk.Size, dfs.MaxChunkSize)
+		document.Hex(x, "crc32c", &r.chunk.Checksum, checksumDigits)
+		document.Number(x, "refs", &r.chunk.Refs, math.MaxUint32)
+		document.Number(x, "upload", &r.chunk.Upload, math.MaxUint64)
+		nodeNums(x, "replicas", &r.replicas)
+		nodeNums(x, "damaged", &r.damaged)
+		document.SomeNumber(x, "garbage_since", &r.since, math.MaxUint64)
+	}
+}
+
+func (r *chunkRecord) take(l *Ledger) error {
+	if r.id == 0 {
+		return document.ErrNoID
+	}
+	replicas := r.replicas
+	if len(replicas) > chunk.FewReplicas {
+		replicas = slices.Clone(replicas) // to stay
+	}
+	r.chunk.SetReplicas(replicas)
+	r.chunk.SetDamaged(r.damaged)
+	if r.since > 0 {
+		l.Garbage.Load(r.id, r.since)
+	}
+	if l.Chunks.Set(r.id, r.chunk) {
+		return document.ErrTwice
+	}
+	return nil
+}
+
+// lostRecord is chunk IDs of a history that was given up.
+type lostRecord chunk.Range
+
+func (r *lostRecord) code(x *document.Coder) {
+	for x.Fields() {
+		document.ID(x, "first", &r.First)
+		document.Number(x, "count", &r.Count, math.MaxUint64)
+	}
+}
+
+func (r *lostRecord) take(l *Ledger) error {
+	if r.First == 0 || r.Count == 0 || r.Count > math.MaxUint64-uint64(r.First) {
+		return errors.New("it is no range")
+	}
+	if last := len(l.Lost) - 1; last >= 0 && r.First <= l.Lost[last].End() {
+		return errors.New("it is not in order")
+	}
+	l.Lost = append(l.Lost, chunk.Range(*r))
+	return nil
+}
+
+func (r *Replica) code(x *document.Coder) {
+	for x.Fields() {
+		document.Positive(x, "node", &r.Node, chunk.MaxNodes-1)
+		document.ID(x, "chunk", &r.Chunk)
+		document.Int(x, "since_ms", &r.Since)
+	}
+}
+
+func (r *Replica) take(l *Ledger) error {
+	if _, twice := l.Unconfirmed.Load(*r); twice {
+		return document.ErrTwice
+	}
+	return nil
+}
+
+// orphanRecord is an orphan, and whether its ID was never handed out.
+type orphanRecord struct {
+	OrphanReplica
+	unissued bool
+	applied  uint64 // log index of the snapshot that is read
+}
+
+func (r *orphanRecord) code(x *document.Coder) {
+	for x.Fields() {
+		document.Positive(x, "node", &r.Node, chunk.MaxNodes-1)
+		document.ID(x, "chunk", &r.Chunk)
+		document.Number(x, "since", &r.Since, math.MaxUint64)
+		if x.Reads() {
+			var clock int64
+			document.Int(x, "since_ms", &clock) // of older snapshots, which have no since
+		}
+		document.SomeBool(x, "unissued", &r.unissued)
+	}
+}
+
+func (r *orphanRecord) take(l *Ledger) error {
+	if r.Since == 0 {
+		r.Since = r.applied // an older snapshot does not say
+	}
+	if _, twice := l.Orphans.Load(r.OrphanReplica); twice {
+		return document.ErrTwice
+	}
+	if r.unissued || r.Chunk >= l.NextChunk {
+		nodes, _ := l.Unissued.Get(r.Chunk)
+		l.Unissued.Set(r.Chunk, nodes+1)
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// MaxSweep bounds how many chunks one SweepNode looks at: readers wait for it.
+const MaxSweep = 1 << 16
+
+// Sweep removes what refers to a forgotten DataNode among the next limit chunks, and its row
+// when nothing is left.
+func (l *Ledger) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, err error) {
+	if limit < 1 || limit > MaxSweep {
+		return false, dfs.Errorf(dfs.Invalid, "%d chunks cannot be looked at in one step: choose 1 to %d", limit, MaxSweep)
+	}
+	old, ok := l.Nodes.Rows.Get(num)
+	if !ok || !old.Forgotten {
+		return false, nil // swept already
+	}
+	n := *old
+	held, more := l.sweptNext(&n, limit)
+	for _, id := range held {
+		l.dropReplica(now, &n, id)
+		l.dropTrace(n.Num, id)
+	}
+	orphans := l.orphansOf(n.Num, limit)
+	for _, id := range orphans {
+		l.dropOrphan(&n, id)
+	}
+	if more || len(orphans) == limit {
+		l.Nodes.Rows.Set(n.Num, &n)
+		return true, nil
+	}
+	l.Nodes.Rows.Delete(n.Num)
+	return false, nil
+}
+
+// sweptNext moves the sweep of n on by limit chunks, and returns those of them
+// that the node holds or held a damaged replica of.
+func (l *Ledger) sweptNext(n *fleet.Row, limit int) (held []dfs.ChunkID, more bool) {
+	count := 0
+	l.Chunks.Ascend(n.Swept+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
+		if count == limit {
+			more = true
+			return false
+		}
+		count++
+		n.Swept = id
+		if c.HeldBy(n.Num) || slices.Contains(c.Damaged(), n.Num) {
+			held = append(held, id)
+		}
+		return true
+	})
+	return held, more
+}
+
+// dropTrace takes the node off those with a damaged replica of the chunk.
+func (l *Ledger) dropTrace(num chunk.NodeNum, id dfs.ChunkID) {
+	c, known := l.Chunks.Get(id)
+	if !known || !slices.Contains(c.Damaged(), num) {
+		return
+	}
+	c.SetDamaged(slices.DeleteFunc(slices.Clone(c.Damaged()), func(n chunk.NodeNum) bool { return n == num }))
+	l.Chunks.Set(id, c)
+}
+
+// orphansOf returns the first limit orphans on a node.
+func (l *Ledger) orphansOf(num chunk.NodeNum, limit int) (ids []dfs.ChunkID) {
+	l.Orphans.Ascend(OrphanReplica{Node: num}, func(o OrphanReplica) bool {
+		if o.Node != num || len(ids) == limit {
+			return false
+		}
+		ids = append(ids, o.Chunk)
+		return true
+	})
+	return ids
+}

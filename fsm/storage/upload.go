@@ -1,0 +1,174 @@
+package storage
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Stored is a chunk that has been stored, with the nodes that hold it
+// durably.
+type Stored struct {
+	ID       dfs.ChunkID
+	Size     int64
+	Checksum dfs.Checksum
+	Nodes    []chunk.NodeNum
+}
+
+// Code writes or reads the chunk as it stands in the log.
+func (c *Stored) Code(x *codec.Coder) {
+	x.ChunkID(&c.ID)
+	x.Int(&c.Size)
+	x.Uint32((*uint32)(&c.Checksum))
+	codec.Nodes(x, &c.Nodes)
+}
+
+// Begin opens u with a chunk for each list of targets, and returns its ID and the first of them.
+func (l *Ledger) Begin(u *upload.Upload, targets [][]chunk.NodeNum) (dfs.UploadID, dfs.ChunkID) {
+	id := l.Open.Next
+	l.Open.Next++
+	first := l.Allocate(u, id, targets)
+	l.Open.Uploads.Set(id, u)
+	return id, first
+}
+
+// Extend gives an open upload a chunk more for each list of targets, and returns the first.
+func (l *Ledger) Extend(now Moment, id dfs.UploadID, u *upload.Upload, targets [][]chunk.NodeNum) dfs.ChunkID {
+	changed := touched(now, u)
+	first := l.Allocate(changed, id, targets)
+	l.Open.Uploads.Set(id, changed)
+	return first
+}
+
+// touched returns a copy of u that has given a sign of life.
+func touched(now Moment, u *upload.Upload) *upload.Upload {
+	changed := *u
+	changed.Touched = max(now.Clock, u.Touched+1) // it counts while the clock stands still
+	return &changed
+}
+
+// Allocate gives u a new chunk for each list of targets and returns the first.
+// Their IDs follow each other.
+func (l *Ledger) Allocate(u *upload.Upload, id dfs.UploadID, targets [][]chunk.NodeNum) dfs.ChunkID {
+	first := l.unclaimed(len(targets))
+	for i, nodes := range targets {
+		chunkID := first + dfs.ChunkID(i)
+		l.Chunks.Set(chunkID, chunk.Chunk{Upload: id})
+		u.Allocated = append(u.Allocated, upload.Allocation{ID: chunkID, Targets: nodes})
+	}
+	l.NextChunk = first + dfs.ChunkID(len(targets))
+	u.Promised += len(targets)
+	l.Open.Promised += len(targets)
+	return first
+}
+
+// unclaimed returns the first of count new IDs in a row. Those under which a
+// node holds something already are passed over: two contents under one ID could
+// not be told apart.
+func (l *Ledger) unclaimed(count int) dfs.ChunkID {
+	first := l.NextChunk
+	l.Unissued.Ascend(first, func(claimed dfs.ChunkID, _ int) bool {
+		if claimed-first >= dfs.ChunkID(count) {
+			return false
+		}
+		first = claimed + 1
+		return true
+	})
+	return first
+}
+
+// Commit seals chunks that CheckCommit has passed, and returns the upload as it is then. After the
+// final one the caller makes the file, and calls Finish.
+func (l *Ledger) Commit(now Moment, id dfs.UploadID, u *upload.Upload, position int, chunks []Stored, final bool) *upload.Upload {
+	changed := touched(now, u)
+	if position == 0 {
+		l.unseal(now, changed)
+	}
+	for i := range chunks {
+		l.seal(now, changed, &chunks[i])
+	}
+	if !final {
+		l.Open.Uploads.Set(id, changed)
+	}
+	return changed
+}
+
+// Adopt seals chunks of a file as those of an open upload, from a position on.
+func (l *Ledger) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position int, ids []dfs.ChunkID) {
+	changed := touched(now, u)
+	if position == 0 {
+		l.unseal(now, changed)
+	}
+	l.Chunks.Retain(ids)
+	for _, adopted := range ids {
+		known, _ := l.Chunks.Get(adopted)
+		changed.Size += int64(known.Size)
+	}
+	changed.Sealed, l.Open.Sealed = append(changed.Sealed, ids...), l.Open.Sealed+len(ids)
+	l.Open.Uploads.Set(id, changed)
+}
+
+// seal makes a stored chunk the next of the file.
+func (l *Ledger) seal(now Moment, u *upload.Upload, stored *Stored) {
+	sealed, _ := l.Chunks.Get(stored.ID) // it was checked
+	if sealed.Upload != 0 && sealed.ReplicaCount() == 0 {
+		u.Promised--
+		l.Open.Promised--
+	}
+	sealed.Size, sealed.Checksum, sealed.Refs = int32(stored.Size), stored.Checksum, 1
+	for _, num := range stored.Nodes {
+		if sealed.AddReplica(num) {
+			l.Unconfirmed.Set(Replica{num, stored.ID, now.Clock})
+		}
+	}
+	l.Chunks.Set(stored.ID, sealed)
+	u.Sealed = append(u.Sealed, stored.ID)
+	u.Size += stored.Size
+	l.Open.Sealed++
+}
+
+// unseal forgets what an earlier, unfinished commit had named.
+func (l *Ledger) unseal(now Moment, u *upload.Upload) {
+	l.Release(now, u.Sealed)
+	l.Open.Sealed -= len(u.Sealed)
+	u.Sealed, u.Size = nil, 0
+}
+
+// HandOver takes note that a file has taken over the references of sealed chunks.
+func (l *Ledger) HandOver(sealed []dfs.ChunkID) { l.Open.Sealed -= len(sealed) }
+
+// Finish ends an upload that has become a file.
+func (l *Ledger) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
+	l.Open.End(id, u)
+	if len(u.Allocated) > len(u.Sealed) || !u.Late.IsZero() {
+		l.settleAllocated(now, u)
+	}
+}
+
+// Expire gives up an upload or a pool, unless it has given a sign of life after the clock touched.
+func (l *Ledger) Expire(now Moment, id dfs.UploadID, touched int64) {
+	if u, ok := l.Open.Uploads.Get(id); ok && u.Touched <= touched {
+		l.GiveUp(now, id, u)
+	}
+	if p, ok := l.Open.Pools.Get(id); ok && p.Touched <= touched {
+		l.giveUpPool(now, id, p)
+	}
+}
+
+// GiveUp ends an upload without a file.
+func (l *Ledger) GiveUp(now Moment, id dfs.UploadID, u *upload.Upload) {
+	ended := *u
+	l.unseal(now, &ended)
+	l.Open.End(id, u)
+	l.settleAllocated(now, &ended)
+}
+
+// settleAllocated settles the chunks of an upload that is over.
+func (l *Ledger) settleAllocated(now Moment, u *upload.Upload) {
+	for _, a := range u.Allocated {
+		if known, ok := l.Chunks.Get(a.ID); ok {
+			l.settle(now, a.ID, &known)
+		}
+	}
+}

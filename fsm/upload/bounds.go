@@ -1,0 +1,54 @@
+package upload
+
+import "github.com/dfs-go/dfs-go/internal/dfs"
+
+// Bounds of what callers can keep open without storing anything. They hold from level 2 on. Decision 0024 says why these numbers.
+const (
+	// Max bounds the open uploads: half a kilobyte of memory each, and a tree
+	// that is walked every few seconds.
+	Max = 1 << 16
+	// MaxPromised bounds the chunks that were allocated to open uploads and that no
+	// DataNode holds yet: some hundred bytes each. Half of it is kept for uploads that
+	// have asked for no more than FewPromised, and the last quarter for those that have
+	// asked for no more than FewestPromised.
+	MaxPromised    = 1 << 18
+	FewPromised    = 64
+	FewestPromised = 4
+	// MaxPromisedEach bounds those of one upload.
+	MaxPromisedEach = 2 * dfs.MaxChunksPerAllocation
+	// MaxPooled bounds the chunks that are reserved for small files.
+	MaxPooled = 1 << 16
+)
+
+// MayAllocate judges chunks for an upload to which own were allocated that no
+// DataNode holds yet.
+func (t *Table) MayAllocate(begins bool, own, count int) error {
+	if begins && t.Uploads.Len() >= Max {
+		return dfs.Errorf(dfs.OverLimit, "%d uploads are open, which is as many as can be; those that send nothing end within seconds, so try again", t.Uploads.Len())
+	}
+	limit := MaxPromised
+	switch own += count; {
+	case own > FewPromised:
+		limit /= 2
+	case own > FewestPromised:
+		limit -= limit / 4
+	}
+	switch {
+	case count == 0:
+		return nil
+	case own > MaxPromisedEach:
+		return dfs.Errorf(dfs.OverLimit, "%d chunks were allocated to the upload that no DataNode has reported yet, and no more than %d can be; store some, then ask again", own-count, MaxPromisedEach)
+	case t.Promised+count > limit:
+		return dfs.Errorf(dfs.OverLimit, "%d chunks are allocated to uploads and not stored yet; ask for fewer at once (%d are refused last), or try again", t.Promised, FewestPromised)
+	}
+	return nil
+}
+
+// MayReserve tells whether count more chunks may be reserved for small files.
+func (t *Table) MayReserve(count int) bool { return t.Pooled+count <= MaxPooled }
+
+// Crowded tells whether half as many uploads are open as can be, or more, or
+// half as many chunks are allocated to them that no DataNode holds.
+func (t *Table) Crowded() bool {
+	return t.Uploads.Len() >= Max/2 || t.Promised >= MaxPromised/2
+}

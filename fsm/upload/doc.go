@@ -1,0 +1,8 @@
+// Package upload is the files in the making, and the pools of chunks that are reserved for small
+// files. It knows chunks by their IDs: package storage allocates and seals them, and package fsm
+// makes files of them.
+//
+//   - upload.go: one upload, one pool; table.go: all that are open
+//   - bounds.go: how much may be open, and promised to it
+//   - snapshot.go: their records in files.json
+package upload

@@ -1,0 +1,65 @@
+package upload
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Upload is a file in the making. One that is in a table is replaced, never changed.
+type Upload struct {
+	Parent      uint64 // inode of the directory, so that the upload moves with it
+	Name        string
+	Base        uint64 // version that stood there at the beginning, 0 for none
+	Overwrite   bool
+	Replication int
+	ChunkSize   int64
+	Touched     int64 // clock at the last sign of life
+	Allocated   []Allocation
+	Sealed      []dfs.ChunkID // chunks named by commits so far, in file order
+	Size        int64         // bytes sealed
+	Promised    int           // allocated chunks that no node holds
+	Key         dfs.KeyID     // that has begun it; "" for the operator
+	Late        dfs.Path      // that the commit resolves; then there is no parent and no base
+}
+
+// Allocation is a chunk that was allocated and where it should go.
+type Allocation struct {
+	ID      dfs.ChunkID
+	Targets []chunk.NodeNum
+}
+
+// CheckPosition makes sure that count chunks can follow at a position. Position 0 begins anew.
+func (u *Upload) CheckPosition(id dfs.UploadID, position, count int) error {
+	if position != 0 && position != len(u.Sealed) {
+		return dfs.Errorf(dfs.Conflict, "upload %s is being committed by two callers at once; ask for the file to see the outcome", id)
+	}
+	if position+count > dfs.MaxChunksPerFile {
+		return dfs.Errorf(dfs.TooLarge, "a file has at most %d chunks; choose a larger chunk size", dfs.MaxChunksPerFile)
+	}
+	return nil
+}
+
+// Pool is chunks that were reserved for files of one chunk each, before it is
+// known what these are. Those that no file has got yet have the pool as their
+// upload.
+type Pool struct {
+	First    dfs.ChunkID
+	Reserved int   // chunks, from first on
+	Left     int   // of those, that no file has got
+	Touched  int64 // clock when they were reserved; a pool that is in use must end, too, or what was handed out in vain would stay
+}
+
+// Summary is an upload or a pool that may expire.
+type Summary struct {
+	ID      dfs.UploadID
+	Pool    bool
+	Touched int64 // clock, in milliseconds, of its last sign of life; of a pool, of its reservation
+	Chunks  int   // that were allocated
+	Stored  int   // of those that some DataNode holds; not of a pool
+	Sealed  int   // chunks that it has named or adopted
+}
+
+// Gone is the refusal for an upload that is not open.
+func Gone(id dfs.UploadID) error {
+	return dfs.Errorf(dfs.NotFound, "there is no upload %s: it was committed, given up or has expired; start the upload again", id)
+}
