@@ -72,7 +72,7 @@ func TestEntryWithDigest(t *testing.T) {
 		t.Errorf("%q; want %q: it lies on disks", entry, want)
 	}
 	e, err := decodeEntry(entry)
-	if err != nil || e.digest != 0x0123456789abcdef || e.request != "abc" {
+	if err != nil || e.Digest != 0x0123456789abcdef || e.Request != "abc" {
 		t.Errorf("%+v, %v", e, err)
 	}
 	for i := range 8 {

@@ -16,7 +16,7 @@ type Command interface {
 }
 
 // number tells commands apart in the log.
-type number uint64
+type number = uint64
 
 // kinds are the commands by their numbers, with the level that the state must have before
 // one is proposed. Numbers are never changed or used again.

@@ -10,7 +10,7 @@
 // Where to start:
 //
 //   - command.go: what can be asked of the machine, numbered for ever, with the fields of
-//     each as they stand in the log; package codec and entry.go are how
+//     each as they stand in the log; entry.go and the packages envelope and codec are how
 //   - machine.go: Apply, the clock, and exactly-once through request IDs
 //   - state.go: what there is. Parts with rules of their own are the packages tree,
 //     storage (with chunk, upload and fleet), lease, event, access, request and roster
@@ -19,7 +19,7 @@
 //   - references.go: who holds a chunk; permit.go, view.go: what a caller may do and see
 //   - query.go: what may be asked without changing anything; stored.go: in which terms
 //   - snapshot.go, validate.go: files.json and nodes.json, which package
-//     document below writes and reads; archive.go: both in one file
+//     document below writes and reads; package snapshot has their frame
 //
 // A file of one chunk with three replicas takes about 160 bytes of memory: 80 for
 // the inode, 16 for its name, 17 for its place in the tree, 43 for its chunk.

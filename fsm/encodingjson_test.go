@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/request"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/fsm/upload"
@@ -375,10 +376,10 @@ func sameAsReference(t *testing.T, s *State) {
 	files, nodes := documents(t, s)
 	// The reference knows the records below level 4. Later ones are made of the same kinds of fields.
 	if want := referenceFiles(t, s); !json.Valid(files) || s.level < NamespaceLevel && !bytes.Equal(files, want) {
-		t.Fatalf("%s is\n%s\nand encoding/json writes\n%s", FilesDocument, files, want)
+		t.Fatalf("%s is\n%s\nand encoding/json writes\n%s", snapshot.Files, files, want)
 	}
 	if want := referenceNodes(t, s); !bytes.Equal(nodes, want) {
-		t.Fatalf("%s is\n%s\nand encoding/json writes\n%s", NodesDocument, nodes, want)
+		t.Fatalf("%s is\n%s\nand encoding/json writes\n%s", snapshot.Nodes, nodes, want)
 	}
 }
 

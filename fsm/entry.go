@@ -1,61 +1,27 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/fsm/envelope"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// The first byte of an entry: of one command, of a group of such entries, or of one
-// command with the digest of what was asked, or with that and the key that has asked.
-const (
-	entryFormat = 1
-	groupFormat = 2
-	askedFormat = 3 // from level 2 on
-	keyedFormat = 4 // from level 3 on
-)
+// MaxGroup is how many commands one entry may carry.
+const MaxGroup = envelope.MaxGroup
 
-// MaxGroup is how many commands one entry may carry. Whoever reads waits while
-// they are applied.
-const MaxGroup = 256
-
-// GroupOverhead is how many bytes at most a group takes for each of its
-// commands, beyond those of the command's own entry.
-const GroupOverhead = 8
+// GroupOverhead is how many bytes at most a group adds for each of its commands.
+const GroupOverhead = envelope.GroupOverhead
 
 // maxVersionLength bounds, in bytes, the name of a version.
 const maxVersionLength = 64
 
-// entry is a log entry: a command, the time its proposer stamped on it, and
-// the request that asked for it (may be empty).
+// entry is a log entry of one command.
 type entry struct {
-	number  number
-	stamp   int64 // Unix milliseconds
-	request dfs.RequestID
-	digest  uint64 // of what was asked; 0 when it is not known
-	caller  access.Caller
+	envelope.Head
 	command Command
-}
-
-// code writes or reads what stands between the format and the command.
-func (e *entry) code(x *codec.Coder, format byte) {
-	x.Uint((*uint64)(&e.number))
-	x.Int(&e.stamp)
-	x.RequestID(&e.request)
-	switch format {
-	case askedFormat:
-		if x.Uint64(&e.digest); e.digest == 0 {
-			x.Fail()
-		}
-	case keyedFormat:
-		x.Uint64(&e.digest)
-		x.KeyID(&e.caller.Key)
-		x.Uint(&e.caller.Generation)
-	}
 }
 
 // Asked is a request: its ID, and a digest of all that its caller sent, 0 when that
@@ -75,42 +41,15 @@ func Encode(command Command, request dfs.RequestID, stamp time.Time) []byte {
 // EncodeAsked is Encode for a request that may have a digest, which only a state of
 // level 2 can take, and a key, which only one of level 3 has.
 func EncodeAsked(command Command, request Asked, stamp time.Time) []byte {
-	e := entry{number: numberOf(command), stamp: stamp.UnixMilli(), request: request.ID, digest: request.Digest, caller: request.By}
-	format := byte(entryFormat)
-	if e.caller != (access.Caller{}) {
-		format = keyedFormat
-	} else if e.digest != 0 {
-		format = askedFormat
-	}
-	x := codec.Writer(append(make([]byte, 0, 128), format))
-	e.code(x, format)
+	h := envelope.Head{Number: numberOf(command), Stamp: stamp.UnixMilli(), Request: request.ID, Digest: request.Digest, Caller: request.By}
+	x := h.Begin()
 	command.code(x)
 	return x.Bytes()
 }
 
 // EncodeGroup makes one log entry of 1 to MaxGroup entries from Encode. They take
 // effect in their order, each as if it stood alone.
-func EncodeGroup(entries [][]byte) []byte {
-	if len(entries) == 1 {
-		return entries[0]
-	}
-	size := GroupOverhead
-	for _, entry := range entries {
-		size += len(entry) + GroupOverhead
-	}
-	x := codec.Writer(append(make([]byte, 0, size), groupFormat))
-	x.Length(len(entries))
-	for _, entry := range entries {
-		x.Raw(&entry)
-	}
-	return x.Bytes()
-}
-
-// errUnknownCommand means that the log was written by a newer version: going
-// on without the command would make this copy of the state differ.
-var errUnknownCommand = errors.New("the log holds a command that this version does not know; upgrade this NameNode")
-
-var errMalformed = errors.New("malformed log entry")
+func EncodeGroup(entries [][]byte) []byte { return envelope.Join(entries) }
 
 // decodeEntries decodes an entry of one command or of a group.
 func decodeEntries(data []byte) ([]entry, error) {
@@ -119,38 +58,34 @@ func decodeEntries(data []byte) ([]entry, error) {
 
 // decodeSome is decodeEntries, of the commands that are wanted only.
 func decodeSome(data []byte, wanted func(number) bool) ([]entry, error) {
-	if len(data) == 0 || data[0] != groupFormat {
+	if !envelope.IsGroup(data) {
 		if !isWanted(data, wanted) {
 			return nil, nil
 		}
 		e, err := decodeEntry(data)
 		return []entry{e}, err
 	}
-	x := codec.Reader(data[1:])
-	count := x.Length(0)
-	if count == 0 || count > MaxGroup {
-		return nil, errMalformed
+	group, err := envelope.OpenGroup(data)
+	if err != nil {
+		return nil, err
 	}
-	entries := make([]entry, 0, count)
-	for i := range count {
-		var part []byte
-		if x.Raw(&part); x.Bad() {
-			return nil, errMalformed
-		}
-		if len(part) > 0 && part[0] == groupFormat {
-			return nil, errMalformed // groups are not nested
+	entries := make([]entry, 0, group.Count)
+	for i := range group.Count {
+		part, err := group.Next()
+		if err != nil {
+			return nil, err
 		}
 		if !isWanted(part, wanted) {
 			continue
 		}
 		e, err := decodeEntry(part)
 		if err != nil {
-			return nil, fmt.Errorf("command %d of %d: %w", i+1, count, err)
+			return nil, fmt.Errorf("command %d of %d: %w", i+1, group.Count, err)
 		}
 		entries = append(entries, e)
 	}
-	if !x.Done() {
-		return nil, errMalformed
+	if !group.Done() {
+		return nil, envelope.ErrMalformed
 	}
 	return entries, nil
 }
@@ -158,42 +93,28 @@ func decodeSome(data []byte, wanted func(number) bool) ([]entry, error) {
 // isWanted looks at the number of a command. What has none is for decodeEntry to
 // refuse.
 func isWanted(data []byte, wanted func(number) bool) bool {
-	if len(data) == 0 || !isSingle(data[0]) {
-		return true
-	}
-	x := codec.Reader(data[1:])
-	var n number
-	x.Uint((*uint64)(&n))
-	return x.Bad() || wanted(n)
-}
-
-// isSingle tells whether an entry of a format asks for one command.
-func isSingle(format byte) bool {
-	return format == entryFormat || format == askedFormat || format == keyedFormat
+	n, ok := envelope.NumberOf(data)
+	return !ok || wanted(n)
 }
 
 func decodeEntry(data []byte) (entry, error) {
-	if len(data) == 0 {
-		return entry{}, errMalformed
-	}
-	if !isSingle(data[0]) {
-		return entry{}, fmt.Errorf("format %d: %w", data[0], errUnknownCommand)
-	}
-	x := codec.Reader(data[1:])
 	var e entry
-	if e.code(x, data[0]); x.Bad() {
-		return entry{}, errMalformed
+	x, err := e.Open(data)
+	if err != nil {
+		return entry{}, err
 	}
-	if e.number >= number(len(kinds)) || kinds[e.number].create == nil {
-		return entry{}, fmt.Errorf("command %d: %w", e.number, errUnknownCommand)
+	if e.Number >= number(len(kinds)) || kinds[e.Number].create == nil {
+		return entry{}, fmt.Errorf("command %d: %w", e.Number, envelope.ErrUnknown)
 	}
-	e.command = kinds[e.number].create()
+	e.command = kinds[e.Number].create()
 	e.command.code(x)
 	if !x.Done() {
-		return entry{}, errMalformed
+		return entry{}, envelope.ErrMalformed
 	}
-	if raise, ok := e.command.(*RaiseLevel); ok && raise.Level > MaxLevel {
-		return entry{}, tooNew(raise.Level, raise.Needs)
+	if raise, ok := e.command.(*RaiseLevel); ok {
+		if err := checkLevel(raise.Level, raise.Needs); err != nil {
+			return entry{}, err
+		}
 	}
 	return e, nil
 }

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/envelope"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/storage"
-	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -118,8 +118,8 @@ func TestEntryRoundTrip(t *testing.T) {
 				t.Errorf("%+v: %v", c, err)
 				continue
 			}
-			if e.stamp != stamp.UnixMilli() || e.request != id || !reflect.DeepEqual(e.command, c) {
-				t.Errorf("%+v came back as %+v of %q at %d", c, e.command, e.request, e.stamp)
+			if e.Stamp != stamp.UnixMilli() || e.Request != id || !reflect.DeepEqual(e.command, c) {
+				t.Errorf("%+v came back as %+v of %q at %d", c, e.command, e.Request, e.Stamp)
 			}
 		}
 	}
@@ -142,11 +142,11 @@ func TestEntryGolden(t *testing.T) {
 
 // A newer version's entry stops the machine before it can differ from others.
 func TestUnknownEntriesHalt(t *testing.T) {
-	unknownCommand := append([]byte{entryFormat}, binary.AppendUvarint(nil, 5000)...)
+	unknownCommand := append([]byte{envelope.PlainFormat}, binary.AppendUvarint(nil, 5000)...)
 	unknownCommand = append(unknownCommand, 0, 0, 1, 2, 3)
 	for name, entry := range map[string][]byte{
 		"command": unknownCommand,
-		"format":  {keyedFormat + 1, 2, 3},
+		"format":  {envelope.KeyedFormat + 1, 2, 3},
 		"level":   Encode(&RaiseLevel{Level: MaxLevel + 1, Needs: "9.8.7, please upgrade"}, "", epoch),
 		"command in a group": EncodeGroup([][]byte{
 			Encode(&Mkdir{Path: path(t, "/first")}, "", epoch), unknownCommand,
@@ -164,7 +164,7 @@ func TestUnknownEntriesHalt(t *testing.T) {
 			r.mkdir("/a")
 			before, _ := documents(t, m.Freeze())
 			_, err := r.applyEntry(entry)
-			if dfs.CodeOf(err) != dfs.Internal || !errors.Is(err, errUnknownCommand) || !strings.Contains(err.Error(), "upgrade") {
+			if dfs.CodeOf(err) != dfs.Internal || !errors.Is(err, envelope.ErrUnknown) || !strings.Contains(err.Error(), "upgrade") {
 				t.Fatalf("%v", err)
 			}
 			for range 2 {
@@ -234,17 +234,15 @@ func halts(t *testing.T, entry []byte) {
 	if r.m.Freeze().AppliedIndex() != applied || string(before) != string(content(t, r.m.Freeze())) {
 		t.Fatalf("entry %q was not read and counts as applied, or changed the state", entry)
 	}
-	if err := Check(entry); len(entry) > 0 && entry[0] == entryFormat && dfs.CodeOf(err) != dfs.Invalid {
+	if err := Check(entry); len(entry) > 0 && entry[0] == envelope.PlainFormat && dfs.CodeOf(err) != dfs.Invalid {
 		t.Fatalf("entry %q may be proposed: %v", entry, err)
 	}
 }
 
 // headOf is the entry of a command without its fields.
 func headOf(c Command) []byte {
-	x := codec.Writer([]byte{entryFormat})
-	e := entry{number: numberOf(c), stamp: epoch.UnixMilli()}
-	e.code(x, entryFormat)
-	return x.Bytes()
+	h := envelope.Head{Number: numberOf(c), Stamp: epoch.UnixMilli()}
+	return h.Begin().Bytes()
 }
 
 // A small entry that claims to hold much must not take much memory.
@@ -280,7 +278,7 @@ func TestEncodedSize(t *testing.T) {
 }
 
 func TestErrorsOfMalformedEntriesAreTheSame(t *testing.T) {
-	entry := []byte{entryFormat, byte(numberOf(&Mkdir{}))}
+	entry := []byte{envelope.PlainFormat, byte(numberOf(&Mkdir{}))}
 	_, a := New(nil).Apply(5, entry)
 	_, b := New(nil).Apply(5, entry)
 	if a == nil || a.Error() != b.Error() {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -59,7 +61,7 @@ func applyFuzzed(t *testing.T, snapshot, data []byte) {
 	}
 	mayChange := false // a refusal is remembered, too
 	for i := range outcomes {
-		mayChange = mayChange || outcomes[i].Err == nil || entries[i].request != ""
+		mayChange = mayChange || outcomes[i].Err == nil || entries[i].Request != ""
 	}
 	if !mayChange && !bytes.Equal(before, content(t, m.Freeze())) {
 		t.Fatalf("%+v were refused (%v, %+v) and changed the state", entries, err, outcomes)
@@ -80,9 +82,9 @@ func FuzzDecodeEntry(f *testing.F) {
 		short := Encode(c, "", epoch)
 		f.Add(binary.AppendUvarint(short[:len(short)-1], 1<<20))
 	}
-	f.Add([]byte{entryFormat})
-	f.Add([]byte{groupFormat})
-	f.Add([]byte{askedFormat + 1})
+	f.Add([]byte{envelope.PlainFormat})
+	f.Add([]byte{envelope.GroupFormat})
+	f.Add([]byte{envelope.AskedFormat + 1})
 	var all [][]byte
 	for _, c := range everyCommand(f) {
 		all = append(all, Encode(c, "request", epoch))
@@ -100,7 +102,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		}
 		var encoded [][]byte
 		for _, e := range entries {
-			encoded = append(encoded, EncodeAsked(e.command, Asked{ID: e.request, Digest: e.digest}, time.UnixMilli(e.stamp)))
+			encoded = append(encoded, EncodeAsked(e.command, Asked{ID: e.Request, Digest: e.Digest}, time.UnixMilli(e.Stamp)))
 		}
 		again, err := decodeEntries(EncodeGroup(encoded))
 		if err != nil || !reflect.DeepEqual(again, entries) {
@@ -135,7 +137,7 @@ func FuzzReadDocuments(f *testing.F) {
 		f.Add(files, nodes)
 	}
 	f.Fuzz(func(t *testing.T, files, nodes []byte) {
-		readFuzzed(t, archiveOf(t, tarMember{FilesDocument, resealed(files)}, tarMember{NodesDocument, resealed(nodes)}))
+		readFuzzed(t, archiveOf(t, tarMember{snapshot.Files, resealed(files)}, tarMember{snapshot.Nodes, resealed(nodes)}))
 	})
 }
 

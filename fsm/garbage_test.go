@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -281,7 +282,7 @@ func TestSnapshotWithoutGarbage(t *testing.T) {
 		t.Fatal("there is nothing to leave out")
 	}
 	files, nodes = mark.ReplaceAll(files, nil), since.ReplaceAll(nodes, []byte(`"since_ms":1893456000005`))
-	old, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{FilesDocument, resealed(files)}, tarMember{NodesDocument, resealed(nodes)})))
+	old, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, resealed(files)}, tarMember{snapshot.Nodes, resealed(nodes)})))
 	if err != nil {
 		t.Fatal(err)
 	}

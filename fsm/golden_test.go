@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -56,7 +58,7 @@ func goldenEntries(t *testing.T, level uint64) (names []string, entries map[stri
 	add := func(name string, c Command, asked Asked) {
 		names = append(names, name)
 		encoded[name] = EncodeAsked(c, asked, epoch)
-		entries[name] = entry{number: numberOf(c), stamp: epoch.UnixMilli(), request: asked.ID, digest: asked.Digest, caller: asked.By, command: c}
+		entries[name] = entry{Head: envelope.Head{Number: numberOf(c), Stamp: epoch.UnixMilli(), Request: asked.ID, Digest: asked.Digest, Caller: asked.By}, command: c}
 	}
 	count := make(map[number]int)
 	for _, c := range everyCommand(t) {
@@ -182,8 +184,8 @@ func TestGoldenSnapshots(t *testing.T) {
 	for level := MinLevel; level <= MaxLevel; level++ {
 		s := goldenState(t, level)
 		files, nodes := documents(t, s)
-		golden(t, level, FilesDocument, files)
-		golden(t, level, NodesDocument, nodes)
+		golden(t, level, snapshot.Files, files)
+		golden(t, level, snapshot.Nodes, nodes)
 		golden(t, level, "state.bin", snapshotOf(t, s))
 		data, err := os.ReadFile(goldenFile(level, "state.bin"))
 		if err != nil {

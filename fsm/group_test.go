@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm/envelope"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -109,14 +110,14 @@ func TestMalformedGroups(t *testing.T) {
 		crowd[i] = good
 	}
 	groups := [][]byte{
-		{groupFormat, 0},
+		{envelope.GroupFormat, 0},
 		EncodeGroup(crowd),
 		EncodeGroup([][]byte{good, bad}),
 		EncodeGroup([][]byte{good, {}}),
 		EncodeGroup([][]byte{good, whole}), // nested
-		EncodeGroup([][]byte{good, {groupFormat}}),
+		EncodeGroup([][]byte{good, {envelope.GroupFormat}}),
 		append(whole[:len(whole):len(whole)], 0),
-		{groupFormat, 2, 0xff, 0xff, 0xff, 0xff, 0x0f, 1},
+		{envelope.GroupFormat, 2, 0xff, 0xff, 0xff, 0xff, 0x0f, 1},
 	}
 	for cut := 1; cut < len(whole); cut++ {
 		groups = append(groups, whole[:cut])
@@ -128,7 +129,7 @@ func TestMalformedGroups(t *testing.T) {
 
 // A small group that claims to hold much must not take much memory.
 func TestLyingGroups(t *testing.T) {
-	group := append([]byte{groupFormat, 0xff, 1}, make([]byte, 300)...)
+	group := append([]byte{envelope.GroupFormat, 0xff, 1}, make([]byte, 300)...)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := decodeEntries(group)

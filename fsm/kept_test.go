@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -95,18 +96,18 @@ func TestVerifyDocument(t *testing.T) {
 	r.nodes(2)
 	r.write("/f", 2)
 	files, _ := documents(t, r.m.Freeze())
-	if err := VerifyDocument(bytes.NewReader(files), int64(len(files))); err != nil {
+	if err := snapshot.VerifyDocument(bytes.NewReader(files), int64(len(files))); err != nil {
 		t.Fatal(err)
 	}
 	for i := range files {
 		damaged := slices.Clone(files)
 		damaged[i] ^= 1
-		if err := VerifyDocument(bytes.NewReader(damaged), int64(len(damaged))); dfs.CodeOf(err) != dfs.Corrupt {
+		if err := snapshot.VerifyDocument(bytes.NewReader(damaged), int64(len(damaged))); dfs.CodeOf(err) != dfs.Corrupt {
 			t.Fatalf("byte %d: %v", i, err)
 		}
 	}
 	for _, size := range []int64{0, 3, int64(len(files)) - 1, int64(len(files)) + 1, document.MaxSize + 1} {
-		if err := VerifyDocument(bytes.NewReader(files), size); dfs.CodeOf(err) != dfs.Corrupt {
+		if err := snapshot.VerifyDocument(bytes.NewReader(files), size); dfs.CodeOf(err) != dfs.Corrupt {
 			t.Fatalf("%d bytes: %v", size, err)
 		}
 	}

@@ -383,3 +383,11 @@ func (r *rig) beat(reports ...NodeReport) []NodeNum {
 	r.t.Helper()
 	return r.must(&Heartbeats{Reports: reports}).NeedInventory
 }
+
+// counter counts the bytes that are written.
+type counter int64
+
+func (c *counter) Write(p []byte) (int, error) {
+	*c += counter(len(p))
+	return len(p), nil
+}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -83,17 +85,19 @@ func (s *State) bounded() bool { return s.level >= 2 }
 // Level returns the level of the state.
 func (s *State) Level() uint64 { return s.level }
 
-// tooNew is the sentence for a NameNode that meets a level it does not know.
-func tooNew(level uint64, needs string) error {
+// checkLevel refuses a level that this version does not know, and says which version it needs.
+func checkLevel(level uint64, needs string) error {
+	if level <= MaxLevel {
+		return nil
+	}
 	return fmt.Errorf("the cluster is at level %d, which needs version %.40s; this is version %s, which knows level %d and below: %w",
-		level, needs, dfs.Version, MaxLevel, errUnknownCommand)
+		level, needs, dfs.Version, MaxLevel, envelope.ErrUnknown)
 }
 
-// errNewer marks a snapshot that a later version has written.
-var errNewer = errors.New("upgrade this NameNode")
-
 // Newer tells whether an error is that a later version has written what was read.
-func Newer(err error) bool { return errors.Is(err, errNewer) || errors.Is(err, errUnknownCommand) }
+func Newer(err error) bool {
+	return errors.Is(err, snapshot.ErrNewer) || errors.Is(err, envelope.ErrUnknown)
+}
 
 func (c *RaiseLevel) apply(s *State) (Result, error) {
 	s.raiseLevel(c.Level, c.Needs)

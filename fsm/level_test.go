@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -85,7 +86,7 @@ func TestFirstLevelIsAsReleased(t *testing.T) {
 	for _, document := range []struct {
 		name string
 		data []byte
-	}{{FilesDocument, files}, {NodesDocument, nodes}} {
+	}{{snapshot.Files, files}, {snapshot.Nodes, nodes}} {
 		want, err := os.ReadFile(filepath.Join("testdata", "level-1", document.name))
 		if err != nil {
 			t.Fatal(err)
@@ -232,9 +233,9 @@ func TestLeveledSnapshotThatDoesNotFitTogether(t *testing.T) {
 				t.Fatalf("there is no %s in\n%s", change.old, changed)
 			}
 			changed = resealed(bytes.Replace(changed, []byte(change.old), []byte(change.new), 1))
-			members := []tarMember{{FilesDocument, changed}, {NodesDocument, other}}
+			members := []tarMember{{snapshot.Files, changed}, {snapshot.Nodes, other}}
 			if change.inNodes {
-				members = []tarMember{{FilesDocument, other}, {NodesDocument, changed}}
+				members = []tarMember{{snapshot.Files, other}, {snapshot.Nodes, changed}}
 			}
 			if s, err := ReadSnapshot(bytes.NewReader(archiveOf(t, members...))); dfs.CodeOf(err) != dfs.Corrupt || s != nil {
 				t.Fatalf("%v, state %p; want %s and no state", err, s, dfs.Corrupt)

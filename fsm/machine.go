@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/envelope"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -71,7 +72,7 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
 		return nil, err
 	}
 	entries, err := decodeEntries(data)
-	if errors.Is(err, errUnknownCommand) {
+	if errors.Is(err, envelope.ErrUnknown) {
 		return nil, m.halt(dfs.Errorf(dfs.Internal, "log entry %d: %w", index, err))
 	}
 	if err != nil {
@@ -121,10 +122,10 @@ func (m *Machine) Halted() error {
 // execute gives a known request its first answer again and carries out any
 // other.
 func (s *State) execute(index uint64, e entry) (Result, error) {
-	s.advanceClock(e.stamp)
-	if e.request != "" {
-		if known, ok := s.requests.Get(e.request); ok {
-			return s.repeat(known, e.number, e.digest)
+	s.advanceClock(e.Stamp)
+	if e.Request != "" {
+		if known, ok := s.requests.Get(e.Request); ok {
+			return s.repeat(known, e.Number, e.Digest)
 		}
 	}
 	result, err := s.apply(&e)
@@ -133,7 +134,7 @@ func (s *State) execute(index uint64, e entry) (Result, error) {
 	} else {
 		result.Index = index
 	}
-	if e.request != "" {
+	if e.Request != "" {
 		s.remember(&e, index, result, err)
 	}
 	result.Parent = 0 // the first answer has the whole path
@@ -143,10 +144,10 @@ func (s *State) execute(index uint64, e entry) (Result, error) {
 // apply carries out a command, unless it belongs to a level that the state has
 // not reached.
 func (s *State) apply(e *entry) (Result, error) {
-	if level := levelOf(e.number, e.command); level > s.level {
+	if level := levelOf(e.Number, e.command); level > s.level {
 		return Result{}, dfs.Errorf(dfs.Conflict, "this change needs level %d and the cluster is at level %d: see 'dfs admin upgrade status'", level, s.level)
 	}
-	view, err := s.As(e.caller)
+	view, err := s.As(e.Caller)
 	if err == nil {
 		err = view.Permit(e.command)
 	}
@@ -170,7 +171,7 @@ func (s *State) advanceClock(stamp int64) {
 // remember keeps the answer to a request. From level 2 on that takes little,
 // whatever was asked, and what there was no room for may be asked again.
 func (s *State) remember(e *entry, index uint64, result Result, err error) {
-	r := &request.Answer{ID: e.request, Index: index, Command: uint64(e.number), Result: result}
+	r := &request.Answer{ID: e.Request, Index: index, Command: e.Number, Result: result}
 	if err != nil {
 		r.Err = &dfs.Error{Code: dfs.CodeOf(err), Message: dfs.MessageOf(err)}
 	}
@@ -180,7 +181,7 @@ func (s *State) remember(e *entry, index uint64, result Result, err error) {
 		if r.Err != nil && r.Err.Code == dfs.OverLimit {
 			return
 		}
-		r.Digest = e.digest
+		r.Digest = e.Digest
 		r.Shorten()
 	}
 	s.requests.Add(r)
@@ -190,7 +191,7 @@ func (s *State) remember(e *entry, index uint64, result Result, err error) {
 // it made, the answer says as of now; nothing when its directory is gone.
 func (s *State) repeat(r *request.Answer, command number, digest uint64) (Result, error) {
 	switch {
-	case r.Command != uint64(command):
+	case r.Command != command:
 		return Result{}, dfs.Errorf(dfs.Invalid, "this request ID was used for another kind of call; take a new one for each mutation")
 	case digest != 0 && r.Digest != 0 && digest != r.Digest:
 		return Result{}, dfs.Errorf(dfs.Invalid, "this request ID was used to ask for something else; take a new one for each change, and send the same again to repeat one")

@@ -183,7 +183,7 @@ func (c *SetAttributes) code(x *codec.Coder) {
 }
 
 func (c *SetAttributes) apply(s *State) (Result, error) {
-	n, path, err := s.changeable(c.Target)
+	n, path, err := s.tree.Changeable(c.Path, c.Inode)
 	if err != nil {
 		return Result{}, err
 	}

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/request"
@@ -13,21 +12,7 @@ import (
 )
 
 // Entry is a file or directory as a reader sees it.
-type Entry struct {
-	Path        string
-	Name        string
-	Inode       uint64
-	Directory   bool
-	MTime       time.Time
-	Size        int64 // bytes
-	Replication int
-	ChunkSize   int64 // bytes
-	Chunks      int
-	Version     uint64
-	Symlink     bool
-	Implicit    bool
-	Attributes  dfs.Attributes
-}
+type Entry = tree.Entry
 
 // File is an entry with its chunks in order.
 type File struct {
@@ -83,15 +68,7 @@ func (s *State) Stat(path dfs.Path) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	return entryView(n.Inode, path.String()), nil
-}
-
-func entryView(n *tree.Inode, path string) Entry {
-	return Entry{
-		Path: path, Name: n.Name, Inode: n.ID, Directory: n.Directory, MTime: time.UnixMilli(n.MTime),
-		Size: n.Size, Replication: int(n.Replication), ChunkSize: int64(n.ChunkSize), Chunks: len(n.Chunks()),
-		Version: n.Version(), Symlink: n.Symlink, Implicit: n.Implicit, Attributes: n.Attributes(),
-	}
+	return n.Entry(path.String()), nil
 }
 
 // File returns the file at path with its chunks.
@@ -107,7 +84,7 @@ func (s *State) fileView(n *tree.Inode, path dfs.Path) (File, error) {
 	if err := n.CheckFile(path); err != nil {
 		return File{}, err
 	}
-	file := File{Entry: entryView(n, path.String()), Contents: make([]Chunk, 0, len(n.Chunks()))}
+	file := File{Entry: n.Entry(path.String()), Contents: make([]Chunk, 0, len(n.Chunks()))}
 	for _, id := range n.Chunks() {
 		c, ok := s.store.Chunks.Get(id)
 		if !ok {
@@ -121,22 +98,7 @@ func (s *State) fileView(n *tree.Inode, path dfs.Path) (File, error) {
 // List returns up to limit entries of the directory at path whose names come
 // after the name after ("" for the first page), and whether there are more.
 func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
-	dir, err := s.tree.ResolveDirectory(path)
-	if err != nil {
-		return nil, false, err
-	}
-	prefix := path.String()
-	if !path.IsRoot() {
-		prefix += "/"
-	}
-	s.tree.List(dir, after, func(n tree.Ref) bool {
-		if more = len(entries) == limit; more {
-			return false
-		}
-		entries = append(entries, entryView(n.Inode, prefix+n.Name))
-		return true
-	})
-	return entries, more, nil
+	return s.tree.Page(path, after, limit)
 }
 
 // Answer returns what the request was answered, if it is remembered. An ID that
@@ -204,35 +166,12 @@ func (s *State) Unconfirmed(num NodeNum, age time.Duration) bool {
 	return s.store.Overdue(s.now(), num, age)
 }
 
-// DirectoriesWith returns the directories that have an attribute. It looks at all, so it is for
-// a frozen state.
+// DirectoriesWith returns the directories that have an attribute. Ask a frozen state.
 func (s *State) DirectoriesWith(attribute string) (found []dfs.Path) {
-	for n := range s.tree.Directories {
-		if _, has := n.Attributes().Get(attribute); has {
-			text, reachable := s.tree.PathOf(n.ID)
-			if path, err := dfs.ParsePath(text); reachable && err == nil {
-				found = append(found, path)
-			}
-		}
-	}
-	return found
+	return s.tree.DirectoriesWith(attribute)
 }
 
-// ListKeys calls fn with what lies below a directory in the byte order of whole keys, until it
-// returns false. The Name of each entry is its key: the path from the directory on, with a slash
-// behind that of a directory. Keys begin with prefix and come after the key after. When shallow,
-// what lies in a directory that is listed is left out, as with the delimiter "/" of S3.
+// ListKeys lists what lies below a directory as S3 does: see tree.Tree.ListKeys.
 func (s *State) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	dir, err := s.tree.ResolveDirectory(path)
-	if err != nil {
-		return err
-	}
-	above := strings.TrimSuffix(path.String(), "/") + "/"
-	deep := func(key string) bool { return !shallow || strings.HasPrefix(prefix, key) }
-	s.tree.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r tree.Ref) bool {
-		entry := entryView(r.Inode, above+strings.TrimSuffix(key, "/"))
-		entry.Name = key
-		return strings.HasPrefix(key, prefix) && fn(entry)
-	})
-	return nil
+	return s.tree.ListKeys(path, prefix, after, shallow, fn)
 }

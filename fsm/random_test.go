@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/envelope"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/fsm/upload"
@@ -48,10 +49,10 @@ func newDriver(t testing.TB, m *Machine) *driver {
 // of such.
 func (d *driver) next() []byte {
 	entry := d.entry()
-	if d.chance(4) && entry[0] != groupFormat {
+	if d.chance(4) && entry[0] != envelope.GroupFormat {
 		parts := [][]byte{entry}
 		for d.chance(2) || len(parts) < 2 {
-			if part := d.entry(); part[0] != groupFormat {
+			if part := d.entry(); part[0] != envelope.GroupFormat {
 				parts = append(parts, part)
 			}
 		}

@@ -38,7 +38,7 @@ func (s *State) Walk(fn func(*File) bool) {
 		if !h.Wanted || h.Symlink {
 			return true
 		}
-		file.Entry, file.Contents, file.Hidden = entryView(h.Inode, h.Path), file.Contents[:0], h.Path[0] != '/'
+		file.Entry, file.Contents, file.Hidden = h.Entry(h.Path), file.Contents[:0], h.Path[0] != '/'
 		for _, id := range h.Chunks() {
 			view := Chunk{ID: id} // no replica: a reader finds none either
 			if c, ok := s.store.Chunks.Get(id); ok {

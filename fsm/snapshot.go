@@ -1,74 +1,19 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Formats of snapshots: raised when a reader of the earlier one would go wrong.
-// The level of the state decides which is written, so that an earlier version
-// can still read it until the level is raised.
-const (
-	firstFormat = 1 // at level 1
-	levelFormat = 2 // from level 2 on; says the level itself, and the version it needs
-)
-
-// header is what both documents begin with. What a version needs that cannot read them
-// comes first and in the same place in every format from 2 on.
-type header struct {
-	format     uint64
-	needs      string
-	level      uint64
-	generation uint64
-	cluster    dfs.ClusterID
-	applied    uint64
-}
-
-func (s *State) header() header {
-	h := header{format: levelFormat, needs: s.needs, level: s.level, generation: s.generation, cluster: s.clusterID, applied: s.applied}
-	if s.level < 2 {
-		h.format = firstFormat
-	}
-	return h
-}
-
-// begin writes or reads the format. A document of a later one is refused with the name of
-// the version that it needs.
-func (h *header) begin(x *document.Coder) {
-	if x.Reads() {
-		*h = header{level: MinLevel}
-	}
-	x.Begin("format", &h.format)
-	if !x.Reads() || !x.Good() || h.format == firstFormat || h.format == levelFormat {
-		return
-	}
-	needs := "a later version"
-	if h.format > levelFormat {
-		version := ""
-		if document.Text(x, "needs", &version); version != "" {
-			needs = "version " + version
-		}
-	}
-	x.Fail(fmt.Errorf("it has format %d, which needs %.80s; this is version %s, which reads formats %d and %d: %w", h.format, needs, dfs.Version, firstFormat, levelFormat, errNewer))
-}
-
-// code goes through the other fields that both documents have.
-func (h *header) code(x *document.Coder) {
-	if h.format >= levelFormat {
-		document.Text(x, "needs", &h.needs)
-		document.Number(x, "level", &h.level, math.MaxUint64)
-		if x.Reads() && h.level > MaxLevel {
-			x.Fail(tooNew(h.level, h.needs))
-		}
-		document.Number(x, "generation", &h.generation, math.MaxUint64)
-	}
-	document.Text(x, "cluster_id", &h.cluster)
-	document.Number(x, "applied_index", &h.applied, math.MaxUint64)
+func (s *State) header() snapshot.Header {
+	return snapshot.Header{Format: snapshot.FormatOf(s.level), Needs: s.needs, Level: s.level, Generation: s.generation, Cluster: s.clusterID, Applied: s.applied}
 }
 
 // WriteFiles writes files.json: namespace, chunks, uploads and requests. The
@@ -89,20 +34,20 @@ func written(err error) error {
 // codeFiles writes files.json, or reads it into a state that is new.
 func (s *State) codeFiles(x *document.Coder) {
 	h := s.header()
-	h.begin(x)
+	h.Begin(x)
 	for x.Header() {
-		h.code(x)
+		h.Code(x, checkLevel)
 		document.Int(x, "clock_ms", &s.clock)
 		document.Number(x, "next_inode", &s.tree.NextID, math.MaxUint64)
 		document.ID(x, "next_chunk", &s.store.NextChunk)
 		document.ID(x, "next_upload", &s.store.Open.Next)
-		if h.level >= NamespaceLevel {
+		if h.Level >= NamespaceLevel {
 			s.tree.CodeHeader(x)
 			document.Number(x, "forgotten_events", &s.events.Forgotten, math.MaxInt64)
 		}
 	}
 	if x.Reads() {
-		s.needs, s.level, s.generation, s.clusterID, s.applied = h.needs, h.level, h.generation, h.cluster, h.applied
+		s.needs, s.level, s.generation, s.clusterID, s.applied = h.Needs, h.Level, h.Generation, h.Cluster, h.Applied
 		s.tree.Reserved = s.level >= NamespaceLevel
 	}
 	s.tree.Code(x, s.bounded())
@@ -113,7 +58,7 @@ func (s *State) codeFiles(x *document.Coder) {
 		s.events.Code(x)
 	}
 	s.requests.Code(x, s.bounded())
-	if h.format >= levelFormat {
+	if h.Format >= snapshot.LevelFormat {
 		s.store.CodeLost(x)
 	}
 }
@@ -121,16 +66,16 @@ func (s *State) codeFiles(x *document.Coder) {
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.
 func (s *State) codeNodes(x *document.Coder) {
 	h := s.header()
-	h.begin(x)
+	h.Begin(x)
 	for x.Header() {
-		h.code(x)
+		h.Code(x, checkLevel)
 		document.Number(x, "next_node", &s.store.Nodes.Next, chunk.MaxNodes)
 		if s.level >= AccessLevel {
 			s.policy.CodeHeader(x)
 		}
 	}
 	if x.Reads() && h != s.header() {
-		x.Fail(fmt.Errorf("it is of another moment than %s", FilesDocument))
+		x.Fail(fmt.Errorf("it is of another moment than %s", snapshot.Files))
 	}
 	s.store.Nodes.Code(x)
 	s.members.Code(x)
@@ -139,4 +84,56 @@ func (s *State) codeNodes(x *document.Coder) {
 		s.keys.Code(x)
 	}
 	s.store.CodeReplicas(x, s.now())
+}
+
+// Documents returns the documents of a state that does not change, in their order and
+// without their sizes.
+func (s *State) Documents() []snapshot.Document {
+	return []snapshot.Document{{Name: snapshot.Files, Write: s.WriteFiles}, {Name: snapshot.Nodes, Write: s.WriteNodes}}
+}
+
+// WriteSnapshot writes the snapshot that ReadSnapshot reads, of a state that does not
+// change. The state is gone through twice, to know the sizes; next to no memory is taken.
+func (s *State) WriteSnapshot(w io.Writer) error {
+	documents := s.Documents()
+	if err := snapshot.Measure(documents); err != nil {
+		return err
+	}
+	return snapshot.Write(w, documents)
+}
+
+// ReadSnapshot reads a snapshot: a tar stream of exactly files.json and
+// nodes.json. It returns a fresh state, or a Corrupt error when anything is
+// missing, miscounted, damaged or does not fit together.
+func ReadSnapshot(r io.Reader) (*State, error) {
+	s := newState()
+	if err := snapshot.Read(r, s.codeFiles, s.codeNodes); err != nil {
+		return nil, err
+	}
+	return s.complete()
+}
+
+// ReadDocuments reads a snapshot from its two documents, of these sizes in bytes,
+// as ReadSnapshot does from a tar stream.
+func ReadDocuments(files io.Reader, filesSize int64, nodes io.Reader, nodesSize int64) (*State, error) {
+	s := newState()
+	if err := snapshot.ReadDocument(snapshot.Files, files, filesSize, s.codeFiles); err != nil {
+		return nil, err
+	}
+	if err := snapshot.ReadDocument(snapshot.Nodes, nodes, nodesSize, s.codeNodes); err != nil {
+		return nil, err
+	}
+	return s.complete()
+}
+
+// complete adds what the documents do not say, and makes sure that all fits
+// together.
+func (s *State) complete() (*State, error) {
+	s.store.FindGarbage(s.now())
+	s.store.Recount()
+	if err := cmp.Or(s.validate(), s.repin()); err != nil {
+		return nil, dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
+	}
+	s.tree.Recount()
+	return s, nil
 }

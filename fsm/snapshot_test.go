@@ -12,6 +12,7 @@ import (
 	"testing/iotest"
 
 	"github.com/dfs-go/dfs-go/fsm/request"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -149,7 +150,7 @@ func TestEveryFlippedBitOfADocumentIsRefused(t *testing.T) {
 	for _, document := range [][]byte{files, nodes} {
 		for i := range document {
 			document[i] ^= 1 << (i % 8)
-			if _, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{FilesDocument, files}, tarMember{NodesDocument, nodes}))); dfs.CodeOf(err) != dfs.Corrupt {
+			if _, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, files}, tarMember{snapshot.Nodes, nodes}))); dfs.CodeOf(err) != dfs.Corrupt {
 				t.Fatalf("byte %d: %v", i, err)
 			}
 			document[i] ^= 1 << (i % 8)
@@ -187,7 +188,7 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 				t.Fatalf("there is no %s in\n%s", old, files)
 			}
 			changed := bytes.Replace(files, []byte(old), []byte(new), 1)
-			return []tarMember{{FilesDocument, resealed(changed)}, {NodesDocument, nodes}}
+			return []tarMember{{snapshot.Files, resealed(changed)}, {snapshot.Nodes, nodes}}
 		}
 	}
 	inNodes := func(old, new string) func() []tarMember {
@@ -196,11 +197,11 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 				t.Fatalf("there is no %s in\n%s", old, nodes)
 			}
 			changed := bytes.Replace(nodes, []byte(old), []byte(new), 1)
-			return []tarMember{{FilesDocument, files}, {NodesDocument, resealed(changed)}}
+			return []tarMember{{snapshot.Files, files}, {snapshot.Nodes, resealed(changed)}}
 		}
 	}
 	members := func(m ...tarMember) func() []tarMember { return func() []tarMember { return m } }
-	good := []tarMember{{FilesDocument, files}, {NodesDocument, nodes}}
+	good := []tarMember{{snapshot.Files, files}, {snapshot.Nodes, nodes}}
 	_, otherNodes := documents(t, newRig(t).m.Freeze())
 	firstLine := func(section string, document []byte) string { // a record
 		_, rest, _ := strings.Cut(string(document), `"`+section+"\":[\n")
@@ -221,10 +222,10 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 		{"wrong order", members(good[1], good[0])},
 		{"a third document", members(good[0], good[1], good[1])},
 		{"another name", members(tarMember{"x", files}, good[1])},
-		{"empty document", members(tarMember{FilesDocument, nil}, good[1])},
-		{"only a tail", members(tarMember{FilesDocument, resealed(nil)}, good[1])},
-		{"not JSON", members(tarMember{FilesDocument, bytes.Repeat([]byte("x"), 100)}, good[1])},
-		{"of another moment", members(good[0], tarMember{NodesDocument, otherNodes})},
+		{"empty document", members(tarMember{snapshot.Files, nil}, good[1])},
+		{"only a tail", members(tarMember{snapshot.Files, resealed(nil)}, good[1])},
+		{"not JSON", members(tarMember{snapshot.Files, bytes.Repeat([]byte("x"), 100)}, good[1])},
+		{"of another moment", members(good[0], tarMember{snapshot.Nodes, otherNodes})},
 		{"another applied index", inNodes(`"applied_index":`, `"applied_index":1`)},
 		{"another cluster", inNodes(`"cluster_id":"0`, `"cluster_id":"1`)},
 		{"a newer format", inFiles(`"format":1`, `"format":2`)},
@@ -259,7 +260,7 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 		{"a chunk that never was handed out", inNodes(`"chunk":"00000000000dbba0"`, `"chunk":"0000000000000004"`)},
 		{"damaged replicas out of order", inFiles(`"replicas":[1,2]`, `"replicas":[1],"damaged":[3,2]`)},
 		{"a damaged replica on a node that is missing", inFiles(`"replicas":[1,2]`, `"replicas":[1,2],"damaged":[777]`)},
-		{"something after the counts", members(tarMember{FilesDocument, resealed(slices.Insert(bytes.Clone(files), len(files)-tailLength, []byte(`,"x":1`)...))}, good[1])},
+		{"something after the counts", members(tarMember{snapshot.Files, resealed(slices.Insert(bytes.Clone(files), len(files)-tailLength, []byte(`,"x":1`)...))}, good[1])},
 		{"requests out of order", func() []tarMember {
 			first := firstLine("requests", files)
 			_, rest, _ := strings.Cut(string(files), first+"\n")
@@ -307,7 +308,7 @@ func TestSnapshotSaysToUpgrade(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			spoilt := resealed(bytes.Replace(files, []byte(change[0]), []byte(change[1]), 1))
-			_, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{FilesDocument, spoilt}, tarMember{NodesDocument, nodes})))
+			_, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, spoilt}, tarMember{snapshot.Nodes, nodes})))
 			if err == nil || !strings.Contains(err.Error(), "needs version 7.8.9") && !strings.Contains(err.Error(), "needs a later version") {
 				t.Fatalf("%v", err)
 			}
@@ -375,7 +376,7 @@ func TestSnapshotInAnotherLayout(t *testing.T) {
 		spread := bytes.TrimRight(out.Bytes(), " \t\r\n}")
 		return resealed(append(append(spread, "}\n"...), make([]byte, tailLength)...)) // the brace of the counts
 	}
-	again, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{FilesDocument, indented(files)}, tarMember{NodesDocument, indented(nodes)})))
+	again, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, indented(files)}, tarMember{snapshot.Nodes, indented(nodes)})))
 	if err != nil {
 		t.Fatal(err)
 	}

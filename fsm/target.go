@@ -20,39 +20,6 @@ func (t *Target) code(x *codec.Coder) {
 	x.Uint(&t.Inode)
 }
 
-// find returns a target and where it is now; the zero Path when it is deleted and pinned.
-func (s *State) find(t Target) (tree.Ref, dfs.Path, error) {
-	found, err := s.tree.Resolve(t.Path)
-	if t.Inode == 0 || err == nil && found.ID == t.Inode {
-		return found, t.Path, err
-	}
-	dir, _ := s.tree.DirectoryByID(t.Inode)
-	if n := cmp.Or(dir, s.tree.Pinned(t.Inode)); n != nil {
-		above, reachable := s.tree.PathOf(n.Parent)
-		if path, err := dfs.ParsePath(above + "/" + n.Name); reachable && err == nil {
-			return tree.Present(n), path, nil
-		}
-		if !n.Directory {
-			return tree.Present(n), dfs.Path{}, nil
-		}
-	}
-	return tree.Ref{}, dfs.Path{}, replacedMeanwhile(t.Path)
-}
-
-// changeable is find for what is in the namespace, and in no snapshot.
-func (s *State) changeable(t Target) (*tree.Inode, dfs.Path, error) {
-	_, path, err := s.find(t)
-	if err != nil || path.IsZero() {
-		return nil, path, cmp.Or(err, replacedMeanwhile(t.Path))
-	}
-	n, err := s.tree.Lookup(path)
-	return n, path, err
-}
-
-func replacedMeanwhile(path dfs.Path) error {
-	return dfs.Errorf(dfs.Conflict, "%s was replaced, moved or deleted meanwhile; look at it, then try again", path)
-}
-
 func changedMeanwhile(path dfs.Path) error {
 	return dfs.Errorf(dfs.Conflict, "%s is not at the version that was asked for; look at it, then try again", path)
 }

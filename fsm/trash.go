@@ -20,7 +20,7 @@ type Trashed struct {
 func (s *State) TrashAfter(id string, fn func(*Trashed) bool) {
 	s.tree.TrashAfter(id, func(item *tree.Trashed, n *tree.Inode) bool {
 		usage, _ := s.tree.Usage(n)
-		return fn(&Trashed{*item, entryView(n, item.Path.String()), usage})
+		return fn(&Trashed{*item, n.Entry(item.Path.String()), usage})
 	})
 }
 

@@ -38,18 +38,18 @@ func (v View) Base(c *BeginUpload) (uint64, error) {
 	return v.state.Base(c.Path, c.Overwrite)
 }
 
-// find is State.find with a right on the path that is named and on the one that is meant. A
+// find is tree.Tree.Find with a right on the path that is named and on the one that is meant. A
 // deleted file is judged by where the caller has pinned it, and is said to be there.
 func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 	if err := v.Demand(right, t.Path); err != nil {
 		return tree.Ref{}, t.Path, err
 	}
-	found, path, err := v.state.find(t)
+	found, path, err := v.state.tree.Find(t.Path, t.Inode)
 	if err == nil && path.IsZero() {
 		path, _ = v.state.leases.PinnedAt(v.Key(), t.Inode)
 	}
 	if err == nil && (path.IsZero() || !v.May(right, path)) {
-		err = replacedMeanwhile(t.Path)
+		err = tree.ReplacedMeanwhile(t.Path)
 	}
 	return found, path, err
 }
@@ -72,7 +72,7 @@ func (v View) Entry(t Target) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	return entryView(n.Inode, path.String()), nil
+	return n.Entry(path.String()), nil
 }
 
 // Usage returns what lies at a path, what of the trash counts for it, and its own quota.

@@ -43,7 +43,7 @@ func orZero[T any](tail *T) (value T) {
 
 func (s *State) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
 	if d.Terms = orZero(terms); d.Inode != 0 {
-		if _, path, err = s.changeable(Target{path, d.Inode}); err != nil {
+		if _, path, err = s.tree.Changeable(path, d.Inode); err != nil {
 			return d, err
 		}
 	}
@@ -206,7 +206,7 @@ func (c *Adopt) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	source, _, err := s.find(c.Source)
+	source, _, err := s.tree.Find(c.Source.Path, c.Source.Inode)
 	if err != nil {
 		return Result{}, err
 	}

@@ -7,6 +7,7 @@
 //   - extent.go: how deep a directory reaches, so that a path leads to everything
 //   - usage.go: totals and quotas; trash.go: what can be restored
 //   - history.go: snapshots of directories; copy.go: copies of trees, which read from one
-//   - read.go: paths and listings, in the present and in snapshots
+//   - read.go: paths and listings, in the present and in snapshots; entry.go: as a reader sees them
+//   - find.go: an inode that may have left its path
 //   - records.go, validate.go: files.json, and what is checked when it is read
 package tree

@@ -36,7 +36,7 @@ var importRules = []importRule{
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
-		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/event", "fsm/fleet", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/storage", "fsm/tree", "fsm/upload"},
+		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/envelope", "fsm/event", "fsm/fleet", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/snapshot", "fsm/storage", "fsm/tree", "fsm/upload"},
 		nor:     []string{"net/...", "os/...", "math/rand/...", "crypto/rand", "log/...", "github.com/hashicorp/..."},
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},
@@ -52,6 +52,10 @@ var importRules = []importRule{
 	{
 		of: []string{"fsm/fleet", "fsm/upload"}, never: []string{"fsm/storage", "fsm/access", "fsm/lease", "fsm/request"},
 		instead: "a table answers what it knows alone: a step that changes several belongs to fsm/storage",
+	},
+	{
+		of: []string{"fsm/envelope", "fsm/snapshot"}, only: []string{"internal/dfs", "internal/codec", "fsm/access", "fsm/document"}, stdlib: true,
+		instead: "a frame does not know what is in it: let fsm write and read that",
 	},
 	{
 		of: []string{"fsm/document"}, only: []string{"internal/dfs"}, stdlib: true,

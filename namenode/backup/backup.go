@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -48,10 +49,10 @@ func Write(w io.Writer, s *fsm.State, h Header) (Header, error) {
 	if err := addJSON(archive, headerDocument, h); err != nil {
 		return h, err
 	}
-	if err := add(archive, fsm.FilesDocument, h.FilesSize, s.WriteFiles); err != nil {
+	if err := add(archive, snapshot.Files, h.FilesSize, s.WriteFiles); err != nil {
 		return h, err
 	}
-	if err := add(archive, fsm.NodesDocument, h.NodesSize, s.WriteNodes); err != nil {
+	if err := add(archive, snapshot.Nodes, h.NodesSize, s.WriteNodes); err != nil {
 		return h, err
 	}
 	if err := archive.Flush(); err != nil { // up to the next entry
@@ -95,8 +96,8 @@ func Read(r io.Reader) (Header, *fsm.State, error) {
 	if err != nil {
 		return Header{}, nil, err
 	}
-	nodes := &lazyEntry{b: b, name: fsm.NodesDocument, size: b.header.NodesSize}
-	err = b.next(fsm.FilesDocument, b.header.FilesSize)
+	nodes := &lazyEntry{b: b, name: snapshot.Nodes, size: b.header.NodesSize}
+	err = b.next(snapshot.Files, b.header.FilesSize)
 	var state *fsm.State
 	if err == nil {
 		state, err = fsm.ReadDocuments(b.archive, b.header.FilesSize, nodes, b.header.NodesSize)
@@ -124,12 +125,12 @@ func Verify(r io.Reader) (Header, error) {
 		name string
 		size int64
 	}{
-		{fsm.FilesDocument, b.header.FilesSize},
-		{fsm.NodesDocument, b.header.NodesSize},
+		{snapshot.Files, b.header.FilesSize},
+		{snapshot.Nodes, b.header.NodesSize},
 	} {
 		err := b.next(document.name, document.size)
 		if err == nil {
-			err = fsm.VerifyDocument(b.archive, document.size)
+			err = snapshot.VerifyDocument(b.archive, document.size)
 		}
 		if err != nil {
 			return Header{}, unusable(dfs.Errorf(dfs.CodeOf(err), "%s: %w", document.name, err))

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/durable"
 	"github.com/dfs-go/dfs-go/internal/pulse"
@@ -147,7 +148,7 @@ func (f *frozenState) persist(sink io.Writer) error {
 		d.Size = info.Size()
 		d.Write = func(w io.Writer) error { return copyFile(w, path) }
 	}
-	return fsm.WriteArchive(sink, documents)
+	return snapshot.Write(sink, documents)
 }
 
 func copyFile(w io.Writer, path string) error {

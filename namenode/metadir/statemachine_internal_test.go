@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 )
 
 // fullSink is a raft.SnapshotSink on a disk that is full.
@@ -57,7 +58,7 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 func TestSnapshotOfALaterVersion(t *testing.T) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	for _, name := range []string{fsm.FilesDocument, fsm.NodesDocument} {
+	for _, name := range []string{snapshot.Files, snapshot.Nodes} {
 		text := `{"format":99,"needs":"99.9",` + strings.Repeat(" ", 300)
 		err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(text))})
 		if err == nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/owner"
 	"github.com/dfs-go/dfs-go/namenode/backup"
@@ -208,8 +209,8 @@ func sourcesOf(file string) (*sources, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "%s is compressed with gzip: name a file with what `gzip -dc %s` writes", file, file)
 	}
 	if n > 0 && first[0] == '{' { // no archive
-		if name := filepath.Base(file); name != fsm.FilesDocument {
-			return nil, dfs.Errorf(dfs.Invalid, "%s is neither a backup nor %s: name that, with %s beside it", file, fsm.FilesDocument, fsm.NodesDocument)
+		if name := filepath.Base(file); name != snapshot.Files {
+			return nil, dfs.Errorf(dfs.Invalid, "%s is neither a backup nor %s: name that, with %s beside it", file, snapshot.Files, snapshot.Nodes)
 		}
 		return pairIn(filepath.Dir(file))
 	}
@@ -217,10 +218,10 @@ func sourcesOf(file string) (*sources, error) {
 }
 
 func pairIn(dir string) (*sources, error) {
-	s := &sources{files: filepath.Join(dir, fsm.FilesDocument), nodes: filepath.Join(dir, fsm.NodesDocument)}
+	s := &sources{files: filepath.Join(dir, snapshot.Files), nodes: filepath.Join(dir, snapshot.Nodes)}
 	for _, path := range []string{s.files, s.nodes} {
 		if _, err := os.Stat(path); err != nil {
-			return nil, dfs.Errorf(dfs.Invalid, "both %s and %s of one snapshot are needed: %w", fsm.FilesDocument, fsm.NodesDocument, err)
+			return nil, dfs.Errorf(dfs.Invalid, "both %s and %s of one snapshot are needed: %w", snapshot.Files, snapshot.Nodes, err)
 		}
 	}
 	return s, nil

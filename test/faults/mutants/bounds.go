@@ -42,8 +42,8 @@ func ofRequests() []Mutant {
 			Name: "whole-paths-remembered",
 			Edits: []Edit{{
 				File: "fsm/machine.go",
-				Old:  "\t\tr.Digest = e.digest\n\t\tr.Shorten()\n",
-				New:  "\t\tr.Digest = e.digest\n",
+				Old:  "\t\tr.Digest = e.Digest\n\t\tr.Shorten()\n",
+				New:  "\t\tr.Digest = e.Digest\n",
 			}},
 			Scenario: "TestRememberedAnswersAreSmall", Package: "fsm", Symptom: `bytes are remembered`,
 		},

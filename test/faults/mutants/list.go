@@ -106,15 +106,15 @@ func ofDurability() []Mutant {
 			Name: "requests-forgotten",
 			Edits: []Edit{{
 				File: "fsm/machine.go",
-				Old:  "s.requests.Get(e.request); ok {",
-				New:  "s.requests.Get(e.request); ok && e.request == \"never\" {",
+				Old:  "s.requests.Get(e.Request); ok {",
+				New:  "s.requests.Get(e.Request); ok && e.Request == \"never\" {",
 			}},
 			Scenario: "TestLostAnswers", Symptom: `was refused with (exists|not_found)`, Rounds: 2,
 		},
 		{
 			Name: "wall-clock-in-apply",
 			Edits: []Edit{
-				{File: "fsm/machine.go", Old: "s.advanceClock(e.stamp)", New: "s.advanceClock(time.Now().UnixMilli())"},
+				{File: "fsm/machine.go", Old: "s.advanceClock(e.Stamp)", New: "s.advanceClock(time.Now().UnixMilli())"},
 				{File: "fsm/machine.go", Old: "import (\n", New: "import (\n\t\"time\"\n"},
 			},
 			Scenario: "TestLostAnswers", Symptom: `gave up waiting until all NameNodes know the same`, Rounds: 1,
@@ -155,7 +155,7 @@ func ofNameNodes() []Mutant {
 		{
 			Name: "apply-by-lot",
 			Edits: []Edit{
-				{File: "fsm/machine.go", Old: "s.advanceClock(e.stamp)", New: "s.advanceClock(e.stamp + rand.Int64N(2))"},
+				{File: "fsm/machine.go", Old: "s.advanceClock(e.Stamp)", New: "s.advanceClock(e.Stamp + rand.Int64N(2))"},
 				{File: "fsm/machine.go", Old: "import (\n", New: "import (\n\t\"math/rand/v2\"\n"},
 			},
 			Scenario: "TestReplay", Symptom: `differ at index`, Rounds: 1,

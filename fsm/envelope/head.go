@@ -1,0 +1,96 @@
+package envelope
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The first byte of an entry: of one command, of a group of such entries, or of one
+// command with the digest of what was asked, or with that and the key that has asked.
+const (
+	PlainFormat = 1
+	GroupFormat = 2
+	AskedFormat = 3 // from level 2 on
+	KeyedFormat = 4 // from level 3 on
+)
+
+// ErrUnknown means that the log was written by a newer version: going
+// on without the command would make this copy of the state differ.
+var ErrUnknown = errors.New("the log holds a command that this version does not know; upgrade this NameNode")
+
+// ErrMalformed means that an entry is damaged.
+var ErrMalformed = errors.New("malformed log entry")
+
+// Head is what stands before the fields of a command.
+type Head struct {
+	Number  uint64        // of the command
+	Stamp   int64         // the proposer's time, in Unix milliseconds
+	Request dfs.RequestID // may be empty
+	Digest  uint64        // of what was asked; 0 when it is not known
+	Caller  access.Caller
+}
+
+// code writes or reads what stands between the format and the command.
+func (h *Head) code(x *codec.Coder, format byte) {
+	x.Uint(&h.Number)
+	x.Int(&h.Stamp)
+	x.RequestID(&h.Request)
+	switch format {
+	case AskedFormat:
+		if x.Uint64(&h.Digest); h.Digest == 0 {
+			x.Fail()
+		}
+	case KeyedFormat:
+		x.Uint64(&h.Digest)
+		x.KeyID(&h.Caller.Key)
+		x.Uint(&h.Caller.Generation)
+	}
+}
+
+// Begin begins an entry in the earliest format that can say all of h. The fields of the command
+// are to be written next.
+func (h *Head) Begin() *codec.Coder {
+	format := byte(PlainFormat)
+	if h.Caller != (access.Caller{}) {
+		format = KeyedFormat
+	} else if h.Digest != 0 {
+		format = AskedFormat
+	}
+	x := codec.Writer(append(make([]byte, 0, 128), format))
+	h.code(x, format)
+	return x
+}
+
+// Open reads the head of an entry of one command, whose fields are to be read next.
+func (h *Head) Open(data []byte) (*codec.Coder, error) {
+	if len(data) == 0 {
+		return nil, ErrMalformed
+	}
+	if !isSingle(data[0]) {
+		return nil, fmt.Errorf("format %d: %w", data[0], ErrUnknown)
+	}
+	x := codec.Reader(data[1:])
+	if h.code(x, data[0]); x.Bad() {
+		return nil, ErrMalformed
+	}
+	return x, nil
+}
+
+// NumberOf returns the number of the command that an entry asks for, without reading the rest.
+func NumberOf(data []byte) (number uint64, ok bool) {
+	if len(data) == 0 || !isSingle(data[0]) {
+		return 0, false
+	}
+	x := codec.Reader(data[1:])
+	x.Uint(&number)
+	return number, !x.Bad()
+}
+
+// isSingle tells whether an entry of a format asks for one command.
+func isSingle(format byte) bool {
+	return format == PlainFormat || format == AskedFormat || format == KeyedFormat
+}

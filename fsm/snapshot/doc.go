@@ -1,0 +1,7 @@
+// Package snapshot is the frame of a snapshot: the names of its two documents, the header that
+// both begin with, and the tar stream that holds them. What else they say belongs to package fsm
+// and its tables; how it is spelt, to package document.
+//
+//   - header.go: formats, and how one of a later version is told
+//   - archive.go: both documents in one stream
+package snapshot

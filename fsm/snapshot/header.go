@@ -1,0 +1,77 @@
+package snapshot
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Formats of snapshots: raised when a reader of the earlier one would go wrong.
+// The level of the state decides which is written, so that an earlier version
+// can still read it until the level is raised.
+const (
+	firstFormat = 1 // at level 1
+	LevelFormat = 2 // from level 2 on; says the level itself, and the version it needs
+)
+
+// FormatOf returns the format in which a state of a level is written.
+func FormatOf(level uint64) uint64 {
+	if level < 2 {
+		return firstFormat
+	}
+	return LevelFormat
+}
+
+// ErrNewer marks a snapshot that a later version has written.
+var ErrNewer = errors.New("upgrade this NameNode")
+
+// Header is what both documents begin with. What a version needs that cannot read them
+// comes first and in the same place in every format from 2 on.
+type Header struct {
+	Format     uint64
+	Needs      string
+	Level      uint64
+	Generation uint64
+	Cluster    dfs.ClusterID
+	Applied    uint64
+}
+
+// Begin writes or reads the format. A document of a later one is refused with the name of
+// the version that it needs.
+func (h *Header) Begin(x *document.Coder) {
+	if x.Reads() {
+		*h = Header{Level: 1} // the first format does not say
+	}
+	x.Begin("format", &h.Format)
+	if !x.Reads() || !x.Good() || h.Format == firstFormat || h.Format == LevelFormat {
+		return
+	}
+	needs := "a later version"
+	if h.Format > LevelFormat {
+		version := ""
+		if document.Text(x, "needs", &version); version != "" {
+			needs = "version " + version
+		}
+	}
+	x.Fail(fmt.Errorf("it has format %d, which needs %.80s; this is version %s, which reads formats %d and %d: %w", h.Format, needs, dfs.Version, firstFormat, LevelFormat, ErrNewer))
+}
+
+// Code goes through the other fields that both documents have. A level that is read is refused
+// with what check returns for it and for the version that it needs.
+func (h *Header) Code(x *document.Coder, check func(level uint64, needs string) error) {
+	if h.Format >= LevelFormat {
+		document.Text(x, "needs", &h.Needs)
+		document.Number(x, "level", &h.Level, math.MaxUint64)
+		if x.Reads() {
+			if err := check(h.Level, h.Needs); err != nil {
+				x.Fail(err)
+			}
+		}
+		document.Number(x, "generation", &h.Generation, math.MaxUint64)
+	}
+	document.Text(x, "cluster_id", &h.Cluster)
+	document.Number(x, "applied_index", &h.Applied, math.MaxUint64)
+}

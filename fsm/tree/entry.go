@@ -1,0 +1,88 @@
+package tree
+
+import (
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Entry is a file or directory as a reader sees it.
+type Entry struct {
+	Path        string
+	Name        string
+	Inode       uint64
+	Directory   bool
+	MTime       time.Time
+	Size        int64 // bytes
+	Replication int
+	ChunkSize   int64 // bytes
+	Chunks      int
+	Version     uint64
+	Symlink     bool
+	Implicit    bool
+	Attributes  dfs.Attributes
+}
+
+// Entry shows the inode as it stands at path.
+func (n *Inode) Entry(path string) Entry {
+	return Entry{
+		Path: path, Name: n.Name, Inode: n.ID, Directory: n.Directory, MTime: time.UnixMilli(n.MTime),
+		Size: n.Size, Replication: int(n.Replication), ChunkSize: int64(n.ChunkSize), Chunks: len(n.Chunks()),
+		Version: n.Version(), Symlink: n.Symlink, Implicit: n.Implicit, Attributes: n.Attributes(),
+	}
+}
+
+// Page returns up to limit entries of the directory at path whose names come
+// after the name after ("" for the first page), and whether there are more.
+func (t *Tree) Page(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
+	dir, err := t.ResolveDirectory(path)
+	if err != nil {
+		return nil, false, err
+	}
+	prefix := path.String()
+	if !path.IsRoot() {
+		prefix += "/"
+	}
+	t.List(dir, after, func(n Ref) bool {
+		if more = len(entries) == limit; more {
+			return false
+		}
+		entries = append(entries, n.Entry(prefix+n.Name))
+		return true
+	})
+	return entries, more, nil
+}
+
+// ListKeys calls fn with what lies below a directory in the byte order of whole keys, until it
+// returns false. The Name of each entry is its key: the path from the directory on, with a slash
+// behind that of a directory. Keys begin with prefix and come after the key after. When shallow,
+// what lies in a directory that is listed is left out, as with the delimiter "/" of S3.
+func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
+	dir, err := t.ResolveDirectory(path)
+	if err != nil {
+		return err
+	}
+	above := strings.TrimSuffix(path.String(), "/") + "/"
+	deep := func(key string) bool { return !shallow || strings.HasPrefix(prefix, key) }
+	t.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r Ref) bool {
+		entry := r.Entry(above + strings.TrimSuffix(key, "/"))
+		entry.Name = key
+		return strings.HasPrefix(key, prefix) && fn(entry)
+	})
+	return nil
+}
+
+// DirectoriesWith returns the directories that have an attribute. It looks at all, so it is for
+// a frozen state.
+func (t *Tree) DirectoriesWith(attribute string) (found []dfs.Path) {
+	for n := range t.Directories {
+		if _, has := n.Attributes().Get(attribute); has {
+			text, reachable := t.PathOf(n.ID)
+			if path, err := dfs.ParsePath(text); reachable && err == nil {
+				found = append(found, path)
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,42 @@
+package tree
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Find returns what is at a path, or, unless inode is 0, that very one, and where it is now; the
+// zero Path when it is deleted and pinned.
+func (t *Tree) Find(named dfs.Path, inode uint64) (Ref, dfs.Path, error) {
+	found, err := t.Resolve(named)
+	if inode == 0 || err == nil && found.ID == inode {
+		return found, named, err
+	}
+	dir, _ := t.DirectoryByID(inode)
+	if n := cmp.Or(dir, t.Pinned(inode)); n != nil {
+		above, reachable := t.PathOf(n.Parent)
+		if path, err := dfs.ParsePath(above + "/" + n.Name); reachable && err == nil {
+			return Present(n), path, nil
+		}
+		if !n.Directory {
+			return Present(n), dfs.Path{}, nil
+		}
+	}
+	return Ref{}, dfs.Path{}, ReplacedMeanwhile(named)
+}
+
+// Changeable is Find for what is in the namespace, and in no snapshot.
+func (t *Tree) Changeable(named dfs.Path, inode uint64) (*Inode, dfs.Path, error) {
+	_, path, err := t.Find(named, inode)
+	if err != nil || path.IsZero() {
+		return nil, path, cmp.Or(err, ReplacedMeanwhile(named))
+	}
+	n, err := t.Lookup(path)
+	return n, path, err
+}
+
+// ReplacedMeanwhile is the refusal for an inode that is not to be found any more.
+func ReplacedMeanwhile(path dfs.Path) error {
+	return dfs.Errorf(dfs.Conflict, "%s was replaced, moved or deleted meanwhile; look at it, then try again", path)
+}
