@@ -9,7 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Bounds of what DataNodes can make the ledger keep. They hold from level 2 on. Decision 0024 says why these numbers.
+// Bounds of what DataNodes can make the ledger keep. They hold from level 2 on.
+// Decision 0024 says why these numbers.
 const (
 	// MaxReplicas bounds the DataNodes that are said to hold one chunk: twice as many
 	// as any file may have. The word of further ones is not taken.

@@ -2,7 +2,8 @@ package upload
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Bounds of what callers can keep open without storing anything. They hold from level 2 on. Decision 0024 says why these numbers.
+// Bounds of what callers can keep open without storing anything. They hold from level 2 on.
+// Decision 0024 says why these numbers.
 const (
 	// Max bounds the open uploads: half a kilobyte of memory each, and a tree
 	// that is walked every few seconds.
