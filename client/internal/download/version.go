@@ -2,7 +2,7 @@ package download
 
 import (
 	"context"
-	"sort"
+	"slices"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
@@ -112,8 +112,10 @@ func checkFile(file protocol.File) error {
 
 // Pieces cuts the bytes of the file from one offset to another along its chunks.
 func (v *Version) Pieces(from, to int64) []piece.Piece {
-	var list []piece.Piece
-	for i := sort.Search(len(v.Ends), func(i int) bool { return v.Ends[i] > from }); from < to; i++ {
+	first, _ := slices.BinarySearch(v.Ends, from+1)
+	last, _ := slices.BinarySearch(v.Ends, to)
+	list := make([]piece.Piece, 0, max(last-first+1, 0))
+	for i := first; from < to; i++ {
 		chunk, end := v.File.Chunks[i], v.Ends[i]
 		start := end - chunk.Size
 		list = append(list, piece.New(chunk, from-start, min(to, end)-start))

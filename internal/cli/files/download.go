@@ -133,7 +133,9 @@ func (v *verbs) fetch(ctx context.Context, c *client.Client, path dfs.Path, loca
 	}
 	var bar *progress
 	defer func() { bar.end(err) }()
-	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n) }}
+	var saving thrift
+	defer saving.end()
+	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n); saving.add(n) }}
 	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve
 	if !flags.noProgress && (local != "-" || !verb.IsTerminal(v.Stdout)) {
 		options.Start = func(size int64) { bar = v.newProgress(ctx, path.Name(), size) }

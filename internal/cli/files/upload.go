@@ -212,8 +212,11 @@ func (v *verbs) uploadOne(ctx context.Context, c *client.Client, source string, 
 		bar = v.newProgress(ctx, path.Name(), from.Size())
 		defer func() { bar.end(err) }()
 	}
+	var saving thrift
+	defer saving.end()
 	options := flags.Upload
-	options.Size, options.Overwrite, options.Progress, options.Check = from.Size(), flags.overwrite, bar.add, from.Check
+	options.Size, options.Overwrite, options.Check = from.Size(), flags.overwrite, from.Check
+	options.Progress = func(n int64) { bar.add(n); saving.add(n) }
 	options.Journal = transfer.Journal(source, path.String(), options)
 	result, err = c.Upload(ctx, path.String(), from, options)
 	return result, hintForce(path, err)
