@@ -243,7 +243,7 @@ func ofUpgrades() []Mutant {
 				Old:  "next = min(next, m.MaxLevel)",
 				New:  "next = max(next, m.MaxLevel)",
 			}},
-			Scenario: "TestSupported", Package: "namenode/duties", Symptom: `level 2`,
+			Scenario: "TestSupported", Package: "namenode/duties", Symptom: `one knows less`,
 		},
 		{
 			Name: "entries-that-cannot-be-read-are-skipped",
