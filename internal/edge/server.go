@@ -2,6 +2,8 @@ package edge
 
 import (
 	"net/http"
+	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -9,12 +11,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Harden has every answer of a server tell browsers not to run, frame or keep it, and
-// bounds the memory that one connection of HTTP/2 can take.
+// turn is after how many requests one lets others go first. A connection that sends requests
+// without waiting for the answers never blocks, and Go would give it 10 ms at a time: some dozens
+// of those hold up Raft's heartbeats until the leader steps down.
+const turn = 4
+
+// Harden has every answer of a server tell browsers not to run, frame or keep it, makes
+// connections take turns, and bounds the memory that one connection of HTTP/2 can take.
 func Harden(server *http.Server) {
 	next := server.Handler
 	nosniff, nothing, never := []string{"nosniff"}, []string{"default-src 'none'; frame-ancestors 'none'"}, []string{"no-store"}
+	var requests atomic.Uint32
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1)%turn == 0 {
+			runtime.Gosched()
+		}
 		h := w.Header()
 		h["X-Content-Type-Options"], h["Content-Security-Policy"], h["Cache-Control"] = nosniff, nothing, never
 		next.ServeHTTP(w, r)
