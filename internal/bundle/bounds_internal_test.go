@@ -7,7 +7,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -134,4 +136,39 @@ type slowTaker struct {
 func (s *slowTaker) Write(p []byte) (int, error) {
 	s.taken()
 	return s.ResponseRecorder.Write(p)
+}
+
+// TestWorkOfReadsIsBounded: while the reads of one bundle take all goroutines, another has one at a
+// time, and none once it has made as many bytes as it may send. Answers that are too long count.
+func TestWorkOfReadsIsBounded(t *testing.T) {
+	inside, finish := make(chan struct{}), make(chan struct{})
+	var begun, running atomic.Int32
+	h := &Handler{Pace: leisure, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/held" {
+			inside <- struct{}{}
+			<-finish
+			return
+		}
+		begun.Add(1)
+		defer running.Add(-1)
+		if running.Add(1) > 1 {
+			t.Error("more than one read at a time")
+		}
+		runtime.Gosched()
+		_, _ = w.Write(make([]byte, 2*maxAnswer)) // it is refused
+	})}
+	ended, held := make(chan error, 1), bundleOf(t, maxReads, "/held")
+	go func() { ended <- h.Serve(httptest.NewRecorder(), held) }()
+	for range maxReads {
+		<-inside
+	}
+	w := httptest.NewRecorder()
+	err := h.Serve(w, bundleOf(t, MaxParts, "/long"))
+	close(finish)
+	if err := errors.Join(err, <-ended); err != nil {
+		t.Fatal(err)
+	}
+	if count, _ := statuses(t, w.Body); count[statusTooLong] != MaxParts || begun.Load() != maxAnswers/(2*maxAnswer)+1 {
+		t.Errorf("%d reads were begun, and the answers are %v", begun.Load(), count)
+	}
 }

@@ -18,8 +18,8 @@ import (
 
 // Handler answers bundles.
 type Handler struct {
-	// Next serves the requests of a bundle, at the same time. It must not take
-	// bundles itself.
+	// Next serves the requests of a bundle, at the same time unless there are many reads.
+	// It must not take bundles itself.
 	Next http.Handler
 	// Pace is how fast a bundle has to come, and its answers have to be taken.
 	Pace admission.Pace
@@ -28,7 +28,13 @@ type Handler struct {
 	Places *admission.Places
 	// Budget bounds what bundles and answers take, if set.
 	Budget *admission.Budget
+
+	reads atomic.Int32 // under way in goroutines of their own
 }
+
+// maxReads is how many reads of all bundles are served at the same time. Beyond that, each bundle
+// has one at a time.
+const maxReads = MaxParts
 
 // maxAnswers bounds the answers to the requests of one bundle. The first 4 KiB of each
 // always have room.
@@ -62,21 +68,54 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	admission.ConnectionOf(r.Context()).Busy()
 	ctx := context.WithValue(r.Context(), sharedKey{}, len(parts) > 1)
+	reading, spent := context.WithCancel(ctx)
+	defer spent()
+	held.spent = spent
 	served := make(chan *recorder, len(parts))
 	var left atomic.Int64
 	left.Store(int64(len(parts)))
-	for i, part := range parts {
-		go func() { // waited for by reply
-			stack.Grow()
-			rec := h.serve(part.WithContext(ctx), i, &held)
-			if left.Add(-1) == 0 {
-				leave()
-			}
-			served <- rec
-		}()
+	done := func(rec *recorder) {
+		if left.Add(-1) == 0 {
+			leave()
+		}
+		served <- rec
+	}
+	var queued []func()
+	for i, part := range parts { // reply waits for all that begins here
+		if part.Method != http.MethodGet {
+			go func() { stack.Grow(); done(h.serve(part.WithContext(ctx), i, &held)) }()
+		} else if read := func() { done(h.read(part.WithContext(reading), i, &held)) }; !h.begin(read) {
+			queued = append(queued, read)
+		}
+	}
+	if len(queued) > 0 {
+		go inTurn(queued)
 	}
 	h.reply(w, served, len(parts))
 	return nil
+}
+
+// begin starts a read beside the others, unless too many are under way. A few bytes of a bundle can
+// ask for megabytes each, and thousands of goroutines that make those leave Raft no processor.
+func (h *Handler) begin(read func()) bool {
+	if h.reads.Add(1) > maxReads {
+		h.reads.Add(-1)
+		return false
+	}
+	go func() {
+		defer h.reads.Add(-1)
+		stack.Grow()
+		read()
+	}()
+	return true
+}
+
+// inTurn does reads one after the other, and lets all others go first each time.
+func inTurn(reads []func()) {
+	for _, read := range reads {
+		runtime.Gosched()
+		read()
+	}
 }
 
 // tally is what a bundle and its answers take.
@@ -85,6 +124,8 @@ type tally struct {
 	bounded bool              // there is an account
 	account admission.Account // guarded by mu
 	answers int               // bytes of answers; guarded by mu
+	made    atomic.Int64      // bytes of long answers, also of those that were dropped
+	spent   func()            // says that the bundle has cost enough work
 }
 
 // take tells whether there is room for so many bytes more of an answer that then has
@@ -177,6 +218,19 @@ func (h *Handler) receive(w http.ResponseWriter, r *http.Request, held *tally) (
 	return parts, nil
 }
 
+// read is serve for a request that changes nothing. Its context ends when the bundle has made as
+// many bytes as it may send. The caller is then told to ask alone, where it has to take what it asks for.
+func (h *Handler) read(part *http.Request, index int, held *tally) *recorder {
+	rec := &recorder{answer: answer{index: index}, held: held}
+	if part.Context().Err() == nil {
+		rec = h.serve(part, index, held)
+	}
+	if part.Context().Err() != nil && rec.status/100 != 2 {
+		rec.drop()
+	}
+	return rec
+}
+
 // serve answers one request. What it panics with cuts off that one.
 func (h *Handler) serve(part *http.Request, index int, held *tally) (rec *recorder) {
 	rec = &recorder{answer: answer{index: index, header: make(http.Header, 6)}, held: held}
@@ -264,13 +318,27 @@ func (r *recorder) Write(p []byte) (int, error) {
 	if r.status == http.StatusNoContent || r.status == http.StatusNotModified {
 		return 0, http.ErrBodyNotAllowed
 	}
-	if r.status == statusTooLong || len(r.body)+len(p) > maxAnswer || !r.held.take(len(p), len(r.body)+len(p)) {
-		r.held.give(len(r.body))
-		r.status, r.header, r.body = statusTooLong, make(http.Header), nil
+	size := len(r.body) + len(p)
+	if size > smallAnswer && r.held.made.Add(int64(len(p))) > maxAnswers {
+		r.held.spent()
+	}
+	if r.status == statusTooLong || size > maxAnswer {
+		r.drop()
+		return 0, errTooLong
+	}
+	if !r.held.take(len(p), size) {
+		r.held.spent()
+		r.drop()
 		return 0, errTooLong
 	}
 	r.body = append(r.body, p...)
 	return len(p), nil
+}
+
+// drop replaces the answer by the advice to ask alone.
+func (r *recorder) drop() {
+	r.held.give(len(r.body))
+	r.status, r.header, r.body = statusTooLong, make(http.Header), nil
 }
 
 // Flush implements http.Flusher: there is nothing to flush.

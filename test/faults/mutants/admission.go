@@ -196,6 +196,16 @@ func ofPaces() []Mutant {
 			Scenario: "TestAnswersAreBounded", Package: bundle, Symptom: `large: map`,
 		},
 		{
+			Name:     "reads-of-bundles-all-at-once",
+			Edits:    []Edit{{File: "internal/bundle/handler.go", Old: "h.reads.Add(1) > maxReads", New: "h.reads.Add(1) < 0"}},
+			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `more than one read`,
+		},
+		{
+			Name:     "reads-of-a-spent-bundle",
+			Edits:    []Edit{{File: "internal/bundle/handler.go", Old: "held.spent = spent", New: "held.spent = func() {}"}},
+			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `64 reads were begun`,
+		},
+		{
 			Name: "bundles-hold-places-while-answers-are-sent",
 			Edits: []Edit{{
 				File: "internal/bundle/handler.go",
