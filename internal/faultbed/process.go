@@ -243,6 +243,7 @@ func (b *Bed) endProcesses() {
 		if err != nil {
 			continue // it was never started
 		}
+		b.leaks.Search("the whole log of "+n.id, data) // searchFiles reads only the first 64 MiB
 		for _, sign := range []string{"WARNING: DATA RACE", "\npanic: ", "\nfatal error: "} {
 			if at := bytes.Index(data, []byte(sign)); at >= 0 {
 				b.t.Errorf("the log of %s tells of trouble:\n%s", n.id, data[at:min(at+logTail, len(data))])
