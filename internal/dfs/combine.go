@@ -1,6 +1,9 @@
 package dfs
 
-import "hash/crc32"
+import (
+	"hash/crc32"
+	"math/bits"
+)
 
 // Polynomials over GF(2), modulo that of CRC-32C, as the checksum itself has
 // them: the highest bit is the coefficient of x^0.
@@ -19,15 +22,21 @@ func Combine(a, b Checksum, lengthB int64) Checksum {
 	if lengthB <= 0 {
 		return a
 	}
-	shift, power := uint32(one), uint32(xToTheEight)
-	for n := lengthB; n > 0; n >>= 1 {
-		if n&1 == 1 {
-			shift = multiply(shift, power)
-		}
-		power = multiply(power, power)
+	shifted := uint32(a)
+	for n := uint64(lengthB); n > 0; n &= n - 1 {
+		shifted = multiply(shifts[bits.TrailingZeros64(n)], shifted)
 	}
-	return Checksum(multiply(shift, uint32(a))) ^ b
+	return Checksum(shifted) ^ b
 }
+
+// shifts has at index k what 2^k more bytes multiply by. It never changes.
+var shifts = func() (table [63]uint32) {
+	table[0] = xToTheEight
+	for k := 1; k < len(table); k++ {
+		table[k] = multiply(table[k-1], table[k-1])
+	}
+	return table
+}()
 
 // multiply returns a times b modulo the polynomial of CRC-32C.
 func multiply(a, b uint32) uint32 {
