@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -20,8 +21,9 @@ type Stream struct {
 	buffers *memory.Buffers
 	only    []piece.Piece // in place of what follows, when nothing is fetched ahead
 
-	queue chan *Fetched
-	group *errgroup.Group
+	queue    chan *Fetched
+	group    *errgroup.Group
+	appetite appetite
 }
 
 // Fetched is a piece on its way: Data is there when ready is closed.
@@ -49,8 +51,10 @@ func (v *Version) streamWithin(ctx context.Context, from, to int64, most int) *S
 		return &Stream{v: v, ctx: ctx, end: func() {}, only: list, buffers: v.d.Buffers.Limit(1, largest)}
 	}
 	v.d.downloads.Add(1)
-	ahead := func() int { return min(v.d.ahead(), most) }
-	s := &Stream{v: v, buffers: v.d.Buffers.LimitBy(ahead, largest).Hoard(ahead()), queue: make(chan *Fetched, v.d.Parallelism)}
+	s := &Stream{v: v, queue: make(chan *Fetched, v.d.Parallelism)}
+	s.appetite.expect(len(list))
+	allowed := func() int { return min(v.d.ahead(), most) }
+	s.buffers = v.d.Buffers.LimitBy(func() int { return s.appetite.ahead(allowed()) }, largest).Hoard(allowed())
 	ctx, s.end = context.WithCancel(ctx)
 	s.group, s.ctx = errgroup.WithContext(ctx)
 	s.group.Go(func() error {
@@ -101,6 +105,7 @@ func (s *Stream) Next() (*Fetched, error) {
 	if s.queue == nil {
 		return s.fetchOnly()
 	}
+	asked := time.Now()
 	f, more := <-s.queue
 	if !more {
 		if err := s.group.Wait(); err != nil {
@@ -110,6 +115,7 @@ func (s *Stream) Next() (*Fetched, error) {
 	}
 	select {
 	case <-f.ready:
+		s.appetite.took(asked, time.Now())
 		return f, nil
 	case <-s.ctx.Done():
 		return nil, s.failure()
