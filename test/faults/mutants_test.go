@@ -61,7 +61,7 @@ func mustFail(t *testing.T, m mutants.Mutant) {
 	defer cancel()
 	var run *exec.Cmd
 	if m.Package != "" {
-		run = exec.CommandContext(ctx, "go", "test", "-overlay", overlay, "-run", "^"+m.Scenario+"$", "-count", "1", "-timeout", mutantPatience.String(), "./"+m.Package)
+		run = exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+m.Scenario+"$", "-count", "1", "-timeout", mutantPatience.String(), "./"+m.Package)
 		run.Dir = "../.."
 	} else {
 		run = scenario(ctx, t, m, overlay, dir)
