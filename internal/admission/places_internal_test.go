@@ -102,7 +102,7 @@ func TestPlacesGoToWhoHoldsFewest(t *testing.T) {
 	select {
 	case err := <-other:
 		if err != nil {
-			t.Error(err)
+			t.Fatalf("the place did not go to the address that holds fewest: %v", err)
 		}
 	case <-first:
 		t.Fatal("the place went to the address that holds most")

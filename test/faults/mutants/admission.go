@@ -86,7 +86,7 @@ func ofShares() []Mutant {
 				Old:  "if !found || p.held[candidate] < p.held[next] {",
 				New:  "if !found || p.held[candidate] > p.held[next] {",
 			}},
-			Scenario: "TestPlacesGoToWhoHoldsFewest", Package: admission, Symptom: `holds most`,
+			Scenario: "TestPlacesGoToWhoHoldsFewest", Package: admission, Symptom: `the address that holds (most|fewest)`,
 		},
 		{
 			Name: "bytes-uncounted",

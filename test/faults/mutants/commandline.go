@@ -164,6 +164,10 @@ func ofBelief() []Mutant {
 				File: "internal/leader/answer.go",
 				Old:  "\t\tif d.made.Len() == d.Elements {",
 				New:  "\t\tif d.made.Len() < 0 {",
+			}, {
+				File: "internal/leader/answer.go",
+				Old:  "d.made.Grow(min(i, d.Elements-i))",
+				New:  "d.made.Grow(i)",
 			}},
 			Scenario: "TestAnswersThatAreTooLong", Package: "internal/leader", Symptom: `one entry too many: got <nil>`,
 		},
