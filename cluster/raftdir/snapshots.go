@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -50,22 +51,54 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 		return nil, err
 	}
 	// raft does not hand out the file that it writes.
-	state := filepath.Join(s.dir, snapshotsName, sink.ID()+snapshotTmp, snapshotState)
-	sync := func() error {
-		file, err := os.Open(state)
-		if err != nil {
-			return err
-		}
-		return errors.Join(file.Sync(), file.Close())
+	unfinished := filepath.Join(s.dir, snapshotsName, sink.ID()+snapshotTmp)
+	state, err := os.OpenFile(filepath.Join(unfinished, snapshotState), os.O_WRONLY, 0)
+	if err != nil {
+		return nil, errors.Join(err, sink.Cancel())
 	}
-	return &watchedSink{SnapshotSink: sink, steady: durable.Steady(sink, sync), moved: s.moved}, nil
+	return &watchedSink{SnapshotSink: sink, unfinished: unfinished, state: state, steady: durable.Steady(sink, state.Sync), moved: s.moved}, nil
 }
 
-// watchedSink syncs a snapshot while it is written, and tells of each write.
+// watchedSink syncs a snapshot while it is written, tells of each write, and leaves nothing
+// behind of a snapshot that fails.
 type watchedSink struct {
 	raft.SnapshotSink
-	steady io.Writer
-	moved  func() // nil for nobody
+	unfinished string   // the directory, until the snapshot is whole
+	state      *os.File // in it; nil after Close or Cancel
+	steady     io.Writer
+	moved      func() // nil for nobody
+}
+
+// Close is part of raft.SnapshotSink.
+func (s *watchedSink) Close() error { return s.end(s.SnapshotSink.Close()) }
+
+// Cancel is part of raft.SnapshotSink.
+func (s *watchedSink) Cancel() error { return s.end(s.SnapshotSink.Cancel()) }
+
+// end gives back the room of a snapshot that has failed. On a full disk raft's sink neither
+// removes nor closes its file, and what stayed would keep every later snapshot from fitting.
+func (s *watchedSink) end(failure error) error {
+	state := s.state
+	if state == nil {
+		return failure
+	}
+	s.state = nil
+	defer state.Close() // nothing was written through it
+	if failure == nil {
+		return nil
+	}
+	if err := os.RemoveAll(s.unfinished); err != nil {
+		return errors.Join(failure, err)
+	}
+	info, err := state.Stat()
+	if err != nil {
+		return errors.Join(failure, err)
+	}
+	// A file that still has a name is a whole snapshot: something after its rename has failed.
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink == 0 {
+		return errors.Join(failure, state.Truncate(0))
+	}
+	return failure
 }
 
 // Write is part of raft.SnapshotSink.

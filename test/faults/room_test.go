@@ -4,6 +4,7 @@ package faults
 
 import (
 	"context"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ func TestFullNameNode(t *testing.T) {
 	faultbed.Duration(t)
 	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", 1)
 	b := faultbed.New(t, faultbed.Options{
-		NameNodes: 3, NameNodeDisk: faultbed.Disk{Kind: faultbed.Ext4, Size: 96 << 20},
+		NameNodes: 3, NameNodeDisk: faultbed.Disk{Kind: faultbed.Ext4, Size: (96 + 4*int64(rounds)) << 20}, // the state grows with each round
 		NameNodeFlags: []string{"-snapshot-threshold", "100", "-snapshot-interval", "1s"},
 	})
 	c := b.Client()
@@ -55,6 +56,12 @@ func TestFullNameNode(t *testing.T) {
 	fullEverywhere(t, b, work)
 	l.check(t, readBack(t, c, "/"))
 	sameState(t, b, c)
+	for _, id := range b.NameNodes() {
+		b.WaitUntil("nothing is left of the snapshots that failed on "+id, func() bool {
+			left, err := filepath.Glob(filepath.Join(b.Dir(id), "raft", "snapshots", "*.tmp"))
+			return err == nil && len(left) == 0
+		})
+	}
 }
 
 // fullEverywhere fills the disks of all NameNodes, one after the other.

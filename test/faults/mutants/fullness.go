@@ -56,6 +56,16 @@ func ofFullness() []Mutant {
 			Scenario: "TestStrangersWhereAChunkIsToGo", Package: chunkstore, Symptom: `could not be written`,
 		},
 		{
+			Name:     "failed-snapshots-stay",
+			Edits:    []Edit{{File: "cluster/raftdir/snapshots.go", Old: "if failure == nil {", New: "if failure != nil {"}},
+			Scenario: "TestFailedSnapshotGivesBackItsRoom", Package: "cluster/raftdir", Symptom: `1 snapshots and 65536 bytes are left`,
+		},
+		{
+			Name:     "whole-snapshot-is-emptied",
+			Edits:    []Edit{{File: "cluster/raftdir/snapshots.go", Old: "ok && stat.Nlink == 0 {", New: "ok && stat.Nlink <= 1 {"}},
+			Scenario: "TestFailedSnapshotGivesBackItsRoom", Package: "cluster/raftdir", Symptom: `1 snapshots and 0 bytes are left`,
+		},
+		{
 			Name:     "slots-before-bodies",
 			Edits:    []Edit{{File: "datanode/put.go", Old: "\tdefer body.close()\n", New: "\tdefer body.close()\n\tif err := body.enter(); err != nil {\n\t\treturn err\n\t}\n"}, {File: "datanode/put.go", Old: "func (b *intake) enter() (err error) {", New: "func (b *intake) enter() (err error) {\n\tif b.slot != nil {\n\t\treturn nil\n\t}"}, {File: "datanode/slots.go", Old: "\tone.leave()\n\tone.cut()\n\treturn true", New: "\treturn false"}},
 			Scenario: "TestSilentUploads", Package: datanode, Symptom: `429`,
