@@ -17,11 +17,11 @@ func Replace(file string, data []byte) error {
 		return err
 	}
 	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(temporary, file)
 	}
-	if err := os.Rename(temporary, file); err != nil {
-		return err
+	if err != nil {
+		return errors.Join(err, Remove(temporary)) // on a full disk it has taken the last room
 	}
 	return SyncDir(filepath.Dir(file))
 }
