@@ -150,7 +150,7 @@ func ofNameNodes() []Mutant {
 				Old:  "return g.reads.join(ctx)",
 				New:  "return nil",
 			}},
-			Scenario: "TestLinearizable", Symptom: `is not linearizable`, Rounds: 1, Reruns: 3,
+			Scenario: "TestLinearizable", Symptom: `is not linearizable`, Rounds: 1, Reruns: 11, // a race, and each run has one pause
 		},
 		{
 			Name: "apply-by-lot",
