@@ -75,7 +75,7 @@ browser-scale: ## the dashboard with 50 DataNodes and a million files, and what 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults
 
-faults-long: ## everything of 'make faults' for longer, about 45 minutes on two cores; needs root
+faults-long: ## everything of 'make faults' for longer, about 55 minutes on two cores; needs root
 	DFS_FAULTS=$(FAULT_LONG_TIME) DFS_FAULT_ROUNDS=$(FAULT_LONG_ROUNDS) DFS_FAULT_SLOW_ROUNDS=$(FAULT_LONG_SLOW_ROUNDS) \
 	DFS_FAULT_KILLS=$(FAULT_LONG_KILLS) DFS_FAULT_NAMES=100000 \
 	$(GO) test -count=1 -p 1 -parallel 6 -timeout 4h -v ./internal/faultbed ./test/faults
