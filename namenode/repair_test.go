@@ -168,10 +168,16 @@ func TestLostDataNodeIsRepaired(t *testing.T) {
 		t.Fatalf("after it was copied: %+v", report)
 	}
 	f.mute[lost] = false
-	f.beat()
-	if report := f.n.fsck(); !report.Healthy || report.OverReplicated != 1 || !strings.HasPrefix(report.Problems[0].Action, "a replica ") && report.Problems[0].Action != "waiting for the inventory of "+string(lost) {
-		t.Fatalf("after the lost one came back: %+v", report)
-	}
+	// A DataNode that has only just come back is given some time first.
+	waitUntil(t, "only the replica too many, or the inventory, is left to see to", func() bool {
+		f.beat()
+		report := f.n.fsck()
+		if !report.Healthy || report.OverReplicated != 1 {
+			t.Fatalf("after the lost one came back: %+v", report)
+		}
+		action := report.Problems[0].Action
+		return strings.HasPrefix(action, "a replica ") || action == "waiting for the inventory of "+string(lost)
+	})
 }
 
 func TestDamagedReplicaIsRepaired(t *testing.T) {
