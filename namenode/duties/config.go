@@ -26,7 +26,6 @@ type Config struct {
 
 	RepairInterval time.Duration // between looks at whether something is to be repaired
 	RepairBeat     time.Duration // between heartbeats while there is: orders travel with the answers
-	RefillPause    time.Duration // between plans that reports of copies give rise to
 	SurveyPause    time.Duration // between looks at all chunks while some lack replicas
 	SurveyCalm     time.Duration // between them when replicas are only to be removed or moved
 	SurveyAnyway   time.Duration // when nothing seems to be wrong
@@ -77,7 +76,6 @@ func (c *Config) SetDefaults() {
 	set(&c.DeleteTimeout, 30*time.Second)
 	set(&c.RepairInterval, 250*time.Millisecond)
 	set(&c.RepairBeat, 500*time.Millisecond)
-	set(&c.RefillPause, 100*time.Millisecond)
 	set(&c.SurveyPause, 500*time.Millisecond)
 	set(&c.SurveyCalm, 2*time.Second)
 	set(&c.SurveyAnyway, time.Minute)

@@ -50,11 +50,13 @@ func (d *Repair) UnderWay() (copies, trims int) {
 	return len(d.orders.copies.Ongoing()), d.orders.trims.Outstanding()
 }
 
-// Beat returns how long a DataNode may wait before its next heartbeat.
+// Beat returns how long a DataNode may wait before its next heartbeat. Orders
+// travel with the answers, so it is less while there are orders or may be some soon.
 func (d *Duties) Beat() time.Duration {
 	copies, trims := d.Repair.UnderWay()
 	report := d.Repair.Surveyed()
-	if copies+trims > 0 || d.reclaim.underWay.Load() || report != nil && (report.Under > report.Missing || report.Draining > 0) {
+	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
+	if copies+trims > 0 || d.reclaim.underWay.Load() || lacking || d.Repair.someoneSuspect() {
 		return min(d.config.RepairBeat, d.config.HeartbeatInterval)
 	}
 	return d.config.HeartbeatInterval

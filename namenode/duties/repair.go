@@ -16,6 +16,9 @@ import (
 const (
 	surveyShare = 10    // a survey takes at most one part in so many of the time
 	surveyLimit = 10000 // problems kept for planning
+
+	refillShare = 10                     // refills take at most one part in so many of the time
+	refillBurst = 100 * time.Millisecond // of that time they may use in advance: DataNodes often report together
 )
 
 // Repair finds chunks that have too few replicas, or too many, or have them in the
@@ -35,9 +38,9 @@ type Repair struct {
 	random     *rand.Rand // for surveys
 	last, next time.Time  // surveys
 
-	mu       sync.Mutex     // guards all that follows
-	report   *repair.Report // of the last survey, without what has been solved since
-	planned  time.Time
+	mu       sync.Mutex                         // guards all that follows
+	report   *repair.Report                     // of the last survey, without what has been solved since
+	refilled time.Time                          // until when refills have used up their share of the time
 	ordered  struct{ copies, moves, trims int } // since the last survey
 	dice     *rand.Rand
 	nodes    watchedNodes
@@ -90,16 +93,18 @@ func (d *Repair) round() {
 }
 
 // Refill plans again when a DataNode has reported what it gained: there may be
-// room for more orders, and its answer can carry them.
+// room for more orders, and its answer can carry them. A DataNode that goes without
+// may run out of work until its next heartbeat, so only their cost limits refills.
 func (d *Repair) Refill() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
-	if now.Sub(d.planned) < d.config.RefillPause || len(d.report.Problems)+len(d.report.Movable) == 0 {
+	if d.refilled.Sub(now) > refillBurst || len(d.report.Problems)+len(d.report.Movable) == 0 {
 		return
 	}
 	d.settle(now, d.view())
 	d.plan(now, false)
+	d.refilled = now.Add(max(d.refilled.Sub(now), 0) + refillShare*time.Since(now))
 }
 
 // settle takes note of what has come of the copies and trims under way. The
@@ -175,7 +180,6 @@ func (c *Config) surveyRest(took time.Duration) time.Duration {
 // plan puts orders down for the heartbeats of the DataNodes. Trims are planned
 // only right after this NameNode is known to lead. The caller holds mu.
 func (d *Repair) plan(now time.Time, trims bool) {
-	d.planned = now
 	view := d.view()
 	d.report = repair.Refresh(d.report, view)
 	d.orders.mu.Lock()
@@ -256,6 +260,11 @@ func (d *Repair) someoneMissing() bool {
 		}
 	}
 	return false
+}
+
+// someoneSuspect tells whether a DataNode may be taken for dead soon.
+func (d *Repair) someoneSuspect() bool {
+	return slices.ContainsFunc(d.group.nodes(), func(node fsm.Node) bool { return node.Liveness == fsm.Suspect })
 }
 
 // targets is the DataNodes as repair sees them: those that only know the short

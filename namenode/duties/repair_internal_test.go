@@ -60,6 +60,50 @@ func TestFullTargetIsGivenUp(t *testing.T) {
 	}
 }
 
+// DataNodes that report their copies at the same moment all get new orders.
+func TestRefillsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, func(c *Config) { c.Copies = repair.Limits{PerTarget: 1, PerSource: 4, InCluster: 4} })
+		nodes := l.start("dn1", "dn2", "dn3", "dn4", "dn5")
+		for _, path := range []string{"/a", "/b", "/c", "/d"} {
+			l.put(path, nodes[:3]...)
+		}
+		targets := nodes[3:]
+		for _, n := range targets {
+			n.rest()
+		}
+		nodes[0].stop()
+		l.until("both have an order", l.config.DownAfter+5*time.Second, func() bool { return len(targets[0].told())+len(targets[1].told()) == 2 })
+		synctest.Wait()
+		for _, n := range targets {
+			n.hold(n.told()[0].Chunk)
+			l.heartbeat(t.Context(), n)
+			l.Repair.Refill()
+			l.heartbeat(t.Context(), n)
+			if orders := n.told(); len(orders) != 2 {
+				t.Errorf("%s has reported its copy and is told %+v", n.id, orders)
+			}
+		}
+	})
+}
+
+// The others report sooner while a DataNode is suspect: its repair is to begin at once.
+func TestBeatOfSuspicion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, nil)
+		nodes := l.start("dn1", "dn2", "dn3", "dn4")
+		if beat := l.Beat(); beat != l.config.HeartbeatInterval {
+			t.Errorf("while all are up: %s", beat)
+		}
+		nodes[0].stop()
+		l.until("it is suspect", l.config.DownAfter, func() bool { return l.node("dn1").Liveness == fsm.Suspect })
+		if beat := l.Beat(); beat != l.config.RepairBeat {
+			t.Errorf("while one is suspect: %s", beat)
+		}
+		l.until("nothing is left to repair", 2*l.config.DownAfter, func() bool { return l.Beat() == l.config.HeartbeatInterval })
+	})
+}
+
 // An empty DataNode beside full ones gets some of what they hold, unless that is not
 // wanted.
 func TestBalanceMovesChunks(t *testing.T) {
