@@ -38,7 +38,7 @@ type damage struct {
 // then works; the others go on all the while.
 func TestDamagedStore(t *testing.T) {
 	faultbed.Duration(t)
-	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", 1)
+	rounds := slowRounds(t, 1)
 	random := faultbed.Random(t)
 	b := faultbed.New(t, faultbed.Options{
 		NameNodes: 3, NameNodeFlags: []string{"-snapshot-threshold", "60", "-snapshot-interval", "1s", "-trailing-logs", "2000"},
