@@ -47,7 +47,7 @@ and kept by the next; with --partial or -r, also after Ctrl-C.
 		Args: cobra.MinimumNArgs(1),
 	}
 	f := command.Flags()
-	f.IntVar(&chunks, "parallel", 0, "chunks fetched at once (default 4)")
+	f.IntVar(&chunks, "parallel", 0, "most chunks fetched at once (default 4)")
 	f.BoolVar(&flags.partial, "partial", false, "keep what has arrived of a file when the download is interrupted")
 	flags.add(command)
 	command.ValidArgsFunction = v.completeMixed(func(n int, _ string) bool { return n == 0 })
