@@ -9,6 +9,7 @@ FAULT_LONG_KILLS ?= 200
 FAULT_ROUNDS ?= 50
 FACE_ROUNDS ?= 20
 FAULT_MUTANTS ?= all
+ATTACK_SKIP ?=
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
@@ -89,8 +90,8 @@ faults-mutants: ## planted bugs, which the scenarios must find; FAULT_MUTANTS na
 chaos: ## only the kills and pauses, which need no root
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -timeout 30m -v -run 'Kill|Mixed|Snapshot|Wakes' ./test/faults
 
-attack: ## strangers attack a cluster of real processes; DFS_ATTACK_TIME (4s) each, DFS_FUZZ_TIME (20s) of made-up input
-	DFS_ATTACK=1 $(GO) test -count=1 -timeout 3h -v ./test/attack
+attack: ## strangers attack a cluster of real processes; DFS_ATTACK_TIME (4s) each, DFS_FUZZ_TIME (20s) of made-up input; ATTACK_SKIP as go test's -skip
+	DFS_ATTACK=1 $(GO) test -vet=off -count=1 -timeout 3h -v -skip '$(ATTACK_SKIP)' ./test/attack
 
 drills: ## what an operator does in bad hours, as docs/operations.md and security.md print it, against real processes
 	scripts/drills/run.sh
