@@ -48,7 +48,7 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 	}
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, s.removeBegun(err))
 	}
 	// raft does not hand out the file that it writes.
 	unfinished := filepath.Join(s.dir, snapshotsName, sink.ID()+snapshotTmp)
@@ -57,6 +57,20 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return &watchedSink{SnapshotSink: sink, unfinished: unfinished, state: state, steady: durable.Steady(sink, state.Sync), moved: s.moved}, nil
+}
+
+// removeBegun removes the directory of a snapshot in which raft could not make its files.
+// Only the failure tells which one that is: another snapshot may be under way.
+func (s Snapshots) removeBegun(failure error) error {
+	var file *fs.PathError
+	if !errors.As(failure, &file) {
+		return nil
+	}
+	name := filepath.Base(filepath.Dir(file.Path))
+	if !strings.HasSuffix(name, snapshotTmp) {
+		return nil
+	}
+	return os.RemoveAll(filepath.Join(s.dir, snapshotsName, name))
 }
 
 // watchedSink syncs a snapshot while it is written, tells of each write, and leaves nothing

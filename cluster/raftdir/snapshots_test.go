@@ -78,3 +78,28 @@ func TestFailedSnapshotGivesBackItsRoom(t *testing.T) {
 		})
 	}
 }
+
+// crampedStore fails as raft's does when there is room for a directory and none for a file in it.
+type crampedStore struct {
+	raft.SnapshotStore
+	meta string
+}
+
+func (s crampedStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
+	return nil, &os.PathError{Op: "write", Path: s.meta, Err: syscall.ENOSPC}
+}
+
+func TestSnapshotThatCannotBeginLeavesNothing(t *testing.T) {
+	dir := t.TempDir()
+	failed, other := filepath.Join(dir, snapshotsName, "2-7-2.tmp"), filepath.Join(dir, snapshotsName, "2-7-1.tmp")
+	if err := errors.Join(os.MkdirAll(failed, 0o700), os.MkdirAll(other, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	store := crampedStore{meta: filepath.Join(failed, snapshotMeta)}
+	if _, err := (Snapshots{SnapshotStore: store, dir: dir}).Create(1, 7, 2, raft.Configuration{}, 1, nil); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("it fails with %v", err)
+	}
+	if left, err := filepath.Glob(filepath.Join(dir, snapshotsName, "*")); err != nil || len(left) != 1 || left[0] != other {
+		t.Errorf("%v is left (%v), want only %s", left, err, other)
+	}
+}
