@@ -9,7 +9,6 @@ FAULT_LONG_KILLS ?= 200
 FAULT_ROUNDS ?= 50
 FACE_ROUNDS ?= 20
 FAULT_MUTANTS ?= all
-ATTACK_SKIP ?=
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
@@ -76,7 +75,7 @@ browser-scale: ## the dashboard with 50 DataNodes and a million files, and what 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults
 
-faults-long: ## everything of 'make faults' for longer, about 55 minutes on two cores; needs root
+faults-long: ## everything of 'make faults' for longer, about 35 minutes on two cores; needs root
 	DFS_FAULTS=$(FAULT_LONG_TIME) DFS_FAULT_ROUNDS=$(FAULT_LONG_ROUNDS) DFS_FAULT_SLOW_ROUNDS=$(FAULT_LONG_SLOW_ROUNDS) \
 	DFS_FAULT_KILLS=$(FAULT_LONG_KILLS) DFS_FAULT_NAMES=100000 \
 	$(GO) test -count=1 -p 1 -parallel 6 -timeout 4h -v ./internal/faultbed ./test/faults
@@ -90,8 +89,8 @@ faults-mutants: ## planted bugs, which the scenarios must find; FAULT_MUTANTS na
 chaos: ## only the kills and pauses, which need no root
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -timeout 30m -v -run 'Kill|Mixed|Snapshot|Wakes' ./test/faults
 
-attack: ## strangers attack a cluster of real processes; DFS_ATTACK_TIME (4s) each, DFS_FUZZ_TIME (20s) of made-up input; ATTACK_SKIP as go test's -skip
-	DFS_ATTACK=1 $(GO) test -vet=off -count=1 -timeout 3h -v -skip '$(ATTACK_SKIP)' ./test/attack
+attack: ## strangers attack a cluster of real processes; DFS_ATTACK_TIME (4s) each, DFS_FUZZ_TIME (20s) of made-up input
+	DFS_ATTACK=1 $(GO) test -vet=off -count=1 -timeout 3h -v ./test/attack
 
 drills: ## what an operator does in bad hours, as docs/operations.md and security.md print it, against real processes
 	scripts/drills/run.sh

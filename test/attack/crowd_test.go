@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +23,8 @@ import (
 // TestCrowds: more callers than can be served, none of whom waits when told to.
 func TestCrowds(t *testing.T) {
 	suffer(t, []attack{
-		{name: "clients at one address", long: true, do: overload(func(int) string { return "127.77.0.1" })},
-		{name: "clients at many addresses", do: overload(func(i int) string { return fmt.Sprintf("127.77.1.%d", i%100+1) })},
+		{name: "clients at one address", long: true, do: overload(t, 1)},
+		{name: "clients at many addresses", do: overload(t, 100)},
 		{name: "long answers for many", prepare: makeLong, do: func(ctx context.Context, f *field, h *hostility) {
 			caller := h.caller("127.77.0.1", callTimeout)
 			context.AfterFunc(ctx, caller.CloseIdleConnections)
@@ -55,32 +57,69 @@ func TestCrowds(t *testing.T) {
 	})
 }
 
-// overload is what clients do all day, by as many as there may be connections.
-func overload(from func(i int) string) func(context.Context, *field, *hostility) {
+// overload lets a crowd of clients from so many addresses call the leader. The crowd has a
+// process of its own: in this one, honest clients would wait behind its goroutines
+// before they send a byte, which no daemon can help.
+func overload(t *testing.T, addresses int) func(context.Context, *field, *hostility) {
 	return func(ctx context.Context, f *field, h *hostility) {
-		callers := make(map[string]*http.Client)
-		for i := range connections {
-			if callers[from(i)] == nil {
-				callers[from(i)] = h.caller(from(i), callTimeout)
-				context.AfterFunc(ctx, callers[from(i)].CloseIdleConnections)
+		h.group.Go(func() {
+			crowd := exec.CommandContext(ctx, "/proc/self/exe")
+			crowd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d", crowdVariable, f.leader.url, addresses))
+			leash, err := crowd.StdinPipe() // it also closes when this process dies
+			if err != nil {
+				t.Error(err)
+				return
 			}
-		}
-		calls := make([]int, connections)
-		h.rush(ctx, connections, func(ctx context.Context, i int) {
-			k := calls[i]
-			calls[i]++
-			method, target, body := "GET", "/stat?path=/", ""
-			switch k % 5 {
-			case 1, 2:
-				method, target, body = "POST", protocol.Mkdir.Path(), fmt.Sprintf(`{"path":"/crowd/%d/%d","parents":true}`, i, k%20)
-			case 3:
-				method, target, body = "PUT", protocol.PutFile.Path(), fmt.Sprintf(`{"path":"/crowd/%d/f","overwrite":true}`, i)
+			crowd.Cancel, crowd.WaitDelay = leash.Close, recoveryTime
+			said, err := crowd.CombinedOutput()
+			if crowd.ProcessState == nil || !crowd.ProcessState.Success() {
+				t.Errorf("the crowd: %v: %s", err, said)
 			}
-			if status, _ := h.ask(ctx, callers[from(i)], method, f.leader.url+target, []byte(body)); status == 0 {
-				wait(ctx, leastPause) // it was not heard
-			}
+			h.count("to the crowd (" + strings.TrimSpace(string(said)) + ")")
 		})
 	}
+}
+
+// beCrowd is the process that overload starts. It works until its standard input ends.
+func beCrowd(order string) error {
+	var leader string
+	var addresses int
+	if _, err := fmt.Sscan(order, &leader, &addresses); err != nil {
+		return fmt.Errorf("%s: %w", crowdVariable, err)
+	}
+	ctx, end := context.WithCancel(context.Background())
+	h := newHostility()
+	callers := make([]*http.Client, addresses)
+	for i := range callers {
+		callers[i] = h.caller(fmt.Sprintf("127.77.1.%d", i+1), callTimeout)
+	}
+	calls := make([]int, connections)
+	h.rush(ctx, connections, func(ctx context.Context, i int) {
+		method, target, body := everydayCall(i, calls[i])
+		calls[i]++
+		if status, _ := h.ask(ctx, callers[i%addresses], method, leader+target, []byte(body)); status == 0 {
+			wait(ctx, leastPause) // it was not heard
+		}
+	})
+	_, err := io.Copy(io.Discard, os.Stdin)
+	end()
+	h.group.Wait()
+	fmt.Println(h)
+	if most := h.most.Load(); most < connections {
+		return fmt.Errorf("only %d of %d connections were there at a time", most, connections)
+	}
+	return err
+}
+
+// everydayCall is the k-th call of client i of a crowd.
+func everydayCall(i, k int) (method, target, body string) {
+	switch k % 5 {
+	case 1, 2:
+		return "POST", protocol.Mkdir.Path(), fmt.Sprintf(`{"path":"/crowd/%d/%d","parents":true}`, i, k%20)
+	case 3:
+		return "PUT", protocol.PutFile.Path(), fmt.Sprintf(`{"path":"/crowd/%d/f","overwrite":true}`, i)
+	}
+	return "GET", "/stat?path=/", ""
 }
 
 // stallPatience is how long a client waits for a DataNode that says nothing, and

@@ -3,6 +3,7 @@
 package attack
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -19,6 +20,8 @@ const (
 	timeVariable = "DFS_ATTACK_TIME" // how long each attack lasts
 	fuzzVariable = "DFS_FUZZ_TIME"   // how long each kind of made-up input is sent
 	seedVariable = "DFS_ATTACK_SEED" // repeats the choices of a run, though not its exact timing
+
+	crowdVariable = "DFS_ATTACK_CROWD" // makes this process the crowd of another; see overload
 )
 
 const (
@@ -26,7 +29,16 @@ const (
 	fuzzTime   = 20 * time.Second
 )
 
-func TestMain(m *testing.M) { os.Exit(faultbed.Main(m)) }
+func TestMain(m *testing.M) {
+	order := os.Getenv(crowdVariable)
+	if order == "" {
+		os.Exit(faultbed.Main(m))
+	}
+	if err := beCrowd(order); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
 
 // lasting returns how long something is to last, and skips the test when nobody
 // has asked for attacks.
