@@ -19,6 +19,7 @@ const (
 
 	refillShare = 10                     // refills take at most one part in so many of the time
 	refillBurst = 100 * time.Millisecond // of that time they may use in advance: DataNodes often report together
+	refillRest  = time.Second            // the longest that one refill is paid for: the process may have been stopped in it
 )
 
 // Repair finds chunks that have too few replicas, or too many, or have them in the
@@ -38,9 +39,9 @@ type Repair struct {
 	random     *rand.Rand // for surveys
 	last, next time.Time  // surveys
 
-	mu       sync.Mutex                         // guards all that follows
-	report   *repair.Report                     // of the last survey, without what has been solved since
-	refilled time.Time                          // until when refills have used up their share of the time
+	mu       sync.Mutex     // guards all that follows
+	report   *repair.Report // of the last survey, without what has been solved since
+	refills  refillBudget
 	ordered  struct{ copies, moves, trims int } // since the last survey
 	dice     *rand.Rand
 	nodes    watchedNodes
@@ -99,12 +100,23 @@ func (d *Repair) Refill() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
-	if d.refilled.Sub(now) > refillBurst || len(d.report.Problems)+len(d.report.Movable) == 0 {
+	if !d.refills.allows(now) || len(d.report.Problems)+len(d.report.Movable) == 0 {
 		return
 	}
 	d.settle(now, d.view())
 	d.plan(now, false)
-	d.refilled = now.Add(max(d.refilled.Sub(now), 0) + refillShare*time.Since(now))
+	d.refills.spend(now, time.Since(now))
+}
+
+// refillBudget keeps refills to their share of the time.
+type refillBudget struct {
+	spentUntil time.Time
+}
+
+func (b *refillBudget) allows(now time.Time) bool { return b.spentUntil.Sub(now) <= refillBurst }
+
+func (b *refillBudget) spend(began time.Time, took time.Duration) {
+	b.spentUntil = began.Add(max(b.spentUntil.Sub(began), 0) + min(refillShare*took, refillRest))
 }
 
 // settle takes note of what has come of the copies and trims under way. The

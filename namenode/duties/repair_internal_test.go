@@ -25,6 +25,36 @@ func TestSurveyRest(t *testing.T) {
 	}
 }
 
+func TestRefillBudget(t *testing.T) {
+	const cost = time.Millisecond
+	var budget refillBudget
+	began := time.Now()
+	now := began
+	for range refillBurst / (refillShare * cost) {
+		if !budget.allows(now) {
+			t.Fatalf("refused after %s of a burst", now.Sub(began))
+		}
+		budget.spend(now, cost)
+		now = now.Add(cost)
+	}
+
+	var spent time.Duration
+	for began = now; now.Sub(began) < time.Minute; now = now.Add(cost) {
+		if budget.allows(now) {
+			budget.spend(now, cost)
+			spent += cost
+		}
+	}
+	if share := time.Minute / refillShare; (spent - share).Abs() > refillBurst {
+		t.Errorf("refills that are asked for all the time took %s of a minute, want %s", spent, share)
+	}
+
+	budget.spend(now, time.Hour)
+	if !budget.allows(now.Add(time.Hour)) {
+		t.Error("a process that was stopped for an hour in a refill makes none when it goes on")
+	}
+}
+
 // A target that finds out that its disk is full, or is started anew, does not make its
 // copy: another is told to, long before the first would be overdue.
 func TestFullTargetIsGivenUp(t *testing.T) {
