@@ -75,7 +75,7 @@ func overload(t *testing.T, addresses int) func(context.Context, *field, *hostil
 			if crowd.ProcessState == nil || !crowd.ProcessState.Success() {
 				t.Errorf("the crowd: %v: %s", err, said)
 			}
-			h.count("to the crowd (" + strings.TrimSpace(string(said)) + ")")
+			h.elsewhere(strings.TrimSpace(string(said)))
 		})
 	}
 }

@@ -40,6 +40,7 @@ type hostility struct {
 
 	mu      sync.Mutex
 	answers map[string]int // by status
+	report  string         // of the process that made the attack, if it was another
 }
 
 func newHostility() *hostility { return &hostility{answers: make(map[string]int)} }
@@ -249,10 +250,20 @@ func (h *hostility) ask(ctx context.Context, c *http.Client, method, url string,
 	return response.StatusCode, answer
 }
 
+// elsewhere takes the report of another process that made the attack.
+func (h *hostility) elsewhere(report string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.report = report
+}
+
 // String says what became of it all.
 func (h *hostility) String() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.report != "" {
+		return h.report
+	}
 	text := fmt.Sprintf("%d hostile connections, %d at a time, %d refused; answers", h.opened.Load(), h.most.Load(), h.refused.Load())
 	for _, answer := range slices.Sorted(maps.Keys(h.answers)) {
 		text += fmt.Sprintf(" %s: %d", answer, h.answers[answer])
