@@ -37,6 +37,18 @@ func (f *fleet) obey() (copies, trims int) {
 	return copies, trims
 }
 
+// waitRepaired obeys until a silent node is down and its chunks have been copied. It
+// waits for the two in turn, since fsck also says healthy while the node is only suspect.
+func (f *fleet) waitRepaired(lost dfs.NodeID) {
+	f.n.t.Helper()
+	waitUntil(f.n.t, string(lost)+" is down", func() bool { f.obey(); return f.n.node(lost).State == protocol.StateDown })
+	waitUntil(f.n.t, "its chunks are repaired", func() bool {
+		f.obey()
+		report := f.n.fsck()
+		return report.Healthy && report.Draining == 0
+	})
+}
+
 // trim takes a replica away from a node, after a look at its keepers.
 func (f *fleet) trim(victim dfs.NodeID, o protocol.Order) {
 	f.n.t.Helper()
@@ -191,11 +203,7 @@ func TestDrainOfLostNode(t *testing.T) {
 	lost := on[0]
 	f.n.drain(lost)
 	f.mute[lost] = true
-	waitUntil(t, "the chunk is repaired", func() bool {
-		f.obey()
-		report := f.n.fsck()
-		return f.n.node(lost).State == protocol.StateDown && report.Healthy && report.Draining == 0
-	})
+	f.waitRepaired(lost)
 	if node := f.n.node(lost); node.Service != protocol.StateDraining {
 		t.Fatalf("%+v", node)
 	}
@@ -211,7 +219,7 @@ func TestReturnIsTrimmed(t *testing.T) {
 	chunk, on := f.upload("/f")
 	lost := on[0]
 	f.mute[lost] = true
-	waitUntil(t, "the chunk is repaired", func() bool { f.obey(); return f.n.fsck().Healthy && f.n.node(lost).State == protocol.StateDown })
+	f.waitRepaired(lost)
 	d := f.nodes[lost]
 	d.heartbeat.Incarnation, d.heartbeat.Seq = 2, 0
 	d.heartbeat.ChunkCount++ // it speaks of a chunk that the state does not know
