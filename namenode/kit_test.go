@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -317,7 +318,8 @@ func (d *fakeDataNode) hold(id dfs.ChunkID, data string) {
 	d.held[id] = protocol.ChunkInfo{ID: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf([]byte(data))}
 }
 
-// beat sends the next heartbeat, with change made to it.
+// beat sends the next heartbeat, with change made to it. Like a real DataNode it sends
+// it again while the leader is still dialling, which takes long on a busy machine.
 func (d *fakeDataNode) beat(n *nameNode, change ...func(*protocol.HeartbeatRequest)) (protocol.HeartbeatReply, protocol.ErrorBody) {
 	d.t.Helper()
 	d.heartbeat.Seq++
@@ -330,7 +332,11 @@ func (d *fakeDataNode) beat(n *nameNode, change ...func(*protocol.HeartbeatReque
 	d.identity.Generation, d.identity.Term, d.identity.ClusterID = d.believes.Generation, d.believes.Term, d.believes.ClusterID
 	d.mu.Unlock()
 	var reply protocol.HeartbeatReply
-	_, failure := n.call(http.MethodPost, "/heartbeat", request, &reply)
+	var failure protocol.ErrorBody
+	waitUntil(d.t, "the leader has dialled "+string(request.ID), func() bool {
+		_, failure = n.call(http.MethodPost, "/heartbeat", request, &reply)
+		return failure.Code != dfs.Unavailable || !strings.Contains(failure.Message, "is being dialled")
+	})
 	return reply, failure
 }
 
