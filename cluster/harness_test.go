@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 // What lies in the directory of a member.
@@ -141,10 +141,7 @@ type node struct {
 // newNode prepares a member on a port of its own, not started yet.
 func newNode(t *testing.T, id dfs.NodeID) *node {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testport.Listen(t)
 	n := &node{t: t, fatal: make(chan error, 1)}
 	n.cfg = Config{
 		ID: id, Instance: dfs.RandomHex(), Dir: filepath.Join(t.TempDir(), "raft"),

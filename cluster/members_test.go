@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 // newJoiner starts a node that waits to be let in.
@@ -119,18 +119,14 @@ func TestJoinRefused(t *testing.T) {
 	stranger := newNode(t, "nn8").start()
 	awaitCluster(t, stranger)
 	joiner := newJoiner(t, "nn9")
-	dead, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dead.Close()
+	dead := testport.Addr(t)
 	cases := []struct {
 		name string
 		id   dfs.NodeID
 		addr string
 		want dfs.Code
 	}{
-		{"nobody there", "nn9", dead.Addr().String(), dfs.Unavailable},
+		{"nobody there", "nn9", dead, dfs.Unavailable},
 		{"other cluster", "nn8", stranger.RaftAddr(), dfs.WrongCluster},
 		{"somebody else there", "nn7", joiner.RaftAddr(), dfs.Conflict},
 		{"address of a member", "nn9", follower.RaftAddr(), dfs.Conflict},
@@ -233,10 +229,7 @@ func TestUpdateAddress(t *testing.T) {
 	leader := leaderOf(t, nodes...)
 	moved := others(nodes, leader)[0]
 	moved.stop()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := testport.Listen(t)
 	moved.cfg.Listener, moved.cfg.RaftAddr = listener, listener.Addr().String()
 	moved.cfg.Peers = nil // it has state; they do not matter any longer
 	moved.start()

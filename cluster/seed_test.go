@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 const seedCluster = "0123456789abcdef0123456789abcdef"
@@ -196,13 +196,6 @@ func TestAsk(t *testing.T) {
 	if err != nil || info.ID != "nn1" || info.ClusterID != n.machine.clusterID() || info.LastIndex == 0 {
 		t.Fatalf("%+v, %v", info, err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	_, err = Ask(t.Context(), "nn1", l.Addr().String())
+	_, err = Ask(t.Context(), "nn1", testport.Addr(t))
 	wantCode(t, err, dfs.Unavailable)
 }

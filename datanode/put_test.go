@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 func nodeIDs(ids ...dfs.NodeID) []dfs.NodeID { return ids }
@@ -75,26 +76,17 @@ func TestPipelineGoesRoundTheDead(t *testing.T) {
 
 func listenerThatIsClosed(t *testing.T) (url string) {
 	t.Helper()
-	l := listen(t)
+	l := testport.Listen(t)
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	return "http://" + l.Addr().String()
 }
 
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
 // blackHole accepts connections and never says or reads anything.
 func blackHole(t *testing.T) (url string) {
 	t.Helper()
-	l := listen(t)
+	l := testport.Listen(t)
 	var mu sync.Mutex
 	var conns []net.Conn
 	var serving sync.WaitGroup
@@ -212,7 +204,7 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 			`","nodes":["dn2"],"failed":[{"id":"dn3","error":{"code":"`+marker+`","message":"`+marker+`"}}]}`),
 		"nobody":           listenerThatIsClosed(t),
 		"no such host":     "http://" + marker + ".invalid:9000",
-		"a port of others": "http://" + listen(t).Addr().String(),
+		"a port of others": "http://" + testport.Listen(t).Addr().String(),
 	} {
 		n.told(t, "dn2", url)
 		next++
@@ -246,7 +238,7 @@ func TestRedirectIsNotFollowed(t *testing.T) {
 
 func serve(t *testing.T, handler http.HandlerFunc) (url string) {
 	t.Helper()
-	l := listen(t)
+	l := testport.Listen(t)
 	server := &http.Server{Handler: handler}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(l) }) // ends by Close

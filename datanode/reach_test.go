@@ -2,7 +2,6 @@ package datanode_test
 
 import (
 	"encoding/json"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 // TestIdentityAndReach: a DataNode says which process it is, and whether it
@@ -73,14 +73,7 @@ func TestUnreachableIsSaid(t *testing.T) {
 // pass a chunk on to.
 func TestUnreachableNodesAreReported(t *testing.T) {
 	n, nodes := three(t, nil)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nobody := "http://" + l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	nobody := "http://" + testport.Addr(t)
 	n.told(t, "dn2", nobody)
 	put(t, nodes[0], 1, content(1, 100), "dn2")
 	n.heard(t, "dn1", "a complaint of dn2", func(h heartbeat) bool { return slices.Equal(h.Unreachable, []dfs.NodeID{"dn2"}) })

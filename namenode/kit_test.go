@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testport"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 )
@@ -145,7 +145,7 @@ func group(t *testing.T, change func(*namenode.Config)) []*nameNode {
 	configs := make([]namenode.Config, 3)
 	for i := range configs {
 		configs[i] = testConfig(t, dfs.NodeID([]string{"nn1", "nn2", "nn3"}[i]))
-		configs[i].Listener, configs[i].RaftListener = port(t), port(t)
+		configs[i].Listener, configs[i].RaftListener = testport.Listen(t), testport.Listen(t)
 		peers = append(peers, cluster.Peer{
 			ID: configs[i].ID, URL: "http://" + configs[i].Listener.Addr().String(),
 			RaftAddr: configs[i].RaftListener.Addr().String(),
@@ -161,15 +161,6 @@ func group(t *testing.T, change func(*namenode.Config)) []*nameNode {
 	}
 	waitUntil(t, "one of three leads", func() bool { return leaderOf(nodes) != nil })
 	return nodes
-}
-
-func port(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
 }
 
 // leaderOf returns the NameNode that answers as the leader, or nil.

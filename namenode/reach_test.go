@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testport"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -50,11 +51,7 @@ type transport func(*http.Request) (*http.Response, error)
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func deadURL(t *testing.T) string {
-	l := port(t)
-	defer l.Close()
-	return "http://" + l.Addr().String()
-}
+func deadURL(t *testing.T) string { return "http://" + testport.Addr(t) }
 
 func (n *nameNode) nodes() []protocol.NodeInfo {
 	n.t.Helper()
@@ -332,7 +329,7 @@ func TestLoopbackIsRefused(t *testing.T) {
 	}
 	config = testConfig(t, "nn1")
 	config.Timing = quickTiming()
-	server := port(t)
+	server := testport.Listen(t)
 	config.Listener = server
 	far := "http://nn1.example:8000"
 	config.Advertise = far

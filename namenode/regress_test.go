@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testport"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -121,12 +122,8 @@ func TestRaftDirectoryGone(t *testing.T) {
 func TestNoVoteBeforeAdmission(t *testing.T) {
 	t.Parallel() // it waits
 	n := single(t)
-	dead := port(t)
 	config := testConfig(t, "nn2")
-	config.Join = []string{"http://" + dead.Addr().String()}
-	if err := dead.Close(); err != nil {
-		t.Fatal(err)
-	}
+	config.Join = []string{deadURL(t)}
 	stuck := open(t, config)
 	n.must(http.MethodPost, "/cluster/join", protocol.JoinRequest{ID: "nn2", RaftAddr: stuck.RaftAddr(), URL: stuck.URL()}, nil)
 	// Long enough for a promotion: two looks, half a second apart.
@@ -153,11 +150,7 @@ func TestMovedRaftAddress(t *testing.T) {
 	id, url := member.ID(), member.URL()
 	waitUntil(t, "the member has been announced", func() bool { return announced(t, leader, id) })
 	member.stop()
-	free := port(t)
-	moved := free.Addr().String()
-	if err := free.Close(); err != nil {
-		t.Fatal(err)
-	}
+	moved := testport.Addr(t)
 	again(t, configs[id], url, moved)
 	waitUntil(t, "the leader knows the new address", func() bool {
 		var reply protocol.LeaderReply

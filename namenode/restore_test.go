@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testport"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/renewal"
@@ -35,7 +36,7 @@ func backUp(t *testing.T) *backedUp {
 	t.Helper()
 	config := testConfig(t, "nn1")
 	config.Timing = quickTiming()
-	config.Listener, config.RaftListener = port(t), port(t)
+	config.Listener, config.RaftListener = testport.Listen(t), testport.Listen(t)
 	n := open(t, config)
 	n.waitLeads()
 	n.must(http.MethodPost, "/mkdir", `{"path":"/kept"}`, nil)

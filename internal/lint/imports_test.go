@@ -283,7 +283,7 @@ var importRules = []importRule{
 		instead: "a watch on a transfer knows nothing of the transfer: let the caller tell it",
 	},
 	{
-		of: []string{"fsm", "cluster", "namenode", "datanode", "client", "gateway", "mount", "internal/cli", "internal/testcluster"}, never: []string{"cluster/impostor", "internal/facebed", "internal/faultbed", "internal/leak", "internal/twin", "namenode/solo"},
+		of: []string{"fsm", "cluster", "namenode", "datanode", "client", "gateway", "mount", "internal/cli", "internal/testcluster"}, never: []string{"cluster/impostor", "internal/testport", "internal/facebed", "internal/faultbed", "internal/leak", "internal/twin", "namenode/solo"},
 		instead: "that is for tests: use it from one",
 	},
 	{

@@ -2,7 +2,6 @@ package reach_test
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -75,15 +75,7 @@ func earlier(id, header dfs.NodeID, of dfs.ClusterID, nameNode bool, status int)
 	}
 }
 
-func nobody(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String()
-}
+func nobody(t *testing.T) string { return "http://" + testport.Addr(t) }
 
 // TestDial: only the daemon that is meant is reached.
 func TestDial(t *testing.T) {

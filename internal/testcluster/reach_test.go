@@ -2,7 +2,6 @@ package testcluster_test
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -13,23 +12,18 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 // TestDataNodeThatNobodyReaches: a DataNode whose address is wrong takes part in
 // nothing, says so, and does so once it is right.
 func TestDataNodeThatNobodyReaches(t *testing.T) {
 	cluster, c := start(t, 3, 2, open) // where /ready says why
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	there := "http://" + l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	addr := testport.Addr(t)
+	there := "http://" + addr
 	open := func(self string) *datanode.DataNode {
 		d, err := datanode.New(datanode.Config{
-			ID: "dn3", Addr: l.Addr().String(), Self: self, NameNodes: cluster.URLs(), DataDirs: []string{filepath.Join(t.TempDir(), "dn3")},
+			ID: "dn3", Addr: addr, Self: self, NameNodes: cluster.URLs(), DataDirs: []string{filepath.Join(t.TempDir(), "dn3")},
 			HeartbeatInterval: 500 * time.Millisecond,
 		})
 		if err == nil {
