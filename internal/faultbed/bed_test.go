@@ -4,6 +4,7 @@ package faultbed
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -249,10 +251,10 @@ func TestSweep(t *testing.T) {
 	if name == "" {
 		t.Fatal("the victim made no bed")
 	}
-	waitGone(t, "/proc/"+pid)
 	if err := sweepAll(); err != nil {
 		t.Error(err)
 	}
+	waitGone(t, "/proc/"+pid) // only now: a process that writes to a frozen disk dies when that is thawed
 	for _, pattern := range []string{imagesRoot + "/" + name, mountsRoot + "/" + name, "/run/netns/" + name + "-*",
 		"/sys/class/net/" + name + "*", cpuHierarchy + "/" + name + "-*", fmt.Sprintf("%s/%s%d-*", os.TempDir(), tempPrefix, victim.Process.Pid)} {
 		if left, err := filepath.Glob(pattern); err != nil || len(left) > 0 {
@@ -278,6 +280,11 @@ func TestAbandon(t *testing.T) {
 	b := New(t, Options{NameNodes: 1, Network: Namespaces, NameNodeDisk: Disk{Kind: Ext4, Size: 64 << 20}})
 	b.CPUQuota("nn1", 90)
 	b.Freeze("nn1")
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	if err := b.Client().Mkdir(ctx, "/stuck"); err == nil { // leaves the NameNode in a write
+		t.Fatal("a frozen disk was written to")
+	}
 	b.Pause("nn1")
 	fmt.Printf("abandoned: %s %d\n", b.stake.name(), b.PID("nn1"))
 	_ = unix.Pause() // until the signal that kills it
