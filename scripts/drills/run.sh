@@ -38,12 +38,20 @@ lane() {
   export DFS_HTTP_BASE=$((${DFS_HTTP_BASE:-28000} + 10 * $1)) DFS_RAFT_BASE=$((${DFS_RAFT_BASE:-27000} + 10 * $1)) DFS_DATA_BASE=$((${DFS_DATA_BASE:-29000} + 10 * $1))
   for drill in "${drills[@]}"; do
     mkdir "$work/$drill.taken" 2>/dev/null || continue
-    scripts/drills/"$drill" >"$work/$drill.log" 2>&1 || echo "$drill" >>"$work/failed"
-    flock "$work" cat "$work/$drill.log"
+    if scripts/drills/"$drill" >"$work/$drill.log" 2>&1; then
+      flock "$work" cat "$work/$drill.log"
+    else
+      echo "$drill" >>"$work/failed"
+    fi
   done
 }
 for ((number = 0; number < ${DFS_LANES:-4}; number++)); do lane "$number" & done
 wait
-[[ ! -e $work/failed ]] || fail "these have failed: $(paste -sd ' ' "$work/failed")"
+if [[ -e $work/failed ]]; then
+  # Last, since of a long output people see the end; and the reasons last of all.
+  while read -r drill; do cat "$work/$drill.log"; done <"$work/failed"
+  while read -r drill; do sed -n "/^$drill: /,/^--- /p" "$work/$drill.log" | sed '/^--- /d; 20q'; done <"$work/failed"
+  fail "these have failed: $(paste -sd ' ' "$work/failed")"
+fi
 grep -h SKIPPED "$work"/*.log || true
 echo "${#drills[@]} drills have ended without a failure (${SECONDS}s)"
