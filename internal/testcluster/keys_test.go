@@ -110,7 +110,10 @@ func TestWhatBelongsToAnotherKey(t *testing.T) {
 		return handed.Pool != 0
 	})
 	small := fmt.Sprintf(`{"path":"/b","pool":"%s","claim":"%s","chunk":{"id":"%s","size":1,"crc32c":"00000000","nodes":[]}}`, handed.Pool, handed.Claim, handed.Chunks[0].ID)
+	bob.header = http.Header{protocol.HeaderRequestID: {string(dfs.NewRequestID())}}
 	bob.expect(t, dfs.Forbidden, "PUT", nn+"/files", small)
+	bob.expect(t, dfs.Forbidden, "PUT", nn+"/files", small)
+	bob.expect(t, dfs.Invalid, "PUT", nn+"/files", `{"path":"/b"}`) // the refusal is remembered, so no other try can succeed
 
 	// Alice gives no request ID, and Bob finds the one that was made up in the audit log.
 	alice.expect(t, "", "POST", nn+"/keys", `{"id":"made"}`)

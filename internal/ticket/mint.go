@@ -83,7 +83,7 @@ func (m *Mint) CheckClaim(claim string, key dfs.KeyID, pool dfs.UploadID, chunk 
 	if key == "" || slices.ContainsFunc(m.roots, func(root [32]byte) bool { return equal(claim, claimOf(root, key, pool, chunk)) }) {
 		return nil
 	}
-	return dfs.Errorf(dfs.Forbidden, "chunk %s was not handed out to key %s; send the claim that POST /files gave with it", chunk, key)
+	return dfs.Errorf(dfs.Forbidden, "chunk %s was not handed out to key %s; send the claim that POST /files gave with it, or ask again if the secret was rotated since", chunk, key)
 }
 
 func claimOf(root [32]byte, key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) string {

@@ -95,10 +95,14 @@ type smallFile struct {
 	call    *calls.Call
 	asked   *protocol.PutRequest
 	command *fsm.PutFile
-	verify  bool // DataNodes are to be asked for its chunk
+	verify  bool  // DataNodes are to be asked for its chunk
+	foreign error // why the claim to its chunk does not hold
 }
 
 func (f *smallFile) reply() (protocol.PutReply, error) {
+	if code := dfs.CodeOf(f.Err); f.foreign != nil && (code == dfs.Invalid || code == dfs.Conflict) {
+		return protocol.PutReply{}, f.foreign // what Apply says of the chunk is not the caller's business
+	}
 	if f.Err != nil {
 		return protocol.PutReply{}, f.Err
 	}
@@ -207,6 +211,9 @@ func (n *Namespace) answered(f *smallFile) (known bool) {
 	if f.command, f.Err = putCommand(f.call, f.asked); f.Err != nil {
 		return true
 	}
+	if c, request := f.call, f.asked; request.Chunk != nil {
+		f.foreign = c.Tickets.CheckClaim(request.Claim, c.By.Key, request.Pool, request.Chunk.ID)
+	}
 	f.Command, f.Request = f.command, f.call.Asked()
 	f.Result, f.Err, known = n.State.Remembered(f.Request, f.command)
 	return known
@@ -215,7 +222,7 @@ func (n *Namespace) answered(f *smallFile) (known bool) {
 // prepare checks a file as far as the state tells, and adds the DataNodes that it names to
 // nodes. Until it has been seen, its chunk names none, so that it cannot become a file.
 func (n *Namespace) prepare(ctx context.Context, f *smallFile, nodes map[dfs.NodeID]fsm.Node) error {
-	c, request, chunk := f.call, f.asked, f.asked.Chunk
+	request, chunk := f.asked, f.asked.Chunk
 	if request.Replication != nil {
 		if err := n.State.Confirmed(ctx, func() error { return n.enoughNodes(f.command.Replication) }); err != nil {
 			return err
@@ -224,10 +231,10 @@ func (n *Namespace) prepare(ctx context.Context, f *smallFile, nodes map[dfs.Nod
 	if chunk == nil {
 		return nil
 	}
-	if err := c.Tickets.CheckClaim(request.Claim, c.By.Key, request.Pool, chunk.ID); err != nil {
-		return err
-	}
 	f.command.Chunk = fsm.StoredChunk{ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C}
+	if f.foreign != nil {
+		return nil // for Apply to refuse: an earlier try may have come before the claim's secret was dropped
+	}
 	err := checkChunk(chunk, f.command.ChunkSize) // whether it is one of the pool's, Apply knows
 	if err == nil {
 		err = n.State.Confirmed(ctx, func() error { return n.lookUp(nodes, chunk.Nodes) })

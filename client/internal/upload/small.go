@@ -106,7 +106,8 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 	case code == dfs.UnknownOutcome:
 		return u.result(reply.CommitReply, chunks), false, err
 	case ctx.Err() == nil && time.Now().Before(until):
-		again = slices.Contains(helped(), code)
+		stale := code == dfs.Forbidden && u.claim != "" // the secret that made the claim may have been dropped
+		again = stale || slices.Contains(helped(), code)
 	}
 	return Result{}, again, NotStored(ctx, u.path, err)
 }
