@@ -91,7 +91,7 @@ func TestManySmallUploads(t *testing.T) {
 			for i := range each {
 				id := dfs.ChunkID(1 + writer*each + i)
 				if writer == 0 && i == each/2 {
-					n.told(t, "dn3", listenerThatIsClosed(t))
+					n.told(t, "dn3", nobodyListens(t))
 				}
 				reply := put(t, nodes[0], id, content(byte(id), 100+int(id)*37%4000), "dn2,dn3")
 				if len(reply.Nodes)+len(reply.Failed) != 3 || len(reply.Nodes) < 2 {

@@ -48,7 +48,7 @@ func TestPipeline(t *testing.T) {
 }
 
 func TestPipelineGoesRoundTheDead(t *testing.T) {
-	refused := listenerThatIsClosed(t)
+	refused := nobodyListens(t)
 	n, nodes := three(t, nil)
 	cases := []struct {
 		name, pipeline string
@@ -74,13 +74,9 @@ func TestPipelineGoesRoundTheDead(t *testing.T) {
 	}
 }
 
-func listenerThatIsClosed(t *testing.T) (url string) {
+func nobodyListens(t *testing.T) (url string) {
 	t.Helper()
-	l := testport.Listen(t)
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return "http://" + l.Addr().String()
+	return "http://" + testport.Addr(t)
 }
 
 // blackHole accepts connections and never says or reads anything.
@@ -202,7 +198,7 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 		"another field":            answer(201, `{"`+marker+`":1,"id":"`+marker+`"}`),
 		"of those behind it": answer(201, `{"id":"ID","size":1000,"crc32c":"`+dfs.ChecksumOf(data).String()+
 			`","nodes":["dn2"],"failed":[{"id":"dn3","error":{"code":"`+marker+`","message":"`+marker+`"}}]}`),
-		"nobody":           listenerThatIsClosed(t),
+		"nobody":           nobodyListens(t),
 		"no such host":     "http://" + marker + ".invalid:9000",
 		"a port of others": "http://" + testport.Listen(t).Addr().String(),
 	} {
