@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/facebed"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
@@ -78,7 +76,7 @@ func (b bed) mount(root string, change ...func(*setup)) string {
 func (b bed) mountUntil(ctx context.Context, root string, change ...func(*setup)) (string, <-chan struct{}) {
 	b.t.Helper()
 	s := setup{
-		mount.Config{Dir: b.t.TempDir(), Root: root, AttrTimeout: time.Hour, Logger: hclog.New(&hclog.LoggerOptions{Output: b.t.Output()})},
+		mount.Config{Dir: b.t.TempDir(), Root: root, AttrTimeout: time.Hour, Logger: b.Logger("mount")},
 		client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
 	}
 	for _, f := range change {

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/leak"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
@@ -17,24 +17,28 @@ import (
 func TestCredentials(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", dir)
-	cluster, err := testcluster.Start(t.Context(), testcluster.Config{NameNodes: 1, Dir: dir})
+	leaks := leak.NewWatch(t)
+	cluster, err := testcluster.Start(t.Context(), testcluster.Config{NameNodes: 1, Dir: dir, Logger: leaks.Logger()})
 	if err != nil {
 		t.Fatal(err)
 	}
+	leaks.Mark(cluster.Credential())
 	defer cluster.Close()
 	url := cluster.URLs()[0]
 	expect := func(code int, says, stdin, line string) string {
 		t.Helper()
 		var out, complaints strings.Builder
 		got := cli.Main(t.Context(), strings.Fields(line), strings.NewReader(stdin), &out, &complaints)
-		if got != code || !strings.Contains(out.String()+complaints.String(), says) || regexp.MustCompile(`-1-\w{8}`).MatchString(complaints.String()) {
+		if got != code || !strings.Contains(out.String()+complaints.String(), says) {
 			t.Errorf("dfs %s: exit %d, %q %q; want %d, %q", line, got, &out, &complaints, code, says)
 		}
+		leaks.Search("the errors of dfs "+line, []byte(complaints.String()))
 		return out.String()
 	}
 	operator := "--namenodes " + url + " --secret-file " + cluster.SecretFile()
 	alice := expect(0, "dfs-key-1-", "", operator+" admin key new alice --grant write:/home/alice")
 	bob := expect(0, "dfs-key-1-", "", operator+" admin key new bob --grant admin")
+	leaks.Mark(alice, bob)
 	expect(2, "is not a grant", "", operator+" admin grant alice fly:/")
 	expect(2, "not the name of a key", "", operator+" admin key rm "+alice)
 	expect(1, "no key carol", "", operator+" admin key show carol")

@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dfs-go/dfs-go/internal/cli"
+	"github.com/dfs-go/dfs-go/internal/leak"
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
@@ -74,13 +75,15 @@ func TestScripts(t *testing.T) {
 	if err := errors.Join(err, os.Symlink(self, filepath.Join(bin, "dfs"))); err != nil {
 		t.Fatal(err)
 	}
+	leaks := leak.NewWatch(t)
 	testscript.Run(t, testscript.Params{
 		Files: files, Cmds: map[string]func(*testscript.TestScript, bool, []string){"fails": fails},
 		Setup: func(env *testscript.Env) error {
-			cluster, err := testcluster.Start(t.Context(), testcluster.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir()})
+			cluster, err := testcluster.Start(t.Context(), testcluster.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir(), Logger: leaks.Logger()})
 			if err != nil {
 				return err
 			}
+			leaks.Mark(cluster.Credential())
 			env.Defer(func() {
 				if err := cluster.Close(); err != nil {
 					t.Error(err)

@@ -66,12 +66,17 @@ func (b *Bed) Key(name string, grants ...string) string {
 	return change.Key
 }
 
+// Logger returns one whose lines of all levels go to the test's log, and are searched for secrets.
+func (b *Bed) Logger(name string) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Trace, Output: io.MultiWriter(b.t.Output(), b.leaks)})
+}
+
 // Gate opens one with the operator's credential. Change may adapt its configuration.
 func (b *Bed) Gate(change ...func(*gateway.Config)) *gateway.Gate {
 	b.t.Helper()
 	config := gateway.Config{
 		Client: client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
-		Logger: hclog.New(&hclog.LoggerOptions{Name: "gateway", Level: hclog.Trace, Output: io.MultiWriter(b.t.Output(), b.leaks)}),
+		Logger: b.Logger("gateway"),
 	}
 	for _, f := range change {
 		f(&config)
