@@ -27,7 +27,8 @@ func NewDesk(dialer *Dialer, cluster func() dfs.ClusterID, raft func(ctx context
 }
 
 // Reach answers a question. Errors: dfs.Invalid for one that cannot be
-// answered, dfs.OverLimit when too many are being answered.
+// answered, dfs.OverLimit when too many are being answered, dfs.Unavailable when
+// this daemon cannot tell.
 func (d *Desk) Reach(ctx context.Context, question protocol.ReachRequest) (protocol.ReachReply, error) {
 	want := Want{ClusterID: d.cluster(), Role: question.Role, Instance: question.Instance, Nonce: question.Nonce}
 	var err error
@@ -60,7 +61,11 @@ func (d *Desk) Reach(ctx context.Context, question protocol.ReachRequest) (proto
 	}
 	problem := Problem("")
 	if question.URL != "" {
-		_, problem = d.dialer.Dial(ctx, question.URL, want)
+		var answer Answer
+		if answer, problem = d.dialer.Dial(ctx, question.URL, want); answer.Refuses {
+			// A follower learns of an enrolment, or of a new secret, after the leader that asks.
+			return protocol.ReachReply{}, dfs.Errorf(dfs.Unavailable, "this NameNode may not know the key of %s yet; ask again", want.ID)
+		}
 	}
 	if problem == "" && question.RaftAddr != "" {
 		problem = d.raft(ctx, question.RaftAddr, want)

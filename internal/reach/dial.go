@@ -37,6 +37,8 @@ type Answer struct {
 	// Skew is how far its clock is ahead of the dialler's, beyond what the time
 	// between question and answer explains. 0 from an earlier version.
 	Skew time.Duration
+	// Refuses says that a DataNode with the wanted ID did not accept the dialler's ticket.
+	Refuses bool
 }
 
 // Dialer dials daemons.
@@ -65,12 +67,13 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 	case http.StatusNotFound:
 		return d.dialEarlier(ctx, baseURL, want)
 	case http.StatusUnauthorized:
+		named := want.refusesWith(response.Header)
 		// A DataNode has no ticket to ask another one with. As a witness it only has to
 		// see who refuses.
-		if response.Request.Header.Get(protocol.HeaderGrant) == "" && want.Role == dfs.RoleDataNode && response.Header.Get(protocol.HeaderNodeID) == string(want.ID) {
+		if named && response.Request.Header.Get(protocol.HeaderGrant) == "" {
 			return answer, ""
 		}
-		return answer, protocol.ReachAnother
+		return Answer{Refuses: named}, protocol.ReachAnother
 	case http.StatusTooManyRequests:
 		return answer, protocol.ReachTimeout // somebody is there, but too busy
 	default:
@@ -137,6 +140,13 @@ func (w *Want) is(who *protocol.IdentityReply) bool {
 		(w.Instance == "" || w.Instance == who.Instance) &&
 		(w.Incarnation == 0 || w.Incarnation == who.Incarnation) &&
 		(w.Nonce == 0 || w.Nonce == who.Nonce)
+}
+
+// refusesWith tells whether a refusal with this header is of the DataNode that is wanted.
+func (w *Want) refusesWith(header http.Header) bool {
+	cluster := dfs.ClusterID(header.Get(protocol.HeaderClusterID))
+	return w.Role == dfs.RoleDataNode && header.Get(protocol.HeaderNodeID) == string(w.ID) &&
+		(w.ClusterID == "" || cluster == "" || w.ClusterID == cluster)
 }
 
 // Skew tells how far a clock that was read between asked and answered is ahead

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/reach"
 	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/ticket"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -234,6 +235,55 @@ func TestAsk(t *testing.T) {
 		reached, ok := dialer(t).Ask(t.Context(), reach.Witness{ID: "nn2", URL: c.witness}, question)
 		if reached != c.reached || ok != c.ok {
 			t.Errorf("%s: reached %t, ok %t", name, reached, ok)
+		}
+	}
+}
+
+// signed is an answer that proves itself, as those of a DataNode do.
+type signed struct {
+	http.ResponseWriter
+	signature ticket.Signature
+}
+
+func (s signed) Sign(status int, body []byte) {
+	s.Header().Set(protocol.HeaderAnswerMAC, s.signature.OfAnswer(status, body))
+}
+
+// A follower that is behind makes a ticket which a new DataNode refuses. That is no reason to
+// say that it cannot be reached; that another DataNode answers there is one.
+func TestWitnessThatIsBehind(t *testing.T) {
+	roots := [][32]byte{{1}}
+	knows, behind := ticket.NewMint(roots, 1, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true), ticket.NewMint(roots, 1, nil, true)
+	url := server(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(protocol.HeaderNodeID, "dn1")
+		w.Header().Set(protocol.HeaderClusterID, string(cluster))
+		signature, err := ticket.Ring{Keys: knows.Keys("dn1"), Epoch: 1}.Check(r, ticket.Probe, 0)
+		if err != nil {
+			protocol.WriteError(w, err)
+			return
+		}
+		daemon()(signed{w, signature}, r)
+	})
+	for name, c := range map[string]struct {
+		mint    *ticket.Mint
+		about   dfs.NodeID
+		of      dfs.ClusterID
+		reached bool
+		code    dfs.Code
+	}{
+		"it knows the DataNode":              {knows, "dn1", cluster, true, ""},
+		"it is behind":                       {behind, "dn1", cluster, false, dfs.Unavailable},
+		"another answers":                    {behind, "dn2", cluster, false, ""},
+		"another cluster's answers":          {behind, "dn1", another, false, ""},
+		"a DataNode asks":                    {nil, "dn1", cluster, true, ""},
+		"a DataNode meets another cluster's": {nil, "dn1", another, false, ""},
+	} {
+		peers := peer.New(peer.Config{Mint: func() *ticket.Mint { return c.mint }})
+		t.Cleanup(peers.Close)
+		desk := reach.NewDesk(&reach.Dialer{Peers: peers}, func() dfs.ClusterID { return c.of }, nil)
+		reply, err := desk.Reach(t.Context(), protocol.ReachRequest{ID: c.about, Role: dfs.RoleDataNode, URL: url})
+		if reply.Reached != c.reached || dfs.CodeOf(err) != c.code {
+			t.Errorf("%s: %+v, %v", name, reply, err)
 		}
 	}
 }
