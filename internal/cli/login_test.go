@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,7 +30,7 @@ func TestCredentials(t *testing.T) {
 		t.Helper()
 		var out, complaints strings.Builder
 		got := cli.Main(t.Context(), strings.Fields(line), strings.NewReader(stdin), &out, &complaints)
-		if got != code || !strings.Contains(out.String()+complaints.String(), says) {
+		if got != code || !strings.Contains(out.String()+complaints.String(), says) || regexp.MustCompile(`-1-\w{8}`).MatchString(complaints.String()) {
 			t.Errorf("dfs %s: exit %d, %q %q; want %d, %q", line, got, &out, &complaints, code, says)
 		}
 		leaks.Search("the errors of dfs "+line, []byte(complaints.String()))
