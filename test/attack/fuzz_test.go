@@ -14,7 +14,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -160,7 +159,7 @@ func fuzz(t *testing.T, elects bool, once func(context.Context, *field, *dealer,
 	if !t.Failed() {
 		f.findLeader(t)
 		f.tidy(t)
-		f.sameState(t)
+		f.bed.SameState(f.bed.Client())
 	}
 }
 
@@ -224,57 +223,6 @@ func (f *field) tidy(t *testing.T) {
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
-}
-
-// sameState has all NameNodes write down their states at one index, and compares
-// them byte by byte.
-func (f *field) sameState(t *testing.T) {
-	t.Helper()
-	c := f.bed.Client()
-	f.bed.WaitUntil("all NameNodes have written down their states at the same index", func() bool { return f.compareStates(t, c) })
-}
-
-func (f *field) compareStates(t *testing.T, c *client.Client) bool {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), answerPatience)
-	defer cancel()
-	path := "/same-state"
-	if c.MkdirAll(ctx, path) != nil || c.Remove(ctx, path) != nil {
-		return false
-	}
-	index := uint64(0)
-	for _, d := range append([]daemon{f.leader}, f.followers()...) {
-		var err error
-		if index, err = admin.New(c).Snapshot(ctx, d.url, index); err != nil {
-			return false
-		}
-	}
-	for _, document := range []string{"files.json", "nodes.json"} {
-		var first []byte
-		var applied uint64
-		for i, d := range f.nameNodes() {
-			data, err := os.ReadFile(filepath.Join(f.bed.Dir(d.id), document))
-			if err != nil {
-				return false
-			}
-			var header struct {
-				AppliedIndex uint64 `json:"applied_index"`
-			}
-			if err := json.Unmarshal(data, &header); err != nil {
-				t.Fatalf("%s of %s: %v", document, d.id, err)
-			}
-			if i == 0 {
-				first, applied = data, header.AppliedIndex
-			}
-			if header.AppliedIndex != applied {
-				return false // a heartbeat came in between
-			}
-			if !bytes.Equal(first, data) {
-				t.Fatalf("%s differs at index %d between NameNodes", document, applied)
-			}
-		}
-	}
-	return true
 }
 
 // request makes one up.

@@ -71,7 +71,7 @@ func TestWrongAddresses(t *testing.T) {
 	}
 	h.waitFsck("all is well", func(r admin.Report) bool { return r.Healthy })
 	h.readAll()
-	sameState(t, h.b, h.c)
+	h.b.SameState(h.c)
 }
 
 // wrongSelf starts a DataNode with another URL than it has. What it holds does

@@ -65,7 +65,7 @@ func TestClockJumps(t *testing.T) {
 	l.checkRefusals(t)
 	l.check(t, readBack(t, c, "/"))
 	waitHealthy(t, b, c)
-	sameState(t, b, c)
+	b.SameState(c)
 }
 
 // dripping gives a chunk now and then.

@@ -39,7 +39,7 @@ func TestFiveLoseTwo(t *testing.T) {
 	b.WaitReady()
 	h.goOn()
 	h.check()
-	sameState(t, b, b.Client())
+	b.SameState(b.Client())
 }
 
 // TestRollingRestart restarts every process in good order, one after the other,
@@ -69,7 +69,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	l.check(t, readBack(t, c, "/"))
 	waitHealthy(t, b, c)
-	sameState(t, b, c)
+	b.SameState(c)
 	t.Logf("%d changes acknowledged; the longest stop, until work went on, took %s", l.count(), longest.Round(time.Millisecond))
 }
 
@@ -109,7 +109,7 @@ func TestLateFollowerAndDeadLeader(t *testing.T) {
 		l.check(t, readBack(t, c, "/"))
 		b.StartAll()
 		b.WaitReady()
-		sameState(t, b, c)
+		b.SameState(c)
 	}
 }
 

@@ -232,7 +232,7 @@ func TestLinearizable(t *testing.T) {
 		}
 		h.check()
 	}
-	sameState(t, b, b.Client())
+	b.SameState(b.Client())
 }
 
 // leaderHarms are harms to the group of three that last for a while and are then

@@ -65,7 +65,7 @@ func (m *imposture) end() {
 	m.work.quit()
 	m.l.checkRefusals(m.t)
 	m.l.check(m.t, readBack(m.t, m.c, "/"))
-	sameState(m.t, m.b, m.c)
+	m.b.SameState(m.c)
 }
 
 func (m *imposture) goOn(changes int) {

@@ -46,7 +46,7 @@ func TestMembershipChurn(t *testing.T) {
 		m.remove(b.LeaderAmong(b.NameNodes()...))
 		m.replaceDead()
 		m.h.check()
-		sameState(t, b, b.Client())
+		b.SameState(b.Client())
 	}
 }
 

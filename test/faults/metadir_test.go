@@ -85,7 +85,7 @@ func TestMetaDirGone(t *testing.T) {
 			work.quit()
 			l.checkRefusals(t)
 			l.check(t, readBack(t, c, "/"))
-			sameState(t, b, c)
+			b.SameState(c)
 			if t.Failed() {
 				return
 			}

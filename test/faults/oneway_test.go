@@ -87,7 +87,7 @@ func TestOneWay(t *testing.T) {
 	}
 	h.waitFsck("all is well", func(r admin.Report) bool { return r.Healthy })
 	h.readAll()
-	sameState(t, h.b, h.c)
+	h.b.SameState(h.c)
 }
 
 // unreachable takes away the address at which a DataNode is reached, while it

@@ -89,7 +89,7 @@ func TestPausedSender(t *testing.T) {
 	}
 	work.quit()
 	l.checkRefusals(t)
-	sameState(t, b, c)
+	b.SameState(c)
 	for _, id := range b.NameNodes() {
 		b.WaitUntil("nothing of a snapshot is left", func() bool {
 			left, err := filepath.Glob(filepath.Join(b.Dir(id), "raft", "incoming-*.tmp"))

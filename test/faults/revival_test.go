@@ -246,7 +246,7 @@ func (r *revival) check() {
 	if leaders != 1 || len(group) != len(r.b.NameNodes()) {
 		r.t.Errorf("the group is %v", group)
 	}
-	sameState(r.t, r.b, r.c)
+	r.b.SameState(r.c)
 }
 
 // readTouched reads all files. Those that were to change in the history that was

@@ -52,10 +52,10 @@ func TestFullNameNode(t *testing.T) {
 	work.quit()
 	l.checkRefusals(t)
 	l.check(t, readBack(t, c, "/"))
-	sameState(t, b, c)
+	b.SameState(c)
 	fullEverywhere(t, b, work)
 	l.check(t, readBack(t, c, "/"))
-	sameState(t, b, c)
+	b.SameState(c)
 	for _, id := range b.NameNodes() {
 		b.WaitUntil("nothing is left of the snapshots that failed on "+id, func() bool {
 			left, err := filepath.Glob(filepath.Join(b.Dir(id), "raft", "snapshots", "*.tmp"))

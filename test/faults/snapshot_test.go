@@ -94,7 +94,7 @@ func TestSnapshotsUnderLoad(t *testing.T) {
 	for _, id := range b.NameNodes() {
 		b.WaitUntil("every NameNode has all directories after a restart", func() bool { return holds(b, id, count) })
 	}
-	sameState(t, b, c)
+	b.SameState(c)
 }
 
 // makeMany makes so many directories in /many, by several clients at once.

@@ -76,7 +76,7 @@ func TestDamagedStore(t *testing.T) {
 				replaceMember(t, b, follower)
 			}
 			work.quit()
-			sameState(t, b, c)
+			b.SameState(c)
 			if t.Failed() {
 				return
 			}

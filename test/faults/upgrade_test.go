@@ -89,7 +89,7 @@ func (r *rollout) phase(name, binary string, ids []string) {
 	found := readBack(r.t, c, loadDir)
 	found[loadDir] = directory
 	r.l.check(r.t, found)
-	sameState(r.t, r.b, c)
+	r.b.SameState(c)
 }
 
 // oldAndNewClients has clients of both versions read what the others wrote.
@@ -166,5 +166,5 @@ func (r *rollout) refuseTheOld() {
 	r.b.SetBinary(id, "")
 	r.b.Start(id)
 	r.b.WaitReady()
-	sameState(r.t, r.b, r.b.Client())
+	r.b.SameState(r.b.Client())
 }
