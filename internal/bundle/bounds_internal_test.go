@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -170,5 +171,28 @@ func TestWorkOfReadsIsBounded(t *testing.T) {
 	}
 	if count, _ := statuses(t, w.Body); count[statusTooLong] != MaxParts || begun.Load() != maxAnswers/(2*maxAnswer)+1 {
 		t.Errorf("%d reads were begun, and the answers are %v", begun.Load(), count)
+	}
+}
+
+// TestAnnouncedAnswersGetRoomAtOnce: no answer is begun that has no room for its end.
+func TestAnnouncedAnswersGetRoomAtOnce(t *testing.T) {
+	const piece, pieces = 10_000, 50
+	h := &Handler{Pace: leisure, Budget: admission.NewBudget(4 << 20), Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", strconv.Itoa(piece*pieces))
+		for i := range pieces {
+			if _, err := w.Write(make([]byte, piece)); err != nil {
+				if i > 0 {
+					t.Errorf("%d bytes were made in vain", i*piece)
+				}
+				return
+			}
+		}
+	})}
+	w := httptest.NewRecorder()
+	if err := h.Serve(w, bundleOf(t, MaxParts, "/x")); err != nil {
+		t.Fatal(err)
+	}
+	if count, _ := statuses(t, w.Body); count[200] == 0 || count[statusTooLong] == 0 || h.Budget.Taken() != 0 {
+		t.Errorf("%v, and %d bytes are left in the budget", count, h.Budget.Taken())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -237,7 +238,7 @@ func (h *Handler) serve(part *http.Request, index int, held *tally) (rec *record
 	defer func() {
 		if p := recover(); p != nil {
 			report(part.Context(), p)
-			held.give(len(rec.body))
+			held.give(rec.room)
 			rec.answer = answer{index: index, status: statusCutOff}
 		}
 	}()
@@ -292,6 +293,7 @@ func (h *Handler) reply(w http.ResponseWriter, served <-chan *recorder, left int
 type recorder struct {
 	answer
 	held *tally
+	room int // bytes that are taken from held for the body
 }
 
 // Header implements http.ResponseWriter.
@@ -322,12 +324,7 @@ func (r *recorder) Write(p []byte) (int, error) {
 	if size > smallAnswer && r.held.made.Add(int64(len(p))) > maxAnswers {
 		r.held.spent()
 	}
-	if r.status == statusTooLong || size > maxAnswer {
-		r.drop()
-		return 0, errTooLong
-	}
-	if !r.held.take(len(p), size) {
-		r.held.spent()
+	if r.status == statusTooLong || size > r.room && !r.grow(max(size, r.announced())) {
 		r.drop()
 		return 0, errTooLong
 	}
@@ -335,10 +332,35 @@ func (r *recorder) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// announced returns the Content-Length of the answer, 0 when it has none.
+func (r *recorder) announced() int {
+	if values := r.header["Content-Length"]; len(values) == 1 {
+		if length, err := strconv.Atoi(values[0]); err == nil {
+			return length
+		}
+	}
+	return 0
+}
+
+// grow makes room for a body of size bytes, and tells whether there is any. An answer that
+// says its length gets all of it at once: growing piece by piece makes five times as much
+// garbage, and is work in vain when the last piece has no room.
+func (r *recorder) grow(size int) bool {
+	if size > maxAnswer {
+		return false
+	}
+	if !r.held.take(size-r.room, size) {
+		r.held.spent()
+		return false
+	}
+	r.body, r.room = slices.Grow(r.body, size-len(r.body)), size
+	return true
+}
+
 // drop replaces the answer by the advice to ask alone.
 func (r *recorder) drop() {
-	r.held.give(len(r.body))
-	r.status, r.header, r.body = statusTooLong, make(http.Header), nil
+	r.held.give(r.room)
+	r.status, r.header, r.body, r.room = statusTooLong, make(http.Header), nil, 0
 }
 
 // Flush implements http.Flusher: there is nothing to flush.
