@@ -127,6 +127,14 @@ func TestListsShowTheWayToGrants(t *testing.T) {
 	if err != nil || len(first) != 1 || first[0].Name != "a" || !more || len(rest) != 1 || rest[0].Name != "b" || end {
 		t.Errorf("%v %v, %v", first, rest, err)
 	}
+	var names []string
+	err = v.Names(r.path("/t1"), "", func(name string, _ dfs.Attributes) bool {
+		names = append(names, name)
+		return true
+	})
+	if err != nil || !slices.Equal(names, []string{"a", "b"}) {
+		t.Errorf("the names are %v: %v", names, err)
+	}
 }
 
 func TestUploadFollowsItsKey(t *testing.T) {

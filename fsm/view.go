@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -130,4 +131,19 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 		}
 	}
 	return entries[:min(limit, len(entries))], len(entries) > limit, nil
+}
+
+// Names calls fn with the name and the attributes of each entry that List would return, until
+// it returns false. It is for those who must know what a listing takes before they make it.
+func (v View) Names(path dfs.Path, after string, fn func(string, dfs.Attributes) bool) error {
+	if v.May(dfs.RightRead, path) {
+		return v.state.tree.Names(path, after, fn)
+	}
+	ways, _, err := v.List(path, after, math.MaxInt) // one for each grant at most
+	for _, way := range ways {
+		if !fn(way.Name, way.Attributes) {
+			break
+		}
+	}
+	return err
 }

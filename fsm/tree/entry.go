@@ -54,6 +54,16 @@ func (t *Tree) Page(path dfs.Path, after string, limit int) (entries []Entry, mo
 	return entries, more, nil
 }
 
+// Names calls fn with the name and the attributes of each entry that Page would return, until
+// it returns false. It allocates nothing for an entry.
+func (t *Tree) Names(path dfs.Path, after string, fn func(string, dfs.Attributes) bool) error {
+	dir, err := t.ResolveDirectory(path)
+	if err == nil {
+		t.List(dir, after, func(n Ref) bool { return fn(n.Name, n.Attributes()) })
+	}
+	return err
+}
+
 // ListKeys calls fn with what lies below a directory in the byte order of whole keys, until it
 // returns false. The Name of each entry is its key: the path from the directory on, with a slash
 // behind that of a directory. Keys begin with prefix and come after the key after. When shallow,

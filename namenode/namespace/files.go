@@ -232,15 +232,16 @@ func (n *Namespace) entries(c *calls.Call, path dfs.Path, cursor string, limit i
 			return nil, false, dfs.Errorf(dfs.Invalid, "the cursor is not one that a listing gave: %w", err)
 		}
 	}
+	var wanted int64
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		entries, more, err = v.List(path, cursor, min(limit, fewEntries))
+		if entries, more, err = v.List(path, cursor, min(limit, fewEntries)); more && len(entries) < limit {
+			wanted, err = listingBytes(v, path, cursor, limit, page)
+		}
 		return err
 	})
-	if err != nil || !more || len(entries) == limit {
+	if err != nil || wanted == 0 {
 		return entries, more, err
 	}
-	// What is to come is taken to be like what is seen, with as much again to spare.
-	wanted := min(page, 2*sizeOf(entries)/int64(len(entries))*int64(limit))
 	if err := c.Account.Take(c.Context(), 2*wanted); err != nil { // the entries, and their JSON
 		return nil, false, err
 	}
@@ -251,15 +252,32 @@ func (n *Namespace) entries(c *calls.Call, path dfs.Path, cursor string, limit i
 	return entries, more, err
 }
 
+// listingBytes returns the bytes that the next entries take, with as much again to spare, and
+// page at most. It goes by what is there and not by the limit: while memory is short, a small
+// directory must not wait for the room of a large one.
+func listingBytes(v fsm.View, path dfs.Path, after string, limit int, page int64) (bytes int64, err error) {
+	above := len(path.String()) + 1
+	err = v.Names(path, after, func(name string, attributes dfs.Attributes) bool {
+		bytes += 2 * entrySize(above+len(name), name, attributes)
+		limit--
+		return limit > 0 && bytes < page
+	})
+	return min(bytes, page), err
+}
+
 // entryBytes is about what an entry takes without its names.
 const entryBytes = 200
 
 // sizeOf is about how many bytes entries take, in memory or as JSON.
 func sizeOf(entries []fsm.Entry) (bytes int64) {
 	for i := range entries {
-		bytes += int64(entryBytes + len(entries[i].Path) + 2*len(entries[i].Name) + len(entries[i].Attributes))
+		bytes += entrySize(len(entries[i].Path), entries[i].Name, entries[i].Attributes)
 	}
 	return bytes
+}
+
+func entrySize(pathBytes int, name string, attributes dfs.Attributes) int64 {
+	return int64(entryBytes + pathBytes + 2*len(name) + len(attributes))
 }
 
 // listUpTo lists entries until they take so many bytes.

@@ -2,11 +2,16 @@ package namespace
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -54,4 +59,38 @@ func TestListingsInBytes(t *testing.T) {
 			t.Errorf("%s: %s, want %s", test.name, encoded, plain)
 		}
 	}
+}
+
+// TestListingsAreChargedForWhatIsThere, not for their limit. Long names after short ones
+// still come in the same page.
+func TestListingsAreChargedForWhatIsThere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := serve(t)
+		for i := range 40 {
+			name := fmt.Sprintf("%02d%s", i, strings.Repeat("x", i/20*250))
+			s.Must(protocol.Mkdir, "/mkdir", protocol.MkdirRequest{Path: "/" + name}, nil)
+		}
+		var all protocol.Listing
+		if s.Must(protocol.List, "/list?path=/", nil, &all); len(all.Entries) != 40 || all.Cursor != "" {
+			t.Errorf("%d entries, cursor %.20q", len(all.Entries), all.Cursor)
+		}
+		const page = 40_000
+		for _, test := range []struct {
+			after string
+			limit int
+		}{{"", 18}, {"", 1000}, {"30", 1000}, {"99", 1000}} {
+			err := s.State.ReadAs(access.Caller{}, func(v fsm.View, _ *fsm.State) error {
+				entries, _, err := v.List(dfs.Root, test.after, test.limit)
+				got, failed := listingBytes(v, dfs.Root, test.after, test.limit, page)
+				// A slash is counted twice in the root.
+				if want := min(page, 2*(sizeOf(entries)+int64(len(entries)))); got != want {
+					t.Errorf("%+v: charged for %d bytes, want %d", test, got, want)
+				}
+				return errors.Join(err, failed)
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
