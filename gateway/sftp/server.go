@@ -117,6 +117,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		conn, err := listener.Accept()
 		switch {
 		case err == nil && s.logins.Take(admission.Address(conn.RemoteAddr().String())) == nil:
+			admission.BoundUnsent(conn)
 			connections.Go(func() { s.serve(ctx, conn) })
 		case err == nil:
 			_ = conn.Close() // nothing can be said before the handshake

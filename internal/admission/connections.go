@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -219,15 +218,13 @@ func (c *Connections) evict() bool {
 	connection := most.oldest
 	c.drop(connection)
 	c.evicted++
-	conn := connection.conn
-	if secured, ok := conn.(*tls.Conn); ok {
-		conn = secured.NetConn() // TLS would wait until its farewell is taken
-	}
-	_ = conn.Close() // it is to be gone, and was perhaps
+	// TLS would wait until its farewell is taken.
+	_ = withoutTLS(connection.conn).Close() // it is to be gone, and was perhaps
 	return true
 }
 
-// Listen returns a listener that makes room for each connection it accepts.
+// Listen returns a listener that makes room for each connection it accepts, and bounds
+// what the kernel holds for it.
 func (c *Connections) Listen(listener net.Listener) net.Listener {
 	return &boundedListener{Listener: listener, connections: c}
 }
@@ -250,6 +247,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 		case err != nil:
 			return nil, err
 		case l.connections.room():
+			BoundUnsent(conn)
 			return conn, nil
 		}
 		_ = conn.Close() // nobody has used it

@@ -6,7 +6,8 @@
 //   - Places bounds the calls of a class that are served at a time. A place is taken
 //     only when the body of the call is here, so that nobody holds one by being slow.
 //   - Budget bounds the bytes that bodies, decoded requests and answers take.
-//   - Connections bounds the connections, and closes quiet ones for new ones.
+//   - Connections bounds the connections, and closes quiet ones for new ones. It also
+//     bounds what the kernel holds for each, with BoundUnsent.
 //   - Pace bounds the time that a body may take to come, or an answer to be taken, by
 //     what has moved, never by what was announced.
 //

@@ -3,7 +3,9 @@ package mutants
 import "slices"
 
 // ofAdmission are bugs in who is served, for how long others wait, and what it costs.
-func ofAdmission() []Mutant { return slices.Concat(ofEntrances(), ofShares(), ofPaces()) }
+func ofAdmission() []Mutant {
+	return slices.Concat(ofEntrances(), ofShares(), ofPaces(), ofUnreadAnswers())
+}
 
 // ofEntrances are bugs in how a NameNode lets calls in and answers out.
 func ofEntrances() []Mutant {
@@ -213,6 +215,27 @@ func ofPaces() []Mutant {
 				New:  "defer h.Places.Give(address)",
 			}},
 			Scenario: "TestPlacesOfBundles", Package: bundle, Symptom: `are held while the answers are sent`,
+		},
+	}
+}
+
+// ofUnreadAnswers are bugs in what a caller costs who does not read.
+func ofUnreadAnswers() []Mutant {
+	return []Mutant{
+		{
+			Name:     "kernel-holds-what-it-likes",
+			Edits:    []Edit{{File: "internal/admission/connections.go", Old: "\t\t\tBoundUnsent(conn)\n", New: ""}},
+			Scenario: "TestUnsentAnswersAreBounded", Package: "internal/admission", Symptom: `the kernel took`,
+		},
+		{
+			Name:     "listing-charged-for-a-page",
+			Edits:    []Edit{{File: "namenode/namespace/files.go", Old: "return min(bytes, page), err", New: "return page, err"}},
+			Scenario: "TestListingsAreChargedForWhatIsThere", Package: "namenode/namespace", Symptom: `charged for`,
+		},
+		{
+			Name:     "answers-grow-piece-by-piece",
+			Edits:    []Edit{{File: "internal/bundle/handler.go", Old: "r.grow(max(size, r.announced()))", New: "r.grow(size)"}},
+			Scenario: "TestAnnouncedAnswersGetRoomAtOnce", Package: "internal/bundle", Symptom: `made in vain`,
 		},
 	}
 }
