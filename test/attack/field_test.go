@@ -5,13 +5,11 @@ package attack
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"net/netip"
 	"os"
 	"strconv"
 	"strings"
@@ -30,7 +28,7 @@ const (
 
 	mostMemory    = 512 << 20        // that a daemon may take
 	killMemory    = 3 * mostMemory   // of which a daemon is killed: this machine has other work
-	mostUnsent    = 512 << 20        // that the kernel may hold of the answers of all daemons
+	mostInSockets = 768 << 20        // that the kernel may hold for both ends of all connections
 	slowest       = time.Second      // of 99 of 100 honest calls
 	fewestCalls   = 40               // honest ones in an attack, or else it says nothing
 	usualTime     = time.Second      // in which is measured what is usual
@@ -185,8 +183,8 @@ func (f *field) suffer(t *testing.T, a attack, length time.Duration) {
 	t.Logf("%d honest calls: half within %s, 99 of 100 within %s, all within %s (without the attack %s, %s, %s); %d times 16 MiB, half within %s, all within %s",
 		len(deeds), quantile(deeds, 0.5), quantile(deeds, 0.99), quantile(deeds, 1), quantile(quiet, 0.5), quantile(quiet, 0.99), quantile(quiet, 1),
 		len(f.diary.moves), quantile(since(f.diary.moves, began, ended), 0.5), quantile(since(f.diary.moves, began, ended), 1))
-	t.Logf("most memory: leader %d MB, other NameNodes %d MB, DataNodes %d MB, unsent answers %d MB; slowest probe %s; as usual %s after the last connection; load %s",
-		w.most(f.leader)>>20, w.most(f.followers()...)>>20, w.most(f.dataNodes()...)>>20, w.unsent>>20, w.slowest().Round(time.Millisecond), recovered.Round(100*time.Millisecond), load(t))
+	t.Logf("most memory: leader %d MB, other NameNodes %d MB, DataNodes %d MB, sockets %d MB; slowest probe %s; as usual %s after the last connection; load %s",
+		w.most(f.leader)>>20, w.most(f.followers()...)>>20, w.most(f.dataNodes()...)>>20, w.buffers>>20, w.slowest().Round(time.Millisecond), recovered.Round(100*time.Millisecond), load(t))
 	f.judge(t, w, deeds, a.patience)
 	for _, what := range unusual {
 		t.Errorf("not as usual %s after the attack: %s", recoveryTime, what)
@@ -341,32 +339,17 @@ func usageOf(d daemon) (usage, error) {
 	return usage{}, fmt.Errorf("%s does not say how many goroutines it has", d.id)
 }
 
-// unsentOf adds up the send queues of all connections that the daemons have accepted,
-// the closed ones included.
-func unsentOf(daemons []daemon) (bytes int64, err error) {
-	theirs := make(map[string]bool) // addresses as the kernel prints them
-	for _, d := range daemons {
-		addr, err := netip.ParseAddrPort(d.addr)
-		if err != nil {
-			return 0, err
-		}
-		theirs[fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(addr.Addr().AsSlice()), addr.Port())] = true
-	}
-	table, err := os.ReadFile("/proc/net/tcp")
+// socketMemory returns what the kernel holds for all TCP connections of the machine. The
+// table of connections would tell whose they are, but takes a processor for 0.4 s after a crowd.
+func socketMemory() (bytes int64, err error) {
+	data, err := os.ReadFile("/proc/net/sockstat")
 	if err != nil {
 		return 0, err
 	}
-	for line := range strings.Lines(string(table)) {
-		if columns := strings.Fields(line); len(columns) > 4 && theirs[columns[1]] {
-			queue, _, _ := strings.Cut(columns[4], ":")
-			n, err := strconv.ParseInt(queue, 16, 64)
-			if err != nil {
-				return 0, err
-			}
-			bytes += n
-		}
-	}
-	return bytes, nil
+	_, rest, _ := strings.Cut(string(data), " mem ") // the first is that of TCP
+	number, _, _ := strings.Cut(rest, "\n")
+	pages, err := strconv.ParseInt(number, 10, 64)
+	return pages * int64(os.Getpagesize()), err
 }
 
 // statusOf reads a number of kilobytes from what the kernel says of a process.
@@ -414,7 +397,7 @@ type watch struct {
 	mu       sync.Mutex
 	alarm    func() // ends the attack; nil before it
 	peaks    map[string]int64
-	unsent   int64 // the most that the kernel held for the callers of all daemons
+	buffers  int64 // the most bytes that sockets held
 	troubles []string
 	said     map[string]bool // kinds of trouble
 	probes   time.Duration   // the slowest
@@ -477,21 +460,21 @@ func (w *watch) memory(ctx context.Context) {
 	}
 }
 
-// sockets notes what the kernel holds of answers: no process is charged for it, and
-// all connections of the machine stand still when it is too much.
+// sockets notes what the kernel holds for connections: it is in no process's resident
+// memory, and all connections of the machine stand still when it is too much.
 func (w *watch) sockets(ctx context.Context) {
 	for ctx.Err() == nil {
-		unsent, err := unsentOf(w.f.daemons)
+		held, err := socketMemory()
 		if err != nil {
-			w.trouble("sockets", "the sockets cannot be read: %v", err)
+			w.trouble("sockstat", "the memory of sockets cannot be read: %v", err)
 		}
-		if unsent > mostUnsent {
-			w.trouble("unsent", "the kernel held %d MB of the daemons' answers; %d are allowed", unsent>>20, mostUnsent>>20)
+		if held > mostInSockets {
+			w.trouble("sockets", "the kernel held %d MB for connections; %d are allowed", held>>20, mostInSockets>>20)
 		}
 		w.mu.Lock()
-		w.unsent = max(w.unsent, unsent)
+		w.buffers = max(w.buffers, held)
 		w.mu.Unlock()
-		wait(ctx, probeInterval)
+		wait(ctx, watchInterval)
 	}
 }
 
