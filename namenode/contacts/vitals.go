@@ -33,8 +33,15 @@ func (c *DataNodes) Heard(request *protocol.HeartbeatRequest) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k := c.nodes[request.ID]; k != nil {
-		k.reason, k.vitals = word(request.Reason), vitals
+	k := c.nodes[request.ID]
+	if k == nil {
+		return
+	}
+	k.vitals = vitals
+	// A reason is shown while the state says that the DataNode takes no chunks. The state
+	// learns later than this that it does again, so the last reason stays.
+	if request.Unwritable {
+		k.reason = word(request.Reason)
 	}
 }
 
