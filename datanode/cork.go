@@ -44,9 +44,15 @@ func withCork(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(malformed.Context(ctx, conn), corkKey{}, conn)
 }
 
+// connOf returns the connection of a request, for the one who answers on it.
+func connOf(r *http.Request) net.Conn {
+	c, _ := r.Context().Value(corkKey{}).(net.Conn)
+	return c
+}
+
 // corkOf returns the connection of a request, nil when it cannot be corked.
 func corkOf(r *http.Request) *corked {
-	c, _ := r.Context().Value(corkKey{}).(*corked)
+	c, _ := connOf(r).(*corked)
 	return c
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/edge"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -64,6 +65,9 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodHead {
 		return nil
 	}
+	conn := connOf(r)
+	edge.Gather(conn, part.length)
+	defer edge.Gather(conn, 0)
 	err = s.send(w, control, place, chunk, part)
 	s.store.ReadEnded(chunk, err)
 	return err

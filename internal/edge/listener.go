@@ -46,6 +46,7 @@ func BeginsTLS(conn net.Conn) (bool, error) {
 // too many, the oldest has to go. Close waits for all that the listener has started.
 func Listen(inner net.Listener, config *tls.Config) net.Listener {
 	l := &listener{Listener: inner, config: config, sorted: make(chan accepted)}
+	l.buffers.New = func() any { return new([gatherBytes]byte) }
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
 	return l
@@ -58,6 +59,8 @@ type listener struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
+
+	buffers sync.Pool // of all gatherers
 
 	mu      sync.Mutex
 	waiting []net.Conn // not handed on yet, the oldest first; guarded by mu
@@ -112,9 +115,17 @@ func (l *listener) sort(conn net.Conn) bool {
 	case cmp.Or(early, err, conn.SetReadDeadline(time.Time{})) != nil:
 		return false
 	case secure:
-		return l.offer(accepted{conn: tls.Server(conn, l.config)})
+		return l.offer(accepted{conn: l.secure(conn)})
 	}
 	return l.offer(accepted{conn: conn})
+}
+
+// secure puts TLS on a connection.
+func (l *listener) secure(conn net.Conn) *tls.Conn {
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		conn = &gatherer{TCPConn: tcp, buffers: &l.buffers}
+	}
+	return tls.Server(conn, l.config)
 }
 
 func (l *listener) offer(a accepted) bool {

@@ -1,0 +1,58 @@
+package edge
+
+import (
+	"crypto/tls"
+	"net"
+	"sync"
+	"sync/atomic"
+)
+
+// gatherBytes is how much of an answer a connection keeps back at most. With the record that
+// no longer fits, that makes seven: nearly two of the 64-KiB segments that the kernel hands on
+// as one. An eighth would add a third segment for a few bytes.
+const gatherBytes = 112 << 10
+
+// gatherer is a connection beneath TLS that sends the records of a long answer several at a
+// time. crypto/tls makes a system call and a packet for each 16 KiB, which costs twice as much
+// as to encrypt them.
+//
+// It writes only when TLS does, so the locks and deadlines of TLS cover it.
+type gatherer struct {
+	*net.TCPConn
+	buffers *sync.Pool   // of *[gatherBytes]byte
+	due     atomic.Int64 // bytes that are sure to be written soon
+	held    []byte       // of buffers; nil while nothing is kept back
+}
+
+// Gather says that at least n more bytes will be written to a connection of Listen without a
+// pause. Until then it may keep some back. Whoever gives up early calls it again with 0: the
+// next write or Close then sends what was kept. A connection without TLS is left as it is.
+func Gather(conn net.Conn, n int64) {
+	if secured, ok := conn.(*tls.Conn); ok {
+		if g, ok := secured.NetConn().(*gatherer); ok {
+			g.due.Store(n)
+		}
+	}
+}
+
+// Write implements net.Conn. Records are longer than what is in them, so the last one of an
+// answer is never kept back.
+func (g *gatherer) Write(record []byte) (int, error) {
+	more := g.due.Add(-int64(len(record))) > 0
+	if more && len(g.held)+len(record) <= gatherBytes {
+		if g.held == nil {
+			g.held = g.buffers.Get().(*[gatherBytes]byte)[:0]
+		}
+		g.held = append(g.held, record...)
+		return len(record), nil
+	}
+	if g.held == nil {
+		return g.TCPConn.Write(record)
+	}
+	held := g.held
+	both := net.Buffers{held, record}
+	n, err := both.WriteTo(g.TCPConn)
+	g.held = nil
+	g.buffers.Put((*[gatherBytes]byte)(held[:gatherBytes]))
+	return max(0, int(n)-len(held)), err
+}
