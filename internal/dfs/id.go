@@ -2,6 +2,7 @@ package dfs
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"encoding/hex"
 	"strconv"
 	"strings"
@@ -76,9 +77,11 @@ func ParseUploadID(s string) (UploadID, error) {
 	return UploadID(v), nil
 }
 
+// formatHex is short enough to be inlined, so a caller who does not keep the text allocates nothing.
 func formatHex(v uint64) string {
-	s := strconv.FormatUint(v, 16)
-	return strings.Repeat("0", hexIDLength-len(s)) + s
+	var digits [hexIDLength]byte
+	hex.Encode(digits[:], binary.BigEndian.AppendUint64(make([]byte, 0, 8), v))
+	return string(digits[:])
 }
 
 // parseHex is stricter than strconv: no upper case, no sign, no short form, so

@@ -50,8 +50,8 @@ func (m *Mint) Ticket(node dfs.NodeID, scope Scope) protocol.Ticket {
 	default:
 		return ""
 	}
-	head := scope.head(m.epoch)
-	return protocol.Ticket(head + "." + ticketSecret(key, head, scope.Chunk))
+	head := string(scope.appendHead(make([]byte, 0, headRoom), m.epoch))
+	return protocol.Ticket(head + "." + ticketSecret(key, head, scope.Chunk).String())
 }
 
 // Targets returns the targets with a ticket each, and without those that are locked out.
@@ -75,17 +75,17 @@ func (m *Mint) Claim(key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) string
 	if key == "" {
 		return ""
 	}
-	return claimOf(m.roots[0], key, pool, chunk)
+	return claimOf(m.roots[0], key, pool, chunk).String()
 }
 
 // CheckClaim refuses what Claim has not made. Errors: dfs.Forbidden.
 func (m *Mint) CheckClaim(claim string, key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) error {
-	if key == "" || slices.ContainsFunc(m.roots, func(root [32]byte) bool { return equal(claim, claimOf(root, key, pool, chunk)) }) {
+	if key == "" || slices.ContainsFunc(m.roots, func(root [32]byte) bool { return claimOf(root, key, pool, chunk).is(claim) }) {
 		return nil
 	}
 	return dfs.Errorf(dfs.Forbidden, "chunk %s was not handed out to key %s; send the claim that POST /files gave with it, or ask again if the secret was rotated since", chunk, key)
 }
 
-func claimOf(root [32]byte, key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) string {
+func claimOf(root [32]byte, key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) tag {
 	return mac(root[:], nil, "claim", string(key), pool.String(), chunk.String())
 }

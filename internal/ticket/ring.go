@@ -1,6 +1,7 @@
 package ticket
 
 import (
+	"crypto/hmac"
 	"net/http"
 	"strconv"
 	"strings"
@@ -30,16 +31,17 @@ func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Si
 	if r.Method != http.MethodPut {
 		length = 0 // CheckItem looks at the chunks of a batch
 	}
-	head, fields, err := g.parse(entry, operation, length)
+	head, rest, err := g.parse(entry, operation, length)
 	if err != nil {
 		return Signature{}, err
 	}
+	nonce, shown, signed := strings.Cut(rest, ".")
 	for _, key := range g.Keys {
 		secret := ticketSecret(key, head, chunk)
-		if len(fields) == 4 && operation == Read && equal(fields[3], secret) {
+		if operation == Read && secret.is(rest) {
 			return Signature{}, nil
 		}
-		if s := (Signature{[]byte(secret), fields[3]}); len(fields) == 5 && equal(fields[4], s.of(r)) {
+		if s := (Signature{secret[:], nonce}); signed && s.of(r).is(shown) {
 			return s, nil
 		}
 	}
@@ -49,7 +51,7 @@ func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Si
 // CheckBody makes sure that the JSON of a signed request is the one that was signed.
 // Errors: ErrInvalid.
 func CheckBody(header http.Header, body []byte) error {
-	if header.Get(protocol.HeaderGrant) != "" && !equal(header.Get(protocol.HeaderDigest), Digest(body)) {
+	if header.Get(protocol.HeaderGrant) != "" && !hmac.Equal([]byte(header.Get(protocol.HeaderDigest)), []byte(Digest(body))) {
 		return ErrInvalid
 	}
 	return nil
@@ -58,7 +60,7 @@ func CheckBody(header http.Header, body []byte) error {
 // CheckItem makes sure that a NameNode has allowed an item of a batch: see Prove. Data is
 // nil for Read.
 func (g Ring) CheckItem(proof string, operation Operation, chunk dfs.ChunkID, data []byte) error {
-	head, fields, err := g.parse(proof, operation, int64(len(data)))
+	head, shown, err := g.parse(proof, operation, int64(len(data)))
 	if err != nil {
 		return err
 	}
@@ -67,33 +69,35 @@ func (g Ring) CheckItem(proof string, operation Operation, chunk dfs.ChunkID, da
 		digest = Digest(data)
 	}
 	for _, key := range g.Keys {
-		if equal(fields[3], itemMAC(ticketSecret(key, head, chunk), digest)) {
+		if secret := ticketSecret(key, head, chunk); itemMAC(secret[:], digest).is(shown) {
 			return nil
 		}
 	}
 	return ErrInvalid
 }
 
-// parse cuts an entry into 4 or 5 fields, and refuses it unless its head allows the operation
-// on a chunk of that length.
-func (g Ring) parse(entry string, operation Operation, length int64) (head string, fields []string, err error) {
+// parse cuts an entry into its head and the rest, and refuses it unless the head allows the
+// operation on a chunk of that length.
+func (g Ring) parse(entry string, operation Operation, length int64) (head, rest string, err error) {
 	if entry == "" {
-		return "", nil, ErrMissing
+		return "", "", ErrMissing
 	}
-	fields = strings.SplitN(entry, ".", 5)
-	if len(fields) < 4 {
-		return "", nil, ErrInvalid
+	_, rest, _ = strings.Cut(entry, ".")
+	epochText, rest, _ := strings.Cut(rest, ".")
+	sizeText, rest, whole := strings.Cut(rest, ".")
+	epoch, badEpoch := strconv.ParseUint(epochText, 10, 63)
+	size, badSize := strconv.ParseInt(sizeText, 10, 64)
+	if !whole || badEpoch != nil || badSize != nil {
+		return "", "", ErrInvalid
 	}
-	epoch, badEpoch := strconv.ParseUint(fields[1], 10, 63)
-	size, badSize := strconv.ParseInt(fields[2], 10, 64)
-	head = Scope{Operation: operation, MaxSize: size}.head(epoch)
+	head = entry[:len(entry)-len(rest)-1]
 	switch {
-	case badEpoch != nil, badSize != nil, !strings.HasPrefix(entry, head+"."):
-		return "", nil, ErrInvalid
+	case head != string(Scope{Operation: operation, MaxSize: size}.appendHead(make([]byte, 0, headRoom), epoch)):
+		return "", "", ErrInvalid
 	case operation == Write && length > size:
-		return "", nil, ErrInvalid
+		return "", "", ErrInvalid
 	case epoch+1 < g.Epoch:
-		return "", nil, ErrExpired
+		return "", "", ErrExpired
 	}
-	return head, fields, nil
+	return head, rest, nil
 }

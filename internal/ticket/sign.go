@@ -1,6 +1,7 @@
 package ticket
 
 import (
+	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -23,7 +24,7 @@ type Signature struct {
 func (s Signature) IsZero() bool { return s.nonce == "" }
 
 // of signs all that decides what a request does. The secret stands for node and chunk.
-func (s Signature) of(r *http.Request) string {
+func (s Signature) of(r *http.Request) tag {
 	return mac(s.secret, nil, "request", s.nonce, r.Method, r.URL.Path, strconv.FormatInt(r.ContentLength, 10),
 		r.Header.Get(protocol.HeaderChecksum), r.Header.Get("Range"), r.Header.Get("If-Range"), r.Header.Get(protocol.HeaderDigest))
 }
@@ -49,7 +50,7 @@ func entryFor(r *http.Request, t protocol.Ticket) (string, Signature) {
 	}
 	cut := strings.LastIndexByte(string(t), '.') + 1
 	s := Signature{[]byte(t[cut:]), rand.Text()}
-	return string(t[:cut]) + s.nonce + "." + s.of(r), s
+	return string(t[:cut]) + s.nonce + "." + s.of(r).String(), s
 }
 
 // Behind returns the value of protocol.HeaderGrant for the DataNode that comes so many
@@ -69,13 +70,13 @@ func Digest(body []byte) string {
 
 // OfAnswer is the value of protocol.HeaderAnswerMAC.
 func (s Signature) OfAnswer(status int, body []byte) string {
-	return mac(s.secret, body, "answer", s.nonce, strconv.Itoa(status))
+	return mac(s.secret, body, "answer", s.nonce, strconv.Itoa(status)).String()
 }
 
 // CheckAnswer refuses an answer that the DataNode has not given to this very request.
 // Errors: dfs.Unauthenticated.
 func (s Signature) CheckAnswer(header http.Header, status int, body []byte) error {
-	if !equal(header.Get(protocol.HeaderAnswerMAC), s.OfAnswer(status, body)) {
+	if !hmac.Equal([]byte(header.Get(protocol.HeaderAnswerMAC)), []byte(s.OfAnswer(status, body))) {
 		return dfs.Errorf(dfs.Unauthenticated, "the answer is not signed by the DataNode that was asked")
 	}
 	return nil
@@ -89,7 +90,7 @@ func Prove(t protocol.Ticket, digest string) string {
 		return ""
 	}
 	cut := strings.LastIndexByte(string(t), '.') + 1
-	return string(t[:cut]) + itemMAC(string(t[cut:]), digest)
+	return string(t[:cut]) + itemMAC([]byte(t[cut:]), digest).String()
 }
 
-func itemMAC(secret, digest string) string { return mac([]byte(secret), nil, "item", digest) }
+func itemMAC(secret []byte, digest string) tag { return mac(secret, nil, "item", digest) }

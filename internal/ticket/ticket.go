@@ -48,20 +48,32 @@ type Scope struct {
 	MaxSize   int64       // bytes; of Write only
 }
 
-// head is the part of a ticket that everybody may see: "w.EPOCH.MAXSIZE". The chunk is
-// left out, because the request names it.
-func (s Scope) head(epoch uint64) string {
-	text := append(make([]byte, 0, 48), byte(s.Operation), '.')
+// headRoom is how many bytes any head fits into.
+const headRoom = 48
+
+// appendHead appends the part of a ticket that everybody may see: "w.EPOCH.MAXSIZE". The
+// chunk is left out, because the request names it.
+func (s Scope) appendHead(text []byte, epoch uint64) []byte {
+	text = append(text, byte(s.Operation), '.')
 	text = append(strconv.AppendUint(text, epoch, 10), '.')
-	return string(strconv.AppendInt(text, s.MaxSize, 10))
+	return strconv.AppendInt(text, s.MaxSize, 10)
 }
 
 // ticketSecret is the part of a ticket that only its holder and the DataNode know.
-func ticketSecret(key []byte, head string, chunk dfs.ChunkID) string {
+func ticketSecret(key []byte, head string, chunk dfs.ChunkID) tag {
 	return mac(key, nil, "ticket", head, chunk.String())
 }
 
 const macBytes = 16
+
+// tag is a MAC as it is sent, in base64. It is an array because most tags are only compared,
+// or are the key of the next, and a small read makes six.
+type tag [(8*macBytes + 5) / 6]byte
+
+func (t tag) String() string { return string(t[:]) }
+
+// is compares in constant time.
+func (t tag) is(text string) bool { return hmac.Equal(t[:], []byte(text)) }
 
 // sum is the HMAC-SHA256 (RFC 2104) of fields, each with its length before it, and of a
 // body. It is spelt out because crypto/hmac takes six allocations for each key, and nearly
@@ -91,10 +103,8 @@ func pad(text []byte, pattern uint64) {
 }
 
 // mac is sum as it is sent.
-func mac(key, body []byte, fields ...string) string {
+func mac(key, body []byte, fields ...string) (t tag) {
 	digest := sum(key, body, fields...)
-	return string(base64.RawURLEncoding.AppendEncode(make([]byte, 0, 2*macBytes), digest[:macBytes]))
+	base64.RawURLEncoding.Encode(t[:], digest[:macBytes])
+	return t
 }
-
-// equal compares in constant time.
-func equal(a, b string) bool { return hmac.Equal([]byte(a), []byte(b)) }
