@@ -47,6 +47,9 @@ func lastName(e ast.Expr) string {
 	case *ast.SliceExpr:
 		return lastName(e.X)
 	case *ast.CallExpr:
+		if method, ok := e.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "String" {
+			return lastName(method.X)
+		}
 		if name := lastName(e.Fun); name != "string" && name != "" || len(e.Args) != 1 {
 			return name
 		}
@@ -63,6 +66,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	}
 	for text, want := range map[string]int{
 		"a.Secret == b.Secret": 1, "given != s.of(r)": 1, "bytes.Equal(a, []byte(proof))": 1, "hmac.Equal(a, proof)": 0, `claim == ""`: 0,
+		"s.of(r).String() == shown": 1, "id.String() == text": 0,
 	} {
 		file, err := parse("internal/ticket/x.go", "internal/ticket/x.go", "package ticket\nvar x = "+text)
 		if err != nil || len(comparisonBreaches(file)) != want {
