@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -65,17 +66,15 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	conn := connOf(r)
-	edge.Gather(conn, part.length)
-	defer edge.Gather(conn, 0)
-	err = s.send(w, control, place, chunk, part)
+	err = s.send(w, connOf(r), control, place, chunk, part)
 	s.store.ReadEnded(chunk, err)
 	return err
 }
 
 // send copies from the chunk in pieces, each with a deadline that follows from what
 // was taken so far; the last one holds until the answer is out.
-func (s *server) send(w http.ResponseWriter, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk, part byteRange) error {
+func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk, part byteRange) error {
+	defer edge.Gather(conn, 0)
 	pace, started := paceOf(s.limits.BodyTimeout), time.Now()
 	for at, end := part.start, part.start+part.length; at < end; {
 		place.waits()
@@ -83,7 +82,7 @@ func (s *server) send(w http.ResponseWriter, control *http.ResponseController, p
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
 		done := s.store.Reading(chunk, s.limits.BodyTimeout+readPatience)
-		n, err := chunk.Send(w, at, min(end-at, transferBuffer))
+		n, err := chunk.Send(w, at, edge.Gather(conn, min(end-at, transferBuffer)))
 		done()
 		at += n
 		s.metrics.sent.Add(float64(n))

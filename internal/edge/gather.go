@@ -7,9 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// gatherBytes is how much of an answer a connection keeps back at most. With the record that
-// no longer fits, that makes seven: nearly two of the 64-KiB segments that the kernel hands on
-// as one. An eighth would add a third segment for a few bytes.
+// gatherBytes is how much of an answer goes out at once. Seven records nearly fill two of the
+// 64-KiB segments that the kernel hands on as one; an eighth would add a third for a few bytes.
 const gatherBytes = 112 << 10
 
 // gatherer is a connection beneath TLS that sends the records of a long answer several at a
@@ -24,19 +23,22 @@ type gatherer struct {
 	held    []byte       // of buffers; nil while nothing is kept back
 }
 
-// Gather says that at least n more bytes will be written to a connection of Listen without a
-// pause. Until then it may keep some back. Whoever gives up early calls it again with 0: the
-// next write or Close then sends what was kept. A connection without TLS is left as it is.
-func Gather(conn net.Conn, n int64) {
+// Gather has the next bytes that are written to a connection of Listen go out together, and
+// returns how many: n, or fewer in TLS. The caller writes that many without a pause, so one
+// deadline covers them. Whoever gives up early calls it again with 0: the next write or Close
+// then sends what was kept back. A connection without TLS is left as it is.
+func Gather(conn net.Conn, n int64) int64 {
 	if secured, ok := conn.(*tls.Conn); ok {
 		if g, ok := secured.NetConn().(*gatherer); ok {
+			n = min(n, gatherBytes)
 			g.due.Store(n)
 		}
 	}
+	return n
 }
 
-// Write implements net.Conn. Records are longer than what is in them, so the last one of an
-// answer is never kept back.
+// Write implements net.Conn. Records are longer than what is in them, so the last one that
+// is due is never kept back.
 func (g *gatherer) Write(record []byte) (int, error) {
 	more := g.due.Add(-int64(len(record))) > 0
 	if more && len(g.held)+len(record) <= gatherBytes {

@@ -50,11 +50,11 @@ func securedPair(t *testing.T) (server, caller *tls.Conn) {
 	return server, caller
 }
 
-// TestGatheredAnswersArriveWhole: nothing of an answer stays behind, however it is cut, and
-// the connection carries the next one.
+// TestGatheredAnswersArriveWhole: nothing of a piece stays behind, however it is written, and
+// the connection carries the next answer.
 func TestGatheredAnswersArriveWhole(t *testing.T) {
 	server, caller := securedPair(t)
-	for _, test := range []struct{ size, piece int }{
+	for _, test := range []struct{ size, write int }{
 		{1, 1}, {5000, 1}, {16 << 10, 16 << 10}, {16<<10 + 1, 32 << 10}, {gatherBytes, 4096},
 		{gatherBytes + 1, 32 << 10}, {4 << 20, 32 << 10}, {4<<20 + 1, 1 << 20}, {7, 7},
 	} {
@@ -65,14 +65,17 @@ func TestGatheredAnswersArriveWhole(t *testing.T) {
 			_, err := io.ReadFull(caller, got)
 			read <- err
 		}()
-		Gather(server, int64(test.size))
-		for piece := range slices.Chunk(sent, test.piece) {
-			if n, err := server.Write(piece); n != len(piece) || err != nil {
-				t.Fatalf("%+v: %d bytes were taken, %v", test, n, err)
+		for rest := sent; len(rest) > 0; {
+			n := Gather(server, int64(len(rest)))
+			for write := range slices.Chunk(rest[:n], test.write) {
+				if n, err := server.Write(write); n != len(write) || err != nil {
+					t.Fatalf("%+v: %d bytes were taken, %v", test, n, err)
+				}
 			}
-		}
-		if held := server.NetConn().(*gatherer).held; held != nil {
-			t.Fatalf("%+v: %d bytes stay behind", test, len(held))
+			if held := server.NetConn().(*gatherer).held; held != nil {
+				t.Fatalf("%+v: %d bytes are left to the deadline of the next piece", test, len(held))
+			}
+			rest = rest[n:]
 		}
 		if err := <-read; err != nil || !bytes.Equal(got, sent) {
 			t.Fatalf("%+v: other bytes came, %v", test, err)
