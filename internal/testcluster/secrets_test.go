@@ -1,6 +1,7 @@
 package testcluster_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
@@ -138,6 +139,24 @@ func encrypted(t *testing.T) func(*testcluster.Config) {
 			}
 			defer l.Close()
 			d.Addr, d.Self = l.Addr().String(), "https://"+l.Addr().String()
+		}
+	}
+}
+
+// TestChunksInTLS: a DataNode sends several records at a time, and keeps back nothing at the
+// end of a chunk or a range. There is one replica, so that no other can step in.
+func TestChunksInTLS(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, 1, 1, encrypted(t))
+	data := content(4<<20+112<<10+1, 1)
+	if _, err := c.Upload(t.Context(), "/file", bytes.NewReader(data), client.UploadOptions{Replication: new(1)}); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, c, "/file", data)
+	for _, r := range []struct{ offset, length int64 }{{0, 1}, {70_000, 112 << 10}, {64 << 10, 448 << 10}, {4<<20 - 5, 112<<10 + 6}} {
+		var got bytes.Buffer
+		if _, err := c.ReadRange(t.Context(), "/file", &got, r.offset, r.length); err != nil || !bytes.Equal(got.Bytes(), data[r.offset:][:r.length]) {
+			t.Errorf("%+v: %d bytes that are not those of the file, %v", r, got.Len(), err)
 		}
 	}
 }
