@@ -1,7 +1,6 @@
 package ticket
 
 import (
-	"crypto/hmac"
 	"net/http"
 	"strconv"
 	"strings"
@@ -51,7 +50,7 @@ func (g Ring) Check(r *http.Request, operation Operation, chunk dfs.ChunkID) (Si
 // CheckBody makes sure that the JSON of a signed request is the one that was signed.
 // Errors: ErrInvalid.
 func CheckBody(header http.Header, body []byte) error {
-	if header.Get(protocol.HeaderGrant) != "" && !hmac.Equal([]byte(header.Get(protocol.HeaderDigest)), []byte(Digest(body))) {
+	if header.Get(protocol.HeaderGrant) != "" && !equal(header.Get(protocol.HeaderDigest), Digest(body)) {
 		return ErrInvalid
 	}
 	return nil

@@ -1,7 +1,6 @@
 package ticket
 
 import (
-	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -76,7 +75,7 @@ func (s Signature) OfAnswer(status int, body []byte) string {
 // CheckAnswer refuses an answer that the DataNode has not given to this very request.
 // Errors: dfs.Unauthenticated.
 func (s Signature) CheckAnswer(header http.Header, status int, body []byte) error {
-	if !hmac.Equal([]byte(header.Get(protocol.HeaderAnswerMAC)), []byte(s.OfAnswer(status, body))) {
+	if !equal(header.Get(protocol.HeaderAnswerMAC), s.OfAnswer(status, body)) {
 		return dfs.Errorf(dfs.Unauthenticated, "the answer is not signed by the DataNode that was asked")
 	}
 	return nil

@@ -73,7 +73,7 @@ type tag [(8*macBytes + 5) / 6]byte
 func (t tag) String() string { return string(t[:]) }
 
 // is compares in constant time.
-func (t tag) is(text string) bool { return hmac.Equal(t[:], []byte(text)) }
+func (t tag) is(text string) bool { return equal(t.String(), text) }
 
 // sum is the HMAC-SHA256 (RFC 2104) of fields, each with its length before it, and of a
 // body. It is spelt out because crypto/hmac takes six allocations for each key, and nearly
@@ -108,3 +108,6 @@ func mac(key, body []byte, fields ...string) (t tag) {
 	base64.RawURLEncoding.Encode(t[:], digest[:macBytes])
 	return t
 }
+
+// equal compares in constant time.
+func equal(a, b string) bool { return hmac.Equal([]byte(a), []byte(b)) }
