@@ -34,6 +34,10 @@ const (
 	bundlesAtATime   = 256
 	questionsAtATime = 64 // of NameNodes and other DataNodes
 
+	// gatheringAtATime is how many downloads gather their TLS records: see edge.Gather. Each holds
+	// 112 KiB while its caller does not read, and with all of them that could exceed Config.Memory.
+	gatheringAtATime = 64
+
 	// tinyChunk is how many bytes a chunk has at most that gets a small buffer.
 	tinyChunk = 8 << 10
 )
@@ -59,6 +63,7 @@ type server struct {
 	budget        *admission.Budget          // of memory for what others send and do not take
 	writes        [dfs.MaxReplication]*slots // by how many nodes come behind
 	reads         *slots
+	gathering     chan struct{} // has an element for each download that gathers
 	confirmations *slots
 	questions     *slots
 	buffers       sync.Pool // of *[transferBuffer]byte
@@ -91,6 +96,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		nonce:         max(1, rand.Uint64()),
 		desk:          reach.NewDesk(&reach.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
+		gathering:     make(chan struct{}, gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
 		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),

@@ -26,7 +26,7 @@ type gatherer struct {
 // Gather has the next bytes that are written to a connection of Listen go out together, and
 // returns how many: n, or fewer in TLS. The caller writes that many without a pause, so one
 // deadline covers them. Whoever gives up early calls it again with 0: the next write or Close
-// then sends what was kept back. A connection without TLS is left as it is.
+// then sends what was kept back. For nil, or a connection without TLS, it only returns n.
 func Gather(conn net.Conn, n int64) int64 {
 	if secured, ok := conn.(*tls.Conn); ok {
 		if g, ok := secured.NetConn().(*gatherer); ok {

@@ -221,7 +221,12 @@ func ofPaces() []Mutant {
 
 // ofUnreadAnswers are bugs in what a caller costs who does not read.
 func ofUnreadAnswers() []Mutant {
-	return []Mutant{
+	gathering := in("datanode/get.go", "datanode", "TestDownloadsThatGatherAreBounded", "downloads gather",
+		cut{"all-downloads-gather", "conn = nil //", "//"},
+		cut{"no-download-gathers", "edge.Gather(conn, min(end-at, transferBuffer))", "min(end-at, transferBuffer)"},
+		cut{"gathering-keeps-its-place", "defer func() { <-s.gathering }()", ""},
+	)
+	return append(gathering, []Mutant{
 		{
 			Name:     "kernel-holds-what-it-likes",
 			Edits:    []Edit{{File: "internal/admission/connections.go", Old: "\t\t\tBoundUnsent(conn)\n", New: ""}},
@@ -237,5 +242,5 @@ func ofUnreadAnswers() []Mutant {
 			Edits:    []Edit{{File: "internal/bundle/handler.go", Old: "r.grow(max(size, r.announced()))", New: "r.grow(size)"}},
 			Scenario: "TestAnnouncedAnswersGetRoomAtOnce", Package: "internal/bundle", Symptom: `made in vain`,
 		},
-	}
+	}...)
 }
