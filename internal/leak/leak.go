@@ -87,7 +87,7 @@ func (w *Watch) Search(where string, data []byte) {
 
 func hasTicket(data []byte) bool {
 	return slices.ContainsFunc(anyTicket.FindAllIndex(data, -1), func(at []int) bool {
-		return at[0] > 0 && strings.IndexByte("rwsp", data[at[0]-1]) >= 0 // its operation
+		return at[0] > 0 && 'a' <= data[at[0]-1] && data[at[0]-1] <= 'z' // its operation
 	})
 }
 

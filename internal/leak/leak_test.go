@@ -12,6 +12,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/leak"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/ticket"
 )
 
 // witness is a test that may fail.
@@ -41,17 +43,23 @@ func TestWatch(t *testing.T) {
 			w.Files(dir + "*")
 		},
 	}
-	for text, leaks := range map[string]bool{
+	cases := map[string]bool{
 		secret:                                 true,
 		credential.NewSecret().Join().Text():   true,
 		string(raw):                            true,
 		hex.EncodeToString(raw):                true,
 		base64.StdEncoding.EncodeToString(raw): true,
 		fmt.Sprint(raw):                        true,
-		"r.7.4096." + strings.Repeat("x", 22):  true,
 		"1.7.4096." + strings.Repeat("x", 22):  false,
 		"a key begins with dfs-key-1-":         false,
-	} {
+	}
+	mint := ticket.NewMint([][32]byte{{1}}, 7, nil, true)
+	for _, route := range protocol.Routes() {
+		if operation := ticket.OperationOf(&route); operation != 0 {
+			cases[string(mint.Ticket("dn1", ticket.Scope{Operation: operation, MaxSize: 4096}))] = true
+		}
+	}
+	for text, leaks := range cases {
 		for name, show := range ways {
 			test := &witness{TB: t}
 			w := leak.NewWatch(test)
