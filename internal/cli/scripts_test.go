@@ -67,6 +67,24 @@ func scripts(t *testing.T) (files []string, text string) {
 	return append(files, walk), text
 }
 
+// searched is a test whose scripts have all that they print searched for secrets.
+type searched struct {
+	*testing.T
+	leaks *leak.Watch
+}
+
+// Verbose keeps what commands that succeed have printed in the log.
+func (searched) Verbose() bool { return true }
+
+func (s searched) Log(args ...any) {
+	s.T.Log(args...)
+	s.leaks.Search("the output of "+s.Name(), fmt.Append(nil, args...))
+}
+
+func (s searched) Run(name string, f func(testscript.T)) {
+	s.T.Run(name, func(t *testing.T) { f(searched{t, s.leaks}) })
+}
+
 // TestScripts runs docs/cli.md and testdata/scripts, each with a cluster of its own.
 func TestScripts(t *testing.T) {
 	files, _ := scripts(t)
@@ -76,8 +94,9 @@ func TestScripts(t *testing.T) {
 		t.Fatal(err)
 	}
 	leaks := leak.NewWatch(t)
-	testscript.Run(t, testscript.Params{
-		Files: files, Cmds: map[string]func(*testscript.TestScript, bool, []string){"fails": fails},
+	deadline, _ := t.Deadline()
+	testscript.RunT(searched{t, leaks}, testscript.Params{
+		Files: files, Deadline: deadline, Cmds: map[string]func(*testscript.TestScript, bool, []string){"fails": fails},
 		Setup: func(env *testscript.Env) error {
 			cluster, err := testcluster.Start(t.Context(), testcluster.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir(), Logger: leaks.Logger()})
 			if err != nil {

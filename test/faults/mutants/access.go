@@ -132,7 +132,7 @@ func ofCredentials() []Mutant {
 	)
 }
 
-// ofLeaks are bugs that show the secret. Every scenario looks for that at its end.
+// ofLeaks are bugs that show the secret or a ticket. Every scenario looks for that at its end.
 func ofLeaks() []Mutant {
 	const (
 		file    = "internal/cli/daemon/namenode.go"
@@ -148,5 +148,6 @@ func ofLeaks() []Mutant {
 	for i := range all {
 		all[i].Rounds = 1
 	}
-	return all
+	return append(all, in("internal/cli/files/stat.go", "internal/cli", "TestScripts", "a secret is in the output",
+		cut{"ticket-in-the-output", "append(nodes, string(target.ID))", "append(nodes, string(target.ID), target.Ticket)"})...)
 }
