@@ -74,10 +74,9 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 // send copies from the chunk in pieces, each with a deadline that follows from what
 // was taken so far; the last one holds until the answer is out.
 func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk, part byteRange) error {
-	select {
-	case s.gathering <- struct{}{}:
-		defer func() { <-s.gathering }()
-	default:
+	if s.gathering.Take(place.address) == nil {
+		defer s.gathering.Give(place.address)
+	} else {
 		conn = nil // it sends record by record, which is slower and waits for nobody
 	}
 	defer edge.Gather(conn, 0)

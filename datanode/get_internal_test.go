@@ -2,6 +2,7 @@ package datanode
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -9,7 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/edge"
 	"github.com/dfs-go/dfs-go/internal/testport"
 )
@@ -50,41 +50,43 @@ func acceptedInTLS(t *testing.T) net.Conn {
 	return conn
 }
 
-// Only so many downloads gather their records, which shows in their shorter pieces. The others
-// are served all the same, and the second round finds all places free again.
+// Only so many downloads gather their records, which shows in their shorter pieces, and one address
+// cannot take all places. The others are served all the same, and the second round finds all free again.
 func TestDownloadsThatGatherAreBounded(t *testing.T) {
 	s, st := newTestServer(t)
 	data := bytes.Repeat([]byte("data"), transferBuffer/4)
-	w, err := st.Create(1, int64(len(data)))
-	if err == nil {
-		_, err = w.Write(data)
-	}
-	if err == nil {
-		_, err = w.Commit(dfs.ChecksumOf(data))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	storeData(t, st, 1, data)
 	handler, ctx := s.handler(), withCork(t.Context(), acceptedInTLS(t))
 	for round := range 2 {
-		first, goOn, gathering := make(chan int64), make(chan struct{}), 0
+		goOn, ofOne, ofOthers := make(chan struct{}), 0, 0
 		var downloads sync.WaitGroup
-		for range gatheringAtATime + 10 {
+		gathers := func(host int) bool {
+			first := make(chan int64)
 			downloads.Go(func() {
+				defer close(first) // for one that fails before its first piece
 				caller := &idleCaller{direct{ResponseRecorder: httptest.NewRecorder()}, first, goOn}
-				handler.ServeHTTP(caller, httptest.NewRequestWithContext(ctx, http.MethodGet, "/chunks/0000000000000001", nil))
-				if !bytes.Equal(caller.Body.Bytes(), data) {
+				request := httptest.NewRequestWithContext(ctx, http.MethodGet, "/chunks/0000000000000001", nil)
+				request.RemoteAddr = fmt.Sprintf("192.0.2.%d:1234", host)
+				if handler.ServeHTTP(caller, request); !bytes.Equal(caller.Body.Bytes(), data) {
 					t.Errorf("status %d, and %d bytes that are not the chunk", caller.Code, caller.Body.Len())
 				}
 			})
-			if <-first < transferBuffer {
-				gathering++
+			return <-first < transferBuffer
+		}
+		for range gatheringAtATime {
+			if gathers(0) {
+				ofOne++
+			}
+		}
+		for host := range gatheringAtATime {
+			if gathers(1 + host) {
+				ofOthers++
 			}
 		}
 		close(goOn)
 		downloads.Wait()
-		if gathering != gatheringAtATime {
-			t.Fatalf("round %d: %d downloads gather, want %d", round, gathering, gatheringAtATime)
+		if ofOne != gatheringAtATime*3/4 || ofOne+ofOthers != gatheringAtATime {
+			t.Fatalf("round %d: %d and %d downloads gather, of one address and of others; want %d in all, three quarters of the first", round, ofOne, ofOthers, gatheringAtATime)
 		}
 	}
 }

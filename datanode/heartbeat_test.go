@@ -117,16 +117,21 @@ func heartbeaterOn(t testing.TB, store *chunkstore.Store) (*heartbeater, *script
 func store(t testing.TB, s *chunkstore.Store, ids ...dfs.ChunkID) {
 	t.Helper()
 	for _, id := range ids {
-		w, err := s.Create(id, 4)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Write([]byte("data")); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Commit(dfs.ChecksumOf([]byte("data"))); err != nil {
-			t.Fatal(err)
-		}
+		storeData(t, s, id, []byte("data"))
+	}
+}
+
+func storeData(t testing.TB, s *chunkstore.Store, id dfs.ChunkID, data []byte) {
+	t.Helper()
+	w, err := s.Create(id, int64(len(data)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.Write(data); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.Commit(dfs.ChecksumOf(data)); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -63,7 +63,7 @@ type server struct {
 	budget        *admission.Budget          // of memory for what others send and do not take
 	writes        [dfs.MaxReplication]*slots // by how many nodes come behind
 	reads         *slots
-	gathering     chan struct{} // has an element for each download that gathers
+	gathering     *admission.Places
 	confirmations *slots
 	questions     *slots
 	buffers       sync.Pool // of *[transferBuffer]byte
@@ -96,7 +96,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		nonce:         max(1, rand.Uint64()),
 		desk:          reach.NewDesk(&reach.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
-		gathering:     make(chan struct{}, gatheringAtATime),
+		gathering:     admission.NewPlaces("downloads that gather", gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
 		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),

@@ -224,7 +224,7 @@ func ofUnreadAnswers() []Mutant {
 	gathering := in("datanode/get.go", "datanode", "TestDownloadsThatGatherAreBounded", "downloads gather",
 		cut{"all-downloads-gather", "conn = nil //", "//"},
 		cut{"no-download-gathers", "edge.Gather(conn, min(end-at, transferBuffer))", "min(end-at, transferBuffer)"},
-		cut{"gathering-keeps-its-place", "defer func() { <-s.gathering }()", ""},
+		cut{"gathering-keeps-its-place", "defer s.gathering.Give(place.address)", ""},
 	)
 	return append(gathering, []Mutant{
 		{
