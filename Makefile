@@ -12,9 +12,9 @@ FAULT_MUTANTS ?= all
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
-SLOW_PACKAGES = ./namenode ./internal/testcluster ./datanode ./cluster ./internal/cli
+SLOW_PACKAGES = ./namenode ./internal/testcluster ./datanode ./cluster ./cmd/internal/cli
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
-	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./internal/logsink ./internal/peer
+	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./cmd/internal/daemon/logsink ./internal/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
 .PHONY: race race-quick race-compile browser browser-scale

@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/dfs-go/dfs-go/internal/cli"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 )
 
 func main() { os.Exit(cli.Execute(cli.NameNodeMain)) }

@@ -62,7 +62,7 @@ var importRules = []importRule{
 		instead: "a document is JSON and a checksum: what its records mean belongs to fsm",
 	},
 	{
-		of: []string{"cluster"}, never: []string{"fsm", "namenode", "datanode", "client", "internal/protocol", "internal/leader", "internal/cli"},
+		of: []string{"cluster"}, never: []string{"fsm", "namenode", "datanode", "client", "internal/protocol", "internal/leader", "cmd/internal/cli"},
 		instead: "cluster is given a raft.FSM and moves bytes: let namenode translate",
 	},
 	{
@@ -80,11 +80,11 @@ var importRules = []importRule{
 		instead: "the port of a member knows of the group what its View tells: add it there",
 	},
 	{
-		of: []string{"namenode"}, never: []string{"datanode", "client", "dashboard", "internal/cli"},
+		of: []string{"namenode"}, never: []string{"datanode", "client", "dashboard", "cmd/internal/cli"},
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
-		of: []string{"datanode"}, never: []string{"namenode", "client", "fsm", "cluster", "internal/cli"},
+		of: []string{"datanode"}, never: []string{"namenode", "client", "fsm", "cluster", "cmd/internal/cli"},
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
@@ -113,7 +113,7 @@ var importRules = []importRule{
 		instead: "the inventory only keeps account: let the store do, and tell it what was done",
 	},
 	{
-		of: []string{"client"}, never: []string{"namenode", "datanode", "fsm", "cluster", "internal/cli"},
+		of: []string{"client"}, never: []string{"namenode", "datanode", "fsm", "cluster", "cmd/internal/cli"},
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
@@ -145,34 +145,35 @@ var importRules = []importRule{
 		instead: "writing knows nothing of reading files, nor of the public types: let client join and translate",
 	},
 	{
-		of:      []string{"internal/cli", "internal/bench"},
+		of:      []string{"cmd/internal/cli", "cmd/internal/bench", "cmd/internal/daemon"},
 		never:   []string{"internal/bundle", "internal/carrier", "internal/leader", "internal/peer", "internal/protocol", "internal/reach", "internal/session"},
 		nor:     []string{"net/http/..."},
 		instead: "the command line reaches a cluster through client and client/admin, as everybody does: give those what is missing",
 	},
 	{
-		of: []string{"internal/cli/daemon"}, never: []string{"client"},
-		instead: "a process that serves is no client: put what calls a cluster into internal/cli",
+		of: []string{"internal"}, except: []string{"internal/testbed"},
+		never:   []string{"client", "cluster", "cmd", "dashboard", "datanode", "fsm", "gateway", "mount", "namenode"},
+		instead: "shared code is the floor that servers and clients stand on: move this package below its owner",
 	},
 	{
-		of:      []string{"internal/cli/files", "internal/cli/operator", "internal/cli/benchmark"},
-		never:   []string{"internal/cli/files", "internal/cli/operator", "internal/cli/benchmark", "internal/cli/daemon", "datanode", "gateway", "mount"},
-		instead: "verbs know neither each other nor daemons: put what they share into internal/cli/verb, and let internal/cli bring them together",
+		of:      []string{"cmd/internal/cli/files", "cmd/internal/cli/operator", "cmd/internal/bench/benchmark"},
+		never:   []string{"cmd/internal/cli/files", "cmd/internal/cli/operator", "cmd/internal/bench/benchmark", "cmd/internal/daemon", "datanode", "gateway", "mount"},
+		instead: "verbs know neither each other nor daemons: put what they share into cmd/internal/cli/verb, and let cmd/internal/cli bring them together",
 	},
 	{
-		of: []string{"internal/cli/inquiry"}, only: []string{"client", "client/admin", "health", "internal/cli/verb", "internal/dfs"}, stdlib: true,
+		of: []string{"cmd/internal/cli/inquiry"}, only: []string{"client", "client/admin", "health", "cmd/internal/cli/verb", "internal/dfs"}, stdlib: true,
 		instead: "an inquiry knows whom to ask and for how long, not what for: let the verb tell it",
 	},
 	{
-		of: []string{"internal/cli/verb"}, only: []string{"client", "internal/cli/arguments", "internal/cli/display", "internal/cli/logins", "internal/credential", "internal/dfs"},
+		of: []string{"cmd/internal/cli/verb"}, only: []string{"client", "cmd/internal/cli/arguments", "cmd/internal/cli/display", "cmd/internal/cli/logins", "internal/credential", "internal/dfs"},
 		instead: "a run knows none of its verbs: put what only some of them need with those",
 	},
 	{
-		of: []string{"internal/cli/display"}, only: []string{"health", "internal/dfs"}, stdlib: true,
+		of: []string{"cmd/internal/cli/display"}, only: []string{"health", "internal/dfs"}, stdlib: true,
 		instead: "what makes text knows nothing of a run or a cluster: hand it the values",
 	},
 	{
-		of: []string{"internal/cli/arguments"}, only: []string{"internal/dfs"}, stdlib: true,
+		of: []string{"cmd/internal/cli/arguments"}, only: []string{"internal/dfs"}, stdlib: true,
 		instead: "what reads arguments knows nothing of what they are for: let the verb decide",
 	},
 	{
@@ -215,7 +216,7 @@ var importRules = []importRule{
 		instead: "what lies on a disk of a NameNode is read and written without one that serves: hand it what it needs",
 	},
 	{
-		of: []string{"dashboard", "gateway", "mount"}, never: []string{"namenode", "datanode", "fsm", "cluster", "internal/cli", "internal/leader", "internal/peer", "internal/session"},
+		of: []string{"dashboard", "gateway", "mount"}, never: []string{"namenode", "datanode", "fsm", "cluster", "cmd", "internal/leader", "internal/peer", "internal/session"},
 		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
 	},
 	{
@@ -226,8 +227,8 @@ var importRules = []importRule{
 	{of: product, except: []string{"gateway/sftp"}, nor: []string{"github.com/pkg/sftp/...", "golang.org/x/crypto/ssh/..."}, instead: "the libraries of SFTP stay in gateway/sftp"},
 	{of: product, except: []string{"mount"}, nor: []string{"github.com/hanwen/..."}, instead: "the library of FUSE stays in mount"},
 	{
-		of: []string{"cmd"}, only: []string{"internal/cli"},
-		instead: "a command is a few lines that call internal/cli: put the code there",
+		of: []string{"cmd"}, except: []string{"cmd/internal"}, only: []string{"cmd/internal/cli"},
+		instead: "a command is a few lines that call cmd/internal/cli: put the code there",
 	},
 	{
 		of: []string{"internal/leader"}, only: []string{"internal/batch", "internal/credential", "internal/dfs", "internal/frame", "internal/peer", "internal/protocol"},
@@ -271,7 +272,7 @@ var importRules = []importRule{
 		instead: "what writes a file knows nothing of what is in it: let the caller tell it",
 	},
 	{
-		of: []string{"internal/logsink", "internal/pulse"}, only: []string{"internal/dfs"},
+		of: []string{"cmd/internal/daemon/logsink", "internal/pulse"}, only: []string{"internal/dfs"},
 		instead: "what keeps a log or a watch knows nothing of the work: let the daemon tell it",
 	},
 	{
@@ -283,12 +284,12 @@ var importRules = []importRule{
 		instead: "a watch on a transfer knows nothing of the transfer: let the caller tell it",
 	},
 	{
-		of: []string{"fsm", "cluster", "namenode", "datanode", "client", "gateway", "mount", "internal/cli", "internal/testcluster"}, never: []string{"cluster/impostor", "internal/testport", "internal/facebed", "internal/faultbed", "internal/leak", "internal/twin", "namenode/solo"},
+		of: product, except: []string{"internal/testbed"}, never: []string{"cluster/impostor", "internal/testbed", "namenode/solo"},
 		instead: "that is for tests: use it from one",
 	},
 	{
 		of:      product,
-		except:  []string{"internal/logsink"}, // which takes in what libraries write with log
+		except:  []string{"cmd/internal/daemon/logsink"}, // which takes in what libraries write with log
 		nor:     []string{"log", "io/ioutil"},
 		instead: "log with the hclog.Logger that you are given; read and write with io and os",
 	},
@@ -392,17 +393,21 @@ func TestImportRulesBite(t *testing.T) {
 		{"client/internal/upload/x.go", module + "client/internal/download", 1},
 		{"client/internal/datanodes/x.go", module + "client", 1},
 		{"clients/x.go", module + "datanode", 0},
-		{"cmd/dfs/main.go", module + "internal/cli", 0},
+		{"cmd/dfs/main.go", module + "cmd/internal/cli", 0},
 		{"cmd/dfs/main.go", module + "client", 1},
+		{"cmd/internal/daemon/x.go", module + "internal/testcluster", 1},
+		{"internal/edge/x.go", module + "client", 1},
+		{"internal/edge/x.go", module + "namenode/backup", 1},
+		{"internal/testcluster/x.go", module + "namenode", 0},
 		{"internal/leader/x.go", module + "internal/protocol", 0},
-		{"internal/leader/x.go", module + "fsm", 1},
+		{"internal/leader/x.go", module + "fsm", 2},
 		{"datanode/x.go", "log", 1},
 		{"gateway/x.go", "github.com/versity/versitygw/s3err", 1},
 		{"gateway/s3/x.go", "github.com/versity/versitygw/s3err", 0},
 		{"gateway/s3/x.go", module + "fsm", 1},
 		{"client/x.go", "github.com/hanwen/go-fuse/v2/fuse", 1},
-		{"internal/logsink/x.go", "log", 0},
-		{"internal/logsink/x.go", module + "namenode", 1},
+		{"cmd/internal/daemon/logsink/x.go", "log", 0},
+		{"cmd/internal/daemon/logsink/x.go", module + "namenode", 1},
 		{"internal/stall/x.go", module + "internal/dfs", 1},
 		{"internal/carrier/x.go", module + "internal/protocol", 1},
 		{"internal/reach/x.go", module + "internal/protocol", 0},
@@ -410,16 +415,16 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/bundle/x.go", module + "internal/protocol", 1},
 		{"internal/bundle/x.go", module + "internal/carrier", 0},
 		{"internal/bundle/x.go", "github.com/hashicorp/go-hclog", 1},
-		{"internal/cli/x.go", module + "internal/faultbed", 1},
-		{"internal/cli/x.go", module + "internal/leader", 1},
-		{"internal/cli/x.go", module + "client/admin", 0},
-		{"internal/cli/files/x.go", module + "internal/cli/verb", 0},
-		{"internal/cli/files/x.go", module + "internal/cli/operator", 1},
-		{"internal/cli/operator/x.go", module + "internal/cli/daemon", 1},
-		{"internal/cli/verb/x.go", module + "internal/cli/files", 1},
-		{"internal/cli/display/x.go", module + "client", 1},
-		{"internal/bench/x.go", "net/http", 1},
-		{"internal/cli/x_test.go", module + "internal/faultbed", 0},
+		{"cmd/internal/cli/x.go", module + "internal/faultbed", 1},
+		{"cmd/internal/cli/x.go", module + "internal/leader", 1},
+		{"cmd/internal/cli/x.go", module + "client/admin", 0},
+		{"cmd/internal/cli/files/x.go", module + "cmd/internal/cli/verb", 0},
+		{"cmd/internal/cli/files/x.go", module + "cmd/internal/cli/operator", 1},
+		{"cmd/internal/cli/operator/x.go", module + "cmd/internal/daemon", 1},
+		{"cmd/internal/cli/verb/x.go", module + "cmd/internal/cli/files", 1},
+		{"cmd/internal/cli/display/x.go", module + "client", 1},
+		{"cmd/internal/bench/x.go", "net/http", 1},
+		{"cmd/internal/cli/x_test.go", module + "internal/faultbed", 0},
 	}
 	for _, test := range tests {
 		file, err := parse(test.file, test.file, fmt.Sprintf("package x\nimport _ %q\n", test.imports))

@@ -24,6 +24,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/internal/ticket"
 	"github.com/dfs-go/dfs-go/namenode"
 )
@@ -47,22 +48,22 @@ func inBatch[Q, A any](t *testing.T, v visitor, url string, kind *frame.Kind[Q, 
 func TestEachItemIsJudged(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "audit")
-	cluster, c := start(t, 1, 1, onNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
+	cluster, c := testcluster.Run(t, 1, 1, testcluster.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
 	nn, dn := cluster.URLs()[0]+"/batch/", cluster.DataNode("dn1").URL()+"/batch/"
-	alice := visitor{bearer: newKey(t, c, "alice", "write:/a", "read:/b")}
+	alice := visitor{bearer: testcluster.NewKey(t, c, "alice", "write:/a", "read:/b")}
 	if err := c.MkdirAll(t.Context(), "/hidden"); err != nil {
 		t.Fatal(err)
 	}
-	visitor{bearer: newKey(t, c, "reader", "read:/")}.expect(t, dfs.Forbidden, "POST", nn+"ids", string(frame.IDs.Encode([]int{1})))
+	visitor{bearer: testcluster.NewKey(t, c, "reader", "read:/")}.expect(t, dfs.Forbidden, "POST", nn+"ids", string(frame.IDs.Encode([]int{1})))
 	var ids []frame.Outcome[frame.Reserved]
-	waitUntil(t, "the leader has a stock", func() bool {
+	testcluster.WaitUntil(t, "the leader has a stock", func() bool {
 		ids = inBatch(t, alice, nn+"ids", &frame.IDs, []int{1, 1, 1, 1, 1})
 		return ids[0].Err == nil
 	})
 	var chunks []frame.Chunk
 	var files []frame.File
 	for i, id := range ids {
-		r, data := id.Answer, content(100, uint64(i))
+		r, data := id.Answer, testcluster.Content(100, uint64(i))
 		chunks = append(chunks, frame.Chunk{Wanted: frame.Wanted{ID: r.ID, Proof: ticket.Prove(r.Targets[0].Ticket, ticket.Digest(data))}, CRC32C: dfs.ChecksumOf(data), Data: data})
 		files = append(files, frame.File{RequestID: dfs.NewRequestID(), PutRequest: protocol.PutRequest{
 			Path: fmt.Sprint("/a/", i), Replication: new(1), Pool: r.Pool, Claim: r.Claim,
@@ -74,7 +75,7 @@ func TestEachItemIsJudged(t *testing.T) {
 	}
 	chunks[1].Proof, files[2].Path, files[3].Claim = "", "/b/2", files[0].Claim
 	inBatch(t, holder(ids[0].Answer.Targets[0].Ticket), dn+"chunks/"+chunks[0].ID.String(), &frame.Chunks, chunks, "", dfs.Unauthenticated, "", "", "")
-	waitUntil(t, "the DataNode answers in time", func() bool { return inBatch(t, alice, nn+"put", &frame.Put, files)[0].Err != frame.ErrAlone })
+	testcluster.WaitUntil(t, "the DataNode answers in time", func() bool { return inBatch(t, alice, nn+"put", &frame.Put, files)[0].Err != frame.ErrAlone })
 	inBatch(t, alice, nn+"put", &frame.Put, files, "", dfs.Invalid, dfs.Forbidden, dfs.Forbidden, "") // as they were answered before
 
 	paths := []string{"/a/0", "/a/1", "/hidden", "/a/..", "/a/4"}
@@ -84,8 +85,8 @@ func TestEachItemIsJudged(t *testing.T) {
 	held := inBatch(t, alice, nn+"get", &frame.Get, paths, "", dfs.NotFound, dfs.NotFound, dfs.Invalid, "")[0].Answer.Chunks[0].Locations[0].Ticket
 	wanted := []frame.Wanted{{ID: chunks[0].ID, Proof: ticket.Prove(held, "")}, {ID: chunks[4].ID, Proof: ticket.Prove(held, "")}}
 	inBatch(t, holder(held), dn+"read/"+chunks[0].ID.String(), &frame.Read, wanted, "", dfs.Unauthenticated)
-	expect(t, c, "/a/4", chunks[4].Data)
-	waitUntil(t, "the audit log has the items", func() bool {
+	testcluster.Expect(t, c, "/a/4", chunks[4].Data)
+	testcluster.WaitUntil(t, "the audit log has the items", func() bool {
 		lines, _ := os.ReadFile(log) // it may not be there yet
 		return regexp.MustCompile(`alice.*PUT /files.*/b/2.*forbidden(?s:.*)alice.*GET /files.*/a/4.*ok`).Match(lines)
 	})
@@ -95,7 +96,7 @@ func TestEachItemIsJudged(t *testing.T) {
 // either, the caller must not be told that nothing is stored.
 func TestLostAnswerOfABatch(t *testing.T) {
 	t.Parallel()
-	cluster, direct := start(t, 1, 2, open)
+	cluster, direct := testcluster.Run(t, 1, 2, open)
 	nn, err := url.Parse(cluster.URLs()[0])
 	if err != nil {
 		t.Fatal(err)
@@ -122,8 +123,8 @@ func TestLostAnswerOfABatch(t *testing.T) {
 	}
 	defer c.Close()
 	for i := 0; lost.Load() == 0; i++ { // the first ones find the leader without a stock
-		put(t, c, fmt.Sprint("/", i), content(100, 1))
-		expect(t, direct, fmt.Sprint("/", i), content(100, 1))
+		testcluster.Put(t, c, fmt.Sprint("/", i), testcluster.Content(100, 1))
+		testcluster.Expect(t, direct, fmt.Sprint("/", i), testcluster.Content(100, 1))
 	}
 	if _, err := c.Upload(ctx, "/last", strings.NewReader(""), client.UploadOptions{}); !errors.Is(err, client.ErrUnknownOutcome) {
 		t.Errorf("upload /last: %v; want an unknown outcome", err)
@@ -139,7 +140,7 @@ func (b *closingBuffer) Close() error { return b.err }
 
 func TestManyFiles(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 3, 3)
+	cluster, c := testcluster.Run(t, 3, 3)
 	want, got := make(map[string][]byte), make(map[string]*closingBuffer)
 	var uploads []client.UploadItem
 	var downloads []client.DownloadItem
@@ -149,13 +150,13 @@ func TestManyFiles(t *testing.T) {
 			size = []int{0, frame.MaxChunk, frame.MaxChunk + 1, 100_000}[i%4]
 		}
 		path := fmt.Sprint("/many/", i)
-		want[path], got[path] = content(size, uint64(i)), new(closingBuffer)
+		want[path], got[path] = testcluster.Content(size, uint64(i)), new(closingBuffer)
 		uploads = append(uploads, client.UploadItem{Path: path, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(want[path])), nil }})
 		downloads = append(downloads, client.DownloadItem{Path: path, Create: func(client.Entry) (io.WriteCloser, error) { return got[path], nil }})
 	}
 	uploads[7].Open = func() (io.ReadCloser, error) { return nil, fs.ErrPermission }
 	got["/many/8"].err = syscall.ENOSPC
-	ended, leader := make(map[string]int), leaderID(t, c)
+	ended, leader := make(map[string]int), testcluster.LeaderID(t, c)
 	for result, err := range c.UploadMany(t.Context(), slices.Values(uploads)) {
 		if ended[result.Path]++; !errors.Is(err, map[string]error{"/many/7": fs.ErrPermission}[result.Path]) {
 			t.Errorf("upload %s: %v", result.Path, err)

@@ -55,7 +55,7 @@ func benchFiles(b *testing.B, callers int, read bool) {
 		}
 		work = get
 	} else {
-		put(-1)
+		testcluster.Put(-1)
 	}
 	measure(b, callers, work)
 }

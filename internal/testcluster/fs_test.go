@@ -10,14 +10,15 @@ import (
 	"testing/fstest"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
 // TestFS holds the cluster as a file system to all that package io/fs wants.
 func TestFS(t *testing.T) {
-	_, c := start(t, 1, 2)
-	files := map[string][]byte{"a.txt": content(10, 1), "dir/b.txt": content(100, 2), "dir/sub/empty": nil, "dir/sub/ä ö": content(300, 3)}
+	_, c := testcluster.Run(t, 1, 2)
+	files := map[string][]byte{"a.txt": testcluster.Content(10, 1), "dir/b.txt": testcluster.Content(100, 2), "dir/sub/empty": nil, "dir/sub/ä ö": testcluster.Content(300, 3)}
 	for name, data := range files {
-		put(t, c, name, data)
+		testcluster.Put(t, c, name, data)
 	}
 	if err := c.Mkdir(t.Context(), "none"); err != nil {
 		t.Fatal(err)
@@ -54,8 +55,8 @@ func TestFS(t *testing.T) {
 
 // What is created can be read by others when it is closed, and at once.
 func TestCreate(t *testing.T) {
-	_, c := start(t, 1, 2)
-	data := content(9<<20, 4) // three chunks
+	_, c := testcluster.Run(t, 1, 2)
+	data := testcluster.Content(9<<20, 4) // three chunks
 	w, err := c.Create(t.Context(), "/new", client.UploadOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -70,5 +71,5 @@ func TestCreate(t *testing.T) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, c, "/new", data)
+	testcluster.Expect(t, c, "/new", data)
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/history"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
 // TestCallsAreLinearizable: whatever clients see while the leadership moves and
 // a NameNode is restarted can be explained by one order of all their calls.
 func TestCallsAreLinearizable(t *testing.T) {
-	c, caller := start(t, 3, 3)
+	c, caller := testcluster.Run(t, 3, 3)
 	const worlds, clients, changes = 2, 3, 6
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -54,7 +55,7 @@ func TestCallsAreLinearizable(t *testing.T) {
 			}
 			time.Sleep(5 * time.Millisecond) // between two looks
 		}
-		leader := leaderID(t, caller)
+		leader := testcluster.LeaderID(t, caller)
 		if change%2 == 0 {
 			if err := admin.New(caller).Transfer(context.Background(), ""); err != nil {
 				t.Logf("leadership stays: %v", err)

@@ -25,16 +25,6 @@ import (
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
-func clientWith(t *testing.T, cluster *testcluster.Cluster, credential string) *client.Client {
-	t.Helper()
-	c, err := client.New(client.Config{NameNodes: cluster.URLs(), Credential: credential})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
-}
-
 func decoded[T any](t *testing.T, text string) (v T) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), &v); err != nil {
@@ -43,22 +33,14 @@ func decoded[T any](t *testing.T, text string) (v T) {
 	return v
 }
 
-// onNameNodes changes their configuration once more.
-func onNameNodes(change func(*namenode.Config)) func(*testcluster.Config) {
-	return func(config *testcluster.Config) {
-		before := config.Change
-		config.Change = func(n *namenode.Config) { before(n); change(n) }
-	}
-}
-
 // SeaweedFS #9439: a grant is for components of a path, however the path is spelt.
 func TestKeyStaysInItsGrant(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 2)
-	nn, data := cluster.URLs()[0], content(100, 1)
-	put(t, c, "/t12/f", data)
-	alice := visitor{bearer: newKey(t, c, "alice", "write:/t1")}
-	put(t, clientWith(t, cluster, alice.bearer), "/t1/f", data)
+	cluster, c := testcluster.Run(t, 1, 2)
+	nn, data := cluster.URLs()[0], testcluster.Content(100, 1)
+	testcluster.Put(t, c, "/t12/f", data)
+	alice := visitor{bearer: testcluster.NewKey(t, c, "alice", "write:/t1")}
+	testcluster.Put(t, testcluster.ClientWith(t, cluster, alice.bearer), "/t1/f", data)
 	for _, path := range []string{"/t12", "/t12/", "t12/f", "%2Ft12%2Ff", "/t1/../t12/f", "/t1%2F..%2Ft12", "//t12"} {
 		for _, call := range []string{"GET /stat", "GET /list", "GET /files", "DELETE /files"} {
 			method, route, _ := strings.Cut(call, " ")
@@ -74,8 +56,8 @@ func TestKeyStaysInItsGrant(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	put(t, clientWith(t, cluster, made.Key), "/g", data)
-	expect(t, c, "/t1/g", data)
+	testcluster.Put(t, testcluster.ClientWith(t, cluster, made.Key), "/g", data)
+	testcluster.Expect(t, c, "/t1/g", data)
 	if listing := (visitor{bearer: made.Key}).expect(t, "", "GET", nn+"/list?path=/", ""); !strings.Contains(listing, `"path":"/g"`) {
 		t.Errorf("a key with a root sees %s", listing)
 	}
@@ -84,7 +66,7 @@ func TestKeyStaysInItsGrant(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, clientWith(t, cluster, string(secretOf(t, cluster).Fingerprint())), "/t12/f", data)
+	testcluster.Expect(t, testcluster.ClientWith(t, cluster, string(testcluster.SecretOf(t, cluster).Fingerprint())), "/t12/f", data)
 	visitor{}.expect(t, dfs.Unauthenticated, "GET", nn+"/files?path=/t1/f", "")
 	visitor{}.expect(t, dfs.Unauthenticated, "DELETE", nn+"/files?path=/t12/f", "")
 }
@@ -94,9 +76,9 @@ func TestKeyStaysInItsGrant(t *testing.T) {
 func TestWhatBelongsToAnotherKey(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "audit")
-	cluster, c := start(t, 1, 2, onNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
+	cluster, c := testcluster.Run(t, 1, 2, testcluster.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
 	nn := cluster.URLs()[0]
-	alice, bob := visitor{bearer: newKey(t, c, "alice", "own:/")}, visitor{bearer: newKey(t, c, "bob", "own:/")}
+	alice, bob := visitor{bearer: testcluster.NewKey(t, c, "alice", "own:/")}, visitor{bearer: testcluster.NewKey(t, c, "bob", "own:/")}
 	upload := nn + "/uploads/" + decoded[protocol.Allocation](t, alice.expect(t, "", "POST", nn+"/files", `{"path":"/a","num_chunks":1}`)).UploadID.String()
 	bob.expect(t, dfs.NotFound, "POST", upload+"/chunks", `{"num_chunks":1}`)
 	bob.expect(t, dfs.NotFound, "POST", upload+"/holders", `{"chunks":[]}`)
@@ -105,7 +87,7 @@ func TestWhatBelongsToAnotherKey(t *testing.T) {
 	alice.expect(t, "", "POST", upload+"/commit", `{"chunks":[]}`)
 
 	var handed protocol.Allocation
-	waitUntil(t, "a chunk comes from a pool", func() bool {
+	testcluster.WaitUntil(t, "a chunk comes from a pool", func() bool {
 		handed = decoded[protocol.Allocation](t, alice.expect(t, "", "POST", nn+"/files", `{"path":"/b","num_chunks":1,"single":true}`))
 		return handed.Pool != 0
 	})
@@ -118,7 +100,7 @@ func TestWhatBelongsToAnotherKey(t *testing.T) {
 	// Alice gives no request ID, and Bob finds the one that was made up in the audit log.
 	alice.expect(t, "", "POST", nn+"/keys", `{"id":"made"}`)
 	var lines []byte
-	waitUntil(t, "the audit log has it", func() bool {
+	testcluster.WaitUntil(t, "the audit log has it", func() bool {
 		lines, _ = os.ReadFile(log)
 		return bytes.Contains(lines, []byte(`"subject":"made"`)) && bytes.HasSuffix(lines, []byte("\n"))
 	})
@@ -135,10 +117,10 @@ func TestWhatBelongsToAnotherKey(t *testing.T) {
 // A key that is removed with "now" loses the files that it has open. Others read on.
 func TestRevocationInFlight(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 3, 2)
-	put(t, c, "/f", content(100, 1))
-	key := newKey(t, c, "alice", "read:/")
-	hers, err := clientWith(t, cluster, key).Open(t.Context(), "/f")
+	cluster, c := testcluster.Run(t, 3, 2)
+	testcluster.Put(t, c, "/f", testcluster.Content(100, 1))
+	key := testcluster.NewKey(t, c, "alice", "read:/")
+	hers, err := testcluster.ClientWith(t, cluster, key).Open(t.Context(), "/f")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,9 +147,9 @@ func TestRevocationInFlight(t *testing.T) {
 // Tickets expire by themselves, and an upload that is slower than that goes on.
 func TestUploadOutlivesItsTickets(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, 1, 2, onNameNodes(func(n *namenode.Config) { n.Epoch = 2 * time.Second }))
-	data := content(300<<10, 1)
-	put(t, c, "/clock", data[:1])
+	_, c := testcluster.Run(t, 1, 2, testcluster.OnNameNodes(func(n *namenode.Config) { n.Epoch = 2 * time.Second }))
+	data := testcluster.Content(300<<10, 1)
+	testcluster.Put(t, c, "/clock", data[:1])
 	w, err := c.Create(t.Context(), "/slow", client.UploadOptions{ChunkSize: 128 << 10})
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +164,7 @@ func TestUploadOutlivesItsTickets(t *testing.T) {
 	}
 	at := layout.Chunks[0].Locations[0]
 	curl, url := visitor{header: http.Header{protocol.HeaderGrant: {at.Ticket}}}, at.URL+"/chunks/"+layout.Chunks[0].ID
-	waitUntil(t, "the ticket expires", func() bool {
+	testcluster.WaitUntil(t, "the ticket expires", func() bool {
 		_, answer := curl.call(t, "GET", url, "")
 		return strings.Contains(answer, "has expired")
 	})
@@ -190,15 +172,15 @@ func TestUploadOutlivesItsTickets(t *testing.T) {
 	if err := errors.Join(err, w.Close()); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, c, "/slow", data)
+	testcluster.Expect(t, c, "/slow", data)
 }
 
 // Wrong keys are slowed down and counted, and lock nobody out. One connection of HTTP/2
 // carries both, and a client of net/http believes the certificate by the CA alone.
 func TestFailuresAreLimited(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 0)
-	key, secret, roots := newKey(t, c, "alice"), secretOf(t, cluster), x509.NewCertPool()
+	cluster, c := testcluster.Run(t, 1, 0)
+	key, secret, roots := testcluster.NewKey(t, c, "alice"), testcluster.SecretOf(t, cluster), x509.NewCertPool()
 	der, err := secret.Endorse(secret)
 	if err != nil {
 		t.Fatal(err)
@@ -222,7 +204,7 @@ func TestFailuresAreLimited(t *testing.T) {
 	if right, wrong := status(key), status("wrong"); right != http.StatusOK || wrong != http.StatusUnauthorized {
 		t.Fatalf("the right key gets %d, and a wrong one after it %d", right, wrong)
 	}
-	waitUntil(t, "it is told to wait", func() bool {
+	testcluster.WaitUntil(t, "it is told to wait", func() bool {
 		for range 20 {
 			status("wrong")
 		}

@@ -33,7 +33,7 @@ var twinSeed = flag.Uint64("twin-seed", 0, "seed of TestLikeALocalDirectory; 0 t
 
 func restartLeader(t *testing.T, cluster *testcluster.Cluster, c *client.Client) {
 	t.Helper()
-	id := leaderID(t, c)
+	id := testcluster.LeaderID(t, c)
 	if err := errors.Join(cluster.Stop(id), cluster.StartNameNode(t.Context(), id)); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func mirror(ctx context.Context, c *client.Client, until string) (map[string]boo
 // knows the same tree, while ten leaders end.
 func TestLikeALocalDirectory(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 3, 3)
+	cluster, c := testcluster.Run(t, 3, 3)
 	seed := cmp.Or(*twinSeed, rand.Uint64())
 	t.Logf("to repeat: -twin-seed %d", seed)
 	w := &twin.Twin{Client: c, Remote: "/twin", Local: t.TempDir(), Random: rand.New(rand.NewPCG(seed, 0))}
@@ -108,7 +108,7 @@ func TestLikeALocalDirectory(t *testing.T) {
 
 func TestQuotasAndTrashThroughFailovers(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 3, 3)
+	cluster, c := testcluster.Run(t, 3, 3)
 	ctx := t.Context()
 	for dir, quota := range map[string]client.Quota{"/q/files": {Files: 40}, "/q/bytes": {Bytes: 40*2000 + 1999}} {
 		if err := errors.Join(c.MkdirAll(ctx, dir), c.SetQuota(ctx, dir, quota)); err != nil {
@@ -119,7 +119,7 @@ func TestQuotasAndTrashThroughFailovers(t *testing.T) {
 		for i := range 16 {
 			writers.Go(func() {
 				for j := range 5 {
-					_, err := c.Upload(ctx, fmt.Sprint(dir, "/", i, "/", j), bytes.NewReader(content(2000, uint64(i))), client.UploadOptions{ChunkSize: int64(i % 2 * 1024)})
+					_, err := c.Upload(ctx, fmt.Sprint(dir, "/", i, "/", j), bytes.NewReader(testcluster.Content(2000, uint64(i))), client.UploadOptions{ChunkSize: int64(i % 2 * 1024)})
 					if err == nil {
 						stored.Add(1)
 					} else if !errors.Is(err, client.ErrOverQuota) {
@@ -156,16 +156,16 @@ func TestQuotasAndTrashThroughFailovers(t *testing.T) {
 // by a call or by their time, the DataNodes become empty.
 func TestHoldersKeepChunksAndGiveThemBack(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, 1, 2, onNameNodes(func(config *namenode.Config) { config.ReclaimGrace, config.TrashExpiry = namenode.AtOnce, time.Second }))
-	ctx, data := t.Context(), content(100<<10, 1)
+	_, c := testcluster.Run(t, 1, 2, testcluster.OnNameNodes(func(config *namenode.Config) { config.ReclaimGrace, config.TrashExpiry = namenode.AtOnce, time.Second }))
+	ctx, data := t.Context(), testcluster.Content(100<<10, 1)
 	holds := func(chunks int64) {
-		waitUntil(t, fmt.Sprint(chunks, " chunks are left"), func() bool {
+		testcluster.WaitUntil(t, fmt.Sprint(chunks, " chunks are left"), func() bool {
 			nodes, err := admin.New(c).Nodes(ctx)
 			return err == nil && nodes[0].Chunks == chunks && nodes[1].Chunks == chunks
 		})
 	}
 	for _, name := range []string{"/d/copied", "/d/pinned", "/d/expires", "/s/kept"} {
-		put(t, c, name, data)
+		testcluster.Put(t, c, name, data)
 	}
 	holds(8)
 	session, err := c.NewSession(ctx, time.Hour)
@@ -183,8 +183,8 @@ func TestHoldersKeepChunksAndGiveThemBack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expect(t, c, "/copy", data)
-	expect(t, c, "/s/.snapshot/s/kept", data)
+	testcluster.Expect(t, c, "/copy", data)
+	testcluster.Expect(t, c, "/s/.snapshot/s/kept", data)
 	if got, err := io.ReadAll(pinned); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("the pinned file: %d bytes, %v", len(got), err)
 	}
@@ -193,7 +193,7 @@ func TestHoldersKeepChunksAndGiveThemBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	holds(0)
-	waitUntil(t, "the lock has expired", func() bool { locks, err := c.Locks(ctx, "/"); return err == nil && len(locks) == 0 })
+	testcluster.WaitUntil(t, "the lock has expired", func() bool { locks, err := c.Locks(ctx, "/"); return err == nil && len(locks) == 0 })
 	session.TTL = 3 * time.Second
 	err = c.Hold(ctx, session, func(held context.Context) error {
 		err := c.Release(ctx, session.Token)
@@ -207,10 +207,10 @@ func TestHoldersKeepChunksAndGiveThemBack(t *testing.T) {
 
 func TestComposeSharesWholeChunks(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, 1, 2)
+	_, c := testcluster.Run(t, 1, 2)
 	const chunk = 64 << 10
-	data := content(4*chunk, 1)
-	put(t, c, "/a", data)
+	data := testcluster.Content(4*chunk, 1)
+	testcluster.Put(t, c, "/a", data)
 	f, err := c.Open(t.Context(), "/a")
 	if err != nil {
 		t.Fatal(err)
@@ -224,7 +224,7 @@ func TestComposeSharesWholeChunks(t *testing.T) {
 	if err := c.Remove(t.Context(), "/a"); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, c, "/b", slices.Concat(data[chunk-1:3*chunk+1], []byte("x"), data[:2*chunk]))
+	testcluster.Expect(t, c, "/b", slices.Concat(data[chunk-1:3*chunk+1], []byte("x"), data[:2*chunk]))
 	if _, err := c.Compose(t.Context(), "/c", parts[2:], client.UploadOptions{}); !errors.Is(err, client.ErrConflict) {
 		t.Errorf("of a file that is gone: %v", err)
 	}
@@ -232,7 +232,7 @@ func TestComposeSharesWholeChunks(t *testing.T) {
 
 func TestServerSentEvents(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 1)
+	cluster, c := testcluster.Run(t, 1, 1)
 	made, err := admin.New(c).AddKey(t.Context(), admin.Key{ID: "k", Root: "/home", Grants: []string{"read:/home/in"}})
 	if err := errors.Join(err, c.Mkdir(t.Context(), "/secret"), c.MkdirAll(t.Context(), "/home/in")); err != nil {
 		t.Fatal(err)
@@ -276,19 +276,19 @@ func cachingClient(t testing.TB, cluster *testcluster.Cluster, size int64) *clie
 
 func TestCacheIsBoundedAndNeverStale(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 2)
-	reader, data := cachingClient(t, cluster, 300<<10), content(200<<10, 1)
-	put(t, c, "/a", data[1:])
-	expect(t, reader, "/a", data[1:])
+	cluster, c := testcluster.Run(t, 1, 2)
+	reader, data := cachingClient(t, cluster, 300<<10), testcluster.Content(200<<10, 1)
+	testcluster.Put(t, c, "/a", data[1:])
+	testcluster.Expect(t, reader, "/a", data[1:])
 	if err := c.Rename(t.Context(), "/a", "/evicted"); err != nil {
 		t.Fatal(err)
 	}
-	put(t, c, "/a", data)
-	expect(t, reader, "/a", data)
+	testcluster.Put(t, c, "/a", data)
+	testcluster.Expect(t, reader, "/a", data)
 	if err := errors.Join(cluster.Stop("dn1"), cluster.Stop("dn2")); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, reader, "/a", data)
+	testcluster.Expect(t, reader, "/a", data)
 	if _, err := reader.Download(t.Context(), "/evicted", io.Discard, client.DownloadOptions{}); err == nil {
 		t.Error("the cache holds more than its size")
 	}

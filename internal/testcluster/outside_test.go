@@ -5,12 +5,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
 // TestOutside lets programs of another module use the cluster.
 func TestOutside(t *testing.T) {
-	cluster, c := start(t, 1, 2)
-	key := newKey(t, c, "outside", "admin")
+	cluster, c := testcluster.Run(t, 1, 2)
+	key := testcluster.NewKey(t, c, "outside", "admin")
 	for _, test := range []struct{ command, want string }{
 		{"test -count=1 -v .", "--- PASS: TestOutside"},
 		{"run ./hello", "Hello, cluster!"},

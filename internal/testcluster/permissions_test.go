@@ -17,7 +17,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/bundle"
@@ -27,24 +26,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/internal/ticket"
 )
-
-func newKey(t *testing.T, c *client.Client, id string, grants ...string) string {
-	t.Helper()
-	made, err := admin.New(c).AddKey(t.Context(), admin.Key{ID: id, Grants: grants})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return made.Key
-}
-
-func secretOf(t *testing.T, cluster *testcluster.Cluster) credential.Secret {
-	t.Helper()
-	secrets, err := credential.ParseSecrets(cluster.Credential())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return secrets.All[0]
-}
 
 // visitor makes calls by hand, with whatever it likes to show.
 type visitor struct {
@@ -177,8 +158,8 @@ func (v visitor) walk(t *testing.T, name, baseURL string, route protocol.Route, 
 // a key is not enough anywhere.
 func TestWhoMayCallANameNode(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 1)
-	secret, stolen := secretOf(t, cluster), nodeKey(t, cluster, "dn1")
+	cluster, c := testcluster.Run(t, 1, 1)
+	secret, stolen := testcluster.SecretOf(t, cluster), nodeKey(t, cluster, "dn1")
 	const admins, users = "admin operator namenode ", "none read add write own metrics "
 	allowed := map[string]string{ // by route; what is not listed is for admins
 		"/health /ready":  admins + users + "nothing datanode",
@@ -200,11 +181,11 @@ func TestWhoMayCallANameNode(t *testing.T) {
 	}
 	known := map[string]visitor{
 		"operator": certified(t, secret, dfs.RoleOperator, "operator"), "namenode": certified(t, secret, dfs.RoleNameNode, "nn2"),
-		"datanode": thief(t, stolen, dfs.RoleDataNode, "dn1"), "none": {bearer: newKey(t, c, "none")},
+		"datanode": thief(t, stolen, dfs.RoleDataNode, "dn1"), "none": {bearer: testcluster.NewKey(t, c, "none")},
 	}
 	for _, grant := range []string{"read:/a", "add:/a", "write:/a", "own:/a", "metrics", "admin"} {
 		name, _, _ := strings.Cut(grant, ":")
-		known[name] = visitor{bearer: newKey(t, c, name, grant)}
+		known[name] = visitor{bearer: testcluster.NewKey(t, c, name, grant)}
 	}
 	tampered, err := credential.ParseKey(known["admin"].bearer)
 	if err != nil {
@@ -212,7 +193,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 	}
 	tampered.Secret[0]++
 	all := map[string]visitor{
-		"nothing": {}, "id": {bearer: "admin"}, "tampered": {bearer: tampered.Text()}, "expired": {bearer: newKey(t, c, "old", "admin")},
+		"nothing": {}, "id": {bearer: "admin"}, "tampered": {bearer: tampered.Text()}, "expired": {bearer: testcluster.NewKey(t, c, "old", "admin")},
 		"foreign-key":      {bearer: credential.Key{ID: "admin", CA: credential.NewSecret().Fingerprint(), Generation: 1 << 40}.Text()},
 		"foreign-operator": certified(t, credential.NewSecret(), dfs.RoleOperator, "operator"),
 		"rogue-namenode":   thief(t, stolen, dfs.RoleNameNode, "nn2"), "another-datanode": thief(t, stolen, dfs.RoleDataNode, "dn2"),
@@ -266,8 +247,8 @@ func fromAfar() http.Header { return http.Header{"X-Forwarded-For": {"192.0.2.1"
 // and after a start, before it has read its disks and registered again.
 func TestWhoMayCallADataNode(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 1)
-	key := newKey(t, c, "boss", "admin")
+	cluster, c := testcluster.Run(t, 1, 1)
+	key := testcluster.NewKey(t, c, "boss", "admin")
 	_, err := admin.New(c).Revoke(t.Context(), "boss", true) // epoch 2
 	if err != nil {
 		t.Fatal(err)
@@ -276,7 +257,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secret, enrolled := secretOf(t, cluster), map[dfs.NodeID]dfs.Fingerprint{"dn1": credential.FingerprintOf(nodeKey(t, cluster, "dn1"))}
+	secret, enrolled := testcluster.SecretOf(t, cluster), map[dfs.NodeID]dfs.Fingerprint{"dn1": credential.FingerprintOf(nodeKey(t, cluster, "dn1"))}
 	holder := func(of credential.Secret, epoch uint64, operation ticket.Operation, suffix protocol.Ticket) visitor {
 		return visitor{header: fromAfar(), sign: func(r *http.Request) {
 			scope := ticket.Scope{Operation: operation}
@@ -332,7 +313,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 // etcd #9353: no web page reaches an open cluster through the browser of its operator.
 func TestOpenClusterRefusesWebPages(t *testing.T) {
 	t.Parallel()
-	cluster, _ := start(t, 1, 1, open)
+	cluster, _ := testcluster.Run(t, 1, 1, open)
 	for _, v := range []visitor{
 		{header: http.Header{"Origin": {"https://evil.example"}, "Content-Type": {"application/x-www-form-urlencoded"}}},
 		{header: fromAfar()}, {sign: func(r *http.Request) { r.Host = "evil.example" }},

@@ -12,13 +12,14 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/internal/testport"
 )
 
 // TestDataNodeThatNobodyReaches: a DataNode whose address is wrong takes part in
 // nothing, says so, and does so once it is right.
 func TestDataNodeThatNobodyReaches(t *testing.T) {
-	cluster, c := start(t, 3, 2, open) // where /ready says why
+	cluster, c := testcluster.Run(t, 3, 2, open) // where /ready says why
 	addr := testport.Addr(t)
 	there := "http://" + addr
 	open := func(self string) *datanode.DataNode {
@@ -40,7 +41,7 @@ func TestDataNodeThatNobodyReaches(t *testing.T) {
 		}
 	}
 	d := open("http://127.0.0.1:1")
-	waitUntil(t, "dn3 says that nobody reaches it", func() bool {
+	testcluster.WaitUntil(t, "dn3 says that nobody reaches it", func() bool {
 		response, err := http.Get(there + "/ready")
 		if err != nil {
 			return false
@@ -49,7 +50,7 @@ func TestDataNodeThatNobodyReaches(t *testing.T) {
 		body, err := io.ReadAll(response.Body)
 		return err == nil && response.StatusCode == http.StatusServiceUnavailable && strings.Contains(string(body), "set -self")
 	})
-	put(t, c, "/f", content(100_000, 1))
+	testcluster.Put(t, c, "/f", testcluster.Content(100_000, 1))
 	report, err := admin.New(c).Fsck(t.Context())
 	if err != nil || report.Healthy {
 		t.Errorf("two of three replicas can be read: %+v, %v", report, err)
@@ -61,7 +62,7 @@ func TestDataNodeThatNobodyReaches(t *testing.T) {
 	shut(d)
 	d = open("")
 	defer shut(d)
-	waitUntil(t, "dn3 is up, and the chunks have three replicas", func() bool {
+	testcluster.WaitUntil(t, "dn3 is up, and the chunks have three replicas", func() bool {
 		report, err := admin.New(c).Fsck(t.Context())
 		return err == nil && report.Healthy && isUp(t, c, 3)
 	})

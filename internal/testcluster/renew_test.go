@@ -41,7 +41,7 @@ func takeBackup(t *testing.T, c *client.Client, from string) (file string, heade
 
 func followerOf(t *testing.T, cluster *testcluster.Cluster, c *client.Client) string {
 	t.Helper()
-	leader := leaderID(t, c)
+	leader := testcluster.LeaderID(t, c)
 	for i, id := range nameNodeIDs {
 		if id != leader {
 			return cluster.URLs()[i]
@@ -80,12 +80,12 @@ func beginAlone(t *testing.T, cluster *testcluster.Cluster, c *client.Client, re
 // brings it back from a backup of a follower. What it knew can be read; what came
 // later is kept; others join as new.
 func TestRestoreOfACluster(t *testing.T) {
-	cluster, c := start(t, 3, 3)
+	cluster, c := testcluster.Run(t, 3, 3)
 	dir := t.TempDir()
-	data := content(300<<10, 9)
-	put(t, c, "/before", data)
-	small := content(1000, 10)
-	put(t, c, "/small", small)
+	data := testcluster.Content(300<<10, 9)
+	testcluster.Put(t, c, "/before", data)
+	small := testcluster.Content(1000, 10)
+	testcluster.Put(t, c, "/small", small)
 	var load sync.WaitGroup
 	stop, begun := make(chan struct{}), make(chan struct{})
 	load.Go(func() {
@@ -94,7 +94,7 @@ func TestRestoreOfACluster(t *testing.T) {
 			case <-stop:
 				return
 			default:
-				put(t, c, fmt.Sprintf("/load/%d", i), content(2000, uint64(i)))
+				testcluster.Put(t, c, fmt.Sprintf("/load/%d", i), testcluster.Content(2000, uint64(i)))
 				if i == 2 {
 					close(begun)
 				}
@@ -109,8 +109,8 @@ func TestRestoreOfACluster(t *testing.T) {
 	for header.Index < newest.Index { // the follower was behind
 		file, header = takeBackup(t, c, followerOf(t, cluster, c))
 	}
-	put(t, c, "/after", data)
-	put(t, c, "/after-small", small)
+	testcluster.Put(t, c, "/after", data)
+	testcluster.Put(t, c, "/after-small", small)
 	stopNameNodes(t, cluster)
 
 	renewed, err := renewal.Restore(t.Context(), renewal.RestoreConfig{ID: "nn1", MetaDir: filepath.Join(dir, "nn1"), File: file})
@@ -122,14 +122,14 @@ func TestRestoreOfACluster(t *testing.T) {
 	}
 	cluster.MoveMetaDirs(dir)
 	beginAlone(t, cluster, c, renewed)
-	expect(t, c, "/before", data)
-	expect(t, c, "/small", small)
+	testcluster.Expect(t, c, "/before", data)
+	testcluster.Expect(t, c, "/small", small)
 	for _, lost := range []string{"/after", "/after-small"} {
 		if _, err := c.Stat(t.Context(), lost); dfs.CodeOf(err) != dfs.NotFound {
 			t.Fatalf("%s: %v", lost, err)
 		}
 	}
-	put(t, c, "/new", data)
+	testcluster.Put(t, c, "/new", data)
 	waitFsck(t, c, "what came later is kept", func(report admin.Report) bool { return report.KeptAside >= 6 }) // 5 chunks and 1
 	page, err := admin.New(c).Kept(t.Context(), "")
 	if err != nil || len(page.Chunks) < 6 || len(page.Chunks[0].Nodes) == 0 {
@@ -152,9 +152,9 @@ func TestRestoreOfACluster(t *testing.T) {
 // TestRecoveryOfOneOfThree loses two of three NameNodes. The third goes on alone
 // with everything that was acknowledged.
 func TestRecoveryOfOneOfThree(t *testing.T) {
-	cluster, c := start(t, 3, 3)
-	data := content(100<<10, 11)
-	put(t, c, "/before", data)
+	cluster, c := testcluster.Run(t, 3, 3)
+	data := testcluster.Content(100<<10, 11)
+	testcluster.Put(t, c, "/before", data)
 	index := uint64(0)
 	for _, id := range nameNodeIDs {
 		i, err := admin.New(c).Snapshot(t.Context(), cluster.URLs()[id[2]-'1'], index) // nobody is behind
@@ -177,6 +177,6 @@ func TestRecoveryOfOneOfThree(t *testing.T) {
 		t.Fatalf("%+v", renewed)
 	}
 	beginAlone(t, cluster, c, renewed)
-	expect(t, c, "/before", data)
-	put(t, c, "/new", data)
+	testcluster.Expect(t, c, "/before", data)
+	testcluster.Put(t, c, "/new", data)
 }

@@ -100,14 +100,14 @@ func holds(t *testing.T, c *client.Client, path string) map[dfs.NodeID]int {
 // node may go.
 func TestLostDataNode(t *testing.T) {
 	cluster, c, _ := startRepairing(t, 3, 4)
-	data := content(2<<20+17, 7)
-	put(t, c, "/f", data)
+	data := testcluster.Content(2<<20+17, 7)
+	testcluster.Put(t, c, "/f", data)
 	waitFsck(t, c, "all is well at first", healthy)
 	if err := cluster.Stop("dn2"); err != nil {
 		t.Fatal(err)
 	}
 	waitFsck(t, c, "the loss is seen", func(r admin.Report) bool { return r.UnderReplicated > 0 })
-	if err := cluster.Stop(leaderID(t, c)); err != nil {
+	if err := cluster.Stop(testcluster.LeaderID(t, c)); err != nil {
 		t.Fatal(err)
 	}
 	waitFsck(t, c, "all is well again", healthy)
@@ -117,7 +117,7 @@ func TestLostDataNode(t *testing.T) {
 	if err := cluster.Stop("dn1"); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, c, "/f", data)
+	testcluster.Expect(t, c, "/f", data)
 }
 
 // TestDamagedChunk flips one bit of one replica of each chunk, in the segment
@@ -125,8 +125,8 @@ func TestLostDataNode(t *testing.T) {
 // chunks are copied anew.
 func TestDamagedChunk(t *testing.T) {
 	_, c, dir := startRepairing(t, 1, 4)
-	data := content(512<<10, 9)
-	put(t, c, "/f", data)
+	data := testcluster.Content(512<<10, 9)
+	testcluster.Put(t, c, "/f", data)
 	waitFsck(t, c, "all is well at first", healthy)
 	file, err := c.Layout(t.Context(), "/f")
 	if err != nil {
@@ -135,12 +135,12 @@ func TestDamagedChunk(t *testing.T) {
 	for i, chunk := range file.Chunks {
 		victim := string(chunk.Locations[0].ID)
 		path, at := inSegment(t, filepath.Join(dir, victim), data[i*64<<10:(i+1)*64<<10])
-		flip(t, path, at+int64(i*1000))
+		testcluster.Flip(t, path, at+int64(i*1000))
 	}
 	waitFsck(t, c, "every damaged chunk lies in quarantine and all is well", func(r admin.Report) bool {
 		return r.Healthy && quarantined(t, dir) == len(file.Chunks)
 	})
-	expect(t, c, "/f", data)
+	testcluster.Expect(t, c, "/f", data)
 }
 
 // inSegment finds the data of a small chunk in a data directory.
@@ -163,23 +163,6 @@ func inSegment(t *testing.T, dir string, data []byte) (path string, at int64) {
 	return "", 0
 }
 
-func flip(t *testing.T, path string, at int64) {
-	t.Helper()
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	one := make([]byte, 1)
-	if _, err := file.ReadAt(one, at); err != nil {
-		t.Fatal(err)
-	}
-	one[0] ^= 4
-	if _, err := file.WriteAt(one, at); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func quarantined(t *testing.T, dir string) int {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "dn*", "quarantine", "*"))
@@ -192,8 +175,8 @@ func quarantined(t *testing.T, dir string) int {
 // TestHigherReplication asks for one replica more than there was.
 func TestHigherReplication(t *testing.T) {
 	_, c, _ := startRepairing(t, 1, 4)
-	data := content(300_000, 11)
-	put(t, c, "/f", data)
+	data := testcluster.Content(300_000, 11)
+	testcluster.Put(t, c, "/f", data)
 	if err := c.SetReplication(t.Context(), "/f", 4); err != nil {
 		t.Fatal(err)
 	}

@@ -47,9 +47,9 @@ func pausesBeforeReading(ctx context.Context, c *client.Client, path string, dat
 // gets another, and the caller sees no error.
 func TestWorkOutlivesItsSecret(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 2)
-	key := newKey(t, c, "alice", "write:/")
-	waitUntil(t, "small files get chunks from a pool", func() bool {
+	cluster, c := testcluster.Run(t, 1, 2)
+	key := testcluster.NewKey(t, c, "alice", "write:/")
+	testcluster.WaitUntil(t, "small files get chunks from a pool", func() bool {
 		answer := visitor{bearer: key}.expect(t, "", "POST", cluster.URLs()[0]+"/files", `{"path":"/probe","num_chunks":1,"single":true}`)
 		return decoded[protocol.Allocation](t, answer).Pool != 0
 	})
@@ -57,11 +57,11 @@ func TestWorkOutlivesItsSecret(t *testing.T) {
 		do   work
 		data []byte
 	}{
-		"/small-before-put":     {pausesBeforeCommit, content(100, 1)},
-		"/large-before-commit":  {pausesBeforeCommit, content(3*dfs.BlockSize, 2)},
-		"/large-between-chunks": {pausesBetweenChunks, content(16*dfs.BlockSize, 3)},
-		"/small-open":           {pausesBeforeReading, content(100, 4)},
-		"/large-open":           {pausesBeforeReading, content(3*dfs.BlockSize, 5)},
+		"/small-before-put":     {pausesBeforeCommit, testcluster.Content(100, 1)},
+		"/large-before-commit":  {pausesBeforeCommit, testcluster.Content(3*dfs.BlockSize, 2)},
+		"/large-between-chunks": {pausesBetweenChunks, testcluster.Content(16*dfs.BlockSize, 3)},
+		"/small-open":           {pausesBeforeReading, testcluster.Content(100, 4)},
+		"/large-open":           {pausesBeforeReading, testcluster.Content(3*dfs.BlockSize, 5)},
 	}
 	var paused, ended sync.WaitGroup
 	defer ended.Wait()
@@ -69,7 +69,7 @@ func TestWorkOutlivesItsSecret(t *testing.T) {
 	defer rotated()
 	paused.Add(len(works))
 	for path, w := range works {
-		alice, arrive := clientWith(t, cluster, key), sync.OnceFunc(paused.Done)
+		alice, arrive := testcluster.ClientWith(t, cluster, key), sync.OnceFunc(paused.Done)
 		ended.Go(func() {
 			defer arrive()
 			if err := w.do(t.Context(), alice, path, w.data, func() { arrive(); <-rotating.Done() }); err != nil {
@@ -82,17 +82,17 @@ func TestWorkOutlivesItsSecret(t *testing.T) {
 	rotated()
 	ended.Wait()
 	for path, w := range works {
-		expect(t, clientWith(t, cluster, key), path, w.data)
+		testcluster.Expect(t, testcluster.ClientWith(t, cluster, key), path, w.data)
 	}
 }
 
 // rotate replaces the secret of a cluster with one NameNode, and drops the old one.
 func rotate(t *testing.T, cluster *testcluster.Cluster) {
 	t.Helper()
-	if err := errors.Join(cluster.SetSecrets(secretOf(t, cluster), credential.NewSecret()), cluster.NameNode("nn1").ReloadSecrets()); err != nil {
+	if err := errors.Join(cluster.SetSecrets(testcluster.SecretOf(t, cluster), credential.NewSecret()), cluster.NameNode("nn1").ReloadSecrets()); err != nil {
 		t.Fatal(err)
 	}
-	operator := admin.New(clientWith(t, cluster, cluster.Credential()))
+	operator := admin.New(testcluster.ClientWith(t, cluster, cluster.Credential()))
 	if _, err := operator.UseSecret(t.Context(), "2"); err != nil {
 		t.Fatal(err)
 	}

@@ -8,12 +8,13 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
 // TestRoutesAreServedAsTheTableSays walks the table of routes and all methods over
 // both kinds of daemons: each serves its own routes, and nothing else at their paths.
 func TestRoutesAreServedAsTheTableSays(t *testing.T) {
-	cluster, c := start(t, 1, 1, open)
+	cluster, c := testcluster.Run(t, 1, 1, open)
 	nodes, err := admin.New(c).Nodes(t.Context())
 	if err != nil || len(nodes) != 1 {
 		t.Fatalf("%v, %v", nodes, err)

@@ -69,8 +69,8 @@ func (v visitor) greet(t *testing.T, addr string, kind wire.Kind, group admin.Gr
 // Nomad CVE-2021-37218: no other certificate of the cluster opens the Raft port.
 func TestRaftPortIsForNameNodes(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 0)
-	secret, addr := secretOf(t, cluster), cluster.NameNode("nn1").RaftAddr()
+	cluster, c := testcluster.Run(t, 1, 0)
+	secret, addr := testcluster.SecretOf(t, cluster), cluster.NameNode("nn1").RaftAddr()
 	before, err := admin.New(c).Leader(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -95,9 +95,9 @@ func TestRaftPortIsForNameNodes(t *testing.T) {
 // out. Another key under its ID waits for the operator.
 func TestStolenDataNode(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 1, 2)
-	nn, operator, join := cluster.URLs()[0], admin.New(c), secretOf(t, cluster).Join()
-	put(t, c, "/f", content(100, 1))
+	cluster, c := testcluster.Run(t, 1, 2)
+	nn, operator, join := cluster.URLs()[0], admin.New(c), testcluster.SecretOf(t, cluster).Join()
+	testcluster.Put(t, c, "/f", testcluster.Content(100, 1))
 	key, fresh := nodeKey(t, cluster, "dn1"), credential.NewPrivateKey()
 	stolen := thief(t, key, dfs.RoleDataNode, "dn1")
 	stolen.expect(t, dfs.Unauthenticated, "POST", nn+"/heartbeat", `{"id":"dn9"}`)
@@ -147,12 +147,12 @@ func encrypted(t *testing.T) func(*testcluster.Config) {
 // end of a chunk or a range. There is one replica, so that no other can step in.
 func TestChunksInTLS(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, 1, 1, encrypted(t))
-	data := content(4<<20+112<<10+1, 1)
+	_, c := testcluster.Run(t, 1, 1, encrypted(t))
+	data := testcluster.Content(4<<20+112<<10+1, 1)
 	if _, err := c.Upload(t.Context(), "/file", bytes.NewReader(data), client.UploadOptions{Replication: new(1)}); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, c, "/file", data)
+	testcluster.Expect(t, c, "/file", data)
 	for _, r := range []struct{ offset, length int64 }{{0, 1}, {70_000, 112 << 10}, {64 << 10, 448 << 10}, {4<<20 - 5, 112<<10 + 6}} {
 		var got bytes.Buffer
 		if _, err := c.ReadRange(t.Context(), "/file", &got, r.offset, r.length); err != nil || !bytes.Equal(got.Bytes(), data[r.offset:][:r.length]) {
@@ -172,18 +172,18 @@ func TestRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { log.Close() })
-	cluster, c := start(t, 3, 2, encrypted(t), onNameNodes(func(n *namenode.Config) { n.AuditFile = filepath.Join(logs, string(n.ID)) }),
+	cluster, c := testcluster.Run(t, 3, 2, encrypted(t), testcluster.OnNameNodes(func(n *namenode.Config) { n.AuditFile = filepath.Join(logs, string(n.ID)) }),
 		func(config *testcluster.Config) {
 			config.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: log})
 		})
-	ctx, first, second, data := t.Context(), secretOf(t, cluster), credential.NewSecret(), content(300<<10, 1)
-	key := newKey(t, c, "alice", "write:/")
-	alice := clientWith(t, cluster, key)
-	put(t, alice, "/before", data)
-	if err := errors.Join(cluster.SetSecrets(first, second), cluster.NameNode(leaderID(t, c)).ReloadSecrets()); err != nil {
+	ctx, first, second, data := t.Context(), testcluster.SecretOf(t, cluster), credential.NewSecret(), testcluster.Content(300<<10, 1)
+	key := testcluster.NewKey(t, c, "alice", "write:/")
+	alice := testcluster.ClientWith(t, cluster, key)
+	testcluster.Put(t, alice, "/before", data)
+	if err := errors.Join(cluster.SetSecrets(first, second), cluster.NameNode(testcluster.LeaderID(t, c)).ReloadSecrets()); err != nil {
 		t.Fatal(err)
 	}
-	operator := admin.New(clientWith(t, cluster, cluster.Credential()))
+	operator := admin.New(testcluster.ClientWith(t, cluster, cluster.Credential()))
 	if _, err := operator.UseSecret(ctx, "2"); err == nil || !strings.Contains(err.Error(), "SIGHUP") {
 		t.Fatalf("with a list that one of three has: %v", err)
 	}
@@ -196,8 +196,8 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	put(t, alice, "/between", data)
-	expect(t, c, "/between", data) // on a connection that outlives the secret
+	testcluster.Put(t, alice, "/between", data)
+	testcluster.Expect(t, c, "/between", data) // on a connection that outlives the secret
 	_, err = operator.DropSecret(ctx, "1")
 	if err != nil {
 		t.Fatal(err)
@@ -206,8 +206,8 @@ func TestRotation(t *testing.T) {
 		if _, err := c.Stat(ctx, "/"); !errors.Is(err, client.ErrUnauthenticated) {
 			t.Errorf("the dropped secret: %v", err)
 		}
-		expect(t, clientWith(t, cluster, key), "/before", data)
-		leader := cluster.NameNode(leaderID(t, alice))
+		testcluster.Expect(t, testcluster.ClientWith(t, cluster, key), "/before", data)
+		leader := cluster.NameNode(testcluster.LeaderID(t, alice))
 		enroll(t, leader.URL(), dfs.Unauthenticated, "dn9", credential.NewPrivateKey(), first.Join())
 		if w := certified(t, first, dfs.RoleNameNode, "nn2").greet(t, leader.RaftAddr(), wire.KindProbe, admin.Group{}); w.Status != wire.StatusInvalid {
 			t.Errorf("the dropped secret at the Raft port: %+v", w)
@@ -217,7 +217,7 @@ func TestRotation(t *testing.T) {
 	restart(t, cluster, func() {})
 	check()
 
-	backup, _ := takeBackup(t, clientWith(t, cluster, second.Text()), "")
+	backup, _ := takeBackup(t, testcluster.ClientWith(t, cluster, second.Text()), "")
 	for _, baseURL := range append(cluster.URLs(), cluster.DataNode("dn1").URL()) {
 		fmt.Fprintln(log, visitor{}.expect(t, "", "GET", baseURL+"/metrics", ""))
 		_, refusal := visitor{bearer: key + "a"}.call(t, "GET", baseURL+"/whoami", "")
@@ -239,12 +239,12 @@ func lookForSecrets(t *testing.T, roots []string, texts ...string) {
 func TestLostSecretTenYearsLater(t *testing.T) {
 	t.Parallel()
 	change := func(*namenode.Config) {}
-	cluster, c := start(t, 3, 2, onNameNodes(func(n *namenode.Config) { change(n) }))
-	data, key := content(300<<10, 1), newKey(t, c, "alice", "read:/")
-	put(t, c, "/f", data)
+	cluster, c := testcluster.Run(t, 3, 2, testcluster.OnNameNodes(func(n *namenode.Config) { change(n) }))
+	data, key := testcluster.Content(300<<10, 1), testcluster.NewKey(t, c, "alice", "read:/")
+	testcluster.Put(t, c, "/f", data)
 	later := func() time.Time { return time.Now().AddDate(10, 0, 0) }
 	restart(t, cluster, func() { change = func(n *namenode.Config) { n.Now = later } })
-	expect(t, clientWith(t, cluster, key), "/f", data)
+	testcluster.Expect(t, testcluster.ClientWith(t, cluster, key), "/f", data)
 	_, err := admin.New(c).Security(t.Context()) // all have written down what they know
 	if err != nil {
 		t.Fatal(err)
@@ -265,12 +265,12 @@ func TestLostSecretTenYearsLater(t *testing.T) {
 		}
 		change = func(n *namenode.Config) { n.AdoptSecret = true }
 	})
-	if _, err := clientWith(t, cluster, key).Stat(t.Context(), "/f"); !errors.Is(err, client.ErrUnauthenticated) {
+	if _, err := testcluster.ClientWith(t, cluster, key).Stat(t.Context(), "/f"); !errors.Is(err, client.ErrUnauthenticated) {
 		t.Errorf("a key of before: %v", err)
 	}
-	renewed, err := admin.New(clientWith(t, cluster, cluster.Credential())).RenewKey(t.Context(), "alice", false)
+	renewed, err := admin.New(testcluster.ClientWith(t, cluster, cluster.Credential())).RenewKey(t.Context(), "alice", false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, clientWith(t, cluster, renewed.Key), "/f", data)
+	testcluster.Expect(t, testcluster.ClientWith(t, cluster, renewed.Key), "/f", data)
 }

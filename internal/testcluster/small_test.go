@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
 // writers store small files, empty ones too, each under a name of its own, until
@@ -32,7 +33,7 @@ func (w *writers) start(count int) {
 	for i := range count {
 		w.wg.Go(func() {
 			for j := 0; !w.done.Load(); j++ {
-				w.write(fmt.Sprintf("/small/%d/%d", i, j), content(j%5*1000, uint64(i*1000+j)))
+				w.write(fmt.Sprintf("/small/%d/%d", i, j), testcluster.Content(j%5*1000, uint64(i*1000+j)))
 			}
 		})
 	}
@@ -70,18 +71,18 @@ func (w *writers) end() {
 	w.done.Store(true)
 	w.wg.Wait()
 	for path, data := range w.files {
-		expect(w.t, w.c, path, data)
+		testcluster.Expect(w.t, w.c, path, data)
 	}
 	w.t.Logf("%d small files", len(w.files))
 }
 
 func TestSmallFilesWhileLeadersChange(t *testing.T) {
-	cluster, c := start(t, 3, 3)
+	cluster, c := testcluster.Run(t, 3, 3)
 	w := &writers{t: t, c: c}
 	w.start(4)
 	for change := range 4 {
 		w.more(20)
-		leader := leaderID(t, c)
+		leader := testcluster.LeaderID(t, c)
 		if change%2 == 0 {
 			if err := admin.New(c).Transfer(t.Context(), ""); err != nil {
 				t.Logf("leadership stays: %v", err)
@@ -101,7 +102,7 @@ func TestSmallFilesWhileLeadersChange(t *testing.T) {
 }
 
 func TestSmallFilesWhileDataNodesEnd(t *testing.T) {
-	cluster, c := start(t, 1, 4)
+	cluster, c := testcluster.Run(t, 1, 4)
 	w := &writers{t: t, c: c}
 	w.start(4)
 	for _, id := range []dfs.NodeID{"dn1", "dn2", "dn3"} {
@@ -121,7 +122,7 @@ func TestSmallFilesWhileDataNodesEnd(t *testing.T) {
 // Of many who create one path, one succeeds; of many who replace it, the content
 // of one is there in the end, and it is that of one who was told so.
 func TestSmallFilesOfOnePath(t *testing.T) {
-	_, c := start(t, 3, 3)
+	_, c := testcluster.Run(t, 3, 3)
 	path := "/d/one"
 	race := func(overwrite bool) (told map[string]bool) {
 		told = make(map[string]bool)

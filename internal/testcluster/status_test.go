@@ -10,13 +10,14 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 )
 
 // TestStatusAndEventsOutliveNameNodes: a follower tells what the leader knows, the last NameNode
 // tells that there is no quorum, and nothing that was told is lost when all are started again.
 func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
 	t.Parallel()
-	cluster, c := start(t, 3, 3)
+	cluster, c := testcluster.Run(t, 3, 3)
 	ctx, operator := t.Context(), admin.New(c)
 	if _, err := c.Upload(ctx, "/f", strings.NewReader("content"), client.UploadOptions{Size: 7}); err != nil {
 		t.Fatal(err)
@@ -24,7 +25,7 @@ func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
 	var status health.Status
 	waitStatus := func(of *admin.Client, what string, is func() bool) {
 		t.Helper()
-		waitUntil(t, what, func() (ok bool) {
+		testcluster.WaitUntil(t, what, func() (ok bool) {
 			var err error
 			status, err = of.Status(ctx)
 			return err == nil && is()
@@ -32,7 +33,7 @@ func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
 	}
 	waitEvent := func(of *admin.Client, kind, words string) {
 		t.Helper()
-		waitUntil(t, "an event says "+words, func() bool {
+		testcluster.WaitUntil(t, "an event says "+words, func() bool {
 			history, _ := of.History(ctx, time.Time{})
 			return slices.ContainsFunc(history.Events, func(e health.Event) bool { return e.Kind == kind && strings.Contains(e.Message, words) })
 		})
@@ -46,7 +47,7 @@ func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
 	waitStatus(operator, "all is well", func() bool { return status.State == health.Healthy })
 	leader := status.Leader
 	followers := slices.DeleteFunc(status.NameNodes, func(n health.NameNode) bool { return n.ID == leader })
-	viewer, err := client.New(client.Config{NameNodes: []string{followers[0].URL}, Credential: newKey(t, c, "viewer", "metrics")})
+	viewer, err := client.New(client.Config{NameNodes: []string{followers[0].URL}, Credential: testcluster.NewKey(t, c, "viewer", "metrics")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,6 +25,7 @@ import (
 const (
 	pollInterval = 20 * time.Millisecond
 	stopTimeout  = 20 * time.Second
+	anyPort      = "127.0.0.1:0"
 )
 
 // Config says what cluster to run.
@@ -32,8 +33,6 @@ type Config struct {
 	NameNodes int
 	DataNodes int
 	Dir       string // each node gets a directory in it
-	// First ports; node i listens on the port i above. 0 lets the system choose.
-	HTTPPort, RaftPort, DataPort int
 	// Change, when set, may change a NameNode's configuration before it starts.
 	Change func(*namenode.Config)
 	// ChangeDataNode is the same for DataNodes.
@@ -134,20 +133,13 @@ func hostPort(baseURL string) string {
 
 func nodeID(kind string, i int) dfs.NodeID { return dfs.NodeID(fmt.Sprintf("%s%d", kind, i+1)) }
 
-func listen(port, i int) (net.Listener, error) {
-	if port != 0 {
-		port += i
-	}
-	return net.Listen("tcp", net.JoinHostPort("127.0.0.1", fmt.Sprint(port)))
-}
-
 // startNameNodes binds all ports first, because every member must know the
 // addresses of all.
 func (c *Cluster) startNameNodes(ctx context.Context) error {
 	var listeners []net.Listener
 	for i := range c.config.NameNodes {
-		for _, port := range []int{c.config.HTTPPort, c.config.RaftPort} {
-			l, err := listen(port, i)
+		for range 2 { // HTTP and Raft
+			l, err := net.Listen("tcp", anyPort)
 			if err != nil {
 				return errors.Join(fmt.Errorf("open a port for %s: %w", nodeID("nn", i), err), closeAll(listeners))
 			}
@@ -224,7 +216,7 @@ func whenPortIsFree(ctx context.Context, start func() error) error {
 func (c *Cluster) StartJoiner(ctx context.Context, id dfs.NodeID) (*namenode.NameNode, error) {
 	err := c.openNameNode(ctx, id, func(config *namenode.Config) {
 		config.Peers, config.Join = nil, c.URLs()
-		config.Addr, config.RaftAddr = "127.0.0.1:0", "127.0.0.1:0"
+		config.Addr, config.RaftAddr = anyPort, anyPort
 	})
 	return c.nameNodes[id], err
 }
@@ -233,11 +225,7 @@ func (c *Cluster) StartJoiner(ctx context.Context, id dfs.NodeID) (*namenode.Nam
 func (c *Cluster) StartDataNode(ctx context.Context, id dfs.NodeID) error {
 	address, known := c.addresses[id]
 	if !known {
-		port := 0
-		if c.config.DataPort != 0 {
-			port = c.config.DataPort + len(c.addresses)
-		}
-		address = net.JoinHostPort("127.0.0.1", fmt.Sprint(port))
+		address = anyPort
 	}
 	config := datanode.Config{
 		ID: id, Addr: address, NameNodes: c.URLs(), DataDirs: []string{filepath.Join(c.config.Dir, string(id))},

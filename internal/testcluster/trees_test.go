@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/internal/testcluster"
 	"github.com/dfs-go/dfs-go/internal/twin"
 )
 
@@ -35,10 +36,10 @@ func stamps(t *testing.T, dir string) map[string]string {
 // A tree goes up and comes down, interrupted half way each time.
 func TestTreesResume(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	_, c := start(t, 1, 2)
+	_, c := testcluster.Run(t, 1, 2)
 	const size = 4 << 20
 	source, back := t.TempDir(), t.TempDir()+"/back"
-	if err := errors.Join(os.MkdirAll(source+"/d/empty", 0o750), os.WriteFile(source+"/d/big", content(size, 1), 0o400), os.WriteFile(source+"/nothing", nil, 0o775), os.Symlink("/etc", source+"/link")); err != nil {
+	if err := errors.Join(os.MkdirAll(source+"/d/empty", 0o750), os.WriteFile(source+"/d/big", testcluster.Content(size, 1), 0o400), os.WriteFile(source+"/nothing", nil, 0o775), os.Symlink("/etc", source+"/link")); err != nil {
 		t.Fatal(err)
 	}
 	options := transfer.Options{Preserve: true, Upload: client.UploadOptions{ChunkSize: 64 << 10}}
@@ -71,9 +72,9 @@ func TestTreesResume(t *testing.T) {
 // What an earlier try has left is used only where it is the same bytes.
 func TestResumeComparesTheBytes(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, 1, 2)
+	_, c := testcluster.Run(t, 1, 2)
 	const chunk = 64 << 10
-	data, local := content(32*chunk, 1), t.TempDir()+"/f"
+	data, local := testcluster.Content(32*chunk, 1), t.TempDir()+"/f"
 	interrupting := func() (context.Context, func(int64)) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var done atomic.Int32
@@ -92,7 +93,7 @@ func TestResumeComparesTheBytes(t *testing.T) {
 	if result, err := c.Upload(t.Context(), "/f", bytes.NewReader(data), options); first == nil || err != nil || result.Resumed < 6*chunk {
 		t.Fatalf("%v, then %+v, %v", first, result, err)
 	}
-	expect(t, c, "/f", data)
+	testcluster.Expect(t, c, "/f", data)
 	ctx, progress = interrupting()
 	_, first = c.DownloadFile(ctx, "/f", local, client.DownloadOptions{KeepPartial: true, Progress: progress})
 	data[3*chunk]++

@@ -96,7 +96,7 @@ func bench(format string, values ...any) measure {
 // filesInMemory is the namespace in the memory of one NameNode. A benchmark of Go
 // makes it, without a cluster, with snapshots on the disk that is measured.
 func filesInMemory(files int64) measure {
-	return bench(`DFS_BENCH_FILES=%d TMPDIR=$DFS_HOME go test -run '^$' -bench '^BenchmarkNamespace$' -benchtime 1x -timeout 60m ./internal/bench |
+	return bench(`DFS_BENCH_FILES=%d TMPDIR=$DFS_HOME go test -run '^$' -bench '^BenchmarkNamespace$' -benchtime 1x -timeout 60m ./cmd/internal/bench |
 		awk '/^Benchmark/ { printf "[{\"name\": \"files\""; for (i = 3; i < NF; i += 2) printf ", \"%%s\": %%s", $(i + 1), $i; print "}]" }'`, files)
 }
 

@@ -135,7 +135,7 @@ func ofCredentials() []Mutant {
 // ofLeaks are bugs that show the secret or a ticket. Every scenario looks for that at its end.
 func ofLeaks() []Mutant {
 	const (
-		file    = "internal/cli/daemon/namenode.go"
+		file    = "cmd/internal/daemon/namenode.go"
 		private = "keepPrivate(config.SecretFile != \"\")"
 		anchor  = "config.Memory.Enforce()"
 		read    = anchor + "\nsecret, _ := os.ReadFile(config.SecretFile)\n"
@@ -148,6 +148,6 @@ func ofLeaks() []Mutant {
 	for i := range all {
 		all[i].Rounds = 1
 	}
-	return append(all, in("internal/cli/files/stat.go", "internal/cli", "TestScripts", "a secret is in the output",
+	return append(all, in("cmd/internal/cli/files/stat.go", "cmd/internal/cli", "TestScripts", "a secret is in the output",
 		cut{"ticket-in-the-output", "append(nodes, string(target.ID))", "append(nodes, string(target.ID), target.Ticket)"})...)
 }

@@ -74,56 +74,56 @@ func ofVerbs() []Mutant {
 		{
 			Name: "closed-input-is-an-empty-file",
 			Edits: []Edit{{
-				File: "internal/cli/verb/streams.go",
+				File: "cmd/internal/cli/verb/streams.go",
 				Old:  "flags&unix.O_ACCMODE == unix.O_RDWR {",
 				New:  "flags&unix.O_ACCMODE == unix.O_ACCMODE {",
 			}},
-			Scenario: "TestInputsThatAreNone", Package: "internal/cli", Symptom: `standard input is closed`,
+			Scenario: "TestInputsThatAreNone", Package: "cmd/internal/cli", Symptom: `standard input is closed`,
 		},
 		{
 			Name: "lost-output-is-no-failure",
 			Edits: []Edit{{
-				File: "internal/cli/verb/streams.go",
+				File: "cmd/internal/cli/verb/streams.go",
 				Old:  "\tif o.err != nil && (err == nil || errors.Is(err, ErrReported)) {",
 				New:  "\tif o.err != nil && errors.Is(err, ErrReported) {",
 			}},
-			Scenario: "TestOutputThatIsLost", Package: "internal/cli", Symptom: `exit 0`,
+			Scenario: "TestOutputThatIsLost", Package: "cmd/internal/cli", Symptom: `exit 0`,
 		},
 		{
 			Name: "end-of-the-terminal-kills",
 			Edits: []Edit{{
-				File: "internal/cli/process.go",
+				File: "cmd/internal/cli/process.go",
 				Old:  "\t\t\tctx, stop := untilHangup(command.Context())",
 				New:  "\t\t\tctx, stop := context.WithCancel(command.Context())",
 			}},
-			Scenario: "TestSignals", Package: "internal/cli", Symptom: `exit -1`,
+			Scenario: "TestSignals", Package: "cmd/internal/cli", Symptom: `exit -1`,
 		},
 		{
 			Name: "hangup-that-is-ignored-ends",
 			Edits: []Edit{{
-				File: "internal/cli/process.go",
+				File: "cmd/internal/cli/process.go",
 				Old:  "\tif signal.Ignored(syscall.SIGHUP) {",
 				New:  "\tif signal.Ignored(syscall.SIGKILL) {",
 			}},
-			Scenario: "TestSignals", Package: "internal/cli", Symptom: `nobody asks|process already finished|hangup signal received`,
+			Scenario: "TestSignals", Package: "cmd/internal/cli", Symptom: `nobody asks|process already finished|hangup signal received`,
 		},
 		{
 			Name: "sources-of-one-name",
 			Edits: []Edit{{
-				File: "internal/cli/files/upload.go",
+				File: "cmd/internal/cli/files/upload.go",
 				Old:  "\t\tif other, there := seen[name]; there {",
 				New:  "\t\tif other, there := seen[name]; there && name == \"\" {",
 			}},
-			Scenario: "TestInputsThatAreNone", Package: "internal/cli", Symptom: `have the same name`,
+			Scenario: "TestInputsThatAreNone", Package: "cmd/internal/cli", Symptom: `have the same name`,
 		},
 		{
 			Name: "names-in-json-as-they-are",
 			Edits: []Edit{{
-				File: "internal/cli/display/json.go",
+				File: "cmd/internal/cli/display/json.go",
 				Old:  "\treturn escapeJSON(text.Bytes()), nil",
 				New:  "\treturn text.Bytes(), nil",
 			}},
-			Scenario: "TestJSONIsPrintable", Package: "internal/cli/verb", Symptom: `is printed as it is`,
+			Scenario: "TestJSONIsPrintable", Package: "cmd/internal/cli/verb", Symptom: `is printed as it is`,
 		},
 	}
 }

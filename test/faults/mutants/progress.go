@@ -6,36 +6,36 @@ func ofProgress() []Mutant {
 	return []Mutant{
 		{
 			Name:     "log-waits-for-its-reader",
-			Edits:    []Edit{{File: "internal/cli/daemon/console.go", Old: "\t\t*output = sink\n", New: ""}},
+			Edits:    []Edit{{File: "cmd/internal/daemon/console.go", Old: "\t\t*output = sink\n", New: ""}},
 			Scenario: "TestStalledLog", Symptom: `gave up waiting|no NameNode could answer in time|/health|did not stop|has not ended`, Rounds: 1,
 		},
 		{
 			Name: "log-reader-takes-the-daemon-along",
 			Edits: []Edit{
-				{File: "internal/logsink/file.go", Old: "\treturn duplicate, duplicate, nil", New: "\treturn out, duplicate, nil"},
-				{File: "internal/cli/daemon/daemon.go", Old: "\tsignal.Notify(signals, syscall.SIGPIPE)\n", New: ""},
+				{File: "cmd/internal/daemon/logsink/file.go", Old: "\treturn duplicate, duplicate, nil", New: "\treturn out, duplicate, nil"},
+				{File: "cmd/internal/daemon/daemon.go", Old: "\tsignal.Notify(signals, syscall.SIGPIPE)\n", New: ""},
 			},
 			Scenario: "TestEndedLog", Symptom: `has ended|is not running|connection refused|gave up waiting`, Rounds: 1,
 		},
 		{
 			Name:     "log-keeps-the-oldest",
-			Edits:    []Edit{{File: "internal/logsink/sink.go", Old: "\tfor s.size+len(line) > s.limit {\n\t\ts.drop(s.pop())\n\t}\n", New: "\tif s.size+len(line) > s.limit {\n\t\ts.drop(line)\n\t\treturn len(line), nil\n\t}\n"}},
-			Scenario: "TestNobodyReads", Package: "internal/logsink", Symptom: `follows line`,
+			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/sink.go", Old: "\tfor s.size+len(line) > s.limit {\n\t\ts.drop(s.pop())\n\t}\n", New: "\tif s.size+len(line) > s.limit {\n\t\ts.drop(line)\n\t\treturn len(line), nil\n\t}\n"}},
+			Scenario: "TestNobodyReads", Package: "cmd/internal/daemon/logsink", Symptom: `follows line`,
 		},
 		{
 			Name:     "log-without-a-bound",
-			Edits:    []Edit{{File: "internal/logsink/sink.go", Old: "for s.size+len(line) > s.limit {", New: "for s.size+len(line) > s.limit && s.closed {"}},
-			Scenario: "TestMemoryIsBounded", Package: "internal/logsink", Symptom: `lines were kept`,
+			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/sink.go", Old: "for s.size+len(line) > s.limit {", New: "for s.size+len(line) > s.limit && s.closed {"}},
+			Scenario: "TestMemoryIsBounded", Package: "cmd/internal/daemon/logsink", Symptom: `lines were kept`,
 		},
 		{
 			Name:     "log-holds-up-the-end",
-			Edits:    []Edit{{File: "internal/logsink/sink.go", Old: "\t\tcase <-timer.C:\n", New: ""}},
-			Scenario: "TestCloseIsBounded", Package: "internal/logsink", Symptom: `Close waits for a reader`,
+			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/sink.go", Old: "\t\tcase <-timer.C:\n", New: ""}},
+			Scenario: "TestCloseIsBounded", Package: "cmd/internal/daemon/logsink", Symptom: `Close waits for a reader`,
 		},
 		{
 			Name:     "crash-waits-for-the-log",
-			Edits:    []Edit{{File: "internal/logsink/crash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
-			Scenario: "TestCrashWaitsForNobody", Package: "internal/logsink", Symptom: `it does not end`,
+			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/crash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
+			Scenario: "TestCrashWaitsForNobody", Package: "cmd/internal/daemon/logsink", Symptom: `it does not end`,
 		},
 		{
 			Name:     "pause-taken-for-a-standstill",

@@ -1,0 +1,167 @@
+package cli_test
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/backup"
+)
+
+// spoiling answers as the NameNode at a URL does, with the last byte of what it
+// sends changed, or left out.
+func spoiling(t *testing.T, url string, spoil func([]byte) []byte) string {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response, err := http.Get(url + r.URL.RequestURI())
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer response.Body.Close()
+		data, err := io.ReadAll(response.Body)
+		if err != nil {
+			t.Error(err)
+		}
+		for name, values := range response.Header {
+			w.Header()[name] = values
+		}
+		_, _ = w.Write(spoil(data))
+	}))
+	t.Cleanup(func() {
+		server.Close()
+		http.DefaultClient.CloseIdleConnections()
+	})
+	return server.URL
+}
+
+// TestBackup: what is written is whole, or nothing is, and what was there stays.
+func TestBackup(t *testing.T) {
+	s := newCluster(t, 1, 1)
+	s.ok("mkdir", "/a")
+	file := filepath.Join(t.TempDir(), "x.dfsbackup")
+	if out := s.ok("admin", "backup", file); !strings.HasPrefix(out, file+": index ") {
+		t.Fatal(out)
+	}
+	header := verified(t, file)
+	var row struct {
+		ClusterID dfs.ClusterID `json:"cluster_id"`
+		Index     uint64        `json:"index"`
+		Bytes     int64         `json:"bytes"`
+	}
+	decode(t, s.run("--json", "admin", "backup", file), &row)
+	info, err := os.Stat(file)
+	if err != nil || row.ClusterID != header.ClusterID || row.Index < header.Index || row.Bytes != info.Size() {
+		t.Fatalf("%+v after %+v, %v", row, header, err)
+	}
+	piped := s.run("admin", "backup", "-")
+	if _, err := backup.Verify(strings.NewReader(piped.out)); err != nil || piped.code != 0 || !strings.HasPrefix(piped.errors, "dfs: index ") {
+		t.Fatalf("%v, %d, %s", err, piped.code, piped.errors)
+	}
+	s.ok("admin", "backup", "--from", s.names, file)
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	if got := s.run("admin", "backup", "--from", other.URL, file); got.code != 1 || !strings.Contains(got.errors, "is not a NameNode") || !strings.Contains(got.errors, "check --from") {
+		t.Errorf("from what is no NameNode: %d, %s", got.code, got.errors)
+	}
+	link, pipe := filepath.Join(t.TempDir(), "link"), filepath.Join(t.TempDir(), "pipe")
+	if err := errors.Join(os.Symlink(file, link), syscall.Mkfifo(pipe, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	s.ok("admin", "backup", link)
+	if to, err := os.Readlink(link); err != nil || to != file {
+		t.Errorf("the link was replaced: %q, %v", to, err)
+	}
+	if got := s.run("admin", "backup", pipe); got.code != 2 || !strings.Contains(got.errors, "is no file") {
+		t.Errorf("to what is no file: %d, %s", got.code, got.errors)
+	}
+	if info, err := os.Stat(pipe); err != nil || info.Mode().IsRegular() {
+		t.Errorf("what is no file was replaced: %v, %v", info, err)
+	}
+	before, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, spoil := range map[string]func([]byte) []byte{
+		"cut off":        func(data []byte) []byte { return data[:len(data)-1] },
+		"cut in half":    func(data []byte) []byte { return data[:len(data)/2] },
+		"damaged":        func(data []byte) []byte { data[len(data)/2] ^= 1; return data },
+		"nothing at all": func([]byte) []byte { return nil },
+	} {
+		url := spoiling(t, s.names, spoil)
+		for _, target := range []string{file, filepath.Join(t.TempDir(), "new")} {
+			got := s.run("admin", "backup", "--from", url, target)
+			if got.code != 1 || got.out != "" || !strings.Contains(got.errors, "not whole, or damaged") {
+				t.Errorf("%s: %+v", what, got)
+			}
+			if left, err := os.ReadDir(filepath.Dir(target)); err != nil || target != file && len(left) > 0 || target == file && len(left) > 1 {
+				t.Errorf("%s: %v is left, %v", what, left, err)
+			}
+		}
+		if got := s.run("admin", "backup", "--from", url, "-"); got.code != 1 {
+			t.Errorf("%s, to a pipe: %d, %s", what, got.code, got.errors)
+		}
+	}
+	if after, err := os.ReadFile(file); err != nil || !bytes.Equal(after, before) {
+		t.Fatalf("the file that was there was changed, or %v", err)
+	}
+	s.fails("there is no directory", "admin", "backup", filepath.Join(t.TempDir(), "missing", "x"))
+}
+
+func verified(t *testing.T, file string) backup.Header {
+	t.Helper()
+	f, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	header, err := backup.Verify(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return header
+}
+
+// TestRestoreSaysWhatIsNext, in both programs.
+func TestRestoreSaysWhatIsNext(t *testing.T) {
+	s := newCluster(t, 3, 0)
+	s.ok("mkdir", "/a")
+	file := filepath.Join(t.TempDir(), "x.dfsbackup")
+	s.ok("admin", "backup", file)
+	dir := filepath.Join(t.TempDir(), "meta")
+	args := []string{"restore", "-id", "nn1", "-meta-dir", dir, file}
+	if got := run(t, cli.NameNodeMain, "", args...); got.code != 1 || !strings.Contains(got.errors, "answers at") {
+		t.Fatalf("while it runs: %+v", got)
+	}
+	s.end()
+	got := run(t, cli.Main, "", append([]string{"namenode"}, args...)...)
+	for _, says := range []string{dir + " holds cluster ", "leads alone", "dfs fsck", "dfs admin kept", "nn2, nn3 are removed for good", "dfs admin join nn2 127.0.0.1:"} {
+		if got.code != 0 || got.errors != "" || !strings.Contains(got.out, says) {
+			t.Fatalf("%q is not in %+v", says, got)
+		}
+	}
+	got = run(t, cli.NameNodeMain, "", "recover", "-id", "nn1", "-meta-dir", dir)
+	if got.code != 0 || !strings.Contains(got.out, "goes on alone") || !strings.Contains(got.out, "raft.before-") {
+		t.Fatalf("%+v", got)
+	}
+}
+
+func TestRenewalHelp(t *testing.T) {
+	for _, verb := range []string{"restore", "recover"} {
+		for _, help := range []string{"-help", "--help", "-h"} {
+			got := run(t, cli.NameNodeMain, "", verb, help)
+			if got.code != 0 || got.errors != "" || !strings.Contains(got.out, "dfs namenode "+verb+" -id ID -meta-dir DIR") {
+				t.Errorf("%s %s: %+v", verb, help, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/doctor"
+)
+
+// installedConfigs is where the package keeps the config files of daemons.
+const installedConfigs = "/etc/dfs/*.yaml"
+
+func (a *app) doctor() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "doctor [CONFIG...]",
+		Short: "Check this machine and the cluster, before and after a start",
+		Long: `Check what the daemons of the config files need on this machine: settings, secret file,
+ports, disks (mounted, writable, room, fsync), open files, and names both ways. Without
+a file those of ` + installedConfigs + ` are taken. Where a cluster answers, check also that this
+machine reaches every daemon, and clocks, leadership, versions, snapshots and backups.
+Each finding says what to do. Nothing is changed. Run it as the user of the daemons.
+
+The exit code is 0 when nothing has failed, whatever the warnings; 1 when something
+has; and 3 when there is neither a daemon nor a directory nor a cluster to check.`,
+		Example: "  dfs doctor\n  dfs doctor /etc/dfs/datanode.yaml\n  dfs doctor --dir /disk1/dfs --dir /disk2/dfs",
+	}
+	dirs := command.Flags().StringArray("dir", nil, "also check the directory `DIR`, which need not exist yet")
+	command.RunE = func(command *cobra.Command, files []string) error {
+		ctx, exam := command.Context(), doctor.Exam{Dirs: *dirs}
+		if len(files) == 0 {
+			files, _ = filepath.Glob(installedConfigs) // the pattern is good
+		}
+		for _, file := range files {
+			exam.Daemons = append(exam.Daemons, a.daemonsOf(file)...)
+		}
+		if a.examineCluster(ctx, &exam); exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
+			if inquiry.Silent(exam.NoStatus) {
+				return verb.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster answers; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
+			}
+			return exam.NoStatus
+		}
+		findings := doctor.Run(ctx, exam)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := a.printFindings(findings); err != nil || doctor.Passed(findings) {
+			return err
+		}
+		return verb.ErrReported
+	}
+	return command
+}
+
+// daemonsOf returns those of a config file. One that cannot be read is a daemon that would not start.
+func (a *app) daemonsOf(file string) (daemons []doctor.Daemon) {
+	described, err := a.console.Describe(file)
+	if err != nil {
+		return []doctor.Daemon{{Name: "the daemon of " + file, Check: func() error { return err }}}
+	}
+	for _, d := range described {
+		daemons = append(daemons, doctor.Daemon{
+			Name: strings.TrimSpace(string(d.Role) + " " + d.ID), ID: d.ID, Listen: d.Listen, Addresses: slices.Concat(d.NameNodes, []string{d.URL, d.RaftAddr}),
+			Dirs: d.Dirs, Reserve: d.Reserve, SecretFile: d.SecretFile, Check: d.Check,
+		})
+	}
+	return daemons
+}
+
+func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) {
+	c, err := a.Client(inquiry.Unannounced)
+	if err != nil {
+		exam.NoStatus = err
+		return
+	}
+	defer c.Close()
+	// A status is shared for a moment, so it may be a little older than the question.
+	exam.Asked = time.Now().Add(-time.Second)
+	status, err := inquiry.SettledStatus(ctx, admin.New(c))
+	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
+		exam.Status = &status
+	}
+}
+
+func (a *app) printFindings(findings []doctor.Finding) error {
+	if a.JSON {
+		return a.PrintJSON(map[string]any{"passed": doctor.Passed(findings), "findings": findings})
+	}
+	var lines []string
+	counts := make(map[doctor.Result]int)
+	for _, f := range findings {
+		counts[f.Result]++
+		result := string(f.Result)
+		if f.Result != doctor.OK {
+			result = strings.ToUpper(result)
+		}
+		lines = append(lines, fmt.Sprintf("%-7s  %-10s  %s", result, f.Check, f.Message))
+		for _, advice := range f.Advice {
+			lines = append(lines, fmt.Sprintf("%21s> %s", "", advice))
+		}
+	}
+	return a.PrintLines(append(lines, "", fmt.Sprintf("Failed: %d. Warnings: %d. Good: %d.", counts[doctor.Failed], counts[doctor.Warning], counts[doctor.OK])))
+}

@@ -1,0 +1,133 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) attr() *cobra.Command {
+	return verb.Family("attr", "Show and change the attributes of files and directories", v.attrGet(), v.attrSet(), v.attrRm())
+}
+
+func (v *verbs) attrGet() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "get PATH [KEY]",
+		Short: "Print all attributes, or the value of one",
+		Example: `  dfs attr get /report.pdf
+  dfs attr get /report.pdf reviewer`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.printAttributes(ctx, c, args[:1], strings.Join(args[1:], ""))
+	})
+	return command
+}
+
+func (v *verbs) attrSet() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "set PATH KEY VALUE",
+		Short: "Set an attribute",
+		Long: `Set an attribute. A file has at most 256, of 64 KiB together. "mode" is permissions in
+octal and "mtime" a time like 2030-01-31T12:00:00Z. New content removes "mtime",
+"etag", and all that begin with "content-" or "checksum-".`,
+		Example: `  dfs attr set /report.pdf reviewer alice
+  dfs attr set /bin/tool mode 755`,
+		Args: cobra.ExactArgs(3),
+	}
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.eachChange(ctx, c, args[:1], func(path string) error { return setAttribute(ctx, c, path, args[1], args[2]) })
+	})
+	return command
+}
+
+func (v *verbs) attrRm() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "rm PATH KEY...",
+		Short:   "Remove attributes",
+		Example: `  dfs attr rm /report.pdf reviewer`,
+		Args:    cobra.MinimumNArgs(2),
+	}
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.eachChange(ctx, c, args[:1], func(path string) error { return c.SetAttributes(ctx, path, client.AttributeChange{Remove: args[1:]}) })
+	})
+	return command
+}
+
+func (v *verbs) setfattr() *cobra.Command {
+	var name, value, remove string
+	command := &cobra.Command{
+		Use:     "setfattr {-n KEY [-v VALUE] | -x KEY} PATH...",
+		Short:   "'attr set' and 'attr rm' as setfattr(1) spells them",
+		Example: `  dfs setfattr -n user.color -v red /a.txt`,
+		Args:    cobra.MinimumNArgs(1),
+	}
+	f := command.Flags()
+	f.StringVarP(&name, "name", "n", "", "`KEY` to set")
+	f.StringVarP(&value, "value", "v", "", "its `VALUE`")
+	f.StringVarP(&remove, "remove", "x", "", "`KEY` to remove")
+	f.BoolVar(&v.Verbose, "verbose", false, "say more") // hides the one that has -v
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if (name == "") == (remove == "") {
+			return arguments.Errorf("give either -n KEY or -x KEY")
+		}
+		return v.eachChange(ctx, c, args, func(path string) error {
+			if remove != "" {
+				return c.SetAttributes(ctx, path, client.AttributeChange{Remove: []string{remove}})
+			}
+			return setAttribute(ctx, c, path, name, value)
+		})
+	})
+	return command
+}
+
+func (v *verbs) getfattr() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "getfattr [-n KEY] PATH...",
+		Short:   "'attr get' as getfattr(1) spells it",
+		Example: `  dfs getfattr -n user.color /a.txt`,
+		Args:    cobra.MinimumNArgs(1),
+	}
+	name := command.Flags().StringP("name", "n", "", "only the value of `KEY`")
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.printAttributes(ctx, c, args, *name)
+	})
+	return command
+}
+
+func setAttribute(ctx context.Context, c *client.Client, path, name, value string) error {
+	set, err := client.NewAttributes(map[string]string{name: value})
+	if err != nil {
+		return err
+	}
+	return c.SetAttributes(ctx, path, client.AttributeChange{Set: set})
+}
+
+// printAttributes prints all when the name is "".
+func (v *verbs) printAttributes(ctx context.Context, c *client.Client, args []string, name string) error {
+	return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+		entry, err := c.Lstat(ctx, path.String())
+		switch value, there := entry.Attributes.Get(name); {
+		case err != nil:
+			return err
+		case there:
+			return v.Show(map[string]string{name: value}, "%s", display.Quoted(value))
+		case name != "":
+			return dfs.Errorf(dfs.NotFound, "%s has no attribute %q; leave the key out to see all", path, name)
+		case v.JSON:
+			return v.PrintLine(entry.Attributes)
+		}
+		for name, value := range entry.Attributes.All() {
+			fmt.Fprintf(v.Stdout, "%s=%s\n", display.Quoted(name), display.Quoted(value))
+		}
+		return nil
+	})
+}

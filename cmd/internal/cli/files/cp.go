@@ -1,0 +1,112 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) cp() *cobra.Command {
+	flags := treeFlags{Options: transfer.Options{Preserve: true}}
+	command := &cobra.Command{
+		Use:   "cp SRC... DST",
+		Short: "Copy within the cluster, without moving a byte",
+		Long: `Copy within the cluster, also out of a snapshot. A copy has the times and the
+attributes of its source and shares its chunks, so it takes no room on the disks.
+A directory that is copied to a new path, with nothing left out, appears at once
+and is of one moment.
+
+` + treeHelp,
+		Example: `  dfs cp /a.txt /b.txt
+  dfs cp -r /projects/x /projects/x-try
+  dfs cp -f /docs/.snapshot/monday/plan.txt /docs/`,
+		Args: cobra.MinimumNArgs(2),
+	}
+	flags.add(command)
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.eachPair(ctx, c, args, func(from, _ dfs.Path, o operands) error {
+			return v.place(o, flags, func(text string, flags *treeFlags) error {
+				to, err := arguments.RemotePath(text)
+				if err != nil {
+					return err
+				}
+				return v.copy(ctx, c, from, to, flags)
+			})
+		})
+	})
+	return command
+}
+
+// eachPair calls f for each source of SRC... DST, all in the cluster, with where it goes.
+func (v *verbs) eachPair(ctx context.Context, c *client.Client, args []string, f func(from, to dfs.Path, o operands) error) error {
+	sources, err := expandAll(ctx, c, args[:len(args)-1])
+	if err != nil {
+		return err
+	}
+	place, err := destination(ctx, c, args[len(args)-1], len(sources) > 1)
+	if err != nil {
+		return err
+	}
+	return verb.Each(ctx, v.Run, sources, func(source string) error {
+		from, name, err := remoteSource(source)
+		if err != nil {
+			return err
+		}
+		to, err := place.of("./" + name)
+		if err != nil {
+			return err
+		}
+		if link, err := c.Lstat(ctx, from.String()); err == nil && link.Type == client.TypeSymlink {
+			if err := refuseSelfLink(ctx, c, link.Path, to); err != nil {
+				return err
+			}
+		}
+		return f(from, to, operands{source, args[len(args)-1], place.path.String(), to.String()})
+	})
+}
+
+func (v *verbs) copy(ctx context.Context, c *client.Client, from, to dfs.Path, flags *treeFlags) error {
+	stat := c.Stat
+	if flags.SourceAsIs { // as cp(1) does
+		stat = c.Lstat
+	}
+	source, err := stat(ctx, from.String())
+	if err != nil || source.IsDir() && !flags.recursive {
+		return cmp.Or(err, needsRecursion(from.String()))
+	}
+	if !flags.compares() && !to.IsRoot() {
+		switch err := c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: flags.overwrite && !source.IsDir()}); {
+		case err == nil:
+			return v.printPath(to)
+		case !source.IsDir() || !errors.Is(err, client.ErrExists):
+			return hintForce(to, err)
+		}
+	}
+	return v.moveTree(ctx, c, transfer.CopyTree, source.Path, to.String(), flags)
+}
+
+// refuseSelfLink keeps a link that leads to a file from taking its place, which would lose it.
+// What cannot be looked at is left for the change itself to refuse.
+func refuseSelfLink(ctx context.Context, c *client.Client, leadsTo string, place dfs.Path) error {
+	meant, errMeant := c.Stat(ctx, leadsTo)
+	if old, err := c.Lstat(ctx, place.String()); cmp.Or(errMeant, err) == nil && old.Path == meant.Path {
+		return dfs.Errorf(dfs.Invalid, "%s would be replaced by a link to itself; choose another name", place)
+	}
+	return nil
+}
+
+// hintForce names the flag that helps when something exists.
+func hintForce(path dfs.Path, err error) error {
+	if dfs.CodeOf(err) != dfs.Exists {
+		return err
+	}
+	return &dfs.Error{Code: dfs.Exists, Message: path.String() + " exists; --force replaces a file", Cause: err}
+}

@@ -1,0 +1,147 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+type downloadFlags struct {
+	treeFlags
+	partial bool
+}
+
+func (v *verbs) download() *cobra.Command {
+	var chunks int
+	flags := downloadFlags{treeFlags: treeFlags{Options: transfer.Options{Existing: transfer.Overwrite, Checksum: true}}}
+	command := &cobra.Command{
+		Use:     "download SRC... [DST]",
+		Aliases: []string{"get"},
+		Short:   "Fetch files",
+		Long: `Fetch files. DST is a local file or directory; without it the file goes into
+the working directory under its own name. DST "-" is standard output.
+
+Every byte is verified before it is written. DST is replaced when all of it has
+arrived, and left alone when something fails. It keeps its permissions, and its
+owner where that is possible. What is no plain file, like a named pipe, is
+written to as the bytes come. What a download has left that was killed is verified
+and kept by the next; with --partial or -r, also after Ctrl-C.
+
+` + treeHelp,
+		Example: `  dfs download /backup/big.bin restored.bin
+  dfs get '/logs/*.log' .
+  dfs get -r --preserve /photos restored
+  dfs download /backup/dir.tar - | tar x`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	f := command.Flags()
+	f.IntVar(&chunks, "parallel", 0, "most chunks fetched at once (default 4)")
+	f.BoolVar(&flags.partial, "partial", false, "keep what has arrived of a file when the download is interrupted")
+	flags.add(command)
+	command.ValidArgsFunction = v.completeMixed(func(n int, _ string) bool { return n == 0 })
+	command.RunE = func(command *cobra.Command, args []string) error {
+		atOnce, err := parallel(command, chunks)
+		if err != nil {
+			return err
+		}
+		return v.With(func(ctx context.Context, c *client.Client, args []string) error {
+			last := max(1, len(args)-1)
+			return v.downloadAll(ctx, c, args[:last], args[last:], &flags)
+		}, atOnce)(command, args)
+	}
+	return command
+}
+
+// downloadAll has one DST in rest, or none.
+func (v *verbs) downloadAll(ctx context.Context, c *client.Client, args, rest []string, flags *downloadFlags) error {
+	dst := append(rest, ".")[0]
+	if dst == "" {
+		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
+	}
+	sources, err := expandAll(ctx, c, args)
+	if err != nil {
+		return err
+	}
+	if info, err := os.Stat(dst); len(sources) > 1 && (err != nil || !info.IsDir()) {
+		return arguments.Errorf("%s is not a directory, and several sources need one", dst)
+	}
+	return verb.Each(ctx, v.Run, sources, func(source string) error {
+		path, name, err := remoteSource(source)
+		if err != nil {
+			return err
+		}
+		local := localTarget(name, rest)
+		if flags.recursive || flags.compares() {
+			return v.place(operands{source, dst, filepath.Clean(dst), filepath.Clean(local)}, flags.treeFlags, func(to string, flags *treeFlags) error { return v.fetchTree(ctx, c, path, to, flags) })
+		}
+		if info, err := os.Lstat(local); local != dst && !slices.Contains(args, source) && err == nil && info.Mode().Type() == fs.ModeSymlink {
+			return dfs.Errorf(dfs.Exists, "%s is a symbolic link, and a pattern writes through none; remove it, or name the file", local)
+		}
+		file, err := v.fetch(ctx, c, path, local, flags)
+		if err == nil && v.JSON && local != "-" {
+			err = v.PrintJSON(file)
+		}
+		return err
+	})
+}
+
+func (v *verbs) fetchTree(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
+	if local == "-" {
+		return arguments.Errorf("standard output takes one file as it is; name a directory or a file as DST")
+	}
+	if entry, err := c.Stat(ctx, path.String()); !flags.recursive && (err != nil || entry.IsDir()) {
+		return cmp.Or(err, needsRecursion(path.String()))
+	}
+	return v.moveTree(ctx, c, transfer.DownloadTree, path.String(), local, flags)
+}
+
+// localTarget returns where a file goes: "-", or a local file. A file that is
+// called "-" in the end does not become standard output by that.
+func localTarget(name string, rest []string) string {
+	directory := "."
+	if len(rest) > 0 {
+		if number, open := client.Descriptor(rest[0]); open && number == syscall.Stdout {
+			return "-" // under its other names
+		}
+		if info, err := os.Stat(rest[0]); rest[0] == "-" || err != nil || !info.IsDir() {
+			return rest[0]
+		}
+		directory = rest[0]
+	}
+	local := filepath.Join(directory, name)
+	if local == "-" {
+		return "./-"
+	}
+	return local
+}
+
+func (v *verbs) fetch(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *downloadFlags) (file client.Layout, err error) {
+	if path.IsRoot() {
+		return file, dfs.Errorf(dfs.IsDirectory, "/ is a directory; name a file")
+	}
+	var bar *progress
+	defer func() { bar.end(err) }()
+	var saving thrift
+	defer saving.end()
+	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n); saving.add(n) }}
+	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve
+	if !flags.noProgress && (local != "-" || !verb.IsTerminal(v.Stdout)) {
+		options.Start = func(size int64) { bar = v.newProgress(ctx, path.Name(), size) }
+	}
+	if local == "-" {
+		return c.Download(ctx, path.String(), v.Stdout, options)
+	}
+	return c.DownloadFile(ctx, path.String(), local, options)
+}

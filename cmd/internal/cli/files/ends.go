@@ -1,0 +1,166 @@
+package files
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// extent is how much head and tail print.
+type extent struct {
+	lines   uint
+	bytes   arguments.Size
+	inBytes func() bool
+}
+
+func (e *extent) add(command *cobra.Command) {
+	command.Flags().UintVarP(&e.lines, "lines", "n", 10, "how many lines")
+	command.Flags().VarP(&e.bytes, "bytes", "c", "so many bytes instead, or like 4KiB")
+	e.inBytes = func() bool { return command.Flags().Changed("bytes") }
+}
+
+// eachFile is eachPath for files that are read.
+func (v *verbs) eachFile(ctx context.Context, c *client.Client, args []string, read func(dfs.Path, *client.File) error) error {
+	return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+		f, err := c.Open(ctx, path.String())
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return read(path, f)
+	})
+}
+
+func (v *verbs) head() *cobra.Command {
+	var e extent
+	command := &cobra.Command{
+		Use:     "head PATH...",
+		Short:   "Print the beginning of files",
+		Example: `  dfs head -n 3 /data/table.csv`,
+		Args:    cobra.MinimumNArgs(1),
+	}
+	e.add(command)
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.eachFile(ctx, c, args, func(_ dfs.Path, f *client.File) error {
+			if e.inBytes() {
+				_, err := io.Copy(v.Stdout, io.LimitReader(f, int64(e.bytes)))
+				return err
+			}
+			return copyLines(v.Stdout, bufio.NewReader(f), e.lines)
+		})
+	})
+	return command
+}
+
+func copyLines(w io.Writer, r *bufio.Reader, count uint) error {
+	for count > 0 {
+		piece, err := r.ReadSlice('\n')
+		if _, failed := w.Write(piece); failed != nil || err == io.EOF {
+			return failed
+		}
+		if err == nil {
+			count--
+		} else if err != bufio.ErrBufferFull {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *verbs) tail() *cobra.Command {
+	var e extent
+	command := &cobra.Command{
+		Use:     "tail PATH...",
+		Short:   "Print the end of files",
+		Long:    `Print the end of files. With -f, go on with what is appended, and with a file that takes the place of this one.`,
+		Example: `  dfs tail -f /logs/app.log`,
+		Args:    cobra.MinimumNArgs(1),
+	}
+	e.add(command)
+	follow := command.Flags().BoolP("follow", "f", false, "wait for more, until Ctrl-C")
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if paths, _ := expand(ctx, c, args[0]); *follow && max(len(args), len(paths)) > 1 { // eachFile tells what fails
+			return arguments.Errorf("-f follows one file; run it once for each")
+		}
+		return v.eachFile(ctx, c, args, func(_ dfs.Path, f *client.File) error {
+			from, err := e.tailOf(f)
+			if err != nil {
+				return err
+			}
+			if err := v.printFrom(f, from); err != nil || !*follow {
+				return err
+			}
+			return untilInterrupted(ctx, v.follow(ctx, c, f.Layout().Entry()))
+		})
+	})
+	return command
+}
+
+// tailOf returns where the end of a file begins.
+func (e *extent) tailOf(f *client.File) (int64, error) {
+	if e.inBytes() || e.lines == 0 {
+		return max(0, f.Size()-int64(e.bytes)), nil
+	}
+	block, left := make([]byte, dfs.BlockSize), e.lines
+	for end := f.Size() - 1; end > 0; end -= dfs.BlockSize { // the last byte ends a line in any case
+		begin := max(0, end-dfs.BlockSize)
+		if _, err := f.ReadAt(block[:end-begin], begin); err != nil {
+			return 0, err
+		}
+		for i, b := range slices.Backward(block[:end-begin]) {
+			if b != '\n' {
+				continue
+			}
+			if left--; left == 0 {
+				return begin + int64(i) + 1, nil
+			}
+		}
+	}
+	return 0, nil
+}
+
+func (v *verbs) printFrom(f *client.File, offset int64) error {
+	_, err := f.Seek(offset, io.SeekStart)
+	if err == nil {
+		_, err = f.WriteTo(v.Stdout)
+	}
+	return err
+}
+
+// follow prints what a file gains beyond what is printed of it. Events only say when to look, so
+// it does not matter when some are missed.
+func (v *verbs) follow(ctx context.Context, c *client.Client, printed client.Entry) error {
+	for path := printed.Path; ; {
+		since, err := c.LastEvent(ctx, path)
+		if err != nil {
+			return err
+		}
+		f, err := c.Open(ctx, path)
+		if err == nil {
+			now := f.Layout().Entry()
+			if now.Inode != printed.Inode || now.Size < printed.Size {
+				v.Notice(path + " was replaced or cut off; it is printed from its beginning")
+				printed.Size = 0
+			}
+			err, printed = cmp.Or(v.printFrom(f, printed.Size), f.Close()), now
+		}
+		if err := unlessMissing(err); err != nil {
+			return err
+		}
+		for _, err = range c.Watch(ctx, path, since) {
+			break
+		}
+		if err != nil && !errors.Is(err, client.ErrTooLate) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package files
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// longPage is how many rows of `ls -l` are aligned with each other; what is
+// printed already cannot be.
+const longPage = 1000
+
+func (v *verbs) ls() *cobra.Command {
+	var long, recursive bool
+	command := &cobra.Command{
+		Use:   "ls [PATH...]",
+		Short: "List directories",
+		Long: `List directories, the root without PATH. Names of directories end in "/".
+
+With -l: type, replication, size, time of the last change, name.`,
+		Example: `  dfs ls
+  dfs ls -l /backup
+  dfs ls --json /backup`,
+	}
+	command.Flags().BoolVarP(&long, "long", "l", false, "show more than names")
+	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list all that lies below, too")
+	command.Flags().BoolVarP(&recursive, "recurse", "r", false, "the same as -R")
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		several, gap := len(args) > 1 || strings.ContainsAny(strings.Join(args, ""), wildcards), ""
+		return v.eachPath(ctx, c, orRoot(args), func(path dfs.Path) error {
+			heading := ""
+			if several && !v.JSON {
+				heading, gap = gap+display.Quoted(path.String())+":\n", "\n"
+			}
+			return v.list(ctx, c, path, heading, long, recursive)
+		})
+	})
+	return command
+}
+
+func (v *verbs) list(ctx context.Context, c *client.Client, path dfs.Path, heading string, long, recursive bool) error {
+	entry, err := c.Stat(ctx, path.String())
+	if missing(err) || errors.Is(err, client.ErrInvalid) { // a link that leads nowhere
+		entry, err = c.Lstat(ctx, path.String())
+	}
+	if err != nil {
+		return err
+	}
+	entries := c.List(ctx, path.String())
+	if recursive {
+		entries = c.Walk(ctx, path.String(), client.WalkOptions{})
+	}
+	if entry.Type != client.TypeDirectory {
+		entry.Name = path.String()
+		entries = func(yield func(client.Entry, error) bool) { yield(entry, nil) }
+	} else if _, err := io.WriteString(v.Stdout, heading); err != nil {
+		return err
+	}
+	switch {
+	case v.JSON:
+		return v.listJSON(entries)
+	case long:
+		return v.listLong(entries)
+	}
+	paint := v.painter()
+	for entry, err := range entries {
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintln(v.Stdout, paint(entry.Type, shownName(entry))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listJSON prints a listing as it comes: a directory may have more entries
+// than memory has room for.
+func (v *verbs) listJSON(entries iter.Seq2[client.Entry, error]) error {
+	w := bufio.NewWriter(v.Stdout)
+	begin := "{\n  \"entries\": ["
+	between := begin + "\n    "
+	for entry, err := range entries {
+		if err != nil {
+			return closing(w, err)
+		}
+		text, err := display.JSON(entry, "    ")
+		if err == nil {
+			_, err = w.WriteString(between + strings.TrimSuffix(string(text), "\n"))
+		}
+		if err != nil {
+			return err
+		}
+		between = ",\n    "
+	}
+	end := "\n  ]"
+	if between != ",\n    " {
+		end = begin + "]"
+	}
+	_, err := w.WriteString(end + ",\n  \"cursor\": \"\"\n}\n")
+	return closing(w, err)
+}
+
+func (v *verbs) listLong(entries func(func(client.Entry, error) bool)) error {
+	rows := 0
+	t := display.NewTable(v.Stdout)
+	for entry, err := range entries {
+		if err != nil {
+			return closing(t, err)
+		}
+		replication, size := "-", "-"
+		if entry.Type == client.TypeFile {
+			replication, size = fmt.Sprint(entry.Replication), display.Size(entry.Size)
+		}
+		t.Row(entry.Type, replication, size, display.Time(entry.MTime), shownName(entry)+arrow(entry))
+		if rows++; rows%longPage == 0 {
+			if err := t.Flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return t.Flush()
+}
+
+// closing prints what there is before the error.
+func closing(w interface{ Flush() error }, err error) error {
+	if flushErr := w.Flush(); err == nil {
+		return flushErr
+	}
+	return err
+}
+
+func shownName(entry client.Entry) string {
+	if entry.Type == client.TypeDirectory {
+		return display.Quoted(strings.TrimSuffix(entry.Name, "/")) + "/"
+	}
+	return display.Quoted(entry.Name)
+}
+
+// arrow says where a link leads.
+func arrow(entry client.Entry) string {
+	if entry.Type != client.TypeSymlink {
+		return ""
+	}
+	return " -> " + display.Quoted(entry.Target())
+}
+
+// painter returns what colours directories and links.
+func (v *verbs) painter() func(kind, text string) string {
+	colours := map[string]string{client.TypeDirectory: "1;34", client.TypeSymlink: "36"}
+	plain := !v.Colours()
+	return func(kind, text string) string {
+		if plain || colours[kind] == "" {
+			return text
+		}
+		return "\x1b[" + colours[kind] + "m" + text + "\x1b[0m"
+	}
+}

@@ -1,0 +1,112 @@
+package files
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) quota() *cobra.Command {
+	return verb.Family("quota", "Bound what may lie in a directory", v.quotaSet(), v.quotaShow(), v.quotaRm())
+}
+
+func (v *verbs) quotaSet() *cobra.Command {
+	var bytes, raw arguments.Size
+	command := &cobra.Command{
+		Use:   "set DIR",
+		Short: "Set bounds of a directory",
+		Long: `Set bounds of a directory; those that are not named stay, and 0 removes one. What is moved
+from it into the trash counts until that is emptied. It needs the grant own on a directory
+above it.`,
+		Example: `  dfs quota set /home/alice --bytes 100GiB --files 1000000`,
+		Args:    cobra.ExactArgs(1),
+	}
+	f := command.Flags()
+	f.Var(&bytes, "bytes", "of the files")
+	f.Var(&raw, "raw-bytes", "of the files with all their replicas")
+	files := f.Uint32("files", 0, "how many files and links")
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if !f.Changed("bytes") && !f.Changed("raw-bytes") && !f.Changed("files") {
+			return arguments.Errorf("name a bound: --bytes, --raw-bytes or --files")
+		}
+		given := func(flag string, value, old int64) int64 {
+			if f.Changed(flag) {
+				return value
+			}
+			return old
+		}
+		return v.eachChange(ctx, c, args, func(path string) error {
+			u, err := usageBehind(ctx, c, path)
+			if err != nil {
+				return err
+			}
+			return c.SetQuota(ctx, u.Path, client.Quota{
+				Bytes: given("bytes", int64(bytes), u.Quota.Bytes), Raw: given("raw-bytes", int64(raw), u.Quota.Raw), Files: given("files", int64(*files), u.Quota.Files),
+			})
+		})
+	})
+	return command
+}
+
+// usageBehind follows a link.
+func usageBehind(ctx context.Context, c *client.Client, path string) (client.Usage, error) {
+	entry, err := c.Stat(ctx, path)
+	if err != nil {
+		return client.Usage{}, err
+	}
+	return c.Usage(ctx, entry.Path)
+}
+
+func (v *verbs) quotaShow() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "show DIR",
+		Short:   "Show what a directory uses, and its bounds",
+		Example: `  dfs quota show /home/alice`,
+		Args:    cobra.ExactArgs(1),
+	}
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+			u, err := usageBehind(ctx, c, path.String())
+			if err != nil {
+				return err
+			}
+			if v.JSON {
+				return v.PrintJSON(u)
+			}
+			t := display.NewTable(v.Stdout)
+			t.Row(path, "USED", "IN TRASH", "QUOTA")
+			row := func(name string, format func(int64) string, used, trash, quota int64) {
+				bound := "none"
+				if quota > 0 {
+					bound = format(quota)
+				}
+				t.Row(name, format(used), format(trash), bound)
+			}
+			row("bytes", display.Size, u.Bytes, u.Trash.Bytes, u.Quota.Bytes)
+			row("raw bytes", display.Size, u.Raw, u.Trash.Raw, u.Quota.Raw)
+			row("files", func(n int64) string { return strconv.FormatInt(n, 10) }, u.Files, u.Trash.Files, u.Quota.Files)
+			return t.Flush()
+		})
+	})
+	return command
+}
+
+func (v *verbs) quotaRm() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "rm DIR",
+		Short:   "Remove all bounds of a directory",
+		Example: `  dfs quota rm /home/alice`,
+		Args:    cobra.ExactArgs(1),
+	}
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.eachChange(ctx, c, args, func(path string) error { return c.SetQuota(ctx, path, client.Quota{}) })
+	})
+	return command
+}

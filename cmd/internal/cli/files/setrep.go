@@ -1,0 +1,95 @@
+package files
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) setrep() *cobra.Command {
+	var recursive bool
+	command := &cobra.Command{
+		Use:   "setrep N PATH...",
+		Short: "Set how many replicas files should have",
+		Long: `Set how many replicas files should have; with -R, all files in directories.
+
+The leader has missing replicas made and surplus ones removed afterwards; see
+dfs fsck.`,
+		Example: `  dfs setrep 2 /logs/app.log
+  dfs setrep -R 3 /backup`,
+		Args: cobra.MinimumNArgs(2),
+	}
+	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "all files in directories, and in those below them")
+	command.RunE = func(command *cobra.Command, args []string) error {
+		replication, err := strconv.Atoi(args[0])
+		if err == nil {
+			err = dfs.CheckReplication(replication)
+		}
+		if err != nil {
+			return arguments.Errorf("%.40q is no number of replicas: 1 to %d are possible; see `dfs setrep --help`", args[0], dfs.MaxReplication)
+		}
+		set := v.setReplication
+		if recursive {
+			set = v.setReplicationBelow
+		}
+		return v.With(func(ctx context.Context, c *client.Client, paths []string) error {
+			return v.eachPath(ctx, c, paths, func(path dfs.Path) error { return set(ctx, c, path, replication) })
+		})(command, args[1:])
+	}
+	return command
+}
+
+func (v *verbs) setReplication(ctx context.Context, c *client.Client, path dfs.Path, replication int) error {
+	err := c.SetReplication(ctx, path.String(), replication)
+	if dfs.CodeOf(err) == dfs.IsDirectory {
+		return dfs.Errorf(dfs.IsDirectory, "%w (-R sets it for all files in it)", err)
+	}
+	if err != nil {
+		return err
+	}
+	return v.printPath(path)
+}
+
+// setReplicationBelow goes through a directory tree. A file that disappears
+// meanwhile is passed over.
+func (v *verbs) setReplicationBelow(ctx context.Context, c *client.Client, path dfs.Path, replication int) error {
+	entry, err := c.Stat(ctx, path.String())
+	if err != nil {
+		return err
+	}
+	if entry.Type == client.TypeFile {
+		return v.setReplication(ctx, c, path, replication)
+	}
+	open := []dfs.Path{path}
+	for len(open) > 0 {
+		dir := open[len(open)-1]
+		open = open[:len(open)-1]
+		for entry, err := range c.List(ctx, dir.String()) {
+			if gone := dfs.CodeOf(err) == dfs.NotFound && dir != path; gone {
+				break
+			}
+			if err != nil {
+				return err
+			}
+			child, err := dir.Join(entry.Name)
+			if err != nil {
+				return err
+			}
+			if entry.IsDir() {
+				open = append(open, child)
+			}
+			if entry.Type != client.TypeFile { // a link may lead out of the directory
+				continue
+			}
+			if err := v.setReplication(ctx, c, child, replication); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+				return err
+			}
+		}
+	}
+	return nil
+}

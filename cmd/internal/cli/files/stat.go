@@ -1,0 +1,85 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) stat() *cobra.Command {
+	var chunks bool
+	command := &cobra.Command{
+		Use:   "stat PATH...",
+		Short: "Show what is known of a file or directory",
+		Long:  "Show what is known of a file or directory. With --json, a file comes with its chunks.",
+		Example: `  dfs stat /backup/big.bin
+  dfs stat --chunks /backup/big.bin`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	command.Flags().BoolVar(&chunks, "chunks", false, "show the chunks and where they lie")
+	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+			return v.statOne(ctx, c, path, chunks)
+		})
+	})
+	return command
+}
+
+func (v *verbs) statOne(ctx context.Context, c *client.Client, path dfs.Path, chunks bool) error {
+	entry, err := c.Lstat(ctx, path.String())
+	if err != nil {
+		return err
+	}
+	isFile := entry.Type == client.TypeFile
+	var file client.Layout
+	if isFile && (chunks || v.JSON) {
+		if file, err = c.Layout(ctx, path.String()); err != nil {
+			return err
+		}
+	}
+	switch {
+	case v.JSON && isFile:
+		return v.PrintJSON(file)
+	case v.JSON:
+		return v.PrintJSON(entry)
+	}
+	t := display.NewTable(v.Stdout)
+	t.Row("path", path)
+	t.Row("type", entry.Type)
+	t.Row("changed", display.Time(entry.MTime))
+	t.Row("inode", entry.Inode)
+	if isFile {
+		t.Row("size", fmt.Sprintf("%s (%d bytes)", display.Size(entry.Size), entry.Size))
+		t.Row("replication", entry.Replication)
+		t.Row("chunks", fmt.Sprintf("%d of %s", entry.Chunks, display.Size(entry.ChunkSize)))
+	}
+	if entry.Version != 0 {
+		t.Row("version", entry.Version)
+	}
+	for name, value := range entry.Attributes.All() {
+		t.Row(name, value)
+	}
+	if err := t.Flush(); err != nil || !chunks || !isFile {
+		return err
+	}
+	return v.printChunks(file)
+}
+
+func (v *verbs) printChunks(file client.Layout) error {
+	t := display.NewTable(v.Stdout)
+	t.Row("CHUNK", "SIZE", "CRC32C", "DATANODES")
+	for _, chunk := range file.Chunks {
+		var nodes []string
+		for _, target := range chunk.Locations {
+			nodes = append(nodes, string(target.ID))
+		}
+		t.Row(chunk.ID, chunk.Size, chunk.CRC32C, strings.Join(nodes, ","))
+	}
+	return t.Flush()
+}

@@ -1,0 +1,193 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const filterHelp = `A pattern of --exclude or --include with a slash is matched against the path within
+the tree, where ** stands for any directories; one without, against each name.`
+
+const treeHelp = `With -r, a directory SRC goes into DST if that is a directory, and else becomes
+DST; SRC/. means what is in SRC. Links stay links. Files that are the same on both
+sides are skipped, so run an interrupted command again. What fails is named, the
+rest goes on, and the exit code is 1.
+
+` + filterHelp
+
+// treeFlags are those of the verbs that move trees.
+type treeFlags struct {
+	transfer.Options
+	recursive, noProgress    bool
+	overwrite, skip, ifNewer bool
+}
+
+func (t *treeFlags) add(command *cobra.Command) {
+	f := command.Flags()
+	f.BoolVarP(&t.recursive, "recursive", "r", t.recursive, "directories with all that is in them")
+	f.BoolVarP(&t.Preserve, "preserve", "p", t.Preserve, "keep permissions and times")
+	f.BoolVar(&t.overwrite, "overwrite", false, "replace files that exist")
+	f.BoolVarP(&t.overwrite, "force", "f", false, "the same as --overwrite")
+	f.BoolVar(&t.skip, "skip-existing", false, "leave files that exist alone")
+	f.BoolVar(&t.ifNewer, "if-newer", false, "replace only files that are older than their source")
+	f.StringArrayVar(&t.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
+	f.StringArrayVar(&t.Include, "include", nil, "take only files that match `PATTERN`; may be repeated")
+	f.BoolVar(&t.noProgress, "no-progress", false, "show no progress bar")
+	dryRunFlag(command, &t.DryRun)
+	command.PreRunE = func(*cobra.Command, []string) error { return t.settle() }
+}
+
+func dryRunFlag(command *cobra.Command, dry *bool) {
+	command.Flags().BoolVar(dry, "dry-run", false, "only print what would be done")
+}
+
+func (t *treeFlags) settle() error {
+	switch {
+	case t.overwrite && (t.skip || t.ifNewer), t.skip && t.ifNewer:
+		return arguments.Errorf("--overwrite, --skip-existing and --if-newer exclude each other; choose one")
+	case t.overwrite:
+		t.Existing, t.Checksum = transfer.Overwrite, true // size and time are no reason to disobey
+	case t.skip:
+		t.Existing = transfer.Skip
+	case t.ifNewer:
+		t.Existing = transfer.IfNewer
+	}
+	if err := t.Check(); err != nil {
+		return arguments.Errorf("%s", err)
+	}
+	return nil
+}
+
+// compares tells whether even a single file has to be looked at as a tree is.
+func (t *treeFlags) compares() bool {
+	return t.skip || t.ifNewer || t.DryRun || len(t.Exclude)+len(t.Include) > 0
+}
+
+func needsRecursion(name string) error {
+	return dfs.Errorf(dfs.IsDirectory, "%s is a directory; -r takes it with all that is in it", name)
+}
+
+// mover is one of the functions of package transfer.
+type mover func(ctx context.Context, c *client.Client, from, to string, o transfer.Options) (transfer.Summary, error)
+
+// step is a line of --json.
+type step struct {
+	Action string `json:"action"`
+	Path   string `json:"path"`
+	To     string `json:"to,omitempty"`
+	Bytes  int64  `json:"bytes,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+func (v *verbs) showStep(s step) error {
+	if s.To != "" {
+		return v.Show(s, "%s %s -> %s", s.Action, display.Quoted(s.Path), display.Quoted(s.To))
+	}
+	return v.Show(s, "%s %s", s.Action, display.Quoted(s.Path))
+}
+
+// moveTree runs a transfer and tells of it.
+func (v *verbs) moveTree(ctx context.Context, c *client.Client, move mover, from, to string, flags *treeFlags) error {
+	var bar *progress
+	var troubles []transfer.Step // told at the end, where they are seen
+	o := flags.Options
+	listed := v.JSON || o.DryRun || v.Verbose
+	if !flags.noProgress && !listed {
+		o.Start = func(bytes int64) { bar = v.newProgress(ctx, path.Base(from), bytes) }
+		o.Progress = func(bytes int64) { bar.add(bytes) }
+	}
+	o.Report = func(s transfer.Step) {
+		if flags.Report != nil {
+			flags.Report(s)
+		}
+		line := step{Action: s.Action, Path: s.Path, Bytes: s.Bytes}
+		if s.Err != nil {
+			troubles, line.Error = append(troubles, s), s.Err.Error()
+		}
+		if v.JSON || listed && s.Err == nil {
+			_ = v.showStep(line) // the output keeps its failure for the end
+		}
+	}
+	summary, err := move(ctx, c, from, to, o)
+	bar.end(err)
+	v.tellTroubles(troubles)
+	counts := fmt.Sprintf("%d copied (%s), %d skipped, %d deleted, %d failed", summary.Copied, display.Size(summary.Bytes), summary.Skipped, summary.Deleted, summary.Failed)
+	if errors.Is(err, transfer.ErrIncomplete) {
+		err = errors.New(counts)
+	} else if err == nil && bar != nil {
+		v.Notice(counts)
+	}
+	if v.JSON {
+		err = cmp.Or(err, v.PrintLine(summary))
+	}
+	return err
+}
+
+func (v *verbs) tellTroubles(troubles []transfer.Step) {
+	slices.SortFunc(troubles, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
+	for _, s := range troubles {
+		switch {
+		case s.Action == transfer.Noticed:
+			v.Notice(s.Err.Error())
+		case strings.Contains(s.Err.Error(), "/"+path.Base(s.Path)):
+			v.Complain(s.Err)
+		default:
+			v.Complain(fmt.Errorf("%s: %w", s.Path, s.Err))
+		}
+	}
+}
+
+// operands are a source and the DST of put, get or cp.
+type operands struct {
+	source, dst string // as they were typed
+	itself      string // DST as a path
+	inside      string // where the source goes: below DST when that is a directory, else DST itself
+}
+
+// place calls move with where a source goes, and the flags for it. A first try that has made DST a
+// directory leaves a note until it is done, so that the same command still means DST itself.
+func (v *verbs) place(o operands, flags treeFlags, move func(to string, flags *treeFlags) error) error {
+	note := transfer.NotePath(v.NameNodes, v.Cluster, o.source, o.dst)
+	if _, err := os.Stat(note); err == nil {
+		o.inside = o.itself
+	}
+	flags.SourceAsIs = flags.recursive && !strings.HasSuffix(o.source, "/") && !strings.HasSuffix(o.source, "/.")
+	if flags.TargetAsIs = o.inside != o.itself; flags.TargetAsIs || note == "" || flags.DryRun {
+		return move(o.inside, &flags)
+	}
+	flags.Report = func(s transfer.Step) {
+		if s.Action == transfer.Made && s.Path == path.Clean(o.itself) {
+			_ = os.WriteFile(note, nil, 0o600) // without it, only another try is affected
+		}
+	}
+	err := move(o.itself, &flags)
+	if err == nil {
+		_ = os.Remove(note) // likewise
+	}
+	return err
+}
+
+// remoteSource reads a source in the cluster, and returns the name that it has in a directory:
+// "." when what is in it is meant.
+func remoteSource(text string) (from dfs.Path, name string, err error) {
+	if dir, contents := strings.CutSuffix(text, "/."); contents {
+		from, err = arguments.RemotePath(dir + "/")
+		return from, ".", err
+	}
+	from, err = arguments.RemotePath(text)
+	return from, cmp.Or(from.Name(), "."), err
+}

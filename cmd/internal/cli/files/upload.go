@@ -1,0 +1,257 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+type uploadFlags struct {
+	replication int
+	chunkSize   arguments.Size
+	parallel    int
+	treeFlags
+}
+
+func (v *verbs) upload() *cobra.Command {
+	var flags uploadFlags
+	command := &cobra.Command{
+		Use:     "upload SRC... DST",
+		Aliases: []string{"put"},
+		Short:   "Store local files",
+		Long: `Store local files. SRC "-" is standard input.
+
+DST is the path to store under, or a directory to store into: one that exists,
+or any path that ends in "/". Missing parent directories are made. The file
+appears when all of it is safe; what it replaces stays readable until then.
+
+A file that changes while it is read is refused, and nothing is stored of it:
+dfs upload - DST <SRC takes what there is. An upload of a file that was
+interrupted goes on from what is safe, when it is run again within an hour.
+
+` + treeHelp,
+		Example: `  dfs upload big.bin /backup/big.bin
+  dfs put --replication 2 *.log /logs/
+  dfs put -r --preserve --exclude '*.tmp' photos /photos
+  tar c dir | dfs upload - /backup/dir.tar`,
+		Args: cobra.MinimumNArgs(2),
+	}
+	command.ValidArgsFunction = v.completeMixed(notFirst)
+	return v.uploading(command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
+		return v.uploadAll(ctx, c, args[:len(args)-1], args[len(args)-1], flags)
+	})
+}
+
+// uploading gives a verb the flags of an upload, and a client that goes by them.
+func (v *verbs) uploading(command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
+	flags.add(command)
+	f := command.Flags()
+	f.IntVar(&flags.replication, "replication", 0, fmt.Sprintf("replicas of each chunk, 1 to %d (default: the cluster's)", dfs.MaxReplication))
+	f.Var(&flags.chunkSize, "chunk-size", "like 4MiB, 512k (default: the cluster's)")
+	f.IntVar(&flags.parallel, "parallel", 0, "chunks in flight at once (default 4)")
+	command.RunE = func(command *cobra.Command, args []string) error {
+		atOnce, err := parallel(command, flags.parallel)
+		if err := cmp.Or(flags.check(command), err); err != nil {
+			return err
+		}
+		if flags.Upload.ChunkSize = int64(flags.chunkSize); flags.replication != 0 {
+			flags.Upload.Replication = &flags.replication
+		}
+		return v.With(run, atOnce)(command, args)
+	}
+	return command
+}
+
+// check refuses values that the zero value of the options would hide.
+func (f uploadFlags) check(command *cobra.Command) error {
+	if command.Flags().Changed("replication") {
+		if err := dfs.CheckReplication(f.replication); err != nil {
+			return arguments.Errorf("--replication: %s", err)
+		}
+	}
+	if command.Flags().Changed("chunk-size") {
+		if err := dfs.CheckChunkSize(int64(f.chunkSize)); err != nil {
+			return arguments.Errorf("--chunk-size: %s", err)
+		}
+	}
+	return nil
+}
+
+// parallel takes over --parallel. Zero is no number of chunks, and not the default.
+func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
+	if command.Flags().Changed("parallel") && (n < 1 || n > client.MaxParallelism) {
+		return nil, arguments.Errorf("--parallel: %d chunks at once are not possible: choose 1 to %d", n, client.MaxParallelism)
+	}
+	return func(config *client.Config) { config.Parallelism = n }, nil
+}
+
+func (v *verbs) uploadAll(ctx context.Context, c *client.Client, sources []string, target string, flags uploadFlags) error {
+	if err := apart(sources, filepath.Base); err != nil {
+		return err
+	}
+	place, err := destination(ctx, c, target, len(sources) > 1)
+	if err != nil {
+		return err
+	}
+	return verb.Each(ctx, v.Run, sources, func(source string) error {
+		path, err := place.of(source)
+		if err != nil {
+			return err
+		}
+		switch info, err := os.Stat(source); {
+		case source == "-" && (flags.compares() || flags.Preserve):
+			return arguments.Errorf("standard input has no name, time or permissions to go by; of the flags for files only --overwrite fits it")
+		case source != "-" && err == nil && info.IsDir() && !flags.recursive:
+			return needsRecursion(source)
+		case source != "-" && (flags.recursive || flags.Preserve || flags.compares()):
+			return v.place(operands{source, target, place.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
+				return v.moveTree(ctx, c, transfer.UploadTree, source, to, flags)
+			})
+		}
+		result, err := v.uploadOne(ctx, c, source, path, flags)
+		if err != nil {
+			return err
+		}
+		if result.UnderReplicated > 0 {
+			v.Notice(path.String() + " is " + shortfall(result))
+		}
+		if v.JSON {
+			return v.PrintJSON(result)
+		}
+		return nil
+	})
+}
+
+// shortfall says what is missing of a file that is stored all the same.
+func shortfall(r client.UploadResult) string {
+	replicas := fmt.Sprintf("%d of %d replicas", r.LeastReplicas, r.Replication)
+	if r.LeastReplicas+1 < r.Replication {
+		replicas = fmt.Sprintf("at least %d, but fewer than %d replicas", r.LeastReplicas, r.Replication)
+	}
+	return fmt.Sprintf("stored, but %d of %d chunks have %s", r.UnderReplicated, r.Chunks, replicas)
+}
+
+// apart refuses sources of which one would take the place of another in a
+// directory, before any of them goes there, and a source without a name.
+func apart(sources []string, nameOf func(string) string) error {
+	seen := make(map[string]string, len(sources))
+	for _, source := range sources {
+		if source == "" {
+			return arguments.Errorf("the name of a source is empty")
+		}
+		name := nameOf(source)
+		if other, there := seen[name]; there {
+			return arguments.Errorf("%s and %s have the same name, %s: they cannot both go into one directory", other, source, name)
+		}
+		if name != "." { // what is in several directories may be merged
+			seen[name] = source
+		}
+	}
+	return nil
+}
+
+// remotePlace is where things are put: as a path, or into a directory.
+type remotePlace struct {
+	path      dfs.Path
+	directory bool
+}
+
+// destination finds out what a DST means. Several sources need a directory.
+func destination(ctx context.Context, c *client.Client, text string, several bool) (remotePlace, error) {
+	path, err := arguments.RemotePath(text)
+	if err != nil {
+		return remotePlace{}, err
+	}
+	directory := several || strings.HasSuffix(text, "/")
+	entry, err := c.Stat(ctx, path.String())
+	switch {
+	case err != nil && dfs.CodeOf(err) != dfs.NotFound:
+		return remotePlace{}, err
+	case err == nil && directory && entry.Type != client.TypeDirectory:
+		return remotePlace{}, dfs.Errorf(dfs.NotDirectory, "%s is a file, not a directory to put something into", path)
+	}
+	return remotePlace{path, directory || entry.Type == client.TypeDirectory}, nil
+}
+
+// of returns the path for one local source.
+func (p remotePlace) of(source string) (dfs.Path, error) {
+	if !p.directory {
+		return p.path, nil
+	}
+	if source == "-" {
+		return dfs.Path{}, dfs.Errorf(dfs.Invalid, "standard input has no name: give the whole path to store it under, not a directory")
+	}
+	if name := filepath.Base(source); name != "." && name != ".." && name != "/" {
+		return p.path.Join(name)
+	}
+	return p.path, nil
+}
+
+func (v *verbs) uploadOne(ctx context.Context, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
+	from, err := v.openSource(ctx, c, source)
+	if err != nil {
+		return result, err
+	}
+	defer from.Close()
+	var bar *progress
+	if !flags.noProgress {
+		bar = v.newProgress(ctx, path.Name(), from.Size())
+		defer func() { bar.end(err) }()
+	}
+	var saving thrift
+	defer saving.end()
+	options := flags.Upload
+	options.Size, options.Overwrite, options.Check = from.Size(), flags.overwrite, from.Check
+	options.Progress = func(n int64) { bar.add(n); saving.add(n) }
+	options.Journal = transfer.Journal(source, path.String(), options)
+	result, err = c.Upload(ctx, path.String(), from, options)
+	return result, hintForce(path, err)
+}
+
+// source is what a file is made of.
+type source interface {
+	io.ReadCloser
+	Size() int64 // -1 when nobody knows
+	Check() error
+}
+
+// openSource opens a local file, or the standard input under any of its names.
+func (v *verbs) openSource(ctx context.Context, c *client.Client, name string) (source, error) {
+	if number, open := client.Descriptor(name); name == "-" || open && number == syscall.Stdin {
+		return stream{v.Stdin}, nil
+	}
+	return c.OpenSource(ctx, name)
+}
+
+// stream is a source that nobody can look at but by reading it.
+type stream struct{ io.Reader }
+
+func (s stream) Read(p []byte) (int, error) {
+	n, err := s.Reader.Read(p)
+	var number syscall.Errno
+	switch {
+	case errors.Is(err, syscall.EBADF):
+		err = dfs.Errorf(dfs.Invalid, "standard input is not open for reading")
+	case errors.As(err, &number):
+		err = &dfs.Error{Code: dfs.Internal, Message: "standard input cannot be read: " + number.Error(), Cause: err}
+	}
+	return n, err
+}
+
+func (stream) Size() int64  { return -1 }
+func (stream) Check() error { return nil }
+func (stream) Close() error { return nil }

@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
+	"github.com/dfs-go/dfs-go/gateway"
+)
+
+// gatewayTimeout is below the minute after which the tools of S3 give up, so that they hear why.
+const gatewayTimeout = 20 * time.Second
+
+// gatewayRoot is daemon.Console.NewRoot.
+func gatewayRoot() (*cobra.Command, daemon.Connect) {
+	a := &app{Run: &verb.Run{Name: "dfs", Stdout: io.Discard, Stderr: io.Discard}}
+	return a.root("", ""), a.connectGateway
+}
+
+// connectGateway has a gateway find its cluster and its credential as every verb does.
+func (a *app) connectGateway(command *cobra.Command, config *gateway.Config) error {
+	if !command.Flags().Changed("timeout") {
+		a.Timeout = gatewayTimeout
+	}
+	c, err := a.Client(func(found *client.Config) { config.Client = *found })
+	if err == nil {
+		c.Close()
+	}
+	return err
+}

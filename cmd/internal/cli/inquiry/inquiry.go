@@ -1,0 +1,143 @@
+package inquiry
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// Patience is how long a status waits for a NameNode that leads, or for any
+	// that answers: longer than an election. What is said then is soon said.
+	Patience     = 4 * time.Second
+	lookInterval = 500 * time.Millisecond // between two looks
+)
+
+// Silent tells whether an error means that nobody could answer.
+func Silent(err error) bool {
+	switch dfs.CodeOf(err) {
+	case dfs.Unavailable, dfs.Timeout, dfs.NotLeader:
+		return true
+	}
+	return false
+}
+
+// Unannounced keeps a client from saying that it will wait for --timeout: a
+// status gives up sooner, and a change of access waits for the daemons.
+func Unannounced(config *client.Config) { config.Notice = nil }
+
+// Ask gets an answer from the leader. When that is not wanted, or nobody leads
+// for a while, any NameNode is asked, and old tells so.
+func Ask[T any](ctx context.Context, r *verb.Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (answer T, old bool, err error) {
+	if !stale {
+		watch := watchGroup(ctx, c, true)
+		answer, err = get(watch.ctx, admin.Current)
+		watch.stop()
+		if err == nil || !Silent(err) {
+			return answer, false, err
+		}
+		if !watch.answered {
+			return answer, false, verb.NoAnswer(err)
+		}
+	}
+	watch := watchGroup(ctx, c, false)
+	defer watch.stop()
+	answer, failure := get(watch.ctx, admin.Stale)
+	switch {
+	case failure != nil && Silent(failure):
+		return answer, false, verb.NoAnswer(failure)
+	case failure == nil && !stale:
+		r.Notice(fmt.Sprintf("nobody leads, so this is what one of the other NameNodes knows, and may be old: %s", dfs.MessageOf(err)))
+		return answer, true, nil
+	}
+	return answer, false, failure
+}
+
+// WhileLed calls get, and ends its context when nobody has led for a while.
+func WhileLed[T any](ctx context.Context, c *admin.Client, get func(context.Context) (T, error)) (T, error) {
+	watch := watchGroup(ctx, c, true)
+	defer watch.stop()
+	return get(watch.ctx)
+}
+
+// groupWatch looks at the group while something is asked of it.
+type groupWatch struct {
+	ctx      context.Context // ends when there is nobody to wait for
+	cancel   context.CancelCauseFunc
+	ended    chan struct{}
+	answered bool // at the last look; to be read after stop
+}
+
+// watchGroup watches until stop for a NameNode that leads, or for any.
+func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
+	w := &groupWatch{ended: make(chan struct{}), answered: true}
+	w.ctx, w.cancel = context.WithCancelCause(ctx)
+	go func() {
+		defer close(w.ended)
+		defer func() { w.cancel(w.cause()) }()
+		for last := time.Now(); time.Since(last) < Patience; {
+			select {
+			case <-w.ctx.Done():
+				return
+			case <-time.After(lookInterval):
+			}
+			group, _, err := c.Members(w.ctx)
+			if w.ctx.Err() != nil {
+				return
+			}
+			w.answered = err == nil
+			if w.answered && (group.Leads() || !leader) {
+				last = time.Now()
+			}
+		}
+	}()
+	return w
+}
+
+// cause is why there is nobody to wait for.
+func (w *groupWatch) cause() error {
+	if w.answered {
+		return dfs.Errorf(dfs.Unavailable, "no NameNode leads")
+	}
+	return dfs.Errorf(dfs.Unavailable, "no NameNode answers")
+}
+
+func (w *groupWatch) stop() {
+	w.cancel(nil)
+	<-w.ended
+}
+
+// SettledStatus sits out an election, and the moment that a new leader needs to look around.
+func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) {
+	for begun := time.Now(); ; {
+		status, err := c.Status(ctx)
+		if dfs.CodeOf(err) == dfs.NotFound {
+			return status, dfs.Errorf(dfs.Conflict, "the NameNodes run an earlier version, which gives no status; use 'dfs admin members', 'dfs nodes' and 'dfs fsck'")
+		}
+		if err == nil && status.Chunks.Surveyed || err != nil && !Silent(err) {
+			return status, err
+		}
+		if time.Since(begun) > Patience || !Pause(ctx, lookInterval) {
+			if err != nil {
+				return status, verb.NoAnswer(err)
+			}
+			return status, nil
+		}
+	}
+}
+
+// Pause waits, and tells whether ctx has lasted.
+func Pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

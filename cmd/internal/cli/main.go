@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/bench/benchmark"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/files"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/operator"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
+)
+
+// Program is one of the commands, from arguments to exit code.
+type Program func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int
+
+// Execute runs a program as the process. The first SIGINT or SIGTERM ends its
+// context, so that it can stop in good order; the second ends the process. One
+// that was ignored when the process began stays ignored.
+func Execute(program Program) int {
+	signalled, stop := endingContext(os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, end := context.WithCancelCause(context.Background())
+	defer end(nil)
+	context.AfterFunc(signalled, func() {
+		stop() // first: whoever sees the program stopping can count on the second signal
+		end(context.Cause(signalled))
+	})
+	relaxTimers()
+	return verb.CloseOutput(os.Stdout, os.Stderr, program(ctx, os.Args[1:], verb.StandardInput(os.Stdin), os.Stdout, os.Stderr))
+}
+
+// endingContext returns a context that ends with the first of these signals that
+// is not ignored.
+func endingContext(signals ...os.Signal) (context.Context, context.CancelFunc) {
+	signals = slices.DeleteFunc(signals, signal.Ignored)
+	if len(signals) == 0 { // for NotifyContext that would mean all there are
+		return context.WithCancel(context.Background())
+	}
+	return signal.NotifyContext(context.Background(), signals...)
+}
+
+// Main is the program dfs: everything.
+func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := newApp("dfs", stdin, stdout, stderr)
+	root := a.root("A distributed file system", `dfs keeps files on several machines, so that they survive any one of them.
+
+The files are cut into chunks, which lie on DataNodes; NameNodes know which
+chunks a file consists of, and agree on it among themselves.`)
+	a.addClientVerbs(root)
+	args = a.addMountVerbs(root, args)
+	root.AddCommand(a.console.Commands(&a.Verbose)...)
+	root.AddCommand(a.console.Gateway(a.connectGateway), a.config(), a.doctor())
+	return a.run(ctx, root, args)
+}
+
+// ClientMain is the program client: what dfs can do without the daemons.
+func ClientMain(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := newApp("client", stdin, stdout, stderr)
+	root := a.root("The client of DFS-Go", "client moves files to and from a DFS-Go cluster, and looks after it.")
+	a.addClientVerbs(root)
+	return a.run(ctx, root, args)
+}
+
+// NameNodeMain is the program namenode.
+func NameNodeMain(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := newApp("namenode", stdin, stdout, stderr)
+	defer a.console.CloseLogs()
+	return a.ExitCode(a.console.NameNode(ctx, args))
+}
+
+// DataNodeMain is the program datanode.
+func DataNodeMain(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := newApp("datanode", stdin, stdout, stderr)
+	defer a.console.CloseLogs()
+	return a.ExitCode(a.console.DataNode(ctx, args))
+}
+
+// app is a run of a program that may be a daemon.
+type app struct {
+	*verb.Run
+	console *daemon.Console // the same stdout and stderr
+}
+
+func newApp(name string, stdin io.Reader, stdout, stderr io.Writer) *app {
+	a := &app{Run: &verb.Run{Name: name, Stdin: stdin, Stdout: stdout, Stderr: stderr}}
+	a.console = &daemon.Console{Stdout: &a.Stdout, Stderr: &a.Stderr, Version: readVersion().String(), NewRoot: gatewayRoot}
+	return a
+}
+
+func (a *app) addClientVerbs(root *cobra.Command) {
+	add := func(title string, verbs ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, command := range endingAtHangup(verbs...) {
+			command.GroupID = title
+			root.AddCommand(command)
+		}
+	}
+	add("Move data", files.Moving(a.Run)...)
+	add("Look", files.Looking(a.Run)...)
+	add("Change", files.Changing(a.Run)...)
+	add("Protect", files.Protecting(a.Run)...)
+	add("Cluster", slices.Concat(operator.Checks(a.Run), []*cobra.Command{benchmark.Command(a.Run)}, operator.Tools(a.Run, a.console.Version))...)
+	root.AddCommand(a.version(), manCommand(root))
+}
+
+func (a *app) root(short, long string) *cobra.Command {
+	root := &cobra.Command{
+		Use:           a.Name,
+		Short:         short,
+		Long:          long,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Example: `  dfs put -r photos /photos             store a directory
+  dfs sync --delete photos dfs:/photos  later, only what has changed
+  dfs snapshot create /photos monday    keep it as it is now
+  dfs rm '/photos/*.tmp'                into the trash; quote patterns
+  dfs trash restore /photos/a.tmp       and back
+  dfs help put                          every command has examples`,
+	}
+	addVersionFlag(root)
+	root.SetHelpCommand(helpCommand(root))
+	a.AddFlags(root)
+	return root
+}
+
+// helpCommand is that of cobra, except that it refuses what there is no help for.
+func helpCommand(root *cobra.Command) *cobra.Command {
+	return &cobra.Command{
+		Use:   "help [COMMAND]",
+		Short: "Help about any command",
+		RunE: func(_ *cobra.Command, args []string) error {
+			command, rest, err := root.Find(args)
+			if err != nil || command == nil || len(rest) > 0 {
+				return arguments.Errorf("there is no help for %q; `%s --help` lists the commands", strings.Join(args, " "), root.Name())
+			}
+			return command.Help()
+		},
+	}
+}
+
+func (a *app) run(ctx context.Context, root *cobra.Command, args []string) int {
+	defer a.console.CloseLogs()
+	return a.Execute(ctx, root, files.FindSpelling(root, args))
+}

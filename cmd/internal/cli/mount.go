@@ -1,0 +1,158 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/mount"
+)
+
+// mountThreads may run Go code at once, at least. A thread that waits for the kernel's next request
+// keeps its turn for a while, which on two processors makes long reads a sixth slower.
+const mountThreads = 8
+
+// addMountVerbs returns the arguments, in the words of dfs mount if they are those of mount(8).
+func (a *app) addMountVerbs(root *cobra.Command, args []string) []string {
+	args = fromFstab(args)
+	root.AddGroup(&cobra.Group{ID: "Mount", Title: "Mount:"})
+	for _, command := range endingAtHangup(a.mount(args), a.umount()) {
+		command.GroupID = "Mount"
+		root.AddCommand(command)
+	}
+	return args
+}
+
+// fromFstab translates "dfs:/ROOT DIR -o OPTIONS", with which mount(8) runs the program of a file
+// system of the type fuse.dfs. It leaves all else as it is.
+func fromFstab(args []string) []string {
+	if len(args) != 4 || !strings.HasPrefix(args[0], "dfs:/") || args[2] != "-o" {
+		return args
+	}
+	translated := []string{"mount", args[1], "--root=" + strings.TrimPrefix(args[0], "dfs:")}
+	// These are meant for mount(8), or say what cannot be chosen.
+	ignored := strings.Fields("rw defaults auto noauto nofail _netdev user users nouser owner group comment " +
+		"dev nodev suid nosuid exec async atime noatime nodiratime relatime default_permissions")
+	var nameNodes []string
+	for _, option := range arguments.SplitList(args[3]) {
+		switch name, value, _ := strings.Cut(option, "="); {
+		case slices.Contains(ignored, name) || strings.HasPrefix(strings.ToLower(name), "x-"):
+		case name == "ro":
+			translated = append(translated, "--read-only")
+		case name == "namenodes": // commas part options, so it comes once for each
+			nameNodes = append(nameNodes, value)
+		default:
+			translated = append(translated, "--"+strings.ReplaceAll(name, "_", "-")+option[len(name):])
+		}
+	}
+	if nameNodes != nil {
+		translated = append(translated, "--namenodes="+strings.Join(nameNodes, ","))
+	}
+	return translated
+}
+
+// mountFlags are those of dfs mount.
+type mountFlags struct {
+	mount.Config
+	foreground       bool
+	keyFile, logFile string
+	cacheSize        arguments.Size
+}
+
+// mount is given all arguments, to run them again in the background.
+func (a *app) mount(all []string) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "mount DIR",
+		Short: "Show the cluster as a local directory",
+		Long: `Show the cluster, or one directory of it, at the local directory DIR. It returns when the mount
+works, and goes on in the background until 'dfs umount DIR' or SIGTERM.
+
+Others see what a program has written when it closes or syncs the file, all at once. When
+somebody else has changed the file meanwhile, that fails with ESTALE. Without a quorum of
+NameNodes, calls wait for --timeout and then fail with EIO. See docs/connect/mount.md.`,
+		Example: `  dfs mount /mnt/dfs
+  dfs mount --root /photos --read-only ~/photos`,
+		Args: cobra.ExactArgs(1),
+	}
+	var m mountFlags
+	f := command.Flags()
+	f.StringVar(&m.Root, "root", "/", "the `PATH` in the cluster that is shown")
+	f.BoolVarP(&m.foreground, "foreground", "f", false, "stay, and log to standard error")
+	f.BoolVar(&m.ReadOnly, "read-only", false, "refuse all changes")
+	f.BoolVar(&m.NoExec, "noexec", false, "refuse to run programs")
+	f.BoolVar(&m.AllowOther, "allow-other", false, "let other local users in, with your key and as far as modes allow")
+	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may show what others have changed since; open always asks")
+	f.Var(&m.cacheSize, "cache-size", "of memory for blocks that were read, besides the kernel's cache (default none)")
+	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` where changes wait that are not written in order (default $TMPDIR or /tmp)")
+	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "of what may wait there (default 8GiB)")
+	f.StringVar(&m.keyFile, "key-file", "", "act with the key in `FILE`; $"+verb.KeyFileVariable)
+	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: no log)")
+	command.RunE = func(command *cobra.Command, args []string) error {
+		if _, err := arguments.RemotePath(m.Root); err != nil || m.AttrTimeout < 0 {
+			return cmp.Or(err, arguments.Errorf("--attr-timeout cannot be negative; 0s has the kernel ask each time"))
+		}
+		if m.foreground && m.logFile != "" {
+			return arguments.Errorf("with --foreground the log goes to standard error; leave --log-file out")
+		}
+		m.Dir, a.SecretFile = args[0], cmp.Or(m.keyFile, a.SecretFile)
+		switch {
+		case m.foreground:
+			return a.serveMount(command.Context(), m, notifySystemd)
+		case os.Getenv(backgroundVariable) != "":
+			return a.serveInBackground(command.Context(), m)
+		}
+		return a.startInBackground(command.Context(), m, all)
+	}
+	return command
+}
+
+// serveMount calls announce when the mount works.
+func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() error) error {
+	if err := a.console.OpenLogs(); err != nil {
+		return err
+	}
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < mountThreads {
+		runtime.GOMAXPROCS(mountThreads)
+	}
+	level := hclog.Info
+	if a.Verbose {
+		level = hclog.Debug
+	}
+	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
+	c, err := a.Client(func(config *client.Config) { config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger })
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return mount.Serve(ctx, c, m.Config, func() {
+		// The working directory is let go of, so that it can be unmounted.
+		if err := errors.Join(os.Chdir("/"), announce()); err != nil {
+			m.Logger.Warn("the mount works, but its process is not on its own", "error", err)
+		}
+		m.Logger.Info("mounted", "root", m.Root, "at", m.Dir)
+	})
+}
+
+func (a *app) umount() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "umount DIR",
+		Aliases: []string{"unmount"},
+		Short:   "End a mount, also one whose process has died",
+		Example: `  dfs umount /mnt/dfs`,
+		Args:    cobra.ExactArgs(1),
+	}
+	lazy := command.Flags().BoolP("lazy", "l", false, "also while it is in use: it then ends with its last user")
+	command.RunE = func(_ *cobra.Command, args []string) error { return mount.Unmount(args[0], *lazy) }
+	return command
+}

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// backgroundVariable tells a mount that it is the one in the background. Its first line of standard
+// output is empty when the mount works, and otherwise says why not.
+const backgroundVariable = "DFS_MOUNT_BACKGROUND"
+
+// startInBackground runs this program again in a session of its own, and waits for its word.
+func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string) error {
+	c, err := a.Client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if _, err := c.Stat(ctx, m.Root); err != nil { // here the user is told what is waited for
+		return err
+	}
+	logFile, err := os.OpenFile(cmp.Or(m.logFile, os.DevNull), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return dfs.Errorf(dfs.Invalid, "the log cannot be written to %s: %s", m.logFile, display.SystemReason(err))
+	}
+	defer logFile.Close() // the child has its own
+	program, err := os.Executable()
+	child := exec.Command(program, args...)
+	child.Env, child.Stderr, child.SysProcAttr = append(os.Environ(), backgroundVariable+"=1"), logFile, &syscall.SysProcAttr{Setsid: true}
+	word, bad := child.StdoutPipe()
+	if err = cmp.Or(err, bad); err == nil {
+		err = child.Start()
+	}
+	if err != nil {
+		return dfs.Errorf(dfs.Internal, "the mount cannot be started in the background (%w); try --foreground", err)
+	}
+	defer context.AfterFunc(ctx, func() { _ = child.Process.Signal(syscall.SIGTERM) })() // it may have ended
+	line, err := bufio.NewReader(word).ReadString('\n')
+	if line == "\n" {
+		return child.Process.Release()
+	}
+	if ended := child.Wait(); err != nil {
+		return dfs.Errorf(dfs.Internal, "the mount has ended before it worked (%v); try --foreground", ended)
+	}
+	return errors.New(strings.TrimSpace(line))
+}
+
+func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
+	told := false
+	tell := func(line string) (err error) {
+		if !told {
+			_, err = fmt.Fprintln(os.Stdout, line)
+		}
+		told = true
+		return err
+	}
+	if err := a.serveMount(ctx, m, func() error { return tell("") }); err != nil {
+		return errors.Join(err, tell(display.Sentence(err.Error())))
+	}
+	return nil
+}
+
+// notifySystemd ends the start of a unit of the type notify, if this is one.
+func notifySystemd() error {
+	socket := os.Getenv("NOTIFY_SOCKET")
+	if socket == "" {
+		return nil
+	}
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket})
+	if err != nil {
+		return err
+	}
+	_, err = conn.Write([]byte("READY=1"))
+	return errors.Join(err, conn.Close())
+}

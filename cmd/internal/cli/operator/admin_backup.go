@@ -1,0 +1,119 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/backup"
+)
+
+// backupRow is a backup that was taken, as JSON.
+type backupRow struct {
+	Path       string        `json:"path"`
+	ClusterID  dfs.ClusterID `json:"cluster_id"`
+	Generation uint64        `json:"generation"`
+	Index      uint64        `json:"index"`
+	Files      int           `json:"files"`
+	Chunks     int           `json:"chunks"`
+	Bytes      int64         `json:"bytes"`
+}
+
+func (v *verbs) adminBackup() *cobra.Command {
+	var from string
+	command := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Write a backup of the namespace",
+		Long: `Write a backup of the namespace: which chunks each file consists of, and where
+they lie. With it and the DataNodes a cluster can be brought back that has lost
+its NameNodes: see 'dfs namenode restore -help'. FILE "-" is standard output.
+
+It holds all that was acknowledged before. It is verified while it arrives, and
+takes the place of FILE when all of it is there.`,
+		Example: `  dfs admin backup /mnt/safe/dfs.dfsbackup
+  dfs admin backup --from http://host2:8000 - | ssh safe 'cat > dfs.dfsbackup'`,
+		Args: cobra.ExactArgs(1),
+	}
+	command.Flags().StringVar(&from, "from", "", "base `URL` of the NameNode to take it from, leader or not; it may be a little behind")
+	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		if command.Flags().Changed("from") {
+			var err error
+			if from, err = dfs.ParseBaseURL(from); err != nil {
+				return arguments.Errorf("--from: %s", err)
+			}
+		}
+		return v.backup(ctx, c, from, args[0])
+	})
+	return command
+}
+
+func (v *verbs) backup(ctx context.Context, c *admin.Client, from, path string) error {
+	row := backupRow{Path: path}
+	take := func(w io.Writer) error {
+		return c.Backup(ctx, from, func(r io.Reader) error {
+			counted := &countingWriter{w: w}
+			header, err := backup.Verify(io.TeeReader(r, counted))
+			if counted.err != nil {
+				err = counted.err // and nothing is wrong with the backup
+			}
+			row.ClusterID, row.Generation, row.Index = header.ClusterID, header.Generation, header.Index
+			row.Files, row.Chunks, row.Bytes = header.Files, header.Chunks, counted.count
+			return err
+		})
+	}
+	if number, open := client.Descriptor(path); path == "-" || open && number == syscall.Stdout {
+		if err := take(v.Stdout); err != nil {
+			return err
+		}
+		v.Notice(fmt.Sprintf("index %d, %d files, %d chunks, %d bytes", row.Index, row.Files, row.Chunks, row.Bytes))
+		return nil
+	}
+	if err := checkBackupFile(path); err != nil {
+		return err
+	}
+	if err := client.WriteLocal(ctx, path, 0o600, take); err != nil { // the names in it are nobody's business
+		return err
+	}
+	if v.JSON {
+		return v.PrintJSON(row)
+	}
+	return v.Say("%s: index %d, %d files, %d chunks, %d bytes", path, row.Index, row.Files, row.Chunks, row.Bytes)
+}
+
+// countingWriter counts what was written, and keeps the first error.
+type countingWriter struct {
+	w     io.Writer
+	count int64
+	err   error
+}
+
+func (c *countingWriter) Write(p []byte) (int, error) {
+	n, err := c.w.Write(p)
+	c.count += int64(n)
+	if c.err == nil && err != nil {
+		c.err = dfs.Errorf(dfs.CodeOf(err), "the backup cannot be written: %w", err)
+	}
+	return n, err
+}
+
+// checkBackupFile refuses what a backup is not written into.
+func checkBackupFile(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case path == "":
+		return arguments.Errorf("FILE is empty: name one, or - for standard output")
+	case err == nil && info.IsDir():
+		return arguments.Errorf("%s is a directory: name a file in it", path)
+	case err == nil && !info.Mode().IsRegular(): // what was not verified to its end is no backup
+		return arguments.Errorf("%s is no file: name one, or - for standard output", path)
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+)
+
+const loseFlag = "yes-i-lose"
+
+// forgottenRow is a DataNode that was forgotten, as JSON.
+type forgottenRow struct {
+	ID   string `json:"id"`
+	Lose *int64 `json:"lose,omitempty"`
+}
+
+func (v *verbs) adminForget() *cobra.Command {
+	lose := int64(0)
+	command := &cobra.Command{
+		Use:   "forget NODE",
+		Short: "Take a DataNode off the list that never comes back",
+		Long: `Take a DataNode off the list that never comes back. It must be down, and every
+chunk of a file must have a live replica elsewhere. Otherwise forget says how many
+chunks would be lost, and dfs fsck lists them; --yes-i-lose with exactly that
+number gives them up.
+
+When the DataNode is started again all the same, it is taken in as a new one, with
+what it has.`,
+		Example: "  dfs admin forget dn2\n  dfs admin forget --yes-i-lose 3 dn2",
+		Args:    cobra.ExactArgs(1),
+	}
+	command.Flags().Int64Var(&lose, loseFlag, 0, "give up so many `CHUNKS` that are only there")
+	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		id, err := nodeID(args[0])
+		if err != nil {
+			return err
+		}
+		var agreed *int64
+		sentence := fmt.Sprintf("%s is forgotten", id)
+		if lose < 0 {
+			return arguments.Errorf("--%s: there are no %d chunks", loseFlag, lose)
+		}
+		if command.Flags().Changed(loseFlag) {
+			agreed = &lose
+		}
+		if lose > 0 {
+			sentence += fmt.Sprintf(", and with it %s that no other DataNode had", chunks(lose))
+		}
+		if err := c.Forget(ctx, id, agreed); err != nil {
+			return err
+		}
+		if v.JSON {
+			return v.PrintJSON(forgottenRow{ID: id, Lose: agreed})
+		}
+		return v.Say("%s", sentence)
+	})
+	return command
+}

@@ -1,0 +1,254 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const grantsHelp = `Grants add up, and hold for all that lies below their path:
+
+  read:PATH    list and download
+  add:PATH     make what is not there; read, replace, move and delete nothing
+  write:PATH   all of that
+  own:PATH     write, and make keys with read, add or write below
+  metrics      metrics, and the list of DataNodes
+  admin        everything`
+
+func (v *verbs) adminKey() *cobra.Command {
+	return verb.Family("key", "Make, list, renew and remove the keys of users", v.keyNew(), &cobra.Command{
+		Use:     "ls",
+		Short:   "List the keys",
+		Example: "  dfs admin key ls",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			keys, err := c.Keys(ctx)
+			if err != nil {
+				return err
+			}
+			if v.JSON {
+				return v.PrintJSON(map[string][]admin.Key{"keys": keys})
+			}
+			return v.printKeys(keys...)
+		}),
+	}, v.keyShow(), v.keyRenew(), v.keyRemove())
+}
+
+func (v *verbs) keyShow() *cobra.Command {
+	var forS3 bool
+	command := &cobra.Command{
+		Use:     "show NAME",
+		Short:   "Show a key without its secret, or its credentials for S3",
+		Example: "  dfs admin key show alice\n  dfs admin key show alice --s3 > alice.env",
+		Args:    cobra.ExactArgs(1),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			if forS3 {
+				return v.printForS3(ctx, c, args[0])
+			}
+			keys, err := c.Keys(ctx)
+			i := slices.IndexFunc(keys, func(k admin.Key) bool { return k.ID == args[0] })
+			switch {
+			case i < 0:
+				return cmp.Or(err, dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", args[0]))
+			case v.JSON:
+				return v.PrintJSON(keys[i])
+			}
+			return v.printKeys(keys[i])
+		}),
+	}
+	command.Flags().BoolVar(&forS3, "s3", false, "print AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which is the key itself")
+	return command
+}
+
+func (v *verbs) printForS3(ctx context.Context, c *admin.Client, name string) error {
+	key, err := c.RevealKey(ctx, name)
+	if err := cmp.Or(err, v.MakeOutputPrivate()); err != nil {
+		return err
+	}
+	if v.JSON {
+		return v.PrintJSON(map[string]string{"access_key_id": name, "secret_access_key": key})
+	}
+	return v.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + name, "AWS_SECRET_ACCESS_KEY=" + key})
+}
+
+func (v *verbs) printKeys(keys ...admin.Key) error {
+	var notes []string
+	t := display.NewTable(v.Stdout)
+	t.Row("KEY", "GRANTS", "ROOT", "MADE BY")
+	for _, k := range keys {
+		t.Row(k.ID, strings.Join(k.Grants, " "), k.Root, k.Maker)
+		if k.Lost {
+			notes = append(notes, fmt.Sprintf("%s does not work since the secret was lost: dfs admin key renew %[1]s", k.ID))
+		}
+	}
+	return cmp.Or(t.Flush(), v.PrintLines(notes))
+}
+
+// checkKey reads the name of a key from the command line, and the grants behind it.
+func checkKey(args []string) error {
+	_, err := arguments.Named("NAME", dfs.ParseKeyID, args[0])
+	for i := 1; i < len(args) && err == nil; i++ {
+		_, err = arguments.Named("GRANT", dfs.ParseGrant, args[i])
+	}
+	return err
+}
+
+// printChange says who does not know of a change yet, and then what came of it.
+func (v *verbs) printChange(change admin.Change, err error, format string, args ...any) error {
+	if err != nil {
+		return err
+	}
+	if len(change.Unreached) > 0 {
+		v.Notice(strings.Join(change.Unreached, ", ") + " could not be told, and will learn of it when back")
+	}
+	if v.JSON {
+		return v.PrintJSON(change)
+	}
+	return v.Say(format, args...)
+}
+
+func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
+	command.Flags().BoolVar(now, "now", false, "also end the tickets for chunks, which would live for up to 20 minutes; others get new ones")
+	return command
+}
+
+func (v *verbs) keyNew() *cobra.Command {
+	var key admin.Key
+	command := &cobra.Command{
+		Use:     "new NAME",
+		Short:   "Make a key and print it",
+		Long:    "Make a key and print it, once. Directories in which it may write are made, too.\n\n" + grantsHelp,
+		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key",
+		Args:    cobra.ExactArgs(1),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := cmp.Or(checkKey(append(args, key.Grants...)), v.MakeOutputPrivate()); err != nil {
+				return err
+			}
+			key.ID = args[0]
+			change, err := c.AddKey(ctx, key)
+			return v.printChange(change, err, "%s", change.Key)
+		}),
+	}
+	command.Flags().StringArrayVar(&key.Grants, "grant", nil, "a `GRANT`, like write:/home/alice; may be repeated")
+	command.Flags().StringVar(&key.Root, "root", "", "`DIRECTORY` that the holder sees as /; grants name whole paths all the same")
+	return command
+}
+
+func (v *verbs) keyRenew() *cobra.Command {
+	var all, now bool
+	command := &cobra.Command{
+		Use:     "renew NAME | --all",
+		Short:   "Give a key a new secret and print it",
+		Long:    "Give a key a new secret and print it. The earlier one stops working. With --all,\neach line has a name and a key.",
+		Example: "  dfs admin key renew alice > alice.key\n  dfs admin key renew --all > keys.txt",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			if all == (len(args) == 1) {
+				return arguments.Errorf("name one key, or say --all")
+			}
+			if err := v.MakeOutputPrivate(); err != nil {
+				return err
+			}
+			if all {
+				return v.renewAll(ctx, c, now)
+			}
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			change, err := c.RenewKey(ctx, args[0], now)
+			return v.printChange(change, err, "%s", change.Key)
+		}, inquiry.Unannounced),
+	}
+	command.Flags().BoolVar(&all, "all", false, "renew every key")
+	return nowFlag(command, &now)
+}
+
+// renewAll prints each key as soon as it is renewed. The caller's own comes last: it is
+// needed until then.
+func (v *verbs) renewAll(ctx context.Context, c *admin.Client, now bool) error {
+	who, err := c.Whoami(ctx, admin.Current)
+	if err != nil {
+		return err
+	}
+	keys, err := c.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	keys = slices.DeleteFunc(keys, func(k admin.Key) bool { return k.ID == admin.Anonymous })
+	if i := slices.IndexFunc(keys, func(k admin.Key) bool { return who.Key != nil && k.ID == who.Key.ID }); i >= 0 {
+		keys = slices.Concat(keys[:i], keys[i+1:], keys[i:i+1])
+	}
+	for i, key := range keys {
+		change, err := c.RenewKey(ctx, key.ID, now && i == len(keys)-1)
+		if err := v.printChange(change, err, "%s %s", key.ID, change.Key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *verbs) keyRemove() *cobra.Command {
+	var now bool
+	return nowFlag(&cobra.Command{
+		Use:     "rm NAME",
+		Short:   "Remove a key",
+		Long:    "Remove a key, and the keys that it has made with own. It waits until the NameNodes\nrefuse the key, and names those that it could not reach. Files stay.",
+		Example: "  dfs admin key rm alice",
+		Args:    cobra.ExactArgs(1),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			change, err := c.RemoveKey(ctx, args[0], now)
+			return v.printChange(change, err, "key %s is removed", args[0])
+		}, inquiry.Unannounced),
+	}, &now)
+}
+
+func (v *verbs) adminGrant() *cobra.Command {
+	return &cobra.Command{
+		Use:     "grant NAME GRANT...",
+		Short:   "Let a key do more",
+		Long:    "Let a key do more. What the name anonymous is granted, everybody may do.\n\n" + grantsHelp,
+		Example: "  dfs admin grant alice read:/reports\n  dfs admin grant anonymous read:/pub",
+		Args:    cobra.MinimumNArgs(2),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			change, err := c.Grant(ctx, args[0], args[1:]...)
+			return v.printChange(change, err, "%s has %s", args[0], strings.Join(args[1:], " "))
+		}),
+	}
+}
+
+func (v *verbs) adminRevoke() *cobra.Command {
+	var now bool
+	return nowFlag(&cobra.Command{
+		Use:     "revoke NAME GRANT...",
+		Short:   "Take grants from a key",
+		Example: "  dfs admin revoke alice read:/reports",
+		Args:    cobra.MinimumNArgs(2),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			change, err := c.Revoke(ctx, args[0], now, args[1:]...)
+			return v.printChange(change, err, "%s has lost %s", args[0], strings.Join(args[1:], " "))
+		}, inquiry.Unannounced),
+	}, &now)
+}

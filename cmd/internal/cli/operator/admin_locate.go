@@ -1,0 +1,95 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) adminLocate() *cobra.Command {
+	var stale bool
+	command := &cobra.Command{
+		Use:   "locate PATH|CHUNK",
+		Short: "Tell where the replicas of a file or a chunk lie",
+		Long: `Tell of each chunk of a file or a tree which DataNodes hold it, also those that are
+down, and in which file of which disk. For a chunk, which is 16 hexadecimal digits,
+also tell the files that use it; write /NAME for a file that is named like one.
+
+A replica is held, damaged (in quarantine), absent (its DataNode has yet to report
+that), or unknown (its DataNode does not answer). Nothing is read for this: that
+is what 'dfs admin scrub' does. --json prints one line for each chunk.`,
+		Example: `  dfs admin locate /photos/cat.jpg
+  dfs admin locate 00000000000004d2`,
+		Args: cobra.ExactArgs(1),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			fresh := admin.Current
+			if stale {
+				fresh = admin.Stale
+			}
+			if _, err := dfs.ParseChunkID(args[0]); err == nil {
+				chunk, err := c.LocateChunk(ctx, args[0], fresh)
+				if err != nil {
+					return err
+				}
+				return v.printChunk(chunk)
+			}
+			return v.locatePath(ctx, c, args[0], fresh)
+		}),
+	}
+	staleFlag(command, &stale)
+	return command
+}
+
+func (v *verbs) locatePath(ctx context.Context, c *admin.Client, text string, fresh admin.Freshness) error {
+	path, err := arguments.RemotePath(text)
+	if err != nil {
+		return err
+	}
+	empty := true
+	err = c.Locate(ctx, path.String(), fresh, func(chunk admin.Chunk) error {
+		empty = false
+		return v.printChunk(chunk)
+	})
+	if err == nil && empty {
+		v.Notice(path.String() + " has no chunks")
+	}
+	return err
+}
+
+func (v *verbs) printChunk(chunk admin.Chunk) error {
+	if v.JSON {
+		return v.PrintLine(chunk)
+	}
+	lines := []string{fmt.Sprintf("chunk %s: %d bytes, CRC-32C %s", chunk.ID, chunk.Size, chunk.CRC32C)}
+	for _, use := range chunk.Files {
+		lines = append(lines, fmt.Sprintf("  in %s at byte %d, replication %d", display.Quoted(use.Path), use.Offset, use.Replication))
+	}
+	switch {
+	case chunk.MoreFiles > 0:
+		lines = append(lines, fmt.Sprintf("  and in %d more files", chunk.MoreFiles))
+	case len(chunk.Files) == 0:
+		lines = append(lines, "  in no file: it is of an open upload, or waits to be deleted")
+	}
+	if len(chunk.Replicas) == 0 {
+		return v.PrintLines(append(lines, "  no DataNode holds it"))
+	}
+	if err := v.PrintLines(lines); err != nil {
+		return err
+	}
+	t := display.NewTable(v.Stdout)
+	t.Row("  NODE", "RACK", "STATE", "REPLICA", "WHERE")
+	for _, r := range chunk.Replicas {
+		where := r.File + r.Problem
+		if r.Packed {
+			where = fmt.Sprintf("%s at byte %d", r.File, r.Offset)
+		}
+		t.Row("  "+r.Node, r.Rack, r.NodeState, r.State, where)
+	}
+	return t.Flush()
+}

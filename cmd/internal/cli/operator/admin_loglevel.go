@@ -1,0 +1,108 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// levelRow is how much one daemon logs, as JSON.
+type levelRow struct {
+	ID string `json:"id"`
+	admin.LogLevel
+	Problem string `json:"problem,omitempty"`
+}
+
+func (v *verbs) adminLogLevel() *cobra.Command {
+	var while time.Duration
+	command := &cobra.Command{
+		Use:   "log-level [LEVEL] [ID...]",
+		Short: "Show or change how much daemons log",
+		Long: `Show how much NameNodes and DataNodes log, or change it while they run: all of them,
+or those that are named. LEVEL is trace, debug, info, warn or error. At debug a daemon
+logs every call. A restart goes back to -log-level. No leader is needed.
+
+The exit code is 1 when a daemon does not answer; the others are changed all the same.`,
+		Example: `  dfs admin log-level
+  dfs admin log-level debug --for 10m
+  dfs admin log-level info nn1 dn2`,
+	}
+	command.Flags().DurationVar(&while, "for", 0, "fall back after this `DURATION`, also when nobody can reach the daemon then")
+	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		ask := c.LogLevel
+		sets := len(args) > 0 && dfs.CheckLogLevel(args[0]) == nil
+		if command.Flags().Changed("for") && (!sets || while <= 0 || while > dfs.MaxLogLevelTime) {
+			return arguments.Errorf("--for needs a LEVEL, and a time above zero and up to %s", dfs.MaxLogLevelTime)
+		}
+		if sets {
+			level := args[0]
+			ask = func(ctx context.Context, d admin.Server) (admin.LogLevel, error) {
+				return c.SetLogLevel(ctx, d, level, while)
+			}
+			args = args[1:]
+		}
+		daemons, err := daemonsNamed(ctx, c, args)
+		if err != nil {
+			return err
+		}
+		rows := make([]levelRow, len(daemons))
+		var asking errgroup.Group
+		asking.SetLimit(16)
+		for i, d := range daemons {
+			asking.Go(func() (err error) {
+				rows[i].ID = d.ID
+				if rows[i].LogLevel, err = ask(ctx, d); err != nil {
+					rows[i].Problem = err.Error()
+					return verb.ErrReported
+				}
+				return nil
+			})
+		}
+		failed := asking.Wait()
+		if err := v.printLevels(rows); err != nil {
+			return err
+		}
+		return failed
+	})
+	return command
+}
+
+// daemonsNamed returns all daemons when none is named.
+func daemonsNamed(ctx context.Context, c *admin.Client, ids []string) ([]admin.Server, error) {
+	daemons, err := c.Servers(ctx)
+	if err != nil || len(ids) == 0 {
+		return daemons, err
+	}
+	for _, id := range ids {
+		if !slices.ContainsFunc(daemons, func(d admin.Server) bool { return d.ID == id }) {
+			return nil, arguments.Errorf("there is no daemon %q; a LEVEL comes first, and is trace, debug, info, warn or error", id)
+		}
+	}
+	return slices.DeleteFunc(daemons, func(d admin.Server) bool { return !slices.Contains(ids, d.ID) }), nil
+}
+
+func (v *verbs) printLevels(rows []levelRow) error {
+	if v.JSON {
+		return v.PrintJSON(map[string]any{"daemons": rows})
+	}
+	t := display.NewTable(v.Stdout)
+	t.Row("ID", "LEVEL", "NOTE")
+	for _, r := range rows {
+		note := r.Problem
+		if r.Then != "" {
+			note = fmt.Sprintf("back to %s in %s", r.Then, (time.Duration(r.Left) * time.Millisecond).Round(time.Second))
+		}
+		t.Row(r.ID, r.Level, note)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,236 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+)
+
+const (
+	maxLag       = 10_000          // log entries that a NameNode may be behind
+	standstill   = 3 * time.Second // for a NameNode that is behind to apply something
+	standstillAt = 100 * time.Millisecond
+)
+
+// memberRow is a member and what it says, as JSON.
+type memberRow struct {
+	admin.Member
+	Reachable    bool   `json:"reachable"`
+	Error        string `json:"error,omitempty"`
+	Term         uint64 `json:"term,omitempty"`
+	AppliedIndex uint64 `json:"applied_index,omitempty"`
+	Lag          uint64 `json:"lag"`               // log entries that the leader had applied and it had not
+	Follows      string `json:"follows,omitempty"` // whom it takes for the leader
+
+	stuck bool // it is behind and does not move
+}
+
+// membersReply is an admin.Group with more about each member.
+type membersReply struct {
+	admin.Group
+	Members  []memberRow `json:"members"`
+	Agree    bool        `json:"agree"`    // there is no problem
+	Problems []string    `json:"problems"` // sentences
+	Voters   int         `json:"voters"`
+	Well     int         `json:"well"`     // voters that answer and follow the leader
+	MayFail  int         `json:"may_fail"` // voters that may fail besides, -1 when too few are well already
+}
+
+func (v *verbs) adminMembers() *cobra.Command {
+	var stale bool
+	command := &cobra.Command{
+		Use:   "members",
+		Short: "Show the NameNodes of the group",
+		Long: `Show the NameNodes of the group. Every one of them is asked what it knows itself,
+so that one sees who is behind, who cannot be reached, and whether they agree.
+That needs no leader. Somebody has to look when one does not answer, follows
+another leader or none, has applied nothing, is more than 10,000 log entries
+behind or does not move, or cannot be reached at its address by the others.
+
+` + exitHelp,
+		Example: "  dfs admin members",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			group, views, err := v.members(ctx, c)
+			if err != nil {
+				return err
+			}
+			reply := describe(group, views)
+			reply.lookAgain(ctx, c)
+			reply.judge()
+			print := v.printMembers
+			if v.JSON {
+				print = func(reply membersReply) error { return v.PrintJSON(reply) }
+			}
+			if err := print(reply); err != nil {
+				return err
+			}
+			if !reply.Agree {
+				return verb.ErrReported
+			}
+			return nil
+		}, inquiry.Unannounced),
+	}
+	command.Flags().BoolVar(&stale, "stale", false, "changes nothing: members never needs a leader")
+	return command
+}
+
+// members asks until a NameNode answers, for a short time.
+func (v *verbs) members(ctx context.Context, c *admin.Client) (admin.Group, []admin.MemberView, error) {
+	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+	defer cancel()
+	for begun := time.Now(); ; {
+		group, views, err := c.Members(ctx)
+		if err == nil || !inquiry.Silent(err) {
+			return group, views, err
+		}
+		if ctx.Err() != nil || time.Since(begun) > inquiry.Patience {
+			return group, views, verb.NoAnswer(err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+func describe(group admin.Group, views []admin.MemberView) membersReply {
+	reply := membersReply{Group: group, Members: []memberRow{}, Problems: []string{}}
+	for _, v := range views {
+		row := memberRow{Member: v.Member, Reachable: v.Err == nil, Term: v.View.Term, AppliedIndex: v.View.AppliedIndex}
+		for _, m := range group.Members { // the leader's word on all of them is the newest
+			if m.ID == v.ID {
+				row.Member = m
+			}
+		}
+		if v.View.Leader != nil {
+			row.Follows = v.View.Leader.ID
+		}
+		if v.Err != nil {
+			row.Error = v.Err.Error()
+		} else if group.Leads() && row.AppliedIndex < group.AppliedIndex {
+			row.Lag = group.AppliedIndex - row.AppliedIndex
+		}
+		reply.Members = append(reply.Members, row)
+	}
+	return reply
+}
+
+// lookAgain finds out whether those that are behind move.
+func (r *membersReply) lookAgain(ctx context.Context, c *admin.Client) {
+	ctx, cancel := context.WithTimeout(ctx, standstill)
+	defer cancel()
+	var looking sync.WaitGroup
+	for i := range r.Members {
+		if row := &r.Members[i]; row.Lag > 0 {
+			looking.Go(func() { row.stuck = !moves(ctx, c, row) })
+		}
+	}
+	looking.Wait()
+}
+
+func moves(ctx context.Context, c *admin.Client, row *memberRow) bool {
+	for {
+		v := c.ViewOf(ctx, row.Member)
+		if v.Err == nil && v.View.AppliedIndex > row.AppliedIndex {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(standstillAt):
+		}
+	}
+}
+
+// judge says what somebody has to look after.
+func (r *membersReply) judge() {
+	if !r.Leads() {
+		r.Problems = append(r.Problems, "There is no leader: an election is under way, or a majority is down.")
+	}
+	for _, m := range r.Members {
+		problem := r.problemOf(m)
+		if problem != "" {
+			r.Problems = append(r.Problems, fmt.Sprintf("%s %s", m.ID, problem))
+		}
+		if m.Role == admin.RoleNonvoter {
+			continue
+		}
+		r.Voters++
+		if m.Reachable && (!r.Leads() || m.Follows == r.Leader.ID) {
+			r.Well++
+		}
+	}
+	r.MayFail = max(-1, r.Well-(r.Voters/2+1))
+	r.Agree = len(r.Problems) == 0
+}
+
+// problemOf returns what is wrong with a member, as the rest of a sentence.
+func (r *membersReply) problemOf(m memberRow) string {
+	switch {
+	case !m.Reachable:
+		return fmt.Sprintf("does not answer: %s; see whether it runs", m.Error)
+	case r.Leads() && m.Follows == "":
+		return "follows nobody: see whether it can reach the others"
+	case r.Leads() && (m.Follows != r.Leader.ID || m.Term != r.Term):
+		return fmt.Sprintf("follows %s in term %d, not %s in term %d: see whether it can reach the others", m.Follows, m.Term, r.Leader.ID, r.Term)
+	case m.AppliedIndex == 0:
+		return "has applied nothing: see its log, and whether the others can reach it at " + m.RaftAddr
+	case m.stuck:
+		return fmt.Sprintf("is %d log entries behind and does not move: see its log, and whether the others can reach it at %s", m.Lag, m.RaftAddr)
+	case m.Lag > maxLag:
+		return fmt.Sprintf("is %d log entries behind: it is catching up, or too slow", m.Lag)
+	case m.Problem != "":
+		return fmt.Sprintf("has a problem: %s", m.Problem)
+	}
+	return ""
+}
+
+func (v *verbs) printMembers(reply membersReply) error {
+	t := display.NewTable(v.Stdout)
+	t.Row("ID", "ROLE", "REACHABLE", "FOLLOWS", "TERM", "APPLIED", "LAG", "INCARNATION", "VERSION", "URL", "RAFT")
+	for _, m := range reply.Members {
+		incarnation := ""
+		if m.Incarnation > 0 {
+			incarnation = fmt.Sprint(m.Incarnation)
+		}
+		if m.Reachable {
+			t.Row(m.ID, m.Role, "yes", m.Follows, m.Term, m.AppliedIndex, m.Lag, incarnation, m.Version, m.URL, m.RaftAddr)
+		} else {
+			t.Row(m.ID, m.Role, "no", "", "", "", "", incarnation, m.Version, m.URL, m.RaftAddr)
+		}
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	return v.PrintLines(append(reply.Problems, verdict(reply)))
+}
+
+// verdict is the last line: who leads, and whether one more may be lost.
+func verdict(reply membersReply) string {
+	leads := ""
+	switch {
+	case reply.Agree:
+		leads = fmt.Sprintf("All agree: %s leads in term %d. ", reply.Leader.ID, reply.Term)
+	case reply.Leads():
+		leads = fmt.Sprintf("%s leads in term %d, but not all is well. ", reply.Leader.ID, reply.Term)
+	}
+	answers, voters := reply.Well, reply.Voters
+	switch {
+	case reply.MayFail < 0:
+		return leads + fmt.Sprintf("%d of %d answer: a majority is missing.", answers, voters)
+	case reply.MayFail == 0:
+		return leads + fmt.Sprintf("%d of %d answer: no more may fail.", answers, voters)
+	case reply.MayFail == 1:
+		return leads + fmt.Sprintf("%d of %d answer: one more may fail.", answers, voters)
+	}
+	return leads + fmt.Sprintf("%d of %d answer: %d more may fail.", answers, voters, reply.MayFail)
+}

@@ -1,0 +1,53 @@
+package operator
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) adminReaddress() *cobra.Command {
+	return &cobra.Command{
+		Use:   "readdress ID [RAFT_ADDR] HTTP_URL",
+		Short: "Say where a NameNode or DataNode is now",
+		Long: `Say where a NameNode or DataNode is now, after it was started at another host or
+port, or under another name. With RAFT_ADDR it is a NameNode, without a DataNode.
+The leader dials it there, and has another daemon dial it, before anything
+changes. What still runs at the old address is refused from then on.`,
+		Example: "  dfs admin readdress nn2 10.0.0.12:7000 http://10.0.0.12:8000\n  dfs admin readdress dn3 http://10.0.0.13:9000",
+		Args:    cobra.RangeArgs(2, 3),
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+			where, err := parseReaddress(args)
+			if err != nil {
+				return err
+			}
+			if err := c.Readdress(ctx, where); err != nil {
+				return err
+			}
+			if v.JSON {
+				return v.PrintJSON(where)
+			}
+			if where.RaftAddr == "" {
+				return v.Say("DataNode %s is at %s now", where.ID, where.URL)
+			}
+			return v.Say("NameNode %s is at %s and %s now", where.ID, where.URL, where.RaftAddr)
+		}),
+	}
+}
+
+func parseReaddress(args []string) (where admin.Address, err error) {
+	if where.ID, err = nodeID(args[0]); err != nil {
+		return where, err
+	}
+	if len(args) == 3 {
+		if where.RaftAddr, err = arguments.Named("RAFT_ADDR", dfs.ParseHostPort, args[1]); err != nil {
+			return where, err
+		}
+	}
+	where.URL, err = arguments.Named("HTTP_URL", dfs.ParseBaseURL, args[len(args)-1])
+	return where, err
+}

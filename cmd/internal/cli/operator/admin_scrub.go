@@ -1,0 +1,152 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// scrubNews is how often --wait says how far a scrub has come.
+const scrubNews = 5 * time.Second
+
+func (v *verbs) adminScrub() *cobra.Command {
+	var wait, stop bool
+	command := &cobra.Command{
+		Use:   "scrub [NODE|PATH]",
+		Short: "Verify replicas now, on the disks where they lie",
+		Long: `Have the DataNodes read replicas from their disks and verify them now: all of the
+cluster, those on one DataNode, or those of a file or a tree. What is damaged goes
+into quarantine and is repaired as usual. A name without a slash is a DataNode
+if there is one of that name, and else a path.
+
+Each DataNode reads one chunk at a time, as fast as it can. It goes on when this
+command ends or the leader changes, until it is done, restarted or told to --stop.
+
+The exit code is 1 when a DataNode could not begin, and with --wait when anything
+was damaged or could not be checked.`,
+		Example: `  dfs admin scrub --wait /photos
+  dfs admin scrub dn2
+  dfs admin scrub --stop`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	command.Flags().BoolVar(&wait, "wait", false, "show the progress, and report what was found")
+	command.Flags().BoolVar(&stop, "stop", false, "end the scrubs that were asked for, on NODE or everywhere")
+	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		switch {
+		case stop && wait:
+			return arguments.Errorf("--stop and --wait exclude each other")
+		case stop:
+			return v.stopScrubs(ctx, c, args)
+		}
+		scrub, err := beginScrub(ctx, c, args)
+		if err != nil {
+			return err
+		}
+		report := scrub.Report()
+		if wait {
+			if report, err = scrub.Wait(ctx, v.scrubProgress()); err != nil {
+				return dfs.Errorf(dfs.CodeOf(err), "the DataNodes go on with the scrub, and log what they find; waiting for it has ended: %w", err)
+			}
+		}
+		if err := v.printScrub(report); err != nil || report.Clean {
+			return err
+		}
+		return verb.ErrReported
+	})
+	return command
+}
+
+func beginScrub(ctx context.Context, c *admin.Client, args []string) (*admin.Scrub, error) {
+	if len(args) == 0 {
+		return c.ScrubNodes(ctx)
+	}
+	path, err := arguments.RemotePath(args[0])
+	if err != nil {
+		return nil, err
+	}
+	if strings.Contains(args[0], "/") {
+		return c.ScrubPath(ctx, path.String())
+	}
+	scrub, err := c.ScrubNodes(ctx, args[0])
+	if dfs.CodeOf(err) == dfs.NotFound {
+		scrub, err = c.ScrubPath(ctx, path.String())
+	}
+	if dfs.CodeOf(err) == dfs.NotFound {
+		err = dfs.Errorf(dfs.NotFound, "there is no DataNode %s, and nothing at %s", args[0], path)
+	}
+	return scrub, err
+}
+
+func (v *verbs) scrubProgress() func(admin.ScrubReport) {
+	var last time.Time
+	return func(r admin.ScrubReport) {
+		if time.Since(last) >= scrubNews {
+			last = time.Now()
+			v.Notice(fmt.Sprintf("%d of %d replicas verified (%s), %d damaged", r.Good+r.Damaged, r.Total, display.Size(r.Bytes), r.Damaged))
+		}
+	}
+}
+
+func (v *verbs) printScrub(r admin.ScrubReport) error {
+	if v.JSON {
+		return v.PrintJSON(r)
+	}
+	t := display.NewTable(v.Stdout)
+	t.Row("NODE", "REPLICAS", "GOOD", "DAMAGED", "UNCHECKED", "GONE", "READ", "PROBLEM")
+	for _, n := range r.Nodes {
+		t.Row(n.Node, n.Total, n.Good, n.Damaged, n.Unchecked, n.Gone, display.Size(n.Bytes), n.Problem)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if len(r.Findings) > 0 {
+		t.Row()
+		t.Row("CHUNK", "NODE", "FILES", "PROBLEM")
+	}
+	for _, f := range r.Findings {
+		t.Row(f.Chunk, f.Node, strings.Join(f.Files, ","), f.Problem)
+	}
+	t.Row()
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	switch {
+	case !r.Done:
+		return v.Say("The scrub has begun. The DataNodes log what they find, and 'dfs fsck' shows what is not repaired yet.")
+	case r.Clean:
+		return v.Say("Nothing is damaged: %d good, %s read.", r.Good, display.Size(r.Bytes))
+	}
+	return v.Say("NOT clean: %d damaged and put into quarantine, %d not checked. 'dfs fsck' shows how the repair is doing.", r.Damaged, r.Unchecked)
+}
+
+func (v *verbs) stopScrubs(ctx context.Context, c *admin.Client, ids []string) error {
+	if len(ids) == 0 {
+		nodes, err := c.NodesAs(ctx, admin.Stale)
+		if err != nil {
+			return err
+		}
+		for _, n := range slices.DeleteFunc(nodes, func(n admin.Node) bool { return n.State == admin.StateDown }) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return verb.Each(ctx, v.Run, ids, func(id string) error {
+		if _, err := nodeID(id); err != nil {
+			return err
+		}
+		stopped, err := c.StopScrubs(ctx, id)
+		if err != nil {
+			return err
+		}
+		return v.Show(map[string]any{"node": id, "stopped": stopped}, "%s: %d stopped", id, stopped)
+	})
+}

@@ -1,0 +1,159 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const openWarning = "This cluster is OPEN: whoever reaches it may read, change and delete everything. See docs/security.md."
+
+// warnIfOpen returns a line for the end of a status, or none. A cluster that does not say,
+// like one of an earlier version, does not spoil the status.
+func warnIfOpen(ctx context.Context, c *admin.Client) []string {
+	ctx, cancel := context.WithTimeout(ctx, inquiry.Patience)
+	defer cancel()
+	if who, err := c.Whoami(ctx, admin.Stale); err == nil && who.Open() {
+		return []string{openWarning}
+	}
+	return nil
+}
+
+// changing runs a change that has one argument, which done has a verb for.
+func (v *verbs) changing(change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
+	return v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		changed, err := change(c, ctx, args[0])
+		return v.printChange(changed, err, done, args[0])
+	}, inquiry.Unannounced)
+}
+
+func (v *verbs) adminNode() *cobra.Command {
+	var key string
+	allow := &cobra.Command{
+		Use:   "allow NODE",
+		Short: "Let in a DataNode that has come with a new key",
+		Long: `Let in a DataNode that has come with a new key under a known ID, say with a new
+disk. The earlier key stops working. 'dfs admin secure status' shows the key that
+waits, and the log of the DataNode shows its own.`,
+		Example: "  dfs admin node allow dn1",
+		Args:    cobra.ExactArgs(1),
+		RunE: v.changing(func(c *admin.Client, ctx context.Context, id string) (admin.Change, error) {
+			return c.AllowNode(ctx, id, key)
+		}, "%s is let in with its new key"),
+	}
+	allow.Flags().StringVar(&key, "key", "", "`FINGERPRINT` of the key to let in; needed when several wait")
+	return verb.Family("node", "Let DataNodes into a secured cluster, and lock them out", allow, &cobra.Command{
+		Use:   "forget NODE",
+		Short: "Lock a DataNode out",
+		Long: `Forget the key of a DataNode. From now on it is refused, nobody is sent to it, and
+its chunks are copied from their other replicas. If its join string was stolen too,
+rotate the secret. 'dfs admin forget' takes it off the list once it is down.`,
+		Example: "  dfs admin node forget dn7",
+		Args:    cobra.ExactArgs(1),
+		RunE:    v.changing((*admin.Client).RevokeNode, "%s is locked out"),
+	})
+}
+
+func (v *verbs) adminSecret() *cobra.Command {
+	return verb.Family("secret", "Rotate the secret of the cluster", &cobra.Command{
+		Use:   "use NUMBER | FINGERPRINT",
+		Short: "Have another secret of the secret file sign",
+		Long: `Have another secret of the secret file sign. First append it to the file on every
+NameNode, and send each SIGHUP. Keys and DataNodes go on working.`,
+		Example: "  dfs admin secret use 2",
+		Args:    cobra.ExactArgs(1),
+		RunE:    v.changing((*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' ends the one before"),
+	}, &cobra.Command{
+		Use:     "drop NUMBER | FINGERPRINT",
+		Short:   "End a secret that was in use",
+		Long:    "End a secret that was in use, and all before it, with their join strings.",
+		Example: "  dfs admin secret drop 1",
+		Args:    cobra.ExactArgs(1),
+		RunE:    v.changing((*admin.Client).DropSecret, "secret %s is dropped; remove its line from the secret files, take a new backup, and if it was stolen run 'dfs admin key renew --all --now'"),
+	})
+}
+
+func (v *verbs) adminSecure() *cobra.Command {
+	return verb.Family("secure", "See how the cluster is secured, and close an open one", &cobra.Command{
+		Use:     "status",
+		Short:   "Show the secrets and keys of all daemons, and who comes without credentials",
+		Example: "  dfs admin secure status",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			security, err := c.Security(ctx)
+			if err != nil {
+				return err
+			}
+			if v.JSON {
+				return v.PrintJSON(security)
+			}
+			return v.printSecurity(security)
+		}),
+	}, &cobra.Command{
+		Use:     "require",
+		Short:   "Refuse everybody without credentials, for good",
+		Long:    "Refuse everybody without credentials from now on, whatever -insecure says. All\ndaemons must run with -secret-file. There is no way back.",
+		Example: "  dfs admin secure require",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			change, err := c.RequireCredentials(ctx)
+			return v.printChange(change, err, "the cluster is secured")
+		}, inquiry.Unannounced),
+	})
+}
+
+func (v *verbs) printSecurity(security admin.Security) error {
+	short := func(fingerprint string) string { return dfs.Fingerprint(fingerprint).Short() }
+	verdict := "This cluster has no secret, and answers only its own machine."
+	if security.Secret != "" {
+		verdict = "The NameNodes demand credentials; 'dfs admin secure require' makes that final."
+	}
+	var notes []string
+	t := display.NewTable(v.Stdout)
+	t.Row("ID", "STATE", "SECRETS OR KEY")
+	for _, m := range security.NameNodes {
+		var secrets []string
+		for _, f := range m.Believed {
+			secrets = append(secrets, short(f))
+		}
+		t.Row(m.ID, cmp.Or(m.Mode, "unknown"), strings.Join(secrets, " "))
+		if m.Problem != "" {
+			notes = append(notes, fmt.Sprintf("%s cannot be asked: %s", m.ID, m.Problem))
+		}
+		if len(m.Unchecked) > 0 {
+			notes = append(notes, fmt.Sprintf("%s has served without credentials in the last ten minutes: %s", m.ID, strings.Join(m.Unchecked, ", ")))
+		}
+		if dfs.Mode(m.Mode).IsOpen() {
+			verdict = openWarning
+		}
+	}
+	for _, n := range security.DataNodes {
+		t.Row(n.ID, enrolmentOf(n), short(n.Key))
+		for _, key := range n.Waiting {
+			notes = append(notes, fmt.Sprintf("key %s waits to be let in as %s: dfs admin node allow %[2]s --key %[1]s", short(key), n.ID))
+		}
+	}
+	if security.Required {
+		verdict = "This cluster is secured, with secret " + short(security.Secret) + "."
+	}
+	return cmp.Or(t.Flush(), v.PrintLines(append(notes, verdict)))
+}
+
+func enrolmentOf(n admin.GuardedNode) string {
+	switch {
+	case n.LockedOut:
+		return "locked out"
+	case n.Key == "":
+		return "not enrolled"
+	}
+	return "enrolled"
+}

@@ -1,0 +1,135 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const upgradeHelp = `NameNodes of different versions write only what all of them can read: the level
+of the cluster says what that is. It is raised when all NameNodes have been
+upgraded for -finalize-after, or by 'dfs admin upgrade finalize'. Until then
+each can go back to its earlier version; after that none can.
+
+The exit code is 0 when there is nothing to do, 1 when not all daemons are
+upgraded yet or somebody has to finalize, and 3 when nobody answers.`
+
+func (v *verbs) adminUpgrade() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Show and finish an upgrade",
+		Long:  "Show and finish an upgrade.\n\n" + upgradeHelp,
+		Args:  cobra.NoArgs,
+		RunE:  func(command *cobra.Command, _ []string) error { return command.Help() },
+	}
+	command.AddCommand(&cobra.Command{
+		Use:     "status",
+		Short:   "Show the versions of all daemons, and whether there is a way back",
+		Long:    "Show the versions of all daemons, and whether there is a way back.\n\n" + upgradeHelp,
+		Example: "  dfs admin upgrade status",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			return v.showUpgrade(ctx, c, c.Upgrade)
+		}, inquiry.Unannounced),
+	}, &cobra.Command{
+		Use:     "finalize",
+		Short:   "Raise the level of the cluster: there is no way back after that",
+		Long:    "Raise the level of the cluster as far as all NameNodes allow, or say why that\ncannot be: there is no way back after it.\n\n" + upgradeHelp,
+		Example: "  dfs admin upgrade finalize",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			return v.showUpgrade(ctx, c, c.Finalize)
+		}, inquiry.Unannounced),
+	})
+	return command
+}
+
+func (v *verbs) showUpgrade(ctx context.Context, c *admin.Client, call func(context.Context) (admin.Upgrade, error)) error {
+	reply, err := inquiry.WhileLed(ctx, c, call)
+	switch code := dfs.CodeOf(err); {
+	case code == dfs.NotFound:
+		return dfs.Errorf(code, "the NameNode that leads runs an earlier version, which knows no levels: upgrade all NameNodes")
+	case code == dfs.UnknownOutcome || err != nil && inquiry.Silent(err):
+		return verb.NoAnswer(err)
+	case err != nil:
+		return err
+	}
+	if v.JSON {
+		err = v.PrintJSON(reply)
+	} else {
+		err = v.printUpgrade(reply)
+	}
+	if err == nil && !upgraded(reply) {
+		return verb.ErrReported
+	}
+	return err
+}
+
+// upgraded tells whether there is nothing to do for anybody.
+func upgraded(reply admin.Upgrade) bool {
+	if reply.Obstacle != "" || reply.Next > reply.Level && reply.FinalizeIn < 0 {
+		return false
+	}
+	return len(earlier(reply)) == 0
+}
+
+// earlier returns the DataNodes that are still to be upgraded.
+func earlier(reply admin.Upgrade) (names []string) {
+	for _, node := range reply.DataNodes {
+		if node.Problem == "" && node.MaxLevel < reply.Next {
+			names = append(names, string(node.ID))
+		}
+	}
+	return names
+}
+
+func (v *verbs) printUpgrade(reply admin.Upgrade) error {
+	t := display.NewTable(v.Stdout)
+	t.Row("ID", "ROLE", "VERSION", "LEVELS", "PROBLEM")
+	for _, daemons := range []struct {
+		role dfs.Role
+		all  []admin.Daemon
+	}{{dfs.RoleNameNode, reply.Members}, {dfs.RoleDataNode, reply.DataNodes}} {
+		for _, m := range daemons.all {
+			version, levels := m.Version, fmt.Sprintf("%d to %d", m.MinLevel, m.MaxLevel)
+			switch {
+			case m.Problem != "":
+				version, levels = "", ""
+			case version == "":
+				version = "an earlier one"
+			}
+			t.Row(m.ID, daemons.role, version, levels, m.Problem)
+		}
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	return v.PrintLines(upgradeLines(reply))
+}
+
+func upgradeLines(reply admin.Upgrade) []string {
+	var lines []string
+	switch {
+	case reply.Obstacle != "":
+		lines = append(lines, fmt.Sprintf("The cluster is at level %d and stays there: %s.", reply.Level, reply.Obstacle))
+	case reply.Next <= reply.Level:
+		lines = append(lines, fmt.Sprintf("The cluster is at level %d, the highest; NameNodes of versions that do not know it cannot take part.", reply.Level))
+	case reply.FinalizeIn < 0:
+		lines = append(lines, fmt.Sprintf("The cluster is at level %d and all NameNodes support level %d: there is a way back until 'dfs admin upgrade finalize'.", reply.Level, reply.Next))
+	default:
+		left := (time.Duration(reply.FinalizeIn) * time.Millisecond).Round(time.Second)
+		lines = append(lines, fmt.Sprintf("The cluster is at level %d and all NameNodes support level %d: there is a way back for another %s, or until 'dfs admin upgrade finalize'.", reply.Level, reply.Next, left))
+	}
+	for _, id := range earlier(reply) {
+		lines = append(lines, fmt.Sprintf("%s runs an earlier version: upgrade it.", id))
+	}
+	return lines
+}

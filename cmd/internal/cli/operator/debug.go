@@ -1,0 +1,77 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/debugbundle"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) debug() *cobra.Command {
+	var cpu time.Duration
+	bundle := &cobra.Command{
+		Use:   "bundle FILE",
+		Short: "Collect logs, metrics, profiles and settings of all daemons",
+		Long: `Write a tar.gz with the latest log lines, metrics, profiles, settings and sizes of
+every NameNode and DataNode that answers, and with the status, events, members,
+DataNodes and fsck of the cluster. FILE "-" is standard output. No leader is needed.
+What could not be had is told, and listed in index.json.
+
+It holds no secret, key or content of a file. It does hold names of files, keys
+and machines: look at it before you give it away.
+
+The exit code is 0 when a bundle was written, and 3 when no NameNode answers.`,
+		Example: `  dfs debug bundle dfs-debug.tar.gz
+  dfs debug bundle --cpu 10s dfs-debug.tar.gz`,
+		Args: cobra.ExactArgs(1),
+	}
+	bundle.Flags().DurationVar(&cpu, "cpu", 0, "also watch the processor of each daemon for this `DURATION`, 1s to 30s")
+	bundle.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		if bundle.Flags().Changed("cpu") && (cpu < time.Second || cpu > dfs.MaxProfileTime) {
+			return arguments.Errorf("--cpu is %s and must be from 1s to %s", cpu, dfs.MaxProfileTime)
+		}
+		return v.debugBundle(ctx, c, args[0], cpu)
+	}, inquiry.Unannounced)
+	return verb.Family("debug", "Collect what is needed to find a fault", bundle)
+}
+
+func (v *verbs) debugBundle(ctx context.Context, c *admin.Client, path string, cpu time.Duration) (err error) {
+	var index debugbundle.Index
+	write := func(w io.Writer) (err error) {
+		index, err = debugbundle.Write(ctx, c, w, debugbundle.Options{CPU: cpu, Client: v.version})
+		return err
+	}
+	number, open := client.Descriptor(path)
+	piped := path == "-" || open && number == syscall.Stdout
+	if piped {
+		err = write(v.Stdout)
+	} else if err = checkBackupFile(path); err == nil {
+		err = client.WriteLocal(ctx, path, 0o600, write)
+	}
+	switch {
+	case inquiry.Silent(err) && ctx.Err() == nil:
+		return verb.NoAnswer(err)
+	case err != nil:
+		return err
+	case v.JSON && !piped:
+		return v.PrintJSON(index)
+	}
+	for _, gap := range index.Missing {
+		v.Notice(fmt.Sprintf("%s is missing: %s", gap.Name, gap.Why))
+	}
+	if piped {
+		return nil
+	}
+	return v.Say("%s: %d of %d daemons answered", path, len(index.Answered), len(index.Answered)+len(index.Silent))
+}

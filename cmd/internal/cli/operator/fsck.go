@@ -1,0 +1,122 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+)
+
+func (v *verbs) fsck() *cobra.Command {
+	var stale bool
+	command := &cobra.Command{
+		Use:   "fsck",
+		Short: "Tell how the chunks of all files are doing",
+		Long: `Tell how the chunks of all files are doing: how many have too few replicas, how
+many cannot be read at all, and what is being done about each.
+
+The exit code is 0 only when every file has all its replicas where they should
+be. Surplus copies, and chunks on DataNodes that are being emptied, are counted,
+and so are orphans (what is left of deleted files and of uploads that were given
+up): they are no danger.
+
+` + staleHelp + "\n\n" + exitHelp,
+		Example: `  dfs fsck
+  dfs fsck --json | jq .under_replicated`,
+		Args: cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			report, old, err := inquiry.Ask(ctx, v.Run, c, stale, c.FsckAs)
+			if err != nil {
+				return err
+			}
+			show := v.printFsck
+			if v.JSON {
+				show = func(report admin.Report) error { return v.PrintJSON(report) }
+			}
+			if err := show(report); err != nil {
+				return err
+			}
+			if old || !report.Healthy || report.Missing > 0 {
+				return verb.ErrReported
+			}
+			return nil
+		}, inquiry.Unannounced),
+	}
+	staleFlag(command, &stale)
+	return command
+}
+
+func (v *verbs) printFsck(report admin.Report) error {
+	t := display.NewTable(v.Stdout)
+	for _, total := range []struct {
+		name  string
+		count int64
+	}{
+		{"files", report.Files},
+		{"chunks", report.Chunks},
+		{"under-replicated", report.UnderReplicated},
+		{"missing", report.Missing},
+		{"corrupt", report.Corrupt},
+		{"misplaced", report.Misplaced},
+		{"draining", report.Draining},
+		{"over-replicated", report.OverReplicated},
+		{"orphaned replicas", report.Orphaned},
+		{"miscounted", report.Miscounted},
+		{"kept aside", report.KeptAside},
+		{"copies under way", report.Repairing},
+	} {
+		t.Row(total.name, total.count)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if err := v.printProblems(report); err != nil {
+		return err
+	}
+	if report.KeptAside > 0 {
+		fmt.Fprintln(v.Stdout, "\nWhat is kept aside may belong to files that came after the state which was brought back: see `dfs admin kept`.")
+	}
+	if report.Miscounted > 0 {
+		fmt.Fprintln(v.Stdout, "\nThe references of some chunks are wrong, which is a bug: delete nothing, take `dfs admin backup`, and report it.")
+	}
+	if report.Open {
+		fmt.Fprintln(v.Stdout, "\n"+openWarning)
+	}
+	verdict := "healthy"
+	if !report.Healthy {
+		verdict = "NOT healthy"
+	}
+	_, err := fmt.Fprintf(v.Stdout, "\n%s\n", verdict)
+	return err
+}
+
+func (v *verbs) printProblems(report admin.Report) error {
+	if len(report.Problems) == 0 {
+		return nil
+	}
+	fmt.Fprintln(v.Stdout)
+	t := display.NewTable(v.Stdout)
+	t.Row("PROBLEM", "CHUNK", "WANTED", "LIVE", "LOST", "FILES", "ACTION")
+	for _, p := range report.Problems {
+		t.Row(p.Kind, p.Chunk, p.Wanted, joinIDs(p.Live), joinIDs(p.Lost), strings.Join(p.Files, ","), p.Action)
+	}
+	if err := t.Flush(); err != nil || !report.Truncated {
+		return err
+	}
+	_, err := fmt.Fprintf(v.Stdout, "There are more; the %d worst are listed.\n", len(report.Problems))
+	return err
+}
+
+func joinIDs[ID ~string](ids []ID) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = string(id)
+	}
+	return strings.Join(texts, ",")
+}

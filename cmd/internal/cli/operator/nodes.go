@@ -1,0 +1,131 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const nodesAtATime = 16 // asked themselves
+
+func (v *verbs) nodes() *cobra.Command {
+	var stale bool
+	command := &cobra.Command{
+		Use:   "nodes",
+		Short: "Show the DataNodes",
+		Long: `Show the DataNodes: their state, how full they are, and when they were last
+heard of. Somebody has to look when one is silent without being drained, when
+one cannot be reached, or takes no chunks for another reason than being full.
+In brackets stands why it takes none: full, inodes (no file can be made), quota,
+read_only, silent (its disk does not answer), broken, or reading (it has just
+been started).
+
+` + staleHelp + "\n\n" + exitHelp,
+		Example: "  dfs nodes\n  dfs nodes --json",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			nodes, old, err := inquiry.Ask(ctx, v.Run, c, stale, c.NodesAs)
+			if err != nil {
+				return err
+			}
+			slices.SortFunc(nodes, func(a, b admin.Node) int { return strings.Compare(a.ID, b.ID) })
+			problems := problemsOfNodes(ctx, c, nodes)
+			if v.JSON {
+				if nodes == nil {
+					nodes = []admin.Node{}
+				}
+				err = v.PrintJSON(map[string][]admin.Node{"nodes": nodes})
+			} else {
+				err = v.printNodes(nodes, append(warnIfOpen(ctx, c), problems...))
+			}
+			if err == nil && (old || len(problems) > 0) {
+				return verb.ErrReported
+			}
+			return err
+		}, inquiry.Unannounced),
+	}
+	staleFlag(command, &stale)
+	return command
+}
+
+func (v *verbs) printNodes(nodes []admin.Node, problems []string) error {
+	now := time.Now()
+	t := display.NewTable(v.Stdout)
+	t.Row("ID", "STATE", "WRITABLE", "USED", "FREE", "CAPACITY", "CHUNKS", "HEARTBEAT", "VERSION", "RACK", "URL")
+	for _, n := range nodes {
+		t.Row(n.ID, stateAndService(n), writable(n), display.Size(n.Used), display.Size(n.Free), display.Size(n.Capacity),
+			n.Chunks, display.Age(n.LastHeartbeat, now), n.Version, n.Rack, n.URL)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	return v.PrintLines(problems)
+}
+
+// problemsOfNodes says what somebody has to look after.
+func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node) []string {
+	problems := make([]string, len(nodes))
+	var asking errgroup.Group
+	asking.SetLimit(nodesAtATime)
+	for i, n := range nodes {
+		switch {
+		case n.State == admin.StateDown && n.Service == admin.StateDrained: // as somebody has wanted it
+		case n.State == admin.StateDown && n.Healed:
+			problems[i] = fmt.Sprintf("%s is down, and all that it held has another place: start it again, or forget it with 'dfs admin forget %s'", n.ID, n.ID)
+		case n.State == admin.StateDown:
+			problems[i] = fmt.Sprintf("%s is down, and not all that it held has another place yet: start it again, or have it replaced", n.ID)
+		case n.State == admin.StateSuspect:
+			problems[i] = fmt.Sprintf("%s has been silent for some seconds: see whether it runs and can be reached", n.ID)
+		case n.Problem != "":
+			problems[i] = fmt.Sprintf("%s: %s", n.ID, n.Problem)
+		case !n.Writable && n.URL != "":
+			asking.Go(func() error {
+				// One that is full says that it is well.
+				if err := c.CheckDataNode(ctx, n.URL); err != nil {
+					problems[i] = fmt.Sprintf("%s takes no chunks: %s", n.ID, dfs.MessageOf(err))
+				}
+				return nil
+			})
+		}
+	}
+	_ = asking.Wait() // what fails is a problem
+	return slices.DeleteFunc(problems, func(problem string) bool { return problem == "" })
+}
+
+// stateAndService is the state, and what is wanted of a node that is not there.
+func stateAndService(n admin.Node) string {
+	text := n.State
+	if n.Service != "" && n.Service != admin.InService && n.State != n.Service {
+		text += "," + n.Service
+	}
+	if n.Healed && n.Service != admin.StateDrained {
+		text += "," + admin.StateHealed
+	}
+	return text
+}
+
+// writable says whether a node takes chunks, and in a word why not.
+func writable(n admin.Node) string {
+	if n.Writable || n.Reason == "" {
+		return yesNo(n.Writable)
+	}
+	return "no (" + n.Reason + ")"
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}

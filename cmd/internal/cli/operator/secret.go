@@ -1,0 +1,106 @@
+package operator
+
+import (
+	"cmp"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (v *verbs) secret() *cobra.Command {
+	return verb.Family("secret", "Make the secret of a cluster, and what follows from it", &cobra.Command{
+		Use:   "new",
+		Short: "Print a new secret",
+		Long: `Print a new secret. Copy it to every NameNode, and start each with -secret-file.
+Whoever can read it is the operator. A file that it is printed into gets mode 0600.`,
+		Example: "  dfs secret new > /etc/dfs/secret",
+		Args:    cobra.NoArgs,
+		RunE:    func(*cobra.Command, []string) error { return v.printPrivate(credential.NewSecret().Text()) },
+	}, &cobra.Command{
+		Use:   "join",
+		Short: "Print the join string, for machines with only a DataNode",
+		Long: `Print the join string. A DataNode takes it as -secret-file. It makes nobody a
+NameNode or the operator.`,
+		Example: "  dfs secret join > join",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			secrets, err := v.readSecrets()
+			if err != nil {
+				return err
+			}
+			var lines []string
+			for _, join := range secrets.Joins {
+				lines = append(lines, join.Text())
+			}
+			return v.printPrivate(strings.Join(lines, "\n"))
+		},
+	}, v.secretShow())
+}
+
+func (v *verbs) readSecrets() (credential.Secrets, error) {
+	return credential.ReadSecrets(cmp.Or(v.SecretFile, os.Getenv(arguments.SecretFileVariable), verb.UsualSecretFile))
+}
+
+func (v *verbs) secretShow() *cobra.Command {
+	var ca bool
+	command := &cobra.Command{
+		Use:     "show",
+		Short:   "Print the fingerprints of the secret file, or its CAs",
+		Long:    "Print the fingerprint of each secret in the secret file. Nothing of that is secret.",
+		Example: "  dfs secret show --fingerprint\n  dfs secret show --ca > ca.pem",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			secrets, err := v.readSecrets()
+			switch {
+			case err != nil:
+				return err
+			case ca:
+				return v.printCAs(secrets.All)
+			case v.JSON:
+				return v.PrintJSON(map[string][]dfs.Fingerprint{"fingerprints": secrets.Fingerprints()})
+			}
+			for _, f := range secrets.Fingerprints() {
+				if err := v.Say("%s", f); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+	command.Flags().Bool("fingerprint", true, "print fingerprints")
+	command.Flags().BoolVar(&ca, "ca", false, "print the certificates of the CAs, for curl and browsers")
+	command.MarkFlagsMutuallyExclusive("fingerprint", "ca")
+	return command
+}
+
+func (v *verbs) printCAs(secrets []credential.Secret) error {
+	if len(secrets) == 0 {
+		return dfs.Errorf(dfs.Invalid, "a join string has no CA; run this on a NameNode")
+	}
+	for _, secret := range secrets {
+		der, err := secret.Endorse(secret)
+		if err != nil {
+			return err
+		}
+		if err := pem.Encode(v.Stdout, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *verbs) printPrivate(text string) error {
+	if err := v.MakeOutputPrivate(); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(v.Stdout, text)
+	return err
+}

@@ -1,0 +1,184 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/screen"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
+)
+
+func (v *verbs) status() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Tell whether the data is safe, what is broken, and what to do",
+		Long: `Tell how the cluster is, in one word and one sentence, and what to do about it:
+
+  HEALTHY    nobody has to do anything now
+  REPAIRING  something is broken, and the cluster mends it by itself
+  AT RISK    somebody has to act
+  NO QUORUM  no NameNode leads, so nothing can be changed
+
+OPEN beside it means that everybody on the network may do everything. It needs the
+grant metrics, and no leader.
+
+The exit code is 0 when it is healthy, 1 when it is not, and 3 when nobody answers.`,
+		Example: "  dfs status\n  dfs status --json | jq -r '.findings[].cause'",
+		Args:    cobra.NoArgs,
+		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+			status, err := inquiry.SettledStatus(ctx, c)
+			if err != nil {
+				return err
+			}
+			if v.JSON {
+				err = v.PrintJSON(status)
+			} else {
+				s := screen.Screen{Colour: v.Colours()}
+				s.Status(&status)
+				_, err = io.WriteString(v.Stdout, s.String())
+			}
+			if err == nil && status.State != health.Healthy {
+				return verb.ErrReported
+			}
+			return err
+		}, inquiry.Unannounced),
+	}
+}
+
+func (v *verbs) top() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "top",
+		Short: "Watch the cluster live",
+		Long: `Show the verdict of 'dfs status', the traffic, every daemon and the latest events,
+again and again until Ctrl-C. It goes on through failovers and outages. Where the
+output is no terminal, one frame follows the other; with --json, a status a line.`,
+		Example: "  dfs top\n  dfs top --count 1",
+		Args:    cobra.NoArgs,
+	}
+	interval := command.Flags().Duration("interval", 2*time.Second, "between two frames")
+	count := command.Flags().Int("count", 0, "end after so many frames; 0 for never")
+	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		if *interval < pollInterval || *count < 0 {
+			return arguments.Errorf("--interval must be at least %s, and --count cannot be negative", pollInterval)
+		}
+		live := verb.IsTerminal(v.Stdout) && !v.JSON && *count == 0
+		if live {
+			fmt.Fprint(v.Stdout, screen.Enter)
+			defer fmt.Fprint(v.Stdout, screen.Leave)
+		}
+		var history health.History
+		for frame := 1; ; frame++ {
+			if err := v.showFrame(ctx, c, &history, live); err != nil {
+				return err
+			}
+			if frame == *count || !inquiry.Pause(ctx, *interval) {
+				return nil
+			}
+		}
+	}, inquiry.Unannounced)
+	return command
+}
+
+// showFrame shows one frame of top. History is kept for when it cannot be had.
+func (v *verbs) showFrame(ctx context.Context, c *admin.Client, history *health.History, live bool) error {
+	status, err := c.Status(ctx)
+	var text string
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case err != nil && !inquiry.Silent(err):
+		return err
+	case err != nil && v.JSON:
+		v.Notice(err.Error())
+		return nil
+	case err != nil:
+		text = fmt.Sprintf("NO ANSWER at %s: %s\n", display.Time(time.Now()), display.Sentence(err.Error()))
+	case v.JSON:
+		return v.PrintLine(status)
+	default:
+		asking, cancel := context.WithTimeout(ctx, inquiry.Patience)
+		defer cancel()
+		if fresh, err := c.History(asking, time.Time{}); err == nil {
+			*history = fresh
+		}
+		s := screen.Screen{Colour: v.Colours()}
+		s.Top(&status, history)
+		text = s.String()
+	}
+	if live {
+		_, err = io.WriteString(v.Stdout, screen.Frame(text, terminalRows()))
+	} else {
+		_, err = fmt.Fprintln(v.Stdout, text)
+	}
+	return err
+}
+
+// terminalRows is 0 when the terminal does not say.
+func terminalRows() int {
+	size, err := unix.IoctlGetWinsize(int(os.Stdout.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return 0
+	}
+	return int(size.Row)
+}
+
+func (v *verbs) adminEvents() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "events",
+		Short: "Tell what has happened to the cluster, and who did what to it",
+		Long: `List the last 1,000 events of the cluster, the oldest first: elections, what 'dfs status'
+began and ceased to find, DataNodes that came, and each change that an operator made
+to nodes, keys or secrets. It needs the grant metrics, and no leader. Changes of
+files are in 'dfs watch', and who made them in the audit log.`,
+		Example: "  dfs admin events --since 1h\n  dfs admin events --follow --json",
+		Args:    cobra.NoArgs,
+	}
+	since := command.Flags().Duration("since", 0, "only those of this much time; 0 for all")
+	follow := command.Flags().BoolP("follow", "f", false, "go on with new ones until Ctrl-C")
+	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		var from time.Time
+		if *since < 0 {
+			return arguments.Errorf("--since cannot be negative; say 1h for the last hour")
+		} else if *since > 0 {
+			from = time.Now().Add(-*since)
+		}
+		// An event may reach a NameNode after later ones, so all are fetched each time.
+		var told []health.Event
+		for {
+			history, err := c.History(ctx, from)
+			switch {
+			case *follow && ctx.Err() != nil:
+				return nil
+			case *follow && inquiry.Silent(err):
+				v.Notice(err.Error())
+				history.Events = told
+			case err != nil:
+				return err
+			}
+			for _, e := range history.Events {
+				if slices.Contains(told, e) {
+					continue
+				}
+				if err := v.Show(e, "%s  %-8s %s", display.Time(e.Time), display.Line(e.Kind), display.Line(e.Message)); err != nil {
+					return err
+				}
+			}
+			if told = history.Events; !*follow || !inquiry.Pause(ctx, 2*time.Second) {
+				return nil
+			}
+		}
+	})
+	return command
+}

@@ -1,0 +1,126 @@
+package verb
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
+	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Where a credential is looked for, besides flags and logins.
+const (
+	keyVariable     = "DFS_KEY"
+	KeyFileVariable = "DFS_KEY_FILE"
+	UsualSecretFile = "/etc/dfs/secret"
+)
+
+// With runs a verb with a client of its own, whose configuration change may adapt.
+func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
+	return func(command *cobra.Command, args []string) error {
+		c, err := r.Client(change...)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		ctx := command.Context()
+		if r.Verbose {
+			var trace string
+			ctx, trace = client.WithTrace(ctx)
+			r.printError("trace ID " + trace)
+		}
+		return f(ctx, c, args)
+	}
+}
+
+// Client makes the client of this run. Change may adapt its configuration.
+func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
+	if r.Timeout <= 0 {
+		return nil, arguments.Errorf("--timeout must be above zero, like 60s")
+	}
+	nameNodes, proof, err := r.destination()
+	if err != nil {
+		return nil, arguments.Errorf("%s", err)
+	}
+	config := client.Config{NameNodes: nameNodes, Credential: proof, Timeout: r.Timeout, Notice: r.Notice}
+	if r.Verbose {
+		config.Logger = hclog.New(&hclog.LoggerOptions{Name: r.Name, Level: hclog.Debug, Output: r.Stderr})
+	}
+	for _, f := range change {
+		f(&config)
+	}
+	c, err := client.New(config)
+	if err != nil {
+		return nil, arguments.Errorf("%s: %s", r.nameNodesFrom(), err)
+	}
+	return c, nil
+}
+
+// nameNodesFrom is where the addresses of the NameNodes were given.
+func (r *Run) nameNodesFrom() string {
+	if _, there := os.LookupEnv(arguments.NameNodesVariable); there && !r.namesGiven() {
+		return "$" + arguments.NameNodesVariable
+	}
+	return "--namenodes"
+}
+
+// destination finds out which NameNodes are meant, and with which credential. Flags count
+// before the environment, that before a login, and that before the usual secret file.
+func (r *Run) destination() (nameNodes []string, proof string, err error) {
+	file, err := logins.Read()
+	if err != nil {
+		return nil, "", err
+	}
+	nameNodes = arguments.SplitList(r.NameNodes)
+	_, inEnvironment := os.LookupEnv(arguments.NameNodesVariable)
+	login := file.At(nameNodes)
+	if r.Cluster != "" || file.Current != "" && !inEnvironment && !r.namesGiven() {
+		if login, err = file.Find(cmp.Or(r.Cluster, file.Current)); err != nil {
+			return nil, "", err
+		}
+		if !r.namesGiven() {
+			nameNodes = login.NameNodes
+		}
+	}
+	proof, source, err := r.credential(login)
+	if err != nil {
+		return nil, "", err
+	}
+	if _, err := credential.ParseParty(proof); err != nil {
+		return nil, "", fmt.Errorf("%s cannot be used: %w", source, err)
+	}
+	return nameNodes, proof, nil
+}
+
+// credential returns the text of the credential, "" for none, and where it comes from.
+func (r *Run) credential(login logins.Cluster) (text, source string, err error) {
+	fromEnvironment := cmp.Or(os.Getenv(KeyFileVariable), os.Getenv(arguments.SecretFileVariable))
+	switch {
+	case r.SecretFile != "":
+		source = r.SecretFile
+	case r.Cluster == "" && os.Getenv(keyVariable) != "":
+		return os.Getenv(keyVariable), "$" + keyVariable, nil
+	case r.Cluster == "" && fromEnvironment != "":
+		source = fromEnvironment
+	case login.NameNodes != nil:
+		return login.Key, "the key in " + logins.Path(), nil
+	default:
+		if usual, err := credential.ReadSecrets(UsualSecretFile); err != nil || len(usual.All) == 0 {
+			return "", "", nil // this is no operator on a NameNode
+		}
+		source = UsualSecretFile
+	}
+	if text, err = credential.ReadPrivate(source); err == nil && strings.TrimSpace(text) == "" {
+		err = dfs.Errorf(dfs.Invalid, "%s is empty, where a key or a secret is needed", source)
+	}
+	return text, source, err
+}

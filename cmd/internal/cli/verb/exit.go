@@ -1,0 +1,93 @@
+package verb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Exit codes.
+const (
+	exitDone     = 0
+	exitFailed   = 1 // of a status: somebody has to look
+	exitUsage    = 2
+	exitNoAnswer = 3 // of a status: nobody could be asked
+)
+
+// ErrReported fails a run whose errors have been printed already.
+var ErrReported = errors.New("some of it failed")
+
+// errMisused is ErrReported where one of the errors was the caller's mistake.
+var errMisused = errors.New("some of it makes no sense")
+
+// NoAnswer marks an error as meaning that nobody could be asked, which has an exit code of its own.
+func NoAnswer(cause error) error { return &noAnswerError{cause} }
+
+type noAnswerError struct{ cause error }
+
+func (e *noAnswerError) Error() string { return e.cause.Error() }
+
+func (e *noAnswerError) Unwrap() error { return e.cause }
+
+// ChildExit ends a run with the exit code of a command that it has run.
+type ChildExit int
+
+func (e ChildExit) Error() string { return fmt.Sprintf("the command has ended with code %d", int(e)) }
+
+// ExitCode prints the error, if any, as the one line that a run ends with.
+func (r *Run) ExitCode(err error) int {
+	var usage *arguments.Error
+	var child ChildExit
+	switch {
+	case err == nil:
+		return exitDone
+	case errors.As(err, &usage):
+		r.Complain(err)
+		return exitUsage
+	case errors.As(err, new(*noAnswerError)):
+		r.Complain(err)
+		return exitNoAnswer
+	case errors.As(err, &child):
+		return int(child)
+	case errors.Is(err, ErrReported):
+		return exitFailed
+	case errors.Is(err, errMisused):
+		return exitUsage
+	}
+	r.Complain(err)
+	return exitFailed
+}
+
+// Each runs f for every argument, reports what fails, and goes on.
+func Each[T any](ctx context.Context, r *Run, args []T, f func(T) error) error {
+	if len(args) == 1 {
+		return f(args[0])
+	}
+	failed, misused := false, false
+	for _, arg := range args {
+		if ctx.Err() != nil {
+			return dfs.Errorf(dfs.Unavailable, "interrupted before %v", arg)
+		}
+		if err := f(arg); err != nil {
+			if printed, ok := r.Stdout.(*output); ok && printed.err != nil {
+				return err // nothing more can be printed
+			}
+			if !errors.Is(err, ErrReported) && !errors.Is(err, errMisused) {
+				r.Complain(err)
+			}
+			var usage *arguments.Error
+			misused = misused || errors.As(err, &usage)
+			failed = true
+		}
+	}
+	switch {
+	case misused:
+		return errMisused
+	case failed:
+		return ErrReported
+	}
+	return nil
+}

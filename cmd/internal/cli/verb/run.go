@@ -1,0 +1,73 @@
+package verb
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+)
+
+const defaultTimeout = 60 * time.Second
+
+// Run is one run of a program: its streams and global flags.
+type Run struct {
+	Name           string // of the program
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+
+	// The global flags; AddFlags tells what they mean.
+	NameNodes  string
+	Cluster    string // name in the config file
+	SecretFile string
+	JSON       bool
+	Quiet      bool
+	Verbose    bool
+	Timeout    time.Duration
+
+	namesGiven func() bool // by the flag
+	printing   sync.Mutex  // held while a line goes to stderr: notices come from elsewhere
+}
+
+// AddFlags gives the root of all verbs the global flags, which fill r.
+func (r *Run) AddFlags(root *cobra.Command) {
+	flags := root.PersistentFlags()
+	flags.StringVar(&r.NameNodes, "namenodes", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base URLs of NameNodes, comma separated; $"+arguments.NameNodesVariable)
+	r.namesGiven = func() bool { return flags.Changed("namenodes") }
+	flags.StringVar(&r.Cluster, "cluster", "", "`NAME` of a cluster that you have logged in to (default: the last one)")
+	flags.StringVar(&r.SecretFile, "secret-file", "", "act as the operator, with the secret in `FILE`; $"+arguments.SecretFileVariable)
+	flags.BoolVar(&r.JSON, "json", false, "print JSON")
+	flags.DurationVar(&r.Timeout, "timeout", defaultTimeout, "of one metadata call with its retries, above zero; never cuts off a transfer")
+	flags.BoolVarP(&r.Quiet, "quiet", "q", false, "show no progress and no notices; errors are still told")
+	flags.BoolVarP(&r.Verbose, "verbose", "v", false, "say more: the trace ID, error codes, and what is tried again and why")
+}
+
+// Execute runs the verb that args name, and returns the exit code.
+func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) int {
+	printed := &output{w: r.Stdout}
+	r.Stdout = printed
+	started := false // the command line was right and a verb has begun
+	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
+	root.SetArgs(args)
+	root.SetIn(r.Stdin)
+	root.SetOut(r.Stdout)
+	root.SetErr(r.Stderr)
+	command, err := root.ExecuteContextC(ctx)
+	if err != nil && !started {
+		err = arguments.Errorf("%s; see `%s --help`", arguments.PlainError(err), command.CommandPath())
+	}
+	return r.ExitCode(printed.outcome(err))
+}
+
+// Family makes a command that only has others below it.
+func Family(name, short string, commands ...*cobra.Command) *cobra.Command {
+	command := &cobra.Command{
+		Use: name, Short: short, Args: cobra.NoArgs,
+		RunE: func(command *cobra.Command, _ []string) error { return command.Help() },
+	}
+	command.AddCommand(commands...)
+	return command
+}

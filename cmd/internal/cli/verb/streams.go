@@ -1,0 +1,118 @@
+package verb
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// StandardInput is the standard input of the process. When that is closed, Go's
+// runtime has opened the null device in its place, for reading and writing, so that
+// no other file gets its number; a shell's </dev/null is for reading only.
+func StandardInput(f *os.File) io.Reader {
+	var info, null unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &info) != nil || unix.Stat(os.DevNull, &null) != nil {
+		return closedInput{}
+	}
+	flags, err := unix.FcntlInt(f.Fd(), unix.F_GETFL, 0)
+	if err != nil || info.Mode == null.Mode && info.Rdev == null.Rdev && flags&unix.O_ACCMODE == unix.O_RDWR {
+		return closedInput{}
+	}
+	return f
+}
+
+// closedInput is a standard input that is none.
+type closedInput struct{}
+
+func (closedInput) Read([]byte) (int, error) {
+	return 0, dfs.Errorf(dfs.Invalid, "standard input is closed; to store an empty file, name %s", os.DevNull)
+}
+
+// output is the standard output of a run. It keeps the first failure, so that a run
+// whose output is lost fails, whoever has printed.
+type output struct {
+	w   io.Writer
+	err error
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	n, err := o.w.Write(p)
+	if err == nil {
+		return n, nil
+	}
+	err = outputError(err)
+	if o.err == nil {
+		o.err = err
+	}
+	return n, err
+}
+
+// outcome is what a run ends with: its own failure, or that of its output, unless
+// that has been told.
+func (o *output) outcome(err error) error {
+	if o.err != nil && (err == nil || errors.Is(err, ErrReported)) {
+		return o.err
+	}
+	return err
+}
+
+// CloseOutput closes the standard output at the end of the process: some file
+// systems say only then that there was no room.
+func CloseOutput(f *os.File, stderr io.Writer, code int) int {
+	if err := f.Close(); err != nil && code == exitDone {
+		fmt.Fprintf(stderr, "%s: %s\n", filepath.Base(os.Args[0]), outputError(err))
+		return exitFailed
+	}
+	return code
+}
+
+func outputError(err error) error {
+	return &dfs.Error{Code: dfs.Internal, Message: "standard output cannot be written: " + display.SystemReason(err), Cause: err}
+}
+
+// IsTerminal tells whether w is a terminal. It also takes the null device for one, which
+// does no harm.
+func IsTerminal(w io.Writer) bool {
+	if printed, ok := w.(*output); ok {
+		w = printed.w
+	}
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// MakeOutputPrivate takes a file that standard output goes to away from other users.
+func (r *Run) MakeOutputPrivate() error {
+	file, ok := r.Stdout.(*output).w.(*os.File)
+	if !ok {
+		return nil
+	}
+	info, err := file.Stat()
+	if err == nil && info.Mode().IsRegular() {
+		err = file.Chmod(0o600)
+	}
+	if err != nil {
+		return dfs.Errorf(dfs.Invalid, "others could read the file that standard output goes to: %s", display.SystemReason(err))
+	}
+	return nil
+}
+
+// Attach gives a command the streams of this run themselves, so that it sees a terminal
+// where there is one.
+func (r *Run) Attach(child *exec.Cmd) {
+	child.Stdout, child.Stderr = r.Stdout.(*output).w, r.Stderr
+	if _, closed := r.Stdin.(closedInput); !closed {
+		child.Stdin = r.Stdin
+	}
+}

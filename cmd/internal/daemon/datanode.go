@@ -1,0 +1,119 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const dataNodeSynopsis = `
+Run a DataNode. It keeps chunks in -data-dir and reports to the NameNodes. With
+several directories it goes on when the disk of one fails.
+
+SIGTERM or SIGINT stops it in good order; a second one ends it at once.`
+
+// DataNode runs a DataNode until ctx ends or it cannot go on: args are those behind `dfs
+// datanode`.
+func (c *Console) DataNode(ctx context.Context, args []string) error {
+	if err := c.OpenLogs(); err != nil {
+		return err
+	}
+	config, err := c.dataNodeConfig(args)
+	if errors.Is(err, flag.ErrHelp) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	config.DroppedLogLines, config.RecentLog = c.droppedLines, c.recentLines
+	d, err := datanode.New(config)
+	if err != nil {
+		return c.settings.Locate(err)
+	}
+	config.Memory.Enforce()
+	if err := keepPrivate(config.SecretFile != ""); err != nil {
+		return err
+	}
+	defer heedSignals(config.Logger, nil)()
+	return serve(ctx, d, config.Logger)
+}
+
+func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
+	var config datanode.Config
+	var id, nameNodes, dataDirs string
+	var reserve arguments.Size
+	scrubRate := arguments.Size(datanode.DefaultScrubRate)
+	f := c.newDaemonFlags(settings.DataNode, dataNodeSynopsis, "namenode", "data-dir")
+	f.StringVar(&id, "id", "dn1", "`ID` in the cluster; stays with the data directory")
+	f.StringVar(&config.Addr, "addr", ":9000", "`address` to serve HTTP on")
+	f.StringVar(&config.Self, "self", "", "base `URL` that others reach -addr by; https:// encrypts the chunks (default http://localhost:PORT)")
+	f.StringVar(&nameNodes, "namenode", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base `URLs` of NameNodes, comma separated; its default is $"+arguments.NameNodesVariable)
+	f.StringVar(&dataDirs, "data-dir", "./data", "`directories` for the chunks, comma separated: one on each disk")
+	f.DurationVar(&config.TrashKeep, "trash-keep", datanode.DefaultTrashKeep, "how long removed chunks stay in trash/ of their directory, unless the room is needed; 0 removes them at once")
+	f.StringVar((*string)(&config.Cache), "cache", string(datanode.CacheFirst), "`which` large chunks stay in the page cache after an upload: first (one replica in the cluster), all or none")
+	f.StringVar(&config.Rack, "rack", "", "`name` of what it shares with other DataNodes that may fail together")
+	f.Var(&reserve, "reserve", "`size` of each disk to leave free, like 10GiB (default: 128 MiB or 1 % of it, whichever is more)")
+	f.DurationVar(&config.HeartbeatInterval, "heartbeat", 2*time.Second, "how often to report, until a NameNode asks for another interval")
+	f.Var(&scrubRate, "scrub-rate", "`size` per second to read chunks again with, to find what the disk has damaged; 0 turns it off")
+	f.DurationVar(&config.ScrubInterval, "scrub-interval", 24*time.Hour, "least time between the beginnings of two passes over all chunks")
+	f.Var(&config.Memory, "memory", "`SIZE` that the process may take in all, like 512MiB; what requests may hold and how many connections there may be follows from it (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
+	f.access("a join string ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	if err := f.parse(args, *c.Stdout, c.Version, "trash-keep", "scrub-rate"); err != nil {
+		return config, err
+	}
+	if config.Memory == 0 {
+		config.Memory = admission.DefaultMemory()
+	}
+	config.ID = dfs.NodeID(id)
+	config.NameNodes = arguments.SplitList(nameNodes)
+	config.DataDirs = arguments.SplitList(dataDirs)
+	if err := checkDataNodeFlags(config); err != nil {
+		return config, f.settings.Locate(err)
+	}
+	config.Reserve = int64(reserve)
+	config.ScrubRate = int64(scrubRate)
+	config.Logger = c.logger(id, f.logLevel, f.logFormat)
+	return config, nil
+}
+
+// checkDataNodeFlags finds what is wrong with the flags, and names them.
+func checkDataNodeFlags(config datanode.Config) error {
+	switch {
+	case len(config.NameNodes) == 0:
+		return arguments.Errorf("-namenode lists no NameNode; it is $%s unless given", arguments.NameNodesVariable)
+	case len(config.DataDirs) == 0:
+		return arguments.Errorf("-data-dir lists no directory")
+	case config.HeartbeatInterval < shortestHeartbeat || config.HeartbeatInterval > longestHeartbeat:
+		return arguments.Errorf("-heartbeat is %s and must be from %s to %s", config.HeartbeatInterval, shortestHeartbeat, longestHeartbeat)
+	case config.ScrubInterval < shortestHeartbeat:
+		return arguments.Errorf("-scrub-interval is %s and must be %s at least", config.ScrubInterval, shortestHeartbeat)
+	}
+	for _, text := range config.NameNodes {
+		if strings.Contains(text, ":") && !strings.Contains(text, "://") {
+			return arguments.Errorf("-namenode: http:// is missing in %q", text)
+		}
+	}
+	if err := dfs.CheckRack(config.Rack); err != nil {
+		return arguments.Errorf("-rack: %s", err)
+	}
+	return firstOf(
+		checkEach("-id", dfs.ParseNodeID, string(config.ID)),
+		checkEach("-addr", checkListen, config.Addr),
+		checkEach("-self", dfs.ParseBaseURL, config.Self),
+		checkEach("-namenode", dfs.ParseBaseURL, config.NameNodes...),
+	)
+}
+
+// How often a DataNode may report.
+const (
+	shortestHeartbeat = 10 * time.Millisecond
+	longestHeartbeat  = time.Minute
+)

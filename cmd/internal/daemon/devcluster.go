@@ -1,0 +1,129 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode"
+)
+
+// devCluster is the composition of roles that 'dfs dev' runs, all on 127.0.0.1.
+type devCluster struct {
+	roles
+	flags     devFlags
+	logger    hclog.Logger
+	recentLog func() []byte
+
+	urls    []string // of the NameNodes
+	gateway *faces
+}
+
+// open starts every role and returns when files can be stored. The caller stops the roles,
+// also after an error.
+func (d *devCluster) open(ctx context.Context) error {
+	if err := d.startNameNodes(ctx); err != nil {
+		return err
+	}
+	if err := d.startDataNodes(ctx); err != nil {
+		return err
+	}
+	if err := d.awaitDataNodes(ctx); err != nil {
+		return err
+	}
+	d.gateway = &faces{s3: localPort(d.flags.dataPort + 100), webdav: localPort(d.flags.dataPort + 101)}
+	d.gateway.gate.Client.NameNodes, d.gateway.gate.Logger = d.urls, d.logger
+	return d.start(ctx, "the gateway", d.gateway)
+}
+
+func (d *devCluster) startNameNodes(ctx context.Context) error {
+	peers := make([]cluster.Peer, d.flags.nameNodes)
+	for i := range peers {
+		url := "http://" + loopback(d.flags.httpPort+i)
+		peers[i] = cluster.Peer{ID: dfs.NodeID(fmt.Sprint("nn", i+1)), RaftAddr: loopback(d.flags.raftPort + i), URL: url}
+		d.urls = append(d.urls, url)
+	}
+	for i, peer := range peers {
+		id := string(peer.ID)
+		config := namenode.Config{
+			ID: peer.ID, Addr: loopback(d.flags.httpPort + i), RaftAddr: peer.RaftAddr,
+			MetaDir: filepath.Join(d.flags.dir, id), Logger: d.logger.Named(id), RecentLog: d.recentLog,
+		}
+		if len(peers) > 1 {
+			config.Peers = peers
+		}
+		withDashboard(&config)
+		node, err := namenode.New(config)
+		if err != nil {
+			return err
+		}
+		if err := d.start(ctx, "NameNode "+id, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *devCluster) startDataNodes(ctx context.Context) error {
+	for i := range d.flags.dataNodes {
+		id := fmt.Sprint("dn", i+1)
+		node, err := datanode.New(datanode.Config{
+			ID: dfs.NodeID(id), Addr: loopback(d.flags.dataPort + i), NameNodes: d.urls,
+			DataDirs: []string{filepath.Join(d.flags.dir, id)}, Logger: d.logger.Named(id), RecentLog: d.recentLog,
+		})
+		if err != nil {
+			return err
+		}
+		if err := d.start(ctx, "DataNode "+id, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitDataNodes waits until the leader lists all DataNodes as up, and as writable unless they are full.
+func (d *devCluster) awaitDataNodes(ctx context.Context) error {
+	c, err := client.New(client.Config{NameNodes: d.urls, Logger: d.logger.Named("client")})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for {
+		nodes, err := admin.New(c).Nodes(ctx)
+		up := 0
+		for _, node := range nodes {
+			if node.State == "up" && (node.Writable || node.Free < dfs.DefaultChunkSize) {
+				up++
+			}
+		}
+		if err == nil && up >= d.flags.dataNodes {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%d of %d DataNodes are up: %w", up, d.flags.dataNodes, errors.Join(err, ctx.Err()))
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+
+// localPort returns the address of a port on this machine, or of any port if that one is taken:
+// 'dfs dev' must not fail because of a gateway that nobody has asked for.
+func localPort(port int) string {
+	if l, err := net.Listen("tcp", loopback(port)); err != nil || l.Close() != nil {
+		return loopback(0)
+	}
+	return loopback(port)
+}

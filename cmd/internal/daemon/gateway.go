@@ -1,0 +1,189 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// gatewayMemory is where the garbage collector of a gateway begins to work harder, in bytes. What
+// the gateway needs is bounded below that.
+const gatewayMemory = 208 << 20
+
+// Connect says in a configuration which cluster a gateway serves, and with which credential.
+type Connect func(*cobra.Command, *gateway.Config) error
+
+type gatewayCommand struct {
+	console   *Console
+	connect   Connect
+	faces     faces
+	logLevel  string
+	logFormat string
+}
+
+// Gateway is the command that serves other protocols, with a command below it for each.
+func (c *Console) Gateway(connect Connect) *cobra.Command {
+	return (&gatewayCommand{console: c, connect: connect}).command()
+}
+
+func (g *gatewayCommand) command() *cobra.Command {
+	all := &cobra.Command{
+		Use:   "gateway",
+		Short: "Serve the cluster by S3, WebDAV or SFTP",
+		Long: `Serve the cluster by S3, WebDAV or SFTP, or by several of them in one process.
+
+A gateway keeps no state, so any number can run side by side. Users show their
+own keys, and the NameNodes judge each call. To check signatures of S3 the
+gateway looks keys up: give it --secret-file, or a key with admin or own.
+Without an answer of the cluster within --timeout (here 20s), callers get 503.
+
+` + settings.Help(settings.Gateway, "s3-root", "/buckets") + `
+The commands for a single protocol take flags only.`,
+		Example: "  dfs gateway --s3 :9100 --webdav :9101 --sftp :9102\n  dfs gateway s3 --listen :9100 --tls-cert cert.pem --tls-key key.pem",
+		Args:    cobra.NoArgs,
+		RunE:    g.run,
+	}
+	f, config := all.PersistentFlags(), &g.faces.gate
+	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV speak TLS; read again every minute")
+	f.StringVar(&config.KeyFile, "tls-key", "", "`FILE` with the key of that certificate")
+	f.BoolVar(&config.Insecure, "insecure", false, "take passwords without TLS, and open a cluster that is not secured to other machines")
+	f.StringVar(&config.AuditFile, "audit-file", "", "`FILE` that gets a line of JSON for each request")
+	f.StringVar(&g.faces.metrics, "metrics", "", "`ADDRESS` that answers /metrics and /health to everybody")
+	f.StringVar(&g.logLevel, "log-level", "info", "trace, debug, info, warn or error")
+	f.StringVar(&g.logFormat, "log-format", "text", logFormatUsage)
+	all.Flags().String(settings.ConfigFlag, "", configUsage)
+	all.Flags().StringVar(&g.faces.s3, "s3", "", "`ADDRESS` for S3, like :9100")
+	all.Flags().StringVar(&g.faces.webdav, "webdav", "", "`ADDRESS` for WebDAV, like :9101")
+	all.Flags().StringVar(&g.faces.sftp, "sftp", "", "`ADDRESS` for SFTP, like :9102")
+	g.s3Flags(all.Flags(), "s3-")
+	g.webdavFlags(all.Flags(), "webdav-")
+	g.sftpFlags(all.Flags(), "sftp-")
+	all.AddCommand(
+		g.single("s3", "S3", ":9100", &g.faces.s3, g.s3Flags),
+		g.single("webdav", "WebDAV", ":9101", &g.faces.webdav, g.webdavFlags),
+		g.single("sftp", "SFTP", ":9102", &g.faces.sftp, g.sftpFlags))
+	return all
+}
+
+func (g *gatewayCommand) single(name, protocol, usual string, address *string, flags func(*pflag.FlagSet, string)) *cobra.Command {
+	command := &cobra.Command{
+		Use:     name,
+		Short:   "Serve the cluster by " + protocol,
+		Example: fmt.Sprintf("  dfs gateway %s --listen %s", name, usual),
+		Args:    cobra.NoArgs,
+	}
+	listen := command.Flags().String("listen", usual, "`ADDRESS` to listen on")
+	flags(command.Flags(), "")
+	command.RunE = func(command *cobra.Command, args []string) error {
+		*address = *listen
+		return g.run(command, args)
+	}
+	return command
+}
+
+func (g *gatewayCommand) s3Flags(f *pflag.FlagSet, prefix string) {
+	f.StringVar(&g.faces.s3Config.Root, prefix+"root", "/s3", "`DIRECTORY` of the cluster that holds the buckets")
+	f.StringVar(&g.faces.s3Config.Region, prefix+"region", "us-east-1", "`REGION` that requests are signed for")
+	f.StringVar(&g.faces.s3Config.Domain, prefix+"domain", "", "also answer requests to BUCKET.`DOMAIN`")
+}
+
+func (g *gatewayCommand) webdavFlags(f *pflag.FlagSet, prefix string) {
+	f.StringVar(&g.faces.webdavConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that WebDAV shows")
+}
+
+func (g *gatewayCommand) sftpFlags(f *pflag.FlagSet, prefix string) {
+	f.StringVar(&g.faces.sftpConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that SFTP shows")
+	f.StringVar(&g.faces.sftpConfig.HostKeyFile, prefix+"host-key", "", "`FILE` with the host key of SSH; made if it is missing (default: ~/.config/dfs/sftp_host_key)")
+}
+
+func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Value.String() == "" {
+			err = arguments.Errorf("--%s is empty: give it a value, or leave it away", f.Name)
+		}
+	})
+	f := &g.faces
+	switch err = firstOf(err, checkLogFormat("--log-format", g.logFormat)); {
+	case err != nil:
+		return err
+	case f.s3+f.webdav+f.sftp == "":
+		return arguments.Errorf("say what to serve: --s3 :9100, --webdav :9101 or --sftp :9102")
+	case (f.gate.CertFile == "") != (f.gate.KeyFile == ""):
+		return arguments.Errorf("--tls-cert and --tls-key are needed together")
+	case dfs.CheckLogLevel(g.logLevel) != nil:
+		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", g.logLevel)
+	}
+	flags.VisitAll(func(given *pflag.Flag) {
+		switch name := given.Name; name {
+		case "s3", "webdav", "sftp", "metrics", "listen":
+			err = firstOf(err, checkEach("--"+name, checkListen, given.Value.String()))
+		case "s3-root", "webdav-root", "sftp-root", "root":
+			err = firstOf(err, checkEach("--"+name, dfs.ParsePath, given.Value.String()))
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if f.sftp != "" && f.sftpConfig.HostKeyFile == "" {
+		home, err := os.UserConfigDir()
+		if err != nil {
+			return arguments.Errorf("there is no home directory for the host key of SFTP: name a file for it, see --help")
+		}
+		f.sftpConfig.HostKeyFile = filepath.Join(home, "dfs", "sftp_host_key")
+	}
+	return nil
+}
+
+// configure sets what the command line has left open, and checks it all.
+func (g *gatewayCommand) configure(command *cobra.Command) error {
+	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes"}}
+	g.console.settings = flags
+	if command.Flag(settings.ConfigFlag) != nil {
+		command.Flags().VisitAll(func(f *pflag.Flag) {
+			if !slices.Contains([]string{"help", "json", "quiet", "verbose"}, f.Name) { // they change nothing of a gateway
+				flags.Set.AddFlag(f)
+			}
+		})
+		if err := flags.Fill(); err != nil {
+			return err
+		}
+	}
+	return flags.Locate(g.check(command.Flags()))
+}
+
+func (g *gatewayCommand) run(command *cobra.Command, _ []string) error {
+	if err := g.configure(command); err != nil {
+		return err
+	}
+	if err := g.connect(command, &g.faces.gate); err != nil {
+		return g.console.settings.Locate(err)
+	}
+	return g.console.runGateway(command.Context(), &g.faces, g.logLevel, g.logFormat)
+}
+
+func (c *Console) runGateway(ctx context.Context, f *faces, logLevel, logFormat string) error {
+	if err := keepPrivate(true); err != nil { // it sees the keys of users
+		return err
+	}
+	if err := c.OpenLogs(); err != nil {
+		return err
+	}
+	logger := c.logger("gateway", logLevel, logFormat)
+	f.gate.Logger, f.gate.Client.Logger = logger, logger.Named("client")
+	defer heedSignals(logger, nil)()
+	if os.Getenv("GOMEMLIMIT") == "" {
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(gatewayMemory))
+	}
+	return serve(ctx, f, logger)
+}

@@ -1,0 +1,68 @@
+package logsink_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/logsink"
+)
+
+// crashVariable has this test program crash: "stalled" when its standard error
+// has led nowhere for want of a reader, "read" at once.
+const crashVariable = "DFS_LOGSINK_CRASH"
+
+func crash() {
+	s, err := logsink.New(os.Stderr, logsink.DefaultLimit)
+	if err != nil {
+		os.Exit(3)
+	}
+	if os.Getenv(crashVariable) == "stalled" {
+		for range 1000 {
+			fmt.Fprintln(s, strings.Repeat("x", 1000))
+		}
+		for target := ""; target != os.DevNull; time.Sleep(time.Millisecond) {
+			if target, err = os.Readlink("/proc/self/fd/2"); err != nil {
+				os.Exit(3)
+			}
+		}
+	}
+	panic("the crash")
+}
+
+// TestCrashWaitsForNobody: a process that crashes while nobody reads its log ends
+// all the same, and one whose log is read says why.
+func TestCrashWaitsForNobody(t *testing.T) {
+	for _, how := range []string{"stalled", "read"} {
+		r, w := pipe(t)
+		cmd := exec.CommandContext(t.Context(), os.Args[0])
+		cmd.Env = append(os.Environ(), crashVariable+"="+how)
+		cmd.Stderr = w
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		ended := make(chan error, 1)
+		go func() { ended <- cmd.Wait() }()
+		select {
+		case err := <-ended:
+			var exit *exec.ExitError
+			if !errors.As(err, &exit) || exit.ExitCode() != 2 {
+				t.Errorf("%s: it ends with %v", how, err)
+			}
+		case <-time.After(patience):
+			_ = cmd.Process.Kill() // its end is waited for
+			<-ended
+			t.Errorf("%s: it does not end", how)
+		}
+		w.Close()
+		said, err := io.ReadAll(r)
+		if err != nil || how == "read" && !strings.Contains(string(said), "panic: the crash") {
+			t.Errorf("%s: it says %.200q, %v", how, said, err)
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
+	"github.com/dfs-go/dfs-go/namenode/duties"
+)
+
+const nameNodeSynopsis = `
+Run a NameNode.
+
+Without -peers and -join it is a group of its own. Three form a group when they
+are started with the same -peers and the same secret:
+  -id nn1 -secret-file /etc/dfs/secret -peers nn1=host1:7000@https://host1:8000,nn2=...
+
+  dfs namenode restore -help    bring a cluster back from a backup
+  dfs namenode recover -help    go on alone when a majority of the NameNodes is lost
+
+SIGTERM or SIGINT stops it in good order; a second one ends it at once.`
+
+// NameNode runs a NameNode until ctx ends or it cannot go on, or makes the meta-dir of
+// one anew: args are those behind `dfs namenode`.
+func (c *Console) NameNode(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		switch args[0] {
+		case "restore":
+			return c.restoreNameNode(ctx, args[1:])
+		case "recover":
+			return c.recoverNameNode(ctx, args[1:])
+		case "--help", "help":
+			args = []string{"-help"}
+		}
+	}
+	if err := c.OpenLogs(); err != nil {
+		return err
+	}
+	config, err := c.nameNodeConfig(args)
+	if errors.Is(err, flag.ErrHelp) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	config.DroppedLogLines, config.RecentLog = c.droppedLines, c.recentLines
+	withDashboard(&config)
+	n, err := namenode.New(config)
+	if err != nil {
+		return c.settings.Locate(err)
+	}
+	config.Memory.Enforce()
+	if err := keepPrivate(config.SecretFile != ""); err != nil {
+		return err
+	}
+	var reload func() error
+	if config.SecretFile != "" {
+		reload = n.ReloadSecrets
+	}
+	defer heedSignals(config.Logger, reload)()
+	return serve(ctx, n, config.Logger)
+}
+
+func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
+	config := namenode.Config{Config: duties.DefaultConfig()}
+	var id, peers, join string
+	timing := cluster.DefaultTiming()
+	f := c.newDaemonFlags(settings.NameNode, nameNodeSynopsis, "peers", "join")
+	f.StringVar(&id, "id", "nn1", "`ID` in the group; stays with the meta-dir")
+	f.StringVar(&config.Addr, "addr", ":8000", "`address` to serve HTTP on")
+	f.StringVar(&config.MetaDir, "meta-dir", "./meta", "`directory` for the namespace, the log and the snapshots")
+	f.StringVar(&config.RaftAddr, "raft-addr", "", "`address` for the other NameNodes (default :7000; 127.0.0.1:7000 when alone)")
+	f.StringVar(&config.RaftAdvertise, "raft-advertise", "", "`host:port` that the other NameNodes reach -raft-addr by (default: from -peers, or -raft-addr)")
+	f.StringVar(&config.Advertise, "advertise", "", "base `URL` that others reach -addr by (default: from -peers, or http://localhost:PORT)")
+	f.StringVar(&peers, "peers", "", "first members of a new group, the same on all: `id=raft_host:port@http_url,...`")
+	f.StringVar(&join, "join", "", "`URLs` of NameNodes, comma separated, of the group to wait for being let into, by `dfs admin join`")
+	f.DurationVar(&timing.HeartbeatTimeout, "heartbeat-timeout", timing.HeartbeatTimeout, "silence of the leader after which another is looked for")
+	f.DurationVar(&timing.ElectionTimeout, "election-timeout", timing.ElectionTimeout, "how long a candidate waits for votes")
+	f.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", 8192, "log entries between two snapshots")
+	f.DurationVar(&config.SnapshotInterval, "snapshot-interval", 30*time.Second, "how often to look whether a snapshot is due")
+	f.Uint64Var(&config.TrailingLogs, "trailing-logs", 0, "log entries kept behind a snapshot (default: 10240, or 5/4 of -snapshot-threshold)")
+	f.DurationVar(&config.DiskTimeout, "disk-timeout", 10*time.Second, "a disk that takes longer for a write ends the NameNode")
+	f.DurationVar(&config.HeartbeatInterval, "heartbeat", config.HeartbeatInterval, "how often DataNodes are to report")
+	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "silence of a DataNode after which it gets no new chunks")
+	f.DurationVar(&config.DownAfter, "down-after", config.DownAfter, "silence of a DataNode after which it counts as lost")
+	f.DurationVar(&config.UploadExpiry, "upload-expiry", config.UploadExpiry, "how long an upload without a sign of life is kept")
+	f.DurationVar(&config.TrashExpiry, "trash-expiry", config.TrashExpiry, "how long what was moved into the trash can be restored")
+	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files stay for those who still read them; 0 for not at all")
+	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long a replica must have been too many, and no DataNode have come or gone, before it is removed")
+	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks elsewhere, before it is forgotten; 0 for never")
+	f.DurationVar(&config.FinalizeAfter, "finalize-after", 24*time.Hour, "how long all NameNodes must have been upgraded before there is no way back; 0 for 'dfs admin upgrade finalize' only")
+	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` to keep backups of the namespace in, best on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
+	f.DurationVar(&config.BackupInterval, "backup-interval", time.Hour, "how often to write a backup to -backup-dir; 0 for never")
+	f.IntVar(&config.BackupKeep, "backup-keep", 24, "how many backups of this NameNode stay in -backup-dir")
+	f.Var(&config.Memory, "memory", "`SIZE` that the process may take in all, like 512MiB; what calls may hold and how many connections there may be follows from it (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
+	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reads again", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "the secret of the cluster is lost: take the one in -secret-file in its place")
+	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each call (default: none)")
+	f.Var((*arguments.Size)(&config.AuditSize), "audit-size", "`size` at which -audit-file is rotated; eight old ones are kept (default 64MiB)")
+	balance := f.Bool("balance", true, "move chunks from fuller DataNodes to emptier ones")
+	if err := f.parse(args, *c.Stdout, c.Version, "reclaim-grace", "forget-after", "finalize-after", "backup-interval"); err != nil {
+		return config, err
+	}
+	if config.Memory == 0 {
+		config.Memory = admission.DefaultMemory()
+	}
+	if config.ForgetAfter == 0 {
+		config.ForgetAfter = namenode.Never
+	}
+	if config.BackupInterval == 0 {
+		config.BackupDir = ""
+	}
+	if err := setBackupShelf(&config); err != nil {
+		return config, err
+	}
+	if config.ReclaimGrace == 0 {
+		config.ReclaimGrace = namenode.AtOnce
+	}
+	if config.FinalizeAfter == 0 {
+		config.FinalizeAfter = namenode.ByHand
+	}
+	config.Join = arguments.SplitList(join)
+	if peers != "" {
+		var err error
+		if config.Peers, err = cluster.ParsePeers(peers); err != nil {
+			return config, f.settings.Locate(arguments.Errorf("-peers: %s", err))
+		}
+	}
+	if err := checkNameNodeFlags(config, timing, id); err != nil {
+		return config, f.settings.Locate(err)
+	}
+	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // as in cluster.DefaultTiming
+	config.ID = dfs.NodeID(id)
+	config.Timing = timing
+	config.NoBalance = !*balance
+	config.Logger = c.logger(id, f.logLevel, f.logFormat)
+	return config, setClock(&config)
+}
+
+// setBackupShelf opens the bucket, if -backup-dir names one. That is done here so that whoever
+// imports package namenode does not link the library of AWS.
+func setBackupShelf(config *namenode.Config) error {
+	if !bucket.IsURL(config.BackupDir) {
+		return nil
+	}
+	shelf, err := bucket.Open(context.Background(), config.BackupDir)
+	if err != nil {
+		return arguments.Errorf("-backup-dir: %s", err)
+	}
+	config.BackupShelf = shelf
+	return nil
+}
+
+// checkNameNodeFlags finds what is wrong with the flags, and names them.
+func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string) error {
+	err := firstOf(
+		checkEach("-id", dfs.ParseNodeID, id),
+		checkEach("-addr", checkListen, config.Addr),
+		checkEach("-raft-addr", checkListen, config.RaftAddr),
+		checkEach("-raft-advertise", dfs.ParseHostPort, config.RaftAdvertise),
+		checkEach("-advertise", dfs.ParseBaseURL, config.Advertise),
+		checkEach("-join", dfs.ParseBaseURL, config.Join...),
+	)
+	if err != nil {
+		return err
+	}
+	own := slices.IndexFunc(config.Peers, func(p cluster.Peer) bool { return p.ID == dfs.NodeID(id) })
+	switch {
+	case len(config.Peers) > 0 && own < 0:
+		return arguments.Errorf("-peers does not list %s itself: give the same list to all, with -id %s in it", id, id)
+	case own >= 0 && config.RaftAdvertise != "" && config.RaftAdvertise != config.Peers[own].RaftAddr:
+		return arguments.Errorf("-raft-advertise is %s, and -peers says %s for %s: make them the same", config.RaftAdvertise, config.Peers[own].RaftAddr, id)
+	case timing.HeartbeatTimeout < shortestTimeout:
+		return arguments.Errorf("-heartbeat-timeout is %s and must be %s at least", timing.HeartbeatTimeout, shortestTimeout)
+	case timing.ElectionTimeout < timing.HeartbeatTimeout:
+		return arguments.Errorf("-election-timeout (%s) must not be shorter than -heartbeat-timeout (%s)", timing.ElectionTimeout, timing.HeartbeatTimeout)
+	case config.TrailingLogs > 0 && config.TrailingLogs < config.SnapshotThreshold:
+		return arguments.Errorf("-trailing-logs (%d) must not be less than -snapshot-threshold (%d)", config.TrailingLogs, config.SnapshotThreshold)
+	case config.SuspectAfter <= config.HeartbeatInterval || config.DownAfter <= config.SuspectAfter:
+		return arguments.Errorf("-heartbeat (%s) must be shorter than -suspect-after (%s), and that shorter than -down-after (%s)", config.HeartbeatInterval, config.SuspectAfter, config.DownAfter)
+	case config.UploadExpiry < time.Second:
+		return arguments.Errorf("-upload-expiry is %s and must be 1s at least", config.UploadExpiry)
+	}
+	return nil
+}
+
+// shortestTimeout is the shortest -heartbeat-timeout that Raft can keep to.
+const shortestTimeout = 10 * time.Millisecond
+
+// clockVariable shifts the clock that a NameNode stamps changes with, so that
+// tests see what a wrong clock does. It is not for anything else.
+const clockVariable = "DFS_TEST_CLOCK_OFFSET"
+
+func setClock(config *namenode.Config) error {
+	text := os.Getenv(clockVariable)
+	if text == "" {
+		return nil
+	}
+	offset, err := time.ParseDuration(text)
+	if err != nil {
+		return arguments.Errorf("%s is %q and should be a duration, like -1h; it is for tests only, so unset it", clockVariable, text)
+	}
+	config.Now = func() time.Time { return time.Now().Add(offset) }
+	config.Logger.Warn("THE CLOCK IS SHIFTED, which is for tests only", "variable", clockVariable, "offset", offset)
+	return nil
+}

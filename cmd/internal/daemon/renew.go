@@ -1,0 +1,202 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/backup"
+	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
+	"github.com/dfs-go/dfs-go/namenode/renewal"
+)
+
+const restoreSynopsis = `
+Make the meta-dir of a NameNode from a backup, when the NameNodes of a cluster
+are lost. The one that is then started in it leads alone; others join as new.
+
+  dfs namenode restore -id ID -meta-dir DIR [-raft-addr HOST:PORT] [-advertise URL] FILE
+
+FILE is a backup, written by 'dfs admin backup' or to a -backup-dir; or the
+files.json of a snapshot, with nodes.json beside it; or the directory of both.
+s3://BUCKET/PREFIX/NAME is a backup in a bucket, and s3://BUCKET/PREFIX the newest
+good one there; endpoint and key come from the usual AWS_ variables or files.
+DIR must be empty or missing. Everything in FILE is verified before anything is
+written. No NameNode of the cluster may run.`
+
+const recoverSynopsis = `
+Make a NameNode go on alone, when a majority of its group is lost for good and
+its own meta-dir is whole. Choose the one whose state is the newest: -others
+compares. It is to be stopped.
+
+  dfs namenode recover -id ID -meta-dir DIR [-others DIR_OR_RAFT_ADDR,...]
+
+What the lost ones have acknowledged after the last log entry of this one is
+lost. All of its own entries take effect, also those of which nobody can say
+any more whether they were committed. The old log is kept beside the new one.
+When it is interrupted, run it again.`
+
+// parseRenewal reads the flags of restore or recover, and returns its
+// arguments, which may stand before, between or behind them.
+func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, positional int) (rest []string, err error) {
+	f.SetOutput(io.Discard) // what is wrong is told below
+	for err = f.Parse(args); err == nil && f.NArg() > 0; err = f.Parse(f.Args()[1:]) {
+		rest = append(rest, f.Arg(0))
+	}
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		fmt.Fprintf(*c.Stdout, "%s\n\nFlags:\n", strings.TrimSpace(synopsis))
+		f.SetOutput(*c.Stdout)
+		f.PrintDefaults()
+		return nil, err
+	case err != nil:
+		return nil, arguments.Errorf("%s; -help lists the flags", arguments.PlainError(err))
+	case len(rest) != positional:
+		return nil, arguments.Errorf("besides the flags there are to be %d arguments, not %d; -help says more", positional, len(rest))
+	}
+	return rest, nil
+}
+
+func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
+	var config renewal.RestoreConfig
+	var id string
+	f := flag.NewFlagSet("namenode restore", flag.ContinueOnError)
+	f.StringVar(&id, "id", "", "`ID` of the NameNode; one that the backup knows is best")
+	f.StringVar(&config.MetaDir, "meta-dir", "", "`directory` to make")
+	f.StringVar(&config.RaftAddr, "raft-addr", "", "`host:port` that other NameNodes will reach it by (default: as the backup says)")
+	f.StringVar(&config.URL, "advertise", "", "base `URL` that others will reach it by (default: as the backup says)")
+	rest, err := c.parseRenewal(f, restoreSynopsis, args, 1)
+	if err != nil {
+		return unlessHelp(err)
+	}
+	if err := checkRenewal(id, config.MetaDir); err != nil {
+		return err
+	}
+	if err := checkAddresses(config.RaftAddr, config.URL); err != nil {
+		return err
+	}
+	config.ID, config.File = dfs.NodeID(id), rest[0]
+	if bucket.IsURL(config.File) {
+		shelf, name, err := bucket.Find(ctx, config.File)
+		if err != nil {
+			return err
+		}
+		config.Shelf, config.File = shelf, name
+		fmt.Fprintf(*c.Stdout, "Reading %s\n", dfs.Printable(shelf.URL(name)))
+	}
+	renewed, err := renewal.Restore(ctx, config)
+	if err != nil {
+		return err
+	}
+	made := "a moment that it does not say"
+	if !renewed.Created.IsZero() {
+		made = renewed.Created.Format(time.RFC3339)
+	}
+	fmt.Fprintf(*c.Stdout, "%s holds cluster %s as of log index %d (%s): %d files, %d chunks, %d DataNodes. Its generation is %d.\nWhat was acknowledged after that is lost.\n",
+		config.MetaDir, renewed.ClusterID, renewed.Index, made, renewed.Files, renewed.Chunks, renewed.DataNodes, renewed.Generation)
+	return c.printNext(config.MetaDir, renewed)
+}
+
+func (c *Console) recoverNameNode(ctx context.Context, args []string) error {
+	var config renewal.RecoverConfig
+	var id, others string
+	f := flag.NewFlagSet("namenode recover", flag.ContinueOnError)
+	f.StringVar(&id, "id", "", "`ID` of the NameNode")
+	f.StringVar(&config.MetaDir, "meta-dir", "", "its `directory`")
+	f.StringVar(&others, "others", "", "`list` of meta-dirs, or Raft addresses, of other NameNodes of the group: none of them may know more")
+	if _, err := c.parseRenewal(f, recoverSynopsis, args, 0); err != nil {
+		return unlessHelp(err)
+	}
+	if err := checkRenewal(id, config.MetaDir); err != nil {
+		return err
+	}
+	config.ID = dfs.NodeID(id)
+	if others != "" {
+		config.Others = strings.Split(others, ",")
+	}
+	renewed, err := renewal.Recover(ctx, config)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(*c.Stdout, "%s goes on alone with log index %d of cluster %s: %d files, %d chunks, %d DataNodes. Its generation is %d.\nWhat was acknowledged after that index is lost. The log of before is in %s/%s.\n",
+		id, renewed.Index, renewed.ClusterID, renewed.Files, renewed.Chunks, renewed.DataNodes, renewed.Generation, config.MetaDir, renewed.Kept)
+	return c.printNext(config.MetaDir, renewed)
+}
+
+func unlessHelp(err error) error {
+	if errors.Is(err, flag.ErrHelp) {
+		return nil
+	}
+	return err
+}
+
+func checkRenewal(id, metaDir string) error {
+	if id == "" || metaDir == "" {
+		return arguments.Errorf("-id and -meta-dir are needed; -help says more")
+	}
+	if _, err := dfs.ParseNodeID(id); err != nil {
+		return arguments.Errorf("-id: %s", err)
+	}
+	return nil
+}
+
+func checkAddresses(raftAddr, url string) error {
+	if raftAddr != "" {
+		if _, err := dfs.ParseHostPort(raftAddr); err != nil {
+			return arguments.Errorf("-raft-addr: %s", err)
+		}
+	}
+	if url != "" {
+		if _, err := dfs.ParseBaseURL(url); err != nil {
+			return arguments.Errorf("-advertise: %s", err)
+		}
+	}
+	return nil
+}
+
+// printNext says what is to be done after a restore or a recovery.
+func (c *Console) printNext(metaDir string, renewed renewal.Renewed) error {
+	own := renewed.Member
+	var b strings.Builder
+	fmt.Fprintf(&b, `
+Next:
+  1. Start %s by its usual line, with -id %s and -meta-dir %s: it leads alone, whatever -peers says.
+  2. Start the DataNodes, if they do not run: they report what they hold.
+  3. 'dfs fsck' lists files whose chunks are gone, and counts what is kept aside: chunks that
+     may belong to files which came later. 'dfs admin kept' lists those; nobody deletes them.
+`, own.ID, own.ID, metaDir)
+	if len(renewed.Removed) > 0 {
+		fmt.Fprintf(&b, `  4. %s removed for good: what is in their meta-dirs is of the history that was given up.
+     Keep those or move them away, and start each NameNode with an empty -meta-dir:
+`, removedText(renewed.Removed))
+		for _, m := range renewed.Removed {
+			fmt.Fprintf(&b, "       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
+		}
+	}
+	b.WriteString("In a secured cluster, keys, DataNodes and secrets that were revoked after that index count again:\nlook at 'dfs admin key ls' and 'dfs admin secure status'.\n")
+	_, err := io.WriteString(*c.Stdout, b.String())
+	return err
+}
+
+func removedText(members []backup.Member) string {
+	ids := make([]string, len(members))
+	for i, m := range members {
+		ids[i] = string(m.ID)
+	}
+	if len(ids) == 1 {
+		return ids[0] + " is"
+	}
+	return strings.Join(ids, ", ") + " are"
+}
+
+func orText(text, fallback string) string {
+	if text == "" {
+		return fallback
+	}
+	return text
+}

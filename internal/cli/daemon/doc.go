@@ -1,8 +1,0 @@
-// Package daemon is what the command line does to run a NameNode, a DataNode, a gateway, or a whole
-// cluster for a first look: it reads the flags, keeps the log from holding anybody up,
-// heeds signals, and ends the process in a bounded time, whatever hangs.
-//
-// Start reading at serve in daemon.go; the flags are in namenode.go, datanode.go and gateway.go.
-// config.go tells what a config file makes of them, without a start.
-// renew.go makes the meta-dir of a NameNode anew: restore and recover.
-package daemon
