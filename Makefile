@@ -12,7 +12,7 @@ FAULT_MUTANTS ?= all
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
-SLOW_PACKAGES = ./namenode ./internal/testcluster ./datanode ./cluster ./cmd/internal/cli
+SLOW_PACKAGES = ./namenode ./internal/testbed/inproc ./datanode ./cluster ./cmd/internal/cli
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./cmd/internal/daemon/logsink ./internal/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
@@ -37,10 +37,10 @@ race: ## the same with the race detector; half an hour on two cores
 
 race-quick: ## the race detector on the small concurrent packages, the client, and whole clusters under faults
 	$(GO) test -race -vet=off -p 3 -timeout 15m $(RACE_PACKAGES)
-	$(GO) test -race -vet=off -parallel 3 -timeout 15m -run '$(RACE_CLUSTERS)' ./internal/testcluster
+	$(GO) test -race -vet=off -parallel 3 -timeout 15m -run '$(RACE_CLUSTERS)' ./internal/testbed/inproc
 
 race-compile: ## compile what race-quick needs, ahead of time
-	$(GO) list -race -export -test -f '{{""}}' $(RACE_PACKAGES) ./internal/testcluster
+	$(GO) list -race -export -test -f '{{""}}' $(RACE_PACKAGES) ./internal/testbed/inproc
 
 lint: ## formatting, vet, staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
@@ -73,12 +73,12 @@ browser-scale: ## the dashboard with 50 DataNodes and a million files, and what 
 	export DFS_BROWSER_SCALE=1; $(BROWSER_TEST) -run Scale .
 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
-	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 6 -timeout 30m -v ./internal/faultbed ./test/faults
+	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 6 -timeout 30m -v ./internal/testbed/faults ./test/faults
 
 faults-long: ## everything of 'make faults' for longer, about 35 minutes on two cores; needs root
 	DFS_FAULTS=$(FAULT_LONG_TIME) DFS_FAULT_ROUNDS=$(FAULT_LONG_ROUNDS) DFS_FAULT_SLOW_ROUNDS=$(FAULT_LONG_SLOW_ROUNDS) \
 	DFS_FAULT_KILLS=$(FAULT_LONG_KILLS) DFS_FAULT_NAMES=100000 \
-	$(GO) test -count=1 -p 1 -parallel 6 -timeout 4h -v ./internal/faultbed ./test/faults
+	$(GO) test -count=1 -p 1 -parallel 6 -timeout 4h -v ./internal/testbed/faults ./test/faults
 
 powercut: ## FAULT_ROUNDS power cuts of a whole cluster; needs root
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FAULT_ROUNDS) $(GO) test -count=1 -timeout 3h -v -run '^TestPowerCut$$' ./test/faults

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 func draftCluster(t *testing.T) *client.Client {
 	t.Helper()
-	cluster, err := testcluster.Start(t.Context(), testcluster.Config{Open: true, NameNodes: 1, DataNodes: 2, Dir: t.TempDir()})
+	cluster, err := inproc.Start(t.Context(), inproc.Config{Open: true, NameNodes: 1, DataNodes: 2, Dir: t.TempDir()})
 	succeeds(t, err)
 	t.Cleanup(func() { succeeds(t, cluster.Close()) })
 	c, err := cluster.Client()

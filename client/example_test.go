@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 // startCluster runs a cluster in this process, and returns where its NameNodes
@@ -22,7 +22,7 @@ func startCluster() (nameNodes []string, stop func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	cluster, err := testcluster.Start(context.Background(), testcluster.Config{Open: true, NameNodes: 1, DataNodes: 2, Dir: dir})
+	cluster, err := inproc.Start(context.Background(), inproc.Config{Open: true, NameNodes: 1, DataNodes: 2, Dir: dir})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // What lies in the directory of a member.
@@ -141,7 +141,7 @@ type node struct {
 // newNode prepares a member on a port of its own, not started yet.
 func newNode(t *testing.T, id dfs.NodeID) *node {
 	t.Helper()
-	listener := testport.Listen(t)
+	listener := port.Listen(t)
 	n := &node{t: t, fatal: make(chan error, 1)}
 	n.cfg = Config{
 		ID: id, Instance: dfs.RandomHex(), Dir: filepath.Join(t.TempDir(), "raft"),

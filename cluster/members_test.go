@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // newJoiner starts a node that waits to be let in.
@@ -119,7 +119,7 @@ func TestJoinRefused(t *testing.T) {
 	stranger := newNode(t, "nn8").start()
 	awaitCluster(t, stranger)
 	joiner := newJoiner(t, "nn9")
-	dead := testport.Addr(t)
+	dead := port.Addr(t)
 	cases := []struct {
 		name string
 		id   dfs.NodeID
@@ -229,7 +229,7 @@ func TestUpdateAddress(t *testing.T) {
 	leader := leaderOf(t, nodes...)
 	moved := others(nodes, leader)[0]
 	moved.stop()
-	listener := testport.Listen(t)
+	listener := port.Listen(t)
 	moved.cfg.Listener, moved.cfg.RaftAddr = listener, listener.Addr().String()
 	moved.cfg.Peers = nil // it has state; they do not matter any longer
 	moved.start()

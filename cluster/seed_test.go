@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 const seedCluster = "0123456789abcdef0123456789abcdef"
@@ -196,6 +196,6 @@ func TestAsk(t *testing.T) {
 	if err != nil || info.ID != "nn1" || info.ClusterID != n.machine.clusterID() || info.LastIndex == 0 {
 		t.Fatalf("%+v, %v", info, err)
 	}
-	_, err = Ask(t.Context(), "nn1", testport.Addr(t))
+	_, err = Ask(t.Context(), "nn1", port.Addr(t))
 	wantCode(t, err, dfs.Unavailable)
 }

@@ -18,15 +18,15 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/dashboard"
-	"github.com/dfs-go/dfs-go/internal/leak"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/leak"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
 // site is a cluster whose NameNodes serve the dashboard.
 type site struct {
 	t        *testing.T
-	cluster  *testcluster.Cluster
+	cluster  *inproc.Cluster
 	operator *client.Client
 	browser  *http.Client
 	url      string // of the first NameNode
@@ -51,7 +51,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func start(t *testing.T, config testcluster.Config) *site {
+func start(t *testing.T, config inproc.Config) *site {
 	t.Parallel()
 	leaks := leak.NewWatch(t)
 	config.Dir, config.Logger = t.TempDir(), leaks.Logger()
@@ -60,7 +60,7 @@ func start(t *testing.T, config testcluster.Config) *site {
 			return disguising{dashboard.New(ctx, host, c.Logger)}
 		}
 	}
-	cluster, err := testcluster.Start(t.Context(), config)
+	cluster, err := inproc.Start(t.Context(), config)
 	must(t, err)
 	leaks.Mark(cluster.Credential())
 	operator, err := cluster.Client()
@@ -132,7 +132,7 @@ func (s *site) ticket(path, key string) string {
 const elsewhere = from + ": 192.0.2.7:1234"
 
 func TestWithoutASecretOnlyThisMachineIsAnswered(t *testing.T) {
-	s := start(t, testcluster.Config{NameNodes: 3, DataNodes: 1, Open: true})
+	s := start(t, inproc.Config{NameNodes: 3, DataNodes: 1, Open: true})
 	member := s.cluster.URLs()[1]
 	byName := strings.Replace(member, "127.0.0.1", "localhost", 1)
 	for _, test := range []struct {
@@ -179,7 +179,7 @@ func TestWithoutASecretOnlyThisMachineIsAnswered(t *testing.T) {
 }
 
 func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
-	s := start(t, testcluster.Config{NameNodes: 1, DataNodes: 3})
+	s := start(t, inproc.Config{NameNodes: 1, DataNodes: 3})
 	alice, boss := s.key("alice", "write:/home/alice"), s.key("boss", "admin")
 	s.expect(200, "", "PUT content?path=/private", strings.NewReader("x"), boss)
 	s.expect(200, "", "POST mkdir?path=/gone", nil, boss)
@@ -231,7 +231,7 @@ func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
 }
 
 func TestTransfers(t *testing.T) {
-	s := start(t, testcluster.Config{NameNodes: 1, DataNodes: 3})
+	s := start(t, inproc.Config{NameNodes: 1, DataNodes: 3})
 	alice, boss := s.key("alice", "write:/"), s.key("boss", "admin")
 	content := []byte(strings.Repeat("<script>0123456789</script>", 320_000))
 	s.expect(200, `"chunks":3`, "PUT content?path=/a.html", bytes.NewReader(content), alice)
@@ -261,7 +261,7 @@ func TestTransfers(t *testing.T) {
 }
 
 func TestListsComeInPages(t *testing.T) {
-	s := start(t, testcluster.Config{NameNodes: 1, DataNodes: 1, Open: true})
+	s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1, Open: true})
 	must(t, s.operator.MkdirAll(t.Context(), "/d/00"))
 	for i := range 10 {
 		must(t, s.operator.MkdirAll(t.Context(), fmt.Sprint("/d/00/Deep", i)))
@@ -294,7 +294,7 @@ func TestListsComeInPages(t *testing.T) {
 }
 
 func TestNews(t *testing.T) {
-	s := start(t, testcluster.Config{NameNodes: 1, DataNodes: 3})
+	s := start(t, inproc.Config{NameNodes: 1, DataNodes: 3})
 	open := func(key string) (first string, rest *bufio.Reader) {
 		rest = bufio.NewReader(s.send("GET live", nil, key).Body)
 		first, err := rest.ReadString('\n')
@@ -322,7 +322,7 @@ func TestNews(t *testing.T) {
 }
 
 func TestTransfersAreBounded(t *testing.T) {
-	s := start(t, testcluster.Config{NameNodes: 1, DataNodes: 1, Open: true})
+	s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1, Open: true})
 	// Each upload has its place when it is told to go on, and sends nothing then.
 	for held := 0; ; held++ {
 		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(s.url, "http://"))

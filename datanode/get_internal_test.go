@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/edge"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // idleCaller is a caller who tells how long the first piece of its answer is, and takes nothing
@@ -32,7 +32,7 @@ func (s *idleCaller) ReadFrom(src io.Reader) (int64, error) {
 
 // acceptedInTLS returns a connection as a secured DataNode gets it, before the handshake.
 func acceptedInTLS(t *testing.T) net.Conn {
-	l := edge.Listen(testport.Listen(t), nil)
+	l := edge.Listen(port.Listen(t), nil)
 	defer l.Close()
 	caller, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 func nodeIDs(ids ...dfs.NodeID) []dfs.NodeID { return ids }
@@ -76,13 +76,13 @@ func TestPipelineGoesRoundTheDead(t *testing.T) {
 
 func nobodyListens(t *testing.T) (url string) {
 	t.Helper()
-	return "http://" + testport.Addr(t)
+	return "http://" + port.Addr(t)
 }
 
 // blackHole accepts connections and never says or reads anything.
 func blackHole(t *testing.T) (url string) {
 	t.Helper()
-	l := testport.Listen(t)
+	l := port.Listen(t)
 	var mu sync.Mutex
 	var conns []net.Conn
 	var serving sync.WaitGroup
@@ -200,7 +200,7 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 			`","nodes":["dn2"],"failed":[{"id":"dn3","error":{"code":"`+marker+`","message":"`+marker+`"}}]}`),
 		"nobody":           nobodyListens(t),
 		"no such host":     "http://" + marker + ".invalid:9000",
-		"a port of others": "http://" + testport.Listen(t).Addr().String(),
+		"a port of others": "http://" + port.Listen(t).Addr().String(),
 	} {
 		n.told(t, "dn2", url)
 		next++
@@ -234,7 +234,7 @@ func TestRedirectIsNotFollowed(t *testing.T) {
 
 func serve(t *testing.T, handler http.HandlerFunc) (url string) {
 	t.Helper()
-	l := testport.Listen(t)
+	l := port.Listen(t)
 	server := &http.Server{Handler: handler}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(l) }) // ends by Close

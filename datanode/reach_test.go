@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // TestIdentityAndReach: a DataNode says which process it is, and whether it
@@ -73,7 +73,7 @@ func TestUnreachableIsSaid(t *testing.T) {
 // pass a chunk on to.
 func TestUnreachableNodesAreReported(t *testing.T) {
 	n, nodes := three(t, nil)
-	nobody := "http://" + testport.Addr(t)
+	nobody := "http://" + port.Addr(t)
 	n.told(t, "dn2", nobody)
 	put(t, nodes[0], 1, content(1, 100), "dn2")
 	n.heard(t, "dn1", "a complaint of dn2", func(h heartbeat) bool { return slices.Equal(h.Unreachable, []dfs.NodeID{"dn2"}) })

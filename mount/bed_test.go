@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/mount"
 )
 
@@ -25,7 +25,7 @@ import (
 
 // bed is a cluster, with a test that uses it.
 type bed struct {
-	*facebed.Bed
+	*gateways.Bed
 	t *testing.T
 }
 
@@ -33,7 +33,7 @@ func newBed(t *testing.T, nameNodes int) bed {
 	t.Helper()
 	needFUSE(t)
 	t.Parallel()
-	return bed{facebed.New(t, testcluster.Config{NameNodes: nameNodes, DataNodes: 2}), t}
+	return bed{gateways.New(t, inproc.Config{NameNodes: nameNodes, DataNodes: 2}), t}
 }
 
 // needFUSE tries the system call itself, so that no fault of the package passes for a lack of rights.

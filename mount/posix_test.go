@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 const posixDirVariable = "DFS_POSIXTEST_DIR"
@@ -52,7 +52,7 @@ func TestPosixCases(t *testing.T) {
 // other test may run meanwhile. Its thousands of calls are faster without TLS.
 func TestPosix(t *testing.T) {
 	needFUSE(t)
-	b := bed{facebed.New(t, testcluster.Config{Open: true, DataNodes: 2}), t}
+	b := bed{gateways.New(t, inproc.Config{Open: true, DataNodes: 2}), t}
 	page, err := os.ReadFile("../docs/connect/mount.md")
 	must(t, err)
 	want := make(map[string]string)

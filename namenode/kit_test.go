@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 )
@@ -145,7 +145,7 @@ func group(t *testing.T, change func(*namenode.Config)) []*nameNode {
 	configs := make([]namenode.Config, 3)
 	for i := range configs {
 		configs[i] = testConfig(t, dfs.NodeID([]string{"nn1", "nn2", "nn3"}[i]))
-		configs[i].Listener, configs[i].RaftListener = testport.Listen(t), testport.Listen(t)
+		configs[i].Listener, configs[i].RaftListener = port.Listen(t), port.Listen(t)
 		peers = append(peers, cluster.Peer{
 			ID: configs[i].ID, URL: "http://" + configs[i].Listener.Addr().String(),
 			RaftAddr: configs[i].RaftListener.Addr().String(),

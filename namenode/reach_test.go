@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -51,7 +51,7 @@ type transport func(*http.Request) (*http.Response, error)
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func deadURL(t *testing.T) string { return "http://" + testport.Addr(t) }
+func deadURL(t *testing.T) string { return "http://" + port.Addr(t) }
 
 func (n *nameNode) nodes() []protocol.NodeInfo {
 	n.t.Helper()
@@ -329,7 +329,7 @@ func TestLoopbackIsRefused(t *testing.T) {
 	}
 	config = testConfig(t, "nn1")
 	config.Timing = quickTiming()
-	server := testport.Listen(t)
+	server := port.Listen(t)
 	config.Listener = server
 	far := "http://nn1.example:8000"
 	config.Advertise = far

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -150,7 +150,7 @@ func TestMovedRaftAddress(t *testing.T) {
 	id, url := member.ID(), member.URL()
 	waitUntil(t, "the member has been announced", func() bool { return announced(t, leader, id) })
 	member.stop()
-	moved := testport.Addr(t)
+	moved := port.Addr(t)
 	again(t, configs[id], url, moved)
 	waitUntil(t, "the leader knows the new address", func() bool {
 		var reply protocol.LeaderReply

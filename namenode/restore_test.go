@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/renewal"
@@ -36,7 +36,7 @@ func backUp(t *testing.T) *backedUp {
 	t.Helper()
 	config := testConfig(t, "nn1")
 	config.Timing = quickTiming()
-	config.Listener, config.RaftListener = testport.Listen(t), testport.Listen(t)
+	config.Listener, config.RaftListener = port.Listen(t), port.Listen(t)
 	n := open(t, config)
 	n.waitLeads()
 	n.must(http.MethodPost, "/mkdir", `{"path":"/kept"}`, nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -38,7 +38,7 @@ func startedAgain(t *testing.T, original *nameNode, configs map[dfs.NodeID]namen
 // elsewhere gives a NameNode addresses of its own.
 func elsewhere(t *testing.T, config *namenode.Config) {
 	t.Helper()
-	config.Listener, config.RaftListener = testport.Listen(t), testport.Listen(t)
+	config.Listener, config.RaftListener = port.Listen(t), port.Listen(t)
 	config.Addr, config.RaftAddr = config.Listener.Addr().String(), config.RaftListener.Addr().String()
 	config.Advertise, config.RaftAdvertise = "http://"+config.Addr, config.RaftAddr
 	var peers []cluster.Peer

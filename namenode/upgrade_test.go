@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -38,7 +38,7 @@ type front struct {
 
 func newFront(t *testing.T, target string) *front {
 	t.Helper()
-	f := &front{Listener: testport.Listen(t), target: target, open: []net.Conn{}}
+	f := &front{Listener: port.Listen(t), target: target, open: []net.Conn{}}
 	f.earlier.Store(true)
 	f.carried.Go(func() {
 		for {

@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -31,7 +31,7 @@ const (
 // TestNobodyGetsPastTheGrants tries every kind of call with each kind of key that is not enough.
 func TestNobodyGetsPastTheGrants(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	secret := []byte("the secret content")
 	b.want("200", "PUT", "/box/secret", secret)
 	b.want("200", "PUT", "/own", nil)
@@ -51,7 +51,7 @@ func TestNobodyGetsPastTheGrants(t *testing.T) {
 			{"GET", "/box/secret?tagging", ""}, {"PUT", "/own/stolen", "", "X-Amz-Copy-Source", "/box/secret"},
 			{"PUT", "/box/secret", "x"}, {"PUT", "/box/new", strings.Repeat("x", 100<<10)}, {"PUT", "/box/dir/", ""}, {"DELETE", "/box/secret", ""}, {"DELETE", "/box", ""}, {"PUT", "/third", ""},
 			{"PUT", "/box/secret?tagging", someTags}, {"PUT", "/box?tagging", someTags}, {"PUT", "/box?lifecycle", someRules}, {"PUT", "/box?cors", someCORS},
-			{"POST", "/box/new?uploads", ""}, {"PUT", upload + "&partNumber=1", "x"}, {"POST", upload, string(facebed.Completion(etag))}, {"DELETE", upload, ""},
+			{"POST", "/box/new?uploads", ""}, {"PUT", upload + "&partNumber=1", "x"}, {"POST", upload, string(gateways.Completion(etag))}, {"DELETE", upload, ""},
 		} {
 			if c == reader && (call[0] == "GET" || call[0] == "HEAD") {
 				continue
@@ -84,7 +84,7 @@ func TestNobodyGetsPastTheGrants(t *testing.T) {
 // TestWhoseKeysAGatewayKnows: it cannot learn a key that its own could not renew.
 func TestWhoseKeysAGatewayKnows(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	owner := b.Bed.Key("owner", "own:/s3/box")
 	c, err := client.New(client.Config{NameNodes: b.URLs(), Credential: owner})
 	check(t, err)
@@ -113,7 +113,7 @@ func TestPresignedURLsExpire(t *testing.T) {
 
 func TestKeylessGatewayAnswersOnlyItsMachine(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{Open: true})
+	b := newBed(t, inproc.Config{Open: true})
 	for url, want := range map[string]int{b.URL: http.StatusForbidden, b.gateway(func(c *gateway.Config) { c.Insecure = true }): http.StatusOK} {
 		c := newCaller(t, url, "", "")
 		r, err := c.Request(t.Context(), "GET", "/box", nil)
@@ -127,17 +127,17 @@ func TestKeylessGatewayAnswersOnlyItsMachine(t *testing.T) {
 
 func TestNoRoom(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	check(t, b.Operator.SetQuota(t.Context(), "/s3/box", client.Quota{Bytes: 10}))
 	b.want("507 QuotaExceeded", "PUT", "/box/k", random(100))
-	full := newBed(t, testcluster.Config{ChangeDataNode: func(c *datanode.Config) { c.Reserve = 1 << 60 }})
+	full := newBed(t, inproc.Config{ChangeDataNode: func(c *datanode.Config) { c.Reserve = 1 << 60 }})
 	full.want("507 InsufficientStorage", "PUT", "/box/k", random(100))
 	full.want("507 InsufficientStorage", "PUT", "/box/k", random(100<<10))
 }
 
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	b.want("200", "PUT", "/box/k", []byte("x"))
 	c := newCaller(t, b.gateway(func(c *gateway.Config) { c.Client.Timeout = 2 * time.Second }), b.Name, b.S3.Key)
 	check(t, b.Stop("nn1"))
@@ -152,7 +152,7 @@ func TestNoQuorum(t *testing.T) {
 
 func TestLifecycleDocuments(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	b.want("404 NoSuchLifecycleConfiguration", "GET", "/box?lifecycle", nil)
 	b.want("200", "PUT", "/box?lifecycle", []byte(someRules))
 	for old, test := range map[string][2]string{
@@ -177,7 +177,7 @@ func TestLifecycleDocuments(t *testing.T) {
 func TestRequestIDReachesBothAuditLogs(t *testing.T) {
 	t.Parallel()
 	atGateway, atNameNode := filepath.Join(t.TempDir(), "gateway"), filepath.Join(t.TempDir(), "namenode")
-	b := newBed(t, testcluster.Config{Change: func(c *namenode.Config) { c.AuditFile = atNameNode }}, func(c *gateway.Config) { c.AuditFile = atGateway })
+	b := newBed(t, inproc.Config{Change: func(c *namenode.Config) { c.AuditFile = atNameNode }}, func(c *gateway.Config) { c.AuditFile = atGateway })
 	id := b.want("200", "PUT", "/box/traced", []byte("x")).Header.Get("X-Amz-Request-Id")
 	for _, name := range []string{atGateway, atNameNode} {
 		b.WaitUntil(name+" has the request "+id, func() bool {

@@ -7,24 +7,24 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 // bed is a cluster with a gateway, the bucket /box, and the key of alice, who may write everywhere.
 type bed struct {
-	*facebed.Bed
+	*gateways.Bed
 	*caller
 }
 
 type caller struct {
-	*facebed.S3
+	*gateways.S3
 	t *testing.T
 }
 
-func newBed(t *testing.T, config testcluster.Config, change ...func(*gateway.Config)) *bed {
+func newBed(t *testing.T, config inproc.Config, change ...func(*gateway.Config)) *bed {
 	t.Helper()
-	b := &bed{Bed: facebed.New(t, config), caller: &caller{t: t}}
+	b := &bed{Bed: gateways.New(t, config), caller: &caller{t: t}}
 	url, key := b.gateway(change...), "anything"
 	if !config.Open {
 		key = b.Bed.Key("alice", "write:/")
@@ -47,7 +47,7 @@ func (b *bed) user(name string, grants ...string) *caller {
 }
 
 func newCaller(t *testing.T, url, name, key string) *caller {
-	c := &caller{facebed.NewS3(url, name, key), t}
+	c := &caller{gateways.NewS3(url, name, key), t}
 	t.Cleanup(c.Close)
 	return c
 }
@@ -64,7 +64,7 @@ func random(size int) []byte {
 	return data
 }
 
-func (c *caller) want(outcome, method, target string, body []byte, headers ...string) facebed.Answer {
+func (c *caller) want(outcome, method, target string, body []byte, headers ...string) gateways.Answer {
 	c.t.Helper()
 	a := c.Do(c.t.Context(), method, target, body, headers...)
 	if a.Outcome() != outcome {

@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 func TestMalformedChunks(t *testing.T) {
@@ -51,7 +51,7 @@ func FuzzFraming(f *testing.F) {
 // TestStrangersSendLittle: the library reads a form before it looks at its signature.
 func TestStrangersSendLittle(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	form := "--b\r\nContent-Disposition: form-data; name=\"x-amz-meta-a\"\r\n\r\n" + strings.Repeat("x", 60<<10) + "\r\n--b--\r\n"
 	for _, c := range []*caller{newCaller(t, b.URL, "", ""), newCaller(t, b.URL, "alice", "wrong")} {
 		c.want("400 EntityTooLarge", "POST", "/box", []byte(form), "Content-Type", "multipart/form-data; boundary=b")
@@ -74,7 +74,7 @@ func TestStrangersSendLittle(t *testing.T) {
 
 func TestLinksAreNotFollowed(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	_, err := b.Operator.Upload(t.Context(), "/home/x", strings.NewReader("private"), client.UploadOptions{})
 	check(t, err)
 	for link, target := range map[string]string{"/s3/box/out": "/home", "/s3/box/file": "/home/x", "/s3/linked": "/home"} {

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 func seeded(t *testing.T) *rand.Rand {
@@ -49,7 +49,7 @@ func (c *caller) listAll(second bool, prefix, delimiter, after string, size int)
 // Until seaweedfs/seaweedfs PR 7938, siblings were skipped at a delimiter.
 func TestListingsAgainstASortedModel(t *testing.T) {
 	t.Parallel()
-	b, random := newBed(t, testcluster.Config{}), seeded(t)
+	b, random := newBed(t, inproc.Config{}), seeded(t)
 	var keys []string
 	for c := byte(0x20); c <= 0x7e; c++ { // each byte behind the name of a directory, and of a file
 		if c != '/' {
@@ -57,7 +57,7 @@ func TestListingsAgainstASortedModel(t *testing.T) {
 		}
 	}
 	keys = append(keys, "d/", "d/e/f", "d/e/g/", "d/e/g/h", "a", "a-b/c", "a.txt", "z/y/x/w", "-", ".m", ".n/o", "é/ü")
-	check(t, each(len(keys), func(i int) error { return b.Do(t.Context(), "PUT", facebed.Escape("/box/"+keys[i]), nil).Err }))
+	check(t, each(len(keys), func(i int) error { return b.Do(t.Context(), "PUT", gateways.Escape("/box/"+keys[i]), nil).Err }))
 	b.part(b.begin("/box/unseen"), 1, nil)
 	slices.Sort(keys)
 	cut := func() string {
@@ -88,10 +88,10 @@ func TestListingsAgainstASortedModel(t *testing.T) {
 // In seaweedfs/seaweedfs#10779 a cleaner of empty folders lost an acknowledged PUT.
 func TestStormOfPutsAndDeletes(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	gateways := []*caller{b.caller, newCaller(t, b.gateway(), b.Name, b.S3.Key)}
 	keys := []string{"/box/p/q/a", "/box/p/q/b", "/box/p/c"}
-	var history facebed.History
+	var history gateways.History
 	var all sync.WaitGroup
 	for id := range 6 {
 		c, random := gateways[id%2], seeded(t)

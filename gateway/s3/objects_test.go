@@ -22,15 +22,15 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 // inBothModes is for what takes another way when there are no signatures to check.
 func inBothModes(t *testing.T, test func(*testing.T, *bed)) {
 	t.Parallel()
 	for name, open := range map[string]bool{"secured": false, "keyless": true} {
-		t.Run(name, func(t *testing.T) { test(t, newBed(t, testcluster.Config{Open: open})) })
+		t.Run(name, func(t *testing.T) { test(t, newBed(t, inproc.Config{Open: open})) })
 	}
 }
 
@@ -70,7 +70,7 @@ func TestShortBodyIsNotPublished(t *testing.T) {
 				b.holds("/box/k", old)
 			}
 		}
-		b.want("200", "POST", upload, facebed.Completion(etag))
+		b.want("200", "POST", upload, gateways.Completion(etag))
 		b.holds("/box/k", old)
 	})
 }
@@ -133,7 +133,7 @@ func TestChecksums(t *testing.T) {
 // Until versity/versitygw PR 2416, foo was mixed up with foo/.
 func TestKeyAndKeyWithSlashAreTwo(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	for there, other := range map[string]string{"/box/file": "/box/file/", "/box/dir/": "/box/dir"} {
 		b.want("200", "PUT", there, nil)
 		b.want("404", "HEAD", other, nil)
@@ -166,7 +166,7 @@ func TestKeyAndKeyWithSlashAreTwo(t *testing.T) {
 // In seaweedfs/seaweedfs#6361 one of a and a/b was lost.
 func TestFileBesideDirectory(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	for _, test := range []struct{ first, second, want string }{
 		{"/box/a", "/box/a/b", "409 ObjectParentIsFile"}, {"/box/c/d", "/box/c", "409 ExistingObjectIsDirectory"},
 	} {
@@ -175,7 +175,7 @@ func TestFileBesideDirectory(t *testing.T) {
 		b.want(test.want, "PUT", test.second, random(100<<10))
 		b.want(test.want, "PUT", test.second, nil, "X-Amz-Copy-Source", test.first)
 		upload := b.begin(test.second)
-		b.want(test.want, "POST", upload, facebed.Completion(b.part(upload, 1, random(10))))
+		b.want(test.want, "POST", upload, gateways.Completion(b.part(upload, 1, random(10))))
 		b.holds(test.first, []byte("first"))
 	}
 }
@@ -183,7 +183,7 @@ func TestFileBesideDirectory(t *testing.T) {
 // In seaweedfs/seaweedfs#2792 two slashes gave 500.
 func TestNamesThatCannotBe(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	check(t, b.Operator.MkdirAll(t.Context(), "/s3/other"))
 	for _, key := range []string{
 		"a//b", "/a", "a/./b", "../other/x", "a/..", "a%2F%2Fb", "%2E%2E/other/x", "a%00b", "%FF", ".multipart/x", ".snapshot/x",
@@ -210,7 +210,7 @@ func TestNamesThatCannotBe(t *testing.T) {
 // Until seaweedfs/seaweedfs PR 9721, REPLACE kept the content type.
 func TestCopyOntoItself(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	content := random(5 << 20)
 	b.want("200", "PUT", "/box/k", content, "Content-Type", "text/old", "X-Amz-Meta-Old", "1")
 	before, err := b.Operator.Layout(t.Context(), "/s3/box/k")
@@ -264,36 +264,36 @@ func TestMultipartAsTheAWSCommandDoesIt(t *testing.T) {
 
 func TestWrongCompletions(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	upload := b.begin("/box/k")
 	one, two := b.part(upload, 1, []byte("one")), b.part(upload, 2, []byte("two"))
-	b.want("400 EntityTooSmall", "POST", upload, facebed.Completion(one, two))
-	b.want("400 InvalidPart", "POST", upload, facebed.Completion(two))
-	b.want("400 InvalidPart", "POST", upload, bytes.Replace(facebed.Completion(one), []byte(">1<"), []byte(">3<"), 1))
-	b.want("400 InvalidPartOrder", "POST", upload, bytes.Replace(facebed.Completion(one, one), []byte(">2<"), []byte(">1<"), 1))
-	b.want("400 MalformedXML", "POST", upload, facebed.Completion())
-	b.want("404 NoSuchUpload", "POST", strings.Replace(upload, "/k", "/other", 1), facebed.Completion(one))
+	b.want("400 EntityTooSmall", "POST", upload, gateways.Completion(one, two))
+	b.want("400 InvalidPart", "POST", upload, gateways.Completion(two))
+	b.want("400 InvalidPart", "POST", upload, bytes.Replace(gateways.Completion(one), []byte(">1<"), []byte(">3<"), 1))
+	b.want("400 InvalidPartOrder", "POST", upload, bytes.Replace(gateways.Completion(one, one), []byte(">2<"), []byte(">1<"), 1))
+	b.want("400 MalformedXML", "POST", upload, gateways.Completion())
+	b.want("404 NoSuchUpload", "POST", strings.Replace(upload, "/k", "/other", 1), gateways.Completion(one))
 	b.want("404 NoSuchKey", "GET", "/box/k", nil)
 
-	first := b.want("200", "POST", upload, facebed.Completion(one))
-	if again := b.want("200", "POST", upload, facebed.Completion(one)); again.Field("ETag") != first.Field("ETag") {
+	first := b.want("200", "POST", upload, gateways.Completion(one))
+	if again := b.want("200", "POST", upload, gateways.Completion(one)); again.Field("ETag") != first.Field("ETag") {
 		t.Errorf("%s, and then %s", first, again)
 	}
-	b.want("404 NoSuchUpload", "POST", upload, facebed.Completion(two))
+	b.want("404 NoSuchUpload", "POST", upload, gateways.Completion(two))
 	b.want("404 NoSuchUpload", "PUT", upload+"&partNumber=1", []byte("late"))
 	b.want("404 NoSuchUpload", "DELETE", upload, nil)
 
 	aborted := b.begin("/box/k")
 	etag := b.part(aborted, 1, []byte("never"))
 	b.want("204", "DELETE", aborted, nil)
-	b.want("404 NoSuchUpload", "POST", aborted, facebed.Completion(etag))
+	b.want("404 NoSuchUpload", "POST", aborted, gateways.Completion(etag))
 	b.holds("/box/k", []byte("one"))
 }
 
 // TestConditionsAreJudgedAtTheCommit changes the object while a conditional PUT is on its way.
 func TestConditionsAreJudgedAtTheCommit(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	etag := b.want("200", "PUT", "/box/match", []byte("seen")).Header.Get("ETag")
 	for target, condition := range map[string][]string{"/box/match": {"If-Match", etag}, "/box/absent": {"If-None-Match", "*"}} {
 		content := random(24 << 20) // more than sockets hold, so the gateway has begun to read
@@ -315,7 +315,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func TestFilesOfOtherFaces(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
+	b := newBed(t, inproc.Config{})
 	etag := b.want("200", "PUT", "/box/a.html", []byte("one")).Header.Get("ETag")
 	_, err := b.Operator.Append(t.Context(), "/s3/box/a.html", strings.NewReader("two"), client.UploadOptions{})
 	check(t, err)

@@ -9,19 +9,19 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 func TestShortcutAnswersAsTheLibraryDoes(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, testcluster.Config{})
-	odd := facebed.Escape("/box/a +%ü/?")
+	b := newBed(t, inproc.Config{})
+	odd := gateways.Escape("/box/a +%ü/?")
 	b.want("200", "PUT", "/box/empty", nil)
 	b.want("200", "PUT", odd, random(100<<10), "Content-Type", "a/b", "Content-Encoding", "gzip", "Content-Disposition", "inline", "Content-Language", "de",
 		"Cache-Control", "no-cache", "Expires", "0", "X-Amz-Website-Redirect-Location", "/x", "X-Amz-Tagging", "a=b", "X-Amz-Meta-Name", "value", "X-Amz-Meta-Empty", "")
 	upload := b.begin("/box/parts")
-	b.want("200", "POST", upload, facebed.Completion(b.part(upload, 1, random(5000))))
+	b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, random(5000))))
 	_, err := b.Operator.Upload(t.Context(), "/s3/box/other.txt", strings.NewReader("x"), client.UploadOptions{})
 	check(t, err)
 	face, err := New(b.Gate(), Config{})

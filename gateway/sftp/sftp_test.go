@@ -23,21 +23,21 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 // site is a cluster with a gateway.
 type site struct {
-	*facebed.Bed
+	*gateways.Bed
 	t            *testing.T
 	server       *Server
 	address, key string // of alice, who may write everywhere
 }
 
-func newSite(t *testing.T, cluster testcluster.Config, root string) *site {
+func newSite(t *testing.T, cluster inproc.Config, root string) *site {
 	t.Parallel()
-	s := &site{Bed: facebed.New(t, cluster), t: t}
+	s := &site{Bed: gateways.New(t, cluster), t: t}
 	if !cluster.Open {
 		s.key = s.Key("alice", "write:/")
 	}
@@ -119,7 +119,7 @@ func random(size int) []byte {
 }
 
 func TestTransfers(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	for _, size := range []int{0, 1, maxHead, maxHead + 1, 9<<20 + 17} {
 		for _, path := range []string{fmt.Sprint("/new-", size), "/again"} {
@@ -141,7 +141,7 @@ func TestTransfers(t *testing.T) {
 }
 
 func TestAnyOrder(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	const piece = 20_000
 	content := random(100 * piece)
@@ -164,7 +164,7 @@ func TestAnyOrder(t *testing.T) {
 }
 
 func TestTransferThatIsCutOffPublishesNothing(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, conn := s.connect("alice", s.key)
 	s.put(c, "/old", []byte("old"))
 	s.begin(c, "/old", anew, random(5<<20))
@@ -186,7 +186,7 @@ func TestTransferThatIsCutOffPublishesNothing(t *testing.T) {
 }
 
 func TestRefusedRequestPublishesNothing(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, conn := s.connect("alice", s.key)
 	s.must(errors.Join(c.Mkdir("/d"), c.Mkdir("/empty")))
 	s.put(c, "/d/big", []byte("old"))
@@ -209,7 +209,7 @@ func TestRefusedRequestPublishesNothing(t *testing.T) {
 }
 
 func TestOpenFileBehindALink(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	s.must(errors.Join(c.Mkdir("/real"), c.Symlink("real", "/link")))
 	s.put(c, "/link/f", []byte("old"))
@@ -219,7 +219,7 @@ func TestOpenFileBehindALink(t *testing.T) {
 }
 
 func TestFileThatLostItsChangesIsNotRenamed(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	other, _ := s.connect("alice", s.key)
 	s.put(c, "/good", []byte("good"))
@@ -234,7 +234,7 @@ func TestFileThatLostItsChangesIsNotRenamed(t *testing.T) {
 }
 
 func TestZerosAndLayoutsAreBounded(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	s.put(c, "/file", nil)
 	s.fails(c.Truncate("/file", maxZeros+1), nil)
@@ -255,7 +255,7 @@ func TestZerosAndLayoutsAreBounded(t *testing.T) {
 
 // TestSessionSeesItsOwnChanges does what sshfs does.
 func TestSessionSeesItsOwnChanges(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	f := s.begin(c, "/draft", anew, []byte("one"))
 	info, err := c.Lstat("/draft")
@@ -279,7 +279,7 @@ func TestSessionSeesItsOwnChanges(t *testing.T) {
 
 // TestHandlesShareAFile is "program >>log 2>>log" through sshfs.
 func TestHandlesShareAFile(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	const appending = os.O_WRONLY | os.O_CREATE | os.O_APPEND
 	for _, want := range []string{"abcd", "abcdabcd"} {
@@ -301,7 +301,7 @@ func TestHandlesShareAFile(t *testing.T) {
 }
 
 func TestCloseTellsOfFailure(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	other, _ := s.connect("alice", s.key)
 	s.put(c, "/file", []byte("first"))
@@ -323,7 +323,7 @@ func TestCloseTellsOfFailure(t *testing.T) {
 }
 
 func TestNamespace(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, _ := s.connect("alice", s.key)
 	s.must(c.Mkdir("/dir"))
 	s.fails(c.Mkdir("/dir"), nil)
@@ -357,7 +357,7 @@ func TestNamespace(t *testing.T) {
 }
 
 func TestLongListing(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	const count = 1234
 	for _, err := range s.Operator.UploadMany(t.Context(), func(yield func(client.UploadItem) bool) {
 		open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("")), nil }
@@ -373,7 +373,7 @@ func TestLongListing(t *testing.T) {
 }
 
 func TestNothingLeavesTheRoot(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "/jail")
+	s := newSite(t, inproc.Config{}, "/jail")
 	s.must(s.Operator.MkdirAll(t.Context(), "/jail/dir"))
 	s.must(second(s.Operator.Upload(t.Context(), "/secret", strings.NewReader("secret"), client.UploadOptions{})))
 	c, _ := s.connect("alice", s.key)
@@ -397,7 +397,7 @@ func TestNothingLeavesTheRoot(t *testing.T) {
 }
 
 func TestKeys(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	s.fails(second(s.dial("alice", "guess")), nil)
 	s.fails(second(s.dial("bob", s.key)), nil)
 	alice, conn := s.connect("alice", s.key)
@@ -446,7 +446,7 @@ func (l distant) Accept() (net.Conn, error) {
 func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1} }
 
 func TestOpenClusterIsForThisMachine(t *testing.T) {
-	s := newSite(t, testcluster.Config{Open: true}, "")
+	s := newSite(t, inproc.Config{Open: true}, "")
 	c, _ := s.connect("anybody", "")
 	s.put(c, "/file", []byte("open"))
 	s.address = s.Listen(func(ctx context.Context, l net.Listener) error { return s.server.Serve(ctx, distant{l}) })
@@ -454,7 +454,7 @@ func TestOpenClusterIsForThisMachine(t *testing.T) {
 }
 
 func TestBounds(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	c, conn := s.connect("alice", s.key)
 	s.put(c, "/file", nil)
 	var err error
@@ -500,7 +500,7 @@ func frame(kind byte, fields ...any) []byte {
 // TestRequestsThatNobodyWaitsFor sends all at once and leaves, as sshfs does when it is unmounted.
 // Among them are some that the library would get wrong.
 func TestRequestsThatNobodyWaitsFor(t *testing.T) {
-	s := newSite(t, testcluster.Config{}, "")
+	s := newSite(t, inproc.Config{}, "")
 	conn, err := s.dial("alice", s.key)
 	s.must(err)
 	channel, _, err := conn.OpenChannel("session", nil)

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 // site is a gateway as one user sees it.
 type site struct {
-	*facebed.Bed
+	*gateways.Bed
 	t              *testing.T
 	url, user, key string
 }
@@ -22,7 +22,7 @@ type site struct {
 // newSite starts a secured cluster, in which alice may write everywhere.
 func newSite(t *testing.T) site {
 	t.Parallel()
-	s := site{Bed: facebed.New(t, testcluster.Config{}), t: t}
+	s := site{Bed: gateways.New(t, inproc.Config{}), t: t}
 	return s.as("alice", "write:/").another(Config{})
 }
 

@@ -23,8 +23,8 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 // chunked hides how long a body is.
@@ -306,7 +306,7 @@ func TestQuota(t *testing.T) {
 
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
-	s := site{Bed: facebed.New(t, testcluster.Config{Open: true}), t: t}
+	s := site{Bed: gateways.New(t, inproc.Config{Open: true}), t: t}
 	gate := s.Gate(func(c *gateway.Config) { c.Client.Timeout = 2 * time.Second })
 	face, err := New(gate, Config{})
 	s.must(err)

@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // TestUnsentAnswersAreBounded: the kernel takes little for a caller who does not read. By
 // itself it takes megabytes.
 func TestUnsentAnswersAreBounded(t *testing.T) {
 	for name, inner := range map[string]net.Listener{
-		"plain": testport.Listen(t),
-		"TLS":   tls.NewListener(testport.Listen(t), new(tls.Config)),
+		"plain": port.Listen(t),
+		"TLS":   tls.NewListener(port.Listen(t), new(tls.Config)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			caller, err := net.Dial("tcp", inner.Addr().String())

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // securedPair returns both ends of a connection in TLS that Listen has accepted.
@@ -25,7 +25,7 @@ func securedPair(t *testing.T) (server, caller *tls.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := Listen(testport.Listen(t), credential.ServerConfig(func() *credential.Party { return &credential.Party{Certificate: own} }))
+	l := Listen(port.Listen(t), credential.ServerConfig(func() *credential.Party { return &credential.Party{Certificate: own} }))
 	defer l.Close()
 	dialled, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {

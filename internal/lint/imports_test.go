@@ -220,7 +220,7 @@ var importRules = []importRule{
 		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
 	},
 	{
-		of: product, except: []string{"gateway/s3", "namenode/backup/bucket", "internal/facebed"}, nor: []string{"github.com/versity/...", "github.com/gofiber/...", "github.com/valyala/...", "github.com/aws/..."},
+		of: product, except: []string{"gateway/s3", "namenode/backup/bucket", "internal/testbed/gateways"}, nor: []string{"github.com/versity/...", "github.com/gofiber/...", "github.com/valyala/...", "github.com/aws/..."},
 		instead: "the libraries of S3 stay in gateway/s3 and namenode/backup/bucket",
 	},
 	{of: product, except: []string{"gateway/webdav"}, nor: []string{"golang.org/x/net/webdav/..."}, instead: "the library of WebDAV stays in gateway/webdav"},
@@ -243,7 +243,7 @@ var importRules = []importRule{
 		instead: "internal/peer knows how a daemon is called, not what for: let the caller tell it",
 	},
 	{
-		of: []string{"client", "cluster", "datanode", "internal", "namenode"}, except: []string{"internal/bundle", "internal/peer", "internal/malformed", "internal/faultbed", "internal/testcluster"}, never: []string{"internal/carrier"},
+		of: []string{"client", "cluster", "datanode", "internal", "namenode"}, except: []string{"internal/bundle", "internal/peer", "internal/malformed", "internal/testbed/faults", "internal/testbed/inproc"}, never: []string{"internal/carrier"},
 		instead: "all calls to daemons go one way: make them with internal/peer",
 	},
 	{
@@ -395,10 +395,10 @@ func TestImportRulesBite(t *testing.T) {
 		{"clients/x.go", module + "datanode", 0},
 		{"cmd/dfs/main.go", module + "cmd/internal/cli", 0},
 		{"cmd/dfs/main.go", module + "client", 1},
-		{"cmd/internal/daemon/x.go", module + "internal/testcluster", 1},
+		{"cmd/internal/daemon/x.go", module + "internal/testbed/inproc", 1},
 		{"internal/edge/x.go", module + "client", 1},
 		{"internal/edge/x.go", module + "namenode/backup", 1},
-		{"internal/testcluster/x.go", module + "namenode", 0},
+		{"internal/testbed/inproc/x.go", module + "namenode", 0},
 		{"internal/leader/x.go", module + "internal/protocol", 0},
 		{"internal/leader/x.go", module + "fsm", 2},
 		{"datanode/x.go", "log", 1},
@@ -415,7 +415,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/bundle/x.go", module + "internal/protocol", 1},
 		{"internal/bundle/x.go", module + "internal/carrier", 0},
 		{"internal/bundle/x.go", "github.com/hashicorp/go-hclog", 1},
-		{"cmd/internal/cli/x.go", module + "internal/faultbed", 1},
+		{"cmd/internal/cli/x.go", module + "internal/testbed/faults", 1},
 		{"cmd/internal/cli/x.go", module + "internal/leader", 1},
 		{"cmd/internal/cli/x.go", module + "client/admin", 0},
 		{"cmd/internal/cli/files/x.go", module + "cmd/internal/cli/verb", 0},
@@ -424,7 +424,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"cmd/internal/cli/verb/x.go", module + "cmd/internal/cli/files", 1},
 		{"cmd/internal/cli/display/x.go", module + "client", 1},
 		{"cmd/internal/bench/x.go", "net/http", 1},
-		{"cmd/internal/cli/x_test.go", module + "internal/faultbed", 0},
+		{"cmd/internal/cli/x_test.go", module + "internal/testbed/faults", 0},
 	}
 	for _, test := range tests {
 		file, err := parse(test.file, test.file, fmt.Sprintf("package x\nimport _ %q\n", test.imports))

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/reach"
-	"github.com/dfs-go/dfs-go/internal/testport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/ticket"
 )
 
@@ -76,7 +76,7 @@ func earlier(id, header dfs.NodeID, of dfs.ClusterID, nameNode bool, status int)
 	}
 }
 
-func nobody(t *testing.T) string { return "http://" + testport.Addr(t) }
+func nobody(t *testing.T) string { return "http://" + port.Addr(t) }
 
 // TestDial: only the daemon that is meant is reached.
 func TestDial(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -73,7 +73,7 @@ type usage struct{ memory, files, goroutines int64 }
 // field is where attacks take place: a cluster that runs as the product is by
 // itself, and honest clients.
 type field struct {
-	bed     *faultbed.Bed
+	bed     *faults.Bed
 	random  *rand.Rand
 	daemons []daemon // the NameNodes first
 	leader  daemon
@@ -111,7 +111,7 @@ func suffer(t *testing.T, attacks []attack) {
 
 func newField(t *testing.T, random *rand.Rand) *field {
 	t.Helper()
-	b := faultbed.New(t, faultbed.Options{Open: true, NameNodes: nameNodes, DataNodes: dataNodes})
+	b := faults.New(t, faults.Options{Open: true, NameNodes: nameNodes, DataNodes: dataNodes})
 	f := &field{bed: b, random: random, scribe: newScribe(t)}
 	for _, id := range append(b.NameNodes(), b.DataNodes()...) {
 		d := daemon{id: id, url: b.URL(id), addr: strings.TrimPrefix(b.URL(id), "http://"), pid: b.PID(id)}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // Environment variables.
@@ -32,7 +32,7 @@ const (
 func TestMain(m *testing.M) {
 	order := os.Getenv(crowdVariable)
 	if order == "" {
-		os.Exit(faultbed.Main(m))
+		os.Exit(faults.Main(m))
 	}
 	if err := beCrowd(order); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -14,15 +14,15 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv(faultbed.BinaryVariable) == "" { // this module lacks what it takes to build one
-		fmt.Fprintf(os.Stderr, "run 'make browser', or name a dfs in %s\n", faultbed.BinaryVariable)
+	if os.Getenv(faults.BinaryVariable) == "" { // this module lacks what it takes to build one
+		fmt.Fprintf(os.Stderr, "run 'make browser', or name a dfs in %s\n", faults.BinaryVariable)
 		os.Exit(1)
 	}
-	os.Exit(faultbed.Main(m))
+	os.Exit(faults.Main(m))
 }
 
 // click moves the mouse to the link or button that has a text or a label, and clicks there.

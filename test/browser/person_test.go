@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // person sits before one page, which is never loaded again.
@@ -29,7 +29,7 @@ type person struct {
 }
 
 func TestAPersonAtThePage(t *testing.T) {
-	bed := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: []string{"-heartbeat", "1s", "-suspect-after", "4s", "-down-after", "8s"}})
+	bed := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: []string{"-heartbeat", "1s", "-suspect-after", "4s", "-down-after", "8s"}})
 	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: NewKey(t, bed, "ops", "admin"), large: []byte(strings.Repeat(rand.Text(), 350_000))}
 	p.must(p.cluster.MkdirAll(t.Context(), "/projects/atlas"))
 	for _, step := range []struct {

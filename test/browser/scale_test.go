@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestScale measures the page with 50 DataNodes, and ten directories of 100,000 files each.
@@ -26,7 +26,7 @@ func TestScale(t *testing.T) {
 	if os.Getenv("DFS_BROWSER_SCALE") == "" {
 		t.Skip("it takes minutes, and runs with 'make browser-scale'")
 	}
-	bed := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 50, NameNodeFlags: []string{
+	bed := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 50, NameNodeFlags: []string{
 		"-heartbeat-timeout", "5s", "-election-timeout", "5s", "-snapshot-interval", "1h", // neither is to fall into the measurement
 	}})
 	fill(t, bed.Client())
@@ -80,7 +80,7 @@ func TestScale(t *testing.T) {
 const viewers = 20
 
 // watch takes the news as so many pages would, until leave is called.
-func watch(t *testing.T, bed *faultbed.Bed, nameNode, key string, pages int) (leave func()) {
+func watch(t *testing.T, bed *faults.Bed, nameNode, key string, pages int) (leave func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	transport := bed.Transport()
 	var reading sync.WaitGroup

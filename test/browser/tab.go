@@ -21,7 +21,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const patience = 90 * time.Second
@@ -30,7 +30,7 @@ const patience = 90 * time.Second
 type Tab struct {
 	t         *testing.T
 	ctx       context.Context
-	bed       *faultbed.Bed
+	bed       *faults.Bed
 	downloads string // directory
 	scheme    string
 
@@ -42,12 +42,12 @@ type Tab struct {
 }
 
 // Open starts the chromium that is in PATH. It ends with the test.
-func Open(t *testing.T, bed *faultbed.Bed) *Tab {
+func Open(t *testing.T, bed *faults.Bed) *Tab {
 	t.Helper()
 	return open(t, bed, "https:")
 }
 
-func open(t *testing.T, bed *faultbed.Bed, scheme string) *Tab {
+func open(t *testing.T, bed *faults.Bed, scheme string) *Tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.DisableGPU, chromedp.WindowSize(1360, 860),
 		chromedp.IgnoreCertErrors, // each bed has a CA of its own
@@ -82,7 +82,7 @@ func open(t *testing.T, bed *faultbed.Bed, scheme string) *Tab {
 }
 
 // NewKey makes a key in the cluster of a bed.
-func NewKey(t *testing.T, bed *faultbed.Bed, name string, grants ...string) string {
+func NewKey(t *testing.T, bed *faults.Bed, name string, grants ...string) string {
 	t.Helper()
 	change, err := admin.New(bed.Client()).AddKey(t.Context(), admin.Key{ID: name, Grants: grants})
 	if err != nil {

@@ -8,14 +8,14 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 	"github.com/dfs-go/dfs-go/test/troubles"
 )
 
 // TestTroubles: the page, which is never loaded again, names the cause and the command of each
 // fault, as dfs status and the alerts do.
 func TestTroubles(t *testing.T) {
-	troubles.Run(t, func(t *testing.T, bed *faultbed.Bed, keyless bool) func() (health.State, []health.Finding) {
+	troubles.Run(t, func(t *testing.T, bed *faults.Bed, keyless bool) func() (health.State, []health.Finding) {
 		var tab *Tab
 		if keyless {
 			tab = open(t, bed, "http:")

@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 )
 
 const (
@@ -43,7 +43,7 @@ func content(number uint64) []byte {
 // storm is writers and readers of a few objects, through all faces at once.
 type storm struct {
 	t       *testing.T
-	history facebed.History
+	history gateways.History
 	writes  atomic.Uint64
 	calls   atomic.Int64 // that were answered
 
@@ -110,7 +110,7 @@ func (s *storm) look(name string, read read) bool {
 	return true
 }
 
-func getter(c *facebed.S3) read {
+func getter(c *gateways.S3) read {
 	return func(ctx context.Context, name string) ([]byte, error) {
 		switch a := c.Do(ctx, "GET", "/box/"+name, nil); a.Outcome() {
 		case "200":
@@ -123,13 +123,13 @@ func getter(c *facebed.S3) read {
 	}
 }
 
-func putter(c *facebed.S3) way {
+func putter(c *gateways.S3) way {
 	return func(ctx context.Context, name string, data []byte) bool {
 		return c.Do(ctx, "PUT", "/box/"+name, data).Status == http.StatusOK
 	}
 }
 
-func multiparter(c *facebed.S3) way {
+func multiparter(c *gateways.S3) way {
 	return func(ctx context.Context, name string, data []byte) bool {
 		id := c.Do(ctx, "POST", "/box/"+name+"?uploads", nil).Field("UploadId")
 		upload := "/box/" + name + "?uploadId=" + id
@@ -137,7 +137,7 @@ func multiparter(c *facebed.S3) way {
 		for part := range slices.Chunk(data, partSize) {
 			etags = append(etags, c.Do(ctx, "PUT", fmt.Sprint(upload, "&partNumber=", len(etags)+1), part).Header.Get("ETag"))
 		}
-		return id != "" && c.Do(ctx, "POST", upload, facebed.Completion(etags...)).Status == http.StatusOK
+		return id != "" && c.Do(ctx, "POST", upload, gateways.Completion(etags...)).Status == http.StatusOK
 	}
 }
 
@@ -184,7 +184,7 @@ func killed(random *rand.Rand, write way) way {
 }
 
 // curl is a PUT by a process, so that the end of its context is a SIGKILL.
-func curl(c *facebed.S3) way {
+func curl(c *gateways.S3) way {
 	return func(ctx context.Context, name string, data []byte) bool {
 		target, err := c.Presign(ctx, "PUT", "/box/"+name, time.Now())
 		cmd := exec.CommandContext(ctx, "curl", "-fsS", "--noproxy", "*", "-X", "PUT", "--data-binary", "@-", c.URL+target)
@@ -232,8 +232,8 @@ func (j *journal) check(data []byte) error {
 // two S3 gateways, WebDAV and the mount at once, is linearizable.
 func TestKills(t *testing.T) {
 	need(t, "curl")
-	site := newSite(t, faultbed.Options{NameNodes: 3, DataNodes: 4})
-	random := faultbed.Random(t)
+	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 4})
+	random := faults.Random(t)
 	fork := func() *rand.Rand { return rand.New(rand.NewPCG(random.Uint64(), 0)) }
 	first, second, m := site.gateway("first"), site.gateway("second"), site.mount()
 	one, two := first.caller(), second.caller()
@@ -268,7 +268,7 @@ func TestKills(t *testing.T) {
 		}
 	})
 
-	for round := range faultbed.Count(t, "DFS_FAULT_ROUNDS", 10) {
+	for round := range faults.Count(t, "DFS_FAULT_ROUNDS", 10) {
 		until := s.calls.Load() + 20 + random.Int64N(40)
 		site.WaitUntil("calls are answered", func() bool { return s.calls.Load() > until || t.Failed() })
 		switch round % 5 {

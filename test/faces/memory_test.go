@@ -10,13 +10,13 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // In versity/versitygw#1082 a download was held in memory. The 8 GiB here are the same chunks again and again.
 func TestHugeDownloadTakesLittleMemory(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, faultbed.Options{NameNodes: 1, DataNodes: 2})
+	s := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
 	c, piece := s.Client(), noise(32*mib)
 	_, err := c.Upload(t.Context(), "/piece", bytes.NewReader(piece), client.UploadOptions{})
 	check(t, err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const pages = "../../docs/connect"
@@ -29,7 +29,7 @@ var tools = map[string][]string{
 
 // TestPages runs the blocks marked sh of each page as one script, with the ports of its gateway.
 func TestPages(t *testing.T) {
-	g := newSite(t, faultbed.Options{NameNodes: 1, DataNodes: 3}).gateway("gateway")
+	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3}).gateway("gateway")
 	names, err := filepath.Glob(pages + "/*.md")
 	check(t, err)
 	for _, name := range names {

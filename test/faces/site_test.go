@@ -19,13 +19,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 )
 
 func TestMain(m *testing.M) {
 	_ = os.Unsetenv("AWS_CA_BUNDLE") // rclone and the SDK for Go refuse to start with some
-	os.Exit(faultbed.Main(m))
+	os.Exit(faults.Main(m))
 }
 
 func check(t testing.TB, err error) {
@@ -53,14 +53,14 @@ func need(t testing.TB, tools ...string) {
 
 // site is a secured cluster of processes, and the key of alice, who may write everywhere.
 type site struct {
-	*faultbed.Bed
+	*faults.Bed
 	t   testing.TB
 	key string
 }
 
-func newSite(t testing.TB, options faultbed.Options) *site {
-	faultbed.Duration(t)
-	s := &site{Bed: faultbed.New(t, options), t: t}
+func newSite(t testing.TB, options faults.Options) *site {
+	faults.Duration(t)
+	s := &site{Bed: faults.New(t, options), t: t}
 	change, err := admin.New(s.Client()).AddKey(t.Context(), admin.Key{ID: "alice", Grants: []string{"write:/", "metrics"}})
 	check(t, err)
 	s.key = change.Key
@@ -137,8 +137,8 @@ func (s *site) gateway(name string, flags ...string) *gateway {
 }
 
 // caller is alice at the S3 of a gateway.
-func (g *gateway) caller() *facebed.S3 {
-	c := facebed.NewS3("http://127.0.0.1:"+g.s3, "alice", g.site.key)
+func (g *gateway) caller() *gateways.S3 {
+	c := gateways.NewS3("http://127.0.0.1:"+g.s3, "alice", g.site.key)
 	g.site.t.Cleanup(c.Close)
 	return c
 }

@@ -27,8 +27,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 )
 
 const mib = 1 << 20
@@ -38,8 +38,8 @@ type meter struct {
 	*site
 	b       *testing.B
 	gateway *gateway
-	s3      *facebed.S3
-	weed    *facebed.S3 // nil without SeaweedFS
+	s3      *gateways.S3
+	weed    *gateways.S3 // nil without SeaweedFS
 	runs    int
 }
 
@@ -50,7 +50,7 @@ func BenchmarkFaces(b *testing.B) {
 		measure func(*meter)
 	}{{"large", (*meter).large}, {"small", (*meter).small}, {"mount", (*meter).mount}, {"memory", (*meter).memory}, {"list", (*meter).list}} {
 		b.Run(row.name, func(b *testing.B) {
-			m := &meter{site: newSite(b, faultbed.Options{NameNodes: 3, DataNodes: 3}), b: b, runs: faultbed.Count(b, "RUNS", 5)}
+			m := &meter{site: newSite(b, faults.Options{NameNodes: 3, DataNodes: 3}), b: b, runs: faults.Count(b, "RUNS", 5)}
 			m.gateway = m.site.gateway("gateway")
 			m.s3 = m.gateway.caller()
 			check(b, expect(m.s3.Do(b.Context(), "PUT", "/box", nil)))
@@ -59,7 +59,7 @@ func BenchmarkFaces(b *testing.B) {
 	}
 }
 
-func expect(a facebed.Answer) error {
+func expect(a gateways.Answer) error {
 	if a.Status != http.StatusOK {
 		return fmt.Errorf("the answer is %s", a)
 	}
@@ -116,11 +116,11 @@ func noise(size int) []byte {
 	return data
 }
 
-func put(c *facebed.S3, data []byte) func(context.Context, int) error {
+func put(c *gateways.S3, data []byte) func(context.Context, int) error {
 	return func(ctx context.Context, i int) error { return expect(c.Do(ctx, "PUT", fmt.Sprint("/box/", i), data)) }
 }
 
-func get(c *facebed.S3, size int) func(context.Context, int) error {
+func get(c *gateways.S3, size int) func(context.Context, int) error {
 	return func(ctx context.Context, i int) error {
 		r, err := c.Request(ctx, "GET", fmt.Sprint("/box/", i), nil)
 		if err != nil {
@@ -158,7 +158,7 @@ func (m *meter) startWeed() {
 	cmd.Stderr = log
 	check(m.b, cmd.Start())
 	m.b.Cleanup(func() { _ = cmd.Wait() }) // it is killed
-	m.weed = facebed.NewS3("http://127.0.0.1:"+port, "alice", "secret")
+	m.weed = gateways.NewS3("http://127.0.0.1:"+port, "alice", "secret")
 	m.WaitUntil("SeaweedFS stores", func() bool {
 		m.weed.Do(m.b.Context(), "PUT", "/box", nil)
 		return put(m.weed, noise(mib))(m.b.Context(), 0) == nil
@@ -166,7 +166,7 @@ func (m *meter) startWeed() {
 }
 
 // throughS3 returns the turn of our gateway, the reference, and that of SeaweedFS.
-func (m *meter) throughS3(rate func(*facebed.S3) float64, reference turn) []turn {
+func (m *meter) throughS3(rate func(*gateways.S3) float64, reference turn) []turn {
 	turns := []turn{{"S3", func() float64 { return rate(m.s3) }}, reference}
 	if m.weed != nil {
 		turns = append(turns, turn{"SeaweedFS", func() float64 { return rate(m.weed) }})
@@ -180,13 +180,13 @@ func (m *meter) large() {
 	check(m.b, os.WriteFile(file, data, 0o600))
 	m.startWeed()
 	rate := func(do func(context.Context, int) error) float64 { return size * m.together(clients, count, do) }
-	m.compare("S3 PUT of 64 MiB, 4 clients", "MiB/s", syscall.Sync, m.throughS3(func(c *facebed.S3) float64 { return rate(put(c, data)) },
+	m.compare("S3 PUT of 64 MiB, 4 clients", "MiB/s", syscall.Sync, m.throughS3(func(c *gateways.S3) float64 { return rate(put(c, data)) },
 		turn{"`dfs upload`", func() float64 {
 			return rate(func(_ context.Context, i int) error {
 				return m.dfs("upload", "--overwrite", file, fmt.Sprint("/plain/", i))
 			})
 		}})...)
-	m.compare("S3 GET of 64 MiB, 4 clients", "MiB/s", func() {}, m.throughS3(func(c *facebed.S3) float64 { return rate(get(c, len(data))) },
+	m.compare("S3 GET of 64 MiB, 4 clients", "MiB/s", func() {}, m.throughS3(func(c *gateways.S3) float64 { return rate(get(c, len(data))) },
 		turn{"`dfs cat`", func() float64 {
 			return rate(func(_ context.Context, i int) error { return m.dfs("cat", fmt.Sprint("/plain/", i)) })
 		}})...)
@@ -194,7 +194,7 @@ func (m *meter) large() {
 
 // replay returns how many requests some connections get answered in a second. They are signed
 // before, and sent without net/http: this machine's processors are also those of the cluster.
-func (m *meter) replay(c *facebed.S3, clients, first, count int, method string, body []byte) float64 {
+func (m *meter) replay(c *gateways.S3, clients, first, count int, method string, body []byte) float64 {
 	requests := make([]bytes.Buffer, count)
 	for i := range requests {
 		r, err := c.Request(m.b.Context(), method, fmt.Sprint("/box/", first+i), body)
@@ -221,13 +221,13 @@ func (m *meter) replay(c *facebed.S3, clients, first, count int, method string, 
 		if _, err = io.Copy(io.Discard, response.Body); err != nil || c == m.weed { // which fails a few, soon after its start
 			return err
 		}
-		return expect(facebed.Answer{Status: response.StatusCode})
+		return expect(gateways.Answer{Status: response.StatusCode})
 	})
 }
 
 func (m *meter) small() {
 	const clients, count = 16, 5000
-	data, first := noise(4<<10), make(map[*facebed.S3]int)
+	data, first := noise(4<<10), make(map[*gateways.S3]int)
 	m.startWeed()
 	native := func(row int) turn { // put, get
 		return turn{"`dfs bench small`", func() float64 {
@@ -239,17 +239,17 @@ func (m *meter) small() {
 			return rows[row].Rate
 		}}
 	}
-	m.compare("S3 PUT of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *facebed.S3) float64 {
+	m.compare("S3 PUT of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *gateways.S3) float64 {
 		defer func() { first[c] += count }() // new objects each time, as the reference makes
 		return m.replay(c, clients, first[c], count, "PUT", data)
 	}, native(0))...)
-	m.compare("S3 GET of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *facebed.S3) float64 {
+	m.compare("S3 GET of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *gateways.S3) float64 {
 		return m.replay(c, clients, 0, count, "GET", nil)
 	}, native(1))...)
 }
 
 func (m *meter) mount() {
-	size, file, dir := faultbed.Count(m.b, "SIZE", 1<<30), m.Path("source"), m.site.mount().dir
+	size, file, dir := faults.Count(m.b, "SIZE", 1<<30), m.Path("source"), m.site.mount().dir
 	check(m.b, os.WriteFile(file, noise(size), 0o600))
 	timed := func(name string, do func() error) turn {
 		return turn{name, func() float64 {
@@ -278,7 +278,7 @@ func key(i int) string {
 }
 
 func (m *meter) list() {
-	keys := make([]string, faultbed.Count(m.b, "FILES", 1000000))
+	keys := make([]string, faults.Count(m.b, "FILES", 1000000))
 	for i := range keys {
 		keys[i] = key(i)
 	}

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const suites = "../suites"
@@ -64,7 +64,7 @@ func unexplained(t *testing.T, failed map[string]string) {
 
 func TestSuiteOfVersitygw(t *testing.T) {
 	t.Parallel()
-	g := newSite(t, faultbed.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
+	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
 	home := t.TempDir()
 	printed := run(t, home, append(g.environment(home), "AWS_ENDPOINT_URL=http://127.0.0.1:"+g.s3), build(t, "./versitygw"))
 	passed, failed := strings.Count(printed, "PASS \x1b[0m"), make(map[string]string)
@@ -81,7 +81,7 @@ func TestSuiteOfVersitygw(t *testing.T) {
 
 func TestSuiteOfMinioGo(t *testing.T) {
 	t.Parallel()
-	g := newSite(t, faultbed.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
+	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
 	home := t.TempDir()
 	source := strings.TrimSpace(run(t, suites, nil, "go", "list", "-f", "{{.Dir}}", "github.com/minio/minio-go/v7"))
 	source = source[strings.LastIndex(source, "\n")+1:] + "/functional_tests.go" // it may have said what it downloads
@@ -106,7 +106,7 @@ func TestSuiteOfMinioGo(t *testing.T) {
 // TestProgramsOfThePages runs the programs in Go that pages show.
 func TestProgramsOfThePages(t *testing.T) {
 	t.Parallel()
-	g := newSite(t, faultbed.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
+	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
 	for page, module := range map[string]string{"minio-go": suites, "go": "../outside"} {
 		text, err := os.ReadFile(pages + "/" + page + ".md")
 		check(t, err)

@@ -18,16 +18,16 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestSecuredUnderLoad secures an open cluster process by process, across a network. No call
 // fails, what the clients see is linearizable, and strangers are refused everywhere after it.
 func TestSecuredUnderLoad(t *testing.T) {
-	faultbed.Duration(t)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, Network: faultbed.Namespaces, Open: true})
+	faults.Duration(t)
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, Network: faults.Namespaces, Open: true})
 	all := slices.Concat(b.NameNodes(), b.DataNodes())
 	roll := func(h *histories, mode dfs.Mode) {
 		for _, i := range random.Perm(len(all)) {
@@ -74,9 +74,9 @@ func TestSecuredUnderLoad(t *testing.T) {
 
 // TestOnlyItsOwnMachine: without a secret and without -insecure no port answers another machine.
 func TestOnlyItsOwnMachine(t *testing.T) {
-	faultbed.Duration(t)
+	faults.Duration(t)
 	t.Parallel()
-	b := faultbed.New(t, faultbed.Options{NameNodes: 1, DataNodes: 1, Network: faultbed.Namespaces, Open: true})
+	b := faults.New(t, faults.Options{NameNodes: 1, DataNodes: 1, Network: faults.Namespaces, Open: true})
 	a := newAsker(b, askTimeout)
 	for _, id := range []string{"nn1", "dn1"} {
 		b.SetMode(id, dfs.ModeLocal)
@@ -136,7 +136,7 @@ func TestKeysAndTicketsAcrossFailovers(t *testing.T) {
 			}
 		}
 	}
-	for range faultbed.Count(t, "DFS_FAULT_ROUNDS", 2) {
+	for range faults.Count(t, "DFS_FAULT_ROUNDS", 2) {
 		made, err := operator.AddKey(ctx, admin.Key{ID: "alice", Grants: []string{"read:/"}})
 		if err != nil {
 			t.Fatal(err)
@@ -162,8 +162,8 @@ func TestKeysAndTicketsAcrossFailovers(t *testing.T) {
 // Consul CVE-2020-7219: 2,000 handshakes that never end, on each port, cost neither the
 // leadership nor a call, and are hung up on.
 func TestSilentHandshakes(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 2})
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 2})
 	for range 2 { // one election may come of a busy machine
 		if outlastsSilence(t, b) {
 			return
@@ -173,7 +173,7 @@ func TestSilentHandshakes(t *testing.T) {
 }
 
 // outlastsSilence tells whether the leader is the same after the handshakes.
-func outlastsSilence(t *testing.T, b *faultbed.Bed) bool {
+func outlastsSilence(t *testing.T, b *faults.Bed) bool {
 	t.Helper()
 	leader := b.LeaderAmong(b.NameNodes()...)
 	var silent []net.Conn

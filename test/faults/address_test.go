@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -23,8 +23,8 @@ const (
 // cannot be reached.
 func newAddresses(t *testing.T, dataNodes int) *healing {
 	t.Helper()
-	return newHealing(t, dataNodes, func(o *faultbed.Options) {
-		o.Network = faultbed.Namespaces
+	return newHealing(t, dataNodes, func(o *faults.Options) {
+		o.Network = faults.Namespaces
 		o.NameNodeFlags = []string{"-suspect-after", "2s", "-down-after", "4s", "-heartbeat", "500ms"}
 		o.DataNodeFlags = []string{"-heartbeat", "500ms"}
 		o.Patience = 5 * time.Second

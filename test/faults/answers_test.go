@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -21,20 +21,20 @@ const (
 // what was done gets asked for again, and is to be answered as the first time,
 // not with "it exists already" or "there is no such thing".
 func TestLostAnswers(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, Network: faultbed.Namespaces})
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, Network: faults.Namespaces})
 	c := b.Client()
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "answers", 8, 0)
+	work := newLoad(t, c, l, faults.Random(t), "answers", 8, 0)
 	work.step = (*worker).changeNames
 	work.start(t.Context())
-	for range faultbed.Count(t, "DFS_FAULT_ROUNDS", silenceRounds) {
+	for range faults.Count(t, "DFS_FAULT_ROUNDS", silenceRounds) {
 		leader := b.LeaderAmong(b.NameNodes()...)
 		count := l.count()
 		b.WaitUntil("there is a load", func() bool { return l.count() > count+100 })
-		b.CutOneWay(leader, faultbed.Client)
+		b.CutOneWay(leader, faults.Client)
 		time.Sleep(silence)
-		b.HealOneWay(leader, faultbed.Client)
+		b.HealOneWay(leader, faults.Client)
 		count = l.count()
 		b.WaitUntil("the load goes on", func() bool { return l.count() > count+100 })
 	}

@@ -13,19 +13,19 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // newDisks is a cluster whose DataNodes have two data directories each, on disks
 // that can be harmed.
 func newDisks(t *testing.T) *healing {
 	t.Helper()
-	h := newHealing(t, 4, func(o *faultbed.Options) {
-		o.DataDirs, o.DataNodeDisk = 2, faultbed.Disk{Kind: faultbed.Ext4, Size: 64 << 20}
+	h := newHealing(t, 4, func(o *faults.Options) {
+		o.DataDirs, o.DataNodeDisk = 2, faults.Disk{Kind: faults.Ext4, Size: 64 << 20}
 		o.DataNodeFlags = append(o.DataNodeFlags, "-reserve", "1MiB")
 	})
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	return h
 }
 

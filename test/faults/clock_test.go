@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -22,12 +22,12 @@ const (
 // TestClockJumps lets NameNodes lead whose clocks are wrong, one after the other:
 // no upload expires for that, no DataNode is given up, and all agree.
 func TestClockJumps(t *testing.T) {
-	faultbed.Duration(t)
-	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", 1)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: []string{"-upload-expiry", "5s", "-reclaim-grace", "2s"}})
+	faults.Duration(t)
+	rounds := faults.Count(t, "DFS_FAULT_ROUNDS", 1)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: []string{"-upload-expiry", "5s", "-reclaim-grace", "2s"}})
 	c := b.Client()
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "clock", 3, 2*chunkSize)
+	work := newLoad(t, c, l, faults.Random(t), "clock", 3, 2*chunkSize)
 	work.start(t.Context())
 	offsets := []string{"87600h", "-1h", "1h", "0s", "-87600h"}
 	for i := range min(len(offsets), 2+rounds) {

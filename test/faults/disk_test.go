@@ -9,19 +9,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestFrozenLeaderDisk lets the leader's disk hang under load: the others take
 // over, and it comes back when it is started again.
 func TestFrozenLeaderDisk(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{
-		NameNodes: 3, NameNodeDisk: faultbed.Disk{Kind: faultbed.Ext4, Size: 128 << 20}, NameNodeFlags: []string{"-disk-timeout", "5s"},
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{
+		NameNodes: 3, NameNodeDisk: faults.Disk{Kind: faults.Ext4, Size: 128 << 20}, NameNodeFlags: []string{"-disk-timeout", "5s"},
 	})
 	c := b.Client()
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "frozen", 1, 0)
+	work := newLoad(t, c, l, faults.Random(t), "frozen", 1, 0)
 	work.step = (*worker).tickMkdir
 	work.start(t.Context())
 	leader := b.LeaderAmong(b.NameNodes()...)

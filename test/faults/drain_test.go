@@ -10,8 +10,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // spoken is what a command says, while it says it.
@@ -53,7 +53,7 @@ func (h *healing) drain(id string) (said *spoken, ended <-chan error) {
 // node that dies while it is drained is replaced like any other.
 func TestDrainInTrouble(t *testing.T) {
 	h := newHealing(t, 4, nil)
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	stop := h.traffic()
 	h.b.Kill("dn4")
 	h.waitState("dn4", protocol.StateDown)

@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // useInodes makes files on the disk of a node until only spare more can be made. It
@@ -53,8 +53,8 @@ func useInodes(t *testing.T, dir string, spare int) (remove func()) {
 // as that is so, and nothing is put on it meanwhile, although it has bytes. With all of
 // them uploads are refused, and what is stored is read.
 func TestFullInodes(t *testing.T) {
-	h := newHealing(t, 4, func(o *faultbed.Options) {
-		o.DataNodeDisk = faultbed.Disk{Kind: faultbed.Ext4, Size: 48 << 20}
+	h := newHealing(t, 4, func(o *faults.Options) {
+		o.DataNodeDisk = faults.Disk{Kind: faults.Ext4, Size: 48 << 20}
 		o.DataNodeFlags = append(o.DataNodeFlags, "-reserve", "4MiB")
 	})
 	h.fill(12)
@@ -125,9 +125,9 @@ func (h *healing) waitReason(id, reason string) {
 // TestStalledVolume lets one of two disks of a DataNode hang: the other goes on, and so
 // do all readers and writers.
 func TestStalledVolume(t *testing.T) {
-	h := newHealing(t, 3, func(o *faultbed.Options) {
+	h := newHealing(t, 3, func(o *faults.Options) {
 		o.DataDirs = 2
-		o.DataNodeDisk = faultbed.Disk{Kind: faultbed.Ext4, Size: 64 << 20}
+		o.DataNodeDisk = faults.Disk{Kind: faults.Ext4, Size: 64 << 20}
 		o.DataNodeFlags = append(o.DataNodeFlags, "-reserve", "4MiB")
 	})
 	h.fill(24)

@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestFiveLoseTwo: five NameNodes go on without any two of them, and without a
 // third nothing is acknowledged.
 func TestFiveLoseTwo(t *testing.T) {
-	length := faultbed.Duration(t)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 5, DataNodes: 3, NameNodeFlags: quickSnapshots})
+	length := faults.Duration(t)
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{NameNodes: 5, DataNodes: 3, NameNodeFlags: quickSnapshots})
 	h := record(t, b, random, "five")
 	h.warm(length)
 	leader := b.LeaderAmong(b.NameNodes()...)
@@ -45,12 +45,12 @@ func TestFiveLoseTwo(t *testing.T) {
 // TestRollingRestart restarts every process in good order, one after the other,
 // under load: no call fails.
 func TestRollingRestart(t *testing.T) {
-	faultbed.Duration(t)
-	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", 1)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: []string{"-heartbeat", "500ms"}})
+	faults.Duration(t)
+	rounds := faults.Count(t, "DFS_FAULT_ROUNDS", 1)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: []string{"-heartbeat", "500ms"}})
 	c := b.Client()
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "rolling", 4, 3*chunkSize)
+	work := newLoad(t, c, l, faults.Random(t), "rolling", 4, 3*chunkSize)
 	work.start(t.Context())
 	longest := time.Duration(0)
 	for range rounds {
@@ -76,12 +76,12 @@ func TestRollingRestart(t *testing.T) {
 // TestLateFollowerAndDeadLeader: a follower that needs a snapshot is all that is
 // left besides one other when the leader dies in the middle of sending it.
 func TestLateFollowerAndDeadLeader(t *testing.T) {
-	faultbed.Duration(t)
-	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", 1)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, NameNodeFlags: quickSnapshots})
+	faults.Duration(t)
+	rounds := faults.Count(t, "DFS_FAULT_ROUNDS", 1)
+	b := faults.New(t, faults.Options{NameNodes: 3, NameNodeFlags: quickSnapshots})
 	c := b.Client()
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "late", 16, 0)
+	work := newLoad(t, c, l, faults.Random(t), "late", 16, 0)
 	work.step = (*worker).makeAndRemove
 	for range rounds {
 		leader := b.LeaderAmong(b.NameNodes()...)

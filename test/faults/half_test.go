@@ -11,24 +11,24 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
-	"github.com/dfs-go/dfs-go/internal/twin"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/model"
 )
 
 // TestNothingIsHalfDone: all machines lose their power, or all processes are killed, while
 // clients are in the middle of every kind of change. Each change is then done wholly or not at
 // all, all that was acknowledged is there, and fsck counts the same references.
 func TestNothingIsHalfDone(t *testing.T) {
-	faultbed.Duration(t)
-	p := newPowerCut(t, faultbed.Random(t))
-	twins := make([]*twin.Twin, 24)
+	faults.Duration(t)
+	p := newPowerCut(t, faults.Random(t))
+	twins := make([]*model.Twin, 24)
 	for i := range twins {
-		twins[i] = &twin.Twin{Client: p.c, Remote: fmt.Sprint("/", i), Local: t.TempDir(), Random: rand.New(rand.NewPCG(p.random.Uint64(), 0))}
+		twins[i] = &model.Twin{Client: p.c, Remote: fmt.Sprint("/", i), Local: t.TempDir(), Random: rand.New(rand.NewPCG(p.random.Uint64(), 0))}
 		if err := twins[i].Prepare(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for round := range min(roundsPerBed, faultbed.Count(t, "DFS_FAULT_ROUNDS", 2)) {
+	for round := range min(roundsPerBed, faults.Count(t, "DFS_FAULT_ROUNDS", 2)) {
 		ctx, die := context.WithCancel(t.Context())
 		var steps atomic.Int64
 		var clients sync.WaitGroup
@@ -38,7 +38,7 @@ func TestNothingIsHalfDone(t *testing.T) {
 				for ; err == nil; err = w.Step(ctx) {
 					steps.Add(1)
 				}
-				if !errors.Is(err, twin.ErrUnanswered) {
+				if !errors.Is(err, model.ErrUnanswered) {
 					t.Error(err)
 				}
 			})

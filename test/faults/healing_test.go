@@ -25,8 +25,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // healChunks is how many chunks a test of healing begins with, unless
@@ -37,7 +37,7 @@ const healChunks = 60
 // and written all the time.
 type healing struct {
 	t      *testing.T
-	b      *faultbed.Bed
+	b      *faults.Bed
 	c      *client.Client
 	random *rand.Rand
 	want   map[string]content // files that stay as they are
@@ -50,11 +50,11 @@ type healing struct {
 	failures atomic.Int64
 }
 
-func newHealing(t *testing.T, dataNodes int, change func(*faultbed.Options)) *healing {
+func newHealing(t *testing.T, dataNodes int, change func(*faults.Options)) *healing {
 	t.Helper()
-	faultbed.Duration(t)
+	faults.Duration(t)
 	t.Parallel() // these tests wait more than they work
-	options := faultbed.Options{
+	options := faults.Options{
 		NameNodes: 3, DataNodes: dataNodes,
 		NameNodeFlags: []string{"-suspect-after", "3s", "-down-after", "8s", "-heartbeat", "1s", "-reclaim-grace", "2s", "-trim-delay", "3s"},
 		DataNodeFlags: []string{"-heartbeat", "1s", "-trash-keep", "1s"},
@@ -62,7 +62,7 @@ func newHealing(t *testing.T, dataNodes int, change func(*faultbed.Options)) *he
 	if change != nil {
 		change(&options)
 	}
-	h := &healing{t: t, b: faultbed.New(t, options), random: faultbed.Random(t), want: make(map[string]content)}
+	h := &healing{t: t, b: faults.New(t, options), random: faults.Random(t), want: make(map[string]content)}
 	h.c = h.b.Client()
 	return h
 }
@@ -232,7 +232,7 @@ func (h *healing) chunkFiles(id string) (paths []string) {
 // when the node is back with an empty disk.
 func TestDeadDataNode(t *testing.T) {
 	h := newHealing(t, 4, nil)
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	stop := h.traffic()
 	lost := len(h.chunkFiles("dn2"))
 	h.b.Kill("dn2")
@@ -262,10 +262,10 @@ func TestDeadDataNode(t *testing.T) {
 // TestFlippedBits: one bit is flipped in one replica of each chunk. Nobody ever
 // gets wrong bytes, one pass of the scrubbers finds all, and all are replaced.
 func TestFlippedBits(t *testing.T) {
-	h := newHealing(t, 4, func(o *faultbed.Options) {
+	h := newHealing(t, 4, func(o *faults.Options) {
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "1GiB", "-scrub-interval", "2s")
 	})
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	stop := h.traffic()
 	flipped := make(map[string]string) // by chunk
 	for _, id := range h.b.DataNodes() {
@@ -292,7 +292,7 @@ func TestFlippedBits(t *testing.T) {
 // TestAllReplicasBad: when no replica is good, reading says which chunk is lost,
 // and what is left of it stays for people.
 func TestAllReplicasBad(t *testing.T) {
-	h := newHealing(t, 3, func(o *faultbed.Options) {
+	h := newHealing(t, 3, func(o *faults.Options) {
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "1GiB", "-scrub-interval", "2s")
 		o.Patience = 2 * time.Second
 	})
@@ -488,7 +488,7 @@ const even = 0.2
 // new, empty one gets its share, and the traffic stops.
 func TestDrainAndBalance(t *testing.T) {
 	h := newHealing(t, 5, nil)
-	h.fillLarge(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks) * 2 / 3)
+	h.fillLarge(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks) * 2 / 3)
 	stop := h.traffic()
 	began := time.Now()
 	if _, err := admin.New(h.c).Drain(t.Context(), "dn1"); err != nil {
@@ -585,7 +585,7 @@ func (h *healing) metric(id, series string) float64 {
 // when another node dies at that moment.
 func TestReturningDataNode(t *testing.T) {
 	h := newHealing(t, 4, nil)
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	h.b.Pause("dn3")
 	h.waitState("dn3", protocol.StateDown)
 	h.waitFsck("all chunks have their replicas again", func(r admin.Report) bool { return r.Healthy })
@@ -624,8 +624,8 @@ func TestReturningDataNode(t *testing.T) {
 // are, they are refused in a way that helps; reads and deletes go on, and what
 // they free is used again.
 func TestFullDataNodes(t *testing.T) {
-	h := newHealing(t, 4, func(o *faultbed.Options) {
-		o.DataNodeDisk = faultbed.Disk{Kind: faultbed.Tmpfs, Size: 48 << 20}
+	h := newHealing(t, 4, func(o *faults.Options) {
+		o.DataNodeDisk = faults.Disk{Kind: faults.Tmpfs, Size: 48 << 20}
 		o.DataNodeFlags = append(o.DataNodeFlags, "-reserve", "4MiB")
 	})
 	h.fill(30)
@@ -688,7 +688,7 @@ func (h *healing) checkLoad(l *ledger) {
 // wakes up with work on its list. Nothing of it is obeyed.
 func TestOldLeaderGivesNoOrders(t *testing.T) {
 	h := newHealing(t, 4, nil)
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	stop := h.traffic()
 	for round := range 3 {
 		old := h.b.Leader()

@@ -17,9 +17,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
-	"github.com/dfs-go/dfs-go/internal/history"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/history"
 )
 
 const (
@@ -45,7 +45,7 @@ const (
 // NameNode is asked itself, whether it leads or not.
 type histories struct {
 	t     *testing.T
-	b     *faultbed.Bed
+	b     *faults.Bed
 	name  string
 	loads []*history.Load
 	crowd asker // keeps its connections open
@@ -55,7 +55,7 @@ type histories struct {
 }
 
 // record is recordClients, while each NameNode is also asked itself.
-func record(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string, only ...history.Kind) *histories {
+func record(t *testing.T, b *faults.Bed, random *rand.Rand, name string, only ...history.Kind) *histories {
 	t.Helper()
 	h := recordClients(t, b, random, name, only...)
 	a := newAsker(b, probePatience)
@@ -67,7 +67,7 @@ func record(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string, only 
 }
 
 // recordClients lets clients work in directories of this name, until check.
-func recordClients(t *testing.T, b *faultbed.Bed, random *rand.Rand, name string, only ...history.Kind) *histories {
+func recordClients(t *testing.T, b *faults.Bed, random *rand.Rand, name string, only ...history.Kind) *histories {
 	t.Helper()
 	h := &histories{t: t, b: b, name: name, crowd: newAsker(b, askTimeout)}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -203,9 +203,9 @@ func (h *histories) check() {
 // TestLinearizable: whatever clients see while NameNodes are cut off, killed and
 // paused can be explained by one order of all calls.
 func TestLinearizable(t *testing.T) {
-	length := faultbed.Duration(t)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, Network: faultbed.Namespaces, NameNodeFlags: quickSnapshots})
+	length := faults.Duration(t)
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, Network: faults.Namespaces, NameNodeFlags: quickSnapshots})
 	names := slices.Sorted(maps.Keys(leaderHarms(b, nil)))
 	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	// A paused leader is what most bugs need.
@@ -237,7 +237,7 @@ func TestLinearizable(t *testing.T) {
 
 // leaderHarms are harms to the group of three that last for a while and are then
 // undone, but for dead nodes, which are to be started.
-func leaderHarms(b *faultbed.Bed, h *histories) map[string]func(leader string, others []string) {
+func leaderHarms(b *faults.Bed, h *histories) map[string]func(leader string, others []string) {
 	act := func() { time.Sleep(harmTime) }
 	around := func(cut, heal func(leader, other string)) func(string, []string) {
 		return func(leader string, others []string) {
@@ -291,7 +291,7 @@ func leaderHarms(b *faultbed.Bed, h *histories) map[string]func(leader string, o
 	}
 }
 
-func transfer(b *faultbed.Bed, c *client.Client, id string) error {
+func transfer(b *faults.Bed, c *client.Client, id string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 	return admin.New(c).Transfer(ctx, b.Member(id).ID)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -33,7 +33,7 @@ var outcast = regexp.MustCompile(`already runs at|another process|later start|ol
 // themselves off as one of them.
 type imposture struct {
 	t      *testing.T
-	b      *faultbed.Bed
+	b      *faults.Bed
 	c      *client.Client
 	random *rand.Rand
 	l      *ledger
@@ -42,10 +42,10 @@ type imposture struct {
 
 func newImposture(t *testing.T) *imposture {
 	t.Helper()
-	faultbed.Duration(t)
+	faults.Duration(t)
 	t.Parallel() // these tests wait more than they work
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3})
-	m := &imposture{t: t, b: b, c: b.Client(), random: faultbed.Random(t)}
+	b := faults.New(t, faults.Options{NameNodes: 3})
+	m := &imposture{t: t, b: b, c: b.Client(), random: faults.Random(t)}
 	m.l = newLedger(t, b)
 	return m
 }
@@ -181,7 +181,7 @@ func TestClone(t *testing.T) {
 	m := newImposture(t)
 	ways := clonings()
 	order := m.random.Perm(len(ways))
-	for round := range faultbed.Count(t, "DFS_FAULT_ROUNDS", identityRounds) {
+	for round := range faults.Count(t, "DFS_FAULT_ROUNDS", identityRounds) {
 		way := ways[order[round%len(ways)]]
 		t.Logf("round %d: %+v", round+1, way)
 		m.begin(fmt.Sprintf("clone-%d", round))
@@ -298,7 +298,7 @@ func TestOldMetaDir(t *testing.T) {
 	m := newImposture(t)
 	ways := puttings()
 	order := m.random.Perm(len(ways))
-	for round := range faultbed.Count(t, "DFS_FAULT_ROUNDS", identityRounds) {
+	for round := range faults.Count(t, "DFS_FAULT_ROUNDS", identityRounds) {
 		way := ways[order[round%len(ways)]]
 		t.Logf("round %d: %s", round+1, way.name)
 		m.begin(fmt.Sprintf("old-%d", round))
@@ -389,7 +389,7 @@ func (m *imposture) putBackFrom(id, dir string, logOnly bool) {
 // starts it again and again.
 func TestMovedNameNode(t *testing.T) {
 	m := newImposture(t)
-	for round := range faultbed.Count(t, "DFS_FAULT_ROUNDS", identityRounds) {
+	for round := range faults.Count(t, "DFS_FAULT_ROUNDS", identityRounds) {
 		moved := m.b.LeaderAmong(m.b.NameNodes()...)
 		if round%2 == 0 {
 			moved = m.anyone(m.b.Others(moved))

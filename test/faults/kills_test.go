@@ -14,7 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // quickSnapshots makes a test see snapshots and followers that need one. An entry
@@ -25,10 +25,10 @@ var quickSnapshots = []string{"-snapshot-threshold", "40", "-snapshot-interval",
 // directory every 50 ms and others do all that clients do. DFS_FAULT_KILLS says
 // how often. No change may be refused, be missing or happen twice.
 func TestLeaderKills(t *testing.T) {
-	faultbed.Duration(t)
-	kills := faultbed.Count(t, "DFS_FAULT_KILLS", 3)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: quickSnapshots})
+	faults.Duration(t)
+	kills := faults.Count(t, "DFS_FAULT_KILLS", 3)
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: quickSnapshots})
 	c := b.Client()
 	l := newLedger(t, b)
 	ticking := newLoad(t, c, l, random, "ticks", 1, 0)
@@ -77,9 +77,9 @@ func (w *worker) tickMkdir(ctx context.Context) {
 // TestMixedFaults changes files while processes are killed, stopped and
 // continued, and then reads back everything.
 func TestMixedFaults(t *testing.T) {
-	length := faultbed.Duration(t)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: quickSnapshots})
+	length := faults.Duration(t)
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: quickSnapshots})
 	c := b.Client()
 	l := newLedger(t, b)
 	work := newLoad(t, c, l, random, "mixed", 3, 4*chunkSize)
@@ -101,7 +101,7 @@ func TestMixedFaults(t *testing.T) {
 }
 
 // harm does one harm, lets it act for a while, and undoes it.
-func harm(b *faultbed.Bed, random *rand.Rand) string {
+func harm(b *faults.Bed, random *rand.Rand) string {
 	act := func() { time.Sleep(time.Duration(500+random.IntN(2000)) * time.Millisecond) }
 	pause := func(id string) {
 		b.Pause(id)
@@ -134,8 +134,8 @@ func harm(b *faultbed.Bed, random *rand.Rand) string {
 // TestKillEverythingDuringUpload: after a crash of all processes the finished
 // file is whole and the unfinished one is absent.
 func TestKillEverythingDuringUpload(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3})
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3})
 	c := b.Client()
 	data := make([]byte, 8<<20)
 	for i := range data {

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 // asker asks one NameNode, and takes no other's word for an answer.
 type asker struct{ http *http.Client }
 
-func newAsker(b *faultbed.Bed, timeout time.Duration) asker {
+func newAsker(b *faults.Bed, timeout time.Duration) asker {
 	transport := b.Transport()
 	transport.MaxIdleConnsPerHost = triesPerRound
 	return asker{&http.Client{
@@ -61,11 +61,11 @@ func (a asker) ask(method, address, body string) (status int, answer []byte) {
 // and asks the first one for it at the moment when it wakes up and does not know
 // yet that it was replaced. It must not deny it.
 func TestStoppedLeaderWakes(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3})
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{NameNodes: 3})
 	c := b.Client()
 	a := newAsker(b, askTimeout)
-	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", wakeRounds)
+	rounds := faults.Count(t, "DFS_FAULT_ROUNDS", wakeRounds)
 	answers := make(map[int]int)
 	for round := range rounds {
 		old := b.LeaderAmong(b.NameNodes()...)
@@ -97,7 +97,7 @@ func TestStoppedLeaderWakes(t *testing.T) {
 // askAtOnce asks one NameNode many times at once whether a path is there, and
 // counts the answers by status. It calls between, if set, when half of the
 // questions are on their way.
-func askAtOnce(b *faultbed.Bed, a asker, id, path string, between func()) map[int]int {
+func askAtOnce(b *faults.Bed, a asker, id, path string, between func()) map[int]int {
 	var mu sync.Mutex
 	var tries sync.WaitGroup
 	answers := make(map[int]int)
@@ -121,9 +121,9 @@ func askAtOnce(b *faultbed.Bed, a asker, id, path string, between func()) map[in
 // in several ways. The others go on, the one that was cut off says neither that
 // it did something nor that it knows something, and nothing acknowledged is lost.
 func TestIsolatedLeader(t *testing.T) {
-	faultbed.Duration(t)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, Network: faultbed.Namespaces})
+	faults.Duration(t)
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, Network: faults.Namespaces})
 	c := b.Client()
 	l := newLedger(t, b)
 	ways := []struct {
@@ -167,7 +167,7 @@ func TestIsolatedLeader(t *testing.T) {
 
 // denyIsolated asks a leader that was cut off and replaced: it may not answer a
 // read, and not acknowledge a change.
-func denyIsolated(t *testing.T, b *faultbed.Bed, l *ledger, old, name string) {
+func denyIsolated(t *testing.T, b *faults.Bed, l *ledger, old, name string) {
 	t.Helper()
 	a := newAsker(b, isolatedTimeout)
 	path := name + "-isolated"
@@ -183,7 +183,7 @@ func denyIsolated(t *testing.T, b *faultbed.Bed, l *ledger, old, name string) {
 }
 
 // sameEverywhere waits until all NameNodes know the same.
-func sameEverywhere(t *testing.T, b *faultbed.Bed) {
+func sameEverywhere(t *testing.T, b *faults.Bed) {
 	t.Helper()
 	var views []string
 	b.WaitUntil("all NameNodes know the same", func() bool {
@@ -198,7 +198,7 @@ func sameEverywhere(t *testing.T, b *faultbed.Bed) {
 
 // staleView returns what one NameNode knows of a directory and below, as text;
 // "" when it does not answer.
-func staleView(t *testing.T, b *faultbed.Bed, id, dir string) string {
+func staleView(t *testing.T, b *faults.Bed, id, dir string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), askTimeout)
 	defer cancel()

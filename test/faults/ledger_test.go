@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // content is what lies at a path: a file by its SHA-256, a directory, or nothing.
@@ -55,7 +55,7 @@ type refusal struct {
 // change is one operation: what it makes of each path.
 type change map[string]content
 
-func newLedger(t *testing.T, b *faultbed.Bed) *ledger {
+func newLedger(t *testing.T, b *faults.Bed) *ledger {
 	t.Helper()
 	file, err := os.Create(b.Path("ledger"))
 	if err != nil {

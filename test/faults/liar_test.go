@@ -10,15 +10,15 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestLyingClient commits chunks that were never sent to anybody: a client's word
 // is not enough for a file to appear, neither a large nor a small one.
 func TestLyingClient(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3})
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3})
 	a := newAsker(b, askTimeout)
 	leader := b.URL(b.LeaderAmong(b.NameNodes()...))
 	var allocation protocol.Allocation
@@ -64,7 +64,7 @@ func TestLyingClient(t *testing.T) {
 
 // fromStock asks for a chunk for a small file until one comes from the stock,
 // which is empty at first.
-func fromStock(t *testing.T, b *faultbed.Bed, a asker, leader string) (allocation protocol.Allocation) {
+func fromStock(t *testing.T, b *faults.Bed, a asker, leader string) (allocation protocol.Allocation) {
 	t.Helper()
 	b.WaitUntil("a chunk comes from the stock", func() bool {
 		allocation = protocol.Allocation{}

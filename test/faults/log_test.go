@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // newPiped is a small cluster whose nodes log through pipes.
 func newPiped(t *testing.T) *healing {
 	t.Helper()
-	return newHealing(t, 3, func(o *faultbed.Options) { o.PipedLogs = true })
+	return newHealing(t, 3, func(o *faults.Options) { o.PipedLogs = true })
 }
 
 // eachRole calls harm with the leader, a follower and a DataNode in turn, and
@@ -146,7 +146,7 @@ func TestSignals(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	h := newHealing(t, 3, func(o *faultbed.Options) { o.Open = true })
+	h := newHealing(t, 3, func(o *faults.Options) { o.Open = true })
 	for _, id := range []string{"nn1", "dn1"} {
 		h.b.Signal(id, syscall.SIGHUP)
 		h.b.WaitUntil(id+" speaks of SIGHUP", func() bool { return strings.Contains(h.b.Log(id), "SIGHUP changes nothing") })

@@ -16,8 +16,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // lies are what a DataNode may answer instead of a chunk.
@@ -75,7 +75,7 @@ func ofChunks(lie func(*http.Response) error) func(*http.Response) error {
 // output is made, and what there was stays.
 func TestLyingDataNode(t *testing.T) {
 	fronts := make(map[string]*front)
-	h := newHealing(t, 3, func(o *faultbed.Options) {
+	h := newHealing(t, 3, func(o *faults.Options) {
 		o.Patience, o.Fronts = 500*time.Millisecond, make(map[string]string)
 		for i := range o.DataNodes {
 			id := fmt.Sprintf("dn%d", i+1)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // maxChurns is how often there are IDs left for NameNodes that are added.
@@ -21,7 +21,7 @@ const maxChurns = 25
 // churn changes who the members are, under a load whose calls are checked.
 type churn struct {
 	t      *testing.T
-	b      *faultbed.Bed
+	b      *faults.Bed
 	h      *histories
 	random *rand.Rand
 }
@@ -30,11 +30,11 @@ type churn struct {
 // them, while some are killed: everything goes on, who was removed stays away,
 // and who does not belong is not let in.
 func TestMembershipChurn(t *testing.T) {
-	length := faultbed.Duration(t)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: quickSnapshots})
+	length := faults.Duration(t)
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: quickSnapshots})
 	m := &churn{t: t, b: b, random: random}
-	other := faultbed.New(t, faultbed.Options{NameNodes: 1})
+	other := faults.New(t, faults.Options{NameNodes: 1})
 	end := time.Now().Add(length / 2)
 	for round := 0; round == 0 || round < maxChurns && time.Now().Before(end) && !t.Failed(); round++ {
 		m.h = record(t, b, random, fmt.Sprintf("members%d-of-%s", round, b.Leader()))
@@ -51,7 +51,7 @@ func TestMembershipChurn(t *testing.T) {
 }
 
 // badJoins asks for what must be refused.
-func (m *churn) badJoins(other *faultbed.Bed) {
+func (m *churn) badJoins(other *faults.Bed) {
 	m.t.Helper()
 	members := m.b.NameNodes()
 	nowhere := m.b.Member(members[0])

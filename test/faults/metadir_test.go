@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // lossTime is within which a NameNode without its meta-dir has to have ended.
@@ -17,16 +17,16 @@ const lossTime = 15 * time.Second
 // lostDir is a way for a meta-dir to get lost under a running NameNode.
 type lostDir struct {
 	name string
-	lose func(b *faultbed.Bed, id string)
-	back func(b *faultbed.Bed, id string) // nil when it is lost for good
+	lose func(b *faults.Bed, id string)
+	back func(b *faults.Bed, id string) // nil when it is lost for good
 }
 
 func lostDirs() []lostDir {
 	return []lostDir{
-		{"it is deleted", (*faultbed.Bed).RemoveDir, nil},
-		{"it is moved", (*faultbed.Bed).MoveDirAway, (*faultbed.Bed).MoveDirBack},
-		{"its disk is pulled", (*faultbed.Bed).PullDisk, (*faultbed.Bed).PutBackDisk},
-		{"another one is mounted over it", (*faultbed.Bed).MountOver, (*faultbed.Bed).UnmountOver},
+		{"it is deleted", (*faults.Bed).RemoveDir, nil},
+		{"it is moved", (*faults.Bed).MoveDirAway, (*faults.Bed).MoveDirBack},
+		{"its disk is pulled", (*faults.Bed).PullDisk, (*faults.Bed).PutBackDisk},
+		{"another one is mounted over it", (*faults.Bed).MountOver, (*faults.Bed).UnmountOver},
 	}
 }
 
@@ -34,11 +34,11 @@ func lostDirs() []lostDir {
 // and of the leader. It ends and says why, leaves nothing at the old place, and
 // the others go on. With its directory back it is a member as before.
 func TestMetaDirGone(t *testing.T) {
-	faultbed.Duration(t)
+	faults.Duration(t)
 	t.Parallel() // it waits more than it works
-	random := faultbed.Random(t)
+	random := faults.Random(t)
 	rounds := slowRounds(t, 1)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, NameNodeDisk: faultbed.Disk{Kind: faultbed.Ext4, Size: 128 << 20}})
+	b := faults.New(t, faults.Options{NameNodes: 3, NameNodeDisk: faults.Disk{Kind: faults.Ext4, Size: 128 << 20}})
 	c := b.Client()
 	l := newLedger(t, b)
 	first := random.IntN(2)

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 	"github.com/dfs-go/dfs-go/test/faults/mutants"
 )
 
@@ -27,7 +27,7 @@ var logLine = regexp.MustCompile(`(?m)^.*Z \[[A-Z]+\] .*\n`)
 // with a planted bug, and must go red, for the right reason. DFS_FAULT_MUTANTS
 // asks for it: "all", or names separated by commas.
 func TestMutants(t *testing.T) {
-	faultbed.Duration(t)
+	faults.Duration(t)
 	chosen := os.Getenv("DFS_FAULT_MUTANTS")
 	if chosen == "" {
 		t.Skip("planted bugs are looked for with 'make faults-mutants'")
@@ -88,12 +88,12 @@ func mustFail(t *testing.T, m mutants.Mutant) {
 func scenario(ctx context.Context, t *testing.T, m mutants.Mutant, overlay, dir string) *exec.Cmd {
 	t.Helper()
 	binary := filepath.Join(dir, "dfs")
-	if err := faultbed.Build(binary, overlay); err != nil {
+	if err := faults.Build(binary, overlay); err != nil {
 		t.Fatal(err)
 	}
 	run := exec.CommandContext(ctx, os.Args[0], "-test.run", "^"+m.Scenario+"$", "-test.v", "-test.count", "1", "-test.timeout", mutantPatience.String())
 	// The directory for what a failure leaves goes with this test: the failure is wanted.
-	run.Env = append(os.Environ(), faultbed.BinaryVariable+"="+binary, "DFS_FAULT_ROUNDS="+strconv.Itoa(m.Rounds), "TMPDIR="+dir)
+	run.Env = append(os.Environ(), faults.BinaryVariable+"="+binary, "DFS_FAULT_ROUNDS="+strconv.Itoa(m.Rounds), "TMPDIR="+dir)
 	return run
 }
 

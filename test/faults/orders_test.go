@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestOrdersOfAnEarlierTerm: when nobody else answers, DataNodes come to a
@@ -24,7 +24,7 @@ import (
 // restart; and when a leader is back, all go to it.
 func TestOrdersOfAnEarlierTerm(t *testing.T) {
 	old := newFront(t)
-	h := newHealing(t, 3, func(o *faultbed.Options) {
+	h := newHealing(t, 3, func(o *faults.Options) {
 		o.Open = true // or no DataNode would listen to the leader that is played here
 		o.MoreNameNodes, o.Patience = []string{old.URL}, 2*time.Second
 	})
@@ -87,11 +87,11 @@ func answerAs(cluster dfs.ClusterID, term uint64, chunks []dfs.ChunkID, asked *a
 // TestRottenKeepers: of two replicas one has rotted, which nobody has noticed,
 // when the files are to have one only. It is never the good one that goes.
 func TestRottenKeepers(t *testing.T) {
-	h := newHealing(t, 4, func(o *faultbed.Options) {
+	h := newHealing(t, 4, func(o *faults.Options) {
 		o.Patience = 3 * time.Second
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "0")
 	})
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks) / 2)
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks) / 2)
 	h.setReplication(2)
 	h.waitFsck("two replicas are left", whole)
 	rotten := 0
@@ -129,7 +129,7 @@ func (h *healing) located(path string) []client.Chunk {
 // TestSlowReaderOfDeletedFile: somebody who reads a file slowly gets all of it,
 // though it is deleted meanwhile, as long as the grace lasts.
 func TestSlowReaderOfDeletedFile(t *testing.T) {
-	h := newHealing(t, 3, func(o *faultbed.Options) {
+	h := newHealing(t, 3, func(o *faults.Options) {
 		o.NameNodeFlags = append(o.NameNodeFlags, "-reclaim-grace", "60s")
 		o.DataNodeFlags = append(o.DataNodeFlags, "-trash-keep", "0")
 		o.Patience = time.Second
@@ -189,7 +189,7 @@ func (g *gated) Write(p []byte) (int, error) {
 // TestTooLittleCPU: a DataNode and the leader get a fifth of a processor, under
 // load. Nothing is lost, and hardly ever is another leader elected.
 func TestTooLittleCPU(t *testing.T) {
-	length := faultbed.Duration(t)
+	length := faults.Duration(t)
 	h := newHealing(t, 4, nil)
 	h.fill(9)
 	leader := h.b.Leader()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -21,15 +21,15 @@ const (
 // the three NameNodes at some moment of the snapshot that the follower is sent.
 // The other two go on, for as long as that one does nothing.
 func TestPausedSender(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, Network: faultbed.Namespaces, NameNodeFlags: quickSnapshots})
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, Network: faults.Namespaces, NameNodeFlags: quickSnapshots})
 	c := b.Client()
 	makeMany(t, c, pausedNames)
 	if t.Failed() {
 		return
 	}
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "paused", 8, 0)
+	work := newLoad(t, c, l, faults.Random(t), "paused", 8, 0)
 	work.step = (*worker).makeAndRemove
 	work.start(t.Context())
 	var late string

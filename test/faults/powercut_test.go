@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -26,9 +26,9 @@ const (
 // and afterwards everything is as it was acknowledged. DFS_FAULT_ROUNDS says how
 // often.
 func TestPowerCut(t *testing.T) {
-	faultbed.Duration(t)
-	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", 3)
-	random := faultbed.Random(t)
+	faults.Duration(t)
+	rounds := faults.Count(t, "DFS_FAULT_ROUNDS", 3)
+	random := faults.Random(t)
 	began := time.Now()
 	acks := 0
 	for first := 0; first < rounds && !t.Failed(); first += roundsPerBed {
@@ -51,7 +51,7 @@ func TestPowerCut(t *testing.T) {
 
 type powerCut struct {
 	t      *testing.T
-	b      *faultbed.Bed
+	b      *faults.Bed
 	c      *client.Client
 	l      *ledger
 	random *rand.Rand
@@ -59,10 +59,10 @@ type powerCut struct {
 
 func newPowerCut(t *testing.T, random *rand.Rand) *powerCut {
 	t.Helper()
-	b := faultbed.New(t, faultbed.Options{
+	b := faults.New(t, faults.Options{
 		NameNodes: 3, DataNodes: 4,
-		NameNodeDisk:  faultbed.Disk{Kind: faultbed.Ext4, Size: 128 << 20},
-		DataNodeDisk:  faultbed.Disk{Kind: faultbed.Ext4, Size: 512 << 20},
+		NameNodeDisk:  faults.Disk{Kind: faults.Ext4, Size: 128 << 20},
+		DataNodeDisk:  faults.Disk{Kind: faults.Ext4, Size: 512 << 20},
 		NameNodeFlags: []string{"-snapshot-threshold", "60", "-snapshot-interval", "1s"},
 		DataNodeFlags: []string{"-reserve", "16MiB"},
 	})
@@ -113,7 +113,7 @@ func (p *powerCut) round(round int) {
 }
 
 // waitHealthy waits until fsck finds nothing wrong.
-func waitHealthy(t *testing.T, b *faultbed.Bed, c *client.Client) {
+func waitHealthy(t *testing.T, b *faults.Bed, c *client.Client) {
 	t.Helper()
 	if t.Failed() {
 		return // what is lost does not become healthy

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // startGap is the time between two DataNodes that are started again: all of them
@@ -23,11 +23,11 @@ const startGap = 2 * time.Second
 // nothing is copied or deleted because of those that are still to come. One that
 // never comes is replaced.
 func TestRestartOneByOne(t *testing.T) {
-	h := newHealing(t, 4, func(o *faultbed.Options) {
+	h := newHealing(t, 4, func(o *faults.Options) {
 		o.NameNodeFlags = append(o.NameNodeFlags, "-down-after", "20s")
 		o.Patience = 5 * time.Second
 	})
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	for _, path := range h.paths {
 		h.file(path)
 	}
@@ -109,7 +109,7 @@ func (h *healing) untouched() {
 // given up.
 func TestFlappingDataNode(t *testing.T) {
 	h := newHealing(t, 4, nil)
-	h.fill(faultbed.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	h.readOnly = true // what is written meanwhile needs copies, too
 	const flapper = "dn2"
 	held := len(h.chunkFiles(flapper))
@@ -124,7 +124,7 @@ func TestFlappingDataNode(t *testing.T) {
 	if copied := h.copies() - copiedBefore; copied > 0 {
 		t.Errorf("%d chunks were copied because of a node that was suspect for a moment", copied)
 	}
-	for cycle := range faultbed.Count(t, "DFS_FAULT_FLAPS", 3) {
+	for cycle := range faults.Count(t, "DFS_FAULT_FLAPS", 3) {
 		h.b.Pause(flapper)
 		h.waitState(flapper, protocol.StateDown)
 		h.waitFsck("all chunks have their replicas without it", func(r admin.Report) bool { return r.Healthy })

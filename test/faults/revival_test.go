@@ -21,8 +21,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -50,7 +50,7 @@ type held struct{ node, chunk, sum string }
 
 func newRevival(t *testing.T) *revival {
 	t.Helper()
-	h := newHealing(t, 3, func(o *faultbed.Options) {
+	h := newHealing(t, 3, func(o *faults.Options) {
 		o.NameNodeFlags = []string{"-suspect-after", "3s", "-down-after", "8s", "-heartbeat", "500ms", "-reclaim-grace", "1s", "-trim-delay", "2s", "-snapshot-threshold", "200", "-snapshot-interval", "1s"}
 		o.DataNodeFlags = []string{"-heartbeat", "500ms", "-trash-keep", "1s"}
 		o.Patience = time.Second
@@ -343,7 +343,7 @@ func (r *revival) applied(id string) uint64 {
 // what only DataNodes know is kept; nobody of before takes part again.
 func TestRestore(t *testing.T) {
 	r := newRevival(t)
-	for round := range faultbed.Count(t, "DFS_FAULT_ROUNDS", revivalRounds) {
+	for round := range faults.Count(t, "DFS_FAULT_ROUNDS", revivalRounds) {
 		name := fmt.Sprintf("restore-%d", round)
 		r.begin(name)
 		file := r.b.Path(name + ".dfsbackup")
@@ -384,7 +384,7 @@ func TestRestore(t *testing.T) {
 // alone with what it has.
 func TestRecover(t *testing.T) {
 	r := newRevival(t)
-	for round := range faultbed.Count(t, "DFS_FAULT_ROUNDS", revivalRounds) {
+	for round := range faults.Count(t, "DFS_FAULT_ROUNDS", revivalRounds) {
 		name := fmt.Sprintf("recover-%d", round)
 		r.begin(name)
 		ids := r.b.NameNodes()

@@ -9,22 +9,22 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestFullNameNode fills the disk of the leader under load, then of a follower,
 // then of all: with one, everything goes on elsewhere; with all, changes are
 // refused plainly, and reading goes on; with room again, all catch up.
 func TestFullNameNode(t *testing.T) {
-	faultbed.Duration(t)
-	rounds := faultbed.Count(t, "DFS_FAULT_ROUNDS", 1)
-	b := faultbed.New(t, faultbed.Options{
-		NameNodes: 3, NameNodeDisk: faultbed.Disk{Kind: faultbed.Ext4, Size: (96 + 4*int64(rounds)) << 20}, // the state grows with each round
+	faults.Duration(t)
+	rounds := faults.Count(t, "DFS_FAULT_ROUNDS", 1)
+	b := faults.New(t, faults.Options{
+		NameNodes: 3, NameNodeDisk: faults.Disk{Kind: faults.Ext4, Size: (96 + 4*int64(rounds)) << 20}, // the state grows with each round
 		NameNodeFlags: []string{"-snapshot-threshold", "100", "-snapshot-interval", "1s"},
 	})
 	c := b.Client()
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "room", 8, 0)
+	work := newLoad(t, c, l, faults.Random(t), "room", 8, 0)
 	work.step = (*worker).makeAndRemove
 	work.start(t.Context())
 	goOn := func(what string, count int) {
@@ -65,7 +65,7 @@ func TestFullNameNode(t *testing.T) {
 }
 
 // fullEverywhere fills the disks of all NameNodes, one after the other.
-func fullEverywhere(t *testing.T, b *faultbed.Bed, work *load) {
+func fullEverywhere(t *testing.T, b *faults.Bed, work *load) {
 	t.Helper()
 	c, l, w := b.Client(), work.workers[0].l, work.workers[0]
 	var empty []func()
@@ -102,7 +102,7 @@ func fullEverywhere(t *testing.T, b *faultbed.Bed, work *load) {
 }
 
 // mustRun fails the test when a NameNode has ended by itself.
-func mustRun(t *testing.T, b *faultbed.Bed) {
+func mustRun(t *testing.T, b *faults.Bed) {
 	t.Helper()
 	for _, id := range b.NameNodes() {
 		if !b.Running(id) {

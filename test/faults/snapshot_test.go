@@ -15,15 +15,15 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // TestCatchUpBySnapshot lets a follower miss more than the log keeps: it has to
 // catch up from a snapshot, and everyone restarts from one.
 func TestCatchUpBySnapshot(t *testing.T) {
-	faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, NameNodeFlags: quickSnapshots})
+	faults.Duration(t)
+	b := faults.New(t, faults.Options{NameNodes: 3, NameNodeFlags: quickSnapshots})
 	c := b.Client()
 	leader := b.Leader()
 	late := b.Others(leader)[0]
@@ -54,13 +54,13 @@ func TestCatchUpBySnapshot(t *testing.T) {
 // directories, write one snapshot after the other while clients go on. Then
 // everybody starts again from what was written.
 func TestSnapshotsUnderLoad(t *testing.T) {
-	length := faultbed.Duration(t)
-	count := faultbed.Count(t, "DFS_FAULT_NAMES", 5000)
-	b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: []string{"-snapshot-threshold", "1000000"}})
+	length := faults.Duration(t)
+	count := faults.Count(t, "DFS_FAULT_NAMES", 5000)
+	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: []string{"-snapshot-threshold", "1000000"}})
 	c := b.Client()
 	makeMany(t, c, count)
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "snapshots", 6, 2*chunkSize)
+	work := newLoad(t, c, l, faults.Random(t), "snapshots", 6, 2*chunkSize)
 	before, err := admin.New(c).Leader(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func makeMany(t *testing.T, c *client.Client, count int) {
 }
 
 // holds tells whether the NameNode's own copy of /many has count entries.
-func holds(b *faultbed.Bed, id string, count int) bool {
+func holds(b *faults.Bed, id string, count int) bool {
 	cursor, found := "", 0
 	for {
 		response, err := newAsker(b, time.Minute).http.Get(b.URL(id) + "/list?path=/many&limit=10000&consistency=stale&cursor=" + url.QueryEscape(cursor))

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // replayed is how many changes are to be in the log that is replayed.
@@ -19,14 +19,14 @@ const replayed = 400
 // TestReplay: a NameNode that starts from the log alone, or from either snapshot
 // and the log behind it, has the state of those that never stopped.
 func TestReplay(t *testing.T) {
-	length := faultbed.Duration(t)
-	b := faultbed.New(t, faultbed.Options{
+	length := faults.Duration(t)
+	b := faults.New(t, faults.Options{
 		NameNodes: 3, DataNodes: 3,
 		NameNodeFlags: []string{"-snapshot-threshold", "60", "-snapshot-interval", "1s", "-trailing-logs", "10000000"},
 	})
 	c := b.Client()
 	l := newLedger(t, b)
-	work := newLoad(t, c, l, faultbed.Random(t), "replay", 6, 2*chunkSize)
+	work := newLoad(t, c, l, faults.Random(t), "replay", 6, 2*chunkSize)
 	work.start(t.Context())
 	end := time.Now().Add(length / 4)
 	b.WaitUntil("there is something to replay", func() bool { return l.count() >= replayed })
@@ -53,7 +53,7 @@ func TestReplay(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, document := range faultbed.StateDocuments() {
+		for _, document := range faults.StateDocuments() {
 			if err := os.Remove(filepath.Join(b.Dir(follower), document)); err != nil {
 				t.Fatal(err)
 			}
@@ -74,7 +74,7 @@ func TestReplay(t *testing.T) {
 }
 
 // snapshotsOf returns the snapshots of a NameNode, the newest last.
-func snapshotsOf(t *testing.T, b *faultbed.Bed, id string) []string {
+func snapshotsOf(t *testing.T, b *faults.Bed, id string) []string {
 	t.Helper()
 	metas, err := filepath.Glob(filepath.Join(b.Dir(id), "raft", "snapshots", "*", "meta.json"))
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -37,10 +37,10 @@ type damage struct {
 // has the state of the others, or it does not start and says what to do, which
 // then works; the others go on all the while.
 func TestDamagedStore(t *testing.T) {
-	faultbed.Duration(t)
+	faults.Duration(t)
 	rounds := slowRounds(t, 1)
-	random := faultbed.Random(t)
-	b := faultbed.New(t, faultbed.Options{
+	random := faults.Random(t)
+	b := faults.New(t, faults.Options{
 		NameNodes: 3, NameNodeFlags: []string{"-snapshot-threshold", "60", "-snapshot-interval", "1s", "-trailing-logs", "2000"},
 	})
 	c := b.Client()
@@ -233,7 +233,7 @@ func newestIn(t *testing.T, dir string) string {
 }
 
 // startsOrEnds waits until a NameNode takes part in the group, or has ended.
-func startsOrEnds(t *testing.T, b *faultbed.Bed, id string) (started bool) {
+func startsOrEnds(t *testing.T, b *faults.Bed, id string) (started bool) {
 	a := newAsker(b, isolatedTimeout)
 	b.WaitUntil(id+" is ready or has ended", func() bool {
 		status, _ := a.ask(http.MethodGet, b.URL(id)+protocol.Ready.Pattern, "")
@@ -248,7 +248,7 @@ func startsOrEnds(t *testing.T, b *faultbed.Bed, id string) (started bool) {
 
 // replaceMember removes a NameNode that is down, and lets it in again with an
 // empty directory.
-func replaceMember(t *testing.T, b *faultbed.Bed, id string) {
+func replaceMember(t *testing.T, b *faults.Bed, id string) {
 	t.Helper()
 	rest := b.Others(id)
 	c := b.ClientOf(b.URL(rest[0]), b.URL(rest[1]))
@@ -261,7 +261,7 @@ func replaceMember(t *testing.T, b *faultbed.Bed, id string) {
 
 // letIn lets a NameNode that waits for it into the group, and waits until it
 // votes.
-func letIn(t *testing.T, b *faultbed.Bed, id string, known ...string) {
+func letIn(t *testing.T, b *faults.Bed, id string, known ...string) {
 	t.Helper()
 	var urls []string
 	for _, other := range known {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 const (
@@ -70,7 +70,7 @@ func (r *run) end() error {
 // not there; exit code 0 says which; and of what was not finished nothing stays.
 func TestTornUploads(t *testing.T) {
 	torn := newFront(t)
-	h := newHealing(t, 4, func(o *faultbed.Options) {
+	h := newHealing(t, 4, func(o *faults.Options) {
 		o.Fronts = map[string]string{"dn1": torn.URL}
 		o.Stand = func(_, baseURL string) { torn.stand(t, baseURL) }
 		o.NameNodeFlags = append(o.NameNodeFlags, "-upload-expiry", tornExpiry.String())
@@ -88,7 +88,7 @@ func TestTornUploads(t *testing.T) {
 		{"connections are cut", func(*run) { torn.CloseClientConnections() }, func() {}, false},
 	}
 	acknowledged := 0
-	for round := range faultbed.Count(t, "DFS_FAULT_TORN", tornRounds) {
+	for round := range faults.Count(t, "DFS_FAULT_TORN", tornRounds) {
 		way := ways[round%len(ways)]
 		path := fmt.Sprintf("/torn/%d", round)
 		data := randomData(h.random, tornSize)
@@ -159,7 +159,7 @@ func (h *healing) noTemporaries() {
 // TestSleepingClient: a client that was stopped for longer than an upload may be
 // silent wakes up and commits. It is told plainly, and nothing is left.
 func TestSleepingClient(t *testing.T) {
-	h := newHealing(t, 4, func(o *faultbed.Options) {
+	h := newHealing(t, 4, func(o *faults.Options) {
 		o.NameNodeFlags = append(o.NameNodeFlags, "-upload-expiry", "2s")
 	})
 	h.fill(3)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
-	"github.com/dfs-go/dfs-go/internal/history"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/history"
 )
 
 // previousRelease is the commit of what was released before.
@@ -24,7 +24,7 @@ const previousRelease = "a0d1aec"
 // under a load whose calls are checked.
 type rollout struct {
 	t      *testing.T
-	b      *faultbed.Bed
+	b      *faults.Bed
 	random *rand.Rand
 	l      *ledger
 	old    string // binary
@@ -37,11 +37,11 @@ type rollout struct {
 // order, and all NameNodes have the same state, of whatever version they are.
 // slowRounds says how often.
 func TestUpgrade(t *testing.T) {
-	faultbed.Duration(t)
-	old := faultbed.Earlier(t, previousRelease)
-	random := faultbed.Random(t)
+	faults.Duration(t)
+	old := faults.Earlier(t, previousRelease)
+	random := faults.Random(t)
 	for range slowRounds(t, 1) {
-		b := faultbed.New(t, faultbed.Options{NameNodes: 3, DataNodes: 3, Open: true, Binary: old, NameNodeFlags: quickSnapshots})
+		b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, Open: true, Binary: old, NameNodeFlags: quickSnapshots})
 		r := &rollout{t: t, b: b, random: random, old: old, l: newLedger(t, b)}
 		all := slices.Concat(b.NameNodes(), b.DataNodes())
 		r.phase("forward", "", all)

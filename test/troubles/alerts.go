@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // samples are the values of series, which are written as Prometheus does.
@@ -30,7 +30,7 @@ func (s *scene) scrape() samples {
 	all := make(samples)
 	for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
 		// A DataNode on another machine shows its metrics through a NameNode only.
-		if !s.Running(id) || s.network == faultbed.Namespaces && slices.Contains(s.DataNodes(), id) {
+		if !s.Running(id) || s.network == faults.Namespaces && slices.Contains(s.DataNodes(), id) {
 			continue
 		}
 		text, err := s.admin.Metrics(s.t.Context(), s.URL(id))

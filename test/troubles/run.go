@@ -17,35 +17,35 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // Page opens the dashboard of a cluster that is well; one that is open has no keys. What it returns
 // tells what the page shows at the moment, without a reload.
-type Page func(t *testing.T, b *faultbed.Bed, open bool) (shown func() (health.State, []health.Finding))
+type Page func(t *testing.T, b *faults.Bed, open bool) (shown func() (health.State, []health.Finding))
 
 // scene is a cluster that troubles befall.
 type scene struct {
-	*faultbed.Bed
+	*faults.Bed
 	t       *testing.T
 	client  *client.Client
 	admin   *admin.Client
-	network faultbed.Network
+	network faults.Network
 }
 
 // Run brings about every trouble. Without a page, the rest is checked.
 func Run(t *testing.T, page Page) {
-	faultbed.Duration(t)
+	faults.Duration(t)
 	for _, series := range allSeries() {
 		t.Run(series.name, func(t *testing.T) {
 			// They wait more than they work. But a browser drops its requests when a bridge comes or goes.
-			if page == nil || series.options.Network != faultbed.Namespaces {
+			if page == nil || series.options.Network != faults.Namespaces {
 				t.Parallel()
 			}
 			options := series.options
 			options.NameNodeFlags = []string{"-heartbeat", "500ms", "-suspect-after", "3s", "-down-after", "5s", "-reclaim-grace", "1s", "-trim-delay", "2s"}
 			options.DataNodeFlags = []string{"-heartbeat", "500ms", "-reserve", "1MiB"}
-			s := &scene{Bed: faultbed.New(t, options), t: t, network: options.Network}
+			s := &scene{Bed: faults.New(t, options), t: t, network: options.Network}
 			s.client = s.Client()
 			s.admin = admin.New(s.client)
 			s.store("/thrice", 1<<20, 3)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // trouble is a fault, and what must be said of it.
@@ -30,21 +30,21 @@ type trouble struct {
 // series is troubles that befall one cluster, one after the other.
 type series struct {
 	name     string
-	options  faultbed.Options
+	options  faults.Options
 	troubles []trouble
 }
 
 func allSeries() []series {
-	small := func(kind faultbed.DiskKind, mib int64) faultbed.Disk {
-		return faultbed.Disk{Kind: kind, Size: mib << 20}
+	small := func(kind faults.DiskKind, mib int64) faults.Disk {
+		return faults.Disk{Kind: kind, Size: mib << 20}
 	}
 	return []series{
-		{"NameNodes", faultbed.Options{NameNodes: 3, DataNodes: 3}, nameNodeTroubles()},
-		{"DataNodes", faultbed.Options{NameNodes: 1, DataNodes: 4}, dataNodeTroubles()},
-		{"disks", faultbed.Options{NameNodes: 1, DataNodes: 3, DataDirs: 2, DataNodeDisk: small(faultbed.Ext4, 48)}, diskTroubles()},
-		{"room", faultbed.Options{NameNodes: 3, DataNodes: 3, NameNodeDisk: small(faultbed.Tmpfs, 64), DataNodeDisk: small(faultbed.Tmpfs, 64)}, roomTroubles()},
-		{"network", faultbed.Options{NameNodes: 3, DataNodes: 4, Network: faultbed.Namespaces}, networkTroubles()},
-		{"open", faultbed.Options{NameNodes: 1, DataNodes: 3, Open: true}, openTroubles()},
+		{"NameNodes", faults.Options{NameNodes: 3, DataNodes: 3}, nameNodeTroubles()},
+		{"DataNodes", faults.Options{NameNodes: 1, DataNodes: 4}, dataNodeTroubles()},
+		{"disks", faults.Options{NameNodes: 1, DataNodes: 3, DataDirs: 2, DataNodeDisk: small(faults.Ext4, 48)}, diskTroubles()},
+		{"room", faults.Options{NameNodes: 3, DataNodes: 3, NameNodeDisk: small(faults.Tmpfs, 64), DataNodeDisk: small(faults.Tmpfs, 64)}, roomTroubles()},
+		{"network", faults.Options{NameNodes: 3, DataNodes: 4, Network: faults.Namespaces}, networkTroubles()},
+		{"open", faults.Options{NameNodes: 1, DataNodes: 3, Open: true}, openTroubles()},
 	}
 }
 

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/faultbed"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
-func TestMain(m *testing.M) { os.Exit(faultbed.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(faults.Main(m)) }
 
 // TestTroublesWithoutABrowser is for machines that have none; `make browser` does all of this, too.
 func TestTroublesWithoutABrowser(t *testing.T) { Run(t, nil) }

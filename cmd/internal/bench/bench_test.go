@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -75,7 +75,7 @@ func TestRun(t *testing.T) {
 func TestSmallFilesTakeAnEntryEach(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	c, err := testcluster.Start(ctx, testcluster.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir(), Change: func(config *namenode.Config) {
+	c, err := inproc.Start(ctx, inproc.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir(), Change: func(config *namenode.Config) {
 		config.HeartbeatInterval, config.SuspectAfter, config.DownAfter = time.Hour, 3*time.Hour, 9*time.Hour // no reports in the log
 	}})
 	if err != nil {
@@ -122,7 +122,7 @@ func TestSmallFilesTakeAnEntryEach(t *testing.T) {
 func TestWorks(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	c, err := testcluster.Start(ctx, testcluster.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir()})
+	c, err := inproc.Start(ctx, inproc.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -114,9 +114,9 @@ func TestChoose(t *testing.T) {
 }
 
 // field starts nodes and makes a place on them.
-func field(ctx context.Context, t *testing.T, config testcluster.Config) (*testcluster.Cluster, *client.Client, *Field) {
+func field(ctx context.Context, t *testing.T, config inproc.Config) (*inproc.Cluster, *client.Client, *Field) {
 	t.Helper()
-	c, err := testcluster.Start(ctx, config)
+	c, err := inproc.Start(ctx, config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func field(ctx context.Context, t *testing.T, config testcluster.Config) (*testc
 func TestFailover(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	c, caller, f := field(ctx, t, testcluster.Config{NameNodes: 3, Dir: t.TempDir()})
+	c, caller, f := field(ctx, t, inproc.Config{NameNodes: 3, Dir: t.TempDir()})
 	write, err := f.Meta("mkdir", 0)
 	if err != nil {
 		t.Fatal(err)
@@ -205,7 +205,7 @@ func TestRecover(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	dir := t.TempDir()
-	c, caller, f := field(ctx, t, testcluster.Config{
+	c, caller, f := field(ctx, t, inproc.Config{
 		NameNodes: 1, DataNodes: 4, Dir: dir,
 		Change: func(config *namenode.Config) {
 			config.HeartbeatInterval = 300 * time.Millisecond

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -38,7 +38,7 @@ func TestExitCodesForCron(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	c, err := testcluster.Start(ctx, testcluster.Config{Open: true, NameNodes: 3, DataNodes: 3, Dir: t.TempDir(), Change: func(config *namenode.Config) {
+	c, err := inproc.Start(ctx, inproc.Config{Open: true, NameNodes: 3, DataNodes: 3, Dir: t.TempDir(), Change: func(config *namenode.Config) {
 		config.HeartbeatInterval, config.SuspectAfter, config.DownAfter = 500*time.Millisecond, 4*time.Second, 8*time.Second
 		config.Timing = cluster.DefaultTiming() // the leader is to stay, as in newCluster
 		config.Timing.HeartbeatTimeout, config.Timing.ElectionTimeout, config.Timing.LeaderLease = 4*time.Second, 4*time.Second, 4*time.Second

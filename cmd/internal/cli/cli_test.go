@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -329,7 +329,7 @@ func newCluster(t *testing.T, nameNodes, dataNodes int) session {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	c, err := testcluster.Start(ctx, testcluster.Config{Open: true, NameNodes: nameNodes, DataNodes: dataNodes, Dir: t.TempDir(), Change: func(config *namenode.Config) {
+	c, err := inproc.Start(ctx, inproc.Config{Open: true, NameNodes: nameNodes, DataNodes: dataNodes, Dir: t.TempDir(), Change: func(config *namenode.Config) {
 		config.Timing = cluster.DefaultTiming()
 		if nameNodes > 1 { // the leader is to stay: no hiccup of a busy machine is so long
 			config.Timing.HeartbeatTimeout, config.Timing.ElectionTimeout, config.Timing.LeaderLease = 4*time.Second, 4*time.Second, 4*time.Second

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/credential"
-	"github.com/dfs-go/dfs-go/internal/leak"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/leak"
 )
 
 // The command line of a secured cluster: where credentials come from, and what is said of bad ones.
@@ -19,7 +19,7 @@ func TestCredentials(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", dir)
 	leaks := leak.NewWatch(t)
-	cluster, err := testcluster.Start(t.Context(), testcluster.Config{NameNodes: 1, Dir: dir, Logger: leaks.Logger()})
+	cluster, err := inproc.Start(t.Context(), inproc.Config{NameNodes: 1, Dir: dir, Logger: leaks.Logger()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/internal/leak"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/leak"
 )
 
 // walkOf turns the console blocks of a document into a script. Each command must print what
@@ -98,7 +98,7 @@ func TestScripts(t *testing.T) {
 	testscript.RunT(searched{t, leaks}, testscript.Params{
 		Files: files, Deadline: deadline, Cmds: map[string]func(*testscript.TestScript, bool, []string){"fails": fails},
 		Setup: func(env *testscript.Env) error {
-			cluster, err := testcluster.Start(t.Context(), testcluster.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir(), Logger: leaks.Logger()})
+			cluster, err := inproc.Start(t.Context(), inproc.Config{NameNodes: 1, DataNodes: 3, Dir: t.TempDir(), Logger: leaks.Logger()})
 			if err != nil {
 				return err
 			}

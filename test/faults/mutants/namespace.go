@@ -38,10 +38,10 @@ func ofNamespace() []Mutant {
 			cut{"lease-of-anybody", "l.Key != v.Key()", "l == nil"},
 		),
 		in("fsm/view.go", "fsm", "TestGrantsOfLevel4", `; want "`, cut{"inode-goes-around-grants", " || !v.May(right, path)", ""}),
-		in("client/internal/upload/journal.go", "internal/testcluster", "TestResumeComparesTheBytes", "came back different",
+		in("client/internal/upload/journal.go", "internal/testbed/inproc", "TestResumeComparesTheBytes", "came back different",
 			cut{"journal-is-believed", " && chunk.CRC32C == dfs.ChecksumOf(data)", ""},
 		),
-		in("client/internal/localfile/partial.go", "internal/testcluster", "TestResumeComparesTheBytes", "came back different",
+		in("client/internal/localfile/partial.go", "internal/testbed/inproc", "TestResumeComparesTheBytes", "came back different",
 			cut{"partial-file-is-believed", " || dfs.Checksum(sum.Sum32()) != chunk.CRC32C", ""},
 		),
 	)

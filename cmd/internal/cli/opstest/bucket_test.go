@@ -16,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/gateway/s3"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/facebed"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
@@ -25,14 +25,14 @@ import (
 
 // One cluster keeps its backups in another, through that one's S3 gateway.
 func TestBackupsInABucket(t *testing.T) {
-	safe := facebed.New(t, testcluster.Config{})
+	safe := gateways.New(t, inproc.Config{})
 	gate := safe.Gate()
 	face, err := s3.New(gate, s3.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, key := t.Context(), safe.Key("keeper", "write:/")
-	testcluster.Put(t, safe.Operator, "/s3/safe/dfs/not-ours", []byte("stays"))
+	inproc.Put(t, safe.Operator, "/s3/safe/dfs/not-ours", []byte("stays"))
 	t.Setenv("AWS_ENDPOINT_URL", safe.Serve(gate, "s3", face))
 	t.Setenv("AWS_REGION", "us-east-1")
 	t.Setenv("AWS_ACCESS_KEY_ID", "keeper")
@@ -46,14 +46,14 @@ func TestBackupsInABucket(t *testing.T) {
 		t.Errorf("before the first backup: %v", err)
 	}
 
-	cluster, c := testcluster.Run(t, 1, 2, testcluster.OnNameNodes(func(n *namenode.Config) {
+	cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) {
 		n.BackupDir, n.BackupShelf, n.BackupInterval, n.BackupKeep = "s3://safe/dfs", shelf, 200*time.Millisecond, 2
 	}))
-	testcluster.Put(t, c, "/f", testcluster.Content(100, 1))
+	inproc.Put(t, c, "/f", inproc.Content(100, 1))
 	seen, changes := make(map[string]bool), 0
-	testcluster.WaitUntil(t, "the oldest backups are removed", func() bool {
+	inproc.WaitUntil(t, "the oldest backups are removed", func() bool {
 		changes++
-		testcluster.Put(t, c, fmt.Sprint("/change", changes), nil)
+		inproc.Put(t, c, fmt.Sprint("/change", changes), nil)
 		names, err := shelf.List(ctx, "dfs-")
 		for _, name := range names {
 			seen[name] = true
@@ -69,7 +69,7 @@ func TestBackupsInABucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	says(t, string(metrics), `(?m)^dfs_namenode_\w*backup\w*_seconds`)
-	testcluster.Expect(t, safe.Operator, "/s3/safe/dfs/not-ours", []byte("stays"))
+	inproc.Expect(t, safe.Operator, "/s3/safe/dfs/not-ours", []byte("stays"))
 
 	if err := cluster.Stop("nn1"); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestBackupsInABucket(t *testing.T) {
 	if err := errors.Join(cluster.StartNameNode(ctx, "nn1"), cluster.WaitReady(ctx)); err != nil {
 		t.Fatal(err)
 	}
-	testcluster.Expect(t, c, "/f", testcluster.Content(100, 1))
+	inproc.Expect(t, c, "/f", inproc.Content(100, 1))
 
 	t.Setenv("AWS_SECRET_ACCESS_KEY", key+"x")
 	if _, _, err := bucket.Find(ctx, "s3://safe/dfs"); client.CodeOf(err) != client.ErrUnavailable || !errors.Is(err, backup.ErrUnreachable) || strings.Contains(err.Error(), key) {
@@ -105,7 +105,7 @@ func TestBackupsInADirectory(t *testing.T) { testShelf(t, backup.Directory(t.Tem
 
 // testShelf: what is put is read back, also in several parts, and nothing stays of what fails.
 func testShelf(t *testing.T, shelf backup.Shelf) {
-	data, wrong := testcluster.Content(9<<20, 1), errors.New("wrong")
+	data, wrong := inproc.Content(9<<20, 1), errors.New("wrong")
 	write := func(w io.Writer) error { _, err := w.Write(data); return err }
 	err := shelf.Put(t.Context(), "test-good", write, func(r io.Reader) error {
 		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {

@@ -30,8 +30,8 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/leak"
-	"github.com/dfs-go/dfs-go/internal/testcluster"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/leak"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -47,7 +47,7 @@ func decoded[T any](t *testing.T, text string) (v T) {
 
 // operator runs the command line as the operator, and returns all that it prints: first what
 // went to standard output, then the rest.
-func operator(t *testing.T, cluster *testcluster.Cluster, want int, args ...string) string {
+func operator(t *testing.T, cluster *inproc.Cluster, want int, args ...string) string {
 	t.Helper()
 	var out, notices bytes.Buffer
 	line := append([]string{"--namenodes", strings.Join(cluster.URLs(), ","), "--secret-file", cluster.SecretFile()}, args...)
@@ -68,7 +68,7 @@ func says(t *testing.T, text string, patterns ...string) {
 }
 
 // ownLogs gives each daemon a log of its own, as a process has.
-func ownLogs(t *testing.T) func(*testcluster.Config) {
+func ownLogs(t *testing.T) func(*inproc.Config) {
 	open := func(id dfs.NodeID) (hclog.Logger, func() []byte) {
 		sink, err := logsink.New(io.Discard, logsink.DefaultLimit)
 		if err != nil {
@@ -77,9 +77,9 @@ func ownLogs(t *testing.T) func(*testcluster.Config) {
 		t.Cleanup(func() { sink.Close(time.Second) })
 		return hclog.New(&hclog.LoggerOptions{Name: string(id), Output: sink}), sink.Recent
 	}
-	return func(config *testcluster.Config) {
-		testcluster.OnNameNodes(func(n *namenode.Config) { n.Logger, n.RecentLog = open(n.ID) })(config)
-		testcluster.OnDataNodes(func(d *datanode.Config) { d.Logger, d.RecentLog = open(d.ID) })(config)
+	return func(config *inproc.Config) {
+		inproc.OnNameNodes(func(n *namenode.Config) { n.Logger, n.RecentLog = open(n.ID) })(config)
+		inproc.OnDataNodes(func(d *datanode.Config) { d.Logger, d.RecentLog = open(d.ID) })(config)
 	}
 }
 
@@ -92,9 +92,9 @@ func store(t *testing.T, c *client.Client, path string, data []byte, chunkSize i
 
 func TestLocateAndScrub(t *testing.T) {
 	t.Parallel()
-	cluster, c := testcluster.Run(t, 1, 3)
+	cluster, c := inproc.Run(t, 1, 3)
 	run := func(want int, args ...string) string { t.Helper(); return operator(t, cluster, want, args...) }
-	files := map[string][]byte{"/d/small": testcluster.Content(1000, 1), "/d/sub/large": testcluster.Content(100<<10, 2), "/other": testcluster.Content(10, 3)}
+	files := map[string][]byte{"/d/small": inproc.Content(1000, 1), "/d/sub/large": inproc.Content(100<<10, 2), "/other": inproc.Content(10, 3)}
 	for path, data := range files {
 		store(t, c, path, data, 1<<20)
 	}
@@ -113,13 +113,13 @@ func TestLocateAndScrub(t *testing.T) {
 				t.Fatalf("%s does not lie at %+v: %v", path, r, err)
 			}
 		}
-		testcluster.Flip(t, small.Replicas[i].File, small.Replicas[i].Offset+5)
+		inproc.Flip(t, small.Replicas[i].File, small.Replicas[i].Offset+5)
 	}
 	says(t, run(0, "admin", "locate", small.ID), "in /d/small at byte 0", "in /twin at", `dn3 +- +up +held +/.*segments.* at byte \d+`)
 	run(0, "admin", "scrub", "--wait", "/other")
 	run(0, "admin", "scrub", "--wait", "dn3")
 	says(t, run(1, "admin", "scrub", "--wait", "d"), "NOT clean: 2 damaged", `dn1 +/d/sub/large`, small.ID+` +dn2 +.*/twin`)
-	testcluster.WaitUntil(t, "both are repaired", func() bool {
+	inproc.WaitUntil(t, "both are repaired", func() bool {
 		report := decoded[admin.ScrubReport](t, operatorJSON(t, cluster, "admin", "scrub", "--wait"))
 		return report.Clean && report.Good == 9
 	})
@@ -128,10 +128,10 @@ func TestLocateAndScrub(t *testing.T) {
 	says(t, run(1, "admin", "locate", "ffffffffffffffff"), "knows no chunk")
 	run(1, "admin", "locate", "/nothing")
 	run(2, "admin", "scrub", "--stop", "--wait")
-	if _, err := admin.New(testcluster.ClientWith(t, cluster, testcluster.NewKey(t, c, "monitor", "metrics"))).ScrubNodes(t.Context()); !errors.Is(err, client.ErrForbidden) {
+	if _, err := admin.New(inproc.ClientWith(t, cluster, inproc.NewKey(t, c, "monitor", "metrics"))).ScrubNodes(t.Context()); !errors.Is(err, client.ErrForbidden) {
 		t.Errorf("a monitor scrubs: %v", err)
 	}
-	boss, nn := visitor{bearer: testcluster.NewKey(t, c, "boss", "admin")}, cluster.URLs()[0]
+	boss, nn := visitor{bearer: inproc.NewKey(t, c, "boss", "admin")}, cluster.URLs()[0]
 	for _, query := range []string{"", "?path=/d&chunks=" + small.ID, "?chunks=7", "?path=/d&cursor=x"} {
 		boss.expect(t, dfs.Invalid, "GET", nn+"/replicas"+query, "")
 	}
@@ -150,7 +150,7 @@ func TestLocateAndScrub(t *testing.T) {
 }
 
 // operatorJSON returns what a verb prints with --json, whatever its exit code.
-func operatorJSON(t *testing.T, cluster *testcluster.Cluster, args ...string) string {
+func operatorJSON(t *testing.T, cluster *inproc.Cluster, args ...string) string {
 	var out bytes.Buffer
 	line := append([]string{"--namenodes", strings.Join(cluster.URLs(), ","), "--secret-file", cluster.SecretFile(), "--json"}, args...)
 	cli.Main(t.Context(), line, strings.NewReader(""), &out, io.Discard)
@@ -160,11 +160,11 @@ func operatorJSON(t *testing.T, cluster *testcluster.Cluster, args ...string) st
 // A page ends in the middle of a file, and the next goes on there.
 func TestLocateInPages(t *testing.T) {
 	t.Parallel()
-	_, c := testcluster.Run(t, 1, 2)
+	_, c := inproc.Run(t, 1, 2)
 	const size = 64 << 10
-	store(t, c, "/d/a", testcluster.Content(10, 1), size)
+	store(t, c, "/d/a", inproc.Content(10, 1), size)
 	store(t, c, "/d/b", make([]byte, 514*size), size)
-	store(t, c, "/d/c", testcluster.Content(10, 1), size)
+	store(t, c, "/d/c", inproc.Content(10, 1), size)
 	for path, want := range map[string]int{"/d": 516, "/d/b": 514} {
 		seen := make(map[admin.Use]bool)
 		count := 0
@@ -182,7 +182,7 @@ func TestLocateInPages(t *testing.T) {
 func TestScrubOutlivesTheLeader(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool
-	cluster, c := testcluster.Run(t, 3, 2, testcluster.OnDataNodes(func(d *datanode.Config) {
+	cluster, c := inproc.Run(t, 3, 2, inproc.OnDataNodes(func(d *datanode.Config) {
 		d.DiskHook = func(op disk.Op, _ string) error {
 			if op == disk.OpRead && slow.Load() {
 				<-time.After(time.Second) // a slow disk, but none that hangs
@@ -190,7 +190,7 @@ func TestScrubOutlivesTheLeader(t *testing.T) {
 			return nil
 		}
 	}))
-	store(t, c, "/f", testcluster.Content(60*128<<10, 1), 128<<10)
+	store(t, c, "/f", inproc.Content(60*128<<10, 1), 128<<10)
 	slow.Store(true)
 	stopped, err := admin.New(c).ScrubNodes(t.Context(), "dn1")
 	if err != nil {
@@ -204,7 +204,7 @@ func TestScrubOutlivesTheLeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := cluster.Stop(testcluster.LeaderID(t, c)); err != nil {
+	if err := cluster.Stop(inproc.LeaderID(t, c)); err != nil {
 		t.Fatal(err)
 	}
 	report, err := scrub.Wait(t.Context(), func(admin.ScrubReport) { slow.Store(false) })
@@ -228,21 +228,21 @@ func recentLog(t *testing.T, c *client.Client, id string) string {
 
 func TestLogLevelAndTraces(t *testing.T) {
 	t.Parallel()
-	cluster, c := testcluster.Run(t, 1, 2, ownLogs(t))
+	cluster, c := inproc.Run(t, 1, 2, ownLogs(t))
 	run := func(want int, args ...string) string { t.Helper(); return operator(t, cluster, want, args...) }
 	logged := func(id, pattern string) {
 		t.Helper()
-		testcluster.WaitUntil(t, id+" logs "+pattern, func() bool { return regexp.MustCompile(pattern).MatchString(recentLog(t, c, id)) })
+		inproc.WaitUntil(t, id+" logs "+pattern, func() bool { return regexp.MustCompile(pattern).MatchString(recentLog(t, c, id)) })
 	}
 	ctx, trace := client.WithTrace(t.Context())
-	if _, err := admin.New(testcluster.ClientWith(t, cluster, testcluster.NewKey(t, c, "reader", "read:/a"))).Fsck(ctx); !errors.Is(err, client.ErrForbidden) {
+	if _, err := admin.New(inproc.ClientWith(t, cluster, inproc.NewKey(t, c, "reader", "read:/a"))).Fsck(ctx); !errors.Is(err, client.ErrForbidden) {
 		t.Fatal(err)
 	}
 	logged("nn1", `WARN.*trace=`+trace)
 
 	says(t, run(0, "admin", "log-level", "debug", "--for", "1h"), `nn1 +debug +back to info in`, `dn2 +debug +back to info in`)
 	local := filepath.Join(t.TempDir(), "large")
-	if err := os.WriteFile(local, testcluster.Content(2<<20, 1), 0o600); err != nil {
+	if err := os.WriteFile(local, inproc.Content(2<<20, 1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	trace = regexp.MustCompile(`trace ID (\w+)`).FindStringSubmatch(run(0, "-v", "put", local, "/large"))[1]
@@ -317,15 +317,15 @@ func unpack(t *testing.T, bundle, dir string) map[string]string {
 
 func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 	t.Parallel()
-	cluster, c := testcluster.Run(t, 3, 2, ownLogs(t))
-	key, bundle, dir := testcluster.NewKey(t, c, "alice", "write:/"), filepath.Join(t.TempDir(), "bundle.tar.gz"), t.TempDir()
+	cluster, c := inproc.Run(t, 3, 2, ownLogs(t))
+	key, bundle, dir := inproc.NewKey(t, c, "alice", "write:/"), filepath.Join(t.TempDir(), "bundle.tar.gz"), t.TempDir()
 	operator(t, cluster, 0, "admin", "log-level", "trace")
-	testcluster.Put(t, testcluster.ClientWith(t, cluster, key), "/f", testcluster.Content(100, 1))
+	inproc.Put(t, inproc.ClientWith(t, cluster, key), "/f", inproc.Content(100, 1))
 	if _, err := c.Usage(t.Context(), "/"+key[:60]); !errors.Is(err, client.ErrNotFound) { // somebody has pasted a key into the wrong place
 		t.Errorf("a path that is not there: %v", err)
 	}
-	leader := testcluster.LeaderID(t, c)
-	if _, err := debugbundle.Write(t.Context(), admin.New(testcluster.ClientWith(t, cluster, key)), io.Discard, debugbundle.Options{}); !errors.Is(err, client.ErrForbidden) {
+	leader := inproc.LeaderID(t, c)
+	if _, err := debugbundle.Write(t.Context(), admin.New(inproc.ClientWith(t, cluster, key)), io.Discard, debugbundle.Options{}); !errors.Is(err, client.ErrForbidden) {
 		t.Errorf("a user collects a bundle: %v", err)
 	}
 	operator(t, cluster, 2, "debug", "bundle", "--cpu", "1h", bundle)
@@ -333,7 +333,7 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 	if err := errors.Join(cluster.Stop(others[0]), cluster.Stop(others[1]), cluster.Stop("dn2")); err != nil {
 		t.Fatal(err)
 	}
-	testcluster.WaitUntil(t, "nobody leads", func() bool {
+	inproc.WaitUntil(t, "nobody leads", func() bool {
 		group, _, err := admin.New(c).Members(t.Context())
 		status, noStatus := admin.New(c).Status(t.Context()) // which may be a moment older
 		return err == nil && !group.Leads() && noStatus == nil && status.State == health.NoQuorum
@@ -348,7 +348,7 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 		says(t, name+files[strings.NewReplacer("NN", "namenodes/"+string(leader), "DN", "datanodes/dn1").Replace(name)], pattern)
 	}
 	leaks := leak.NewWatch(t)
-	leaks.Mark(testcluster.SecretOf(t, cluster).Text(), testcluster.SecretOf(t, cluster).Join().Text(), key)
+	leaks.Mark(inproc.SecretOf(t, cluster).Text(), inproc.SecretOf(t, cluster).Join().Text(), key)
 	leaks.Files(dir)
 	if err := cluster.Stop(leader); err != nil {
 		t.Fatal(err)

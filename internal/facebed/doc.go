@@ -1,3 +1,0 @@
-// Package facebed is for the tests of gateways and of the mount: a cluster in the test's process,
-// a gate to it, and keys. The end of the test takes all of it down.
-package facebed

@@ -1,0 +1,148 @@
+//go:build linux
+
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/leak"
+)
+
+func (b *Bed) writeSecret() {
+	b.secret = credential.NewSecret()
+	b.leaks = leak.NewWatch(b.t)
+	b.leaks.Mark(b.secret.Text(), b.secret.Join().Text())
+	err := errors.Join(os.WriteFile(b.Path("secret"), []byte(b.secret.Text()), 0o600), os.WriteFile(b.Path("join"), []byte(b.secret.Join().Text()), 0o600))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *Bed) firstMode() dfs.Mode {
+	switch {
+	case !b.options.Open:
+		return dfs.ModeSecured
+	case b.options.Network == Namespaces:
+		return dfs.ModeOpen
+	}
+	return dfs.ModeLocal
+}
+
+// SetMode chooses the flags -secret-file and -insecure for the next start of a node.
+func (b *Bed) SetMode(id string, mode dfs.Mode) { b.node(id).mode = mode }
+
+// UseCredentials has the clients that are made from now on be those of the operator, in a
+// bed that began Open.
+func (b *Bed) UseCredentials() { b.options.Open = false }
+
+func (b *Bed) accessFlags(n *node) (flags []string) {
+	if n.mode.HasSecret() {
+		flags = []string{"-secret-file", b.Path("secret")}
+		if n.isDataNode() {
+			flags[1] = b.Path("join")
+		}
+	}
+	if n.mode.IsOpen() {
+		flags = append(flags, "-insecure")
+	}
+	return flags
+}
+
+func (b *Bed) credential() string {
+	if b.options.Open {
+		return ""
+	}
+	return b.secret.Text()
+}
+
+// Transport returns a transport for calls to NameNodes that a test makes by hand, as the
+// operator. It has TLS below http://, unless the bed is Open.
+func (b *Bed) Transport() *http.Transport {
+	transport := b.transport()
+	b.t.Cleanup(transport.CloseIdleConnections)
+	return transport
+}
+
+func (b *Bed) transport() *http.Transport {
+	party, err := credential.ParseParty(b.credential())
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil || party.Anonymous() {
+			return conn, err
+		}
+		secured, err := party.Connect(ctx, conn, credential.Identity{Role: dfs.RoleNameNode})
+		if err != nil {
+			return nil, errors.Join(err, conn.Close())
+		}
+		return secured, nil
+	}}
+}
+
+// metricsWait is how long the end of a test waits for the metrics of a node, which may be
+// paused or cut off.
+const metricsWait = 500 * time.Millisecond
+
+// searchProcesses fails every test at whose end a node shows a secret in its arguments or its
+// metrics, or could leave one in a core file.
+func (b *Bed) searchProcesses() {
+	operator := &http.Client{Transport: b.transport(), Timeout: metricsWait}
+	defer operator.CloseIdleConnections()
+	running := slices.DeleteFunc(slices.Clone(b.nodes), func(n *node) bool { return n.running == nil || n.running.hasEnded() })
+	relay := slices.IndexFunc(running, func(n *node) bool { return !n.isDataNode() }) // DataNodes are asked through a NameNode
+	var group sync.WaitGroup
+	for _, n := range running {
+		b.leaks.Search("the arguments of "+n.id, []byte(strings.Join(n.running.cmd.Args, " ")))
+		group.Go(func() {
+			url := n.url() + "/metrics"
+			if n.isDataNode() && relay >= 0 {
+				url = running[relay].url() + "/nodes/" + n.id + "/metrics"
+			}
+			response, err := operator.Get(url)
+			if err != nil {
+				return
+			}
+			defer response.Body.Close()
+			body, _ := io.ReadAll(response.Body) // what came before an error is searched
+			b.leaks.Search("the metrics of "+n.id, body)
+			if response.StatusCode == http.StatusOK && n.running.secured && mayDumpCore(n.running.cmd.Process.Pid) {
+				b.t.Errorf("%s may write a core file, with its secret", n.id)
+			}
+		})
+	}
+	group.Wait()
+}
+
+// someCore matches the limits of a process that may write a core file, or allow itself to.
+var someCore = regexp.MustCompile(`Max core file size +\S+ +[^0 ]`)
+
+func mayDumpCore(pid int) bool {
+	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid))
+	return err == nil && someCore.Match(limits)
+}
+
+// searchFiles fails every test that leaves a secret in a log, also of a gateway or a mount, or in
+// a meta-dir. Those on disks that can be harmed are left out: they may be frozen.
+func (b *Bed) searchFiles() {
+	b.leaks.Files(b.Path("*.log"))
+	for _, n := range b.everybody() {
+		if !n.isDataNode() && n.disk == nil {
+			b.leaks.Files(n.dir)
+		}
+	}
+}

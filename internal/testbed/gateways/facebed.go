@@ -1,0 +1,119 @@
+package gateways
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/leak"
+)
+
+const patience = 90 * time.Second
+
+// Bed is a cluster that runs. Its methods fail the test when something goes wrong.
+type Bed struct {
+	*inproc.Cluster
+	Operator *client.Client // may do everything
+	t        testing.TB
+	leaks    *leak.Watch
+}
+
+// New starts a cluster. Without counts it has one NameNode and two DataNodes.
+func New(t testing.TB, config inproc.Config) *Bed {
+	t.Helper()
+	config.NameNodes, config.DataNodes, config.Dir = cmp.Or(config.NameNodes, 1), cmp.Or(config.DataNodes, 2), t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	leaks := leak.NewWatch(t)
+	if config.Logger == nil {
+		config.Logger = leaks.Logger()
+	}
+	cluster, err := inproc.Start(ctx, config)
+	b := &Bed{Cluster: cluster, t: t, leaks: leaks}
+	b.must(err)
+	leaks.Mark(cluster.Credential())
+	t.Cleanup(func() {
+		b.must(cluster.Close())
+		leaks.Files(cluster.MetaDir("nn*"))
+	})
+	b.Operator, err = cluster.Client()
+	b.must(err)
+	t.Cleanup(b.Operator.Close)
+	return b
+}
+
+func (b *Bed) must(err error) {
+	if b.t.Helper(); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// Key makes a key, and returns its text.
+func (b *Bed) Key(name string, grants ...string) string {
+	b.t.Helper()
+	change, err := admin.New(b.Operator).AddKey(b.t.Context(), admin.Key{ID: name, Grants: grants})
+	b.must(err)
+	b.leaks.Mark(change.Key)
+	return change.Key
+}
+
+// Logger returns one whose lines of all levels go to the test's log, and are searched for secrets.
+func (b *Bed) Logger(name string) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Trace, Output: io.MultiWriter(b.t.Output(), b.leaks)})
+}
+
+// Gate opens one with the operator's credential. Change may adapt its configuration.
+func (b *Bed) Gate(change ...func(*gateway.Config)) *gateway.Gate {
+	b.t.Helper()
+	config := gateway.Config{
+		Client: client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
+		Logger: b.Logger("gateway"),
+	}
+	for _, f := range change {
+		f(&config)
+	}
+	gate, err := gateway.Open(b.t.Context(), config)
+	b.must(err)
+	b.t.Cleanup(gate.Close)
+	return gate
+}
+
+// Listen has serve answer on a port of its own until the test ends, and returns host and port.
+func (b *Bed) Listen(serve func(context.Context, net.Listener) error) string {
+	b.t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	b.must(err)
+	ctx, end := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- serve(ctx, listener) }()
+	b.t.Cleanup(func() {
+		end()
+		b.must(<-ended)
+	})
+	return listener.Addr().String()
+}
+
+// Serve serves a face until the test ends, and returns its base URL without TLS.
+func (b *Bed) Serve(gate *gateway.Gate, name string, face gateway.Face) string {
+	b.t.Helper()
+	return "http://" + b.Listen(func(ctx context.Context, l net.Listener) error { return gate.Serve(ctx, l, name, face) })
+}
+
+// WaitUntil fails the test when something is not so within 90 seconds.
+func (b *Bed) WaitUntil(what string, done func() bool) {
+	b.t.Helper()
+	for until := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(until) {
+			b.t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}

@@ -1,0 +1,327 @@
+package inproc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode"
+)
+
+const (
+	pollInterval = 20 * time.Millisecond
+	stopTimeout  = 20 * time.Second
+	anyPort      = "127.0.0.1:0"
+)
+
+// Config says what cluster to run.
+type Config struct {
+	NameNodes int
+	DataNodes int
+	Dir       string // each node gets a directory in it
+	// Change, when set, may change a NameNode's configuration before it starts.
+	Change func(*namenode.Config)
+	// ChangeDataNode is the same for DataNodes.
+	ChangeDataNode func(*datanode.Config)
+	Logger         hclog.Logger
+	// Open runs it without a secret. Otherwise the secret lies in SecretFile, and DataNodes
+	// get only the join string.
+	Open bool
+}
+
+// Cluster is a running cluster. Its methods are for one goroutine.
+type Cluster struct {
+	config    Config
+	peers     []cluster.Peer
+	nameNodes map[dfs.NodeID]*namenode.NameNode
+	dataNodes map[dfs.NodeID]*datanode.DataNode
+	addresses map[dfs.NodeID]string // HTTP listen address of each DataNode
+	metaDirs  string                // "" for the Dir of the configuration
+	secret    string                // "" when it is open
+}
+
+// Start starts all nodes and waits until a leader is elected and all DataNodes
+// are registered. On an error nothing is left running.
+func Start(ctx context.Context, config Config) (*Cluster, error) {
+	if config.Logger == nil {
+		config.Logger = hclog.NewNullLogger()
+	}
+	c := &Cluster{
+		config:    config,
+		nameNodes: make(map[dfs.NodeID]*namenode.NameNode),
+		dataNodes: make(map[dfs.NodeID]*datanode.DataNode),
+		addresses: make(map[dfs.NodeID]string),
+	}
+	if err := c.start(ctx); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+func (c *Cluster) start(ctx context.Context) error {
+	if !c.config.Open {
+		if err := c.SetSecrets(credential.NewSecret()); err != nil {
+			return err
+		}
+	}
+	if err := c.startNameNodes(ctx); err != nil {
+		return err
+	}
+	for i := range c.config.DataNodes {
+		if err := c.StartDataNode(ctx, nodeID("dn", i)); err != nil {
+			return err
+		}
+	}
+	return c.WaitReady(ctx)
+}
+
+// SetSecrets writes the secret file and the join string anew. Nodes that run are not told.
+func (c *Cluster) SetSecrets(secrets ...credential.Secret) error {
+	joins := ""
+	c.secret = ""
+	for _, secret := range secrets {
+		c.secret, joins = c.secret+secret.Text()+"\n", joins+secret.Join().Text()+"\n"
+	}
+	return errors.Join(os.MkdirAll(c.config.Dir, 0o700),
+		os.WriteFile(c.SecretFile(), []byte(c.secret), 0o600), os.WriteFile(c.privateFile("join"), []byte(joins), 0o600))
+}
+
+// Credential returns that of the operator, "" in an open cluster.
+func (c *Cluster) Credential() string { return c.secret }
+
+// SecretFile returns that of the NameNodes, "" in an open cluster.
+func (c *Cluster) SecretFile() string { return c.privateFile("secret") }
+
+func (c *Cluster) privateFile(name string) string {
+	if c.secret == "" {
+		return ""
+	}
+	return filepath.Join(c.config.Dir, name)
+}
+
+// NameNode returns a NameNode that runs, else nil.
+func (c *Cluster) NameNode(id dfs.NodeID) *namenode.NameNode { return c.nameNodes[id] }
+
+// DataNode returns a DataNode that runs, else nil.
+func (c *Cluster) DataNode(id dfs.NodeID) *datanode.DataNode { return c.dataNodes[id] }
+
+func (c *Cluster) scheme() string {
+	if c.secret == "" {
+		return "http://"
+	}
+	return "https://"
+}
+
+func hostPort(baseURL string) string {
+	_, rest, _ := strings.Cut(baseURL, "://")
+	return rest
+}
+
+func nodeID(kind string, i int) dfs.NodeID { return dfs.NodeID(fmt.Sprintf("%s%d", kind, i+1)) }
+
+// startNameNodes binds all ports first, because every member must know the
+// addresses of all.
+func (c *Cluster) startNameNodes(ctx context.Context) error {
+	var listeners []net.Listener
+	for i := range c.config.NameNodes {
+		for range 2 { // HTTP and Raft
+			l, err := net.Listen("tcp", anyPort)
+			if err != nil {
+				return errors.Join(fmt.Errorf("open a port for %s: %w", nodeID("nn", i), err), closeAll(listeners))
+			}
+			listeners = append(listeners, l)
+		}
+		http, raft := listeners[2*i].Addr().String(), listeners[2*i+1].Addr().String()
+		c.peers = append(c.peers, cluster.Peer{ID: nodeID("nn", i), RaftAddr: raft, URL: c.scheme() + http})
+	}
+	for i, peer := range c.peers {
+		err := c.openNameNode(ctx, peer.ID, func(config *namenode.Config) {
+			config.Listener, config.RaftListener = listeners[2*i], listeners[2*i+1]
+		})
+		if err != nil {
+			return errors.Join(err, closeAll(listeners[2*i+2:]))
+		}
+	}
+	return nil
+}
+
+func closeAll(listeners []net.Listener) (err error) {
+	for _, l := range listeners {
+		err = errors.Join(err, l.Close())
+	}
+	return err
+}
+
+func (c *Cluster) openNameNode(ctx context.Context, id dfs.NodeID, change func(*namenode.Config)) error {
+	config := namenode.Config{
+		ID: id, MetaDir: c.MetaDir(id), SecretFile: c.SecretFile(), Logger: c.config.Logger.Named(string(id)),
+	}
+	if len(c.peers) > 1 {
+		config.Peers = c.peers
+	}
+	if c.config.Change != nil {
+		c.config.Change(&config)
+	}
+	change(&config)
+	n, err := namenode.New(config)
+	if err == nil {
+		err = n.Open(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("start NameNode %s: %w", id, err)
+	}
+	c.nameNodes[id] = n
+	return nil
+}
+
+// StartNameNode starts a NameNode that was stopped, where it was.
+func (c *Cluster) StartNameNode(ctx context.Context, id dfs.NodeID) error {
+	for _, peer := range c.peers {
+		if peer.ID == id {
+			return whenPortIsFree(ctx, func() error {
+				return c.openNameNode(ctx, id, func(config *namenode.Config) {
+					config.Addr, config.RaftAddr = hostPort(peer.URL), peer.RaftAddr
+				})
+			})
+		}
+	}
+	return dfs.Errorf(dfs.NotFound, "there is no NameNode %s", id)
+}
+
+// whenPortIsFree repeats a start while its port is taken: the system may have given that of a
+// stopped node to another test, which will end.
+func whenPortIsFree(ctx context.Context, start func() error) error {
+	for until := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * pollInterval) {
+		if err := start(); !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil || time.Now().After(until) {
+			return err
+		}
+	}
+}
+
+// StartJoiner starts a NameNode that waits to be let in.
+func (c *Cluster) StartJoiner(ctx context.Context, id dfs.NodeID) (*namenode.NameNode, error) {
+	err := c.openNameNode(ctx, id, func(config *namenode.Config) {
+		config.Peers, config.Join = nil, c.URLs()
+		config.Addr, config.RaftAddr = anyPort, anyPort
+	})
+	return c.nameNodes[id], err
+}
+
+// StartDataNode starts a DataNode, or one that was stopped, where it was.
+func (c *Cluster) StartDataNode(ctx context.Context, id dfs.NodeID) error {
+	address, known := c.addresses[id]
+	if !known {
+		address = anyPort
+	}
+	config := datanode.Config{
+		ID: id, Addr: address, NameNodes: c.URLs(), DataDirs: []string{filepath.Join(c.config.Dir, string(id))},
+		SecretFile: c.privateFile("join"), Logger: c.config.Logger.Named(string(id)),
+	}
+	if c.config.ChangeDataNode != nil {
+		c.config.ChangeDataNode(&config)
+	}
+	d, err := datanode.New(config)
+	if err == nil {
+		err = d.Open(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("start DataNode %s: %w", id, err)
+	}
+	c.dataNodes[id] = d
+	c.addresses[id] = hostPort(d.URL())
+	return nil
+}
+
+// MetaDir returns the directory of a NameNode.
+func (c *Cluster) MetaDir(id dfs.NodeID) string {
+	if c.metaDirs != "" {
+		return filepath.Join(c.metaDirs, string(id))
+	}
+	return filepath.Join(c.config.Dir, string(id))
+}
+
+// MoveMetaDirs has NameNodes that are started from now on use directories in
+// another place.
+func (c *Cluster) MoveMetaDirs(dir string) { c.metaDirs = dir }
+
+// Stop ends one node gracefully.
+func (c *Cluster) Stop(id dfs.NodeID) error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	if n, ok := c.nameNodes[id]; ok {
+		delete(c.nameNodes, id)
+		return n.Close(ctx)
+	}
+	if d, ok := c.dataNodes[id]; ok {
+		delete(c.dataNodes, id)
+		return d.Close(ctx)
+	}
+	return dfs.Errorf(dfs.NotFound, "%s is not running", id)
+}
+
+// URLs returns the base URLs of the NameNodes the cluster began with.
+func (c *Cluster) URLs() []string {
+	urls := make([]string, len(c.peers))
+	for i, peer := range c.peers {
+		urls[i] = peer.URL
+	}
+	return urls
+}
+
+// Client returns a client that knows the NameNodes the cluster began with.
+func (c *Cluster) Client() (*client.Client, error) {
+	return client.New(client.Config{NameNodes: c.URLs(), Credential: c.secret, Logger: c.config.Logger.Named("client")})
+}
+
+// WaitReady waits until a leader answers and says that all running DataNodes
+// are up, and take chunks unless they are full.
+func (c *Cluster) WaitReady(ctx context.Context) error {
+	caller, err := c.Client()
+	if err != nil {
+		return err
+	}
+	defer caller.Close()
+	for {
+		nodes, err := admin.New(caller).Nodes(ctx)
+		up := 0
+		for _, node := range nodes {
+			takes := node.Writable || node.Free < dfs.DefaultChunkSize // a node that is still reading its directories has room
+			if node.State == "up" && takes && c.dataNodes[dfs.NodeID(node.ID)] != nil {
+				up++
+			}
+		}
+		if err == nil && up == len(c.dataNodes) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%d of %d DataNodes are up: %w", up, len(c.dataNodes), errors.Join(err, ctx.Err()))
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// Close ends all nodes, DataNodes first.
+func (c *Cluster) Close() (err error) {
+	for id := range c.dataNodes {
+		err = errors.Join(err, c.Stop(id))
+	}
+	for id := range c.nameNodes {
+		err = errors.Join(err, c.Stop(id))
+	}
+	return err
+}
