@@ -14,7 +14,7 @@ VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
 SLOW_PACKAGES = ./namenode ./internal/testbed/inproc ./datanode ./cluster ./cmd/internal/cli
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
-	./internal/admission ./internal/batch ./internal/bundle ./internal/carrier ./internal/leader ./cmd/internal/daemon/logsink ./internal/peer
+	./internal/admission ./internal/batch ./internal/serve/bundle ./internal/rpc/transport ./internal/rpc/leader ./cmd/internal/daemon/logsink ./internal/rpc/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
 .PHONY: race race-quick race-compile browser browser-scale

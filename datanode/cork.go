@@ -7,7 +7,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/dfs-go/dfs-go/internal/malformed"
+	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 )
 
 // heldBytes is how much of an answer a connection keeps back at most.

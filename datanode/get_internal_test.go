@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/edge"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 

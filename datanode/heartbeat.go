@@ -10,9 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/leader"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 const (
@@ -42,7 +42,7 @@ type heartbeater struct {
 	scrubbed  func() chunkstore.ScrubState
 	metrics   *metrics
 	log       hclog.Logger
-	steps     *pulse.Steps
+	steps     *watchdog.Steps
 	limit     int // chunk IDs in a report
 	interval  time.Duration
 	seq       uint64

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/internal/buildinfo"
+	"github.com/dfs-go/dfs-go/internal/diag/buildinfo"
 )
 
 // metrics has a registry of its own, so that several nodes live in one process.

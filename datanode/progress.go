@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 )
 
 // The bounds of what counts as work that goes on. All of them are time during
@@ -24,16 +24,16 @@ const (
 
 // progress is whether the work of a DataNode goes on.
 type progress struct {
-	heartbeats pulse.Steps
-	upkeep     pulse.Steps
-	watch      *pulse.Watch
+	heartbeats watchdog.Steps
+	upkeep     watchdog.Steps
+	watch      *watchdog.Watch
 }
 
 func newProgress() *progress {
 	p := &progress{}
-	p.watch = pulse.NewWatch(
-		pulse.Work{Name: "reporting to the NameNodes", Limit: heartbeatStandstill, Look: p.heartbeats.Look},
-		pulse.Work{Name: "looking after the data directories", Limit: upkeepStandstill, Look: p.upkeep.Look},
+	p.watch = watchdog.NewWatch(
+		watchdog.Work{Name: "reporting to the NameNodes", Limit: heartbeatStandstill, Look: p.heartbeats.Look},
+		watchdog.Work{Name: "looking after the data directories", Limit: upkeepStandstill, Look: p.upkeep.Look},
 	)
 	return p
 }

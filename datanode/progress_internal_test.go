@@ -11,14 +11,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 )
 
 // stalled is the progress of a node one of whose duties has stood still for
 // longer than it may.
 func stalled(t *testing.T) *progress {
 	t.Helper()
-	p := &progress{watch: pulse.NewWatch(pulse.Work{Name: "a duty", Limit: time.Nanosecond, Look: func() (uint64, bool) { return 0, true }})}
+	p := &progress{watch: watchdog.NewWatch(watchdog.Work{Name: "a duty", Limit: time.Nanosecond, Look: func() (uint64, bool) { return 0, true }})}
 	ctx, cancel := context.WithCancel(t.Context())
 	found := make(chan struct{})
 	ended := make(chan struct{})

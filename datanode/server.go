@@ -17,12 +17,12 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
 	"github.com/dfs-go/dfs-go/datanode/upkeep"
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/inspect"
-	"github.com/dfs-go/dfs-go/internal/malformed"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/internal/serve/bundle"
+	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 )
 
 // transferBuffer is how much of a transfer goes through at a time, and must
@@ -58,7 +58,7 @@ type server struct {
 	log       hclog.Logger
 	calls     *inspect.CallLog
 	nonce     uint64      // of this start
-	desk      *reach.Desk // where others ask what this node reaches
+	desk      *probe.Desk // where others ask what this node reaches
 
 	budget        *admission.Budget          // of memory for what others send and do not take
 	writes        [dfs.MaxReplication]*slots // by how many nodes come behind
@@ -94,7 +94,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		forward: forward, upkeep: work, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
 		calls:         inspect.NewCallLog(n.log.Named("http")),
 		nonce:         max(1, rand.Uint64()),
-		desk:          reach.NewDesk(&reach.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
+		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
 		gathering:     admission.NewPlaces("downloads that gather", gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),

@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/upkeep"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/stall"
 )
 
 func newTestServer(t testing.TB) (*server, *chunkstore.Store) {

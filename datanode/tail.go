@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/stall"
 )
 
 // tail is data of known size that is still coming. It may be followed from the

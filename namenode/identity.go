@@ -6,7 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 )
 
@@ -39,12 +39,12 @@ func (n *NameNode) reachFor(c *calls.Call) (calls.Reply, error) {
 }
 
 // dialer dials others and compares their clocks with the one of this NameNode.
-func (n *self) dialer() *reach.Dialer {
-	return &reach.Dialer{Peers: n.peers, Now: n.config.Now}
+func (n *self) dialer() *probe.Dialer {
+	return &probe.Dialer{Peers: n.peers, Now: n.config.Now}
 }
 
 // dialRaft sees whether the NameNode that is wanted answers at a Raft address.
-func (n *self) dialRaft(ctx context.Context, addr string, want reach.Want) reach.Problem {
+func (n *self) dialRaft(ctx context.Context, addr string, want probe.Want) probe.Problem {
 	peer, err := n.group.Probe(ctx, addr)
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.Conflict || code == dfs.WrongCluster:

@@ -13,11 +13,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/edge"
-	"github.com/dfs-go/dfs-go/internal/peer"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/inspection"
@@ -54,7 +54,7 @@ type NameNode struct {
 	page   Page // nil for none
 
 	membership *membershipWatch
-	desk       *reach.Desk // where others ask what this NameNode reaches
+	desk       *probe.Desk // where others ask what this NameNode reaches
 
 	lead       atomic.Pointer[leadership] // nil while another NameNode leads
 	handedOver atomic.Pointer[time.Time]  // when it last did because nobody reached it
@@ -91,7 +91,7 @@ func New(config Config) (*NameNode, error) {
 		DialTimeout: time.Second, IdlePerHost: 32, ClusterID: n.clusterID, Wrap: config.carry,
 		Party: n.guard.Party, Mint: n.guard.Mint, RefuseLinkLocal: !config.AllowLinkLocal,
 	})
-	n.desk = reach.NewDesk(n.dialer(), n.clusterID, n.dialRaft)
+	n.desk = probe.NewDesk(n.dialer(), n.clusterID, n.dialRaft)
 	n.inspection = n.newInspection()
 	n.backups = newBackups(n.self, n.leads)
 	n.progress = newProgress(n.self, &n.background)

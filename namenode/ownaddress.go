@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 )
 
@@ -42,7 +42,7 @@ func (n *self) saidURL() (url string, guessed bool) {
 
 // itself is this NameNode as others should see it.
 func (n *self) itself() contacts.Subject {
-	return contacts.Subject{URL: n.ownURL(), Want: reach.Want{
+	return contacts.Subject{URL: n.ownURL(), Want: probe.Want{
 		ID: n.config.ID, Role: dfs.RoleNameNode, Instance: n.meta.Current().Instance, Nonce: n.incarnation.Nonce,
 	}}
 }

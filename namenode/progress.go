@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 )
 
 // The bounds of what counts as work that goes on. All of them are time during
@@ -36,10 +36,10 @@ type progress struct {
 	*self
 	background *sync.WaitGroup // of the NameNode
 
-	applies  pulse.Steps // entries, and what is read of snapshots to restore
-	loop     pulse.Steps // questions to Raft's main loop
-	received pulse.Steps // pieces of snapshots: the loop sees to nothing else meanwhile
-	watch    *pulse.Watch
+	applies  watchdog.Steps // entries, and what is read of snapshots to restore
+	loop     watchdog.Steps // questions to Raft's main loop
+	received watchdog.Steps // pieces of snapshots: the loop sees to nothing else meanwhile
+	watch    *watchdog.Watch
 }
 
 func newProgress(n *self, background *sync.WaitGroup) *progress {
@@ -48,9 +48,9 @@ func newProgress(n *self, background *sync.WaitGroup) *progress {
 		limit = max(standstillAfter, n.config.DiskTimeout+standstillMargin)
 	}
 	p := &progress{self: n, background: background}
-	p.watch = pulse.NewWatch(
-		pulse.Work{Name: "applying what the Raft log holds", Limit: limit, Look: p.applies.Look},
-		pulse.Work{Name: "Raft's main loop", Limit: limit, Look: p.lookAtLoop},
+	p.watch = watchdog.NewWatch(
+		watchdog.Work{Name: "applying what the Raft log holds", Limit: limit, Look: p.applies.Look},
+		watchdog.Work{Name: "Raft's main loop", Limit: limit, Look: p.lookAtLoop},
 	)
 	return p
 }
@@ -83,7 +83,7 @@ func (p *progress) run(ctx context.Context) {
 			return
 		}
 		p.logger.Error("the work of this NameNode stands still", "what", still)
-		timer := pulse.AfterFunc(p.config.endAfter, func() { p.abandon(still) })
+		timer := watchdog.AfterFunc(p.config.endAfter, func() { p.abandon(still) })
 		stop = timer.Stop
 		p.background.Go(func() { p.yield(ctx, still) })
 	})

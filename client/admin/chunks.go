@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/url"
 
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // Report is how the chunks of all files are doing. The

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // Leader returns what the first NameNode that answers knows of the group.

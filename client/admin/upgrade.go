@@ -3,8 +3,8 @@ package admin
 import (
 	"context"
 
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // Upgrade is how far the daemons of a cluster are with an upgrade.

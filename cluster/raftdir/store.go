@@ -19,8 +19,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/wal"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/owner"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
 const (
@@ -234,7 +234,7 @@ func (s *Store) write(what string, f func() error) error {
 	if s.broken.Load() {
 		return dfs.Errorf(dfs.Internal, "the Raft log is closed to writing after a failure")
 	}
-	watchdog := pulse.AfterFunc(s.timeout, func() {
+	watchdog := watchdog.AfterFunc(s.timeout, func() {
 		_ = s.fail(dfs.Errorf(dfs.Internal, "the disk has not completed a write (%s) for %s", what, s.timeout)) // reported
 	})
 	defer watchdog.Stop()

@@ -8,9 +8,9 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/edge"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 // All connections between Raft ports begin here, whichever side opens them. With a secret

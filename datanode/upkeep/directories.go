@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 )
 
 // keepInterval is how often the data directories are looked after.
@@ -13,7 +13,7 @@ const keepInterval = 5 * time.Second
 
 // keepStore looks after the data directories until ctx ends: it notices disks
 // that fail while nobody writes, and empties the trash.
-func keepStore(ctx context.Context, store *chunkstore.Store, steps *pulse.Steps) {
+func keepStore(ctx context.Context, store *chunkstore.Store, steps *watchdog.Steps) {
 	eachTime(ctx, func() {
 		steps.Begin()
 		defer steps.End()

@@ -10,9 +10,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/peer"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // Config says whose chunks are looked after, and at what pace.
@@ -56,7 +56,7 @@ func New(config Config, store *chunkstore.Store, peers *peer.Client, log hclog.L
 // Run looks after the data directories, carries out orders, and looks into what
 // readers suspect, until ctx ends. It returns when nothing of that is under way any
 // more. The steps tell whether it comes further with the directories.
-func (u *Upkeep) Run(ctx context.Context, steps *pulse.Steps) {
+func (u *Upkeep) Run(ctx context.Context, steps *watchdog.Steps) {
 	var work sync.WaitGroup
 	work.Go(func() { keepStore(ctx, u.store, steps) })
 	work.Go(func() { compactStore(ctx, u.store) })

@@ -89,12 +89,12 @@ func TestListingsAgainstASortedModel(t *testing.T) {
 func TestStormOfPutsAndDeletes(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
-	gateways := []*caller{b.caller, newCaller(t, b.gateway(), b.Name, b.S3.Key)}
+	callers := []*caller{b.caller, newCaller(t, b.gateway(), b.Name, b.S3.Key)}
 	keys := []string{"/box/p/q/a", "/box/p/q/b", "/box/p/c"}
 	var history gateways.History
 	var all sync.WaitGroup
 	for id := range 6 {
-		c, random := gateways[id%2], seeded(t)
+		c, random := callers[id%2], seeded(t)
 		all.Go(func() {
 			for step := range 100 {
 				key, value, began := keys[random.IntN(len(keys))], "", time.Now()

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/bundle"
+	"github.com/dfs-go/dfs-go/internal/batch/stack"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/stack"
+	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 // Batcher lets those who ask for something at the same time share the way there.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/batch"
-	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
 // echo answers each question with itself after a millisecond. A batch that begins with -1 hangs,

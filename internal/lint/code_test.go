@@ -32,11 +32,11 @@ var nameRules = []nameRule{
 		instead: "differs from NameNode to NameNode: let the leader stamp it into the command",
 	},
 	{
-		except: []string{"internal/peer", "internal/bundle", "internal/testbed/gateways", "internal/testbed/faults", "namenode/backup/bucket"},
+		except: []string{"internal/rpc/peer", "internal/serve/bundle", "internal/testbed/gateways", "internal/testbed/faults", "namenode/backup/bucket"},
 		names: map[string][]string{
 			"http": {"NewRequest", "NewRequestWithContext", "Get", "Post", "Client", "DefaultClient", "Transport", "DefaultTransport"},
 		},
-		instead: "is another way out: make calls to daemons with internal/peer",
+		instead: "is another way out: make calls to daemons with internal/rpc/peer",
 	},
 }
 
@@ -193,7 +193,7 @@ func TestCodeRulesBite(t *testing.T) {
 		{"client/x.go", "package client\nvar x = http.DefaultClient\n", 1},
 		{"client/x.go", "package client\nvar x = http.MethodGet\n", 0},
 		{"client/x_test.go", "package client\nvar x = http.DefaultClient\n", 0},
-		{"internal/peer/x.go", "package peer\nvar x http.Transport\n", 0},
+		{"internal/rpc/peer/x.go", "package peer\nvar x http.Transport\n", 0},
 	}
 	for _, test := range tests {
 		file, err := parse(test.file, test.file, test.text)

@@ -32,7 +32,7 @@ var importRules = []importRule{
 		instead: "a judgement is a pure function of the facts: let namenode/overview gather them",
 	},
 	{
-		of: []string{"internal/protocol"}, only: []string{"health", "internal/dfs"}, stdlib: true,
+		of: []string{"internal/protocol"}, except: []string{"internal/protocol/frame"}, only: []string{"health", "internal/dfs"}, stdlib: true,
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
@@ -41,7 +41,7 @@ var importRules = []importRule{
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},
 	{
-		of: []string{"internal/codec", "internal/frame"}, only: []string{"internal/codec", "internal/dfs", "internal/protocol"}, stdlib: true,
+		of: []string{"internal/codec", "internal/protocol/frame"}, only: []string{"internal/codec", "internal/dfs", "internal/protocol"}, stdlib: true,
 		nor:     []string{"net/...", "os/..."},
 		instead: "a format is bytes and fields: let its user send and store them",
 	},
@@ -62,7 +62,7 @@ var importRules = []importRule{
 		instead: "a document is JSON and a checksum: what its records mean belongs to fsm",
 	},
 	{
-		of: []string{"cluster"}, never: []string{"fsm", "namenode", "datanode", "client", "internal/protocol", "internal/leader", "cmd/internal/cli"},
+		of: []string{"cluster"}, never: []string{"fsm", "namenode", "datanode", "client", "internal/protocol", "internal/rpc/leader", "cmd/internal/cli"},
 		instead: "cluster is given a raft.FSM and moves bytes: let namenode translate",
 	},
 	{
@@ -71,12 +71,12 @@ var importRules = []importRule{
 		instead: "words, their encoding and the judging of who is who need no connection and no disk: let cluster/raftport ask and tell",
 	},
 	{
-		of: []string{"cluster/wal", "cluster/raftdir"}, only: []string{"cluster/member", "cluster/wal", "internal/dfs", "internal/durable", "internal/owner", "internal/pulse"},
+		of: []string{"cluster/wal", "cluster/raftdir"}, only: []string{"cluster/member", "cluster/wal", "internal/dfs", "internal/localfs/durable", "internal/localfs/owner", "internal/diag/watchdog"},
 		nor:     []string{"net/..."},
 		instead: "the directory of a member knows nothing of other members: let cluster hand over what it needs",
 	},
 	{
-		of: []string{"cluster/raftport"}, only: []string{"cluster/member", "cluster/raftdir", "cluster/seat", "cluster/wire", "internal/credential", "internal/dfs", "internal/edge"},
+		of: []string{"cluster/raftport"}, only: []string{"cluster/member", "cluster/raftdir", "cluster/seat", "cluster/wire", "internal/auth/credential", "internal/dfs", "internal/serve/edge"},
 		instead: "the port of a member knows of the group what its View tells: add it there",
 	},
 	{
@@ -88,7 +88,7 @@ var importRules = []importRule{
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
-		of: []string{"datanode/upkeep"}, only: []string{"datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/peer", "internal/protocol", "internal/pulse"},
+		of: []string{"datanode/upkeep"}, only: []string{"datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/rpc/peer", "internal/protocol", "internal/diag/watchdog"},
 		instead: "what looks after chunks serves nobody, and calls no NameNode: let datanode hand it what it needs",
 	},
 	{
@@ -104,7 +104,7 @@ var importRules = []importRule{
 		instead: "segments do not know which of their chunks are held: ask their Owner",
 	},
 	{
-		of: []string{"datanode/chunkstore/identity"}, only: []string{"internal/dfs", "internal/owner", "datanode/chunkstore/disk"},
+		of: []string{"datanode/chunkstore/identity"}, only: []string{"internal/dfs", "internal/localfs/owner", "datanode/chunkstore/disk"},
 		instead: "a file of identity knows nothing of chunks: let the store decide what follows from it",
 	},
 	{
@@ -129,11 +129,11 @@ var importRules = []importRule{
 		instead: "a piece judges an answer and calls nobody: let client/internal/datanodes ask",
 	},
 	{
-		of: []string{"client/internal/namenodes"}, only: []string{"internal/batch", "internal/dfs", "internal/frame", "internal/leader", "internal/protocol", "internal/session"},
+		of: []string{"client/internal/namenodes"}, only: []string{"internal/batch", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol", "internal/rpc/session"},
 		instead: "a metadata call knows nothing of the transfer that makes it: let the caller decide",
 	},
 	{
-		of: []string{"client/internal/datanodes"}, only: []string{"client/internal/piece", "internal/batch", "internal/credential", "internal/dfs", "internal/frame", "internal/leader", "internal/peer", "internal/protocol", "internal/stall", "internal/ticket"},
+		of: []string{"client/internal/datanodes"}, only: []string{"client/internal/piece", "internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"},
 		instead: "a call to a DataNode is one try: let upload or download decide what follows",
 	},
 	{
@@ -141,12 +141,12 @@ var importRules = []importRule{
 		instead: "reading knows nothing of writing, nor of the public types: let client join and translate",
 	},
 	{
-		of: []string{"client/internal/upload"}, only: []string{"client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "client/internal/piece", "client/internal/waiting", "internal/dfs", "internal/frame", "internal/leader", "internal/protocol"},
+		of: []string{"client/internal/upload"}, only: []string{"client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "client/internal/piece", "client/internal/waiting", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol"},
 		instead: "writing knows nothing of reading files, nor of the public types: let client join and translate",
 	},
 	{
 		of:      []string{"cmd/internal/cli", "cmd/internal/bench", "cmd/internal/daemon"},
-		never:   []string{"internal/bundle", "internal/carrier", "internal/leader", "internal/peer", "internal/protocol", "internal/reach", "internal/session"},
+		never:   []string{"internal/serve/bundle", "internal/rpc/transport", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/probe", "internal/rpc/session"},
 		nor:     []string{"net/http/..."},
 		instead: "the command line reaches a cluster through client and client/admin, as everybody does: give those what is missing",
 	},
@@ -165,7 +165,7 @@ var importRules = []importRule{
 		instead: "an inquiry knows whom to ask and for how long, not what for: let the verb tell it",
 	},
 	{
-		of: []string{"cmd/internal/cli/verb"}, only: []string{"client", "cmd/internal/cli/arguments", "cmd/internal/cli/display", "cmd/internal/cli/logins", "internal/credential", "internal/dfs"},
+		of: []string{"cmd/internal/cli/verb"}, only: []string{"client", "cmd/internal/cli/arguments", "cmd/internal/cli/display", "cmd/internal/cli/logins", "internal/auth/credential", "internal/dfs"},
 		instead: "a run knows none of its verbs: put what only some of them need with those",
 	},
 	{
@@ -177,7 +177,7 @@ var importRules = []importRule{
 		instead: "what reads arguments knows nothing of what they are for: let the verb decide",
 	},
 	{
-		of: []string{"internal/session"}, only: []string{"internal/leader", "internal/protocol"}, stdlib: true,
+		of: []string{"internal/rpc/session"}, only: []string{"internal/rpc/leader", "internal/protocol"}, stdlib: true,
 		instead: "what the public packages share is the way to the NameNodes: put what only one of them does there",
 	},
 	{
@@ -193,30 +193,30 @@ var importRules = []importRule{
 	},
 	{
 		of: []string{"namenode/namespace"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		never:   []string{"cluster", "internal/leader", "internal/peer", "internal/reach", "namenode/contacts"},
+		never:   []string{"cluster", "internal/rpc/leader", "internal/rpc/peer", "internal/rpc/probe", "namenode/contacts"},
 		instead: "handlers see the group through the interfaces that they declare, so that they are tested without one: let namenode hand them what they need",
 	},
 	{
 		of: []string{"namenode/nodetable"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		never:   []string{"cluster", "internal/leader", "internal/peer", "namenode/members", "namenode/namespace"},
+		never:   []string{"cluster", "internal/rpc/leader", "internal/rpc/peer", "namenode/members", "namenode/namespace"},
 		instead: "handlers see the group through the interfaces that they declare, so that they are tested without one: let namenode hand them what they need",
 	},
 	{
 		of: []string{"namenode/members"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		never:   []string{"internal/leader", "internal/peer", "namenode/namespace", "namenode/nodetable"},
+		never:   []string{"internal/rpc/leader", "internal/rpc/peer", "namenode/namespace", "namenode/nodetable"},
 		instead: "handlers change the group through the interface that they declare: let namenode hand them what they need",
 	},
 	{
-		of: []string{"namenode/contacts"}, only: []string{"cluster", "fsm", "health", "internal/dfs", "internal/protocol", "internal/reach"},
+		of: []string{"namenode/contacts"}, only: []string{"cluster", "fsm", "health", "internal/dfs", "internal/protocol", "internal/rpc/probe"},
 		instead: "contacts see the group through the interfaces in prober.go and namenodes.go: let namenode hand them what they need",
 	},
 	{
 		of:      []string{"namenode/metadir", "namenode/renewal", "namenode/backup"},
-		never:   []string{"internal/leader", "internal/reach", "namenode/placement", "namenode/repair", "namenode/reclaim"},
+		never:   []string{"internal/rpc/leader", "internal/rpc/probe", "namenode/placement", "namenode/repair", "namenode/reclaim"},
 		instead: "what lies on a disk of a NameNode is read and written without one that serves: hand it what it needs",
 	},
 	{
-		of: []string{"dashboard", "gateway", "mount"}, never: []string{"namenode", "datanode", "fsm", "cluster", "cmd", "internal/leader", "internal/peer", "internal/session"},
+		of: []string{"dashboard", "gateway", "mount"}, never: []string{"namenode", "datanode", "fsm", "cluster", "cmd", "internal/rpc/leader", "internal/rpc/peer", "internal/rpc/session"},
 		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
 	},
 	{
@@ -231,28 +231,28 @@ var importRules = []importRule{
 		instead: "a command is a few lines that call cmd/internal/cli: put the code there",
 	},
 	{
-		of: []string{"internal/leader"}, only: []string{"internal/batch", "internal/credential", "internal/dfs", "internal/frame", "internal/peer", "internal/protocol"},
-		instead: "internal/leader knows how to reach the leader, not what for: let the caller tell it",
+		of: []string{"internal/rpc/leader"}, only: []string{"internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/peer", "internal/protocol"},
+		instead: "internal/rpc/leader knows how to reach the leader, not what for: let the caller tell it",
 	},
 	{
-		of: []string{"internal/reach"}, only: []string{"internal/dfs", "internal/peer", "internal/protocol"}, stdlib: true,
-		instead: "internal/reach knows who answers where, not what follows from it: let the caller decide",
+		of: []string{"internal/rpc/probe"}, only: []string{"internal/dfs", "internal/rpc/peer", "internal/protocol"}, stdlib: true,
+		instead: "internal/rpc/probe knows who answers where, not what follows from it: let the caller decide",
 	},
 	{
-		of: []string{"internal/peer"}, only: []string{"internal/bundle", "internal/carrier", "internal/credential", "internal/dfs", "internal/protocol", "internal/stall", "internal/ticket"}, stdlib: true,
-		instead: "internal/peer knows how a daemon is called, not what for: let the caller tell it",
+		of: []string{"internal/rpc/peer"}, only: []string{"internal/serve/bundle", "internal/rpc/transport", "internal/auth/credential", "internal/dfs", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"}, stdlib: true,
+		instead: "internal/rpc/peer knows how a daemon is called, not what for: let the caller tell it",
 	},
 	{
-		of: []string{"client", "cluster", "datanode", "internal", "namenode"}, except: []string{"internal/bundle", "internal/peer", "internal/malformed", "internal/testbed/faults", "internal/testbed/inproc"}, never: []string{"internal/carrier"},
-		instead: "all calls to daemons go one way: make them with internal/peer",
+		of: []string{"client", "cluster", "datanode", "internal", "namenode"}, except: []string{"internal/serve/bundle", "internal/rpc/peer", "internal/serve/malformed", "internal/testbed/faults", "internal/testbed/inproc"}, never: []string{"internal/rpc/transport"},
+		instead: "all calls to daemons go one way: make them with internal/rpc/peer",
 	},
 	{
-		of: []string{"internal/credential", "internal/ticket"}, only: []string{"internal/dfs", "internal/owner", "internal/protocol"}, stdlib: true,
+		of: []string{"internal/auth/credential", "internal/auth/ticket"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/protocol"}, stdlib: true,
 		nor:     []string{"math/rand/..."},
 		instead: "what proves who somebody is stands on the standard library's cryptography alone: let the caller tell it the rest",
 	},
 	{
-		of: []string{"internal/carrier"}, only: []string{}, stdlib: true,
+		of: []string{"internal/rpc/transport"}, only: []string{}, stdlib: true,
 		instead: "what carries requests knows nothing of what they say: let the caller tell it",
 	},
 	{
@@ -260,27 +260,27 @@ var importRules = []importRule{
 		instead: "who is served depends on what is left, not on what is asked: let the caller tell what it needs",
 	},
 	{
-		of: []string{"internal/bundle"}, only: []string{"internal/admission", "internal/carrier", "internal/dfs", "internal/stack"}, stdlib: true,
+		of: []string{"internal/serve/bundle"}, only: []string{"internal/admission", "internal/rpc/transport", "internal/dfs", "internal/batch/stack"}, stdlib: true,
 		instead: "what bundles requests knows nothing of what they say: let the caller tell it",
 	},
 	{
-		of: []string{"internal/owner"}, only: []string{"internal/dfs"}, stdlib: true,
+		of: []string{"internal/localfs/owner"}, only: []string{"internal/dfs"}, stdlib: true,
 		instead: "both daemons ask whose a directory is: what only one of them knows belongs there",
 	},
 	{
-		of: []string{"internal/durable"}, only: []string{}, stdlib: true,
+		of: []string{"internal/localfs/durable"}, only: []string{}, stdlib: true,
 		instead: "what writes a file knows nothing of what is in it: let the caller tell it",
 	},
 	{
-		of: []string{"cmd/internal/daemon/logsink", "internal/pulse"}, only: []string{"internal/dfs"},
+		of: []string{"cmd/internal/daemon/logsink", "internal/diag/watchdog"}, only: []string{"internal/dfs"},
 		instead: "what keeps a log or a watch knows nothing of the work: let the daemon tell it",
 	},
 	{
-		of: []string{"internal/malformed"}, only: []string{"internal/dfs", "internal/protocol"}, stdlib: true,
+		of: []string{"internal/serve/malformed"}, only: []string{"internal/dfs", "internal/protocol"}, stdlib: true,
 		instead: "what is no request is refused without a look at whom it was for: let the daemon decide about requests",
 	},
 	{
-		of: []string{"internal/stall"}, only: []string{}, stdlib: true,
+		of: []string{"internal/rpc/stall"}, only: []string{}, stdlib: true,
 		instead: "a watch on a transfer knows nothing of the transfer: let the caller tell it",
 	},
 	{
@@ -344,8 +344,8 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/dfs/x.go", "github.com/hashicorp/go-hclog", 1},
 		{"internal/dfs/x_test.go", "github.com/hashicorp/go-hclog", 1},
 		{"internal/dfs/x.go", module + "internal/protocol", 1},
-		{"internal/owner/x.go", module + "internal/dfs", 0},
-		{"internal/owner/x.go", module + "datanode/chunkstore", 1},
+		{"internal/localfs/owner/x.go", module + "internal/dfs", 0},
+		{"internal/localfs/owner/x.go", module + "datanode/chunkstore", 2},
 		{"fsm/x.go", module + "internal/dfs", 0},
 		{"fsm/x.go", module + "fsm/document", 0},
 		{"fsm/document/x.go", module + "fsm", 2},
@@ -368,7 +368,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"cluster/seat/x.go", module + "cluster/raftport", 1},
 		{"cluster/seat/x.go", "net", 1},
 		{"cluster/raftdir/x.go", module + "cluster/wire", 1},
-		{"cluster/raftport/x.go", module + "internal/owner", 1},
+		{"cluster/raftport/x.go", module + "internal/localfs/owner", 1},
 		{"namenode/x.go", module + "datanode/chunkstore", 1},
 		{"namenode/placement/x.go", module + "client", 1},
 		{"namenode/placement/x.go", "net/http", 1},
@@ -386,7 +386,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"datanode/chunkstore/chunkfile/x.go", module + "datanode/chunkstore/segment", 1},
 		{"datanode/chunkstore/segment/x.go", module + "datanode/chunkstore/chunkfile", 0},
 		{"datanode/chunkstore/segment/x.go", module + "datanode/chunkstore", 1},
-		{"datanode/x.go", module + "internal/leader", 0},
+		{"datanode/x.go", module + "internal/rpc/leader", 0},
 		{"client/x.go", module + "datanode", 1},
 		{"client/x_test.go", module + "datanode", 0},
 		{"client/internal/upload/x.go", module + "client/internal/datanodes", 0},
@@ -396,11 +396,11 @@ func TestImportRulesBite(t *testing.T) {
 		{"cmd/dfs/main.go", module + "cmd/internal/cli", 0},
 		{"cmd/dfs/main.go", module + "client", 1},
 		{"cmd/internal/daemon/x.go", module + "internal/testbed/inproc", 1},
-		{"internal/edge/x.go", module + "client", 1},
-		{"internal/edge/x.go", module + "namenode/backup", 1},
+		{"internal/serve/edge/x.go", module + "client", 1},
+		{"internal/serve/edge/x.go", module + "namenode/backup", 1},
 		{"internal/testbed/inproc/x.go", module + "namenode", 0},
-		{"internal/leader/x.go", module + "internal/protocol", 0},
-		{"internal/leader/x.go", module + "fsm", 2},
+		{"internal/rpc/leader/x.go", module + "internal/protocol", 0},
+		{"internal/rpc/leader/x.go", module + "fsm", 2},
 		{"datanode/x.go", "log", 1},
 		{"gateway/x.go", "github.com/versity/versitygw/s3err", 1},
 		{"gateway/s3/x.go", "github.com/versity/versitygw/s3err", 0},
@@ -408,15 +408,15 @@ func TestImportRulesBite(t *testing.T) {
 		{"client/x.go", "github.com/hanwen/go-fuse/v2/fuse", 1},
 		{"cmd/internal/daemon/logsink/x.go", "log", 0},
 		{"cmd/internal/daemon/logsink/x.go", module + "namenode", 1},
-		{"internal/stall/x.go", module + "internal/dfs", 1},
-		{"internal/carrier/x.go", module + "internal/protocol", 1},
-		{"internal/reach/x.go", module + "internal/protocol", 0},
-		{"internal/reach/x.go", module + "internal/leader", 1},
-		{"internal/bundle/x.go", module + "internal/protocol", 1},
-		{"internal/bundle/x.go", module + "internal/carrier", 0},
-		{"internal/bundle/x.go", "github.com/hashicorp/go-hclog", 1},
+		{"internal/rpc/stall/x.go", module + "internal/dfs", 1},
+		{"internal/rpc/transport/x.go", module + "internal/protocol", 1},
+		{"internal/rpc/probe/x.go", module + "internal/protocol", 0},
+		{"internal/rpc/probe/x.go", module + "internal/rpc/leader", 1},
+		{"internal/serve/bundle/x.go", module + "internal/protocol", 1},
+		{"internal/serve/bundle/x.go", module + "internal/rpc/transport", 0},
+		{"internal/serve/bundle/x.go", "github.com/hashicorp/go-hclog", 1},
 		{"cmd/internal/cli/x.go", module + "internal/testbed/faults", 1},
-		{"cmd/internal/cli/x.go", module + "internal/leader", 1},
+		{"cmd/internal/cli/x.go", module + "internal/rpc/leader", 1},
 		{"cmd/internal/cli/x.go", module + "client/admin", 0},
 		{"cmd/internal/cli/files/x.go", module + "cmd/internal/cli/verb", 0},
 		{"cmd/internal/cli/files/x.go", module + "cmd/internal/cli/operator", 1},

@@ -15,7 +15,7 @@ func declaredMetrics(t *testing.T) map[string]string {
 	metrics := make(map[string]string)
 	isName := regexp.MustCompile(`^dfs_[a-z0-9_]+$`).MatchString
 	for _, file := range sources(t) {
-		if file.test || !within(file.dir, "namenode", "datanode", "gateway", "dashboard", "internal/buildinfo") {
+		if file.test || !within(file.dir, "namenode", "datanode", "gateway", "dashboard", "internal/diag/buildinfo") {
 			continue
 		}
 		name := ""

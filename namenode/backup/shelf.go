@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/internal/durable"
-	"github.com/dfs-go/dfs-go/internal/owner"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
 // Shelf is where backups are kept: a Directory, or a bucket. Each backup has a name

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/frame"
-	"github.com/dfs-go/dfs-go/internal/inspect"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
 // itemBytes is about what an item of a batch takes while it is served, without its path.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 // Feed is the body of a reply that goes on as server-sent events (HTML Standard, section 9.2).

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 // filePace is how fast a caller has to take a file, of which the state is kept as it was

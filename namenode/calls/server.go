@@ -14,12 +14,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/bundle"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/edge"
-	"github.com/dfs-go/dfs-go/internal/inspect"
-	"github.com/dfs-go/dfs-go/internal/malformed"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/serve/bundle"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
+	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
 // fakeNet is who reaches whom. To dial takes 100 ms.
@@ -48,7 +48,7 @@ func (f *fakeNet) apply(t *testing.T, command fsm.Command) {
 func (f *fakeNet) prober() *Prober {
 	return &Prober{Options{
 		ID: "nn1", ClusterID: func() dfs.ClusterID { return "c" }, Read: f.Read, Dialer: f, Logger: hclog.NewNullLogger(),
-		Itself:       func() Subject { return Subject{URL: "http://nn1", Want: reach.Want{ID: "nn1", Role: dfs.RoleNameNode}} },
+		Itself:       func() Subject { return Subject{URL: "http://nn1", Want: probe.Want{ID: "nn1", Role: dfs.RoleNameNode}} },
 		SuspectAfter: 6 * time.Second, UnreachableAfter: 20 * time.Second, MaxWaiting: 10,
 	}}
 }
@@ -68,7 +68,7 @@ func (f *fakeNet) reaches(who dfs.NodeID, url string) bool {
 	return !f.gone[string(who)+" "+url]
 }
 
-func (f *fakeNet) Dial(_ context.Context, url string, want reach.Want) (answer reach.Answer, problem reach.Problem) {
+func (f *fakeNet) Dial(_ context.Context, url string, want probe.Want) (answer probe.Answer, problem probe.Problem) {
 	if !f.reaches("nn1", url) {
 		return answer, protocol.ReachNobody
 	}
@@ -76,7 +76,7 @@ func (f *fakeNet) Dial(_ context.Context, url string, want reach.Want) (answer r
 	return answer, ""
 }
 
-func (f *fakeNet) Ask(_ context.Context, witness reach.Witness, question protocol.ReachRequest) (reached, ok bool) {
+func (f *fakeNet) Ask(_ context.Context, witness probe.Witness, question protocol.ReachRequest) (reached, ok bool) {
 	if !f.reaches("nn1", witness.URL) {
 		return false, false
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
 const (
@@ -43,7 +43,7 @@ func ClaimOf(node *fsm.Node) Claim {
 
 // Subject is the DataNode as it is to be reached.
 func (c *Claim) Subject(cluster dfs.ClusterID) Subject {
-	return Subject{URL: c.URL, Want: reach.Want{
+	return Subject{URL: c.URL, Want: probe.Want{
 		ID: c.ID, Role: dfs.RoleDataNode, ClusterID: cluster, Instance: c.Instance, Incarnation: c.Incarnation,
 	}}
 }
@@ -228,7 +228,7 @@ func (c *DataNodes) admission(k *contact) {
 }
 
 // note takes over what an answer tells besides. The caller holds mu.
-func (c *DataNodes) note(k *contact, answer reach.Answer) {
+func (c *DataNodes) note(k *contact, answer probe.Answer) {
 	if answer.ID == k.claim.ID {
 		c.noteClock(k.claim.ID, k.skew, answer.Skew)
 		k.version, k.skew = answer.Version, answer.Skew
@@ -259,7 +259,7 @@ func (c *DataNodes) Lost(id dfs.NodeID) {
 }
 
 // Moved notes a DataNode that was just reached at a new address.
-func (c *DataNodes) Moved(who Claim, answer reach.Answer) {
+func (c *DataNodes) Moved(who Claim, answer probe.Answer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -285,7 +285,7 @@ func (c *DataNodes) Round() {
 	due := c.due()
 	dialling := new(errgroup.Group)
 	dialling.SetLimit(maxDials / 2)
-	lacking := make(map[*contact]reach.Problem)
+	lacking := make(map[*contact]probe.Problem)
 	for _, k := range due {
 		dialling.Go(func() error {
 			if problem := c.dialOwn(k); problem != "" {
@@ -333,7 +333,7 @@ func (c *DataNodes) due() (due []*contact) {
 }
 
 // dialOwn makes the leader's own attempt at a DataNode that counts.
-func (c *DataNodes) dialOwn(k *contact) reach.Problem {
+func (c *DataNodes) dialOwn(k *contact) probe.Problem {
 	answer, problem := c.Dial(c.ctx, k.claim.Subject(c.ClusterID()))
 	if c.ctx.Err() != nil {
 		return ""
@@ -354,7 +354,7 @@ func (c *DataNodes) dialOwn(k *contact) reach.Problem {
 
 // askAbout asks witnesses about a DataNode that the leader does not reach, and
 // judges it.
-func (c *DataNodes) askAbout(k *contact, problem reach.Problem) {
+func (c *DataNodes) askAbout(k *contact, problem probe.Problem) {
 	begun := time.Now()
 	seen := Sightings{leader: c.ID, own: problem}
 	seen.reachedBy, seen.deniedBy = c.askWitnesses(c.ctx, k.claim.Subject(c.ClusterID()), 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
 // handOverPause is how long a leader that has handed over because nobody
@@ -93,7 +93,7 @@ func (f *NameNodes) dial(id dfs.NodeID) fellow {
 	}
 	var record fsm.Member
 	f.Read(func(s *fsm.State) { record, _ = s.Member(id) })
-	want := reach.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.ClusterID(), Instance: record.Instance}
+	want := probe.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.ClusterID(), Instance: record.Instance}
 	answer, problem := f.Dial(f.ctx, Subject{URL: url, Want: want})
 	if problem != "" {
 		return fellow{problem: (&Sightings{leader: f.ID, own: problem}).Problem(url)}
@@ -119,7 +119,7 @@ func (f *NameNodes) AddSkews(skews map[dfs.NodeID]time.Duration) {
 }
 
 // Joined notes a NameNode that was reached when it was let in.
-func (f *NameNodes) Joined(id dfs.NodeID, answer reach.Answer) {
+func (f *NameNodes) Joined(id dfs.NodeID, answer probe.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.known[id] = fellow{reached: true, incarnation: answer.Incarnation, version: answer.Version, skew: answer.Skew}
@@ -132,13 +132,13 @@ func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
 		return
 	}
 	self := f.Itself()
-	witnesses := []reach.Witness(nil)
+	witnesses := []probe.Witness(nil)
 	var successor dfs.NodeID
 	for _, m := range members {
 		if !f.of(m.ID).reached {
 			continue
 		}
-		witnesses = append(witnesses, reach.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: f.peers.URLOf(m.ID)})
+		witnesses = append(witnesses, probe.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: f.peers.URLOf(m.ID)})
 		if m.Voter && successor == "" {
 			successor = m.ID
 		}
@@ -160,7 +160,7 @@ func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
 
 // ask has witnesses reach this NameNode, until one does, and counts those that
 // say they do not, though they reach DataNodes if there are any.
-func (f *NameNodes) ask(witnesses []reach.Witness, self Subject) (denied int, reached bool) {
+func (f *NameNodes) ask(witnesses []probe.Witness, self Subject) (denied int, reached bool) {
 	for _, w := range witnesses {
 		reached, ok := f.Dialer.Ask(f.ctx, w, self.question())
 		if ok && reached {
@@ -175,7 +175,7 @@ func (f *NameNodes) ask(witnesses []reach.Witness, self Subject) (denied int, re
 
 // correctGuess records the URL that this NameNode guesses when nobody has told
 // it another, nobody reaches it where it is recorded, and somebody does there.
-func (f *NameNodes) correctGuess(witnesses []reach.Witness, recorded string) bool {
+func (f *NameNodes) correctGuess(witnesses []probe.Witness, recorded string) bool {
 	url := f.peers.GuessedURL()
 	if url == "" || url == recorded {
 		return false

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
 const (
@@ -22,8 +22,8 @@ const (
 
 // Dialer reaches daemons where they are said to be, and has others do so.
 type Dialer interface {
-	Dial(ctx context.Context, url string, want reach.Want) (reach.Answer, reach.Problem)
-	Ask(ctx context.Context, witness reach.Witness, question protocol.ReachRequest) (reached, ok bool)
+	Dial(ctx context.Context, url string, want probe.Want) (probe.Answer, probe.Problem)
+	Ask(ctx context.Context, witness probe.Witness, question protocol.ReachRequest) (reached, ok bool)
 }
 
 // Options is what a leader gives to its contacts.
@@ -33,7 +33,7 @@ type Options struct {
 	Itself    func() Subject // the leader as others should see it
 	Read      func(look func(*fsm.State))
 	Dialer    Dialer
-	DialRaft  func(ctx context.Context, addr string, want reach.Want) reach.Problem
+	DialRaft  func(ctx context.Context, addr string, want probe.Want) probe.Problem
 	Logger    hclog.Logger
 
 	SuspectAfter     time.Duration // silence after which a DataNode says nothing about whom the leader reaches
@@ -47,7 +47,7 @@ type Prober struct{ Options }
 
 // Subject is a daemon that is to be reached, and where.
 type Subject struct {
-	Want     reach.Want
+	Want     probe.Want
 	URL      string
 	RaftAddr string // "" when it is not to be dialled
 }
@@ -59,7 +59,7 @@ func (s *Subject) question() protocol.ReachRequest {
 }
 
 // Dial makes the leader's own attempt.
-func (p *Prober) Dial(ctx context.Context, s Subject) (reach.Answer, reach.Problem) {
+func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Answer, probe.Problem) {
 	answer, problem := p.Dialer.Dial(ctx, s.URL, s.Want)
 	if problem == "" && s.RaftAddr != "" {
 		problem = p.DialRaft(ctx, s.RaftAddr, s.Want)
@@ -68,7 +68,7 @@ func (p *Prober) Dial(ctx context.Context, s Subject) (reach.Answer, reach.Probl
 }
 
 // See dials a daemon that is to be let in, and asks witnesses.
-func (p *Prober) See(ctx context.Context, s Subject) (Sightings, reach.Answer) {
+func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Answer) {
 	answer, problem := p.Dial(ctx, s)
 	seen := Sightings{leader: p.ID, own: problem}
 	seen.reachedBy, seen.deniedBy = p.askWitnesses(ctx, s, seen.enough())
@@ -113,7 +113,7 @@ func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reach
 
 // credible tells whether a witness reaches anybody: another DataNode, or when
 // there is none, this leader.
-func (p *Prober) credible(ctx context.Context, w reach.Witness, about Subject) bool {
+func (p *Prober) credible(ctx context.Context, w probe.Witness, about Subject) bool {
 	controls := p.controls(w.ID, about.Want.ID)
 	if len(controls) == 0 {
 		controls = []Subject{p.Itself()}
@@ -128,12 +128,12 @@ func (p *Prober) credible(ctx context.Context, w reach.Witness, about Subject) b
 
 // witnesses are the daemons that may be asked about the subject. DataNodes
 // cannot dial Raft addresses.
-func (p *Prober) witnesses(s Subject) []reach.Witness {
-	var members, nodes []reach.Witness
+func (p *Prober) witnesses(s Subject) []probe.Witness {
+	var members, nodes []probe.Witness
 	p.Read(func(state *fsm.State) {
 		for _, m := range state.Members() {
 			if !m.Removed && m.URL != "" && m.ID != p.ID && m.ID != s.Want.ID {
-				members = append(members, reach.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: m.URL})
+				members = append(members, probe.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: m.URL})
 			}
 		}
 		if s.RaftAddr != "" {
@@ -141,7 +141,7 @@ func (p *Prober) witnesses(s Subject) []reach.Witness {
 		}
 		for _, node := range state.Nodes() {
 			if node.Liveness == fsm.Up && node.URL != "" && node.ID != s.Want.ID {
-				nodes = append(nodes, reach.Witness{Role: dfs.RoleDataNode, ID: node.ID, URL: node.URL})
+				nodes = append(nodes, probe.Witness{Role: dfs.RoleDataNode, ID: node.ID, URL: node.URL})
 			}
 		}
 	})
@@ -153,7 +153,7 @@ func (p *Prober) controls(witness, about dfs.NodeID) (controls []Subject) {
 	p.Read(func(state *fsm.State) {
 		for _, node := range state.Nodes() {
 			if node.Liveness == fsm.Up && node.URL != "" && node.ID != witness && node.ID != about {
-				controls = append(controls, Subject{URL: node.URL, Want: reach.Want{ID: node.ID, Role: dfs.RoleDataNode, Instance: node.Instance}})
+				controls = append(controls, Subject{URL: node.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, Instance: node.Instance}})
 			}
 		}
 	})
@@ -169,7 +169,7 @@ func some[T any](list []T, most int) []T {
 // MustReach refuses to take an address at which the leader, and one more when
 // there is any, does not meet the daemon that is meant. An operator is told what
 // was met, as far as it is of the cluster.
-func (p *Prober) MustReach(ctx context.Context, s Subject) (reach.Answer, error) {
+func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Answer, error) {
 	seen, answer := p.See(ctx, s)
 	if seen.Admits() {
 		return answer, nil

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
 // This file decides, and does nothing else: what follows from who reached a
@@ -17,7 +17,7 @@ import (
 // that reaches nobody, nothing is learnt.
 type Sightings struct {
 	leader    dfs.NodeID
-	own       reach.Problem // "" when the leader reached it
+	own       probe.Problem // "" when the leader reached it
 	reachedBy []dfs.NodeID
 	deniedBy  []dfs.NodeID
 }
@@ -87,7 +87,7 @@ func listed[T ~string](who []T) string {
 }
 
 // Describe puts what was met at an address into words.
-func Describe(problem reach.Problem) string {
+func Describe(problem probe.Problem) string {
 	switch problem {
 	case protocol.ReachAnother:
 		return "another daemon answers there"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
 // TestSightings is what follows from who reached a daemon and who did not.
@@ -19,9 +19,9 @@ func TestSightings(t *testing.T) {
 		}
 		return ids
 	}
-	const nobody reach.Problem = protocol.ReachNobody
+	const nobody probe.Problem = protocol.ReachNobody
 	for _, c := range []struct {
-		own               reach.Problem
+		own               probe.Problem
 		reached, denied   string
 		admits            bool
 		judged, whenAlone verdict // by a leader that reaches the others, and by one that is cut off

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 )
@@ -145,7 +145,7 @@ func (m *Members) urlOfMember(ctx context.Context, l *Leadership, request *proto
 	if recorded == request.URL {
 		return recorded, nil
 	}
-	want := reach.Want{ID: request.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: request.Instance, Nonce: request.Nonce}
+	want := probe.Want{ID: request.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: request.Instance, Nonce: request.Nonce}
 	if request.GuessedURL && recorded != "" {
 		if _, problem := l.Contacts.Dial(ctx, contacts.Subject{URL: recorded, Want: want}); problem == "" {
 			return recorded, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
@@ -39,10 +39,10 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	// Join refuses a stranger itself. Before that, the right one is dialled at its
 	// URL, its instance noted, and the meta-dir of a member that was removed refused,
 	// and a copy of one that lives: what is noted vouches for it everywhere.
-	var answer reach.Answer
+	var answer probe.Answer
 	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
 		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
-		answer, err = l.Contacts.MustReach(c.Context(), contacts.Subject{URL: command.URL, Want: reach.Want{
+		answer, err = l.Contacts.MustReach(c.Context(), contacts.Subject{URL: command.URL, Want: probe.Want{
 			ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance,
 		}})
 		if err != nil {
@@ -175,7 +175,7 @@ func (m *Members) readdressMember(ctx context.Context, l *Leadership, request *p
 	}
 	var record fsm.Member
 	m.State.Read(func(s *fsm.State) { record, _ = s.Member(command.ID) })
-	s := contacts.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: reach.Want{
+	s := contacts.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: probe.Want{
 		ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: record.Instance,
 	}}
 	answer, err := l.Contacts.MustReach(ctx, s)

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/solo"
 )
@@ -66,8 +66,8 @@ func (g *fakeGroup) find(id dfs.NodeID) int {
 // everybody answers where he is dialled.
 type everybody struct{ contacts.Dialer }
 
-func (everybody) Dial(context.Context, string, reach.Want) (reach.Answer, reach.Problem) {
-	return reach.Answer{}, ""
+func (everybody) Dial(context.Context, string, probe.Want) (probe.Answer, probe.Problem) {
+	return probe.Answer{}, ""
 }
 
 // served is the members of a group, which are called over HTTP.

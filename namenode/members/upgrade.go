@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/duties"
@@ -87,7 +87,7 @@ func (m *Members) askDataNode(ctx context.Context, node *fsm.Node) protocol.Upgr
 	if node.Liveness == fsm.Down || node.URL == "" {
 		return protocol.UpgradeMember{ID: node.ID, Problem: "it is down, or its address is not known"}
 	}
-	answer, problem := m.Dialer.Dial(ctx, node.URL, reach.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: m.ClusterID()})
+	answer, problem := m.Dialer.Dial(ctx, node.URL, probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: m.ClusterID()})
 	if problem != "" {
 		return protocol.UpgradeMember{ID: node.ID, Problem: node.URL + ": " + contacts.Describe(problem)}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/owner"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
 // memorySink is a raft.SnapshotSink.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/owner"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/durable"
-	"github.com/dfs-go/dfs-go/internal/pulse"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
 // StateMachine gives the pure machine to Raft. Snapshots are spooled as the
@@ -24,7 +24,7 @@ type StateMachine struct {
 	Check   func() error                              // whether dir is still the directory that was opened
 	OnState func(id dfs.ClusterID, generation uint64) // told when the cluster's ID is first seen, and of each restored state
 	Saved   func()                                    // told of each snapshot that was written; may be nil
-	Steps   *pulse.Steps                              // of what Raft waits for
+	Steps   *watchdog.Steps                           // of what Raft waits for
 	cluster dfs.ClusterID
 }
 
@@ -181,7 +181,7 @@ func (f *frozenState) publish() error {
 // countedReader counts what is read as progress.
 type countedReader struct {
 	io.ReadCloser
-	steps *pulse.Steps
+	steps *watchdog.Steps
 }
 
 // Read is part of io.Reader.

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/ticket"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 )
 

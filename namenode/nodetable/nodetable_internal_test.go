@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/solo"
 )
@@ -60,15 +60,15 @@ func serve(t *testing.T) *served {
 }
 
 // Dial is part of contacts.Dialer.
-func (s *served) Dial(_ context.Context, url string, _ reach.Want) (reach.Answer, reach.Problem) {
+func (s *served) Dial(_ context.Context, url string, _ probe.Want) (probe.Answer, probe.Problem) {
 	if s.silent[url] {
-		return reach.Answer{}, protocol.ReachNobody
+		return probe.Answer{}, protocol.ReachNobody
 	}
-	return reach.Answer{IdentityReply: s.says}, ""
+	return probe.Answer{IdentityReply: s.says}, ""
 }
 
 // Ask is part of contacts.Dialer.
-func (s *served) Ask(_ context.Context, _ reach.Witness, question protocol.ReachRequest) (reached, ok bool) {
+func (s *served) Ask(_ context.Context, _ probe.Witness, question protocol.ReachRequest) (reached, ok bool) {
 	return !s.silent[question.URL], true
 }
 

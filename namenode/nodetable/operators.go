@@ -6,7 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/duties"
@@ -125,7 +125,7 @@ func (t *Table) Readdress(ctx context.Context, request *protocol.ReaddressReques
 	if err := l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-self": request.URL}); err != nil {
 		return err
 	}
-	s := contacts.Subject{URL: request.URL, Want: reach.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}}
+	s := contacts.Subject{URL: request.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}}
 	answer, err := l.Contacts.MustReach(ctx, s)
 	if err != nil {
 		return err

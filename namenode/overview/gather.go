@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/peer"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/reach"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 )
 
@@ -174,6 +174,6 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 		return health.NameNode{Problem: dfs.MessageOf(err)}, time.Time{}
 	}
 	o.history.merge(reply.History, answered)
-	reply.NameNode.Reachable, reply.NameNode.ClockOffset = true, reach.Skew(reply.Time, asked, answered).Seconds()
+	reply.NameNode.Reachable, reply.NameNode.ClockOffset = true, probe.Skew(reply.Time, asked, answered).Seconds()
 	return reply.NameNode, reply.Time.Add(-overlap)
 }

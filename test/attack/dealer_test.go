@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/frame"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
 // routesOf are the routes that only one kind of daemon has, or all have.

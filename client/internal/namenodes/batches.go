@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/frame"
-	"github.com/dfs-go/dfs-go/internal/leader"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // ask makes a metadata call whose first try is in a batch.

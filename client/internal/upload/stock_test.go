@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
 func TestStockFollowsTheDemand(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/frame"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
 const defaultRescueAfter = 3 * time.Second // longer than a DataNode takes to start again

@@ -66,12 +66,12 @@ func Build(output, overlay string) error {
 // runs the tests, and removes the binary that they built.
 func Main(m *testing.M) int {
 	if err := sweepAll(); err != nil {
-		fmt.Fprintln(os.Stderr, "faultbed: what an earlier run has left could not be swept:", err)
+		fmt.Fprintln(os.Stderr, "testbed: what an earlier run has left could not be swept:", err)
 	}
 	code := m.Run()
 	for _, dir := range []string{product.dir, earlier.dir} {
 		if err := os.RemoveAll(dir); err != nil {
-			fmt.Fprintln(os.Stderr, "faultbed:", err)
+			fmt.Fprintln(os.Stderr, "testbed:", err)
 		}
 	}
 	return code

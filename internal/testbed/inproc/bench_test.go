@@ -55,7 +55,7 @@ func benchFiles(b *testing.B, callers int, read bool) {
 		}
 		work = get
 	} else {
-		inproc.Put(-1)
+		put(-1)
 	}
 	measure(b, callers, work)
 }

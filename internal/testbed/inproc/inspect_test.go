@@ -85,3 +85,19 @@ func TestScrubThatLosesADiskIsNotClean(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestLocatesThatAreRefused(t *testing.T) {
+	t.Parallel()
+	cluster, c := inproc.Run(t, 1, 1)
+	const chunk = "0000000000000001"
+	boss, nn := visitor{bearer: inproc.NewKey(t, c, "boss", "admin")}, cluster.URLs()[0]
+	for _, query := range []string{"", "?path=/d&chunks=" + chunk, "?chunks=7", "?path=/d&cursor=x"} {
+		boss.expect(t, dfs.Invalid, "GET", nn+"/replicas"+query, "")
+	}
+	boss.expect(t, dfs.TooLarge, "GET", nn+"/replicas?chunks="+strings.Repeat(chunk+",", 512)+chunk, "")
+	for _, body := range []string{`{}`, `{"name":"a"}`, `{"name":"a b","all":true}`, `{"name":"a","all":true,"chunks":["` + chunk + `"]}`} {
+		boss.expect(t, dfs.Invalid, "POST", nn+"/nodes/dn1/scrubs", body)
+	}
+	boss.expect(t, dfs.NotFound, "GET", nn+"/nodes/dn1/scrubs/a", "")
+	boss.expect(t, dfs.NotFound, "DELETE", nn+"/nodes/dn9/scrubs", "")
+}

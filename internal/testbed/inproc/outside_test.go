@@ -18,7 +18,7 @@ func TestOutside(t *testing.T) {
 		{"run ./hello", "Hello, cluster!"},
 	} {
 		run := exec.CommandContext(t.Context(), "go", strings.Fields(test.command)...)
-		run.Dir = "../../test/outside"
+		run.Dir = "../../../test/outside"
 		run.Env = append(os.Environ(), "DFS_NAMENODES="+strings.Join(cluster.URLs(), ","), "DFS_KEY="+key)
 		if out, err := run.CombinedOutput(); err != nil || !strings.Contains(string(out), test.want) {
 			t.Errorf("go %s: %v\n%s", test.command, err, out)

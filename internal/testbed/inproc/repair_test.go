@@ -51,7 +51,7 @@ func startRepairing(t *testing.T, nameNodes, dataNodes int) (c *inproc.Cluster, 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		checkAllReadable(t, caller)
+		inproc.CheckAllReadable(t, caller)
 		caller.Close()
 		if err := c.Close(); err != nil {
 			t.Errorf("close the cluster: %v", err)

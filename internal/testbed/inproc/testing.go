@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/datanode"
-	"github.com/dfs-go/dfs-go/internal/credential"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/leak"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -54,7 +54,7 @@ func Run(t *testing.T, nameNodes, dataNodes int, changes ...func(*Config)) (*Clu
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		checkAllReadable(t, ClientWith(t, c, c.Credential())) // the secret may have changed
+		CheckAllReadable(t, ClientWith(t, c, c.Credential())) // the secret may have changed
 		caller.Close()
 		if err := c.Close(); err != nil {
 			t.Errorf("close the cluster: %v", err)
@@ -64,9 +64,9 @@ func Run(t *testing.T, nameNodes, dataNodes int, changes ...func(*Config)) (*Clu
 	return c, caller
 }
 
-// checkAllReadable is the invariant that every test must leave behind: each
+// CheckAllReadable is the invariant that every test must leave behind: each
 // file that a listing shows can be read to its end, verified.
-func checkAllReadable(t *testing.T, c *client.Client) {
+func CheckAllReadable(t *testing.T, c *client.Client) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()

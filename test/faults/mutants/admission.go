@@ -132,7 +132,7 @@ func ofShares() []Mutant {
 // ofPaces are bugs in how long bytes may take, which connections go, and what a bundle
 // may hold.
 func ofPaces() []Mutant {
-	const admission, bundle = "internal/admission", "internal/bundle"
+	const admission, bundle = "internal/admission", "internal/serve/bundle"
 	return []Mutant{
 		{
 			Name: "deadline-follows-what-is-announced",
@@ -191,7 +191,7 @@ func ofPaces() []Mutant {
 		{
 			Name: "answers-of-a-bundle-unbounded",
 			Edits: []Edit{{
-				File: "internal/bundle/handler.go",
+				File: "internal/serve/bundle/handler.go",
 				Old:  "\tif !small && t.answers+bytes > maxAnswers {\n",
 				New:  "\tif !small && t.answers+bytes < 0 {\n",
 			}},
@@ -199,18 +199,18 @@ func ofPaces() []Mutant {
 		},
 		{
 			Name:     "reads-of-bundles-all-at-once",
-			Edits:    []Edit{{File: "internal/bundle/handler.go", Old: "h.reads.Add(1) > maxReads", New: "h.reads.Add(1) < 0"}},
+			Edits:    []Edit{{File: "internal/serve/bundle/handler.go", Old: "h.reads.Add(1) > maxReads", New: "h.reads.Add(1) < 0"}},
 			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `more than one read`,
 		},
 		{
 			Name:     "reads-of-a-spent-bundle",
-			Edits:    []Edit{{File: "internal/bundle/handler.go", Old: "held.spent = spent", New: "held.spent = func() {}"}},
+			Edits:    []Edit{{File: "internal/serve/bundle/handler.go", Old: "held.spent = spent", New: "held.spent = func() {}"}},
 			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `64 reads were begun`,
 		},
 		{
 			Name: "bundles-hold-places-while-answers-are-sent",
 			Edits: []Edit{{
-				File: "internal/bundle/handler.go",
+				File: "internal/serve/bundle/handler.go",
 				Old:  "leave = func() { h.Places.Give(address) }",
 				New:  "defer h.Places.Give(address)",
 			}},
@@ -239,8 +239,8 @@ func ofUnreadAnswers() []Mutant {
 		},
 		{
 			Name:     "answers-grow-piece-by-piece",
-			Edits:    []Edit{{File: "internal/bundle/handler.go", Old: "r.grow(max(size, r.announced()))", New: "r.grow(size)"}},
-			Scenario: "TestAnnouncedAnswersGetRoomAtOnce", Package: "internal/bundle", Symptom: `made in vain`,
+			Edits:    []Edit{{File: "internal/serve/bundle/handler.go", Old: "r.grow(max(size, r.announced()))", New: "r.grow(size)"}},
+			Scenario: "TestAnnouncedAnswersGetRoomAtOnce", Package: "internal/serve/bundle", Symptom: `made in vain`,
 		},
 	}...)
 }

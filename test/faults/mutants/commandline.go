@@ -152,24 +152,24 @@ func ofBelief() []Mutant {
 		{
 			Name: "hints-to-anybody",
 			Edits: []Edit{{
-				File: "internal/leader/caller.go",
+				File: "internal/rpc/leader/caller.go",
 				Old:  "\tif c.known.has(v.hint) {\n\t\treturn true\n\t}",
 				New:  "\tif v.hint != \"\" {\n\t\treturn true\n\t}",
 			}},
-			Scenario: "TestHintsToNobodyKnown", Package: "internal/leader", Symptom: `got ""|asked \d+ times`,
+			Scenario: "TestHintsToNobodyKnown", Package: "internal/rpc/leader", Symptom: `got ""|asked \d+ times`,
 		},
 		{
 			Name: "lists-of-any-length",
 			Edits: []Edit{{
-				File: "internal/leader/answer.go",
+				File: "internal/rpc/leader/answer.go",
 				Old:  "\t\tif d.made.Len() == d.Elements {",
 				New:  "\t\tif d.made.Len() < 0 {",
 			}, {
-				File: "internal/leader/answer.go",
+				File: "internal/rpc/leader/answer.go",
 				Old:  "d.made.Grow(min(i, d.Elements-i))",
 				New:  "d.made.Grow(i)",
 			}},
-			Scenario: "TestAnswersThatAreTooLong", Package: "internal/leader", Symptom: `one entry too many: got <nil>`,
+			Scenario: "TestAnswersThatAreTooLong", Package: "internal/rpc/leader", Symptom: `one entry too many: got <nil>`,
 		},
 		{
 			Name: "words-of-others-without-end",
@@ -183,20 +183,20 @@ func ofBelief() []Mutant {
 		{
 			Name: "a-byte-now-and-then-is-work",
 			Edits: []Edit{{
-				File: "internal/stall/stall.go",
+				File: "internal/rpc/stall/stall.go",
 				Old:  "\tif r.got += n; r.got >= r.pace {",
 				New:  "\tif r.got += n; r.got > 0 {",
 			}},
-			Scenario: "TestPace", Package: "internal/stall", Symptom: `went on although hardly anything moved`,
+			Scenario: "TestPace", Package: "internal/rpc/stall", Symptom: `went on although hardly anything moved`,
 		},
 		{
 			Name: "slow-senders-are-not-read",
 			Edits: []Edit{{
-				File: "internal/carrier/exchange.go",
+				File: "internal/rpc/transport/exchange.go",
 				Old:  "x.c.wakeAt(len(p)) && x.c.low > 0 {",
 				New:  "x.c.wakeAt(len(p)) && x.c.low < 0 {",
 			}},
-			Scenario: "TestLongBodies", Package: "internal/carrier", Symptom: `context deadline exceeded`,
+			Scenario: "TestLongBodies", Package: "internal/rpc/transport", Symptom: `context deadline exceeded`,
 		},
 	}
 }

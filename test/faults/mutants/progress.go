@@ -39,13 +39,13 @@ func ofProgress() []Mutant {
 		},
 		{
 			Name:     "pause-taken-for-a-standstill",
-			Edits:    []Edit{{File: "internal/pulse/watch.go", Old: "w.look(min(now.Sub(last), 2*lookInterval))", New: "w.look(now.Sub(last))"}},
-			Scenario: "TestPausedProcess", Package: "internal/pulse", Symptom: `after a pause`,
+			Edits:    []Edit{{File: "internal/diag/watchdog/watch.go", Old: "w.look(min(now.Sub(last), 2*lookInterval))", New: "w.look(now.Sub(last))"}},
+			Scenario: "TestPausedProcess", Package: "internal/diag/watchdog", Symptom: `after a pause`,
 		},
 		{
 			Name:     "pause-taken-for-a-disk-that-hangs",
-			Edits:    []Edit{{File: "internal/pulse/timer.go", Old: "const stages = 10", New: "const stages = 1"}},
-			Scenario: "TestTimerOfPausedProcess", Package: "internal/pulse", Symptom: `a pause counts as all of the time`,
+			Edits:    []Edit{{File: "internal/diag/watchdog/timer.go", Old: "const stages = 10", New: "const stages = 1"}},
+			Scenario: "TestTimerOfPausedProcess", Package: "internal/diag/watchdog", Symptom: `a pause counts as all of the time`,
 		},
 		{
 			Name:     "standstill-keeps-the-leadership",

@@ -3,7 +3,7 @@ package mutants
 // ofStrict are bugs that let in what has two meanings, wait for what is no file,
 // or tell somebody what another host has said. Tests of single packages find them.
 func ofStrict() []Mutant {
-	const protocol, namenode, renewal, datanode, cluster, owner = "internal/protocol", "namenode", "namenode/renewal", "datanode", "cluster", "internal/owner"
+	const protocol, namenode, renewal, datanode, cluster, owner = "internal/protocol", "namenode", "namenode/renewal", "datanode", "cluster", "internal/localfs/owner"
 	one := func(name, file, old, new, in, scenario, symptom string) Mutant {
 		return Mutant{Name: name, Edits: []Edit{{File: file, Old: old, New: new}}, Package: in, Scenario: scenario, Symptom: symptom}
 	}
@@ -56,20 +56,20 @@ func ofStrict() []Mutant {
 		one("health-quotes-a-stranger", "datanode/standing.go",
 			`return dfs.Errorf(code, "%s%w", why, dfs.Private(refusal, ""))`, `return dfs.Errorf(code, "%s: %w", why, refusal)`,
 			datanode, "TestRefusedIdentity", `marker`),
-		one("files-that-are-none", "internal/owner/read.go",
+		one("files-that-are-none", "internal/localfs/owner/read.go",
 			"case !info.Mode().IsRegular():", "case info.IsDir():", owner, "TestOpenFile", `still being opened|not a regular file`),
-		one("holes-are-read", "internal/owner/read.go",
+		one("holes-are-read", "internal/localfs/owner/read.go",
 			"case size >= holeFrom && allocated(info) < size/holeRatio:", "case false:", owner, "TestOpenFile", `next`),
 		one("snapshots-are-not-looked-at", "cluster/raftdir/dir.go",
 			"if err := checkSnapshotFiles(d.path); err != nil {\n\t\treturn err\n\t}\n", "", cluster, "TestLongSnapshotIsRefused", `failed to load any existing snapshots`),
-		one("notes-beside-a-fifo", "internal/durable/durable.go",
+		one("notes-beside-a-fifo", "internal/localfs/durable/durable.go",
 			"if err := Remove(path); err != nil {\n\t\treturn nil, err\n\t}\n\treturn os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)",
 			"return os.Create(path)", renewal, "TestHostileMetaDir", `has not ended|FIFO|directory|device`),
-		one("plain-text-from-the-server", "internal/malformed/malformed.go",
-			"if w.inside.Load() {", "if true {", "internal/malformed", "TestWhatIsNoRequest", `after 0 others`),
-		one("answers-written-over", "internal/malformed/malformed.go",
-			"watch.inside.Store(true)", "watch.inside.Store(false)", "internal/malformed", "TestAnswersStayAsTheyAre", `answer \d+`),
-		one("mux-redirects", "internal/malformed/malformed.go",
+		one("plain-text-from-the-server", "internal/serve/malformed/malformed.go",
+			"if w.inside.Load() {", "if true {", "internal/serve/malformed", "TestWhatIsNoRequest", `after 0 others`),
+		one("answers-written-over", "internal/serve/malformed/malformed.go",
+			"watch.inside.Store(true)", "watch.inside.Store(false)", "internal/serve/malformed", "TestAnswersStayAsTheyAre", `answer \d+`),
+		one("mux-redirects", "internal/serve/malformed/malformed.go",
 			"path.Clean(p) != p {", "path.Clean(p) == \"\" {", namenode, "TestEveryFailureHasABody", `two slashes|upwards`),
 	}
 }

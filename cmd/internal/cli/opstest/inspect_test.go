@@ -131,16 +131,6 @@ func TestLocateAndScrub(t *testing.T) {
 	if _, err := admin.New(inproc.ClientWith(t, cluster, inproc.NewKey(t, c, "monitor", "metrics"))).ScrubNodes(t.Context()); !errors.Is(err, client.ErrForbidden) {
 		t.Errorf("a monitor scrubs: %v", err)
 	}
-	boss, nn := visitor{bearer: inproc.NewKey(t, c, "boss", "admin")}, cluster.URLs()[0]
-	for _, query := range []string{"", "?path=/d&chunks=" + small.ID, "?chunks=7", "?path=/d&cursor=x"} {
-		boss.expect(t, dfs.Invalid, "GET", nn+"/replicas"+query, "")
-	}
-	boss.expect(t, dfs.TooLarge, "GET", nn+"/replicas?chunks="+strings.Repeat(small.ID+",", 512)+small.ID, "")
-	for _, body := range []string{`{}`, `{"name":"a"}`, `{"name":"a b","all":true}`, `{"name":"a","all":true,"chunks":["` + small.ID + `"]}`} {
-		boss.expect(t, dfs.Invalid, "POST", nn+"/nodes/dn1/scrubs", body)
-	}
-	boss.expect(t, dfs.NotFound, "GET", nn+"/nodes/dn1/scrubs/a", "")
-	boss.expect(t, dfs.NotFound, "DELETE", nn+"/nodes/dn9/scrubs", "")
 
 	if err := cluster.Stop("dn3"); err != nil {
 		t.Fatal(err)

@@ -1,0 +1,102 @@
+package credential
+
+import (
+	"io"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+)
+
+const (
+	maxFile = 1 << 20 // bytes of a file with secrets
+	// MaxSecrets bounds the lines of a secret file: one that is used, and those that are
+	// coming or going.
+	MaxSecrets = 4
+)
+
+// Secrets is the content of a secret file: secrets of the cluster, or join strings.
+type Secrets struct {
+	All   []Secret // by line; none in a file with join strings
+	Joins []Join   // by line; of the secrets, if there are any
+}
+
+// Fingerprints returns those of all lines.
+func (s Secrets) Fingerprints() []dfs.Fingerprint {
+	all := make([]dfs.Fingerprint, len(s.Joins))
+	for i, join := range s.Joins {
+		all[i] = join.CA
+	}
+	return all
+}
+
+// ReadSecrets reads a secret file. Errors: dfs.Invalid; they repeat nothing of the content.
+func ReadSecrets(name string) (Secrets, error) {
+	text, err := ReadPrivate(name)
+	if err != nil {
+		return Secrets{}, err
+	}
+	s, err := ParseSecrets(text)
+	if err != nil {
+		return Secrets{}, dfs.Errorf(dfs.Invalid, "the secret file %s cannot be used: %w", name, err)
+	}
+	return s, nil
+}
+
+// ParseSecrets reads one secret or join string a line. Empty lines and those that begin
+// with # are passed over.
+func ParseSecrets(text string) (s Secrets, err error) {
+	for number, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		if err := s.add(line); err != nil {
+			return Secrets{}, dfs.Errorf(dfs.Invalid, "line %d: %w", number+1, err)
+		}
+	}
+	switch {
+	case len(s.Joins) == 0:
+		return Secrets{}, dfs.Errorf(dfs.Invalid, "it is empty; 'dfs secret new' makes a secret")
+	case len(s.All) > 0 && len(s.All) < len(s.Joins):
+		return Secrets{}, dfs.Errorf(dfs.Invalid, "it has secrets and join strings; one kind is enough")
+	}
+	return s, nil
+}
+
+func (s *Secrets) add(line string) error {
+	if len(s.Joins) == MaxSecrets {
+		return dfs.Errorf(dfs.Invalid, "%d secrets are enough: remove those that were dropped", MaxSecrets)
+	}
+	if strings.HasPrefix(strings.ToLower(line), joinPrefix) {
+		join, err := ParseJoin(line)
+		s.Joins = append(s.Joins, join)
+		return err
+	}
+	secret, err := ParseSecret(line)
+	s.All, s.Joins = append(s.All, secret), append(s.Joins, secret.Join())
+	return err
+}
+
+// ReadPrivate reads a small file that nobody else may read.
+func ReadPrivate(name string) (string, error) {
+	if strings.HasPrefix(name, secretPrefix) || strings.HasPrefix(name, joinPrefix) || strings.HasPrefix(name, keyPrefix) {
+		return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(name))
+	}
+	file, err := owner.OpenFile(name, maxFile)
+	if err != nil {
+		return "", dfs.Errorf(dfs.Invalid, "the file %s cannot be read: %w", name, err)
+	}
+	defer file.Close() // it was only read
+	info, err := file.Stat()
+	if err != nil {
+		return "", dfs.Errorf(dfs.Invalid, "the file %s cannot be read: %w", name, err)
+	}
+	if info.Mode().Perm()&0o077 != 0 {
+		return "", dfs.Errorf(dfs.Invalid, "others can read or write the file %s (its mode is %04o); keep it to yourself: chmod 600 %s", name, info.Mode().Perm(), name)
+	}
+	text, err := io.ReadAll(io.LimitReader(file, maxFile))
+	if err != nil {
+		return "", dfs.Errorf(dfs.Invalid, "the file %s cannot be read: %w", name, err)
+	}
+	return string(text), nil
+}

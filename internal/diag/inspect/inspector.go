@@ -1,0 +1,83 @@
+package inspect
+
+import (
+	"fmt"
+	"reflect"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Config is a daemon, as far as it can be looked into.
+type Config struct {
+	ID        dfs.NodeID
+	Role      dfs.Role
+	Logger    hclog.Logger            // all loggers of the daemon share its level
+	RecentLog func() []byte           // nil when no lines are remembered
+	Settings  any                     // the daemon's configuration, a struct
+	Sizes     func() map[string]int64 // of its state
+}
+
+// Inspector answers the questions of an operator about one daemon. It is safe for
+// concurrent use.
+type Inspector struct {
+	config   Config
+	started  time.Time
+	level    level
+	profiles chan struct{} // a token for each that is being taken
+}
+
+// New returns an Inspector. The caller must call Close.
+func New(config Config) *Inspector {
+	return &Inspector{config: config, started: time.Now(), profiles: make(chan struct{}, maxProfiles)}
+}
+
+// RecentLog returns the latest lines of the log.
+func (i *Inspector) RecentLog() []byte {
+	if i.config.RecentLog == nil {
+		return nil
+	}
+	return credential.Redact(i.config.RecentLog())
+}
+
+// About says what the daemon is, and how it is set up. It looks neither at the command line nor
+// at the environment, which may hold secrets; a configuration only names the files that do.
+func (i *Inspector) About() protocol.AboutReply {
+	about := protocol.AboutReply{
+		ID: i.config.ID, Role: i.config.Role, Version: dfs.Version, CPUs: runtime.GOMAXPROCS(0), Started: i.started.UTC(), Time: time.Now().UTC(),
+		Build:    map[string]string{"go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH},
+		Settings: make(map[string]string), Sizes: i.config.Sizes(),
+	}
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range info.Settings {
+			if strings.HasPrefix(setting.Key, "vcs.") {
+				about.Build[setting.Key] = setting.Value
+			}
+		}
+	}
+	addSettings(about.Settings, "", reflect.ValueOf(i.config.Settings))
+	about.Settings["LogLevel"] = i.LogLevel().Level
+	return about
+}
+
+// addSettings adds the exported fields of a struct that are plain values.
+func addSettings(settings map[string]string, prefix string, of reflect.Value) {
+	for field, value := range of.Fields() {
+		switch kind := value.Kind(); {
+		case !field.IsExported(), kind == reflect.Func, kind == reflect.Interface, kind == reflect.Pointer, kind == reflect.Chan:
+		case kind == reflect.Struct && field.Anonymous:
+			addSettings(settings, prefix, value)
+		case kind == reflect.Struct:
+			addSettings(settings, prefix+field.Name+".", value)
+		default:
+			settings[prefix+field.Name] = string(credential.Redact(fmt.Append(nil, value.Interface())))
+		}
+	}
+}

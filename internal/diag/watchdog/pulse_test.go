@@ -1,0 +1,169 @@
+package watchdog
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const limit = 15 * time.Second
+
+func TestLook(t *testing.T) {
+	var mark uint64
+	var underWay bool
+	w := NewWatch(
+		Work{Name: "other work", Limit: limit, Look: func() (uint64, bool) { return 0, false }},
+		Work{Name: "the work", Limit: limit, Look: func() (uint64, bool) { return mark, underWay }},
+	)
+	look := func(ran time.Duration, still bool) {
+		t.Helper()
+		err := w.look(ran)
+		if (err != nil) != still {
+			t.Errorf("standstill: %v, want %t", err, still)
+		}
+		if err != nil && !strings.HasPrefix(err.Error(), "the work has come no further for 1") {
+			t.Errorf("it says %q", err)
+		}
+	}
+	look(time.Hour, false) // nothing is under way
+	underWay = true
+	mark++
+	look(time.Hour, false) // it has moved since
+	for range 14 {
+		look(time.Second, false)
+	}
+	look(time.Second, true)
+	look(time.Second, true)
+	mark++
+	look(time.Second, false)
+	look(14*time.Second, false)
+	underWay = false
+	look(time.Second, false)
+	underWay = true
+	look(14*time.Second, false)
+}
+
+// TestRun finds what stands still, and says when it goes on again.
+func TestRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var steps Steps
+		w := NewWatch(Work{Name: "it", Limit: limit, Look: steps.Look})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var said []bool
+		go w.Run(ctx, func(err error) { said = append(said, err != nil) })
+		steps.Begin()
+		time.Sleep(limit - time.Second)
+		synctest.Wait()
+		if w.Standstill() != nil {
+			t.Error("it is taken for standing still too early")
+		}
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		if w.Standstill() == nil || len(said) != 1 || !said[0] {
+			t.Errorf("it stands still: %v, said: %v", w.Standstill(), said)
+		}
+		steps.Moved()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if w.Standstill() != nil || len(said) != 2 || said[1] {
+			t.Errorf("it goes on: %v, said: %v", w.Standstill(), said)
+		}
+	})
+}
+
+// TestPausedProcess: a look that comes an hour late counts as one that came in
+// time, or nearly so.
+func TestPausedProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var steps Steps
+		w := NewWatch(Work{Name: "it", Limit: limit, Look: steps.Look})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		paused := make(chan struct{})
+		first := true
+		w.works[0].Look = func() (uint64, bool) {
+			if first { // the Watch itself stands still, as everything does
+				first = false
+				<-paused
+			}
+			return steps.Look()
+		}
+		steps.Begin()
+		go w.Run(ctx, func(err error) { t.Errorf("after a pause: %v", err) })
+		time.Sleep(time.Hour)
+		close(paused)
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		steps.End()
+	})
+}
+
+func TestRepeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var steps Steps
+		ctx, cancel := context.WithCancel(t.Context())
+		answer := make(chan struct{})
+		asked := 0
+		ended := make(chan struct{})
+		go func() {
+			steps.Repeat(ctx, time.Second, func() { asked++; <-answer })
+			close(ended)
+		}()
+		synctest.Wait()
+		if _, underWay := steps.Look(); !underWay || asked != 1 {
+			t.Errorf("asked %d times, under way: %t", asked, underWay)
+		}
+		answer <- struct{}{}
+		synctest.Wait()
+		if _, underWay := steps.Look(); underWay {
+			t.Error("what was answered is under way")
+		}
+		time.Sleep(time.Second)
+		answer <- struct{}{}
+		cancel()
+		<-ended
+		if asked != 2 {
+			t.Errorf("asked %d times", asked)
+		}
+	})
+}
+
+func TestTimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var called atomic.Int64
+		began := time.Now()
+		AfterFunc(10*time.Second, func() { called.Store(int64(time.Since(began))) })
+		stopped := AfterFunc(10*time.Second, func() { t.Error("it was stopped") })
+		time.Sleep(9500 * time.Millisecond)
+		synctest.Wait()
+		if called.Load() != 0 {
+			t.Error("called too early")
+		}
+		stopped.Stop()
+		time.Sleep(time.Minute)
+		if took := time.Duration(called.Load()); took != 10*time.Second {
+			t.Errorf("called after %s", took)
+		}
+	})
+}
+
+// TestTimerOfPausedProcess: when the process is woken, all its timers are due at
+// once, which counts as one stage.
+func TestTimerOfPausedProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		called := false
+		timer := AfterFunc(10*time.Second, func() { called = true })
+		timer.step() // by an alarm that was due long ago
+		synctest.Wait()
+		time.Sleep(8 * time.Second)
+		synctest.Wait()
+		if called {
+			t.Error("a pause counts as all of the time")
+		}
+		timer.Stop()
+	})
+}

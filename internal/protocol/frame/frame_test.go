@@ -1,0 +1,138 @@
+package frame_test
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+var goldenFlag = flag.Bool("golden", false, "write the frames that are missing in testdata")
+
+// sample is a question and an answer of one kind, with a value in every field.
+type sample struct {
+	question, answer []byte
+	check            func(*testing.T)
+	fuzz             func(*testing.T, []byte)
+}
+
+func sampleOf[Q, A any](kind *frame.Kind[Q, A], question Q, answer A) sample {
+	outcomes := []frame.Outcome[A]{{Answer: answer}, {Err: frame.ErrAlone}, {Err: &dfs.Error{Code: dfs.Exists, Message: "it exists"}}}
+	s := sample{question: kind.Encode([]Q{question}), answer: kind.EncodeOutcomes(outcomes)}
+	read := func(data []byte, count int) ([]frame.Outcome[A], error) {
+		return kind.ReadOutcomes(bytes.NewReader(data), int64(len(data)), count)
+	}
+	s.check = func(t *testing.T) {
+		if got, err := kind.Decode(s.question); err != nil || !reflect.DeepEqual(got, []Q{question}) {
+			t.Errorf("%+v, %v; want %+v", got, err, question)
+		}
+		if got, err := read(s.answer, 3); err != nil || !reflect.DeepEqual(got, outcomes) {
+			t.Errorf("%+v, %v; want %+v", got, err, outcomes)
+		}
+		if _, err := read(s.answer, 4); err == nil {
+			t.Error("an answer that lacks an outcome is believed")
+		}
+		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{question}, frame.MaxItems+1)), slices.Concat(s.question, []byte{0}), slices.Concat([]byte{3}, s.question[1:])}
+		for end := range s.question {
+			bad = append(bad, s.question[:end])
+		}
+		for _, data := range bad {
+			if _, err := kind.Decode(data); dfs.CodeOf(err) != dfs.Invalid {
+				t.Errorf("%x: %v; want invalid", data, err)
+			}
+		}
+	}
+	s.fuzz = func(t *testing.T, data []byte) {
+		if first, err := kind.Decode(data); err == nil {
+			if again, err := kind.Decode(kind.Encode(first)); err != nil || !reflect.DeepEqual(first, again) {
+				t.Fatalf("%+v became %+v, %v", first, again, err)
+			}
+		}
+		outcomes, _ := read(data, 3) // none when it is refused
+		for _, o := range outcomes {
+			if o.Err != nil && dfs.CodeOf(o.Err) == "" {
+				t.Fatalf("%x is a failure that looks like a success", data)
+			}
+		}
+	}
+	return s
+}
+
+func samples() map[string]sample {
+	at, wanted := time.UnixMilli(1893553445678).UTC(), frame.Wanted{ID: 300, Proof: "proof"}
+	targets := []protocol.Target{{ID: "dn1", URL: "http://a:1", Ticket: "ticket"}}
+	entry := protocol.Entry{Name: "b", Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024, Chunks: 1}
+	rich, first := entry, []byte{1}
+	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true
+	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
+	return map[string]sample{
+		"level-5/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
+		"level-4/stat":   sampleOf(&frame.Stat, "/a/b", rich),
+		"level-4/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
+		"level-4/put":    sampleOf(&frame.Put, frame.File{PutRequest: protocol.PutRequest{Path: "/a/b", Terms: terms}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7}}),
+		"level-4/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Attributes: rich.Attributes, Chunks: []protocol.LocatedChunk{}}),
+		"level-3/ids":    sampleOf(&frame.IDs, 2, frame.Reserved{AllocatedChunk: protocol.AllocatedChunk{ID: 300, Targets: targets}, Pool: 6, Claim: "claim", Replication: 2}),
+		"level-3/chunks": sampleOf(&frame.Chunks, frame.Chunk{Wanted: wanted, CRC32C: 9, Data: []byte("data")}, protocol.ChunkInfo{ID: 300, Size: 4, CRC32C: 9}),
+		"level-3/read":   sampleOf(&frame.Read, wanted, []byte("data")),
+		"level-3/stat":   sampleOf(frame.Stat.Of(first), "/a/b", entry),
+		"level-3/list":   sampleOf(frame.List.Of(first), frame.Page{Path: "/a", Cursor: "a"}, protocol.Listing{Entries: []protocol.Entry{entry}, Cursor: "b"}),
+		"level-3/put": sampleOf(frame.Put.Of(first), frame.File{RequestID: "request", PutRequest: protocol.PutRequest{
+			Path: "/a/b", Replication: new(2), ChunkSize: new(int64(1024)), Overwrite: true, Pool: 6, Base: 5, Claim: "claim",
+			Chunk: &protocol.CommittedChunk{ID: 300, Size: 4, CRC32C: 9, Nodes: []dfs.NodeID{"dn1"}},
+		}}, protocol.PutReply{CommitReply: protocol.CommitReply{Path: "/a/b", Size: 4}, Replication: 2}),
+		"level-3/get": sampleOf(frame.Get.Of(first), "/a/b", protocol.File{
+			Path: "/a/b", Type: "file", Size: 4, MTime: at, Inode: 5, Replication: 2, ChunkSize: 1024,
+			Chunks: []protocol.LocatedChunk{{ID: 300, Size: 4, CRC32C: 9, Locations: targets}},
+		}),
+	}
+}
+
+// The bytes in testdata never change: another layout needs another version of the frame.
+func TestFrames(t *testing.T) {
+	for name, s := range samples() {
+		t.Run(name, func(t *testing.T) {
+			s.check(t)
+			file, text := filepath.Join("testdata", name+".hex"), fmt.Appendf(nil, "%x\n%x\n", s.question, s.answer)
+			golden, err := os.ReadFile(file)
+			if *goldenFlag && errors.Is(err, fs.ErrNotExist) {
+				golden, err = text, os.WriteFile(file, text, 0o644)
+			}
+			if err != nil || !bytes.Equal(golden, text) {
+				t.Errorf("%s, %v; want %s", text, err, golden)
+			}
+		})
+	}
+}
+
+func TestLargestBatchFitsItsRoute(t *testing.T) {
+	chunk := frame.Chunk{Wanted: frame.Wanted{ID: math.MaxUint64, Proof: strings.Repeat("p", 128)}, Data: make([]byte, frame.MaxChunk)}
+	if size := len(frame.Chunks.Encode(slices.Repeat([]frame.Chunk{chunk}, frame.MaxItems))); int64(size) > min(protocol.BatchChunks.MaxBody, protocol.BatchRead.Answer.Bytes) {
+		t.Errorf("it has %d bytes", size)
+	}
+}
+
+func FuzzFrames(f *testing.F) {
+	all := samples()
+	for _, s := range all {
+		f.Add(s.question)
+		f.Add(s.answer)
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		for _, s := range all {
+			s.fuzz(t, data)
+		}
+	})
+}

@@ -1,0 +1,376 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"reflect"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+const (
+	maxErrorAnswer = 64 << 10 // bytes
+	pace           = 4 << 10  // bytes of an answer that must come within the patience of a try
+)
+
+// verdict is what one try means for the call.
+type verdict struct {
+	err    error
+	final  bool   // the call is over: done when err is nil, refused otherwise
+	spoken bool   // a NameNode gave err, with a code of its own
+	maybe  bool   // a mutation may have been carried out all the same
+	hint   string // base URL of the leader, or ""
+
+	stranger bool // what answered is not a NameNode
+	over     bool // the caller's time ended the try
+}
+
+// try sends the task to one NameNode and judges the answer.
+func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
+	x, err := t.begin(ctx, c.peers, baseURL)
+	if err != nil {
+		return verdict{err: err, final: true}
+	}
+	defer x.End()
+	response, err := x.Send()
+	if err != nil {
+		v := c.noAnswer(ctx, t, baseURL, x, err)
+		v.maybe = !peer.NotSent(err)
+		return v
+	}
+	defer response.Body.Close()
+	x.Guard.Moved()
+	if !fromNameNode(response) {
+		return c.stranger(t, baseURL, response)
+	}
+	if err := c.known.answered(baseURL, response.Header.Get(protocol.HeaderClusterID)); err != nil {
+		// A configured address is the operator's to fix. One that was learnt may
+		// have passed on to another cluster long ago.
+		return verdict{err: err, final: !c.known.forget(baseURL)}
+	}
+	if response.StatusCode/100 != 2 {
+		v := c.refusal(response)
+		if t.maybe && !t.route.Is(protocol.Harmless) && dfs.CodeOf(v.err) == dfs.Unauthenticated {
+			v.err = dfs.Errorf(dfs.UnknownOutcome, "it may have happened, and no NameNode tells any more: %w", v.err)
+		}
+		return v
+	}
+	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
+	err = t.decode(body, response.ContentLength)
+	switch {
+	case err == nil:
+		return verdict{final: true}
+	case body.err != nil: // the answer was cut off; asking again gives the whole of it
+		v := c.noAnswer(ctx, t, baseURL, x, body.err)
+		v.maybe = true
+		return v
+	}
+	return verdict{err: t.notUnderstood(baseURL, err), final: true}
+}
+
+// fromNameNode tells whether a NameNode answered. All say who they are, and no
+// DataNode says what it has applied. The cluster ID may be missing: not until
+// it is let in does a NameNode know it.
+func fromNameNode(response *http.Response) bool {
+	return response.Header.Get(protocol.HeaderNodeID) != "" && response.Header.Get(protocol.HeaderAppliedIndex) != ""
+}
+
+// stranger judges the answer of something that is not a NameNode: a proxy that
+// cannot reach one, or a server that the address names by mistake. Whatever it
+// says, it does not know; only where it points to may be looked at.
+func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verdict {
+	c.known.down(baseURL)
+	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it answered %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true}
+	if response.StatusCode/100 == 3 {
+		v.hint = c.hintOf(response.Header)
+	}
+	v.maybe = response.StatusCode >= 500 // a proxy's word; what it stands before may have done it
+	return v
+}
+
+// noAnswer judges a try that ended without a whole answer.
+func (c *Caller) noAnswer(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
+	switch {
+	case ctx.Err() != nil: // the caller's time was over; that says nothing about the NameNode
+		return verdict{err: dfs.Errorf(dfs.Timeout, "no answer yet"), over: true}
+	case x.Stalled():
+		c.known.silent(baseURL, time.Now())
+		err = dfs.Errorf(dfs.Timeout, "no answer within %s", t.patience())
+		t.impatience++
+		return verdict{err: err}
+	case dfs.CodeOf(err) == dfs.Unauthenticated:
+		c.known.down(baseURL)
+		return verdict{err: dfs.Errorf(dfs.Unauthenticated, "is not believed: %w", err), stranger: true}
+	case peer.TimedOut(err): // the dial ran out of time: packets vanish
+		c.known.silent(baseURL, time.Now())
+	default:
+		c.known.down(baseURL)
+	}
+	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err))}
+}
+
+// refusal judges an answer that is not 2xx.
+func (c *Caller) refusal(response *http.Response) verdict {
+	err, spoken := readRefusal(response)
+	v := verdict{err: err, spoken: spoken}
+	retryLater := response.Header.Get("Retry-After") != ""
+	switch dfs.CodeOf(err) {
+	case dfs.NotLeader:
+		v.hint = c.hintOf(response.Header)
+	case dfs.UnknownOutcome:
+		v.final = spoken && !retryLater // it is forgotten what became of an earlier try
+		v.maybe = true
+	case dfs.Timeout:
+		v.maybe = true
+	case dfs.Unavailable, dfs.OverLimit:
+		// Without Retry-After nothing will be different soon: too few
+		// DataNodes, say.
+		v.final = spoken && !retryLater
+		v.maybe = !spoken
+	default:
+		v.final = spoken
+	}
+	return v
+}
+
+// readRefusal also tells whether the answer had an error body, as all of ours.
+func readRefusal(response *http.Response) (err error, spoken bool) {
+	var reply protocol.ErrorReply
+	if protocol.DecodeJSON(response.Body, maxErrorAnswer, false, &reply) == nil && reply.Error.Code != "" {
+		return reply.Error.Err(), true
+	}
+	return protocol.ReadError(response), false // by the status alone
+}
+
+func (c *Caller) hintOf(header http.Header) string {
+	for _, text := range []string{header.Get(protocol.HeaderLeader), header.Get("Location")} {
+		u, err := url.Parse(text)
+		if err != nil || u.Host == "" {
+			continue
+		}
+		if baseURL, err := c.peers.ParseURL(u.Scheme + "://" + u.Host); err == nil {
+			return baseURL
+		}
+	}
+	return ""
+}
+
+// watchedBody keeps the error that ended a body early, to tell a cut
+// connection from JSON that is wrong.
+type watchedBody struct {
+	r   io.Reader
+	err error
+}
+
+func (b *watchedBody) Read(p []byte) (int, error) {
+	n, err := b.r.Read(p)
+	if err != nil && err != io.EOF {
+		b.err = err
+	}
+	return n, err
+}
+
+// task is a call under way, through all its tries.
+type task struct {
+	route      protocol.Route
+	target     string // path and query
+	body       []byte // nil: none
+	out        any
+	read       func(body io.Reader, length int64) error // instead of out
+	requestID  dfs.RequestID
+	begun      time.Time     // nothing was carried out before
+	timeout    time.Duration // of one try
+	setting    string        // where the address comes from
+	stale      bool
+	impatience int // tries that ended because nobody answered in time
+
+	failures []failure // the last one of each endpoint
+	maybe    bool      // some try may have been carried out
+
+	endurance time.Duration // of refusals
+	refusal   error         // the last dfs.Unavailable that a NameNode gave
+	refusedAt time.Time     // when the first one came
+
+	mu   sync.Mutex
+	last string // why the last try failed, for the notice; guarded by mu
+}
+
+type failure struct {
+	baseURL string
+	verdict
+}
+
+// reason tells why this NameNode did not do.
+func (f failure) reason() string {
+	if f.stranger {
+		return f.baseURL + " " + f.err.Error()
+	}
+	return f.baseURL + ": " + f.err.Error()
+}
+
+func (t *task) lastReason() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last == "" {
+		return "no answer yet"
+	}
+	return t.last
+}
+
+func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (*task, error) {
+	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, begun: time.Now()}
+	if call.Read != nil {
+		t.read = func(body io.Reader, _ int64) error { return call.Read(body) }
+	}
+	if len(call.Query) > 0 {
+		t.target += "?" + call.Query.Encode()
+	}
+	t.stale = call.Query.Get(protocol.QueryConsistency) == protocol.Stale
+	if call.Body != nil {
+		body, err := json.Marshal(call.Body)
+		if err != nil {
+			return nil, dfs.Errorf(dfs.Invalid, "the request cannot be encoded: %w", err)
+		}
+		t.body = body
+	}
+	if route.Mutates() {
+		t.requestID = call.RequestID
+		if t.requestID == "" {
+			t.requestID = dfs.RequestIDIn(ctx)
+		}
+	}
+	t.setting = cmp.Or(call.Setting, c.setting)
+	t.timeout = call.TryTimeout
+	if t.timeout <= 0 {
+		t.timeout = c.timeoutOf(route)
+	}
+	t.endurance = call.Patience
+	if t.endurance <= 0 {
+		t.endurance = math.MaxInt64
+	}
+	return t, nil
+}
+
+// timeoutOf is how long one NameNode may be silent.
+func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
+	if route.Is(protocol.Slow) {
+		return max(c.tryTimeout, slowTryTimeout)
+	}
+	return c.tryTimeout
+}
+
+// patience doubles with each silence, so that a leader that is slow but alive
+// gets to answer.
+func (t *task) patience() time.Duration {
+	return max(t.timeout, min(t.timeout<<min(t.impatience, 10), slowTryTimeout))
+}
+
+// begin makes the request of one try.
+func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*peer.Exchange, error) {
+	x, err := peers.Begin(ctx, peer.Call{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: t.target, Patience: t.patience()})
+	if err != nil {
+		return nil, err
+	}
+	if t.route.Is(protocol.Framed) {
+		x.SetBytes(frame.ContentType, t.body)
+	} else if t.body != nil {
+		x.SetJSON(t.body)
+	}
+	if t.requestID != "" {
+		x.Header.Set(protocol.HeaderRequestID, string(t.requestID))
+		if t.maybe {
+			x.Header.Set(protocol.HeaderRequestAge, strconv.FormatInt(time.Since(t.begun).Milliseconds()+1, 10))
+		}
+	}
+	return x, nil
+}
+
+// decode reads the answer into a fresh value first: what a cut answer left
+// behind must not mix with the next one.
+func (t *task) decode(body io.Reader, length int64) error {
+	if t.read != nil {
+		return t.read(body, length)
+	}
+	if t.out == nil {
+		_, err := io.Copy(io.Discard, io.LimitReader(body, maxErrorAnswer))
+		return err
+	}
+	fresh := reflect.New(reflect.TypeOf(t.out).Elem())
+	if err := decodeAnswer(body, length, t.route.Answer, fresh.Interface()); err != nil {
+		return err
+	}
+	reflect.ValueOf(t.out).Elem().Set(fresh.Elem())
+	return nil
+}
+
+// notUnderstood is the error of a success that cannot be read. A change was made
+// all the same.
+func (t *task) notUnderstood(baseURL string, err error) error {
+	if t.read != nil {
+		return dfs.Errorf(dfs.CodeOf(err), "%s: %w", baseURL, err)
+	}
+	if t.route.Mutates() {
+		return dfs.Errorf(dfs.UnknownOutcome, "%s says that it was done, but answered what this version does not understand; look before you try again: %w", baseURL, err)
+	}
+	return dfs.Errorf(dfs.Internal, "%s answered what this version does not understand: %w", baseURL, err)
+}
+
+// inDoubt tells whether an earlier try may be carried out in spite of a refusal.
+// What the state refuses it remembers under the request ID; want of room or of
+// nodes is found before it is asked.
+func (t *task) inDoubt(refusal error) bool {
+	if !t.maybe || t.route.Is(protocol.Harmless) {
+		return false
+	}
+	code := dfs.CodeOf(refusal)
+	return code == dfs.NoSpace || code == dfs.Unavailable
+}
+
+// answeredByLeader tells whether an answer shows who leads.
+func (t *task) answeredByLeader() bool {
+	return t.route.Rule == protocol.LeaderOnly || t.route.Rule == protocol.Linearizable && !t.stale
+}
+
+// refusedFor tells how long the call has been refused for certain, 0 when it
+// was not or may have been carried out.
+func (t *task) refusedFor() time.Duration {
+	if t.refusal == nil || t.maybe {
+		return 0
+	}
+	return time.Since(t.refusedAt)
+}
+
+func (t *task) failed(baseURL string, v verdict) {
+	t.maybe = t.maybe || v.maybe && t.route.Mutates()
+	if v.spoken && dfs.CodeOf(v.err) == dfs.Unavailable {
+		if t.refusal == nil {
+			t.refusedAt = time.Now()
+		}
+		t.refusal = v.err
+	}
+	f := failure{baseURL, v}
+	t.mu.Lock()
+	t.last = f.reason()
+	t.mu.Unlock()
+	for i := range t.failures {
+		if t.failures[i].baseURL != baseURL {
+			continue
+		}
+		if !v.over { // or what it said before tells more
+			t.failures[i] = f
+		}
+		return
+	}
+	t.failures = append(t.failures, f)
+}

@@ -1,0 +1,109 @@
+package peer
+
+import (
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// idleTimeout is how long a connection is kept that nobody uses. It is less than
+// that of the servers, so that they never hang up first.
+const idleTimeout = 30 * time.Second
+
+// Config says how a Client calls.
+type Config struct {
+	DialTimeout time.Duration // 0: no other end than that of the context
+	IdlePerHost int           // connections kept for each daemon; 0 means 64
+	MaxHead     int           // bytes of the head of an answer; 0 means 64 KiB
+	// ClusterID says whose daemons are meant, "" as long as that is not known. nil
+	// says nothing.
+	ClusterID func() dfs.ClusterID
+	// Bundles lets short calls that go to the same daemon at the same time share one.
+	Bundles bool
+	// Party returns what the caller shows and whom it believes. nil is a caller without
+	// credentials.
+	Party func() *credential.Party
+	// Mint, of a NameNode, makes the tickets for its own calls to DataNodes.
+	Mint func() *ticket.Mint
+	// RefuseLinkLocal never dials the addresses at which clouds hand out credentials.
+	RefuseLinkLocal bool
+	// Wrap, when set, is put around what carries the requests, and so sees what
+	// becomes of each.
+	Wrap func(http.RoundTripper) http.RoundTripper
+}
+
+// Client calls daemons. It is safe for concurrent use.
+type Client struct {
+	config Config
+	plain  *way
+	parsed addresses
+
+	mu      sync.Mutex
+	party   *credential.Party            // that the ways with TLS were made for; guarded by mu
+	secured map[credential.Identity]*way // by who must answer; guarded by mu
+}
+
+// New makes a Client. It connects to nobody yet.
+func New(config Config) *Client {
+	if config.ClusterID == nil {
+		config.ClusterID = func() dfs.ClusterID { return "" }
+	}
+	if config.Party == nil {
+		nobody := new(credential.Party)
+		config.Party = func() *credential.Party { return nobody }
+	}
+	c := &Client{config: config}
+	overTCP := c.newCarrier(nil)
+	c.plain = c.newWay(overTCP, overTCP)
+	return c
+}
+
+// Close closes idle connections. Calls under way are not touched.
+func (c *Client) Close() {
+	c.plain.carrier.CloseIdleConnections()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hangUpSecured()
+}
+
+// ParseURL is dfs.ParseBaseURL with a memory.
+func (c *Client) ParseURL(text string) (string, error) {
+	if baseURL, known := c.parsed.get(text); known {
+		return baseURL, nil
+	}
+	baseURL, err := dfs.ParseBaseURL(text)
+	if err != nil {
+		return "", err
+	}
+	c.parsed.put(text, baseURL)
+	return baseURL, nil
+}
+
+// maxParsed is more than a cluster has daemons.
+const maxParsed = 1024
+
+// addresses are those that were parsed before: the same few are called again and again.
+type addresses struct {
+	mu    sync.RWMutex
+	known map[string]string // base URLs by what they were parsed from; guarded by mu
+}
+
+func (a *addresses) get(text string) (baseURL string, known bool) {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	baseURL, known = a.known[text]
+	return baseURL, known
+}
+
+func (a *addresses) put(text, baseURL string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.known == nil || len(a.known) >= maxParsed {
+		a.known = make(map[string]string)
+	}
+	a.known[text] = baseURL
+}

@@ -1,0 +1,201 @@
+package peer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/stall"
+)
+
+// Call says what is asked of whom.
+type Call struct {
+	Route protocol.Route
+	To    protocol.Target // with no ID, any daemon of the cluster at the URL is meant
+	// Target is path and query; "" for a route without wildcards and parameters.
+	Target string
+	// Patience is how long nothing may move; 0 leaves that to the context.
+	Patience time.Duration
+	// MaxAnswer is how many bytes the answer has at most, when the caller knows
+	// better than the route.
+	MaxAnswer int64
+	// Anybody asks whoever answers who they are: nobody is named as meant, and the
+	// connection is a new one, as one that is kept says nothing of whether others
+	// can connect.
+	Anybody bool
+	// Role is that of the daemon that is meant, for a route that every daemon serves.
+	Role dfs.Role
+	// Behind are the DataNodes that the request is passed on to, with their tickets.
+	Behind []protocol.Target
+}
+
+// Exchange is one request and its answer. Between Begin and Send the caller may add
+// to Header, and give it a body.
+type Exchange struct {
+	Header http.Header
+	// Guard ends the exchange when nothing has moved for the Patience of the Call:
+	// whoever moves bytes tells it. It is nil without Patience.
+	Guard *stall.Guard
+
+	client  *Client
+	call    Call
+	request *http.Request
+}
+
+// Begin makes a request. The caller must call End when the answer has been read.
+// Errors: dfs.Invalid for an address that cannot be called.
+func (c *Client) Begin(ctx context.Context, call Call) (*Exchange, error) {
+	address, err := c.address(&call)
+	if err != nil {
+		return nil, err
+	}
+	call.Role = cmp.Or(call.Route.Server, call.Role)
+	if c.config.Mint != nil && call.Role == dfs.RoleDataNode {
+		call.To.Ticket = c.config.Mint().Ticket(call.To.ID, ticket.Scope{Operation: ticket.OperationOf(&call.Route)})
+	}
+	x := &Exchange{client: c, call: call}
+	if call.Patience > 0 {
+		ctx, x.Guard = stall.Watch(ctx, call.Patience)
+	}
+	x.request, err = http.NewRequestWithContext(ctx, call.Route.Method, "/", nil)
+	if err != nil {
+		x.End()
+		return nil, dfs.Errorf(dfs.Internal, "the request cannot be made: %w", err)
+	}
+	*x.request.URL, x.request.Host, x.request.Close = address, address.Host, call.Anybody
+	x.Header = x.request.Header
+	x.identify()
+	if trace := dfs.TraceIn(ctx); trace != nil {
+		x.Header[protocol.HeaderTrace] = trace
+	}
+	return x, nil
+}
+
+// address puts together where a call goes.
+func (c *Client) address(call *Call) (u url.URL, err error) {
+	baseURL, err := c.ParseURL(call.To.URL)
+	if err != nil {
+		return u, err
+	}
+	target := call.Target
+	if target == "" {
+		target = call.Route.Pattern
+	}
+	u.Scheme, u.Host, _ = strings.Cut(baseURL, "://")
+	u.RawPath, u.RawQuery, _ = strings.Cut(target, "?")
+	if u.Path, err = url.PathUnescape(u.RawPath); err != nil {
+		return u, dfs.Errorf(dfs.Invalid, "the request cannot be made: %w", err)
+	}
+	if u.RawPath == u.Path {
+		u.RawPath = "" // nothing is escaped
+	}
+	return u, nil
+}
+
+// identify says who is meant.
+func (x *Exchange) identify() {
+	if x.call.Anybody {
+		return
+	}
+	if id := x.call.To.ID; id != "" {
+		x.Header.Set(protocol.HeaderNodeID, string(id))
+	}
+	if cluster := x.client.config.ClusterID(); cluster != "" {
+		x.Header.Set(protocol.HeaderClusterID, string(cluster))
+	}
+}
+
+// SetBody gives the request a body of a length, which must end, or fail, with the
+// context of Begin. Nobody touches it any more when Send has returned.
+func (x *Exchange) SetBody(body io.ReadCloser, length int64) {
+	x.request.Body, x.request.ContentLength = body, length
+}
+
+// SetBodies is SetBody for a body that can be had again, of a request that may be
+// repeated: then it is, when the daemon has just closed a kept connection.
+func (x *Exchange) SetBodies(body func() io.ReadCloser, length int64) {
+	x.SetBody(body(), length)
+	x.request.GetBody = func() (io.ReadCloser, error) { return body(), nil }
+	x.Header["Idempotency-Key"] = nil // a key without a value is not sent
+}
+
+// SetJSON gives the request a body of JSON.
+func (x *Exchange) SetJSON(text []byte) {
+	x.SetBytes("application/json", text)
+	if x.call.To.Ticket != "" {
+		x.Header.Set(protocol.HeaderDigest, ticket.Digest(text))
+	}
+}
+
+// SetBytes gives the request a body that lies in memory.
+func (x *Exchange) SetBytes(contentType string, text []byte) {
+	body := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text)), nil }
+	x.request.Body, _ = body()
+	x.request.GetBody, x.request.ContentLength = body, int64(len(text))
+	x.Header.Set("Content-Type", contentType)
+}
+
+// Send signs the request, sends it and returns the answer when its head is there; its body
+// must be closed. Errors are those of carrier.Transport (see NotSent, TimedOut and
+// Failure), and dfs.Unauthenticated when somebody else has answered.
+func (x *Exchange) Send() (*http.Response, error) {
+	call := &x.call
+	signature := ticket.Sign(x.request, call.To.Ticket, call.Behind)
+	way := x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: call.Role, ID: call.To.ID})
+	by := way.single
+	if call.Route.Is(protocol.Short) {
+		by = way.bundled
+	}
+	response, err := by.RoundTrip(x.request)
+	if err != nil || signature.IsZero() || !call.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
+		return response, err
+	}
+	return proven(response, signature, cmp.Or(call.MaxAnswer, call.Route.Answer.Bytes))
+}
+
+// proven reads an answer of at most limit bytes, and returns it if the DataNode has signed it.
+func proven(response *http.Response, signature ticket.Signature, limit int64) (*http.Response, error) {
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, limit))
+	if err == nil {
+		err = signature.CheckAnswer(response.Header, response.StatusCode, body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
+}
+
+// Context ends with the exchange.
+func (x *Exchange) Context() context.Context { return x.request.Context() }
+
+// Stalled tells whether it was the Guard that ended the exchange.
+func (x *Exchange) Stalled() bool { return x.Guard != nil && x.Guard.Stalled() }
+
+// End ends the exchange, wherever it is.
+func (x *Exchange) End() {
+	if x.Guard != nil {
+		x.Guard.Stop()
+	}
+}
+
+// Failure says in a few words why there was no answer, or not all of one.
+func (x *Exchange) Failure(err error) error {
+	if x.Stalled() {
+		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.call.Patience)
+	}
+	if ended := x.Context().Err(); ended != nil {
+		return dfs.Errorf(dfs.Unavailable, "the transfer was given up: %w", ended)
+	}
+	return &dfs.Error{Code: dfs.Unavailable, Message: Reason(err), Cause: err}
+}

@@ -1,0 +1,124 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"syscall"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/transport"
+	"github.com/dfs-go/dfs-go/internal/serve/bundle"
+)
+
+// way is connections that all lead to the same kind of daemon, with the same checks.
+type way struct {
+	carrier *transport.Transport
+	single  http.RoundTripper // follows no redirects
+	bundled http.RoundTripper // for calls that are short on both ways
+}
+
+func (c *Client) newCarrier(handshake func(context.Context, net.Conn) (net.Conn, error)) *transport.Transport {
+	config := transport.Config{
+		DialTimeout: c.config.DialTimeout, IdleTimeout: idleTimeout, IdlePerHost: c.config.IdlePerHost, MaxHead: c.config.MaxHead,
+		Handshake: handshake,
+	}
+	if c.config.RefuseLinkLocal {
+		config.Control = refuseLinkLocal
+	}
+	return transport.New(config)
+}
+
+func (c *Client) newWay(under *transport.Transport, single http.RoundTripper) *way {
+	if c.config.Wrap != nil {
+		single = c.config.Wrap(single)
+	}
+	w := &way{carrier: under, single: single, bundled: single}
+	if c.config.Bundles {
+		w.bundled = bundle.New(bundle.Config{Under: single, Path: protocol.Bundle.Pattern})
+	}
+	return w
+}
+
+// wayTo chooses the way to a daemon. The scheme decides, except that a caller with
+// credentials always tries TLS with a NameNode: a cluster that was secured while it ran
+// still knows its NameNodes by http://.
+func (c *Client) wayTo(scheme string, want credential.Identity) *way {
+	party := c.config.Party()
+	if scheme == "http" && (want.Role != dfs.RoleNameNode || party.Anonymous()) {
+		return c.plain
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if party != c.party || len(c.secured) >= maxParsed {
+		c.hangUpSecured()
+		c.party, c.secured = party, make(map[credential.Identity]*way)
+	}
+	if c.secured[want] == nil {
+		s := &secured{party: party, plain: c.plain.carrier}
+		s.tls = c.newCarrier(func(ctx context.Context, conn net.Conn) (net.Conn, error) { return party.Connect(ctx, conn, want) })
+		if want.Role == dfs.RoleNameNode && len(party.Bearer) > 0 {
+			s.authorization = []string{"Bearer " + party.Bearer}
+		}
+		c.secured[want] = c.newWay(s.tls, s)
+	}
+	return c.secured[want]
+}
+
+// Verifies tells whether a NameNode on another machine has to prove that it is one before
+// it is sent anything.
+func (c *Client) Verifies() bool {
+	party := c.config.Party()
+	return !party.Anonymous() && party.Mode != dfs.ModeMixed
+}
+
+// hangUpSecured is called with mu held.
+func (c *Client) hangUpSecured() {
+	for _, w := range c.secured {
+		w.carrier.CloseIdleConnections()
+	}
+}
+
+// secured carries requests over TLS. It is the only place where the key of a user gets
+// into a request, so the key goes to nobody who has not proved to be a NameNode.
+type secured struct {
+	party         *credential.Party
+	authorization []string // nil for none
+	tls, plain    *transport.Transport
+}
+
+// RoundTrip implements http.RoundTripper.
+func (s *secured) RoundTrip(request *http.Request) (*http.Response, error) {
+	request.Header[protocol.HeaderAuthorization] = s.authorization
+	response, err := s.tls.RoundTrip(request)
+	delete(request.Header, protocol.HeaderAuthorization)
+	if errors.Is(err, credential.ErrNoTLS) && s.mayGoPlain(request.URL) {
+		return s.plain.RoundTrip(request) // bodies for NameNodes lie in memory, and this one was not read
+	}
+	return response, err
+}
+
+// mayGoPlain tells whether a NameNode without TLS is called all the same, without
+// credentials: by a daemon while the cluster is being secured, and by a user on loopback.
+func (s *secured) mayGoPlain(to *url.URL) bool {
+	return to.Scheme == "http" && (s.party.Mode == dfs.ModeMixed || s.party.Mode == "" && dfs.IsLoopback(to.Host))
+}
+
+// refuseLinkLocal judges an address after its name was resolved, so that no name can hide it.
+func refuseLinkLocal(_, address string, _ syscall.RawConn) error {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return err
+	}
+	// The metadata services of AWS over IPv6 and of Alibaba Cloud are not link-local.
+	ip := to.Addr().Unmap()
+	if ip.IsLinkLocalUnicast() || ip.String() == "fd00:ec2::254" || ip.String() == "100.100.100.200" {
+		return dfs.Errorf(dfs.Forbidden, "%s is a link-local or metadata address, which is dialled only with -allow-link-local", ip)
+	}
+	return nil
+}

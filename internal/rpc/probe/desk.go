@@ -1,0 +1,74 @@
+package probe
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// atATime bounds what one daemon dials for others.
+const atATime = 16
+
+// Desk is where a daemon is asked to dial somebody. It says whether it reached
+// the one that was meant, and nothing of what it met: nobody can use it to look
+// into a network.
+type Desk struct {
+	dialer  *Dialer
+	cluster func() dfs.ClusterID
+	// raft dials a Raft address besides; nil for a DataNode, which cannot.
+	raft  func(ctx context.Context, addr string, want Want) Problem
+	slots chan struct{}
+}
+
+// NewDesk makes the Desk of a daemon. Cluster says which one it belongs to.
+func NewDesk(dialer *Dialer, cluster func() dfs.ClusterID, raft func(ctx context.Context, addr string, want Want) Problem) *Desk {
+	return &Desk{dialer: dialer, cluster: cluster, raft: raft, slots: make(chan struct{}, atATime)}
+}
+
+// Reach answers a question. Errors: dfs.Invalid for one that cannot be
+// answered, dfs.OverLimit when too many are being answered, dfs.Unavailable when
+// this daemon cannot tell.
+func (d *Desk) Reach(ctx context.Context, question protocol.ReachRequest) (protocol.ReachReply, error) {
+	want := Want{ClusterID: d.cluster(), Role: question.Role, Instance: question.Instance, Nonce: question.Nonce}
+	var err error
+	if want.ID, err = dfs.ParseNodeID(string(question.ID)); err != nil {
+		return protocol.ReachReply{}, err
+	}
+	switch {
+	case question.Role != dfs.RoleNameNode && question.Role != dfs.RoleDataNode:
+		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "%.40q is no role of a daemon", question.Role)
+	case question.URL == "" && question.RaftAddr == "":
+		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "there is no address to dial")
+	case question.RaftAddr != "" && d.raft == nil:
+		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "a DataNode cannot dial a Raft address: ask a NameNode")
+	}
+	if question.URL != "" {
+		if question.URL, err = dfs.ParseBaseURL(question.URL); err != nil {
+			return protocol.ReachReply{}, err
+		}
+	}
+	if question.RaftAddr != "" {
+		if question.RaftAddr, err = dfs.ParseHostPort(question.RaftAddr); err != nil {
+			return protocol.ReachReply{}, err
+		}
+	}
+	select {
+	case d.slots <- struct{}{}:
+		defer func() { <-d.slots }()
+	default:
+		return protocol.ReachReply{}, dfs.Errorf(dfs.OverLimit, "%d addresses are being dialled for others; ask again", atATime)
+	}
+	problem := Problem("")
+	if question.URL != "" {
+		var answer Answer
+		if answer, problem = d.dialer.Dial(ctx, question.URL, want); answer.Refuses {
+			// A follower learns of an enrolment, or of a new secret, after the leader that asks.
+			return protocol.ReachReply{}, dfs.Errorf(dfs.Unavailable, "this NameNode may not know the key of %s yet; ask again", want.ID)
+		}
+	}
+	if problem == "" && question.RaftAddr != "" {
+		problem = d.raft(ctx, question.RaftAddr, want)
+	}
+	return protocol.ReachReply{Reached: problem == "", Problem: string(problem)}, nil
+}

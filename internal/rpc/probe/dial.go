@@ -1,0 +1,193 @@
+package probe
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+const (
+	// Timeout is how long a daemon has to answer.
+	Timeout = 2 * time.Second
+	// askTimeout is how long a witness has: it dials, and then says so.
+	askTimeout = Timeout + time.Second
+)
+
+// Problem is what stands in the way of reaching a daemon: one of the Reach
+// constants of package protocol, or "" when it was reached.
+type Problem string
+
+// Want says who is to answer. What is empty, or 0, matches any.
+type Want struct {
+	ID          dfs.NodeID
+	Role        dfs.Role
+	ClusterID   dfs.ClusterID
+	Instance    string
+	Incarnation uint64
+	Nonce       uint64
+}
+
+// Answer is who answered, as far as it said so.
+type Answer struct {
+	protocol.IdentityReply
+	// Skew is how far its clock is ahead of the dialler's, beyond what the time
+	// between question and answer explains. 0 from an earlier version.
+	Skew time.Duration
+	// Refuses says that a DataNode with the wanted ID did not accept the dialler's ticket.
+	Refuses bool
+}
+
+// Dialer dials daemons.
+type Dialer struct {
+	Peers *peer.Client
+	Now   func() time.Time // the clock that others' are compared with; nil means time.Now
+}
+
+// Dial sees whether the daemon that is wanted answers at baseURL, on a
+// connection of its own: one that is kept open would say nothing of whether
+// others can connect. An earlier version, which does not know of identities, is
+// told by what it says of its health. When another daemon answers, the answer
+// says which.
+func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, Problem) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	var answer Answer
+	asked := d.now()
+	response, err := d.get(ctx, baseURL, want, protocol.Identity)
+	if err != nil {
+		return answer, problemOf(ctx, err)
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+	case http.StatusNotFound:
+		return d.dialEarlier(ctx, baseURL, want)
+	case http.StatusUnauthorized:
+		named := want.refusesWith(response.Header)
+		// A DataNode has no ticket to ask another one with. As a witness it only has to
+		// see who refuses.
+		if named && response.Request.Header.Get(protocol.HeaderGrant) == "" {
+			return answer, ""
+		}
+		return Answer{Refuses: named}, protocol.ReachAnother
+	case http.StatusTooManyRequests:
+		return answer, protocol.ReachTimeout // somebody is there, but too busy
+	default:
+		return answer, protocol.ReachAnother
+	}
+	if err := protocol.DecodeJSON(response.Body, protocol.Identity.Answer.Bytes, false, &answer.IdentityReply); err != nil {
+		if ctx.Err() != nil {
+			return Answer{}, protocol.ReachTimeout
+		}
+		return Answer{}, protocol.ReachAnother
+	}
+	answer.Version = dfs.SaidVersion(answer.Version)
+	answer.Skew = Skew(time.UnixMilli(answer.Time), asked, d.now())
+	if !want.is(&answer.IdentityReply) {
+		return answer, protocol.ReachAnother
+	}
+	return answer, ""
+}
+
+// dialEarlier recognizes a daemon of an earlier version, which is not well in
+// any case when it has just been started.
+func (d *Dialer) dialEarlier(ctx context.Context, baseURL string, want Want) (Answer, Problem) {
+	response, err := d.get(ctx, baseURL, want, protocol.Health)
+	if err != nil {
+		return Answer{}, problemOf(ctx, err)
+	}
+	defer response.Body.Close()
+	var health protocol.HealthReply
+	if err := protocol.DecodeJSON(response.Body, protocol.Health.Answer.Bytes, false, &health); err != nil {
+		return Answer{}, protocol.ReachAnother
+	}
+	answer := Answer{IdentityReply: protocol.IdentityReply{ID: health.ID, ClusterID: health.ClusterID, Role: dfs.RoleDataNode}}
+	if response.Header.Get(protocol.HeaderAppliedIndex) != "" {
+		answer.Role = dfs.RoleNameNode // no DataNode says what it has applied
+	}
+	want.Instance, want.Incarnation, want.Nonce = "", 0, 0
+	if response.Header.Get(protocol.HeaderNodeID) != string(health.ID) || !want.is(&answer.IdentityReply) {
+		return answer, protocol.ReachAnother
+	}
+	return answer, ""
+}
+
+func (d *Dialer) get(ctx context.Context, baseURL string, want Want, route protocol.Route) (*http.Response, error) {
+	x, err := d.Peers.Begin(ctx, peer.Call{Route: route, Role: want.Role, To: protocol.Target{ID: want.ID, URL: baseURL}, Anybody: true})
+	if err != nil {
+		return nil, err
+	}
+	return x.Send() // it ends with ctx
+}
+
+func (d *Dialer) now() time.Time {
+	if d.Now == nil {
+		return time.Now()
+	}
+	return d.Now()
+}
+
+// is tells whether somebody is the one that is wanted. A daemon that belongs to
+// no cluster yet may be.
+func (w *Want) is(who *protocol.IdentityReply) bool {
+	return (w.ID == "" || w.ID == who.ID) &&
+		(w.Role == "" || w.Role == who.Role) &&
+		(w.ClusterID == "" || who.ClusterID == "" || w.ClusterID == who.ClusterID) &&
+		(w.Instance == "" || w.Instance == who.Instance) &&
+		(w.Incarnation == 0 || w.Incarnation == who.Incarnation) &&
+		(w.Nonce == 0 || w.Nonce == who.Nonce)
+}
+
+// refusesWith tells whether a refusal with this header is of the DataNode that is wanted.
+func (w *Want) refusesWith(header http.Header) bool {
+	cluster := dfs.ClusterID(header.Get(protocol.HeaderClusterID))
+	return w.Role == dfs.RoleDataNode && header.Get(protocol.HeaderNodeID) == string(w.ID) &&
+		(w.ClusterID == "" || cluster == "" || w.ClusterID == cluster)
+}
+
+// Skew tells how far a clock that was read between asked and answered is ahead
+// for certain.
+func Skew(theirs, asked, answered time.Time) time.Duration {
+	switch asked, answered := asked.Truncate(time.Millisecond), answered; {
+	case theirs.Before(asked):
+		return theirs.Sub(asked)
+	case theirs.After(answered):
+		return theirs.Sub(answered)
+	}
+	return 0
+}
+
+func problemOf(ctx context.Context, err error) Problem {
+	if ctx.Err() != nil || peer.TimedOut(err) {
+		return protocol.ReachTimeout
+	}
+	if dfs.CodeOf(err) == dfs.Unauthenticated {
+		return protocol.ReachAnother
+	}
+	return protocol.ReachNobody
+}
+
+// Witness is a daemon that may be asked to dial somebody.
+type Witness struct {
+	ID   dfs.NodeID
+	URL  string
+	Role dfs.Role
+}
+
+// Ask has a witness dial somebody. It returns false when nothing is to be had
+// from it: it cannot be reached, is of an earlier version, is busy, or is not
+// who it is taken for.
+func (d *Dialer) Ask(ctx context.Context, witness Witness, question protocol.ReachRequest) (reached, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var reply protocol.ReachReply
+	to := protocol.Target{ID: witness.ID, URL: witness.URL}
+	if err := d.Peers.Ask(ctx, peer.Call{Route: protocol.Reach, Role: witness.Role, To: to}, question, &reply); err != nil {
+		return false, false
+	}
+	return reply.Reached, true
+}

@@ -1,0 +1,29 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Session reaches the daemons of one cluster.
+type Session struct {
+	NameNodes *leader.Caller
+	Timeout   time.Duration // of one metadata call with all its retries
+	// Outcome makes an error one that programs outside this module can ask
+	// about. What a public package returns has gone through it.
+	Outcome func(error) error
+	// CheckDataNode asks the DataNode at a base URL whether it is well.
+	CheckDataNode func(ctx context.Context, baseURL string) error
+	// Metrics asks the daemon at a base URL what it measures of itself.
+	Metrics func(ctx context.Context, baseURL string) (string, error)
+}
+
+// Call makes one metadata call.
+func (s *Session) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	return s.NameNodes.Do(ctx, route, call)
+}

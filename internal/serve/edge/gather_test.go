@@ -1,0 +1,111 @@
+package edge
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
+)
+
+// securedPair returns both ends of a connection in TLS that Listen has accepted.
+func securedPair(t *testing.T) (server, caller *tls.Conn) {
+	t.Helper()
+	issuer := credential.Issuer{Secrets: []credential.Secret{credential.NewSecret()}, Now: time.Now()}
+	own, err := issuer.Issue(credential.Identity{Role: dfs.RoleDataNode, ID: "dn1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := Listen(port.Listen(t), credential.ServerConfig(func() *credential.Party { return &credential.Party{Certificate: own} }))
+	defer l.Close()
+	dialled, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { dialled.Close() })
+	connected := make(chan error, 1)
+	go func() {
+		var err error
+		caller, err = new(credential.Party).Connect(t.Context(), dialled, credential.Identity{})
+		connected <- err
+	}()
+	accepted, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { accepted.Close() })
+	server = accepted.(*tls.Conn)
+	if err := errors.Join(server.Handshake(), <-connected, dialled.SetDeadline(time.Now().Add(time.Minute))); err != nil {
+		t.Fatal(err)
+	}
+	return server, caller
+}
+
+// TestGatheredAnswersArriveWhole: nothing of a piece stays behind, however it is written, and
+// the connection carries the next answer.
+func TestGatheredAnswersArriveWhole(t *testing.T) {
+	server, caller := securedPair(t)
+	for _, test := range []struct{ size, write int }{
+		{1, 1}, {5000, 1}, {16 << 10, 16 << 10}, {16<<10 + 1, 32 << 10}, {gatherBytes, 4096},
+		{gatherBytes + 1, 32 << 10}, {4 << 20, 32 << 10}, {4<<20 + 1, 1 << 20}, {7, 7},
+	} {
+		sent, got := make([]byte, test.size), make([]byte, test.size)
+		rand.Read(sent)
+		read := make(chan error, 1)
+		go func() {
+			_, err := io.ReadFull(caller, got)
+			read <- err
+		}()
+		for rest := sent; len(rest) > 0; {
+			n := Gather(server, int64(len(rest)))
+			for write := range slices.Chunk(rest[:n], test.write) {
+				if n, err := server.Write(write); n != len(write) || err != nil {
+					t.Fatalf("%+v: %d bytes were taken, %v", test, n, err)
+				}
+			}
+			if held := server.NetConn().(*gatherer).held; held != nil {
+				t.Fatalf("%+v: %d bytes are left to the deadline of the next piece", test, len(held))
+			}
+			rest = rest[n:]
+		}
+		if err := <-read; err != nil || !bytes.Equal(got, sent) {
+			t.Fatalf("%+v: other bytes came, %v", test, err)
+		}
+	}
+}
+
+// TestGatheringIsBounded: with a deadline that is over, only what is kept back succeeds.
+func TestGatheringIsBounded(t *testing.T) {
+	server, _ := securedPair(t)
+	Gather(server, 4<<20)
+	if err := server.SetWriteDeadline(time.Unix(1, 0)); err != nil {
+		t.Fatal(err)
+	}
+	n, err := server.Write(make([]byte, 1<<20))
+	if n < gatherBytes/2 || n > gatherBytes || !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("%d bytes were kept back, of at most %d; then %v", n, gatherBytes, err)
+	}
+}
+
+// TestGatheringIsGivenUp: the caller gets what there was of an answer that ends early.
+func TestGatheringIsGivenUp(t *testing.T) {
+	server, caller := securedPair(t)
+	Gather(server, 4<<20)
+	_, err := io.WriteString(server, "the beginning")
+	Gather(server, 0)
+	if err := errors.Join(err, server.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(caller); string(got) != "the beginning" || err != nil {
+		t.Fatalf("%q, %v", got, err)
+	}
+}
