@@ -14,11 +14,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) attr() *cobra.Command {
-	return verb.Family("attr", "Show and change the attributes of files and directories", v.attrGet(), v.attrSet(), v.attrRm())
+func attrCommand(r *verb.Run) *cobra.Command {
+	return verb.Family("attr", "Show and change the attributes of files and directories", attrGetCommand(r), attrSetCommand(r), attrRmCommand(r))
 }
 
-func (v *verbs) attrGet() *cobra.Command {
+func attrGetCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "get PATH [KEY]",
 		Short: "Print all attributes, or the value of one",
@@ -26,13 +26,13 @@ func (v *verbs) attrGet() *cobra.Command {
   dfs attr get /report.pdf reviewer`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.printAttributes(ctx, c, args[:1], strings.Join(args[1:], ""))
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return printAttributes(ctx, r, c, args[:1], strings.Join(args[1:], ""))
 	})
 	return command
 }
 
-func (v *verbs) attrSet() *cobra.Command {
+func attrSetCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set PATH KEY VALUE",
 		Short: "Set an attribute",
@@ -43,26 +43,26 @@ octal and "mtime" a time like 2030-01-31T12:00:00Z. New content removes "mtime",
   dfs attr set /bin/tool mode 755`,
 		Args: cobra.ExactArgs(3),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachChange(ctx, c, args[:1], func(path string) error { return setAttribute(ctx, c, path, args[1], args[2]) })
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachChange(ctx, r, c, args[:1], func(path string) error { return setAttribute(ctx, c, path, args[1], args[2]) })
 	})
 	return command
 }
 
-func (v *verbs) attrRm() *cobra.Command {
+func attrRmCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm PATH KEY...",
 		Short:   "Remove attributes",
 		Example: `  dfs attr rm /report.pdf reviewer`,
 		Args:    cobra.MinimumNArgs(2),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachChange(ctx, c, args[:1], func(path string) error { return c.SetAttributes(ctx, path, client.AttributeChange{Remove: args[1:]}) })
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachChange(ctx, r, c, args[:1], func(path string) error { return c.SetAttributes(ctx, path, client.AttributeChange{Remove: args[1:]}) })
 	})
 	return command
 }
 
-func (v *verbs) setfattr() *cobra.Command {
+func setfattrCommand(r *verb.Run) *cobra.Command {
 	var name, value, remove string
 	command := &cobra.Command{
 		Use:     "setfattr {-n KEY [-v VALUE] | -x KEY} PATH...",
@@ -74,12 +74,12 @@ func (v *verbs) setfattr() *cobra.Command {
 	f.StringVarP(&name, "name", "n", "", "`KEY` to set")
 	f.StringVarP(&value, "value", "v", "", "its `VALUE`")
 	f.StringVarP(&remove, "remove", "x", "", "`KEY` to remove")
-	f.BoolVar(&v.Verbose, "verbose", false, "say more") // hides the one that has -v
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	f.BoolVar(&r.Verbose, "verbose", false, "say more") // hides the one that has -v
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if (name == "") == (remove == "") {
 			return arguments.Errorf("give either -n KEY or -x KEY")
 		}
-		return v.eachChange(ctx, c, args, func(path string) error {
+		return eachChange(ctx, r, c, args, func(path string) error {
 			if remove != "" {
 				return c.SetAttributes(ctx, path, client.AttributeChange{Remove: []string{remove}})
 			}
@@ -89,7 +89,7 @@ func (v *verbs) setfattr() *cobra.Command {
 	return command
 }
 
-func (v *verbs) getfattr() *cobra.Command {
+func getfattrCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "getfattr [-n KEY] PATH...",
 		Short:   "'attr get' as getfattr(1) spells it",
@@ -97,8 +97,8 @@ func (v *verbs) getfattr() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 	}
 	name := command.Flags().StringP("name", "n", "", "only the value of `KEY`")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.printAttributes(ctx, c, args, *name)
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return printAttributes(ctx, r, c, args, *name)
 	})
 	return command
 }
@@ -112,21 +112,21 @@ func setAttribute(ctx context.Context, c *client.Client, path, name, value strin
 }
 
 // printAttributes prints all when the name is "".
-func (v *verbs) printAttributes(ctx context.Context, c *client.Client, args []string, name string) error {
-	return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+func printAttributes(ctx context.Context, r *verb.Run, c *client.Client, args []string, name string) error {
+	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		entry, err := c.Lstat(ctx, path.String())
 		switch value, there := entry.Attributes.Get(name); {
 		case err != nil:
 			return err
 		case there:
-			return v.Show(map[string]string{name: value}, "%s", display.Quoted(value))
+			return r.Show(map[string]string{name: value}, "%s", display.Quoted(value))
 		case name != "":
 			return dfs.Errorf(dfs.NotFound, "%s has no attribute %q; leave the key out to see all", path, name)
-		case v.JSON:
-			return v.PrintLine(entry.Attributes)
+		case r.JSON:
+			return r.PrintLine(entry.Attributes)
 		}
 		for name, value := range entry.Attributes.All() {
-			fmt.Fprintf(v.Stdout, "%s=%s\n", display.Quoted(name), display.Quoted(value))
+			fmt.Fprintf(r.Stdout, "%s=%s\n", display.Quoted(name), display.Quoted(value))
 		}
 		return nil
 	})

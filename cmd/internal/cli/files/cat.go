@@ -7,10 +7,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) cat() *cobra.Command {
+func catCommand(r *verb.Run) *cobra.Command {
 	var offset, length arguments.Size
 	command := &cobra.Command{
 		Use:   "cat PATH...",
@@ -29,13 +30,13 @@ that part is fetched.`,
 	f := command.Flags()
 	f.Var(&offset, "offset", "where to begin, in bytes, or like 4MiB")
 	f.Var(&length, "length", "how much to print (default: up to the end)")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		count := int64(length)
 		if !f.Changed("length") {
 			count = client.ToTheEnd
 		}
-		return v.eachPath(ctx, c, args, func(path dfs.Path) error {
-			_, err := c.ReadRange(ctx, path.String(), v.Stdout, int64(offset), count)
+		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
+			_, err := c.ReadRange(ctx, path.String(), r.Stdout, int64(offset), count)
 			return err
 		})
 	})

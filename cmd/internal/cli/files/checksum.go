@@ -10,10 +10,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) checksum() *cobra.Command {
+func checksumCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "checksum PATH...",
 		Short: "Print the SHA-256 and the CRC-32C of files",
@@ -23,21 +24,21 @@ func (v *verbs) checksum() *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	quick := command.Flags().Bool("crc32c", false, "only the CRC-32C, which is known without reading")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 			if *quick {
 				sum, err := c.CRC32C(ctx, path.String())
 				if err != nil {
 					return err
 				}
-				return v.Show(map[string]any{"path": path, "crc32c": dfs.Checksum(sum)}, "%08x  %s", sum, display.Quoted(path.String()))
+				return r.Show(map[string]any{"path": path, "crc32c": dfs.Checksum(sum)}, "%08x  %s", sum, display.Quoted(path.String()))
 			}
 			strong, weak := sha256.New(), dfs.NewHash()
 			if _, err := c.Download(ctx, path.String(), io.MultiWriter(strong, weak), client.DownloadOptions{}); err != nil {
 				return err
 			}
 			sha, crc := hex.EncodeToString(strong.Sum(nil)), dfs.Checksum(weak.Sum32())
-			return v.Show(map[string]any{"path": path, "sha256": sha, "crc32c": crc}, "%s  %s  %s", sha, crc, display.Quoted(path.String()))
+			return r.Show(map[string]any{"path": path, "sha256": sha, "crc32c": crc}, "%s  %s  %s", sha, crc, display.Quoted(path.String()))
 		})
 	})
 	return command

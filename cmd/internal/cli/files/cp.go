@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) cp() *cobra.Command {
+func cpCommand(r *verb.Run) *cobra.Command {
 	flags := treeFlags{Options: transfer.Options{Preserve: true}}
 	command := &cobra.Command{
 		Use:   "cp SRC... DST",
@@ -31,14 +31,14 @@ and is of one moment.
 		Args: cobra.MinimumNArgs(2),
 	}
 	flags.add(command)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachPair(ctx, c, args, func(from, _ dfs.Path, o operands) error {
-			return v.place(o, flags, func(text string, flags *treeFlags) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPair(ctx, r, c, args, func(from, _ dfs.Path, o operands) error {
+			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)
 				if err != nil {
 					return err
 				}
-				return v.copy(ctx, c, from, to, flags)
+				return copyPath(ctx, r, c, from, to, flags)
 			})
 		})
 	})
@@ -46,7 +46,7 @@ and is of one moment.
 }
 
 // eachPair calls f for each source of SRC... DST, all in the cluster, with where it goes.
-func (v *verbs) eachPair(ctx context.Context, c *client.Client, args []string, f func(from, to dfs.Path, o operands) error) error {
+func eachPair(ctx context.Context, r *verb.Run, c *client.Client, args []string, f func(from, to dfs.Path, o operands) error) error {
 	sources, err := expandAll(ctx, c, args[:len(args)-1])
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (v *verbs) eachPair(ctx context.Context, c *client.Client, args []string, f
 	if err != nil {
 		return err
 	}
-	return verb.Each(ctx, v.Run, sources, func(source string) error {
+	return verb.Each(ctx, r, sources, func(source string) error {
 		from, name, err := remoteSource(source)
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func (v *verbs) eachPair(ctx context.Context, c *client.Client, args []string, f
 	})
 }
 
-func (v *verbs) copy(ctx context.Context, c *client.Client, from, to dfs.Path, flags *treeFlags) error {
+func copyPath(ctx context.Context, r *verb.Run, c *client.Client, from, to dfs.Path, flags *treeFlags) error {
 	stat := c.Stat
 	if flags.SourceAsIs { // as cp(1) does
 		stat = c.Lstat
@@ -85,12 +85,12 @@ func (v *verbs) copy(ctx context.Context, c *client.Client, from, to dfs.Path, f
 	if !flags.compares() && !to.IsRoot() {
 		switch err := c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: flags.overwrite && !source.IsDir()}); {
 		case err == nil:
-			return v.printPath(to)
+			return printPath(r, to)
 		case !source.IsDir() || !errors.Is(err, client.ErrExists):
 			return hintForce(to, err)
 		}
 	}
-	return v.moveTree(ctx, c, transfer.CopyTree, source.Path, to.String(), flags)
+	return moveTree(ctx, r, c, transfer.CopyTree, source.Path, to.String(), flags)
 }
 
 // refuseSelfLink keeps a link that leads to a file from taking its place, which would lose it.

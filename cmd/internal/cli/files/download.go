@@ -23,7 +23,7 @@ type downloadFlags struct {
 	partial bool
 }
 
-func (v *verbs) download() *cobra.Command {
+func downloadCommand(r *verb.Run) *cobra.Command {
 	var chunks int
 	flags := downloadFlags{treeFlags: treeFlags{Options: transfer.Options{Existing: transfer.Overwrite, Checksum: true}}}
 	command := &cobra.Command{
@@ -50,22 +50,22 @@ and kept by the next; with --partial or -r, also after Ctrl-C.
 	f.IntVar(&chunks, "parallel", 0, "most chunks fetched at once (default 4)")
 	f.BoolVar(&flags.partial, "partial", false, "keep what has arrived of a file when the download is interrupted")
 	flags.add(command)
-	command.ValidArgsFunction = v.completeMixed(func(n int, _ string) bool { return n == 0 })
+	command.ValidArgsFunction = completeMixed(r, func(n int, _ string) bool { return n == 0 })
 	command.RunE = func(command *cobra.Command, args []string) error {
 		atOnce, err := parallel(command, chunks)
 		if err != nil {
 			return err
 		}
-		return v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return r.With(func(ctx context.Context, c *client.Client, args []string) error {
 			last := max(1, len(args)-1)
-			return v.downloadAll(ctx, c, args[:last], args[last:], &flags)
+			return downloadAll(ctx, r, c, args[:last], args[last:], &flags)
 		}, atOnce)(command, args)
 	}
 	return command
 }
 
 // downloadAll has one DST in rest, or none.
-func (v *verbs) downloadAll(ctx context.Context, c *client.Client, args, rest []string, flags *downloadFlags) error {
+func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest []string, flags *downloadFlags) error {
 	dst := append(rest, ".")[0]
 	if dst == "" {
 		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
@@ -77,34 +77,34 @@ func (v *verbs) downloadAll(ctx context.Context, c *client.Client, args, rest []
 	if info, err := os.Stat(dst); len(sources) > 1 && (err != nil || !info.IsDir()) {
 		return arguments.Errorf("%s is not a directory, and several sources need one", dst)
 	}
-	return verb.Each(ctx, v.Run, sources, func(source string) error {
+	return verb.Each(ctx, r, sources, func(source string) error {
 		path, name, err := remoteSource(source)
 		if err != nil {
 			return err
 		}
 		local := localTarget(name, rest)
 		if flags.recursive || flags.compares() {
-			return v.place(operands{source, dst, filepath.Clean(dst), filepath.Clean(local)}, flags.treeFlags, func(to string, flags *treeFlags) error { return v.fetchTree(ctx, c, path, to, flags) })
+			return placeTree(r, operands{source, dst, filepath.Clean(dst), filepath.Clean(local)}, flags.treeFlags, func(to string, flags *treeFlags) error { return fetchTree(ctx, r, c, path, to, flags) })
 		}
 		if info, err := os.Lstat(local); local != dst && !slices.Contains(args, source) && err == nil && info.Mode().Type() == fs.ModeSymlink {
 			return dfs.Errorf(dfs.Exists, "%s is a symbolic link, and a pattern writes through none; remove it, or name the file", local)
 		}
-		file, err := v.fetch(ctx, c, path, local, flags)
-		if err == nil && v.JSON && local != "-" {
-			err = v.PrintJSON(file)
+		file, err := fetch(ctx, r, c, path, local, flags)
+		if err == nil && r.JSON && local != "-" {
+			err = r.PrintJSON(file)
 		}
 		return err
 	})
 }
 
-func (v *verbs) fetchTree(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
+func fetchTree(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
 	if local == "-" {
 		return arguments.Errorf("standard output takes one file as it is; name a directory or a file as DST")
 	}
 	if entry, err := c.Stat(ctx, path.String()); !flags.recursive && (err != nil || entry.IsDir()) {
 		return cmp.Or(err, needsRecursion(path.String()))
 	}
-	return v.moveTree(ctx, c, transfer.DownloadTree, path.String(), local, flags)
+	return moveTree(ctx, r, c, transfer.DownloadTree, path.String(), local, flags)
 }
 
 // localTarget returns where a file goes: "-", or a local file. A file that is
@@ -127,7 +127,7 @@ func localTarget(name string, rest []string) string {
 	return local
 }
 
-func (v *verbs) fetch(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *downloadFlags) (file client.Layout, err error) {
+func fetch(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, local string, flags *downloadFlags) (file client.Layout, err error) {
 	if path.IsRoot() {
 		return file, dfs.Errorf(dfs.IsDirectory, "/ is a directory; name a file")
 	}
@@ -137,11 +137,11 @@ func (v *verbs) fetch(ctx context.Context, c *client.Client, path dfs.Path, loca
 	defer saving.end()
 	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n); saving.add(n) }}
 	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve
-	if !flags.noProgress && (local != "-" || !verb.IsTerminal(v.Stdout)) {
-		options.Start = func(size int64) { bar = v.newProgress(ctx, path.Name(), size) }
+	if !flags.noProgress && (local != "-" || !verb.IsTerminal(r.Stdout)) {
+		options.Start = func(size int64) { bar = newProgress(ctx, r, path.Name(), size) }
 	}
 	if local == "-" {
-		return c.Download(ctx, path.String(), v.Stdout, options)
+		return c.Download(ctx, path.String(), r.Stdout, options)
 	}
 	return c.DownloadFile(ctx, path.String(), local, options)
 }

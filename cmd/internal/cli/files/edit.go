@@ -11,10 +11,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) ln() *cobra.Command {
+func lnCommand(r *verb.Run) *cobra.Command {
 	var symbolic bool
 	var options client.SymlinkOptions
 	command := &cobra.Command{
@@ -27,7 +28,7 @@ the directory of the link. PATH is the link, or with a "/" at its end the direct
 	}
 	command.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "needed: there are no hard links")
 	command.Flags().BoolVarP(&options.Overwrite, "force", "f", false, "replace a file or a link, in one step")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if !symbolic {
 			return arguments.Errorf("there are no hard links; give -s, or use 'dfs cp', which takes no room either")
 		}
@@ -45,7 +46,7 @@ the directory of the link. PATH is the link, or with a "/" at its end the direct
 		if err := hintForce(path, c.Symlink(ctx, args[0], path.String(), options)); err != nil {
 			return err
 		}
-		return v.printPath(path)
+		return printPath(r, path)
 	})
 	return command
 }
@@ -57,7 +58,7 @@ func leadsTo(link dfs.Path, target string) string {
 	return path.Join(link.Parent().String(), target)
 }
 
-func (v *verbs) touch() *cobra.Command {
+func touchCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "touch PATH...",
 		Aliases: []string{"touchz"},
@@ -65,8 +66,8 @@ func (v *verbs) touch() *cobra.Command {
 		Example: `  dfs touch /jobs/done`,
 		Args:    cobra.MinimumNArgs(1),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachChange(ctx, c, args, func(path string) error { return touch(ctx, c, path) })
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachChange(ctx, r, c, args, func(path string) error { return touch(ctx, c, path) })
 	})
 	return command
 }
@@ -83,7 +84,7 @@ func touch(ctx context.Context, c *client.Client, name string) error {
 	return setAttribute(ctx, c, name, dfs.AttrMTime, dfs.FormatTime(time.Now()))
 }
 
-func (v *verbs) truncate() *cobra.Command {
+func truncateCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "truncate SIZE PATH...",
 		Short: "Cut files off, or lengthen them with zeros",
@@ -91,17 +92,17 @@ func (v *verbs) truncate() *cobra.Command {
   dfs truncate 1GiB /disk.img`,
 		Args: cobra.MinimumNArgs(2),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		size, err := arguments.ParseSize(args[0])
 		if err != nil {
 			return arguments.Errorf("SIZE: %s", err)
 		}
-		return v.eachChange(ctx, c, args[1:], func(path string) error { return c.Truncate(ctx, path, size) })
+		return eachChange(ctx, r, c, args[1:], func(path string) error { return c.Truncate(ctx, path, size) })
 	})
 	return command
 }
 
-func (v *verbs) append() *cobra.Command {
+func appendCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "append SRC... DST",
 		Aliases: []string{"appendToFile"},
@@ -111,26 +112,26 @@ input. Each arrives in one piece, also when others append at the same time.`,
 		Example: `  date | dfs append - /logs/runs.log`,
 		Args:    cobra.MinimumNArgs(2),
 	}
-	command.ValidArgsFunction = v.completeMixed(notFirst)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.ValidArgsFunction = completeMixed(r, notFirst)
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		path, err := arguments.RemotePath(args[len(args)-1])
 		for i := 0; i < len(args)-1 && err == nil; i++ { // going on after a failure would leave a gap
-			err = v.appendOne(ctx, c, args[i], path)
+			err = appendOne(ctx, r, c, args[i], path)
 		}
 		return err
 	})
 	return command
 }
 
-func (v *verbs) appendOne(ctx context.Context, c *client.Client, source string, path dfs.Path) error {
-	from, err := v.openSource(ctx, c, source)
+func appendOne(ctx context.Context, r *verb.Run, c *client.Client, source string, path dfs.Path) error {
+	from, err := openSource(ctx, r, c, source)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
 	result, err := c.Append(ctx, path.String(), from, client.UploadOptions{Size: from.Size(), Check: from.Check})
-	if err != nil || !v.JSON {
+	if err != nil || !r.JSON {
 		return err
 	}
-	return v.PrintJSON(result)
+	return r.PrintJSON(result)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -29,8 +30,8 @@ func (e *extent) add(command *cobra.Command) {
 }
 
 // eachFile is eachPath for files that are read.
-func (v *verbs) eachFile(ctx context.Context, c *client.Client, args []string, read func(dfs.Path, *client.File) error) error {
-	return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+func eachFile(ctx context.Context, r *verb.Run, c *client.Client, args []string, read func(dfs.Path, *client.File) error) error {
+	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		f, err := c.Open(ctx, path.String())
 		if err != nil {
 			return err
@@ -40,7 +41,7 @@ func (v *verbs) eachFile(ctx context.Context, c *client.Client, args []string, r
 	})
 }
 
-func (v *verbs) head() *cobra.Command {
+func headCommand(r *verb.Run) *cobra.Command {
 	var e extent
 	command := &cobra.Command{
 		Use:     "head PATH...",
@@ -49,13 +50,13 @@ func (v *verbs) head() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 	}
 	e.add(command)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachFile(ctx, c, args, func(_ dfs.Path, f *client.File) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachFile(ctx, r, c, args, func(_ dfs.Path, f *client.File) error {
 			if e.inBytes() {
-				_, err := io.Copy(v.Stdout, io.LimitReader(f, int64(e.bytes)))
+				_, err := io.Copy(r.Stdout, io.LimitReader(f, int64(e.bytes)))
 				return err
 			}
-			return copyLines(v.Stdout, bufio.NewReader(f), e.lines)
+			return copyLines(r.Stdout, bufio.NewReader(f), e.lines)
 		})
 	})
 	return command
@@ -76,7 +77,7 @@ func copyLines(w io.Writer, r *bufio.Reader, count uint) error {
 	return nil
 }
 
-func (v *verbs) tail() *cobra.Command {
+func tailCommand(r *verb.Run) *cobra.Command {
 	var e extent
 	command := &cobra.Command{
 		Use:     "tail PATH...",
@@ -87,19 +88,19 @@ func (v *verbs) tail() *cobra.Command {
 	}
 	e.add(command)
 	follow := command.Flags().BoolP("follow", "f", false, "wait for more, until Ctrl-C")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if paths, _ := expand(ctx, c, args[0]); *follow && max(len(args), len(paths)) > 1 { // eachFile tells what fails
 			return arguments.Errorf("-f follows one file; run it once for each")
 		}
-		return v.eachFile(ctx, c, args, func(_ dfs.Path, f *client.File) error {
+		return eachFile(ctx, r, c, args, func(_ dfs.Path, f *client.File) error {
 			from, err := e.tailOf(f)
 			if err != nil {
 				return err
 			}
-			if err := v.printFrom(f, from); err != nil || !*follow {
+			if err := printFrom(r, f, from); err != nil || !*follow {
 				return err
 			}
-			return untilInterrupted(ctx, v.follow(ctx, c, f.Layout().Entry()))
+			return untilInterrupted(ctx, followFile(ctx, r, c, f.Layout().Entry()))
 		})
 	})
 	return command
@@ -128,17 +129,17 @@ func (e *extent) tailOf(f *client.File) (int64, error) {
 	return 0, nil
 }
 
-func (v *verbs) printFrom(f *client.File, offset int64) error {
+func printFrom(r *verb.Run, f *client.File, offset int64) error {
 	_, err := f.Seek(offset, io.SeekStart)
 	if err == nil {
-		_, err = f.WriteTo(v.Stdout)
+		_, err = f.WriteTo(r.Stdout)
 	}
 	return err
 }
 
-// follow prints what a file gains beyond what is printed of it. Events only say when to look, so
+// followFile prints what a file gains beyond what is printed of it. Events only say when to look, so
 // it does not matter when some are missed.
-func (v *verbs) follow(ctx context.Context, c *client.Client, printed client.Entry) error {
+func followFile(ctx context.Context, r *verb.Run, c *client.Client, printed client.Entry) error {
 	for path := printed.Path; ; {
 		since, err := c.LastEvent(ctx, path)
 		if err != nil {
@@ -148,10 +149,10 @@ func (v *verbs) follow(ctx context.Context, c *client.Client, printed client.Ent
 		if err == nil {
 			now := f.Layout().Entry()
 			if now.Inode != printed.Inode || now.Size < printed.Size {
-				v.Notice(path + " was replaced or cut off; it is printed from its beginning")
+				r.Notice(path + " was replaced or cut off; it is printed from its beginning")
 				printed.Size = 0
 			}
-			err, printed = cmp.Or(v.printFrom(f, printed.Size), f.Close()), now
+			err, printed = cmp.Or(printFrom(r, f, printed.Size), f.Close()), now
 		}
 		if err := unlessMissing(err); err != nil {
 			return err

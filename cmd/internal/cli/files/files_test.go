@@ -24,7 +24,7 @@ func TestProgressBar(t *testing.T) {
 	defer null.Close()
 	for _, size := range []int64{-1, 0, 100} {
 		for _, failure := range []error{nil, errors.New("broken")} {
-			bar := (&verbs{&verb.Run{Stderr: null}}).newProgress(t.Context(), "name", size)
+			bar := newProgress(t.Context(), &verb.Run{Stderr: null}, "name", size)
 			if bar == nil {
 				t.Fatal("no bar")
 			}
@@ -32,7 +32,7 @@ func TestProgressBar(t *testing.T) {
 			bar.end(failure) // must return
 		}
 	}
-	if bar := (&verbs{&verb.Run{Stderr: &bytes.Buffer{}}}).newProgress(t.Context(), "name", 1); bar != nil {
+	if bar := newProgress(t.Context(), &verb.Run{Stderr: &bytes.Buffer{}}, "name", 1); bar != nil {
 		t.Error("a bar where there is no terminal")
 	}
 }
@@ -79,7 +79,7 @@ func TestListingAsJSON(t *testing.T) {
 		if err := (&verb.Run{Stdout: &at}).PrintJSON(whole); err != nil {
 			t.Fatal(err)
 		}
-		err := (&verbs{&verb.Run{Stdout: &bit}}).listJSON(func(yield func(client.Entry, error) bool) {
+		err := listJSON(&verb.Run{Stdout: &bit}, func(yield func(client.Entry, error) bool) {
 			for _, entry := range whole.Entries {
 				if !yield(client.Entry{Name: entry.Name, Size: entry.Size}, nil) {
 					return
@@ -92,7 +92,7 @@ func TestListingAsJSON(t *testing.T) {
 	}
 	var out bytes.Buffer
 	broken := errors.New("broken")
-	err := (&verbs{&verb.Run{Stdout: &out}}).listJSON(func(yield func(client.Entry, error) bool) { yield(client.Entry{}, broken) })
+	err := listJSON(&verb.Run{Stdout: &out}, func(yield func(client.Entry, error) bool) { yield(client.Entry{}, broken) })
 	if !errors.Is(err, broken) || out.Len() > 0 {
 		t.Errorf("%v, %q", err, out.String())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -38,7 +39,7 @@ type search struct {
 	after, before            time.Time
 }
 
-func (v *verbs) find() *cobra.Command {
+func findCommand(r *verb.Run) *cobra.Command {
 	var s search
 	command := &cobra.Command{
 		Use:   "find [PATH...]",
@@ -55,7 +56,7 @@ like 2030-01-31, a time like 2030-01-31T12:00:00Z, or the path of a file.`,
 	f.StringVar(&s.older, "older", "", "it was changed before `WHEN`")
 	f.Var(&s.larger, "larger", "it has more than so many bytes")
 	f.Var(&s.smaller, "smaller", "it has fewer than so many bytes")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if !f.Changed("larger") {
 			s.larger = -1
 		}
@@ -65,12 +66,12 @@ like 2030-01-31, a time like 2030-01-31T12:00:00Z, or the path of a file.`,
 		if err := s.prepare(ctx, c); err != nil {
 			return err
 		}
-		return v.eachPath(ctx, c, orRoot(args), func(path dfs.Path) error {
+		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			return walk(ctx, c, path, func(e client.Entry) error {
 				if !s.passes(&e) {
 					return nil
 				}
-				return v.Show(e, "%s", display.Quoted(e.Path))
+				return r.Show(e, "%s", display.Quoted(e.Path))
 			})
 		})
 	})

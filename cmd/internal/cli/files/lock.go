@@ -21,10 +21,10 @@ import (
 
 const lockPause = 250 * time.Millisecond // between two tries
 
-func (v *verbs) lock() *cobra.Command {
-	return verb.Family("lock", "Take turns with others, by advisory locks on paths", v.lockRun(), v.lockAcquire(), v.lockLs(),
-		v.lockToken("renew", "Begin the time of a lock anew", (*client.Client).Renew),
-		v.lockToken("release", "Give a lock up", (*client.Client).Release))
+func lockCommand(r *verb.Run) *cobra.Command {
+	return verb.Family("lock", "Take turns with others, by advisory locks on paths", lockRunCommand(r), lockAcquireCommand(r), lockLsCommand(r),
+		lockTokenCommand(r, "renew", "Begin the time of a lock anew", (*client.Client).Renew),
+		lockTokenCommand(r, "release", "Give a lock up", (*client.Client).Release))
 }
 
 // lockFlags adds the flags of a lock, and returns what takes one by them.
@@ -48,7 +48,7 @@ func lockFlags(command *cobra.Command) func(context.Context, *client.Client, str
 	}
 }
 
-func (v *verbs) lockRun() *cobra.Command {
+func lockRunCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "run PATH -- COMMAND...",
 		Short: "Run a command while holding a lock",
@@ -59,14 +59,14 @@ lock ends. It has to end its own children.`,
 		Args:    cobra.MinimumNArgs(2),
 	}
 	take := lockFlags(command)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		lease, err := take(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
 		return c.Hold(ctx, lease, func(ctx context.Context) error {
 			child := exec.CommandContext(ctx, args[1], args[2:]...)
-			v.Attach(child)
+			r.Attach(child)
 			child.WaitDelay = lease.TTL / 6
 			child.Env = append(os.Environ(), fmt.Sprint("DFS_LOCK_TOKEN=", lease.Token))
 			child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
@@ -80,7 +80,7 @@ lock ends. It has to end its own children.`,
 	return command
 }
 
-func (v *verbs) lockAcquire() *cobra.Command {
+func lockAcquireCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "acquire PATH",
 		Short:   "Take a lock and print its token",
@@ -88,48 +88,48 @@ func (v *verbs) lockAcquire() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	take := lockFlags(command)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		lease, err := take(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
-		return v.Show(map[string]uint64{"token": lease.Token}, "%d", lease.Token)
+		return r.Show(map[string]uint64{"token": lease.Token}, "%d", lease.Token)
 	})
 	return command
 }
 
-func (v *verbs) lockToken(name, short string, do func(*client.Client, context.Context, uint64) error) *cobra.Command {
+func lockTokenCommand(r *verb.Run, name, short string, do func(*client.Client, context.Context, uint64) error) *cobra.Command {
 	return &cobra.Command{
 		Use: name + " TOKEN", Short: short, Example: "  dfs lock " + name + ` "$token"`, Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: v.With(func(ctx context.Context, c *client.Client, args []string) error {
+		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {
 			token, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
 				return arguments.Errorf("TOKEN is the number that 'dfs lock acquire' has printed, not %q", args[0])
 			}
-			if err := do(c, ctx, token); err != nil || !v.JSON {
+			if err := do(c, ctx, token); err != nil || !r.JSON {
 				return err
 			}
-			return v.PrintLine(map[string]uint64{"token": token})
+			return r.PrintLine(map[string]uint64{"token": token})
 		}),
 	}
 }
 
-func (v *verbs) lockLs() *cobra.Command {
+func lockLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls [PATH]",
 		Short:   "List the locks that cover a path or lie below it",
 		Example: `  dfs lock ls /jobs`,
 		Args:    cobra.MaximumNArgs(1),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		locks, err := c.Locks(ctx, orRoot(args)[0])
 		if err != nil {
 			return err
 		}
-		if v.JSON {
-			return v.PrintJSON(map[string]any{"locks": locks})
+		if r.JSON {
+			return r.PrintJSON(map[string]any{"locks": locks})
 		}
-		t := display.NewTable(v.Stdout)
+		t := display.NewTable(r.Stdout)
 		for i, l := range locks {
 			if i == 0 {
 				t.Row("TOKEN", "SHARED", "RECURSIVE", "TTL", "KEY", "OWNER", "PATH")

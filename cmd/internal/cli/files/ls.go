@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -20,7 +21,7 @@ import (
 // printed already cannot be.
 const longPage = 1000
 
-func (v *verbs) ls() *cobra.Command {
+func lsCommand(r *verb.Run) *cobra.Command {
 	var long, recursive bool
 	command := &cobra.Command{
 		Use:   "ls [PATH...]",
@@ -35,20 +36,20 @@ With -l: type, replication, size, time of the last change, name.`,
 	command.Flags().BoolVarP(&long, "long", "l", false, "show more than names")
 	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list all that lies below, too")
 	command.Flags().BoolVarP(&recursive, "recurse", "r", false, "the same as -R")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		several, gap := len(args) > 1 || strings.ContainsAny(strings.Join(args, ""), wildcards), ""
-		return v.eachPath(ctx, c, orRoot(args), func(path dfs.Path) error {
+		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			heading := ""
-			if several && !v.JSON {
+			if several && !r.JSON {
 				heading, gap = gap+display.Quoted(path.String())+":\n", "\n"
 			}
-			return v.list(ctx, c, path, heading, long, recursive)
+			return list(ctx, r, c, path, heading, long, recursive)
 		})
 	})
 	return command
 }
 
-func (v *verbs) list(ctx context.Context, c *client.Client, path dfs.Path, heading string, long, recursive bool) error {
+func list(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, heading string, long, recursive bool) error {
 	entry, err := c.Stat(ctx, path.String())
 	if missing(err) || errors.Is(err, client.ErrInvalid) { // a link that leads nowhere
 		entry, err = c.Lstat(ctx, path.String())
@@ -63,21 +64,21 @@ func (v *verbs) list(ctx context.Context, c *client.Client, path dfs.Path, headi
 	if entry.Type != client.TypeDirectory {
 		entry.Name = path.String()
 		entries = func(yield func(client.Entry, error) bool) { yield(entry, nil) }
-	} else if _, err := io.WriteString(v.Stdout, heading); err != nil {
+	} else if _, err := io.WriteString(r.Stdout, heading); err != nil {
 		return err
 	}
 	switch {
-	case v.JSON:
-		return v.listJSON(entries)
+	case r.JSON:
+		return listJSON(r, entries)
 	case long:
-		return v.listLong(entries)
+		return listLong(r, entries)
 	}
-	paint := v.painter()
+	paint := painter(r)
 	for entry, err := range entries {
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintln(v.Stdout, paint(entry.Type, shownName(entry))); err != nil {
+		if _, err := fmt.Fprintln(r.Stdout, paint(entry.Type, shownName(entry))); err != nil {
 			return err
 		}
 	}
@@ -86,8 +87,8 @@ func (v *verbs) list(ctx context.Context, c *client.Client, path dfs.Path, headi
 
 // listJSON prints a listing as it comes: a directory may have more entries
 // than memory has room for.
-func (v *verbs) listJSON(entries iter.Seq2[client.Entry, error]) error {
-	w := bufio.NewWriter(v.Stdout)
+func listJSON(r *verb.Run, entries iter.Seq2[client.Entry, error]) error {
+	w := bufio.NewWriter(r.Stdout)
 	begin := "{\n  \"entries\": ["
 	between := begin + "\n    "
 	for entry, err := range entries {
@@ -111,9 +112,9 @@ func (v *verbs) listJSON(entries iter.Seq2[client.Entry, error]) error {
 	return closing(w, err)
 }
 
-func (v *verbs) listLong(entries func(func(client.Entry, error) bool)) error {
+func listLong(r *verb.Run, entries func(func(client.Entry, error) bool)) error {
 	rows := 0
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(r.Stdout)
 	for entry, err := range entries {
 		if err != nil {
 			return closing(t, err)
@@ -156,9 +157,9 @@ func arrow(entry client.Entry) string {
 }
 
 // painter returns what colours directories and links.
-func (v *verbs) painter() func(kind, text string) string {
+func painter(r *verb.Run) func(kind, text string) string {
 	colours := map[string]string{client.TypeDirectory: "1;34", client.TypeSymlink: "36"}
-	plain := !v.Colours()
+	plain := !r.Colours()
 	return func(kind, text string) string {
 		if plain || colours[kind] == "" {
 			return text

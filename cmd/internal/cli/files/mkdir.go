@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) mkdir() *cobra.Command {
+func mkdirCommand(r *verb.Run) *cobra.Command {
 	var parents bool
 	command := &cobra.Command{
 		Use:   "mkdir PATH...",
@@ -22,12 +22,12 @@ func (v *verbs) mkdir() *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	command.Flags().BoolVarP(&parents, "parents", "p", false, "make missing parents; a directory that exists is fine")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		mkdir := c.Mkdir
 		if parents {
 			mkdir = c.MkdirAll
 		}
-		return verb.Each(ctx, v.Run, args, func(arg string) error {
+		return verb.Each(ctx, r, args, func(arg string) error {
 			path, err := arguments.RemotePath(arg)
 			if err != nil {
 				return err
@@ -35,16 +35,16 @@ func (v *verbs) mkdir() *cobra.Command {
 			if err := mkdir(ctx, path.String()); err != nil {
 				return err
 			}
-			return v.printPath(path)
+			return printPath(r, path)
 		})
 	})
 	return command
 }
 
 // printPath answers for a mutation, which says nothing to people.
-func (v *verbs) printPath(path dfs.Path) error {
-	if !v.JSON {
+func printPath(r *verb.Run, path dfs.Path) error {
+	if !r.JSON {
 		return nil
 	}
-	return v.PrintJSON(map[string]string{"path": path.String()})
+	return r.PrintJSON(map[string]string{"path": path.String()})
 }

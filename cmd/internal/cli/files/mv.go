@@ -6,10 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) mv() *cobra.Command {
+func mvCommand(r *verb.Run) *cobra.Command {
 	var how client.Placing
 	var dry bool
 	command := &cobra.Command{
@@ -26,24 +27,24 @@ and a directory an empty one, in one step and for good.`,
 	command.Flags().BoolVarP(&how.Replace, "force", "f", false, "replace what exists")
 	command.Flags().BoolVar(&how.Replace, "overwrite", false, "the same as --force")
 	dryRunFlag(command, &dry)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachPair(ctx, c, args, func(from, to dfs.Path, _ operands) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPair(ctx, r, c, args, func(from, to dfs.Path, _ operands) error {
 			if dry {
-				return v.pretend(ctx, c, step{Action: "move", Path: from.String(), To: to.String()})
+				return pretend(ctx, r, c, step{Action: "move", Path: from.String(), To: to.String()})
 			}
 			if err := hintForce(to, c.RenameWith(ctx, from.String(), to.String(), how)); err != nil {
 				return err
 			}
-			return v.printPath(to)
+			return printPath(r, to)
 		})
 	})
 	return command
 }
 
 // pretend prints a step of a dry run, if there is something to take it with.
-func (v *verbs) pretend(ctx context.Context, c *client.Client, s step) error {
+func pretend(ctx context.Context, r *verb.Run, c *client.Client, s step) error {
 	if _, err := c.Lstat(ctx, s.Path); err != nil {
 		return err
 	}
-	return v.showStep(s)
+	return showStep(r, s)
 }

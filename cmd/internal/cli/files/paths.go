@@ -113,23 +113,23 @@ func expandAll(ctx context.Context, c *client.Client, args []string) (sources []
 }
 
 // eachPath is verb.Each for remote paths and patterns.
-func (v *verbs) eachPath(ctx context.Context, c *client.Client, args []string, f func(dfs.Path) error) error {
-	return verb.Each(ctx, v.Run, args, func(arg string) error {
+func eachPath(ctx context.Context, r *verb.Run, c *client.Client, args []string, f func(dfs.Path) error) error {
+	return verb.Each(ctx, r, args, func(arg string) error {
 		paths, err := expand(ctx, c, arg)
 		if err != nil {
 			return err
 		}
-		return verb.Each(ctx, v.Run, paths, f)
+		return verb.Each(ctx, r, paths, f)
 	})
 }
 
 // eachChange is eachPath for a change that has nothing to tell.
-func (v *verbs) eachChange(ctx context.Context, c *client.Client, args []string, change func(path string) error) error {
-	return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+func eachChange(ctx context.Context, r *verb.Run, c *client.Client, args []string, change func(path string) error) error {
+	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		if err := change(path.String()); err != nil {
 			return err
 		}
-		return v.printPath(path)
+		return printPath(r, path)
 	})
 }
 
@@ -147,10 +147,12 @@ const (
 )
 
 // completeRemote has the shell complete the remote paths of verbs.
-func (v *verbs) completeRemote(commands ...*cobra.Command) []*cobra.Command {
+func completeRemote(r *verb.Run, commands ...*cobra.Command) []*cobra.Command {
 	for _, command := range commands {
-		if v.completeRemote(command.Commands()...); command.ValidArgsFunction == nil && !command.HasSubCommands() {
-			command.ValidArgsFunction = v.completePath
+		if completeRemote(r, command.Commands()...); command.ValidArgsFunction == nil && !command.HasSubCommands() {
+			command.ValidArgsFunction = func(command *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+				return completePath(r, command, typed)
+			}
 		}
 	}
 	return commands
@@ -158,10 +160,10 @@ func (v *verbs) completeRemote(commands ...*cobra.Command) []*cobra.Command {
 
 // completeMixed is for verbs with paths on both sides. Remote says of an argument, by its number,
 // whether it may be one in the cluster. When nothing there fits, the shell offers local files.
-func (v *verbs) completeMixed(remote func(n int, typed string) bool) cobra.CompletionFunc {
+func completeMixed(r *verb.Run, remote func(n int, typed string) bool) cobra.CompletionFunc {
 	return func(command *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if remote(len(args), typed) {
-			if found, directive := v.completePath(command, args, typed); len(found) > 0 {
+			if found, directive := completePath(r, command, typed); len(found) > 0 {
 				return found, directive
 			}
 		}
@@ -172,9 +174,9 @@ func (v *verbs) completeMixed(remote func(n int, typed string) bool) cobra.Compl
 func notFirst(n int, _ string) bool { return n > 0 }
 
 // completePath offers nothing when something fails: the shell has no place for an error.
-func (v *verbs) completePath(command *cobra.Command, _ []string, typed string) (found []string, directive cobra.ShellCompDirective) {
-	v.Timeout, v.Quiet, directive = completionTimeout, true, cobra.ShellCompDirectiveNoFileComp
-	c, err := v.Client()
+func completePath(r *verb.Run, command *cobra.Command, typed string) (found []string, directive cobra.ShellCompDirective) {
+	r.Timeout, r.Quiet, directive = completionTimeout, true, cobra.ShellCompDirectiveNoFileComp
+	c, err := r.Client()
 	if err != nil {
 		return nil, directive
 	}

@@ -18,11 +18,11 @@ type progress struct {
 
 // newProgress shows a bar on stderr if that is a terminal. The size is below
 // zero when it is not known.
-func (v *verbs) newProgress(ctx context.Context, name string, size int64) *progress {
-	if v.Quiet || !verb.IsTerminal(v.Stderr) {
+func newProgress(ctx context.Context, r *verb.Run, name string, size int64) *progress {
+	if r.Quiet || !verb.IsTerminal(r.Stderr) {
 		return nil
 	}
-	container := mpb.NewWithContext(ctx, mpb.WithOutput(v.Stderr), mpb.WithWidth(40))
+	container := mpb.NewWithContext(ctx, mpb.WithOutput(r.Stderr), mpb.WithWidth(40))
 	// A total given here would complete the bar by itself, and a source that
 	// turned out shorter would never end it.
 	bar := container.AddBar(0,

@@ -13,11 +13,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) quota() *cobra.Command {
-	return verb.Family("quota", "Bound what may lie in a directory", v.quotaSet(), v.quotaShow(), v.quotaRm())
+func quotaCommand(r *verb.Run) *cobra.Command {
+	return verb.Family("quota", "Bound what may lie in a directory", quotaSetCommand(r), quotaShowCommand(r), quotaRmCommand(r))
 }
 
-func (v *verbs) quotaSet() *cobra.Command {
+func quotaSetCommand(r *verb.Run) *cobra.Command {
 	var bytes, raw arguments.Size
 	command := &cobra.Command{
 		Use:   "set DIR",
@@ -32,7 +32,7 @@ above it.`,
 	f.Var(&bytes, "bytes", "of the files")
 	f.Var(&raw, "raw-bytes", "of the files with all their replicas")
 	files := f.Uint32("files", 0, "how many files and links")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if !f.Changed("bytes") && !f.Changed("raw-bytes") && !f.Changed("files") {
 			return arguments.Errorf("name a bound: --bytes, --raw-bytes or --files")
 		}
@@ -42,7 +42,7 @@ above it.`,
 			}
 			return old
 		}
-		return v.eachChange(ctx, c, args, func(path string) error {
+		return eachChange(ctx, r, c, args, func(path string) error {
 			u, err := usageBehind(ctx, c, path)
 			if err != nil {
 				return err
@@ -64,23 +64,23 @@ func usageBehind(ctx context.Context, c *client.Client, path string) (client.Usa
 	return c.Usage(ctx, entry.Path)
 }
 
-func (v *verbs) quotaShow() *cobra.Command {
+func quotaShowCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "show DIR",
 		Short:   "Show what a directory uses, and its bounds",
 		Example: `  dfs quota show /home/alice`,
 		Args:    cobra.ExactArgs(1),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachPath(ctx, c, args, func(path dfs.Path) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 			u, err := usageBehind(ctx, c, path.String())
 			if err != nil {
 				return err
 			}
-			if v.JSON {
-				return v.PrintJSON(u)
+			if r.JSON {
+				return r.PrintJSON(u)
 			}
-			t := display.NewTable(v.Stdout)
+			t := display.NewTable(r.Stdout)
 			t.Row(path, "USED", "IN TRASH", "QUOTA")
 			row := func(name string, format func(int64) string, used, trash, quota int64) {
 				bound := "none"
@@ -98,15 +98,15 @@ func (v *verbs) quotaShow() *cobra.Command {
 	return command
 }
 
-func (v *verbs) quotaRm() *cobra.Command {
+func quotaRmCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm DIR",
 		Short:   "Remove all bounds of a directory",
 		Example: `  dfs quota rm /home/alice`,
 		Args:    cobra.ExactArgs(1),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachChange(ctx, c, args, func(path string) error { return c.SetQuota(ctx, path, client.Quota{}) })
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachChange(ctx, r, c, args, func(path string) error { return c.SetQuota(ctx, path, client.Quota{}) })
 	})
 	return command
 }

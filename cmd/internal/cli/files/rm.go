@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) rm() *cobra.Command {
+func rmCommand(r *verb.Run) *cobra.Command {
 	var options client.DeleteOptions
 	var force, dry bool
 	command := &cobra.Command{
@@ -28,30 +28,30 @@ take room and count for quotas. --permanent deletes at once and for good.`,
 	command.Flags().BoolVar(&options.Permanent, "permanent", false, "delete for good, not into the trash")
 	command.Flags().BoolVarP(&force, "force", "f", false, "what does not exist is fine")
 	dryRunFlag(command, &dry)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		forgive := func(err error) error {
 			if force && dfs.CodeOf(err) == dfs.NotFound {
 				return nil
 			}
 			return err
 		}
-		return verb.Each(ctx, v.Run, args, func(arg string) error {
+		return verb.Each(ctx, r, args, func(arg string) error {
 			paths, err := expand(ctx, c, arg)
 			if err != nil {
 				return forgive(err)
 			}
-			return verb.Each(ctx, v.Run, paths, func(path dfs.Path) error { return forgive(v.remove(ctx, c, path, options, dry)) })
+			return verb.Each(ctx, r, paths, func(path dfs.Path) error { return forgive(remove(ctx, r, c, path, options, dry)) })
 		})
 	})
 	return command
 }
 
-func (v *verbs) remove(ctx context.Context, c *client.Client, path dfs.Path, options client.DeleteOptions, dry bool) error {
+func remove(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, options client.DeleteOptions, dry bool) error {
 	switch {
 	case path.IsRoot():
 		return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
 	case dry:
-		return v.pretend(ctx, c, step{Action: "delete", Path: path.String()})
+		return pretend(ctx, r, c, step{Action: "delete", Path: path.String()})
 	}
 	err := c.Delete(ctx, path.String(), options)
 	switch code := dfs.CodeOf(err); {
@@ -62,5 +62,5 @@ func (v *verbs) remove(ctx context.Context, c *client.Client, path dfs.Path, opt
 	case err != nil:
 		return err
 	}
-	return v.printPath(path)
+	return printPath(r, path)
 }

@@ -8,10 +8,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) setrep() *cobra.Command {
+func setrepCommand(r *verb.Run) *cobra.Command {
 	var recursive bool
 	command := &cobra.Command{
 		Use:   "setrep N PATH...",
@@ -33,18 +34,18 @@ dfs fsck.`,
 		if err != nil {
 			return arguments.Errorf("%.40q is no number of replicas: 1 to %d are possible; see `dfs setrep --help`", args[0], dfs.MaxReplication)
 		}
-		set := v.setReplication
+		set := setReplication
 		if recursive {
-			set = v.setReplicationBelow
+			set = setReplicationBelow
 		}
-		return v.With(func(ctx context.Context, c *client.Client, paths []string) error {
-			return v.eachPath(ctx, c, paths, func(path dfs.Path) error { return set(ctx, c, path, replication) })
+		return r.With(func(ctx context.Context, c *client.Client, paths []string) error {
+			return eachPath(ctx, r, c, paths, func(path dfs.Path) error { return set(ctx, r, c, path, replication) })
 		})(command, args[1:])
 	}
 	return command
 }
 
-func (v *verbs) setReplication(ctx context.Context, c *client.Client, path dfs.Path, replication int) error {
+func setReplication(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, replication int) error {
 	err := c.SetReplication(ctx, path.String(), replication)
 	if dfs.CodeOf(err) == dfs.IsDirectory {
 		return dfs.Errorf(dfs.IsDirectory, "%w (-R sets it for all files in it)", err)
@@ -52,18 +53,18 @@ func (v *verbs) setReplication(ctx context.Context, c *client.Client, path dfs.P
 	if err != nil {
 		return err
 	}
-	return v.printPath(path)
+	return printPath(r, path)
 }
 
 // setReplicationBelow goes through a directory tree. A file that disappears
 // meanwhile is passed over.
-func (v *verbs) setReplicationBelow(ctx context.Context, c *client.Client, path dfs.Path, replication int) error {
+func setReplicationBelow(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, replication int) error {
 	entry, err := c.Stat(ctx, path.String())
 	if err != nil {
 		return err
 	}
 	if entry.Type == client.TypeFile {
-		return v.setReplication(ctx, c, path, replication)
+		return setReplication(ctx, r, c, path, replication)
 	}
 	open := []dfs.Path{path}
 	for len(open) > 0 {
@@ -86,7 +87,7 @@ func (v *verbs) setReplicationBelow(ctx context.Context, c *client.Client, path 
 			if entry.Type != client.TypeFile { // a link may lead out of the directory
 				continue
 			}
-			if err := v.setReplication(ctx, c, child, replication); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+			if err := setReplication(ctx, r, c, child, replication); err != nil && dfs.CodeOf(err) != dfs.NotFound {
 				return err
 			}
 		}

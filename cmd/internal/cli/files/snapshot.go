@@ -13,8 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) snapshot() *cobra.Command {
-	return verb.Family("snapshot", "Keep a directory as it is, and come back to it", v.snapshotCreate(), v.snapshotLs(), v.snapshotDiff(), v.snapshotRestore(), v.snapshotRm())
+func snapshotCommand(r *verb.Run) *cobra.Command {
+	return verb.Family("snapshot", "Keep a directory as it is, and come back to it", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r))
 }
 
 // snapshotPaths reads DIR NAME..., and returns where each of those snapshots is.
@@ -29,7 +29,7 @@ func snapshotPaths(args []string) (paths []string, err error) {
 	return paths, err
 }
 
-func (v *verbs) snapshotCreate() *cobra.Command {
+func snapshotCreateCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "create DIR NAME",
 		Short: "Take a snapshot",
@@ -39,23 +39,23 @@ DIR/.snapshot/NAME, and takes room only for what changes afterwards.`,
   dfs cat /docs/.snapshot/monday/plan.txt`,
 		Args: cobra.ExactArgs(2),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if _, err := snapshotPaths(args); err != nil {
 			return err
 		}
-		return v.eachChange(ctx, c, args[:1], func(dir string) error { return c.TakeSnapshot(ctx, dir, args[1]) })
+		return eachChange(ctx, r, c, args[:1], func(dir string) error { return c.TakeSnapshot(ctx, dir, args[1]) })
 	})
 	return command
 }
 
-func (v *verbs) snapshotLs() *cobra.Command {
+func snapshotLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls DIR",
 		Short:   "List the snapshots of a directory, the oldest first",
 		Example: `  dfs snapshot ls /docs`,
 		Args:    cobra.ExactArgs(1),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		path, err := arguments.RemotePath(args[0])
 		if err != nil {
 			return err
@@ -64,10 +64,10 @@ func (v *verbs) snapshotLs() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if slices.SortStableFunc(all, func(a, b client.Entry) int { return a.MTime.Compare(b.MTime) }); v.JSON {
-			return v.PrintJSON(map[string]any{"snapshots": all})
+		if slices.SortStableFunc(all, func(a, b client.Entry) int { return a.MTime.Compare(b.MTime) }); r.JSON {
+			return r.PrintJSON(map[string]any{"snapshots": all})
 		}
-		t := display.NewTable(v.Stdout)
+		t := display.NewTable(r.Stdout)
 		for _, s := range all {
 			t.Row(display.Quoted(s.Name), display.Time(s.MTime))
 		}
@@ -76,7 +76,7 @@ func (v *verbs) snapshotLs() *cobra.Command {
 	return command
 }
 
-func (v *verbs) snapshotDiff() *cobra.Command {
+func snapshotDiffCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "diff DIR NAME [NAME]",
 		Short: "Print what has changed since a snapshot, or between two",
@@ -84,7 +84,7 @@ func (v *verbs) snapshotDiff() *cobra.Command {
   dfs snapshot diff /docs monday tuesday`,
 		Args: cobra.RangeArgs(2, 3),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		paths, err := snapshotPaths(args)
 		if err != nil {
 			return err
@@ -93,7 +93,7 @@ func (v *verbs) snapshotDiff() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := v.Show(d, "%-10s %s", d.Type, display.Quoted(d.Key)); err != nil {
+			if err := r.Show(d, "%-10s %s", d.Type, display.Quoted(d.Key)); err != nil {
 				return err
 			}
 		}
@@ -102,7 +102,7 @@ func (v *verbs) snapshotDiff() *cobra.Command {
 	return command
 }
 
-func (v *verbs) snapshotRestore() *cobra.Command {
+func snapshotRestoreCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore DIR NAME",
 		Short: "Make a directory what it was, or get that at another path",
@@ -113,20 +113,20 @@ goes into the trash. With --to, DIR stays, and all of the snapshot appears at on
 		Args: cobra.ExactArgs(2),
 	}
 	to := command.Flags().String("to", "", "a `PATH` that is free")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		paths, err := snapshotPaths(args)
 		if err != nil {
 			return err
 		}
 		if command.Flags().Changed("to") {
-			return v.restoreTo(*to, func(to string) error { return c.CopyAll(ctx, paths[0], to, client.Placing{}) })
+			return restoreTo(r, *to, func(to string) error { return c.CopyAll(ctx, paths[0], to, client.Placing{}) })
 		}
-		return v.eachChange(ctx, c, args[:1], func(dir string) error { return c.RestoreSnapshot(ctx, dir, args[1]) })
+		return eachChange(ctx, r, c, args[:1], func(dir string) error { return c.RestoreSnapshot(ctx, dir, args[1]) })
 	})
 	return command
 }
 
-func (v *verbs) snapshotRm() *cobra.Command {
+func snapshotRmCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm DIR NAME",
 		Aliases: []string{"delete"},
@@ -134,8 +134,8 @@ func (v *verbs) snapshotRm() *cobra.Command {
 		Example: `  dfs snapshot rm /docs monday`,
 		Args:    cobra.ExactArgs(2),
 	}
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachChange(ctx, c, args[:1], func(dir string) error { return c.DeleteSnapshot(ctx, dir, args[1]) })
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachChange(ctx, r, c, args[:1], func(dir string) error { return c.DeleteSnapshot(ctx, dir, args[1]) })
 	})
 	return command
 }

@@ -9,10 +9,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) stat() *cobra.Command {
+func statCommand(r *verb.Run) *cobra.Command {
 	var chunks bool
 	command := &cobra.Command{
 		Use:   "stat PATH...",
@@ -23,33 +24,33 @@ func (v *verbs) stat() *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	command.Flags().BoolVar(&chunks, "chunks", false, "show the chunks and where they lie")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachPath(ctx, c, args, func(path dfs.Path) error {
-			return v.statOne(ctx, c, path, chunks)
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
+			return statOne(ctx, r, c, path, chunks)
 		})
 	})
 	return command
 }
 
-func (v *verbs) statOne(ctx context.Context, c *client.Client, path dfs.Path, chunks bool) error {
+func statOne(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, chunks bool) error {
 	entry, err := c.Lstat(ctx, path.String())
 	if err != nil {
 		return err
 	}
 	isFile := entry.Type == client.TypeFile
 	var file client.Layout
-	if isFile && (chunks || v.JSON) {
+	if isFile && (chunks || r.JSON) {
 		if file, err = c.Layout(ctx, path.String()); err != nil {
 			return err
 		}
 	}
 	switch {
-	case v.JSON && isFile:
-		return v.PrintJSON(file)
-	case v.JSON:
-		return v.PrintJSON(entry)
+	case r.JSON && isFile:
+		return r.PrintJSON(file)
+	case r.JSON:
+		return r.PrintJSON(entry)
 	}
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(r.Stdout)
 	t.Row("path", path)
 	t.Row("type", entry.Type)
 	t.Row("changed", display.Time(entry.MTime))
@@ -68,11 +69,11 @@ func (v *verbs) statOne(ctx context.Context, c *client.Client, path dfs.Path, ch
 	if err := t.Flush(); err != nil || !chunks || !isFile {
 		return err
 	}
-	return v.printChunks(file)
+	return printChunks(r, file)
 }
 
-func (v *verbs) printChunks(file client.Layout) error {
-	t := display.NewTable(v.Stdout)
+func printChunks(r *verb.Run, file client.Layout) error {
+	t := display.NewTable(r.Stdout)
 	t.Row("CHUNK", "SIZE", "CRC32C", "DATANODES")
 	for _, chunk := range file.Chunks {
 		var nodes []string

@@ -9,12 +9,13 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
 // remotePrefix marks the sides of a sync that are in the cluster.
 const remotePrefix = "dfs:"
 
-func (v *verbs) sync() *cobra.Command {
+func syncCommand(r *verb.Run) *cobra.Command {
 	flags := uploadFlags{treeFlags: treeFlags{recursive: true, Options: transfer.Options{Existing: transfer.Overwrite, Preserve: true}}}
 	command := &cobra.Command{
 		Use:     "sync SRC DST",
@@ -33,8 +34,8 @@ and one with the counts at the end.
 	}
 	command.Flags().BoolVar(&flags.Delete, "delete", false, "delete what SRC does not have: into the trash of the cluster, locally for good")
 	command.Flags().BoolVarP(&flags.Checksum, "checksum", "c", false, "compare checksums also when size and time are the same")
-	command.ValidArgsFunction = v.completeMixed(func(_ int, typed string) bool { return strings.HasPrefix(typed, remotePrefix) })
-	return v.uploading(command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
+	command.ValidArgsFunction = completeMixed(r, func(_ int, typed string) bool { return strings.HasPrefix(typed, remotePrefix) })
+	return uploading(r, command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
 		from, fromCluster := strings.CutPrefix(args[0], remotePrefix)
 		to, toCluster := strings.CutPrefix(args[1], remotePrefix)
 		move := transfer.CopyTree
@@ -46,6 +47,6 @@ and one with the counts at the end.
 		case !toCluster:
 			move = transfer.DownloadTree
 		}
-		return v.moveTree(ctx, c, move, from, to, &flags.treeFlags)
+		return moveTree(ctx, r, c, move, from, to, &flags.treeFlags)
 	})
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) trash() *cobra.Command {
-	return verb.Family("trash", "See, restore and empty what rm has deleted", v.trashLs(), v.trashRestore(), v.trashEmpty())
+func trashCommand(r *verb.Run) *cobra.Command {
+	return verb.Family("trash", "See, restore and empty what rm has deleted", trashLsCommand(r), trashRestoreCommand(r), trashEmptyCommand(r))
 }
 
 func allFlag(command *cobra.Command) *bool {
@@ -26,7 +26,7 @@ func allFlag(command *cobra.Command) *bool {
 }
 
 // trashAt lists the trash at and below a path. It also returns the path as the trash has it:
-// rm has followed the links on the way.
+// rmCommand has followed the links on the way.
 func trashAt(ctx context.Context, c *client.Client, arg string, all bool) (items []client.Trashed, real string, err error) {
 	named, err := arguments.RemotePath(arg)
 	if err != nil {
@@ -51,7 +51,7 @@ func collect[T any](items iter.Seq2[T, error]) ([]T, error) {
 	return all, nil
 }
 
-func (v *verbs) trashLs() *cobra.Command {
+func trashLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls [PATH]",
 		Short:   "List what you have deleted at and below a path",
@@ -59,15 +59,15 @@ func (v *verbs) trashLs() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 	}
 	all := allFlag(command)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		items, _, err := trashAt(ctx, c, orRoot(args)[0], *all)
 		if err != nil {
 			return err
 		}
-		if v.JSON {
-			return v.PrintJSON(map[string]any{"items": items})
+		if r.JSON {
+			return r.PrintJSON(map[string]any{"items": items})
 		}
-		t := display.NewTable(v.Stdout)
+		t := display.NewTable(r.Stdout)
 		for i, item := range items {
 			if i == 0 {
 				t.Row("ID", "DELETED", "KEPT UNTIL", "SIZE", "FILES", "PATH")
@@ -79,7 +79,7 @@ func (v *verbs) trashLs() *cobra.Command {
 	return command
 }
 
-func (v *verbs) trashRestore() *cobra.Command {
+func trashRestoreCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore PATH...",
 		Short: "Bring back what was deleted",
@@ -92,15 +92,15 @@ exists is replaced. What went with its directory comes back with that.`,
 	all := allFlag(command)
 	to := command.Flags().String("to", "", "bring it to this `PATH`")
 	id := command.Flags().String("id", "", "the `ID` from 'dfs trash ls'")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return verb.Each(ctx, v.Run, args, func(arg string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return verb.Each(ctx, r, args, func(arg string) error {
 			items, real, err := trashAt(ctx, c, arg, *all)
 			if err != nil {
 				return err
 			}
 			for _, item := range slices.Backward(items) {
 				if item.Path == real && cmp.Or(*id, item.ID) == item.ID {
-					return v.restoreTo(cmp.Or(*to, item.Path), func(to string) error { return c.Restore(ctx, item.ID, to) })
+					return restoreTo(r, cmp.Or(*to, item.Path), func(to string) error { return c.Restore(ctx, item.ID, to) })
 				}
 			}
 			return dfs.Errorf(dfs.NotFound, "%s is not in your trash by itself; 'dfs trash ls' shows what is", arg)
@@ -109,7 +109,7 @@ exists is replaced. What went with its directory comes back with that.`,
 	return command
 }
 
-func (v *verbs) restoreTo(text string, restore func(to string) error) error {
+func restoreTo(r *verb.Run, text string, restore func(to string) error) error {
 	to, err := arguments.RemotePath(text)
 	if err != nil {
 		return err
@@ -120,10 +120,10 @@ func (v *verbs) restoreTo(text string, restore func(to string) error) error {
 	if err != nil {
 		return err
 	}
-	return v.printPath(to)
+	return printPath(r, to)
 }
 
-func (v *verbs) trashEmpty() *cobra.Command {
+func trashEmptyCommand(r *verb.Run) *cobra.Command {
 	var dry bool
 	command := &cobra.Command{
 		Use:     "empty [PATH]",
@@ -135,7 +135,7 @@ func (v *verbs) trashEmpty() *cobra.Command {
 	}
 	all := allFlag(command)
 	dryRunFlag(command, &dry)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		items, _, err := trashAt(ctx, c, orRoot(args)[0], *all)
 		if err != nil {
 			return err
@@ -144,14 +144,14 @@ func (v *verbs) trashEmpty() *cobra.Command {
 		for _, item := range items {
 			if !dry {
 				ids = append(ids, item.ID)
-			} else if err := v.showStep(step{Action: "delete", Path: item.Path}); err != nil {
+			} else if err := showStep(r, step{Action: "delete", Path: item.Path}); err != nil {
 				return err
 			}
 		}
-		if err := c.EmptyTrash(ctx, ids...); err != nil || !v.JSON {
+		if err := c.EmptyTrash(ctx, ids...); err != nil || !r.JSON {
 			return err
 		}
-		return v.PrintLine(map[string]int{"deleted": len(ids)})
+		return r.PrintLine(map[string]int{"deleted": len(ids)})
 	})
 	return command
 }

@@ -8,42 +8,43 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) tree() *cobra.Command {
+func treeCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "tree [PATH...]",
 		Short:   "Draw directories with all that is in them",
 		Example: `  dfs tree -L 2 /projects`,
 	}
 	depth := command.Flags().UintP("level", "L", 0, "only so many levels (default: all)")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return v.eachPath(ctx, c, orRoot(args), func(path dfs.Path) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			top, err := c.Stat(ctx, path.String())
 			if err != nil {
 				return err
 			}
-			if err := v.Show(top, "%s", display.Quoted(path.String())); err != nil || !top.IsDir() {
+			if err := r.Show(top, "%s", display.Quoted(path.String())); err != nil || !top.IsDir() {
 				return err
 			}
-			return v.drawTree(ctx, c, top.Path, "", cmp.Or(*depth, dfs.MaxPathDepth))
+			return drawTree(ctx, r, c, top.Path, "", cmp.Or(*depth, dfs.MaxPathDepth))
 		})
 	})
 	return command
 }
 
-func (v *verbs) drawTree(ctx context.Context, c *client.Client, dir, indent string, depth uint) error {
-	paint := v.painter()
+func drawTree(ctx context.Context, r *verb.Run, c *client.Client, dir, indent string, depth uint) error {
+	paint := painter(r)
 	var held *client.Entry // until it is known whether it is the last
 	draw := func(branch, below string) error {
 		if held == nil {
 			return nil
 		}
-		if err := v.Show(held, "%s", indent+branch+paint(held.Type, shownName(*held))+arrow(*held)); err != nil || !held.IsDir() || depth == 1 {
+		if err := r.Show(held, "%s", indent+branch+paint(held.Type, shownName(*held))+arrow(*held)); err != nil || !held.IsDir() || depth == 1 {
 			return err
 		}
-		return v.drawTree(ctx, c, held.Path, indent+below, depth-1)
+		return drawTree(ctx, r, c, held.Path, indent+below, depth-1)
 	}
 	for entry, err := range c.List(ctx, dir) {
 		if err := cmp.Or(draw("├── ", "│   "), err); err != nil {

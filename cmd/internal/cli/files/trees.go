@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -93,21 +94,21 @@ type step struct {
 	Error  string `json:"error,omitempty"`
 }
 
-func (v *verbs) showStep(s step) error {
+func showStep(r *verb.Run, s step) error {
 	if s.To != "" {
-		return v.Show(s, "%s %s -> %s", s.Action, display.Quoted(s.Path), display.Quoted(s.To))
+		return r.Show(s, "%s %s -> %s", s.Action, display.Quoted(s.Path), display.Quoted(s.To))
 	}
-	return v.Show(s, "%s %s", s.Action, display.Quoted(s.Path))
+	return r.Show(s, "%s %s", s.Action, display.Quoted(s.Path))
 }
 
 // moveTree runs a transfer and tells of it.
-func (v *verbs) moveTree(ctx context.Context, c *client.Client, move mover, from, to string, flags *treeFlags) error {
+func moveTree(ctx context.Context, r *verb.Run, c *client.Client, move mover, from, to string, flags *treeFlags) error {
 	var bar *progress
 	var troubles []transfer.Step // told at the end, where they are seen
 	o := flags.Options
-	listed := v.JSON || o.DryRun || v.Verbose
+	listed := r.JSON || o.DryRun || r.Verbose
 	if !flags.noProgress && !listed {
-		o.Start = func(bytes int64) { bar = v.newProgress(ctx, path.Base(from), bytes) }
+		o.Start = func(bytes int64) { bar = newProgress(ctx, r, path.Base(from), bytes) }
 		o.Progress = func(bytes int64) { bar.add(bytes) }
 	}
 	o.Report = func(s transfer.Step) {
@@ -118,35 +119,35 @@ func (v *verbs) moveTree(ctx context.Context, c *client.Client, move mover, from
 		if s.Err != nil {
 			troubles, line.Error = append(troubles, s), s.Err.Error()
 		}
-		if v.JSON || listed && s.Err == nil {
-			_ = v.showStep(line) // the output keeps its failure for the end
+		if r.JSON || listed && s.Err == nil {
+			_ = showStep(r, line) // the output keeps its failure for the end
 		}
 	}
 	summary, err := move(ctx, c, from, to, o)
 	bar.end(err)
-	v.tellTroubles(troubles)
+	tellTroubles(r, troubles)
 	counts := fmt.Sprintf("%d copied (%s), %d skipped, %d deleted, %d failed", summary.Copied, display.Size(summary.Bytes), summary.Skipped, summary.Deleted, summary.Failed)
 	if errors.Is(err, transfer.ErrIncomplete) {
 		err = errors.New(counts)
 	} else if err == nil && bar != nil {
-		v.Notice(counts)
+		r.Notice(counts)
 	}
-	if v.JSON {
-		err = cmp.Or(err, v.PrintLine(summary))
+	if r.JSON {
+		err = cmp.Or(err, r.PrintLine(summary))
 	}
 	return err
 }
 
-func (v *verbs) tellTroubles(troubles []transfer.Step) {
+func tellTroubles(r *verb.Run, troubles []transfer.Step) {
 	slices.SortFunc(troubles, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range troubles {
 		switch {
 		case s.Action == transfer.Noticed:
-			v.Notice(s.Err.Error())
+			r.Notice(s.Err.Error())
 		case strings.Contains(s.Err.Error(), "/"+path.Base(s.Path)):
-			v.Complain(s.Err)
+			r.Complain(s.Err)
 		default:
-			v.Complain(fmt.Errorf("%s: %w", s.Path, s.Err))
+			r.Complain(fmt.Errorf("%s: %w", s.Path, s.Err))
 		}
 	}
 }
@@ -158,10 +159,10 @@ type operands struct {
 	inside      string // where the source goes: below DST when that is a directory, else DST itself
 }
 
-// place calls move with where a source goes, and the flags for it. A first try that has made DST a
+// placeTree calls move with where a source goes, and the flags for it. A first try that has made DST a
 // directory leaves a note until it is done, so that the same command still means DST itself.
-func (v *verbs) place(o operands, flags treeFlags, move func(to string, flags *treeFlags) error) error {
-	note := transfer.NotePath(v.NameNodes, v.Cluster, o.source, o.dst)
+func placeTree(r *verb.Run, o operands, flags treeFlags, move func(to string, flags *treeFlags) error) error {
+	note := transfer.NotePath(r.NameNodes, r.Cluster, o.source, o.dst)
 	if _, err := os.Stat(note); err == nil {
 		o.inside = o.itself
 	}

@@ -27,7 +27,7 @@ type uploadFlags struct {
 	treeFlags
 }
 
-func (v *verbs) upload() *cobra.Command {
+func uploadCommand(r *verb.Run) *cobra.Command {
 	var flags uploadFlags
 	command := &cobra.Command{
 		Use:     "upload SRC... DST",
@@ -50,14 +50,14 @@ interrupted goes on from what is safe, when it is run again within an hour.
   tar c dir | dfs upload - /backup/dir.tar`,
 		Args: cobra.MinimumNArgs(2),
 	}
-	command.ValidArgsFunction = v.completeMixed(notFirst)
-	return v.uploading(command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
-		return v.uploadAll(ctx, c, args[:len(args)-1], args[len(args)-1], flags)
+	command.ValidArgsFunction = completeMixed(r, notFirst)
+	return uploading(r, command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
+		return uploadAll(ctx, r, c, args[:len(args)-1], args[len(args)-1], flags)
 	})
 }
 
 // uploading gives a verb the flags of an upload, and a client that goes by them.
-func (v *verbs) uploading(command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
+func uploading(r *verb.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	flags.add(command)
 	f := command.Flags()
 	f.IntVar(&flags.replication, "replication", 0, fmt.Sprintf("replicas of each chunk, 1 to %d (default: the cluster's)", dfs.MaxReplication))
@@ -71,7 +71,7 @@ func (v *verbs) uploading(command *cobra.Command, flags *uploadFlags, run func(c
 		if flags.Upload.ChunkSize = int64(flags.chunkSize); flags.replication != 0 {
 			flags.Upload.Replication = &flags.replication
 		}
-		return v.With(run, atOnce)(command, args)
+		return r.With(run, atOnce)(command, args)
 	}
 	return command
 }
@@ -99,7 +99,7 @@ func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
 	return func(config *client.Config) { config.Parallelism = n }, nil
 }
 
-func (v *verbs) uploadAll(ctx context.Context, c *client.Client, sources []string, target string, flags uploadFlags) error {
+func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []string, target string, flags uploadFlags) error {
 	if err := apart(sources, filepath.Base); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (v *verbs) uploadAll(ctx context.Context, c *client.Client, sources []strin
 	if err != nil {
 		return err
 	}
-	return verb.Each(ctx, v.Run, sources, func(source string) error {
+	return verb.Each(ctx, r, sources, func(source string) error {
 		path, err := place.of(source)
 		if err != nil {
 			return err
@@ -118,19 +118,19 @@ func (v *verbs) uploadAll(ctx context.Context, c *client.Client, sources []strin
 		case source != "-" && err == nil && info.IsDir() && !flags.recursive:
 			return needsRecursion(source)
 		case source != "-" && (flags.recursive || flags.Preserve || flags.compares()):
-			return v.place(operands{source, target, place.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
-				return v.moveTree(ctx, c, transfer.UploadTree, source, to, flags)
+			return placeTree(r, operands{source, target, place.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
+				return moveTree(ctx, r, c, transfer.UploadTree, source, to, flags)
 			})
 		}
-		result, err := v.uploadOne(ctx, c, source, path, flags)
+		result, err := uploadOne(ctx, r, c, source, path, flags)
 		if err != nil {
 			return err
 		}
 		if result.UnderReplicated > 0 {
-			v.Notice(path.String() + " is " + shortfall(result))
+			r.Notice(path.String() + " is " + shortfall(result))
 		}
-		if v.JSON {
-			return v.PrintJSON(result)
+		if r.JSON {
+			return r.PrintJSON(result)
 		}
 		return nil
 	})
@@ -201,15 +201,15 @@ func (p remotePlace) of(source string) (dfs.Path, error) {
 	return p.path, nil
 }
 
-func (v *verbs) uploadOne(ctx context.Context, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
-	from, err := v.openSource(ctx, c, source)
+func uploadOne(ctx context.Context, r *verb.Run, c *client.Client, source string, path dfs.Path, flags uploadFlags) (result client.UploadResult, err error) {
+	from, err := openSource(ctx, r, c, source)
 	if err != nil {
 		return result, err
 	}
 	defer from.Close()
 	var bar *progress
 	if !flags.noProgress {
-		bar = v.newProgress(ctx, path.Name(), from.Size())
+		bar = newProgress(ctx, r, path.Name(), from.Size())
 		defer func() { bar.end(err) }()
 	}
 	var saving thrift
@@ -230,9 +230,9 @@ type source interface {
 }
 
 // openSource opens a local file, or the standard input under any of its names.
-func (v *verbs) openSource(ctx context.Context, c *client.Client, name string) (source, error) {
+func openSource(ctx context.Context, r *verb.Run, c *client.Client, name string) (source, error) {
 	if number, open := client.Descriptor(name); name == "-" || open && number == syscall.Stdin {
-		return stream{v.Stdin}, nil
+		return stream{r.Stdin}, nil
 	}
 	return c.OpenSource(ctx, name)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -27,7 +28,7 @@ func sizeFlag(command *cobra.Command) func(int64) string {
 	}
 }
 
-func (v *verbs) du() *cobra.Command {
+func duCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "du [PATH...]",
 		Aliases: []string{"count"},
@@ -40,11 +41,11 @@ trash, and what only snapshots hold, do not count.`,
 	}
 	size := sizeFlag(command)
 	summary := command.Flags().BoolP("summarize", "s", false, "only the total")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		line := func(u client.Usage) error {
-			return v.Show(u, "%s\t%s\t%d\t%s", size(u.Bytes), size(u.Raw), u.Files, display.Quoted(u.Path))
+			return r.Show(u, "%s\t%s\t%d\t%s", size(u.Bytes), size(u.Raw), u.Files, display.Quoted(u.Path))
 		}
-		return v.eachPath(ctx, c, orRoot(args), func(path dfs.Path) error {
+		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			top, err := c.Stat(ctx, path.String())
 			if err != nil {
 				return err
@@ -77,7 +78,7 @@ func usages(ctx context.Context, c *client.Client, e client.Entry, parts bool, t
 	return tell(usage)
 }
 
-func (v *verbs) df() *cobra.Command {
+func dfCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "df",
 		Short: "Tell how much room the cluster has",
@@ -90,31 +91,31 @@ It needs the grant metrics; 'dfs quota show' needs none.`,
 		Args:    cobra.NoArgs,
 	}
 	size := sizeFlag(command)
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, _ []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, _ []string) error {
 		status, err := inquiry.SettledStatus(ctx, admin.New(c))
 		if err != nil {
 			return err
 		}
 		if status.Leader == "" {
-			v.Notice("nobody leads, so this is what " + status.AnsweredBy + " knows, and may be old")
+			r.Notice("nobody leads, so this is what " + status.AnsweredBy + " knows, and may be old")
 		}
-		r := &status.Capacity
-		if v.JSON {
-			return v.PrintJSON(struct {
+		space := &status.Capacity
+		if r.JSON {
+			return r.PrintJSON(struct {
 				Size int64 `json:"capacity"`
 				Used int64 `json:"used"`
 				Free int64 `json:"free"`
 				*health.Capacity
 				Totals health.Totals `json:"totals"`
-			}{r.Raw, r.RawUsed, r.RawFree, r, status.Totals})
+			}{space.Raw, space.RawUsed, space.RawFree, space, status.Totals})
 		}
 		full := ""
-		if !r.FullAt.IsZero() {
-			full = r.FullAt.Local().Format(time.DateOnly)
+		if !space.FullAt.IsZero() {
+			full = space.FullAt.Local().Format(time.DateOnly)
 		}
-		t := display.NewTable(v.Stdout)
+		t := display.NewTable(r.Stdout)
 		t.Row("SIZE", "USED", "FREE", "USABLE", "COPIES", "FULLNESS", "PER DAY", "FULL")
-		t.Row(size(r.Raw), size(r.RawUsed), size(r.RawFree), size(r.UsableFree), r.Replication, r.Fullness, size(r.RawPerDay), full)
+		t.Row(size(space.Raw), size(space.RawUsed), size(space.RawFree), size(space.UsableFree), space.Replication, space.Fullness, size(space.RawPerDay), full)
 		return t.Flush()
 	})
 	return command

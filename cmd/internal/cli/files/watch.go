@@ -9,9 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
-func (v *verbs) watch() *cobra.Command {
+func watchCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "watch [PATH]",
 		Short: "Print changes as they happen",
@@ -25,7 +26,7 @@ that is among the last 65,536 events of the cluster.`,
 	}
 	since := command.Flags().Uint64("since", 0, "go on behind the event with this `INDEX` (default: from now on)")
 	count := command.Flags().Uint64("count", 0, "end after so many events (default: at Ctrl-C)")
-	command.RunE = v.With(func(ctx context.Context, c *client.Client, args []string) error {
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		path, err := arguments.RemotePath(orRoot(args)[0])
 		if err != nil {
 			return err
@@ -40,7 +41,7 @@ that is among the last 65,536 events of the cluster.`,
 		seen := uint64(0)
 		for e, err := range c.Watch(ctx, real, *since) {
 			if err == nil {
-				err = v.Show(e, "%d %s %s", e.Index, e.Type, strings.TrimSuffix(display.Quoted(e.Path)+" -> "+display.Quoted(e.To), " -> "))
+				err = r.Show(e, "%d %s %s", e.Index, e.Type, strings.TrimSuffix(display.Quoted(e.Path)+" -> "+display.Quoted(e.To), " -> "))
 			}
 			if seen++; err != nil || seen == *count {
 				return untilInterrupted(ctx, err)

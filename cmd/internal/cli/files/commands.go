@@ -6,29 +6,22 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
-// verbs makes the commands of one run.
-type verbs struct{ *verb.Run }
-
 // Moving returns the verbs that move data into and out of a cluster.
 func Moving(r *verb.Run) []*cobra.Command {
-	v := &verbs{r}
-	return v.completeRemote(v.upload(), v.download(), v.sync(), v.append(), v.cat(), v.head(), v.tail())
+	return completeRemote(r, uploadCommand(r), downloadCommand(r), syncCommand(r), appendCommand(r), catCommand(r), headCommand(r), tailCommand(r))
 }
 
 // Looking returns the verbs that look at files and directories.
 func Looking(r *verb.Run) []*cobra.Command {
-	v := &verbs{r}
-	return v.completeRemote(v.ls(), v.tree(), v.find(), v.stat(), v.du(), v.df(), v.checksum(), v.watch())
+	return completeRemote(r, lsCommand(r), treeCommand(r), findCommand(r), statCommand(r), duCommand(r), dfCommand(r), checksumCommand(r), watchCommand(r))
 }
 
 // Changing returns the verbs that change files and directories where they are.
 func Changing(r *verb.Run) []*cobra.Command {
-	v := &verbs{r}
-	return v.completeRemote(v.mkdir(), v.touch(), v.truncate(), v.cp(), v.mv(), v.ln(), v.rm(), v.attr(), v.setfattr(), v.getfattr(), v.setrep())
+	return completeRemote(r, mkdirCommand(r), touchCommand(r), truncateCommand(r), cpCommand(r), mvCommand(r), lnCommand(r), rmCommand(r), attrCommand(r), setfattrCommand(r), getfattrCommand(r), setrepCommand(r))
 }
 
 // Protecting returns the verbs that keep files from harm: trash, snapshots, quotas and locks.
 func Protecting(r *verb.Run) []*cobra.Command {
-	v := &verbs{r}
-	return v.completeRemote(v.trash(), v.snapshot(), v.quota(), v.lock())
+	return completeRemote(r, trashCommand(r), snapshotCommand(r), quotaCommand(r), lockCommand(r))
 }
