@@ -82,6 +82,9 @@ func goldenEntries(t *testing.T, level uint64) (names []string, entries map[stri
 func TestGoldenEntries(t *testing.T) {
 	for level := MinLevel; level <= MaxLevel; level++ {
 		names, entries, encoded := goldenEntries(t, level)
+		if _, err := os.Stat(goldenFile(level, "entries.txt")); len(names) == 0 && errors.Is(err, fs.ErrNotExist) {
+			continue // a level that changes rules and adds no command
+		}
 		known := readGoldenEntries(t, level)
 		for _, name := range names {
 			if _, ok := known[name]; !ok && *goldenFlag {
@@ -172,6 +175,10 @@ func goldenState(t *testing.T, level uint64) *State {
 		r := facesRig(t)
 		r.must(&Mkdir{r.path("/bucket/implicit/marker"), true, &MkdirTerms{Attributes: attributes(t, "etag", "0"), Anchor: new(uint8(2))}})
 		r.must(&BeginUpload{r.path("/bucket/open"), 2, testChunkSize, true, nil, &dfs.Terms{Anchor: 1}})
+		return r.m.Freeze()
+	case 6:
+		r := facesRig(t)
+		r.must(&RaiseLevel{Level: GrantsLevel, Needs: FirstVersionOf(GrantsLevel)})
 		return r.m.Freeze()
 	}
 	t.Fatalf("say what a state of level %d has", level)

@@ -20,9 +20,10 @@ import (
 //	3  keys, secrets and enrolments; entries that say who has asked
 //	4  attributes, links, copies, snapshots of directories, trash, quotas, leases, events; tails of commands
 //	5  anchors; directories that are pruned once they are empty; lifecycle rules
+//	6  stricter grants for copies and restores
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
-	MaxLevel uint64 = 5 // the highest
+	MaxLevel uint64 = 6 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -39,6 +40,8 @@ func FirstVersionOf(level uint64) string {
 		return "0.4.0"
 	case 5:
 		return "0.5.0"
+	case 6:
+		return "0.6.0"
 	}
 	return ""
 }
@@ -77,6 +80,10 @@ const NamespaceLevel uint64 = 4
 
 // FacesLevel is the level that gateways and mounts need.
 const FacesLevel uint64 = 5
+
+// GrantsLevel is the level from which copies and restores are checked against stricter grants.
+// Every other change that 0.6.0 makes to the state machine begins there, too.
+const GrantsLevel uint64 = 6
 
 // bounded tells whether the rules hold that came with level 2: before, all versions
 // of the group must judge as the first did.

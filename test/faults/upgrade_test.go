@@ -18,7 +18,10 @@ import (
 )
 
 // previousRelease is the commit of what was released before.
-const previousRelease = "a0d1aec"
+const previousRelease = "d605056"
+
+// previousLevel is the highest level of that release.
+const previousLevel = fsm.FacesLevel
 
 // rollout is a cluster whose processes are replaced by those of another version,
 // under a load whose calls are checked.
@@ -43,13 +46,17 @@ func TestUpgrade(t *testing.T) {
 	for range slowRounds(t, 1) {
 		b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, Open: true, Binary: old, NameNodeFlags: quickSnapshots})
 		r := &rollout{t: t, b: b, random: random, old: old, l: newLedger(t, b)}
+		b.WaitUntil("the new cluster is at the highest level of its release", func() bool {
+			status, err := admin.New(b.Client()).Upgrade(t.Context())
+			return err == nil && status.Level == previousLevel
+		})
 		all := slices.Concat(b.NameNodes(), b.DataNodes())
 		r.phase("forward", "", all)
-		r.level(1)
+		r.level(previousLevel)
 		back := slices.Concat(b.NameNodes(), b.DataNodes()[:1])
 		r.phase("back", old, back)
 		r.phase("again", "", back)
-		r.level(1)
+		r.level(previousLevel)
 		r.finalize()
 		r.phase("after", "", nil)
 		r.refuseTheOld()
