@@ -98,7 +98,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"namenode -meta-dir /x -backup-dir /x/b", "-backup-dir outside"},
 		{"namenode -balance=x", "-balance"},
 		{"namenode -finalize-after -2h", "-finalize-after cannot be -2h"},
-		{"upload --chunk-size 4MB a b", "4MiB"},
+		{"upload --chunk-size 4XB a b", "4MiB"},
 		{"upload --chunk-size 5 a b", "--chunk-size"},
 		{"upload --chunk-size 0 a b", "--chunk-size"},
 		{"upload --replication 17 a b", "--replication"},

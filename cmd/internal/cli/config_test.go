@@ -95,7 +95,7 @@ func TestConfigMistakes(t *testing.T) {
 		{"namenode", "namenode:\n  meta-dir: ''", "c.yaml:2: -meta-dir is empty"},
 		{"namenode", "namenode:\n  meta-dir: [a, b]", "c.yaml:2: meta-dir takes one value"},
 		{"namenode", "namenode:\n  insecure: no", "c.yaml:2: insecure cannot have this value: write true or false"},
-		{"namenode", "namenode:\n  down-after: 60", "c.yaml:2: down-after cannot have this value: write a time"},
+		{"namenode", "namenode:\n  down-after: 60", "c.yaml:2: down-after cannot have this value: \"60\" needs a unit"},
 		{"namenode", "namenode:\n  backup-keep: many", "c.yaml:2: backup-keep cannot have this value: write a whole number"},
 		{"namenode", "namenode:\n  backup-keep: 0", "c.yaml:2: -backup-keep cannot be 0"},
 		{"namenode", "namenode:\n  memory: 1MiB", "c.yaml:2: memory cannot have this value: \"1MiB\" is no size of memory"},

@@ -137,3 +137,27 @@ func TestVersionFlag(t *testing.T) {
 		}
 	}
 }
+
+// TestUnitsEverywhere: days and fractions are read in flags, variables and config files. The
+// complaints show what they were read as.
+func TestUnitsEverywhere(t *testing.T) {
+	writeConfig(t, "namenode:\n  memory: 1.5G\n  suspect-after: 2w\ngateway:\n  s3: :1\n  timeout: 0d\n")
+	t.Setenv("DFS_NAMENODE_DOWN_AFTER", "1d12h")
+	for args, says := range map[string]string{
+		"namenode -config c.yaml -heartbeat 0.5d": "-heartbeat (12h0m0s) must be shorter than -suspect-after (336h0m0s), and that shorter than -down-after (36h0m0s)",
+		"datanode -reserve 2TB -heartbeat 1d":     "-heartbeat is 24h0m0s",
+		"datanode -memory 0.1g":                   "128MiB or more",
+		"gateway --config c.yaml":                 "--timeout must be above zero",
+		"--timeout 1w debug bundle --cpu 1d f":    "--cpu is 24h0m0s",
+		"admin events --since 30":                 "needs a unit",
+	} {
+		if got := run(t, cli.Main, "", strings.Fields(args)...); got.code != 2 || !strings.Contains(got.errors, says) {
+			t.Errorf("dfs %s: %+v; want %q", args, got, says)
+		}
+	}
+	for args, shows := range map[string]string{"namenode -help": "-down-after duration", "admin events --help": "--since duration"} {
+		if help := run(t, cli.Main, "", strings.Fields(args)...).out; !strings.Contains(help, shows) || strings.Contains(help, "default 0") {
+			t.Errorf("dfs %s: %s", args, help)
+		}
+	}
+}

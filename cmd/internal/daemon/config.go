@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -86,6 +87,7 @@ func (c *Console) describeGateway(args []string) (Description, error) {
 	g := &gatewayCommand{console: c, connect: connect}
 	command := g.command()
 	root.AddCommand(command)
+	verb.AdaptFlags(root)
 	if err := command.ParseFlags(args); err != nil {
 		return Description{}, arguments.Errorf("%s", err)
 	}

@@ -217,7 +217,6 @@ func (c *Console) newDaemonFlags(role settings.Role, synopsis string, lists ...s
 	c.settings = &settings.Flags{Role: role, Set: pflag.NewFlagSet(string(role), pflag.ContinueOnError), Lists: lists}
 	f := &daemonFlags{FlagSet: flag.NewFlagSet(string(role), flag.ContinueOnError), settings: c.settings}
 	f.synopsis = synopsis + "\n\n" + settings.Help(role, "log-level", "debug")
-	f.SetOutput(io.Discard) // parse tells what is wrong
 	f.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	f.StringVar(&f.logFormat, "log-format", "text", logFormatUsage)
 	f.String(settings.ConfigFlag, "", configUsage)
@@ -236,12 +235,16 @@ func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLoca
 // parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has
 // printed the help or the version. Zero means "off" for those of zeroIsOff.
 func (f *daemonFlags) parse(args []string, stdout io.Writer, version string, zeroIsOff ...string) error {
+	var help strings.Builder
+	f.SetOutput(&help)
+	f.PrintDefaults()       // now, while the flag package knows the types of the values
+	f.SetOutput(io.Discard) // what is wrong is told below
+	f.Usage = func() {}
+	f.VisitAll(f.adapt)
 	err := f.Parse(args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintf(stdout, "%s\n\nFlags:\n", strings.TrimSpace(f.synopsis))
-		f.SetOutput(stdout)
-		f.PrintDefaults()
+		fmt.Fprintf(stdout, "%s\n\nFlags:\n%s", strings.TrimSpace(f.synopsis), &help)
 		return err
 	case err != nil:
 		return arguments.Errorf("%s; -help lists the flags", arguments.PlainError(err))

@@ -39,8 +39,7 @@ func PlainError(err error) string {
 		}
 		return text[:i] + ": that is not a number"
 	}
-	text = strings.Replace(text, ": parse error", ": that is not a value of this kind", 1)
-	return strings.Replace(text, "time: invalid duration ", "write it like 60s, not ", 1)
+	return strings.Replace(text, ": parse error", ": that is not a value of this kind", 1)
 }
 
 // EnvOr returns the value of a variable, also an empty one, which is not the same

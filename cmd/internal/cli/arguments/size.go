@@ -7,17 +7,41 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ParseSize reads 4194304, 4096k, 4m, 4MiB. Units are powers of 1024.
+// maxSize leaves room to add an offset to a size.
+const maxSize = 1 << 62
+
+// ParseSize reads a number of bytes: 4194304, 512k, 1.5G, 2TiB, "4.0 MiB", 10GB. As in GNU
+// coreutils, K and KiB are 1024 bytes and KB is 1000; likewise M, G, T, P and E. Case does not
+// matter. A leading + means nothing here. Errors: dfs.Invalid.
 func ParseSize(text string) (int64, error) {
-	digits := strings.TrimRight(text, "kKmMgGiIbB")
-	shift, known := map[string]uint{
-		"": 0, "b": 0, "k": 10, "kib": 10, "m": 20, "mib": 20, "g": 30, "gib": 30,
-	}[strings.ToLower(text[len(digits):])]
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || !known || n < 0 || n > (1<<62)>>shift {
-		return 0, dfs.Errorf(dfs.Invalid, "%.40q is not a size: write it like 4MiB, 512k or 1048576", text)
+	number, name, rest := cutQuantity(strings.TrimPrefix(strings.TrimSpace(text), "+"))
+	unit := sizeUnit(strings.ToLower(name))
+	if number == nil || unit == 0 || rest != "" || unit == 1 && !number.IsInt() {
+		return 0, dfs.Errorf(dfs.Invalid, "%.40q is not a size: write it like 4MiB, 1.5G, 10GB or 1048576", text)
 	}
-	return n << shift, nil
+	bytes := scale(number, unit)
+	if !bytes.IsInt64() || bytes.Int64() > maxSize {
+		return 0, dfs.Errorf(dfs.Invalid, "%.40q is too large: the largest size is 4EiB", text)
+	}
+	return bytes.Int64(), nil
+}
+
+// sizeUnit returns the bytes of a unit in lower case, 0 for an unknown one.
+func sizeUnit(name string) int64 {
+	if name == "" || name == "b" || name == "byte" || name == "bytes" {
+		return 1
+	}
+	binary, decimal := int64(1), int64(1)
+	for _, prefix := range []string{"k", "m", "g", "t", "p", "e"} {
+		binary, decimal = binary*1024, decimal*1000
+		switch name {
+		case prefix, prefix + "i", prefix + "ib":
+			return binary
+		case prefix + "b":
+			return decimal
+		}
+	}
+	return 0
 }
 
 // Size is a flag that takes a size, for both flag packages.

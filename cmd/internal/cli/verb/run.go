@@ -51,6 +51,7 @@ func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	r.Stdout = printed
 	started := false // the command line was right and a verb has begun
 	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
+	AdaptFlags(root)
 	root.SetArgs(args)
 	root.SetIn(r.Stdin)
 	root.SetOut(r.Stdout)

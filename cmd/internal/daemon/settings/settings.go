@@ -116,8 +116,6 @@ func (f *Flags) set(flag *pflag.Flag, value, origin string) error {
 		switch flag.Value.Type() { // the flag packages say no more than "parse error"
 		case "bool":
 			advice = "write true or false"
-		case "duration":
-			advice = "write a time with its unit, like 90s, 15m or 24h"
 		case "int", "int64", "uint64":
 			advice = "write a whole number that is not below zero"
 		}
