@@ -16,29 +16,29 @@ import (
 
 const pollInterval = 200 * time.Millisecond
 
-func (v *verbs) admin() *cobra.Command {
+func adminCommand(run *verb.Run) *cobra.Command {
 	return verb.Family("admin", "Look after NameNodes, DataNodes, keys and secrets",
-		v.adminMembers(), v.adminLeader(), v.adminJoin(), v.adminRemove(), v.adminReaddress(), v.adminTransfer(), v.adminSnapshot(), v.adminBackup(), v.adminKept(),
-		v.adminDrain(), v.adminUndrain(), v.adminForget(), v.adminUpgrade(), v.adminEvents(),
-		v.adminScrub(), v.adminLocate(), v.adminLogLevel(),
-		v.adminKey(), v.adminGrant(), v.adminRevoke(), v.adminNode(), v.adminSecret(), v.adminSecure(),
+		adminMembers(run), adminLeader(run), adminJoin(run), adminRemove(run), adminReaddress(run), adminTransfer(run), adminSnapshot(run), adminBackup(run), adminKept(run),
+		adminDrain(run), adminUndrain(run), adminForget(run), adminUpgrade(run), adminEvents(run),
+		adminScrub(run), adminLocate(run), adminLogLevel(run),
+		adminKey(run), adminGrant(run), adminRevoke(run), adminNode(run), adminSecret(run), adminSecure(run),
 	)
 }
 
-func (v *verbs) adminLeader() *cobra.Command {
+func adminLeader(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "leader",
 		Short:   "Print the ID of the NameNode that leads",
 		Long:    "Print the ID of the NameNode that leads. One that believes so itself must be found within --timeout.",
 		Example: "  dfs admin leader",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
-			return v.untilLed(ctx, c, func(admin.Group) bool { return true }, "", "no NameNode leads")
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			return untilLed(ctx, run, c, func(admin.Group) bool { return true }, "", "no NameNode leads")
 		}),
 	}
 }
 
-func (v *verbs) adminJoin() *cobra.Command {
+func adminJoin(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "join ID RAFT_ADDR HTTP_URL",
 		Short: "Let a waiting NameNode into the group",
@@ -48,7 +48,7 @@ HTTP_URL, or says after --timeout what is missing. The group uses the addresses
 that are given here, also when the NameNode itself guesses others.`,
 		Example: "  dfs admin join nn4 10.0.0.4:7000 http://10.0.0.4:8000",
 		Args:    cobra.ExactArgs(3),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			member, err := parseJoin(args)
 			if err != nil {
 				return err
@@ -61,7 +61,7 @@ that are given here, also when the NameNode itself guesses others.`,
 				lacking = lacks(group, member.ID)
 				return lacking == ""
 			}
-			err = v.untilLed(ctx, c, votes, fmt.Sprintf("%s is a member with a vote; leader: ", member.ID), fmt.Sprintf("%s was let in, but is not a working member yet", member.ID))
+			err = untilLed(ctx, run, c, votes, fmt.Sprintf("%s is a member with a vote; leader: ", member.ID), fmt.Sprintf("%s was let in, but is not a working member yet", member.ID))
 			if lacking != "" && err != nil {
 				return dfs.Errorf(dfs.CodeOf(err), "%w: %s; see `dfs admin members`", err, lacking)
 			}
@@ -104,7 +104,7 @@ func nodeID(text string) (string, error) {
 	return string(id), err
 }
 
-func (v *verbs) adminRemove() *cobra.Command {
+func adminRemove(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID",
 		Short: "Take a NameNode out of the group",
@@ -112,7 +112,7 @@ func (v *verbs) adminRemove() *cobra.Command {
 come back empty, through join. The leader hands leadership over first.`,
 		Example: "  dfs admin remove nn2",
 		Args:    cobra.ExactArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			id, err := nodeID(args[0])
 			if err != nil {
 				return err
@@ -121,7 +121,7 @@ come back empty, through join. The leader hands leadership over first.`,
 				return err
 			}
 			gone := func(group admin.Group) bool { return !isMember(group, id) }
-			return v.untilLed(ctx, c, gone, fmt.Sprintf("%s is removed; leader: ", id), fmt.Sprintf("%s is still in the group; see `dfs admin members`", id))
+			return untilLed(ctx, run, c, gone, fmt.Sprintf("%s is removed; leader: ", id), fmt.Sprintf("%s is still in the group; see `dfs admin members`", id))
 		}),
 	}
 }
@@ -130,14 +130,14 @@ func isMember(group admin.Group, id string) bool {
 	return slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.ID == id })
 }
 
-func (v *verbs) adminTransfer() *cobra.Command {
+func adminTransfer(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "transfer [ID]",
 		Short:   "Hand leadership over",
 		Long:    "Hand leadership over to ID, or to any other voter, and print who leads then.",
 		Example: "  dfs admin transfer nn2",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			var id string
 			if len(args) == 1 {
 				var err error
@@ -145,7 +145,7 @@ func (v *verbs) adminTransfer() *cobra.Command {
 					return err
 				}
 			}
-			before, err := v.leader(ctx, c)
+			before, err := awaitLeader(ctx, run, c)
 			if err != nil {
 				return err
 			}
@@ -158,31 +158,31 @@ func (v *verbs) adminTransfer() *cobra.Command {
 				}
 				return group.Leader.ID != before.Leader.ID
 			}
-			return v.untilLed(ctx, c, moved, "", fmt.Sprintf("%s still leads", before.Leader.ID))
+			return untilLed(ctx, run, c, moved, "", fmt.Sprintf("%s still leads", before.Leader.ID))
 		}),
 	}
 }
 
-func (v *verbs) leader(ctx context.Context, c *admin.Client) (admin.Group, error) {
-	return v.waitLed(ctx, c, func(admin.Group) bool { return true }, "no NameNode leads")
+func awaitLeader(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Group, error) {
+	return waitLed(ctx, run, c, func(admin.Group) bool { return true }, "no NameNode leads")
 }
 
 // untilLed waits until the group is as wanted, and prints that it is and who
 // leads it.
-func (v *verbs) untilLed(ctx context.Context, c *admin.Client, wanted func(admin.Group) bool, done, otherwise string) error {
-	group, err := v.waitLed(ctx, c, wanted, otherwise)
+func untilLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(admin.Group) bool, done, otherwise string) error {
+	group, err := waitLed(ctx, run, c, wanted, otherwise)
 	if err != nil {
 		return err
 	}
-	if v.JSON {
-		return v.PrintJSON(group)
+	if run.JSON {
+		return run.PrintJSON(group)
 	}
-	return v.Say("%s%s", done, group.Leader.ID)
+	return run.Say("%s%s", done, group.Leader.ID)
 }
 
 // waitLed asks until a NameNode that leads describes the group as wanted.
-func (v *verbs) waitLed(ctx context.Context, c *admin.Client, wanted func(admin.Group) bool, otherwise string) (admin.Group, error) {
-	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+func waitLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) (admin.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	for {
 		group, _, err := c.Members(ctx)

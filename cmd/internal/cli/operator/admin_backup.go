@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
@@ -27,7 +28,7 @@ type backupRow struct {
 	Bytes      int64         `json:"bytes"`
 }
 
-func (v *verbs) adminBackup() *cobra.Command {
+func adminBackup(run *verb.Run) *cobra.Command {
 	var from string
 	command := &cobra.Command{
 		Use:   "backup FILE",
@@ -43,19 +44,19 @@ takes the place of FILE when all of it is there.`,
 		Args: cobra.ExactArgs(1),
 	}
 	command.Flags().StringVar(&from, "from", "", "base `URL` of the NameNode to take it from, leader or not; it may be a little behind")
-	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		if command.Flags().Changed("from") {
 			var err error
 			if from, err = dfs.ParseBaseURL(from); err != nil {
 				return arguments.Errorf("--from: %s", err)
 			}
 		}
-		return v.backup(ctx, c, from, args[0])
+		return takeBackup(ctx, run, c, from, args[0])
 	})
 	return command
 }
 
-func (v *verbs) backup(ctx context.Context, c *admin.Client, from, path string) error {
+func takeBackup(ctx context.Context, run *verb.Run, c *admin.Client, from, path string) error {
 	row := backupRow{Path: path}
 	take := func(w io.Writer) error {
 		return c.Backup(ctx, from, func(r io.Reader) error {
@@ -70,10 +71,10 @@ func (v *verbs) backup(ctx context.Context, c *admin.Client, from, path string) 
 		})
 	}
 	if number, open := client.Descriptor(path); path == "-" || open && number == syscall.Stdout {
-		if err := take(v.Stdout); err != nil {
+		if err := take(run.Stdout); err != nil {
 			return err
 		}
-		v.Notice(fmt.Sprintf("index %d, %d files, %d chunks, %d bytes", row.Index, row.Files, row.Chunks, row.Bytes))
+		run.Notice(fmt.Sprintf("index %d, %d files, %d chunks, %d bytes", row.Index, row.Files, row.Chunks, row.Bytes))
 		return nil
 	}
 	if err := checkBackupFile(path); err != nil {
@@ -82,10 +83,10 @@ func (v *verbs) backup(ctx context.Context, c *admin.Client, from, path string) 
 	if err := client.WriteLocal(ctx, path, 0o600, take); err != nil { // the names in it are nobody's business
 		return err
 	}
-	if v.JSON {
-		return v.PrintJSON(row)
+	if run.JSON {
+		return run.PrintJSON(row)
 	}
-	return v.Say("%s: index %d, %d files, %d chunks, %d bytes", path, row.Index, row.Files, row.Chunks, row.Bytes)
+	return run.Say("%s: index %d, %d files, %d chunks, %d bytes", path, row.Index, row.Files, row.Chunks, row.Bytes)
 }
 
 // countingWriter counts what was written, and keeps the first error.

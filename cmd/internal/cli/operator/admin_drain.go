@@ -19,7 +19,7 @@ const (
 	drainStalled = 5 * time.Second // without a chunk less, it is asked why
 )
 
-func (v *verbs) adminDrain() *cobra.Command {
+func adminDrain(run *verb.Run) *cobra.Command {
 	noWait := false
 	command := &cobra.Command{
 		Use:   "drain NODE",
@@ -32,7 +32,7 @@ it is ended before, with Ctrl-C, the DataNode goes on being emptied; undrain
 puts it back into service. It stays drained over restarts.`,
 		Example: "  dfs admin drain dn2\n  dfs admin drain --no-wait dn2",
 		Args:    cobra.ExactArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			id, err := nodeID(args[0])
 			if err != nil {
 				return err
@@ -42,23 +42,23 @@ puts it back into service. It stays drained over restarts.`,
 				return err
 			}
 			if noWait {
-				return v.printNode(node, fmt.Sprintf("%s is being emptied; `dfs nodes` tells when it is drained", id))
+				return printNode(run, node, fmt.Sprintf("%s is being emptied; `dfs nodes` tells when it is drained", id))
 			}
-			return v.waitDrained(ctx, c, id)
+			return waitDrained(ctx, run, c, id)
 		}),
 	}
 	command.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until the DataNode is empty")
 	return command
 }
 
-func (v *verbs) adminUndrain() *cobra.Command {
+func adminUndrain(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain NODE",
 		Short:   "Put a DataNode back into service",
 		Long:    "Put a DataNode back into service that was to be emptied, or has been.",
 		Example: "  dfs admin undrain dn2",
 		Args:    cobra.ExactArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			id, err := nodeID(args[0])
 			if err != nil {
 				return err
@@ -67,22 +67,22 @@ func (v *verbs) adminUndrain() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return v.printNode(node, fmt.Sprintf("%s is in service", id))
+			return printNode(run, node, fmt.Sprintf("%s is in service", id))
 		}),
 	}
 }
 
-func (v *verbs) printNode(node admin.Node, sentence string) error {
-	if v.JSON {
-		return v.PrintJSON(node)
+func printNode(run *verb.Run, node admin.Node, sentence string) error {
+	if run.JSON {
+		return run.PrintJSON(node)
 	}
-	return v.Say("%s", sentence)
+	return run.Say("%s", sentence)
 }
 
 // waitDrained returns when the DataNode is empty, or when what it held is safe
 // without it. Meanwhile it tells how it goes.
-func (v *verbs) waitDrained(ctx context.Context, c *admin.Client, id string) error {
-	w := &drainWatch{Run: v.Run, client: c, id: id, left: -1}
+func waitDrained(ctx context.Context, run *verb.Run, c *admin.Client, id string) error {
+	w := &drainWatch{Run: run, client: c, id: id, left: -1}
 	for {
 		node, done, err := w.look(ctx)
 		switch {
@@ -91,7 +91,7 @@ func (v *verbs) waitDrained(ctx context.Context, c *admin.Client, id string) err
 		case err != nil:
 			return err
 		case done != "":
-			return v.printNode(node, done)
+			return printNode(run, node, done)
 		}
 		select {
 		case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
 const loseFlag = "yes-i-lose"
@@ -18,7 +19,7 @@ type forgottenRow struct {
 	Lose *int64 `json:"lose,omitempty"`
 }
 
-func (v *verbs) adminForget() *cobra.Command {
+func adminForget(run *verb.Run) *cobra.Command {
 	lose := int64(0)
 	command := &cobra.Command{
 		Use:   "forget NODE",
@@ -34,7 +35,7 @@ what it has.`,
 		Args:    cobra.ExactArgs(1),
 	}
 	command.Flags().Int64Var(&lose, loseFlag, 0, "give up so many `CHUNKS` that are only there")
-	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
 			return err
@@ -53,10 +54,10 @@ what it has.`,
 		if err := c.Forget(ctx, id, agreed); err != nil {
 			return err
 		}
-		if v.JSON {
-			return v.PrintJSON(forgottenRow{ID: id, Lose: agreed})
+		if run.JSON {
+			return run.PrintJSON(forgottenRow{ID: id, Lose: agreed})
 		}
-		return v.Say("%s", sentence)
+		return run.Say("%s", sentence)
 	})
 	return command
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // maxKeptListed is how many chunks are listed at most, in memory with --json.
 const maxKeptListed = 4 << 20
 
-func (v *verbs) adminKept() *cobra.Command {
+func adminKept(run *verb.Run) *cobra.Command {
 	var remove bool
 	var lose int64
 	command := &cobra.Command{
@@ -32,7 +33,7 @@ brought back, so nobody deletes them.
 	}
 	command.Flags().BoolVar(&remove, "delete", false, "have them deleted")
 	command.Flags().Int64Var(&lose, "yes-i-lose", -1, "how many chunks are lost by that; must be the exact number")
-	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		switch {
 		case !remove && lose >= 0:
 			return arguments.Errorf("--yes-i-lose goes with --delete")
@@ -43,18 +44,18 @@ brought back, so nobody deletes them.
 			if err != nil {
 				return err
 			}
-			if v.JSON {
-				return v.PrintJSON(map[string]int64{"dropped": dropped})
+			if run.JSON {
+				return run.PrintJSON(map[string]int64{"dropped": dropped})
 			}
-			return v.Say("%d chunks are let go: they are deleted like other orphans", dropped)
+			return run.Say("%d chunks are let go: they are deleted like other orphans", dropped)
 		}
-		return v.listKept(ctx, c)
+		return listKept(ctx, run, c)
 	})
 	return command
 }
 
 // listKept prints all of them, a page at a time.
-func (v *verbs) listKept(ctx context.Context, c *admin.Client) error {
+func listKept(ctx context.Context, run *verb.Run, c *admin.Client) error {
 	whole := admin.Kept{Chunks: []admin.KeptChunk{}}
 	last, count := "", 0
 	for cursor := ""; ; cursor = whole.Cursor {
@@ -72,24 +73,24 @@ func (v *verbs) listKept(ctx context.Context, c *admin.Client) error {
 			return dfs.Errorf(dfs.Internal, "the list of kept chunks does not end: %d have come", count)
 		}
 		whole.Total, whole.Droppable, whole.Cursor = page.Total, page.Droppable, page.Cursor
-		if v.JSON {
+		if run.JSON {
 			whole.Chunks = append(whole.Chunks, page.Chunks...)
-		} else if err := v.printKept(page.Chunks, cursor == ""); err != nil {
+		} else if err := printKept(run, page.Chunks, cursor == ""); err != nil {
 			return err
 		}
 		if page.Cursor == "" {
 			break
 		}
 	}
-	if v.JSON {
-		return v.PrintJSON(whole)
+	if run.JSON {
+		return run.PrintJSON(whole)
 	}
-	_, err := fmt.Fprintf(v.Stdout, "\n%d chunks are kept aside, %d of them can be let go\n", whole.Total, whole.Droppable)
+	_, err := fmt.Fprintf(run.Stdout, "\n%d chunks are kept aside, %d of them can be let go\n", whole.Total, whole.Droppable)
 	return err
 }
 
-func (v *verbs) printKept(chunks []admin.KeptChunk, first bool) error {
-	t := display.NewTable(v.Stdout)
+func printKept(run *verb.Run, chunks []admin.KeptChunk, first bool) error {
+	t := display.NewTable(run.Stdout)
 	if first {
 		t.Row("CHUNK", "DATANODES")
 	}

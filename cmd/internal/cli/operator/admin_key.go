@@ -26,68 +26,68 @@ const grantsHelp = `Grants add up, and hold for all that lies below their path:
   metrics      metrics, and the list of DataNodes
   admin        everything`
 
-func (v *verbs) adminKey() *cobra.Command {
-	return verb.Family("key", "Make, list, renew and remove the keys of users", v.keyNew(), &cobra.Command{
+func adminKey(run *verb.Run) *cobra.Command {
+	return verb.Family("key", "Make, list, renew and remove the keys of users", keyNew(run), &cobra.Command{
 		Use:     "ls",
 		Short:   "List the keys",
 		Example: "  dfs admin key ls",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			keys, err := c.Keys(ctx)
 			if err != nil {
 				return err
 			}
-			if v.JSON {
-				return v.PrintJSON(map[string][]admin.Key{"keys": keys})
+			if run.JSON {
+				return run.PrintJSON(map[string][]admin.Key{"keys": keys})
 			}
-			return v.printKeys(keys...)
+			return printKeys(run, keys...)
 		}),
-	}, v.keyShow(), v.keyRenew(), v.keyRemove())
+	}, keyShow(run), keyRenew(run), keyRemove(run))
 }
 
-func (v *verbs) keyShow() *cobra.Command {
+func keyShow(run *verb.Run) *cobra.Command {
 	var forS3 bool
 	command := &cobra.Command{
 		Use:     "show NAME",
 		Short:   "Show a key without its secret, or its credentials for S3",
 		Example: "  dfs admin key show alice\n  dfs admin key show alice --s3 > alice.env",
 		Args:    cobra.ExactArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if err := checkKey(args); err != nil {
 				return err
 			}
 			if forS3 {
-				return v.printForS3(ctx, c, args[0])
+				return printForS3(ctx, run, c, args[0])
 			}
 			keys, err := c.Keys(ctx)
 			i := slices.IndexFunc(keys, func(k admin.Key) bool { return k.ID == args[0] })
 			switch {
 			case i < 0:
 				return cmp.Or(err, dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", args[0]))
-			case v.JSON:
-				return v.PrintJSON(keys[i])
+			case run.JSON:
+				return run.PrintJSON(keys[i])
 			}
-			return v.printKeys(keys[i])
+			return printKeys(run, keys[i])
 		}),
 	}
 	command.Flags().BoolVar(&forS3, "s3", false, "print AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which is the key itself")
 	return command
 }
 
-func (v *verbs) printForS3(ctx context.Context, c *admin.Client, name string) error {
+func printForS3(ctx context.Context, run *verb.Run, c *admin.Client, name string) error {
 	key, err := c.RevealKey(ctx, name)
-	if err := cmp.Or(err, v.MakeOutputPrivate()); err != nil {
+	if err := cmp.Or(err, run.MakeOutputPrivate()); err != nil {
 		return err
 	}
-	if v.JSON {
-		return v.PrintJSON(map[string]string{"access_key_id": name, "secret_access_key": key})
+	if run.JSON {
+		return run.PrintJSON(map[string]string{"access_key_id": name, "secret_access_key": key})
 	}
-	return v.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + name, "AWS_SECRET_ACCESS_KEY=" + key})
+	return run.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + name, "AWS_SECRET_ACCESS_KEY=" + key})
 }
 
-func (v *verbs) printKeys(keys ...admin.Key) error {
+func printKeys(run *verb.Run, keys ...admin.Key) error {
 	var notes []string
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("KEY", "GRANTS", "ROOT", "MADE BY")
 	for _, k := range keys {
 		t.Row(k.ID, strings.Join(k.Grants, " "), k.Root, k.Maker)
@@ -95,7 +95,7 @@ func (v *verbs) printKeys(keys ...admin.Key) error {
 			notes = append(notes, fmt.Sprintf("%s does not work since the secret was lost: dfs admin key renew %[1]s", k.ID))
 		}
 	}
-	return cmp.Or(t.Flush(), v.PrintLines(notes))
+	return cmp.Or(t.Flush(), run.PrintLines(notes))
 }
 
 // checkKey reads the name of a key from the command line, and the grants behind it.
@@ -108,17 +108,17 @@ func checkKey(args []string) error {
 }
 
 // printChange says who does not know of a change yet, and then what came of it.
-func (v *verbs) printChange(change admin.Change, err error, format string, args ...any) error {
+func printChange(run *verb.Run, change admin.Change, err error, format string, args ...any) error {
 	if err != nil {
 		return err
 	}
 	if len(change.Unreached) > 0 {
-		v.Notice(strings.Join(change.Unreached, ", ") + " could not be told, and will learn of it when back")
+		run.Notice(strings.Join(change.Unreached, ", ") + " could not be told, and will learn of it when back")
 	}
-	if v.JSON {
-		return v.PrintJSON(change)
+	if run.JSON {
+		return run.PrintJSON(change)
 	}
-	return v.Say(format, args...)
+	return run.Say(format, args...)
 }
 
 func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
@@ -126,7 +126,7 @@ func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
 	return command
 }
 
-func (v *verbs) keyNew() *cobra.Command {
+func keyNew(run *verb.Run) *cobra.Command {
 	var key admin.Key
 	command := &cobra.Command{
 		Use:     "new NAME",
@@ -134,13 +134,13 @@ func (v *verbs) keyNew() *cobra.Command {
 		Long:    "Make a key and print it, once. Directories in which it may write are made, too.\n\n" + grantsHelp,
 		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key",
 		Args:    cobra.ExactArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
-			if err := cmp.Or(checkKey(append(args, key.Grants...)), v.MakeOutputPrivate()); err != nil {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := cmp.Or(checkKey(append(args, key.Grants...)), run.MakeOutputPrivate()); err != nil {
 				return err
 			}
 			key.ID = args[0]
 			change, err := c.AddKey(ctx, key)
-			return v.printChange(change, err, "%s", change.Key)
+			return printChange(run, change, err, "%s", change.Key)
 		}),
 	}
 	command.Flags().StringArrayVar(&key.Grants, "grant", nil, "a `GRANT`, like write:/home/alice; may be repeated")
@@ -148,7 +148,7 @@ func (v *verbs) keyNew() *cobra.Command {
 	return command
 }
 
-func (v *verbs) keyRenew() *cobra.Command {
+func keyRenew(run *verb.Run) *cobra.Command {
 	var all, now bool
 	command := &cobra.Command{
 		Use:     "renew NAME | --all",
@@ -156,21 +156,21 @@ func (v *verbs) keyRenew() *cobra.Command {
 		Long:    "Give a key a new secret and print it. The earlier one stops working. With --all,\neach line has a name and a key.",
 		Example: "  dfs admin key renew alice > alice.key\n  dfs admin key renew --all > keys.txt",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if all == (len(args) == 1) {
 				return arguments.Errorf("name one key, or say --all")
 			}
-			if err := v.MakeOutputPrivate(); err != nil {
+			if err := run.MakeOutputPrivate(); err != nil {
 				return err
 			}
 			if all {
-				return v.renewAll(ctx, c, now)
+				return renewAll(ctx, run, c, now)
 			}
 			if err := checkKey(args); err != nil {
 				return err
 			}
 			change, err := c.RenewKey(ctx, args[0], now)
-			return v.printChange(change, err, "%s", change.Key)
+			return printChange(run, change, err, "%s", change.Key)
 		}, inquiry.Unannounced),
 	}
 	command.Flags().BoolVar(&all, "all", false, "renew every key")
@@ -179,7 +179,7 @@ func (v *verbs) keyRenew() *cobra.Command {
 
 // renewAll prints each key as soon as it is renewed. The caller's own comes last: it is
 // needed until then.
-func (v *verbs) renewAll(ctx context.Context, c *admin.Client, now bool) error {
+func renewAll(ctx context.Context, run *verb.Run, c *admin.Client, now bool) error {
 	who, err := c.Whoami(ctx, admin.Current)
 	if err != nil {
 		return err
@@ -194,14 +194,14 @@ func (v *verbs) renewAll(ctx context.Context, c *admin.Client, now bool) error {
 	}
 	for i, key := range keys {
 		change, err := c.RenewKey(ctx, key.ID, now && i == len(keys)-1)
-		if err := v.printChange(change, err, "%s %s", key.ID, change.Key); err != nil {
+		if err := printChange(run, change, err, "%s %s", key.ID, change.Key); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (v *verbs) keyRemove() *cobra.Command {
+func keyRemove(run *verb.Run) *cobra.Command {
 	var now bool
 	return nowFlag(&cobra.Command{
 		Use:     "rm NAME",
@@ -209,46 +209,46 @@ func (v *verbs) keyRemove() *cobra.Command {
 		Long:    "Remove a key, and the keys that it has made with own. It waits until the NameNodes\nrefuse the key, and names those that it could not reach. Files stay.",
 		Example: "  dfs admin key rm alice",
 		Args:    cobra.ExactArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if err := checkKey(args); err != nil {
 				return err
 			}
 			change, err := c.RemoveKey(ctx, args[0], now)
-			return v.printChange(change, err, "key %s is removed", args[0])
+			return printChange(run, change, err, "key %s is removed", args[0])
 		}, inquiry.Unannounced),
 	}, &now)
 }
 
-func (v *verbs) adminGrant() *cobra.Command {
+func adminGrant(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "grant NAME GRANT...",
 		Short:   "Let a key do more",
 		Long:    "Let a key do more. What the name anonymous is granted, everybody may do.\n\n" + grantsHelp,
 		Example: "  dfs admin grant alice read:/reports\n  dfs admin grant anonymous read:/pub",
 		Args:    cobra.MinimumNArgs(2),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if err := checkKey(args); err != nil {
 				return err
 			}
 			change, err := c.Grant(ctx, args[0], args[1:]...)
-			return v.printChange(change, err, "%s has %s", args[0], strings.Join(args[1:], " "))
+			return printChange(run, change, err, "%s has %s", args[0], strings.Join(args[1:], " "))
 		}),
 	}
 }
 
-func (v *verbs) adminRevoke() *cobra.Command {
+func adminRevoke(run *verb.Run) *cobra.Command {
 	var now bool
 	return nowFlag(&cobra.Command{
 		Use:     "revoke NAME GRANT...",
 		Short:   "Take grants from a key",
 		Example: "  dfs admin revoke alice read:/reports",
 		Args:    cobra.MinimumNArgs(2),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if err := checkKey(args); err != nil {
 				return err
 			}
 			change, err := c.Revoke(ctx, args[0], now, args[1:]...)
-			return v.printChange(change, err, "%s has lost %s", args[0], strings.Join(args[1:], " "))
+			return printChange(run, change, err, "%s has lost %s", args[0], strings.Join(args[1:], " "))
 		}, inquiry.Unannounced),
 	}, &now)
 }

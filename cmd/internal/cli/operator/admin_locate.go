@@ -9,10 +9,11 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) adminLocate() *cobra.Command {
+func adminLocate(run *verb.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "locate PATH|CHUNK",
@@ -27,7 +28,7 @@ is what 'dfs admin scrub' does. --json prints one line for each chunk.`,
 		Example: `  dfs admin locate /photos/cat.jpg
   dfs admin locate 00000000000004d2`,
 		Args: cobra.ExactArgs(1),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			fresh := admin.Current
 			if stale {
 				fresh = admin.Stale
@@ -37,16 +38,16 @@ is what 'dfs admin scrub' does. --json prints one line for each chunk.`,
 				if err != nil {
 					return err
 				}
-				return v.printChunk(chunk)
+				return printChunk(run, chunk)
 			}
-			return v.locatePath(ctx, c, args[0], fresh)
+			return locatePath(ctx, run, c, args[0], fresh)
 		}),
 	}
 	staleFlag(command, &stale)
 	return command
 }
 
-func (v *verbs) locatePath(ctx context.Context, c *admin.Client, text string, fresh admin.Freshness) error {
+func locatePath(ctx context.Context, run *verb.Run, c *admin.Client, text string, fresh admin.Freshness) error {
 	path, err := arguments.RemotePath(text)
 	if err != nil {
 		return err
@@ -54,17 +55,17 @@ func (v *verbs) locatePath(ctx context.Context, c *admin.Client, text string, fr
 	empty := true
 	err = c.Locate(ctx, path.String(), fresh, func(chunk admin.Chunk) error {
 		empty = false
-		return v.printChunk(chunk)
+		return printChunk(run, chunk)
 	})
 	if err == nil && empty {
-		v.Notice(path.String() + " has no chunks")
+		run.Notice(path.String() + " has no chunks")
 	}
 	return err
 }
 
-func (v *verbs) printChunk(chunk admin.Chunk) error {
-	if v.JSON {
-		return v.PrintLine(chunk)
+func printChunk(run *verb.Run, chunk admin.Chunk) error {
+	if run.JSON {
+		return run.PrintLine(chunk)
 	}
 	lines := []string{fmt.Sprintf("chunk %s: %d bytes, CRC-32C %s", chunk.ID, chunk.Size, chunk.CRC32C)}
 	for _, use := range chunk.Files {
@@ -77,12 +78,12 @@ func (v *verbs) printChunk(chunk admin.Chunk) error {
 		lines = append(lines, "  in no file: it is of an open upload, or waits to be deleted")
 	}
 	if len(chunk.Replicas) == 0 {
-		return v.PrintLines(append(lines, "  no DataNode holds it"))
+		return run.PrintLines(append(lines, "  no DataNode holds it"))
 	}
-	if err := v.PrintLines(lines); err != nil {
+	if err := run.PrintLines(lines); err != nil {
 		return err
 	}
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("  NODE", "RACK", "STATE", "REPLICA", "WHERE")
 	for _, r := range chunk.Replicas {
 		where := r.File + r.Problem

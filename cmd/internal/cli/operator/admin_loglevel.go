@@ -23,7 +23,7 @@ type levelRow struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-func (v *verbs) adminLogLevel() *cobra.Command {
+func adminLogLevel(run *verb.Run) *cobra.Command {
 	var while time.Duration
 	command := &cobra.Command{
 		Use:   "log-level [LEVEL] [ID...]",
@@ -38,7 +38,7 @@ The exit code is 1 when a daemon does not answer; the others are changed all the
   dfs admin log-level info nn1 dn2`,
 	}
 	command.Flags().DurationVar(&while, "for", 0, "fall back after this `DURATION`, also when nobody can reach the daemon then")
-	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		ask := c.LogLevel
 		sets := len(args) > 0 && dfs.CheckLogLevel(args[0]) == nil
 		if command.Flags().Changed("for") && (!sets || while <= 0 || while > dfs.MaxLogLevelTime) {
@@ -69,7 +69,7 @@ The exit code is 1 when a daemon does not answer; the others are changed all the
 			})
 		}
 		failed := asking.Wait()
-		if err := v.printLevels(rows); err != nil {
+		if err := printLevels(run, rows); err != nil {
 			return err
 		}
 		return failed
@@ -91,11 +91,11 @@ func daemonsNamed(ctx context.Context, c *admin.Client, ids []string) ([]admin.S
 	return slices.DeleteFunc(daemons, func(d admin.Server) bool { return !slices.Contains(ids, d.ID) }), nil
 }
 
-func (v *verbs) printLevels(rows []levelRow) error {
-	if v.JSON {
-		return v.PrintJSON(map[string]any{"daemons": rows})
+func printLevels(run *verb.Run, rows []levelRow) error {
+	if run.JSON {
+		return run.PrintJSON(map[string]any{"daemons": rows})
 	}
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("ID", "LEVEL", "NOTE")
 	for _, r := range rows {
 		note := r.Problem

@@ -44,7 +44,7 @@ type membersReply struct {
 	MayFail  int         `json:"may_fail"` // voters that may fail besides, -1 when too few are well already
 }
 
-func (v *verbs) adminMembers() *cobra.Command {
+func adminMembers(run *verb.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "members",
@@ -58,19 +58,15 @@ behind or does not move, or cannot be reached at its address by the others.
 ` + exitHelp,
 		Example: "  dfs admin members",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
-			group, views, err := v.members(ctx, c)
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			group, views, err := askMembers(ctx, run, c)
 			if err != nil {
 				return err
 			}
 			reply := describe(group, views)
 			reply.lookAgain(ctx, c)
 			reply.judge()
-			print := v.printMembers
-			if v.JSON {
-				print = func(reply membersReply) error { return v.PrintJSON(reply) }
-			}
-			if err := print(reply); err != nil {
+			if err := printMembers(run, reply); err != nil {
 				return err
 			}
 			if !reply.Agree {
@@ -84,8 +80,8 @@ behind or does not move, or cannot be reached at its address by the others.
 }
 
 // members asks until a NameNode answers, for a short time.
-func (v *verbs) members(ctx context.Context, c *admin.Client) (admin.Group, []admin.MemberView, error) {
-	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+func askMembers(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Group, []admin.MemberView, error) {
+	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	for begun := time.Now(); ; {
 		group, views, err := c.Members(ctx)
@@ -194,8 +190,11 @@ func (r *membersReply) problemOf(m memberRow) string {
 	return ""
 }
 
-func (v *verbs) printMembers(reply membersReply) error {
-	t := display.NewTable(v.Stdout)
+func printMembers(run *verb.Run, reply membersReply) error {
+	if run.JSON {
+		return run.PrintJSON(reply)
+	}
+	t := display.NewTable(run.Stdout)
 	t.Row("ID", "ROLE", "REACHABLE", "FOLLOWS", "TERM", "APPLIED", "LAG", "INCARNATION", "VERSION", "URL", "RAFT")
 	for _, m := range reply.Members {
 		incarnation := ""
@@ -211,7 +210,7 @@ func (v *verbs) printMembers(reply membersReply) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return v.PrintLines(append(reply.Problems, verdict(reply)))
+	return run.PrintLines(append(reply.Problems, verdict(reply)))
 }
 
 // verdict is the last line: who leads, and whether one more may be lost.

@@ -7,10 +7,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) adminReaddress() *cobra.Command {
+func adminReaddress(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "readdress ID [RAFT_ADDR] HTTP_URL",
 		Short: "Say where a NameNode or DataNode is now",
@@ -20,7 +21,7 @@ The leader dials it there, and has another daemon dial it, before anything
 changes. What still runs at the old address is refused from then on.`,
 		Example: "  dfs admin readdress nn2 10.0.0.12:7000 http://10.0.0.12:8000\n  dfs admin readdress dn3 http://10.0.0.13:9000",
 		Args:    cobra.RangeArgs(2, 3),
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			where, err := parseReaddress(args)
 			if err != nil {
 				return err
@@ -28,13 +29,13 @@ changes. What still runs at the old address is refused from then on.`,
 			if err := c.Readdress(ctx, where); err != nil {
 				return err
 			}
-			if v.JSON {
-				return v.PrintJSON(where)
+			if run.JSON {
+				return run.PrintJSON(where)
 			}
 			if where.RaftAddr == "" {
-				return v.Say("DataNode %s is at %s now", where.ID, where.URL)
+				return run.Say("DataNode %s is at %s now", where.ID, where.URL)
 			}
-			return v.Say("NameNode %s is at %s and %s now", where.ID, where.URL, where.RaftAddr)
+			return run.Say("NameNode %s is at %s and %s now", where.ID, where.URL, where.RaftAddr)
 		}),
 	}
 }

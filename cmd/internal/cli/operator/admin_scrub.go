@@ -19,7 +19,7 @@ import (
 // scrubNews is how often --wait says how far a scrub has come.
 const scrubNews = 5 * time.Second
 
-func (v *verbs) adminScrub() *cobra.Command {
+func adminScrub(run *verb.Run) *cobra.Command {
 	var wait, stop bool
 	command := &cobra.Command{
 		Use:   "scrub [NODE|PATH]",
@@ -41,12 +41,12 @@ was damaged or could not be checked.`,
 	}
 	command.Flags().BoolVar(&wait, "wait", false, "show the progress, and report what was found")
 	command.Flags().BoolVar(&stop, "stop", false, "end the scrubs that were asked for, on NODE or everywhere")
-	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		switch {
 		case stop && wait:
 			return arguments.Errorf("--stop and --wait exclude each other")
 		case stop:
-			return v.stopScrubs(ctx, c, args)
+			return stopScrubs(ctx, run, c, args)
 		}
 		scrub, err := beginScrub(ctx, c, args)
 		if err != nil {
@@ -54,11 +54,11 @@ was damaged or could not be checked.`,
 		}
 		report := scrub.Report()
 		if wait {
-			if report, err = scrub.Wait(ctx, v.scrubProgress()); err != nil {
+			if report, err = scrub.Wait(ctx, scrubProgress(run)); err != nil {
 				return dfs.Errorf(dfs.CodeOf(err), "the DataNodes go on with the scrub, and log what they find; waiting for it has ended: %w", err)
 			}
 		}
-		if err := v.printScrub(report); err != nil || report.Clean {
+		if err := printScrub(run, report); err != nil || report.Clean {
 			return err
 		}
 		return verb.ErrReported
@@ -87,21 +87,21 @@ func beginScrub(ctx context.Context, c *admin.Client, args []string) (*admin.Scr
 	return scrub, err
 }
 
-func (v *verbs) scrubProgress() func(admin.ScrubReport) {
+func scrubProgress(run *verb.Run) func(admin.ScrubReport) {
 	var last time.Time
 	return func(r admin.ScrubReport) {
 		if time.Since(last) >= scrubNews {
 			last = time.Now()
-			v.Notice(fmt.Sprintf("%d of %d replicas verified (%s), %d damaged", r.Good+r.Damaged, r.Total, display.Size(r.Bytes), r.Damaged))
+			run.Notice(fmt.Sprintf("%d of %d replicas verified (%s), %d damaged", r.Good+r.Damaged, r.Total, display.Size(r.Bytes), r.Damaged))
 		}
 	}
 }
 
-func (v *verbs) printScrub(r admin.ScrubReport) error {
-	if v.JSON {
-		return v.PrintJSON(r)
+func printScrub(run *verb.Run, r admin.ScrubReport) error {
+	if run.JSON {
+		return run.PrintJSON(r)
 	}
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("NODE", "REPLICAS", "GOOD", "DAMAGED", "UNCHECKED", "GONE", "READ", "PROBLEM")
 	for _, n := range r.Nodes {
 		t.Row(n.Node, n.Total, n.Good, n.Damaged, n.Unchecked, n.Gone, display.Size(n.Bytes), n.Problem)
@@ -122,14 +122,14 @@ func (v *verbs) printScrub(r admin.ScrubReport) error {
 	}
 	switch {
 	case !r.Done:
-		return v.Say("The scrub has begun. The DataNodes log what they find, and 'dfs fsck' shows what is not repaired yet.")
+		return run.Say("The scrub has begun. The DataNodes log what they find, and 'dfs fsck' shows what is not repaired yet.")
 	case r.Clean:
-		return v.Say("Nothing is damaged: %d good, %s read.", r.Good, display.Size(r.Bytes))
+		return run.Say("Nothing is damaged: %d good, %s read.", r.Good, display.Size(r.Bytes))
 	}
-	return v.Say("NOT clean: %d damaged and put into quarantine, %d not checked. 'dfs fsck' shows how the repair is doing.", r.Damaged, r.Unchecked)
+	return run.Say("NOT clean: %d damaged and put into quarantine, %d not checked. 'dfs fsck' shows how the repair is doing.", r.Damaged, r.Unchecked)
 }
 
-func (v *verbs) stopScrubs(ctx context.Context, c *admin.Client, ids []string) error {
+func stopScrubs(ctx context.Context, run *verb.Run, c *admin.Client, ids []string) error {
 	if len(ids) == 0 {
 		nodes, err := c.NodesAs(ctx, admin.Stale)
 		if err != nil {
@@ -139,7 +139,7 @@ func (v *verbs) stopScrubs(ctx context.Context, c *admin.Client, ids []string) e
 			ids = append(ids, n.ID)
 		}
 	}
-	return verb.Each(ctx, v.Run, ids, func(id string) error {
+	return verb.Each(ctx, run, ids, func(id string) error {
 		if _, err := nodeID(id); err != nil {
 			return err
 		}
@@ -147,6 +147,6 @@ func (v *verbs) stopScrubs(ctx context.Context, c *admin.Client, ids []string) e
 		if err != nil {
 			return err
 		}
-		return v.Show(map[string]any{"node": id, "stopped": stopped}, "%s: %d stopped", id, stopped)
+		return run.Show(map[string]any{"node": id, "stopped": stopped}, "%s: %d stopped", id, stopped)
 	})
 }

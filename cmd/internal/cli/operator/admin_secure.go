@@ -29,14 +29,14 @@ func warnIfOpen(ctx context.Context, c *admin.Client) []string {
 }
 
 // changing runs a change that has one argument, which done has a verb for.
-func (v *verbs) changing(change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
-	return v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+func changing(run *verb.Run, change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
+	return operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		changed, err := change(c, ctx, args[0])
-		return v.printChange(changed, err, done, args[0])
+		return printChange(run, changed, err, done, args[0])
 	}, inquiry.Unannounced)
 }
 
-func (v *verbs) adminNode() *cobra.Command {
+func adminNode(run *verb.Run) *cobra.Command {
 	var key string
 	allow := &cobra.Command{
 		Use:   "allow NODE",
@@ -46,7 +46,7 @@ disk. The earlier key stops working. 'dfs admin secure status' shows the key tha
 waits, and the log of the DataNode shows its own.`,
 		Example: "  dfs admin node allow dn1",
 		Args:    cobra.ExactArgs(1),
-		RunE: v.changing(func(c *admin.Client, ctx context.Context, id string) (admin.Change, error) {
+		RunE: changing(run, func(c *admin.Client, ctx context.Context, id string) (admin.Change, error) {
 			return c.AllowNode(ctx, id, key)
 		}, "%s is let in with its new key"),
 	}
@@ -59,11 +59,11 @@ its chunks are copied from their other replicas. If its join string was stolen t
 rotate the secret. 'dfs admin forget' takes it off the list once it is down.`,
 		Example: "  dfs admin node forget dn7",
 		Args:    cobra.ExactArgs(1),
-		RunE:    v.changing((*admin.Client).RevokeNode, "%s is locked out"),
+		RunE:    changing(run, (*admin.Client).RevokeNode, "%s is locked out"),
 	})
 }
 
-func (v *verbs) adminSecret() *cobra.Command {
+func adminSecret(run *verb.Run) *cobra.Command {
 	return verb.Family("secret", "Rotate the secret of the cluster", &cobra.Command{
 		Use:   "use NUMBER | FINGERPRINT",
 		Short: "Have another secret of the secret file sign",
@@ -71,32 +71,32 @@ func (v *verbs) adminSecret() *cobra.Command {
 NameNode, and send each SIGHUP. Keys and DataNodes go on working.`,
 		Example: "  dfs admin secret use 2",
 		Args:    cobra.ExactArgs(1),
-		RunE:    v.changing((*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' ends the one before"),
+		RunE:    changing(run, (*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' ends the one before"),
 	}, &cobra.Command{
 		Use:     "drop NUMBER | FINGERPRINT",
 		Short:   "End a secret that was in use",
 		Long:    "End a secret that was in use, and all before it, with their join strings.",
 		Example: "  dfs admin secret drop 1",
 		Args:    cobra.ExactArgs(1),
-		RunE:    v.changing((*admin.Client).DropSecret, "secret %s is dropped; remove its line from the secret files, take a new backup, and if it was stolen run 'dfs admin key renew --all --now'"),
+		RunE:    changing(run, (*admin.Client).DropSecret, "secret %s is dropped; remove its line from the secret files, take a new backup, and if it was stolen run 'dfs admin key renew --all --now'"),
 	})
 }
 
-func (v *verbs) adminSecure() *cobra.Command {
+func adminSecure(run *verb.Run) *cobra.Command {
 	return verb.Family("secure", "See how the cluster is secured, and close an open one", &cobra.Command{
 		Use:     "status",
 		Short:   "Show the secrets and keys of all daemons, and who comes without credentials",
 		Example: "  dfs admin secure status",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			security, err := c.Security(ctx)
 			if err != nil {
 				return err
 			}
-			if v.JSON {
-				return v.PrintJSON(security)
+			if run.JSON {
+				return run.PrintJSON(security)
 			}
-			return v.printSecurity(security)
+			return printSecurity(run, security)
 		}),
 	}, &cobra.Command{
 		Use:     "require",
@@ -104,21 +104,21 @@ func (v *verbs) adminSecure() *cobra.Command {
 		Long:    "Refuse everybody without credentials from now on, whatever -insecure says. All\ndaemons must run with -secret-file. There is no way back.",
 		Example: "  dfs admin secure require",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			change, err := c.RequireCredentials(ctx)
-			return v.printChange(change, err, "the cluster is secured")
+			return printChange(run, change, err, "the cluster is secured")
 		}, inquiry.Unannounced),
 	})
 }
 
-func (v *verbs) printSecurity(security admin.Security) error {
+func printSecurity(run *verb.Run, security admin.Security) error {
 	short := func(fingerprint string) string { return dfs.Fingerprint(fingerprint).Short() }
 	verdict := "This cluster has no secret, and answers only its own machine."
 	if security.Secret != "" {
 		verdict = "The NameNodes demand credentials; 'dfs admin secure require' makes that final."
 	}
 	var notes []string
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("ID", "STATE", "SECRETS OR KEY")
 	for _, m := range security.NameNodes {
 		var secrets []string
@@ -145,7 +145,7 @@ func (v *verbs) printSecurity(security admin.Security) error {
 	if security.Required {
 		verdict = "This cluster is secured, with secret " + short(security.Secret) + "."
 	}
-	return cmp.Or(t.Flush(), v.PrintLines(append(notes, verdict)))
+	return cmp.Or(t.Flush(), run.PrintLines(append(notes, verdict)))
 }
 
 func enrolmentOf(n admin.GuardedNode) string {

@@ -19,7 +19,7 @@ type snapshotRow struct {
 	Error string `json:"error,omitempty"`
 }
 
-func (v *verbs) adminSnapshot() *cobra.Command {
+func adminSnapshot(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "snapshot",
 		Short: "Make every NameNode take a snapshot now",
@@ -28,7 +28,7 @@ snapshot covers. files.json and nodes.json in each -meta-dir are then new and
 hold all that was acknowledged before.`,
 		Example: "  dfs admin snapshot",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			group, err := c.Leader(ctx)
 			if err != nil {
 				return err
@@ -45,12 +45,12 @@ hold all that was acknowledged before.`,
 				atLeast = max(atLeast, row.Index)
 				if err != nil {
 					row.Error = err.Error()
-					v.Complain(dfs.Errorf(dfs.CodeOf(err), "%s: %w", member.ID, err))
+					run.Complain(dfs.Errorf(dfs.CodeOf(err), "%s: %w", member.ID, err))
 					failure = verb.ErrReported
 				}
 				rows = append(rows, row)
 			}
-			if err := v.printSnapshots(rows); err != nil {
+			if err := printSnapshots(run, rows); err != nil {
 				return err
 			}
 			return failure
@@ -65,11 +65,11 @@ func leaderFirst(m admin.Member) int {
 	return 1
 }
 
-func (v *verbs) printSnapshots(rows []snapshotRow) error {
-	if v.JSON {
-		return v.PrintJSON(map[string][]snapshotRow{"members": rows})
+func printSnapshots(run *verb.Run, rows []snapshotRow) error {
+	if run.JSON {
+		return run.PrintJSON(map[string][]snapshotRow{"members": rows})
 	}
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("ID", "INDEX")
 	for _, row := range rows {
 		if row.Error == "" {

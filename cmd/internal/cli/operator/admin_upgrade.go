@@ -22,7 +22,7 @@ each can go back to its earlier version; after that none can.
 The exit code is 0 when there is nothing to do, 1 when not all daemons are
 upgraded yet or somebody has to finalize, and 3 when nobody answers.`
 
-func (v *verbs) adminUpgrade() *cobra.Command {
+func adminUpgrade(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Show and finish an upgrade",
@@ -36,8 +36,8 @@ func (v *verbs) adminUpgrade() *cobra.Command {
 		Long:    "Show the versions of all daemons, and whether there is a way back.\n\n" + upgradeHelp,
 		Example: "  dfs admin upgrade status",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
-			return v.showUpgrade(ctx, c, c.Upgrade)
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			return showUpgrade(ctx, run, c, c.Upgrade)
 		}, inquiry.Unannounced),
 	}, &cobra.Command{
 		Use:     "finalize",
@@ -45,14 +45,14 @@ func (v *verbs) adminUpgrade() *cobra.Command {
 		Long:    "Raise the level of the cluster as far as all NameNodes allow, or say why that\ncannot be: there is no way back after it.\n\n" + upgradeHelp,
 		Example: "  dfs admin upgrade finalize",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
-			return v.showUpgrade(ctx, c, c.Finalize)
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			return showUpgrade(ctx, run, c, c.Finalize)
 		}, inquiry.Unannounced),
 	})
 	return command
 }
 
-func (v *verbs) showUpgrade(ctx context.Context, c *admin.Client, call func(context.Context) (admin.Upgrade, error)) error {
+func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, call func(context.Context) (admin.Upgrade, error)) error {
 	reply, err := inquiry.WhileLed(ctx, c, call)
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.NotFound:
@@ -62,10 +62,10 @@ func (v *verbs) showUpgrade(ctx context.Context, c *admin.Client, call func(cont
 	case err != nil:
 		return err
 	}
-	if v.JSON {
-		err = v.PrintJSON(reply)
+	if run.JSON {
+		err = run.PrintJSON(reply)
 	} else {
-		err = v.printUpgrade(reply)
+		err = printUpgrade(run, reply)
 	}
 	if err == nil && !upgraded(reply) {
 		return verb.ErrReported
@@ -91,8 +91,8 @@ func earlier(reply admin.Upgrade) (names []string) {
 	return names
 }
 
-func (v *verbs) printUpgrade(reply admin.Upgrade) error {
-	t := display.NewTable(v.Stdout)
+func printUpgrade(run *verb.Run, reply admin.Upgrade) error {
+	t := display.NewTable(run.Stdout)
 	t.Row("ID", "ROLE", "VERSION", "LEVELS", "PROBLEM")
 	for _, daemons := range []struct {
 		role dfs.Role
@@ -112,7 +112,7 @@ func (v *verbs) printUpgrade(reply admin.Upgrade) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return v.PrintLines(upgradeLines(reply))
+	return run.PrintLines(upgradeLines(reply))
 }
 
 func upgradeLines(reply admin.Upgrade) []string {

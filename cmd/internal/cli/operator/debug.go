@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) debug() *cobra.Command {
+func debugCommand(run *verb.Run, version string) *cobra.Command {
 	var cpu time.Duration
 	bundle := &cobra.Command{
 		Use:   "bundle FILE",
@@ -37,25 +37,25 @@ The exit code is 0 when a bundle was written, and 3 when no NameNode answers.`,
 		Args: cobra.ExactArgs(1),
 	}
 	bundle.Flags().DurationVar(&cpu, "cpu", 0, "also watch the processor of each daemon for this `DURATION`, 1s to 30s")
-	bundle.RunE = v.operate(func(ctx context.Context, c *admin.Client, args []string) error {
+	bundle.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		if bundle.Flags().Changed("cpu") && (cpu < time.Second || cpu > dfs.MaxProfileTime) {
 			return arguments.Errorf("--cpu is %s and must be from 1s to %s", cpu, dfs.MaxProfileTime)
 		}
-		return v.debugBundle(ctx, c, args[0], cpu)
+		return debugBundle(ctx, run, c, args[0], debugbundle.Options{CPU: cpu, Client: version})
 	}, inquiry.Unannounced)
 	return verb.Family("debug", "Collect what is needed to find a fault", bundle)
 }
 
-func (v *verbs) debugBundle(ctx context.Context, c *admin.Client, path string, cpu time.Duration) (err error) {
+func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path string, options debugbundle.Options) (err error) {
 	var index debugbundle.Index
 	write := func(w io.Writer) (err error) {
-		index, err = debugbundle.Write(ctx, c, w, debugbundle.Options{CPU: cpu, Client: v.version})
+		index, err = debugbundle.Write(ctx, c, w, options)
 		return err
 	}
 	number, open := client.Descriptor(path)
 	piped := path == "-" || open && number == syscall.Stdout
 	if piped {
-		err = write(v.Stdout)
+		err = write(run.Stdout)
 	} else if err = checkBackupFile(path); err == nil {
 		err = client.WriteLocal(ctx, path, 0o600, write)
 	}
@@ -64,14 +64,14 @@ func (v *verbs) debugBundle(ctx context.Context, c *admin.Client, path string, c
 		return verb.NoAnswer(err)
 	case err != nil:
 		return err
-	case v.JSON && !piped:
-		return v.PrintJSON(index)
+	case run.JSON && !piped:
+		return run.PrintJSON(index)
 	}
 	for _, gap := range index.Missing {
-		v.Notice(fmt.Sprintf("%s is missing: %s", gap.Name, gap.Why))
+		run.Notice(fmt.Sprintf("%s is missing: %s", gap.Name, gap.Why))
 	}
 	if piped {
 		return nil
 	}
-	return v.Say("%s: %d of %d daemons answered", path, len(index.Answered), len(index.Answered)+len(index.Silent))
+	return run.Say("%s: %d of %d daemons answered", path, len(index.Answered), len(index.Answered)+len(index.Silent))
 }

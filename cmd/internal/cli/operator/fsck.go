@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
-func (v *verbs) fsck() *cobra.Command {
+func fsckCommand(run *verb.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "fsck",
@@ -30,16 +30,12 @@ up): they are no danger.
 		Example: `  dfs fsck
   dfs fsck --json | jq .under_replicated`,
 		Args: cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
-			report, old, err := inquiry.Ask(ctx, v.Run, c, stale, c.FsckAs)
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			report, old, err := inquiry.Ask(ctx, run, c, stale, c.FsckAs)
 			if err != nil {
 				return err
 			}
-			show := v.printFsck
-			if v.JSON {
-				show = func(report admin.Report) error { return v.PrintJSON(report) }
-			}
-			if err := show(report); err != nil {
+			if err := printFsck(run, report); err != nil {
 				return err
 			}
 			if old || !report.Healthy || report.Missing > 0 {
@@ -52,8 +48,11 @@ up): they are no danger.
 	return command
 }
 
-func (v *verbs) printFsck(report admin.Report) error {
-	t := display.NewTable(v.Stdout)
+func printFsck(run *verb.Run, report admin.Report) error {
+	if run.JSON {
+		return run.PrintJSON(report)
+	}
+	t := display.NewTable(run.Stdout)
 	for _, total := range []struct {
 		name  string
 		count int64
@@ -76,32 +75,32 @@ func (v *verbs) printFsck(report admin.Report) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if err := v.printProblems(report); err != nil {
+	if err := printProblems(run, report); err != nil {
 		return err
 	}
 	if report.KeptAside > 0 {
-		fmt.Fprintln(v.Stdout, "\nWhat is kept aside may belong to files that came after the state which was brought back: see `dfs admin kept`.")
+		fmt.Fprintln(run.Stdout, "\nWhat is kept aside may belong to files that came after the state which was brought back: see `dfs admin kept`.")
 	}
 	if report.Miscounted > 0 {
-		fmt.Fprintln(v.Stdout, "\nThe references of some chunks are wrong, which is a bug: delete nothing, take `dfs admin backup`, and report it.")
+		fmt.Fprintln(run.Stdout, "\nThe references of some chunks are wrong, which is a bug: delete nothing, take `dfs admin backup`, and report it.")
 	}
 	if report.Open {
-		fmt.Fprintln(v.Stdout, "\n"+openWarning)
+		fmt.Fprintln(run.Stdout, "\n"+openWarning)
 	}
 	verdict := "healthy"
 	if !report.Healthy {
 		verdict = "NOT healthy"
 	}
-	_, err := fmt.Fprintf(v.Stdout, "\n%s\n", verdict)
+	_, err := fmt.Fprintf(run.Stdout, "\n%s\n", verdict)
 	return err
 }
 
-func (v *verbs) printProblems(report admin.Report) error {
+func printProblems(run *verb.Run, report admin.Report) error {
 	if len(report.Problems) == 0 {
 		return nil
 	}
-	fmt.Fprintln(v.Stdout)
-	t := display.NewTable(v.Stdout)
+	fmt.Fprintln(run.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("PROBLEM", "CHUNK", "WANTED", "LIVE", "LOST", "FILES", "ACTION")
 	for _, p := range report.Problems {
 		t.Row(p.Kind, p.Chunk, p.Wanted, joinIDs(p.Live), joinIDs(p.Lost), strings.Join(p.Files, ","), p.Action)
@@ -109,7 +108,7 @@ func (v *verbs) printProblems(report admin.Report) error {
 	if err := t.Flush(); err != nil || !report.Truncated {
 		return err
 	}
-	_, err := fmt.Fprintf(v.Stdout, "There are more; the %d worst are listed.\n", len(report.Problems))
+	_, err := fmt.Fprintf(run.Stdout, "There are more; the %d worst are listed.\n", len(report.Problems))
 	return err
 }
 

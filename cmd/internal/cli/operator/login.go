@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -24,7 +25,7 @@ const (
 	maxKeyInput    = 4 << 10 // bytes
 )
 
-func (v *verbs) login() *cobra.Command {
+func loginCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "login URL",
 		Short: "Keep a key for a cluster",
@@ -40,34 +41,34 @@ Scripts need no login: they set DFS_KEY_FILE or DFS_KEY, and DFS_NAMENODES.`,
 			if err != nil {
 				return err
 			}
-			key, err := v.readKey(command.Context())
+			key, err := readKey(command.Context(), run)
 			if err != nil {
 				return err
 			}
-			nameNodes, err := v.tryKey(command.Context(), arguments.SplitList(args[0]), key)
+			nameNodes, err := tryKey(command.Context(), run, arguments.SplitList(args[0]), key)
 			if err != nil {
 				return err
 			}
-			file.Current = cmp.Or(v.Cluster, defaultCluster)
+			file.Current = cmp.Or(run.Cluster, defaultCluster)
 			file.Clusters[file.Current] = logins.Cluster{NameNodes: nameNodes, Key: key.Text()}
 			if err := file.Write(); err != nil {
 				return err
 			}
-			if v.JSON {
-				return v.PrintJSON(map[string]string{"cluster": file.Current, "id": string(key.ID)})
+			if run.JSON {
+				return run.PrintJSON(map[string]string{"cluster": file.Current, "id": string(key.ID)})
 			}
-			return v.Say("logged in to cluster %q as %s", file.Current, key.ID)
+			return run.Say("logged in to cluster %q as %s", file.Current, key.ID)
 		},
 	}
 }
 
 // readKey reads one line from standard input.
-func (v *verbs) readKey(ctx context.Context) (credential.Key, error) {
+func readKey(ctx context.Context, run *verb.Run) (credential.Key, error) {
 	var line string
 	read := make(chan error, 1)
 	go func() { // ends with the process, if nobody types
 		var err error
-		line, err = bufio.NewReader(io.LimitReader(v.Stdin, maxKeyInput)).ReadString('\n')
+		line, err = bufio.NewReader(io.LimitReader(run.Stdin, maxKeyInput)).ReadString('\n')
 		read <- err
 	}()
 	select {
@@ -82,13 +83,13 @@ func (v *verbs) readKey(ctx context.Context) (credential.Key, error) {
 }
 
 // tryKey makes sure that the cluster knows the key, and returns all its NameNodes.
-func (v *verbs) tryKey(ctx context.Context, urls []string, key credential.Key) (_ []string, err error) {
+func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Key) (_ []string, err error) {
 	for i := range urls {
 		if urls[i], err = arguments.Named("URL", dfs.ParseBaseURL, urls[i]); err != nil {
 			return nil, err
 		}
 	}
-	c, err := client.New(client.Config{NameNodes: urls, Credential: key.Text(), Timeout: v.Timeout, Notice: v.Notice})
+	c, err := client.New(client.Config{NameNodes: urls, Credential: key.Text(), Timeout: run.Timeout, Notice: run.Notice})
 	if err != nil {
 		return nil, arguments.Errorf("%s", err)
 	}
@@ -106,7 +107,7 @@ func (v *verbs) tryKey(ctx context.Context, urls []string, key credential.Key) (
 	return urls, err
 }
 
-func (v *verbs) logout() *cobra.Command {
+func logoutCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "logout",
 		Short:   "Forget the key for a cluster",
@@ -118,7 +119,7 @@ func (v *verbs) logout() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			name := cmp.Or(v.Cluster, file.Current, defaultCluster)
+			name := cmp.Or(run.Cluster, file.Current, defaultCluster)
 			if _, err := file.Find(name); err != nil {
 				return err
 			}
@@ -128,33 +129,33 @@ func (v *verbs) logout() *cobra.Command {
 			if err := file.Write(); err != nil {
 				return err
 			}
-			if v.JSON {
-				return v.PrintJSON(map[string]string{"cluster": name})
+			if run.JSON {
+				return run.PrintJSON(map[string]string{"cluster": name})
 			}
-			return v.Say("logged out of cluster %q", name)
+			return run.Say("logged out of cluster %q", name)
 		},
 	}
 }
 
-func (v *verbs) whoami() *cobra.Command {
+func whoamiCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "whoami",
 		Short:   "Say whom the cluster takes you for",
 		Example: "  dfs whoami",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			who, err := c.Whoami(ctx, admin.Current)
 			switch {
 			case err != nil:
 				return err
-			case v.JSON:
-				return v.PrintJSON(who)
+			case run.JSON:
+				return run.PrintJSON(who)
 			case who.Key != nil:
-				return v.printKeys(*who.Key)
+				return printKeys(run, *who.Key)
 			case who.Role != "":
-				return v.Say("%s: you have the secret of the cluster, and may do everything", who.Role)
+				return run.Say("%s: you have the secret of the cluster, and may do everything", who.Role)
 			}
-			return v.Say("anybody: this cluster asks for no credentials")
+			return run.Say("anybody: this cluster asks for no credentials")
 		}),
 	}
 }

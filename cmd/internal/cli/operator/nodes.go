@@ -19,7 +19,7 @@ import (
 
 const nodesAtATime = 16 // asked themselves
 
-func (v *verbs) nodes() *cobra.Command {
+func nodesCommand(run *verb.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "nodes",
@@ -34,20 +34,20 @@ been started).
 ` + staleHelp + "\n\n" + exitHelp,
 		Example: "  dfs nodes\n  dfs nodes --json",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
-			nodes, old, err := inquiry.Ask(ctx, v.Run, c, stale, c.NodesAs)
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			nodes, old, err := inquiry.Ask(ctx, run, c, stale, c.NodesAs)
 			if err != nil {
 				return err
 			}
 			slices.SortFunc(nodes, func(a, b admin.Node) int { return strings.Compare(a.ID, b.ID) })
 			problems := problemsOfNodes(ctx, c, nodes)
-			if v.JSON {
+			if run.JSON {
 				if nodes == nil {
 					nodes = []admin.Node{}
 				}
-				err = v.PrintJSON(map[string][]admin.Node{"nodes": nodes})
+				err = run.PrintJSON(map[string][]admin.Node{"nodes": nodes})
 			} else {
-				err = v.printNodes(nodes, append(warnIfOpen(ctx, c), problems...))
+				err = printNodes(run, nodes, append(warnIfOpen(ctx, c), problems...))
 			}
 			if err == nil && (old || len(problems) > 0) {
 				return verb.ErrReported
@@ -59,9 +59,9 @@ been started).
 	return command
 }
 
-func (v *verbs) printNodes(nodes []admin.Node, problems []string) error {
+func printNodes(run *verb.Run, nodes []admin.Node, problems []string) error {
 	now := time.Now()
-	t := display.NewTable(v.Stdout)
+	t := display.NewTable(run.Stdout)
 	t.Row("ID", "STATE", "WRITABLE", "USED", "FREE", "CAPACITY", "CHUNKS", "HEARTBEAT", "VERSION", "RACK", "URL")
 	for _, n := range nodes {
 		t.Row(n.ID, stateAndService(n), writable(n), display.Size(n.Used), display.Size(n.Free), display.Size(n.Capacity),
@@ -70,7 +70,7 @@ func (v *verbs) printNodes(nodes []admin.Node, problems []string) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return v.PrintLines(problems)
+	return run.PrintLines(problems)
 }
 
 // problemsOfNodes says what somebody has to look after.

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (v *verbs) secret() *cobra.Command {
+func secretCommand(run *verb.Run) *cobra.Command {
 	return verb.Family("secret", "Make the secret of a cluster, and what follows from it", &cobra.Command{
 		Use:   "new",
 		Short: "Print a new secret",
@@ -23,7 +23,7 @@ func (v *verbs) secret() *cobra.Command {
 Whoever can read it is the operator. A file that it is printed into gets mode 0600.`,
 		Example: "  dfs secret new > /etc/dfs/secret",
 		Args:    cobra.NoArgs,
-		RunE:    func(*cobra.Command, []string) error { return v.printPrivate(credential.NewSecret().Text()) },
+		RunE:    func(*cobra.Command, []string) error { return printPrivate(run, credential.NewSecret().Text()) },
 	}, &cobra.Command{
 		Use:   "join",
 		Short: "Print the join string, for machines with only a DataNode",
@@ -32,7 +32,7 @@ NameNode or the operator.`,
 		Example: "  dfs secret join > join",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			secrets, err := v.readSecrets()
+			secrets, err := readSecrets(run)
 			if err != nil {
 				return err
 			}
@@ -40,16 +40,16 @@ NameNode or the operator.`,
 			for _, join := range secrets.Joins {
 				lines = append(lines, join.Text())
 			}
-			return v.printPrivate(strings.Join(lines, "\n"))
+			return printPrivate(run, strings.Join(lines, "\n"))
 		},
-	}, v.secretShow())
+	}, secretShow(run))
 }
 
-func (v *verbs) readSecrets() (credential.Secrets, error) {
-	return credential.ReadSecrets(cmp.Or(v.SecretFile, os.Getenv(arguments.SecretFileVariable), verb.UsualSecretFile))
+func readSecrets(run *verb.Run) (credential.Secrets, error) {
+	return credential.ReadSecrets(cmp.Or(run.SecretFile, os.Getenv(arguments.SecretFileVariable), verb.UsualSecretFile))
 }
 
-func (v *verbs) secretShow() *cobra.Command {
+func secretShow(run *verb.Run) *cobra.Command {
 	var ca bool
 	command := &cobra.Command{
 		Use:     "show",
@@ -58,17 +58,17 @@ func (v *verbs) secretShow() *cobra.Command {
 		Example: "  dfs secret show --fingerprint\n  dfs secret show --ca > ca.pem",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			secrets, err := v.readSecrets()
+			secrets, err := readSecrets(run)
 			switch {
 			case err != nil:
 				return err
 			case ca:
-				return v.printCAs(secrets.All)
-			case v.JSON:
-				return v.PrintJSON(map[string][]dfs.Fingerprint{"fingerprints": secrets.Fingerprints()})
+				return printCAs(run, secrets.All)
+			case run.JSON:
+				return run.PrintJSON(map[string][]dfs.Fingerprint{"fingerprints": secrets.Fingerprints()})
 			}
 			for _, f := range secrets.Fingerprints() {
-				if err := v.Say("%s", f); err != nil {
+				if err := run.Say("%s", f); err != nil {
 					return err
 				}
 			}
@@ -81,7 +81,7 @@ func (v *verbs) secretShow() *cobra.Command {
 	return command
 }
 
-func (v *verbs) printCAs(secrets []credential.Secret) error {
+func printCAs(run *verb.Run, secrets []credential.Secret) error {
 	if len(secrets) == 0 {
 		return dfs.Errorf(dfs.Invalid, "a join string has no CA; run this on a NameNode")
 	}
@@ -90,17 +90,17 @@ func (v *verbs) printCAs(secrets []credential.Secret) error {
 		if err != nil {
 			return err
 		}
-		if err := pem.Encode(v.Stdout, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
+		if err := pem.Encode(run.Stdout, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (v *verbs) printPrivate(text string) error {
-	if err := v.MakeOutputPrivate(); err != nil {
+func printPrivate(run *verb.Run, text string) error {
+	if err := run.MakeOutputPrivate(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(v.Stdout, text)
+	_, err := fmt.Fprintln(run.Stdout, text)
 	return err
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-func (v *verbs) status() *cobra.Command {
+func statusCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Tell whether the data is safe, what is broken, and what to do",
@@ -37,17 +37,17 @@ grant metrics, and no leader.
 The exit code is 0 when it is healthy, 1 when it is not, and 3 when nobody answers.`,
 		Example: "  dfs status\n  dfs status --json | jq -r '.findings[].cause'",
 		Args:    cobra.NoArgs,
-		RunE: v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			status, err := inquiry.SettledStatus(ctx, c)
 			if err != nil {
 				return err
 			}
-			if v.JSON {
-				err = v.PrintJSON(status)
+			if run.JSON {
+				err = run.PrintJSON(status)
 			} else {
-				s := screen.Screen{Colour: v.Colours()}
+				s := screen.Screen{Colour: run.Colours()}
 				s.Status(&status)
-				_, err = io.WriteString(v.Stdout, s.String())
+				_, err = io.WriteString(run.Stdout, s.String())
 			}
 			if err == nil && status.State != health.Healthy {
 				return verb.ErrReported
@@ -57,7 +57,7 @@ The exit code is 0 when it is healthy, 1 when it is not, and 3 when nobody answe
 	}
 }
 
-func (v *verbs) top() *cobra.Command {
+func topCommand(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "top",
 		Short: "Watch the cluster live",
@@ -69,18 +69,18 @@ output is no terminal, one frame follows the other; with --json, a status a line
 	}
 	interval := command.Flags().Duration("interval", 2*time.Second, "between two frames")
 	count := command.Flags().Int("count", 0, "end after so many frames; 0 for never")
-	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		if *interval < pollInterval || *count < 0 {
 			return arguments.Errorf("--interval must be at least %s, and --count cannot be negative", pollInterval)
 		}
-		live := verb.IsTerminal(v.Stdout) && !v.JSON && *count == 0
+		live := verb.IsTerminal(run.Stdout) && !run.JSON && *count == 0
 		if live {
-			fmt.Fprint(v.Stdout, screen.Enter)
-			defer fmt.Fprint(v.Stdout, screen.Leave)
+			fmt.Fprint(run.Stdout, screen.Enter)
+			defer fmt.Fprint(run.Stdout, screen.Leave)
 		}
 		var history health.History
 		for frame := 1; ; frame++ {
-			if err := v.showFrame(ctx, c, &history, live); err != nil {
+			if err := showFrame(ctx, run, c, &history, live); err != nil {
 				return err
 			}
 			if frame == *count || !inquiry.Pause(ctx, *interval) {
@@ -92,7 +92,7 @@ output is no terminal, one frame follows the other; with --json, a status a line
 }
 
 // showFrame shows one frame of top. History is kept for when it cannot be had.
-func (v *verbs) showFrame(ctx context.Context, c *admin.Client, history *health.History, live bool) error {
+func showFrame(ctx context.Context, run *verb.Run, c *admin.Client, history *health.History, live bool) error {
 	status, err := c.Status(ctx)
 	var text string
 	switch {
@@ -100,27 +100,27 @@ func (v *verbs) showFrame(ctx context.Context, c *admin.Client, history *health.
 		return nil
 	case err != nil && !inquiry.Silent(err):
 		return err
-	case err != nil && v.JSON:
-		v.Notice(err.Error())
+	case err != nil && run.JSON:
+		run.Notice(err.Error())
 		return nil
 	case err != nil:
 		text = fmt.Sprintf("NO ANSWER at %s: %s\n", display.Time(time.Now()), display.Sentence(err.Error()))
-	case v.JSON:
-		return v.PrintLine(status)
+	case run.JSON:
+		return run.PrintLine(status)
 	default:
 		asking, cancel := context.WithTimeout(ctx, inquiry.Patience)
 		defer cancel()
 		if fresh, err := c.History(asking, time.Time{}); err == nil {
 			*history = fresh
 		}
-		s := screen.Screen{Colour: v.Colours()}
+		s := screen.Screen{Colour: run.Colours()}
 		s.Top(&status, history)
 		text = s.String()
 	}
 	if live {
-		_, err = io.WriteString(v.Stdout, screen.Frame(text, terminalRows()))
+		_, err = io.WriteString(run.Stdout, screen.Frame(text, terminalRows()))
 	} else {
-		_, err = fmt.Fprintln(v.Stdout, text)
+		_, err = fmt.Fprintln(run.Stdout, text)
 	}
 	return err
 }
@@ -134,7 +134,7 @@ func terminalRows() int {
 	return int(size.Row)
 }
 
-func (v *verbs) adminEvents() *cobra.Command {
+func adminEvents(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "events",
 		Short: "Tell what has happened to the cluster, and who did what to it",
@@ -147,7 +147,7 @@ files are in 'dfs watch', and who made them in the audit log.`,
 	}
 	since := command.Flags().Duration("since", 0, "only those of this much time; 0 for all")
 	follow := command.Flags().BoolP("follow", "f", false, "go on with new ones until Ctrl-C")
-	command.RunE = v.operate(func(ctx context.Context, c *admin.Client, _ []string) error {
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		var from time.Time
 		if *since < 0 {
 			return arguments.Errorf("--since cannot be negative; say 1h for the last hour")
@@ -162,7 +162,7 @@ files are in 'dfs watch', and who made them in the audit log.`,
 			case *follow && ctx.Err() != nil:
 				return nil
 			case *follow && inquiry.Silent(err):
-				v.Notice(err.Error())
+				run.Notice(err.Error())
 				history.Events = told
 			case err != nil:
 				return err
@@ -171,7 +171,7 @@ files are in 'dfs watch', and who made them in the audit log.`,
 				if slices.Contains(told, e) {
 					continue
 				}
-				if err := v.Show(e, "%s  %-8s %s", display.Time(e.Time), display.Line(e.Kind), display.Line(e.Message)); err != nil {
+				if err := run.Show(e, "%s  %-8s %s", display.Time(e.Time), display.Line(e.Kind), display.Line(e.Message)); err != nil {
 					return err
 				}
 			}
