@@ -50,7 +50,7 @@ func TestWrongCommandLines(t *testing.T) {
 		says string
 	}{
 		{"bogus", `unknown command "bogus"`},
-		{"lss", `unknown command "lss" for "dfs"; did you mean ls or ln?`},
+		{"lss", `unknown command "lss" for "dfs"; did you mean ln or ls?`},
 		{"admin bogus", `unknown command "bogus"`},
 		{"ls --bogus", "unknown flag: --bogus"},
 		{"upload one", "at least 2"},
