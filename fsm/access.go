@@ -13,20 +13,14 @@ const (
 	maxCertificateLength = 2 << 10 // bytes
 )
 
-// Key returns the key of a user, which must not be changed; nil when there is none.
-func (s *State) Key(id dfs.KeyID) *access.Key { return s.keys.Get(id) }
-
-// Keys returns all keys by ID. They must not be changed.
-func (s *State) Keys() []*access.Key { return s.keys.All() }
-
 func codeSealed(s *access.Sealed, x *codec.Coder) {
 	codec.Text(x, &s.Text, maxSealedLength)
 	x.Fingerprint(&s.By)
 }
 
 // checkSealed refuses what was sealed before a rotation and comes after it.
-func (s *State) checkSealed(secret access.Sealed) error {
-	if secret.By != s.policy.InUse() {
+func (tx *transaction) checkSealed(secret access.Sealed) error {
+	if secret.By != tx.policy.InUse() {
 		return dfs.Errorf(dfs.Conflict, "the secret of the cluster has just changed; try again")
 	}
 	return nil
@@ -47,20 +41,20 @@ func (c *AddKey) code(x *codec.Coder) {
 	x.Grants(&c.Grants)
 }
 
-func (c *AddKey) apply(s *State) (Result, error) {
-	key := access.Key{ID: c.ID, Generation: s.applied, Secret: c.Secret, Root: c.Root, Grants: c.Grants}
-	if !s.acting.Admin() {
-		key.Maker = s.acting.Key()
+func (c *AddKey) apply(tx *transaction) (Result, error) {
+	key := access.Key{ID: c.ID, Generation: tx.applied, Secret: c.Secret, Root: c.Root, Grants: c.Grants}
+	if !tx.acting.Admin() {
+		key.Maker = tx.acting.Key()
 	}
-	if err := s.checkSealed(c.Secret); err != nil {
+	if err := tx.checkSealed(c.Secret); err != nil {
 		return Result{}, err
 	}
-	if err := s.keys.Add(key); err != nil {
+	if err := tx.keys.Add(key); err != nil {
 		return Result{}, err
 	}
 	for _, g := range c.Grants {
 		if g.Right != dfs.RightRead {
-			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(s) // where a file stands, the grant is for that
+			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(tx) // where a file stands, the grant is for that
 		}
 	}
 	return Result{}, nil
@@ -77,11 +71,11 @@ func (c *RenewKey) code(x *codec.Coder) {
 	codeSealed(&c.Secret, x)
 }
 
-func (c *RenewKey) apply(s *State) (Result, error) {
-	if err := s.checkSealed(c.Secret); err != nil {
+func (c *RenewKey) apply(tx *transaction) (Result, error) {
+	if err := tx.checkSealed(c.Secret); err != nil {
 		return Result{}, err
 	}
-	return Result{}, s.keys.Reseal(c.ID, s.applied, c.Secret)
+	return Result{}, tx.keys.Reseal(c.ID, tx.applied, c.Secret)
 }
 
 // ResealKey keeps the same secret of a key under another secret of the cluster. It does
@@ -98,14 +92,14 @@ func (c *ResealKey) code(x *codec.Coder) {
 	codeSealed(&c.Secret, x)
 }
 
-func (c *ResealKey) apply(s *State) (Result, error) {
-	if key := s.keys.Get(c.ID); key == nil || key.Generation != c.Generation {
+func (c *ResealKey) apply(tx *transaction) (Result, error) {
+	if key := tx.keys.Get(c.ID); key == nil || key.Generation != c.Generation {
 		return Result{}, nil
 	}
-	if err := s.checkSealed(c.Secret); err != nil {
+	if err := tx.checkSealed(c.Secret); err != nil {
 		return Result{}, err
 	}
-	return Result{}, s.keys.Reseal(c.ID, c.Generation, c.Secret)
+	return Result{}, tx.keys.Reseal(c.ID, c.Generation, c.Secret)
 }
 
 // RemoveKey ends a key, and the keys that it has made.
@@ -113,9 +107,9 @@ type RemoveKey struct{ ID dfs.KeyID }
 
 func (c *RemoveKey) code(x *codec.Coder) { x.KeyID(&c.ID) }
 
-func (c *RemoveKey) apply(s *State) (Result, error) {
-	defer s.endLeasesOfRemovedKeys()
-	return Result{}, s.keys.Remove(c.ID)
+func (c *RemoveKey) apply(tx *transaction) (Result, error) {
+	defer tx.endLeasesOfRemovedKeys()
+	return Result{}, tx.keys.Remove(c.ID)
 }
 
 // ChangeGrants takes grants from a key, and then gives it others.
@@ -130,14 +124,14 @@ func (c *ChangeGrants) code(x *codec.Coder) {
 	x.Grants(&c.Given)
 }
 
-func (c *ChangeGrants) apply(s *State) (Result, error) {
-	return Result{}, s.keys.Change(c.ID, c.Revoked, c.Given)
+func (c *ChangeGrants) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.keys.Change(c.ID, c.Revoked, c.Given)
 }
 
 // setPolicy takes what a method of the policy has returned.
-func (s *State) setPolicy(next *access.Policy, err error) (Result, error) {
+func (tx *transaction) setPolicy(next *access.Policy, err error) (Result, error) {
 	if err == nil {
-		s.policy = next
+		tx.policy = next
 	}
 	return Result{}, err
 }
@@ -153,8 +147,8 @@ func (c *EnrollNode) code(x *codec.Coder) {
 	x.Fingerprint(&c.Key)
 }
 
-func (c *EnrollNode) apply(s *State) (Result, error) {
-	return s.setPolicy(s.policy.Enroll(c.ID, c.Key))
+func (c *EnrollNode) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Enroll(c.ID, c.Key))
 }
 
 // AllowNode lets the key that waits speak for a DataNode.
@@ -168,22 +162,26 @@ func (c *AllowNode) code(x *codec.Coder) {
 	x.Fingerprint(&c.Key)
 }
 
-func (c *AllowNode) apply(s *State) (Result, error) { return s.setPolicy(s.policy.Allow(c.ID, c.Key)) }
+func (c *AllowNode) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Allow(c.ID, c.Key))
+}
 
 // RevokeNode locks a DataNode out.
 type RevokeNode struct{ ID dfs.NodeID }
 
 func (c *RevokeNode) code(x *codec.Coder) { x.NodeID(&c.ID) }
 
-func (c *RevokeNode) apply(s *State) (Result, error) { return s.setPolicy(s.policy.Revoke(c.ID)) }
+func (c *RevokeNode) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Revoke(c.ID))
+}
 
 // AdvanceEpoch begins an epoch of tickets. Those from two epochs before it expire.
 type AdvanceEpoch struct{ Epoch uint64 }
 
 func (c *AdvanceEpoch) code(x *codec.Coder) { x.Uint(&c.Epoch) }
 
-func (c *AdvanceEpoch) apply(s *State) (Result, error) {
-	return s.setPolicy(s.policy.Advance(c.Epoch), nil)
+func (c *AdvanceEpoch) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Advance(c.Epoch), nil)
 }
 
 // UseSecret has a secret sign in the place of Previous, which is "" for the first.
@@ -200,8 +198,8 @@ func (c *UseSecret) code(x *codec.Coder) {
 	x.Bool(&c.Lost)
 }
 
-func (c *UseSecret) apply(s *State) (Result, error) {
-	return s.setPolicy(s.policy.Use(access.Secret{Fingerprint: c.Fingerprint, Certificate: c.Certificate}, c.Previous, c.Lost))
+func (c *UseSecret) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Use(access.Secret{Fingerprint: c.Fingerprint, Certificate: c.Certificate}, c.Previous, c.Lost))
 }
 
 // DropSecret ends a secret that was in use before.
@@ -209,8 +207,8 @@ type DropSecret struct{ Fingerprint dfs.Fingerprint }
 
 func (c *DropSecret) code(x *codec.Coder) { x.Fingerprint(&c.Fingerprint) }
 
-func (c *DropSecret) apply(s *State) (Result, error) {
-	return s.setPolicy(s.policy.Drop(c.Fingerprint))
+func (c *DropSecret) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Drop(c.Fingerprint))
 }
 
 // RequireCredentials closes the cluster to strangers, for good.
@@ -218,6 +216,6 @@ type RequireCredentials struct{}
 
 func (*RequireCredentials) code(*codec.Coder) {}
 
-func (*RequireCredentials) apply(s *State) (Result, error) {
-	return s.setPolicy(s.policy.Require(), nil)
+func (*RequireCredentials) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Require(), nil)
 }

@@ -20,7 +20,7 @@ func (s *State) MayAllocate(id dfs.UploadID, count int) error {
 }
 
 // mayAllocate is upload.Table.MayAllocate, from the level on at which its bounds hold.
-func (s *State) mayAllocate(begins bool, own, count int) error {
+func (s *tables) mayAllocate(begins bool, own, count int) error {
 	if !s.bounded() {
 		return nil
 	}
@@ -28,12 +28,14 @@ func (s *State) mayAllocate(begins bool, own, count int) error {
 }
 
 // MayReserve tells whether count more chunks may be reserved for small files.
-func (s *State) MayReserve(count int) bool { return !s.bounded() || s.store.Open.MayReserve(count) }
+func (s *State) MayReserve(count int) bool { return s.mayReserve(count) }
+
+func (s *tables) mayReserve(count int) bool { return !s.bounded() || s.store.Open.MayReserve(count) }
 
 // mayAddMember refuses a NameNode that is not known yet when the roster is full.
-func (s *State) mayAddMember(id dfs.NodeID) error {
-	if _, known := s.members.Get(id); !known && s.bounded() && s.members.Len() >= roster.Max {
-		return dfs.Errorf(dfs.OverLimit, "%d NameNodes are or were members, and all are remembered; use the ID of one that was removed", s.members.Len())
+func (tx *transaction) mayAddMember(id dfs.NodeID) error {
+	if _, known := tx.members.Get(id); !known && tx.bounded() && tx.members.Len() >= roster.Max {
+		return dfs.Errorf(dfs.OverLimit, "%d NameNodes are or were members, and all are remembered; use the ID of one that was removed", tx.members.Len())
 	}
 	return nil
 }

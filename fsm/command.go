@@ -12,7 +12,7 @@ import (
 // Command is one change of the state. Encode turns it into a log entry.
 type Command interface {
 	code(*codec.Coder)
-	apply(*State) (Result, error)
+	apply(*transaction) (Result, error)
 }
 
 // number tells commands apart in the log.

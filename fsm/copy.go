@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -36,11 +35,11 @@ func (c *Copy) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Limit, maxCopyStep)
 }
 
-func (c *Copy) apply(s *State) (Result, error) {
+func (c *Copy) apply(tx *transaction) (Result, error) {
 	if c.Job != 0 {
-		return c.step(s, c.Job)
+		return c.step(tx, c.Job)
 	}
-	source, err := s.tree.Resolve(c.From)
+	source, err := tx.tree.Resolve(c.From)
 	switch {
 	case err != nil:
 		return Result{}, err
@@ -49,56 +48,54 @@ func (c *Copy) apply(s *State) (Result, error) {
 	case c.To.Within(c.From):
 		return Result{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
 	}
-	at, err := s.placeFor(source.Inode, c.From, c.To, &c.Placing)
+	at, err := tx.placeFor(source.Inode, c.From, c.To, &c.Placing)
 	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
-		err = s.tree.CheckRoom(at, source.Inode, nil)
+		err = tx.tree.CheckRoom(at, source.Inode, nil)
 	}
 	if err := cmp.Or(err, checkVersion(&c.If, source.Inode, c.From)); err != nil {
 		return Result{}, err
 	}
 	if source.Directory {
-		return c.begin(s, source)
+		return c.begin(tx, source)
 	}
-	if at.Old != nil {
-		s.tree.Discard(at.Old)
-	}
-	made := s.tree.Clone(source.Inode, s.makeParents(at, c.To.Parent(), false), strings.Clone(c.To.Name()))
-	s.emitArrival(c.To, made, at.Old)
+	tx.emitParents(c.To.Parent(), len(at.Missing))
+	made := tx.tree.CloneTo(source.Inode, at, tx.clock)
+	tx.emitArrival(c.To, made, at.Old)
 	return Result{ID: made.Version()}, nil
 }
 
-func (c *Copy) begin(s *State, source tree.Ref) (result Result, err error) {
-	job := &lease.Lease{Key: s.acting.Key(), Seconds: copySeconds, Source: c.From}
-	if err := s.leases.Admit(job, s.tenant); err != nil {
+func (c *Copy) begin(tx *transaction, source tree.Ref) (result Result, err error) {
+	job := &lease.Lease{Key: tx.acting.Key(), Seconds: copySeconds, Source: c.From}
+	if err := tx.leases.Admit(job, tx.tenant); err != nil {
 		return Result{}, err
 	}
-	job.Token, err = s.tree.BeginCopy(source)
+	job.Token, err = tx.tree.BeginCopy(source)
 	if err != nil {
 		return Result{}, err
 	}
-	s.leases.Set(job.Token, job)
-	return c.step(s, job.Token)
+	tx.leases.Set(job.Token, job)
+	return c.step(tx, job.Token)
 }
 
-func (c *Copy) step(s *State, job uint64) (Result, error) {
-	top, complete := s.tree.Staging(job)
-	if l, ok := s.leases.Get(job); top == nil || !ok || l.Source != c.From {
+func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
+	top, complete := tx.tree.Staging(job)
+	if l, ok := tx.leases.Get(job); top == nil || !ok || l.Source != c.From {
 		return Result{}, lease.Gone(job)
 	}
 	if !complete {
-		if err := s.renewLease(job, nil); err != nil {
+		if err := tx.renewLease(job, nil); err != nil {
 			return Result{}, err
 		}
-		s.tree.AdvanceCopy(job, c.Limit)
+		tx.tree.AdvanceCopy(job, c.Limit)
 		return Result{ID: job, More: true}, nil
 	}
-	at, err := s.placeFor(top, c.From, c.To, &c.Placing)
+	at, err := tx.placeFor(top, c.From, c.To, &c.Placing)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.reveal(top, dfs.Root, c.To, at); err != nil {
+	if err := tx.reveal(top, dfs.Root, c.To, at); err != nil {
 		return Result{}, err
 	}
-	s.endLease(job)
+	tx.endLease(job)
 	return Result{ID: top.Version()}, nil
 }

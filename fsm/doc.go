@@ -7,19 +7,21 @@
 // command by the leader that proposes it. A command that makes no sense in the
 // present state is refused with a typed error, the same on every NameNode.
 //
-// Where to start:
+// state.go has the replicated data, in type tables. Its parts with rules of their own are the
+// packages tree, storage (with chunk, upload and fleet), lease, event, access, request and
+// roster. Three types work on the tables, which know none of them:
 //
-//   - command.go: what can be asked of the machine, numbered for ever, with the fields of
-//     each as they stand in the log; entry.go and the packages envelope and codec are how
-//   - machine.go: Apply, the clock, and exactly-once through request IDs
-//   - state.go: what there is. Parts with rules of their own are the packages tree,
-//     storage (with chunk, upload and fleet), lease, event, access, request and roster
-//   - namespace.go, upload.go, pool.go, node.go, member.go: what each command does
-//   - write.go, copy.go, trash.go, leases.go: likewise; target.go and events.go serve them all
-//   - references.go: who holds a chunk; permit.go, view.go: what a caller may do and see
-//   - query.go: what may be asked without changing anything; stored.go: in which terms
-//   - snapshot.go, validate.go: files.json and nodes.json, which package
-//     document below writes and reads; package snapshot has their frame
+//   - State answers read-only queries (query.go, references.go; stored.go has their terms).
+//     View is a State as one caller may see and change it (view.go, permit.go).
+//   - transaction is one command being applied. It owns the caller's rights, the checks of
+//     conditions, and the events (transaction.go). What each command does is in namespace.go,
+//     write.go, upload.go, pool.go, copy.go, trash.go, leases.go, access.go, node.go and member.go.
+//   - snapshotCodec writes, reads and validates files.json and nodes.json (snapshot.go,
+//     validate.go). Package document has their syntax, and package snapshot their frame.
+//
+// machine.go has Apply, which authorizes a command, runs its transaction, and makes it take effect
+// exactly once for a request ID. command.go numbers the commands for ever, with their fields as
+// they stand in the log; entry.go and the packages envelope and codec encode them.
 //
 // A file of one chunk with three replicas takes about 160 bytes of memory: 80 for
 // the inode, 16 for its name, 17 for its place in the tree, 43 for its chunk.

@@ -2,19 +2,13 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/fsm/document"
 	"github.com/dfs-go/dfs-go/fsm/lease"
-	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
-
-// Leases calls fn with each lease, which must not be changed, until it returns false.
-func (s *State) Leases(fn func(*lease.Lease) bool) { document.Values(s.leases.Scan)(fn) }
 
 // TakeLease takes a lock or, without a Path, opens a session.
 type TakeLease struct {
@@ -30,13 +24,13 @@ func (c *TakeLease) code(x *codec.Coder) {
 	x.Small(&c.Seconds)
 }
 
-func (c *TakeLease) apply(s *State) (Result, error) {
-	l := &lease.Lease{Key: s.acting.Key(), Seconds: c.Seconds, Lock: c.Lock}
-	if err := s.leases.Admit(l, s.tenant); err != nil {
+func (c *TakeLease) apply(tx *transaction) (Result, error) {
+	l := &lease.Lease{Key: tx.acting.Key(), Seconds: c.Seconds, Lock: c.Lock}
+	if err := tx.leases.Admit(l, tx.tenant); err != nil {
 		return Result{}, err
 	}
-	l.Token = s.tree.NewID()
-	s.leases.Set(l.Token, l)
+	l.Token = tx.tree.NewID()
+	tx.leases.Set(l.Token, l)
 	return Result{ID: l.Token}, nil
 }
 
@@ -45,11 +39,13 @@ type RenewLease struct{ Token uint64 }
 
 func (c *RenewLease) code(x *codec.Coder) { x.Uint(&c.Token) }
 
-func (c *RenewLease) apply(s *State) (Result, error) { return Result{}, s.renewLease(c.Token, nil) }
+func (c *RenewLease) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.renewLease(c.Token, nil)
+}
 
 // renewLease also makes a change to the lease, unless that is nil.
-func (s *State) renewLease(token uint64, change func(*lease.Lease) error) error {
-	old, ok := s.leases.Get(token)
+func (tx *transaction) renewLease(token uint64, change func(*lease.Lease) error) error {
+	old, ok := tx.leases.Get(token)
 	if !ok {
 		return lease.Gone(token)
 	}
@@ -59,7 +55,7 @@ func (s *State) renewLease(token uint64, change func(*lease.Lease) error) error 
 			return err
 		}
 	}
-	s.leases.Set(token, &l)
+	tx.leases.Set(token, &l)
 	return nil
 }
 
@@ -68,18 +64,18 @@ type EndLease struct{ Token uint64 }
 
 func (c *EndLease) code(x *codec.Coder) { x.Uint(&c.Token) }
 
-func (c *EndLease) apply(s *State) (Result, error) {
-	if !s.endLease(c.Token) {
+func (c *EndLease) apply(tx *transaction) (Result, error) {
+	if !tx.endLease(c.Token) {
 		return Result{}, lease.Gone(c.Token)
 	}
 	return Result{}, nil
 }
 
-func (s *State) endLease(token uint64) bool {
-	s.tree.EndCopy(token)
-	l, ok := s.leases.Delete(token)
+func (tx *transaction) endLease(token uint64) bool {
+	tx.tree.EndCopy(token)
+	l, ok := tx.leases.Delete(token)
 	for _, p := range orZero(l).Pins {
-		s.tree.Unpin(p.Inode)
+		tx.tree.Unpin(p.Inode)
 	}
 	return ok
 }
@@ -92,9 +88,9 @@ func (c *ExpireLease) code(x *codec.Coder) {
 	x.Uint(&c.Renewals)
 }
 
-func (c *ExpireLease) apply(s *State) (Result, error) {
-	if l, ok := s.leases.Get(c.Token); ok && l.Renewals == c.Renewals {
-		s.endLease(c.Token)
+func (c *ExpireLease) apply(tx *transaction) (Result, error) {
+	if l, ok := tx.leases.Get(c.Token); ok && l.Renewals == c.Renewals {
+		tx.endLease(c.Token)
 	}
 	return Result{}, nil
 }
@@ -111,17 +107,17 @@ func (c *Pin) code(x *codec.Coder) {
 	x.Path(&c.Path)
 }
 
-func (c *Pin) apply(s *State) (Result, error) {
-	file, err := s.tree.File(c.Path)
+func (c *Pin) apply(tx *transaction) (Result, error) {
+	file, err := tx.tree.File(c.Path)
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{ID: file.ID}, s.renewLease(c.Session, func(l *lease.Lease) error {
-		if err := s.leases.AdmitPin(l, s.tenant); err != nil {
+	return Result{ID: file.ID}, tx.renewLease(c.Session, func(l *lease.Lease) error {
+		if err := tx.leases.AdmitPin(l, tx.tenant); err != nil {
 			return err
 		}
 		l.Pins = append(slices.Clip(l.Pins), lease.Pin{Inode: file.ID, Path: c.Path})
-		s.tree.Pin(file)
+		tx.tree.Pin(file)
 		return nil
 	})
 }
@@ -134,41 +130,43 @@ func (c *Unpin) code(x *codec.Coder) {
 	x.Uint(&c.Inode)
 }
 
-func (c *Unpin) apply(s *State) (Result, error) {
-	return Result{}, s.renewLease(c.Session, func(l *lease.Lease) error {
+func (c *Unpin) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.renewLease(c.Session, func(l *lease.Lease) error {
 		i := l.PinOf(c.Inode)
 		if i < 0 {
 			return dfs.Errorf(dfs.NotFound, "session %d has not pinned inode %d", c.Session, c.Inode)
 		}
 		l.Pins = slices.Concat(l.Pins[:i], l.Pins[i+1:])
-		s.tree.Unpin(c.Inode)
+		tx.tree.Unpin(c.Inode)
 		return nil
 	})
 }
 
 // tenant returns the key that has made a key, or else the key itself.
-func (s *State) tenant(id dfs.KeyID) dfs.KeyID { return cmp.Or(orZero(s.keys.Get(id)).Maker, id) }
+func (tx *transaction) tenant(id dfs.KeyID) dfs.KeyID {
+	return cmp.Or(orZero(tx.keys.Get(id)).Maker, id)
+}
 
 // endLeasesOfRemovedKeys frees what nobody could release any more.
-func (s *State) endLeasesOfRemovedKeys() {
-	for _, l := range slices.Collect(s.Leases) {
-		if l.Key != "" && s.keys.Get(l.Key) == nil {
-			s.endLease(l.Token)
+func (tx *transaction) endLeasesOfRemovedKeys() {
+	for _, l := range tx.leases.Values() {
+		if l.Key != "" && tx.keys.Get(l.Key) == nil {
+			tx.endLease(l.Token)
 		}
 	}
 }
 
 // blindPins is told of a file that changes at a path. Whoever has pinned it elsewhere and may not
 // read it there, must not get to see the change once the file is deleted.
-func (s *State) blindPins(inode uint64, path dfs.Path) {
-	if s.tree.Pinned(inode) == nil {
+func (tx *transaction) blindPins(inode uint64, path dfs.Path) {
+	if tx.tree.Pinned(inode) == nil {
 		return
 	}
-	for _, l := range slices.Collect(s.Leases) {
+	for _, l := range tx.leases.Values() {
 		if l.PinOf(inode) < 0 {
 			continue
 		}
-		if v, err := s.As(access.Caller{Key: l.Key, Generation: orZero(s.keys.Get(l.Key)).Generation}); err == nil && v.May(dfs.RightRead, path) {
+		if v, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation}); err == nil && v.May(dfs.RightRead, path) {
 			continue
 		}
 		blind := *l
@@ -178,29 +176,6 @@ func (s *State) blindPins(inode uint64, path dfs.Path) {
 				blind.Pins[i].Path = dfs.Path{}
 			}
 		}
-		s.leases.Set(l.Token, &blind)
+		tx.leases.Set(l.Token, &blind)
 	}
-}
-
-// repin tells the tree of a snapshot which files are pinned.
-func (s *State) repin() error {
-	counts := make(map[uint64]int)
-	for l := range s.Leases {
-		for _, p := range l.Pins {
-			counts[p.Inode]++
-		}
-	}
-	s.tree.Scan(func(n *tree.Inode) bool {
-		if !n.Directory {
-			for range counts[n.ID] {
-				s.tree.Pin(n)
-			}
-			delete(counts, n.ID)
-		}
-		return len(counts) > 0
-	})
-	if len(counts) > 0 {
-		return fmt.Errorf("%d files are pinned that are not there", len(counts))
-	}
-	return nil
 }

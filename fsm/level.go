@@ -87,10 +87,7 @@ const GrantsLevel uint64 = 6
 
 // bounded tells whether the rules hold that came with level 2: before, all versions
 // of the group must judge as the first did.
-func (s *State) bounded() bool { return s.level >= 2 }
-
-// Level returns the level of the state.
-func (s *State) Level() uint64 { return s.level }
+func (p *position) bounded() bool { return p.level >= 2 }
 
 // checkLevel refuses a level that this version does not know, and says which version it needs.
 func checkLevel(level uint64, needs string) error {
@@ -106,13 +103,13 @@ func Newer(err error) bool {
 	return errors.Is(err, snapshot.ErrNewer) || errors.Is(err, envelope.ErrUnknown)
 }
 
-func (c *RaiseLevel) apply(s *State) (Result, error) {
-	s.raiseLevel(c.Level, c.Needs)
+func (c *RaiseLevel) apply(tx *transaction) (Result, error) {
+	tx.raiseLevel(c.Level, c.Needs)
 	return Result{}, nil
 }
 
 // raiseLevel never lowers it.
-func (s *State) raiseLevel(level uint64, needs string) {
+func (s *tables) raiseLevel(level uint64, needs string) {
 	if level <= s.level {
 		return
 	}

@@ -11,15 +11,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxClockStep bounds, in milliseconds, how far one entry can move the clock
-// forward, so that a NameNode whose wall clock is wrong cannot make everything
-// look old at once. maxClock is the end of the year 9999, the last that JSON
-// can tell.
-const (
-	maxClockStep = 60 * 60 * 1000
-	maxClock     = 253402300799999
-)
-
 // Result is the typed answer of a command that was carried out.
 type Result = request.Result
 
@@ -28,6 +19,7 @@ type Result = request.Result
 type Machine struct {
 	mu     sync.RWMutex
 	state  *State
+	tx     transaction // the command being applied; reused, to spare an allocation for each
 	halted error
 	onHalt func(error)
 	policy atomic.Pointer[access.Policy] // that of state
@@ -86,7 +78,7 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
 	events := m.state.events.Last()
 	outcomes := make([]Outcome, len(entries))
 	for i := range entries {
-		outcomes[i].Result, outcomes[i].Err = m.state.execute(index, entries[i])
+		outcomes[i].Result, outcomes[i].Err = m.execute(index, entries[i])
 	}
 	m.policy.Store(m.state.policy)
 	if m.state.events.Last() != events {
@@ -121,14 +113,15 @@ func (m *Machine) Halted() error {
 
 // execute gives a known request its first answer again and carries out any
 // other.
-func (s *State) execute(index uint64, e entry) (Result, error) {
+func (m *Machine) execute(index uint64, e entry) (Result, error) {
+	s := m.state
 	s.advanceClock(e.Stamp)
 	if e.Request != "" {
 		if known, ok := s.requests.Get(e.Request); ok {
 			return s.repeat(known, e.Number, e.Digest)
 		}
 	}
-	result, err := s.apply(&e)
+	result, err := m.apply(&e)
 	if err != nil {
 		result = Result{}
 	} else {
@@ -143,7 +136,8 @@ func (s *State) execute(index uint64, e entry) (Result, error) {
 
 // apply carries out a command, unless it belongs to a level that the state has
 // not reached.
-func (s *State) apply(e *entry) (Result, error) {
+func (m *Machine) apply(e *entry) (Result, error) {
+	s := m.state
 	if level := levelOf(e.Number, e.command); level > s.level {
 		return Result{}, dfs.Errorf(dfs.Conflict, "this change needs level %d and the cluster is at level %d: see 'dfs admin upgrade status'", level, s.level)
 	}
@@ -154,23 +148,14 @@ func (s *State) apply(e *entry) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	s.acting = view.Rights
-	defer func() { s.acting = access.Rights{} }()
-	return e.command.apply(s)
-}
-
-func (s *State) advanceClock(stamp int64) {
-	stamp = min(stamp, maxClock)
-	if s.clock == 0 {
-		s.clock = max(stamp, 1)
-		return
-	}
-	s.clock = max(s.clock, min(stamp, s.clock+maxClockStep))
+	m.tx = transaction{tables: &s.tables, acting: view.Rights}
+	defer func() { m.tx = transaction{} }() // or it would keep a replaced state in memory
+	return e.command.apply(&m.tx)
 }
 
 // remember keeps the answer to a request. From level 2 on that takes little,
 // whatever was asked, and what there was no room for may be asked again.
-func (s *State) remember(e *entry, index uint64, result Result, err error) {
+func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 	r := &request.Answer{ID: e.Request, Index: index, Command: e.Number, Result: result}
 	if err != nil {
 		r.Err = &dfs.Error{Code: dfs.CodeOf(err), Message: dfs.MessageOf(err)}
@@ -189,7 +174,7 @@ func (s *State) remember(e *entry, index uint64, result Result, err error) {
 
 // repeat gives a request the answer that it was given first. Where a file is that
 // it made, the answer says as of now; nothing when its directory is gone.
-func (s *State) repeat(r *request.Answer, command number, digest uint64) (Result, error) {
+func (s *tables) repeat(r *request.Answer, command number, digest uint64) (Result, error) {
 	switch {
 	case r.Command != command:
 		return Result{}, dfs.Errorf(dfs.Invalid, "this request ID was used for another kind of call; take a new one for each mutation")
@@ -241,9 +226,9 @@ func (m *Machine) News() <-chan struct{} {
 // Policy returns how the cluster is secured. It never waits for Apply.
 func (m *Machine) Policy() *access.Policy { return m.policy.Load() }
 
-func (c *InitCluster) apply(s *State) (Result, error) {
-	if s.clusterID == "" {
-		s.clusterID = c.ClusterID
+func (c *InitCluster) apply(tx *transaction) (Result, error) {
+	if tx.clusterID == "" {
+		tx.clusterID = c.ClusterID
 	}
 	return Result{}, nil
 }

@@ -26,28 +26,28 @@ func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
 	codec.Tail(x, FacesLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
 }
 
-func (c *Mkdir) apply(s *State) (Result, error) {
+func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	terms := orZero(c.Terms)
-	at, err := s.tree.PlaceBelow(c.Path, c.Parents)
+	at, err := tx.tree.PlaceBelow(c.Path, c.Parents)
 	attributes, refusal := dfs.Attributes("").Change(terms.Attributes, nil)
-	if err := cmp.Or(err, refusal, checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), s.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
+	if err := cmp.Or(err, refusal, checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
-	dir, _ := s.tree.DirectoryByID(s.makeParents(at, c.Path, terms.Anchor != nil))
+	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, terms.Anchor != nil))
 	if len(at.Missing) == 0 {
 		attributes = dir.Attributes()
 	}
-	s.setAttributes(dir, attributes)
+	tx.setAttributes(dir, attributes)
 	return Result{}, nil
 }
 
 // setAttributes also makes a directory one that somebody wants.
-func (s *State) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
+func (tx *transaction) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
 	if n.Implicit || n.Attributes() != attributes {
 		changed := *n
 		changed.Implicit = false
 		changed.SetAttributes(attributes)
-		s.tree.Update(n, &changed)
+		tx.tree.Modify(n, &changed)
 	}
 }
 
@@ -64,106 +64,100 @@ func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
 	x.Bool(&t.Prune)
 }
 
-func (c *Delete) apply(s *State) (Result, error) {
+func (c *Delete) apply(tx *transaction) (Result, error) {
 	terms := orZero(c.Terms)
-	n, err := s.tree.Deletable(c.Path, c.Recursive)
-	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && s.level >= FacesLevel {
-		return Result{}, s.pruneLater(c.Path, &terms.If)
+	n, err := tx.tree.Deletable(c.Path, c.Recursive)
+	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= FacesLevel {
+		return Result{}, tx.pruneLater(c.Path, &terms.If)
 	}
 	if err == nil && !terms.Trash {
-		err = s.tree.CheckDiscard(n, c.Path)
+		err = tx.tree.CheckDiscard(n, c.Path)
 	}
-	if err := cmp.Or(err, s.checkCondition(&terms.If, n, c.Path, true)); err != nil {
+	if err := cmp.Or(err, tx.checkCondition(&terms.If, n, c.Path, true)); err != nil {
 		return Result{}, err
 	}
-	if terms.Trash {
-		s.tree.MoveToTrash(n, c.Path, s.acting.Key(), s.clock)
-	} else {
-		s.tree.Discard(n)
-	}
-	s.emit(event.Event{Type: event.Delete, Path: c.Path})
-	for path := c.Path.Parent(); terms.Prune && s.acting.May(dfs.RightWrite, path); path = path.Parent() {
-		if n, _ = s.tree.DirectoryByID(n.Parent); !s.tree.Prunable(n) || s.checkLocks(&terms.If, path, false) != nil {
+	tx.remove(n, c.Path, terms.Trash)
+	for path := c.Path.Parent(); terms.Prune && tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
+		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.tree.Prunable(n) || tx.checkLocks(&terms.If, path, false) != nil {
 			break
 		}
-		s.tree.Discard(n)
-		s.emit(event.Event{Type: event.Delete, Path: path})
+		tx.remove(n, path, false)
 	}
 	return Result{}, nil
 }
 
 // pruneLater makes a directory implicit, so that it goes with the last thing in it.
-func (s *State) pruneLater(path dfs.Path, condition *dfs.Condition) error {
-	dir, err := s.tree.Directory(path)
-	if err := cmp.Or(err, s.checkCondition(condition, dir, path, false)); err != nil {
+func (tx *transaction) pruneLater(path dfs.Path, condition *dfs.Condition) error {
+	dir, err := tx.tree.Directory(path)
+	if err := cmp.Or(err, tx.checkCondition(condition, dir, path, false)); err != nil {
 		return err
 	}
 	changed := *dir
 	changed.Implicit = true
 	changed.SetAttributes("")
-	s.tree.Update(dir, &changed)
-	s.emit(event.Event{Type: event.Attributes, Path: path})
+	tx.tree.Modify(dir, &changed)
+	tx.emit(event.Event{Type: event.Attributes, Path: path})
 	return nil
 }
 
-func (c *Purge) apply(s *State) (Result, error) {
-	s.tree.Purge(c.Limit)
-	return Result{More: s.Purgeable()}, nil
+func (c *Purge) apply(tx *transaction) (Result, error) {
+	tx.tree.Purge(c.Limit)
+	return Result{More: tx.tree.Purgeable()}, nil
 }
 
-func (c *Rename) apply(s *State) (Result, error) {
+func (c *Rename) apply(tx *transaction) (Result, error) {
 	if c.From.IsRoot() || c.To.IsRoot() {
 		return Result{}, dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
 	}
 	how := orZero(c.Terms)
-	n, err := s.tree.Lookup(c.From)
-	if err := cmp.Or(err, s.checkCondition(&how.If, n, c.From, true)); err != nil || c.To == c.From {
+	n, err := tx.tree.Lookup(c.From)
+	if err := cmp.Or(err, tx.checkCondition(&how.If, n, c.From, true)); err != nil || c.To == c.From {
 		return Result{}, err
 	}
 	if c.To.Within(c.From) {
 		return Result{}, dfs.Errorf(dfs.Invalid, "%s cannot be moved into itself", c.From)
 	}
-	if _, err := s.tree.Directory(c.To.Parent()); err != nil {
+	if _, err := tx.tree.Directory(c.To.Parent()); err != nil {
 		return Result{}, err
 	}
-	at, err := s.placeFor(n, c.From, c.To, &how)
+	at, err := tx.placeFor(n, c.From, c.To, &how)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.tree.Move(n, c.From, c.To, at, s.clock); err != nil {
+	if err := tx.tree.Move(n, c.From, c.To, at, tx.clock); err != nil {
 		return Result{}, err
 	}
 	if at.Old != nil && (at.Old.Directory || n.Directory) {
-		s.emit(event.Event{Type: event.Delete, Path: c.To})
+		tx.emit(event.Event{Type: event.Delete, Path: c.To})
 	}
-	s.emit(event.Event{Type: event.Rename, Path: c.From, To: c.To, Tree: n.Directory})
+	tx.emit(event.Event{Type: event.Rename, Path: c.From, To: c.To, Tree: n.Directory})
 	return Result{}, nil
 }
 
 // placeFor judges the target of a rename or a copy.
-func (s *State) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing) (tree.Place, error) {
-	at, err := s.tree.PlaceFor(n, to, how)
+func (tx *transaction) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing) (tree.Place, error) {
+	at, err := tx.tree.PlaceFor(n, to, how)
 	if err == nil && from.Within(to) {
 		err = dfs.Errorf(dfs.Invalid, "%s cannot replace %s, in which it lies", from, to)
 	}
-	return at, cmp.Or(err, s.checkLocks(&how.If, to, true))
+	return at, cmp.Or(err, tx.checkLocks(&how.If, to, true))
 }
 
-func (c *SetReplication) apply(s *State) (Result, error) {
+func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if err := dfs.CheckReplication(c.Replication); err != nil {
 		return Result{}, err
 	}
-	n, err := s.tree.File(c.Path)
+	n, err := tx.tree.File(c.Path)
 	if err != nil {
 		return Result{}, err
 	}
 	changed := *n
 	changed.Replication = uint8(c.Replication)
-	if err := s.tree.CheckRoom(s.tree.PlaceIn(n.Parent, n.Name), &changed, nil); err != nil {
+	if err := tx.tree.CheckRoom(tx.tree.PlaceIn(n.Parent, n.Name), &changed, nil); err != nil {
 		return Result{}, err
 	}
-	s.tree.Update(n, &changed)
-	s.emit(event.Event{Type: event.Attributes, Path: c.Path})
+	tx.tree.Modify(n, &changed)
+	tx.emit(event.Event{Type: event.Attributes, Path: c.Path})
 	return Result{}, nil
 }
 
@@ -182,18 +176,18 @@ func (c *SetAttributes) code(x *codec.Coder) {
 	x.Names(&c.Remove, dfs.MaxAttributes)
 }
 
-func (c *SetAttributes) apply(s *State) (Result, error) {
-	n, path, err := s.tree.Changeable(c.Path, c.Inode)
+func (c *SetAttributes) apply(tx *transaction) (Result, error) {
+	n, path, err := tx.tree.Changeable(c.Path, c.Inode)
 	if err != nil {
 		return Result{}, err
 	}
 	attributes, err := n.Attributes().Change(c.Set, c.Remove)
-	if err := cmp.Or(err, s.checkCondition(&c.If, n, path, false)); err != nil {
+	if err := cmp.Or(err, tx.checkCondition(&c.If, n, path, false)); err != nil {
 		return Result{}, err
 	}
-	s.setAttributes(n, attributes)
-	s.blindPins(n.ID, path)
-	s.emit(event.Event{Type: event.Attributes, Path: path})
+	tx.setAttributes(n, attributes)
+	tx.blindPins(n.ID, path)
+	tx.emit(event.Event{Type: event.Attributes, Path: path})
 	return Result{}, nil
 }
 
@@ -213,7 +207,7 @@ func (c *Symlink) code(x *codec.Coder) {
 	x.Attributes(&c.Attributes)
 }
 
-func (c *Symlink) apply(s *State) (Result, error) {
+func (c *Symlink) apply(tx *transaction) (Result, error) {
 	if c.To == "" || c.Path.IsRoot() {
 		return Result{}, dfs.Errorf(dfs.Invalid, "a symbolic link needs a name and a target")
 	}
@@ -225,16 +219,16 @@ func (c *Symlink) apply(s *State) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	d, err := s.destination(c.Path, c.Overwrite, nil)
+	d, err := tx.destination(c.Path, c.Overwrite, nil)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.draft(&d, payload{}); err != nil {
+	if err := tx.draft(&d, payload{}); err != nil {
 		return Result{}, err
 	}
 	d.file.Symlink = true
 	d.file.SetAttributes(attributes)
-	return s.publish(&d, nil), nil
+	return tx.publish(&d, nil), nil
 }
 
 // SetQuota bounds a directory. The zero Quota removes the bound.
@@ -250,7 +244,9 @@ func (c *SetQuota) code(x *codec.Coder) {
 	x.Int(&c.Files)
 }
 
-func (c *SetQuota) apply(s *State) (Result, error) { return Result{}, s.tree.SetQuota(c.Path, c.Quota) }
+func (c *SetQuota) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.tree.SetQuota(c.Path, c.Quota)
+}
 
 // TakeSnapshot keeps a directory as it is, to be read under .snapshot/Name in it.
 type TakeSnapshot struct {
@@ -263,8 +259,8 @@ func (c *TakeSnapshot) code(x *codec.Coder) {
 	codec.Text(x, &c.Name, dfs.MaxNameLength)
 }
 
-func (c *TakeSnapshot) apply(s *State) (Result, error) {
-	return Result{}, s.tree.TakeSnapshot(c.Path, c.Name, s.clock)
+func (c *TakeSnapshot) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.tree.TakeSnapshot(c.Path, c.Name, tx.clock)
 }
 
 // DeleteSnapshot undoes TakeSnapshot.
@@ -272,6 +268,6 @@ type DeleteSnapshot TakeSnapshot
 
 func (c *DeleteSnapshot) code(x *codec.Coder) { (*TakeSnapshot)(c).code(x) }
 
-func (c *DeleteSnapshot) apply(s *State) (Result, error) {
-	return Result{}, s.tree.DeleteSnapshot(c.Path, c.Name)
+func (c *DeleteSnapshot) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.tree.DeleteSnapshot(c.Path, c.Name)
 }

@@ -5,51 +5,51 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (c *ReserveChunks) apply(s *State) (Result, error) {
+func (c *ReserveChunks) apply(tx *transaction) (Result, error) {
 	if c.Count < 1 || c.Count > dfs.MaxChunksPerAllocation {
 		return Result{}, dfs.Errorf(dfs.Invalid, "%d chunks cannot be reserved at once: ask for 1 to %d", c.Count, dfs.MaxChunksPerAllocation)
 	}
-	if !s.MayReserve(c.Count) {
-		return Result{}, dfs.Errorf(dfs.OverLimit, "%d chunks are reserved for small files and in none yet; no more than %d can be", s.store.Open.Pooled, upload.MaxPooled)
+	if !tx.mayReserve(c.Count) {
+		return Result{}, dfs.Errorf(dfs.OverLimit, "%d chunks are reserved for small files and in none yet; no more than %d can be", tx.store.Open.Pooled, upload.MaxPooled)
 	}
-	id, first := s.store.Reserve(s.now(), c.Count)
+	id, first := tx.store.Reserve(tx.now(), c.Count)
 	return Result{Upload: id, First: first, Count: c.Count}, nil
 }
 
 // A small file is an upload that begins and ends in one step.
-func (c *PutFile) apply(s *State) (Result, error) {
+func (c *PutFile) apply(tx *transaction) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
 	}
-	d, err := s.destination(c.Path, c.Overwrite, c.Terms)
+	d, err := tx.destination(c.Path, c.Overwrite, c.Terms)
 	if err != nil {
 		return Result{}, err
 	}
 	made := payload{replication: c.Replication, chunkSize: c.ChunkSize}
 	if c.Pool != 0 {
-		if err := c.checkChunk(s, d.Old.Version()); err != nil {
+		if err := c.checkChunk(tx, d.Old.Version()); err != nil {
 			return Result{}, err
 		}
 		made.size, made.chunks = c.Chunk.Size, 1
 	}
-	if err := s.draft(&d, made); err != nil {
+	if err := tx.draft(&d, made); err != nil {
 		return Result{}, err
 	}
 	var sealed []dfs.ChunkID
 	if c.Pool != 0 {
-		sealed = s.store.Put(s.now(), c.Pool, &c.Chunk)
+		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunk)
 	}
-	return s.publish(&d, sealed), nil
+	return tx.publish(&d, sealed), nil
 }
 
 // checkChunk makes sure that the chunk can become the file, where base stands.
-func (c *PutFile) checkChunk(s *State, base uint64) error {
-	known, ok := s.store.Chunks.Get(c.Chunk.ID)
-	if _, open := s.store.Open.Pools.Get(c.Pool); !open || !ok || known.Upload != c.Pool {
+func (c *PutFile) checkChunk(tx *transaction, base uint64) error {
+	known, ok := tx.store.Chunks.Get(c.Chunk.ID)
+	if _, open := tx.store.Open.Pools.Get(c.Pool); !open || !ok || known.Upload != c.Pool {
 		return dfs.Errorf(dfs.Conflict, "chunk %s is not reserved any more: a file has it, or the reservation has expired; upload the file again", c.Chunk.ID)
 	}
 	if base != c.Base && c.Terms == nil {
 		return dfs.Errorf(dfs.Conflict, "%s was changed by someone else during the upload; look at it, then upload again", c.Path)
 	}
-	return s.store.CheckStored(&c.Chunk, c.Replication, c.ChunkSize)
+	return tx.store.CheckStored(&c.Chunk, c.Replication, c.ChunkSize)
 }

@@ -3,6 +3,10 @@ package fsm
 import (
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
 	"github.com/dfs-go/dfs-go/fsm/storage"
@@ -175,3 +179,45 @@ func (s *State) DirectoriesWith(attribute string) (found []dfs.Path) {
 func (s *State) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
 	return s.tree.ListKeys(path, prefix, after, shallow, fn)
 }
+
+// Leases calls fn with each lease, which must not be changed, until it returns false.
+func (s *State) Leases(fn func(*lease.Lease) bool) { document.Values(s.leases.Scan)(fn) }
+
+// Key returns the key of a user, which must not be changed; nil when there is none.
+func (s *State) Key(id dfs.KeyID) *access.Key { return s.keys.Get(id) }
+
+// Keys returns all keys by ID. They must not be changed.
+func (s *State) Keys() []*access.Key { return s.keys.All() }
+
+// Events returns the latest changes. The Feed must not be changed.
+func (s *State) Events() *event.Feed { return &s.events }
+
+// Members returns the NameNodes that were announced, removed ones included,
+// in order of IDs.
+func (s *State) Members() []Member { return s.members.All() }
+
+// Member returns what is known of a NameNode.
+func (s *State) Member(id dfs.NodeID) (Member, bool) { return s.members.Get(id) }
+
+// Trashed is something in the trash.
+type Trashed struct {
+	tree.Trashed
+	Entry Entry
+	Usage dfs.Usage
+}
+
+// TrashAfter calls fn with the trash behind an ID, the oldest first, until it returns false.
+func (s *State) TrashAfter(id string, fn func(*Trashed) bool) {
+	s.tree.TrashAfter(id, func(item *tree.Trashed, n *tree.Inode) bool {
+		usage, _ := s.tree.Usage(n)
+		return fn(&Trashed{*item, n.Entry(item.Path.String()), usage})
+	})
+}
+
+// Level returns the level of the state.
+func (s *State) Level() uint64 { return s.level }
+
+// Generation tells the histories of a cluster apart: 0 at first, and higher each
+// time it is brought back from a copy or from what one NameNode has. Whatever is
+// fenced by terms is fenced by the generation before them.
+func (s *State) Generation() uint64 { return s.generation }

@@ -13,10 +13,13 @@ import (
 // compares the two.
 
 // references is what the tree may do to the chunk table.
-type references struct{ s *State }
+type references struct {
+	store *storage.Ledger
+	at    *position
+}
 
-func (r references) Retain(ids []dfs.ChunkID)  { r.s.store.Chunks.Retain(ids) }
-func (r references) Release(ids []dfs.ChunkID) { r.s.store.Release(r.s.now(), ids) }
+func (r references) Retain(ids []dfs.ChunkID)  { r.store.Chunks.Retain(ids) }
+func (r references) Release(ids []dfs.ChunkID) { r.store.Release(r.at.now(), ids) }
 
 // Miscounted counts the holders of all chunks from scratch, and returns of how many chunks the
 // state says another number. That is 0 unless there is a bug. Ask a frozen copy.

@@ -24,11 +24,6 @@ func afterJump(counter, generation uint64) uint64 {
 	return next
 }
 
-// Generation tells the histories of a cluster apart: 0 at first, and higher each
-// time it is brought back from a copy or from what one NameNode has. Whatever is
-// fenced by terms is fenced by the generation before them.
-func (s *State) Generation() uint64 { return s.generation }
-
 // Renewal says how a state is to be continued by one NameNode.
 type Renewal struct {
 	Generation uint64 // at least; the state's own is always exceeded

@@ -12,17 +12,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (s *State) header() snapshot.Header {
+// snapshotCodec writes the tables into the two documents of a snapshot, or reads new tables from
+// them and validates those.
+type snapshotCodec struct{ *tables }
+
+func (s *State) codec() snapshotCodec { return snapshotCodec{&s.tables} }
+
+func (s snapshotCodec) header() snapshot.Header {
 	return snapshot.Header{Format: snapshot.FormatOf(s.level), Needs: s.needs, Level: s.level, Generation: s.generation, Cluster: s.clusterID, Applied: s.applied}
 }
 
 // WriteFiles writes files.json: namespace, chunks, uploads and requests. The
 // same state gives the same bytes on every NameNode.
-func (s *State) WriteFiles(w io.Writer) error { return written(document.Write(w, s.codeFiles)) }
+func (s *State) WriteFiles(w io.Writer) error { return written(document.Write(w, s.codec().codeFiles)) }
 
 // WriteNodes writes nodes.json: DataNodes, what is known of each, and the
 // NameNodes.
-func (s *State) WriteNodes(w io.Writer) error { return written(document.Write(w, s.codeNodes)) }
+func (s *State) WriteNodes(w io.Writer) error { return written(document.Write(w, s.codec().codeNodes)) }
 
 func written(err error) error {
 	if err != nil {
@@ -32,7 +38,7 @@ func written(err error) error {
 }
 
 // codeFiles writes files.json, or reads it into a state that is new.
-func (s *State) codeFiles(x *document.Coder) {
+func (s snapshotCodec) codeFiles(x *document.Coder) {
 	h := s.header()
 	h.Begin(x)
 	for x.Header() {
@@ -64,7 +70,7 @@ func (s *State) codeFiles(x *document.Coder) {
 }
 
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.
-func (s *State) codeNodes(x *document.Coder) {
+func (s snapshotCodec) codeNodes(x *document.Coder) {
 	h := s.header()
 	h.Begin(x)
 	for x.Header() {
@@ -107,33 +113,39 @@ func (s *State) WriteSnapshot(w io.Writer) error {
 // missing, miscounted, damaged or does not fit together.
 func ReadSnapshot(r io.Reader) (*State, error) {
 	s := newState()
-	if err := snapshot.Read(r, s.codeFiles, s.codeNodes); err != nil {
+	if err := snapshot.Read(r, s.codec().codeFiles, s.codec().codeNodes); err != nil {
 		return nil, err
 	}
-	return s.complete()
+	if err := s.codec().complete(); err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
 // ReadDocuments reads a snapshot from its two documents, of these sizes in bytes,
 // as ReadSnapshot does from a tar stream.
 func ReadDocuments(files io.Reader, filesSize int64, nodes io.Reader, nodesSize int64) (*State, error) {
 	s := newState()
-	if err := snapshot.ReadDocument(snapshot.Files, files, filesSize, s.codeFiles); err != nil {
+	if err := snapshot.ReadDocument(snapshot.Files, files, filesSize, s.codec().codeFiles); err != nil {
 		return nil, err
 	}
-	if err := snapshot.ReadDocument(snapshot.Nodes, nodes, nodesSize, s.codeNodes); err != nil {
+	if err := snapshot.ReadDocument(snapshot.Nodes, nodes, nodesSize, s.codec().codeNodes); err != nil {
 		return nil, err
 	}
-	return s.complete()
+	if err := s.codec().complete(); err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
 // complete adds what the documents do not say, and makes sure that all fits
 // together.
-func (s *State) complete() (*State, error) {
+func (s snapshotCodec) complete() error {
 	s.store.FindGarbage(s.now())
 	s.store.Recount()
 	if err := cmp.Or(s.validate(), s.repin()); err != nil {
-		return nil, dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
+		return dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
 	}
 	s.tree.Recount()
-	return s, nil
+	return nil
 }

@@ -11,39 +11,46 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// State is everything the NameNodes agree on. The records that the trees point
-// to are never changed, only replaced, so that a copy of the trees (O(1), copy
-// on write) is a copy of the state. Chunks are values in a table that is copied
-// likewise.
+// State is everything the NameNodes agree on, with the queries that read it. Commands change
+// it through a transaction, and snapshotCodec writes and reads it.
 type State struct {
-	clusterID  dfs.ClusterID
-	level      uint64
-	needs      string // version of this level; "" at the first
-	generation uint64 // of the history; see Renew
-	applied    uint64 // log index
-	clock      int64  // Unix milliseconds, never goes back
+	tables
+	storage.Reader // of store: its queries are those of the state, its changes are not
+}
 
+// tables is the replicated data. The records that its trees point to are never changed, only
+// replaced, so that a copy of the trees (O(1), copy on write) is a copy of the state. Chunks are
+// values in a table that is copied likewise.
+type tables struct {
+	position
 	tree     tree.Tree
+	store    storage.Ledger
 	leases   lease.Table
 	events   event.Feed
 	requests request.Memory
 	members  *roster.Roster
 	keys     *access.Keys
 	policy   *access.Policy
-	acting   access.Rights // of whoever has asked for the command that is being carried out
+}
 
-	store          storage.Ledger
-	storage.Reader // of store: its queries are those of the state, its changes are not
+// position says whose state this is, and how far it has come.
+type position struct {
+	clusterID  dfs.ClusterID
+	level      uint64
+	needs      string // version of this level; "" at the first
+	generation uint64 // of the history; see Renew
+	applied    uint64 // log index
+	clock      int64  // Unix milliseconds, never goes back
 }
 
 // newState returns the state before the first log entry: an empty root.
 func newState() *State {
-	s := &State{
-		level: MinLevel, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
+	s := &State{tables: tables{
+		position: position{level: MinLevel}, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
 		keys: access.NewKeys(), policy: new(access.Policy),
 		store: storage.NewLedger(),
-	}
-	s.tree, s.Reader = tree.New(references{s}), s.store.Reader()
+	}}
+	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()
 	return s
 }
 
@@ -51,13 +58,31 @@ func newState() *State {
 // time whatever the size. Not safe beside any other use of s.
 func (s *State) copy() *State {
 	c := *s
-	c.tree, c.requests, c.members, c.keys = s.tree.Copy(references{&c}), s.requests.Copy(), s.members.Copy(), s.keys.Copy()
+	c.tree, c.requests, c.members, c.keys = s.tree.Copy(references{&c.store, &c.position}), s.requests.Copy(), s.members.Copy(), s.keys.Copy()
 	c.store, c.Reader = s.store.Copy(), c.store.Reader()
 	c.leases, c.events = s.leases.Copy(), s.events.Copy()
 	return &c
 }
 
 // now tells the ledger where the state stands.
-func (s *State) now() storage.Moment {
-	return storage.Moment{Index: s.applied, Clock: s.clock, Bounded: s.bounded()}
+func (p *position) now() storage.Moment {
+	return storage.Moment{Index: p.applied, Clock: p.clock, Bounded: p.bounded()}
 }
+
+func (p *position) advanceClock(stamp int64) {
+	stamp = min(stamp, maxClock)
+	if p.clock == 0 {
+		p.clock = max(stamp, 1)
+		return
+	}
+	p.clock = max(p.clock, min(stamp, p.clock+maxClockStep))
+}
+
+// maxClockStep bounds, in milliseconds, how far one entry can move the clock
+// forward, so that a NameNode whose wall clock is wrong cannot make everything
+// look old at once. maxClock is the end of the year 9999, the last that JSON
+// can tell.
+const (
+	maxClockStep = 60 * 60 * 1000
+	maxClock     = 253402300799999
+)

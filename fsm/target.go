@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"cmp"
-
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -29,15 +27,6 @@ func checkVersion(c *dfs.Condition, n *tree.Inode, path dfs.Path) error {
 		return changedMeanwhile(path)
 	}
 	return nil
-}
-
-// checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.
-func (s *State) checkCondition(c *dfs.Condition, n *tree.Inode, path dfs.Path, deep bool) error {
-	return cmp.Or(checkVersion(c, n, path), s.checkLocks(c, path, deep))
-}
-
-func (s *State) checkLocks(c *dfs.Condition, path dfs.Path, deep bool) error {
-	return s.leases.Check(c, s.acting.Key(), path, deep)
 }
 
 // checkAnchor judges dfs.Terms.Anchor for a path that lacks so many parents.

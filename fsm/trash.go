@@ -9,21 +9,6 @@ import (
 // MaxEmpty is how many things one EmptyTrash may name.
 const MaxEmpty = 256
 
-// Trashed is something in the trash.
-type Trashed struct {
-	tree.Trashed
-	Entry Entry
-	Usage dfs.Usage
-}
-
-// TrashAfter calls fn with the trash behind an ID, the oldest first, until it returns false.
-func (s *State) TrashAfter(id string, fn func(*Trashed) bool) {
-	s.tree.TrashAfter(id, func(item *tree.Trashed, n *tree.Inode) bool {
-		usage, _ := s.tree.Usage(n)
-		return fn(&Trashed{*item, n.Entry(item.Path.String()), usage})
-	})
-}
-
 func notInTrash(id string) error {
 	return dfs.Errorf(dfs.NotFound, "%.40q is not in your trash; 'dfs trash ls' shows what is", id)
 }
@@ -39,25 +24,25 @@ func (c *Restore) code(x *codec.Coder) {
 	x.Path(&c.To)
 }
 
-func (c *Restore) apply(s *State) (Result, error) {
-	item, n := s.tree.InTrash(c.ID)
+func (c *Restore) apply(tx *transaction) (Result, error) {
+	item, n := tx.tree.InTrash(c.ID)
 	if item == nil {
 		return Result{}, notInTrash(c.ID)
 	}
-	at, err := s.tree.PlaceFor(n, c.To, new(dfs.Placing))
+	at, err := tx.tree.PlaceFor(n, c.To, new(dfs.Placing))
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{}, s.reveal(n, item.Path, c.To, at)
+	return Result{}, tx.reveal(n, item.Path, c.To, at)
 }
 
 // reveal moves n from below a hidden root into the namespace.
-func (s *State) reveal(n *tree.Inode, from, to dfs.Path, at tree.Place) error {
-	if err := s.tree.Move(n, from, to, at, s.clock); err != nil {
+func (tx *transaction) reveal(n *tree.Inode, from, to dfs.Path, at tree.Place) error {
+	if err := tx.tree.Move(n, from, to, at, tx.clock); err != nil {
 		return err
 	}
-	s.emitParents(to.Parent(), len(at.Missing))
-	s.emitArrival(to, n, at.Old)
+	tx.emitParents(to.Parent(), len(at.Missing))
+	tx.emitArrival(to, n, at.Old)
 	return nil
 }
 
@@ -67,9 +52,9 @@ type EmptyTrash struct{ IDs []string }
 
 func (c *EmptyTrash) code(x *codec.Coder) { x.Names(&c.IDs, MaxEmpty) }
 
-func (c *EmptyTrash) apply(s *State) (Result, error) {
+func (c *EmptyTrash) apply(tx *transaction) (Result, error) {
 	for _, id := range c.IDs {
-		s.tree.DiscardTrashed(id)
+		tx.tree.DiscardTrashed(id)
 	}
 	return Result{}, nil
 }

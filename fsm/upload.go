@@ -9,31 +9,31 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (c *BeginUpload) apply(s *State) (Result, error) {
+func (c *BeginUpload) apply(tx *transaction) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
 	}
-	if err := s.store.CheckTargets(c.Targets, 0); err != nil {
+	if err := tx.store.CheckTargets(c.Targets, 0); err != nil {
 		return Result{}, err
 	}
-	d, err := s.destination(c.Path, c.Overwrite, c.Terms)
+	d, err := tx.destination(c.Path, c.Overwrite, c.Terms)
 	if err != nil {
 		return Result{}, err
 	}
 	// A stream asks for its first chunks before it knows whether it needs them.
 	least := int64(max(0, len(c.Targets)-upload.FewestPromised)) * c.ChunkSize
-	if err := cmp.Or(s.draft(&d, payload{least, 0, c.Replication, c.ChunkSize}), s.mayAllocate(true, 0, len(c.Targets))); err != nil {
+	if err := cmp.Or(tx.draft(&d, payload{least, 0, c.Replication, c.ChunkSize}), tx.mayAllocate(true, 0, len(c.Targets))); err != nil {
 		return Result{}, err
 	}
 	u := &upload.Upload{
-		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: s.clock, Key: s.acting.Key(),
+		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: tx.clock, Key: tx.acting.Key(),
 	}
 	if c.Terms != nil {
 		u.Late = c.Path
 	} else {
-		u.Parent, u.Base = s.makeParents(d.Place, c.Path.Parent(), false), d.Old.Version()
+		u.Parent, u.Base = tx.makeParents(d.Place, c.Path.Parent(), false), d.Old.Version()
 	}
-	id, first := s.store.Begin(u, c.Targets)
+	id, first := tx.store.Begin(u, c.Targets)
 	return Result{Upload: id, First: first, Count: len(c.Targets)}, nil
 }
 
@@ -48,58 +48,58 @@ func checkFile(path dfs.Path, replication int, chunkSize int64) error {
 	return dfs.CheckChunkSize(chunkSize)
 }
 
-func (c *AddChunks) apply(s *State) (Result, error) {
-	u, err := s.store.Open.Get(c.Upload)
+func (c *AddChunks) apply(tx *transaction) (Result, error) {
+	u, err := tx.store.Open.Get(c.Upload)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.store.CheckTargets(c.Targets, len(u.Allocated)); err != nil {
+	if err := tx.store.CheckTargets(c.Targets, len(u.Allocated)); err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(s.mayAllocate(false, u.Promised, len(c.Targets)), s.mayGoOn(u)); err != nil {
+	if err := cmp.Or(tx.mayAllocate(false, u.Promised, len(c.Targets)), tx.mayGoOn(u)); err != nil {
 		return Result{}, err
 	}
-	first := s.store.Extend(s.now(), c.Upload, u, c.Targets)
+	first := tx.store.Extend(tx.now(), c.Upload, u, c.Targets)
 	return Result{Upload: c.Upload, First: first, Count: len(c.Targets)}, nil
 }
 
-func (c *Commit) apply(s *State) (Result, error) {
-	u, err := s.store.Open.Get(c.Upload)
+func (c *Commit) apply(tx *transaction) (Result, error) {
+	u, err := tx.store.Open.Get(c.Upload)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := s.store.CheckCommit(c.Upload, u, c.Position, c.Chunks); err != nil {
+	if err := tx.store.CheckCommit(c.Upload, u, c.Position, c.Chunks); err != nil {
 		return Result{}, err
 	}
 	var d destination
 	if c.Final {
-		if d, err = c.destination(s, u); err != nil {
+		if d, err = c.destination(tx, u); err != nil {
 			return Result{}, err
 		}
 	}
-	changed := s.store.Commit(s.now(), c.Upload, u, c.Position, c.Chunks, c.Final)
+	changed := tx.store.Commit(tx.now(), c.Upload, u, c.Position, c.Chunks, c.Final)
 	if !c.Final {
 		return Result{}, nil
 	}
-	result := s.publish(&d, changed.Sealed)
+	result := tx.publish(&d, changed.Sealed)
 	result.Upload = c.Upload
-	s.store.Finish(s.now(), c.Upload, changed)
+	tx.store.Finish(tx.now(), c.Upload, changed)
 	return result, nil
 }
 
 // checkPlace makes sure that the file can appear where the upload began: the
 // directory still exists, and what stands there is what stood there.
-func (s *State) checkPlace(u *upload.Upload) error {
-	dir, ok := s.tree.PathOf(u.Parent)
+func (tx *transaction) checkPlace(u *upload.Upload) error {
+	dir, ok := tx.tree.PathOf(u.Parent)
 	if !ok {
 		return dfs.Errorf(dfs.NotFound, "the directory in which the upload of %q began was deleted", u.Name)
 	}
-	if s.bounded() && !tree.Reachable(dir, u.Name) {
+	if tx.bounded() && !tree.Reachable(dir, u.Name) {
 		return dfs.Errorf(dfs.Conflict, "the directory in which the upload of %q began was moved to where no path would lead to the file; move it back, then upload again", u.Name)
 	}
-	current := s.tree.Child(u.Parent, u.Name)
+	current := tx.tree.Child(u.Parent, u.Name)
 	switch {
-	case current == nil && s.tree.Reserved && u.Name == dfs.SnapshotDir:
+	case current == nil && tx.tree.Reserved && u.Name == dfs.SnapshotDir:
 		return dfs.Errorf(dfs.Invalid, "since the cluster was upgraded, nothing new can be called %s; choose another name", u.Name)
 	case current == nil && u.Base == 0, current != nil && current.Version() == u.Base:
 		return nil
@@ -109,18 +109,18 @@ func (s *State) checkPlace(u *upload.Upload) error {
 	return dfs.Errorf(dfs.Conflict, "%s/%s was changed by someone else during the upload; look at it, then upload again", dir, u.Name)
 }
 
-func (c *AbortUpload) apply(s *State) (Result, error) {
-	u, err := s.store.Open.Get(c.Upload)
+func (c *AbortUpload) apply(tx *transaction) (Result, error) {
+	u, err := tx.store.Open.Get(c.Upload)
 	if err != nil {
 		return Result{}, err
 	}
-	s.store.GiveUp(s.now(), c.Upload, u)
+	tx.store.GiveUp(tx.now(), c.Upload, u)
 	return Result{}, nil
 }
 
-func (c *ExpireUploads) apply(s *State) (Result, error) {
+func (c *ExpireUploads) apply(tx *transaction) (Result, error) {
 	for _, expired := range c.Uploads {
-		s.store.Expire(s.now(), expired.Upload, expired.Touched)
+		tx.store.Expire(tx.now(), expired.Upload, expired.Touched)
 	}
 	return Result{}, nil
 }

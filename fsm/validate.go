@@ -15,7 +15,7 @@ import (
 // Sums (references, digests) are not judged: if a bug made them wrong, they are
 // equally wrong on every NameNode, and to refuse them would keep all of them
 // from starting.
-func (s *State) validate() error {
+func (s snapshotCodec) validate() error {
 	if err := s.validateHeader(); err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (s *State) validate() error {
 	return s.store.Validate(s.now())
 }
 
-func (s *State) validateHeader() error {
+func (s snapshotCodec) validateHeader() error {
 	if s.tree.NextID <= tree.Discarded || s.store.NextChunk == 0 || s.store.Open.Next == 0 || s.store.Nodes.Next == 0 {
 		return errors.New("a counter is missing")
 	}
@@ -44,7 +44,7 @@ func (s *State) validateHeader() error {
 	return nil
 }
 
-func (s *State) validateInodes() error {
+func (s snapshotCodec) validateInodes() error {
 	return s.tree.Validate(func(n *tree.Inode) error {
 		for _, id := range n.Chunks() {
 			if c, ok := s.store.Chunks.Get(id); !ok || c.Refs == 0 {
@@ -53,4 +53,27 @@ func (s *State) validateInodes() error {
 		}
 		return nil
 	})
+}
+
+// repin tells the tree of a snapshot which files are pinned.
+func (s snapshotCodec) repin() error {
+	counts := make(map[uint64]int)
+	for _, l := range s.leases.Scan {
+		for _, p := range l.Pins {
+			counts[p.Inode]++
+		}
+	}
+	s.tree.Scan(func(n *tree.Inode) bool {
+		if !n.Directory {
+			for range counts[n.ID] {
+				s.tree.Pin(n)
+			}
+			delete(counts, n.ID)
+		}
+		return len(counts) > 0
+	})
+	if len(counts) > 0 {
+		return fmt.Errorf("%d files are pinned that are not there", len(counts))
+	}
+	return nil
 }

@@ -3,9 +3,7 @@ package fsm
 import (
 	"cmp"
 	"slices"
-	"strings"
 
-	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/codec"
@@ -41,44 +39,44 @@ func orZero[T any](tail *T) (value T) {
 	return value
 }
 
-func (s *State) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
+func (tx *transaction) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
 	if d.Terms = orZero(terms); d.Inode != 0 {
-		if _, path, err = s.tree.Changeable(path, d.Inode); err != nil {
+		if _, path, err = tx.tree.Changeable(path, d.Inode); err != nil {
 			return d, err
 		}
 	}
 	edits := d.Append || d.Inode != 0
-	d.Place, err = s.tree.PlaceOf(path, overwrite || edits)
+	d.Place, err = tx.tree.PlaceOf(path, overwrite || edits)
 	if d.path, d.inPlace = path.String(), edits && d.Old != nil; d.inPlace {
 		err = d.Old.CheckFile(path)
 	}
-	if err = cmp.Or(err, checkAnchor(path, d.Anchor, len(d.Missing)), s.checkCondition(&d.If, d.Old, path, false)); err != nil || d.Consume.IsZero() {
+	if err = cmp.Or(err, checkAnchor(path, d.Anchor, len(d.Missing)), tx.checkCondition(&d.If, d.Old, path, false)); err != nil || d.Consume.IsZero() {
 		return d, err
 	}
 	if path.Within(d.Consume) {
 		return d, dfs.Errorf(dfs.Invalid, "%s cannot consume %s, in which it lies", path, d.Consume)
 	}
-	if d.consumed, err = s.tree.Directory(d.Consume); err != nil {
+	if d.consumed, err = tx.tree.Directory(d.Consume); err != nil {
 		return d, err
 	}
-	return d, cmp.Or(s.tree.CheckDiscard(d.consumed, d.Consume), s.checkLocks(&d.If, d.Consume, true))
+	return d, cmp.Or(tx.tree.CheckDiscard(d.consumed, d.Consume), tx.checkLocks(&d.If, d.Consume, true))
 }
 
 // destinationOf is destination for an open upload.
-func (s *State) destinationOf(u *upload.Upload, terms *dfs.Terms) (destination, error) {
+func (tx *transaction) destinationOf(u *upload.Upload, terms *dfs.Terms) (destination, error) {
 	if !u.Late.IsZero() {
-		return s.destination(u.Late, u.Overwrite, terms)
+		return tx.destination(u.Late, u.Overwrite, terms)
 	}
-	dir, _ := s.tree.PathOf(u.Parent) // checkPlace looks
-	return destination{Place: s.tree.PlaceIn(u.Parent, u.Name), path: dir + "/" + u.Name}, s.checkPlace(u)
+	dir, _ := tx.tree.PathOf(u.Parent) // checkPlace looks
+	return destination{Place: tx.tree.PlaceIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkPlace(u)
 }
 
 // destination judges a final commit, whose chunks are checked.
-func (c *Commit) destination(s *State, u *upload.Upload) (d destination, err error) {
+func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, err error) {
 	if u.Late.IsZero() != (c.Terms == nil) {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
 	}
-	d, err = s.destinationOf(u, c.Terms)
+	d, err = tx.destinationOf(u, c.Terms)
 	if err != nil {
 		return d, err
 	}
@@ -90,7 +88,7 @@ func (c *Commit) destination(s *State, u *upload.Upload) (d destination, err err
 		made.size += u.Size
 		err = d.checkRepeats(u)
 	}
-	return d, cmp.Or(err, s.draft(&d, made))
+	return d, cmp.Or(err, tx.draft(&d, made))
 }
 
 // checkRepeats refuses a file that would have adopted one chunk twice: readers take that for
@@ -110,7 +108,7 @@ func (d *destination) checkRepeats(u *upload.Upload) error {
 }
 
 // draft makes d.file, and refuses what breaks a limit or a quota.
-func (s *State) draft(d *destination, c payload) error {
+func (tx *transaction) draft(d *destination, c payload) error {
 	file := &tree.Inode{Replication: uint8(c.replication)}
 	if d.inPlace {
 		*file = *d.Old
@@ -130,50 +128,46 @@ func (s *State) draft(d *destination, c payload) error {
 		return err
 	}
 	file.SetAttributes(attributes)
-	file.MTime, file.Size, file.ChunkSize = s.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
+	file.MTime, file.Size, file.ChunkSize = tx.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
 	d.file = file
-	return s.tree.CheckRoom(d.Place, file, d.consumed)
+	return tx.tree.CheckRoom(d.Place, file, d.consumed)
 }
 
 // mayGoOn stops an upload that no quota will let be committed. Chunks may have been stored
 // twice, so only half of them count; the commit judges exactly.
-func (s *State) mayGoOn(u *upload.Upload) error {
+func (tx *transaction) mayGoOn(u *upload.Upload) error {
 	replacing := *u
 	replacing.Overwrite = true // the commit may append
-	d, err := s.destinationOf(&replacing, nil)
+	d, err := tx.destinationOf(&replacing, nil)
 	if err != nil {
 		return nil // the commit will tell, or has other terms
 	}
 	stored := int64(max(0, len(u.Allocated)-u.Promised-upload.FewestPromised) / 2)
-	return s.draft(&d, payload{stored * u.ChunkSize, 0, u.Replication, u.ChunkSize})
+	return tx.draft(&d, payload{stored * u.ChunkSize, 0, u.Replication, u.ChunkSize})
 }
 
 // publish makes the file of a sealed upload appear. The file takes over the upload's references.
-func (s *State) publish(d *destination, sealed []dfs.ChunkID) Result {
+func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	path, _ := dfs.ParsePath(d.path) // for events, of a level at which it is one
 	file := d.file
 	file.SetChunks(slices.Concat(file.Chunks(), sealed))
-	s.store.HandOver(sealed)
+	tx.store.HandOver(sealed)
 	if d.inPlace {
-		s.blindPins(file.ID, path)
-		file.SetVersion(s.tree.NewID())
-		if s.tree.Update(d.Old, file); !d.Append {
-			s.tree.DiscardContent(d.Old)
+		tx.blindPins(file.ID, path)
+		file.SetVersion(tx.tree.NewID())
+		if tx.tree.Modify(d.Old, file); !d.Append {
+			tx.tree.DiscardContent(d.Old)
 		}
 	} else {
-		if d.Old != nil {
-			s.tree.Discard(d.Old)
-		}
-		file.Parent, file.Name = s.makeParents(d.Place, path.Parent(), d.Implicit), strings.Clone(d.path[strings.LastIndexByte(d.path, '/')+1:])
-		s.tree.Add(file)
+		tx.emitParents(path.Parent(), len(d.Missing))
+		tx.tree.Supersede(d.Place, file, tree.Supersession{Now: tx.clock, Implicit: d.Implicit})
 	}
-	s.emitFile(path, d.Old)
+	tx.emitFile(path, d.Old)
 	if d.consumed != nil {
-		s.tree.Discard(d.consumed)
-		s.emit(event.Event{Type: event.Delete, Path: d.Consume})
+		tx.remove(d.consumed, d.Consume, false)
 	}
 	result := Result{Path: d.path, Parent: file.Parent, Size: file.Size}
-	if s.level >= NamespaceLevel {
+	if tx.level >= NamespaceLevel {
 		result.ID = file.Version()
 	}
 	return result
@@ -201,19 +195,19 @@ func (c *Adopt) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Count, MaxAdopt)
 }
 
-func (c *Adopt) apply(s *State) (Result, error) {
-	u, err := s.store.Open.Get(c.Upload)
+func (c *Adopt) apply(tx *transaction) (Result, error) {
+	u, err := tx.store.Open.Get(c.Upload)
 	if err != nil {
 		return Result{}, err
 	}
-	source, _, err := s.tree.Find(c.Source.Path, c.Source.Inode)
+	source, _, err := tx.tree.Find(c.Source.Path, c.Source.Inode)
 	if err != nil {
 		return Result{}, err
 	}
 	if err := cmp.Or(source.CheckFile(c.Source.Path), c.check(u, source.Inode), u.CheckPosition(c.Upload, c.Position, c.Count)); err != nil {
 		return Result{}, err
 	}
-	s.store.Adopt(s.now(), c.Upload, u, c.Position, source.Chunks()[c.From:c.From+c.Count])
+	tx.store.Adopt(tx.now(), c.Upload, u, c.Position, source.Chunks()[c.From:c.From+c.Count])
 	return Result{}, nil
 }
 

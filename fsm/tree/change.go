@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -9,14 +8,18 @@ import (
 
 // Place is where something may appear. It is good until the tree changes.
 type Place struct {
-	deepest uint64   // directory of those above it that exists
+	deepest uint64 // directory of those above it that exists
+	name    string
 	Missing []string // directories below that, which do not
 	Old     *Inode   // that stands there now, or nil
 }
 
+// Place returns the place at which n stands.
+func (n *Inode) Place() Place { return Place{deepest: n.Parent, name: n.Name, Old: n} }
+
 // PlaceIn returns the place of a name in a directory that exists.
 func (t *Tree) PlaceIn(dir uint64, name string) Place {
-	return Place{deepest: dir, Old: t.Child(dir, name)}
+	return Place{deepest: dir, name: name, Old: t.Child(dir, name)}
 }
 
 func (t *Tree) placeAt(path dfs.Path) (Place, error) {
@@ -24,7 +27,7 @@ func (t *Tree) placeAt(path dfs.Path) (Place, error) {
 	if err != nil {
 		return Place{}, err
 	}
-	at := Place{deepest: deepest.ID, Missing: missing}
+	at := Place{deepest: deepest.ID, name: path.Name(), Missing: missing}
 	if len(missing) == 0 {
 		at.Old = t.Child(deepest.ID, path.Name())
 	}
@@ -97,31 +100,21 @@ func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
 	}
 	below, inside := t.extentOf(at.Missing), dfs.Usage{Directories: int64(len(at.Missing))}
 	t.widen(parent, below)
-	t.charge(parent, inside)
+	t.accounts.charge(&t.index, parent, inside)
 	for _, name := range at.Missing {
 		// The name is cloned so that its path need not stay in memory.
-		dir := &Inode{ID: t.NewID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.epoch}
+		dir := &Inode{ID: t.NewID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.history.epoch}
 		if t.measured {
 			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))}
 			dir.Below = below
 		}
 		t.Put(dir)
 		if inside.Directories--; inside.Directories > 0 {
-			t.below.Set(dir.ID, inside)
+			t.accounts.open(dir.ID, inside)
 		}
 		parent = dir.ID
 	}
 	return parent
-}
-
-// extentOf returns how far a directory reaches with names below each other in it.
-func (t *Tree) extentOf(names []string) (below Extent) {
-	if t.measured {
-		for _, name := range slices.Backward(names) {
-			below = below.Under(name)
-		}
-	}
-	return below
 }
 
 // Add links a new inode at a place that is free. The caller has retained its chunks.
@@ -141,14 +134,7 @@ func (t *Tree) Move(n *Inode, from, to dfs.Path, at Place, now int64) error {
 		return err
 	}
 	n = t.Child(n.Parent, n.Name) // it may just have been measured
-	if at.Old != nil {
-		t.Discard(at.Old)
-	}
-	parent := t.MakeParents(at, now, false)
-	t.move(n, parent, strings.Clone(to.Name())) // without the path around it
-	t.widen(parent, n.Below.Under(to.Name()))
-	if n.Parent == Trash {
-		t.forgetTrashed(n.Name)
-	}
+	at.name = to.Name()
+	t.Supersede(at, n, Supersession{Now: now})
 	return nil
 }

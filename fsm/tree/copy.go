@@ -3,6 +3,7 @@ package tree
 import (
 	"slices"
 
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -21,15 +22,63 @@ type copyLevel struct {
 
 func (c *copying) snapshot() *Snapshot { return &Snapshot{id: c.id, dir: c.source, epoch: c.epoch} }
 
+// copyJobs holds how far each copy of a tree has come. A job in it is replaced and never changed.
+type copyJobs struct{ byID ordered.Map[uint64, *copying] }
+
+func newCopyJobs() copyJobs { return copyJobs{ordered.NewMap[uint64, *copying]()} }
+
+func (j copyJobs) copy() copyJobs { return copyJobs{j.byID.Copy()} }
+
+func (j copyJobs) set(c *copying) (replaced bool) {
+	_, replaced = j.byID.Set(c.id, c)
+	return replaced
+}
+
+// resume returns a copy of a job, to advance and then set.
+func (j copyJobs) resume(id uint64) *copying {
+	old, _ := j.byID.Get(id)
+	c := *old
+	c.stack = slices.Clone(c.stack)
+	return &c
+}
+
+func (j copyJobs) complete(id uint64) bool {
+	c, ok := j.byID.Get(id)
+	return ok && len(c.stack) == 0
+}
+
+// end forgets a job and returns the snapshot that it read from; nil when there is no such job.
+func (j copyJobs) end(id uint64) *Snapshot {
+	if c, ok := j.byID.Delete(id); ok {
+		return c.snapshot()
+	}
+	return nil
+}
+
+// duplicate returns a new inode, still in no directory, with the chunks, the time and the
+// attributes of n.
+func (t *Tree) duplicate(n *Inode) *Inode {
+	c := *n
+	c.ID, c.Below = 0, Extent{}
+	c.SetVersion(0)
+	t.refs.Retain(c.Chunks())
+	return &c
+}
+
 // Clone adds a copy of a file or of an empty directory at a place that is free. It has the
 // chunks, the time and the attributes of the original.
 func (t *Tree) Clone(n *Inode, parent uint64, name string) *Inode {
-	c := *n
-	c.Parent, c.Name, c.Below = parent, name, Extent{}
-	c.SetVersion(0)
-	t.refs.Retain(c.Chunks())
-	t.Add(&c)
-	return &c
+	c := t.duplicate(n)
+	c.Parent, c.Name = parent, name
+	t.Add(c)
+	return c
+}
+
+// CloneTo is Clone for a place that may be taken, or lack parents.
+func (t *Tree) CloneTo(n *Inode, at Place, now int64) *Inode {
+	c := t.duplicate(n)
+	t.Supersede(at, c, Supersession{Now: now})
+	return c
 }
 
 // BeginCopy begins to copy a directory, and returns the ID of the job.
@@ -42,27 +91,24 @@ func (t *Tree) BeginCopy(source Ref) (uint64, error) {
 		return 0, err
 	}
 	top := t.Clone(source.Inode, Staged, hiddenName(s.id))
-	t.copies.Set(s.id, &copying{s.id, s.dir, s.epoch, []copyLevel{{from: source.ID, to: top.ID}}})
+	t.copies.set(&copying{s.id, s.dir, s.epoch, []copyLevel{{from: source.ID, to: top.ID}}})
 	return s.id, nil
 }
 
 // Staging returns the directory that a job fills, nil when there is no such job, and whether
 // it is complete.
 func (t *Tree) Staging(job uint64) (top *Inode, complete bool) {
-	c, ok := t.copies.Get(job)
-	return t.Child(Staged, hiddenName(job)), ok && len(c.stack) == 0
+	return t.Child(Staged, hiddenName(job)), t.copies.complete(job)
 }
 
 // AdvanceCopy copies about limit names, fewer when they lie deep or have many chunks or attributes.
 func (t *Tree) AdvanceCopy(job uint64, limit int) {
-	old, _ := t.copies.Get(job)
-	c := *old
-	c.stack = slices.Clone(c.stack)
+	c := t.copies.resume(job)
 	for limit > 0 && len(c.stack) > 0 {
 		level := &c.stack[len(c.stack)-1]
 		var found []*Inode // a directory is the last
 		done := true
-		t.everIn(level.from, level.after, func(f former) bool {
+		t.history.everIn(&t.index, level.from, level.after, func(f former) bool {
 			if limit <= 0 && f.Name != level.after {
 				done = false
 				return false
@@ -82,7 +128,7 @@ func (t *Tree) AdvanceCopy(job uint64, limit int) {
 			c.stack, limit = c.stack[:len(c.stack)-1], limit-1
 		}
 	}
-	t.copies.Set(job, &c)
+	t.copies.set(c)
 }
 
 // EndCopy ends a job, if there is one, and discards what it has made unless that was moved.
@@ -90,7 +136,7 @@ func (t *Tree) EndCopy(job uint64) {
 	if top, _ := t.Staging(job); top != nil {
 		t.Discard(top)
 	}
-	if c, ok := t.copies.Delete(job); ok {
-		t.dropSnapshot(c.snapshot())
+	if s := t.copies.end(job); s != nil {
+		t.history.drop(s)
 	}
 }

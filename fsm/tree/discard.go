@@ -21,7 +21,7 @@ func (t *Tree) Deletable(path dfs.Path, recursive bool) (*Inode, error) {
 // CheckDiscard refuses to lose snapshots along with their directory: they are there for
 // just that mistake.
 func (t *Tree) CheckDiscard(n *Inode, path dfs.Path) error {
-	if count := t.weigh(n).Snapshots; count > 0 {
+	if count := t.accounts.weigh(n).Snapshots; count > 0 {
 		return dfs.Errorf(dfs.Conflict, "%s holds snapshots (%d); remove them first with 'dfs snapshot rm', or move it into the trash", path, count)
 	}
 	return nil
@@ -29,10 +29,11 @@ func (t *Tree) CheckDiscard(n *Inode, path dfs.Path) error {
 
 // Prunable tells whether a directory was made only for files that are gone.
 func (t *Tree) Prunable(dir *Inode) bool {
-	return dir.Implicit && t.below.of(dir.ID) == dfs.Usage{} && t.QuotaOf(dir) == dfs.Quota{}
+	return dir.Implicit && t.accounts.below.of(dir.ID) == dfs.Usage{} && t.QuotaOf(dir) == dfs.Quota{}
 }
 
-// Discard takes n out of the namespace at once; what takes long is left to Purge.
+// Discard ends a record at once, or keeps it below Unlinked while it is pinned; what takes long
+// is left to Purge. Commands use Supersede.
 func (t *Tree) Discard(n *Inode) {
 	switch {
 	case t.Pinned(n.ID) != nil:
@@ -56,16 +57,18 @@ func (t *Tree) DiscardContent(old *Inode) {
 }
 
 // Purgeable tells whether there is anything to Purge.
-func (t *Tree) Purgeable() bool { return t.firstChild(Discarded) != nil || t.sweeps > 0 }
+func (t *Tree) Purgeable() bool { return t.firstChild(Discarded) != nil || t.history.sweepDue() }
 
 // Purge works off about limit names and chunks: first of what was discarded, then of the
 // past that no snapshot shows any more.
 func (t *Tree) Purge(limit int) {
-	t.searched = 0
-	for work := 0; work+t.searched/searchesPerName < limit; {
+	t.history.resetSearchWork()
+	for work := 0; work+t.history.searchWork() < limit; {
 		n := t.firstChild(Discarded)
 		if n == nil {
-			t.sweep(limit - work)
+			for _, f := range t.history.sweep(&t.index, limit-work) {
+				t.DiscardContent(f.Inode)
+			}
 			return
 		}
 		below := t.firstChild(n.ID)

@@ -2,12 +2,21 @@
 // by their IDs, and nothing of uploads, nodes and levels. An inode in a tree is replaced and
 // never changed, so a tree is copied in O(1). A change that is refused changes nothing.
 //
-//   - inode.go, tree.go: inodes, and how they are found; link.go: the steps of every change
-//   - change.go: making and moving them; discard.go: deleting them, in bounded steps
-//   - extent.go: how deep a directory reaches, so that a path leads to everything
-//   - usage.go: totals and quotas; trash.go: what can be restored
-//   - history.go: snapshots of directories; copy.go: copies of trees, which read from one
-//   - read.go: paths and listings, in the present and in snapshots; entry.go: as a reader sees them
-//   - find.go: an inode that may have left its path
+// A Tree has six parts. Each changes only its own fields, and is handed the parts that it reads.
+//
+//   - index (index.go, extent.go): the present inodes, and how deep each directory reaches
+//   - history (history.go): snapshots of directories, and the inodes that only they still show
+//   - accounts (usage.go): the usage of each directory, and quotas
+//   - trashBin (trash.go): the origin of what can be restored
+//   - copyJobs (copy.go): copies of trees that are in progress
+//   - pinTable (pins.go): files that sessions have open
+//
+// Tree itself owns the ID counter and the chunk references, and keeps the parts consistent:
+//
+//   - steps.go: Supersede and Modify, through which commands change names and inodes
+//   - link.go: insert and remove, which tell every part of a change
+//   - tree.go, find.go, change.go: paths, inodes that have left theirs, and places for new names
+//   - discard.go: deletion in bounded steps; snapshots.go: taking and deleting snapshots
+//   - read.go, entry.go: listings, in the present and in snapshots
 //   - records.go, validate.go: files.json, and what is checked when it is read
 package tree

@@ -85,10 +85,10 @@ func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn fu
 
 // DirectoriesWith returns the directories that have an attribute. It looks at all, so it is for
 // a frozen state.
-func (t *Tree) DirectoriesWith(attribute string) (found []dfs.Path) {
-	for n := range t.Directories {
+func (ix *index) DirectoriesWith(attribute string) (found []dfs.Path) {
+	for n := range ix.Directories {
 		if _, has := n.Attributes().Get(attribute); has {
-			text, reachable := t.PathOf(n.ID)
+			text, reachable := ix.PathOf(n.ID)
 			if path, err := dfs.ParsePath(text); reachable && err == nil {
 				found = append(found, path)
 			}

@@ -2,6 +2,7 @@ package tree
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -48,12 +49,12 @@ func depthOf(path string) int { return strings.Count(path, "/") }
 
 // widen takes note of something below a directory. It ends where that is nothing
 // new, which mostly is at once.
-func (t *Tree) widen(dir uint64, by Extent) {
-	if !t.measured {
+func (ix *index) widen(dir uint64, by Extent) {
+	if !ix.measured {
 		return
 	}
 	for dir != Root {
-		n, ok := t.dirs.Get(dir)
+		n, ok := ix.dirs.Get(dir)
 		if !ok {
 			return
 		}
@@ -63,7 +64,7 @@ func (t *Tree) widen(dir uint64, by Extent) {
 		}
 		changed := *n
 		changed.Below = wide
-		t.Put(&changed)
+		ix.Put(&changed)
 		dir, by = n.Parent, wide.Under(n.Name)
 	}
 }
@@ -71,14 +72,14 @@ func (t *Tree) widen(dir uint64, by Extent) {
 // Measure finds out how far every directory reaches, and has the tree keep that up to
 // date from now on. It is the only step that takes long: a second for some
 // millions of names, once.
-func (t *Tree) Measure() {
-	t.measured = true
+func (ix *index) Measure() {
+	ix.measured = true
 	found := make(map[uint64]Extent)
 	// Mostly what lies deeper was made later: so each way up is walked once.
-	t.inodes.Reverse(func(n *Inode) bool {
+	ix.inodes.Reverse(func(n *Inode) bool {
 		by := found[n.ID].Under(n.Name)
 		for dir := n.Parent; dir != Root; {
-			at, ok := t.dirs.Get(dir)
+			at, ok := ix.dirs.Get(dir)
 			wide := found[dir].Or(by)
 			if !ok || wide == found[dir] {
 				break
@@ -89,10 +90,10 @@ func (t *Tree) Measure() {
 		return true
 	})
 	for dir, below := range found {
-		n, _ := t.dirs.Get(dir)
+		n, _ := ix.dirs.Get(dir)
 		changed := *n
 		changed.Below = below
-		t.Put(&changed)
+		ix.Put(&changed)
 	}
 }
 
@@ -105,11 +106,11 @@ type reach struct {
 
 // measure returns how far a directory reaches, which comes first, and every one in
 // it, if there are at most limit names in all of that.
-func (t *Tree) measure(top *Inode, limit int) (all []reach, ok bool) {
+func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
 	all = []reach{{dir: top}}
 	for i := 0; i < len(all); i++ {
 		dir := all[i].dir.ID
-		t.inodes.Ascend(&Inode{Parent: dir}, func(n *Inode) bool {
+		ix.inodes.Ascend(&Inode{Parent: dir}, func(n *Inode) bool {
 			if n.Parent != dir {
 				return false
 			}
@@ -133,12 +134,12 @@ func (t *Tree) measure(top *Inode, limit int) (all []reach, ok bool) {
 }
 
 // noteMeasured makes what was measured known.
-func (t *Tree) noteMeasured(all []reach) {
+func (ix *index) noteMeasured(all []reach) {
 	for _, m := range all {
 		if m.dir.Below != m.below {
 			changed := *m.dir
 			changed.Below = m.below
-			t.Put(&changed)
+			ix.Put(&changed)
 		}
 	}
 }
@@ -146,14 +147,14 @@ func (t *Tree) noteMeasured(all []reach) {
 // checkExtent makes sure that paths lead to all that is moved. What lies beyond their
 // reach already, in a state from before that was looked at, may be moved as long as it
 // does not get farther.
-func (t *Tree) checkExtent(n *Inode, from, to dfs.Path) error {
+func (ix *index) checkExtent(n *Inode, from, to dfs.Path) error {
 	below := n.Below
-	if !t.measured || below.fits(to) || bringsNearer(from.String(), to.String()) {
+	if !ix.measured || below.fits(to) || bringsNearer(from.String(), to.String()) {
 		return nil
 	}
-	if all, ok := t.measure(n, MaxMeasure); ok {
+	if all, ok := ix.measure(n, MaxMeasure); ok {
 		if below = all[0].below; below.fits(to) {
-			t.noteMeasured(all)
+			ix.noteMeasured(all)
 			return nil
 		}
 	}
@@ -163,4 +164,14 @@ func (t *Tree) checkExtent(n *Inode, from, to dfs.Path) error {
 
 func bringsNearer(from, to string) bool {
 	return depthOf(to) <= depthOf(from) && len(to) <= len(from)
+}
+
+// extentOf returns how far a directory reaches with names below each other in it.
+func (ix *index) extentOf(names []string) (below Extent) {
+	if ix.measured {
+		for _, name := range slices.Backward(names) {
+			below = below.Under(name)
+		}
+	}
+	return below
 }

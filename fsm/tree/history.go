@@ -42,13 +42,15 @@ type former struct {
 
 func (f former) bytes() int64 { return recordBytes + int64(len(f.Name)) + f.rareBytes() }
 
-// history is the snapshots, and what only they still show.
+// history holds the snapshots, and the inodes that only they still show. A snapshot also shows
+// present inodes, so the methods that follow one are given the index.
 type history struct {
 	epoch     Epoch
 	snapshots ordered.Set[Snapshot] // by directory and epoch
 	past      ordered.Set[former]   // by parent, name and death
 	pastDirs  ordered.Set[former]   // the directories of those, by ID and death
 	searched  int                   // directories that shown has looked at during this Purge
+	bytes     int64                 // of memory that the snapshots and the past take
 	lastDeath Epoch
 	sweeps    uint8    // passes over the past that are due, the one under way included
 	swept     struct { // where that pass goes on
@@ -78,8 +80,8 @@ func (h history) copy() history {
 	return h
 }
 
-// Snapshots returns those of a directory, the oldest first.
-func (h *history) Snapshots(dir uint64) (all []*Snapshot) {
+// of returns the named snapshots of a directory, the oldest first.
+func (h *history) of(dir uint64) (all []*Snapshot) {
 	h.snapshots.Ascend(Snapshot{dir: dir}, func(s Snapshot) bool {
 		if s.dir == dir && s.Name != "" {
 			all = append(all, new(s))
@@ -89,8 +91,8 @@ func (h *history) Snapshots(dir uint64) (all []*Snapshot) {
 	return all
 }
 
-func (h *history) snapshot(dir uint64, name string) *Snapshot {
-	for _, s := range h.Snapshots(dir) {
+func (h *history) named(dir uint64, name string) *Snapshot {
+	for _, s := range h.of(dir) {
 		if s.Name == name {
 			return s
 		}
@@ -98,137 +100,144 @@ func (h *history) snapshot(dir uint64, name string) *Snapshot {
 	return nil
 }
 
-// TakeSnapshot keeps a directory as it is, in the same time whatever its size.
-func (t *Tree) TakeSnapshot(path dfs.Path, name string, now int64) error {
-	dir, err := t.Directory(path)
-	switch bad := dfs.CheckName(name); {
-	case bad != nil:
-		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot, which is called like a file: %w", name, bad)
-	case err != nil:
-		return err
-	case t.Child(dir.ID, dfs.SnapshotDir) != nil:
-		return dfs.Errorf(dfs.Conflict, "something in %s is called %s and would hide the snapshots; rename it first", path, dfs.SnapshotDir)
-	case t.snapshot(dir.ID, name) != nil:
-		return dfs.Errorf(dfs.Exists, "%s has a snapshot %q already; choose another name", path, name)
-	case len(t.Snapshots(dir.ID)) >= MaxSnapshots:
-		return dfs.Errorf(dfs.TooLarge, "%s has %d snapshots, which is as many as can be; remove one first", path, MaxSnapshots)
+// endEpoch begins a new epoch, and says in s what the reader of top has seen until then.
+func (h *history) endEpoch(top Ref, s *Snapshot) error {
+	if h.epoch == present-1 {
+		return dfs.Errorf(dfs.TooLarge, "this cluster has used up its %d snapshots and copies of trees", h.epoch)
 	}
-	s := &Snapshot{Name: name, Taken: now, attributes: dir.Attributes()}
-	if err = t.hold(Ref{Inode: dir, epoch: present}, s); err == nil {
-		t.charge(s.dir, dfs.Usage{Snapshots: 1})
-	}
-	return err
-}
-
-// hold makes s a snapshot of a directory as the reader of top sees it.
-func (t *Tree) hold(top Ref, s *Snapshot) error {
-	if t.epoch == present-1 {
-		return dfs.Errorf(dfs.TooLarge, "this cluster has used up its %d snapshots and copies of trees", t.epoch)
-	}
-	s.id, s.dir, s.epoch = t.NewID(), top.ID, min(top.epoch, t.epoch)
-	t.epoch++
-	t.snapshots.Set(*s)
-	t.rareBytes += s.bytes()
+	s.dir, s.epoch = top.ID, min(top.epoch, h.epoch)
+	h.epoch++
 	return nil
 }
 
-// DeleteSnapshot ends a snapshot at once. Purge releases what only it has held.
-func (t *Tree) DeleteSnapshot(path dfs.Path, name string) error {
-	dir, err := t.Directory(path)
-	if err != nil {
-		return err
-	}
-	s := t.snapshot(dir.ID, name)
-	if s == nil {
-		return dfs.Errorf(dfs.NotFound, "%s has no snapshot %.80q; 'dfs snapshot ls' lists them", path, name)
-	}
-	t.charge(s.dir, dfs.Usage{Snapshots: -1})
-	t.dropSnapshot(s)
-	return nil
+func (h *history) add(s *Snapshot) (twice bool) {
+	h.bytes += s.bytes()
+	_, twice = h.snapshots.Set(*s)
+	return twice
 }
 
-func (t *Tree) dropSnapshot(s *Snapshot) {
-	t.snapshots.Delete(*s)
-	t.rareBytes -= s.bytes()
-	if t.lastDeath > s.epoch { // else it has shown nothing of the past
-		t.sweeps = min(t.sweeps+1, 2)
+func (h *history) drop(s *Snapshot) {
+	h.snapshots.Delete(*s)
+	h.bytes -= s.bytes()
+	if h.lastDeath > s.epoch { // else it has shown nothing of the past
+		h.sweeps = min(h.sweeps+1, 2)
 	}
 }
 
 // shown tells whether a snapshot shows what was in a directory from one epoch until before
 // another. It follows each place that the directory had in that time, and counts them.
-func (t *Tree) shown(dir uint64, from, until Epoch, searched *int) (found bool) {
-	if from >= until || t.snapshots.Len() == 0 {
+func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *int) (found bool) {
+	if from >= until || h.snapshots.Len() == 0 {
 		return false
 	}
 	*searched++
-	t.snapshots.Ascend(Snapshot{dir: dir, epoch: from}, func(s Snapshot) bool {
+	h.snapshots.Ascend(Snapshot{dir: dir, epoch: from}, func(s Snapshot) bool {
 		found = s.dir == dir && s.epoch < until
 		return false
 	})
-	now, there := t.dirs.Get(dir)
-	if found || there && t.shown(now.Parent, max(from, now.born), until, searched) {
+	now, there := live.dirs.Get(dir)
+	if found || there && h.shown(live, now.Parent, max(from, now.born), until, searched) {
 		return true
 	}
 	if there && now.born <= from {
 		return false
 	}
-	key := t.keys.Get().(*Inode) // garbage for each name would have Purge wait for the collector
-	defer t.keys.Put(key)
+	key := live.keys.Get().(*Inode) // garbage for each name would have Purge wait for the collector
+	defer live.keys.Put(key)
 	key.ID = dir
-	t.pastDirs.Ascend(former{key, from + 1}, func(f former) bool {
+	h.pastDirs.Ascend(former{key, from + 1}, func(f former) bool {
 		if f.ID != dir || f.born >= until {
 			return false
 		}
-		found = t.shown(f.Parent, max(from, f.born), min(until, f.died), searched)
+		found = h.shown(live, f.Parent, max(from, f.born), min(until, f.died), searched)
 		return !found
 	})
 	return found
 }
 
-// retire keeps an inode that leaves the tree, if a snapshot shows it.
-func (t *Tree) retire(n *Inode) {
-	if t.shown(n.Parent, n.born, t.epoch, &t.searched) {
-		t.refs.Retain(n.Chunks())
-		t.addFormer(former{n, t.epoch})
-		t.lastDeath = t.epoch
+// retire keeps an inode that leaves the tree, if a snapshot shows it. The caller then retains
+// its chunks.
+func (h *history) retire(live *index, n *Inode) (kept bool) {
+	if !h.shown(live, n.Parent, n.born, h.epoch, &h.searched) {
+		return false
 	}
+	h.addFormer(former{n, h.epoch})
+	h.lastDeath = h.epoch
+	return true
 }
 
-func (t *Tree) addFormer(f former) (twice bool) {
+func (h *history) addFormer(f former) (twice bool) {
 	if f.Directory {
-		t.pastDirs.Set(f)
+		h.pastDirs.Set(f)
 	}
-	t.rareBytes += f.bytes()
-	_, twice = t.past.Set(f)
+	h.bytes += f.bytes()
+	_, twice = h.past.Set(f)
 	return twice
 }
 
 // sweep goes on through the past for about limit names and chunks, and drops what no snapshot
-// shows.
-func (t *Tree) sweep(limit int) {
-	if t.sweeps == 0 {
-		return
+// shows. The caller releases the chunks of what is returned.
+func (h *history) sweep(live *index, limit int) (unseen []former) {
+	if h.sweeps == 0 {
+		return nil
 	}
-	var unseen []former
 	next := former{Inode: new(Inode)}
-	t.past.Ascend(former{&Inode{Parent: t.swept.parent, Name: t.swept.name}, t.swept.died}, func(f former) bool {
-		if limit <= t.searched/searchesPerName {
+	h.past.Ascend(former{&Inode{Parent: h.swept.parent, Name: h.swept.name}, h.swept.died}, func(f former) bool {
+		if limit <= h.searchWork() {
 			next = f
 			return false
 		}
-		if limit--; !t.shown(f.Parent, f.born, f.died, &t.searched) {
+		if limit--; !h.shown(live, f.Parent, f.born, f.died, &h.searched) {
 			unseen, limit = append(unseen, f), limit-len(f.Chunks())
 		}
 		return true
 	})
-	if t.swept.parent, t.swept.name, t.swept.died = next.Parent, next.Name, next.died; next.died == 0 {
-		t.sweeps--
+	if h.swept.parent, h.swept.name, h.swept.died = next.Parent, next.Name, next.died; next.died == 0 {
+		h.sweeps--
 	}
 	for _, f := range unseen {
-		t.past.Delete(f)
-		t.pastDirs.Delete(f)
-		t.rareBytes -= f.bytes()
-		t.DiscardContent(f.Inode)
+		h.past.Delete(f)
+		h.pastDirs.Delete(f)
+		h.bytes -= f.bytes()
 	}
+	return unseen
+}
+
+func (f former) livedIn(e Epoch) bool { return f.born <= e && e < f.died }
+
+// everIn is index.Children for the present and the past together, so a name may come several times.
+func (h *history) everIn(live *index, dir uint64, after string, fn func(former) bool) {
+	next, going := h.past.Cursor(former{&Inode{Parent: dir, Name: after}, present}), true
+	past, more := next()
+	upTo := func(name string) {
+		for ; going && more && past.Parent == dir && past.Name <= name; past, more = next() {
+			going = fn(past)
+		}
+	}
+	live.Children(dir, after, func(n *Inode) bool {
+		upTo(n.Name)
+		going = going && fn(former{n, present})
+		return going
+	})
+	upTo("\xff") // above all UTF-8
+}
+
+// sweepDue tells whether the past may hold what no snapshot shows any more.
+func (h *history) sweepDue() bool { return h.sweeps > 0 }
+
+// resetSearchWork begins the count of searchWork.
+func (h *history) resetSearchWork() { h.searched = 0 }
+
+// searchWork returns how many names could have been purged in the time that shown has taken.
+func (h *history) searchWork() int { return h.searched / searchesPerName }
+
+// child returns the inode of the past that had a name in an epoch, or nil.
+func (h *history) child(dir uint64, name string, e Epoch) (found *Inode) {
+	h.past.Ascend(former{&Inode{Parent: dir, Name: name}, e + 1}, func(f former) bool {
+		if f.Parent == dir && f.Name == name && f.born <= e {
+			found = f.Inode
+		}
+		return false
+	})
+	return found
 }

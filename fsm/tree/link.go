@@ -13,12 +13,12 @@ func (t *Tree) Link(n *Inode) *Inode {
 	return n
 }
 
-// Update puts a changed copy of an inode in its stead, perhaps at another place. What is below
-// it comes along, because children name their parent by number. Chunks that the file has
-// lost are for the caller to release afterwards.
+// Update replaces one record by a changed copy, perhaps at another place. What is below it comes
+// along, because children name their parent by number. Chunks that the file has lost are for the
+// caller to release afterwards. Commands use Modify or Supersede.
 func (t *Tree) Update(old, changed *Inode) {
 	if old.ID == Root {
-		t.dirs.Set(Root, changed)
+		t.setRoot(changed)
 		return
 	}
 	t.remove(old)
@@ -26,32 +26,18 @@ func (t *Tree) Update(old, changed *Inode) {
 }
 
 func (t *Tree) insert(n *Inode) {
-	n.born = t.epoch
-	t.Put(n)
-	t.rareBytes += n.rareBytes()
-	t.chargeFor(n, t.weigh(n))
-	if p, ok := t.pins.Get(n.ID); ok {
-		t.pins.Set(n.ID, pin{n, p.count})
-	}
+	n.born = t.history.epoch
+	t.index.add(n)
+	t.accounts.add(&t.index, &t.trash, n)
+	t.pins.follow(n)
 }
 
 func (t *Tree) remove(n *Inode) {
-	t.retire(n)
-	t.chargeFor(n, t.weigh(n).Negated())
-	t.inodes.Delete(n)
-	t.nameBytes -= int64(len(n.Name))
-	t.rareBytes -= n.rareBytes()
-}
-
-// Put puts n in the place of the inode with its parent and name, and keeps no account. It is
-// for what no reader sees, like the extent.
-func (t *Tree) Put(n *Inode) {
-	if _, there := t.inodes.Set(n); !there {
-		t.nameBytes += int64(len(n.Name))
+	if t.history.retire(&t.index, n) {
+		t.refs.Retain(n.Chunks())
 	}
-	if n.Directory {
-		t.dirs.Set(n.ID, n)
-	}
+	t.accounts.remove(&t.index, &t.trash, n)
+	t.index.drop(n)
 }
 
 func (t *Tree) move(n *Inode, parent uint64, name string) {
@@ -73,38 +59,8 @@ func (t *Tree) unlink(n *Inode) {
 		return
 	}
 	for _, s := range t.Snapshots(n.ID) {
-		t.dropSnapshot(s)
+		t.history.drop(s)
 	}
-	t.dirs.Delete(n.ID)
-	t.below.Delete(n.ID)
-	t.quotas.Delete(n.ID)
-}
-
-// pin is a file that stays, and is found by its ID, while sessions have it open. An index of
-// all files by ID would take a fifth more memory.
-type pin struct {
-	file  *Inode
-	count int
-}
-
-// Pin keeps a file until Unpin was called as often.
-func (t *Tree) Pin(file *Inode) {
-	p, _ := t.pins.Get(file.ID)
-	t.pins.Set(file.ID, pin{file, p.count + 1})
-}
-
-// Unpin undoes a Pin.
-func (t *Tree) Unpin(id uint64) {
-	p, _ := t.pins.Delete(id)
-	if p.count > 1 {
-		t.pins.Set(id, pin{p.file, p.count - 1})
-	} else if p.file.Parent == Unlinked {
-		t.hide(p.file, Discarded)
-	}
-}
-
-// Pinned returns the pinned file with an ID, or nil.
-func (t *Tree) Pinned(id uint64) *Inode {
-	p, _ := t.pins.Get(id)
-	return p.file
+	t.dropDirectory(n.ID)
+	t.accounts.forget(n.ID)
 }

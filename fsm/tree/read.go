@@ -56,7 +56,7 @@ func (t *Tree) ResolveDirectory(path dfs.Path) (Ref, error) {
 // step returns what has a name in a directory; the zero Ref for nothing.
 func (t *Tree) step(dir Ref, name string) (found Ref) {
 	if dir.shelf {
-		if s := t.snapshot(dir.ID, name); s != nil {
+		if s := t.history.named(dir.ID, name); s != nil {
 			found = s.top()
 		}
 		return found
@@ -65,12 +65,9 @@ func (t *Tree) step(dir Ref, name string) (found Ref) {
 		return Ref{Inode: n, epoch: dir.epoch}
 	}
 	if dir.epoch != present {
-		t.past.Ascend(former{&Inode{Parent: dir.ID, Name: name}, dir.epoch + 1}, func(f former) bool {
-			if f.Parent == dir.ID && f.Name == name && f.born <= dir.epoch {
-				found = Ref{Inode: f.Inode, epoch: dir.epoch}
-			}
-			return false
-		})
+		if n := t.history.child(dir.ID, name, dir.epoch); n != nil {
+			found = Ref{Inode: n, epoch: dir.epoch}
+		}
 	}
 	return found
 }
@@ -91,27 +88,8 @@ func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
 	case dir.epoch == present:
 		t.Children(dir.ID, after, func(n *Inode) bool { return fn(Present(n)) })
 	default:
-		t.everIn(dir.ID, after, func(f former) bool { return !f.livedIn(dir.epoch) || fn(Ref{Inode: f.Inode, epoch: dir.epoch}) })
+		t.history.everIn(&t.index, dir.ID, after, func(f former) bool { return !f.livedIn(dir.epoch) || fn(Ref{Inode: f.Inode, epoch: dir.epoch}) })
 	}
-}
-
-func (f former) livedIn(e Epoch) bool { return f.born <= e && e < f.died }
-
-// everIn is Children for the present and the past together, so a name may come several times.
-func (t *Tree) everIn(dir uint64, after string, fn func(former) bool) {
-	next, going := t.past.Cursor(former{&Inode{Parent: dir, Name: after}, present}), true
-	past, more := next()
-	upTo := func(name string) {
-		for ; going && more && past.Parent == dir && past.Name <= name; past, more = next() {
-			going = fn(past)
-		}
-	}
-	t.Children(dir, after, func(n *Inode) bool {
-		upTo(n.Name)
-		going = going && fn(former{n, present})
-		return going
-	})
-	upTo("\xff") // above all UTF-8
 }
 
 // Keys calls fn with what lies in and below a directory, in the byte order of whole
@@ -193,22 +171,22 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 		if f.Parent != dir {
 			dir = f.Parent
 			prefix, root = t.whereabouts(dir)
-			kept = root == Discarded && t.shown(dir, 0, t.epoch, new(int))
+			kept = root == Discarded && t.history.shown(&t.index, dir, 0, t.history.epoch, new(int))
 		}
 		h := Holding{f.Inode, prefix + "/" + f.Name, true}
 		switch {
 		case f.died != present:
 			h.Path = "(snapshot) " + h.Path
 		case f.Parent == Trash:
-			h.Path = t.trashLabel(f.Inode)
+			h.Path = t.trash.label(f.Inode)
 		case root == Discarded:
 			h.Wanted = t.Pinned(f.ID) != nil || kept
 		}
 		going = fn(h)
 		return going
 	}
-	if t.inodes.Scan(func(n *Inode) bool { return visit(former{n, present}) }); going {
-		t.past.Scan(visit)
+	if t.Scan(func(n *Inode) bool { return visit(former{n, present}) }); going {
+		t.history.past.Scan(visit)
 	}
 }
 
@@ -217,18 +195,13 @@ func (t *Tree) whereabouts(dir uint64) (label string, root uint64) {
 	if path, ok := t.PathOf(dir); ok {
 		return path, Root
 	}
-	for n, ok := t.dirs.Get(dir); ok; n, ok = t.dirs.Get(dir) {
+	for n, ok := t.DirectoryByID(dir); ok; n, ok = t.DirectoryByID(dir) {
 		if dir = n.Parent; dir == Trash {
-			return t.trashLabel(n) + label, Trash
+			return t.trash.label(n) + label, Trash
 		}
 		if !isHiddenRoot(dir) && len(label) < dfs.MaxPathLength {
 			label = "/" + n.Name + label
 		}
 	}
 	return "(hidden) ..." + label, dir
-}
-
-func (t *Tree) trashLabel(n *Inode) string {
-	item, _ := t.trash.Get(n.Name)
-	return "(trash) " + item.Path.String()
 }

@@ -85,21 +85,6 @@ func (r *record) complete() error {
 	return nil
 }
 
-func (r *record) take(t *Tree) error {
-	if err := r.complete(); err != nil {
-		return err
-	}
-	t.rareBytes += r.rareBytes()
-	if _, twice := t.inodes.Load(r.Inode); twice {
-		return document.ErrTwice
-	}
-	t.nameBytes += int64(len(r.Name))
-	if r.Directory {
-		t.dirs.Set(r.ID, r.Inode)
-	}
-	return nil
-}
-
 // Code writes the inodes into a snapshot, or reads them into a new tree. measured says
 // whether the directories of that snapshot know their extent.
 func (t *Tree) Code(x *document.Coder, measured bool) {
@@ -117,11 +102,16 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 		if r.code(x); !x.Good() {
 			return nil // x has the fault
 		}
-		return r.take(t)
+		if err := r.complete(); err != nil {
+			return err
+		}
+		return once(t.load(r.Inode))
 	})
 	if t.Reserved {
-		t.codeHistory(x)
-		t.codeTables(x)
+		t.history.code(x)
+		t.accounts.code(x)
+		t.trash.code(x)
+		t.copies.code(x)
 	}
 }
 
@@ -138,12 +128,7 @@ func once(twice bool) error {
 
 // CodeHeader is the fields that files.json has in its header from level 4 on.
 func (t *Tree) CodeHeader(x *document.Coder) {
-	document.Number(x, "epoch", &t.epoch, maxEpoch)
-	document.SomeNumber(x, "last_death", &t.lastDeath, maxEpoch)
-	document.SomeNumber(x, "sweeps", &t.sweeps, 2)
-	document.SomeNumber(x, "swept_parent", &t.swept.parent, math.MaxUint64)
-	document.SomeText(x, "swept_name", &t.swept.name)
-	document.SomeNumber(x, "swept_died", &t.swept.died, maxEpoch)
+	t.history.codeHeader(x)
 	attributes := t.root().Attributes()
 	if document.SomeText(x, "root_attributes", &attributes); !attributes.Valid() {
 		x.Fail(errAttributes)
@@ -152,10 +137,19 @@ func (t *Tree) CodeHeader(x *document.Coder) {
 	}
 }
 
-func (t *Tree) codeHistory(x *document.Coder) {
+func (h *history) codeHeader(x *document.Coder) {
+	document.Number(x, "epoch", &h.epoch, maxEpoch)
+	document.SomeNumber(x, "last_death", &h.lastDeath, maxEpoch)
+	document.SomeNumber(x, "sweeps", &h.sweeps, 2)
+	document.SomeNumber(x, "swept_parent", &h.swept.parent, math.MaxUint64)
+	document.SomeText(x, "swept_name", &h.swept.name)
+	document.SomeNumber(x, "swept_died", &h.swept.died, maxEpoch)
+}
+
+func (h *history) code(x *document.Coder) {
 	r := &record{rich: true} // for one after the other
 	x.Section("past", func() {
-		t.past.Scan(func(f former) bool {
+		h.past.Scan(func(f former) bool {
 			r.died = f.died
 			r.of(f.Inode).code(x)
 			return x.Good()
@@ -163,31 +157,26 @@ func (t *Tree) codeHistory(x *document.Coder) {
 	}, func() error {
 		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: true}
 		r.code(x)
-		return cmp.Or(r.complete(), once(t.addFormer(former{r.Inode, r.died})))
+		return cmp.Or(r.complete(), once(h.addFormer(former{r.Inode, r.died})))
 	})
 	document.Records(x, "snapshots", func(yield func(*Snapshot) bool) {
-		t.snapshots.Scan(func(s Snapshot) bool { return yield(&s) })
-	}, (*Snapshot).code, func(s *Snapshot) error {
-		_, twice := t.snapshots.Set(*s)
-		t.rareBytes += s.bytes()
+		h.snapshots.Scan(func(s Snapshot) bool { return yield(&s) })
+	}, (*Snapshot).code, func(s *Snapshot) error { return once(h.add(s)) })
+}
+
+func (a *accounts) code(x *document.Coder) {
+	document.Records(x, "quotas", document.Values(a.quotas.Scan), (*quota).code, func(q *quota) error {
+		_, twice := a.quotas.Set(q.dir, q)
 		return once(twice)
 	})
 }
 
-func (t *Tree) codeTables(x *document.Coder) {
-	document.Records(x, "quotas", document.Values(t.quotas.Scan), (*quota).code, func(q *quota) error {
-		_, twice := t.quotas.Set(q.dir, q)
-		return once(twice)
-	})
-	document.Records(x, "trash", document.Values(t.trash.Scan), (*Trashed).code, func(item *Trashed) error {
-		_, twice := t.trash.Set(item.ID, item)
-		t.rareBytes += item.bytes()
-		return once(twice)
-	})
-	document.Records(x, "copies", document.Values(t.copies.Scan), (*copying).code, func(c *copying) error {
-		_, twice := t.copies.Set(c.id, c)
-		return once(twice)
-	})
+func (b *trashBin) code(x *document.Coder) {
+	document.Records(x, "trash", document.Values(b.items.Scan), (*Trashed).code, func(item *Trashed) error { return once(b.add(item)) })
+}
+
+func (j copyJobs) code(x *document.Coder) {
+	document.Records(x, "copies", document.Values(j.byID.Scan), (*copying).code, func(c *copying) error { return once(j.set(c)) })
 }
 
 func (s *Snapshot) code(x *document.Coder) {

@@ -3,6 +3,7 @@ package tree
 import (
 	"fmt"
 
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -20,42 +21,65 @@ func (item *Trashed) bytes() int64 {
 	return recordBytes + int64(len(item.Path.String())+8*len(item.payers))
 }
 
+// trashBin records the origin of each inode below the hidden root Trash.
+type trashBin struct {
+	items ordered.Map[string, *Trashed]
+	bytes int64 // of memory that the items take
+}
+
+func newTrashBin() trashBin { return trashBin{items: ordered.NewMap[string, *Trashed]()} }
+
+func (b trashBin) copy() trashBin { return trashBin{b.items.Copy(), b.bytes} }
+
+// get returns nil for an ID that is not in the trash.
+func (b *trashBin) get(id string) *Trashed {
+	item, _ := b.items.Get(id)
+	return item
+}
+
+func (b *trashBin) add(item *Trashed) (twice bool) {
+	b.bytes += item.bytes()
+	_, twice = b.items.Set(item.ID, item)
+	return twice
+}
+
+func (b *trashBin) forget(id string) {
+	item, _ := b.items.Delete(id)
+	b.bytes -= item.bytes()
+}
+
+// label describes an inode in the trash for people.
+func (b *trashBin) label(n *Inode) string { return "(trash) " + b.get(n.Name).Path.String() }
+
+func (b *trashBin) validate(live *index) error {
+	for id, item := range b.items.Scan {
+		if live.Child(Trash, id) == nil || item.Path.IsZero() {
+			return fmt.Errorf("%.40q is said to be in the trash and is not", id)
+		}
+	}
+	return nil
+}
+
 // MoveToTrash takes n, which is at path, out of the namespace and keeps it. Move brings it back.
 func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	item := &Trashed{ID: fmt.Sprintf("%016x", t.NewID()), Path: path, Key: key, Deleted: now}
-	t.climb(n.Parent, func(dir uint64) {
-		if _, bounded := t.quotas.Get(dir); bounded || dir == Root {
-			item.payers = append(item.payers, dir)
-		}
-	})
-	t.trash.Set(item.ID, item)
-	t.rareBytes += item.bytes()
+	item.payers = t.accounts.trashPayers(&t.index, n.Parent)
+	t.trash.add(item)
 	t.move(n, Trash, item.ID)
 }
 
 // InTrash returns what is in the trash under an ID; nil and nil for nothing.
-func (t *Tree) InTrash(id string) (*Trashed, *Inode) {
-	item, _ := t.trash.Get(id)
-	return item, t.Child(Trash, id)
-}
+func (t *Tree) InTrash(id string) (*Trashed, *Inode) { return t.trash.get(id), t.Child(Trash, id) }
 
 // DiscardTrashed deletes for good what is in the trash under an ID, if anything.
 func (t *Tree) DiscardTrashed(id string) {
 	if n := t.Child(Trash, id); n != nil {
 		t.hide(n, Discarded)
-		t.forgetTrashed(id)
+		t.trash.forget(id)
 	}
-}
-
-func (t *Tree) forgetTrashed(id string) {
-	item, _ := t.trash.Delete(id)
-	t.rareBytes -= item.bytes()
 }
 
 // TrashAfter calls fn with the trash behind an ID, the oldest first, until it returns false.
 func (t *Tree) TrashAfter(id string, fn func(*Trashed, *Inode) bool) {
-	t.Children(Trash, id, func(n *Inode) bool {
-		item, _ := t.trash.Get(n.Name)
-		return fn(item, n)
-	})
+	t.Children(Trash, id, func(n *Inode) bool { return fn(t.trash.get(n.Name), n) })
 }

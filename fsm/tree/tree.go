@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"sync"
 
-	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -30,55 +28,37 @@ type References interface {
 	Release([]dfs.ChunkID)
 }
 
-// Tree is the files and directories of a state: which are there, under which names and
-// numbers.
+// Tree is the files and directories of a state. Each part owns its fields and does not know the
+// Tree; the methods of Tree resolve paths, and make the changes that span several parts.
 type Tree struct {
-	inodes    ordered.Set[*Inode]         // by parent and name: a listing is a range
-	keys      *sync.Pool                  // inodes to search with
-	dirs      ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
-	NextID    uint64                      // see NewID
-	nameBytes int64                       // of all present inodes
-	rareBytes int64                       // of memory that attributes, lists of chunks, the past and the trash take
-	measured  bool                        // directories know their extent
-	Reserved  bool                        // nothing new may be called dfs.SnapshotDir
-	refs      References
+	NextID   uint64 // see NewID
+	Reserved bool   // nothing new may be called dfs.SnapshotDir
+	refs     References
 
-	history
-	below   totals // what lies in each directory
-	trashed totals // what each pays for in the trash
-	quotas  ordered.Map[uint64, *quota]
-	trash   ordered.Map[string, *Trashed]
-	pins    ordered.Map[uint64, pin]
-	copies  ordered.Map[uint64, *copying]
+	index
+	history  history
+	accounts accounts
+	trash    trashBin
+	copies   copyJobs
+	pins     pinTable
 }
 
 // New returns a tree with an empty root.
 func New(refs References) Tree {
-	t := Tree{
-		inodes:  newInodeTree(),
-		keys:    &sync.Pool{New: func() any { return new(Inode) }},
-		dirs:    ordered.NewMap[uint64, *Inode](),
-		NextID:  Discarded + 1,
-		refs:    refs,
-		history: newHistory(),
-		below:   newTotals(),
-		trashed: newTotals(),
-		quotas:  ordered.NewMap[uint64, *quota](),
-		trash:   ordered.NewMap[string, *Trashed](),
-		pins:    ordered.NewMap[uint64, pin](),
-		copies:  ordered.NewMap[uint64, *copying](),
+	return Tree{
+		NextID: Discarded + 1, refs: refs,
+		index: newIndex(), history: newHistory(), accounts: newAccounts(),
+		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(),
 	}
-	t.dirs.Set(Root, &Inode{ID: Root, Directory: true})
-	return t
 }
 
 // Copy returns a tree that later changes of t do not reach.
 func (t *Tree) Copy(refs References) Tree {
-	c := *t
-	c.refs, c.inodes, c.dirs, c.history = refs, t.inodes.Copy(), t.dirs.Copy(), t.history.copy()
-	c.below, c.trashed = t.below.copy(), t.trashed.copy()
-	c.quotas, c.trash, c.pins, c.copies = t.quotas.Copy(), t.trash.Copy(), t.pins.Copy(), t.copies.Copy()
-	return c
+	return Tree{
+		NextID: t.NextID, Reserved: t.Reserved, refs: refs,
+		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
+		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
+	}
 }
 
 // NewID returns a number above all that inodes, versions and leases have had.
@@ -89,51 +69,7 @@ func (t *Tree) NewID() uint64 {
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
 func (t *Tree) RareBytes() int64 {
-	return t.rareBytes + int64(t.below.Len()+t.trashed.Len()+t.quotas.Len())*recordBytes
-}
-
-func newInodeTree() ordered.Set[*Inode] {
-	return ordered.NewSet(func(a, b *Inode) bool {
-		if a.Parent != b.Parent {
-			return a.Parent < b.Parent
-		}
-		return a.Name < b.Name
-	})
-}
-
-// Child returns what has a name in a directory, nil for nothing.
-func (t *Tree) Child(parent uint64, name string) *Inode {
-	key := t.keys.Get().(*Inode)
-	key.Parent, key.Name = parent, name
-	n, _ := t.inodes.Get(key)
-	key.Name = ""
-	t.keys.Put(key)
-	return n
-}
-
-// Len returns how many names there are, without the root.
-func (t *Tree) Len() int { return t.inodes.Len() }
-
-// Files returns how many of the names are files.
-func (t *Tree) Files() int { return t.inodes.Len() - (t.dirs.Len() - 1) } // the root is in no directory
-
-// NameBytes returns the length of all names together.
-func (t *Tree) NameBytes() int64 { return t.nameBytes }
-
-// Scan calls fn with every inode but the root, by parent and name, until it returns false.
-func (t *Tree) Scan(fn func(*Inode) bool) { t.inodes.Scan(fn) }
-
-// Children calls fn with what lies in a directory behind the name after ("" for all), by
-// name, until it returns false.
-func (t *Tree) Children(dir uint64, after string, fn func(*Inode) bool) {
-	t.inodes.Ascend(&Inode{Parent: dir, Name: after}, func(n *Inode) bool {
-		return n.Parent == dir && (n.Name == after || fn(n))
-	})
-}
-
-func (t *Tree) root() *Inode {
-	n, _ := t.dirs.Get(Root)
-	return n
+	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes()
 }
 
 // Lookup finds the inode at path, to change it. A file in the middle of the path is
@@ -166,14 +102,6 @@ func (t *Tree) Directory(path dfs.Path) (*Inode, error) {
 	return n, nil
 }
 
-// DirectoryByID finds a directory, also one below a hidden root.
-func (t *Tree) DirectoryByID(id uint64) (*Inode, bool) { return t.dirs.Get(id) }
-
-// Directories calls fn with every directory, also the hidden ones, until it returns false.
-func (t *Tree) Directories(fn func(*Inode) bool) {
-	t.dirs.Scan(func(_ uint64, n *Inode) bool { return fn(n) })
-}
-
 // File finds the file at path.
 func (t *Tree) File(path dfs.Path) (*Inode, error) {
 	n, err := t.Lookup(path)
@@ -199,42 +127,6 @@ func (t *Tree) missing(path dfs.Path) (*Inode, []string, error) {
 		current = next
 	}
 	return current, nil, nil
-}
-
-// firstChild returns the first entry of a directory, nil when it is empty.
-func (t *Tree) firstChild(dir uint64) (first *Inode) {
-	key := t.keys.Get().(*Inode)
-	defer t.keys.Put(key)
-	key.Parent = dir
-	t.inodes.Ascend(key, func(n *Inode) bool {
-		if n.Parent == dir {
-			first = n
-		}
-		return false
-	})
-	return first
-}
-
-// PathOf returns where a directory is; ok is false when it was deleted. Renames
-// can make the path much longer than one that a caller may give.
-func (t *Tree) PathOf(dir uint64) (path string, ok bool) {
-	var few [16]string
-	names, length := few[:0], 0 // from the end to the beginning
-	for dir != Root {
-		n, found := t.dirs.Get(dir)
-		if !found {
-			return "", false
-		}
-		names, length = append(names, n.Name), length+1+len(n.Name)
-		dir = n.Parent
-	}
-	var text strings.Builder
-	text.Grow(length)
-	for _, name := range slices.Backward(names) {
-		text.WriteByte('/')
-		text.WriteString(name)
-	}
-	return text.String(), true
 }
 
 func notFound(path dfs.Path) error {

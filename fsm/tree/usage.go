@@ -41,84 +41,6 @@ func (n *Inode) own() dfs.Usage {
 	return dfs.Usage{Bytes: n.Size, Raw: n.Size * int64(n.Replication), Files: 1}
 }
 
-// weigh returns n and all that is below it.
-func (t *Tree) weigh(n *Inode) dfs.Usage {
-	if n.Directory {
-		return n.own().Plus(t.below.of(n.ID))
-	}
-	return n.own()
-}
-
-// climb calls visit with a directory and all above it.
-func (t *Tree) climb(dir uint64, visit func(dir uint64)) {
-	for n, ok := t.dirs.Get(dir); ok; n, ok = t.dirs.Get(n.Parent) {
-		visit(n.ID)
-	}
-}
-
-func (t *Tree) charge(dir uint64, by dfs.Usage) {
-	t.climb(dir, func(dir uint64) { t.below.add(dir, by) })
-}
-
-// payers calls visit with the directories for which n counts, and the totals that it is in.
-func (t *Tree) payers(n *Inode, visit func(in totals, dir uint64)) {
-	if n.Parent != Trash {
-		t.climb(n.Parent, func(dir uint64) { visit(t.below, dir) })
-		return
-	}
-	item, _ := t.trash.Get(n.Name)
-	for _, dir := range item.payers {
-		visit(t.trashed, dir)
-	}
-}
-
-func (t *Tree) chargeFor(n *Inode, by dfs.Usage) {
-	t.payers(n, func(in totals, dir uint64) { in.add(dir, by) })
-}
-
-// Usage returns what a file takes or what lies in a directory, and what of the trash counts
-// for that directory.
-func (t *Tree) Usage(n *Inode) (live, trash dfs.Usage) {
-	if !n.Directory {
-		return n.own(), dfs.Usage{}
-	}
-	return t.below.of(n.ID), t.trashed.of(n.ID)
-}
-
-// Held returns what all files take, those in the trash included.
-func (t *Tree) Held() dfs.Usage { return t.used(Root) }
-
-func (t *Tree) used(dir uint64) dfs.Usage { return t.below.of(dir).Plus(t.trashed.of(dir)) }
-
-// QuotaOf returns the quota of a directory itself.
-func (t *Tree) QuotaOf(dir *Inode) dfs.Quota {
-	if q, ok := t.quotas.Get(dir.ID); ok {
-		return q.Quota
-	}
-	return dfs.Quota{}
-}
-
-// SetQuota bounds a directory; the zero Quota frees it. Errors: dfs.Invalid, also for less
-// than is used.
-func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
-	dir, err := t.Directory(path)
-	if err != nil {
-		return err
-	}
-	used := t.used(dir.ID)
-	switch unit, limit, needed := exceeded(q, dfs.Usage{}, used); {
-	case min(q.Bytes, q.Raw, q.Files) < 0:
-		return dfs.Errorf(dfs.Invalid, "a quota cannot be negative")
-	case unit != "":
-		return dfs.Errorf(dfs.Invalid, "%s uses %d %s, which is more than a quota of %d; delete something first, or allow more", path, needed, unit, limit)
-	case q == dfs.Quota{}:
-		t.quotas.Delete(dir.ID)
-	default:
-		t.quotas.Set(dir.ID, &quota{dir.ID, q})
-	}
-	return nil
-}
-
 // exceeded names the first bound that a growth would break, "" for none.
 func exceeded(q dfs.Quota, used, growth dfs.Usage) (unit string, limit, needed int64) {
 	switch after := used.Plus(growth); {
@@ -132,58 +54,186 @@ func exceeded(q dfs.Quota, used, growth dfs.Usage) (unit string, limit, needed i
 	return "", 0, 0
 }
 
-// CheckRoom tells whether all quotas hold when n takes a place, and both what stands there and
-// freed, which may be nil, go. Errors: dfs.OverQuota.
-func (t *Tree) CheckRoom(at Place, n, freed *Inode) (refusal error) {
-	if t.quotas.Len() == 0 {
+// accounts keeps the usage of each directory, and the quotas that bound it.
+type accounts struct {
+	below   totals // what lies in each directory
+	trashed totals // what each pays for in the trash
+	quotas  ordered.Map[uint64, *quota]
+}
+
+func newAccounts() accounts {
+	return accounts{newTotals(), newTotals(), ordered.NewMap[uint64, *quota]()}
+}
+
+func (a accounts) copy() accounts { return accounts{a.below.copy(), a.trashed.copy(), a.quotas.Copy()} }
+
+func (a *accounts) bytes() int64 {
+	return int64(a.below.Len()+a.trashed.Len()+a.quotas.Len()) * recordBytes
+}
+
+// add counts n, and all below it, for the directories that pay for it.
+func (a *accounts) add(live *index, trash *trashBin, n *Inode) {
+	by := a.weigh(n)
+	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
+}
+
+// remove undoes add.
+func (a *accounts) remove(live *index, trash *trashBin, n *Inode) {
+	by := a.weigh(n).Negated()
+	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
+}
+
+// open sets the total of a new directory whose content the directories above it already count.
+func (a *accounts) open(dir uint64, inside dfs.Usage) { a.below.Set(dir, inside) }
+
+// forget drops the total and the quota of a directory that is gone.
+func (a *accounts) forget(dir uint64) {
+	a.below.Delete(dir)
+	a.quotas.Delete(dir)
+}
+
+// trashPayers returns the directories that pay for what is deleted from dir into the trash.
+func (a *accounts) trashPayers(live *index, dir uint64) (payers []uint64) {
+	live.climb(dir, func(dir uint64) {
+		if _, bounded := a.quotas.Get(dir); bounded || dir == Root {
+			payers = append(payers, dir)
+		}
+	})
+	return payers
+}
+
+func (a *accounts) usage(n *Inode) (live, trash dfs.Usage) {
+	if !n.Directory {
+		return n.own(), dfs.Usage{}
+	}
+	return a.below.of(n.ID), a.trashed.of(n.ID)
+}
+
+func (a *accounts) quotaOf(dir uint64) dfs.Quota {
+	if q, ok := a.quotas.Get(dir); ok {
+		return q.Quota
+	}
+	return dfs.Quota{}
+}
+
+func (a *accounts) setQuota(dir uint64, path dfs.Path, q dfs.Quota) error {
+	used := a.used(dir)
+	switch unit, limit, needed := exceeded(q, dfs.Usage{}, used); {
+	case min(q.Bytes, q.Raw, q.Files) < 0:
+		return dfs.Errorf(dfs.Invalid, "a quota cannot be negative")
+	case unit != "":
+		return dfs.Errorf(dfs.Invalid, "%s uses %d %s, which is more than a quota of %d; delete something first, or allow more", path, needed, unit, limit)
+	case q == dfs.Quota{}:
+		a.quotas.Delete(dir)
+	default:
+		a.quotas.Set(dir, &quota{dir, q})
+	}
+	return nil
+}
+
+// weigh returns n and all that is below it.
+func (a *accounts) weigh(n *Inode) dfs.Usage {
+	if n.Directory {
+		return n.own().Plus(a.below.of(n.ID))
+	}
+	return n.own()
+}
+
+func (a *accounts) charge(live *index, dir uint64, by dfs.Usage) {
+	live.climb(dir, func(dir uint64) { a.below.add(dir, by) })
+}
+
+// payers calls visit with the directories for which n counts, and the totals that it is in.
+func (a *accounts) payers(live *index, trash *trashBin, n *Inode, visit func(in totals, dir uint64)) {
+	if n.Parent != Trash {
+		live.climb(n.Parent, func(dir uint64) { visit(a.below, dir) })
+		return
+	}
+	for _, dir := range trash.get(n.Name).payers {
+		visit(a.trashed, dir)
+	}
+}
+
+func (a *accounts) used(dir uint64) dfs.Usage { return a.below.of(dir).Plus(a.trashed.of(dir)) }
+
+func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *Inode) (refusal error) {
+	if a.quotas.Len() == 0 {
 		return nil
 	}
 	credit := make(map[uint64]dfs.Usage)
 	for _, gone := range []*Inode{at.Old, freed} {
 		if gone != nil {
-			t.payers(gone, func(_ totals, dir uint64) { credit[dir] = credit[dir].Plus(t.weigh(gone).Negated()) })
+			a.payers(live, trash, gone, func(_ totals, dir uint64) { credit[dir] = credit[dir].Plus(a.weigh(gone).Negated()) })
 		}
 	}
-	t.climb(at.deepest, func(dir uint64) {
-		q, bounded := t.quotas.Get(dir)
+	live.climb(at.deepest, func(dir uint64) {
+		q, bounded := a.quotas.Get(dir)
 		if !bounded || refusal != nil {
 			return
 		}
-		if unit, limit, needed := exceeded(q.Quota, t.used(dir), t.weigh(n).Plus(credit[dir])); unit != "" {
+		if unit, limit, needed := exceeded(q.Quota, a.used(dir), a.weigh(n).Plus(credit[dir])); unit != "" {
 			advice := "delete something with 'dfs rm --permanent'"
-			if t.trashed.of(dir).Files > 0 {
+			if a.trashed.of(dir).Files > 0 {
 				advice = "the trash counts, so try 'dfs trash empty'"
 			}
-			path, _ := t.PathOf(dir)
+			path, _ := live.PathOf(dir)
 			refusal = dfs.Errorf(dfs.OverQuota, "the quota of %s is %d %s, and this needs at least %d; %s, or ask for more", cmp.Or(path, "/"), limit, unit, needed, advice)
 		}
 	})
 	return refusal
 }
 
-// Recount computes all totals from the inodes of a valid tree.
-func (t *Tree) Recount() {
-	t.below, t.trashed = newTotals(), newTotals()
-	dirs := []*Inode{t.root(), {ID: Discarded}, {ID: Trash}, {ID: Staged}} // each behind its parent
+func (a *accounts) recount(live *index, trash *trashBin, past *history) {
+	a.below, a.trashed = newTotals(), newTotals()
+	dirs := []*Inode{live.root(), {ID: Discarded}, {ID: Trash}, {ID: Staged}} // each behind its parent
 	for i := 0; i < len(dirs); i++ {
-		sum := dfs.Usage{Snapshots: int64(len(t.Snapshots(dirs[i].ID)))}
-		t.Children(dirs[i].ID, "", func(n *Inode) bool {
+		sum := dfs.Usage{Snapshots: int64(len(past.of(dirs[i].ID)))}
+		live.Children(dirs[i].ID, "", func(n *Inode) bool {
 			if sum = sum.Plus(n.own()); n.Directory {
 				dirs = append(dirs, n)
 			}
 			return true
 		})
 		if dirs[i].Directory {
-			t.below.add(dirs[i].ID, sum)
+			a.below.add(dirs[i].ID, sum)
 		}
 	}
 	for _, dir := range slices.Backward(dirs) {
-		if _, ok := t.dirs.Get(dir.Parent); ok {
-			t.below.add(dir.Parent, t.below.of(dir.ID))
+		if _, ok := live.dirs.Get(dir.Parent); ok {
+			a.below.add(dir.Parent, a.below.of(dir.ID))
 		}
 	}
-	t.Children(Trash, "", func(n *Inode) bool {
-		t.chargeFor(n, t.weigh(n))
+	live.Children(Trash, "", func(n *Inode) bool {
+		a.add(live, trash, n)
 		return true
 	})
 }
+
+// Usage returns what a file takes or what lies in a directory, and what of the trash counts
+// for that directory.
+func (t *Tree) Usage(n *Inode) (live, trash dfs.Usage) { return t.accounts.usage(n) }
+
+// Held returns what all files take, those in the trash included.
+func (t *Tree) Held() dfs.Usage { return t.accounts.used(Root) }
+
+// QuotaOf returns the quota of a directory itself.
+func (t *Tree) QuotaOf(dir *Inode) dfs.Quota { return t.accounts.quotaOf(dir.ID) }
+
+// SetQuota bounds a directory; the zero Quota frees it. Errors: dfs.Invalid, also for less
+// than is used.
+func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
+	dir, err := t.Directory(path)
+	if err != nil {
+		return err
+	}
+	return t.accounts.setQuota(dir.ID, path, q)
+}
+
+// CheckRoom tells whether all quotas hold when n takes a place, and both what stands there and
+// freed, which may be nil, go. Errors: dfs.OverQuota.
+func (t *Tree) CheckRoom(at Place, n, freed *Inode) error {
+	return t.accounts.checkRoom(&t.index, &t.trash, at, n, freed)
+}
+
+// Recount computes all totals from the inodes of a valid tree.
+func (t *Tree) Recount() { t.accounts.recount(&t.index, &t.trash, &t.history) }

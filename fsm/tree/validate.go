@@ -13,8 +13,8 @@ import (
 // unique, and that check accepts each inode.
 func (t *Tree) Validate(check func(*Inode) error) error {
 	var fault error
-	ids := make([]uint64, 0, t.inodes.Len())
-	t.inodes.Scan(func(n *Inode) bool {
+	ids := make([]uint64, 0, t.Len())
+	t.Scan(func(n *Inode) bool {
 		ids = append(ids, n.ID)
 		if fault = t.validateInode(n); fault == nil {
 			fault = check(n)
@@ -25,23 +25,23 @@ func (t *Tree) Validate(check func(*Inode) error) error {
 		return fault
 	}
 	slices.Sort(ids)
-	if len(slices.Compact(ids)) != t.inodes.Len() {
+	if len(slices.Compact(ids)) != t.Len() {
 		return errors.New("two inodes share an ID")
 	}
-	if err := cmp.Or(t.findCycle(), t.validateTables()); err != nil {
+	if err := cmp.Or(t.findCycle(), t.trash.validate(&t.index), t.history.validateSnapshots(&t.index), t.validateCopies()); err != nil {
 		return err
 	}
-	return t.validatePast(check)
+	return t.history.validatePast(&t.index, check)
 }
 
 func (t *Tree) validateInode(n *Inode) error {
-	if _, ok := t.dirs.Get(n.Parent); !ok && !isHiddenRoot(n.Parent) {
+	if _, ok := t.DirectoryByID(n.Parent); !ok && !isHiddenRoot(n.Parent) {
 		return fmt.Errorf("inode %d is in directory %d, which is not there", n.ID, n.Parent)
 	}
-	if _, ok := t.trash.Get(n.Name); n.Parent == Trash && !ok {
+	if n.Parent == Trash && t.trash.get(n.Name) == nil {
 		return fmt.Errorf("inode %d is in the trash, and nothing says where it came from", n.ID)
 	}
-	if n.born > t.epoch || n.Version() >= t.NextID || n.ID <= Discarded || n.ID >= t.NextID {
+	if n.born > t.history.epoch || n.Version() >= t.NextID || n.ID <= Discarded || n.ID >= t.NextID {
 		return fmt.Errorf("inode %d is not within the counter", n.ID)
 	}
 	if n.Below != (Extent{}) && (!n.Directory || !t.measured) {
@@ -53,20 +53,35 @@ func (t *Tree) validateInode(n *Inode) error {
 	return nil
 }
 
+// validateCopies makes sure that each job finds its snapshot and the directories that it fills.
+func (t *Tree) validateCopies() error {
+	for id, c := range t.copies.byID.Scan {
+		_, good := t.history.snapshots.Get(*c.snapshot())
+		for _, level := range c.stack {
+			_, root := t.whereabouts(level.to)
+			good = good && root == Staged
+		}
+		if top, _ := t.Staging(id); !good || top == nil {
+			return fmt.Errorf("copy %d has lost its source or its target", id)
+		}
+	}
+	return nil
+}
+
 // findCycle looks for directories that lie in themselves. It walks up from
 // each directory to one that is known to end at the top.
-func (t *Tree) findCycle() error {
+func (ix *index) findCycle() error {
 	good := map[uint64]bool{Root: true}
 	var fault error
-	t.dirs.Scan(func(id uint64, _ *Inode) bool {
+	ix.dirs.Scan(func(id uint64, _ *Inode) bool {
 		var way []uint64
 		for !good[id] {
-			if len(way) > t.dirs.Len() {
+			if len(way) > ix.dirs.Len() {
 				fault = fmt.Errorf("directory %d lies in itself", id)
 				return false
 			}
 			way = append(way, id)
-			dir, ok := t.dirs.Get(id)
+			dir, ok := ix.dirs.Get(id)
 			if !ok { // a hidden root
 				break
 			}
@@ -80,27 +95,11 @@ func (t *Tree) findCycle() error {
 	return fault
 }
 
-// validateTables makes sure that the trash, snapshots and copies find what they refer to.
-func (t *Tree) validateTables() error {
-	for id, item := range t.trash.Scan {
-		if t.Child(Trash, id) == nil || item.Path.IsZero() {
-			return fmt.Errorf("%.40q is said to be in the trash and is not", id)
-		}
-	}
-	for s := range t.snapshots.Scan {
-		_, there := t.dirs.Get(s.dir)
-		if s.epoch >= t.epoch || !s.attributes.Valid() || s.Name != "" && (!there || dfs.CheckName(s.Name) != nil) {
+func (h *history) validateSnapshots(live *index) error {
+	for s := range h.snapshots.Scan {
+		_, there := live.dirs.Get(s.dir)
+		if s.epoch >= h.epoch || !s.attributes.Valid() || s.Name != "" && (!there || dfs.CheckName(s.Name) != nil) {
 			return fmt.Errorf("snapshot %d of directory %d cannot have been taken", s.id, s.dir)
-		}
-	}
-	for id, c := range t.copies.Scan {
-		_, good := t.snapshots.Get(*c.snapshot())
-		for _, level := range c.stack {
-			_, root := t.whereabouts(level.to)
-			good = good && root == Staged
-		}
-		if top, _ := t.Staging(id); !good || top == nil {
-			return fmt.Errorf("copy %d has lost its source or its target", id)
 		}
 	}
 	return nil
@@ -108,34 +107,34 @@ func (t *Tree) validateTables() error {
 
 // validatePast also makes sure that no directory of the past lies in itself, which would keep
 // shown from ending.
-func (t *Tree) validatePast(check func(*Inode) error) error {
-	for f := range t.past.Scan {
-		if f.born >= f.died || f.died > t.epoch {
+func (h *history) validatePast(live *index, check func(*Inode) error) error {
+	for f := range h.past.Scan {
+		if f.born >= f.died || f.died > h.epoch {
 			return fmt.Errorf("inode %d is said to have lived from epoch %d until %d", f.ID, f.born, f.died)
 		}
 		if err := check(f.Inode); err != nil {
 			return err
 		}
 	}
-	if t.pastDirs.Len() == 0 {
+	if h.pastDirs.Len() == 0 {
 		return nil
 	}
 	// A ring is complete at the birth of its youngest member.
 	ends := func(n *Inode) bool {
 		born := n.born
-		for steps := t.dirs.Len() + t.pastDirs.Len(); n != nil && steps >= 0; steps-- {
-			n = t.directoryIn(n.Parent, born)
+		for steps := live.dirs.Len() + h.pastDirs.Len(); n != nil && steps >= 0; steps-- {
+			n = h.directoryIn(live, n.Parent, born)
 		}
 		return n == nil
 	}
 	last := former{Inode: new(Inode)}
-	for f := range t.pastDirs.Scan {
-		if now, there := t.dirs.Get(f.ID); there && now.born < f.died || last.ID == f.ID && f.born < last.died || !ends(f.Inode) {
+	for f := range h.pastDirs.Scan {
+		if now, there := live.dirs.Get(f.ID); there && now.born < f.died || last.ID == f.ID && f.born < last.died || !ends(f.Inode) {
 			return fmt.Errorf("directory %d was in two places at once, or in itself", f.ID)
 		}
 		last = f
 	}
-	for id, dir := range t.dirs.Scan {
+	for id, dir := range live.dirs.Scan {
 		if !ends(dir) {
 			return fmt.Errorf("directory %d was in itself", id)
 		}
@@ -144,11 +143,11 @@ func (t *Tree) validatePast(check func(*Inode) error) error {
 }
 
 // directoryIn returns a directory as it was in an epoch; nil when that is not kept.
-func (t *Tree) directoryIn(id uint64, e Epoch) (dir *Inode) {
-	if now, there := t.dirs.Get(id); there && now.born <= e {
+func (h *history) directoryIn(live *index, id uint64, e Epoch) (dir *Inode) {
+	if now, there := live.dirs.Get(id); there && now.born <= e {
 		return now
 	}
-	t.pastDirs.Ascend(former{&Inode{ID: id}, e + 1}, func(f former) bool {
+	h.pastDirs.Ascend(former{&Inode{ID: id}, e + 1}, func(f former) bool {
 		if f.ID == id && f.livedIn(e) {
 			dir = f.Inode
 		}

@@ -66,8 +66,8 @@ func ofExtents() []Mutant {
 			Name: "rename-beyond-reach",
 			Edits: []Edit{{
 				File: "fsm/tree/extent.go",
-				Old:  "if !t.measured || below.fits(to) ||",
-				New:  "if !t.measured || !below.fits(to) ||",
+				Old:  "if !ix.measured || below.fits(to) ||",
+				New:  "if !ix.measured || !below.fits(to) ||",
 			}},
 			Scenario: "TestRenameBeyondReach", Package: "fsm", Symptom: `want "invalid"`,
 		},
@@ -75,8 +75,8 @@ func ofExtents() []Mutant {
 			Name: "commit-beyond-reach",
 			Edits: []Edit{{
 				File: "fsm/upload.go",
-				Old:  "if s.bounded() && !tree.Reachable(",
-				New:  "if !s.bounded() && !tree.Reachable(",
+				Old:  "if tx.bounded() && !tree.Reachable(",
+				New:  "if !tx.bounded() && !tree.Reachable(",
 			}},
 			Scenario: "TestFileBeyondReach", Package: "fsm", Symptom: `want "conflict"`,
 		},
@@ -189,8 +189,8 @@ func ofTables() []Mutant {
 			Name: "members-without-bound",
 			Edits: []Edit{{
 				File: "fsm/bounds.go",
-				Old:  "s.members.Len() >= roster.Max {",
-				New:  "s.members.Len() > roster.Max {",
+				Old:  "tx.members.Len() >= roster.Max {",
+				New:  "tx.members.Len() > roster.Max {",
 			}},
 			Scenario: "TestMembersAreBounded", Package: "fsm", Symptom: `want "over_limit"`,
 		},

@@ -1,0 +1,92 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// transaction is one command being applied: it knows the caller, checks the caller's conditions,
+// and emits the events. There is no rollback, so a command makes every check before its first
+// change.
+type transaction struct {
+	*tables
+	acting access.Rights // of whoever has asked for the command
+}
+
+// checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.
+func (tx *transaction) checkCondition(c *dfs.Condition, n *tree.Inode, path dfs.Path, deep bool) error {
+	return cmp.Or(checkVersion(c, n, path), tx.checkLocks(c, path, deep))
+}
+
+func (tx *transaction) checkLocks(c *dfs.Condition, path dfs.Path, deep bool) error {
+	return tx.leases.Check(c, tx.acting.Key(), path, deep)
+}
+
+// maxAnnounced is how many names a tree that appears at once may have for each to get an event.
+const maxAnnounced = 1024
+
+func (tx *transaction) emit(e event.Event) {
+	if tx.level >= NamespaceLevel {
+		tx.events.Add(e)
+	}
+}
+
+// emitFile tells of a file that has taken the place of old, which may be nil.
+func (tx *transaction) emitFile(path dfs.Path, old *tree.Inode) {
+	kind := event.Create
+	if old != nil {
+		kind = event.Modify
+	}
+	tx.emit(event.Event{Type: kind, Path: path})
+}
+
+// emitParents tells of the last count directories of a path, from the top.
+func (tx *transaction) emitParents(dir dfs.Path, count int) {
+	if count > 0 {
+		tx.emitParents(dir.Parent(), count-1)
+		tx.emit(event.Event{Type: event.Mkdir, Path: dir})
+	}
+}
+
+// makeParents makes the directory dir, in which a place is, and returns its ID.
+func (tx *transaction) makeParents(at tree.Place, dir dfs.Path, implicit bool) uint64 {
+	tx.emitParents(dir, len(at.Missing))
+	return tx.tree.MakeParents(at, tx.clock, implicit)
+}
+
+// emitArrival tells of a copy or of something from the trash that has taken the place of old.
+func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
+	if old != nil && (old.Directory || n.Directory) {
+		tx.emit(event.Event{Type: event.Delete, Path: path})
+		old = nil
+	}
+	if !n.Directory {
+		tx.emitFile(path, old)
+		return
+	}
+	inside, _ := tx.tree.Usage(n)
+	large := inside.Files+inside.Directories > maxAnnounced
+	if tx.emit(event.Event{Type: event.Mkdir, Path: path, Tree: large}); large {
+		return
+	}
+	tx.tree.Children(n.ID, "", func(child *tree.Inode) bool {
+		if below, err := path.Join(child.Name); err == nil { // else no path leads there
+			tx.emitArrival(below, child, nil)
+		}
+		return true
+	})
+}
+
+// remove frees the name of n, which is at path, for good or into the trash.
+func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
+	how := tree.Supersession{Now: tx.clock}
+	if trash {
+		how.TrashAs, how.By = path, tx.acting.Key()
+	}
+	tx.tree.Supersede(n.Place(), nil, how)
+	tx.emit(event.Event{Type: event.Delete, Path: path})
+}

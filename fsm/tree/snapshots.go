@@ -1,0 +1,55 @@
+package tree
+
+import (
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Snapshots returns those of a directory, the oldest first.
+func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir) }
+
+// TakeSnapshot keeps a directory as it is, in the same time whatever its size.
+func (t *Tree) TakeSnapshot(path dfs.Path, name string, now int64) error {
+	dir, err := t.Directory(path)
+	switch bad := dfs.CheckName(name); {
+	case bad != nil:
+		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot, which is called like a file: %w", name, bad)
+	case err != nil:
+		return err
+	case t.Child(dir.ID, dfs.SnapshotDir) != nil:
+		return dfs.Errorf(dfs.Conflict, "something in %s is called %s and would hide the snapshots; rename it first", path, dfs.SnapshotDir)
+	case t.history.named(dir.ID, name) != nil:
+		return dfs.Errorf(dfs.Exists, "%s has a snapshot %q already; choose another name", path, name)
+	case len(t.Snapshots(dir.ID)) >= MaxSnapshots:
+		return dfs.Errorf(dfs.TooLarge, "%s has %d snapshots, which is as many as can be; remove one first", path, MaxSnapshots)
+	}
+	s := &Snapshot{Name: name, Taken: now, attributes: dir.Attributes()}
+	if err = t.hold(Ref{Inode: dir, epoch: present}, s); err == nil {
+		t.accounts.charge(&t.index, s.dir, dfs.Usage{Snapshots: 1})
+	}
+	return err
+}
+
+// DeleteSnapshot ends a snapshot at once. Purge releases what only it has held.
+func (t *Tree) DeleteSnapshot(path dfs.Path, name string) error {
+	dir, err := t.Directory(path)
+	if err != nil {
+		return err
+	}
+	s := t.history.named(dir.ID, name)
+	if s == nil {
+		return dfs.Errorf(dfs.NotFound, "%s has no snapshot %.80q; 'dfs snapshot ls' lists them", path, name)
+	}
+	t.accounts.charge(&t.index, s.dir, dfs.Usage{Snapshots: -1})
+	t.history.drop(s)
+	return nil
+}
+
+// hold makes s a snapshot of a directory as the reader of top sees it.
+func (t *Tree) hold(top Ref, s *Snapshot) error {
+	err := t.history.endEpoch(top, s)
+	if err == nil {
+		s.id = t.NewID()
+		t.history.add(s)
+	}
+	return err
+}

@@ -1,0 +1,57 @@
+package tree
+
+import (
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Commands change the namespace in two steps. Supersede changes which record has a name, and
+// Modify changes an inode and leaves its names alone. A rule that must hold for every command,
+// such as what becomes of a replaced file, belongs into one of them.
+
+// Supersession is what Supersede needs to know besides the two records.
+type Supersession struct {
+	Now      int64     // clock
+	Implicit bool      // the parents that are made are implicit
+	TrashAs  dfs.Path  // unless zero, the old record goes into the trash, as deleted from this path
+	By       dfs.KeyID // who has deleted it
+}
+
+// Supersede takes the name of a place from the record that has it, if any, decides the fate of
+// that record, and gives the name to next, making missing parents. It cannot fail.
+//
+// A nil next leaves the name free. One with ID 0 is a new inode, whose chunks the caller has
+// retained. Any other is moved from where it is.
+func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
+	switch {
+	case at.Old == nil:
+	case how.TrashAs.IsZero():
+		t.Discard(at.Old)
+	default:
+		t.MoveToTrash(at.Old, how.TrashAs, how.By, how.Now)
+	}
+	if next == nil {
+		return
+	}
+	parent := t.MakeParents(at, how.Now, how.Implicit)
+	name := strings.Clone(at.name) // so that its path need not stay in memory
+	if next.ID == 0 {
+		next.Parent, next.Name = parent, name
+		t.Add(next)
+		return
+	}
+	t.move(next, parent, name)
+	t.widen(parent, next.Below.Under(name))
+	if next.Parent == Trash {
+		t.trash.forget(next.Name)
+	}
+}
+
+// Modify gives the inode old the content and the attributes of changed, a copy that the tree
+// takes over. The inode keeps its ID and its name. Chunks that a file has lost are for the
+// caller to release afterwards, with DiscardContent.
+func (t *Tree) Modify(old, changed *Inode) {
+	changed.ID, changed.Parent, changed.Name = old.ID, old.Parent, old.Name
+	t.Update(old, changed)
+}
