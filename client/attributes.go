@@ -4,7 +4,6 @@ import (
 	"context"
 	"io/fs"
 	"iter"
-	"strconv"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
@@ -26,10 +25,10 @@ func NewAttributes(all map[string]string) (Attributes, error) {
 	return Attributes{packed}, outcome(err)
 }
 
-// Preserving returns the attributes that keep permissions and a time. Errors: ErrInvalid for a
-// year beyond 9999.
+// Preserving returns the attributes that keep a mode (permissions, set-ID and sticky bits) and a
+// time. Errors: ErrInvalid for a year beyond 9999.
 func Preserving(mode fs.FileMode, mtime time.Time) (Attributes, error) {
-	return NewAttributes(map[string]string{dfs.AttrMode: strconv.FormatUint(uint64(mode.Perm()), 8), dfs.AttrMTime: dfs.FormatTime(mtime)})
+	return NewAttributes(map[string]string{dfs.AttrMode: dfs.FormatMode(mode), dfs.AttrMTime: dfs.FormatTime(mtime)})
 }
 
 // Get returns a value, and whether there is one.

@@ -3,7 +3,6 @@ package client
 import (
 	"io/fs"
 	"path"
-	"strconv"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -61,7 +60,8 @@ func (e Entry) Target() string {
 	return target
 }
 
-// Mode returns the type, and the permissions that were stored or else the usual ones.
+// Mode returns the type with the stored permissions, set-ID and sticky bits, or with the default
+// permissions if none are stored.
 func (e Entry) Mode() fs.FileMode {
 	mode := fs.FileMode(0o644)
 	switch e.Type {
@@ -70,9 +70,8 @@ func (e Entry) Mode() fs.FileMode {
 	case TypeSymlink:
 		mode = fs.ModeSymlink | 0o777
 	}
-	if text, ok := e.Attributes.Get(dfs.AttrMode); ok {
-		bits, _ := strconv.ParseUint(text, 8, 12) // it was checked when it was read
-		mode = mode.Type() | fs.FileMode(bits).Perm()
+	if stored, ok := e.Attributes.packed.Mode(); ok {
+		mode = mode.Type() | stored
 	}
 	return mode
 }

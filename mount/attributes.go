@@ -20,8 +20,14 @@ import (
 // Attributes that name the owner, in decimal.
 const attrUID, attrGID = "uid", "gid"
 
-// keptModes leaves out the set-ID bits, which others could abuse.
-const keptModes = 0o1777
+// keptModes returns the mode bits that the mount stores and shows. Files get no set-ID bits,
+// because a write would not clear them.
+func keptModes(directory bool) uint32 {
+	if directory {
+		return 0o7777
+	}
+	return 0o1777
+}
 
 // snapshotOf returns the beginning of a path that names a snapshot or the directory of them, or "".
 func snapshotOf(path string) string {
@@ -56,7 +62,7 @@ func (fs *fileSystem) attrOf(n *node) fuse.Attr {
 		Size:    uint64(entry.Size),
 		Blocks:  uint64(entry.Size+511) / 512,
 		Blksize: maxRequest,
-		Mode:    typeOf(entry) | number(entry, dfs.AttrMode, 8, uint32(entry.Mode().Perm()))&keptModes,
+		Mode:    typeOf(entry) | number(entry, dfs.AttrMode, 8, uint32(entry.Mode().Perm()))&keptModes(entry.IsDir()),
 		Owner:   fuse.Owner{Uid: number(entry, attrUID, 10, fs.owner.Uid), Gid: number(entry, attrGID, 10, fs.owner.Gid)},
 	}
 	if entry.Type == client.TypeSymlink {
@@ -72,7 +78,7 @@ func (fs *fileSystem) attrOf(n *node) fuse.Attr {
 // firstAttributes are those of something new. What need not be said takes no memory of NameNodes.
 func (fs *fileSystem) firstAttributes(owner fuse.Owner, mode, usual uint32) map[string]string {
 	all := make(map[string]string)
-	if mode &= keptModes; mode != usual {
+	if mode &= keptModes(false); mode != usual { // mkdir(2) passes no set-ID bits either
 		all[dfs.AttrMode] = strconv.FormatUint(uint64(mode), 8)
 	}
 	if owner != fs.owner {
@@ -130,7 +136,7 @@ func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 	n.using.Lock()
 	defer n.using.Unlock()
 	if !resized {
-		return fs.status(fs.setAttributes(n, changesOf(in)))
+		return fs.status(fs.setAttributes(n, changesOf(in, fs.entry(n).IsDir())))
 	}
 	if err := fs.mayWrite(fs.entry(n).Path); err != nil {
 		return fs.status(err)
@@ -138,10 +144,10 @@ func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 	return fs.status(fs.resize(n, int64(size)))
 }
 
-func changesOf(in *fuse.SetAttrIn) map[string]string {
+func changesOf(in *fuse.SetAttrIn, directory bool) map[string]string {
 	set := make(map[string]string)
 	if mode, ok := in.GetMode(); ok {
-		set[dfs.AttrMode] = strconv.FormatUint(uint64(mode&keptModes), 8)
+		set[dfs.AttrMode] = strconv.FormatUint(uint64(mode&keptModes(directory)), 8)
 	}
 	if uid, ok := in.GetUID(); ok {
 		set[attrUID] = strconv.FormatUint(uint64(uid), 10)

@@ -105,13 +105,13 @@ func attributes(b bed, root string) {
 	f := b.open(dir+"/f", os.O_CREATE|os.O_WRONLY)
 	// The order of cp -p: the time is set before the close.
 	must(b.t, write(f, "x"), os.Chtimes(f.Name(), then, then), f.Chown(12, 34), syscall.Chmod(f.Name(), 0o4751), f.Close())
-	must(b.t, os.Symlink("f", dir+"/l"), os.Lchown(dir+"/l", 5, 6), os.Mkdir(dir+"/d", 0o700), os.Chmod(dir, 0o711))
+	must(b.t, os.Symlink("f", dir+"/l"), os.Lchown(dir+"/l", 5, 6), os.Mkdir(dir+"/d", 0o700), syscall.Chmod(dir, 0o3711))
 	other := b.mount(root)
 	st := b.stat(other + "/f")
 	if st.Mode != syscall.S_IFREG|0o751 || st.Uid != 12 || st.Gid != 34 || st.Mtim.Nano() != then.UnixNano() || st.Ino != b.stat(dir+"/f").Ino {
 		b.t.Errorf("another mount shows %+v", st)
 	}
-	if l, d, top := b.stat(other+"/l"), b.stat(other+"/d"), b.stat(other); l.Uid != 5 || l.Size != 1 || d.Mode&0o777 != 0o700 || top.Mode&0o777 != 0o711 {
+	if l, d, top := b.stat(other+"/l"), b.stat(other+"/d"), b.stat(other); l.Uid != 5 || l.Size != 1 || d.Mode&0o777 != 0o700 || top.Mode&0o7777 != 0o3711 {
 		b.t.Errorf("another mount shows %+v, %+v and %+v", l, d, top)
 	}
 	must(b.t, writeFile(dir+"/f", ""), os.Chtimes(dir+"/f", then, then), writeFile(dir+"/f", ""))

@@ -8,11 +8,11 @@ export function size(bytes) {
   return `${bytes.toFixed(unit && Math.abs(bytes) < 100 ? 1 : 0)}\u00a0${units[unit]}`;
 }
 
-// parseSize reads "10 GiB" or "1.5TB"; nothing is 0.
+// parseSize reads sizes as the command line does: G and GiB are powers of 1024, GB of 1000. Nothing is 0.
 export function parseSize(text) {
-  const [, number, prefix, binary] = /^\s*(\d+(?:\.\d+)?)?\s*(?:([kmgtp])(i)?)?b?\s*$/i.exec(text) ?? [];
+  const [, number, prefix, suffix] = /^\s*(\d+(?:\.\d+)?)?\s*(?:([kmgtp])(i?b?)|b)?\s*$/i.exec(text) ?? [];
   if (text.trim() && !number) throw new Error(`"${text}" is no size: write it like 10 GiB`);
-  return Math.round((number ?? 0) * (binary ? 1024 : 1000) ** (prefix ? 1 + 'kmgtp'.indexOf(prefix.toLowerCase()) : 0));
+  return Math.round((number ?? 0) * (suffix?.toLowerCase() === 'b' ? 1000 : 1024) ** (prefix ? 1 + 'kmgtp'.indexOf(prefix.toLowerCase()) : 0));
 }
 
 // exactSize writes what parseSize reads as the same number.

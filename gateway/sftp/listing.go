@@ -6,8 +6,10 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"math"
 	"path"
 	"strconv"
+	"time"
 
 	"github.com/pkg/sftp"
 
@@ -43,7 +45,7 @@ func firstAttributes(request packet) map[string]string {
 	return set
 }
 
-func formatMode(mode uint32) string { return strconv.FormatUint(uint64(mode&0o777), 8) }
+func formatMode(mode uint32) string { return strconv.FormatUint(uint64(mode&0o7777), 8) }
 
 // Filelist implements sftp.FileLister.
 func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
@@ -79,11 +81,18 @@ func (s *session) stat(ctx context.Context, name string, follow bool) (client.En
 	return s.user.Lstat(ctx, full)
 }
 
+// fileInfo clamps the time to the 32 bits of SFTP version 3, in which it would wrap around.
+type fileInfo struct{ fs.FileInfo }
+
+func (i fileInfo) ModTime() time.Time {
+	return time.Unix(min(max(i.FileInfo.ModTime().Unix(), 0), math.MaxUint32), 0)
+}
+
 // single is how the library wants to be told of one entry.
 type single client.Entry
 
 func (e single) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
-	infos[0] = client.Entry(e).Info()
+	infos[0] = fileInfo{client.Entry(e).Info()}
 	return 1, io.EOF
 }
 
@@ -138,7 +147,7 @@ func (l *listing) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
 		if !more {
 			return i, io.EOF
 		}
-		infos[i], l.failure = e.Info(), refusalOf(err)
+		infos[i], l.failure = fileInfo{e.Info()}, refusalOf(err)
 	}
 	return 0, l.failure // again and again, so that nobody takes a part for the whole
 }

@@ -337,13 +337,20 @@ func TestNamespace(t *testing.T) {
 	s.fails(c.RemoveDirectory("/dir/b"), nil)
 	s.fails(c.Link("/dir/b", "/hard"), nil)
 	s.fails(c.Symlink("b", "/no/link"), fs.ErrNotExist)
-	s.must(errors.Join(c.Symlink("dir/b", "/link"), c.Chmod("/link", 0o751), c.Chown("/link", 1, 1)))
+	s.must(errors.Join(c.Symlink("dir/b", "/link"), c.Chmod("/link", fs.ModeSetgid|fs.ModeSticky|0o751), c.Chown("/link", 1, 1)))
 	target, _ := c.ReadLink("/link")
 	reached, _ := c.RealPath("dir/../link")
 	link, _ := c.Lstat("/link")
 	file, err := c.Stat("/link")
-	if s.must(err); target != "dir/b" || reached != "/dir/b" || link.Mode().Type() != fs.ModeSymlink || file.Mode() != 0o751 {
+	if s.must(err); target != "dir/b" || reached != "/dir/b" || link.Mode().Type() != fs.ModeSymlink || file.Mode() != fs.ModeSetgid|fs.ModeSticky|0o751 {
 		t.Fatal(target, reached, link.Mode(), file.Mode())
+	}
+	for stored, shown := range map[int64]int64{-1e9: 0, 3e9: 3e9, 1e10: 1<<32 - 1} {
+		attributes, err := client.Preserving(0o644, time.Unix(stored, 0))
+		s.must(errors.Join(err, s.Operator.SetAttributes(t.Context(), "/dir/b", client.AttributeChange{Set: attributes})))
+		if file, err = c.Stat("/dir/b"); err != nil || file.ModTime().Unix() != shown {
+			t.Fatalf("the time %d is shown as %v: %v", stored, file, err)
+		}
 	}
 	s.must(errors.Join(c.Remove("/dir/b"), c.RemoveDirectory("/dir")))
 	var trashed []string
