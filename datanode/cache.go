@@ -1,7 +1,7 @@
 package datanode
 
 // Cache says which large chunks of uploads stay in the page cache when they are durable.
-// Decision 0030 has the measurements.
+// Decision 0013 has the reasons.
 type Cache string
 
 // The values of Cache.

@@ -147,7 +147,7 @@ func TestEachCauseIsTestedAndDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../docs/status.md")
+	page, err := os.ReadFile("../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func TestEachCauseIsTestedAndDocumented(t *testing.T) {
 	declared := regexp.MustCompile(`Cause = "(\w+)"`).FindAllSubmatch(source, -1)
 	for _, match := range declared {
 		if cause := string(match[1]); !tested[Cause(cause)] || !strings.Contains(string(page), "`"+cause+"`") {
-			t.Errorf("%s needs a case here, and a place in docs/status.md", cause)
+			t.Errorf("%s needs a case here, and a place in docs/monitoring.md", cause)
 		}
 	}
 	if len(declared) != len(tested) {

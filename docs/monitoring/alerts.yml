@@ -1,4 +1,4 @@
-# Alert rules for one cluster. docs/operations.md says what each means and what to do; in every
+# Alert rules for one cluster. docs/monitoring.md says what each means and what to do; in every
 # case `dfs status` names the cause and the command. "max by" keeps an alert from beginning anew
 # when another NameNode takes over the metrics of the leader.
 groups:

@@ -17,7 +17,7 @@ const searchesPerName = 4
 
 // Epoch is the time between two snapshots, of whichever directories. A snapshot is only the
 // number of the epoch that it ends. An inode that a snapshot shows is put into the past when it
-// is changed, as ZFS does with the birth times of blocks. Decision 0031 has the reasons.
+// is changed, as ZFS does with the birth times of blocks. Decision 0011 has the reasons.
 type Epoch uint32
 
 // present is the epoch from which the tree is seen as it is.

@@ -66,8 +66,8 @@ func TestReadmeShowsAProgramThatRuns(t *testing.T) {
 	}
 }
 
-// TestBookExplainsEveryAlert: whoever is woken by an alert looks for its name in the book.
-func TestBookExplainsEveryAlert(t *testing.T) {
+// TestManualExplainsEveryAlert: whoever is woken by an alert looks for its name in the manual.
+func TestManualExplainsEveryAlert(t *testing.T) {
 	names := func(file, pattern string) (found []string) {
 		content, err := os.ReadFile(file)
 		if err != nil {
@@ -80,8 +80,64 @@ func TestBookExplainsEveryAlert(t *testing.T) {
 		return found
 	}
 	rules := names("../../docs/monitoring/alerts.yml", `- alert: (\w+)`)
-	explained := names("../../docs/operations.md", `(?m)^### (DFS\w+)$`)
+	explained := names("../../docs/monitoring.md", "(?m)^\\| \\**`(DFS\\w+)`")
 	if len(rules) == 0 || !slices.Equal(rules, explained) {
-		t.Errorf("alerts.yml has %v\noperations.md has %v", rules, explained)
+		t.Errorf("alerts.yml has %v\nmonitoring.md has %v", rules, explained)
 	}
+}
+
+// TestLinksLeadSomewhere checks the relative links of all pages, with their anchors, and the
+// pages that source files name.
+func TestLinksLeadSomewhere(t *testing.T) {
+	var pages []string
+	for _, pattern := range []string{"../../*.md", "../../docs/*.md", "../../docs/*/*.md"} {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no %s: %v", pattern, err)
+		}
+		pages = append(pages, found...)
+	}
+	link := regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]+))?\)`)
+	for _, page := range pages {
+		for _, match := range link.FindAllStringSubmatch(readText(t, page), -1) {
+			target := page
+			if match[1] != "" {
+				target = filepath.Join(filepath.Dir(page), match[1])
+			}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: %v", page, err)
+			} else if match[2] != "" && !slices.Contains(anchors(readText(t, target)), match[2]) {
+				t.Errorf("%s: %s has no heading #%s", page, target, match[2])
+			}
+		}
+	}
+	named := regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md`)
+	for _, file := range sources(t) {
+		if file.test {
+			continue
+		}
+		for _, page := range named.FindAllString(readText(t, "../../"+file.name), -1) {
+			if _, err := os.Stat("../../" + page); err != nil && page != "docs/readme.md" { // that is a file in the example of 'dfs dev'
+				t.Errorf("%s: %v", file.name, err)
+			}
+		}
+	}
+}
+
+// anchors returns those that GitHub derives from the headings of a page.
+func anchors(page string) (all []string) {
+	dropped := regexp.MustCompile(`[^a-z0-9 _-]`)
+	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(page, -1) {
+		all = append(all, strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(heading[1]), ""), " ", "-"))
+	}
+	return all
+}
+
+func readText(t *testing.T, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
 }

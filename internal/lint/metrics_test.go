@@ -35,20 +35,20 @@ func declaredMetrics(t *testing.T) map[string]string {
 }
 
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	metrics := declaredMetrics(t)
 	documented := make(map[string]string)
-	for _, row := range regexp.MustCompile("(?m)^\\| `(dfs_\\w+)` \\|[^|]*\\|[^|]*\\| (.*) \\|$").FindAllStringSubmatch(string(page), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `(dfs_\\w+)[^`]*` \\|[^|]*\\| (.*) \\|$").FindAllStringSubmatch(string(page), -1) {
 		if documented[row[1]] = row[2]; metrics[row[1]] == "" {
-			t.Errorf("docs/metrics.md lists %s, which no daemon has", row[1])
+			t.Errorf("docs/monitoring.md lists %s, which no daemon has", row[1])
 		}
 	}
 	for name, help := range metrics {
 		if documented[name] != help {
-			t.Errorf("docs/metrics.md needs the row\n| `%s` | TYPE | LABELS | %s |", name, help)
+			t.Errorf("docs/monitoring.md needs the row\n| `%s{LABELS}` | TYPE | %s |", name, help)
 		}
 	}
 	for _, file := range []string{"alerts.yml", "grafana.json"} {

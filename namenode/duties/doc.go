@@ -4,7 +4,7 @@
 // NameNode, so that one process may lead several groups.
 //
 // Each duty is a type with a file of its own. What it remembers has one owner and
-// one lock; docs/locking.md lists them. To add a duty: a type that embeds *group,
+// one lock. To add a duty: a type that embeds *group,
 // a method for one round, and a line in Duties.Run.
 //
 //   - duties.go: the interfaces, and all duties from election to loss

@@ -14,7 +14,7 @@ import (
 )
 
 // maxEntriesInFlight is how many log entries are on their way at once. With more,
-// each carries less, and the same changes cost more: see decision 0012.
+// each carries less, and the same changes cost more: see decision 0029.
 const maxEntriesInFlight = 1
 
 // Group is the Raft group, as far as a change needs it.

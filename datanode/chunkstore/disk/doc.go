@@ -19,5 +19,5 @@
 // Several disks are looked at together by Choose, OnEach and SpaceOf.
 //
 // One lock, Disk.mu, guards all that is remembered; it is never held during I/O.
-// docs/locking.md has the others.
+// Package chunkstore has the others.
 package disk
