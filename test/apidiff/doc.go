@@ -1,0 +1,8 @@
+// Package apidiff checks that a program written against the latest release still compiles.
+// Run it with 'make compat'.
+//
+// It uses golang.org/x/exp/apidiff as a library, because the apidiff command misjudges internal
+// packages in two ways. It does not look into an internal type that an exported alias or
+// signature exposes, although a program can use its fields and methods. And it reports a break
+// when such a type moves to another internal path, which no program can spell.
+package apidiff
