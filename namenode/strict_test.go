@@ -14,10 +14,10 @@ import (
 func TestCommitOfNothingSaid(t *testing.T) {
 	n := single(t)
 	register(t, n, "dn1", "dn2", "dn3")
-	for i, body := range []string{`null`, `{}`, `{"chunk":[]}`, `{"Chunks":[]}`, `{"chunks":null}`, `{"chunks":{}}`, `[]`, `""`, ``, `{"chunks":[null]}`, `{"chunks":[{}]}`} {
+	for i, body := range []string{`null`, `{}`, `{"chunk":[]}`, `{"chunks":null}`, `{"chunks":{}}`, `[]`, `""`, ``, `{"chunks":[null]}`, `{"chunks":[{}]}`} {
 		path := fmt.Sprintf("/f%d", i)
 		var allocation protocol.Allocation
-		n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: path}, &allocation)
+		n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: path, NumChunks: 1}, &allocation)
 		commit := protocol.CommitUpload.Path(allocation.UploadID.String())
 		if status, failure := n.call(http.MethodPost, commit, body, nil); status != 400 || failure.Code != dfs.Invalid {
 			t.Errorf("%s: %d %+v", body, status, failure)
@@ -31,7 +31,7 @@ func TestCommitOfNothingSaid(t *testing.T) {
 }
 
 // What daemons of a later version say of themselves may be more than this one
-// knows; what they say twice, or in another case, is refused all the same.
+// knows; what they say twice, in whatever case, is refused all the same.
 func TestReportsMayGrow(t *testing.T) {
 	n := single(t)
 	heartbeat := `{"id":"dn9","chunks":[],"capacity":1%s}`
@@ -54,8 +54,8 @@ func TestStrictHeaders(t *testing.T) {
 	n := single(t)
 	for name, values := range map[string][]string{
 		protocol.HeaderRequestID:  {"a", "b"},
-		protocol.HeaderClusterID:  {"", ""},
-		protocol.HeaderRequestAge: {"1e9", "-1", "", " ", "+1", "0x1", "1.5", "99999999999", "١"},
+		protocol.HeaderClusterID:  {"", "a"},
+		protocol.HeaderRequestAge: {"1e9", "-1", "+1", "0x1", "1.5", "99999999999", "١"},
 	} {
 		lists := [][]string{values}
 		if name == protocol.HeaderRequestAge {
@@ -84,4 +84,40 @@ func TestStrictHeaders(t *testing.T) {
 		t.Errorf("the directory was made all the same: %d", status)
 	}
 	n.must(http.MethodPost, "/mkdir", `{"path":"/made"}`, nil, "X-DFS-Of-A-Later-Version", "x", protocol.HeaderRequestAge, "7")
+}
+
+// Release 0.1.0 accepted these requests, and each has one meaning.
+func TestRequestsOfTheFirstRelease(t *testing.T) {
+	n := single(t)
+	register(t, n, "dn1", "dn2", "dn3")
+	n.must(http.MethodPost, "/mkdir", `{"Path":"/d/sub/deep","PARENTS":true}`, nil)
+	n.must(http.MethodPost, "/mkdir", `{"path":"/d/other","parents":null}`, nil, protocol.HeaderRequestID, "", protocol.HeaderClusterID, "", protocol.HeaderRequestAge, "")
+	for _, query := range []string{"cursor=&limit=", "consistency=", "cursor&limit", "&", "path=/d", "limit=%2B5", "recursive="} {
+		var listing protocol.Listing
+		if n.must(http.MethodGet, "/list?path=/d&"+query, nil, &listing); len(listing.Entries) != 2 {
+			t.Errorf("%s: %+v", query, listing)
+		}
+	}
+	if status, failure := n.call(http.MethodDelete, "/files?path=/d&recursive=", nil, nil); failure.Code != dfs.NotEmpty {
+		t.Errorf("an empty value is not false: %d %+v", status, failure)
+	}
+	n.must(http.MethodDelete, "/files?path=/d&recursive=1", nil, nil)
+
+	for i, commit := range []string{`{}`, `{"chunks":null}`} {
+		var allocation protocol.Allocation
+		n.must(http.MethodPost, "/files", fmt.Sprintf(`{"path":"/f%d","replication":null,"exclude":null}`, i), &allocation)
+		if len(allocation.Chunks) != 0 || allocation.Replication != dfs.DefaultReplication {
+			t.Fatalf("%+v", allocation)
+		}
+		n.must(http.MethodPost, protocol.AddChunks.Path(allocation.UploadID.String()), `{}`, nil)
+		n.must(http.MethodPost, protocol.CommitUpload.Path(allocation.UploadID.String()), commit, nil)
+		n.must(http.MethodGet, fmt.Sprintf("/files?path=/f%d", i), nil, nil)
+	}
+	n.must(http.MethodPut, "/files", `{"path":"/empty","chunk":null,"pool":null,"base":null,"overwrite":null,"chunk_size":null}`, nil)
+	n.must(http.MethodPost, "/cluster/snapshot", `null`, nil)
+
+	_, want := n.call(http.MethodPost, "/cluster/transfer", `{}`, nil)
+	if _, got := n.call(http.MethodPost, "/cluster/transfer", `{"id":""}`, nil); got != want {
+		t.Errorf("with an empty ID: %+v; without one: %+v", got, want)
+	}
 }

@@ -24,8 +24,8 @@ type FailedHop struct {
 // good, and when the node is not about to give it up itself; at most
 // MaxVerifiedChunks can be asked for then.
 type StatChunksRequest struct {
-	IDs    []dfs.ChunkID `json:"ids" dfs:"required,max=16384"` // at most MaxChunksPerReport
-	Verify bool          `json:"verify,omitempty"`
+	IDs    []dfs.ChunkID `json:"ids" dfs:"nullable,max=16384"` // at most MaxChunksPerReport
+	Verify bool          `json:"verify,omitempty" dfs:"nullable"`
 }
 
 // MaxVerifiedChunks bounds what a DataNode is asked to read again at once.

@@ -28,11 +28,11 @@ func DecodeJSON(body io.Reader, limit int64, strict bool, v any) error {
 }
 
 // Decode is the one place where JSON of others becomes a value. What it accepts
-// has one meaning: it is one value in valid UTF-8, each name is there once
-// and spelt as documented, nothing that the type of v says is required is missing or
+// has one meaning: it is one value in valid UTF-8, each name is there once,
+// in whatever case, nothing that the type of v says is required is missing or
 // null, lists have no null and no more elements than the type allows, and numbers
 // fit. All that is seen before anything is made of it. When strict, names
-// that are not known and optional ones that are null are refused, else they are
+// that are not known and null for what is not nullable are refused, else they are
 // passed over: between daemons, and in answers, a later version may say more.
 func Decode(content []byte, strict bool, v any) error {
 	if !utf8.Valid(content) {

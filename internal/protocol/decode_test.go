@@ -98,9 +98,9 @@ func TestDecodeJSON(t *testing.T) {
 		{"a name twice", `{"path":"/a","path":"/b"}`, never},
 		{"a name twice, once escaped", `{"path":"/a","p\u0061th":"/b"}`, never},
 		{"a name twice in a list", `{"parts":[{"name":"a"},{"name":"a","name":"b"}]}`, never},
-		{"another case", `{"PATH":"/a"}`, never},
+		{"another case", `{"PATH":"/a"}`, fine},
 		{"another case beside it", `{"path":"/a","Path":"/b"}`, never},
-		{"a letter of another script", "{\"\u212aind\":\"k\"}", never},
+		{"a letter of another script", "{\"\u212aind\":\"k\"}", fine},
 		{"an escaped name", `{"p\u0061th":"/a"}`, fine},
 		{"required and missing", `{"parts":[{"name":"a"},{}]}`, never},
 		{"required and null", `{"parts":[{"name":null}]}`, never},
@@ -136,7 +136,7 @@ func TestDecodeSaysWhere(t *testing.T) {
 	tests := []struct{ text, want string }{
 		{`{"count":"7"}`, `field "count" cannot be a JSON string`},
 		{`{"count":1,"count":2}`, `the field "count" is there twice`},
-		{`{"Count":1}`, `the field "Count" is spelt "count"`},
+		{`{"count":1,"Count":1}`, `the field "count" is there twice`},
 		{`{"parts":[{"name":"a"},{"nodes":[]}]}`, `field "parts[1]": the field "name" is missing`},
 		{`{"parts":[{"name":"a","nodes":["dn1",null]}]}`, `field "parts[0].nodes[1]": it cannot be null`},
 		{`{"parts":[{"name":"a"},{"name":"a"},{"name":"a"},{"name":"a"}]}`, `field "parts": at most 3 are allowed`},
@@ -145,7 +145,7 @@ func TestDecodeSaysWhere(t *testing.T) {
 		{`{"path":"/a"`, `it ends in the middle of the JSON`},
 		{`path=/a`, `it is no JSON from "path=/a" on`},
 	}
-	if err := protocol.Decode([]byte(`{"id" : ""}`), true, new(protocol.MemberRequest)); err == nil || !strings.HasSuffix(err.Error(), `field "id": it cannot be empty`) {
+	if err := protocol.Decode([]byte(`{"path" : ""}`), true, new(protocol.LeaseRequest)); err == nil || !strings.HasSuffix(err.Error(), `field "path": it cannot be empty`) {
 		t.Errorf("%v", err)
 	}
 	for _, test := range tests {
@@ -195,15 +195,15 @@ func requests() []struct {
 		{protocol.MkdirRequest{}, `{"path":"/a","parents":true}`, []string{"path"}},
 		{protocol.RenameRequest{}, `{"from":"/a","to":"/b"}`, []string{"from", "to"}},
 		{protocol.ReplicationRequest{}, `{"path":"/a","replication":2}`, []string{"path", "replication"}},
-		{protocol.CreateRequest{}, `{"path":"/a","num_chunks":2,"single":true,"replication":3,"chunk_size":1024,"overwrite":true,"exclude":["dn1"]}`, []string{"path", "num_chunks"}},
+		{protocol.CreateRequest{}, `{"path":"/a","num_chunks":2,"single":true,"replication":3,"chunk_size":1024,"overwrite":true,"exclude":["dn1"]}`, []string{"path"}},
 		{protocol.PutRequest{}, `{"path":"/a","replication":3,"chunk_size":1024,"overwrite":true,"pool":"0000000000000007","base":3,"chunk":{` + chunk + `}}`, []string{"path"}},
-		{protocol.AddChunksRequest{}, `{"num_chunks":2,"exclude":["dn1"]}`, []string{"num_chunks"}},
-		{protocol.CommitRequest{}, `{"chunks":[]}`, []string{"chunks"}},
+		{protocol.AddChunksRequest{}, `{"num_chunks":2,"exclude":["dn1"]}`, nil},
+		{protocol.CommitRequest{}, `{"chunks":[]}`, nil},
 		{protocol.CommittedChunk{}, `{` + chunk + `}`, []string{"id", "size", "crc32c", "nodes"}},
 		{protocol.HeartbeatRequest{}, `{"id":"dn1","capacity":1,"url":"http://dn1:9000"}`, []string{"id"}},
 		{protocol.InventoryPage{}, `{"after":0,"through":9,"last":true,"chunks":[]}`, []string{"after", "through", "last"}},
 		{protocol.UnreachableRequest{}, `{"ids":["dn1"]}`, []string{"ids"}},
-		{protocol.StatChunksRequest{}, `{"ids":["0000000000000001"],"verify":true}`, []string{"ids"}},
+		{protocol.StatChunksRequest{}, `{"ids":["0000000000000001"],"verify":true}`, nil},
 		{protocol.AnnounceRequest{}, `{"id":"nn1","instance":"i","url":"http://nn1:8000","raft_addr":"nn1:7000","nonce":"7","incarnation":2}`, []string{"id", "instance", "url", "raft_addr"}},
 		{protocol.ReachRequest{}, `{"id":"dn1","role":"datanode","instance":"i","nonce":"7","url":"http://dn1:9000"}`, []string{"id", "role"}},
 		{protocol.JoinRequest{}, `{"id":"nn1","raft_addr":"nn1:7000","url":"http://nn1:8000"}`, []string{"id", "raft_addr", "url"}},
@@ -217,8 +217,13 @@ func requests() []struct {
 	}
 }
 
-// Of each body exactly what has to be there has to be there, and cannot be null.
+// Of each body exactly what has to be there has to be there, and cannot be null. The rest
+// may be null where 0.1.0 had it.
 func TestRequired(t *testing.T) {
+	nullable := map[string]bool{
+		"MkdirRequest": true, "CreateRequest": true, "PutRequest": true, "AddChunksRequest": true, "CommitRequest": true,
+		"StatChunksRequest": true, "MemberRequest": true, "SnapshotRequest": true,
+	}
 	for _, kind := range requests() {
 		kept := func(fields map[string]json.RawMessage) error {
 			body, err := json.Marshal(fields)
@@ -244,8 +249,8 @@ func TestRequired(t *testing.T) {
 				t.Errorf("%T without %s: %v", kind.empty, name, err)
 			}
 			fields[name] = json.RawMessage("null")
-			if err := kept(fields); err == nil {
-				t.Errorf("%T with null for %s is accepted", kind.empty, name)
+			if err := kept(fields); (err == nil) != (!needed[name] && nullable[reflect.TypeOf(kind.empty).Name()]) {
+				t.Errorf("%T with null for %s: %v", kind.empty, name, err)
 			}
 			fields[name] = value
 		}
@@ -300,7 +305,7 @@ func checkTags(t *testing.T, of reflect.Type, seen map[reflect.Type]bool) {
 			most, bounded := strings.CutPrefix(rule, "max=")
 			n, err := strconv.Atoi(most)
 			list := field.Type.Kind() == reflect.Slice
-			if rule != "" && rule != "required" && !(rule == "nonempty" && field.Type.Kind() == reflect.String) && !(bounded && list && err == nil && n > 0) {
+			if rule != "" && rule != "required" && rule != "nullable" && !(rule == "nonempty" && field.Type.Kind() == reflect.String) && !(bounded && list && err == nil && n > 0) {
 				t.Errorf("%s.%s has a tag that says nothing: %q", of, field.Name, rule)
 			}
 		}
@@ -433,12 +438,12 @@ func plainValue(decoder *json.Decoder, kind string, strict bool) error {
 			return err
 		}
 		name := token.(string)
-		inside, ours := known[name]
 		for other := range known {
-			if !ours && strings.EqualFold(other, name) {
-				return refuse("another case")
+			if strings.EqualFold(other, name) {
+				name = other
 			}
 		}
+		inside, ours := known[name]
 		if known != nil && !ours && strict || ours && seen[name] {
 			return refuse("unknown or twice: " + name)
 		}

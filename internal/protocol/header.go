@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -15,14 +16,16 @@ var ofRequests = [...]string{
 	HeaderGrant, HeaderDigest, HeaderAuthorization,
 }
 
-// CheckHeader refuses a request in whose header something is said twice, or is
-// said to be nothing: one reader would take the first and another the last.
+// CheckHeader refuses a header with two values, of which one reader would take the first
+// and another the last, and credentials that are empty or repeated. Any other empty header
+// is the same as none.
 func CheckHeader(header http.Header) error {
 	for _, name := range ofRequests {
+		credentials := name == HeaderGrant || name == HeaderDigest || name == HeaderAuthorization
 		switch values := header[name]; {
-		case len(values) > 1:
+		case len(values) > 1 && (credentials || slices.Min(values) != slices.Max(values)):
 			return dfs.Errorf(dfs.Invalid, "the header %s is there %d times; send it once", name, len(values))
-		case len(values) == 1 && values[0] == "" && name != headerRange: // an empty range is none
+		case len(values) == 1 && values[0] == "" && credentials:
 			return dfs.Errorf(dfs.Invalid, "the header %s is empty; leave it out, or say what is meant", name)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // made and a directory that exists is no error. The answer is a PathReply.
 type MkdirRequest struct {
 	Path       string         `json:"path" dfs:"required"`
-	Parents    bool           `json:"parents"`
+	Parents    bool           `json:"parents" dfs:"nullable"`
 	If         dfs.Condition  `json:"if,omitzero"`
 	Attributes dfs.Attributes `json:"attributes,omitzero"`
 	Anchor     uint8          `json:"anchor,omitempty"` // as in dfs.Terms; the parents that are made below it are implicit
@@ -39,12 +39,12 @@ type ReplicationRequest struct {
 // there will be: then the answer may be a chunk in stock for PUT /files.
 type CreateRequest struct {
 	Path        string       `json:"path" dfs:"required"`
-	NumChunks   int64        `json:"num_chunks" dfs:"required"`
-	Single      bool         `json:"single,omitempty"`
-	Replication *int         `json:"replication,omitempty"`
-	ChunkSize   *int64       `json:"chunk_size,omitempty"`
-	Overwrite   bool         `json:"overwrite,omitempty"`
-	Exclude     []dfs.NodeID `json:"exclude,omitempty" dfs:"max=1024"` // DataNodes the caller could not reach
+	NumChunks   int64        `json:"num_chunks" dfs:"nullable"`
+	Single      bool         `json:"single,omitempty" dfs:"nullable"`
+	Replication *int         `json:"replication,omitempty" dfs:"nullable"`
+	ChunkSize   *int64       `json:"chunk_size,omitempty" dfs:"nullable"`
+	Overwrite   bool         `json:"overwrite,omitempty" dfs:"nullable"`
+	Exclude     []dfs.NodeID `json:"exclude,omitempty" dfs:"nullable,max=1024"` // DataNodes the caller could not reach
 	Terms       *dfs.Terms   `json:"terms,omitempty"`
 }
 
@@ -84,12 +84,12 @@ type Allocation struct {
 // empty file has none of the three, and nothing has to be asked for before.
 type PutRequest struct {
 	Path        string          `json:"path" dfs:"required"`
-	Replication *int            `json:"replication,omitempty"`
-	ChunkSize   *int64          `json:"chunk_size,omitempty"`
-	Overwrite   bool            `json:"overwrite,omitempty"`
-	Pool        dfs.UploadID    `json:"pool,omitempty"`
-	Base        uint64          `json:"base,omitempty"`
-	Chunk       *CommittedChunk `json:"chunk,omitempty"`
+	Replication *int            `json:"replication,omitempty" dfs:"nullable"`
+	ChunkSize   *int64          `json:"chunk_size,omitempty" dfs:"nullable"`
+	Overwrite   bool            `json:"overwrite,omitempty" dfs:"nullable"`
+	Pool        dfs.UploadID    `json:"pool,omitempty" dfs:"nullable"`
+	Base        uint64          `json:"base,omitempty" dfs:"nullable"`
+	Chunk       *CommittedChunk `json:"chunk,omitempty" dfs:"nullable"`
 	Claim       string          `json:"claim,omitempty"`
 	Terms       *dfs.Terms      `json:"terms,omitempty"`
 }
@@ -103,8 +103,8 @@ type PutReply struct {
 // AddChunksRequest is the body of POST /uploads/{id}/chunks. Zero chunks is a
 // sign of life.
 type AddChunksRequest struct {
-	NumChunks int64        `json:"num_chunks" dfs:"required"`
-	Exclude   []dfs.NodeID `json:"exclude,omitempty" dfs:"max=1024"`
+	NumChunks int64        `json:"num_chunks" dfs:"nullable"`
+	Exclude   []dfs.NodeID `json:"exclude,omitempty" dfs:"nullable,max=1024"`
 }
 
 // CommittedChunk is one chunk of a commit: what was stored, and where.
@@ -116,9 +116,10 @@ type CommittedChunk struct {
 }
 
 // CommitRequest is the body of POST /uploads/{id}/commit: the chunks of the
-// file in their order. Allocated chunks that it leaves out are given up.
+// file in their order. Allocated chunks that it leaves out are given up. Chunks may be
+// missing only when none was allocated.
 type CommitRequest struct {
-	Chunks []CommittedChunk `json:"chunks" dfs:"required,max=131072"`
+	Chunks []CommittedChunk `json:"chunks" dfs:"nullable,max=131072"`
 	Terms  *dfs.Terms       `json:"terms,omitempty"`
 	Adopt  []Adoption       `json:"adopt,omitempty" dfs:"max=16384"`
 }

@@ -206,7 +206,7 @@ type DrainRequest struct {
 // MemberRequest is the body of POST /cluster/remove, and of
 // POST /cluster/transfer, where the leader chooses when there is no ID.
 type MemberRequest struct {
-	ID dfs.NodeID `json:"id,omitempty" dfs:"nonempty"`
+	ID dfs.NodeID `json:"id,omitempty" dfs:"nullable"`
 }
 
 // AnnounceRequest is how a NameNode makes itself known to the leader at each
@@ -231,7 +231,7 @@ type AnnounceRequest struct {
 // taken before the NameNode has applied the log up to AtLeast, so that those
 // of all members hold what was acknowledged before.
 type SnapshotRequest struct {
-	AtLeast uint64 `json:"at_least,omitempty"`
+	AtLeast uint64 `json:"at_least,omitempty" dfs:"nullable"`
 }
 
 // SnapshotReply answers POST /cluster/snapshot: the log index that the newest

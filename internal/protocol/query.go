@@ -13,7 +13,7 @@ import (
 // each byte of them escaped.
 const maxQuery = 16 << 10 // bytes
 
-// Query is the parameters of a URL, each there once and known.
+// Query is the parameters of a URL, each there once, and known or empty.
 type Query []parameter
 
 type parameter struct{ name, value string }
@@ -28,9 +28,13 @@ func (q Query) Get(name string) string {
 	return ""
 }
 
+// mayBeEmpty are the optional parameters of 0.1.0, for which an empty value is the same as
+// none. For all others it is an error: it may be a variable that was never set.
+var mayBeEmpty = []string{QueryCursor, QueryLimit, QueryConsistency, QueryRecursive}
+
 // ParseQuery is the one place where the query of a call becomes parameters. All
 // of it is read or it is refused: a pair that cannot be taken apart, a bad escape, a
-// name that the route does not know or that is there twice, and a value that is
+// name that the route does not know or that has two values, and a value that is
 // empty where that has no meaning. Routes for probes take none and mind none: what
 // probes add to their URLs means nothing.
 func (r *Route) ParseQuery(raw string) (Query, error) {
@@ -42,16 +46,22 @@ func (r *Route) ParseQuery(raw string) (Query, error) {
 	}
 	query := make(Query, 0, r.Query.count())
 	for pair := range strings.SplitSeq(raw, "&") {
+		if pair == "" {
+			continue
+		}
 		p, err := parseParameter(pair)
 		if err != nil {
 			return nil, err
 		}
 		switch {
-		case !r.Query.has(p.name):
-			return nil, dfs.Errorf(dfs.Invalid, "the query has %.40q, which %s %s does not know; it knows %s", p.name, r.Method, r.Pattern, r.Query)
+		case slices.Contains(query, p):
+			continue
 		case slices.ContainsFunc(query, func(other parameter) bool { return other.name == p.name }):
 			return nil, dfs.Errorf(dfs.Invalid, "the query has %s twice", p.name)
-		case p.value == "" && p.name != QueryCursor: // the cursor of the first page is empty
+		case p.value == "" && slices.Contains(mayBeEmpty, p.name):
+		case !r.Query.has(p.name):
+			return nil, dfs.Errorf(dfs.Invalid, "the query has %.40q, which %s %s does not know; it knows %s", p.name, r.Method, r.Pattern, r.Query)
+		case p.value == "":
 			return nil, dfs.Errorf(dfs.Invalid, "the query has no value for %s; leave it out, or say one", p.name)
 		}
 		query = append(query, p)
@@ -61,6 +71,8 @@ func (r *Route) ParseQuery(raw string) (Query, error) {
 
 func parseParameter(pair string) (p parameter, err error) {
 	name, value, hasValue := strings.Cut(pair, "=")
+	// A bare "recursive" reads like true, and 0.1.0 took it for false.
+	hasValue = hasValue || name != QueryRecursive && slices.Contains(mayBeEmpty, name)
 	if !hasValue || strings.Contains(pair, ";") {
 		return p, dfs.Errorf(dfs.Invalid, "the query has %.40q, which is not name=value; a ';' in a value is written %%3B, and an '&' %%26", pair)
 	}

@@ -3,6 +3,7 @@ package protocol_test
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,13 +28,17 @@ func TestParseQuery(t *testing.T) {
 		{"a semicolon", protocol.List, "path=/d&cursor=a;1", nil},
 		{"a semicolon for a separator", protocol.List, "path=/d;cursor=a", nil},
 		{"no value", protocol.DeleteFile, "path=/d&recursive", nil},
-		{"an empty value", protocol.DeleteFile, "path=/d&recursive=", nil},
-		{"an empty consistency", protocol.Stat, "path=/d&consistency=", nil},
-		{"an empty pair", protocol.Stat, "path=/d&", nil},
-		{"only separators", protocol.Stat, "&&", nil},
+		{"an empty value", protocol.DeleteFile, "path=/d&recursive=", map[string]string{"path": "/d", "recursive": "", "consistency": "", "limit": ""}},
+		{"an empty consistency", protocol.Stat, "path=/d&consistency=", map[string]string{"path": "/d", "recursive": "", "consistency": "", "limit": ""}},
+		{"an empty pair", protocol.Stat, "path=/d&", map[string]string{"path": "/d", "recursive": "", "consistency": "", "limit": ""}},
+		{"only separators", protocol.Stat, "&&", map[string]string{"path": ""}},
+		{"all empty", protocol.List, "path=/d&cursor&limit=&recursive=", map[string]string{"path": "/d", "recursive": "", "consistency": "", "limit": ""}},
+		{"empty, and then not", protocol.List, "path=/d&limit=&limit=1", nil},
+		{"an empty path", protocol.Events, "path=", nil},
+		{"an empty inode", protocol.Stat, "path=/d&inode=", nil},
 		{"no name", protocol.Stat, "=/d", nil},
 		{"twice", protocol.Stat, "path=/a&path=/b", nil},
-		{"twice the same", protocol.Stat, "path=/a&path=/a", nil},
+		{"twice the same", protocol.Stat, "path=/a&path=/a", map[string]string{"path": "/a"}},
 		{"twice, once escaped", protocol.Stat, "path=/a&p%61th=/b", nil},
 		{"another case", protocol.Stat, "Path=/a", nil},
 		{"unknown", protocol.Stat, "path=/a&recursive=true", nil},
@@ -60,7 +65,7 @@ func TestParseQuery(t *testing.T) {
 }
 
 // FuzzQuery: a query that is accepted means the same to net/url, which is read
-// by another server, and each parameter is one of the route's.
+// by another server.
 func FuzzQuery(f *testing.F) {
 	for _, raw := range []string{"path=/d&cursor=a;1", "path=%2F&limit=10", "path=/a&path=/b", "a&b=&=c&&", "cursor=%3b+%2b", "consistency=stale&path=/\xff"} {
 		f.Add(raw)
@@ -78,7 +83,7 @@ func FuzzQuery(f *testing.F) {
 			t.Fatalf("%q is read as %v, and by net/url as %v, %v", raw, query, theirs, theirErr)
 		}
 		for name, values := range theirs {
-			if len(values) != 1 || query.Get(name) != values[0] {
+			if slices.ContainsFunc(values, func(value string) bool { return value != query.Get(name) }) {
 				t.Fatalf("%q: %s is %q, and to net/url %q", raw, name, query.Get(name), values)
 			}
 		}
@@ -96,6 +101,7 @@ func TestCheckHeader(t *testing.T) {
 	}
 	for _, fine := range []http.Header{
 		nil, of("X-DFS-Request-ID: a", "X-DFS-Request-Age: 7", "X-DFS-Cluster-ID: c"),
+		of("X-DFS-Request-ID: a", "x-dfs-request-id: a"), of("X-DFS-Request-Age: "), of("X-DFS-Node-ID: "), of("X-DFS-Pipeline: "),
 		of("Accept: a", "Accept: b"), of("Range: "), of("X-DFS-Of-A-Later-Version: a", "X-DFS-Of-A-Later-Version: "),
 	} {
 		if err := protocol.CheckHeader(fine); err != nil {
@@ -103,8 +109,8 @@ func TestCheckHeader(t *testing.T) {
 		}
 	}
 	for _, bad := range []http.Header{
-		of("X-DFS-Request-ID: a", "X-DFS-Request-ID: b"), of("X-DFS-Request-ID: a", "x-dfs-request-id: a"), of("X-DFS-Cluster-ID: c", "X-DFS-Cluster-ID: c"),
-		of("X-DFS-Request-Age: "), of("X-DFS-Request-Age: 7", "X-DFS-Request-Age: "), of("X-DFS-Node-ID: "), of("X-DFS-Pipeline: dn1", "X-DFS-Pipeline: dn2"),
+		of("X-DFS-Request-ID: a", "X-DFS-Request-ID: b"), of("Authorization: a", "Authorization: a"), of("Authorization: "), of("X-DFS-Grant: "),
+		of("X-DFS-Request-Age: 7", "X-DFS-Request-Age: "), of("X-DFS-Pipeline: dn1", "X-DFS-Pipeline: dn2"),
 		of("X-DFS-CRC32C: 00000000", "X-DFS-CRC32C: 00000001"), of("X-DFS-Want-Blocks: 1", "X-DFS-Want-Blocks: 0"), of("Range: bytes=0-1", "Range: bytes=5-6"),
 	} {
 		if err := protocol.CheckHeader(bad); dfs.CodeOf(err) != dfs.Invalid {

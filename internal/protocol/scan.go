@@ -69,7 +69,7 @@ func (s *scanner) whole(shape *shape) *fault {
 	if c == 0 && s.at >= len(s.data) {
 		return faultf("it is empty; JSON is needed")
 	}
-	if c == 'n' { // null would leave everything as it is
+	if c == 'n' && !shape.mayBeNull() { // null would leave everything as it is
 		return faultf("it has to begin with { and not with %.20q", s.data[s.at:])
 	}
 	if f := s.value(shape); f != nil {
@@ -174,9 +174,6 @@ func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int,
 	}
 	i := shape.find(name, next)
 	if i < 0 {
-		if meant := shape.alike(name); meant != "" {
-			return 0, faultf("the field %.40q is spelt %q", name, meant)
-		}
 		if s.strict {
 			return 0, faultf("the field %.40q is not known here", name)
 		}
@@ -189,7 +186,7 @@ func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int,
 	}
 	*seen |= bit
 	if s.next() == 'n' {
-		if s.strict || shape.required&bit != 0 {
+		if s.strict && !known.nullable || shape.required&bit != 0 {
 			return 0, faultf("it cannot be null").in(known.name)
 		}
 	}

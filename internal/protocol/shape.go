@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math/bits"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ type shape struct {
 type field struct {
 	name     string
 	nonempty bool // "" is not the same as nothing, and refused
+	nullable bool // null is the same as nothing, also for a strict reader
 	shape    *shape
 }
 
@@ -30,8 +32,9 @@ type field struct {
 var anything = &shape{}
 
 // tagName is the key in struct tags of what encoding/json does not know:
-// "required", "nonempty" of a text that may be missing, and "max=N" of a list,
-// separated by commas.
+// "required", "nonempty" of a text that may be missing, "nullable", and "max=N" of a list,
+// separated by commas. The optional fields of 0.1.0 are nullable. Later ones are not: a
+// condition that is null by mistake must not make a change unconditional.
 const tagName = "dfs"
 
 // shapes is the shape of each type that was met, made once.
@@ -85,45 +88,42 @@ func (s *shape) add(t reflect.Type) {
 		case name == "":
 			name = of.Name
 		}
-		made, nonempty := makeShape(of.Type), false
+		made, nonempty, nullable := makeShape(of.Type), false, false
 		for rule := range strings.SplitSeq(of.Tag.Get(tagName), ",") {
 			switch rule {
 			case "required":
 				s.required |= 1 << len(s.fields)
 			case "nonempty":
 				nonempty = true
+			case "nullable":
+				nullable = true
 			}
 			if most, ok := strings.CutPrefix(rule, "max="); ok {
 				made.most, _ = strconv.Atoi(most) // TestTags reads them all
 			}
 		}
-		s.fields = append(s.fields, field{name, nonempty, made})
+		s.fields = append(s.fields, field{name, nonempty, nullable, made})
 	}
 }
 
-// find returns which field a name belongs to, -1 for none. Names mostly come in
-// the order of the fields, so it looks from the one after the last first.
+// find returns which field a name belongs to, -1 for none. It ignores case, as
+// encoding/json does. Names mostly come in the order of the fields, so it tries the one
+// after the last first.
 func (s *shape) find(name []byte, next int) int {
 	if next < len(s.fields) && s.fields[next].name == string(name) {
 		return next
 	}
 	for i := range s.fields {
-		if s.fields[i].name == string(name) {
+		if strings.EqualFold(s.fields[i].name, string(name)) {
 			return i
 		}
 	}
 	return -1
 }
 
-// alike returns the name that encoding/json would take another one for, "" for
-// none: it does not mind the case.
-func (s *shape) alike(name []byte) string {
-	for i := range s.fields {
-		if strings.EqualFold(s.fields[i].name, string(name)) {
-			return s.fields[i].name
-		}
-	}
-	return ""
+// mayBeNull tells whether the value has fields, and each of them is nullable.
+func (s *shape) mayBeNull() bool {
+	return len(s.fields) > 0 && !slices.ContainsFunc(s.fields, func(f field) bool { return !f.nullable })
 }
 
 // missing returns the first name that is required and was not seen, "" for none.

@@ -427,10 +427,11 @@ func (c *Call) Flag(name string) (bool, error) {
 	if text == "" {
 		return false, nil
 	}
-	if text != "true" && text != "false" {
+	value, err := strconv.ParseBool(text)
+	if err != nil {
 		return false, dfs.Errorf(dfs.Invalid, "%s is true or false, not %.40q", name, text)
 	}
-	return text == "true", nil
+	return value, nil
 }
 
 // Index reads an index or an inode from the query, 0 when there is none.

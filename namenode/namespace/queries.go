@@ -32,11 +32,11 @@ func limitOf(c *calls.Call) (int, error) {
 	if text == "" {
 		return protocol.DefaultListLimit, nil
 	}
-	wanted, err := strconv.ParseUint(text, 10, 31)
+	wanted, err := strconv.Atoi(text)
 	if err != nil || wanted < 1 || wanted > protocol.MaxListLimit {
 		return 0, dfs.Errorf(dfs.Invalid, "limit is a number from 1 to %d, not %.40q", protocol.MaxListLimit, text)
 	}
-	return int(wanted), nil
+	return wanted, nil
 }
 
 func (n *Namespace) listTree(c *calls.Call) (calls.Reply, error) {
