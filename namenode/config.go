@@ -43,6 +43,18 @@ type Config struct {
 
 	duties.Config // how often, how fast and how patiently a leader does its work
 
+	// These shadow the fields of duties.Config, and take precedence when they are set. They
+	// show the values of duties.Config only after SetDefaults or WithDefaults.
+	HeartbeatInterval time.Duration
+	SuspectAfter      time.Duration
+	DownAfter         time.Duration
+	UploadExpiry      time.Duration
+	ReclaimGrace      time.Duration
+	TrimDelay         time.Duration
+	NoBalance         bool
+
+	merged duties.Config // as SetDefaults left it
+
 	// StateBytes is how much memory the namespace may take, as it is estimated, before
 	// changes that make it grow are refused; default half of Memory, which leaves room
 	// for snapshots and calls.
@@ -111,7 +123,7 @@ func (c *Config) setDefaults() {
 	set(&c.ID, "nn1")
 	set(&c.Addr, ":8000")
 	set(&c.MetaDir, "./meta")
-	c.Config.SetDefaults()
+	c.SetDefaults()
 	set(&c.foundingTime, foundingTime)
 	set(&c.BackupInterval, time.Hour)
 	set(&c.BackupKeep, 24)
@@ -183,7 +195,7 @@ func (c *Config) validate() error {
 	if c.Memory < admission.MinMemory {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "a NameNode cannot do with %s of memory: give it %s at least", c.Memory, admission.MinMemory))
 	}
-	faults = append(faults, c.Config.Faults()...)
+	faults = append(faults, c.Faults()...)
 	if c.BackupInterval < 0 || c.BackupKeep < 0 {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "backups every %s, %d of them, are not possible: choose numbers above 0", c.BackupInterval, c.BackupKeep))
 	}

@@ -69,14 +69,14 @@ func insideShown(file *source) (breaches []string) {
 	for _, declaration := range file.tree.Decls {
 		switch d := declaration.(type) {
 		case *ast.FuncDecl:
-			if d.Name.IsExported() && exportedReceiver(d) {
+			if d.Name.IsExported() && exportedReceiver(d) && !deprecated(d.Doc) {
 				look(d.Type, d.Doc)
 			}
 		case *ast.GenDecl:
 			for _, spec := range d.Specs {
 				switch s := spec.(type) {
 				case *ast.TypeSpec:
-					if s.Name.IsExported() {
+					if s.Name.IsExported() && !deprecated(d.Doc) {
 						look(s.Type, d.Doc, s.Doc)
 					}
 				case *ast.ValueSpec:
@@ -89,6 +89,9 @@ func insideShown(file *source) (breaches []string) {
 	}
 	return breaches
 }
+
+// deprecated tells whether a name only remains for earlier programs, with the types that it had.
+func deprecated(doc *ast.CommentGroup) bool { return strings.Contains(doc.Text(), "\nDeprecated: ") }
 
 var insideWord = regexp.MustCompile(`\b(dfs|protocol|leader)\.[A-Z]\w*`)
 

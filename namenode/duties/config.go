@@ -41,6 +41,9 @@ type Config struct {
 	BalanceSlack int64         // bytes by which they may differ
 
 	FinalizeAfter time.Duration // for which all NameNodes must have supported a higher level before it is raised; ByHand for never
+
+	// Deprecated: RefillPause has no effect; repair plans whenever a copy is reported.
+	RefillPause time.Duration
 }
 
 // AtOnce as Config.ReclaimGrace has chunks taken from DataNodes as soon as they

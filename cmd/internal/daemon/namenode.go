@@ -15,7 +15,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
-	"github.com/dfs-go/dfs-go/namenode/duties"
 )
 
 const nameNodeSynopsis = `
@@ -72,7 +71,8 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 }
 
 func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
-	config := namenode.Config{Config: duties.DefaultConfig()}
+	var config namenode.Config
+	config.SetDefaults()
 	var id, peers, join string
 	timing := cluster.DefaultTiming()
 	f := c.newDaemonFlags(settings.NameNode, nameNodeSynopsis, "peers", "join")
