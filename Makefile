@@ -18,11 +18,11 @@ RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upk
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
 .PHONY: race race-quick race-compile browser browser-scale
-.PHONY: all build test lint vulnerabilities fuzz faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills release packages clean
+.PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-cluster bench-curves drills release packages clean
 
 # Checks need no data for debuggers, which takes a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -gcflags=github.com/dfs-go/...=-dwarf=false -ldflags=-w
-test race race-quick race-compile lint fuzz faces browser browser-scale faults faults-long powercut faults-mutants chaos attack drills packages: export GOFLAGS := $(CHECK_FLAGS)
+test race race-quick race-compile lint compat fuzz fuzz-quick faces browser browser-scale faults faults-long powercut faults-mutants chaos attack drills packages: export GOFLAGS := $(CHECK_FLAGS)
 
 all: lint test
 
@@ -48,11 +48,28 @@ lint: ## formatting, vet, staticcheck
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	cd test/outside && $(GO) vet ./...
+	cd test/apidiff && $(GO) vet ./...
 
 vulnerabilities: ## govulncheck; skipped with a message where VULNDB cannot be reached
 	@if curl -fsS --max-time 20 -o /dev/null $(VULNDB)/index/db.json; then \
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -db $(VULNDB) ./...; \
 	else echo "SKIPPED: $(VULNDB) cannot be reached, so nothing was checked for known vulnerabilities"; fi
+
+compat: ## the Go API, subcommands, flags and stored data of earlier releases; needs the git history
+	cd test/apidiff && $(GO) test -vet=off -count=1 .
+	$(GO) build -o bin/ ./cmd/dfs
+	$(GO) test -vet=off -count=1 ./test/compat -binary $(CURDIR)/bin/dfs
+
+compat-record: ## add the commit RELEASE to test/compat/testdata
+	test -n "$(RELEASE)"
+	rm -rf bin/release && mkdir -p bin/release && git archive $(RELEASE) | tar -x -C bin/release
+	cd bin/release && $(GO) build -buildvcs=false -o dfs ./cmd/dfs
+	version=$$(sed -n 's/^const Version = "\(.*\)"$$/\1/p' bin/release/internal/dfs/*.go); \
+	$(GO) test -count=1 ./test/compat -run Record -binary $(CURDIR)/bin/release/dfs -record $${version:-0.1.0}
+	rm -rf bin/release
+
+fuzz-quick: ## each fuzz target for a second, without coverage guidance
+	GO="$(GO)" FUZZ_QUICK=1 scripts/fuzz.sh 1s
 
 fuzz: ## each fuzz target for FUZZTIME: a count (20000x) or a time (3m)
 	GO="$(GO)" scripts/fuzz.sh $(FUZZTIME)
