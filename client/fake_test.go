@@ -116,7 +116,7 @@ func newFakeCluster(t *testing.T, nodes int) *fakeCluster {
 
 func serve(t *testing.T, handler http.HandlerFunc) *httptest.Server {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == protocol.Bundle.Pattern || strings.HasPrefix(r.URL.Path, "/batch/") { // those who watch requests want to see each
+		if strings.HasPrefix(r.URL.Path, "/batch/") { // those who watch requests want to see each
 			http.NotFound(w, r)
 			return
 		}

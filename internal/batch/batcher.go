@@ -12,7 +12,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/batch/stack"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 // Batcher lets those who ask for something at the same time share the way there.
@@ -55,6 +54,14 @@ type Pending[Q, A any] struct {
 // ErrClosed says that a question was not taken, because its Workers are closed.
 var ErrClosed = errors.New("closed")
 
+type togetherKey struct{}
+
+// Together marks the context of requests that arrived at once. The first of them to submit
+// yields to the others before its batch is sent.
+func Together(ctx context.Context) context.Context {
+	return context.WithValue(ctx, togetherKey{}, true)
+}
+
 // Ask is Submit and Wait for one question.
 func (b *Batcher[Q, A]) Ask(ctx context.Context, question Q) (answer A, begun bool, err error) {
 	return b.Submit(ctx, question)[0].Wait(ctx)
@@ -76,7 +83,7 @@ func (b *Batcher[Q, A]) Submit(ctx context.Context, questions ...Q) []Pending[Q,
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.senders < b.Limit {
-		if !b.startSender(bundle.Shared(ctx)) {
+		if !b.startSender(ctx.Value(togetherKey{}) != nil) {
 			return all
 		}
 		b.senders++

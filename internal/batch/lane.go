@@ -87,10 +87,13 @@ func (l *Lane[Q, A]) Submit(ctx context.Context, question Q) (wait func() (A, er
 	}
 }
 
+// Directly is that of Batcher: a caller without company may send its request in another way.
+func (l *Lane[Q, A]) Directly(send func()) bool { return l.queue.Directly(send) }
+
 // Ask is Submit for a caller who waits at once.
 func (l *Lane[Q, A]) Ask(ctx context.Context, question Q) (A, error) {
 	var outcome frame.Outcome[A]
-	if ctx.Err() == nil && l.queue.Directly(func() { outcome = l.Carry(ctx, []Q{question})[0] }) {
+	if ctx.Err() == nil && l.Directly(func() { outcome = l.Carry(ctx, []Q{question})[0] }) {
 		return outcome.Answer, outcome.Err
 	}
 	return l.Submit(ctx, question)()

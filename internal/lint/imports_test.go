@@ -239,11 +239,11 @@ var importRules = []importRule{
 		instead: "internal/rpc/probe knows who answers where, not what follows from it: let the caller decide",
 	},
 	{
-		of: []string{"internal/rpc/peer"}, only: []string{"internal/serve/bundle", "internal/rpc/transport", "internal/auth/credential", "internal/dfs", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"}, stdlib: true,
+		of: []string{"internal/rpc/peer"}, only: []string{"internal/rpc/transport", "internal/auth/credential", "internal/dfs", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"}, stdlib: true,
 		instead: "internal/rpc/peer knows how a daemon is called, not what for: let the caller tell it",
 	},
 	{
-		of: []string{"client", "cluster", "datanode", "internal", "namenode"}, except: []string{"internal/serve/bundle", "internal/rpc/peer", "internal/serve/malformed", "internal/testbed/faults", "internal/testbed/inproc"}, never: []string{"internal/rpc/transport"},
+		of: []string{"client", "cluster", "datanode", "internal", "namenode"}, except: []string{"internal/rpc/peer", "internal/serve/malformed", "internal/testbed/faults", "internal/testbed/inproc"}, never: []string{"internal/rpc/transport"},
 		instead: "all calls to daemons go one way: make them with internal/rpc/peer",
 	},
 	{
@@ -260,7 +260,7 @@ var importRules = []importRule{
 		instead: "who is served depends on what is left, not on what is asked: let the caller tell what it needs",
 	},
 	{
-		of: []string{"internal/serve/bundle"}, only: []string{"internal/admission", "internal/rpc/transport", "internal/dfs", "internal/batch/stack"}, stdlib: true,
+		of: []string{"internal/serve/bundle"}, only: []string{"internal/admission", "internal/dfs", "internal/batch/stack"}, stdlib: true,
 		instead: "what bundles requests knows nothing of what they say: let the caller tell it",
 	},
 	{
@@ -413,7 +413,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/rpc/probe/x.go", module + "internal/protocol", 0},
 		{"internal/rpc/probe/x.go", module + "internal/rpc/leader", 1},
 		{"internal/serve/bundle/x.go", module + "internal/protocol", 1},
-		{"internal/serve/bundle/x.go", module + "internal/rpc/transport", 0},
+		{"internal/serve/bundle/x.go", module + "internal/admission", 0},
 		{"internal/serve/bundle/x.go", "github.com/hashicorp/go-hclog", 1},
 		{"cmd/internal/cli/x.go", module + "internal/testbed/faults", 1},
 		{"cmd/internal/cli/x.go", module + "internal/rpc/leader", 1},

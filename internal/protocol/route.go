@@ -74,8 +74,8 @@ type Traits uint8
 
 // The traits.
 const (
-	// Short calls are answered soon and shortly, so that they may share a request
-	// with others.
+	// Short changes may be items of BatchChange. They have its permission, rule and class,
+	// and no wildcard in their pattern.
 	Short Traits = 1 << iota
 	// Slow calls ask other nodes before they are answered: that takes longer than
 	// anybody may be silent otherwise.

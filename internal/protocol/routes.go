@@ -40,14 +40,14 @@ var (
 // fields. Routes has them, too.
 var (
 	CreateFile     = Route{post, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Short | Harmless}
-	PutFile        = Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short | Slow}
-	GetFile        = Route{get, "/files", nameNode, Read, Linearizable, ClientClass, noBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, inodeQuery, Short}
+	PutFile        = Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow}
+	GetFile        = Route{get, "/files", nameNode, Read, Linearizable, ClientClass, noBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, inodeQuery, 0}
 	DeleteFile     = Route{remove, "/files", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QueryRecursive}, Short}
-	AddChunks      = Route{post, "/uploads/{id}/chunks", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Short | Harmless}
+	AddChunks      = Route{post, "/uploads/{id}/chunks", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Harmless}
 	CommitUpload   = Route{post, "/uploads/{id}/commit", nameNode, Write, LeaderOnly, ClientClass, commitBody, usualAnswer, noQuery, Slow}
 	FindHolders    = Route{post, "/uploads/{id}/holders", nameNode, Write, LeaderOnly, ClientClass, commitBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, noQuery, Slow | Harmless}
-	AbortUpload    = Route{remove, "/uploads/{id}", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, noQuery, Short}
-	Stat           = Route{get, "/stat", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, inodeQuery, Short}
+	AbortUpload    = Route{remove, "/uploads/{id}", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, noQuery, 0}
+	Stat           = Route{get, "/stat", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, inodeQuery, 0}
 	List           = Route{get, "/list", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "entries", MaxListLimit}, Parameters{QueryPath, QueryCursor, QueryLimit, QueryConsistency}, 0}
 	Mkdir          = Route{post, "/mkdir", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	Rename         = Route{post, "/rename", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
@@ -68,7 +68,7 @@ var (
 	Pin            = Route{post, "/pins", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	Unpin          = Route{post, "/pins/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	ListTree       = Route{get, "/tree", nameNode, Read, Linearizable, ClientClass, noBody, List.Answer, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryCursor, QueryLimit, QueryConsistency}, 0}
-	GetUsage       = Route{get, "/usage", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, Short}
+	GetUsage       = Route{get, "/usage", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, 0}
 	ListTrash      = Route{get, "/trash", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "items", MaxListLimit}, Parameters{QueryPath, QueryAll, QueryCursor, QueryConsistency}, 0}
 	ListLocks      = Route{get, "/locks", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "locks", MaxListLimit}, pathQuery, 0}
 	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
@@ -144,6 +144,8 @@ var (
 	BatchStat = Route{post, "/batch/stat", nameNode, Read, Linearizable, ClientClass, batchBody, usualAnswer, staleQuery, Framed}
 	BatchTree = Route{post, "/batch/tree", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
 	BatchList = Route{post, "/batch/list", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
+	// BatchChange carries requests to the Short routes.
+	BatchChange = Route{post, "/batch/change", nameNode, Write, LeaderOnly, ClientClass, batchBody, largeAnswer, noQuery, Framed}
 	// BatchChunks and BatchRead name their first chunk. Its ticket signs the request, so a
 	// stranger is refused before the body.
 	BatchChunks = Route{post, "/batch/chunks/{id}", dataNode, Write, AnyNode, ClientClass, batchBody, usualAnswer, noQuery, Framed | Proven}
@@ -171,7 +173,7 @@ var (
 	NodeStopScrubs  = relayed(StopScrubs)
 	NodeFindPlaces  = relayed(FindPlaces)
 
-	// Bundle is several requests at once, as package bundle makes them. Each needs
+	// Bundle is several requests at once, from clients up to 0.5.0. Each needs
 	// its own permission and follows its own rule.
 	Bundle = Route{post, "/bundle", everyone, Public, AnyNode, ProbeClass, noBody, rawAnswer, noQuery, 0}
 )
@@ -197,7 +199,7 @@ func Routes() []Route {
 		ListReplicas, GetLogLevel, SetLogLevel, About, RecentLog, Profile, BeginScrub, GetScrub, StopScrubs, FindPlaces,
 		NodeGetLogLevel, NodeSetLogLevel, NodeAbout, NodeRecentLog, NodeProfile, NodeBeginScrub, NodeGetScrub, NodeStopScrubs, NodeFindPlaces,
 		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,
-		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchTree, BatchChunks, BatchRead,
+		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchTree, BatchChange, BatchChunks, BatchRead,
 		Health, Ready, Metrics, Identity, Reach, Bundle,
 	}
 }

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -60,7 +61,7 @@ func (s *Server) itemEnded(item *Call, place int, err error, took time.Duration)
 	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
 		return
 	}
-	status := http.StatusOK
+	status := cmp.Or(item.status, http.StatusOK)
 	if err != nil {
 		status = protocol.StatusOf(dfs.CodeOf(err))
 	}

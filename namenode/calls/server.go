@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -41,6 +43,7 @@ type Call struct {
 	given     bool   // the caller gave the request ID
 	digest    uint64 // of what was asked, once it is needed
 	batched   bool   // it is an item of a batch, and Request is that of the batch
+	status    int    // of an item that succeeded; 0 means 200
 	server    *Server
 	route     *protocol.Route
 	Account   admission.Account // of what the body and the answer take
@@ -124,11 +127,11 @@ func (s *Server) HTTPServer(ctx context.Context, listener net.Listener, handler 
 	return server, malformed.Listener{Listener: s.entrance.connections.Listen(listener)}
 }
 
-// Routes returns what serves the endpoints, metrics, and bundles.
+// Routes returns what serves the endpoints, batches of their changes, metrics, and bundles.
 func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	methods := make(map[string][]string) // by pattern
-	for _, e := range endpoints {
+	for _, e := range append(slices.Clip(endpoints), s.changes(endpoints)) {
 		mux.HandleFunc(e.Method+" "+e.Pattern, s.around(&e.Route, e.Serve))
 		methods[e.Pattern] = append(methods[e.Pattern], e.Method)
 	}
@@ -170,7 +173,7 @@ func (s *Server) bundles(next http.Handler) http.Handler {
 		if !s.guarded(w, r) {
 			return
 		}
-		shared := r.WithContext(context.WithValue(r.Context(), confirmationKey{}, new(confirmation)))
+		shared := r.WithContext(context.WithValue(batch.Together(r.Context()), confirmationKey{}, new(confirmation)))
 		if err := handler.Serve(w, shared); err != nil {
 			s.fail(w, shared, err)
 		}

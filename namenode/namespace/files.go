@@ -171,7 +171,7 @@ func (n *Namespace) list(c *calls.Call) (calls.Reply, error) {
 	}
 	cursor := c.Query.Get(protocol.QueryCursor)
 	page := int64(calls.PageBytes)
-	if bundle.Shared(c.Context()) {
+	if bundle.Within(c.Context()) {
 		page = calls.SharedPageBytes
 	}
 	entries, more, err := n.entries(c, path, cursor, limit, page)

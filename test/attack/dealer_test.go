@@ -191,6 +191,14 @@ func (d *dealer) body(route protocol.Route) any {
 		return frameOf(d, &frame.List, func() frame.Page { return frame.Page{Path: d.path(), Cursor: d.of("", "a", "/")} })
 	case protocol.BatchPut:
 		return frameOf(d, &frame.Put, d.file)
+	case protocol.BatchChange:
+		return frameOf(d, &frame.Changes, func() frame.Change {
+			return frame.Change{
+				RequestID: dfs.RequestID(d.of("", fmt.Sprint("fuzz", d.Uint64()))), Method: d.of("POST", "POST", "DELETE", "GET"),
+				Target: d.of("/mkdir", "/delete", "/files", "/files?path="+url.QueryEscape(d.path()), "/mkdir?;", "/batch/change"),
+				Body:   []byte(d.of("", "{", fmt.Sprintf(`{"path":%q}`, d.path()))),
+			}
+		})
 	case protocol.BatchRead:
 		return frameOf(d, &frame.Read, d.wanted)
 	case protocol.BatchChunks:

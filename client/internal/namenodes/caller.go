@@ -30,6 +30,8 @@ type Caller struct {
 	stats leader.Batched[string, protocol.Entry]
 	trees leader.Batched[frame.Keys, protocol.Listing]
 	lists leader.Batched[frame.Page, protocol.Listing]
+
+	changes leader.Changes
 }
 
 // New returns a Caller whose batches the crew carries. Session and crew stay the caller's to close.
@@ -44,19 +46,25 @@ func New(s *session.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 		stats:   leader.NewBatched(s.NameNodes, crew, &frame.Stat),
 		lists:   leader.NewBatched(s.NameNodes, crew, &frame.List),
 		trees:   leader.NewBatched(s.NameNodes, crew, &frame.Tree),
+		changes: leader.NewChanges(s.NameNodes, crew),
 	}
 }
 
 // Call makes one metadata call.
 func (c *Caller) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
-	return c.session.Call(ctx, route, call)
+	if create, ok := call.Body.(protocol.CreateRequest); ok && create.NumChunks > 1 {
+		return c.session.Call(ctx, route, call) // the response may be too long for a batch
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
+	defer cancel()
+	return c.changes.Do(ctx, route, call)
 }
 
 // Tidy ends something that would also expire by itself, even when ctx is over.
 func (c *Caller) Tidy(ctx context.Context, route protocol.Route, call leader.Call) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
 	defer cancel()
-	if err := c.session.NameNodes.Do(ctx, route, call); err != nil {
+	if err := c.changes.Do(ctx, route, call); err != nil {
 		c.log.Debug("something could not be ended and is left to expire", "route", route.Pattern, "error", err)
 	}
 }

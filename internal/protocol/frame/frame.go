@@ -43,7 +43,7 @@ func Failed[A any](count int, err error) []Outcome[A] {
 // Kind is a kind of batch, with questions Q and answers A.
 type Kind[Q, A any] struct {
 	Route    protocol.Route
-	Alone    protocol.Route // the plain call that an item stands for; zero for IDs, which does nothing to a file
+	Alone    protocol.Route // the plain call that an item stands for; zero for IDs, which has none, and Changes, whose items name it
 	question func(*Q, *codec.Coder)
 	answer   func(*A, *codec.Coder)
 	earlier  *Kind[Q, A] // the version before this one; nil for version 1

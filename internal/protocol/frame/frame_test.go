@@ -79,6 +79,7 @@ func samples() map[string]sample {
 	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true
 	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
 	return map[string]sample{
+		"level-6/change": sampleOf(&frame.Changes, frame.Change{RequestID: "request", Method: "POST", Target: "/mkdir", Body: []byte(`{"path":"/a"}`)}, []byte(`{"path":"/a"}`)),
 		"level-5/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
 		"level-4/stat":   sampleOf(&frame.Stat, "/a/b", rich),
 		"level-4/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
@@ -121,6 +122,22 @@ func TestLargestBatchFitsItsRoute(t *testing.T) {
 	chunk := frame.Chunk{Wanted: frame.Wanted{ID: math.MaxUint64, Proof: strings.Repeat("p", 128)}, Data: make([]byte, frame.MaxChunk)}
 	if size := len(frame.Chunks.Encode(slices.Repeat([]frame.Chunk{chunk}, frame.MaxItems))); int64(size) > min(protocol.BatchChunks.MaxBody, protocol.BatchRead.Answer.Bytes) {
 		t.Errorf("it has %d bytes", size)
+	}
+	change := frame.Change{RequestID: dfs.RequestID(strings.Repeat("r", dfs.MaxRequestIDLength)), Method: "DELETE", Body: make([]byte, frame.MaxChange)}
+	if size := len(frame.Changes.Encode(slices.Repeat([]frame.Change{change}, frame.MaxItems))); int64(size) > protocol.BatchChange.MaxBody {
+		t.Errorf("a batch of changes has %d bytes", size)
+	}
+}
+
+// A batch of changes is admitted once, so no item may need more than the batch does.
+func TestShortRoutesFitTheirBatch(t *testing.T) {
+	all := frame.Changes.Route
+	for _, r := range protocol.Routes() {
+		fits := r.Mutates() && r.Server == all.Server && r.Permission == all.Permission && r.Rule == all.Rule && r.Class == all.Class &&
+			!r.Is(protocol.Slow|protocol.Private) && !strings.Contains(r.Pattern, "{") && (r.MaxBody == 0 || r.MaxBody >= frame.MaxChange)
+		if r.Is(protocol.Short) && !fits {
+			t.Errorf("%s %s cannot be Short", r.Method, r.Pattern)
+		}
 	}
 }
 

@@ -27,6 +27,8 @@ var (
 	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2))
 	// Tree asks for pages of all that lies below directories.
 	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, codeKeyed, nil}
+	// Changes makes namespace changes. An answer is the JSON that the plain request is answered with.
+	Changes = Kind[Change, []byte]{protocol.BatchChange, protocol.Route{}, (*Change).code, codeData, nil}
 )
 
 const (
@@ -37,6 +39,9 @@ const (
 	// ReservedLife is for how long a client may begin to store a Reserved chunk. After that
 	// the leader might choose other DataNodes.
 	ReservedLife = time.Second
+
+	// MaxChange bounds the bytes of the target and body of a Change, and those of its answer.
+	MaxChange = 15 << 10
 
 	maxWord = 128 // bytes of a ticket, a proof, a claim or a type
 )
@@ -106,6 +111,24 @@ func (f *File) code(x *codec.Coder) {
 			x.Fail()
 		}
 	})
+}
+
+// Change is a request to a Short route. The plain request with the same ID, target and body is
+// the same request, and is carried out once.
+type Change struct {
+	RequestID dfs.RequestID
+	Method    string
+	Target    string // path and query
+	Body      []byte
+}
+
+func (c *Change) code(x *codec.Coder) {
+	x.RequestID(&c.RequestID)
+	codec.Text(x, &c.Method, maxWord)
+	codec.Text(x, &c.Target, MaxChange)
+	if x.Raw(&c.Body); x.Reads() && len(c.Target)+len(c.Body) > MaxChange {
+		x.Fail()
+	}
 }
 
 // Page names a page of a directory, of at most protocol.DefaultListLimit entries.

@@ -30,6 +30,10 @@ type batched[Q, A any] struct {
 
 // NewBatched returns the Batched for a kind of batch to NameNodes.
 func NewBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) Batched[Q, A] {
+	return newBatched(c, crew, kind)
+}
+
+func newBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *batched[Q, A] {
 	b := &batched[Q, A]{caller: c, kind: kind}
 	b.Lane = batch.NewLane(crew, b.send)
 	return b
@@ -38,9 +42,8 @@ func NewBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) B
 func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (A, error) {
 	begun, leader := time.Now(), b.caller.known.lastLeader()
 	answer, first := b.Ask(ctx, question)
-	switch dfs.CodeOf(first) {
-	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.Forbidden, dfs.Conflict:
-		return answer, first // the state has spoken
+	if settled(first) {
+		return answer, first
 	}
 	call, out := alone(), new(A)
 	call.Out = out
@@ -49,6 +52,21 @@ func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (
 		return answer, err
 	}
 	t.begun = begun
+	err = b.retry(ctx, t, leader, first)
+	return *out, err
+}
+
+// settled tells whether the outcome of an item is final: the state has accepted or refused it.
+func settled(outcome error) bool {
+	switch dfs.CodeOf(outcome) {
+	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict:
+		return true
+	}
+	return false
+}
+
+// retry continues with plain requests after the first try, in a batch to leader, has failed.
+func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, first error) error {
 	var lost *lostBatch
 	switch code := dfs.CodeOf(first); {
 	case errors.Is(first, frame.ErrAlone):
@@ -59,8 +77,7 @@ func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (
 	default:
 		t.failed(leader, verdict{err: first, spoken: true, maybe: code == dfs.UnknownOutcome || code == dfs.Timeout})
 	}
-	err = b.caller.do(ctx, t)
-	return *out, err
+	return b.caller.do(ctx, t)
 }
 
 // lostBatch is the outcome of all items of a batch that got no answer.

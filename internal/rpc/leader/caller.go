@@ -83,7 +83,7 @@ func New(config Config) (*Caller, error) {
 	}
 	var known *endpoints
 	peers := peer.New(peer.Config{
-		DialTimeout: dialTimeout, IdlePerHost: maxConnections, Bundles: true, Party: config.Party,
+		DialTimeout: dialTimeout, IdlePerHost: maxConnections, Party: config.Party,
 		ClusterID: func() dfs.ClusterID { return known.clusterID() },
 	})
 	known, err := newEndpoints(config, peers.ParseURL)

@@ -22,8 +22,6 @@ type Config struct {
 	// ClusterID says whose daemons are meant, "" as long as that is not known. nil
 	// says nothing.
 	ClusterID func() dfs.ClusterID
-	// Bundles lets short calls that go to the same daemon at the same time share one.
-	Bundles bool
 	// Party returns what the caller shows and whom it believes. nil is a caller without
 	// credentials.
 	Party func() *credential.Party

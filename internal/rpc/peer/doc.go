@@ -6,7 +6,7 @@
 // standstill. The caller adds what is particular, and Send sends it. Ask is all of
 // that for questions whose body and answer are JSON.
 //
-// Requests go over package carrier, and over package bundle when they are short. way.go
+// Requests go over package transport. way.go
 // decides when that is inside TLS, and whom the certificate must name. Exchange.Send signs
 // requests to DataNodes with their tickets, and checks the signatures of the answers.
 //

@@ -151,11 +151,7 @@ func (x *Exchange) Send() (*http.Response, error) {
 	call := &x.call
 	signature := ticket.Sign(x.request, call.To.Ticket, call.Behind)
 	way := x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: call.Role, ID: call.To.ID})
-	by := way.single
-	if call.Route.Is(protocol.Short) {
-		by = way.bundled
-	}
-	response, err := by.RoundTrip(x.request)
+	response, err := way.single.RoundTrip(x.request)
 	if err != nil || signature.IsZero() || !call.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
 		return response, err
 	}

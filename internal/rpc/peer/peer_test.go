@@ -35,11 +35,11 @@ var kinds = map[string]func(*testing.T, http.HandlerFunc) (*peer.Client, string)
 	"http": func(t *testing.T, handler http.HandlerFunc) (*peer.Client, string) {
 		server := httptest.NewServer(handler)
 		t.Cleanup(server.Close)
-		return client(t, peer.Config{Bundles: true}), server.URL
+		return client(t, peer.Config{}), server.URL
 	},
 	"https": func(t *testing.T, handler http.HandlerFunc) (*peer.Client, string) {
 		server := daemon(t, credential.NewSecret(), dfs.RoleNameNode, "nn1", handler)
-		return client(t, peer.Config{Bundles: true}), server.URL
+		return client(t, peer.Config{}), server.URL
 	},
 }
 

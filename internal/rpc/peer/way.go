@@ -13,14 +13,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 // way is connections that all lead to the same kind of daemon, with the same checks.
 type way struct {
 	carrier *transport.Transport
 	single  http.RoundTripper // follows no redirects
-	bundled http.RoundTripper // for calls that are short on both ways
 }
 
 func (c *Client) newCarrier(handshake func(context.Context, net.Conn) (net.Conn, error)) *transport.Transport {
@@ -38,11 +36,7 @@ func (c *Client) newWay(under *transport.Transport, single http.RoundTripper) *w
 	if c.config.Wrap != nil {
 		single = c.config.Wrap(single)
 	}
-	w := &way{carrier: under, single: single, bundled: single}
-	if c.config.Bundles {
-		w.bundled = bundle.New(bundle.Config{Under: single, Path: protocol.Bundle.Pattern})
-	}
-	return w
+	return &way{carrier: under, single: single}
 }
 
 // wayTo chooses the way to a daemon. The scheme decides, except that a caller with

@@ -68,7 +68,7 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request) error {
 		leave = func() { h.Places.Give(address) }
 	}
 	admission.ConnectionOf(r.Context()).Busy()
-	ctx := context.WithValue(r.Context(), sharedKey{}, len(parts) > 1)
+	ctx := context.WithValue(r.Context(), withinKey{}, true)
 	reading, spent := context.WithCancel(ctx)
 	defer spent()
 	held.spent = spent
@@ -165,16 +165,11 @@ func (t *tally) close() {
 	t.account.Close()
 }
 
-// sharedKey is in the context of requests that came in a bundle: whether with others.
-type sharedKey struct{}
-
-// Shared tells whether a request that is being served came in a bundle with
-// others. They want the same things at the same moment, so whoever shares work
-// among requests may expect more.
-func Shared(ctx context.Context) bool { return ctx.Value(sharedKey{}) == true }
+// withinKey is in the context of requests that came in a bundle.
+type withinKey struct{}
 
 // Within tells whether a request that is being served came in a bundle.
-func Within(ctx context.Context) bool { return ctx.Value(sharedKey{}) != nil }
+func Within(ctx context.Context) bool { return ctx.Value(withinKey{}) != nil }
 
 // ofSender are the headers of a bundle that say who sends it. They hold for its requests.
 var ofSender = [...]string{"Authorization", "Forwarded", "X-Forwarded-For", "X-Real-Ip"}

@@ -15,10 +15,44 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const patience = 45 * time.Second
+
+// until waits until something is so.
+func until(t *testing.T, what string, is func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); !is(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("never: ", what)
+		}
+	}
+}
+
+func receive[T any](t *testing.T, what string, from <-chan T) T {
+	t.Helper()
+	select {
+	case v := <-from:
+		return v
+	case <-time.After(patience):
+		t.Fatal("never: ", what)
+		panic("unreachable")
+	}
+}
+
+func answerOf(index, status int, body string) string {
+	b := binary.BigEndian.AppendUint32(nil, uint32(5+len(body)))
+	b = binary.BigEndian.AppendUint16(b, uint16(index))
+	b = binary.BigEndian.AppendUint16(b, uint16(status))
+	return string(append(b, 0)) + body
+}
 
 // partOf is a request as it lies in a bundle.
 func partOf(method, target, body string) string {

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,11 +15,10 @@ import (
 // ContentType is that of a bundle, and of its answer.
 const ContentType = "application/x-dfs-bundle"
 
-// Limits of a bundle, which both sides keep.
+// Limits of a bundle.
 const (
 	MaxParts  = 64       // requests
 	MaxBytes  = 64 << 10 // of all requests
-	MaxBody   = 16 << 10 // of the body of a request that is put into one
 	maxPart   = 32 << 10 // of a request with its header
 	maxAnswer = 1 << 20  // bytes of the answer to one request with its header
 	maxFields = 32       // lines of a header
@@ -32,52 +32,19 @@ const (
 
 var errDamaged = errors.New("the bundle is damaged")
 
-// appendRequest appends a request as a part of a bundle: its length in 4 bytes,
-// method, target and header with their lengths, and the body to the end. All
-// numbers are big-endian.
-func appendRequest(b []byte, r *http.Request, body []byte) ([]byte, error) {
-	start := len(b)
-	b = append(b, 0, 0, 0, 0)
-	target := r.URL.RequestURI()
-	if len(r.Method) > 255 || len(target) > maxPart {
-		return b[:start], errors.New("the request is too long for a bundle")
-	}
-	if !isTarget(target) {
-		return b[:start], fmt.Errorf("%.80q is not a target", target)
-	}
-	b = append(b, byte(len(r.Method)))
-	b = append(b, r.Method...)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(target)))
-	b = append(b, target...)
-	b, err := appendHeader(b, r.Header, false)
-	if err != nil {
-		return b[:start], err
-	}
-	b = append(b, body...)
-	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
-	return b, nil
-}
-
 // appendHeader appends the number of lines in one byte, and each with the lengths
 // of its name, in one byte, and its value, in two. What is about the connection
-// stays here. What HTTP does not allow is an error, or, when mend is set, treated
-// as net/http does in answers.
-func appendHeader(b []byte, header http.Header, mend bool) ([]byte, error) {
+// stays here. What HTTP does not allow is treated as net/http does in responses.
+func appendHeader(b []byte, header http.Header) ([]byte, error) {
 	count := len(b)
 	b = append(b, 0)
 	for key, values := range header {
 		key = textproto.CanonicalMIMEHeaderKey(key)
-		switch {
-		case isOfConnection(key) || mend && !isToken(key):
+		if isOfConnection(key) || !isToken(key) {
 			continue
-		case !isToken(key):
-			return b, fmt.Errorf("the header %.40q has no valid name", key)
 		}
 		for _, value := range values {
 			if hasControl(value) {
-				if !mend {
-					return b, fmt.Errorf("the header %s must not contain control characters", key)
-				}
 				value = strings.Map(printable, value)
 			}
 			value = strings.Trim(value, " \t")
@@ -94,7 +61,8 @@ func appendHeader(b []byte, header http.Header, mend bool) ([]byte, error) {
 	return b, nil
 }
 
-// parseRequests cuts a bundle into the requests it consists of.
+// parseRequests cuts a bundle into its requests. Each is its length in 4 bytes, method, target
+// and header with their lengths, and the body to the end. All numbers are big-endian.
 func parseRequests(data []byte) ([]*http.Request, error) {
 	var parts []*http.Request
 	for len(data) > 0 {
@@ -143,7 +111,7 @@ func parseRequest(data []byte) (*http.Request, error) {
 		Header: header, Body: http.NoBody, ContentLength: int64(len(c.data)),
 	}
 	if len(c.data) > 0 {
-		r.Body = &memory{data: c.data}
+		r.Body = io.NopCloser(bytes.NewReader(c.data))
 	}
 	return r, nil
 }
@@ -163,7 +131,7 @@ func (a *answer) append(b []byte) []byte {
 	b = append(b, 0, 0, 0, 0)
 	b = binary.BigEndian.AppendUint16(b, uint16(a.index))
 	b = binary.BigEndian.AppendUint16(b, uint16(a.status))
-	b, err := appendHeader(b, a.header, true)
+	b, err := appendHeader(b, a.header)
 	if err != nil || len(b)-start-4+len(a.body) > maxAnswer {
 		short := answer{index: a.index, status: statusTooLong}
 		return short.append(b[:start])
@@ -171,32 +139,6 @@ func (a *answer) append(b []byte) []byte {
 	b = append(b, a.body...)
 	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 	return b
-}
-
-// readAnswer reads the next answer. io.EOF means that there is none.
-func readAnswer(r io.Reader) (*answer, error) {
-	var length [4]byte
-	if _, err := io.ReadFull(r, length[:]); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(length[:])
-	if size > maxAnswer {
-		return nil, fmt.Errorf("%w: an answer of %d bytes is too long", errDamaged, size)
-	}
-	data := make([]byte, size)
-	if _, err := io.ReadFull(r, data); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		return nil, err
-	}
-	c := cursor{data: data}
-	a := &answer{index: c.number(2), status: c.number(2), header: c.header()}
-	a.body = c.data
-	if c.failed || a.status != statusCutOff && a.status != statusTooLong && (a.status < 200 || a.status > 999) {
-		return nil, errDamaged
-	}
-	return a, nil
 }
 
 // cursor takes apart what is not trusted. Once it has failed, it gives nothing.
@@ -229,36 +171,15 @@ func (c *cursor) header() http.Header {
 		c.failed = true
 		return nil
 	}
-	// All names and values are parts of one string, and all lists parts of one list.
-	end := *c
+	header := make(http.Header, count)
 	for range count {
-		end.take(end.number(1))
-		end.take(end.number(2))
-	}
-	if end.failed {
-		*c = end
-		return nil
-	}
-	left := len(c.data)
-	all := string(c.data[:left-len(end.data)])
-	text := func(lengthBytes int) string {
-		length := len(c.take(c.number(lengthBytes)))
-		return all[left-len(c.data)-length:][:length]
-	}
-	header, values := make(http.Header, count), make([]string, count)
-	for i := range count {
-		key := text(1)
-		value := strings.Trim(text(2), " \t")
+		key := string(c.take(c.number(1)))
+		value := strings.Trim(string(c.take(c.number(2))), " \t")
 		if !isToken(key) || textproto.CanonicalMIMEHeaderKey(key) != key || isOfConnection(key) || len(value) > maxPart || hasControl(value) {
 			c.failed = true
 			return nil
 		}
-		values[i] = value
-		list := values[i : i+1 : i+1]
-		if earlier := header[key]; earlier != nil {
-			list = append(earlier, value)
-		}
-		header[key] = list
+		header[key] = append(header[key], value)
 	}
 	return header
 }
@@ -307,26 +228,3 @@ func isOfConnection(key string) bool {
 	}
 	return false
 }
-
-// memory is a body that lies in memory.
-type memory struct{ data []byte }
-
-// Read implements io.Reader.
-func (m *memory) Read(p []byte) (int, error) {
-	if len(m.data) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(p, m.data)
-	m.data = m.data[n:]
-	return n, nil
-}
-
-// WriteTo implements io.WriterTo.
-func (m *memory) WriteTo(w io.Writer) (int64, error) {
-	n, err := w.Write(m.data)
-	m.data = m.data[n:]
-	return int64(n), err
-}
-
-// Close implements io.Closer.
-func (m *memory) Close() error { return nil }

@@ -2,13 +2,11 @@ package bundle
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -78,36 +76,6 @@ func FuzzRequests(f *testing.F) {
 			if said, _ := seen(t, part); said != want[i] {
 				t.Fatalf("%s became %s", want[i], said)
 			}
-		}
-	})
-}
-
-// FuzzAnswers: what is accepted says the same when it is sent on, and what follows
-// is left.
-func FuzzAnswers(f *testing.F) {
-	full := (&answer{index: 3, status: 200, header: http.Header{"X-A": {"1", ""}}, body: []byte("hello")}).append(nil)
-	for _, seed := range [][]byte{
-		nil, full, full[:len(full)-1], full[:2], slices.Concat(full, full), {0xff, 0xff, 0xff, 0xff}, {0, 0, 0, 0},
-		{0, 0, 0, 5, 0, 0, 0, statusCutOff, 0}, {0, 0, 0, 5, 0, 0, 0, statusTooLong, 0}, {0, 0, 0, 5, 0, 0, 0, 2, 0},
-		{0, 0, 0, 5, 0, 0, 0, 200, 33}, {0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0}, bytes.Replace(full, []byte("X-A"), []byte("X:A"), 1),
-	} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, data []byte) {
-		r := bytes.NewReader(data)
-		a, err := readAnswer(r)
-		if err != nil {
-			if a != nil || errors.Is(err, io.EOF) != (len(data) == 0) {
-				t.Fatal(a, err)
-			}
-			return
-		}
-		if size := 4 + int(binary.BigEndian.Uint32(data)); len(data)-r.Len() != size || size > 4+maxAnswer {
-			t.Fatalf("%d bytes read of %d", len(data)-r.Len(), size)
-		}
-		again, err := readAnswer(bytes.NewReader(a.append(nil)))
-		if err != nil || !reflect.DeepEqual(a, again) {
-			t.Fatalf("%+v became %+v, %v", a, again, err)
 		}
 	})
 }

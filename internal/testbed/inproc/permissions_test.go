@@ -174,7 +174,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/status /events/cluster": admins + "metrics",
 		"/status/member":          "namenode",
 		"/nodes /identity":        admins + "metrics datanode",
-		"/batch/ids /batch/put /batch/get /batch/stat /batch/list /batch/tree": admins + users,
+		"/batch/ids /batch/put /batch/get /batch/stat /batch/list /batch/tree /batch/change": admins + users,
 		"/heartbeat":      "datanode",
 		"/cluster/enroll": "datanode another-datanode",
 		"/cluster/announce /reach /cluster/security/member": "namenode",

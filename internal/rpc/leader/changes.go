@@ -1,0 +1,48 @@
+package leader
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+// Changes sends concurrent requests to Short routes in batches. A request that meets no other
+// is sent as it is. So is every retry, and every request to a NameNode that has no such batches.
+type Changes struct {
+	lane *batched[frame.Change, []byte]
+}
+
+// NewChanges returns Changes whose batches the crew carries.
+func NewChanges(c *Caller, crew *batch.Crew) Changes {
+	return Changes{newBatched(c, crew, &frame.Changes)}
+}
+
+// Do is Caller.Do, for any route.
+func (c Changes) Do(ctx context.Context, route protocol.Route, call Call) error {
+	caller := c.lane.caller
+	t, err := caller.newTask(ctx, route, call)
+	if err != nil {
+		return err
+	}
+	if !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
+		return caller.do(ctx, t)
+	}
+	if c.lane.Directly(func() { err = caller.do(ctx, t) }) {
+		return err
+	}
+	leader := caller.known.lastLeader()
+	response, err := c.lane.Submit(ctx, frame.Change{RequestID: t.requestID, Method: route.Method, Target: t.target, Body: t.body})()
+	switch {
+	case !settled(err):
+		return c.lane.retry(ctx, t, leader, err)
+	case err != nil:
+		return err
+	}
+	if err := t.decode(bytes.NewReader(response), int64(len(response))); err != nil {
+		return t.notUnderstood(leader, err)
+	}
+	return nil
+}
