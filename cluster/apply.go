@@ -95,38 +95,3 @@ func leaderError(err error) error {
 	}
 	return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead: %w", err)
 }
-
-// await hands an operation to raft and waits for its end or that of ctx. Raft
-// cannot be told to give up, so an operation that nobody waits for any longer
-// goes on; Close waits for it.
-func (g *Group) await(ctx context.Context, begin func() raft.Future) error {
-	done := make(chan error, 1)
-	if !g.spawn(func() { done <- begin().Error() }) {
-		return errShuttingDown()
-	}
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-g.lost:
-		return raft.ErrRaftShutdown
-	}
-}
-
-// spawn runs f in the background, unless raft has stopped or is about to. Close
-// waits for it.
-func (g *Group) spawn(f func()) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.closed || g.isLost() {
-		return false
-	}
-	g.inflight.Go(f)
-	return true
-}
-
-// errShuttingDown sends the caller on: by the time it asks again, another leads.
-func errShuttingDown() error {
-	return dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
-}

@@ -2,15 +2,12 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/raftport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -19,41 +16,27 @@ import (
 const notifyBuffer = 16 // raft waits while it is full
 
 // Group is one running member. All methods may be called concurrently.
+//
+// It opens the directory, the port and raft, and composes the parts that own
+// everything else. A part uses only those listed above it.
 type Group struct {
+	*lifecycle         // goroutines, shutdown, fatal errors
+	*raftState         // read-only queries
+	*identity          // which process acts as each member
+	*leadership        // the current reign, leadership transfer
+	*readIndex         // leadership confirmation for reads
+	*spaceWatch        // a full disk
+	*snapshotter       // when snapshots are taken
+	*membershipChanges // join, remove, promote, readdress
+
 	cfg       Config
-	logger    hclog.Logger
 	address   string // advertised
 	dir       *raftdir.Dir
-	due       dueSnapshot
-	machine   *stateMachine
-	view      *raftport.View // what the Raft port knows of this node
 	port      *raftport.Port
 	transport *raftport.Transport
-	notify    chan bool
-	alone     atomic.Bool // the disk is full, and nobody else could be found to lead
-	formation *formation
 	raft      *raft.Raft
-	running   atomic.Pointer[raft.Raft] // raft, for those who may ask before it is set
+	formation *formation
 
-	reign   atomic.Pointer[reign] // nil while not leading
-	reads   readRounds
-	changes chan struct{} // one token: changes of the membership come one by one
-
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	tasks  sync.WaitGroup // the group's own goroutines
-
-	fatalOnce sync.Once
-	lost      chan struct{} // closed by fatal
-	stopOnce  sync.Once
-	stopped   raft.Future
-	opened    atomic.Bool
-	openFault atomic.Pointer[error] // what broke while opening
-
-	mu        sync.Mutex
-	closed    bool
-	outcast   time.Time      // when Config.Refused was called
-	inflight  sync.WaitGroup // operations handed to raft
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -66,15 +49,7 @@ func Open(ctx context.Context, cfg Config) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Group{
-		cfg:     cfg,
-		logger:  cfg.Logger,
-		notify:  make(chan bool, notifyBuffer),
-		changes: make(chan struct{}, 1),
-		lost:    make(chan struct{}),
-	}
-	g.reads.check, g.reads.spawn = g.confirmLeadership, g.spawn
-	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g := &Group{lifecycle: newLifecycle(cfg.Fatal), raftState: &raftState{id: cfg.ID}, cfg: cfg}
 	if err := g.open(ctx); err != nil {
 		g.cancel()
 		return nil, err
@@ -99,21 +74,25 @@ func (g *Group) open(ctx context.Context) error {
 		return err
 	}
 	g.formation = &formation{
-		cfg: g.cfg, address: g.address, hadState: g.dir.HadState, logger: g.logger, contacts: make(chan dfs.ClusterID, 1),
+		cfg: g.cfg, address: g.address, hadState: g.dir.HadState, logger: g.cfg.Logger, contacts: make(chan dfs.ClusterID, 1),
 	}
-	g.view = g.newView()
+	view := g.newView()
+	refused := &refusals{life: g.lifecycle, report: g.cfg.Refused}
 	g.port = raftport.New(raftport.Config{
-		Listener: listener, Address: g.address, View: g.view, Logger: g.logger, Speaks: g.cfg.speaks,
-		Contact: g.formation.noteContact, Outcast: g.noteOutcast, Learn: g.formation.learn, Party: g.cfg.Party,
+		Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger, Speaks: g.cfg.speaks,
+		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, Party: g.cfg.Party,
 	})
-	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.logger.Named("transport"), g.cfg.closing))
-	if err := g.openRaft(); err != nil {
+	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.cfg.Logger.Named("transport"), g.cfg.closing))
+	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal}
+	notify := make(chan bool, notifyBuffer)
+	if err := g.openRaft(machine, notify); err != nil {
 		g.transport.Close()
 		g.port.Wait()
 		g.dir.Close()
 		return err
 	}
-	g.start()
+	g.compose(view, machine)
+	g.start(notify)
 	return nil
 }
 
@@ -121,22 +100,15 @@ func (g *Group) dirConfig() raftdir.Config {
 	return raftdir.Config{
 		Path: g.cfg.Dir, Timeout: g.cfg.DiskTimeout, Report: g.fatal, Leads: g.leads,
 		Check: g.cfg.Check, Moved: g.cfg.Moved, Verify: g.cfg.VerifySnapshot, Foresee: g.cfg.Foresee, Free: g.cfg.freeBytes,
-		Logger: quiet(g.logger.Named("snapshots"), g.cfg.closing),
+		Logger: quiet(g.cfg.Logger.Named("snapshots"), g.cfg.closing),
 	}
-}
-
-// leads tells whether raft leads, whatever it has to do before that is effective.
-func (g *Group) leads() bool {
-	r := g.running.Load()
-	return r != nil && r.State() == raft.Leader
 }
 
 // openRaft restores the newest good snapshot and reads the log behind it. All
 // damage that stands in the way comes back as an error.
-func (g *Group) openRaft() (err error) {
+func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) {
 	defer raftdir.DamageAsError(&err)()
-	g.machine = &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal}
-	r, err := newRaft(g.cfg.raftConfig(g.notify), g.machine, g.dir.Log, g.dir.Store, g.dir.Snapshots, g.transport)
+	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, g.dir.Store, g.dir.Snapshots, g.transport)
 	if err == nil && g.dir.Broken() {
 		err = dfs.Errorf(dfs.Internal, "the Raft log failed while it was read")
 		r.Shutdown()
@@ -167,19 +139,29 @@ func newRaft(c *raft.Config, machine raft.FSM, log raft.LogStore, stable raft.St
 	return raft.NewRaft(c, machine, log, stable, snapshots, t)
 }
 
-// start begins the work in the background.
-func (g *Group) start() {
-	g.opened.Store(true)
-	if fault := g.openFault.Load(); fault != nil && g.dir.Broken() { // since Open looked
-		g.tasks.Go(func() { g.fatal(*fault) })
+// compose builds the parts that need a running raft.
+func (g *Group) compose(view *raftport.View, machine *stateMachine) {
+	c, life, state := g.cfg, g.lifecycle, g.raftState
+	g.identity = &identity{
+		life: life, state: state, raft: g.raft, port: g.port, view: view,
+		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
 	}
-	ended := make(chan raft.Observation, 1)
-	g.raft.RegisterObserver(raft.NewObserver(ended, false, func(o *raft.Observation) bool {
-		return o.Data == raft.Shutdown
-	}))
-	g.tasks.Go(func() { g.watchRaft(ended) })
-	g.tasks.Go(g.watchLeadership)
-	g.tasks.Go(g.watchRoom)
+	g.leadership = &leadership{life: life, state: state, raft: g.raft, port: g.port, logger: c.Logger, closing: c.closing}
+	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
+	g.spaceWatch = &spaceWatch{state: state, leader: g.leadership, port: g.port, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
+	g.snapshotter = &snapshotter{life: life, raft: g.raft, dir: g.dir, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval}
+	g.membershipChanges = &membershipChanges{
+		life: life, state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.spaceWatch,
+		raft: g.raft, port: g.port, transport: g.transport, dir: g.dir, machine: machine,
+		logger: c.Logger, level: c.Level, version: c.Version, changes: make(chan struct{}, 1),
+	}
+}
+
+// start begins the work in the background.
+func (g *Group) start(notify <-chan bool) {
+	g.adopt(g.raft, g.transport, g.port, g.dir)
+	g.tasks.Go(func() { g.watchLeadership(notify, g) })
+	g.tasks.Go(func() { g.watchRoom(g.ctx) })
 	g.tasks.Go(func() {
 		if err := g.dir.Watch(g.ctx); err != nil {
 			g.fatal(err)
@@ -195,104 +177,60 @@ func (g *Group) start() {
 	})
 }
 
-// watchRaft notices that raft has stopped by itself: it does so when this node
-// was removed while it led.
-func (g *Group) watchRaft(ended <-chan raft.Observation) {
-	select {
-	case <-ended:
-		if g.ctx.Err() == nil {
-			g.fatal(dfs.Errorf(dfs.Unavailable, "raft has stopped: this NameNode was removed from the group"))
-		}
-	case <-g.ctx.Done():
+// prepareToLead is part of duties.
+func (g *Group) prepareToLead(ctx context.Context) error {
+	if err := g.Barrier(ctx); err != nil {
+		return err
 	}
+	return g.checkGeneration(ctx)
 }
 
-// fatal takes this node out of the group, so that the others notice at once,
-// and reports why it cannot go on. Only the first call does anything.
-func (g *Group) fatal(err error) {
-	if !g.opened.Load() {
-		g.openFault.CompareAndSwap(nil, &err) // Open decides whether it matters
-		if !g.opened.Load() {
-			return
+// lead is part of duties. It runs Config.Lead and the group's own tasks side by side.
+func (g *Group) lead(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var own sync.WaitGroup
+	own.Go(func() { g.promoteNonvoters(ctx) })
+	own.Go(func() { g.correctOwnAddress(ctx) })
+	defer own.Wait()
+	defer cancel()
+	if g.cfg.Lead != nil {
+		if err := g.cfg.Lead(ctx, g); err != nil {
+			return err
 		}
 	}
-	g.fatalOnce.Do(func() {
-		g.dir.StopWriting()
-		close(g.lost)
-		_ = g.transport.Close() // always nil
-		g.stopRaft()
-		g.cfg.Fatal(err)
+	<-ctx.Done() // done with its duties, still the leader
+	return nil
+}
+
+// Close hands the leadership over, if this node has it, ends Config.Lead, stops
+// raft and closes the log last. ctx bounds the wait for each of these; the
+// first thing that did not end in time is returned as dfs.Timeout. Only the
+// first call does anything; others wait for it.
+func (g *Group) Close(ctx context.Context) error {
+	g.closeOnce.Do(func() {
+		g.cfg.closing.Store(true)
+		g.resign(ctx, 2*g.cfg.Timing.ElectionTimeout+raftport.ProbeTimeout)
+		g.closeErr = g.shutdown(ctx)
 	})
+	return g.closeErr
 }
 
-func (g *Group) isLost() bool {
-	select {
-	case <-g.lost:
-		return true
-	default:
-		return false
-	}
+// Probe asks who is at a Raft address and how far its log reaches, whether or
+// not it is a member.
+func (g *Group) Probe(ctx context.Context, raftAddr string) (member.Info, error) {
+	return g.port.Probe(ctx, raftAddr, "")
 }
 
-// stopRaft tells raft to stop and returns what to wait for. Raft itself only
-// waits for those who come first.
-func (g *Group) stopRaft() raft.Future {
-	g.stopOnce.Do(func() { g.stopped = g.raft.Shutdown() })
-	return g.stopped
-}
+// Founded tells whether this run of this node began with an empty directory and
+// has made the group, together with others that had none either. A node that
+// was let into a group has not, nor one that was started again.
+func (g *Group) Founded() bool { return g.formation.founded.Load() }
 
 // CheckPeers hangs up on those whom Config.Party does not believe any more.
 func (g *Group) CheckPeers() { g.port.CheckPeers() }
-
-// RaftAddr returns the host:port that peers dial.
-func (g *Group) RaftAddr() string { return g.address }
 
 // HasState tells whether this node has ever been a member of a group from this
 // directory.
 func (g *Group) HasState() bool {
 	return g.dir.HadState || g.raft.LastIndex() > 0 || g.raft.CurrentTerm() > 0
-}
-
-// Term returns the current term of this node; it only grows.
-func (g *Group) Term() uint64 { return g.raft.CurrentTerm() }
-
-// AppliedIndex returns the index of the last entry that was handed to the state
-// machine, which may still be working on it.
-func (g *Group) AppliedIndex() uint64 { return g.raft.AppliedIndex() }
-
-// CommitIndex returns the index of the last entry this node knows to be
-// committed.
-func (g *Group) CommitIndex() uint64 { return g.raft.CommitIndex() }
-
-// Leader returns the leader this node knows of; ok is false when it knows none.
-func (g *Group) Leader() (id dfs.NodeID, raftAddr string, ok bool) {
-	addr, server := g.raft.LeaderWithID()
-	return dfs.NodeID(server), string(addr), server != ""
-}
-
-// LastContact returns when this node last heard from the leader: now, when it
-// leads itself, and the zero time when it never did.
-func (g *Group) LastContact() time.Time {
-	if g.raft.State() == raft.Leader {
-		return time.Now()
-	}
-	return g.raft.LastContact()
-}
-
-// Snapshot makes a snapshot now and returns the index that the newest one
-// covers. That nothing has happened since the last one is no error.
-func (g *Group) Snapshot(ctx context.Context) (uint64, error) {
-	err := g.await(ctx, func() raft.Future { return g.raft.Snapshot() })
-	switch {
-	case err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot):
-	case ctx.Err() != nil:
-		return 0, dfs.Errorf(dfs.Timeout, "the snapshot is not finished yet: %w", err)
-	default:
-		return 0, dfs.Errorf(dfs.Unavailable, "cannot make a snapshot: %w", err)
-	}
-	index, err := g.dir.Snapshots.Last()
-	if err != nil {
-		return 0, dfs.Errorf(dfs.Internal, "cannot list the snapshots: %w", err)
-	}
-	return index, nil
 }

@@ -2,38 +2,83 @@ package cluster
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/raftport"
 	"github.com/dfs-go/dfs-go/cluster/seat"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
-	meetInterval    = time.Second // between looks at members of which it is not known who they are
-	refusedEvery    = time.Second // at most
-	generationWait  = time.Second // of a new leader, for members that it has never met
-	addressInterval = time.Second // between a leader's looks at its own address
+	meetInterval   = time.Second // between looks at members of which it is not known who they are
+	refusedEvery   = time.Second // at most
+	generationWait = time.Second // of a new leader, for members that it has never met
 )
 
+// identity answers which process acts as each member, this one included, and at
+// which address. The claims themselves are kept in the port's seat.Table.
+type identity struct {
+	life  *lifecycle
+	state *raftState
+	raft  *raft.Raft
+	port  *raftport.Port
+	view  *raftport.View
+
+	instance    string
+	incarnation member.Incarnation
+	generation  func() uint64
+	address     string // advertised
+	addressSaid bool   // configured, not guessed
+}
+
+// refusals limits how often Config.Refused is called.
+type refusals struct {
+	life   *lifecycle
+	report func(error)
+
+	mu   sync.Mutex
+	last time.Time // guarded by mu
+}
+
+// note passes on that another member refuses this process.
+func (r *refusals) note(err error) {
+	if r.life.isClosed() {
+		return
+	}
+	r.mu.Lock()
+	due := time.Since(r.last) >= refusedEvery
+	if due {
+		r.last = time.Now()
+	}
+	r.mu.Unlock()
+	if due {
+		r.report(err)
+	}
+}
+
+// RaftAddr returns the host:port that peers dial.
+func (n *identity) RaftAddr() string { return n.address }
+
 // Incarnation returns which process this node is.
-func (g *Group) Incarnation() member.Incarnation { return g.cfg.Incarnation }
+func (n *identity) Incarnation() member.Incarnation { return n.incarnation }
 
 // meetMembers asks members of which it is not known which process they are, so
 // that an election need not wait for that.
-func (g *Group) meetMembers() {
-	for sleep(g.ctx, meetInterval) {
-		g.port.ProbeAll(g.ctx, g.unmet())
+func (n *identity) meetMembers() {
+	for sleep(n.life.ctx, meetInterval) {
+		n.port.ProbeAll(n.life.ctx, n.unmet())
 	}
 }
 
 // unmet returns the other members whose process this node does not know.
-func (g *Group) unmet() (members []raft.Server) {
-	for _, s := range g.servers() {
-		if id := dfs.NodeID(s.ID); id != g.cfg.ID && !g.port.Seats.Settled(id) {
+func (n *identity) unmet() (members []raft.Server) {
+	for _, s := range n.state.servers() {
+		if id := dfs.NodeID(s.ID); id != n.state.id && !n.port.Seats.Settled(id) {
 			members = append(members, s)
 		}
 	}
@@ -44,28 +89,15 @@ func (g *Group) unmet() (members []raft.Server) {
 // A majority that is switched on again after a restore or a recovery elects a leader
 // sooner than it hears of that, and what it acknowledged meanwhile would be lost. In an
 // ordinary failover all members have been met, and nobody is asked.
-func (g *Group) checkGeneration(ctx context.Context) error {
+func (n *identity) checkGeneration(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, generationWait)
 	defer cancel()
-	for _, answer := range g.port.ProbeAll(ctx, g.unmet()) {
-		if answer.Err == nil && answer.Info.Generation > g.cfg.Generation() {
+	for _, answer := range n.port.ProbeAll(ctx, n.unmet()) {
+		if answer.Err == nil && answer.Info.Generation > n.generation() {
 			return dfs.Errorf(dfs.Conflict, "%s is of generation %d of the cluster: a restore or a recovery has replaced this group, whose members may only join as new", answer.Info.ID, answer.Info.Generation)
 		}
 	}
 	return nil
-}
-
-// noteOutcast passes on that another member takes this process for none.
-func (g *Group) noteOutcast(err error) {
-	g.mu.Lock()
-	due := !g.closed && time.Since(g.outcast) >= refusedEvery
-	if due {
-		g.outcast = time.Now()
-	}
-	g.mu.Unlock()
-	if due {
-		g.cfg.Refused(err)
-	}
 }
 
 // CheckSeat tells whether a process may act as the member id, or, when there is
@@ -74,36 +106,36 @@ func (g *Group) noteOutcast(err error) {
 // process or one that has forgotten something, and dfs.Unavailable when that
 // cannot be found out now. A process that may has the seat from then on. Only
 // what the leader says is final.
-func (g *Group) CheckSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
-	return g.seatOf(ctx, seat.Claim{Info: member.Info{ID: id, Instance: instance, Standing: member.Standing{Incarnation: inc}}}, raftAddr)
+func (n *identity) CheckSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
+	return n.seatOf(ctx, seat.Claim{Info: member.Info{ID: id, Instance: instance, Standing: member.Standing{Incarnation: inc}}}, raftAddr)
 }
 
 // TakeSeat is CheckSeat by an operator's order: the process may take the seat
 // although another one acts as id and lives. That one keeps it when the process
 // lacks what id has acknowledged, or is not there. Only this node is told.
-func (g *Group) TakeSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
-	return g.seatOf(ctx, seat.Claim{Info: member.Info{ID: id, Instance: instance, Standing: member.Standing{Incarnation: inc}}, Ordered: true}, raftAddr)
+func (n *identity) TakeSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
+	return n.seatOf(ctx, seat.Claim{Info: member.Info{ID: id, Instance: instance, Standing: member.Standing{Incarnation: inc}}, Ordered: true}, raftAddr)
 }
 
 // seatOf looks for a process at raftAddr, and decides on its claim.
-func (g *Group) seatOf(ctx context.Context, c seat.Claim, raftAddr string) error {
+func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) error {
 	id, instance, inc := c.ID, c.Instance, c.Incarnation
 	if err := member.Check(id, raftAddr); err != nil {
 		return err
 	}
-	if id == g.cfg.ID {
-		return g.checkOwn(instance, inc)
+	if id == n.state.id {
+		return n.checkOwn(instance, inc)
 	}
-	found, err := g.port.Probe(ctx, raftAddr, id)
+	found, err := n.port.Probe(ctx, raftAddr, id)
 	if err == nil && found.Instance == instance && found.Incarnation.Nonce == inc.Nonce {
-		return g.admit(ctx, seat.Claim{Info: found, Ordered: c.Ordered}, raftAddr)
+		return n.admit(ctx, seat.Claim{Info: found, Ordered: c.Ordered}, raftAddr)
 	}
 	if err == nil && found.Instance == instance && found.Incarnation.Nonce == 0 { // of an earlier version, or taken for one
 		return dfs.Errorf(dfs.Unavailable, "the %s that answers at %s does not say which process it is; try again", id, raftAddr)
 	}
 	// It cannot be reached; it may have to end all the same.
 	c.Blind = true
-	verdict, reason := g.port.Seats.Decide(ctx, c, false)
+	verdict, reason := n.port.Seats.Decide(ctx, c, false)
 	switch {
 	case verdict != wire.StatusOK:
 		return dfs.Errorf(verdict.Code(), "%s", reason)
@@ -113,20 +145,20 @@ func (g *Group) seatOf(ctx context.Context, c seat.Claim, raftAddr string) error
 	return dfs.Errorf(dfs.Unavailable, "%s is not reached at %s, where it says to be%w", id, raftAddr, dfs.Private(err, ""))
 }
 
-func (g *Group) checkOwn(instance string, inc member.Incarnation) error {
-	if instance == g.cfg.Instance && inc.Nonce == g.cfg.Incarnation.Nonce {
+func (n *identity) checkOwn(instance string, inc member.Incarnation) error {
+	if instance == n.instance && inc.Nonce == n.incarnation.Nonce {
 		return nil
 	}
-	return dfs.Errorf(dfs.Conflict, "%s already runs at %s, and leads: stop it before another takes its place", g.cfg.ID, g.address)
+	return dfs.Errorf(dfs.Conflict, "%s already runs at %s, and leads: stop it before another takes its place", n.state.id, n.address)
 }
 
 // admit gives a process that was found at addr its seat, or says why not.
-func (g *Group) admit(ctx context.Context, c seat.Claim, addr string) error {
-	if c.ID == g.cfg.ID {
-		return g.checkOwn(c.Instance, c.Incarnation)
+func (n *identity) admit(ctx context.Context, c seat.Claim, addr string) error {
+	if c.ID == n.state.id {
+		return n.checkOwn(c.Instance, c.Incarnation)
 	}
-	c.There = g.view.AddressOf(c.ID) == addr
-	if verdict, reason := g.port.Seats.Admit(ctx, c); verdict != wire.StatusOK {
+	c.There = n.view.AddressOf(c.ID) == addr
+	if verdict, reason := n.port.Seats.Admit(ctx, c); verdict != wire.StatusOK {
 		return dfs.Errorf(verdict.Code(), "%s", reason)
 	}
 	return nil
@@ -142,16 +174,16 @@ type Progress struct {
 // Progress returns what the members have acknowledged in the term of this
 // leader, itself included; nil when it does not lead. Entries that are not
 // committed do not count: another leader may replace them.
-func (g *Group) Progress() []Progress {
-	term := g.view.TermLed()
-	last, committed := g.raft.LastIndex(), g.raft.CommitIndex()
+func (n *identity) Progress() []Progress {
+	term := n.view.TermLed()
+	last, committed := n.raft.LastIndex(), n.raft.CommitIndex()
 	var all []Progress
-	for _, s := range g.servers() {
+	for _, s := range n.state.servers() {
 		p := Progress{ID: dfs.NodeID(s.ID), Term: term}
-		if p.ID == g.cfg.ID {
-			p.Incarnation, p.Index = g.cfg.Incarnation, min(last, committed)
+		if p.ID == n.state.id {
+			p.Incarnation, p.Index = n.incarnation, min(last, committed)
 		} else {
-			holder, acked, _ := g.port.Seats.State(p.ID)
+			holder, acked, _ := n.port.Seats.State(p.ID)
 			if acked.Term != term || acked.Index == 0 {
 				continue
 			}
@@ -159,7 +191,7 @@ func (g *Group) Progress() []Progress {
 		}
 		all = append(all, p)
 	}
-	if term == 0 || g.view.TermLed() != term { // what is committed may not be what was acknowledged
+	if term == 0 || n.view.TermLed() != term { // what is committed may not be what was acknowledged
 		return nil
 	}
 	return all
@@ -173,8 +205,8 @@ type MemberInfo struct {
 }
 
 // MemberInfos asks all members at once.
-func (g *Group) MemberInfos(ctx context.Context) ([]MemberInfo, error) {
-	members, err := g.Members()
+func (n *identity) MemberInfos(ctx context.Context) ([]MemberInfo, error) {
+	members, err := n.state.Members()
 	if err != nil {
 		return nil, err
 	}
@@ -183,9 +215,9 @@ func (g *Group) MemberInfos(ctx context.Context) ([]MemberInfo, error) {
 		servers[i] = raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.RaftAddr)}
 	}
 	infos := make([]MemberInfo, len(members))
-	for i, answer := range g.port.ProbeAll(ctx, servers) {
+	for i, answer := range n.port.ProbeAll(ctx, servers) {
 		infos[i] = MemberInfo{Member: members[i], PeerInfo: answer.Info, Err: answer.Err}
-		if answer.Err == nil && members[i].ID == g.cfg.ID && answer.Info.Incarnation.Nonce != g.cfg.Incarnation.Nonce {
+		if answer.Err == nil && members[i].ID == n.state.id && answer.Info.Incarnation.Nonce != n.incarnation.Nonce {
 			infos[i].Err = dfs.Errorf(dfs.Conflict, "another process answers at %s", members[i].RaftAddr)
 		}
 	}
@@ -194,38 +226,19 @@ func (g *Group) MemberInfos(ctx context.Context) ([]MemberInfo, error) {
 
 // AddressSaid tells whether this node was told where others reach it. Otherwise
 // it has guessed, and others may know better.
-func (g *Group) AddressSaid() bool { return g.cfg.addressSaid() }
+func (n *identity) AddressSaid() bool { return n.addressSaid }
 
 // NeedsAddressUpdate tells whether the group is to be told where this node is:
 // it knows another address than the one that this node was told, or one at which
 // this node cannot be reached.
-func (g *Group) NeedsAddressUpdate() bool {
-	own, listed := membership{servers: g.servers()}.find(raft.ServerID(g.cfg.ID))
-	if !listed || string(own.Address) == g.address {
+func (n *identity) NeedsAddressUpdate() bool {
+	own, listed := membership{servers: n.state.servers()}.find(raft.ServerID(n.state.id))
+	if !listed || string(own.Address) == n.address {
 		return false
 	}
-	if g.AddressSaid() {
+	if n.AddressSaid() {
 		return true
 	}
-	found, err := g.port.Probe(g.ctx, string(own.Address), g.cfg.ID)
-	return err != nil || found.Incarnation.Nonce != g.cfg.Incarnation.Nonce
-}
-
-// correctOwnAddress is a duty of the leader, which has nobody to tell that it has
-// moved.
-func (g *Group) correctOwnAddress(ctx context.Context) {
-	reported := ""
-	for ok := g.AddressSaid(); ok; ok = sleep(ctx, addressInterval) {
-		if !g.NeedsAddressUpdate() {
-			continue
-		}
-		err := g.UpdateAddress(ctx, g.cfg.ID, g.address)
-		switch {
-		case err == nil:
-			g.logger.Info("the group knows this leader's new address", "raft_addr", g.address)
-		case ctx.Err() == nil && err.Error() != reported:
-			reported = err.Error()
-			g.logger.Warn("the address of this leader could not be changed", "raft_addr", g.address, "error", err)
-		}
-	}
+	found, err := n.port.Probe(n.life.ctx, string(own.Address), n.state.id)
+	return err != nil || found.Incarnation.Nonce != n.incarnation.Nonce
 }

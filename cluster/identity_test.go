@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/member"
@@ -648,12 +647,12 @@ func TestSnapshotNeedsItsDirectory(t *testing.T) {
 
 func TestRefusedIsCalledOnceASecond(t *testing.T) {
 	calls := 0
-	g := &Group{cfg: Config{Refused: func(error) { calls++ }}, logger: hclog.NewNullLogger()}
+	r := &refusals{life: newLifecycle(nil), report: func(error) { calls++ }}
 	for range 100 {
-		g.noteOutcast(dfs.Errorf(dfs.Conflict, "no"))
+		r.note(dfs.Errorf(dfs.Conflict, "no"))
 	}
-	g.outcast = time.Now().Add(-refusedEvery)
-	g.noteOutcast(dfs.Errorf(dfs.Conflict, "no"))
+	r.last = time.Now().Add(-refusedEvery)
+	r.note(dfs.Errorf(dfs.Conflict, "no"))
 	if calls != 2 {
 		t.Errorf("called %d times", calls)
 	}

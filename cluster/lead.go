@@ -2,21 +2,39 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/raftport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const (
-	retryDuties     = time.Second // before a leader that could not hand over tries its duties again
-	promoteInterval = 500 * time.Millisecond
-	promoteWithin   = 64 // entries behind the leader that count as caught up
-	promoteLooks    = 2  // in a row at which a member must have caught up
-)
+const retryDuties = time.Second // before a leader that could not hand over tries its duties again
+
+// leadership owns the current reign: it begins and ends one as raft wins and loses
+// elections, and transfers the leadership to another member (transfer.go).
+type leadership struct {
+	life    *lifecycle
+	state   *raftState
+	raft    *raft.Raft
+	port    *raftport.Port
+	logger  hclog.Logger
+	closing *atomic.Bool
+
+	reign atomic.Pointer[reign] // nil while not leading; written by watchLeadership only
+}
+
+// duties is what a leader does during a reign.
+type duties interface {
+	// prepareToLead must succeed before the reign is effective.
+	prepareToLead(ctx context.Context) error
+	// lead returns when ctx ends or a leader task fails.
+	lead(ctx context.Context) error
+}
 
 // reign is one stretch of leadership.
 type reign struct {
@@ -25,7 +43,7 @@ type reign struct {
 	tasks  sync.WaitGroup
 
 	effective chan struct{} // closed after the barrier
-	term      uint64        // set before effective is closed
+	term      atomic.Uint64 // set before effective is closed
 }
 
 func (r *reign) isEffective() bool {
@@ -39,19 +57,19 @@ func (r *reign) isEffective() bool {
 
 // IsLeader tells whether this node leads and its state machine holds everything
 // that earlier leaders acknowledged.
-func (g *Group) IsLeader() bool {
-	r := g.reign.Load()
-	return r != nil && r.isEffective() && g.raft.State() == raft.Leader
+func (l *leadership) IsLeader() bool {
+	r := l.reign.Load()
+	return r != nil && r.isEffective() && l.raft.State() == raft.Leader
 }
 
 // watchLeadership starts the duties when this node becomes leader and ends
 // them, and waits for them, when it no longer is. It must not do anything slow
 // besides, because raft waits for it.
-func (g *Group) watchLeadership() {
+func (l *leadership) watchLeadership(notify <-chan bool, d duties) {
 	var current *reign
 	end := func() {
 		if current != nil {
-			g.reign.Store(nil)
+			l.reign.Store(nil)
 			current.cancel()
 			current.tasks.Wait()
 			current = nil
@@ -60,40 +78,40 @@ func (g *Group) watchLeadership() {
 	defer end()
 	for {
 		select {
-		case leading := <-g.notify:
+		case leading := <-notify:
 			end()
 			if leading {
-				current = g.beginReign()
+				current = l.beginReign(d)
 			}
-		case <-g.ctx.Done():
+		case <-l.life.ctx.Done():
 			return
 		}
 	}
 }
 
-func (g *Group) beginReign() *reign {
+func (l *leadership) beginReign(d duties) *reign {
 	r := &reign{effective: make(chan struct{})}
-	r.ctx, r.cancel = context.WithCancel(g.ctx)
-	g.reign.Store(r)
-	r.tasks.Go(func() { g.rule(r) })
+	r.ctx, r.cancel = context.WithCancel(l.life.ctx)
+	l.reign.Store(r)
+	r.tasks.Go(func() { l.rule(r, d) })
 	return r
 }
 
 // rule performs the duties of a leader until the reign ends. When they fail,
 // another member may have more luck.
-func (g *Group) rule(r *reign) {
+func (l *leadership) rule(r *reign, d duties) {
 	for r.ctx.Err() == nil {
-		err := g.takeOver(r)
+		err := l.takeOver(r, d)
 		if err == nil {
-			err = g.lead(r)
+			err = d.lead(r.ctx)
 		}
 		// Raft fails the calls of a deposed leader before it says that the reign is over.
-		if r.ctx.Err() != nil || g.cfg.closing.Load() || g.raft.State() != raft.Leader {
+		if r.ctx.Err() != nil || l.closing.Load() || l.raft.State() != raft.Leader {
 			return
 		}
-		g.logger.Error("cannot perform the duties of the leader; handing over", "term", g.Term(), "error", err)
-		if err := g.Transfer(r.ctx, ""); err != nil && r.ctx.Err() == nil {
-			g.logger.Warn("cannot hand over; trying again myself", "error", err)
+		l.logger.Error("cannot perform the duties of the leader; handing over", "term", l.raft.CurrentTerm(), "error", err)
+		if err := l.Transfer(r.ctx, ""); err != nil && r.ctx.Err() == nil {
+			l.logger.Warn("cannot hand over; trying again myself", "error", err)
 		}
 		sleep(r.ctx, retryDuties)
 	}
@@ -101,92 +119,30 @@ func (g *Group) rule(r *reign) {
 
 // takeOver brings the state machine up to date with all that earlier leaders
 // acknowledged.
-func (g *Group) takeOver(r *reign) error {
+func (l *leadership) takeOver(r *reign, d duties) error {
 	if r.isEffective() {
 		return nil
 	}
-	term := g.raft.CurrentTerm()
-	if err := g.Barrier(r.ctx); err != nil {
-		return err
-	}
-	if err := g.checkGeneration(r.ctx); err != nil {
+	term := l.raft.CurrentTerm()
+	if err := d.prepareToLead(r.ctx); err != nil {
 		return err
 	}
 	// Terms only grow: the barrier was committed in this one.
-	if g.raft.CurrentTerm() != term || g.raft.State() != raft.Leader {
+	if l.raft.CurrentTerm() != term || l.raft.State() != raft.Leader {
 		return dfs.Errorf(dfs.NotLeader, "the leadership of term %d is over", term)
 	}
-	r.term = term
+	r.term.Store(term)
 	close(r.effective)
-	g.logger.Info("leading", "term", term)
+	l.logger.Info("leading", "term", term)
 	return nil
 }
 
-// lead runs Config.Lead and the group's own duties side by side. It returns when
-// the reign ends or Lead fails.
-func (g *Group) lead(r *reign) error {
-	ctx, cancel := context.WithCancel(r.ctx)
-	var own sync.WaitGroup
-	own.Go(func() { g.promoteNonvoters(ctx) })
-	own.Go(func() { g.correctOwnAddress(ctx) })
-	defer own.Wait()
-	defer cancel()
-	if g.cfg.Lead != nil {
-		if err := g.cfg.Lead(ctx, g); err != nil {
-			return err
-		}
+// LeaderTerm returns the term in which this node leads, 0 when it does not.
+// Unlike Term it does not rise when the node hears of its successor, so it is
+// what orders of this leader are to be fenced with.
+func (l *leadership) LeaderTerm() uint64 {
+	if r := l.reign.Load(); r != nil {
+		return r.term.Load()
 	}
-	<-r.ctx.Done() // done with its duties, still the leader
-	return nil
-}
-
-// promoteNonvoters gives a vote to each member that has caught up. One that has
-// not would only make it harder to find a majority.
-func (g *Group) promoteNonvoters(ctx context.Context) {
-	var caughtUp map[raft.ServerID]int
-	for sleep(ctx, promoteInterval) {
-		caughtUp = g.promoteCaughtUp(ctx, caughtUp)
-	}
-}
-
-// promoteCaughtUp looks once at all members without a vote. before says at how
-// many looks in a row each of them was found to have caught up; the new counts
-// are returned.
-func (g *Group) promoteCaughtUp(ctx context.Context, before map[raft.ServerID]int) map[raft.ServerID]int {
-	now := make(map[raft.ServerID]int)
-	for _, s := range g.servers() {
-		if s.Suffrage == raft.Voter || !g.hasCaughtUp(ctx, s) {
-			continue
-		}
-		now[s.ID] = before[s.ID] + 1
-		if now[s.ID] >= promoteLooks {
-			g.promote(ctx, s)
-		}
-	}
-	return now
-}
-
-// hasCaughtUp tells whether the node follows this leader and holds nearly all of
-// the log. One that does not take part yet has another term, and a vote would
-// raise the quorum by somebody who never answers.
-func (g *Group) hasCaughtUp(ctx context.Context, s raft.Server) bool {
-	info, err := g.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
-	behind := min(info.AppliedIndex, info.LastIndex)+promoteWithin < g.raft.CommitIndex()
-	return err == nil && info.Term == g.raft.CurrentTerm() && info.LastIndex > 0 && !behind
-}
-
-func (g *Group) promote(ctx context.Context, s raft.Server) {
-	err := g.change(ctx, func(c membership) (begin, error) {
-		now, ok := c.find(s.ID)
-		if !ok || now.Suffrage == raft.Voter || now.Address != s.Address {
-			return nil, nil // changed since
-		}
-		return func() raft.Future { return g.raft.AddVoter(s.ID, s.Address, c.index, changeTimeout) }, nil
-	})
-	switch {
-	case err == nil:
-		g.logger.Info("a new member has caught up and votes from now on", "node", s.ID)
-	case !errors.Is(err, context.Canceled):
-		g.logger.Warn("cannot give a vote to a member that has caught up", "node", s.ID, "error", err)
-	}
+	return 0
 }

@@ -25,10 +25,6 @@ func (g *Group) AskLoop(ctx context.Context) {
 	}
 }
 
-// Abandon takes this node out of the group at once, because of err, and reports
-// that to Config.Fatal: the others hear no more of it and elect.
-func (g *Group) Abandon(err error) { g.fatal(err) }
-
 // sleep waits for d or for the end of ctx, and tells whether ctx still lives.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)

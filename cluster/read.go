@@ -6,8 +6,27 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/raftport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
+
+// readIndex owns the rounds in which the leader confirms, for linearizable reads,
+// that it still leads.
+type readIndex struct {
+	life      *lifecycle
+	leader    *leadership
+	raft      *raft.Raft
+	transport *raftport.Transport
+	id        dfs.NodeID
+
+	reads readRounds
+}
+
+func newReadIndex(id dfs.NodeID, life *lifecycle, leader *leadership, r *raft.Raft, transport *raftport.Transport) *readIndex {
+	x := &readIndex{life: life, leader: leader, raft: r, transport: transport, id: id}
+	x.reads.check, x.reads.spawn = x.confirmLeadership, life.spawn
+	return x
+}
 
 // ReadIndex returns nil when the state machine of this node may be read now and
 // the answer is linearizable. It returns dfs.NotLeader when this node does not
@@ -18,9 +37,9 @@ import (
 // here: entries of this term are acknowledged only after they were applied on
 // this node, and all earlier ones were applied by the barrier that made
 // leadership effective. There is no index left to wait for.
-func (g *Group) ReadIndex(ctx context.Context) error {
-	r := g.reign.Load()
-	if r == nil || g.raft.State() != raft.Leader {
+func (x *readIndex) ReadIndex(ctx context.Context) error {
+	r := x.leader.reign.Load()
+	if r == nil || x.raft.State() != raft.Leader {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead")
 	}
 	select {
@@ -30,17 +49,7 @@ func (g *Group) ReadIndex(ctx context.Context) error {
 	case <-ctx.Done():
 		return dfs.Errorf(dfs.Timeout, "the leader is not up to date yet: %w", ctx.Err())
 	}
-	return g.reads.join(ctx)
-}
-
-// LeaderTerm returns the term in which this node leads, 0 when it does not.
-// Unlike Term it does not rise when the node hears of its successor, so it is
-// what orders of this leader are to be fenced with.
-func (g *Group) LeaderTerm() uint64 {
-	if r := g.reign.Load(); r != nil {
-		return r.term
-	}
-	return 0
+	return x.reads.join(ctx)
 }
 
 // confirmLeadership returns nil when a majority has confirmed, after the call
@@ -50,15 +59,15 @@ func (g *Group) LeaderTerm() uint64 {
 // for: what it waits for may be the answers to earlier ones. To call it again
 // until it waited for the right ones would send more of them each time, so the
 // answers are looked at as they come.
-func (g *Group) confirmLeadership() error {
-	since := g.transport.Now()
-	r := g.reign.Load()
+func (x *readIndex) confirmLeadership() error {
+	since := x.transport.Now()
+	r := x.leader.reign.Load()
 	if r == nil || !r.isEffective() {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead any longer")
 	}
-	heard := g.transport.Heard()
+	heard := x.transport.Heard()
 	asked := make(chan error, 1)
-	if !g.spawn(func() { asked <- g.raft.VerifyLeader().Error() }) {
+	if !x.life.spawn(func() { asked <- x.raft.VerifyLeader().Error() }) {
 		return errShuttingDown()
 	}
 	for answer := asked; ; {
@@ -69,18 +78,18 @@ func (g *Group) confirmLeadership() error {
 			answer = nil // once is enough: what was asked for is on its way
 		case <-r.ctx.Done():
 			err = r.ctx.Err()
-		case <-g.lost:
+		case <-x.life.lost:
 			err = raft.ErrRaftShutdown
 		}
 		if err != nil {
 			return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead any longer: %w", err)
 		}
-		if g.raft.CurrentTerm() != r.term || g.raft.State() != raft.Leader {
+		if x.raft.CurrentTerm() != r.term.Load() || x.raft.State() != raft.Leader {
 			return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead any longer")
 		}
-		heard = g.transport.Heard() // before looking, so that nothing is missed
-		voters := g.raft.GetConfiguration().Configuration()
-		if g.transport.MajoritySince(since, r.term, raft.ServerID(g.cfg.ID), voters) {
+		heard = x.transport.Heard() // before looking, so that nothing is missed
+		voters := x.raft.GetConfiguration().Configuration()
+		if x.transport.MajoritySince(since, r.term.Load(), raft.ServerID(x.id), voters) {
 			return nil
 		}
 	}

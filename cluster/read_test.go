@@ -254,9 +254,9 @@ func TestAnswersFromBeforeAPauseConfirmNothing(t *testing.T) {
 	result := make(chan error, 1)
 	go func() { result <- old.ReadIndex(ctx) }()
 	waitUntil(t, "the read to be under way", func() bool {
-		old.reads.mu.Lock()
-		defer old.reads.mu.Unlock()
-		return old.reads.running && old.reads.next == nil
+		old.readIndex.reads.mu.Lock()
+		defer old.readIndex.reads.mu.Unlock()
+		return old.readIndex.reads.running && old.readIndex.reads.next == nil
 	})
 	time.Sleep(20 * time.Millisecond) // for raft to have counted what it has; the result must be the same without
 	for _, l := range links {

@@ -1,8 +1,14 @@
 package cluster
 
 import (
+	"context"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/cluster/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/raftport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -12,68 +18,81 @@ const (
 	handoverRetry  = 2 * time.Second  // after an attempt that failed
 )
 
+// spaceWatch owns the reaction to a full disk: it checks the free space every
+// second, and has a leader without any transfer the leadership.
+type spaceWatch struct {
+	state          *raftState
+	leader         *leadership
+	port           *raftport.Port
+	dir            *raftdir.Dir
+	logger         hclog.Logger
+	beforeHandOver func() error // for tests; may be nil
+
+	alone atomic.Bool // the disk is full, and nobody else could be found to lead
+}
+
 // Room returns nil while this member has room for more log. Otherwise it says
 // what to do: Unavailable while another member is about to take over the
 // leadership, NoSpace when there is no other.
-func (g *Group) Room() error {
+func (w *spaceWatch) Room() error {
 	switch {
-	case !g.dir.Full():
+	case !w.dir.Full():
 		return nil
-	case g.alone.Load():
-		return dfs.Errorf(dfs.NoSpace, "the disk of NameNode %s is full, and no other can lead: free some space on the disk of its meta-dir", g.cfg.ID)
+	case w.alone.Load():
+		return dfs.Errorf(dfs.NoSpace, "the disk of NameNode %s is full, and no other can lead: free some space on the disk of its meta-dir", w.state.id)
 	}
-	return dfs.Errorf(dfs.Unavailable, "the disk of NameNode %s is full; another will lead in a moment", g.cfg.ID)
+	return dfs.Errorf(dfs.Unavailable, "the disk of NameNode %s is full; another will lead in a moment", w.state.id)
 }
 
-// watchRoom looks after the room until the group is closed.
-func (g *Group) watchRoom() {
+// watchRoom looks after the room until ctx ends.
+func (w *spaceWatch) watchRoom(ctx context.Context) {
 	var next time.Time // attempt to hand over, at the earliest
-	for sleep(g.ctx, roomInterval) {
-		before := g.dir.Full()
-		now := g.dir.LookForRoom()
+	for sleep(ctx, roomInterval) {
+		before := w.dir.Full()
+		now := w.dir.LookForRoom()
 		switch {
 		case now && !before:
-			g.logger.Error("the disk of the meta-dir is full; free some space")
+			w.logger.Error("the disk of the meta-dir is full; free some space")
 		case before && !now:
-			g.logger.Info("the disk of the meta-dir has room again")
+			w.logger.Info("the disk of the meta-dir has room again")
 			next = time.Time{} // a disk that fills up anew is another matter
 		}
 		if !now {
-			g.alone.Store(false)
+			w.alone.Store(false)
 		}
-		if !now || !g.IsLeader() {
+		if !now || !w.leader.IsLeader() {
 			continue
 		}
 		// Handed to another that is full, it would only come back.
-		if !g.othersHaveRoom() {
-			g.alone.Store(true)
+		if !w.othersHaveRoom(ctx) {
+			w.alone.Store(true)
 			continue
 		}
-		g.alone.Store(false)
+		w.alone.Store(false)
 		if time.Now().Before(next) {
 			continue
 		}
 		next = time.Now().Add(handoverPeriod)
-		if err := g.handOver(); err != nil {
+		if err := w.handOver(ctx); err != nil {
 			next = time.Now().Add(handoverRetry)
-			g.logger.Warn("the leadership could not be handed over for want of room; trying again", "error", err)
+			w.logger.Warn("the leadership could not be handed over for want of room; trying again", "error", err)
 		}
 	}
 }
 
 // handOver lets whoever is fit for it lead.
-func (g *Group) handOver() error {
-	if g.cfg.beforeHandOver != nil {
-		if err := g.cfg.beforeHandOver(); err != nil {
+func (w *spaceWatch) handOver(ctx context.Context) error {
+	if w.beforeHandOver != nil {
+		if err := w.beforeHandOver(); err != nil {
 			return err
 		}
 	}
-	return g.Transfer(g.ctx, "")
+	return w.leader.Transfer(ctx, "")
 }
 
 // othersHaveRoom tells whether another voter that can be reached has room.
-func (g *Group) othersHaveRoom() bool {
-	for _, answer := range g.port.ProbeAll(g.ctx, g.otherVoters("")) {
+func (w *spaceWatch) othersHaveRoom(ctx context.Context) bool {
+	for _, answer := range w.port.ProbeAll(ctx, w.state.otherVoters("")) {
 		if answer.Err == nil && !answer.Info.Full {
 			return true
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/cluster/raftport"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // newView returns what the Raft port knows of this node. Raft may not run yet, and
@@ -23,28 +22,10 @@ func (g *Group) newView() *raftport.View {
 	}
 	return &raftport.View{
 		ID: g.cfg.ID, Self: g.introduction, Members: g.servers,
-		Term: g.currentTerm, TermLed: ask(termLed), Leader: g.leader,
+		Term: g.currentTerm, TermLed: ask(termLed), Leader: g.leaderID,
 		Committed: ask((*raft.Raft).CommitIndex), Last: ask((*raft.Raft).LastIndex), EntryTerm: g.dir.Log.Term,
 		Known: g.cfg.Known, CheckEntry: g.cfg.CheckEntry,
 	}
-}
-
-// servers is the latest configuration, nil before raft runs.
-func (g *Group) servers() []raft.Server {
-	r := g.running.Load()
-	if r == nil {
-		return nil
-	}
-	return r.GetConfiguration().Configuration().Servers
-}
-
-func (g *Group) leader() dfs.NodeID {
-	r := g.running.Load()
-	if r == nil {
-		return ""
-	}
-	_, id := r.LeaderWithID()
-	return dfs.NodeID(id)
 }
 
 // termLed is the term in which raft leads, 0 when it does not.

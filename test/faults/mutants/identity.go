@@ -17,7 +17,7 @@ func ofIdentity() []Mutant {
 			Edits: []Edit{
 				{File: "cluster/seat/seat.go", Old: "if addr == \"\" {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take", New: "if addr == \"\" || t != nil {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take"},
 				{File: "fsm/roster/roster.go", Old: "&& !ordered {", New: "&& !ordered && m.Instance == \"\" {"},
-				{File: "cluster/identity.go", Old: "\tif err := member.Check(id, raftAddr); err != nil {\n\t\treturn err\n\t}\n\tif id == g.cfg.ID {\n\t\treturn g.checkOwn(instance, inc)\n\t}", New: "\tif err := member.Check(id, raftAddr); err != nil || inc.Nonce != 0 {\n\t\treturn err\n\t}\n\tif id == g.cfg.ID {\n\t\treturn g.checkOwn(instance, inc)\n\t}"},
+				{File: "cluster/identity.go", Old: "\tif err := member.Check(id, raftAddr); err != nil {\n\t\treturn err\n\t}\n\tif id == n.state.id {\n\t\treturn n.checkOwn(instance, inc)\n\t}", New: "\tif err := member.Check(id, raftAddr); err != nil || inc.Nonce != 0 {\n\t\treturn err\n\t}\n\tif id == n.state.id {\n\t\treturn n.checkOwn(instance, inc)\n\t}"},
 			},
 			Scenario: "TestClone", Symptom: `both run|was taken for|acknowledged and is gone|differ at index|gave up waiting|does not say why`, Rounds: 10,
 		},
@@ -213,7 +213,7 @@ func ofRevival() []Mutant {
 		},
 		{
 			Name:     "replaced-majority-leads",
-			Edits:    []Edit{{File: "cluster/identity.go", Old: "answer.Info.Generation > g.cfg.Generation()", New: "answer.Info.Generation < g.cfg.Generation()"}},
+			Edits:    []Edit{{File: "cluster/identity.go", Old: "answer.Info.Generation > n.generation()", New: "answer.Info.Generation < n.generation()"}},
 			Scenario: "TestReplacedMajorityDoesNotLead", Package: "cluster", Symptom: `has taken over`,
 		},
 		{

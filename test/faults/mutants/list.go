@@ -97,7 +97,7 @@ func ofDurability() []Mutant {
 			Name: "reads-without-leadership-check",
 			Edits: []Edit{{
 				File: "cluster/read.go",
-				Old:  "return g.reads.join(ctx)",
+				Old:  "return x.reads.join(ctx)",
 				New:  "return nil",
 			}},
 			Scenario: "TestStoppedLeaderWakes", Symptom: `stale`, Rounds: 12,
@@ -147,7 +147,7 @@ func ofNameNodes() []Mutant {
 			Name: "reads-of-a-woken-leader",
 			Edits: []Edit{{
 				File: "cluster/read.go",
-				Old:  "return g.reads.join(ctx)",
+				Old:  "return x.reads.join(ctx)",
 				New:  "return nil",
 			}},
 			Scenario: "TestLinearizable", Symptom: `is not linearizable`, Rounds: 1, Reruns: 11, // a race, and each run has one pause
@@ -197,8 +197,8 @@ func ofNameNodes() []Mutant {
 			Edits: []Edit{
 				{
 					File: "cluster/members.go",
-					Old:  "return nil, err\n\t\t}\n\t\tif level := max(1, g.cfg.Level()); !info.Levels.Contain(level) {",
-					New:  "g.logger.Debug(\"nobody is there\", \"error\", err)\n\t\t}\n\t\tif level := max(1, g.cfg.Level()); err == nil && !info.Levels.Contain(level) {",
+					Old:  "return nil, err\n\t\t}\n\t\tif level := max(1, m.level()); !info.Levels.Contain(level) {",
+					New:  "m.logger.Debug(\"nobody is there\", \"error\", err)\n\t\t}\n\t\tif level := max(1, m.level()); err == nil && !info.Levels.Contain(level) {",
 				},
 				{File: "namenode/members/change.go", Old: "joiner, err := m.Group.Probe(c.Context(), command.RaftAddr)\n\tif err != nil {\n\t\treturn calls.Reply{}, notThere(&command, err)\n\t}", New: "joiner, err := m.Group.Probe(c.Context(), command.RaftAddr)\n\tif err != nil {\n\t\tm.Logger.Debug(\"nobody is there\", \"error\", notThere(&command, err))\n\t}"},
 			},

@@ -1,0 +1,195 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/raftport"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// lifecycle owns the goroutines of a Group and the two ways in which it ends:
+// an orderly shutdown and a fatal error.
+type lifecycle struct {
+	report func(error) // Config.Fatal
+
+	// What it stops. Set before opened is.
+	raft      *raft.Raft
+	transport *raftport.Transport
+	port      *raftport.Port
+	dir       *raftdir.Dir
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup // background tasks
+
+	opened    atomic.Bool
+	openFault atomic.Pointer[error] // the first fatal error during Open
+	fatalOnce sync.Once
+	lost      chan struct{} // closed by fatal
+	stopOnce  sync.Once
+	stopped   raft.Future
+
+	mu       sync.Mutex
+	closed   bool           // guarded by mu
+	inflight sync.WaitGroup // operations handed to raft
+}
+
+func newLifecycle(report func(error)) *lifecycle {
+	l := &lifecycle{report: report, lost: make(chan struct{})}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
+}
+
+// adopt makes l responsible for stopping a member that has been opened.
+func (l *lifecycle) adopt(r *raft.Raft, transport *raftport.Transport, port *raftport.Port, dir *raftdir.Dir) {
+	l.raft, l.transport, l.port, l.dir = r, transport, port, dir
+	l.opened.Store(true)
+	if fault := l.openFault.Load(); fault != nil && dir.Broken() { // since Open looked
+		l.tasks.Go(func() { l.fatal(*fault) })
+	}
+	ended := make(chan raft.Observation, 1)
+	r.RegisterObserver(raft.NewObserver(ended, false, func(o *raft.Observation) bool {
+		return o.Data == raft.Shutdown
+	}))
+	l.tasks.Go(func() { l.watchRaft(ended) })
+}
+
+// isClosed tells whether shutdown has begun.
+func (l *lifecycle) isClosed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closed
+}
+
+// watchRaft notices that raft has stopped by itself: it does so when this node
+// was removed while it led.
+func (l *lifecycle) watchRaft(ended <-chan raft.Observation) {
+	select {
+	case <-ended:
+		if l.ctx.Err() == nil {
+			l.fatal(dfs.Errorf(dfs.Unavailable, "raft has stopped: this NameNode was removed from the group"))
+		}
+	case <-l.ctx.Done():
+	}
+}
+
+// fatal takes this node out of the group, so that the others notice at once,
+// and reports why it cannot go on. Only the first call does anything.
+func (l *lifecycle) fatal(err error) {
+	if !l.opened.Load() {
+		l.openFault.CompareAndSwap(nil, &err) // Open decides whether it matters
+		if !l.opened.Load() {
+			return
+		}
+	}
+	l.fatalOnce.Do(func() {
+		l.dir.StopWriting()
+		close(l.lost)
+		_ = l.transport.Close() // always nil
+		l.stopRaft()
+		l.report(err)
+	})
+}
+
+func (l *lifecycle) isLost() bool {
+	select {
+	case <-l.lost:
+		return true
+	default:
+		return false
+	}
+}
+
+// stopRaft tells raft to stop and returns what to wait for. Raft itself only
+// waits for those who come first.
+func (l *lifecycle) stopRaft() raft.Future {
+	l.stopOnce.Do(func() { l.stopped = l.raft.Shutdown() })
+	return l.stopped
+}
+
+// Abandon takes this node out of the group at once, because of err, and reports
+// that to Config.Fatal: the others hear no more of it and elect.
+func (l *lifecycle) Abandon(err error) { l.fatal(err) }
+
+// await hands an operation to raft and waits for its end or that of ctx. Raft
+// cannot be told to give up, so an operation that nobody waits for any longer
+// goes on; Close waits for it.
+func (l *lifecycle) await(ctx context.Context, begin func() raft.Future) error {
+	done := make(chan error, 1)
+	if !l.spawn(func() { done <- begin().Error() }) {
+		return errShuttingDown()
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-l.lost:
+		return raft.ErrRaftShutdown
+	}
+}
+
+// spawn runs f in the background, unless raft has stopped or is about to. Close
+// waits for it.
+func (l *lifecycle) spawn(f func()) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || l.isLost() {
+		return false
+	}
+	l.inflight.Go(f)
+	return true
+}
+
+// errShuttingDown sends the caller on: by the time it asks again, another leads.
+func errShuttingDown() error {
+	return dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
+}
+
+// shutdown stops the background tasks, then raft, and closes the log last.
+func (l *lifecycle) shutdown(ctx context.Context) error {
+	l.cancel()
+	l.mu.Lock()
+	l.closed = true
+	l.mu.Unlock()
+	err := waitFor(ctx, "the duties of the leader", l.tasks.Wait)
+	if !l.isLost() {
+		// Raft answers all that it was given, but not what lies in its queue
+		// when it stops.
+		err = errors.Join(err, waitFor(ctx, "operations in the Raft log", l.inflight.Wait))
+	}
+	stopped := l.stopRaft()
+	err = errors.Join(err, l.transport.Close()) // or raft would wait for peers that hang
+	stopErr := waitFor(ctx, "raft", func() {
+		_ = stopped.Error() // has none to give
+		l.port.Wait()
+	})
+	if stopErr != nil {
+		return errors.Join(err, stopErr) // it still uses the store
+	}
+	var closeErr error
+	if hangs := waitFor(ctx, "the Raft log", func() { closeErr = l.dir.Close() }); hangs != nil {
+		return errors.Join(err, hangs)
+	}
+	return errors.Join(err, closeErr)
+}
+
+func waitFor(ctx context.Context, what string, end func()) error {
+	done := make(chan struct{})
+	go func() {
+		end()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return dfs.Errorf(dfs.Timeout, "%s did not end in time", what)
+	}
+}
