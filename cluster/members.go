@@ -69,6 +69,7 @@ func (m *membershipChanges) Join(ctx context.Context, id dfs.NodeID, raftAddr st
 			return nil, dfs.Errorf(dfs.Conflict, "%s", raftport.TooOld(info, level, m.version))
 		}
 		return func() raft.Future {
+			// With a vote at once, it would raise the quorum before it can help to reach it.
 			return m.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(raftAddr), c.index, changeTimeout)
 		}, nil
 	})

@@ -4,4 +4,7 @@
 //
 // A Table is told of everybody who claims to be a member, and of what each member
 // acknowledges. It dials nobody and closes nothing itself: Config says who does.
+//
+// Table.mu is the only lock. Config.Address, TermLed, HangUp and Spawn are called
+// under it, and must not call back into the Table.
 package seat

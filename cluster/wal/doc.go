@@ -23,6 +23,32 @@
 // this rare, a mark, a header without entries, is written behind a record once it is
 // durable, without an fdatasync of its own; the next record takes its place.
 //
+// Two more things narrow that gap. A journal at rest is emptied, and the first sector
+// says how far the store behind may reach, so a journal that has lost carried records
+// is noticed. What remains: a record of the last second before a power failure is taken
+// for torn if exactly that record is damaged. The other members still have it.
+//
+// # What each crash leaves
+//
+//	while the first journal is made   it is made again: the store does not name one yet
+//	while a record is written         the record is whole or dropped; it was not acknowledged
+//	after the fdatasync               the record is there, with or without its mark
+//	while the mover writes            the store has all or nothing; Open carries the rest
+//	                                  and compares what both have
+//	while the journal is emptied      one sector, with a generation that all checksums cover,
+//	                                  is old or new; if it is torn, Open refuses
+//	before a deletion                 the entries are still there; nobody was told otherwise
+//	during Open                       all of this again
+//
+// A failed write or fdatasync is final: the kernel may show pages that never reached the
+// disk. Only a write that finds the disk full is repeated, at the same place.
+//
+// # Lock order
+//
+//	Log.changes   one change at a time; held while the journal is written
+//	Log.carrying  one transaction of the store behind at a time
+//	Log.mu        the pending entries; never held while writing
+//
 // Files: record.go (the format), scan.go (reading a journal that may be torn or
 // damaged), file.go (writing it), log.go (the raft.LogStore), carry.go (the
 // mover), open.go (what the last process left).
