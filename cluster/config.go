@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"math"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -17,7 +19,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Timing is how fast a group notices that its leader is gone.
+// Timing is how fast a group notices that its leader is gone. With pre-vote, a follower
+// votes only after it has missed the leader itself, so a failover takes one to two
+// heartbeat timeouts. The first two timeouts are stretched while elections keep failing.
 type Timing struct {
 	HeartbeatTimeout time.Duration // a follower that hears nothing for this long looks for a new leader
 	ElectionTimeout  time.Duration // a candidate that is not elected for this long tries again
@@ -116,9 +120,11 @@ type Config struct {
 	// asked every second, and before each snapshot; an error, or no answer within DiskTimeout, is reported
 	// to Fatal. Optional.
 	Check func() error
-	// Moved is told of each piece of a snapshot that was written: what is received
-	// of one keeps raft's main loop from anything else. It must be quick. Optional.
+	// Moved is told of each piece of a snapshot that was written or verified: what is
+	// received of one keeps raft's main loop from anything else. It must be quick. Optional.
 	Moved func()
+	// Synced is told how long each fsync of the log took. It must be quick. Optional.
+	Synced func(time.Duration)
 	// Fatal is called at most once, when the node cannot go on: the disk
 	// failed or hangs, the log is damaged, raft has stopped. It should not
 	// return; whatever it does, it must not call Close itself. Until the
@@ -126,15 +132,16 @@ type Config struct {
 	Fatal func(error)
 
 	Timing            Timing        // default DefaultTiming
-	SnapshotThreshold uint64        // entries between two snapshots; default 8192
+	SnapshotThreshold uint64        // entries between two snapshots; default: as many bytes as the last one has
 	SnapshotInterval  time.Duration // how often to look whether one is due; default 30s
-	TrailingLogs      uint64        // entries kept behind a snapshot, >= SnapshotThreshold; default 10240
+	TrailingLogs      uint64        // entries kept behind a snapshot, >= SnapshotThreshold; default 10240, and without a threshold all since the previous one
 	BootstrapWait     time.Duration // for silent peers, before a majority of empty ones begins; default 10s
 	DiskTimeout       time.Duration // a write that takes longer is Fatal; default 10s
 
 	Logger hclog.Logger // default: none
 
 	closing *atomic.Bool // set when Close begins
+	keepLog bool         // see raftdir.Config.KeepLog
 
 	freeBytes      func(dir string) (int64, error) // for tests; default: what the disk says
 	beforeHandOver func() error                    // for tests; an error is that of the attempt
@@ -151,7 +158,7 @@ func (c Config) prepared() (Config, error) {
 	if c.Timing == (Timing{}) {
 		c.Timing = DefaultTiming()
 	}
-	setDefault(&c.SnapshotThreshold, 8192)
+	c.keepLog = c.SnapshotThreshold == 0 && c.TrailingLogs == 0
 	setDefault(&c.SnapshotInterval, 30*time.Second)
 	setDefault(&c.TrailingLogs, max(10240, c.SnapshotThreshold+c.SnapshotThreshold/4))
 	setDefault(&c.BootstrapWait, 10*time.Second)
@@ -214,6 +221,7 @@ func (c Config) check() error {
 		return err
 	}
 	own, listed := member.FindPeer(c.Peers, c.ID)
+	threshold := cmp.Or(c.SnapshotThreshold, minSnapshotEntries)
 	switch {
 	case c.Dir == "" || c.FSM == nil:
 		return dfs.Errorf(dfs.Invalid, "a member of the group needs a directory and a state machine")
@@ -229,10 +237,12 @@ func (c Config) check() error {
 		return dfs.Errorf(dfs.Invalid, "%s is not in its own list of peers: every member is given the same list, itself included", c.ID)
 	case (c.Join || len(c.Peers) > 0) && c.Admit == nil:
 		return dfs.Errorf(dfs.Invalid, "a member of a group of several needs somebody to ask for admission")
-	case c.TrailingLogs < c.SnapshotThreshold:
+	case c.SnapshotInterval < 5*time.Millisecond:
+		return dfs.Errorf(dfs.Invalid, "the snapshot interval (%s) must be at least 5ms", c.SnapshotInterval)
+	case c.TrailingLogs < threshold:
 		// An older snapshot must always be completed by the log behind it,
 		// in case the newest one is damaged.
-		return dfs.Errorf(dfs.Invalid, "%d trailing log entries are fewer than the snapshot threshold of %d", c.TrailingLogs, c.SnapshotThreshold)
+		return dfs.Errorf(dfs.Invalid, "%d trailing log entries are fewer than the snapshot threshold of %d", c.TrailingLogs, threshold)
 	case listed && c.Advertise != "" && c.Advertise != own.RaftAddr:
 		return dfs.Errorf(dfs.Invalid, "the list of peers says that %s is at %s, the address to advertise is %s: make them the same", c.ID, own.RaftAddr, c.Advertise)
 	}
@@ -289,8 +299,7 @@ func (c Config) raftConfig(notify chan<- bool) *raft.Config {
 	rc.MaxAppendEntries = wire.MaxAppendEntries
 	rc.BatchApplyCh = true // groups concurrent callers into one disk write
 	rc.ShutdownOnRemove = true
-	rc.SnapshotThreshold = c.SnapshotThreshold
-	rc.SnapshotInterval = c.SnapshotInterval
+	rc.SnapshotThreshold = math.MaxUint64 // the snapshotter decides
 	rc.TrailingLogs = c.TrailingLogs
 	rc.NoLegacyTelemetry = true
 	rc.NotifyCh = notify

@@ -22,6 +22,33 @@
 // member before. A member that lost its directory has forgotten votes and
 // entries that others counted on.
 //
+// # Who owns what
+//
+// A Group is composed of parts that have their own state and do not refer back to it:
+//
+//	lifecycle          goroutines, shutdown, fatal errors             lifecycle.go
+//	raftState          read-only queries of raft                      state.go
+//	identity           which process acts as each member              identity.go
+//	electionTimeouts   raft's timeouts and their backoff              elections.go
+//	leadership         the current reign, leadership transfer         lead.go, transfer.go
+//	readIndex          leadership confirmation for reads              read.go
+//	spaceWatch         the reaction to a full disk                    room.go
+//	snapshotter        when a snapshot is taken                       snapshot.go
+//	membershipChanges  join, remove, promote, readdress               members.go, promote.go
+//
+// # Lock order
+//
+//	membershipChanges.changes  held while waiting for raft and for other members; then any below
+//	readRounds.mu              then lifecycle.mu
+//	electionTimeouts.mu        taken by raft's main loop; then raftdir's statistics
+//
+// All other locks of this package are leaves. No callback of Config is called under
+// a lock, with these exceptions. ClusterID, Generation, Level and Known may be called
+// during a membership change, and the function given to Steady is: none of them may
+// change the membership. VerifySnapshot is called for one snapshot at a time. Synced
+// and Fatal may be called from within a write of the log: they must not wait for
+// the log or call Close.
+//
 // # What stands on what
 //
 //	raft ─┬─ raftport.Transport ─ raftport.Port ─ TCP     other members
@@ -45,7 +72,7 @@
 //   - How fast a new leader is elected: Timing in config.go, with its defaults.
 //   - What a NameNode says of itself to others: member.Info, wire/preamble.go, and
 //     introduction in view.go.
-//   - What the leader does for the group itself: lead.go.
+//   - What the leader does for the group itself: Group.lead.
 //
 // A node that can no longer trust its disk, or whose disk hangs, reports it to
 // Config.Fatal: the process must exit, so that the others elect a new leader.

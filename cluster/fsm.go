@@ -11,14 +11,16 @@ import (
 )
 
 // stateMachine stands between raft and Config.FSM. It learns the index of each
-// committed configuration, which raft does not tell its users otherwise, and
-// tells the log when a snapshot has taken its place.
+// committed configuration, which raft does not tell its users otherwise
+// (GetConfiguration().Index() is always 0 in v1.7.3), measures the growth of the log,
+// and tells the log when a snapshot has taken its place.
 type stateMachine struct {
 	inner  raft.FSM
 	log    *raftdir.Log
 	report func(error)
 
 	configIndex atomic.Uint64 // of the last configuration committed
+	growth      logGrowth
 }
 
 // Apply is part of raft.FSM; raft calls ApplyBatch instead.
@@ -31,7 +33,9 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 	answers := make([]any, len(entries))
 	commands := make([]*raft.Log, 0, len(entries))
 	places := make([]int, 0, len(entries))
+	var bytes int64
 	for i, entry := range entries {
+		bytes += raftdir.EntrySize(entry)
 		switch entry.Type {
 		case raft.LogConfiguration:
 			m.configIndex.Store(entry.Index)
@@ -42,6 +46,7 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 	for i, answer := range m.applyCommands(commands) {
 		answers[places[i]] = answer
 	}
+	m.growth.add(bytes)
 	m.checkHalted()
 	return answers
 }
@@ -75,7 +80,13 @@ func (m *stateMachine) applyCommands(commands []*raft.Log) []any {
 }
 
 // Snapshot is part of raft.FSM.
-func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) { return m.inner.Snapshot() }
+func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
+	snapshot, err := m.inner.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	return measuredSnapshot{snapshot, m.growth.begin()}, nil
+}
 
 // Restore is part of raft.FSM. A node that could not restore what its leader
 // sent must not go on: it holds neither the old nor the new state for certain.
@@ -99,5 +110,6 @@ func (m *stateMachine) restore(r io.ReadCloser) error {
 		return err
 	}
 	m.configIndex.Store(meta.ConfigurationIndex)
+	m.growth.begin()(meta.Size)
 	return nil
 }

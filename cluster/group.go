@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -36,6 +37,7 @@ type Group struct {
 	transport *raftport.Transport
 	raft      *raft.Raft
 	formation *formation
+	timeouts  *electionTimeouts
 
 	closeOnce sync.Once
 	closeErr  error
@@ -83,6 +85,10 @@ func (g *Group) open(ctx context.Context) error {
 		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, Party: g.cfg.Party,
 	})
 	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.cfg.Logger.Named("transport"), g.cfg.closing))
+	g.timeouts = &electionTimeouts{
+		state: g.raftState, configured: g.cfg.Timing, limit: g.cfg.DiskTimeout, logger: g.cfg.Logger,
+		syncTime: func() time.Duration { return g.dir.Stats().SyncMedian },
+	}
 	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal}
 	notify := make(chan bool, notifyBuffer)
 	if err := g.openRaft(machine, notify); err != nil {
@@ -100,6 +106,7 @@ func (g *Group) dirConfig() raftdir.Config {
 	return raftdir.Config{
 		Path: g.cfg.Dir, Timeout: g.cfg.DiskTimeout, Report: g.fatal, Leads: g.leads,
 		Check: g.cfg.Check, Moved: g.cfg.Moved, Verify: g.cfg.VerifySnapshot, Foresee: g.cfg.Foresee, Free: g.cfg.freeBytes,
+		Synced: g.cfg.Synced, KeepLog: g.cfg.keepLog,
 		Logger: quiet(g.cfg.Logger.Named("snapshots"), g.cfg.closing),
 	}
 }
@@ -108,7 +115,7 @@ func (g *Group) dirConfig() raftdir.Config {
 // damage that stands in the way comes back as an error.
 func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) {
 	defer raftdir.DamageAsError(&err)()
-	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, g.dir.Store, g.dir.Snapshots, g.transport)
+	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.dir.Snapshots, g.transport)
 	if err == nil && g.dir.Broken() {
 		err = dfs.Errorf(dfs.Internal, "the Raft log failed while it was read")
 		r.Shutdown()
@@ -124,6 +131,7 @@ func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) 
 		return dfs.Errorf(dfs.Corrupt, "cannot continue from the Raft log in %s: %w%s", g.cfg.Dir, err, advice)
 	}
 	g.raft = r
+	r.RegisterObserver(raft.NewObserver(nil, false, g.timeouts.observe))
 	g.running.Store(r)
 	return nil
 }
@@ -146,10 +154,10 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 		life: life, state: state, raft: g.raft, port: g.port, view: view,
 		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
 	}
-	g.leadership = &leadership{life: life, state: state, raft: g.raft, port: g.port, logger: c.Logger, closing: c.closing}
+	g.leadership = &leadership{life: life, state: state, raft: g.raft, port: g.port, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
 	g.spaceWatch = &spaceWatch{state: state, leader: g.leadership, port: g.port, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
-	g.snapshotter = &snapshotter{life: life, raft: g.raft, dir: g.dir, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval}
+	g.snapshotter = &snapshotter{life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval}
 	g.membershipChanges = &membershipChanges{
 		life: life, state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.spaceWatch,
 		raft: g.raft, port: g.port, transport: g.transport, dir: g.dir, machine: machine,
@@ -168,6 +176,7 @@ func (g *Group) start(notify <-chan bool) {
 		}
 	})
 	g.tasks.Go(g.meetMembers)
+	g.tasks.Go(func() { g.takeSnapshots(g.ctx) })
 	g.formation.port, g.formation.raft = g.port, g.raft
 	g.port.Serve()
 	g.tasks.Go(func() {

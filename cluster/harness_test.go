@@ -247,11 +247,8 @@ func (n *node) crash() {
 // handover can make it lead.
 func (n *node) stopElections(t *testing.T) {
 	t.Helper()
-	c := n.raft.ReloadableConfig()
-	c.HeartbeatTimeout, c.ElectionTimeout = 10*patience, 10*patience
-	if err := n.raft.ReloadConfig(c); err != nil {
-		t.Fatal(err)
-	}
+	timeouts := n.Group.timeouts
+	timeouts.update(func() { timeouts.configured = timing(10 * patience) })
 }
 
 // wipe makes the member forget everything, like a new disk.

@@ -18,12 +18,13 @@ const retryDuties = time.Second // before a leader that could not hand over trie
 // leadership owns the current reign: it begins and ends one as raft wins and loses
 // elections, and transfers the leadership to another member (transfer.go).
 type leadership struct {
-	life    *lifecycle
-	state   *raftState
-	raft    *raft.Raft
-	port    *raftport.Port
-	logger  hclog.Logger
-	closing *atomic.Bool
+	life     *lifecycle
+	state    *raftState
+	raft     *raft.Raft
+	port     *raftport.Port
+	timeouts *electionTimeouts
+	logger   hclog.Logger
+	closing  *atomic.Bool
 
 	reign atomic.Pointer[reign] // nil while not leading; written by watchLeadership only
 }

@@ -102,12 +102,14 @@ func TestSalvage(t *testing.T) {
 		add,
 	} {
 		step()
-		stopping := n.raft
+		stopping, crashed := n.raft, n.dir.Broken()
 		n.stop()
 		index, term := stopping.LastIndex(), stopping.CurrentTerm()
 		for range 2 {
 			got, remains := salvaged(t, n.cfg.Dir)
-			if !slices.Equal(got, want) || remains.Index != index || remains.Term != term || remains.Current != term {
+			// A crash right after an election may leave the next term stored; see raftdir/vote.go.
+			current := remains.Current == term || crashed && remains.Current == term+1
+			if !slices.Equal(got, want) || remains.Index != index || remains.Term != term || !current {
 				t.Fatalf("%v, %+v; want %v up to %d in term %d", got, remains, want, index, term)
 			}
 			if len(remains.Members) != 1 || remains.Members[0] != (member.Peer{ID: "nn1", RaftAddr: n.cfg.RaftAddr}) {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"time"
@@ -13,23 +14,38 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// overdueAfter is how long a snapshot may be due, beyond the longest that Raft waits between two
-// looks, before that is taken for a failure.
-const overdueAfter = 5 * time.Minute
+const (
+	// A snapshot of a small state is not worth its fsyncs before the log has grown by one of these.
+	minSnapshotEntries = 8192
+	minSnapshotBytes   = 64 << 20
+
+	// overdueAfter is how long a snapshot may be due, beyond the longest wait between two
+	// checks and the time to write it at slowestSnapshot, before that is taken for a failure.
+	overdueAfter    = 5 * time.Minute
+	slowestSnapshot = 4 << 20 // bytes a second
+)
 
 // Disk is how the directory of a member is doing.
 type Disk struct {
 	Free            int64  // bytes, as of the last look for room
 	Unsaved         uint64 // log entries since the last snapshot
 	SnapshotOverdue bool
+
+	LogBytes      int64 // appended since Open
+	SnapshotBytes int64 // written since Open
+
+	// Of the log's fsyncs in the last five minutes; zero when there were none.
+	SyncMedian  time.Duration // of the last few
+	SyncLongest time.Duration
 }
 
-// snapshotter owns the taking of snapshots, and knows whether one is overdue.
+// snapshotter owns the decision when to take a snapshot, and knows whether one is overdue.
 type snapshotter struct {
 	life      *lifecycle
 	raft      *raft.Raft
 	dir       *raftdir.Dir
-	threshold uint64
+	growth    *logGrowth
+	threshold uint64 // entries; 0 to go by bytes
 	interval  time.Duration
 
 	mu    sync.Mutex
@@ -37,20 +53,59 @@ type snapshotter struct {
 	since time.Time // when the next became due, zero while it is not; guarded by mu
 }
 
+// backlog is the part of the log that a restart would replay.
+type backlog struct {
+	after        uint64 // the index of the last snapshot
+	entries      uint64
+	bytes        int64
+	snapshotSize int64
+}
+
+// due tells whether it is time for a snapshot. Without a threshold, that is when the
+// log has grown by the size of the last one. So a state of any size is rewritten once
+// per as many bytes of log, and a restart replays about as much as it restores.
+func (b backlog) due(threshold uint64) bool {
+	if threshold > 0 {
+		return b.entries >= threshold
+	}
+	return b.bytes >= b.snapshotSize && (b.entries >= minSnapshotEntries || b.bytes >= minSnapshotBytes)
+}
+
+func (s *snapshotter) backlog() backlog {
+	last, _ := strconv.ParseUint(s.raft.Stats()["last_snapshot_index"], 10, 64) // Raft has formatted it
+	b := backlog{after: last, entries: max(s.raft.AppliedIndex(), last) - last}
+	b.bytes, b.snapshotSize = s.growth.sinceSnapshot()
+	return b
+}
+
+// takeSnapshots runs until ctx ends. Its random waits keep the members from all
+// writing at the same moment.
+func (s *snapshotter) takeSnapshots(ctx context.Context) {
+	for sleep(ctx, s.interval+rand.N(s.interval)) {
+		if s.backlog().due(s.threshold) {
+			_ = s.life.await(ctx, func() raft.Future { return s.raft.Snapshot() }) // raft logs a failure
+		}
+	}
+}
+
 // Disk tells how the directory is doing. It never waits for the disk. That a snapshot is overdue
 // it can only tell a caller who asks now and then.
 func (s *snapshotter) Disk() Disk {
-	last, _ := strconv.ParseUint(s.raft.Stats()["last_snapshot_index"], 10, 64) // Raft has formatted it
-	d := Disk{Free: s.dir.Free(), Unsaved: max(s.raft.AppliedIndex(), last) - last}
+	b, stats := s.backlog(), s.dir.Stats()
+	d := Disk{
+		Free: s.dir.Free(), Unsaved: b.entries, LogBytes: stats.LogBytes, SnapshotBytes: stats.SnapshotBytes,
+		SyncMedian: stats.SyncMedian, SyncLongest: stats.SyncLongest,
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case d.Unsaved < s.threshold:
+	case !b.due(s.threshold):
 		s.since = time.Time{}
-	case s.since.IsZero() || s.after != last:
-		s.after, s.since = last, time.Now()
+	case s.since.IsZero() || s.after != b.after:
+		s.after, s.since = b.after, time.Now()
 	default:
-		d.SnapshotOverdue = time.Since(s.since) > 2*s.interval+overdueAfter
+		writing := time.Duration(b.snapshotSize/slowestSnapshot) * time.Second
+		d.SnapshotOverdue = time.Since(s.since) > 2*s.interval+writing+overdueAfter
 	}
 	return d
 }
@@ -71,4 +126,71 @@ func (s *snapshotter) Snapshot(ctx context.Context) (uint64, error) {
 		return 0, dfs.Errorf(dfs.Internal, "cannot list the snapshots: %w", err)
 	}
 	return index, nil
+}
+
+// logGrowth counts the bytes applied since the last snapshot. A restart replays
+// them, and so counts them again.
+type logGrowth struct {
+	mu           sync.Mutex
+	applied      int64 // bytes of all entries since Open
+	covered      int64 // applied when the last snapshot was begun
+	snapshotSize int64
+}
+
+func (g *logGrowth) add(bytes int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.applied += bytes
+}
+
+// begin is called between two entries. The function it returns says that a snapshot
+// of the state at this point is stored.
+func (g *logGrowth) begin() (stored func(size int64)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	at := g.applied
+	return func(size int64) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if at >= g.covered { // a leader's snapshot may have been installed meanwhile
+			g.covered, g.snapshotSize = at, size
+		}
+	}
+}
+
+func (g *logGrowth) sinceSnapshot() (bytes, snapshotSize int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.applied - g.covered, g.snapshotSize
+}
+
+// measuredSnapshot reports its size once it is stored.
+type measuredSnapshot struct {
+	raft.FSMSnapshot
+	stored func(size int64)
+}
+
+// Persist is part of raft.FSMSnapshot.
+func (m measuredSnapshot) Persist(sink raft.SnapshotSink) error {
+	counted := &countingSink{SnapshotSink: sink}
+	if err := m.FSMSnapshot.Persist(counted); err != nil {
+		return err
+	}
+	if err := sink.Close(); err != nil { // may be called more than once
+		return err
+	}
+	m.stored(counted.bytes)
+	return nil
+}
+
+type countingSink struct {
+	raft.SnapshotSink
+	bytes int64
+}
+
+// Write is part of raft.SnapshotSink.
+func (s *countingSink) Write(p []byte) (int, error) {
+	n, err := s.SnapshotSink.Write(p)
+	s.bytes += int64(n)
+	return n, err
 }

@@ -25,6 +25,7 @@ func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
 	if err != nil {
 		return err
 	}
+	l.timeouts.refresh() // raft gives the successor one election timeout
 	err = l.life.await(ctx, func() raft.Future { return l.raft.LeadershipTransferToServer(target.ID, target.Address) })
 	for err == nil && l.raft.State() == raft.Leader {
 		if !sleep(ctx, 5*time.Millisecond) { // raft answers just before it steps down

@@ -22,6 +22,7 @@ const (
 	FewNameNodes     Cause = "few_namenodes"
 	MetaDirFull      Cause = "meta_dir_full"
 	MetaDirLow       Cause = "meta_dir_low"
+	MetaDirSlow      Cause = "meta_dir_slow"
 	SnapshotOverdue  Cause = "snapshot_overdue"
 	BackupFailing    Cause = "backup_failing"
 	BackupOld        Cause = "backup_old"

@@ -11,6 +11,8 @@ import (
 const (
 	maxLag       = 10_000    // log entries that a NameNode may be behind
 	lowMetaFree  = 256 << 20 // bytes: room for the log, and for a snapshot of a modest namespace
+	slowFsync    = 0.05      // seconds, typically; an idle hard disk takes 0.01 to 0.03
+	stalledFsync = 1.0       // seconds, once
 	maxOffset    = 1.0       // seconds that a clock may be off
 	maxElections = 5         // within ElectionWindow; a rolling restart takes up to three
 	oldBackup    = 3         // intervals
@@ -114,6 +116,13 @@ func (j *judge) nameNode(n *NameNode, margin string) {
 		j.add(MetaDirFull, AtRisk, n.ID, fmt.Sprintf("The disk of NameNode %s is full, so it cannot lead.", n.ID), free)
 	case n.MetaFree > 0 && n.MetaFree < lowMetaFree:
 		j.add(MetaDirLow, Healthy, n.ID, fmt.Sprintf("The disk of NameNode %s has only %s left.", n.ID, Size(n.MetaFree)), free)
+	}
+	slow := fmt.Sprintf("On %s, `iostat -x 1` shows whether the disk is busy or throttled. Give the meta-dir a disk of its own, preferably an SSD.", host)
+	switch {
+	case n.FsyncMedian >= slowFsync:
+		j.add(MetaDirSlow, Healthy, n.ID, fmt.Sprintf("An fsync on NameNode %s takes %.0f ms, which slows changes and elections.", n.ID, 1000*n.FsyncMedian), slow)
+	case n.FsyncLongest >= stalledFsync:
+		j.add(MetaDirSlow, Healthy, n.ID, fmt.Sprintf("An fsync on NameNode %s stalled for %.1f s in the last five minutes.", n.ID, n.FsyncLongest), slow)
 	}
 	if n.SnapshotOverdue {
 		j.add(SnapshotOverdue, AtRisk, n.ID, fmt.Sprintf("NameNode %s has taken no snapshot for %d log entries, so its log grows.", n.ID, n.Unsaved),

@@ -116,6 +116,10 @@ type NameNode struct {
 	Unsaved         uint64    `json:"entries_since_snapshot"`
 	SnapshotOverdue bool      `json:"snapshot_overdue"` // several should have been taken since
 	Backup          Backup    `json:"backup"`
+
+	// Fsyncs of the Raft log in the last five minutes; 0 when there were none.
+	FsyncMedian  float64 `json:"fsync_median_seconds"` // of the last few
+	FsyncLongest float64 `json:"fsync_longest_seconds"`
 }
 
 // Backup is how the backups go that a NameNode makes by itself.

@@ -36,7 +36,7 @@ type Config struct {
 	Join          []string       // URLs of NameNodes of the group to be let into
 
 	Timing            cluster.Timing
-	SnapshotThreshold uint64 // log entries
+	SnapshotThreshold uint64 // log entries; default: by the size of the last snapshot
 	SnapshotInterval  time.Duration
 	TrailingLogs      uint64        // log entries kept behind a snapshot
 	DiskTimeout       time.Duration // a write that takes longer ends the process

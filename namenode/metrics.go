@@ -22,6 +22,7 @@ type metrics struct {
 	registry       *prometheus.Registry
 	calls          *prometheus.HistogramVec
 	commits        prometheus.Histogram
+	syncs          prometheus.Histogram
 	deletes        prometheus.Counter
 	backupFailures prometheus.Counter
 }
@@ -39,6 +40,11 @@ func newMetrics(n *NameNode) *metrics {
 			Help:    "From proposing a log entry until a majority has it and this NameNode has applied it.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16),
 		}),
+		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    "dfs_namenode_fsync_seconds",
+			Help:    "Time of an fsync of the Raft log.",
+			Buckets: prometheus.ExponentialBuckets(0.00025, 4, 9),
+		}),
 		deletes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "dfs_namenode_deletes_ordered_total",
 			Help: "Replicas of garbage, and orphans, that this NameNode has ordered DataNodes to delete.",
@@ -51,6 +57,16 @@ func newMetrics(n *NameNode) *metrics {
 	m.registry.MustRegister(m.calls, m.commits, buildinfo.Collector(), m.deletes, m.backupFailures, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n), n.calls.Collector())
 	m.registry.MustRegister(n.guard.Collectors()...)
+	m.registry.MustRegister(m.syncs,
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "dfs_namenode_raft_log_bytes_total",
+			Help: "Bytes of entries appended to the Raft log.",
+		}, func() float64 { return float64(n.group.Disk().LogBytes) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "dfs_namenode_raft_snapshot_bytes_total",
+			Help: "Bytes of Raft snapshots taken or installed.",
+		}, func() float64 { return float64(n.group.Disk().SnapshotBytes) }),
+	)
 	n.progress.register(m.registry)
 	return m
 }

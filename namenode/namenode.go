@@ -229,6 +229,7 @@ func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
 		TrailingLogs:      n.config.TrailingLogs,
 		DiskTimeout:       n.config.DiskTimeout,
 		Moved:             n.progress.received.Moved,
+		Synced:            func(took time.Duration) { n.metrics.syncs.Observe(took.Seconds()) },
 		Fatal:             n.fatal,
 		Logger:            n.config.Logger,
 	})

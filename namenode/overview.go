@@ -33,6 +33,7 @@ func (n *NameNode) vitals() health.NameNode {
 	v.Term, v.Follows, v.AppliedIndex = n.group.Term(), string(leader), n.appliedIndex()
 	disk := n.group.Disk()
 	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.log().Room() != nil, disk.Unsaved, disk.SnapshotOverdue
+	v.FsyncMedian, v.FsyncLongest = disk.SyncMedian.Seconds(), disk.SyncLongest.Seconds()
 	v.SnapshotAt = n.meta.SnapshotTime()
 	if n.keeper != nil {
 		v.Backup.Interval, v.Backup.Failure = n.config.BackupInterval.Seconds(), n.keeper.Failure()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,7 +21,7 @@ import (
 // from files that no name leads to any more is lost with the next start.
 const watchInterval = time.Second
 
-// Config is what Open needs. Only Free and Leads may be left out.
+// Config is what Open needs. Free, Leads, Moved and Synced may be left out.
 type Config struct {
 	Path    string
 	Timeout time.Duration // a write that takes longer is reported
@@ -28,11 +29,15 @@ type Config struct {
 	Leads   func() bool   // whether this member leads
 
 	Check   func() error                          // whether Path is still the directory that was opened
-	Moved   func()                                // told of each write to a snapshot; nil for nobody
+	Moved   func()                                // told of each piece of a snapshot that is written or verified; nil for nobody
 	Verify  func(io.Reader) error                 // whether a state can be read from a snapshot
 	Foresee func(index uint64, data []byte)       // told of each command behind the newest snapshot, in order
 	Free    func(directory string) (int64, error) // bytes; default: what the disk says
+	Synced  func(time.Duration)                   // told how long each fsync of the journal took
 	Logger  hclog.Logger
+
+	// KeepLog keeps the entries since the older of the two snapshots, whatever raft asks.
+	KeepLog bool
 }
 
 // Dir is the directory of a member that runs.
@@ -51,7 +56,7 @@ type Dir struct {
 // Open opens the directory of a member, and makes it when there is none. All
 // damage that stands in the way comes back as an error.
 func Open(c Config) (*Dir, error) {
-	store, err := OpenStore(c.Path, c.Timeout, c.Report)
+	store, err := openStore(c.Path, c.Timeout, c.Report, c.Synced)
 	if err != nil {
 		return nil, err
 	}
@@ -87,12 +92,17 @@ func (d *Dir) read(c Config) (err error) {
 	if err := d.remember(snapshotsName); err != nil {
 		return err
 	}
-	d.Snapshots = Snapshots{snapshots, d.path, d.Check, c.Moved}
+	d.Snapshots = Snapshots{
+		SnapshotStore: snapshots, dir: d.path, check: d.Check, moved: c.Moved, written: &d.Store.stats.snapshotBytes, verified: new(atomic.Value),
+	}
 	cache, err := raft.NewLogCache(logCacheSize, d.Store)
 	if err != nil {
 		return err
 	}
 	d.Log = &Log{LogStore: cache}
+	if c.KeepLog {
+		d.Log.keepFor = d.Snapshots
+	}
 	if err := d.Log.rebaseAtStart(d.Snapshots); err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 // Package raftdir keeps what a member of the group must not forget, in its
 // directory:
 //
-//	raft.db         terms and votes at once, entries a second later   store.go
+//	raft.db         terms and votes at once, entries a second later   store.go, vote.go
 //	raft.journal    the newest entries, in front of raft.db           journal.go, cluster/wal
 //	snapshots/      states of the state machine, as raft stores them  snapshots.go
 //	incoming-*.tmp  snapshots that leaders are sending                incoming.go
@@ -17,4 +17,12 @@
 // All bytes of a snapshot pass through snapshots.go, on their way to the disk in
 // Snapshots.Create and back in Snapshots.Open: whoever wants to compress them
 // begins there, and with Arrival.Verify, which reads one before raft has it.
+//
+// # Lock order
+//
+//	votes.writing     held during a commit to raft.db; then votes.mu
+//	Incoming.reading  held while Config.Verify reads a snapshot
+//	Incoming.mu       held while asking for free space, and while closing a connection of raftport
+//
+// votes.mu and stats.mu are leaves. The locks of the log are in package wal.
 package raftdir

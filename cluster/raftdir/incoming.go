@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
 // incomingPattern names the files into which snapshots are received, in the
@@ -128,8 +129,10 @@ func (a *Arrival) checkRoom() error {
 // Receive writes all that is to come from r into the file. NoSpace is for the
 // sender to know; any other error is of the connection or the disk.
 func (a *Arrival) Receive(r io.Reader) error {
+	// Gigabytes of dirty pages would hold up the fsyncs of the log.
+	file := durable.Steady(a.file, a.file.Sync)
 	for a.left > 0 {
-		n, err := io.CopyN(a.file, r, min(a.left, roomEvery))
+		n, err := io.CopyN(file, r, min(a.left, roomEvery))
 		a.left -= n
 		if isFull(err) {
 			return dfs.Errorf(dfs.NoSpace, "there is no room for the snapshot: %w", err)

@@ -6,7 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
+	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/dfs-go/dfs-go/cluster/wal"
@@ -21,13 +23,13 @@ var journalKey = []byte("dfs-journal")
 
 // openJournal opens the journal in front of bolt, and makes it when raft.db has
 // none yet, because it is new or of an earlier version.
-func openJournal(path string, bolt *raftboltdb.BoltStore, guard wal.Guard) (*wal.Log, error) {
+func openJournal(path string, bolt *raftboltdb.BoltStore, guard wal.Guard, disk monitor) (*wal.Log, error) {
 	var log *wal.Log
 	err := func() (err error) {
 		defer DamageAsError(&err)() // entries of bolt are read
 		id, err := journalID(path, bolt)
 		if err == nil {
-			log, err = wal.Open(path, id, bolt, guard)
+			log, err = wal.OpenMonitored(path, id, monitoredStore{bolt, disk}, guard, disk)
 		}
 		return err
 	}()
@@ -35,6 +37,44 @@ func openJournal(path string, bolt *raftboltdb.BoltStore, guard wal.Guard) (*wal
 		return nil, openFailure(path, err)
 	}
 	return log, nil
+}
+
+// monitor puts each system call on the journal, and each transaction of raft.db,
+// under a watchdog of its own. One for a whole operation would take a slow disk for
+// a hung one: deleting entries is five fsyncs, after waiting for as many.
+type monitor struct {
+	store  *Store
+	synced func(time.Duration) // may be nil
+}
+
+// Write is part of wal.Monitor.
+func (m monitor) Write(write func() error) error { return m.store.watch("log entries", write) }
+
+// Sync is part of wal.Monitor.
+func (m monitor) Sync(sync func() error) error {
+	began := time.Now()
+	err := m.Write(sync)
+	took := time.Since(began)
+	m.store.stats.noteSync(began.Add(took), took)
+	if m.synced != nil {
+		m.synced(took)
+	}
+	return err
+}
+
+type monitoredStore struct {
+	raft.LogStore
+	disk monitor
+}
+
+// StoreLogs is part of raft.LogStore.
+func (s monitoredStore) StoreLogs(entries []*raft.Log) error {
+	return s.disk.Write(func() error { return s.LogStore.StoreLogs(entries) })
+}
+
+// DeleteRange is part of raft.LogStore.
+func (s monitoredStore) DeleteRange(first, last uint64) error {
+	return s.disk.Write(func() error { return s.LogStore.DeleteRange(first, last) })
 }
 
 func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {

@@ -21,6 +21,27 @@ const logCacheSize = 512
 type Log struct {
 	raft.LogStore // a raft.LogCache
 	base          atomic.Pointer[snapshotEnd]
+	keepFor       raft.SnapshotStore // see DeleteRange; may be nil
+}
+
+// DeleteRange is part of raft.LogStore. After a snapshot raft keeps a fixed number of
+// entries, however far snapshots are apart. With Config.KeepLog it keeps all since the
+// previous snapshot: they complete that one if the newest is damaged, and let a
+// follower catch up that has spent minutes installing it.
+func (l *Log) DeleteRange(first, last uint64) error {
+	if l.keepFor != nil {
+		metas, err := l.keepFor.List()
+		if err != nil {
+			return err
+		}
+		// Entries that conflict with the leader's are uncommitted, and so in no snapshot.
+		if len(metas) > 1 && last <= metas[0].Index {
+			if last = min(last, metas[1].Index); last < first {
+				return nil
+			}
+		}
+	}
+	return l.LogStore.DeleteRange(first, last)
 }
 
 // snapshotEnd is the last entry that a snapshot contains.
@@ -57,7 +78,7 @@ func (l *Log) rebase(end snapshotEnd) error {
 	if err != nil || first == 0 || first > end.index {
 		return err
 	}
-	if err := l.DeleteRange(first, end.index); err != nil {
+	if err := l.LogStore.DeleteRange(first, end.index); err != nil {
 		return err
 	}
 	if contradicts {

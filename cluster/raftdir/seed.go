@@ -16,9 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// keyCurrentTerm is what raft calls the term in its stable store.
-var keyCurrentTerm = []byte("CurrentTerm")
-
 // seedTimeout never passes: nobody waits for a seed but the caller.
 const seedTimeout = time.Duration(math.MaxInt64)
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/hashicorp/raft"
@@ -35,7 +36,10 @@ type Snapshots struct {
 	raft.SnapshotStore
 	dir   string       // what the store was made with
 	check func() error // that the directory is still the one that was opened; nil for none
-	moved func()       // told of each write to a snapshot; nil for nobody
+	moved func()       // told of each piece that is written or verified; nil for nobody
+
+	written  *atomic.Int64 // bytes; may be nil
+	verified *atomic.Value // the ID of the snapshot that Open last found intact; may be nil
 }
 
 // Create is part of raft.SnapshotStore. A directory that has taken the place of
@@ -56,7 +60,7 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
-	return &watchedSink{SnapshotSink: sink, unfinished: unfinished, state: state, steady: durable.Steady(sink, state.Sync), moved: s.moved}, nil
+	return &watchedSink{SnapshotSink: sink, unfinished: unfinished, state: state, steady: durable.Steady(sink, state.Sync), moved: s.moved, written: s.written}, nil
 }
 
 // removeBegun removes the directory of a snapshot in which raft could not make its files.
@@ -80,7 +84,8 @@ type watchedSink struct {
 	unfinished string   // the directory, until the snapshot is whole
 	state      *os.File // in it; nil after Close or Cancel
 	steady     io.Writer
-	moved      func() // nil for nobody
+	moved      func()        // nil for nobody
+	written    *atomic.Int64 // may be nil
 }
 
 // Close is part of raft.SnapshotSink.
@@ -118,19 +123,13 @@ func (s *watchedSink) end(failure error) error {
 // Write is part of raft.SnapshotSink.
 func (s *watchedSink) Write(p []byte) (int, error) {
 	n, err := s.steady.Write(p)
+	if s.written != nil {
+		s.written.Add(int64(n))
+	}
 	if s.moved != nil {
 		s.moved()
 	}
 	return n, err
-}
-
-// Open is part of raft.SnapshotStore.
-func (s Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, r, err := s.SnapshotStore.Open(id)
-	if err != nil {
-		return nil, nil, err
-	}
-	return meta, &snapshotReader{ReadCloser: r, meta: meta}, nil
 }
 
 // Last returns the index that the newest snapshot covers, 0 for none.
@@ -143,7 +142,8 @@ func (s Snapshots) Last() (uint64, error) {
 }
 
 type snapshotReader struct {
-	io.ReadCloser
+	io.Reader
+	io.Closer
 	meta *raft.SnapshotMeta
 }
 

@@ -1,7 +1,6 @@
 package raftdir
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"io/fs"
@@ -28,6 +27,7 @@ const (
 	storeTmpName = "raft.db.tmp"
 	lockTimeout  = 2 * time.Second
 	checksumSize = 4
+	deleteBatch  = 8192    // entries
 	maxStoreSize = 1 << 40 // bytes of raft.db; it is mapped, not read
 )
 
@@ -49,12 +49,18 @@ type Store struct {
 	broken  atomic.Bool
 	cut     atomic.Bool // the end of the log was deleted, and nothing was stored since
 	leads   func() bool // nil: not yet
-	term    *uint64     // of the vote that is being given; only raft's main loop votes
+	votes   *votes
+	stats   stats
 }
 
 // OpenStore opens the store in dir and makes it when there is none. report is
 // called with the reason when the node must not go on.
 func OpenStore(dir string, timeout time.Duration, report func(error)) (*Store, error) {
+	return openStore(dir, timeout, report, nil)
+}
+
+// openStore tells synced, if it is set, how long each fsync of the journal took.
+func openStore(dir string, timeout time.Duration, report func(error), synced func(time.Duration)) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, dfs.Errorf(dfs.Internal, "cannot make the directory of the Raft log: %w", err)
 	}
@@ -84,7 +90,10 @@ func OpenStore(dir string, timeout time.Duration, report func(error)) (*Store, e
 	}
 	taken := &room{path: path, reserve: roomReserve, take: takeBlocks, free: freeBytes}
 	s := &Store{bolt: bolt, timeout: timeout, report: report, room: taken}
-	if s.log, err = openJournal(filepath.Join(dir, journalName), bolt, s.write); err != nil {
+	if s.votes, err = openVotes(bolt, s.write); err != nil {
+		return nil, errors.Join(openFailure(path, err), bolt.Close())
+	}
+	if s.log, err = openJournal(filepath.Join(dir, journalName), bolt, s.attempt, monitor{s, synced}); err != nil {
 		return nil, errors.Join(err, bolt.Close())
 	}
 	return s, nil
@@ -210,6 +219,13 @@ func openFailure(path string, err error) error {
 // Close leaves all entries in bolt, unless writing has failed before or there is no
 // room: then the journal keeps them for the next start.
 func (s *Store) Close() error {
+	s.votes.background.Wait()
+	var unsettled error
+	if !s.broken.Load() {
+		if unsettled = s.votes.settle(); dfs.CodeOf(unsettled) == dfs.NoSpace {
+			unsettled = nil
+		}
+	}
 	end := s.log.Close
 	if s.broken.Load() {
 		end = s.log.Stop
@@ -218,7 +234,7 @@ func (s *Store) Close() error {
 	if notWritten(err) {
 		err = nil
 	}
-	return errors.Join(err, s.bolt.Close())
+	return errors.Join(unsettled, err, s.bolt.Close())
 }
 
 // fail reports err once and stops all writing.
@@ -229,15 +245,26 @@ func (s *Store) fail(err error) error {
 	return err
 }
 
-// write runs a write under the watchdog.
+// write runs a single write under the watchdog.
 func (s *Store) write(what string, f func() error) error {
-	if s.broken.Load() {
-		return dfs.Errorf(dfs.Internal, "the Raft log is closed to writing after a failure")
-	}
+	return s.attempt(what, func() error { return s.watch(what, f) })
+}
+
+// watch reports a write that hangs. Raft would go on sending heartbeats for a leader
+// whose disk hangs (hashicorp/raft#503).
+func (s *Store) watch(what string, f func() error) error {
 	watchdog := watchdog.AfterFunc(s.timeout, func() {
 		_ = s.fail(dfs.Errorf(dfs.Internal, "the disk has not completed a write (%s) for %s", what, s.timeout)) // reported
 	})
 	defer watchdog.Stop()
+	return f()
+}
+
+// attempt runs a change unless an earlier one has failed, and reports its failure.
+func (s *Store) attempt(what string, f func() error) error {
+	if s.broken.Load() {
+		return dfs.Errorf(dfs.Internal, "the Raft log is closed to writing after a failure")
+	}
 	if err := f(); notWritten(err) {
 		return dfs.Errorf(dfs.NoSpace, "the disk is full (%s): %w", what, err) // raft makes do without
 	} else if err != nil {
@@ -279,6 +306,10 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 	err := s.storeLogs(entries)
 	if err == nil {
 		s.cut.Store(false)
+		s.votes.settleInBackground()
+		for _, entry := range entries {
+			s.stats.logBytes.Add(EntrySize(entry))
+		}
 		return nil
 	}
 	if s.cut.Load() || s.leads != nil && s.leads() && slices.ContainsFunc(entries, isConfiguration) {
@@ -297,62 +328,40 @@ func (s *Store) storeLogs(entries []*raft.Log) error {
 	for i, entry := range entries {
 		sealed[i] = seal(entry)
 	}
-	return s.write("log entries", func() error { return s.log.StoreLogs(sealed) })
+	return s.attempt("log entries", func() error { return s.log.StoreLogs(sealed) })
 }
 
-// DeleteRange is part of raft.LogStore.
+// DeleteRange is part of raft.LogStore. Appends wait while entries are deleted, so a
+// long range at either end of the log goes in batches, from that end inwards: the log
+// has no hole after any of them.
 func (s *Store) DeleteRange(first, last uint64) error {
+	begin, err := s.FirstIndex()
+	if err != nil {
+		return err
+	}
 	end, err := s.LastIndex()
 	if err != nil {
 		return err
 	}
+	remove := func(first, last uint64) error {
+		return s.attempt("deleting log entries", func() error { return s.log.DeleteRange(first, last) })
+	}
 	if last >= end {
 		s.cut.Store(true)
+		for ; end >= max(first, begin)+deleteBatch; end -= deleteBatch {
+			if err := remove(end-deleteBatch+1, end); err != nil {
+				return err
+			}
+		}
+	} else if first <= begin {
+		for ; begin+deleteBatch <= last; begin += deleteBatch {
+			if err := remove(begin, begin+deleteBatch-1); err != nil {
+				return err
+			}
+		}
 	}
-	return s.write("deleting log entries", func() error { return s.log.DeleteRange(first, last) })
+	return remove(first, last)
 }
-
-// What raft calls the two halves of a vote. It sets the term first.
-const (
-	keyVoteTerm      = "LastVoteTerm"
-	keyVoteCandidate = "LastVoteCand"
-)
-
-// Set is part of raft.StableStore. The term of a vote follows its candidate: half
-// a vote is then one of an earlier term, which nobody asks for any more. The other
-// way round it would be one for a candidate of earlier, whom raft would grant this
-// term as well, without a look at its log.
-func (s *Store) Set(key, value []byte) error {
-	err := s.write("vote", func() error { return s.bolt.Set(key, value) })
-	if err != nil || s.term == nil || string(key) != keyVoteCandidate {
-		return err
-	}
-	term := *s.term
-	s.term = nil
-	return s.write("term of the vote", func() error { return s.bolt.SetUint64([]byte(keyVoteTerm), term) })
-}
-
-// SetUint64 is part of raft.StableStore. Raft panics when it cannot save its term, so
-// that failure is reported and not returned. The store takes no vote and no entry
-// afterwards: the member promises nothing in a term that it will forget.
-func (s *Store) SetUint64(key []byte, value uint64) error {
-	if string(key) == keyVoteTerm {
-		s.term = &value
-		return nil
-	}
-	err := s.write("term", func() error { return s.bolt.SetUint64(key, value) })
-	if err != nil && bytes.Equal(key, keyCurrentTerm) {
-		_ = s.fail(err) // reported
-		return nil
-	}
-	return err
-}
-
-// Get is part of raft.StableStore.
-func (s *Store) Get(key []byte) ([]byte, error) { return s.bolt.Get(key) }
-
-// GetUint64 is part of raft.StableStore.
-func (s *Store) GetUint64(key []byte) (uint64, error) { return s.bolt.GetUint64(key) }
 
 // seal returns a copy of entry, for the disk only, whose data ends with the
 // checksum.

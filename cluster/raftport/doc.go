@@ -1,15 +1,16 @@
 // Package raftport is the port at which the members of a group talk raft to each
 // other. It lets nobody through to raft who is not the member that it says to be,
 // and nothing that raft could not go on from; and raft's main loop never waits for
-// another node (docs/decisions/0022-raft-port.md).
+// another node.
 //
 // The way of a connection that another node opens:
 //
-//	socket.go       it is accepted; TLS, which is still to come, has its place here
+//	socket.go       it is accepted, with TLS if the cluster has a secret
 //	connections.go  it gets one of the places for strangers
 //	greet.go        it says who it is; welcome.go, vouch.go and cluster/seat decide
 //	receive.go      its messages are read, within pace.go's time
 //	judge.go        and judged, together with terms.go
+//	heartbeat.go    a heartbeat does not wait for a main loop that is busy
 //	install.go      a snapshot is received into a file first
 //	                then raft gets them from Transport.Consumer
 //
@@ -24,4 +25,9 @@
 //
 // Deadlines and bounds are constants at the top of the file that uses them. How
 // fast a group elects is cluster.Timing.
+//
+// # Lock order
+//
+// connections.mu is taken last: under terms.mu, seat.Table.mu and raftdir's
+// Incoming.mu. It, Transport.mu, addresses.mu and vouching.mu are leaves.
 package raftport

@@ -37,6 +37,7 @@ type receiver struct {
 	consume  chan raft.RPC
 	ctx      context.Context // ends with the port
 	view     *View
+	header   raft.RPCHeader // of this node
 	terms    *terms
 	incoming *raftdir.Incoming
 	large    chan struct{} // one token for each message beyond MaxMessage
@@ -48,6 +49,7 @@ func newReceiver(p *Port, in *raftdir.Incoming, logger hclog.Logger) *receiver {
 		consume:  make(chan raft.RPC),
 		ctx:      p.ctx,
 		view:     p.view,
+		header:   raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(p.view.ID), Addr: []byte(p.address)},
 		terms:    newTerms(),
 		incoming: in,
 		large:    make(chan struct{}, maxLargeAtOnce),
@@ -174,8 +176,15 @@ func (c *carried) ask(rpc raft.RPC) (raft.RPCResponse, error) {
 	rpc.RespChan = c.answers
 	select {
 	case c.consume <- rpc:
-	case <-c.ctx.Done():
-		return raft.RPCResponse{}, net.ErrClosed
+	default: // the main loop is busy
+		if c.isCurrentHeartbeat(rpc.Command) {
+			return c.acknowledgeHeartbeat(rpc.Command.(*raft.AppendEntriesRequest)), nil
+		}
+		select {
+		case c.consume <- rpc:
+		case <-c.ctx.Done():
+			return raft.RPCResponse{}, net.ErrClosed
+		}
 	}
 	select {
 	case answer := <-c.answers:

@@ -28,9 +28,9 @@ const (
 // A follower hears of no commit beyond the entries that it was asked about. See
 // bound.
 //
-// Heartbeats take the same way as all other messages. Raft's fast path handles
-// them beside the main loop, where they can raise the term behind the back of
-// a node that has just won an election (hashicorp/raft#695).
+// Raft's fast path for heartbeats is off: it can raise the term behind the back of
+// a node that has just won an election (hashicorp/raft#695). heartbeat.go has a
+// safe one.
 //
 // It remembers when each peer last acknowledged this leader, by the time the
 // question was sent. Raft's VerifyLeader also counts an answer to a question

@@ -46,6 +46,37 @@ func Open(path string, id ID, base raft.LogStore, guard Guard) (*Log, error) {
 	return open(path, id, base, guard, defaults())
 }
 
+// Monitor runs each system call that changes the journal, to time it.
+type Monitor interface {
+	Write(write func() error) error
+	Sync(sync func() error) error
+}
+
+// OpenMonitored is Open with a Monitor.
+func OpenMonitored(path string, id ID, base raft.LogStore, guard Guard, monitor Monitor) (*Log, error) {
+	s := defaults()
+	s.open = func(path string) (storage, error) {
+		file, err := openStorage(path)
+		return monitoredStorage{file, monitor}, err
+	}
+	return open(path, id, base, guard, s)
+}
+
+type monitoredStorage struct {
+	storage
+	monitor Monitor
+}
+
+func (m monitoredStorage) WriteAt(p []byte, offset int64) (n int, err error) {
+	err = m.monitor.Write(func() (err error) {
+		n, err = m.storage.WriteAt(p, offset)
+		return err
+	})
+	return n, err
+}
+
+func (m monitoredStorage) SyncData() error { return m.monitor.Sync(m.storage.SyncData) }
+
 func open(path string, id ID, base raft.LogStore, guard Guard, s settings) (*Log, error) {
 	image, err := s.read(path)
 	if err != nil {

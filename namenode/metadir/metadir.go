@@ -49,7 +49,8 @@ type Dir struct {
 
 	snapshotAt atomic.Value // a time.Time
 
-	mu       sync.Mutex
+	writing  sync.Mutex // one write of identity.json at a time; taken before mu
+	mu       sync.Mutex // never held during I/O: every Raft handshake reads identity
 	identity Identity
 }
 
@@ -238,9 +239,9 @@ func (m *Dir) update(change func(*Identity)) error {
 }
 
 func (m *Dir) write(change func(*Identity)) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	changed := m.identity
+	m.writing.Lock()
+	defer m.writing.Unlock()
+	changed := m.Current()
 	change(&changed)
 	data, err := json.MarshalIndent(changed, "", "  ")
 	if err != nil {
@@ -249,6 +250,8 @@ func (m *Dir) write(change func(*Identity)) error {
 	if err := durable.Replace(filepath.Join(m.path, owner.IdentityFile), append(data, '\n')); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the meta-dir cannot be written: %w", err)
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.identity = changed
 	return nil
 }

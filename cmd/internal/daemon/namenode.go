@@ -86,9 +86,9 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	f.StringVar(&join, "join", "", "`URLs` of NameNodes, comma separated, of the group to wait for being let into, by `dfs admin join`")
 	f.DurationVar(&timing.HeartbeatTimeout, "heartbeat-timeout", timing.HeartbeatTimeout, "silence of the leader after which another is looked for")
 	f.DurationVar(&timing.ElectionTimeout, "election-timeout", timing.ElectionTimeout, "how long a candidate waits for votes")
-	f.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", 8192, "log entries between two snapshots")
+	f.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", 0, "log entries between two snapshots (default: take one when the log has grown by the size of the last)")
 	f.DurationVar(&config.SnapshotInterval, "snapshot-interval", 30*time.Second, "how often to look whether a snapshot is due")
-	f.Uint64Var(&config.TrailingLogs, "trailing-logs", 0, "log entries kept behind a snapshot (default: 10240, or 5/4 of -snapshot-threshold)")
+	f.Uint64Var(&config.TrailingLogs, "trailing-logs", 0, "log entries kept behind a snapshot (default: all since the previous snapshot; with -snapshot-threshold, 5/4 of it and at least 10240)")
 	f.DurationVar(&config.DiskTimeout, "disk-timeout", 10*time.Second, "a disk that takes longer for a write ends the NameNode")
 	f.DurationVar(&config.HeartbeatInterval, "heartbeat", config.HeartbeatInterval, "how often DataNodes are to report")
 	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "silence of a DataNode after which it gets no new chunks")
@@ -186,6 +186,8 @@ func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string
 		return arguments.Errorf("-election-timeout (%s) must not be shorter than -heartbeat-timeout (%s)", timing.ElectionTimeout, timing.HeartbeatTimeout)
 	case config.TrailingLogs > 0 && config.TrailingLogs < config.SnapshotThreshold:
 		return arguments.Errorf("-trailing-logs (%d) must not be less than -snapshot-threshold (%d)", config.TrailingLogs, config.SnapshotThreshold)
+	case config.TrailingLogs > 0 && config.SnapshotThreshold == 0 && config.TrailingLogs < fewestSnapshotEntries:
+		return arguments.Errorf("-trailing-logs (%d) must be at least %d, unless -snapshot-threshold is lower", config.TrailingLogs, fewestSnapshotEntries)
 	case config.SuspectAfter <= config.HeartbeatInterval || config.DownAfter <= config.SuspectAfter:
 		return arguments.Errorf("-heartbeat (%s) must be shorter than -suspect-after (%s), and that shorter than -down-after (%s)", config.HeartbeatInterval, config.SuspectAfter, config.DownAfter)
 	case config.UploadExpiry < time.Second:
@@ -193,6 +195,9 @@ func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string
 	}
 	return nil
 }
+
+// fewestSnapshotEntries is how often a small namespace is snapshotted by default.
+const fewestSnapshotEntries = 8192
 
 // shortestTimeout is the shortest -heartbeat-timeout that Raft can keep to.
 const shortestTimeout = 10 * time.Millisecond

@@ -19,7 +19,7 @@ import (
 const (
 	diskPatience = 30 * time.Second
 	syncs        = 9
-	slowSync     = 100 * time.Millisecond // at which elections begin to be lost
+	slowSync     = 100 * time.Millisecond // at which every change is noticeably slow
 	// quickestTurn is less than a platter needs to come round: 4 ms at 15,000 turns a minute.
 	quickestTurn = 2 * time.Millisecond
 	leastFree    = 128 << 20

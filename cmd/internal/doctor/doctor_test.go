@@ -89,6 +89,7 @@ func TestFindings(t *testing.T) {
 		"the clock here":     {func(e *Exam, _ *Daemon, _ files) { e.Status.Time = e.Answered.Add(time.Hour) }, "clocks", Failed, "60 minutes"},
 		"no backups":         {func(*Exam, *Daemon, files) {}, "backups", Warning, "-backup-dir"},
 		"many elections":     {func(e *Exam, _ *Daemon, _ files) { e.Status.Elections = 9 }, "leadership", Warning, "9 times"},
+		"slow fsyncs":        {func(e *Exam, _ *Daemon, _ files) { e.Status.NameNodes[0].FsyncMedian = 0.1 }, "latency", Warning, "iostat"},
 		"no snapshots":       {func(e *Exam, _ *Daemon, _ files) { e.Status.NameNodes[0].SnapshotOverdue = true }, "snapshots", Failed, "dfs admin snapshot"},
 		"anything else":      {func(*Exam, *Daemon, files) {}, "cluster", Failed, "no DataNode"},
 	} {

@@ -9,7 +9,7 @@ import (
 // ofRaftPort are bugs in what a NameNode believes of what comes to its Raft port,
 // or of what it is answered when it dials another's.
 func ofRaftPort() []Mutant {
-	return slices.Concat(ofRaftMessages(), ofRaftSenders(), ofRaftTransfers())
+	return slices.Concat(ofRaftMessages(), ofSlowDisks(), ofRaftSenders(), ofRaftTransfers())
 }
 
 // raftBug is one that a test finds in one edit. The names of the file and of the
@@ -22,6 +22,21 @@ func raftBug(name, file, old, changed, test, symptom string) Mutant {
 	return Mutant{
 		Name: name, Edits: []Edit{{File: "cluster/" + file, Old: old, New: changed}},
 		Scenario: scenario, Package: path.Join("cluster", below), Symptom: symptom,
+	}
+}
+
+// ofSlowDisks are bugs in what keeps a group working on a slow disk.
+func ofSlowDisks() []Mutant {
+	return []Mutant{
+		raftBug("term-not-reserved", "raftdir/vote.go",
+			"v.stable.SetUint64(keyCurrentTerm, floor)", "v.stable.SetUint64(keyCurrentTerm, floor-1)",
+			"raftdir.TestNoCrashAllowsASecondVote", `could vote again`),
+		raftBug("vote-in-a-settled-term", "raftdir/vote.go",
+			"v.floor > cast.term,", "v.floor >= cast.term,",
+			"raftdir.TestNoCrashAllowsASecondVote", `could vote again`),
+		raftBug("heartbeat-of-a-deposed-leader", "raftport/heartbeat.go",
+			"return q.Term == rc.view.Term()", "return q.Term <= rc.view.Term()",
+			"raftport.TestHeartbeatsBesideABusyLoop", `an earlier term: acknowledged without raft`),
 	}
 }
 

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSnapshotDue(t *testing.T) {
+	const gib = 1 << 30
+	for name, c := range map[string]struct {
+		backlog
+		threshold uint64
+		want      bool
+	}{
+		"little log":                     {backlog{entries: 100, bytes: 10_000, snapshotSize: 1000}, 0, false},
+		"a small state":                  {backlog{entries: minSnapshotEntries, bytes: 1 << 20, snapshotSize: 1000}, 0, true},
+		"few large entries":              {backlog{entries: 300, bytes: minSnapshotBytes, snapshotSize: 1000}, 0, true},
+		"a large state":                  {backlog{entries: 1e6, bytes: 4 * gib, snapshotSize: 5 * gib}, 0, false},
+		"as much log as state":           {backlog{entries: 1e6, bytes: 5 * gib, snapshotSize: 5 * gib}, 0, true},
+		"a threshold ignores the state":  {backlog{entries: 40, bytes: 1000, snapshotSize: 5 * gib}, 40, true},
+		"a threshold ignores the length": {backlog{entries: 1e5, bytes: gib}, 1e6, false},
+	} {
+		if got := c.due(c.threshold); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+// TestBacklogSurvivesARestart, or a member that restarts often would never take a snapshot.
+func TestBacklogSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	n := newGroup(t, 1)[0]
+	applyMany(t, n, strings.Repeat("a", 1000), 10)
+	snapshot(t, n)
+	size := n.Disk().SnapshotBytes
+	applyMany(t, n, strings.Repeat("b", 1000), 3)
+	for range 2 {
+		if b := n.backlog(); size < 10_000 || b.snapshotSize != size || b.bytes < 3000 || b.bytes > 4000 {
+			t.Errorf("%+v after a snapshot of %d bytes", b, size)
+		}
+		n.stop()
+		leaderOf(t, n.start())
+	}
+}
+
+func TestSnapshotIsTakenWhenDue(t *testing.T) {
+	t.Parallel()
+	n := newGroup(t, 1, compact, func(c *Config) { c.SnapshotInterval = 10 * time.Millisecond })[0]
+	applyMany(t, n, "a", 20)
+	waitUntil(t, "a snapshot", func() bool { return n.backlog().after > 16 })
+}
