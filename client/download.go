@@ -13,7 +13,7 @@ type DownloadOptions struct {
 	Progress func(bytes int64)
 
 	// The rest is for DownloadFile.
-	Preserve    bool              // give the local file the time and, if any are stored, the permissions
+	Preserve    bool              // give the local file the time and, if one is stored, the mode; a set-ID bit only if the stored owner is its owner
 	KeepPartial bool              // leave what has arrived when the download is interrupted
 	Resumed     func(bytes int64) // is told, in place of Progress, of what an earlier download had left
 }

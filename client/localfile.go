@@ -7,11 +7,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // DownloadFile is Download into a local file, as WriteLocal writes one. A named
 // pipe is waited for until somebody reads it; Config.Notice is told so. What an earlier download
-// to the same place has left is verified, and not fetched again.
+// of the same version to the same place has left is verified, and not fetched again.
 func (c *Client) DownloadFile(ctx context.Context, name, local string, options DownloadOptions) (layout Layout, err error) {
 	err = localfile.Write(ctx, local, 0o666, c.notice, func(w *localfile.Writer) error {
 		w.Keep = options.KeepPartial
@@ -25,9 +26,9 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 		}
 		if options.Preserve {
 			_, hasMode := layout.Attributes.Get(dfs.AttrMode)
-			w.Preserved = &localfile.Preserved{MTime: layout.MTime, Mode: layout.Entry().Mode(), HasMode: hasMode}
+			w.Preserved = &localfile.Preserved{MTime: layout.MTime, Mode: layout.Entry().Mode(), HasMode: hasMode, Owner: localfile.StoredOwner(layout.Attributes.Get)}
 		}
-		from, err := w.Begin(v.File.Chunks)
+		from, err := w.Begin(v.File)
 		if err != nil {
 			return err
 		}
@@ -48,7 +49,7 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 // to as it is; so is an open descriptor of the process, as in /dev/fd/3.
 func WriteLocal(ctx context.Context, local string, permissions fs.FileMode, write func(io.Writer) error) error {
 	return outcome(localfile.Write(ctx, local, permissions, func(string) {}, func(w *localfile.Writer) error {
-		if _, err := w.Begin(nil); err != nil {
+		if _, err := w.Begin(protocol.File{}); err != nil {
 			return err
 		}
 		return write(w)

@@ -63,7 +63,8 @@ func (c *Client) Layout(ctx context.Context, name string) (Layout, error) {
 }
 
 // CRC32C returns the checksum of a whole file. It follows from those of the chunks, so no byte
-// is read.
+// is read. It detects damage, but does not identify content: all files of one size that end in
+// their own CRC-32C have the same.
 func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 	_, file, err := c.names.Find(ctx, name)
 	var sum dfs.Checksum

@@ -23,6 +23,9 @@ type UploadOptions struct {
 	// Progress is told of each bytes that are durable, in the order in which
 	// they become so, from several goroutines at once. It must not block.
 	Progress func(bytes int64)
+	// Throttle, when set, is called before a chunk is sent, and may block to limit the bandwidth.
+	// Its error ends the upload. Chunks that the Journal spares do not count.
+	Throttle func(ctx context.Context, bytes int64) error
 
 	// Journal names a local file in which the upload notes what is safe. When it is interrupted,
 	// another Upload of the same bytes with the same Journal goes on from there, until the
@@ -57,7 +60,7 @@ func (o *UploadOptions) editing(file Entry) {
 func (o *UploadOptions) inside() upload.Options {
 	options := upload.Options{
 		Size: o.Size, Replication: o.Replication, ChunkSize: o.ChunkSize, Overwrite: o.Overwrite, Buffers: o.Buffers,
-		Check: o.Check, Progress: o.Progress, Journal: o.Journal,
+		Check: o.Check, Progress: o.Progress, Throttle: o.Throttle, Journal: o.Journal,
 		Late: o.Late, If: dfs.Condition(o.If), Attributes: o.Attributes.packed, Inode: o.Inode,
 		Implicit: o.Implicit, Consume: o.Consume, Anchor: o.Anchor, Append: o.appends,
 	}

@@ -246,9 +246,9 @@ func openError(name string, err error) error {
 	return localError(name, err)
 }
 
-// syncDirectory makes a rename last. Where files may be made but not listed,
+// SyncDirectory makes a rename last. Where files may be made but not listed,
 // it cannot, and leaves that to the file system.
-func syncDirectory(directory string) error {
+func SyncDirectory(directory string) error {
 	f, err := os.Open(directory)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil

@@ -1,16 +1,17 @@
 package localfile
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -27,61 +28,112 @@ func IsPartial(name string) bool {
 	return ok && dfs.IsRandomHex(rest)
 }
 
+// PartialName returns a name that IsPartial accepts, the same for the same text.
+func PartialName(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return partialPrefix + hex.EncodeToString(sum[:16])
+}
+
+// InUse tells whether a download is writing to a partial file.
+func InUse(name string) bool {
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close() // only read from
+	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == unix.EWOULDBLOCK
+}
+
 // Writer is a local file that is being written. It names the place in its errors,
 // not what is there meanwhile.
 type Writer struct {
 	f       *os.File
 	local   string
-	partial bool // f will be renamed to the place
+	partial bool   // f will be renamed to the place
+	size    int64  // of the content so far
+	trailer []byte // follows the content until it is complete; nil if it cannot be resumed
 
 	Keep      bool       // the partial file, after a failure that may pass
 	Preserved *Preserved // nil for nothing; to be set before Begin
 }
 
-// Preserved is what a file gets of the one that it is a copy of.
-type Preserved struct {
-	MTime   time.Time
-	Mode    fs.FileMode
-	HasMode bool // otherwise the permissions are as without Preserved
-}
-
 // Write implements io.Writer.
 func (w *Writer) Write(p []byte) (int, error) {
+	if w.trailer != nil { // first, so that the file ends in it wherever the process is killed
+		if _, err := w.f.WriteAt(w.trailer, w.size+int64(len(p))); err != nil {
+			return 0, localError(w.local, err)
+		}
+	}
 	n, err := w.f.Write(p)
+	w.size += int64(n)
 	return n, localError(w.local, err)
 }
 
-// Begin keeps of what is in a partial file as much as is these chunks, and returns its length.
-func (w *Writer) Begin(chunks []protocol.LocatedChunk) (good int64, err error) {
+// Begin keeps the chunks of file that an earlier download has left in the partial file, and
+// returns their length. The trailer shows that they are of the same version; their CRC-32C only
+// shows that they are undamaged.
+func (w *Writer) Begin(file protocol.File) (good int64, err error) {
 	if !w.partial {
 		return 0, nil
 	}
-	for _, chunk := range chunks[:max(0, len(chunks)-1)] { // so a small file costs no look
+	if len(file.Chunks) > 1 { // the last chunk is always fetched, so a small file needs no trailer
+		if w.trailer = trailerOf(file); w.endsInTrailer() {
+			good = w.intact(file.Chunks[:len(file.Chunks)-1])
+		}
+	}
+	w.size = good
+	if err = CutAt(w.f, good); err == nil && good > 0 {
+		_, err = w.f.WriteAt(w.trailer, good)
+	}
+	if err == nil && w.Preserved != nil && w.Preserved.HasMode {
+		err = w.f.Chmod(0o600) // private until it is complete
+	}
+	return good, localError(w.local, err)
+}
+
+// trailerOf identifies one version of a file. Version numbers and chunk IDs are unique only
+// within a cluster, so the time counts too.
+func trailerOf(file protocol.File) []byte {
+	sum := sha256.New()
+	fmt.Fprintln(sum, file.Inode, file.Version, dfs.FormatTime(file.MTime))
+	for _, chunk := range file.Chunks {
+		fmt.Fprintln(sum, chunk.ID, chunk.Size, chunk.CRC32C)
+	}
+	return sum.Sum(nil)
+}
+
+func (w *Writer) endsInTrailer() bool {
+	info, err := w.f.Stat()
+	if err != nil {
+		return false
+	}
+	end := make([]byte, len(w.trailer))
+	_, err = w.f.ReadAt(end, info.Size()-int64(len(end)))
+	return err == nil && bytes.Equal(end, w.trailer)
+}
+
+// intact returns the length of the leading chunks that the file holds undamaged.
+func (w *Writer) intact(chunks []protocol.LocatedChunk) (good int64) {
+	for _, chunk := range chunks {
 		sum := dfs.NewHash()
 		if _, err := io.CopyN(sum, w.f, chunk.Size); err != nil || dfs.Checksum(sum.Sum32()) != chunk.CRC32C {
 			break
 		}
 		good += chunk.Size
 	}
-	return good, localError(w.local, cmp.Or(CutAt(w.f, good), w.chmod(0, 0o600)))
-}
-
-// chmod gives the file the permissions that are to be preserved, if any: those in mask, and
-// more. Until it is complete it is private.
-func (w *Writer) chmod(mask, more fs.FileMode) error {
-	if w.Preserved == nil || !w.Preserved.HasMode {
-		return nil
-	}
-	return w.f.Chmod(w.Preserved.Mode&mask | more)
+	return good
 }
 
 // finish makes the file what it is to be, and durable.
 func (w *Writer) finish(place string, replaced fs.FileInfo) (err error) {
-	if replaced != nil {
+	if w.trailer != nil {
+		err = w.f.Truncate(w.size)
+	}
+	if err == nil && replaced != nil {
 		err = inherit(w.f, place, replaced)
 	}
 	if err == nil && w.Preserved != nil {
-		err = cmp.Or(w.chmod(fs.ModePerm, 0), os.Chtimes(w.f.Name(), time.Time{}, w.Preserved.MTime))
+		err = w.Preserved.apply(w.f)
 	}
 	if err = cmp.Or(err, w.f.Sync()); err != nil {
 		return err
@@ -101,7 +153,7 @@ func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, wri
 		err = localError(local, w.finish(place, info))
 	}
 	if err == nil {
-		return syncDirectory(filepath.Dir(place))
+		return SyncDirectory(filepath.Dir(place))
 	}
 	if left, _ := f.Stat(); !w.Keep || !waiting.Passes(err) || left == nil || left.Size() == 0 {
 		_ = os.Remove(f.Name()) // the first error is the one to tell
@@ -117,8 +169,7 @@ func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (
 		permissions = replaced.Mode().Perm() & 0o700
 	}
 	dir, name := filepath.Split(place)
-	sum := sha256.Sum256([]byte(name))
-	if f, err := OpenOwn(dir+partialPrefix+hex.EncodeToString(sum[:16]), permissions); err == nil {
+	if f, err := OpenOwn(dir+PartialName(name), permissions); err == nil {
 		return f, nil
 	}
 	return os.OpenFile(dir+partialPrefix+dfs.RandomHex(), os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)

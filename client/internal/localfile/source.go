@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// ErrChanged is the cause of the errors about a Source that changed while it was read.
+var ErrChanged = errors.New("the file changed")
+
 // Source is a local file on its way into an upload. A regular file has to stay as
 // it is meanwhile: what was read of one that changes is neither what it was nor
 // what it is. Anything else, like a named pipe, gives what it gives.
@@ -112,7 +115,8 @@ func (s *Source) changed() error {
 }
 
 func (s *Source) refusal(how string) error {
-	return dfs.Errorf(dfs.Conflict, "%s changed during the upload: %s; nothing is stored: upload it when it is left alone, or send it to `upload -`", s.name, how)
+	message := fmt.Sprintf("%s changed during the upload: %s; nothing is stored: upload it when it is left alone, or send it to `upload -`", s.name, how)
+	return &dfs.Error{Code: dfs.Conflict, Message: message, Cause: ErrChanged}
 }
 
 // Close implements io.Closer.

@@ -66,6 +66,9 @@ func (u *Upload) cutOne(ctx context.Context, r io.Reader, buffers *memory.Buffer
 		}
 		return append(sent, safe), readErr
 	}
+	if err := u.throttle.wait(ctx, n); err != nil {
+		return sent, err
+	}
 	next, err := u.allocator.next(ctx)
 	if err != nil {
 		return sent, err
@@ -74,7 +77,7 @@ func (u *Upload) cutOne(ctx context.Context, r io.Reader, buffers *memory.Buffer
 	group.Go(func() (err error) {
 		defer buffers.Put(buffer)
 		if *chunk, err = u.send(ctx, next, (*buffer)[:n]); err == nil {
-			u.journal.note(position, chunk)
+			u.journal.note(position, chunk, (*buffer)[:n])
 		}
 		return err
 	})

@@ -1,8 +1,10 @@
 package upload
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -25,13 +27,13 @@ import (
 const maxJournal = 64 << 20
 
 // journal is a local file with a line of JSON for an upload, and one for each chunk that is safe.
-// It is only a hint: DataNodes confirm its chunks, and the source is read again and compared. So
-// it is not synced, and when it fails, more is sent. The nil journal notes nothing.
+// It is only a hint: DataNodes confirm its chunks, and the source is read again and compared by
+// SHA-256. So it is not synced, and when it fails, more is sent. The nil journal notes nothing.
 type journal struct {
 	file  *os.File
 	log   hclog.Logger
 	head  journalHead
-	known map[int]*protocol.CommittedChunk // from earlier tries, by position
+	known map[int]journalLine // from earlier tries, by position
 	noted atomic.Bool
 	kept  bool
 }
@@ -45,6 +47,7 @@ type journalHead struct {
 type journalLine struct {
 	Position int
 	Chunk    *protocol.CommittedChunk
+	SHA256   []byte // the CRC-32C of the chunk does not identify its content
 }
 
 func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
@@ -56,12 +59,12 @@ func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
 		up.Log.Debug("the upload goes on without a journal", "error", err)
 		return nil
 	}
-	j := &journal{file: file, log: up.Log, known: make(map[int]*protocol.CommittedChunk)}
+	j := &journal{file: file, log: up.Log, known: make(map[int]journalLine)}
 	asked := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.terms() != nil)
 	lines := json.NewDecoder(io.LimitReader(file, maxJournal))
 	if lines.Decode(&j.head) == nil && j.head.Asked == asked {
 		for line := (journalLine{}); lines.Decode(&line) == nil && line.Chunk != nil; line = (journalLine{}) {
-			j.known[line.Position] = line.Chunk
+			j.known[line.Position] = line
 		}
 	}
 	j.head.Asked = asked
@@ -77,9 +80,9 @@ func (u *Upload) resume(ctx context.Context, options Options) (bool, error) {
 	}
 	u.id = j.head.Upload
 	positions := slices.Sorted(maps.Keys(j.known))
-	chunks := make([]protocol.CommittedChunk, len(positions))
+	chunks, sums := make([]protocol.CommittedChunk, len(positions)), make([][]byte, len(positions))
 	for i, position := range positions {
-		chunks[i] = *j.known[position]
+		chunks[i], sums[i] = *j.known[position].Chunk, j.known[position].SHA256
 	}
 	var allocation protocol.Allocation
 	holders, err := u.askHolders(ctx, time.Now().Add(u.by.Timeout), chunks)
@@ -98,8 +101,8 @@ func (u *Upload) resume(ctx context.Context, options Options) (bool, error) {
 	j.begin(u)
 	for i, position := range positions {
 		if chunks[i].Nodes = idsOf(holders[i]); len(holders[i]) >= u.minReplicas {
-			j.known[position] = &chunks[i]
-			j.note(position, &chunks[i])
+			j.known[position] = journalLine{position, &chunks[i], sums[i]}
+			j.write(j.known[position])
 			u.allocator.remaining--
 		}
 	}
@@ -115,11 +118,20 @@ func (j *journal) begin(u *Upload) {
 }
 
 // note may be called by several goroutines: each line is one write.
-func (j *journal) note(position int, chunk *protocol.CommittedChunk) {
+func (j *journal) note(position int, chunk *protocol.CommittedChunk, data []byte) {
 	if j != nil {
-		j.check(json.NewEncoder(j.file).Encode(journalLine{position, chunk}))
-		j.noted.Store(true)
+		j.write(journalLine{position, chunk, sha256Of(data)})
 	}
+}
+
+func (j *journal) write(line journalLine) {
+	j.check(json.NewEncoder(j.file).Encode(line))
+	j.noted.Store(true)
+}
+
+func sha256Of(data []byte) []byte {
+	sum := sha256.Sum256(data)
+	return sum[:]
 }
 
 // safe returns the chunk in which an earlier try has stored these bytes at this position, or nil.
@@ -127,8 +139,8 @@ func (j *journal) safe(position int, data []byte) *protocol.CommittedChunk {
 	if j == nil {
 		return nil
 	}
-	if chunk := j.known[position]; chunk != nil && chunk.Size == int64(len(data)) && chunk.CRC32C == dfs.ChecksumOf(data) {
-		return chunk
+	if line, ok := j.known[position]; ok && line.Chunk.Size == int64(len(data)) && bytes.Equal(line.SHA256, sha256Of(data)) {
+		return line.Chunk
 	}
 	return nil
 }

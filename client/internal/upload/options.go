@@ -2,6 +2,7 @@ package upload
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -16,6 +17,7 @@ type Options struct {
 	Buffers     int // chunks in memory at most
 	Check       func() error
 	Progress    func(bytes int64)
+	Throttle    Throttle
 	Journal     string // the name of a local file
 
 	// Each of what follows makes the upload late.
@@ -28,6 +30,16 @@ type Options struct {
 	Anchor     uint8
 	Describer  Describer
 	Append     bool // the commit chooses the offset
+}
+
+// Throttle blocks until so many bytes may be sent. It may be nil.
+type Throttle func(ctx context.Context, bytes int64) error
+
+func (t Throttle) wait(ctx context.Context, bytes int) error {
+	if t == nil {
+		return nil
+	}
+	return t(ctx, int64(bytes))
 }
 
 // Describer is asked after Check for what takes the place of the Attributes.

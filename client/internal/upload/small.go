@@ -43,7 +43,10 @@ func (up *Uploader) readHead(ctx context.Context, r io.Reader, limit int64) (hea
 // done in one call of the NameNode, it is done as for a large file, from the
 // beginning; so what cannot be stored is refused in the same way.
 func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options Options) (result Result, again bool, err error) {
-	options.Size = int64(len(data))
+	if err := options.Throttle.wait(ctx, len(data)); err != nil {
+		return Result{}, false, NotStored(ctx, path, err)
+	}
+	options.Size, options.Throttle = int64(len(data)), nil
 	u, stock := up.newUpload(path, options), up.stockFor(options)
 	if len(data) > 0 && !u.fromStock(stock) {
 		if err := u.begin(ctx, options, true); err != nil {

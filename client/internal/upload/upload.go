@@ -99,6 +99,7 @@ type Upload struct {
 	minReplicas int           // replicas needed
 	lifetime    time.Duration // without a sign of life; 0 when unlimited
 	progress    func(int64)
+	throttle    Throttle
 	check       func() error // whether what was read is to be stored
 	allocator   *allocator
 	nodes       *datanodes.Record
@@ -111,7 +112,7 @@ type Upload struct {
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
-	u := &Upload{by: up, path: path, progress: options.Progress, nodes: datanodes.NewRecord(up.Penalty), terms: options.terms()}
+	u := &Upload{by: up, path: path, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(up.Penalty), terms: options.terms()}
 	if u.buffers = up.Parallelism + 1; options.Buffers > 0 { // one is being filled
 		u.buffers = min(u.buffers, options.Buffers)
 	}

@@ -41,10 +41,12 @@ func ofNamespace() []Mutant {
 		),
 		in("fsm/view.go", "fsm", "TestGrantsOfLevel4", `; want "`, cut{"inode-goes-around-grants", " || !v.May(right, path)", ""}),
 		in("client/internal/upload/journal.go", "internal/testbed/inproc", "TestResumeComparesTheBytes", "came back different",
-			cut{"journal-is-believed", " && chunk.CRC32C == dfs.ChecksumOf(data)", ""},
+			cut{"journal-is-believed", " && bytes.Equal(line.SHA256, sha256Of(data))", " && bytes.Equal(nil, nil)"},
+			cut{"journal-goes-by-crc", "bytes.Equal(line.SHA256, sha256Of(data))", "bytes.Equal(nil, nil) && line.Chunk.CRC32C == dfs.ChecksumOf(data)"},
 		),
 		in("client/internal/localfile/partial.go", "internal/testbed/inproc", "TestResumeComparesTheBytes", "came back different",
 			cut{"partial-file-is-believed", " || dfs.Checksum(sum.Sum32()) != chunk.CRC32C", ""},
+			cut{"partial-file-goes-by-crc", "bytes.Equal(end, w.trailer)", "bytes.Equal(end, end)"},
 		),
 	)
 }
