@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,17 +18,48 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// extent is how much head and tail print.
+// extent is how much head and tail print. Of -n and -c, the last one counts.
 type extent struct {
-	lines   uint
-	bytes   arguments.Size
-	inBytes func() bool
+	count   int64
+	inBytes bool
+	sign    byte // '+', '-' or 0
 }
 
-func (e *extent) add(command *cobra.Command) {
-	command.Flags().UintVarP(&e.lines, "lines", "n", 10, "how many lines")
-	command.Flags().VarP(&e.bytes, "bytes", "c", "so many bytes instead, or like 4KiB")
-	e.inBytes = func() bool { return command.Flags().Changed("bytes") }
+// extentFlag is -n or -c.
+type extentFlag struct {
+	*extent
+	bytes bool
+}
+
+func (f extentFlag) Type() string {
+	if f.bytes {
+		return "size"
+	}
+	return "uint"
+}
+
+func (f extentFlag) String() string {
+	if f.bytes {
+		return ""
+	}
+	return strconv.FormatInt(f.count, 10)
+}
+
+func (f extentFlag) Set(text string) (err error) {
+	*f.extent = extent{inBytes: f.bytes}
+	if strings.HasPrefix(text, "+") || strings.HasPrefix(text, "-") {
+		f.sign, text = text[0], text[1:]
+	}
+	if f.count, err = arguments.ParseSize(text); err != nil && !f.bytes {
+		err = arguments.Errorf("it must be a number of lines, like 20")
+	}
+	return err
+}
+
+func (e *extent) add(command *cobra.Command, signed string) {
+	e.count = 10
+	command.Flags().VarP(extentFlag{e, false}, "lines", "n", "print `N` lines; "+signed)
+	command.Flags().VarP(extentFlag{e, true}, "bytes", "c", "the same in bytes, like 100 or 4KiB")
 }
 
 // eachFile is eachPath for files that are read.
@@ -49,20 +82,30 @@ func headCommand(r *verb.Run) *cobra.Command {
 		Example: `  dfs head -n 3 /data/table.csv`,
 		Args:    cobra.MinimumNArgs(1),
 	}
-	e.add(command)
+	e.add(command, "-N prints all but the last N")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return eachFile(ctx, r, c, args, func(_ dfs.Path, f *client.File) error {
-			if e.inBytes() {
-				_, err := io.Copy(r.Stdout, io.LimitReader(f, int64(e.bytes)))
-				return err
-			}
-			return copyLines(r.Stdout, bufio.NewReader(f), e.lines)
+			return e.printHead(r.Stdout, f)
 		})
 	})
 	return command
 }
 
-func copyLines(w io.Writer, r *bufio.Reader, count uint) error {
+func (e *extent) printHead(w io.Writer, f *client.File) (err error) {
+	length := e.count
+	switch {
+	case e.sign == '-':
+		length, err = e.lastBegin(f)
+	case !e.inBytes:
+		return copyLines(w, bufio.NewReader(f), e.count)
+	}
+	if err == nil {
+		_, err = io.Copy(w, io.LimitReader(f, length))
+	}
+	return err
+}
+
+func copyLines(w io.Writer, r *bufio.Reader, count int64) error {
 	for count > 0 {
 		piece, err := r.ReadSlice('\n')
 		if _, failed := w.Write(piece); failed != nil || err == io.EOF {
@@ -86,7 +129,7 @@ func tailCommand(r *verb.Run) *cobra.Command {
 		Example: `  dfs tail -f /logs/app.log`,
 		Args:    cobra.MinimumNArgs(1),
 	}
-	e.add(command)
+	e.add(command, "+N prints from line N on")
 	follow := command.Flags().BoolP("follow", "f", false, "wait for more, until Ctrl-C")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if paths, _ := expand(ctx, c, args[0]); *follow && max(len(args), len(paths)) > 1 { // eachFile tells what fails
@@ -106,12 +149,32 @@ func tailCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-// tailOf returns where the end of a file begins.
+// tailOf returns the offset from which tail prints.
 func (e *extent) tailOf(f *client.File) (int64, error) {
-	if e.inBytes() || e.lines == 0 {
-		return max(0, f.Size()-int64(e.bytes)), nil
+	if e.sign != '+' {
+		return e.lastBegin(f)
 	}
-	block, left := make([]byte, dfs.BlockSize), e.lines
+	if e.inBytes {
+		return min(max(0, e.count-1), f.Size()), nil
+	}
+	var skipped byteCounter
+	err := copyLines(&skipped, bufio.NewReader(f), e.count-1)
+	return int64(skipped), err
+}
+
+type byteCounter int64
+
+func (n *byteCounter) Write(p []byte) (int, error) {
+	*n += byteCounter(len(p))
+	return len(p), nil
+}
+
+// lastBegin returns where the last lines or bytes of a file begin.
+func (e *extent) lastBegin(f *client.File) (int64, error) {
+	if e.inBytes || e.count == 0 {
+		return max(0, f.Size()-e.count), nil
+	}
+	block, left := make([]byte, dfs.BlockSize), e.count
 	for end := f.Size() - 1; end > 0; end -= dfs.BlockSize { // the last byte ends a line in any case
 		begin := max(0, end-dfs.BlockSize)
 		if _, err := f.ReadAt(block[:end-begin], begin); err != nil {
