@@ -1,11 +1,17 @@
-// Package transfer moves whole trees: to a cluster, from it, and within it. It compares both
-// sides first and moves only what differs, so a transfer that was interrupted goes on when it is
-// run again. Many files are under way at once, which lets small ones share their requests.
+// Package transfer copies whole trees to a cluster, from it and within it, and compares them. It
+// scans both sides first and copies only what differs, so an interrupted transfer continues when
+// it is run again. Many files are in flight at once, which lets small ones share requests.
 //
 //	summary, err := transfer.UploadTree(ctx, c, "photos", "/backup/photos", transfer.Options{Preserve: true})
 //
-// The names of both trees are kept in memory meanwhile, some 200 bytes each.
+// Two files count as equal if they have the same size and modification time, the same chunks, or
+// the same SHA-256. Nothing is removed before its replacement is durable.
 //
-//   - transfer.go: what can be asked for; run.go: comparing and carrying out
-//   - local.go, remote.go: the two kinds of trees; notes.go: what is remembered for another try
+// The names of both trees are kept in memory meanwhile, some 300 bytes each.
+//
+//   - transfer.go, compare.go: the operations and their options
+//   - filter.go, pattern.go, filelist.go: which entries take part
+//   - scan.go, plan.go, run.go, remove.go: the phases of a transfer; report.go: steps and failures
+//   - tree.go, local.go, remote.go: the two kinds of trees; predict.go: what a dry run checks
+//   - limiter.go: the bandwidth limit; notes.go: state that is kept for the next try
 package transfer

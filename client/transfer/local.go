@@ -3,6 +3,7 @@ package transfer
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,23 +11,47 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // local is a tree on this machine.
-type local struct{ root string }
+type local struct {
+	root     string
+	rootID   fileID // as scanned
+	preserve bool
+
+	opening sync.Mutex // held while remove has made a directory writable
+}
+
+type fileID struct{ device, inode uint64 }
+
+func idOf(info fs.FileInfo) fileID {
+	stat := info.Sys().(*syscall.Stat_t)
+	return fileID{uint64(stat.Dev), stat.Ino}
+}
+
+func newLocal(root string, o Options) *local { return &local{root: root, preserve: o.Preserve} }
 
 func (t *local) path(key string) string { return filepath.Join(t.root, key) }
+
+func (t *local) spellings() []string {
+	absolute, _ := filepath.Abs(t.root) // "" is ignored
+	real, _ := filepath.EvalSymlinks(absolute)
+	return []string{absolute, real, filepath.Clean(t.root)}
+}
 
 func (t *local) scan(ctx context.Context, follow bool, visit func(*item) bool, failed func(string, error)) error {
 	real := t.root
 	_, err := os.Lstat(real)
-	if follow {
+	if follow && err == nil {
 		real, err = filepath.EvalSymlinks(real)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -36,21 +61,31 @@ func (t *local) scan(ctx context.Context, follow bool, visit func(*item) bool, f
 		return err
 	}
 	t.root = real
-	var walk func(key string)
-	walk = func(key string) {
-		var entries []fs.DirEntry
+	var walk func(key string, parent *item)
+	walk = func(key string, parent *item) {
 		it, err := t.item(key)
-		if err == nil && visit(it) && it.mode.IsDir() && ctx.Err() == nil {
-			entries, err = os.ReadDir(t.path(key))
-		}
 		if err != nil {
 			failed(key, err)
+			return
+		}
+		if key == top {
+			t.rootID = it.id
+		} else { // files are not asked for their device: on overlayfs they have another
+			it.parent, it.mounted = parent.id, parent.mounted || it.mode.IsDir() && it.id.device != t.rootID.device
+		}
+		if !visit(it) || !it.mode.IsDir() || ctx.Err() != nil {
+			return
+		}
+		entries, err := os.ReadDir(t.path(key))
+		if err != nil {
+			failed(key, err)
+			return
 		}
 		for _, entry := range entries {
-			walk(path.Join(key, entry.Name()))
+			walk(path.Join(key, entry.Name()), it)
 		}
 	}
-	walk(top)
+	walk(top, nil)
 	return ctx.Err()
 }
 
@@ -59,68 +94,112 @@ func (t *local) item(key string) (*item, error) {
 	if err != nil {
 		return nil, err
 	}
-	it := &item{key: key, mode: info.Mode() & (fs.ModeType | fs.ModePerm), mtime: info.ModTime()}
-	it.device, it.inode = identity(info)
+	return t.itemOf(key, info)
+}
+
+func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
+	it = &item{key: key, mode: info.Mode() & (fs.ModeType | dfs.ModeBits), mtime: storable(info.ModTime()), id: idOf(info)}
 	switch it.mode.Type() {
 	case 0:
-		it.size = info.Size()
+		if it.size = info.Size(); it.mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 {
+			owner := localfile.OwnerOf(info)
+			it.stored, err = client.NewAttributes(map[string]string{localfile.AttrUID: owner.UID, localfile.AttrGID: owner.GID})
+		}
 	case fs.ModeSymlink:
 		it.target, err = os.Readlink(t.path(key))
 	}
 	return it, err
 }
 
-func identity(info fs.FileInfo) (device, inode uint64) {
-	stat := info.Sys().(*syscall.Stat_t)
-	return uint64(stat.Dev), stat.Ino
+// storable clamps a time to the years 0 to 9999, which are all that RFC 3339 has.
+func storable(mtime time.Time) time.Time {
+	const first, last = -62167219200, 253402300799
+	return time.Unix(min(max(mtime.Unix(), first), last), int64(mtime.Nanosecond()))
 }
 
-// open opens the very file that the scan has seen. Whoever can write to the tree might have put a
-// link to a secret in its place since, or a pipe that never ends.
-func (t *local) open(ctx context.Context, c *client.Client, it *item) (*client.Source, error) {
-	same := func(info fs.FileInfo, err error) error {
-		if err != nil {
-			return err
-		}
-		if device, inode := identity(info); device != it.device || inode != it.inode || !info.Mode().IsRegular() {
-			return dfs.Errorf(dfs.Conflict, "%s was replaced during the transfer; run it again", t.path(it.key))
-		}
-		return nil
+func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
+
+func (t *local) vanished(_ context.Context, key string, err error) bool {
+	if _, now := os.Lstat(t.path(key)); key == top || !isGone(now) && !(errors.Is(err, syscall.ENOENT) && now == nil) {
+		return false
 	}
-	if err := same(os.Lstat(t.path(it.key))); err != nil {
-		return nil, err
-	}
-	file, err := c.OpenSource(ctx, t.path(it.key))
-	if err != nil {
-		return nil, err
-	}
-	if err := same(file.Stat()); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return file, nil
+	root, err := os.Lstat(t.root)
+	return err == nil && idOf(root) == t.rootID
 }
 
-func (t *local) checksum(ctx context.Context, key string) (uint32, error) {
-	f, err := os.Open(t.path(key))
+// open opens a file that the scan has seen, or the one that an editor has since saved in its
+// place, and describes it as it is now. Whoever can write to the tree might instead have put a
+// link to a secret there or further up, or a pipe that never ends.
+func (t *local) open(ctx context.Context, c *client.Client, it *item) (*client.Source, *item, error) {
+	name := t.path(it.key)
+	replaced := &dfs.Error{Code: dfs.Conflict, Message: name + " was replaced during the transfer; run it again", Cause: localfile.ErrChanged}
+	info, err := os.Lstat(name)
 	if err != nil {
-		return 0, err
+		return nil, nil, err
+	}
+	id := idOf(info)
+	if !info.Mode().IsRegular() || id != it.id && it.key != top && !isEntryOf(it.parent, name, id) {
+		return nil, nil, replaced
+	}
+	file, err := c.OpenSource(ctx, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if info, err = file.Stat(); err == nil && (idOf(info) != id || !info.Mode().IsRegular()) {
+		err = replaced
+	}
+	if err == nil {
+		it, err = t.itemOf(it.key, info)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, file.Close())
+	}
+	return file, it, nil
+}
+
+// isEntryOf tells whether name stands for the file id in the directory parent.
+func isEntryOf(parent fileID, name string, id fileID) bool {
+	fd, err := unix.Open(filepath.Dir(name), unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd) // only read from
+	var dir, file unix.Stat_t
+	return unix.Fstat(fd, &dir) == nil && unix.Fstatat(fd, filepath.Base(name), &file, unix.AT_SYMLINK_NOFOLLOW) == nil &&
+		parent == fileID{uint64(dir.Dev), dir.Ino} && id == fileID{uint64(file.Dev), file.Ino}
+}
+
+func (t *local) fingerprint(ctx context.Context, key string) (fingerprint, error) {
+	f, err := os.OpenFile(t.path(key), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return fingerprint{}, err
 	}
 	defer f.Close() // only read from
-	sum := dfs.NewHash()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return fingerprint{}, cmp.Or(err, fmt.Errorf("%s is no longer a regular file", t.path(key)))
+	}
+	weak, strong := dfs.NewHash(), sha256.New()
 	for err == nil && ctx.Err() == nil {
-		_, err = io.CopyN(sum, f, dfs.DefaultChunkSize)
+		_, err = io.CopyN(io.MultiWriter(weak, strong), f, dfs.DefaultChunkSize)
 	}
-	if err == io.EOF {
-		return sum.Sum32(), nil
+	if err != io.EOF {
+		return fingerprint{}, cmp.Or(err, ctx.Err())
 	}
-	return 0, cmp.Or(err, ctx.Err())
+	return fingerprint{crc: weak.Sum32(), sha256: string(strong.Sum(nil))}, nil
 }
 
+func (t *local) sha256(ctx context.Context, key string) (string, error) {
+	f, err := t.fingerprint(ctx, key)
+	return f.sha256, err
+}
+
+func (t *local) accepts(*item) error { return nil }
+
 // enter leaves a directory open to its owner, whatever it is to be in the end.
-func (t *local) enter(_ context.Context, it, old *item, preserve bool) error {
-	name, permissions := t.path(it.key), fs.ModePerm
-	if preserve && !it.noMode {
-		permissions = it.mode.Perm() | 0o700
+func (t *local) enter(_ context.Context, key string, it, old *item) error {
+	name, permissions := t.path(key), fs.ModePerm
+	if t.preserve && !it.noMode && !it.unlisted {
+		permissions = it.mode&(fs.ModePerm|fs.ModeSticky) | 0o700
 		if old != nil && old.mode&0o700 != 0o700 {
 			return os.Chmod(name, permissions)
 		}
@@ -128,72 +207,124 @@ func (t *local) enter(_ context.Context, it, old *item, preserve bool) error {
 	if old != nil {
 		return nil
 	}
-	if it.key == top {
-		if err := os.MkdirAll(filepath.Dir(name), fs.ModePerm); err != nil {
-			return err
-		}
+	if err := t.prepare(key); err != nil {
+		return err
 	}
 	return os.Mkdir(name, permissions)
 }
 
 func (t *local) leave(ctx context.Context, it, _ *item) error {
-	if now, err := t.item(it.key); err != nil || it.stampedLike(now) {
+	if now, err := t.item(it.key); err != nil || t.stamped(it, now) {
 		return err
 	}
 	return t.stamp(ctx, it)
 }
 
-// clear makes sure that a download replaces what the scan has seen, and writes through nothing.
-func (t *local) clear(it, old *item) error {
-	name := t.path(it.key)
-	if old != nil && !old.mode.IsRegular() && (it.key != top || old.target != "") {
-		return os.Remove(name)
+// prepare makes the parents of the top, and makes sure that a new entry replaces nothing that the
+// scan has not seen.
+func (t *local) prepare(key string) error {
+	if _, err := os.Lstat(t.path(key)); err == nil {
+		return dfs.Errorf(dfs.Exists, "%s has just appeared, or this file system takes it for a name that differs only in case or Unicode form; rename one of them", t.path(key))
 	}
-	if _, err := os.Lstat(name); err == nil && old == nil {
-		return dfs.Errorf(dfs.Exists, "%s has just appeared, or this file system takes it for a name that differs only in case or Unicode form; rename one of them", name)
+	if key == top {
+		return os.MkdirAll(filepath.Dir(t.path(top)), fs.ModePerm)
 	}
 	return nil
 }
 
-func (t *local) link(ctx context.Context, it, old *item, preserve bool) error {
-	if old != nil {
-		if err := os.Remove(t.path(it.key)); err != nil {
-			return err
-		}
-	}
-	if err := os.Symlink(it.target, t.path(it.key)); err != nil || !preserve {
+func (t *local) link(_ context.Context, key string, it *item, _ bool) error {
+	if err := t.prepare(key); err != nil {
 		return err
 	}
-	return t.stamp(ctx, it)
+	if err := os.Symlink(it.target, t.path(key)); err != nil || !t.preserve {
+		return err
+	}
+	return t.setMTime(key, it.mtime)
+}
+
+// modeFor returns the mode that the copy of an item is to have.
+func (t *local) modeFor(it *item) (fs.FileMode, error) {
+	if it.mode&(fs.ModeSetuid|fs.ModeSetgid) == 0 {
+		return it.mode & dfs.ModeBits, nil
+	}
+	info, err := os.Lstat(t.path(it.key))
+	if err != nil {
+		return 0, err
+	}
+	return localfile.Preserved{Mode: it.mode, Owner: localfile.StoredOwner(it.stored.Get)}.ModeFor(info), nil
+}
+
+func (t *local) stamped(it, old *item) bool {
+	mode, err := t.modeFor(it)
+	return err == nil && it.mtime.Equal(old.mtime) && (!it.hasMode() || mode == old.mode&dfs.ModeBits)
 }
 
 func (t *local) stamp(_ context.Context, it *item) error {
-	name := t.path(it.key)
-	if !it.noMode && it.target == "" {
-		if err := os.Chmod(name, it.mode.Perm()); err != nil {
+	if it.hasMode() {
+		mode, err := t.modeFor(it)
+		if err == nil {
+			err = os.Chmod(t.path(it.key), mode)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	at, err := unix.TimeToTimespec(it.mtime)
-	if err == nil {
-		err = unix.UtimesNanoAt(unix.AT_FDCWD, name, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
-	}
-	if err != nil {
-		return fmt.Errorf("the time of %s cannot be set: %w", name, err)
+	return t.setMTime(it.key, it.mtime)
+}
+
+func (t *local) setMTime(key string, mtime time.Time) error {
+	if err := localfile.SetMTime(t.path(key), mtime); err != nil {
+		return fmt.Errorf("the time of %s cannot be set: %w", t.path(key), err)
 	}
 	return nil
 }
 
-// remove opens directories that may not be written to, as those of a mirror may be.
-func (t *local) remove(_ context.Context, key string) error {
-	if err := os.RemoveAll(t.path(key)); !errors.Is(err, fs.ErrPermission) {
+// overwrites accepts a regular file, which a download replaces by a rename of its own, and a
+// device or pipe that was named as the target.
+func (t *local) overwrites(it, old *item) bool {
+	return it.mode.IsRegular() && (old.mode.IsRegular() || it.key == top && old.isSpecial())
+}
+
+func (t *local) swap(ctx context.Context, staged string, it, old *item) error {
+	name := t.path(it.key)
+	if !it.mode.IsDir() && !old.mode.IsDir() {
+		return cmp.Or(os.Rename(t.path(staged), name), localfile.SyncDirectory(filepath.Dir(name)))
+	}
+	aside := path.Join(it.key, "..", localfile.PartialName(dfs.RandomHex()))
+	if err := os.Rename(name, t.path(aside)); err != nil {
 		return err
 	}
-	err := filepath.WalkDir(t.path(key), func(name string, entry fs.DirEntry, err error) error {
+	if err := os.Rename(t.path(staged), name); err != nil {
+		return errors.Join(err, os.Rename(t.path(aside), name))
+	}
+	if err := localfile.SyncDirectory(filepath.Dir(name)); err != nil {
+		return err
+	}
+	return t.remove(ctx, aside)
+}
+
+// remove makes read-only directories writable, as those of a mirror may be.
+func (t *local) remove(_ context.Context, key string) error {
+	name := t.path(key)
+	if localfile.IsPartial(name) && localfile.InUse(name) {
+		return nil
+	}
+	if err := os.RemoveAll(name); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	t.opening.Lock()
+	defer t.opening.Unlock()
+	restore := func() error { return nil }
+	if parent, err := os.Lstat(filepath.Dir(name)); err == nil && parent.Mode()&0o200 == 0 && os.Chmod(filepath.Dir(name), parent.Mode()|0o200) == nil {
+		restore = func() error { return os.Chmod(filepath.Dir(name), parent.Mode()) }
+	}
+	err := filepath.WalkDir(name, func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() {
 			err = os.Chmod(name, 0o700)
 		}
 		return err
 	})
-	return cmp.Or(err, os.RemoveAll(t.path(key)))
+	return cmp.Or(err, os.RemoveAll(name), restore())
 }
+
+func (t *local) discard(ctx context.Context, key string) error { return t.remove(ctx, key) }

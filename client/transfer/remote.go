@@ -1,9 +1,15 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
 	"path"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -11,11 +17,22 @@ import (
 
 // remote is a tree in a cluster.
 type remote struct {
-	c    *client.Client
-	root string
+	c                   *client.Client
+	root                string
+	limit               *limiter
+	preserve, permanent bool
+	predictor           *predictor
 }
 
-func (t *remote) path(key string) string { return path.Join(t.root, key) }
+func newRemote(c *client.Client, root string, o Options, limit *limiter) *remote {
+	return &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, predictor: newPredictor(c, o)}
+}
+
+func (t *remote) path(key string) string { return path.Join("/", t.root, key) }
+
+func (t *remote) spellings() []string {
+	return []string{t.path(top), "dfs:" + t.path(top), t.path(top)[1:]}
+}
 
 func itemOf(key string, e *client.Entry) *item {
 	_, stored := e.Attributes.Get(dfs.AttrMode)
@@ -46,31 +63,88 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 	return nil
 }
 
-func (t *remote) checksum(ctx context.Context, key string) (uint32, error) {
-	return t.c.CRC32C(ctx, t.path(key))
+func isMissing(err error) bool {
+	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory)
 }
 
-func (t *remote) enter(ctx context.Context, it, old *item, preserve bool) error {
-	attributes, err := it.attributes(preserve)
+func (t *remote) vanished(ctx context.Context, key string, err error) bool {
+	if !isMissing(err) {
+		return false
+	}
+	_, errEntry := t.c.Lstat(ctx, t.path(key))
+	_, errRoot := t.c.Lstat(ctx, t.root)
+	return isMissing(errEntry) && errRoot == nil
+}
+
+func (t *remote) fingerprint(ctx context.Context, key string) (fingerprint, error) {
+	layout, err := t.c.Layout(ctx, t.path(key))
+	var sum dfs.Checksum
+	var chunks strings.Builder
+	for _, chunk := range layout.Chunks {
+		crc, err := strconv.ParseUint(chunk.CRC32C, 16, 32)
+		if err != nil {
+			return fingerprint{}, err
+		}
+		sum = dfs.Combine(sum, dfs.Checksum(crc), chunk.Size)
+		chunks.WriteString(chunk.ID + " ")
+	}
+	return fingerprint{crc: uint32(sum), chunks: chunks.String()}, err
+}
+
+func (t *remote) sha256(ctx context.Context, key string) (string, error) {
+	sum := sha256.New()
+	_, err := t.c.Download(ctx, t.path(key), sum, client.DownloadOptions{Progress: func(bytes int64) { t.limit.pause(ctx, bytes) }})
+	if err != nil {
+		return "", err // a write to sum may still be running
+	}
+	return string(sum.Sum(nil)), nil
+}
+
+func (t *remote) accepts(it *item) error {
+	name, err := dfs.ParsePath(t.path(it.key))
+	switch {
+	case err != nil:
+		err = cmp.Or(errors.Unwrap(err), err) // without the path once more
+	case name.Name() == dfs.SnapshotDir:
+		err = errors.New("the cluster reserves this name for snapshots")
+	case !utf8.ValidString(it.target):
+		err = errors.New("the target of the link is not valid UTF-8")
+	default:
+		return nil
+	}
+	return dfs.Errorf(dfs.Invalid, "%s cannot be stored: %w; rename or exclude it", dfs.Printable(t.path(it.key)), err)
+}
+
+func (t *remote) enter(ctx context.Context, key string, it, old *item) error {
+	attributes, err := it.attributes(t.preserve)
 	if err != nil || old != nil {
 		return err
 	}
-	return t.c.MkdirWith(ctx, t.path(it.key), client.MkdirOptions{Parents: true, Attributes: attributes})
+	return t.c.MkdirWith(ctx, t.path(key), client.MkdirOptions{Parents: true, Attributes: attributes})
 }
 
 func (t *remote) leave(ctx context.Context, it, old *item) error {
-	if old == nil || it.stampedLike(old) {
+	if old == nil || t.stamped(it, old) {
 		return nil
 	}
 	return t.stamp(ctx, it)
 }
 
-func (t *remote) link(ctx context.Context, it, old *item, preserve bool) error {
-	attributes, err := it.attributes(preserve)
+func (t *remote) link(ctx context.Context, key string, it *item, overwrite bool) error {
+	attributes, err := it.attributes(t.preserve)
 	if err != nil {
 		return err
 	}
-	return t.c.Symlink(ctx, it.target, t.path(it.key), client.SymlinkOptions{Overwrite: old != nil, Attributes: attributes})
+	return t.c.Symlink(ctx, it.target, t.path(key), client.SymlinkOptions{Overwrite: overwrite, Attributes: attributes})
+}
+
+func (t *remote) stamped(it, old *item) bool {
+	for name, value := range it.stored.All() {
+		if has, _ := old.stored.Get(name); has != value {
+			return false
+		}
+	}
+	return it.mtime.Equal(old.mtime) && (!it.hasMode() || it.mode == old.mode)
 }
 
 func (t *remote) stamp(ctx context.Context, it *item) error {
@@ -81,6 +155,50 @@ func (t *remote) stamp(ctx context.Context, it *item) error {
 	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes})
 }
 
+// overwrites holds only without the trash: the cluster deletes for good what a commit replaces.
+func (t *remote) overwrites(_, _ *item) bool { return t.permanent }
+
+// swap takes two requests to use the trash, and the name is missing between them. So it is not
+// interrupted, and undoes the first if the second fails.
+func (t *remote) swap(ctx context.Context, staged string, it, _ *item) error {
+	name := t.path(it.key)
+	if t.permanent {
+		return t.c.RenameWith(ctx, t.path(staged), name, client.Placing{ReplaceAll: true})
+	}
+	ctx = context.WithoutCancel(ctx)
+	if err := t.remove(ctx, it.key); err != nil {
+		return err
+	}
+	err := t.c.Rename(ctx, t.path(staged), name)
+	if err != nil && (unanswered(err) || t.restore(ctx, name) != nil) {
+		return fmt.Errorf("%w; the previous %s is in the trash", err, name)
+	}
+	return err
+}
+
+// restore brings back what was last moved to the trash from a path.
+func (t *remote) restore(ctx context.Context, name string) error {
+	var id string
+	for trashed, err := range t.c.Trash(ctx, name, false) {
+		if err != nil {
+			return err
+		}
+		if trashed.Path == name {
+			id = trashed.ID
+		}
+	}
+	return t.c.Restore(ctx, id, name)
+}
+
 func (t *remote) remove(ctx context.Context, key string) error {
-	return t.c.Delete(ctx, t.path(key), client.DeleteOptions{Recursive: true})
+	return t.delete(ctx, key, t.permanent)
+}
+
+func (t *remote) discard(ctx context.Context, key string) error { return t.delete(ctx, key, true) }
+
+func (t *remote) delete(ctx context.Context, key string, permanent bool) error {
+	if err := t.c.Delete(ctx, t.path(key), client.DeleteOptions{Recursive: true, Permanent: permanent}); !isMissing(err) {
+		return err
+	}
+	return nil
 }

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path"
-	"slices"
 	"strings"
 
-	"github.com/bmatcuk/doublestar/v4"
-
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -29,10 +26,10 @@ const (
 // Existing: Overwrite, Preserve and Delete together make the target a mirror.
 type Options struct {
 	Existing Existing
-	Preserve bool // permissions and times; symbolic links stay links in any case
-	Checksum bool // compare CRC-32C also when size and time are the same
+	Preserve bool // modes and times; symbolic links stay links in any case
+	Checksum bool // compare the content by SHA-256 even if size and time are the same
 	Delete   bool // what the source does not have: into the trash of a cluster, locally for good
-	DryRun   bool // only tell what would be done
+	DryRun   bool // only report what would be done
 	// A link that is named as a tree is followed, unless these say no. Set TargetAsIs when you have
 	// made up the last name of the target from what others control.
 	SourceAsIs, TargetAsIs bool
@@ -43,36 +40,17 @@ type Options struct {
 	Start    func(bytes int64) // with what may have to move, once both trees are read
 	Progress func(bytes int64) // with bytes of those that are dealt with
 	Report   func(Step)
-}
 
-// Filter chooses files by patterns like *.log or build/**/*.o. One with a slash is matched
-// against the path within the tree, one without against each name. What is left out is neither
-// copied nor deleted.
-type Filter struct {
-	Exclude []string // files, and directories with all that is in them
-	Include []string // when there are any, files that match none are left out
-}
-
-// Check refuses a pattern that is none.
-func (f Filter) Check() error {
-	for _, pattern := range slices.Concat(f.Exclude, f.Include) {
-		if strings.Trim(pattern, "/") == "" || !doublestar.ValidatePattern(pattern) {
-			return dfs.Errorf(dfs.Invalid, "%q is not a pattern; write it like '*.log' or 'build/**/*.o'", pattern)
-		}
-	}
-	return nil
-}
-
-func (f Filter) omits(key string, isDir bool) bool {
-	matches := func(pattern string) bool {
-		pattern, onlyDirs := strings.CutSuffix(pattern, "/")
-		name := key
-		if !strings.Contains(pattern, "/") {
-			name = path.Base(key)
-		}
-		return (isDir || !onlyDirs) && doublestar.MatchUnvalidated(strings.TrimPrefix(pattern, "/"), name)
-	}
-	return slices.ContainsFunc(f.Exclude, matches) || !isDir && len(f.Include) > 0 && !slices.ContainsFunc(f.Include, matches)
+	IgnoreTimes    bool   // copy every file that may be replaced, without comparing it
+	Permanent      bool   // what is replaced or deleted in a cluster skips the trash
+	BandwidthLimit int64  // bytes per second of file content, on average; 0 for no limit
+	MaxDelete      *int64 // if Delete would remove more files than this, it removes none
+	// Delete removes nothing after a failure that may leave the target with the only good copy,
+	// unless IgnoreErrors is set. The copy of what could not be read stays in any case.
+	IgnoreErrors bool
+	// Delete refuses a source without files, such as the mount point of a missing disk, unless
+	// AllowEmptySource is set.
+	AllowEmptySource bool
 }
 
 // Actions of a Step.
@@ -99,57 +77,78 @@ type Summary struct {
 	Deleted int64 `json:"deleted"`
 	Bytes   int64 `json:"bytes"`   // that have moved
 	Failed  int64 `json:"failed"`  // also directories
-	Skipped int64 `json:"skipped"` // the same on both sides, or left alone as was asked
+	Skipped int64 `json:"skipped"` // the same on both sides, left alone as was asked, special, or vanished
 }
 
 // ErrIncomplete says that some files have failed, and the others are done. Options.Report was
 // told which.
 var ErrIncomplete = errors.New("some files could not be transferred")
 
+// A file of up to retrySize bytes that changes while it is read gets so many tries.
+const (
+	retrySize   = 16 << 20
+	uploadTries = 3
+)
+
 // UploadTree makes the remote path a copy of a local directory or file.
 func UploadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
-	source, target := &local{from}, &remote{c, to}
-	r := &run{Options: o, source: source, target: target}
-	r.move = func(ctx context.Context, it, old *item, progress func(int64)) (int64, error) {
-		file, err := source.open(ctx, c, it)
+	limit := newLimiter(o.BandwidthLimit)
+	source, target := newLocal(from, o), newRemote(c, to, o, limit)
+	upload := func(ctx context.Context, j job) (int64, error) {
+		file, it, err := source.open(ctx, c, j.item)
 		if err != nil {
 			return 0, err
 		}
 		defer file.Close() // only read from
 		options := client.UploadOptions{
-			Size: file.Size(), Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize, Overwrite: old != nil, Late: true, Check: file.Check, Progress: progress,
+			Size: file.Size(), Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize,
+			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,
 		}
-		options.Journal = Journal(source.path(it.key), target.path(it.key), options)
+		options.Journal = Journal(source.path(it.key), target.path(j.to), options)
 		if options.Attributes, err = it.attributes(o.Preserve); err != nil {
 			return 0, err
 		}
-		result, err := c.Upload(ctx, target.path(it.key), file, options)
+		result, err := c.Upload(ctx, target.path(j.to), file, options)
 		return result.Size - result.Resumed, err
 	}
-	return r.do(ctx)
+	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
+		for try := 1; ; try++ {
+			switch sent, err := upload(ctx, j); {
+			case !errors.Is(err, localfile.ErrChanged):
+				return sent, err
+			case try == uploadTries || j.size > retrySize:
+				return 0, isolated{err}
+			}
+		}
+	}).do(ctx)
 }
 
 // DownloadTree makes the local path a copy of a remote directory or file.
 func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
-	source, target := &remote{c, from}, &local{to}
-	r := &run{Options: o, source: source, target: target}
-	r.move = func(ctx context.Context, it, old *item, progress func(int64)) (int64, error) {
-		if err := target.clear(it, old); err != nil {
-			return 0, err
+	limit := newLimiter(o.BandwidthLimit)
+	source, target := newRemote(c, from, o, limit), newLocal(to, o)
+	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
+		if !j.overwrite {
+			if err := target.prepare(j.to); err != nil {
+				return 0, err
+			}
 		}
 		var resumed int64
-		layout, err := c.DownloadFile(ctx, source.path(it.key), target.path(it.key), client.DownloadOptions{
-			Preserve: o.Preserve, KeepPartial: it.size > smallFile, Progress: progress, Resumed: func(bytes int64) { resumed = bytes },
+		layout, err := c.DownloadFile(ctx, source.path(j.key), target.path(j.to), client.DownloadOptions{
+			Preserve: o.Preserve, KeepPartial: j.size > smallFile, Resumed: func(bytes int64) { resumed = bytes },
+			Progress: func(bytes int64) {
+				j.progress(bytes)
+				limit.pause(ctx, bytes)
+			},
 		})
 		return layout.Size - resumed, err
-	}
-	return r.do(ctx)
+	}).do(ctx)
 }
 
 // CopyTree makes one remote path a copy of another, file by file and without moving a byte.
 // Where nothing has to be merged or left out, Client.CopyAll does that at once.
 func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
-	o.Checksum = true // it reads no data, and files of one commit have the same time
+	o.Checksum = true // files of one commit have the same time, and copies are recognized by their chunks
 	realFrom, errFrom := c.RealPath(ctx, from)
 	realTo, errTo := c.RealPath(ctx, to)
 	if err := cmp.Or(errFrom, errTo); err != nil {
@@ -158,11 +157,12 @@ func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options)
 	if contains(realFrom, realTo) || contains(realTo, realFrom) {
 		return Summary{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself or over what it lies in; choose another place than %s", from, to)
 	}
-	source, target := &remote{c, from}, &remote{c, to}
-	r := &run{Options: o, source: source, target: target}
-	r.move = func(ctx context.Context, it, old *item, _ func(int64)) (int64, error) {
-		return 0, c.Copy(ctx, source.path(it.key), target.path(it.key), client.Placing{Replace: old != nil})
-	}
+	limit := newLimiter(o.BandwidthLimit)
+	source, target := newRemote(c, from, o, limit), newRemote(c, to, o, limit)
+	r := newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
+		return 0, c.Copy(ctx, source.path(j.key), target.path(j.to), client.Placing{Replace: j.overwrite})
+	})
+	r.sharesChunks = true
 	return r.do(ctx)
 }
 

@@ -18,7 +18,10 @@ func checksumCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "checksum PATH...",
 		Short: "Print the SHA-256 and the CRC-32C of files",
-		Long:  `Print the SHA-256, the CRC-32C and the path of files. For the SHA-256 all of a file is read.`,
+		Long: `Print the SHA-256, the CRC-32C and the path of files. For the SHA-256 all of a file is read.
+
+Compare files by SHA-256, or with 'dfs check'. The CRC-32C only detects damage: files
+with different content can have the same, and those that end in their own CRC do.`,
 		Example: `  dfs checksum /backup/big.bin
   dfs checksum --crc32c '/backup/*'`,
 		Args: cobra.MinimumNArgs(1),

@@ -13,7 +13,7 @@ func Moving(r *verb.Run) []*cobra.Command {
 
 // Looking returns the verbs that look at files and directories.
 func Looking(r *verb.Run) []*cobra.Command {
-	return completeRemote(r, lsCommand(r), treeCommand(r), findCommand(r), statCommand(r), duCommand(r), dfCommand(r), checksumCommand(r), watchCommand(r))
+	return completeRemote(r, lsCommand(r), treeCommand(r), findCommand(r), statCommand(r), duCommand(r), dfCommand(r), checksumCommand(r), checkCommand(r), watchCommand(r))
 }
 
 // Changing returns the verbs that change files and directories where they are.

@@ -82,6 +82,11 @@ func copyPath(ctx context.Context, r *verb.Run, c *client.Client, from, to dfs.P
 	if err != nil || source.IsDir() && !flags.recursive {
 		return cmp.Or(err, needsRecursion(from.String()))
 	}
+	if !source.IsDir() {
+		if err := flags.predictExists(ctx, c, to); err != nil {
+			return err
+		}
+	}
 	if !flags.compares() && !to.IsRoot() {
 		switch err := c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: flags.overwrite && !source.IsDir()}); {
 		case err == nil:

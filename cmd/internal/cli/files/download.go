@@ -1,12 +1,12 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -35,9 +35,9 @@ the working directory under its own name. DST "-" is standard output.
 
 Every byte is verified before it is written. DST is replaced when all of it has
 arrived, and left alone when something fails. It keeps its permissions, and its
-owner where that is possible. What is no plain file, like a named pipe, is
-written to as the bytes come. What a download has left that was killed is verified
-and kept by the next; with --partial or -r, also after Ctrl-C.
+owner where that is possible. A named pipe or a device is written to directly.
+A killed download resumes if the file is unchanged; with --partial or -r, so does one
+that Ctrl-C has stopped.
 
 ` + treeHelp,
 		Example: `  dfs download /backup/big.bin restored.bin
@@ -70,6 +70,10 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 	if dst == "" {
 		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
 	}
+	if err := checkLocal(dst); err != nil {
+		return err
+	}
+	flags.IgnoreTimes = flags.IgnoreTimes || !flags.recursive && !flags.conditional() // so the dry run does not compare either
 	sources, err := expandAll(ctx, c, args)
 	if err != nil {
 		return err
@@ -84,7 +88,12 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 		}
 		local := localTarget(name, rest)
 		if flags.recursive || flags.compares() {
-			return placeTree(r, operands{source, dst, filepath.Clean(dst), filepath.Clean(local)}, flags.treeFlags, func(to string, flags *treeFlags) error { return fetchTree(ctx, r, c, path, to, flags) })
+			if err := checkTarget(ctx, c, path, local, &flags.treeFlags); err != nil {
+				return err
+			}
+			return placeTree(r, operands{source, dst, filepath.Clean(dst), filepath.Clean(local)}, flags.treeFlags, func(to string, flags *treeFlags) error {
+				return moveTree(ctx, r, c, transfer.DownloadTree, path.String(), to, flags)
+			})
 		}
 		if info, err := os.Lstat(local); local != dst && !slices.Contains(args, source) && err == nil && info.Mode().Type() == fs.ModeSymlink {
 			return dfs.Errorf(dfs.Exists, "%s is a symbolic link, and a pattern writes through none; remove it, or name the file", local)
@@ -97,14 +106,29 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 	})
 }
 
-func fetchTree(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
+// checkTarget refuses what the download of a single file would, before that of a tree begins.
+func checkTarget(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
 	if local == "-" {
 		return arguments.Errorf("standard output takes one file as it is; name a directory or a file as DST")
 	}
-	if entry, err := c.Stat(ctx, path.String()); !flags.recursive && (err != nil || entry.IsDir()) {
-		return cmp.Or(err, needsRecursion(path.String()))
+	stat := c.Stat
+	if flags.recursive {
+		stat = c.Lstat
 	}
-	return moveTree(ctx, r, c, transfer.DownloadTree, path.String(), local, flags)
+	entry, err := stat(ctx, path.String())
+	switch {
+	case err != nil:
+		return err
+	case entry.IsDir() && !flags.recursive:
+		return needsRecursion(path.String())
+	case entry.Type != client.TypeFile:
+		return nil
+	}
+	dir := local[:strings.LastIndexByte(local, '/')+1] + "."
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return dfs.Errorf(dfs.NotFound, "%s: there is no directory %s", local, filepath.Clean(dir))
+	}
+	return nil
 }
 
 // localTarget returns where a file goes: "-", or a local file. A file that is

@@ -2,6 +2,8 @@ package files
 
 import (
 	"context"
+	"path"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,43 +12,122 @@ import (
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// remotePrefix marks the sides of a sync that are in the cluster.
-const remotePrefix = "dfs:"
-
 func syncCommand(r *verb.Run) *cobra.Command {
-	flags := uploadFlags{treeFlags: treeFlags{recursive: true, Options: transfer.Options{Existing: transfer.Overwrite, Preserve: true}}}
+	flags := uploadFlags{treeFlags: treeFlags{mirror: true, recursive: true, Options: transfer.Options{Existing: transfer.Overwrite, Preserve: true}}}
 	command := &cobra.Command{
 		Use:     "sync SRC DST",
 		Aliases: []string{"mirror"},
-		Short:   "Make one tree like another, and move only what differs",
-		Long: `Make DST like SRC, with permissions, times and links. A side in the cluster is
-written dfs:/path. Files of the same size and time count as the same; when only the
-time differs, their checksums decide. With --json there is a line for each step,
-and one with the counts at the end.
+		Short:   "Make one tree like another, and copy only what differs",
+		Long: `Make DST like SRC, with modes, times and symbolic links. Write a path in the
+cluster as dfs:/path. A directory SRC becomes DST, with or without a trailing slash.
+A file SRC goes into DST if that is a directory or ends in a slash.
+
+Files of the same size and time count as equal. If only the time differs, SHA-256
+decides. What sync replaces or deletes in the cluster goes to the trash; local files
+are gone for good. Deletion comes last, and is skipped after an error. Sockets, pipes,
+devices and files that vanish are reported and skipped.
 
 ` + filterHelp,
 		Example: `  dfs sync photos dfs:/photos
   dfs sync --delete --dry-run dfs:/photos photos
+  dfs sync --delete --max-delete 100 --exclude-from skip.txt --bwlimit 5M ~ dfs:/home/alice
   dfs sync dfs:/photos/.snapshot/monday dfs:/old`,
 		Args: cobra.ExactArgs(2),
 	}
-	command.Flags().BoolVar(&flags.Delete, "delete", false, "delete what SRC does not have: into the trash of the cluster, locally for good")
-	command.Flags().BoolVarP(&flags.Checksum, "checksum", "c", false, "compare checksums also when size and time are the same")
-	command.ValidArgsFunction = completeMixed(r, func(_ int, typed string) bool { return strings.HasPrefix(typed, remotePrefix) })
+	f := command.Flags()
+	f.BoolVar(&flags.Delete, "delete", false, "delete what SRC does not have")
+	f.Var(countFlag{&flags.MaxDelete}, "max-delete", "delete nothing, and fail, if more than `N` files would be deleted")
+	f.BoolVar(&flags.AllowEmptySource, "allow-empty-source", false, "let --delete empty DST when SRC has no files")
+	f.BoolVar(&flags.IgnoreErrors, "ignore-errors", false, "let --delete work even after errors")
+	f.BoolVar(&flags.Permanent, "permanent", false, "replace and delete in the cluster without using the trash")
+	f.BoolVarP(&flags.Checksum, "checksum", "c", false, "compare by SHA-256 even if size and time are the same")
+	f.BoolVarP(&flags.IgnoreTimes, "ignore-times", "I", false, "copy every file, without comparing it")
+	f.Var((*bandwidth)(&flags.BandwidthLimit), "bwlimit", "average `RATE` per second, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
+	flags.filters.addScope(command, &flags.Filter)
+	command.ValidArgsFunction = completeSides(r)
 	return uploading(r, command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
-		from, fromCluster := strings.CutPrefix(args[0], remotePrefix)
-		to, toCluster := strings.CutPrefix(args[1], remotePrefix)
-		move := transfer.CopyTree
+		from, to, isDir, err := parseSides(ctx, c, args)
 		switch {
-		case from == "" || to == "" || !fromCluster && !toCluster:
-			return arguments.Errorf("both sides need a path, and one must be in the cluster: write it like dfs:/photos")
-		case !fromCluster:
+		case err != nil:
+		case isDir && !flags.recursive:
+			err = needsRecursion(from.typed)
+		case isDir && flags.Delete && flags.Files == nil:
+			err = refuseAmbiguous(ctx, c, from, to)
+		}
+		if err != nil {
+			return err
+		}
+		if from.Remote && (f.Changed("replication") || f.Changed("chunk-size")) {
+			r.Notice("--replication and --chunk-size apply only to uploads, and are ignored")
+		}
+		flags.RecurseFiles = f.Changed("recursive") && flags.recursive
+		move := transfer.CopyTree
+		if !from.Remote {
 			move = transfer.UploadTree
-		case !toCluster:
+		} else if !to.Remote {
 			move = transfer.DownloadTree
 		}
-		return moveTree(ctx, r, c, move, from, to, &flags.treeFlags)
+		return moveTree(ctx, r, c, move, from.Path, to.Path, &flags.treeFlags)
 	})
+}
+
+func completeSides(r *verb.Run) cobra.CompletionFunc {
+	return completeMixed(r, func(_ int, typed string) bool { return strings.HasPrefix(typed, remotePrefix) })
+}
+
+// refuseAmbiguous stops "sync --delete dfs:/photos ~/". To rsync it means ~/photos, and here it
+// would delete all else in the home directory.
+func refuseAmbiguous(ctx context.Context, c *client.Client, from, to side) error {
+	if from.slash || !to.slash || from.name() == to.name() {
+		return nil
+	}
+	there, err := to.visibleNames(ctx, c)
+	if err != nil || len(there) == 0 {
+		return err
+	}
+	here, err := from.visibleNames(ctx, c)
+	if err != nil || len(here) == 0 { // an empty source has a guard of its own
+		return err
+	}
+	for name := range here {
+		if there[name] {
+			return nil
+		}
+	}
+	return dfs.Errorf(dfs.Invalid, "%s has no name in common with %s, so --delete would delete all that is in it; write SRC as %s/ if you mean that, or DST as %s",
+		to.typed, from.typed, from.typed, path.Join(to.typed, from.name()))
+}
+
+// countFlag is a number from 0 up, and nil when it is not given.
+type countFlag struct{ value **int64 }
+
+func (f countFlag) Type() string   { return "int" }
+func (f countFlag) String() string { return "" }
+
+func (f countFlag) Set(text string) error {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 0 {
+		return arguments.Errorf("it must be a whole number, 0 or more")
+	}
+	*f.value = &n
+	return nil
+}
+
+// bandwidth is a flag in bytes per second. As in rsync and rclone, a bare number is KiB.
+type bandwidth int64
+
+func (b *bandwidth) Type() string   { return "rate" }
+func (b *bandwidth) String() string { return strconv.FormatInt(int64(*b)>>10, 10) }
+
+func (b *bandwidth) Set(text string) error {
+	text = strings.TrimSuffix(strings.TrimSpace(text), "/s")
+	if text != "" && strings.Trim(text, "0123456789.") == "" {
+		text += "KiB"
+	}
+	n, err := arguments.ParseSize(text)
+	*b = bandwidth(n)
+	return err
 }

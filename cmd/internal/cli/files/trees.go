@@ -20,62 +20,78 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const filterHelp = `A pattern of --exclude or --include with a slash is matched against the path within
-the tree, where ** stands for any directories; one without, against each name.`
-
 const treeHelp = `With -r, a directory SRC goes into DST if that is a directory, and else becomes
-DST; SRC/. means what is in SRC. Links stay links. Files that are the same on both
-sides are skipped, so run an interrupted command again. What fails is named, the
-rest goes on, and the exit code is 1.
+DST; SRC/. means what is in SRC. Links stay links; sockets, pipes and devices are
+reported and skipped. Files with equal content are skipped unless you pass -f, so run
+an interrupted command again. If a file fails, the rest is copied and the exit code is 1.
 
 ` + filterHelp
 
-// treeFlags are those of the verbs that move trees.
+// treeFlags are those of the subcommands that copy trees.
 type treeFlags struct {
 	transfer.Options
+	filters                  filterFlags
+	mirror                   bool // the subcommand is sync
 	recursive, noProgress    bool
 	overwrite, skip, ifNewer bool
 }
 
 func (t *treeFlags) add(command *cobra.Command) {
 	f := command.Flags()
-	f.BoolVarP(&t.recursive, "recursive", "r", t.recursive, "directories with all that is in them")
-	f.BoolVarP(&t.Preserve, "preserve", "p", t.Preserve, "keep permissions and times")
-	f.BoolVar(&t.overwrite, "overwrite", false, "replace files that exist")
+	recursion := "directories with all that is in them"
+	if t.mirror {
+		recursion = "also the content of directories that --files-from lists"
+		f.BoolVarP(&t.DryRun, "dry-run", "n", false, "only print what would be done")
+	} else { // to cp, -n means --skip-existing
+		dryRunFlag(command, &t.DryRun)
+		t.Permanent = true // as for a single file
+	}
+	f.BoolVarP(&t.recursive, "recursive", "r", t.recursive, recursion)
+	f.Lookup("recursive").DefValue = "false" // sync is recursive anyway, but --files-from is not
+	f.BoolVarP(&t.Preserve, "preserve", "p", t.Preserve, "keep modes and times")
+	f.BoolVar(&t.overwrite, "overwrite", false, "replace files that exist, without comparing them")
 	f.BoolVarP(&t.overwrite, "force", "f", false, "the same as --overwrite")
 	f.BoolVar(&t.skip, "skip-existing", false, "leave files that exist alone")
 	f.BoolVar(&t.ifNewer, "if-newer", false, "replace only files that are older than their source")
-	f.StringArrayVar(&t.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
-	f.StringArrayVar(&t.Include, "include", nil, "take only files that match `PATTERN`; may be repeated")
 	f.BoolVar(&t.noProgress, "no-progress", false, "show no progress bar")
-	dryRunFlag(command, &t.DryRun)
-	command.PreRunE = func(*cobra.Command, []string) error { return t.settle() }
+	t.filters.addPatterns(command)
+	command.PreRunE = func(*cobra.Command, []string) error { return t.settle(command) }
 }
 
 func dryRunFlag(command *cobra.Command, dry *bool) {
 	command.Flags().BoolVar(dry, "dry-run", false, "only print what would be done")
 }
 
-func (t *treeFlags) settle() error {
+func (t *treeFlags) settle(command *cobra.Command) error {
 	switch {
 	case t.overwrite && (t.skip || t.ifNewer), t.skip && t.ifNewer:
 		return arguments.Errorf("--overwrite, --skip-existing and --if-newer exclude each other; choose one")
 	case t.overwrite:
-		t.Existing, t.Checksum = transfer.Overwrite, true // size and time are no reason to disobey
+		t.Existing, t.IgnoreTimes = transfer.Overwrite, true
 	case t.skip:
 		t.Existing = transfer.Skip
 	case t.ifNewer:
 		t.Existing = transfer.IfNewer
 	}
-	if err := t.Check(); err != nil {
-		return arguments.Errorf("%s", err)
-	}
-	return nil
+	return t.filters.load(command, &t.Filter)
 }
 
 // compares tells whether even a single file has to be looked at as a tree is.
-func (t *treeFlags) compares() bool {
-	return t.skip || t.ifNewer || t.DryRun || len(t.Exclude)+len(t.Include) > 0
+func (t *treeFlags) compares() bool { return t.DryRun || t.conditional() }
+
+// conditional tells whether a flag may keep a single file from being copied.
+func (t *treeFlags) conditional() bool { return t.skip || t.ifNewer || len(t.Rules) > 0 }
+
+// predictExists gives the dry run of a single file the refusal that the real run would meet. That
+// does not compare content, as the transfer of a tree does.
+func (t *treeFlags) predictExists(ctx context.Context, c *client.Client, to dfs.Path) error {
+	if !t.DryRun || t.conditional() || t.overwrite {
+		return nil
+	}
+	if _, err := c.Lstat(ctx, to.String()); err != nil {
+		return unlessMissing(err)
+	}
+	return hintForce(to, dfs.Errorf(dfs.Exists, "%s exists", to))
 }
 
 func needsRecursion(name string) error {
@@ -92,6 +108,14 @@ type step struct {
 	To     string `json:"to,omitempty"`
 	Bytes  int64  `json:"bytes,omitempty"`
 	Error  string `json:"error,omitempty"`
+}
+
+func stepOf(s transfer.Step) step {
+	line := step{Action: s.Action, Path: s.Path, Bytes: s.Bytes}
+	if s.Err != nil {
+		line.Error = s.Err.Error()
+	}
+	return line
 }
 
 func showStep(r *verb.Run, s step) error {
@@ -115,12 +139,11 @@ func moveTree(ctx context.Context, r *verb.Run, c *client.Client, move mover, fr
 		if flags.Report != nil {
 			flags.Report(s)
 		}
-		line := step{Action: s.Action, Path: s.Path, Bytes: s.Bytes}
 		if s.Err != nil {
-			troubles, line.Error = append(troubles, s), s.Err.Error()
+			troubles = append(troubles, s)
 		}
 		if r.JSON || listed && s.Err == nil {
-			_ = showStep(r, line) // the output keeps its failure for the end
+			_ = showStep(r, stepOf(s)) // the output keeps its failure for the end
 		}
 	}
 	summary, err := move(ctx, c, from, to, o)
@@ -139,12 +162,12 @@ func moveTree(ctx context.Context, r *verb.Run, c *client.Client, move mover, fr
 }
 
 func tellTroubles(r *verb.Run, troubles []transfer.Step) {
-	slices.SortFunc(troubles, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortStableFunc(troubles, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range troubles {
 		switch {
 		case s.Action == transfer.Noticed:
 			r.Notice(s.Err.Error())
-		case strings.Contains(s.Err.Error(), "/"+path.Base(s.Path)):
+		case strings.Contains(dfs.Printable(s.Err.Error()), dfs.Printable("/"+path.Base(s.Path))):
 			r.Complain(s.Err)
 		default:
 			r.Complain(fmt.Errorf("%s: %w", s.Path, s.Err))

@@ -37,11 +37,11 @@ func uploadCommand(r *verb.Run) *cobra.Command {
 
 DST is the path to store under, or a directory to store into: one that exists,
 or any path that ends in "/". Missing parent directories are made. The file
-appears when all of it is safe; what it replaces stays readable until then.
+appears when all of it is durable; the file it replaces stays readable until then.
 
 A file that changes while it is read is refused, and nothing is stored of it:
-dfs upload - DST <SRC takes what there is. An upload of a file that was
-interrupted goes on from what is safe, when it is run again within an hour.
+dfs upload - DST <SRC takes what there is. An interrupted upload resumes if you
+run it again within an hour.
 
 ` + treeHelp,
 		Example: `  dfs upload big.bin /backup/big.bin
@@ -112,6 +112,11 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 		if err != nil {
 			return err
 		}
+		if !flags.recursive && !flags.Preserve {
+			if err := flags.predictExists(ctx, c, path); err != nil {
+				return err
+			}
+		}
 		switch info, err := os.Stat(source); {
 		case source == "-" && (flags.compares() || flags.Preserve):
 			return arguments.Errorf("standard input has no name, time or permissions to go by; of the flags for files only --overwrite fits it")
@@ -172,6 +177,9 @@ type remotePlace struct {
 
 // destination finds out what a DST means. Several sources need a directory.
 func destination(ctx context.Context, c *client.Client, text string, several bool) (remotePlace, error) {
+	if rest, ok := strings.CutPrefix(text, remotePrefix); ok {
+		return remotePlace{}, arguments.Errorf("only sync and check take the prefix dfs:; write %s, or /%s if that is its name", cmp.Or(rest, "/"), text)
+	}
 	path, err := arguments.RemotePath(text)
 	if err != nil {
 		return remotePlace{}, err

@@ -1,0 +1,88 @@
+package transfer
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// reach is how much a line of a file list stands for.
+type reach int
+
+const (
+	nothing reach = iota
+	itself
+	entries
+	subtree
+)
+
+// fileList is Filter.Files. The nil fileList has every path.
+type fileList struct {
+	listed  map[string]reach
+	parents map[string]bool // the directories above what is listed
+}
+
+func newFileList(f Filter) (*fileList, error) {
+	if f.Files == nil {
+		return nil, nil
+	}
+	l := &fileList{listed: make(map[string]reach), parents: make(map[string]bool)}
+	for _, line := range f.Files {
+		key := path.Clean("./" + line)
+		if line == "" || key == ".." || strings.HasPrefix(key, "../") {
+			return nil, dfs.Errorf(dfs.Invalid, "%.200q in the list of files is not a path within the source", line)
+		}
+		far := itself
+		if f.RecurseFiles {
+			far = subtree
+		} else if strings.HasSuffix(line, "/") || strings.HasSuffix(line, "/.") || key == top {
+			far = entries
+		}
+		for l.listed[key] = max(l.listed[key], far); key != top; key = path.Dir(key) {
+			l.parents[path.Dir(key)] = true
+		}
+	}
+	return l, nil
+}
+
+// names tells whether an entry is listed, or leads to something that is.
+func (l *fileList) names(it *item) bool {
+	return l != nil && (l.listed[it.key] != nothing || l.parents[it.key] && it.mode.IsDir())
+}
+
+// contains tells whether a key is part of the content of a listed directory.
+func (l *fileList) contains(key string) bool {
+	if l == nil || l.listed[path.Dir(key)] == entries {
+		return true
+	}
+	for key != top {
+		if key = path.Dir(key); l.listed[key] == subtree {
+			return true
+		}
+	}
+	return false
+}
+
+// isHollow tells whether a directory is listed without anything in it.
+func (l *fileList) isHollow(key string) bool { return l.listed[key] == itself && !l.parents[key] }
+
+// missing returns the listed paths that a scan neither found nor skipped, by itself or with a
+// directory above it.
+func (l *fileList) missing(found map[string]*item, skipped map[string]bool) (keys []string) {
+	if l == nil {
+		return nil
+	}
+	for key := range l.listed {
+		above := key
+		for above != top && !skipped[above] {
+			above = path.Dir(above)
+		}
+		if found[key] == nil && !skipped[above] {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}

@@ -1,0 +1,220 @@
+package transfer
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Filter chooses the entries of a transfer. What it leaves out is neither copied nor deleted.
+//
+// Patterns are those of rsync. One matches the end of a path, at any depth, unless it starts with
+// / or ./, which is the top of the tree. A trailing slash matches only directories. * and ? match
+// within a name, ** also matches slashes, and dir/*** is a directory with all that is in it.
+// Beyond rsync, {a,b} matches either, a/**/b also matches a/b, and a pattern matches its own text.
+//
+// Includes have two uses. If one is an exception to a later exclude, as in include keep.log,
+// exclude *.log, then the first rule that matches decides, and what matches none is copied, as
+// in rsync. Otherwise they select: only files that match an include and no exclude are copied.
+type Filter struct {
+	Exclude []string // files, and directories with all that is in them
+	Include []string // files; "docs" and "docs/" select all that is in such a directory
+	Rules   []Rule   // in order, after Exclude and before Include
+
+	// Files, unless nil, lists the only paths that take part, relative to the source. A directory
+	// stands for itself; with a trailing slash, also for its entries; with RecurseFiles, for all
+	// that is below it.
+	Files        []string
+	RecurseFiles bool
+	// OneFileSystem neither reads nor deletes what is below a local mount point.
+	OneFileSystem bool
+}
+
+// Rule is an exclude or include pattern.
+type Rule struct {
+	Pattern string
+	Include bool
+}
+
+// Check refuses invalid patterns and paths, and rules that cannot select anything.
+func (f Filter) Check() error {
+	_, errRules := newMatcher(f)
+	_, errFiles := newFileList(f)
+	return cmp.Or(errRules, errFiles)
+}
+
+// matcher applies the rules of a Filter, and notes which of them were of no use.
+type matcher struct {
+	rules   []*rule
+	selects bool // see Filter
+	pruned  bool // the pattern * has excluded a directory
+}
+
+type rule struct {
+	Rule
+	*pattern
+	matched bool
+
+	// The pattern without a common mistake, if it may have one.
+	correction string
+	corrected  *pattern
+	mistaken   bool // the correction has matched
+}
+
+func newMatcher(f Filter) (*matcher, error) {
+	m := new(matcher)
+	for _, text := range f.Exclude {
+		m.rules = append(m.rules, &rule{Rule: Rule{Pattern: text}})
+	}
+	for _, given := range f.Rules {
+		m.rules = append(m.rules, &rule{Rule: given})
+	}
+	for _, text := range f.Include {
+		m.rules = append(m.rules, &rule{Rule: Rule{Pattern: text, Include: true}})
+	}
+	for _, r := range m.rules {
+		var err error
+		if r.pattern, err = compilePattern(r.Pattern); err != nil {
+			return nil, err
+		}
+	}
+	var useless error
+	for i, r := range m.rules {
+		if !r.Include {
+			continue
+		}
+		if r.coveredBy(m.rules[i+1:]) != nil {
+			m.selects = false
+			return m, nil
+		}
+		if earlier := r.coveredBy(m.rules[:i]); earlier == nil {
+			m.selects = true
+		} else {
+			useless = dfs.Errorf(dfs.Invalid, "nothing would be copied: the exclude %q comes first and matches all that the include %q does; put the include first", earlier.Pattern, r.Pattern)
+		}
+	}
+	if !m.selects && useless != nil {
+		return nil, useless
+	}
+	return m, nil
+}
+
+// coveredBy returns an exclude that leaves out whatever r matches, or nil. The text of r serves as
+// a sample of that, with each * made too long for a ? to match.
+func (r *rule) coveredBy(rules []*rule) *rule {
+	sample := strings.ReplaceAll(r.body, "*", "****************")
+	for key, isDir := sample, r.dirsOnly || r.subtree; key != top; key, isDir = path.Dir(key), true {
+		for _, other := range rules {
+			if !other.Include && (other.matches(key, isDir) || r.isLiteral() && other.matches(key, true)) {
+				return other
+			}
+		}
+	}
+	return nil
+}
+
+func (r *rule) isLiteral() bool { return !strings.ContainsAny(r.body, "*?") }
+
+// selectsFile tells whether an include matches a file, or names a directory above it.
+func (r *rule) selectsFile(key string) bool {
+	if r.matches(key, false) {
+		return true
+	}
+	if r.body == "*" || !r.dirsOnly && !r.isLiteral() {
+		return false
+	}
+	for dir := path.Dir(key); dir != top; dir = path.Dir(dir) {
+		if r.matches(dir, true) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *matcher) excludes(key string, isDir bool) bool {
+	var first, exclude *rule
+	for _, r := range m.rules {
+		r.mistaken = r.mistaken || r.corrected != nil && r.corrected.matches(key, isDir)
+		var matches bool
+		if m.selects && r.Include && !isDir {
+			matches = r.selectsFile(key)
+		} else {
+			matches = r.matches(key, isDir)
+		}
+		if !matches {
+			continue
+		}
+		if r.matched, first = true, cmp.Or(first, r); !r.Include {
+			exclude = r
+		}
+	}
+	if m.selects {
+		return exclude != nil || first == nil && !isDir
+	}
+	if first == nil || first.Include {
+		return false
+	}
+	m.pruned = m.pruned || isDir && first.Pattern == "*"
+	return true
+}
+
+// suspect prepares to detect patterns that start with the path of a tree, or that have
+// backslashes for slashes or stray spaces. Each root is a way to write such a path.
+func (m *matcher) suspect(roots []string) {
+	home, _ := os.UserHomeDir() // without one, ~ stays undetected
+	for _, r := range m.rules {
+		text := strings.TrimSpace(r.Pattern)
+		if !strings.ContainsAny(text, "[{") {
+			text = strings.ReplaceAll(text, `\`, "/")
+		}
+		if rest, ok := strings.CutPrefix(text, "~/"); ok {
+			text = home + "/" + rest
+		}
+		for _, root := range roots {
+			if rest, ok := strings.CutPrefix(strings.TrimPrefix(text, "./"), root+"/"); ok && root != "" && rest != "" {
+				text = "/" + rest
+				break
+			}
+		}
+		if corrected, err := compilePattern(text); err == nil && text != r.Pattern {
+			r.correction, r.corrected = text, corrected
+		}
+	}
+}
+
+// mistake returns an error for a pattern that has matched nothing, while its correction has.
+func (m *matcher) mistake() error {
+	for _, r := range m.rules {
+		if r.mistaken && !r.matched {
+			return dfs.Errorf(dfs.Invalid, "the pattern '%s' matches nothing, but '%s' does: patterns match the path within the tree; correct or remove it", r.Pattern, r.correction)
+		}
+	}
+	return nil
+}
+
+// warnings describes includes that may not do what was meant, once a directory has been scanned.
+func (m *matcher) warnings() (all []error) {
+	var include *rule
+	mixed := false
+	for _, r := range m.rules {
+		if mixed = mixed || include != nil && !r.Include; !r.Include {
+			continue
+		}
+		if include = r; !r.matched {
+			all = append(all, fmt.Errorf("--include '%s' matches nothing in the source", r.Pattern))
+		}
+	}
+	opensDirectories := slices.ContainsFunc(m.rules, func(r *rule) bool { return r.Include && (r.dirsOnly || r.subtree) })
+	switch {
+	case m.selects && mixed:
+		all = append(all, fmt.Errorf("only files that match an --include are copied, because none is an exception to a later --exclude; list the excludes first if you mean that"))
+	case include != nil && m.pruned && !opensDirectories:
+		all = append(all, fmt.Errorf("--exclude '*' also leaves out directories; put --include '*/' first to look for '%s' in them", include.Pattern))
+	}
+	return all
+}

@@ -1,0 +1,144 @@
+package transfer
+
+import (
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const maxPattern = 4096 // bytes
+
+// pattern is a compiled pattern of a Filter.
+type pattern struct {
+	body     string // without the slashes and the /*** at its ends
+	re       *regexp.Regexp
+	nameOnly bool // only the last name of a key matters
+	dirsOnly bool
+	subtree  bool // a directory and all in it
+}
+
+func compilePattern(text string) (*pattern, error) {
+	invalid := func(why string) error { return dfs.Errorf(dfs.Invalid, "%.200q is not a pattern: %s", text, why) }
+	p, anchored := new(pattern), false
+	if p.body, anchored = strings.CutPrefix(text, "./"); !anchored {
+		p.body, anchored = strings.CutPrefix(text, "/")
+	}
+	p.body, p.dirsOnly = strings.CutSuffix(p.body, "/")
+	p.body, p.subtree = strings.CutSuffix(p.body, "/***")
+	if len(text) > maxPattern {
+		return nil, invalid("it is longer than any path")
+	}
+	for name := range strings.SplitSeq(p.body, "/") {
+		if name == "" || name == "." || name == ".." {
+			return nil, invalid("no path in a tree has an empty name, '.' or '..'; write it like '*.log', 'cache/' or '/build/**'")
+		}
+	}
+	expression, ok := translate([]rune(p.body))
+	// A name like "Holiday [2024]" also matches itself.
+	expression = "(?:" + expression + "|" + regexp.QuoteMeta(string([]rune(p.body))) + ")"
+	if p.subtree {
+		expression += "/.*"
+	}
+	start := "(?:^|/)"
+	if p.nameOnly = !anchored && !p.subtree && !strings.Contains(p.body, "/") && !strings.Contains(p.body, "**"); anchored || p.nameOnly {
+		start = "^"
+	}
+	var err error
+	if p.re, err = regexp.Compile("(?s)" + start + expression + "$"); err != nil || !ok {
+		return nil, invalid(`its brackets or braces are not valid; write a literal [ as \[`)
+	}
+	return p, nil
+}
+
+func (p *pattern) matches(key string, isDir bool) bool {
+	switch {
+	case p.dirsOnly && !isDir:
+		return false
+	case p.nameOnly:
+		key = path.Base(key)
+	case p.subtree && isDir:
+		key += "/"
+	}
+	return p.re.MatchString(key)
+}
+
+// translate turns wildcards into a regular expression, whose matching takes linear time.
+func translate(glob []rune) (expression string, ok bool) {
+	text := string(glob)
+	alternatives := strings.Contains(text, ",") && strings.Count(text, "{") == strings.Count(text, "}")
+	var out strings.Builder
+	for i, depth := 0, 0; i < len(glob); i++ {
+		switch c := glob[i]; {
+		case c == '\\' && i+1 < len(glob):
+			i++
+			out.WriteString(regexp.QuoteMeta(string(glob[i])))
+		case c == '?':
+			out.WriteString("[^/]")
+		case c == '*':
+			first := i
+			for i+1 < len(glob) && glob[i+1] == '*' {
+				i++
+			}
+			switch {
+			case i == first:
+				out.WriteString("[^/]*")
+			case (first == 0 || glob[first-1] == '/') && i+1 < len(glob) && glob[i+1] == '/':
+				i++
+				out.WriteString("(?:.*/)?")
+			default:
+				out.WriteString(".*")
+			}
+		case c == '[':
+			class, length := translateClass(glob[i:])
+			if length == 0 {
+				return "", false
+			}
+			i += length - 1
+			out.WriteString(class)
+		case c == '{' && alternatives:
+			depth++
+			out.WriteString("(?:")
+		case c == ',' && depth > 0:
+			out.WriteString("|")
+		case c == '}' && depth > 0:
+			depth--
+			out.WriteString(")")
+		default:
+			out.WriteString(regexp.QuoteMeta(string(c)))
+		}
+	}
+	return out.String(), true
+}
+
+var namedClass = regexp.MustCompile(`^\[:[a-z]+:\]`)
+
+// translateClass translates the character class at the start of glob. The length is 0 if the
+// class does not end.
+func translateClass(glob []rune) (class string, length int) {
+	class, first := "[", 1
+	if len(glob) > 1 && (glob[1] == '!' || glob[1] == '^') {
+		class, first = "[^/", 2
+	}
+	for i := first; i < len(glob); i++ {
+		c := glob[i]
+		switch named := namedClass.FindString(string(glob[i:min(len(glob), i+10)])); {
+		case c == ']' && i > first:
+			return class + "]", i + 1
+		case named != "":
+			class, i = class+named, i+len(named)-1
+			continue
+		case c == '-' && i > first:
+			class += "-"
+			continue
+		case c == '\\' && i+1 < len(glob):
+			i++
+			c = glob[i]
+		}
+		if class += regexp.QuoteMeta(string(c)); c == '-' {
+			class = strings.TrimSuffix(class, "-") + `\-`
+		}
+	}
+	return "", 0
+}

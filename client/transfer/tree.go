@@ -1,0 +1,108 @@
+package transfer
+
+import (
+	"context"
+	"io/fs"
+	"maps"
+	"path"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/internal/localfile"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// top is the key of the tree itself.
+const top = "."
+
+// item is a file, a link or a directory in a tree.
+type item struct {
+	key    string // its path within the tree
+	mode   fs.FileMode
+	noMode bool // no permissions are stored, so those in mode are made up
+	size   int64
+	mtime  time.Time
+	target string            // of a link
+	stored client.Attributes // in a cluster; of a local set-ID file, its owner
+
+	// Of a local item.
+	id, parent fileID
+	mounted    bool // it is a mount point, or below one
+
+	unlisted    bool         // the top, if a list of files lacks it: its mode and time are not copied
+	replacement *replacement // that it is a part of, or nil
+}
+
+func (it *item) isSpecial() bool { return it.mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 }
+
+func (it *item) attributes(preserve bool) (client.Attributes, error) {
+	if !preserve || it.unlisted {
+		return client.Attributes{}, nil
+	}
+	all := maps.Collect(it.stored.All())
+	delete(all, dfs.AttrTarget)
+	if all[dfs.AttrMTime] = dfs.FormatTime(it.mtime); !it.noMode {
+		all[dfs.AttrMode] = dfs.FormatMode(it.mode)
+	}
+	return client.NewAttributes(all)
+}
+
+// hasMode tells whether it has a mode to preserve. That of a link means nothing.
+func (it *item) hasMode() bool { return !it.noMode && it.target == "" }
+
+// stagingKey is where the successor of an entry is written until it is complete. Every run uses
+// the same, so that a large file can be resumed and a leftover is recognized.
+func stagingKey(t tree, key string) string {
+	return path.Join(key, "..", localfile.PartialName("staged/"+path.Base(t.path(key))))
+}
+
+// fingerprint is what a tree knows of the content of a file with the least effort.
+type fingerprint struct {
+	crc    uint32 // proves a difference, never equality
+	chunks string // their IDs, in a cluster
+	sha256 string // "" if it has not been computed
+}
+
+// tree is one side of a transfer.
+type tree interface {
+	path(key string) string
+	// spellings returns the ways in which a user may write the path of the top.
+	spellings() []string
+	// scan visits the top and all below it, a directory before what is in it, and that only if
+	// visit accepts it. It tells failed of what it cannot read. Errors: fs.ErrNotExist for the top.
+	scan(ctx context.Context, follow bool, visit func(*item) bool, failed func(key string, err error)) error
+	// vanished tells whether err means that an entry is gone, while the tree is still there.
+	vanished(ctx context.Context, key string, err error) bool
+	fingerprint(ctx context.Context, key string) (fingerprint, error)
+	sha256(ctx context.Context, key string) (string, error)
+	// predictRead returns the error that reading a file would meet, as far as it can be foreseen.
+	predictRead(key string) error
+}
+
+// destination is a tree that is changed. Where a method takes a key beside an item, the item is
+// written there.
+type destination interface {
+	tree
+	// accepts returns why a new entry cannot be stored at all, or nil.
+	accepts(it *item) error
+	// predictChange is predictRead for a change from old to it, either of which may be nil.
+	predictChange(ctx context.Context, it, old *item) error
+
+	// enter gets a directory ready for its files, and leave gives it its mode and time afterwards.
+	// Old is nil when it was missing.
+	enter(ctx context.Context, key string, it, old *item) error
+	leave(ctx context.Context, it, old *item) error
+	link(ctx context.Context, key string, it *item, overwrite bool) error
+	// stamped tells whether old has the mode and time of it, and stamp gives it those.
+	stamped(it, old *item) bool
+	stamp(ctx context.Context, it *item) error
+
+	// overwrites tells whether it can be written straight over old. If not, it is written to a
+	// staging key, and swap puts it in the place of old. If that fails, old stays.
+	overwrites(it, old *item) bool
+	swap(ctx context.Context, staged string, it, old *item) error
+	// remove deletes an entry with all below it, and discard does so without using the trash.
+	// One that is missing is no error.
+	remove(ctx context.Context, key string) error
+	discard(ctx context.Context, key string) error
+}

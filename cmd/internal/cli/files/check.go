@@ -1,0 +1,81 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+)
+
+func checkCommand(r *verb.Run) *cobra.Command {
+	var options transfer.CompareOptions
+	var filters filterFlags
+	command := &cobra.Command{
+		Use:   "check SRC DST",
+		Short: "Compare two trees by SHA-256",
+		Long: `Compare the names, types, link targets and content of two trees, and change nothing.
+SRC and DST are written as for sync. Files of equal size are read in full on both
+sides; modes and times do not count.
+
+Each difference is a line with its path in DST: "differ", "missing" (only SRC has it)
+or "extra" (only DST has it). The exit code is 0 only if all was read and is equal.
+
+` + filterHelp,
+		Example: `  dfs check photos dfs:/photos
+  dfs check --one-way --exclude '*.tmp' photos dfs:/photos/.snapshot/monday`,
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: completeSides(r),
+	}
+	command.Flags().BoolVar(&options.OneWay, "one-way", false, "ignore what only DST has")
+	command.Flags().BoolVarP(&options.RecurseFiles, "recursive", "r", false, "directories in --files-from stand for all that is below them")
+	filters.addPatterns(command)
+	filters.addScope(command, &options.Filter)
+	command.PreRunE = func(*cobra.Command, []string) error { return filters.load(command, &options.Filter) }
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		from, to, _, err := parseSides(ctx, c, args)
+		if err != nil {
+			return err
+		}
+		var steps []transfer.Step
+		options.Report = func(s transfer.Step) { steps = append(steps, s) }
+		result, err := transfer.Compare(ctx, c, from.Location, to.Location, options)
+		if failed := showDifferences(r, steps); err != nil || failed != nil {
+			return errors.Join(err, failed)
+		}
+		if r.JSON {
+			if err := r.PrintLine(result); err != nil {
+				return err
+			}
+		}
+		counts := fmt.Sprintf("%d same, %d differ, %d missing, %d extra, %d failed", result.Same, result.Differ, result.Missing, result.Extra, result.Failed)
+		if !result.Equal() {
+			return errors.New(counts)
+		}
+		if !r.JSON {
+			r.Notice(counts)
+		}
+		return nil
+	})
+	return command
+}
+
+// showDifferences prints the steps of a comparison by path, so that two runs can be compared.
+func showDifferences(r *verb.Run, steps []transfer.Step) error {
+	slices.SortStableFunc(steps, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
+	for _, s := range steps {
+		if r.JSON || s.Err == nil {
+			if err := showStep(r, stepOf(s)); err != nil {
+				return err
+			}
+		}
+	}
+	tellTroubles(r, slices.DeleteFunc(steps, func(s transfer.Step) bool { return s.Err == nil }))
+	return nil
+}

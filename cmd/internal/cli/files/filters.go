@@ -1,0 +1,156 @@
+package files
+
+import (
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const maxListFile = 64 << 20 // bytes of a file of patterns or paths
+
+const filterHelp = `Patterns are those of rsync. 'cache/*.o' matches at any depth, '/cache' only at the
+top, 'cache/' only directories; * stays within a name, and ** does not. What is
+excluded is neither copied nor deleted. --include takes only the files that match,
+unless it is an exception to a later --exclude; then the first match decides.`
+
+// filterFlags are the flags that make up a transfer.Filter.
+type filterFlags struct {
+	rules     []ruleArgument // in the order of the command line
+	fileLists []string
+	from0     bool
+}
+
+type ruleArgument struct {
+	ruleFlag
+	text string
+}
+
+// ruleFlag is one of --exclude, --include, --exclude-from and --include-from.
+type ruleFlag struct {
+	into            *filterFlags
+	name            string
+	include, isFile bool
+}
+
+func (f ruleFlag) String() string { return "" }
+func (f ruleFlag) Type() string   { return "stringArray" }
+
+func (f ruleFlag) Set(text string) error {
+	f.into.rules = append(f.into.rules, ruleArgument{f, text})
+	return nil
+}
+
+func (f *filterFlags) addPatterns(command *cobra.Command) {
+	add := func(name string, include, isFile bool, usage string) {
+		command.Flags().Var(ruleFlag{f, name, include, isFile}, name, usage)
+	}
+	add("exclude", false, false, "leave out what matches `PATTERN`; may be repeated")
+	add("include", true, false, "take only files that match `PATTERN`, or exempt them from a later --exclude; may be repeated")
+	add("exclude-from", false, true, "read --exclude patterns from `FILE`, one per line; - is standard input")
+	add("include-from", true, true, "read --include patterns from `FILE`")
+}
+
+// addScope adds the flags that only sync and check have.
+func (f *filterFlags) addScope(command *cobra.Command, filter *transfer.Filter) {
+	command.Flags().StringArrayVar(&f.fileLists, "files-from", nil, "take only the paths in `FILE`, one per line and relative to SRC; - is standard input")
+	command.Flags().BoolVarP(&f.from0, "from0", "0", false, "lines in the files of --files-from, --exclude-from and --include-from end in NUL")
+	command.Flags().BoolVarP(&filter.OneFileSystem, "one-file-system", "x", false, "do not look below local mount points")
+}
+
+// load reads the files that the flags name, and completes the filter.
+func (f *filterFlags) load(command *cobra.Command, filter *transfer.Filter) error {
+	lists := &listReader{stdin: command.InOrStdin(), from0: f.from0}
+	for _, argument := range f.rules {
+		if !argument.isFile {
+			filter.Rules = append(filter.Rules, transfer.Rule{Pattern: argument.text, Include: argument.include})
+			continue
+		}
+		lines, err := lists.read(argument.name, argument.text)
+		if err != nil {
+			return err
+		}
+		if len(lines) == 0 && argument.include {
+			return arguments.Errorf("--include-from: %s has no patterns, so everything would be copied; add some, or leave the flag out", argument.text)
+		}
+		for _, line := range lines {
+			filter.Rules = appendRule(filter.Rules, line, argument.include)
+		}
+	}
+	for _, name := range f.fileLists {
+		lines, err := lists.read("files-from", name)
+		if err != nil {
+			return err
+		}
+		if filter.Files = append(filter.Files, lines...); filter.Files == nil {
+			filter.Files = []string{} // nil would mean all files
+		}
+	}
+	if err := filter.Check(); err != nil {
+		return arguments.Errorf("%s", err)
+	}
+	return nil
+}
+
+// appendRule reads a line of a pattern file as rsync does.
+func appendRule(rules []transfer.Rule, line string, include bool) []transfer.Rule {
+	if line == "!" {
+		return nil
+	}
+	if strings.HasPrefix(line, "+ ") || strings.HasPrefix(line, "- ") {
+		line, include = line[2:], line[0] == '+'
+	}
+	return append(rules, transfer.Rule{Pattern: line, Include: include})
+}
+
+type listReader struct {
+	stdin io.Reader // nil once it has been read
+	from0 bool
+}
+
+// read returns the lines of a file, without empty ones and comments.
+func (l *listReader) read(flag, name string) ([]string, error) {
+	content, err := l.content(name)
+	text, separators := string(content), "\x00"
+	if err == nil && !l.from0 {
+		text, err = dfs.DecodeText(content)
+		if separators = "\r\n"; err == nil && strings.Contains(text, "\x00") {
+			err = dfs.Errorf(dfs.Invalid, "%s contains NUL bytes; save it as UTF-8, or pass --from0 to sync if they end its lines", name)
+		}
+	}
+	if err != nil {
+		return nil, arguments.Errorf("--%s: %s", flag, err)
+	}
+	lines := strings.FieldsFunc(text, func(c rune) bool { return strings.ContainsRune(separators, c) })
+	return slices.DeleteFunc(lines, func(line string) bool { return !l.from0 && (line[0] == '#' || line[0] == ';') }), nil
+}
+
+func (l *listReader) content(name string) ([]byte, error) {
+	var from io.Reader
+	switch {
+	case name == "":
+		return nil, dfs.Errorf(dfs.Invalid, "the name of the file is empty")
+	case name != "-":
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close() // only read from
+		from = file
+	case l.stdin == nil:
+		return nil, dfs.Errorf(dfs.Invalid, "standard input can be read only once; put one of the lists into a file")
+	default:
+		from, l.stdin = l.stdin, nil
+	}
+	content, err := io.ReadAll(io.LimitReader(from, maxListFile+1))
+	if len(content) > maxListFile {
+		return nil, dfs.Errorf(dfs.TooLarge, "%s is larger than %d MiB; split it", name, maxListFile>>20)
+	}
+	return content, err
+}

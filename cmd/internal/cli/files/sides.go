@@ -1,0 +1,125 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// remotePrefix marks the operands of sync and check that are in the cluster.
+const remotePrefix = "dfs:"
+
+// side is an operand of sync or check.
+type side struct {
+	transfer.Location
+	typed string
+	slash bool // it is written as a directory
+}
+
+// prefixLike matches what rsync and rclone would take for a host or a remote, but not a name with
+// a time of day in it.
+var prefixLike = regexp.MustCompile(`^([A-Za-z]{1,4}:|[^/:]*:(/|$))`)
+
+// checkLocal refuses a local path that looks like a mistyped path in the cluster.
+func checkLocal(text string) error {
+	if prefix := prefixLike.FindString(text); prefix != "" {
+		return arguments.Errorf("%s is taken for a local path, but starts with %s; the only prefix is dfs:, and only sync and check have it: write ./%s for a local path", text, strings.TrimSuffix(prefix, "/"), text)
+	}
+	return nil
+}
+
+func parseSide(text string) (side, error) {
+	s := side{typed: text}
+	s.Path, s.Remote = strings.CutPrefix(text, remotePrefix)
+	s.slash = strings.HasSuffix(s.Path, "/") || strings.HasSuffix("/"+s.Path, "/.") || strings.HasSuffix("/"+s.Path, "/..")
+	if !s.Remote {
+		return s, checkLocal(text)
+	}
+	if s.Path == "" {
+		return s, nil
+	}
+	path, _, err := remoteSource(s.Path)
+	s.Path = path.String()
+	return s, err
+}
+
+// parseSides reads SRC and DST. If SRC is a file and DST a directory, the result is the file of
+// that name in DST.
+func parseSides(ctx context.Context, c *client.Client, args []string) (from, to side, isDir bool, err error) {
+	if from, err = parseSide(args[0]); err != nil {
+		return from, to, false, err
+	}
+	if to, err = parseSide(args[1]); err != nil {
+		return from, to, false, err
+	}
+	if from.Path == "" || to.Path == "" || !from.Remote && !to.Remote {
+		return from, to, false, arguments.Errorf("both sides need a path, and one must be in the cluster: write it like dfs:/photos")
+	}
+	exists, isDir, err := from.stat(ctx, c)
+	if err != nil || isDir || !exists { // the transfer reports a source that is missing
+		return from, to, isDir, err
+	}
+	_, intoDir, err := to.stat(ctx, c)
+	if err == nil && (intoDir || to.slash) {
+		to.Path = path.Join(to.Path, path.Base(from.Path))
+	}
+	return from, to, false, err
+}
+
+// stat follows links, and refuses a file that is written as a directory.
+func (s side) stat(ctx context.Context, c *client.Client) (exists, isDir bool, err error) {
+	var info fs.FileInfo
+	if s.Remote {
+		var entry client.Entry
+		entry, err = c.Stat(ctx, s.Path)
+		info = entry.Info()
+	} else {
+		info, err = os.Stat(s.Path)
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, false, nil
+	case err != nil:
+		return false, false, err
+	case s.slash && !info.IsDir():
+		return true, false, dfs.Errorf(dfs.NotDirectory, "%s ends in a slash, but is not a directory", s.typed)
+	}
+	return true, info.IsDir(), nil
+}
+
+// name returns the last name of the path, also of ".".
+func (s side) name() string {
+	if absolute, err := filepath.Abs(s.Path); err == nil {
+		return filepath.Base(absolute)
+	}
+	return ""
+}
+
+// visibleNames returns the names in a directory that do not start with a dot.
+func (s side) visibleNames(ctx context.Context, c *client.Client) (map[string]bool, error) {
+	files, dir := os.DirFS(s.Path), "."
+	if s.Remote {
+		files, dir = c.FS(ctx), path.Clean("."+s.Path)
+	}
+	entries, err := fs.ReadDir(files, dir)
+	names := make(map[string]bool)
+	for _, entry := range entries {
+		if entry.Name()[0] != '.' {
+			names[entry.Name()] = true
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return names, err
+}
