@@ -96,6 +96,9 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 	if err := tx.reveal(top, dfs.Root, c.To, at); err != nil {
 		return Result{}, err
 	}
+	if tx.mayOnlyAdd(c.To) {
+		tx.dropSettings(top.ID) // below it, a copy has no lifecycle rules, and no bucket for CORS rules
+	}
 	tx.endLease(job)
 	return Result{ID: top.Version()}, nil
 }

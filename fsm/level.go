@@ -20,7 +20,7 @@ import (
 //	3  keys, secrets and enrolments; entries that say who has asked
 //	4  attributes, links, copies, snapshots of directories, trash, quotas, leases, events; tails of commands
 //	5  anchors; directories that are pruned once they are empty; lifecycle rules
-//	6  stricter grants for copies and restores
+//	6  stricter grants for copies, restores and renames; public grants cover no snapshots
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
 	MaxLevel uint64 = 6 // the highest
@@ -115,8 +115,13 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	}
 	measured := s.bounded()
 	s.level, s.needs = level, needs
-	s.tree.Reserved = level >= NamespaceLevel
+	s.configureTree()
 	if s.bounded() && !measured {
 		s.tree.Measure()
 	}
+}
+
+// configureTree tells the tree which of its rules hold at the level.
+func (s *tables) configureTree() {
+	s.tree.Reserved, s.tree.CopiesDropLifecycle = s.level >= NamespaceLevel, s.level >= GrantsLevel
 }

@@ -141,7 +141,7 @@ func (m *Machine) apply(e *entry) (Result, error) {
 	if level := levelOf(e.Number, e.command); level > s.level {
 		return Result{}, dfs.Errorf(dfs.Conflict, "this change needs level %d and the cluster is at level %d: see 'dfs admin upgrade status'", level, s.level)
 	}
-	view, err := s.As(e.Caller)
+	view, err := s.view(e.Caller, GrantsLevel)
 	if err == nil {
 		err = view.Permit(e.command)
 	}

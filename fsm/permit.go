@@ -17,7 +17,8 @@ func (v View) Permit(command Command) error {
 	}
 	switch c := command.(type) {
 	case *Mkdir:
-		if _, deletes := orZero(c.Terms).Attributes.Get(dfs.AttrLifecycle); deletes && v.state.level >= FacesLevel {
+		attributes := orZero(c.Terms).Attributes
+		if _, deletes := attributes.Get(dfs.AttrLifecycle); deletes && v.state.level >= FacesLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
 			return v.Demand(dfs.RightWrite, c.Path)
 		}
 		return v.Demand(dfs.RightAdd, c.Path)
@@ -37,7 +38,7 @@ func (v View) Permit(command Command) error {
 	case *SetReplication:
 		return v.Demand(dfs.RightWrite, c.Path)
 	case *Rename:
-		return cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To))
+		return cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To), v.demandMove(c))
 	case *Adopt:
 		_, _, err := v.find(dfs.RightRead, c.Source)
 		return cmp.Or(v.demandUpload(c.Upload, nil), err)
@@ -55,7 +56,7 @@ func (v View) Permit(command Command) error {
 	case *SetQuota:
 		return v.demandQuota(c.Path)
 	case *Restore:
-		return cmp.Or(v.demandTrash(c.ID), v.Demand(dfs.RightAdd, c.To))
+		return cmp.Or(v.demandTrash(c.ID), v.Demand(dfs.RightAdd, c.To), v.demandRestore(c))
 	case *EmptyTrash:
 		return v.demandTrash(c.IDs...)
 	case *TakeLease:
@@ -140,10 +141,45 @@ func (v View) demandRemoval(path dfs.Path) error {
 	if err := v.Demand(dfs.RightWrite, path); err != nil {
 		return err
 	}
-	if dir, err := v.state.tree.Directory(path); err == nil && v.state.tree.QuotaOf(dir) != (dfs.Quota{}) {
-		return v.demandQuota(path)
+	if dir, err := v.state.tree.Directory(path); err == nil {
+		return v.demandQuotas(dir, path)
 	}
 	return nil
+}
+
+// demandQuotas judges the quotas that leave or reach a path along with a directory.
+func (v View) demandQuotas(dir *tree.Inode, path dfs.Path) error {
+	switch {
+	case v.state.tree.QuotaOf(dir) != dfs.Quota{}:
+		return v.demandQuota(path) // whoever passes also owns all below
+	case v.state.level >= GrantsLevel && !v.May(dfs.RightOwn, path) && v.state.tree.HasQuotaBelow(dir):
+		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: a directory in %s has a quota, or would bring one; remove that quota first, or ask for the grant own:%[2]s", v.Key(), path)
+	}
+	return nil
+}
+
+// demandMove keeps a rename from bringing a quota to where the caller could set none.
+func (v View) demandMove(c *Rename) error {
+	if v.state.level < GrantsLevel {
+		return nil
+	}
+	if dir, err := v.state.tree.Directory(c.From); err == nil {
+		return v.demandQuotas(dir, c.To)
+	}
+	return nil
+}
+
+// demandRestore keeps a directory from the trash from bringing quotas or snapshots to where the
+// caller could make none.
+func (v View) demandRestore(c *Restore) error {
+	item, dir := v.state.tree.InTrash(c.ID)
+	if v.state.level < GrantsLevel || item == nil || !dir.Directory || c.To == item.Path {
+		return nil
+	}
+	if inside, _ := v.state.tree.Usage(dir); inside.Snapshots > 0 && !v.May(dfs.RightWrite, c.To) {
+		return dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this directory has snapshots; restore it where the key may write, and copy it from there", v.Key(), c.To)
+	}
+	return v.demandQuotas(dir, c.To)
 }
 
 // demandQuota leaves a quota to those above the directory: its own users are whom it bounds.

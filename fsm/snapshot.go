@@ -54,7 +54,7 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	}
 	if x.Reads() {
 		s.needs, s.level, s.generation, s.clusterID, s.applied = h.Needs, h.Level, h.Generation, h.Cluster, h.Applied
-		s.tree.Reserved = s.level >= NamespaceLevel
+		s.configureTree()
 	}
 	s.tree.Code(x, s.bounded())
 	s.store.CodeChunks(x)

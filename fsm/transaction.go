@@ -26,6 +26,18 @@ func (tx *transaction) checkLocks(c *dfs.Condition, path dfs.Path, deep bool) er
 	return tx.leases.Check(c, tx.acting.Key(), path, deep)
 }
 
+// mayOnlyAdd tells whether what the caller brings to a path must arrive without settings.
+func (tx *transaction) mayOnlyAdd(path dfs.Path) bool {
+	return tx.level >= GrantsLevel && !tx.acting.May(dfs.RightWrite, path)
+}
+
+// dropSettings removes from a directory what dfs.Attributes.HasSettings finds.
+func (tx *transaction) dropSettings(id uint64) {
+	if dir, _ := tx.tree.DirectoryByID(id); dir.Attributes().HasSettings() {
+		tx.setAttributes(dir, dir.Attributes().Without(dfs.AttrLifecycle).Without(dfs.AttrCORS))
+	}
+}
+
 // maxAnnounced is how many names a tree that appears at once may have for each to get an event.
 const maxAnnounced = 1024
 

@@ -33,7 +33,37 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{}, tx.reveal(n, item.Path, c.To, at)
+	var governed []uint64
+	if n.Directory && tx.mayOnlyAdd(c.To) {
+		if governed, err = tx.directoriesWithSettings(n, c.To); err != nil {
+			return Result{}, err
+		}
+	}
+	if err := tx.reveal(n, item.Path, c.To, at); err != nil {
+		return Result{}, err
+	}
+	for _, dir := range governed {
+		tx.dropSettings(dir)
+	}
+	return Result{}, nil
+}
+
+// maxRestoreSearch is how many names a restore looks at for settings: everybody waits meanwhile.
+const maxRestoreSearch = 4096
+
+// directoriesWithSettings returns the IDs of those in the tree top, which is to be restored at to.
+func (tx *transaction) directoriesWithSettings(top *tree.Inode, to dfs.Path) (ids []uint64, _ error) {
+	collect := func(dir *tree.Inode) bool {
+		if dir.Attributes().HasSettings() {
+			ids = append(ids, dir.ID)
+		}
+		return false
+	}
+	collect(top)
+	if _, complete := tx.tree.SearchBelow(top, maxRestoreSearch, collect); !complete {
+		return nil, dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this directory is too large to check for lifecycle rules; restore it where the key may write, and copy it from there", tx.acting.Key(), to)
+	}
+	return ids, nil
 }
 
 // reveal moves n from below a hidden root into the namespace.

@@ -17,8 +17,15 @@ type View struct {
 }
 
 // As returns the view of a caller. Errors: dfs.Unauthenticated.
-func (s *State) As(by access.Caller) (View, error) {
+func (s *State) As(by access.Caller) (View, error) { return s.view(by, NamespaceLevel) }
+
+// view keeps the snapshots of public directories private from a level on. Queries can do so as
+// soon as there are snapshots; commands must be judged as the older members of the group do.
+func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 	rights, err := s.keys.RightsOf(by)
+	if s.level >= privateFrom {
+		rights = rights.WithPrivateSnapshots()
+	}
 	return View{rights, s}, err
 }
 

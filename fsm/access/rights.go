@@ -2,6 +2,7 @@ package access
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -18,6 +19,7 @@ type Rights struct {
 	id                 dfs.KeyID
 	admin              bool
 	own, maker, public *Key // each may be nil
+	privateSnapshots   bool // see WithPrivateSnapshots
 }
 
 // RightsOf finds the rights of a caller. Errors: dfs.Unauthenticated when the key was
@@ -61,7 +63,28 @@ func (r Rights) Admin() bool { return r.admin }
 
 // May tells whether the caller has a right at a path.
 func (r Rights) May(right dfs.Right, path dfs.Path) bool {
-	return r.admin || r.public.has(right, path) || r.own.has(right, path) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, path))
+	return r.admin || r.published(right, path) || r.own.has(right, path) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, path))
+}
+
+// WithPrivateSnapshots returns rights in which a grant to dfs.Anonymous covers no snapshot below
+// its path: what is deleted from a public directory is public no longer. A grant that names a
+// snapshot itself still publishes it.
+func (r Rights) WithPrivateSnapshots() Rights {
+	r.privateSnapshots = true
+	return r
+}
+
+// published tells whether everybody has a right at a path.
+func (r Rights) published(right dfs.Right, path dfs.Path) bool {
+	return slices.ContainsFunc(r.public.grants(), func(g dfs.Grant) bool {
+		return g.Includes(dfs.Grant{Right: right, Path: path}) && !(r.privateSnapshots && entersSnapshot(g.Path, path))
+	})
+}
+
+// entersSnapshot tells whether the way from dir down to path leads through dfs.SnapshotDir.
+func entersSnapshot(dir, path dfs.Path) bool {
+	below := strings.TrimPrefix(path.String(), strings.TrimSuffix(dir.String(), "/"))
+	return strings.Contains(below+"/", "/"+dfs.SnapshotDir+"/")
 }
 
 // Anywhere tells whether the caller has a right at any path.

@@ -61,6 +61,9 @@ func (t *Tree) duplicate(n *Inode) *Inode {
 	c := *n
 	c.ID, c.Below = 0, Extent{}
 	c.SetVersion(0)
+	if c.Directory && t.CopiesDropLifecycle && c.Attributes().HasSettings() {
+		c.SetAttributes(c.Attributes().Without(dfs.AttrLifecycle))
+	}
 	t.refs.Retain(c.Chunks())
 	return &c
 }

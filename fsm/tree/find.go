@@ -40,3 +40,20 @@ func (t *Tree) Changeable(named dfs.Path, inode uint64) (*Inode, dfs.Path, error
 func ReplacedMeanwhile(path dfs.Path) error {
 	return dfs.Errorf(dfs.Conflict, "%s was replaced, moved or deleted meanwhile; look at it, then try again", path)
 }
+
+// SearchBelow tells whether match accepts a directory below top. It looks at no more than limit
+// names; known is false when those did not decide it.
+func (t *Tree) SearchBelow(top *Inode, limit int, match func(*Inode) bool) (found, known bool) {
+	for dirs := []*Inode{top}; len(dirs) > 0 && !found && limit >= 0; dirs = dirs[1:] {
+		if inside, _ := t.Usage(dirs[0]); inside.Directories == 0 {
+			continue
+		}
+		t.Children(dirs[0].ID, "", func(n *Inode) bool {
+			if limit--; n.Directory {
+				found, dirs = match(n), append(dirs, n)
+			}
+			return !found && limit >= 0
+		})
+	}
+	return found, found || limit >= 0
+}

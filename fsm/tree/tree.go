@@ -33,7 +33,10 @@ type References interface {
 type Tree struct {
 	NextID   uint64 // see NewID
 	Reserved bool   // nothing new may be called dfs.SnapshotDir
-	refs     References
+	// CopiesDropLifecycle leaves dfs.AttrLifecycle out of copies of directories. IDs are counted
+	// up, so a rule could be written beforehand for the ID that a copy will get.
+	CopiesDropLifecycle bool
+	refs                References
 
 	index
 	history  history
@@ -55,7 +58,7 @@ func New(refs References) Tree {
 // Copy returns a tree that later changes of t do not reach.
 func (t *Tree) Copy(refs References) Tree {
 	return Tree{
-		NextID: t.NextID, Reserved: t.Reserved, refs: refs,
+		NextID: t.NextID, Reserved: t.Reserved, CopiesDropLifecycle: t.CopiesDropLifecycle, refs: refs,
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
 	}

@@ -219,6 +219,19 @@ func (t *Tree) Held() dfs.Usage { return t.accounts.used(Root) }
 // QuotaOf returns the quota of a directory itself.
 func (t *Tree) QuotaOf(dir *Inode) dfs.Quota { return t.accounts.quotaOf(dir.ID) }
 
+// HasQuotaBelow tells whether a directory below top has a quota. It goes through the names below
+// top or through all quotas, whichever are fewer.
+func (t *Tree) HasQuotaBelow(top *Inode) bool {
+	found, known := t.SearchBelow(top, t.accounts.quotas.Len(), func(n *Inode) bool { return t.QuotaOf(n) != dfs.Quota{} })
+	if known {
+		return found
+	}
+	for bounded := range t.accounts.quotas.Scan {
+		t.climb(bounded, func(dir uint64) { found = found || dir == top.ID && dir != bounded })
+	}
+	return found
+}
+
 // SetQuota bounds a directory; the zero Quota frees it. Errors: dfs.Invalid, also for less
 // than is used.
 func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {

@@ -37,7 +37,7 @@ const (
 	attrUpload      = "content-upload" // the ID of the multipart upload that made it
 
 	attrCreated   = "s3-created"            // of a bucket or an upload
-	attrCORS      = "s3-cors"               // of a bucket, as XML
+	attrCORS      = dfs.AttrCORS            // of a bucket, as XML
 	attrAlgorithm = "s3-checksum-algorithm" // of an upload
 	attrKind      = "s3-checksum-type"      // likewise
 )

@@ -24,6 +24,7 @@ const (
 	AttrMode   = "mode"    // permission bits in octal; kept, never enforced
 	AttrMTime  = "mtime"   // RFC 3339; shown in place of the time of the commit
 	AttrTarget = "symlink" // where a symbolic link leads; nobody can set or remove it
+	AttrCORS   = "s3-cors" // of a bucket: which web pages may use it, as XML
 )
 
 // boundToContent tells whether an attribute is wrong once the content has changed.
@@ -114,6 +115,25 @@ func (a Attributes) MTime(committed time.Time) time.Time {
 		committed, _ = time.Parse(time.RFC3339Nano, text) // checkAttribute has seen it
 	}
 	return committed.UTC()
+}
+
+// HasSettings tells whether the attributes of a directory govern what others store in it. To
+// bring those to a path needs the right to write there, not just to add.
+func (a Attributes) HasSettings() bool {
+	_, lifecycle := a.Get(AttrLifecycle)
+	_, cors := a.Get(AttrCORS)
+	return lifecycle || cors
+}
+
+// Without returns the attributes other than one.
+func (a Attributes) Without(unwanted string) Attributes {
+	var rest strings.Builder
+	for name, value := range a.All() {
+		if name != unwanted {
+			rest.WriteString(name + "\x00" + value + "\x00")
+		}
+	}
+	return Attributes(rest.String())
 }
 
 // Change removes some attributes and then sets others. Errors: Invalid, TooLarge.
