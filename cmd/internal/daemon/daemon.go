@@ -229,7 +229,7 @@ func (c *Console) newDaemonFlags(role settings.Role, synopsis string, lists ...s
 func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
 	f.StringVar(secretFile, "secret-file", os.Getenv(arguments.SecretFileVariable), "`file` with "+what+"; without it only this machine is answered; its default is $"+arguments.SecretFileVariable)
 	f.BoolVar(insecure, "insecure", false, "let everybody on the network do everything; with -secret-file, until 'dfs admin secure require'")
-	f.BoolVar(linkLocal, "allow-link-local", false, "also dial daemons at link-local addresses, where clouds hand out credentials")
+	f.BoolVar(linkLocal, "allow-link-local", false, "also dial link-local addresses, where clouds hand out credentials; backups to S3 need it to use the role of the machine")
 }
 
 // parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has

@@ -153,7 +153,7 @@ func setBackupShelf(config *namenode.Config) error {
 	if !bucket.IsURL(config.BackupDir) {
 		return nil
 	}
-	shelf, err := bucket.Open(context.Background(), config.BackupDir)
+	shelf, err := bucket.Options{AllowLinkLocal: config.AllowLinkLocal}.Open(context.Background(), config.BackupDir)
 	if err != nil {
 		return arguments.Errorf("-backup-dir: %s", err)
 	}

@@ -64,12 +64,14 @@ func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, 
 
 func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	var config renewal.RestoreConfig
+	var reach bucket.Options
 	var id string
 	f := flag.NewFlagSet("namenode restore", flag.ContinueOnError)
 	f.StringVar(&id, "id", "", "`ID` of the NameNode; one that the backup knows is best")
 	f.StringVar(&config.MetaDir, "meta-dir", "", "`directory` to make")
 	f.StringVar(&config.RaftAddr, "raft-addr", "", "`host:port` that other NameNodes will reach it by (default: as the backup says)")
 	f.StringVar(&config.URL, "advertise", "", "base `URL` that others will reach it by (default: as the backup says)")
+	f.BoolVar(&reach.AllowLinkLocal, "allow-link-local", false, "for a bucket: ask the instance metadata service for the role of the machine")
 	rest, err := c.parseRenewal(f, restoreSynopsis, args, 1)
 	if err != nil {
 		return unlessHelp(err)
@@ -82,7 +84,7 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	}
 	config.ID, config.File = dfs.NodeID(id), rest[0]
 	if bucket.IsURL(config.File) {
-		shelf, name, err := bucket.Find(ctx, config.File)
+		shelf, name, err := reach.Find(ctx, config.File)
 		if err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ func (c *Client) newCarrier(handshake func(context.Context, net.Conn) (net.Conn,
 		Handshake: handshake,
 	}
 	if c.config.RefuseLinkLocal {
-		config.Control = refuseLinkLocal
+		config.Control = RefuseLinkLocal
 	}
 	return transport.New(config)
 }
@@ -103,8 +103,9 @@ func (s *secured) mayGoPlain(to *url.URL) bool {
 	return to.Scheme == "http" && (s.party.Mode == dfs.ModeMixed || s.party.Mode == "" && dfs.IsLoopback(to.Host))
 }
 
-// refuseLinkLocal judges an address after its name was resolved, so that no name can hide it.
-func refuseLinkLocal(_, address string, _ syscall.RawConn) error {
+// RefuseLinkLocal is a Control of a net.Dialer. It judges an address after its name was resolved,
+// so that no name can hide it.
+func RefuseLinkLocal(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"path"
 	"slices"
@@ -15,13 +16,18 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 	"github.com/aws/smithy-go/logging"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
 
@@ -45,9 +51,27 @@ type Bucket struct {
 // IsURL tells whether a place for backups is meant as a URL, and not as a path.
 func IsURL(place string) bool { return strings.Contains(place, "://") }
 
+// Options say how a bucket is reached.
+type Options struct {
+	// AllowLinkLocal lets the client ask the instance metadata service for the role of the
+	// machine, and dial other link-local addresses.
+	AllowLinkLocal bool
+}
+
+// Open is Options.Open with the zero Options.
+func Open(ctx context.Context, url string) (*Bucket, error) { return Options{}.Open(ctx, url) }
+
+// Find is Options.Find with the zero Options.
+func Find(ctx context.Context, url string) (b *Bucket, name string, err error) {
+	return Options{}.Find(ctx, url)
+}
+
 // Open returns the Bucket of a URL, s3://BUCKET or s3://BUCKET/PREFIX. It calls nobody yet.
 // Errors: dfs.Invalid; they do not repeat the URL, which may have a password in it.
-func Open(ctx context.Context, url string) (*Bucket, error) {
+func (o Options) Open(ctx context.Context, url string) (*Bucket, error) { return o.open(ctx, url) }
+
+// open takes settings of AWS that count before the environment, and after the Options.
+func (o Options) open(ctx context.Context, url string, settings ...func(*config.LoadOptions) error) (*Bucket, error) {
 	rest, ok := strings.CutPrefix(url, scheme)
 	name, prefix, _ := strings.Cut(rest, "/")
 	prefix = strings.TrimSuffix(prefix, "/")
@@ -57,9 +81,7 @@ func Open(ctx context.Context, url string) (*Bucket, error) {
 	if prefix != "" {
 		prefix += "/"
 	}
-	// An hour lies between two backups: no connection is worth keeping.
-	calls := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) { t.ResponseHeaderTimeout, t.DisableKeepAlives = callTimeout, true })
-	found, err := config.LoadDefaultConfig(ctx, config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(calls), config.WithLogger(logging.Nop{}))
+	found, err := config.LoadDefaultConfig(ctx, append(settings, o.settings()...)...)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the settings of AWS cannot be read: %w", err)
 	}
@@ -67,17 +89,41 @@ func Open(ctx context.Context, url string) (*Bucket, error) {
 		o.UsePathStyle = o.BaseEndpoint != nil // other stores seldom have a host name for each bucket
 		// Not all stores know the checksums of AWS, and a backup has its own.
 		o.RequestChecksumCalculation, o.ResponseChecksumValidation = aws.RequestChecksumCalculationWhenRequired, aws.ResponseChecksumValidationWhenRequired
+		// A bucket with Object Lock refuses an object or a part without a checksum. Every store knows Content-MD5.
+		o.APIOptions = append(o.APIOptions, smithyhttp.AddContentChecksumMiddleware)
 	})
 	return &Bucket{client, name, prefix}, nil
 }
 
+func (o Options) settings() []func(*config.LoadOptions) error {
+	// An hour lies between two backups: no connection is worth keeping.
+	calls := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) { t.ResponseHeaderTimeout, t.DisableKeepAlives = callTimeout, true })
+	all := []func(*config.LoadOptions) error{config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{})}
+	if !o.AllowLinkLocal {
+		calls = calls.WithDialerOptions(func(d *net.Dialer) { d.Control = peer.RefuseLinkLocal })
+		all = append(all, config.WithEC2IMDSClientEnableState(imds.ClientDisabled),
+			config.WithEC2RoleCredentialOptions(func(role *ec2rolecreds.Options) { role.Client = noMetadata{} }),
+			config.WithEndpointCredentialOptions(func(container *endpointcreds.Options) { container.HTTPClient = calls }))
+	}
+	return append(all, config.WithHTTPClient(calls))
+}
+
+var errNoKey = errors.New("no key was found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give -allow-link-local to use the role of the machine")
+
+// noMetadata stands in for the instance metadata service, so that the error names the flag.
+type noMetadata struct{}
+
+func (noMetadata) GetMetadata(context.Context, *imds.GetMetadataInput, ...func(*imds.Options)) (*imds.GetMetadataOutput, error) {
+	return nil, errNoKey
+}
+
 // Find returns the shelf and the name of the backup at a URL. When that names no backup but a
 // prefix, it is the newest good one there. Errors: those of Open and of backup.Latest.
-func Find(ctx context.Context, url string) (b *Bucket, name string, err error) {
+func (o Options) Find(ctx context.Context, url string) (b *Bucket, name string, err error) {
 	if backup.IsName(path.Base(url)) {
 		url, name = path.Split(url)
 	}
-	if b, err = Open(ctx, url); err != nil || name != "" {
+	if b, err = o.Open(ctx, url); err != nil || name != "" {
 		return b, name, err
 	}
 	name, err = backup.Latest(ctx, b)
@@ -192,6 +238,9 @@ func (b *Bucket) failed(what, name string, err error) error {
 	why := err.Error()
 	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok {
 		why = "the credential_process has failed; run it by hand" // the error quotes what it printed
+	}
+	if errors.Is(err, errNoKey) {
+		why = errNoKey.Error()
 	}
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
 		if refusal.ErrorCode() == "NoSuchKey" {
