@@ -44,6 +44,10 @@ type Config struct {
 	// reader of what is published gives the fingerprint of the cluster for that; with "",
 	// https encrypts and does not prove who answers.
 	Credential string
+	// SecretFile names the file that Credential was read from, if that is the secret of the
+	// cluster. The client then follows changes of the file, and keeps working when the secret
+	// is rotated. It is ignored for a key, which a rotation does not affect.
+	SecretFile string
 
 	// Notice, when set, is told a sentence for the user when something is waited
 	// for: once for the NameNodes, and once in each download. It is called from
@@ -86,11 +90,10 @@ func newClient(config Config) (*Client, error) {
 		config.Notice = func(string) {}
 	}
 	timeout := orDefault(config.Timeout, defaultTimeout)
-	own, err := credential.ParseParty(config.Credential)
+	party, err := credential.FollowParty(config.Credential, config.SecretFile)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
-	party := func() *credential.Party { return own }
 	var told sync.Once
 	names, err := leader.New(leader.Config{Endpoints: config.NameNodes, Setting: "--namenodes", Party: party, Logger: config.Logger, Notice: func(reason string) {
 		told.Do(func() {

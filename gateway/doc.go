@@ -4,6 +4,8 @@
 //
 //   - gate.go: the cluster, TLS, metrics and the audit log of one process
 //   - users.go: from a key, or the name of one, to a client
+//   - keyforms.go: the texts that one key has after rotations of the secret
+//   - health.go: whether the gateway can serve
 //   - exchange.go: the HTTP server, and the bounds of one request
 //   - cork.go: short answers in one write
 //   - allowance.go: how transfers share the memory

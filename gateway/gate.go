@@ -60,6 +60,8 @@ type Gate struct {
 	strange *semaphore.Weighted // lookups of keys that are not known yet
 
 	unknownNames *rate.Limiter
+	fingerprints atomic.Pointer[[]string] // of the cluster's secrets, the current one first
+	health       healthCheck
 
 	connections *admission.Connections
 	budget      *admission.Budget
@@ -200,7 +202,7 @@ func (g *Gate) register() {
 func (g *Gate) ServeMetrics(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(g.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
-	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, `{"status":"ok"}`) })
+	mux.HandleFunc("GET /health", g.serveHealth)
 	return g.serve(ctx, listener, mux)
 }
 

@@ -92,7 +92,7 @@ func (g *Gate) KeyOf(name string) (string, error) {
 
 func (g *Gate) reveal(name string, known bool) (string, error) {
 	if own, err := credential.ParseKey(g.config.Client.Credential); err == nil && string(own.ID) == name {
-		return own.Text(), nil
+		return own.Text(), g.learnFingerprints()
 	}
 	if _, err := dfs.ParseKeyID(name); err != nil {
 		return "", dfs.Errorf(dfs.NotFound, "%w", err)
@@ -107,6 +107,9 @@ func (g *Gate) reveal(name string, known bool) (string, error) {
 	text, err := admin.New(g.Own.Client).RevealKey(g.ctx, name)
 	if errors.Is(err, client.ErrForbidden) {
 		err = dfs.Errorf(dfs.NotFound, "this gateway serves only its own key: %w", err)
+	}
+	if err == nil && !g.hasNewestFingerprint(text) {
+		err = g.learnFingerprints()
 	}
 	return text, err
 }

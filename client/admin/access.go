@@ -27,6 +27,7 @@ type Change struct {
 	ID        string   `json:"id,omitempty"`        // of Key
 	Key       string   `json:"key,omitempty"`       // that was made or renewed: its holder's client.Config.Credential
 	Unreached []string `json:"unreached,omitempty"` // daemons that learn of the change when they are back
+	Warnings  []string `json:"warnings,omitempty"`  // about grants that were given and cannot apply
 }
 
 // Identity is whom the cluster takes the caller for. It has neither Role nor Key where
@@ -44,6 +45,16 @@ func (i Identity) Open() bool { return dfs.Mode(i.Mode).IsOpen() }
 func (c *Client) Whoami(ctx context.Context, fresh Freshness) (who Identity, err error) {
 	err = c.call(ctx, protocol.Whoami, leader.Call{Query: fresh.query(), Out: &who})
 	return who, err
+}
+
+// Fingerprints returns those of the secrets that the cluster has used, the current one first.
+// NameNodes before version 0.6.0 tell none.
+func (c *Client) Fingerprints(ctx context.Context) ([]string, error) {
+	var reply struct {
+		Fingerprints []string `json:"fingerprints"`
+	}
+	err := c.call(ctx, protocol.Whoami, leader.Call{Out: &reply})
+	return reply.Fingerprints, err
 }
 
 // Keys returns the keys that the caller may change, by ID.

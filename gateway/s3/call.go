@@ -36,7 +36,8 @@ type call struct {
 	body  io.Reader              // as the library gets it
 	send  func(status int) error // the content of an object, when the library has made the headers
 
-	reserved bool // memory for a copy
+	reserved bool  // memory for a copy
+	refused  error // by the library
 
 	// Set by enter.
 	user        gateway.User
@@ -88,7 +89,7 @@ func in[T any](ctx context.Context, bucket string, do func(*call) (T, error)) (o
 func (c *call) enter(bucket, key string) (err error) {
 	c.user, c.bucket, c.dir = c.face.gate.Anonymous, bucket, path.Join(c.face.root.String(), bucket)
 	if key != "" {
-		c.user, err = c.face.gate.Login(c.Context, key)
+		c.user, err = c.face.gate.Login(c.Context, c.face.gate.KeyForm(key, 0)) // an old form trusts an old CA
 	}
 	if err == nil {
 		c.Admit(c.user)

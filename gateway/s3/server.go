@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"net/http"
@@ -45,7 +46,7 @@ type Face struct {
 	gate     *gateway.Gate
 	config   Config
 	root     dfs.Path
-	handler  fasthttp.RequestHandler
+	handlers handlers
 	contexts sync.Pool // of *fasthttp.RequestCtx
 
 	signingKeys *lru.Cache[[2]string, []byte] // by secret and scope
@@ -64,8 +65,17 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 	f := &Face{gate: gate, config: config, root: root}
 	f.signingKeys, _ = lru.New[[2]string, []byte](256) // it fails only for a size below 1
 	f.contexts.New = func() any { return new(fasthttp.RequestCtx) }
+	if _, err := f.handlerFor(0); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// newHandler returns an instance of the library that checks signatures against one form of each key.
+func (f *Face) newHandler(form int) (fasthttp.RequestHandler, error) {
+	gate, config := f.gate, f.config
 	// The library wants an account that may do everything. Nobody gets to know it.
-	nobody, keys := middlewares.RootUserConfig{Access: rand.Text(), Secret: rand.Text()}, accounts{gate: gate}
+	nobody, keys := middlewares.RootUserConfig{Access: rand.Text(), Secret: rand.Text()}, accounts{gate: gate, form: form}
 	server, err := s3api.New(store{}, nobody, config.Region, keys, nil, nil, nil, observer{},
 		s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithDisableACL(), s3api.WithHostStyle(config.Domain), s3api.WithConcurrencyLimiter(math.MaxInt32, math.MaxInt32),
 		s3api.WithMiddleware("/", f.before), s3api.WithMiddleware("/", f.lifecycleRoutes(nobody, keys)))
@@ -84,8 +94,7 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 			route.Handlers = slices.Concat([]fiber.Handler{anybody}, route.Handlers)
 		}
 	}
-	f.handler = app.Handler()
-	return f, nil
+	return app.Handler(), nil
 }
 
 // Serve implements gateway.Face.
@@ -96,10 +105,9 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 		return err
 	}
 	c.inner = f.contexts.Get().(*fasthttp.RequestCtx)
-	if err := c.translate(); err != nil {
+	if err := c.dispatch(); err != nil {
 		return err
 	}
-	f.handler(c.inner)
 	response := &c.inner.Response
 	passHeaders(&response.Header, x)
 	status, err := response.StatusCode(), error(nil)
@@ -145,7 +153,7 @@ func (f *Face) Refuse(x *gateway.Exchange, err error) {
 
 // translate hands the request to the library as it came, for the signature covers it. The headers
 // go as text, because that is where the library looks for metadata.
-func (c *call) translate() error {
+func (c *call) translate(body io.Reader) error {
 	r, request := c.Request, &c.inner.Request
 	c.inner.Init2(noConn{}, nil, true)
 	c.inner.ResetUserValues()
@@ -160,8 +168,8 @@ func (c *call) translate() error {
 	if err := request.Header.Read(bufio.NewReaderSize(head, head.Len())); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the headers of the request cannot be read") // err repeats them, with the signature
 	}
-	if c.body = c.Exchange; utils.IsStreamingPayload(r.Header.Get("X-Amz-Content-Sha256")) {
-		c.body = newFraming(c.Exchange)
+	if c.body = body; utils.IsStreamingPayload(r.Header.Get("X-Amz-Content-Sha256")) {
+		c.body = newFraming(body)
 	}
 	if r.ContentLength != 0 {
 		request.SetBodyStream(c.body, int(r.ContentLength))
@@ -255,6 +263,7 @@ func (f *Face) trust(ctx fiber.Ctx, c *call) (err error) {
 type accounts struct {
 	auth.IAMServiceSingle
 	gate *gateway.Gate
+	form int // see gateway.Gate.KeyForm
 }
 
 func (a accounts) GetUserAccount(name string) (auth.Account, error) {
@@ -265,6 +274,7 @@ func (a accounts) GetUserAccount(name string) (auth.Account, error) {
 	var err error
 	switch account.Secret, err = a.gate.KeyOf(name); dfs.CodeOf(err) {
 	case "":
+		account.Secret = a.gate.KeyForm(account.Secret, a.form)
 		return account, nil
 	case dfs.NotFound:
 		return auth.Account{}, auth.ErrNoSuchUser
@@ -275,8 +285,9 @@ func (a accounts) GetUserAccount(name string) (auth.Account, error) {
 // observer learns from the library what a request was.
 type observer struct{}
 
-func (observer) Send(ctx fiber.Ctx, _ error, action string, _ int64, _ int) {
-	callOf(ctx.RequestCtx()).Operation = strings.TrimPrefix(action, "s3_")
+func (observer) Send(ctx fiber.Ctx, err error, action string, _ int64, _ int) {
+	c := callOf(ctx.RequestCtx())
+	c.Operation, c.refused = strings.TrimPrefix(action, "s3_"), err
 }
 
 func (observer) Close() {}

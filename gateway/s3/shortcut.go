@@ -95,8 +95,11 @@ func (f *Face) signedBy(r *http.Request) (secret string, ok bool) {
 	if secret, err = f.gate.KeyOf(name); err != nil {
 		return "", false
 	}
-	want := sign(f.signingKey(secret, scope), scheme+"\n"+stamp+"\n"+scope+"\n"+hex.EncodeToString(hash[:]))
-	return secret, hmac.Equal([]byte(signature), hex.AppendEncode(nil, want))
+	for form := 0; form < f.gate.KeyForms() && !ok; form++ {
+		want := sign(f.signingKey(f.gate.KeyForm(secret, form), scope), scheme+"\n"+stamp+"\n"+scope+"\n"+hex.EncodeToString(hash[:]))
+		ok = hmac.Equal([]byte(signature), hex.AppendEncode(nil, want))
+	}
+	return secret, ok
 }
 
 func sign(key []byte, text string) []byte {

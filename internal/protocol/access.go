@@ -32,6 +32,8 @@ type WhoamiReply struct {
 	Mode dfs.Mode `json:"mode"`           // of the NameNode that answers
 	Role dfs.Role `json:"role,omitempty"` // of a caller with a certificate
 	Key  *Key     `json:"key,omitempty"`
+	// Fingerprints are those of the secrets that the cluster has used, the current one first.
+	Fingerprints []dfs.Fingerprint `json:"fingerprints,omitempty"`
 }
 
 // KeyRequest is the body of POST /keys/renew and POST /keys/remove.
@@ -52,6 +54,7 @@ type AccessReply struct {
 	ID        dfs.KeyID    `json:"id,omitempty"`        // of Key
 	Key       string       `json:"key,omitempty"`       // that was made or renewed, with its secret
 	Unreached []dfs.NodeID `json:"unreached,omitempty"` // daemons that have not confirmed the change yet
+	Warnings  []string     `json:"warnings,omitempty"`  // about grants that were given and cannot apply
 }
 
 // EnrollRequest is the body of POST /cluster/enroll. The certificate of the connection

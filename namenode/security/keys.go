@@ -18,6 +18,9 @@ func shown(key *access.Key) protocol.Key {
 
 func (s *Security) whoami(c *calls.Call) (calls.Reply, error) {
 	answer := protocol.WhoamiReply{Mode: c.Mode, Role: c.Peer.Role}
+	for _, secret := range slices.Backward(s.Guard.Keyring().Policy.Secrets) {
+		answer.Fingerprints = append(answer.Fingerprints, secret.Fingerprint)
+	}
 	err := s.State.ReadAs(c.By, func(_ fsm.View, state *fsm.State) error {
 		if key := state.Key(c.By.Key); key != nil {
 			answer.Key = new(shown(key))
@@ -89,7 +92,7 @@ func (s *Security) addKey(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	text, err := s.textOf(request.ID, result)
-	return calls.Created(protocol.AccessReply{ID: request.ID, Key: text}), err
+	return calls.Created(protocol.AccessReply{ID: request.ID, Key: text, Warnings: s.grantWarnings(request.ID, grants)}), err
 }
 
 // textOf writes down the key that a command has made. It takes the secret from the state:
@@ -142,5 +145,8 @@ func (s *Security) changeGrants(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	_, answer, err := s.change(c, &fsm.ChangeGrants{ID: request.ID, Revoked: revoked, Given: given}, request.Now)
+	if err == nil {
+		answer.Warnings = s.grantWarnings(request.ID, given)
+	}
 	return calls.OK(answer), err
 }

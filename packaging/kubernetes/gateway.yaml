@@ -49,8 +49,8 @@ spec:
           ports:
             - {name: s3, containerPort: 9100}
             - {name: metrics, containerPort: 9109}
-          livenessProbe:
-            httpGet: {port: 9109, path: /health}
+          livenessProbe: # /health also fails while the cluster is down, which no restart of the gateway cures
+            tcpSocket: {port: 9109}
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -117,6 +118,23 @@ NameNodes, calls wait for --timeout and then fail with EIO. See docs/connect/mou
 	return command
 }
 
+// covers tells whether a mount at dir would hide a file, or a link to it.
+func covers(dir, file string) bool {
+	mounted, err := os.Stat(dir)
+	if err != nil {
+		return false // nothing can be mounted there
+	}
+	target, _ := filepath.EvalSymlinks(file) // "" when there is no file
+	for _, name := range []string{file, target} {
+		for ; filepath.IsAbs(name) && name != filepath.Dir(name); name = filepath.Dir(name) {
+			if above, err := os.Stat(filepath.Dir(name)); err == nil && os.SameFile(above, mounted) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // serveMount calls announce when the mount works.
 func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() error) error {
 	if err := a.console.OpenLogs(); err != nil {
@@ -130,7 +148,12 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		level = hclog.Debug
 	}
 	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
-	c, err := a.Client(func(config *client.Config) { config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger })
+	c, err := a.Client(func(config *client.Config) {
+		config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger
+		if covers(m.Dir, config.SecretFile) {
+			config.SecretFile = "" // to read it again, the mount would wait for itself
+		}
+	})
 	if err != nil {
 		return err
 	}

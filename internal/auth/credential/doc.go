@@ -6,6 +6,7 @@
 //   - text.go, file.go: how secrets are written down and read
 //   - authority.go: the CA that follows from a secret, and what it certifies
 //   - party.go: one side of a connection: what it shows, and whom it believes
+//   - follow.go: the operator's side, which follows the secret file through rotations
 //   - seal.go: how the secrets of users lie in the replicated state
 //
 // Nothing here asks a clock whether a certificate is valid: daemons whose clocks are

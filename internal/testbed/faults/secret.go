@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -29,6 +30,30 @@ func (b *Bed) writeSecret() {
 	if err != nil {
 		b.t.Fatal(err)
 	}
+}
+
+// RotateSecret replaces the secret in the steps of the manual, and calls between after each. The
+// clients that the bed has made before are of no use afterwards.
+func (b *Bed) RotateSecret(between func()) {
+	b.t.Helper()
+	old, next := b.secret, credential.NewSecret()
+	b.leaks.Mark(next.Text(), next.Join().Text())
+	reload := func(lines string) {
+		if err := os.WriteFile(b.Path("secret"), []byte(lines), 0o600); err != nil {
+			b.t.Fatal(err)
+		}
+		for _, id := range b.NameNodes() {
+			b.Signal(id, syscall.SIGHUP)
+		}
+		between()
+	}
+	reload(old.Text() + "\n" + next.Text() + "\n")
+	for _, step := range [][2]string{{"use", "2"}, {"drop", "1"}} {
+		b.WaitUntil("secret "+step[0]+" is accepted", func() bool { return b.Command("admin", "secret", step[0], step[1]).Run() == nil })
+		between()
+	}
+	b.secret = next
+	reload(next.Text() + "\n")
 }
 
 func (b *Bed) firstMode() dfs.Mode {

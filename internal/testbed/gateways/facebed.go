@@ -3,6 +3,7 @@ package gateways
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/leak"
 )
@@ -45,7 +47,7 @@ func New(t testing.TB, config inproc.Config) *Bed {
 		b.must(cluster.Close())
 		leaks.Files(cluster.MetaDir("nn*"))
 	})
-	b.Operator, err = cluster.Client()
+	b.Operator, err = client.New(client.Config{NameNodes: b.URLs(), Credential: b.Credential(), SecretFile: b.SecretFile(), Logger: config.Logger.Named("client")})
 	b.must(err)
 	t.Cleanup(b.Operator.Close)
 	return b
@@ -66,6 +68,23 @@ func (b *Bed) Key(name string, grants ...string) string {
 	return change.Key
 }
 
+// Rotate replaces the secret of a cluster of one NameNode, in the steps of the manual. After each
+// step that changes which secrets count, it calls between.
+func (b *Bed) Rotate(between func()) {
+	b.t.Helper()
+	old, err := credential.ParseSecrets(b.Credential())
+	b.must(err)
+	next, operator := credential.NewSecret(), admin.New(b.Operator)
+	b.leaks.Mark(next.Text())
+	b.must(errors.Join(b.SetSecrets(old.All[0], next), b.NameNode("nn1").ReloadSecrets()))
+	_, err = operator.UseSecret(b.t.Context(), "2")
+	b.must(err)
+	between()
+	_, err = operator.DropSecret(b.t.Context(), "1")
+	b.must(errors.Join(err, b.SetSecrets(next), b.NameNode("nn1").ReloadSecrets()))
+	between()
+}
+
 // Logger returns one whose lines of all levels go to the test's log, and are searched for secrets.
 func (b *Bed) Logger(name string) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Trace, Output: io.MultiWriter(b.t.Output(), b.leaks)})
@@ -75,7 +94,7 @@ func (b *Bed) Logger(name string) hclog.Logger {
 func (b *Bed) Gate(change ...func(*gateway.Config)) *gateway.Gate {
 	b.t.Helper()
 	config := gateway.Config{
-		Client: client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
+		Client: client.Config{NameNodes: b.URLs(), Credential: b.Credential(), SecretFile: b.SecretFile()},
 		Logger: b.Logger("gateway"),
 	}
 	for _, f := range change {

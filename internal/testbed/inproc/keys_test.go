@@ -215,3 +215,16 @@ func TestFailuresAreLimited(t *testing.T) {
 		t.Error(got, err)
 	}
 }
+
+func TestGrantThatCannotApplyIsReported(t *testing.T) {
+	t.Parallel()
+	_, c := inproc.Run(t, 1, 1)
+	made, err := admin.New(c).AddKey(t.Context(), admin.Key{ID: "alice", Root: "/home/alice", Grants: []string{"write:/home/alice", "read:/pub"}})
+	if err != nil || len(made.Warnings) != 1 || !strings.Contains(made.Warnings[0], "read:/pub") {
+		t.Errorf("a new key: %q, %v", made.Warnings, err)
+	}
+	given, err := admin.New(c).Grant(t.Context(), "alice", "add:/inbox")
+	if err != nil || len(given.Warnings) != 1 || !strings.Contains(given.Warnings[0], "add:/inbox") {
+		t.Errorf("a later grant: %q, %v", given.Warnings, err)
+	}
+}

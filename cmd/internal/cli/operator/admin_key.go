@@ -112,6 +112,9 @@ func printChange(run *verb.Run, change admin.Change, err error, format string, a
 	if err != nil {
 		return err
 	}
+	for _, warning := range change.Warnings {
+		run.Notice("warning: " + warning)
+	}
 	if len(change.Unreached) > 0 {
 		run.Notice(strings.Join(change.Unreached, ", ") + " could not be told, and will learn of it when back")
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
@@ -47,11 +48,11 @@ func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 	if r.Timeout <= 0 {
 		return nil, arguments.Errorf("--timeout must be above zero, like 60s")
 	}
-	nameNodes, proof, err := r.destination()
+	config, err := r.destination()
 	if err != nil {
 		return nil, arguments.Errorf("%s", err)
 	}
-	config := client.Config{NameNodes: nameNodes, Credential: proof, Timeout: r.Timeout, Notice: r.Notice}
+	config.Timeout, config.Notice = r.Timeout, r.Notice
 	if r.Verbose {
 		config.Logger = hclog.New(&hclog.LoggerOptions{Name: r.Name, Level: hclog.Debug, Output: r.Stderr})
 	}
@@ -75,52 +76,56 @@ func (r *Run) nameNodesFrom() string {
 
 // destination finds out which NameNodes are meant, and with which credential. Flags count
 // before the environment, that before a login, and that before the usual secret file.
-func (r *Run) destination() (nameNodes []string, proof string, err error) {
+func (r *Run) destination() (config client.Config, err error) {
 	file, err := logins.Read()
 	if err != nil {
-		return nil, "", err
+		return config, err
 	}
-	nameNodes = arguments.SplitList(r.NameNodes)
+	nameNodes := arguments.SplitList(r.NameNodes)
 	_, inEnvironment := os.LookupEnv(arguments.NameNodesVariable)
 	login := file.At(nameNodes)
 	if r.Cluster != "" || file.Current != "" && !inEnvironment && !r.namesGiven() {
 		if login, err = file.Find(cmp.Or(r.Cluster, file.Current)); err != nil {
-			return nil, "", err
+			return config, err
 		}
 		if !r.namesGiven() {
 			nameNodes = login.NameNodes
 		}
 	}
-	proof, source, err := r.credential(login)
+	proof, source, isFile, err := r.credential(login)
 	if err != nil {
-		return nil, "", err
+		return config, err
 	}
 	if _, err := credential.ParseParty(proof); err != nil {
-		return nil, "", fmt.Errorf("%s cannot be used: %w", source, err)
+		return config, fmt.Errorf("%s cannot be used: %w", source, err)
 	}
-	return nameNodes, proof, nil
+	config = client.Config{NameNodes: nameNodes, Credential: proof}
+	if isFile {
+		config.SecretFile, err = filepath.Abs(source) // a mount leaves its working directory
+	}
+	return config, err
 }
 
 // credential returns the text of the credential, "" for none, and where it comes from.
-func (r *Run) credential(login logins.Cluster) (text, source string, err error) {
+func (r *Run) credential(login logins.Cluster) (text, source string, isFile bool, err error) {
 	fromEnvironment := cmp.Or(os.Getenv(KeyFileVariable), os.Getenv(arguments.SecretFileVariable))
 	switch {
 	case r.SecretFile != "":
 		source = r.SecretFile
 	case r.Cluster == "" && os.Getenv(keyVariable) != "":
-		return os.Getenv(keyVariable), "$" + keyVariable, nil
+		return os.Getenv(keyVariable), "$" + keyVariable, false, nil
 	case r.Cluster == "" && fromEnvironment != "":
 		source = fromEnvironment
 	case login.NameNodes != nil:
-		return login.Key, "the key in " + logins.Path(), nil
+		return login.Key, "the key in " + logins.Path(), false, nil
 	default:
 		if usual, err := credential.ReadSecrets(UsualSecretFile); err != nil || len(usual.All) == 0 {
-			return "", "", nil // this is no operator on a NameNode
+			return "", "", false, nil // this is no operator on a NameNode
 		}
 		source = UsualSecretFile
 	}
 	if text, err = credential.ReadPrivate(source); err == nil && strings.TrimSpace(text) == "" {
 		err = dfs.Errorf(dfs.Invalid, "%s is empty, where a key or a secret is needed", source)
 	}
-	return text, source, err
+	return text, source, true, err
 }

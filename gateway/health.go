@@ -1,0 +1,72 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+)
+
+const (
+	healthTimeout  = 3 * time.Second // outlasts a failover, and not the timeout of a usual probe
+	healthCacheTTL = time.Second     // everybody may ask, so few requests reach the cluster
+)
+
+// healthCheck remembers whether the gateway could serve when that was last checked.
+type healthCheck struct {
+	mu      sync.Mutex // held during a check
+	checked time.Time
+	problem string // "" for none
+}
+
+// serveHealth responds with 503 while no leader responds, or the gateway's credential is refused.
+func (g *Gate) serveHealth(w http.ResponseWriter, _ *http.Request) {
+	body, status := map[string]string{"status": "ok"}, http.StatusOK
+	if problem := g.currentProblem(); problem != "" {
+		body, status = map[string]string{"status": "unavailable", "problem": problem}, http.StatusServiceUnavailable
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // there is nobody else to tell
+}
+
+func (g *Gate) currentProblem() string {
+	h := &g.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Since(h.checked) < healthCacheTTL {
+		return h.problem
+	}
+	problem, cause := g.findProblem()
+	switch {
+	case problem == h.problem:
+	case problem == "":
+		g.Logger.Info("the gateway can serve again")
+	default:
+		g.Logger.Warn("the gateway cannot serve: "+problem, "error", cause)
+	}
+	h.checked, h.problem = time.Now(), problem
+	return problem
+}
+
+// findProblem returns a sentence that everybody may read, and its cause, which names addresses.
+func (g *Gate) findProblem() (problem string, cause error) {
+	ctx, cancel := context.WithTimeout(g.ctx, healthTimeout)
+	defer cancel()
+	switch _, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current); {
+	case err == nil:
+		return "", nil
+	case !errors.Is(err, client.ErrUnauthenticated):
+		return "no NameNode leader responds; see 'dfs status'", err
+	case g.HasCredential():
+		return "the cluster refuses the gateway's credential; copy the current secret file to this machine, or restart the gateway with a valid key", err
+	case g.Keyless():
+		return "the cluster was secured after the gateway started; restart the gateway with a credential", err
+	}
+	return "", nil // it only passes on the keys of its users, and the cluster has responded
+}

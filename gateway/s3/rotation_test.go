@@ -1,0 +1,159 @@
+package s3
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"mime/multipart"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+)
+
+// postForm uploads as a browser does, with a policy that the caller has signed.
+func (c *caller) postForm(bucket, key string, content []byte) gateways.Answer {
+	now := time.Now().UTC()
+	stamp, scope := now.Format("20060102T150405Z"), now.Format("20060102")+"/us-east-1/s3/aws4_request"
+	fields := [][2]string{{"key", key}, {"x-amz-algorithm", scheme}, {"x-amz-credential", c.Name + "/" + scope}, {"x-amz-date", stamp}}
+	conditions := fmt.Sprintf(`{"bucket":%q}`, bucket)
+	for _, field := range fields {
+		conditions += fmt.Sprintf(`,{%q:%q}`, field[0], field[1])
+	}
+	policy := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"expiration":%q,"conditions":[%s]}`, now.Add(time.Hour).Format(time.RFC3339), conditions))
+	signing := []byte("AWS4" + c.Key)
+	for part := range strings.SplitSeq(scope, "/") {
+		signing = sign(signing, part)
+	}
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	for _, field := range append(fields, [2]string{"policy", policy}, [2]string{"x-amz-signature", hex.EncodeToString(sign(signing, policy))}) {
+		check(c.t, form.WriteField(field[0], field[1]))
+	}
+	file, err := form.CreateFormFile("file", "file")
+	check(c.t, err)
+	_, err = file.Write(content)
+	check(c.t, err)
+	check(c.t, form.Close())
+	return newCaller(c.t, c.URL, "", "").Do(c.t.Context(), "POST", "/"+bucket, body.Bytes(), "Content-Type", form.FormDataContentType())
+}
+
+// works makes each kind of request that is signed in its own way.
+func (c *caller) works() {
+	c.t.Helper()
+	content := random(100 << 10)
+	c.want("200", "PUT", "/box/k", content)
+	c.holds("/box/k", content)
+	c.want("200", "HEAD", "/box/k", nil)
+	c.want("404 NoSuchLifecycleConfiguration", "GET", "/box?lifecycle", nil)
+	body, headers := trailed(content, len(content), "crc32", sum("crc32", content))
+	c.want("200", "PUT", "/box/k", body, headers...)
+	target, err := c.Presign(c.t.Context(), "GET", "/box/k", time.Now())
+	check(c.t, err)
+	newCaller(c.t, c.URL, "", "").holds(target, content)
+	if a := c.postForm("box", "posted", content); a.Status != http.StatusNoContent {
+		c.t.Fatalf("a POST form: %s", a)
+	}
+	c.holds("/box/posted", content)
+}
+
+func TestNothingNoticesRotations(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, inproc.Config{})
+	boss := b.Bed.Key("boss", "admin")
+	ownKey := newCaller(t, b.gateway(func(c *gateway.Config) { c.Client.Credential = boss }), "boss", boss)
+	callers := []*caller{b.caller, ownKey}
+	allWork := func() {
+		for _, c := range callers {
+			c.works()
+		}
+	}
+	allWork()
+	for i := range 2 {
+		b.Rotate(allWork)
+		callers = append(callers, b.user(fmt.Sprint("made", i), "write:/"))
+		for _, c := range callers[:2] { // the same keys, printed again
+			text, err := admin.New(b.Operator).RevealKey(t.Context(), c.Name)
+			check(t, err)
+			again := newCaller(t, c.URL, c.Name, text)
+			b.WaitUntil("the gateway has looked the key up again", func() bool { return again.Do(t.Context(), "HEAD", "/box/k", nil).Status == http.StatusOK })
+			callers = append(callers, again)
+		}
+	}
+	allWork()
+	restarted := b.gateway()
+	newCaller(t, restarted, "alice", b.S3.Key).works()
+
+	wrong := newCaller(t, restarted, "alice", boss)
+	wrong.want("403 SignatureDoesNotMatch", "GET", "/box/k", nil)
+	wrong.want("403 SignatureDoesNotMatch", "PUT", "/box/k", random(100))
+	if a := wrong.postForm("box", "k", random(100<<10)); a.Outcome() != "403 SignatureDoesNotMatch" {
+		t.Errorf("a POST form with another key: %s", a)
+	}
+	_, err := admin.New(b.Operator).RenewKey(t.Context(), "alice", false)
+	check(t, err)
+	if a := b.Do(t.Context(), "GET", "/box/k", nil); a.Status != http.StatusForbidden {
+		t.Errorf("an early form of a key that was renewed: %s", a)
+	}
+}
+
+func TestHealthTellsWhetherTheGatewayCanServe(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, inproc.Config{})
+	health := func(change func(*client.Config)) func(status int, text string) {
+		c := newCaller(t, "http://"+b.Listen(b.Gate(func(c *gateway.Config) { change(&c.Client) }).ServeMetrics), "", "")
+		return func(status int, text string) {
+			t.Helper()
+			b.WaitUntil(fmt.Sprint("/health says ", status, " ", text), func() bool {
+				a := c.Do(t.Context(), "GET", "/health", nil)
+				return a.Status == status && bytes.Contains(a.Body, []byte(text))
+			})
+		}
+	}
+	following, stale := health(func(*client.Config) {}), health(func(c *client.Config) { c.SecretFile = "" })
+	withoutCredential := health(func(c *client.Config) { c.Credential = "" })
+	stale(http.StatusOK, "ok")
+	b.Rotate(func() {})
+	stale(http.StatusServiceUnavailable, "credential")
+	following(http.StatusOK, "ok")
+	withoutCredential(http.StatusOK, "ok")
+	check(t, b.Stop("nn1"))
+	following(http.StatusServiceUnavailable, "leader")
+	check(t, b.StartNameNode(t.Context(), "nn1"))
+	following(http.StatusOK, "ok")
+}
+
+func TestPublicBucketPublishesOnlyItsObjects(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, inproc.Config{})
+	ctx, withdrawn := t.Context(), []byte("withdrawn")
+	b.want("200", "PUT", "/own", nil)
+	b.want("200", "PUT", "/own/private", withdrawn)
+	b.want("200", "PUT", "/box/draft", withdrawn)
+	check(t, b.Operator.TakeSnapshot(ctx, "/s3/box", "monday"))
+	b.want("204", "DELETE", "/box/draft", nil)
+	check(t, b.Operator.Symlink(ctx, "/s3/own", "/s3/box/link", client.SymlinkOptions{}))
+	_, err := admin.New(b.Operator).Grant(ctx, admin.Anonymous, "read:/s3/box")
+	check(t, err)
+	neighbour := b.user("neighbour", "write:/s3/own")
+	for _, c := range []*caller{newCaller(t, b.URL, "", ""), neighbour} {
+		c.want("200", "GET", "/box", nil)
+		for _, target := range []string{"/box/.snapshot/monday/draft", "/box/link/private", "/box?prefix=.snapshot/", "/box?prefix=.snapshot/monday/", "/box?prefix=link/"} {
+			a := c.Do(ctx, "GET", target, nil)
+			if page, _ := a.Listing(); a.Err != nil || bytes.Equal(a.Body, withdrawn) || len(page.Keys) > 0 {
+				t.Errorf("%q gets %s: %s", c.Name, target, a)
+			}
+		}
+	}
+	if a := neighbour.Do(ctx, "PUT", "/own/copy", nil, "X-Amz-Copy-Source", "/box/.snapshot/monday/draft"); a.Status/100 != 4 {
+		t.Errorf("a copy out of the snapshot: %s", a)
+	}
+	b.holds("/box/.snapshot/monday/draft", withdrawn)
+}
