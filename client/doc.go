@@ -32,4 +32,9 @@
 // lead to those, and many.go keeps the batches of small files full. namespace.go,
 // changes.go, compose.go, links.go, snapshots.go, trash.go, leases.go and watch.go
 // are the namespace; draft.go edits a file at any offset.
+//
+// Lock order: File.mu, File.using (Close cancels the readers before it takes it), and then, in the
+// internal packages, version.refreshing and version.mu. The first three are held while waiting for
+// the cluster or the caller's writer. stock.mu comes before the lock of batch.Workers. lanes.mu,
+// Record.mu, reports.mu, sightings.mu and blockCache.mu are leaf locks.
 package client

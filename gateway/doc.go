@@ -10,4 +10,7 @@
 //   - cork.go: short answers in one write
 //   - allowance.go: how transfers share the memory
 //   - root.go: the directory that a face shows, and the room in it
+//
+// Lock order: Exchange.reading, then Exchange.writing. Both are held while waiting for the client,
+// and the first also while waiting for the memory budget.
 package gateway

@@ -22,4 +22,8 @@
 // an entry. What does not need a NameNode that serves lies in packages of its own, too:
 // metadir is the directory and what Raft finds there, renewal brings a namespace back into
 // one, and backup writes, reads and keeps backups.
+//
+// Each package below this one states its lock order. "The state" there is the read lock of
+// fsm.Machine: Apply waits for it, so nothing under it waits for a proposal, the network or a
+// disk, or reads the state again. A frozen state holds no lock.
 package namenode

@@ -10,4 +10,6 @@
 //   - answer.go, file.go, feed.go: how answers are sent
 //   - batch.go: how the items of a batch become calls
 //   - asked.go: by what a request is known when it comes again
+//
+// keyShares.mu is a leaf lock.
 package calls

@@ -7,4 +7,6 @@
 //   - prober.go: dials somebody, and asks witnesses
 //   - datanodes.go: whose heartbeats count
 //   - namenodes.go: the other members of the group, and when to hand over to one
+//
+// DataNodes.mu and NameNodes.mu are leaf locks. No node is probed while one is held.
 package contacts

@@ -23,4 +23,9 @@
 //
 // Time is that of package time, timers included: tests of a duty run in a bubble of
 // testing/synctest, with a clock of its own that costs no time.
+//
+// Lock order: Services.turn, Repair.mu, orders.mu, one of healed.mu and Flights.mu, the state,
+// Stock.mu. Liveness.mu comes before the state, uploads.mu before Stock.mu; reclaimer.mu is
+// held to freeze the state; Upgrade.mu is a leaf. Only Services.turn is held during a proposal
+// or a leadership check.
 package duties

@@ -7,4 +7,7 @@
 //   - callers.go: what is remembered of addresses, and the audit log
 //
 // Package security answers the calls that change who may do what.
+//
+// Lock order: Guard.settling, which is held during disk writes, then Guard.changing or the locks
+// of the meta-dir and of the Raft connections. callers.mu is a leaf. Readers of the keyring take no lock.
 package guard

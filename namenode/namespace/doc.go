@@ -10,4 +10,8 @@
 //   - verify.go, questions.go: how DataNodes are asked before a commit
 //   - fsck.go: what is told about chunks that are not as they should be
 //   - kept.go: chunks of histories that were given up
+//
+// Lock order: an upload's turn in commitLocks, which is held during queries to DataNodes and
+// proposals, then one of the leaf locks commitLocks.mu and questions.mu. The token Config.Surveys,
+// for one scan of all chunks, comes before the locks of package duties and the state.
 package namespace

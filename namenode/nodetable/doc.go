@@ -6,4 +6,6 @@
 //   - heartbeat.go: who reports, and what comes of it
 //   - history.go: DataNodes that have believed a leader which this one does not succeed
 //   - operators.go: how operators see DataNodes, and have them emptied, moved and forgotten
+//
+// Histories.mu is taken before the state.
 package nodetable

@@ -5,4 +5,6 @@
 //
 //   - proposer.go: Propose, and what can be asked before
 //   - recollection.go: since when all requests are remembered
+//
+// A Proposer has no lock of its own; recollection.mu is a leaf lock.
 package proposals
