@@ -53,7 +53,7 @@ type Limits struct {
 	// More wait for half of ForwardTimeout.
 	Writes int
 	Reads  int // GETs at a time; 1024. More wait as PUTs do
-	Copies int // orders carried out at a time; 2
+	Copies int // batches of copies carried out at a time, each of one large chunk or 4 MiB of smaller ones; 2
 	// BodyTimeout is how long a transfer may stand still, and any other body or
 	// answer may take as a whole; 10 s. Three times as long is what a transfer has
 	// besides a second for each 16 KiB.

@@ -69,7 +69,7 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, orders
 	return &heartbeater{
 		self: protocol.HeartbeatRequest{
 			ID: n.config.ID, URL: self, Rack: n.config.Rack,
-			Instance: identity.Instance, Incarnation: identity.Incarnation,
+			Instance: identity.Instance, Incarnation: identity.Incarnation, Batching: true,
 		},
 		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, orders: orders, metrics: n.metrics,
 		scrubbed: func() (none chunkstore.ScrubState) { return none },

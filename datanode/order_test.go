@@ -296,7 +296,7 @@ func TestCloseDuringCopy(t *testing.T) {
 	c.Limits.Copies = 1
 	d := start(t, c)
 	ready(t, n, d)
-	data := content(1, 1000)
+	data := content(1, dfs.DefaultChunkSize) // a batch each
 	hangs := newSource(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	n.order(t, "dn1", copyOrder(1, data, hangs.target()), copyOrder(2, data, hangs.target()), copyOrder(3, data, hangs.target()))
 	waitUntil(t, "the copy to begin", func() bool { return len(hangs.questions()) > 0 })
@@ -310,7 +310,7 @@ func TestCopiesAtATime(t *testing.T) {
 	n := newNameNode(t)
 	d := start(t, config(t, n, "dn1"))
 	ready(t, n, d)
-	data := content(1, 1000)
+	data := content(1, dfs.DefaultChunkSize) // a batch each
 	var mu sync.Mutex
 	running, most := 0, 0
 	first := make(chan struct{}, 2)

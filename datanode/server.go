@@ -242,6 +242,9 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 		recorder.finish()
 		took := time.Since(started)
 		s.metrics.answered(e.Pattern, recorder.status, took)
+		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
+			s.upkeep.ServedClient(took)
+		}
 		s.calls.Note(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeCall, Status: recorder.status, Took: took, Err: err})
 	}()
 	if err = s.guarded(recorder, r, e); err != nil && recorder.status == 0 {

@@ -15,7 +15,9 @@
 // directory. An order that fails is not repeated here: the leader sees in the
 // reports that nothing came of it.
 //
-// Each kind waits in a lane of its own (lane.go). Orders that take something
+// Each kind waits in a lane of its own (lane.go), and leaves it in batches of about
+// 4 MiB that share requests and fsyncs (fetchbatch.go). While clients keep the node
+// busy, a lane works a quarter of the time (pace.go). Orders that take something
 // away are void after a while, and ask for their term again right before they
 // do. For a trim the leader's word is not enough: the node asks those that are
 // to keep their replicas, and they read them again first. Why two nodes never

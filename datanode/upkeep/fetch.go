@@ -29,6 +29,7 @@ type fetcher struct {
 	log     hclog.Logger
 	buffers sync.Pool // of *[pieceSize]byte
 	cache   bool      // see Config.CacheCopies
+	avoided avoidedSources
 }
 
 func newFetcher(config Config, store *chunkstore.Store, peers *peer.Client, metrics *metrics, log hclog.Logger) *fetcher {
@@ -52,10 +53,7 @@ func (f *fetcher) copy(ctx context.Context, wanted protocol.Order) error {
 		return nil
 	}
 	err := dfs.Errorf(dfs.Invalid, "no other DataNode is named as source of chunk %s", want.ID)
-	for _, source := range wanted.Sources {
-		if source.ID == f.self {
-			continue
-		}
+	for _, source := range f.sources(wanted) {
 		if err = f.copyFrom(ctx, source, want); err == nil {
 			f.store.Hurry()
 			f.log.Debug("a chunk has been copied", "chunk", want.ID, "from", source.ID, "bytes", want.Size)
@@ -64,7 +62,7 @@ func (f *fetcher) copy(ctx context.Context, wanted protocol.Order) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		f.log.Debug("a source has failed", "chunk", want.ID, "from", source.ID, "error", err)
+		f.failed(source, want.ID, err)
 	}
 	return err
 }
@@ -82,6 +80,7 @@ func (f *fetcher) copyFrom(ctx context.Context, source protocol.Target, want chu
 		return err
 	}
 	defer x.End()
+	x.Header.Set(protocol.HeaderBackground, "1")
 	err = f.receive(x, source, want, writer)
 	switch {
 	case err != nil && x.Stalled():

@@ -144,7 +144,9 @@ func FuzzPeerAnswer(f *testing.F) {
 		}
 		var said protocol.StatChunksReply
 		right := json.Unmarshal(body, &said) == nil && len(said.Chunks) == 1 && said.Chunks[0] == protocol.ChunkInfo(want)
-		if o.trimmer.confirm(t.Context(), order) == nil && (status != 200 || node != "dn2" || !right) {
+		confirmed := false
+		o.trimmer.confirm(t.Context(), []*trim{{Order: order}}, func(trims []*trim) { confirmed = len(trims) > 0 })
+		if confirmed && (status != 200 || node != "dn2" || !right) {
 			t.Fatalf("%d from %q, %s, is taken for a promise", status, node, body)
 		}
 	})
@@ -152,7 +154,7 @@ func FuzzPeerAnswer(f *testing.F) {
 
 func checkCopy(t *testing.T, st *chunkstore.Store, o *orders, order protocol.Order, content []byte) {
 	t.Helper()
-	err := o.fetcher.copy(t.Context(), order)
+	err := o.fetcher.copyAll(t.Context(), []protocol.Order{order})[0]
 	chunk, openErr := st.OpenChunk(order.Chunk)
 	if err != nil {
 		if dfs.CodeOf(openErr) != dfs.NotFound {

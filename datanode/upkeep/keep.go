@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -13,8 +14,10 @@ const (
 	promiseLifetime = 3 * trimBound
 
 	// maxPromises bounds what is promised at a time. Beyond it nothing is
-	// confirmed, which costs a trim, and no data.
-	maxPromises = 4096
+	// confirmed, which costs a trim, and no data. It allows 17,000 trims a second.
+	maxPromises = 1 << 18
+	// sweepInterval is how often promises that are over are forgotten.
+	sweepInterval = time.Second
 )
 
 // keeps is which replicas this node is about to give up, and which it has
@@ -45,6 +48,7 @@ type keeps struct {
 	mu       sync.Mutex
 	going    map[dfs.ChunkID]struct{} // guarded by mu
 	promised map[dfs.ChunkID]promise  // guarded by mu
+	swept    time.Time                // guarded by mu
 }
 
 // promise is made before the replica is read, and ends with the lifetime after
@@ -112,16 +116,11 @@ func (k *keeps) settle(id dfs.ChunkID, good bool) {
 	}
 }
 
-// hasRoom forgets what is over only when it must. It is called with mu held.
+// hasRoom is called with mu held.
 func (k *keeps) hasRoom() bool {
-	if len(k.promised) < maxPromises {
-		return true
-	}
-	now := time.Now()
-	for id, p := range k.promised {
-		if !p.holds(now) {
-			delete(k.promised, id)
-		}
+	if now := time.Now(); now.Sub(k.swept) >= sweepInterval {
+		k.swept = now
+		maps.DeleteFunc(k.promised, func(_ dfs.ChunkID, p promise) bool { return !p.holds(now) })
 	}
 	return len(k.promised) < maxPromises
 }

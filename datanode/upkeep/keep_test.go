@@ -208,10 +208,10 @@ func TestAnswersOfKeepersGetOld(t *testing.T) {
 				given := order{Order: trimOf(1), received: time.Now()}
 				time.Sleep(c.age)
 				if c.fence > 0 {
-					err := o.trimmer.trim(t.Context(), given.Order, func() error {
+					err := o.trimmer.trim(t.Context(), &trim{Order: given.Order, fence: func() error {
 						time.Sleep(c.fence)
 						return nil
-					})
+					}})[0]
 					if dfs.CodeOf(err) != dfs.Timeout {
 						t.Error(err)
 					}
@@ -251,7 +251,7 @@ func TestMarkOutlivesTheReplica(t *testing.T) {
 	store(t, st, 7)
 	o := testOrders(st, func(*http.Request) (*http.Response, error) { return confirms(7), nil })
 	o.trimmer.keeps = k
-	if err := o.trimmer.trim(t.Context(), trimOf(7), func() error { return nil }); err != nil || !looked {
+	if err := o.trimmer.trim(t.Context(), &trim{Order: trimOf(7), fence: func() error { return nil }})[0]; err != nil || !looked {
 		t.Errorf("%v; going while it was removed: %t", err, looked)
 	}
 	if _, held := st.Stat(7); held || len(k.going) > 0 {
@@ -281,11 +281,11 @@ func TestHostileOrders(t *testing.T) {
 // Deletes are never the same; trims of a chunk are. Each kind has its own room.
 func TestLanesAreBounded(t *testing.T) {
 	o := testOrders(openAt(t, t.TempDir(), nil), nil)
-	for range orderQueue + 5 {
+	for range deleteQueue + 5 {
 		o.take(chunkstore.Era{Term: 3}, []protocol.Order{{Kind: protocol.OrderDelete, Chunks: chunks(1)}, trimOf(1)})
 	}
 	o.take(chunkstore.Era{Term: 3}, verifyOrders(1))
-	if d, tr, c := len(o.deletes.queue), len(o.trims.queue), len(o.copies.queue); d != orderQueue || tr != 1 || c != 1 {
+	if d, tr, c := len(o.deletes.queue), len(o.trims.queue), len(o.copies.queue); d != deleteQueue || tr != 1 || c != 1 {
 		t.Errorf("%d deletes, %d trims, %d others wait", d, tr, c)
 	}
 	checkMetric(t, o.metrics, `dfs_datanode_orders_total{kind="delete",result="dropped"} 5`)

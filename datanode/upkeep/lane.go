@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // lane is work that waits for its turn, and those who see to it, a few pieces
@@ -54,19 +54,42 @@ func (l *lane[K, W]) work(key K) W {
 
 // run lets do see to the work until ctx ends, and waits for what is under way.
 func (l *lane[K, W]) run(ctx context.Context, do func(context.Context, W)) {
-	var group errgroup.Group
-	group.SetLimit(l.limit)
-	defer func() { _ = group.Wait() }() // nobody returns an error
-	for {
+	l.runBatches(ctx, func(W) int { return dfs.BatchCost }, func(batch []W) { do(ctx, batch[0]) })
+}
+
+// runBatches is run for batches. A batch is what is waiting when a worker is free, up to the
+// piece with which it costs dfs.BatchCost.
+func (l *lane[K, W]) runBatches(ctx context.Context, cost func(W) int, do func([]W)) {
+	var workers sync.WaitGroup
+	taking := make(chan struct{}, 1) // neighbors in the queue are neighbors on the disk: they go to one worker
+	for range l.limit {
+		workers.Go(func() {
+			for {
+				taking <- struct{}{}
+				keys, batch := l.take(ctx, cost)
+				<-taking
+				if len(batch) == 0 {
+					return
+				}
+				do(batch)
+				for _, key := range keys {
+					l.leave(key)
+				}
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// take waits for a batch. It returns none when ctx has ended. One worker calls it at a time.
+func (l *lane[K, W]) take(ctx context.Context, cost func(W) int) (keys []K, batch []W) {
+	for total := 0; ctx.Err() == nil && total < dfs.BatchCost && (len(batch) == 0 || len(l.queue) > 0); {
 		select {
 		case <-ctx.Done():
-			return
 		case key := <-l.queue:
-			group.Go(func() error {
-				defer l.leave(key)
-				do(ctx, l.work(key))
-				return nil
-			})
+			work := l.work(key)
+			keys, batch, total = append(keys, key), append(batch, work), total+cost(work)
 		}
 	}
+	return keys, batch
 }

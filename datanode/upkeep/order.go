@@ -17,10 +17,14 @@ import (
 const (
 	// orderQueue is how many orders may wait in a lane. What does not fit is
 	// dropped: the leader sees that nothing came of it, and orders again.
-	orderQueue = 256
+	orderQueue  = protocol.MaxQueuedOrders
+	deleteQueue = 256 // each names up to protocol.MaxOrderChunks
 
 	deletesAtATime = 1 // the disk does one after the other anyway
 	trimsAtATime   = 2
+	// trimsInBatch is how many chunks keepers are asked to read within one trimBound: on a
+	// spinning disk each may cost a seek.
+	trimsInBatch = 64
 )
 
 // orders carries out what leaders order: heartbeats take them in, and the
@@ -34,6 +38,7 @@ type orders struct {
 	log     hclog.Logger
 
 	copies, deletes, trims *lane[task, order]
+	clients                clientLoad
 
 	taken uint64 // orders so far; take alone uses it, and heartbeats come one at a time
 }
@@ -58,6 +63,17 @@ func (o order) task() task {
 		return task{kind: o.Kind, number: o.number}
 	}
 	return task{kind: o.Kind, chunk: o.Chunk}
+}
+
+// cost is the order's part of a batch. Only copies and trims share one.
+func (o order) cost() int {
+	switch o.Kind {
+	case protocol.OrderCopy:
+		return dfs.CostOf(o.Size)
+	case protocol.OrderTrim:
+		return max(dfs.CostOf(o.Size), dfs.BatchCost/trimsInBatch)
+	}
+	return dfs.BatchCost
 }
 
 // perishable tells whether the order is void after protocol.OrderLifetime.
@@ -86,7 +102,7 @@ func newOrders(config Config, store *chunkstore.Store, fetcher *fetcher, trimmer
 	return &orders{
 		store: store, fetcher: fetcher, trimmer: trimmer, metrics: metrics, log: log.Named("orders"),
 		copies:  newLane[task, order](orderQueue, config.Copies),
-		deletes: newLane[task, order](orderQueue, deletesAtATime),
+		deletes: newLane[task, order](deleteQueue, deletesAtATime),
 		trims:   newLane[task, order](orderQueue, trimsAtATime),
 	}
 }
@@ -127,30 +143,41 @@ func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
 func (o *orders) run(ctx context.Context) {
 	var lanes sync.WaitGroup
 	for _, l := range []*lane[task, order]{o.copies, o.deletes, o.trims} {
-		lanes.Go(func() { l.run(ctx, o.carryOut) })
+		pace := &pacer{clients: &o.clients}
+		lanes.Go(func() {
+			l.runBatches(ctx, order.cost, func(batch []order) {
+				pace.do(ctx, func() { o.carryOut(ctx, batch...) })
+			})
+		})
 	}
 	lanes.Wait()
 }
 
-func (o *orders) carryOut(ctx context.Context, next order) {
+// carryOut carries out a batch, and counts what has come of each order.
+func (o *orders) carryOut(ctx context.Context, batch ...order) {
 	if ctx.Err() != nil {
 		return // the node is being closed
 	}
-	err := o.fence(next)
-	if err == nil {
-		err = o.obey(ctx, next)
+	failed := 0
+	for i, err := range o.obey(ctx, batch) {
+		next := &batch[i]
+		void, isVoid := errors.AsType[*voidError](err)
+		switch {
+		case err == nil:
+			o.count(next.Kind, orderDone)
+		case isVoid:
+			o.count(next.Kind, void.result)
+			o.log.Debug("an order has become void", "kind", next.Kind, "chunk", next.Chunk, "reason", void)
+		case ctx.Err() != nil:
+		default:
+			o.count(next.Kind, orderFailed)
+			if failed++; failed == 1 {
+				o.log.Warn("an order could not be carried out", "kind", next.Kind, "chunk", next.Chunk, "error", err)
+			}
+		}
 	}
-	var void *voidError
-	switch {
-	case err == nil:
-		o.count(next.Kind, orderDone)
-	case errors.As(err, &void):
-		o.count(next.Kind, void.result)
-		o.log.Debug("an order has become void", "kind", next.Kind, "chunk", next.Chunk, "reason", void)
-	case ctx.Err() != nil:
-	default:
-		o.count(next.Kind, orderFailed)
-		o.log.Warn("an order could not be carried out", "kind", next.Kind, "chunk", next.Chunk, "error", err)
+	if failed > 1 {
+		o.log.Warn("other orders of the same batch have failed, too", "count", failed-1)
 	}
 }
 
@@ -168,19 +195,41 @@ func (o *orders) fence(next order) error {
 	return nil
 }
 
-func (o *orders) obey(ctx context.Context, next order) error {
-	fence := func() error { return o.fence(next) }
-	switch next.Kind {
-	case protocol.OrderCopy:
-		return o.fetcher.copy(ctx, next.Order)
-	case protocol.OrderVerify:
-		return o.verify(next.Order, fence)
-	case protocol.OrderDelete:
-		return o.delete(ctx, next.Chunks, fence)
-	case protocol.OrderTrim:
-		return o.trimmer.trim(ctx, next.Order, fence)
+// obey returns the outcome of each order.
+func (o *orders) obey(ctx context.Context, batch []order) []error {
+	errs := make([]error, len(batch))
+	var copies []protocol.Order
+	var trims []*trim
+	var copiesAt, trimsAt []int // in batch
+	for i, next := range batch {
+		fence := func() error { return o.fence(next) }
+		if errs[i] = fence(); errs[i] != nil {
+			continue
+		}
+		switch next.Kind {
+		case protocol.OrderCopy:
+			copies, copiesAt = append(copies, next.Order), append(copiesAt, i)
+		case protocol.OrderTrim:
+			trims, trimsAt = append(trims, &trim{Order: next.Order, fence: fence}), append(trimsAt, i)
+		case protocol.OrderVerify:
+			errs[i] = o.verify(next.Order, fence)
+		case protocol.OrderDelete:
+			errs[i] = o.delete(ctx, next.Chunks, fence)
+		default:
+			errs[i] = dfs.Errorf(dfs.Internal, "an order of the kind %.40q was let in", next.Kind)
+		}
 	}
-	return dfs.Errorf(dfs.Internal, "an order of the kind %.40q was let in", next.Kind)
+	if len(copies) > 0 {
+		for i, err := range o.fetcher.copyAll(ctx, copies) {
+			errs[copiesAt[i]] = err
+		}
+	}
+	if len(trims) > 0 {
+		for i, err := range o.trimmer.trim(ctx, trims...) {
+			errs[trimsAt[i]] = err
+		}
+	}
+	return errs
 }
 
 // verify reads a chunk again. To find it damaged is a success: it is out of

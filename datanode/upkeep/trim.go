@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -41,93 +42,167 @@ func newTrimmer(config Config, store *chunkstore.Store, keeps *keeps, peers *pee
 	}
 }
 
-// trim gives up the replica of a chunk. One that is not held is done. It fails
-// with Conflict when the replica is not what the order says, is promised to
-// another node, or when too few keepers confirm, Timeout when they took too
-// long, and like the fence, which is asked last; the replica stays then.
-func (t *trimmer) trim(ctx context.Context, wanted protocol.Order, fence func() error) error {
-	want := infoOf(wanted)
-	switch held, ok := t.store.Stat(wanted.Chunk); {
-	case !ok:
-		return nil
-	case held != want:
-		return dfs.Errorf(dfs.Conflict, "chunk %s is held with other content (%d bytes, CRC-32C %s; %d, %s are to be given up)",
-			want.ID, held.Size, held.CRC32C, want.Size, want.CRC32C)
-	}
-	if err := t.keeps.mark(want.ID); err != nil {
-		return err
-	}
-	defer t.keeps.unmark(want.ID) // not before it is given up
-	asked := time.Now()
-	if err := t.confirm(ctx, wanted); err != nil {
-		return err
-	}
-	if err := fence(); err != nil {
-		return err
-	}
-	if took := time.Since(asked); took >= t.bound {
-		return dfs.Errorf(dfs.Timeout, "the keepers of chunk %s confirmed it %s ago, and that counts for %s", want.ID, took, t.bound)
-	}
-	if err := t.store.Remove(want.ID); err != nil {
-		if dfs.CodeOf(err) == dfs.NotFound { // deleted or quarantined meanwhile
-			return nil
-		}
-		return err
-	}
-	t.store.Hurry()
-	t.metrics.trimmed.Inc()
-	t.log.Debug("a replica has been given up", "chunk", want.ID, "bytes", want.Size)
-	return nil
+// trim is an order to trim, and how far it has come.
+type trim struct {
+	protocol.Order
+	fence func() error
+
+	confirmed int
+	refusals  []string
+	err       error
 }
 
-// verdict is what a keeper says; err is nil when it confirms.
+// decided tells whether enough keepers have confirmed, or too many have not.
+func (t *trim) decided() bool {
+	return t.confirmed >= t.Keep || len(t.Keepers)-len(t.refusals) < t.Keep
+}
+
+// trim gives up the replicas of different chunks, and returns the outcome for each. One that
+// is not held is done. A trim fails with Conflict when the replica is not what the order says,
+// is promised to another node, or when too few keepers confirm, Timeout when they took too
+// long, and like its fence, which is asked last; the replica stays then.
+func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
+	var marked []*trim
+	for _, one := range trims {
+		want := infoOf(one.Order)
+		switch held, ok := t.store.Stat(want.ID); {
+		case !ok:
+		case held != want:
+			one.err = dfs.Errorf(dfs.Conflict, "chunk %s is held with other content (%d bytes, CRC-32C %s; %d, %s are to be given up)",
+				want.ID, held.Size, held.CRC32C, want.Size, want.CRC32C)
+		default:
+			if one.err = t.keeps.mark(want.ID); one.err == nil {
+				marked = append(marked, one)
+			}
+		}
+	}
+	asked := time.Now()
+	t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })
+	for _, one := range marked {
+		t.keeps.unmark(one.Chunk) // not before it is given up
+	}
+	errs := make([]error, len(trims))
+	for i, one := range trims {
+		errs[i] = one.err
+	}
+	return errs
+}
+
+// remove gives up replicas whose keepers were asked at a time, and have confirmed theirs.
+func (t *trimmer) remove(trims []*trim, asked time.Time) {
+	allowed := func(one *trim) bool {
+		one.err = one.fence()
+		if took := time.Since(asked); one.err == nil && took >= t.bound {
+			one.err = dfs.Errorf(dfs.Timeout, "the keepers of chunk %s confirmed it %s ago, and that counts for %s", one.Chunk, took, t.bound)
+		}
+		return one.err == nil
+	}
+	trims = slices.DeleteFunc(trims, func(one *trim) bool { return !allowed(one) })
+	for i, err := range t.store.RemoveTogether(chunksOf(trims)) {
+		one := trims[i]
+		if errors.Is(err, chunkstore.ErrAlone) {
+			if !allowed(one) {
+				continue
+			}
+			err = t.store.Remove(one.Chunk)
+		}
+		switch {
+		case err == nil:
+			t.store.Hurry()
+			t.metrics.trimmed.Inc()
+			t.log.Debug("a replica has been given up", "chunk", one.Chunk, "bytes", one.Size)
+		case dfs.CodeOf(err) != dfs.NotFound: // else it was deleted or quarantined meanwhile
+			one.err = err
+		}
+	}
+}
+
+func chunksOf(trims []*trim) []dfs.ChunkID {
+	ids := make([]dfs.ChunkID, len(trims))
+	for i, one := range trims {
+		ids[i] = one.Chunk
+	}
+	return ids
+}
+
+// verdict is what a keeper has said of some trims.
 type verdict struct {
 	keeper dfs.NodeID
+	trims  []*trim
+	held   []protocol.ChunkInfo
 	err    error
 }
 
-// confirm asks all keepers at once, and returns as soon as it is clear whether
-// enough of them confirm: one that hangs does not matter when it is not needed.
-func (t *trimmer) confirm(ctx context.Context, wanted protocol.Order) error {
+// confirm asks all keepers at once, and hands trims to remove as soon as enough of their keepers
+// have confirmed them: one that hangs holds up only the trims that need it. Those that too few
+// confirm get their error.
+func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*trim)) {
+	byKeeper, questions := make(map[protocol.Target][]*trim), 0
+	for _, one := range trims {
+		for _, keeper := range one.Keepers {
+			byKeeper[keeper] = append(byKeeper[keeper], one)
+			questions++
+		}
+	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(ctx, t.bound)
 	defer cancel() // before the wait
-	verdicts := make(chan verdict, len(wanted.Keepers))
-	for _, keeper := range wanted.Keepers {
-		asking.Go(func() { verdicts <- verdict{keeper.ID, t.ask(ctx, keeper, infoOf(wanted))} })
+	verdicts := make(chan verdict, questions)
+	for keeper, all := range byKeeper {
+		asking.Go(func() {
+			for some := range slices.Chunk(all, protocol.MaxVerifiedChunks) {
+				held, err := t.ask(ctx, keeper, chunksOf(some))
+				verdicts <- verdict{keeper.ID, some, held, err}
+			}
+		})
 	}
-	var refusals []string
-	for confirmed := 0; confirmed < wanted.Keep; {
+	for open := len(trims); open > 0; {
 		v := <-verdicts
-		if v.err == nil {
-			confirmed++
-			continue
+		var confirmed []*trim
+		for _, one := range v.trims {
+			if one.decided() {
+				continue
+			}
+			if one.note(&v); !one.decided() {
+				continue
+			}
+			open--
+			if one.confirmed >= one.Keep {
+				confirmed = append(confirmed, one)
+				continue
+			}
+			one.err = dfs.Errorf(dfs.Conflict, "chunk %s stays here, because %d of %d keepers had to confirm it, and too few did (%s)",
+				one.Chunk, one.Keep, len(one.Keepers), strings.Join(one.refusals, "; "))
 		}
-		refusals = append(refusals, string(v.keeper)+": "+v.err.Error())
-		if len(wanted.Keepers)-len(refusals) < wanted.Keep {
-			return dfs.Errorf(dfs.Conflict, "chunk %s stays here, because %d of %d keepers had to confirm it, and too few did (%s)",
-				wanted.Chunk, wanted.Keep, len(wanted.Keepers), strings.Join(refusals, "; "))
-		}
+		remove(confirmed)
 	}
-	return nil
 }
 
-// ask lets one keeper read its replica again. It fails unless that is what the
-// namespace says it should be.
-func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, want chunkstore.Info) error {
+// note counts what a keeper has said. It confirms only with the size and the checksum that the
+// namespace knows.
+func (t *trim) note(v *verdict) {
+	switch {
+	case v.err != nil:
+		t.refusals = append(t.refusals, string(v.keeper)+": "+v.err.Error())
+	case !slices.Contains(v.held, protocol.ChunkInfo(infoOf(t.Order))):
+		t.refusals = append(t.refusals, string(v.keeper)+": it does not confirm its replica, which is missing, damaged, different or about to go")
+	default:
+		t.confirmed++
+	}
+}
+
+// ask lets one keeper read its replicas again, and returns those that it found good.
+func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.ChunkID) ([]protocol.ChunkInfo, error) {
 	call := peer.Call{Route: protocol.StatChunks, To: keeper, MaxAnswer: maxConfirmation}
 	var reply protocol.StatChunksReply
-	if err := t.peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: []dfs.ChunkID{want.ID}, Verify: true}, &reply); err != nil {
-		return err
+	if err := t.peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: ids, Verify: true}, &reply); err != nil {
+		return nil, err
 	}
-	switch {
-	case len(reply.Chunks) == 0:
-		return dfs.Errorf(dfs.Conflict, "it does not confirm its replica, which is missing, damaged or about to go")
-	case len(reply.Chunks) > 1 || reply.Chunks[0] != protocol.ChunkInfo(want):
-		return dfs.Errorf(dfs.Conflict, "it has another chunk than %d bytes with the CRC-32C %s", want.Size, want.CRC32C)
+	if len(reply.Chunks) > len(ids) {
+		return nil, dfs.Errorf(dfs.Conflict, "it confirms %d chunks when asked for %d", len(reply.Chunks), len(ids))
 	}
-	return nil
+	return reply.Chunks, nil
 }
 
 // checkKeepers finds out whether an order to trim can be confirmed at all: by

@@ -18,7 +18,7 @@ import (
 // Config says whose chunks are looked after, and at what pace.
 type Config struct {
 	Self     dfs.NodeID
-	Copies   int                             // orders to copy or to verify that are carried out at a time
+	Copies   int                             // batches of orders to copy or to verify that are carried out at a time
 	Patience time.Duration                   // with the source of a copy, for its next 128 KiB
 	Allowed  func(bytes int64) time.Duration // how long a source may take for so many, all in all
 
@@ -81,6 +81,10 @@ func (u *Upkeep) Progress() (state chunkstore.ScrubState) {
 // Take puts the orders of an answer, given by a leader of an era, into their queues. It
 // does not wait, and is not for concurrent use.
 func (u *Upkeep) Take(era chunkstore.Era, list []protocol.Order) { u.orders.take(era, list) }
+
+// ServedClient takes note of a client's request that has just ended. Orders are carried out more
+// slowly while clients keep the node busy.
+func (u *Upkeep) ServedClient(took time.Duration) { u.orders.clients.add(took) }
 
 // Suspect has a chunk read again soon, because a reader found it bad.
 func (u *Upkeep) Suspect(id dfs.ChunkID) { u.suspicions.raise(id) }

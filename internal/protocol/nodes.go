@@ -42,6 +42,9 @@ type HeartbeatRequest struct {
 	Unreachable []dfs.NodeID `json:"unreachable,omitempty" dfs:"max=64"`
 	// Stamp is that of the EnrollReply by which the node works.
 	Stamp string `json:"stamp,omitempty"`
+	// Batching says that the node copies and trims small chunks in batches, and queues
+	// MaxQueuedOrders of each kind. Before 0.6.0 a node queued 256.
+	Batching bool `json:"batching,omitempty"`
 	// Vitals are only shown: the leader acts on none of them.
 	Vitals *health.Vitals `json:"vitals,omitempty"`
 }
@@ -89,6 +92,9 @@ const (
 
 // MaxOrderChunks bounds the chunks of one order to delete.
 const MaxOrderChunks = 4096
+
+// MaxQueuedOrders is how many orders to copy, and how many to trim, a DataNode keeps at a time.
+const MaxQueuedOrders = 16384
 
 // OrderLifetime bounds how long a DataNode may wait before it carries an order
 // to delete or to trim out. After that it is void: what the leader knew when it

@@ -164,6 +164,7 @@ const (
 	HeaderNodeID        = "X-Dfs-Node-Id"       // both ways, to DataNodes: who is meant, who answers
 	HeaderChecksum      = "X-Dfs-Crc32c"        // of a whole chunk: required with PUT, sent with GET
 	HeaderPipeline      = "X-Dfs-Pipeline"      // node IDs, comma separated, to forward a PUT to, in order
+	HeaderBackground    = "X-Dfs-Background"    // "1" with a read for a repair: the DataNode does not count it as a client's
 	HeaderForwarded     = "X-Dfs-Forwarded"     // "1" with a PUT that another DataNode passes on
 	HeaderWantBlocks    = "X-Dfs-Want-Blocks"   // "1" with GET of a chunk asks for HeaderBlocks
 	HeaderBlocks        = "X-Dfs-Block-Crc32c"  // of each block of a chunk, as FormatBlocks writes it

@@ -223,8 +223,8 @@ func ofDeletion() []Mutant {
 			Name: "trims-without-asking-keepers",
 			Edits: []Edit{{
 				File: "datanode/upkeep/trim.go",
-				Old:  "if err := t.confirm(ctx, wanted); err != nil {",
-				New:  "if err := fence(); err != nil {",
+				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })",
+				New:  "t.remove(slices.Clone(marked), asked)",
 			}},
 			Scenario: "TestRottenKeepers", Symptom: `could be read|lies on no DataNode|gave up waiting`, Rounds: 1,
 		},
