@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/dfs-go/dfs-go/fsm/event"
+import (
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
 
 const (
 	// counterJump is how far the counters jump at least when a history is given up:
@@ -47,4 +51,29 @@ func (s *State) Renew(r Renewal) {
 	}
 	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)} // every watcher is too late
 	s.members.Renew(r.Member)
+}
+
+// Unreported returns the DataNodes of a restored or recovered cluster that have yet to confirm
+// what the state says they hold: a backup only knows what they held once. Nodes that are down
+// are left out, because their replicas do not count anyway.
+func (s *State) Unreported() (nodes []NodeNum) {
+	if s.generation == 0 {
+		return nil
+	}
+	firstNew := dfs.ChunkID(afterJump(0, s.generation))
+	for _, n := range s.Nodes() {
+		if n.Liveness == Down || n.Service == Drained {
+			continue
+		}
+		// A replica that is known only from a commit is not in the digest that Inventoried compares.
+		unconfirmed := false
+		s.store.Unconfirmed.Ascend(storage.Replica{Node: n.Num}, func(lowest storage.Replica) bool {
+			unconfirmed = lowest.Node == n.Num && lowest.Chunk < firstNew
+			return false
+		})
+		if !n.Inventoried || unconfirmed {
+			nodes = append(nodes, n.Num)
+		}
+	}
+	return nodes
 }

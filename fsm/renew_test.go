@@ -181,3 +181,29 @@ func TestRenewTheSameCopyTwice(t *testing.T) {
 		t.Errorf("a generation that is no time goes on with chunk %s", odd.store.NextChunk)
 	}
 }
+
+func TestUnreported(t *testing.T) {
+	r := newRig(t)
+	r.nodes(3)
+	want := func(when string, nodes ...NodeNum) {
+		t.Helper()
+		if got := r.m.Freeze().Unreported(); !slices.Equal(got, nodes) {
+			t.Errorf("%s: %v, want %v", when, got, nodes)
+		}
+	}
+	chunks := r.write("/f", 1)
+	one, two := newDisk(1), newDisk(2)
+	r.beat(one.report(chunks, nil)) // the state knows of the other replica only from the commit
+	want("without a restore")
+	r.renewed(3)
+	want("after a restore", 1, 2, 3)
+	r.must(&SetLiveness{Nodes: []NodeLiveness{{Node: 3, Liveness: Down}}})
+	r.beat(newDisk(1).report(nil, nil), two.report(nil, nil))
+	want("they report that they are empty", 1, 2)
+	r.beat(one.report(nil, nil))
+	want("one has its chunk after all", 2)
+	r.beat(two.report(chunks, nil))
+	want("both have")
+	r.write("/new", 1)
+	want("a new file is not reported yet")
+}
