@@ -46,6 +46,9 @@ func (j *judge) dataNode(n *DataNode) {
 		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and all that it held has its replicas elsewhere.", n.ID), start, forget)
 	case n.State == "down":
 		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), start)
+	case n.Unreported:
+		j.add(NotSurveyed, Repairing, n.ID, fmt.Sprintf("The cluster was restored or recovered, and what DataNode %s holds is not confirmed yet.", n.ID),
+			fmt.Sprintf("If it runs, ask again in a moment. Otherwise start it on %s: `systemctl start dfs-datanode`.", hostOf(n.ID, n.URL)))
 	case n.State == "suspect":
 		j.add(DataNodeSilent, Repairing, n.ID, fmt.Sprintf("DataNode %s has fallen silent. If it stays so, its chunks are copied from their other replicas.", n.ID), start)
 	case n.Service == "draining":

@@ -150,6 +150,7 @@ type DataNode struct {
 	Unreachable string  `json:"unreachable,omitempty"` // a sentence: who cannot reach it
 	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, and do not count for that
 	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of the leader, beyond doubt
+	Unreported  bool    `json:"unreported,omitempty"`  // after a restore or a recovery: the chunks were counted before it had confirmed what it holds
 	Vitals
 }
 

@@ -172,7 +172,8 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 		for id, skew := range skews {
 			gauge(s.skew, skew.Seconds(), string(id))
 		}
-		if report := l.Repair.Surveyed(); report != nil {
+		// After a restore, zeros would say that all is well before the DataNodes have reported.
+		if report := l.Repair.Surveyed(); report != nil && (len(report.Unreported) == 0 || report.Under > 0) {
 			gauge(s.under, float64(report.Under))
 			gauge(s.missing, float64(report.Missing))
 			gauge(s.draining, float64(report.Draining))

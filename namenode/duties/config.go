@@ -30,14 +30,14 @@ type Config struct {
 	SurveyCalm     time.Duration // between them when replicas are only to be removed or moved
 	SurveyAnyway   time.Duration // when nothing seems to be wrong
 
-	Copies      repair.Limits // of copies under way at once for chunks that lack replicas
+	Copies      repair.Limits // of batches of copies under way at once for chunks that lack replicas
 	CopyTimeout time.Duration // then a copy is ordered anew, elsewhere if possible
 
 	TrimDelay time.Duration // for which a replica too many must have been seen before it is removed
 	TrimAgain time.Duration // then a DataNode is told again to remove one; longer than an order may wait
 
 	NoBalance    bool          // leave chunks where they are, however full their nodes become
-	Moves        repair.Limits // of copies under way at once to make DataNodes equally full
+	Moves        repair.Limits // of batches of copies under way at once to make DataNodes equally full
 	BalanceSlack int64         // bytes by which they may differ
 
 	FinalizeAfter time.Duration // for which all NameNodes must have supported a higher level before it is raised; ByHand for never

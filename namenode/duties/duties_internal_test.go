@@ -206,7 +206,7 @@ func TestAbandonedUpload(t *testing.T) {
 			l.fakeGroup.Read(func(s *fsm.State) { _, _, count = s.Counts() })
 			return count
 		}
-		kept := func() int64 { return l.Flights.placeable(nil)[0].InFlight }
+		kept := func() int64 { return l.Flights.placeable()[0].InFlight }
 		if open() != 1 || kept() != 1<<20 {
 			t.Fatalf("%d uploads are open, and %d bytes are kept for them", open(), kept())
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/namenode/placement"
-	"github.com/dfs-go/dfs-go/namenode/repair"
 )
 
 const flightRefresh = time.Second
@@ -38,10 +37,9 @@ func (f *Flights) forget(num fsm.NodeNum) {
 // Place decides where chunks go and takes note that the first of them are on their
 // way, to an upload that has stored some, or to one that has not.
 func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
-	copies := f.orders.ongoing()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	plan, err := placement.Plan(f.view(copies), request, f.random)
+	plan, err := placement.Plan(f.view(), request, f.random)
 	if err != nil {
 		return nil, err
 	}
@@ -57,19 +55,16 @@ func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum
 	return targets, nil
 }
 
-// placeable is the DataNodes as placement sees them, with these copies under way.
-func (f *Flights) placeable(copies []repair.Copy) []placement.Node {
+// placeable is the DataNodes as placement sees them.
+func (f *Flights) placeable() []placement.Node {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.view(copies)
+	return f.view()
 }
 
 // view is placeable for those who hold mu.
-func (f *Flights) view(copies []repair.Copy) []placement.Node {
-	copying := make(map[fsm.NodeNum]int64) // bytes
-	for _, c := range copies {
-		copying[c.Target] += c.Chunk.Size
-	}
+func (f *Flights) view() []placement.Node {
+	copying := f.orders.totals.Load().incoming
 	var nodes []placement.Node
 	f.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {

@@ -102,6 +102,7 @@ type leader struct {
 	*fakeGroup
 	*Duties
 	told
+	refills bool // each heartbeat plans again, as the handler has it; set before DataNodes start
 }
 
 // told is what the duties tell others.
@@ -243,6 +244,9 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 	l.Liveness.Saw(report.Node)
 	if _, err := l.Reports.Take(ctx, Report{NodeReport: report, Instance: string(n.id), Page: page}); err != nil {
 		return
+	}
+	if l.refills {
+		l.Repair.Refill()
 	}
 	n.obey(l.Orders(ctx, report.Node, report.Incarnation))
 }

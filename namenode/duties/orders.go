@@ -3,30 +3,46 @@ package duties
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
 
+// maxOrderBytes bounds the JSON of the copies in the response to one heartbeat, and that of the
+// trims. With the deletions they stay below the limit of the route.
+const maxOrderBytes = 3 << 20
+
 // orders are the copies and trims that a leader has ordered, until they are done or
 // overdue. They are planned from one another, so they share a lock.
 type orders struct {
+	totals atomic.Pointer[orderTotals] // clients' chunks are placed by them, and must not wait for planning
+
 	mu     sync.Mutex     // also held while more are planned
 	copies *repair.Ledger // replicas that are being made
 	trims  *repair.Trims  // replicas that are to go
 }
 
-func newOrders(config Config) *orders {
-	return &orders{copies: repair.NewLedger(config.CopyTimeout), trims: repair.NewTrims(config.TrimAgain)}
+// orderTotals is what is under way. It never changes.
+type orderTotals struct {
+	copies, trims int
+	incoming      map[fsm.NodeNum]int64 // bytes of the copies
 }
 
-// ongoing returns the copies that are under way.
-func (o *orders) ongoing() []repair.Copy {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.copies.Ongoing()
+func newOrders(config Config) *orders {
+	o := &orders{copies: repair.NewLedger(config.CopyTimeout), trims: repair.NewTrims(config.TrimAgain)}
+	o.publish()
+	return o
+}
+
+// publish updates the totals after a change. The caller holds mu.
+func (o *orders) publish() {
+	totals := &orderTotals{trims: o.trims.Outstanding()}
+	totals.copies, totals.incoming = o.copies.Incoming()
+	o.totals.Store(totals)
 }
 
 func (o *orders) doomed() repair.Doomed {
@@ -45,18 +61,25 @@ func (o *orders) waiting(target fsm.NodeNum, now time.Time) bool {
 // UnderWay returns how many copies and trims have been ordered and are not
 // reported yet.
 func (d *Repair) UnderWay() (copies, trims int) {
+	totals := d.orders.totals.Load()
+	return totals.copies, totals.trims
+}
+
+// SetBatching notes whether a DataNode says that it copies and trims small chunks in batches.
+func (d *Repair) SetBatching(num fsm.NodeNum, batches bool) {
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	return len(d.orders.copies.Ongoing()), d.orders.trims.Outstanding()
+	d.orders.copies.SetBatching(num, batches)
 }
 
 // Beat returns how long a DataNode may wait before its next heartbeat. Orders
 // travel with the answers, so it is less while there are orders or may be some soon.
 func (d *Duties) Beat() time.Duration {
+	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
 	copies, trims := d.Repair.UnderWay()
 	report := d.Repair.Surveyed()
 	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
-	if copies+trims > 0 || d.reclaim.underWay.Load() || lacking || d.Repair.someoneSuspect() {
+	if copies+trims > 0 || d.reclaim.underWay.Load() || lacking || imminent {
 		return min(d.config.RepairBeat, d.config.HeartbeatInterval)
 	}
 	return d.config.HeartbeatInterval
@@ -70,9 +93,10 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 		return nil
 	}
 	view := d.Repair.view()
+	limit := maxOrderBytes / largestOrder(view.Nodes)
 	ledger.mu.Lock()
-	copies := ledger.copies.Take(target, incarnation, now)
-	trims := ledger.trims.Take(target, now, repair.KeepersIn(view))
+	copies := ledger.copies.TakeUpTo(limit, target, incarnation, now)
+	trims := ledger.trims.TakeUpTo(limit, target, now, repair.KeepersIn(view))
 	ledger.mu.Unlock()
 	at := addresses(view.Nodes)
 	orders := d.reclaim.take(target)
@@ -89,6 +113,16 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 		orders = append(orders, order)
 	}
 	return orders
+}
+
+// largestOrder bounds the JSON of an order to copy or to trim, in bytes.
+func largestOrder(nodes []fsm.Node) int {
+	const head, target = 128, 100 // without the ID and the URL of a target, but with its ticket
+	longest := 0
+	for i := range nodes {
+		longest = max(longest, len(nodes[i].ID)+len(nodes[i].URL))
+	}
+	return head + min(len(nodes), dfs.MaxReplication)*(target+longest)
 }
 
 func orderFor(kind string, chunk *fsm.Chunk) protocol.Order {

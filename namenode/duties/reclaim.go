@@ -1,19 +1,22 @@
 package duties
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/reclaim"
 )
 
 const (
 	reclaimInterval = time.Second
-	reclaimShare    = 10     // a round takes at most one part in so many of the time
-	reclaimLook     = 50_000 // pieces of garbage, and orphans, looked at in a round
+	reclaimShare    = 10                                               // a round takes at most one part in so many of the time
+	reclaimLook     = 50_000                                           // pieces of garbage, and orphans, looked at in a round
+	reclaimOrders   = dfs.MaxChunksPerReport / protocol.MaxOrderChunks // for small chunks, under way on a node: one heartbeat reports them
 )
 
 // reclaimer finds what no file and no upload uses, and orders it to be deleted.
@@ -38,7 +41,7 @@ func newReclaimer(g *group, config Config, deleting func(int)) *reclaimer {
 	return &reclaimer{
 		group: g, timeout: config.DeleteTimeout, deleting: deleting, ledger: reclaim.NewLedger(config.DeleteTimeout),
 		grace:  reclaim.NewGrace(max(0, config.ReclaimGrace)),
-		limits: reclaim.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks},
+		limits: reclaim.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
 	}
 }
 
@@ -93,18 +96,14 @@ func (d *reclaimer) waiting(target fsm.NodeNum) bool {
 	return d.ledger.Waiting(target)
 }
 
-// take returns what a DataNode is to delete: nothing, or one order. It is told
+// take returns what a DataNode is to delete. It is told
 // only once. The caller has made sure that this NameNode leads.
-func (d *reclaimer) take(target fsm.NodeNum) []protocol.Order {
+func (d *reclaimer) take(target fsm.NodeNum) (orders []protocol.Order) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	order := protocol.Order{Kind: protocol.OrderDelete}
-	d.Read(func(s *fsm.State) {
-		order.Chunks = d.ledger.Take(s, target, protocol.MaxOrderChunks)
-	})
-	if len(order.Chunks) == 0 {
-		return nil
+	for chunks := range slices.Chunk(d.ledger.Take(d.Freeze(), target, reclaimOrders*protocol.MaxOrderChunks), protocol.MaxOrderChunks) {
+		d.deleting(len(chunks))
+		orders = append(orders, protocol.Order{Kind: protocol.OrderDelete, Chunks: chunks})
 	}
-	d.deleting(len(order.Chunks))
-	return []protocol.Order{order}
+	return orders
 }

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
 
 const (
-	surveyShare = 10    // a survey takes at most one part in so many of the time
-	surveyLimit = 10000 // problems kept for planning
+	surveyShare = 10   // a survey takes at most one part in so many of the time
+	surveyLimit = 1000 // problems listed for Outlook; the backlog has all
 
 	refillShare = 10                     // refills take at most one part in so many of the time
 	refillBurst = 100 * time.Millisecond // of that time they may use in advance: DataNodes often report together
@@ -31,13 +32,15 @@ type Repair struct {
 	flights *Flights
 	healed  *healed
 
-	unsettled atomic.Bool                   // chunks may lack replicas since the last survey
-	surveyed  atomic.Pointer[repair.Report] // the last; nil before the first
+	unsettled    atomic.Bool                   // chunks may lack replicas since the last survey
+	surveyed     atomic.Pointer[repair.Report] // the last; nil before the first
+	surveyedDown atomic.Int64                  // DataNodes that were down then
 
 	// Of the duty alone.
 	began      time.Time
 	random     *rand.Rand // for surveys
 	last, next time.Time  // surveys
+	down       int        // DataNodes, in the last round
 
 	mu       sync.Mutex     // guards all that follows
 	report   *repair.Report // of the last survey, without what has been solved since
@@ -45,7 +48,7 @@ type Repair struct {
 	ordered  struct{ copies, moves, trims int } // since the last survey
 	dice     *rand.Rand
 	nodes    watchedNodes
-	watch    *repair.Watch
+	backlog  repair.Backlog
 	balancer *repair.Balancer
 	seeking  bool      // the last survey looked for chunks to move, and no move has been planned since
 	futile   time.Time // when nothing was found that could be moved
@@ -55,7 +58,7 @@ func newRepair(g *group, config Config, o *orders, f *Flights, h *healed) *Repai
 	return &Repair{
 		group: g, config: config, orders: o, flights: f, healed: h,
 		began: time.Now(), random: newDice(), dice: newDice(),
-		report: new(repair.Report), watch: repair.NewWatch(config.TrimDelay), balancer: repair.NewBalancer(config.BalanceSlack),
+		report: new(repair.Report), balancer: repair.NewBalancer(config.BalanceSlack),
 	}
 }
 
@@ -70,12 +73,20 @@ func (d *Repair) Surveyed() *repair.Report { return d.surveyed.Load() }
 func (d *Repair) round() {
 	now := time.Now()
 	d.mu.Lock()
-	if d.nodes.look(d.group.nodes(), now) {
+	view := d.view()
+	if d.nodes.look(view.Nodes, now) || !slices.Equal(view.Unreported, d.report.Unreported) {
 		d.Unsettle() // what was too few may be too many
 	}
-	d.settle(now, d.view())
+	down := countDown(view.Nodes)
+	if down > d.down {
+		d.next = now // chunks are at risk: that does not wait for the pause between surveys
+	}
+	d.down = down
+	d.settleCopies(now, view)
+	d.settleTrims(now, view)
 	due := d.due(now)
-	idle := !due && len(d.report.Problems)+len(d.report.Surplus)+len(d.report.Movable) == 0
+	copies, trims := d.backlog.Open()
+	idle := !due && copies+trims+len(d.report.Problems)+len(d.report.Movable) == 0
 	d.mu.Unlock()
 	if idle {
 		return
@@ -93,17 +104,26 @@ func (d *Repair) round() {
 	d.plan(time.Now(), true)
 }
 
-// Refill plans again when a DataNode has reported what it gained: there may be
+func countDown(nodes []fsm.Node) (down int) {
+	for i := range nodes {
+		if nodes[i].Liveness == fsm.Down {
+			down++
+		}
+	}
+	return down
+}
+
+// Refill plans again when a DataNode has reported: there may be
 // room for more orders, and its answer can carry them. A DataNode that goes without
 // may run out of work until its next heartbeat, so only their cost limits refills.
 func (d *Repair) Refill() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
-	if !d.refills.allows(now) || len(d.report.Problems)+len(d.report.Movable) == 0 {
+	if copies, _ := d.backlog.Open(); !d.refills.allows(now) || copies+len(d.report.Movable) == 0 {
 		return
 	}
-	d.settle(now, d.view())
+	d.settleCopies(now, d.view())
 	d.plan(now, false)
 	d.refills.spend(now, time.Since(now))
 }
@@ -119,19 +139,34 @@ func (b *refillBudget) spend(began time.Time, took time.Duration) {
 	b.spentUntil = began.Add(max(b.spentUntil.Sub(began), 0) + min(refillShare*took, refillRest))
 }
 
-// settle takes note of what has come of the copies and trims under way. The
-// caller holds mu.
-func (d *Repair) settle(now time.Time, view repair.View) {
+// settleCopies takes note of what has come of the copies under way. The caller holds mu.
+func (d *Repair) settleCopies(now time.Time, view repair.View) {
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	for _, c := range d.orders.copies.Settle(now, repair.NeededIn(view), repair.TargetsIn(view)) {
-		d.logger.Warn("a copy is not expected any more and will be ordered anew", "chunk", c.Chunk.ID, "target", d.nodeID(c.Target), "reason", c.Reason)
+	defer d.orders.publish()
+	type cause struct {
+		target fsm.NodeNum
+		reason string
 	}
+	overdue := make(map[cause][]dfs.ChunkID)
+	for _, c := range d.orders.copies.Settle(now, repair.NeededIn(view), repair.TargetsIn(view)) {
+		why := cause{c.Target, c.Reason}
+		overdue[why] = append(overdue[why], c.Chunk.ID)
+	}
+	for why, chunks := range overdue {
+		d.logger.Warn("copies are not expected any more and will be ordered again", "count", len(chunks), "chunk", chunks[0], "target", d.nodeID(why.target), "reason", why.reason)
+	}
+}
+
+// settleTrims does the same for trims.
+func (d *Repair) settleTrims(now time.Time, view repair.View) {
+	d.orders.mu.Lock()
+	defer d.orders.mu.Unlock()
+	defer d.orders.publish()
 	vain := d.orders.trims.Settle(now, repair.DoomedIn(view), repair.MissedIn(view))
 	if len(vain) > 0 {
 		d.logger.Warn("replicas too many were not given up, although that was ordered again and again; their other holders may not confirm theirs", "count", len(vain),
 			"chunk", vain[0].Chunk.ID, "datanode", d.nodeID(vain[0].Victim))
-		d.watch.Forget(vain)
 	}
 }
 
@@ -163,19 +198,19 @@ func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
 func (d *Repair) survey(now time.Time) {
 	view := d.view()
 	d.mu.Lock()
-	view.Watched = d.watch.Holds(now)
 	view.Imbalance = d.imbalance(view)
 	d.mu.Unlock()
 	began := time.Now()
-	report := repair.Survey(view, surveyLimit, d.random)
+	report, backlog := repair.SurveyBacklog(view, surveyLimit, d.random, &d.backlog, began)
 	took := time.Since(began)
 	d.heal(view.Nodes, report)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.log(report)
 	d.report, d.seeking = report, view.Imbalance != nil
-	d.watch.Note(report.Surplus, now)
+	d.backlog.Replace(backlog)
 	d.surveyed.Store(report)
+	d.surveyedDown.Store(int64(countDown(view.Nodes)))
 	d.orders.mu.Lock()
 	d.orders.trims.Want(report.WantedOf)
 	d.orders.mu.Unlock()
@@ -196,15 +231,17 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	d.report = repair.Refresh(d.report, view)
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
+	defer d.orders.publish()
 	// Nodes that an earlier leader took for dead get the time to show up that a
 	// new leader gives to all.
 	if d.report.Down == 0 || now.Sub(d.began) >= d.config.DownAfter {
-		copies := repair.Plan(d.report, d.targets(), d.orders.copies, d.config.Copies, d.dice)
+		copies := d.backlog.PlanCopies(view, d.targets(), d.orders.copies, d.config.Copies, d.dice)
 		d.orders.copies.Add(copies, now)
 		d.ordered.copies += len(copies)
+		d.orders.publish()
 	}
 	if trims {
-		planned := repair.PlanTrims(d.trimView(view, now))
+		planned := d.backlog.PlanTrims(d.trimView(view, now))
 		d.orders.trims.Add(planned)
 		d.ordered.trims += len(planned)
 		view.Doomed = d.orders.trims.Doomed()
@@ -223,10 +260,9 @@ func (d *Repair) plan(now time.Time, trims bool) {
 // trimView is what trims are planned by. The caller holds mu and that of
 // the orders.
 func (d *Repair) trimView(view repair.View, now time.Time) *repair.TrimView {
-	watch := *d.watch
 	return &repair.TrimView{
 		View: view, Report: d.report, Clock: now, Delay: d.config.TrimDelay, Changed: d.nodes.changes(),
-		Watch: &watch, Copies: d.orders.copies, Trims: d.orders.trims,
+		Copies: d.orders.copies, Trims: d.orders.trims,
 		Flapping: func(num fsm.NodeNum) bool { return d.nodes.flapping(num, now) },
 	}
 }
@@ -264,25 +300,26 @@ func (d *Repair) view() repair.View {
 	return view
 }
 
-// someoneMissing tells whether a DataNode that is to hold something is not up.
+// someoneMissing tells whether a DataNode that is to hold something is down.
 func (d *Repair) someoneMissing() bool {
 	for _, node := range d.healed.knownNodes() {
-		if node.Liveness != fsm.Up && node.Service != fsm.Drained && !node.Healed {
+		if node.Liveness == fsm.Down && node.Service != fsm.Drained && !node.Healed {
 			return true
 		}
 	}
 	return false
 }
 
-// someoneSuspect tells whether a DataNode may be taken for dead soon.
-func (d *Repair) someoneSuspect() bool {
-	return slices.ContainsFunc(d.group.nodes(), func(node fsm.Node) bool { return node.Liveness == fsm.Suspect })
+// imminent tells whether a DataNode may be taken for dead soon, or has been since the last survey.
+func (d *Repair) imminent() bool {
+	nodes := d.group.nodes()
+	return int64(countDown(nodes)) > d.surveyedDown.Load() || slices.ContainsFunc(nodes, func(node fsm.Node) bool { return node.Liveness == fsm.Suspect })
 }
 
 // targets is the DataNodes as repair sees them: those that only know the short
-// heartbeat take no orders. The caller holds the mutex of the orders.
+// heartbeat take no orders.
 func (d *Repair) targets() []placement.Node {
-	nodes := d.flights.placeable(d.orders.copies.Ongoing())
+	nodes := d.flights.placeable()
 	d.Read(func(s *fsm.State) {
 		for i := range nodes {
 			node, _ := s.NodeByNum(fsm.NodeNum(nodes[i].Num))
@@ -337,12 +374,14 @@ func (d *Repair) Outlook() Outlook {
 	if len(problems) == 0 {
 		return outlook
 	}
-	nodes, ongoing := d.targets(), d.orders.copies.Ongoing()
+	nodes, coming := d.targets(), make(map[dfs.ChunkID]bool)
+	for _, c := range d.orders.copies.Ongoing() {
+		coming[c.Chunk.ID] = true
+	}
 	for i := range problems[:min(len(problems), outlookLimit)] {
 		p := &problems[i]
 		worst := p.Kind == problems[0].Kind && p.Kind > repair.Over
-		coming := slices.ContainsFunc(ongoing, func(c repair.Copy) bool { return c.Chunk.ID == p.Chunk.ID })
-		if worst && !coming && repair.OutlookOf(p, nodes, d.dice) != repair.Possible {
+		if worst && !coming[p.Chunk.ID] && repair.OutlookOf(p, nodes, d.dice) != repair.Possible {
 			outlook.Stuck = true
 			break
 		}

@@ -44,7 +44,7 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 		Healthy: report.Healthy() && miscounted == 0, Miscounted: miscounted, Files: report.Files, Chunks: report.Chunks,
 		UnderReplicated: report.Under, OverReplicated: report.Over, Missing: report.Missing,
 		Corrupt: report.Corrupt, Misplaced: report.Misplaced, Draining: report.Draining, Orphaned: state.Orphaned(),
-		Repairing: d.copies, Truncated: report.Truncated,
+		Repairing: d.copies, Truncated: report.Truncated, Unreported: d.locate.ids(report.Unreported),
 		Problems: []protocol.Problem{},
 	}
 	size := 0

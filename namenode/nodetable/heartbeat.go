@@ -40,6 +40,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	l.Liveness.Saw(num)
+	l.Repair.SetBatching(num, request.Batching)
 	l.Contacts.Complain(string(request.ID), request.Unreachable)
 	l.Contacts.Heard(&request)
 	report, page := reportOf(num, &request)
@@ -50,9 +51,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	if len(request.Removed)+len(request.Corrupt) > 0 || page != nil && page.Last {
 		l.Repair.Unsettle()
 	}
-	if len(request.Added) > 0 {
-		l.Repair.Refill()
-	}
+	l.Repair.Refill()
 	answer := protocol.HeartbeatReply{
 		ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, WantInventory: need && request.Incarnation > 0,
 		Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},

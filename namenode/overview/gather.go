@@ -97,6 +97,12 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 		Surveyed: true, UnderReplicated: r.Under, Missing: r.Missing, Corrupt: r.Corrupt, Misplaced: r.Misplaced, OverReplicated: r.Over,
 		Draining: r.Draining, KeptAside: s.Chunks.KeptAside, Stuck: outlook.Stuck, Partition: r.MassLoss(),
 	}
+	o.State.Read(func(state *fsm.State) {
+		for i := range s.DataNodes {
+			node, _ := state.Node(dfs.NodeID(s.DataNodes[i].ID))
+			s.DataNodes[i].Unreported = slices.Contains(r.Unreported, node.Num)
+		}
+	})
 	var toBalance int64
 	if outlook.Excess > 0 && s.Totals.Chunks > 0 {
 		toBalance = max(1, outlook.Excess/max(1, s.Totals.Bytes/s.Totals.Chunks))

@@ -96,9 +96,6 @@ func (l *Ledger) Take(s *fsm.State, num fsm.NodeNum, limit int) []dfs.ChunkID {
 // Empty tells whether nothing is under way.
 func (l *Ledger) Empty() bool { return len(l.nodes) == 0 }
 
-// count returns how many deletions are under way on the node.
-func (l *Ledger) count(num fsm.NodeNum) int { return len(l.nodes[num]) }
-
 // has tells whether the node is to delete the chunk already.
 func (l *Ledger) has(num fsm.NodeNum, id dfs.ChunkID) bool {
 	_, ordered := l.nodes[num][id]

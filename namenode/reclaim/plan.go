@@ -9,7 +9,13 @@ import (
 type Limits struct {
 	Look    int // pieces of garbage, and orphans, that are looked at
 	PerNode int // deletions under way on one node
+	// Small is how many deletions of small chunks count as one: a DataNode marks those as deleted
+	// in the file that they share. 0 means 1.
+	Small int
 }
+
+// smallChunk is the size in bytes up to which DataNodes pack chunks.
+const smallChunk = dfs.BlockSize
 
 // Order is chunks that a node is to give up.
 type Order struct {
@@ -49,15 +55,16 @@ type planner struct {
 	cutoff  uint64
 	ledger  *Ledger
 	look    int
+	whole   int                 // the cost of a deletion; that of a small chunk is 1
 	nodes   []fsm.NodeNum       // that can be told anything, in order
-	room    map[fsm.NodeNum]int // deletions that may be added on each of them
+	room    map[fsm.NodeNum]int // cost of the deletions that may be added on each of them
 	free    int                 // nodes with any
 	planned map[fsm.NodeNum][]dfs.ChunkID
 }
 
 func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *planner {
 	p := &planner{
-		state: s, cutoff: cutoff, ledger: ledger,
+		state: s, cutoff: cutoff, ledger: ledger, whole: max(1, limits.Small),
 		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID),
 	}
 	for _, node := range s.Nodes() {
@@ -65,12 +72,24 @@ func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *pla
 			continue
 		}
 		p.nodes = append(p.nodes, node.Num)
-		if room := limits.PerNode - ledger.count(node.Num); room > 0 {
+		room := limits.PerNode * p.whole
+		for id := range ledger.nodes[node.Num] {
+			room -= p.cost(id)
+		}
+		if room > 0 {
 			p.room[node.Num] = room
 			p.free++
 		}
 	}
 	return p
+}
+
+// cost is that of deleting a chunk. The size of orphans, and of chunks that no file had, is not known.
+func (p *planner) cost(id dfs.ChunkID) int {
+	if c, known := p.state.Chunk(id); known && c.Size > 0 && c.Size <= smallChunk {
+		return 1
+	}
+	return p.whole
 }
 
 // reliable tells whether the node answers, understands orders, and holds what
@@ -141,7 +160,7 @@ func (p *planner) delete(num fsm.NodeNum, id dfs.ChunkID) {
 		return
 	}
 	p.planned[num] = append(p.planned[num], id)
-	if p.room[num]--; p.room[num] == 0 {
+	if p.room[num] = max(0, p.room[num]-p.cost(id)); p.room[num] == 0 {
 		p.free--
 	}
 }

@@ -420,3 +420,16 @@ func (w *world) checkFiles() {
 		return true
 	})
 }
+
+func TestSmallChunksCostLess(t *testing.T) {
+	w := newWorld(t, 2)
+	w.write("/f", 20)
+	w.remove("/f")
+	ledger, limits := NewLedger(time.Minute), Limits{Look: 100, PerNode: 2, Small: 4}
+	for _, want := range []int{8, 0} {
+		plan := Plan(w.state(), w.state().AppliedIndex(), ledger, limits, new(Cursor))
+		if ledger.Add(plan, time.Now()); len(byNode(plan)[1]) != want {
+			t.Errorf("planned %v, want %d on each node", plan, want)
+		}
+	}
+}

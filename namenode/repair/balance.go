@@ -15,8 +15,10 @@ const (
 	// that sets balancing off, which goes on until none is by more than stopShare.
 	startShare = 0.10
 	stopShare  = 0.05
-	// maxMoves bounds the moves whose surplus replica has not been trimmed yet.
-	maxMoves = 256
+	// The moves whose surplus replica has not been trimmed yet are bounded in batches, as in
+	// Limits, and in number.
+	maxMoves       = 256
+	maxMovedChunks = 1 << 15
 )
 
 // Balancer decides which chunks are to move, so that the DataNodes are equally
@@ -98,12 +100,17 @@ func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits,
 		tried: make(map[fsm.NodeNum]int),
 	}
 	var plan []Copy
-	for !p.full() && len(b.moves) < maxMoves {
+	cost := 0
+	for _, c := range b.moves {
+		cost += v.Copies.cost(c.Chunk.Size, c.Target)
+	}
+	for !p.full() && p.wanting() && cost/dfs.BatchCost < maxMoves && len(b.moves) < maxMovedChunks {
 		c, ok := p.next()
 		if !ok {
 			break
 		}
 		b.moves[c.Chunk.ID] = &c
+		cost += v.Copies.cost(c.Chunk.Size, c.Target)
 		plan = append(plan, c)
 	}
 	return plan
@@ -153,6 +160,9 @@ func (b *Balancer) scale(view View, copies *Ledger, trims *Trims) *scale {
 
 // settle forgets the moves that are through, and those that have failed.
 func (b *Balancer) settle(f *fleet, view *View, copies *Ledger) {
+	if len(b.moves) == 0 {
+		return
+	}
 	under := copies.targets()
 	for id, move := range b.moves {
 		chunk, known := view.Chunk(id)
@@ -194,6 +204,13 @@ type movePlanner struct {
 	tried map[fsm.NodeNum]int // of each node's movable chunks, from the first on
 }
 
+// wanting tells whether one of the emptier nodes can take another chunk now.
+func (p *movePlanner) wanting() bool {
+	return slices.ContainsFunc(p.scale.nodes, func(num fsm.NodeNum) bool {
+		return p.scale.deviation(num) < 0 && p.nodes[p.at[num]].Takes(1)
+	})
+}
+
 // next plans a move from the fullest node it can be made from.
 func (p *movePlanner) next() (Copy, bool) {
 	ranked := slices.SortedFunc(slices.Values(p.scale.nodes), func(a, b fsm.NodeNum) int {
@@ -225,7 +242,7 @@ func (p *movePlanner) move(problem *Problem, from fsm.NodeNum, ranked []fsm.Node
 		return Copy{}, false
 	}
 	sources := p.rank(problem)
-	if p.sources[sources[0]] >= p.limits.PerSource {
+	if p.excess(sources[0]) > 0 {
 		return Copy{}, false
 	}
 	for _, to := range slices.Backward(ranked) {
@@ -243,8 +260,11 @@ func (p *movePlanner) move(problem *Problem, from fsm.NodeNum, ranked []fsm.Node
 // untouched tells whether the chunk is still as the survey found it, and
 // nothing is being done with it.
 func (p *movePlanner) untouched(problem *Problem) bool {
+	if p.moves[problem.Chunk.ID] != nil {
+		return false
+	}
 	chunk, known := p.view.Chunk(problem.Chunk.ID)
-	if !known || chunk.Refs == 0 || !slices.Equal(chunk.Replicas, problem.Chunk.Replicas) || p.moves[chunk.ID] != nil {
+	if !known || chunk.Refs == 0 || !slices.Equal(chunk.Replicas, problem.Chunk.Replicas) {
 		return false
 	}
 	if _, busy := p.copies[chunk.ID]; busy {

@@ -6,8 +6,9 @@
 //   - fleet.go: how the replicas of a chunk stand, given the DataNodes
 //   - survey.go: Survey looks at every chunk of every file and counts what is
 //     wrong; the worst are listed. Refresh looks at the listed ones again
-//   - plan.go: Plan chooses copies, those with the fewest replicas left first
-//   - trim.go: PlanTrims chooses which replicas of chunks with too many go
+//   - backlog.go: all the work that a survey found, planned step by step
+//   - plan.go: which copies are made, those with the fewest replicas left first
+//   - trim.go: which replicas of chunks with too many go
 //   - loads.go: how full the DataNodes will be when what is under way is done
 //   - balance.go: Balancer chooses copies that make the DataNodes equally full
 //   - ledger.go, trims.go: what was ordered, until it is done or overdue

@@ -86,6 +86,7 @@ func (f *fleet) allServing(replicas []fsm.NodeNum) bool {
 // split parts the replicas into those that answer and those whose node is
 // down. A suspect node is only slow so far.
 func (f *fleet) split(p *Problem, doomed []fsm.NodeNum) {
+	p.Live = make([]fsm.NodeNum, 0, len(p.Chunk.Replicas))
 	for _, num := range p.Chunk.Replicas {
 		switch n, known := f.nodes[num]; {
 		case !known || n.URL == "": // nobody could read from it

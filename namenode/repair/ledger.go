@@ -15,10 +15,12 @@ const roomPatience = 5 * time.Second
 // Ledger is the copies that a leader has ordered. Each is given to its target
 // once. When the target does not hold the chunk in time, or shows that it will
 // not, the copy is overdue: it does not count any more, and for as long as a copy
-// may take other targets are preferred. Not safe for concurrent use.
+// may take other targets are preferred. The time of a copy begins again whenever its
+// target completes an earlier one, behind which it was queued. Not safe for concurrent use.
 type Ledger struct {
-	timeout time.Duration
-	orders  []*order
+	timeout  time.Duration
+	orders   []*order
+	batching map[fsm.NodeNum]bool
 }
 
 type order struct {
@@ -32,6 +34,25 @@ type order struct {
 // NewLedger returns an empty ledger of copies that may each take timeout.
 func NewLedger(timeout time.Duration) *Ledger { return &Ledger{timeout: timeout} }
 
+// SetBatching notes whether a DataNode copies and trims small chunks in batches. One that
+// does not has a short queue, and drops what does not fit.
+func (l *Ledger) SetBatching(num fsm.NodeNum, batches bool) {
+	if l.batching == nil {
+		l.batching = make(map[fsm.NodeNum]bool)
+	}
+	l.batching[num] = batches
+}
+
+// cost returns what work on a chunk of size bytes costs the nodes that take part in it.
+func (l *Ledger) cost(size int64, nodes ...fsm.NodeNum) int {
+	for _, num := range nodes {
+		if !l.batching[num] {
+			return dfs.BatchCost
+		}
+	}
+	return dfs.CostOf(size)
+}
+
 // Add takes in what Plan returned.
 func (l *Ledger) Add(copies []Copy, now time.Time) {
 	for _, c := range copies {
@@ -42,9 +63,22 @@ func (l *Ledger) Add(copies []Copy, now time.Time) {
 // Settle forgets the copies that are not needed any more and returns those
 // that have become overdue.
 func (l *Ledger) Settle(now time.Time, needed func(*Copy) bool, targets Targets) (overdue []Overdue) {
-	l.orders = slices.DeleteFunc(l.orders, func(o *order) bool {
-		return !needed(&o.Copy) || !now.Before(o.deadline.Add(l.timeout))
-	})
+	progressed := make(map[fsm.NodeNum]bool) // targets, by the orders seen so far
+	kept := l.orders[:0]
+	for _, o := range l.orders {
+		if !needed(&o.Copy) {
+			progressed[o.Target] = progressed[o.Target] || !o.delivered.IsZero() && !o.overdue
+			continue
+		}
+		if progressed[o.Target] && !o.overdue {
+			o.deadline = now.Add(l.timeout)
+		}
+		if now.Before(o.deadline.Add(l.timeout)) {
+			kept = append(kept, o)
+		}
+	}
+	clear(l.orders[len(kept):])
+	l.orders = kept
 	for _, o := range l.orders {
 		if reason := o.hopeless(now, targets); !o.overdue && reason != "" {
 			o.overdue = true
@@ -117,9 +151,14 @@ func (l *Ledger) Waiting(target fsm.NodeNum) bool {
 // Take returns the copies that the target has not been told of. They are not
 // given out again. The incarnation is that of the target.
 func (l *Ledger) Take(target fsm.NodeNum, incarnation uint64, now time.Time) []Copy {
+	return l.TakeUpTo(len(l.orders), target, incarnation, now)
+}
+
+// TakeUpTo is Take for at most limit copies, the oldest first.
+func (l *Ledger) TakeUpTo(limit int, target fsm.NodeNum, incarnation uint64, now time.Time) []Copy {
 	var copies []Copy
 	for _, o := range l.orders {
-		if o.waits(target) {
+		if o.waits(target) && len(copies) < limit {
 			o.delivered, o.incarnation = now, incarnation
 			copies = append(copies, o.Copy)
 		}
@@ -134,12 +173,28 @@ func (o *order) waits(target fsm.NodeNum) bool {
 // Ongoing returns the copies that are under way.
 func (l *Ledger) Ongoing() []Copy {
 	var copies []Copy
-	for _, o := range l.orders {
-		if !o.overdue {
-			copies = append(copies, o.Copy)
-		}
+	for c := range l.ongoing {
+		copies = append(copies, *c)
 	}
 	return copies
+}
+
+func (l *Ledger) ongoing(yield func(*Copy) bool) {
+	for _, o := range l.orders {
+		if !o.overdue && !yield(&o.Copy) {
+			return
+		}
+	}
+}
+
+// Incoming returns how many copies are under way, and their bytes for each target.
+func (l *Ledger) Incoming() (count int, bytes map[fsm.NodeNum]int64) {
+	bytes = make(map[fsm.NodeNum]int64)
+	for c := range l.ongoing {
+		count++
+		bytes[c.Target] += c.Chunk.Size
+	}
+	return count, bytes
 }
 
 // Empty tells whether nothing is under way or overdue.

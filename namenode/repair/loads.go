@@ -19,7 +19,7 @@ func newLoads(nodes []fsm.Node, copies *Ledger, trims *Trims) loads {
 		n := &nodes[i]
 		l[n.Num] = &load{n.Used, n.Used + n.Free}
 	}
-	for _, c := range copies.Ongoing() {
+	for c := range copies.ongoing {
 		l.add(c.Target, c.Chunk.Size)
 	}
 	trims.each(func(t *Trim) { l.add(t.Victim, -t.Chunk.Size) })

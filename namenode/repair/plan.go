@@ -10,7 +10,9 @@ import (
 )
 
 // Limits bound how many copies are under way at once, so that repair leaves
-// disks and network to the clients.
+// disks and network to the clients. They count batches: a copy to a DataNode that
+// batches (Ledger.SetBatching) counts with its share of one, by dfs.CostOf, and any
+// other copy as a whole one.
 type Limits struct {
 	PerTarget int
 	PerSource int
@@ -34,7 +36,8 @@ type Copy struct {
 // chunks with the fewest replicas first, then those on too few racks, then those
 // whose nodes are being emptied; at most one copy of each. Nodes are all
 // DataNodes; what is on its way to them, the copies of the ledger included, has
-// been taken from their room.
+// been taken from their room. It knows only the problems that the report lists:
+// Backlog.PlanCopies knows all.
 func Plan(report *Report, nodes []placement.Node, ledger *Ledger, limits Limits, random *rand.Rand) []Copy {
 	p := newPlanner(nodes, ledger, limits, random)
 	var plan []Copy
@@ -78,62 +81,72 @@ type planner struct {
 	copies  map[dfs.ChunkID]targets
 	limits  Limits
 	random  *rand.Rand
-	targets map[fsm.NodeNum]int   // copies under way to each node
+	ledger  *Ledger
+	targets map[fsm.NodeNum]int   // cost of the copies under way to each node
 	bytes   map[fsm.NodeNum]int64 // of those
-	sources map[fsm.NodeNum]int   // copies under way from each
+	sources map[fsm.NodeNum]int   // cost of the copies under way from each
 	total   int
+	limited bool // some node is at its limit
 }
 
 func newPlanner(nodes []placement.Node, ledger *Ledger, limits Limits, random *rand.Rand) *planner {
 	p := &planner{
 		nodes: slices.Clone(nodes), at: make(map[fsm.NodeNum]int, len(nodes)),
-		copies: ledger.targets(), limits: limits, random: random,
+		ledger: ledger, copies: ledger.targets(), limits: limits, random: random,
 		targets: make(map[fsm.NodeNum]int), bytes: make(map[fsm.NodeNum]int64), sources: make(map[fsm.NodeNum]int),
 	}
 	for i := range p.nodes {
 		p.at[fsm.NodeNum(p.nodes[i].Num)] = i
 	}
-	for _, c := range ledger.Ongoing() {
-		p.account(&c)
+	for c := range ledger.ongoing {
+		p.account(c)
 	}
 	return p
 }
 
 // account counts a copy that is under way.
 func (p *planner) account(c *Copy) {
-	p.total++
-	p.targets[c.Target]++
+	cost := p.ledger.cost(c.Chunk.Size, c.Target)
+	p.total += cost
+	p.targets[c.Target] += cost
 	p.bytes[c.Target] += c.Chunk.Size
-	p.sources[c.Sources[0]]++
-	full := p.targets[c.Target] >= p.limits.PerTarget || p.limits.TargetBytes > 0 && p.bytes[c.Target] >= p.limits.TargetBytes
+	p.sources[c.Sources[0]] += cost
+	full := p.targets[c.Target]/dfs.BatchCost >= p.limits.PerTarget || p.limits.TargetBytes > 0 && p.bytes[c.Target] >= p.limits.TargetBytes
 	if i, known := p.at[c.Target]; known && full {
 		p.nodes[i].Writable = false
 	}
+	p.limited = p.limited || full || p.excess(c.Sources[0]) > 0
+}
+
+// excess returns by how many batches another one would put a source over its limit.
+func (p *planner) excess(source fsm.NodeNum) int {
+	return max(0, p.sources[source]/dfs.BatchCost+1-p.limits.PerSource)
 }
 
 func (p *planner) reserve(c *Copy) { p.nodes[p.at[c.Target]].InFlight += c.Chunk.Size }
 
 // full tells whether nothing more can be ordered, whatever the chunk.
 func (p *planner) full() bool {
-	return p.total >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n placement.Node) bool { return n.Takes(1) })
+	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n placement.Node) bool { return n.Takes(1) })
 }
 
 // candidates returns the chunks that may be copied, the most urgent first.
 func (p *planner) candidates(report *Report) []candidate {
 	var found []candidate
 	for i := range report.Problems {
-		problem := &report.Problems[i]
-		if problem.Kind < Draining || problem.Kind == Missing {
-			continue
-		}
-		t := p.copies[problem.Chunk.ID]
-		u, needed := urgencyOf(problem, len(t.ongoing))
-		if needed && (!report.MassLoss() || u.kind == Under && u.count <= 1) {
-			found = append(found, candidate{problem, u, t.ongoing, t.overdue})
+		if c, needed := p.candidate(&report.Problems[i], report.MassLoss()); needed {
+			found = append(found, c)
 		}
 	}
 	slices.SortStableFunc(found, func(a, b candidate) int { return a.urgency.compare(b.urgency) })
 	return found
+}
+
+// candidate tells whether a chunk is to get another copy besides those under way.
+func (p *planner) candidate(problem *Problem, massLoss bool) (candidate, bool) {
+	t := p.copies[problem.Chunk.ID]
+	u, needed := urgencyOf(problem, len(t.ongoing))
+	return candidate{problem, u, t.ongoing, t.overdue}, needed && problem.copyable() && (!massLoss || u.kind == Under && u.count <= 1)
 }
 
 // urgencyOf tells how urgent another copy is besides the ongoing ones, and
@@ -150,7 +163,7 @@ func urgencyOf(p *Problem, ongoing int) (urgency, bool) {
 
 func (p *planner) choose(c candidate) (Copy, bool) {
 	sources := p.rank(c.Problem)
-	if p.sources[sources[0]] >= p.limits.PerSource {
+	if p.excess(sources[0]) > 0 {
 		return Copy{}, false
 	}
 	holders := numbers(c.Serving, c.ongoing)
@@ -187,18 +200,17 @@ func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 		}
 		return 1
 	}
-	busy := func(num fsm.NodeNum) int { return max(0, p.sources[num]+1-p.limits.PerSource) }
 	slices.SortStableFunc(ranked, func(a, b fsm.NodeNum) int {
 		if difference := penalty(a) - penalty(b); difference != 0 {
 			return difference
 		}
-		return busy(a) - busy(b)
+		return p.excess(a) - p.excess(b)
 	})
 	return ranked[:min(len(ranked), dfs.MaxReplication)]
 }
 
 func numbers(lists ...[]fsm.NodeNum) []uint32 {
-	var all []uint32
+	all := make([]uint32, 0, 2*dfs.DefaultReplication)
 	for _, list := range lists {
 		for _, num := range list {
 			all = append(all, uint32(num))

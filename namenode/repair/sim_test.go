@@ -22,6 +22,7 @@ type sim struct {
 	ledger   *Ledger
 	trims    *Trims
 	watch    *Watch
+	backlog  Backlog
 	balancer *Balancer
 	delay    time.Duration
 	repairs  Limits
@@ -70,7 +71,8 @@ func (s *sim) survey() *Report {
 	view := s.view()
 	view.Watched = s.watch.Holds(s.clock)
 	view.Imbalance = s.balancer.Look(view, s.ledger, s.trims)
-	report := Survey(view, 1000, s.random)
+	report, backlog := SurveyBacklog(view, 1000, s.random, &s.backlog, s.clock)
+	s.backlog.Replace(backlog)
 	s.watch.Note(report.Surplus, s.clock)
 	s.trims.Want(report.WantedOf)
 	return report
@@ -79,10 +81,10 @@ func (s *sim) survey() *Report {
 func (s *sim) plan() *Report {
 	s.settle()
 	report := Refresh(s.survey(), s.view())
-	copies := Plan(report, s.w.placement(s.ledger), s.ledger, s.repairs, s.random)
+	copies := s.backlog.PlanCopies(s.view(), s.w.placement(s.ledger), s.ledger, s.repairs, s.random)
 	s.w.check(s.t, copies, s.ledger, s.repairs)
 	s.ledger.Add(copies, s.clock)
-	trims := PlanTrims(s.trimView(report))
+	trims := s.backlog.PlanTrims(s.trimView(report))
 	s.trims.Add(trims)
 	moves := s.balancer.PlanMoves(s.trimView(report), s.w.placement(s.ledger), s.moves, s.random)
 	if len(moves) > 0 && !s.lossy { // or what is left of repairs may be more than moves may be
@@ -337,6 +339,7 @@ func (s *sim) shake(random *rand.Rand) {
 	case 8: // another leads
 		fresh := newSim(s.t, s.w, random.Uint64())
 		s.ledger, s.trims, s.watch, s.balancer = fresh.ledger, fresh.trims, fresh.watch, fresh.balancer
+		s.backlog = Backlog{}
 	}
 }
 

@@ -2,7 +2,6 @@ package repair
 
 import (
 	"iter"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -13,7 +12,7 @@ import (
 
 const (
 	maxPaths   = 10  // files named for one chunk
-	maxMovable = 128 // chunks listed for balancing, of each node
+	maxMovable = 128 // chunks listed for balancing, of each node; more in a survey with a backlog
 )
 
 // Kind is what is wrong with a chunk. The higher, the worse.
@@ -40,6 +39,8 @@ type View struct {
 	Chunk func(dfs.ChunkID) (fsm.Chunk, bool)
 	// Reported tells whether the node itself reported the replica; trims need it.
 	Reported func(fsm.NodeNum, dfs.ChunkID) bool
+	// Unreported is as fsm.State.Unreported returns it.
+	Unreported []fsm.NodeNum
 
 	Doomed    Doomed
 	Watched   func(dfs.ChunkID) bool // surplus that is being watched is listed before any other
@@ -50,7 +51,7 @@ type View struct {
 func ViewOf(s *fsm.State) View {
 	return View{
 		Now: s.Clock(), Nodes: s.Nodes(), Files: func(yield func(*fsm.File) bool) { s.Walk(yield) },
-		Chunk: s.Chunk, Reported: s.Reported,
+		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(),
 	}
 }
 
@@ -80,6 +81,9 @@ type Report struct {
 	// Needed is the nodes that are down and hold a replica of a chunk that has too
 	// few without them.
 	Needed map[fsm.NodeNum]bool
+	// Unreported is the nodes whose replicas were counted on the word of a restored state alone.
+	// While there are any, the counts may be too low.
+	Unreported []fsm.NodeNum
 
 	InService int // DataNodes, without those that are gone
 	Down      int // of those
@@ -100,11 +104,16 @@ type Problem struct {
 // standing is how many live replicas can be counted on for now.
 func (p *Problem) standing() int { return len(p.Live) - len(p.Doomed) }
 
+// copyable tells whether another replica would help, and there is one to copy.
+func (p *Problem) copyable() bool { return p.Kind >= Draining && p.Kind != Missing }
+
 // trimmable tells whether there is a replica too many.
 func (p *Problem) trimmable() bool { return len(p.Serving) >= p.Wanted && p.standing() > p.Wanted }
 
-// Healthy tells whether every file has all its replicas where they should be.
-func (r *Report) Healthy() bool { return r.Under == 0 && r.Missing == 0 && r.Misplaced == 0 }
+// Healthy tells whether every file is known to have all its replicas where they should be.
+func (r *Report) Healthy() bool {
+	return r.Under == 0 && r.Missing == 0 && r.Misplaced == 0 && len(r.Unreported) == 0
+}
 
 // MassLoss tells whether so many nodes are down at once that it is taken for a
 // partition: most of them are likely to come back with all that they hold.
@@ -114,12 +123,20 @@ func (r *Report) MassLoss() bool { return massLoss(r.Down, r.InService) }
 // that there are. When there are more of one degree, random, if not nil, decides
 // which, so that none is passed over for ever.
 func Survey(view View, limit int, random *rand.Rand) *Report {
+	return survey(view, limit, random, nil)
+}
+
+func survey(view View, limit int, random *rand.Rand, backlog *Backlog) *Report {
 	s := &surveyor{
-		fleet: newFleet(&view), view: &view, limit: limit, random: random,
+		fleet: newFleet(&view), view: &view, limit: limit, random: random, backlog: backlog, maxMovable: maxMovable,
 		shared: make(map[dfs.ChunkID]uint8), found: make(map[degree]*sample), movable: make(map[fsm.NodeNum]*sample),
 	}
 	s.report.WantedOf, s.report.Needed = make(map[dfs.ChunkID]int), make(map[fsm.NodeNum]bool)
 	s.report.InService, s.report.Down = s.fleet.inService, s.fleet.down
+	s.report.Unreported = view.Unreported
+	if backlog != nil && view.Imbalance != nil {
+		s.maxMovable = max(maxMovable, maxMovedChunks/max(1, len(view.Imbalance.full)))
+	}
 	for file := range view.Files {
 		if !file.Hidden {
 			s.report.Files++
@@ -129,7 +146,11 @@ func Survey(view View, limit int, random *rand.Rand) *Report {
 		}
 	}
 	s.judgeShared()
-	return s.finish()
+	report := s.finish()
+	if backlog == nil {
+		s.nameShared()
+	}
+	return report
 }
 
 // Refresh returns the report with its problems as they are now: those that are
@@ -195,16 +216,18 @@ func (s *sample) add(p Problem, limit int, random *rand.Rand) {
 }
 
 type surveyor struct {
-	fleet   *fleet
-	view    *View
-	limit   int
-	random  *rand.Rand
-	shared  map[dfs.ChunkID]uint8 // the replicas wanted; 0 once it was found well
-	found   map[degree]*sample
-	watched []Problem // surplus
-	surplus sample
-	movable map[fsm.NodeNum]*sample
-	report  Report
+	fleet      *fleet
+	view       *View
+	limit      int
+	random     *rand.Rand
+	shared     map[dfs.ChunkID]uint8 // the replicas wanted; 0 once it was judged
+	backlog    *Backlog              // nil when only a report is wanted
+	maxMovable int
+	found      map[degree]*sample
+	watched    []Problem // surplus
+	surplus    sample
+	movable    map[fsm.NodeNum]*sample
+	report     Report
 }
 
 // visit judges a chunk that one file uses, and keeps one that several use until
@@ -217,43 +240,44 @@ func (s *surveyor) visit(file *fsm.File, chunk *fsm.Chunk) {
 	s.shared[chunk.ID] = max(s.shared[chunk.ID], uint8(file.Replication))
 }
 
-// judgeShared goes through the files again. Copies and snapshots share millions of chunks, so
-// paths are kept only of those that have a problem.
+// judgeShared goes through the files again, now that it is known how many replicas the
+// shared chunks need.
 func (s *surveyor) judgeShared() {
 	if len(s.shared) == 0 {
 		return
 	}
-	troubled := make(map[dfs.ChunkID]*Problem)
 	for file := range s.view.Files {
 		for _, chunk := range file.Contents {
-			p, wanted := troubled[chunk.ID], int(s.shared[chunk.ID])
-			if p == nil && wanted > 0 {
-				p = s.trouble(Problem{Chunk: chunk, Wanted: wanted})
-			}
-			if p != nil && len(p.Files) < maxPaths && !slices.Contains(p.Files, file.Path) {
-				p.Files, troubled[chunk.ID] = append(p.Files, file.Path), p
+			if wanted := int(s.shared[chunk.ID]); wanted > 0 {
+				s.shared[chunk.ID] = 0
+				s.judge(Problem{Chunk: chunk, Wanted: wanted}, file.Path)
 			}
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(troubled)) {
-		s.judge(*troubled[id], "")
+}
+
+// nameShared adds the other files that use them to the listed problems of shared chunks. Copies
+// share millions of chunks, so paths are looked for only when it is known which are listed.
+func (s *surveyor) nameShared() {
+	listed := make(map[dfs.ChunkID]*Problem)
+	for i := range s.report.Problems {
+		if p := &s.report.Problems[i]; p.Chunk.Refs > 1 {
+			listed[p.Chunk.ID] = p
+		}
+	}
+	if len(listed) == 0 {
+		return
+	}
+	for file := range s.view.Files {
+		for i := range file.Contents {
+			if p := listed[file.Contents[i].ID]; p != nil && len(p.Files) < maxPaths && !slices.Contains(p.Files, file.Path) {
+				p.Files = append(p.Files, file.Path)
+			}
+		}
 	}
 }
 
-// trouble is done with a shared chunk that is well, and returns any other.
-func (s *surveyor) trouble(p Problem) *Problem {
-	judged := p
-	if s.fleet.judge(&judged); judged.Kind != 0 {
-		return new(p)
-	}
-	s.shared[p.Chunk.ID] = 0
-	s.count(&judged)
-	s.offer(&judged)
-	return nil
-}
-
-// judge decides what is wrong with the chunk of p, if anything. It belongs to
-// the file at path unless p lists several.
+// judge decides what is wrong with the chunk of p, if anything. The file at path uses it.
 func (s *surveyor) judge(p Problem, path string) {
 	s.fleet.judge(&p)
 	s.count(&p)
@@ -261,9 +285,10 @@ func (s *surveyor) judge(p Problem, path string) {
 		s.offer(&p)
 		return
 	}
-	if p.Files == nil {
-		p.Files = []string{path}
+	if s.backlog != nil {
+		s.backlog.add(&p)
 	}
+	p.Files = []string{path}
 	s.list(p)
 	if p.trimmable() {
 		if s.view.Watched != nil && len(s.watched) < s.limit && s.view.Watched(p.Chunk.ID) {
@@ -313,7 +338,7 @@ func (s *surveyor) offer(p *Problem) {
 		if s.movable[num] == nil {
 			s.movable[num] = new(sample)
 		}
-		s.movable[num].add(*p, maxMovable, s.random)
+		s.movable[num].add(*p, s.maxMovable, s.random)
 	}
 }
 

@@ -9,11 +9,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxTrims bounds the trims that one node is to see to at a time.
-const maxTrims = 32
+const (
+	maxTrims          = 32      // batches of trims, as in Limits, that one node is to see to at a time
+	maxTrimsInCluster = 1 << 14 // trims: each is looked at several times a second
+)
 
 // Watch is since when chunks have been seen to have replicas too many, by one
-// leader. It holds what the last survey listed, so it is bounded by that.
+// leader. It holds what the last survey listed, so it is bounded by that. A Backlog
+// needs none.
 type Watch struct {
 	long  time.Duration
 	since map[dfs.ChunkID]time.Time
@@ -75,7 +78,7 @@ type TrimView struct {
 	// Changed is when each node was last seen to change its liveness or to start
 	// anew. One that is not in it was not seen yet.
 	Changed map[fsm.NodeNum]time.Time
-	Watch   *Watch
+	Watch   *Watch // nil with a Backlog
 	Copies  *Ledger
 	Trims   *Trims
 	// Flapping tells whether the node keeps going down and coming back.
@@ -101,7 +104,8 @@ const (
 
 // PlanTrims returns the trims to be ordered now, at most one of each chunk.
 // Nothing is trimmed unless every holder is known to have its replica, and the
-// surplus has been there, with all holders quiet, for the delay.
+// surplus has been there, with all holders quiet, for the delay. It knows only the
+// surplus that the report lists: Backlog.PlanTrims knows all.
 func PlanTrims(v *TrimView) []Trim {
 	p := newTrimPlanner(v)
 	var plan []Trim
@@ -140,7 +144,8 @@ type trimPlanner struct {
 	fleet   *fleet
 	loads   loads
 	copying map[dfs.ChunkID]targets
-	victims map[fsm.NodeNum]int // trims of each
+	victims map[fsm.NodeNum]int // cost of the trims of each
+	count   int                 // of all trims
 }
 
 func newTrimPlanner(v *TrimView) *trimPlanner {
@@ -148,11 +153,31 @@ func newTrimPlanner(v *TrimView) *trimPlanner {
 		TrimView: v, fleet: newFleet(&v.View), loads: newLoads(v.Nodes, v.Copies, v.Trims),
 		copying: v.Copies.targets(), victims: make(map[fsm.NodeNum]int),
 	}
-	v.Trims.each(func(t *Trim) { p.victims[t.Victim]++ })
+	v.Trims.each(p.account)
 	return p
 }
 
+// account counts a trim that is under way. Its keepers take part in it.
+func (p *trimPlanner) account(t *Trim) {
+	p.count++
+	p.victims[t.Victim] += p.Copies.cost(t.Chunk.Size, t.Chunk.Replicas...)
+}
+
+func (p *trimPlanner) full() bool { return p.count >= maxTrimsInCluster }
+
 func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
+	if obstacle, nodes := p.holdersObstacle(problem); obstacle != NoObstacle || p.Watch == nil {
+		return obstacle, nodes
+	}
+	first, watched := p.Watch.since[problem.Chunk.ID]
+	if !watched || p.Clock.Sub(first) < p.Delay {
+		return TooNew, nil
+	}
+	return NoObstacle, nil
+}
+
+// holdersObstacle returns any obstacle but the age of the surplus.
+func (p *trimPlanner) holdersObstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	switch {
 	case len(problem.Doomed) > 0:
 		return BeingTrimmed, problem.Doomed
@@ -162,6 +187,7 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	if coming := p.coming(problem); len(coming) > 0 {
 		return Copying, coming
 	}
+	var n fsm.Node // escapes: one allocation instead of one for each check
 	for _, hindered := range []struct {
 		obstacle Obstacle
 		by       func(*fsm.Node) bool
@@ -177,17 +203,13 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	} {
 		var nodes []fsm.NodeNum
 		for _, num := range problem.Live {
-			if n := p.fleet.nodes[num]; hindered.by(&n) {
+			if n = p.fleet.nodes[num]; hindered.by(&n) {
 				nodes = append(nodes, num)
 			}
 		}
 		if len(nodes) > 0 {
 			return hindered.obstacle, nodes
 		}
-	}
-	first, watched := p.Watch.since[problem.Chunk.ID]
-	if !watched || p.Clock.Sub(first) < p.Delay {
-		return TooNew, nil
 	}
 	return NoObstacle, nil
 }
@@ -204,12 +226,13 @@ func (p *trimPlanner) coming(problem *Problem) []fsm.NodeNum {
 // enough to see to is waited for: another victim would be a worse one.
 func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
 	victim := p.fleet.least(problem.Live, p.loads, p.Flapping)
-	if p.victims[victim] >= maxTrims {
+	if p.victims[victim]/dfs.BatchCost >= maxTrims {
 		return Trim{}, false
 	}
-	p.victims[victim]++
+	trim := Trim{Chunk: problem.Chunk, Wanted: problem.Wanted, Victim: victim, Incarnation: p.fleet.nodes[victim].Incarnation}
+	p.account(&trim)
 	p.loads.add(victim, -problem.Chunk.Size)
-	return Trim{Chunk: problem.Chunk, Wanted: problem.Wanted, Victim: victim, Incarnation: p.fleet.nodes[victim].Incarnation}, true
+	return trim, true
 }
 
 // least returns the holder whose replica is needed least: one that is being

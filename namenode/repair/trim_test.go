@@ -20,7 +20,16 @@ func ripe(t *testing.T, w *world) *sim {
 	return s
 }
 
-func (s *sim) planTrims() []Trim { return PlanTrims(s.trimView(Refresh(s.survey(), s.view()))) }
+// planTrims plans from the backlog, and checks that the listed surplus gives as many trims.
+func (s *sim) planTrims() []Trim {
+	s.t.Helper()
+	view := s.trimView(Refresh(s.survey(), s.view()))
+	plan := s.backlog.PlanTrims(view)
+	if listed := PlanTrims(view); len(listed) != len(plan) {
+		s.t.Errorf("%d trims from the backlog, %d from the report", len(plan), len(listed))
+	}
+	return plan
+}
 
 // TestTrimConditions has a chunk with a replica too many on each of four nodes,
 // and one thing that forbids to trim it.
@@ -52,8 +61,8 @@ func TestTrimConditions(t *testing.T) {
 			s.ledger.Add([]Copy{{Chunk: *s.w.chunk(1), Target: 5, Sources: nums(1, 1)}}, s.clock.Add(-70*time.Second))
 			s.ledger.Settle(s.clock, always, nil)
 		}, 0, Copying},
-		{"it has just been seen", func(s *sim) { s.watch = NewWatch(5 * time.Second) }, 0, TooNew},
-		{"it was not seen in between", func(s *sim) { s.watch.Note(nil, s.clock) }, 0, TooNew},
+		{"it has just been seen", func(s *sim) { s.watch, s.backlog = NewWatch(5*time.Second), Backlog{} }, 0, TooNew},
+		{"it was not seen in between", func(s *sim) { s.watch.Note(nil, s.clock); s.backlog.Replace(new(Backlog)) }, 0, TooNew},
 		{"a holder has come or gone meanwhile", func(s *sim) { s.changed[4] = s.clock.Add(-s.delay + 1) }, 0, Unsteady},
 		{"a holder has come or gone before", func(s *sim) { s.changed[4] = s.clock.Add(-s.delay) }, 1, NoObstacle},
 		{"a holder was not seen yet", func(s *sim) { delete(s.changed, 4) }, 0, Unsteady},

@@ -29,6 +29,7 @@ type Trims struct {
 	again  time.Duration
 	orders map[fsm.NodeNum]map[dfs.ChunkID]*trimOrder
 	doomed map[dfs.ChunkID][]fsm.NodeNum
+	frozen Doomed // a copy of doomed; nil after a change
 }
 
 type trimOrder struct {
@@ -53,7 +54,7 @@ func (t *Trims) Add(trims []Trim) {
 			t.orders[trim.Victim] = make(map[dfs.ChunkID]*trimOrder)
 		}
 		if t.orders[trim.Victim][trim.Chunk.ID] == nil {
-			t.doomed[trim.Chunk.ID] = append(t.doomed[trim.Chunk.ID], trim.Victim)
+			t.doomed[trim.Chunk.ID], t.frozen = append(t.doomed[trim.Chunk.ID], trim.Victim), nil
 		}
 		t.orders[trim.Victim][trim.Chunk.ID] = &trimOrder{Trim: trim}
 	}
@@ -91,6 +92,7 @@ func (t *Trims) Want(wanted map[dfs.ChunkID]int) {
 }
 
 func (t *Trims) forget(trim *Trim) {
+	t.frozen = nil
 	delete(t.orders[trim.Victim], trim.Chunk.ID)
 	if len(t.orders[trim.Victim]) == 0 {
 		delete(t.orders, trim.Victim)
@@ -106,14 +108,15 @@ func (t *Trims) forget(trim *Trim) {
 // Doomed returns the nodes whose replica of the chunk is being trimmed, as they
 // are now: later changes of t do not show. It is nil when there are none.
 func (t *Trims) Doomed() Doomed {
-	if len(t.doomed) == 0 {
-		return nil
+	if len(t.doomed) == 0 || t.frozen != nil {
+		return t.frozen
 	}
 	doomed := make(map[dfs.ChunkID][]fsm.NodeNum, len(t.doomed))
 	for id, nodes := range t.doomed {
 		doomed[id] = slices.Clone(nodes)
 	}
-	return func(id dfs.ChunkID) []fsm.NodeNum { return doomed[id] }
+	t.frozen = func(id dfs.ChunkID) []fsm.NodeNum { return doomed[id] }
+	return t.frozen
 }
 
 // Outstanding returns how many trims there are.
@@ -138,9 +141,14 @@ func (t *Trims) Waiting(victim fsm.NodeNum, now time.Time) bool {
 // Take returns the trims that the victim has to be told of, those of the lowest
 // chunks first. Those that have not enough keepers wait.
 func (t *Trims) Take(victim fsm.NodeNum, now time.Time, keepers func(*Trim) []fsm.NodeNum) []Trim {
+	return t.TakeUpTo(len(t.orders[victim]), victim, now, keepers)
+}
+
+// TakeUpTo is Take for at most limit trims.
+func (t *Trims) TakeUpTo(limit int, victim fsm.NodeNum, now time.Time, keepers func(*Trim) []fsm.NodeNum) []Trim {
 	var trims []Trim
 	for _, o := range t.orders[victim] {
-		if !t.due(o, now) {
+		if !t.due(o, now) || len(trims) == limit {
 			continue
 		}
 		if o.Keepers = keepers(&o.Trim); len(o.Keepers) >= o.Wanted {

@@ -78,6 +78,9 @@ func printFsck(run *verb.Run, report admin.Report) error {
 	if err := printProblems(run, report); err != nil {
 		return err
 	}
+	if len(report.Unreported) > 0 {
+		fmt.Fprintf(run.Stdout, "\nThe cluster was restored or recovered, and these DataNodes have not reported what they hold yet: %s. Start them, and run dfs fsck again.\n", strings.Join(report.Unreported, ", "))
+	}
 	if report.KeptAside > 0 {
 		fmt.Fprintln(run.Stdout, "\nWhat is kept aside may belong to files that came after the state which was brought back: see `dfs admin kept`.")
 	}
