@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 func trimOrder(id dfs.ChunkID, data []byte, keep int, keepers ...protocol.Target) protocol.Order {
@@ -86,8 +87,7 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 	ready(t, n, d, keeper)
 	data, other := content(1, 200_000), content(2, 200_000)
 	rotten := filepath.Join(keeperConfig.DataDirs[0], "chunks", "02", dfs.ChunkID(2).String())
-	gone := httptest.NewServer(nil)
-	gone.Close()
+	gone := "http://" + port.Addr(t)
 	const id = 7 // of what the liars are asked for
 	for name, c := range map[string]struct {
 		id     dfs.ChunkID
@@ -96,7 +96,7 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 		"damaged":                   {2, target(keeper)},
 		"missing":                   {3, target(keeper)},
 		"other content":             {4, target(keeper)},
-		"unreachable":               {5, protocol.Target{ID: "dn2", URL: gone.URL}},
+		"unreachable":               {5, protocol.Target{ID: "dn2", URL: gone}},
 		"no URL":                    {5, protocol.Target{ID: "dn2", URL: "file:///etc/passwd"}},
 		"under another name":        {6, protocol.Target{ID: "dn3", URL: keeper.URL()}},
 		"itself under another name": {6, protocol.Target{ID: "dn3", URL: d.URL()}},
@@ -152,7 +152,7 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 	})
 	// An honest keeper beside such ones is enough, and one that hangs is not waited for.
 	hangs := newKeeper(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	n.order(t, "dn1", trimOrder(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone.URL}, target(keeper)))
+	n.order(t, "dn1", trimOrder(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(keeper)))
 	n.reported(t, "dn1", 5, false)
 	checkHolds(t, keeper, 5, data)
 }
