@@ -128,5 +128,13 @@ bench-cluster: ## a cluster beside the raw disk, nginx and etcd; BENCH=quick in 
 bench-curves: ## how speed changes with concurrency and sizes, as plots in docs/performance; BENCH=quick in minutes
 	scripts/bench.sh curves $(BENCH)
 
+SCALE_FILES ?= 10000000
+SCALE_FIRST ?= 1000000
+SCALE_FILL ?= 24h
+SCALE_MEMORY ?= 6GiB
+.PHONY: bench-scale
+bench-scale: ## a cluster at SCALE_FIRST and at SCALE_FILES files, or what SCALE_FILL allows for each; needs four times SCALE_MEMORY
+	DFS_SCALE_FILES="$(SCALE_FIRST) $(SCALE_FILES)" DFS_SCALE_FILL=$(SCALE_FILL) DFS_SCALE_MEMORY=$(SCALE_MEMORY) $(GO) test -count=1 -timeout 0 -v ./test/scale
+
 clean:
 	rm -rf bin run dist
