@@ -39,4 +39,11 @@
 // higher number. Whenever count or digest differ from what the NameNodes
 // believe, they ask for the full inventory, which travels in pages, each
 // together with the changes of its moment.
+//
+// # Lock order
+//
+// directory.asking (one request for the DataNodes' addresses at a time) is held during that
+// request, and while directory.mu is taken. slots.mu is held while the deadline of a
+// connection is set. Nothing is taken or called under directory.mu, gate.mu, standing.mu and
+// tail.mu.
 package datanode

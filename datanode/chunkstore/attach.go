@@ -21,32 +21,34 @@ type attachment struct {
 	faults map[*volume]error // of which it cannot be told
 }
 
-// open finds out which directories are this node's, makes the new ones ready,
-// and begins a new incarnation in all that serve.
-func (s *Store) open(node dfs.NodeID) error {
-	found, err := s.lookAt()
+// attach finds out which directories are this node's, makes the new ones ready,
+// and begins a new incarnation in all that serve. It returns what it has written to
+// identity.json.
+func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []identity.Record, err error) {
+	found, err := set.lookAt()
 	if err != nil {
-		return err
+		return mine, nil, err
 	}
 	mine, before := identity.New(node), []identity.Record(nil)
 	if len(found.say) > 0 {
 		if mine, before, err = identity.Agree(node, found.say); err != nil {
-			return err
+			return mine, nil, err
 		}
 	}
-	if err := s.setAside(found, before); err != nil {
-		return err
+	if err := set.setAside(found, before); err != nil {
+		return mine, nil, err
 	}
 	mine.Role = dfs.RoleDataNode
 	mine.Incarnation++
-	return s.begin(mine, found)
+	records, err = set.begin(mine, found)
+	return mine, records, err
 }
 
 // lookAt locks and reads what has an identity. A directory without one is not
 // touched: a lock file in an unmounted directory would be litter.
-func (s *Store) lookAt() (attachment, error) {
+func (set *volumeSet) lookAt() (attachment, error) {
 	found := attachment{known: make(map[*volume]bool), faults: make(map[*volume]error)}
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		var doc identity.Document
 		err := v.Within(disk.LoadTimeout, "look at the directory", func() (err error) {
 			doc, err = v.lookAt()
@@ -60,7 +62,7 @@ func (s *Store) lookAt() (attachment, error) {
 			found.say = append(found.say, identity.Found{Dir: v.Dir, Document: doc})
 		case errors.Is(err, fs.ErrNotExist):
 			// It is new, or was this node's: setAside tells.
-		case dfs.CodeOf(err) == dfs.Conflict, disk.IsShortage(err), len(s.volumes) == 1:
+		case dfs.CodeOf(err) == dfs.Conflict, disk.IsShortage(err), len(set.volumes) == 1:
 			return found, err
 		default:
 			found.faults[v] = err
@@ -103,15 +105,15 @@ func (v *volume) mayUse() (*owner.Directory, error) {
 
 // setAside leaves out of service what was this node's and is not there, so
 // that no new directory is made where a disk should be mounted.
-func (s *Store) setAside(found attachment, before []identity.Record) error {
+func (set *volumeSet) setAside(found attachment, before []identity.Record) error {
 	unseen := make(map[string]string) // IDs by directory
 	for _, record := range before {
 		here := func(v *volume) bool { return found.known[v] && v.id == record.ID }
-		if !slices.ContainsFunc(s.volumes, here) {
+		if !slices.ContainsFunc(set.volumes, here) {
 			unseen[record.Dir] = record.ID
 		}
 	}
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		if found.known[v] {
 			continue
 		}
@@ -134,7 +136,7 @@ func (s *Store) setAside(found attachment, before []identity.Record) error {
 		v.Log.Error("a data directory is out of service", "error", fault)
 	}
 	for dir, id := range unseen {
-		s.log.Warn("a data directory of the last start is not configured any more; its chunks are not held", "dir", dir, "volume", id)
+		set.log.Warn("a data directory of the last start is not configured any more; its chunks are not held", "dir", dir, "volume", id)
 	}
 	return nil
 }
@@ -142,10 +144,10 @@ func (s *Store) setAside(found attachment, before []identity.Record) error {
 // begin makes the directories ready and writes the identity, to new ones
 // first: were another to list one that has none, it would be taken for a disk
 // that is not mounted.
-func (s *Store) begin(mine Identity, found attachment) error {
+func (set *volumeSet) begin(mine Identity, found attachment) ([]identity.Record, error) {
 	var failure error
 	var fresh, old []*volume
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		if !v.Serves() {
 			failure = v.Writable()
 			continue
@@ -157,8 +159,8 @@ func (s *Store) begin(mine Identity, found attachment) error {
 			v.id = dfs.RandomHex()
 		}
 		if err != nil {
-			if !known || len(s.volumes) == 1 || disk.IsShortage(err) {
-				return err
+			if !known || len(set.volumes) == 1 || disk.IsShortage(err) {
+				return nil, err
 			}
 			failure = err
 			v.Leave(err)
@@ -171,23 +173,24 @@ func (s *Store) begin(mine Identity, found attachment) error {
 			fresh = append(fresh, v)
 		}
 	}
-	if err := s.record(mine.Incarnation); err != nil {
-		return err
+	records, err := set.record(mine)
+	if err != nil {
+		return nil, err
 	}
 	if len(fresh) > 1 {
-		if err := s.introduce(mine, fresh); err != nil {
-			return err
+		if err := introduce(mine, records, fresh); err != nil {
+			return nil, err
 		}
 	}
 	written := false
 	for _, v := range append(fresh, old...) {
-		err := v.saveIdentity(mine, s.records)
+		err := v.saveIdentity(mine, records)
 		if disk.IsFull(err) && v.DiscardTrash() {
-			err = v.saveIdentity(mine, s.records)
+			err = v.saveIdentity(mine, records)
 		}
 		if err != nil {
 			if !found.known[v] {
-				return err
+				return nil, err
 			}
 			failure = err
 			if disk.Scarcity(err) == "" { // or else a probe writes it when there is room
@@ -198,20 +201,19 @@ func (s *Store) begin(mine Identity, found attachment) error {
 		written = true
 	}
 	if !written {
-		return failure
+		return nil, failure
 	}
-	s.identity.Store(&mine)
-	return nil
+	return records, nil
 }
 
 // introduce gives several new directories an identity, one after the other.
 // None is in the list of another before it has its own.
-func (s *Store) introduce(mine Identity, fresh []*volume) error {
+func introduce(mine Identity, records []identity.Record, fresh []*volume) error {
 	for i := range fresh {
 		later := func(r identity.Record) bool {
 			return slices.ContainsFunc(fresh[i+1:], func(v *volume) bool { return v.id == r.ID })
 		}
-		known := slices.DeleteFunc(slices.Clone(s.records), later)
+		known := slices.DeleteFunc(slices.Clone(records), later)
 		if err := fresh[i].saveIdentity(mine, known); err != nil {
 			return err
 		}
@@ -251,18 +253,18 @@ func (v *volume) prepare(isNew bool) error {
 
 // record lists all volumes, those out of service included, so that they are
 // looked for at the next start.
-func (s *Store) record(incarnation uint64) error {
-	for _, v := range s.volumes {
-		v.files.Incarnation = incarnation
+func (set *volumeSet) record(mine Identity) (records []identity.Record, err error) {
+	for _, v := range set.volumes {
+		v.files.Incarnation, v.instance = mine.Incarnation, mine.Instance
 		path, err := filepath.Abs(v.Dir)
 		if err != nil {
-			return disk.Unreadable(v.Dir, err)
+			return nil, disk.Unreadable(v.Dir, err)
 		}
 		if v.id != "" {
-			s.records = append(s.records, identity.Record{ID: v.id, Dir: path})
+			records = append(records, identity.Record{ID: v.id, Dir: path})
 		}
 	}
-	return nil
+	return records, nil
 }
 
 // makeDirectories makes what is missing inside, and makes it durable before a
@@ -300,6 +302,24 @@ func (v *volume) makeDirectories(isNew bool) error {
 	}
 	if err != nil {
 		return disk.Unreadable(v.Dir, err)
+	}
+	return nil
+}
+
+// checkUnused refuses a directory that has chunks but has lost its identity:
+// under a new one they would be taken for another node'set.
+func (v *volume) checkUnused() error {
+	if _, err := os.Stat(v.identityPath()); !errors.Is(err, fs.ErrNotExist) {
+		return dfs.Errorf(dfs.Conflict, "the data directory %s is being made ready by another process; stop that DataNode, or give this one its own directory", v.Dir)
+	}
+	for _, dir := range append(v.files.Shards(), v.segments.Dir()) {
+		entries, err := disk.ReadDir(dir)
+		if err != nil {
+			return disk.Unreadable(v.Dir, err)
+		}
+		if len(entries) > 0 {
+			return dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir", v.Dir, identity.File)
+		}
 	}
 	return nil
 }

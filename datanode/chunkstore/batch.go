@@ -60,32 +60,6 @@ func (s *Store) PutTogether(chunks []Small) []error {
 	return errs
 }
 
-// claimNew claims the chunks that are neither held nor being changed, and sets the others to
-// nil. It waits for nobody, so two batches never wait for each other.
-func (s *Store) claimNew(writes []*segment.Write) (claimed []*segment.Write, release func()) {
-	claim := make(chan struct{})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i, w := range writes {
-		if w == nil {
-			continue
-		}
-		if _, held := s.inventory.Get(w.ID); held || s.claims[w.ID] != nil {
-			writes[i] = nil
-			continue
-		}
-		s.claims[w.ID], claimed = claim, append(claimed, w)
-	}
-	return claimed, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for _, w := range claimed {
-			delete(s.claims, w.ID)
-		}
-		close(claim)
-	}
-}
-
 // ReadTogether returns the verified data of small chunks, or why OpenChunk fails, or ErrAlone
 // for a chunk that is not packed or has more than limit bytes. What is not in the page cache
 // it asks the disks for all at once, and what they are slow with gets ErrAlone, too.

@@ -6,10 +6,14 @@
 // Start reading at Store; Put and Writer are the ways in, OpenChunk the way out,
 // and Report is how a DataNode tells the NameNodes what has changed.
 //
-// A Store is what is held (package inventory), whose it is (package identity), and some
-// volumes. A volume is one data directory: files, and the disk below them with its
-// troubles, which is package disk. The inventory knows which volume has a chunk; no
-// caller needs to.
+// A Store reads, writes and removes chunks. The rest belongs to three embedded parts,
+// each of which uses only those before it:
+//
+//   - catalog: which chunks are held and where, claims, and reports. It does no I/O.
+//   - volumeSet: the data directories. A volume is one of them: its chunk files and
+//     segments, and the disk below (package disk). No caller needs to know which volume
+//     has a chunk.
+//   - identityState: whose the directories are (package identity).
 //
 // Open finds out which directories are this node's (attach.go) and returns;
 // what lies in them is read in the background (recover.go). Probe finds disks
@@ -37,4 +41,18 @@
 // have files of their own (package chunkfile, which also says in which order what is
 // written). Another way to keep chunks would be a package beside these two, a field of
 // volume, and a kind of place in the inventory.
+//
+// # Lock order
+//
+// A goroutine that holds a lock takes only locks further down the list.
+//
+//  1. volumeSet.probing, volumeSet.emptying, identityState.changing: one probe, one
+//     emptying of the trash, one change of the identity at a time. Held during I/O.
+//  2. A claim (catalog.claim): one put, move or removal of a chunk at a time. Held during
+//     I/O. Only compaction waits for a claim while it holds others, and those end by
+//     themselves.
+//  3. volume.saving: one replacement of identity.json at a time. Held during I/O.
+//  4. The locks of packages segment, chunkfile and disk that are held during I/O.
+//  5. catalog.mu: the inventory, the claims and readiness. Never held during I/O.
+//  6. Disk.mu, then Segments.mu.
 package chunkstore

@@ -14,7 +14,7 @@ import (
 // that are in another already. The first volume keeps the chunk, and the newest
 // record on it, unless they differ: then the one does that is good. The others
 // go into quarantine, except for what compacting has left.
-func (s *Store) settleDuplicates(ctx context.Context, contents []volumeContent) ([]found, error) {
+func (set *volumeSet) settleDuplicates(ctx context.Context, contents []volumeContent) ([]found, error) {
 	var all []found
 	for i := range contents {
 		if all == nil {
@@ -37,7 +37,7 @@ func (s *Store) settleDuplicates(ctx context.Context, contents []volumeContent) 
 				continue
 			}
 			var err error
-			if keeper, held, err = s.settleDuplicate(contents, keeper, all[i]); err != nil {
+			if keeper, held, err = set.settleDuplicate(contents, keeper, all[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -50,14 +50,14 @@ func (s *Store) settleDuplicates(ctx context.Context, contents []volumeContent) 
 
 // settleDuplicate returns which of two is to be kept, if one is: not when both
 // are damaged.
-func (s *Store) settleDuplicate(contents []volumeContent, first, second found) (keeper found, held bool, err error) {
+func (set *volumeSet) settleDuplicate(contents []volumeContent, first, second found) (keeper found, held bool, err error) {
 	good, spare := first, second
 	if first.Info(first.id) != second.Info(second.id) {
-		damagedFirst, err := s.damaged(first)
+		damagedFirst, err := set.damaged(first)
 		if err != nil {
 			return found{}, false, err
 		}
-		damagedSecond, err := s.damaged(second)
+		damagedSecond, err := set.damaged(second)
 		if err != nil {
 			return found{}, false, err
 		}
@@ -67,12 +67,12 @@ func (s *Store) settleDuplicate(contents []volumeContent, first, second found) (
 		if damagedFirst && damagedSecond {
 			content := &contents[first.Volume]
 			content.lost = append(content.lost, first.id)
-			s.drop(first, "it is damaged, and so is another that is here")
-			s.drop(second, "it is damaged, and so is another that is here")
+			set.drop(first, "it is damaged, and so is another that is here")
+			set.drop(second, "it is damaged, and so is another that is here")
 			return found{}, false, nil
 		}
 	} else if first.Packed() && second.Packed() && first.Volume == second.Volume {
-		v := s.volumes[spare.Volume]
+		v := set.volumes[spare.Volume]
 		err := v.settling("remove what compacting has left", func() error { return v.segments.ThrowAway(spare.Place, spare.Size, 0) })
 		if err != nil {
 			v.segments.Count(spare.Segment, -segment.RecordSize(int64(spare.Size)), 0) // nobody needs it all the same
@@ -80,14 +80,14 @@ func (s *Store) settleDuplicate(contents []volumeContent, first, second found) (
 		}
 		return good, true, nil
 	}
-	s.drop(spare, "it is here as well: "+s.volumes[good.Volume].Dir)
+	set.drop(spare, "it is here as well: "+set.volumes[good.Volume].Dir)
 	return good, true, nil
 }
 
 // drop moves a chunk away, or leaves it alone when that is not possible: it is
 // not in the index then, and the next start finds it again.
-func (s *Store) drop(f found, why string) {
-	v := s.volumes[f.Volume]
+func (set *volumeSet) drop(f found, why string) {
+	v := set.volumes[f.Volume]
 	v.Log.Warn("one of several files of a chunk goes into quarantine", "chunk", f.id, "why", why)
 	err := v.settling("put a chunk into quarantine", func() error { return v.moveAway(f.id, f.Entry) })
 	if err != nil {
@@ -106,8 +106,8 @@ func (v *volume) settling(what string, do func() error) error {
 
 // damaged reads a chunk wholly. One that the disk does not let be read is no
 // better than a damaged one here: there is another.
-func (s *Store) damaged(which found) (bool, error) {
-	v := s.volumes[which.Volume]
+func (set *volumeSet) damaged(which found) (bool, error) {
+	v := set.volumes[which.Volume]
 	err := v.NewReading("read a chunk").Run(disk.LoadTimeout, func(t *disk.Task) error {
 		if which.Packed() {
 			_, err := v.segments.ReadData(which.Record(which.id), which.Segment)

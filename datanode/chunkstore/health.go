@@ -9,14 +9,14 @@ import (
 // last: by Probe, or for a new chunk. Two directories on one file system count
 // it once, and one that takes no chunks has no room. An error means that no
 // directory serves.
-func (s *Store) Space() (disk.Space, error) { return disk.SpaceOf(s.disks) }
+func (set *volumeSet) Space() (disk.Space, error) { return disk.SpaceOf(set.disks) }
 
 // Obstacle tells in a word why the store takes no chunks, and what Writable says
 // in full. It is "" while a directory has room for a small chunk: which larger
 // ones fit follows from Space. Of several directories one that is full comes
 // before one that has failed.
-func (s *Store) Obstacle() (disk.Reason, error) {
-	if err := s.Ready(); err != nil {
+func (set *volumeSet) Obstacle() (disk.Reason, error) {
+	if err := set.chunks.Ready(); err != nil {
 		if dfs.CodeOf(err) == dfs.Unavailable {
 			return disk.Reading, err
 		}
@@ -24,7 +24,7 @@ func (s *Store) Obstacle() (disk.Reason, error) {
 	}
 	var reason disk.Reason
 	var failure error
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		why, err := v.Obstacle()
 		if why == "" {
 			return "", nil
@@ -38,16 +38,16 @@ func (s *Store) Obstacle() (disk.Reason, error) {
 
 // Writable tells why the store takes no chunks: nil while it takes some, NoSpace
 // when it is full, Internal when all disks have failed, and else what Ready says.
-func (s *Store) Writable() error {
-	_, err := s.Obstacle()
+func (set *volumeSet) Writable() error {
+	_, err := set.Obstacle()
 	return err
 }
 
 // Answers tells whether chunks can be read: nil while the disk of a directory
 // answers, and Unavailable while none does.
-func (s *Store) Answers() error {
+func (set *volumeSet) Answers() error {
 	serving := false
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		switch serves, reads := v.Serves(), v.Reads(); {
 		case serves && reads:
 			return nil

@@ -1,10 +1,9 @@
 package chunkstore
 
 import (
-	"errors"
-	"io/fs"
-	"os"
 	"reflect"
+	"sync"
+	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
@@ -17,13 +16,29 @@ type (
 	Era      = identity.Era
 )
 
+// identityState owns the identity of the node, and keeps identity.json up to date in
+// every volume.
+type identityState struct {
+	dirs    *volumeSet
+	records []identity.Record // all volumes, for identity.json
+
+	changing sync.Mutex // one change at a time
+	current  atomic.Pointer[Identity]
+}
+
+func newIdentityState(dirs *volumeSet, mine Identity, records []identity.Record) *identityState {
+	s := &identityState{dirs: dirs, records: records}
+	s.current.Store(&mine)
+	return s
+}
+
 // Identity returns the identity, with the incarnation that this Open began. It
 // never waits for a disk.
-func (s *Store) Identity() Identity { return *s.identity.Load() }
+func (s *identityState) Identity() Identity { return *s.current.Load() }
 
 // SetClusterID binds the directories to a cluster, durably, the first time.
 // From then on any other cluster is refused as WrongCluster.
-func (s *Store) SetClusterID(id dfs.ClusterID) error {
+func (s *identityState) SetClusterID(id dfs.ClusterID) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	bound := s.Identity()
@@ -33,7 +48,7 @@ func (s *Store) SetClusterID(id dfs.ClusterID) error {
 	case "":
 	default:
 		return dfs.Errorf(dfs.WrongCluster, "the data directory %s belongs to cluster %s, the NameNode to cluster %s; correct the NameNode addresses, or choose another -data-dir",
-			s.volumes[0].Dir, bound.ClusterID, id)
+			s.dirs.volumes[0].Dir, bound.ClusterID, id)
 	}
 	if _, err := dfs.ParseClusterID(string(id)); err != nil {
 		return err
@@ -47,7 +62,7 @@ func (s *Store) SetClusterID(id dfs.ClusterID) error {
 // A higher generation takes any term. It writes only what is new. It fails with
 // Conflict for what a later leader has replaced, and with Internal when no disk
 // takes it.
-func (s *Store) RaiseTerm(generation, term uint64) error {
+func (s *identityState) RaiseTerm(generation, term uint64) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	raised := s.Identity()
@@ -64,7 +79,7 @@ func (s *Store) RaiseTerm(generation, term uint64) error {
 
 // SetTrust notes, durably, what the node has to know of secrets at its next start. It
 // writes only what is new. It fails with Internal when no disk takes it.
-func (s *Store) SetTrust(trust dfs.Trust) error {
+func (s *identityState) SetTrust(trust dfs.Trust) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	next := s.Identity()
@@ -78,10 +93,10 @@ func (s *Store) SetTrust(trust dfs.Trust) error {
 
 // changeIdentity is done when one directory has it: the highest counts at the
 // next start. One that does not take it gets it from a later probe.
-func (s *Store) changeIdentity(next Identity) error {
+func (s *identityState) changeIdentity(next Identity) error {
 	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", identity.File)
 	written := false
-	for _, err := range s.onEach("write "+identity.File, func(v *volume) error { return v.writeIdentity(next, s.records) }) {
+	for _, err := range s.dirs.onEach("write "+identity.File, func(v *volume) error { return v.writeIdentity(next, s.records) }) {
 		if err != nil {
 			failure = err
 			continue
@@ -91,7 +106,7 @@ func (s *Store) changeIdentity(next Identity) error {
 	if !written {
 		return failure
 	}
-	s.identity.Store(&next)
+	s.current.Store(&next)
 	return nil
 }
 
@@ -107,7 +122,7 @@ func (v *volume) writeIdentity(mine Identity, records []identity.Record) error {
 
 // catchUp writes what this directory missed while its disk hung or was full:
 // it may be the only one that is left at the next start.
-func (s *Store) catchUp(v *volume) error {
+func (s *identityState) catchUp(v *volume) error {
 	v.saving.Lock()
 	defer v.saving.Unlock()
 	now := s.Identity()
@@ -127,23 +142,5 @@ func (v *volume) replaceIdentity(mine Identity, records []identity.Record) error
 		return dfs.Errorf(dfs.Internal, "%s in %s could not be written: %w", identity.File, v.Dir, disk.Cause(err))
 	}
 	v.saved = mine
-	return nil
-}
-
-// checkUnused refuses a directory that has chunks but has lost its identity:
-// under a new one they would be taken for another node's.
-func (v *volume) checkUnused() error {
-	if _, err := os.Stat(v.identityPath()); !errors.Is(err, fs.ErrNotExist) {
-		return dfs.Errorf(dfs.Conflict, "the data directory %s is being made ready by another process; stop that DataNode, or give this one its own directory", v.Dir)
-	}
-	for _, dir := range append(v.files.Shards(), v.segments.Dir()) {
-		entries, err := disk.ReadDir(dir)
-		if err != nil {
-			return disk.Unreadable(v.Dir, err)
-		}
-		if len(entries) > 0 {
-			return dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir", v.Dir, identity.File)
-		}
-	}
 	return nil
 }

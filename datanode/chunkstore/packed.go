@@ -111,12 +111,12 @@ func (s *Store) judgePacked(c *Chunk, e inventory.Entry, err error) error {
 	var bad disk.Damage
 	switch {
 	case errors.Is(err, segment.ErrGone), disk.IsMissing(err):
-		return s.fileVanished(c.ID, e)
+		return c.volume.fileVanished(c.ID, e)
 	case errors.As(err, &bad):
-		return s.condemn(c.ID, e.Place, err)
+		return c.volume.condemn(c.ID, e.Place, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	}
-	s.readFailed(c.volume, spotOf(c.ID, e.Place), err)
+	c.volume.readFailed(spotOf(c.ID, e.Place), err)
 	return readError(c.ID, err)
 }

@@ -12,33 +12,29 @@ import (
 
 var errSilent = errors.New("its disk has not answered for minutes")
 
-// Probe looks after each directory: whether it is still there and this
-// node's, how full it is, and whether it takes a file. One that is not there is
-// taken out of service, and its chunks count as removed; one that takes no file
-// gets no new chunks. It is to be called every few seconds, and returns after
-// ten seconds even when a disk hangs.
-func (s *Store) Probe() {
-	s.probing.Lock()
-	defer s.probing.Unlock()
-	s.onEach("probe", func(v *volume) error {
-		s.probe(v)
+// probeAll is Store.Probe. CatchUp brings the identity of a volume up to date.
+func (set *volumeSet) probeAll(catchUp func(*volume) error) {
+	set.probing.Lock()
+	defer set.probing.Unlock()
+	set.onEach("probe", func(v *volume) error {
+		v.probe(catchUp)
 		return nil
 	})
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		if v.StillSilent() {
-			s.lose(v, errSilent)
+			v.lose(errSilent)
 		}
 	}
 }
 
-func (s *Store) probe(v *volume) {
-	if why := v.missing(s.Identity().Instance); why != nil {
-		s.lose(v, why)
+func (v *volume) probe(catchUp func(*volume) error) {
+	if why := v.missing(); why != nil {
+		v.lose(why)
 		return
 	}
 	if err := v.Measure(); err != nil {
 		if disk.IsVanished(err) {
-			s.lose(v, err)
+			v.lose(err)
 		}
 		return
 	}
@@ -47,7 +43,7 @@ func (s *Store) probe(v *volume) {
 	}
 	what, err := v.TryWriting()
 	if err == nil {
-		what, err = "write "+identity.File, s.catchUp(v)
+		what, err = "write "+identity.File, catchUp(v)
 	}
 	if err != nil && disk.Scarcity(err) == "" && !disk.IsShortage(err) {
 		v.Fail(what, err)
@@ -56,7 +52,7 @@ func (s *Store) probe(v *volume) {
 
 // missing tells why the directory is not what was opened: nil while it is, or
 // while that cannot be told.
-func (v *volume) missing(instance string) error {
+func (v *volume) missing() error {
 	for _, path := range []string{v.Dir, v.identityPath()} {
 		if err := v.Before(disk.OpStat, path); err != nil {
 			return vanished(err)
@@ -69,7 +65,7 @@ func (v *volume) missing(instance string) error {
 		return nil
 	case err != nil:
 		return vanished(err)
-	case found.Instance != instance || found.Volume != v.id:
+	case found.Instance != v.instance || found.Volume != v.id:
 		return errors.New("another directory has taken its place")
 	}
 	return nil
@@ -85,16 +81,14 @@ func vanished(err error) error {
 
 // lose takes a volume out of service: its chunks are removed from what is
 // held, and that is reported. What comes back is found at the next start.
-func (s *Store) lose(v *volume, why error) {
+func (v *volume) lose(why error) {
 	gone := dfs.Errorf(dfs.Internal, "a data directory of this DataNode is out of service (%w); repair or mount the disk, and start this DataNode again", disk.Cause(why))
 	if !v.Leave(gone) {
 		return
 	}
-	s.mu.Lock()
-	lost := s.inventory.RemoveAll(v.Index) // hold adds nothing to a volume that is gone
-	s.mu.Unlock()
+	lost := v.chunks.removeVolume(v.Index) // the catalog adds nothing to a volume that is gone
 	v.Log.Error("the data directory is out of service", "why", why, "chunks", lost)
-	s.Hurry()
+	v.chunks.Hurry()
 }
 
 const spotSize = 1 << 20 // bytes of a segment
@@ -108,19 +102,19 @@ func spotOf(id dfs.ChunkID, where segment.Place) disk.Spot {
 
 // readFailed notes that the disk refused to read a chunk. When several different
 // ones fail and none succeeds between, the disk is taken for dead.
-func (s *Store) readFailed(v *volume, at disk.Spot, err error) {
+func (v *volume) readFailed(at disk.Spot, err error) {
 	if v.ReadFailed(at, err) {
-		s.lose(v, fmt.Errorf("%d chunks in a row could not be read: %w", disk.MaxBadReads, disk.Cause(err)))
+		v.lose(fmt.Errorf("%d chunks in a row could not be read: %w", disk.MaxBadReads, disk.Cause(err)))
 	}
 }
 
 // stillThere finds out, when a file has vanished, whether the whole directory
 // has, or another is in its place: then nothing is known of the chunk.
-func (s *Store) stillThere(v *volume) bool {
-	why := v.missing(s.Identity().Instance)
+func (v *volume) stillThere() bool {
+	why := v.missing()
 	if why == nil {
 		return true
 	}
-	s.lose(v, why)
+	v.lose(why)
 	return false
 }

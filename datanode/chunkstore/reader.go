@@ -126,7 +126,7 @@ func (s *Store) openFile(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	if errors.As(err, new(*disk.NoAnswer)) {
 		return nil, disk.Unanswered(id)
 	}
-	if err = s.checkOpened(c, e, foot, err); err != nil {
+	if err = c.checkOpened(e, foot, err); err != nil {
 		c.discard()
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (s *Store) openFile(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 func (c *Chunk) discard() { _ = c.Close() } // only read from
 
 // checkOpened judges what came of opening a chunk.
-func (s *Store) checkOpened(c *Chunk, e inventory.Entry, foot chunkfile.Footer, err error) error {
+func (c *Chunk) checkOpened(e inventory.Entry, foot chunkfile.Footer, err error) error {
 	if err == nil && foot.Info != c.Info {
 		err = disk.Damage("the footer is that of another chunk")
 	}
@@ -146,25 +146,25 @@ func (s *Store) checkOpened(c *Chunk, e inventory.Entry, foot chunkfile.Footer, 
 	case err == nil:
 		return nil
 	case c.file == nil && disk.IsMissing(err):
-		return s.fileVanished(c.ID, e)
+		return c.volume.fileVanished(c.ID, e)
 	case errors.As(err, &bad), errors.Is(err, disk.ErrNewer): // the format was known when the store was opened
-		return s.condemn(c.ID, c.place, err)
+		return c.volume.condemn(c.ID, c.place, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	}
-	s.readFailed(c.volume, spotOf(c.ID, c.place), err)
+	c.volume.readFailed(spotOf(c.ID, c.place), err)
 	if disk.IsForbidden(err) && c.volume.Serves() {
-		return s.condemn(c.ID, c.place, err) // it alone, or the directory would be out of service by now
+		return c.volume.condemn(c.ID, c.place, err) // it alone, or the directory would be out of service by now
 	}
 	return readError(c.ID, err)
 }
 
 // fileVanished tells what it means that a chunk has no file.
-func (s *Store) fileVanished(id dfs.ChunkID, e inventory.Entry) error {
-	if !s.stillThere(s.volumes[e.Volume]) {
+func (v *volume) fileVanished(id dfs.ChunkID, e inventory.Entry) error {
+	if !v.stillThere() {
 		return notHeld(id)
 	}
-	if err := s.quarantine(id, e.Place, "the file has vanished"); err != nil {
+	if err := v.quarantine(id, e.Place, "the file has vanished"); err != nil {
 		return err // removed meanwhile
 	}
 	return damaged(id, errors.New("the file has vanished"))
@@ -191,11 +191,11 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 	var bad disk.Damage
 	switch {
 	case errors.As(err, &bad):
-		return s.condemn(id, c.place, err)
+		return c.volume.condemn(id, c.place, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	case err != nil:
-		s.readFailed(v, spotOf(id, c.place), err)
+		v.readFailed(spotOf(id, c.place), err)
 		return readError(id, err)
 	}
 	c.volume.ReadWell()
@@ -210,7 +210,7 @@ func (s *Store) ReadEnded(c *Chunk, err error) {
 		c.volume.ReadWell()
 		return
 	}
-	s.readFailed(c.volume, spotOf(c.ID, c.place), err)
+	c.volume.readFailed(spotOf(c.ID, c.place), err)
 }
 
 // Reading is to be called before a part of a chunk is read, and what it returns
@@ -235,14 +235,6 @@ func (s *Store) Steady(id dfs.ChunkID) error {
 		return err
 	}
 	return s.volumes[e.Volume].Steady()
-}
-
-// condemn quarantines the very bytes that were found damaged.
-func (s *Store) condemn(id dfs.ChunkID, where segment.Place, why error) error {
-	if err := s.quarantine(id, where, why.Error()); err != nil && dfs.CodeOf(err) != dfs.NotFound {
-		s.log.Error("a damaged chunk could not be put into quarantine", "chunk", id, "error", err)
-	}
-	return damaged(id, why)
 }
 
 func notHeld(id dfs.ChunkID) error {

@@ -55,77 +55,78 @@ func (f found) compare(other found) int {
 		cmp.Compare(other.Segment, f.Segment), cmp.Compare(other.At, f.At))
 }
 
-func fileEntry(info Info, file uint32, v *volume) inventory.Entry {
-	return inventory.Entry{Size: uint32(info.Size), CRC32C: info.CRC32C, Place: segment.Place{At: file}, Volume: v.Index}
-}
-
-// load reads the directories. It is what Loaded waits for.
-func (s *Store) load(ctx context.Context) {
-	defer close(s.loaded)
+// load reads the directories into the catalog. It is what Loaded waits for.
+func (set *volumeSet) load(ctx context.Context) {
 	var all []found
-	contents, err := s.examineAll(ctx)
+	contents, err := set.examineAll(ctx)
 	if err == nil {
-		all, err = s.settleDuplicates(ctx, contents)
+		all, err = set.settleDuplicates(ctx, contents)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case ctx.Err() != nil: // Close has said what is to be said
-	case err != nil:
-		s.unready = err
-	default:
-		s.takeIn(all, contents)
-		s.unready = nil
-		s.Hurry()
+	if err != nil {
+		set.chunks.failLoading(err)
+		return
 	}
+	held := new(inventory.Inventory)
+	for _, f := range all {
+		held.Load(f.id, f.Entry)
+	}
+	var lost []dfs.ChunkID
+	for _, content := range contents {
+		lost = append(lost, content.lost...)
+		if v := content.volume; v.Serves() {
+			on := held.On(v.Index)
+			v.Log.Info("the data directory is open", "chunks", on.Count, "bytes", on.Used, "quarantined", len(content.lost))
+		}
+	}
+	set.chunks.install(held, lost, set.disks)
 }
 
 // examineAll examines all volumes at once. One that cannot be read, or hangs
 // while another could be, is taken out of service; an error means that the
 // process has no way on.
-func (s *Store) examineAll(ctx context.Context) ([]volumeContent, error) {
-	contents := make([]volumeContent, len(s.volumes))
-	errs := make([]error, len(s.volumes))
-	for i, v := range s.volumes {
+func (set *volumeSet) examineAll(ctx context.Context) ([]volumeContent, error) {
+	contents := make([]volumeContent, len(set.volumes))
+	errs := make([]error, len(set.volumes))
+	for i, v := range set.volumes {
 		contents[i].volume = v
 	}
-	if err := s.awaitContents(ctx, contents, errs); err != nil {
+	if err := set.awaitContents(ctx, contents, errs); err != nil {
 		return nil, err
 	}
 	var failure error
-	for i, v := range s.volumes {
+	for i, v := range set.volumes {
 		if disk.IsShortage(errs[i]) {
 			return nil, errs[i] // of the process: the disk may be well
 		}
 		if errs[i] != nil {
 			failure = errs[i]
 		}
-		if errs[i] != nil && len(s.volumes) > 1 {
-			s.lose(v, errs[i])
+		if errs[i] != nil && len(set.volumes) > 1 {
+			v.lose(errs[i])
 			contents[i] = volumeContent{volume: v}
 		}
 	}
-	for _, v := range s.volumes {
-		if v.Serves() && (failure == nil || len(s.volumes) > 1) {
+	for _, v := range set.volumes {
+		if v.Serves() && (failure == nil || len(set.volumes) > 1) {
 			return contents, nil
 		}
 	}
 	if failure == nil {
-		failure = s.volumes[0].Writable()
+		failure = set.volumes[0].Writable()
 	}
 	return nil, failure
 }
 
 // awaitContents fills in what each volume has, or why that cannot be told.
-func (s *Store) awaitContents(ctx context.Context, contents []volumeContent, errs []error) error {
+func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeContent, errs []error) error {
 	type result struct {
 		at      int
 		content volumeContent
 		err     error
 	}
-	results := make(chan result, len(s.volumes))
+	results := make(chan result, len(set.volumes))
 	waiting := make(map[int]*disk.Task)
-	for i, v := range s.volumes {
+	for i, v := range set.volumes {
 		t := v.NewTask("read the directory")
 		read := func(t *disk.Task) error {
 			content, err := v.examineAll(ctx, t.Moved)
@@ -163,33 +164,6 @@ func (s *Store) awaitContents(ctx context.Context, contents []volumeContent, err
 	return ctx.Err()
 }
 
-// takeIn is called under the lock.
-func (s *Store) takeIn(all []found, contents []volumeContent) {
-	for _, f := range all {
-		if !s.volumes[f.Volume].Serves() {
-			continue
-		}
-		if !f.Packed() {
-			s.files++
-			f.At = s.files
-		}
-		s.inventory.Load(f.id, f.Entry)
-	}
-	s.inventory.Begin()
-	for _, content := range contents {
-		s.quarantined.Add(int64(len(content.lost)))
-		for _, id := range content.lost {
-			if _, held := s.inventory.Get(id); !held { // it is nowhere else
-				s.inventory.Lost(id)
-			}
-		}
-		if v := content.volume; v.Serves() {
-			held := s.inventory.On(v.Index)
-			v.Log.Info("the data directory is open", "chunks", held.Count, "bytes", held.Used, "quarantined", len(content.lost))
-		}
-	}
-}
-
 // examineAll finds out what a volume has.
 func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, error) {
 	content := volumeContent{volume: v}
@@ -210,7 +184,7 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 	content.held = slices.Grow(content.held, held) // there may be millions
 	for i, shard := range shards {
 		for _, info := range shard.Held {
-			content.held = append(content.held, found{info.ID, fileEntry(info, 0, v)})
+			content.held = append(content.held, found{info.ID, v.chunks.fileEntry(info, v.Disk)})
 		}
 		content.lost = append(content.lost, shard.Lost...)
 		shards[i] = chunkfile.Content{}
@@ -223,20 +197,14 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 
 // saveInventories spares the next start from opening every chunk file. A disk that has failed
 // gets no inventory: its files had better be examined.
-func (s *Store) saveInventories() {
-	outcomes := s.onEach("write the inventory", func(v *volume) error {
+func (set *volumeSet) saveInventories() {
+	outcomes := set.onEach("write the inventory", func(v *volume) error {
 		if v.Failure() != nil {
 			return nil
 		}
-		return v.files.SaveInventory(func(yield func(Info) bool) {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.inventory.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
-				return e.Packed() || e.Volume != v.Index || yield(e.Info(id))
-			})
-		})
+		return v.files.SaveInventory(set.chunks.filesOn(v.Index))
 	})
 	if err := errors.Join(outcomes...); err != nil {
-		s.log.Warn("an inventory could not be written, so the next start takes longer", "error", err)
+		set.log.Warn("an inventory could not be written, so the next start takes longer", "error", err)
 	}
 }

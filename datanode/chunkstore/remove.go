@@ -31,10 +31,7 @@ func (s *Store) Remove(id dfs.ChunkID) error {
 		return err
 	}
 	v := s.volumes[e.Volume]
-	s.mu.Lock()
-	removed := s.inventory.Remove(id)
-	s.mu.Unlock()
-	if !removed {
+	if !s.remove(id) {
 		release()
 		return notHeld(id) // its directory went out of service this moment
 	}
@@ -42,21 +39,7 @@ func (s *Store) Remove(id dfs.ChunkID) error {
 		defer release()
 		return s.removed(id, e, v.throwAway(id, e, s.keep))
 	})
-	return s.ended(id, err, release)
-}
-
-// EmptyTrash removes what has been in the trash for longer than
-// Config.TrashKeep, or as much of it as can be done in a few seconds. It is to
-// be called every few seconds.
-func (s *Store) EmptyTrash(now time.Time) {
-	s.emptying.Lock()
-	defer s.emptying.Unlock()
-	before := now.Add(-s.keep)
-	s.onEach("empty the trash", func(v *volume) error {
-		v.segments.Expire(before)
-		v.EmptyTrash(before)
-		return nil
-	})
+	return ended(id, err, release)
 }
 
 // throwAway moves a chunk into the trash, or removes it for good.
@@ -73,27 +56,18 @@ func (s *Store) removed(id dfs.ChunkID, e inventory.Entry, err error) error {
 	if err == nil || disk.IsMissing(err) || errors.Is(err, segment.ErrGone) {
 		return nil
 	}
-	s.restore(id, e)
+	_ = s.add(id, e, s.disks[e.Volume]) // fails when the disk is out of service, and the chunk is gone with it
 	return dfs.Errorf(dfs.Internal, "chunk %s could not be removed: %w", id, disk.Cause(err))
 }
 
 // ended lets a claim go after a task on a chunk, unless the task still runs, and
 // turns its error into one for the caller.
-func (s *Store) ended(id dfs.ChunkID, err error, release func()) error {
+func ended(id dfs.ChunkID, err error, release func()) error {
 	if errors.As(err, new(*disk.NoAnswer)) {
 		return disk.Unanswered(id)
 	}
 	release()
 	return err
-}
-
-// restore puts a chunk back into the index whose file is still there.
-func (s *Store) restore(id dfs.ChunkID, e inventory.Entry) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.volumes[e.Volume].Serves() {
-		s.inventory.Add(id, e)
-	}
 }
 
 // Quarantine takes a damaged chunk out of service and keeps the file for
@@ -104,36 +78,26 @@ func (s *Store) Quarantine(id dfs.ChunkID, why string) error {
 	if err != nil {
 		return err
 	}
-	return s.quarantine(id, e.Place, why)
+	return s.volumes[e.Volume].quarantine(id, e.Place, why)
 }
 
-// Quarantined counts the chunks that were found damaged since Open.
-func (s *Store) Quarantined() int64 { return s.quarantined.Load() }
-
 // quarantine leaves alone what has taken the place of the damaged bytes.
-func (s *Store) quarantine(id dfs.ChunkID, where segment.Place, why string) error {
-	release, err := s.claim(id)
+func (v *volume) quarantine(id dfs.ChunkID, where segment.Place, why string) error {
+	release, err := v.chunks.claim(id)
 	if err != nil {
 		return err
 	}
-	s.mu.Lock()
-	e, ok := s.inventory.Get(id)
-	if !ok || e.Place != where {
-		s.mu.Unlock()
+	e, removed := v.chunks.removeDamaged(id, v.Index, where) // whatever becomes of the file
+	if !removed {
 		release()
 		return notHeld(id)
 	}
-	s.inventory.Condemn(id) // whatever becomes of the file
-	s.mu.Unlock()
-	s.quarantined.Add(1)
-	s.Hurry()
-	v := s.volumes[e.Volume]
 	v.Log.Error("a damaged chunk goes into quarantine", "chunk", id, "why", why)
 	err = v.Within(disk.HangTimeout, "put a chunk into quarantine", func() error {
 		defer release()
 		return v.moveAway(id, e)
 	})
-	return s.ended(id, err, release)
+	return ended(id, err, release)
 }
 
 // moveAway puts the bytes of a chunk into quarantine.
@@ -142,4 +106,12 @@ func (v *volume) moveAway(id dfs.ChunkID, e inventory.Entry) error {
 		return v.files.Quarantine(id)
 	}
 	return v.segments.Quarantine(e.Record(id), e.Segment)
+}
+
+// condemn quarantines the very bytes that were found damaged.
+func (v *volume) condemn(id dfs.ChunkID, where segment.Place, why error) error {
+	if err := v.quarantine(id, where, why.Error()); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+		v.Log.Error("a damaged chunk could not be put into quarantine", "chunk", id, "error", err)
+	}
+	return damaged(id, why)
 }

@@ -125,7 +125,7 @@ func TestBringingBackShowsSignsOfLife(t *testing.T) {
 	dir := t.TempDir()
 	const count = 30
 	removedChunks(t, dir, count)
-	v := (&Store{}).newVolume(dir, Config{Logger: hclog.NewNullLogger()})
+	v := newVolume(dir, Config{Logger: hclog.NewNullLogger()}, newCatalog())
 	moves := atomic.Int64{}
 	err := v.segments.Load(t.Context(), &volumeContent{volume: v}, func() { moves.Add(1) })
 	if err = errors.Join(err, v.segments.Close()); err != nil || moves.Load() < count {

@@ -39,10 +39,10 @@ type scrubDocument struct {
 // LoadScrub returns the state that was saved last, in whichever directory. It
 // fails with Corrupt when a file makes no sense and there is no other; nothing
 // is lost with it but the position.
-func (s *Store) LoadScrub() (ScrubState, error) {
+func (set *volumeSet) LoadScrub() (ScrubState, error) {
 	var newest ScrubState
 	var failure error
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		if !v.Answers() {
 			continue
 		}
@@ -116,13 +116,13 @@ func decodeScrub(content []byte) (ScrubState, error) {
 
 // SaveScrub replaces the saved state durably, in the first directory that
 // takes it. It fails with Internal when none does.
-func (s *Store) SaveScrub(state ScrubState) error {
+func (set *volumeSet) SaveScrub(state ScrubState) error {
 	content, err := json.MarshalIndent(scrubDocument{Format: scrubFormat, ScrubState: state}, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode the state of the scrubber: %w", err)
 	}
 	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", scrubFile)
-	for _, v := range s.volumes {
+	for _, v := range set.volumes {
 		if !v.Answers() {
 			continue
 		}

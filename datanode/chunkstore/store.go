@@ -5,14 +5,12 @@ import (
 	"errors"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -42,35 +40,20 @@ type Config struct {
 	Synced func(dir string) func(took time.Duration)
 }
 
-// Store keeps chunks in some data directories, its volumes. Its methods may be
+// Store keeps chunks in some data directories, its volumes. It reads, writes and
+// removes chunks; everything else belongs to one of its three parts. Its methods may be
 // called concurrently.
 type Store struct {
-	volumes  []*volume    // in the configured order, those out of service included
-	disks    []*disk.Disk // theirs
+	*catalog       // which chunks are held, claimed, and still to be reported
+	*volumeSet     // the data directories, and their health and free space
+	*identityState // whose the directories are
+
 	keep     time.Duration
 	unpacked bool
-	buffers  *sync.Pool // of *recordBuffer
-	log      hclog.Logger
+	buffers  *sync.Pool // of *segment.Buffer
 
-	changing sync.Mutex // one change of the identity at a time
-	identity atomic.Pointer[Identity]
-	records  []identity.Record // all volumes, for identity.json
-
-	mu        sync.Mutex // guards what follows; never held during I/O
-	inventory inventory.Inventory
-	files     uint32                        // that were ever counted, so that none is taken for another
-	claims    map[dfs.ChunkID]chan struct{} // IDs whose file is being changed
-	unready   error                         // why chunks cannot be asked for yet, or at all
-
-	quarantined atomic.Int64 // chunks found damaged since Open
-
-	urgent chan struct{} // holds one when there is news that should not wait
-
-	loaded   chan struct{} // closed when the directories have been read
-	stop     context.CancelFunc
-	loading  sync.WaitGroup
-	probing  sync.Mutex // one Probe at a time
-	emptying sync.Mutex // one EmptyTrash at a time
+	stop    context.CancelFunc // ends loading
+	loading sync.WaitGroup
 }
 
 // Open takes possession of the data directories, makes them ready if they are
@@ -88,29 +71,22 @@ func Open(config Config) (*Store, error) {
 		config.Logger = hclog.NewNullLogger()
 	}
 	config.Logger = config.Logger.Named("chunkstore")
+	chunks := newCatalog()
+	volumes := newVolumeSet(config, chunks)
+	mine, records, err := volumes.attach(config.NodeID)
+	if err != nil {
+		return nil, errors.Join(err, volumes.close())
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Store{
-		keep:     config.TrashKeep,
-		unpacked: config.Unpacked,
-		buffers:  &sync.Pool{New: func() any { return new(segment.Buffer) }},
-		log:      config.Logger,
-		claims:   make(map[dfs.ChunkID]chan struct{}),
-		unready:  dfs.Errorf(dfs.Unavailable, "this DataNode is still reading its directories; try again in a moment"),
-		urgent:   make(chan struct{}, 1),
-		loaded:   make(chan struct{}),
-		stop:     cancel,
+		catalog: chunks, volumeSet: volumes, identityState: newIdentityState(volumes, mine, records),
+		keep: config.TrashKeep, unpacked: config.Unpacked, stop: cancel,
+		buffers: &sync.Pool{New: func() any { return new(segment.Buffer) }},
 	}
-	for i, dir := range config.Dirs {
-		v := s.newVolume(dir, config)
-		v.Index = uint8(i)
-		s.disks = append(s.disks, v.Disk)
-		s.volumes = append(s.volumes, v)
-	}
-	if err := s.open(config.NodeID); err != nil {
-		close(s.loaded)
-		return nil, errors.Join(err, s.Close())
-	}
-	s.loading.Go(func() { s.load(ctx) })
+	s.loading.Go(func() {
+		defer close(chunks.loaded)
+		volumes.load(ctx)
+	})
 	return s, nil
 }
 
@@ -146,165 +122,18 @@ func (c Config) check() error {
 // does not answer; that directory is free when it does, or when the process has
 // ended. Writers must be done.
 func (s *Store) Close() error {
+	ready := s.catalog.close()
 	s.stop()
-	s.mu.Lock()
-	ready := s.unready == nil
-	s.unready = disk.ErrClosed()
-	s.mu.Unlock()
 	s.loading.Wait()
 	if ready {
 		s.saveInventories()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), disk.HangTimeout)
-	defer cancel()
-	var err error
-	for _, v := range s.volumes {
-		select {
-		case <-v.Close(v.segments.Close):
-			err = errors.Join(err, v.CloseError())
-		case <-ctx.Done():
-			err = errors.Join(err, dfs.Errorf(dfs.Internal, "the disk of the data directory %s does not answer; it stays in use until it does or this process ends", v.Dir))
-		}
-	}
-	return err
+	return s.volumeSet.close()
 }
 
-// Loaded returns a channel that is closed when the directories have been read,
-// or cannot be: Ready tells.
-func (s *Store) Loaded() <-chan struct{} { return s.loaded }
-
-// Ready tells why chunks cannot be asked for: nil when they can, Unavailable
-// while the directories are being read and after Close, and else why reading
-// them has failed, as Open would say it. Until then nothing is reported.
-func (s *Store) Ready() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.unready
-}
-
-// WaitLoaded waits until the directories have been read or ctx ends, and
-// returns what Ready says then.
-func (s *Store) WaitLoaded(ctx context.Context) error {
-	select {
-	case <-s.loaded:
-	case <-ctx.Done():
-	}
-	return s.Ready()
-}
-
-// claim waits until nobody else changes the file of a chunk, and keeps others
-// from it until release is called, once or more often. It fails with
-// Unavailable when somebody else hangs.
-func (s *Store) claim(id dfs.ChunkID) (release func(), err error) {
-	mine := make(chan struct{})
-	var patience *time.Timer
-	for {
-		s.mu.Lock()
-		other, busy := s.claims[id]
-		if !busy {
-			s.claims[id] = mine
-		}
-		s.mu.Unlock()
-		if !busy {
-			break
-		}
-		if patience == nil {
-			patience = time.NewTimer(disk.WriteTimeout)
-			defer patience.Stop()
-		}
-		select {
-		case <-other:
-		case <-patience.C:
-			return nil, disk.Unanswered(id)
-		}
-	}
-	return sync.OnceFunc(func() {
-		s.mu.Lock()
-		delete(s.claims, id)
-		s.mu.Unlock()
-		close(mine)
-	}), nil
-}
-
-// Stat tells what is held under an ID: nothing before Ready.
-func (s *Store) Stat(id dfs.ChunkID) (Info, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e, ok := s.inventory.Get(id)
-	return e.Info(id), ok
-}
-
-// entry fails like Ready, and with NotFound.
-func (s *Store) entry(id dfs.ChunkID) (inventory.Entry, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.unready != nil {
-		return inventory.Entry{}, s.unready
-	}
-	e, ok := s.inventory.Get(id)
-	if !ok {
-		return inventory.Entry{}, notHeld(id)
-	}
-	return e, nil
-}
-
-// List returns up to limit chunks with an ID above after, in order.
-func (s *Store) List(after dfs.ChunkID, limit int) []Info {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var list []Info
-	s.inventory.Ascend(after, func(id dfs.ChunkID, e inventory.Entry) bool {
-		if id > after && len(list) < limit {
-			list = append(list, e.Info(id))
-		}
-		return len(list) < limit
-	})
-	return list
-}
-
-// Totals sums up what is held.
-func (s *Store) Totals() Totals {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.inventory.Totals()
-}
-
-// Report returns the changes, at most limit, since the last report that was
-// acknowledged. One report is open at a time: calling Report again takes the
-// last one back and merges it with what has changed meanwhile. Before Ready it
-// is empty.
-func (s *Store) Report(limit int) *Report {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.inventory.Report(limit)
-}
-
-// ReportPage is Report together with the part of the full inventory, at most
-// limit chunks, that follows after. Both are of one moment. It is not to be
-// called before Ready.
-func (s *Store) ReportPage(after uint64, limit int) *Report {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.inventory.ReportPage(after, limit)
-}
-
-// Acknowledge says that a report has arrived. Only the latest one can.
-func (s *Store) Acknowledge(r *Report) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.inventory.Acknowledge(r)
-}
-
-// Urgent returns a channel that yields when there is news that should be
-// reported without waiting: a chunk was found damaged, a directory has failed,
-// or Hurry was called. It is for one reader; several pieces of news may be
-// announced as one.
-func (s *Store) Urgent() <-chan struct{} { return s.urgent }
-
-// Hurry lets Urgent yield.
-func (s *Store) Hurry() {
-	select {
-	case s.urgent <- struct{}{}:
-	default: // announced already
-	}
-}
+// Probe looks after each directory: whether it is still there and this
+// node's, how full it is, and whether it takes a file. One that is not there is
+// taken out of service, and its chunks count as removed; one that takes no file
+// gets no new chunks. It is to be called every few seconds, and returns after
+// ten seconds even when a disk hangs.
+func (s *Store) Probe() { s.probeAll(s.catchUp) }

@@ -37,7 +37,7 @@ type leaving struct {
 // disk.
 func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 	errs := make([]error, len(ids))
-	removals, parties := s.takeOut(ids, errs)
+	removals, parties := s.takeOut(ids, errs, s.volumes)
 	for _, p := range parties {
 		slices.SortFunc(p.removals, func(a, b *leaving) int {
 			return cmp.Or(cmp.Compare(a.entry.Segment, b.entry.Segment), cmp.Compare(a.entry.At, b.entry.At))
@@ -70,39 +70,6 @@ func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 	return errs
 }
 
-// takeOut claims what can be removed together, and takes it out of what is held. The
-// removals are those of the IDs; where one is nil, its error is set.
-func (s *Store) takeOut(ids []dfs.ChunkID, errs []error) ([]*leaving, map[uint8]*party) {
-	removals, parties := make([]*leaving, len(ids)), make(map[uint8]*party)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i, id := range ids {
-		e, held := s.inventory.Get(id)
-		_, busy := s.claims[id]
-		switch {
-		case s.unready != nil:
-			errs[i] = s.unready
-			continue
-		case busy, held && (!e.Packed() || !s.volumes[e.Volume].Answers()):
-			errs[i] = ErrAlone
-			continue
-		case !held:
-			errs[i] = notHeld(id)
-			continue
-		}
-		p := parties[e.Volume]
-		if p == nil {
-			p = &party{volume: s.volumes[e.Volume], claim: make(chan struct{})}
-			parties[e.Volume] = p
-		}
-		s.claims[id] = p.claim
-		s.inventory.Remove(id)
-		removals[i] = &leaving{id: id, entry: e}
-		p.removals = append(p.removals, removals[i])
-	}
-	return removals, parties
-}
-
 // throwAway removes the records of a party, or has them held again.
 func (s *Store) throwAway(p *party, t *disk.Task) error {
 	defer s.letGo(p)
@@ -115,14 +82,4 @@ func (s *Store) throwAway(p *party, t *disk.Task) error {
 		r.err = s.removed(r.id, r.entry, records[i].Err)
 	}
 	return nil
-}
-
-// letGo lets the claims of a party go.
-func (s *Store) letGo(p *party) {
-	s.mu.Lock()
-	for _, r := range p.removals {
-		delete(s.claims, r.id)
-	}
-	s.mu.Unlock()
-	close(p.claim)
 }

@@ -37,4 +37,8 @@
 //
 // Loading fsyncs each directory that has chunks before it believes in them: the
 // last process may have died before it could.
+//
+// # Locks
+//
+// syncGroup.mu guards who waits for which fsync of a directory. Nothing is taken under it.
 package chunkfile

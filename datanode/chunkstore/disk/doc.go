@@ -18,6 +18,9 @@
 //
 // Several disks are looked at together by Choose, OnEach and SpaceOf.
 //
-// One lock, Disk.mu, guards all that is remembered; it is never held during I/O.
-// Package chunkstore has the others.
+// # Lock order
+//
+//  1. Disk.allocation: one file at a time asks for space and takes it. Held during I/O.
+//  2. Disk.mu: all that is known of the disk. The only I/O under it is closing files when
+//     the last task of a closed disk has ended, which takes Segments.mu.
 package disk

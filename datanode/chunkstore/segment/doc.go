@@ -2,8 +2,7 @@
 // appended to. Start reading at Segments. It does not know which chunks are held: it
 // tells its Owner what has become durable, and asks it what still lives.
 //
-// The format is in docs/disk-formats.md; why it is as it is says decision 0013.
-// There are four notions:
+// The format is in docs/disk-formats.md. There are four notions:
 //
 // A record is a chunk with a header (record.go). A segment is a file of records,
 // and is only appended to. The log writer (log.go) is the goroutine that appends
@@ -19,4 +18,41 @@
 //
 // A chunk is read wholly, and checked (read.go). What is in memory is read at once;
 // what is not is a disk.Task like any other.
+//
+// # Crashes
+//
+// Nothing is held, reported or acknowledged before its fdatasync has succeeded and the
+// name of its segment is durable. A failed write or fsync ends the segment: all who waited
+// get the error, and nothing is appended to it again. A process appends only to segments
+// that it began.
+//
+// Each record says how far the segment was durable when it was written. What is broken
+// before the last such point is damage: it is quarantined and reported. What is broken after
+// it was never acknowledged: it is cut off, or zeroed where whole records follow. No record
+// vouches for the last fsync before a power cut; if a record of that one rots at the same
+// moment, it is missing from the inventory instead of corrupt, and is replaced all the same.
+// A header's checksum covers its offset and a salt from the segment's name, so a segment
+// that a user stores as a file is not mistaken for records.
+//
+// A removal is one aligned write of four bytes, which no crash can tear, and needs no
+// fsync. An index needs none either: it is checked when read, and rebuilt from the segment.
+//
+//	a crash                                   the next start
+//	before a new segment's name is durable    finds none, or unlinks an empty one
+//	while records are written or fsynced      holds the whole records, cuts off the rest
+//	while an index is written                 scans the segment
+//	before a removal is on the disk           holds the chunk again, and reports it
+//	while compaction copies records           keeps the newer of two equal records
+//	between unlinking a segment and its index removes the index
+//	while chunks are restored from the trash  restores them again: segments/restore goes last
+//
+// # Lock order
+//
+//  1. segment.marking: the records and the index of one segment. Held during I/O.
+//     loading.mu: what is found at the start. Held while the catalog's Take runs, which
+//     takes no lock.
+//  2. Segments.mu: the list of segments, their open files and counts, and the write
+//     queue. No I/O under it but closing files.
+//
+// The log writer holds no lock when it calls Owner.Hold.
 package segment

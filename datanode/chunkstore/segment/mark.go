@@ -30,7 +30,7 @@ func failAll(removals []*Removal, err error) {
 	}
 }
 
-// mark makes removals last, all of one segment and in order: see decision 0013. A
+// mark makes removals last, all of one segment and in order. A
 // record that nobody would find at the next start needs no mark.
 func (g *Segments) mark(number uint32, removals []*Removal) {
 	seg := g.lookup(number)

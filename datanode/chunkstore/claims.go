@@ -1,0 +1,113 @@
+package chunkstore
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// claim waits until nobody else changes the file of a chunk, and keeps others
+// from it until release is called, once or more often. It fails with
+// Unavailable when somebody else hangs.
+func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
+	mine := make(chan struct{})
+	var patience *time.Timer
+	for {
+		c.mu.Lock()
+		other, busy := c.claims[id]
+		if !busy {
+			c.claims[id] = mine
+		}
+		c.mu.Unlock()
+		if !busy {
+			break
+		}
+		if patience == nil {
+			patience = time.NewTimer(disk.WriteTimeout)
+			defer patience.Stop()
+		}
+		select {
+		case <-other:
+		case <-patience.C:
+			return nil, disk.Unanswered(id)
+		}
+	}
+	return sync.OnceFunc(func() {
+		c.mu.Lock()
+		delete(c.claims, id)
+		c.mu.Unlock()
+		close(mine)
+	}), nil
+}
+
+// claimNew claims the chunks that are neither held nor being changed, and sets the others to
+// nil. It waits for nobody, so two batches never wait for each other.
+func (c *catalog) claimNew(writes []*segment.Write) (claimed []*segment.Write, release func()) {
+	claim := make(chan struct{})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, w := range writes {
+		if w == nil {
+			continue
+		}
+		if _, held := c.inventory.Get(w.ID); held || c.claims[w.ID] != nil {
+			writes[i] = nil
+			continue
+		}
+		c.claims[w.ID], claimed = claim, append(claimed, w)
+	}
+	return claimed, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, w := range claimed {
+			delete(c.claims, w.ID)
+		}
+		close(claim)
+	}
+}
+
+// takeOut claims what can be removed together, and takes it out of what is held. The
+// removals are those of the IDs; where one is nil, its error is set.
+func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, volumes []*volume) ([]*leaving, map[uint8]*party) {
+	removals, parties := make([]*leaving, len(ids)), make(map[uint8]*party)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, id := range ids {
+		e, held := c.inventory.Get(id)
+		_, busy := c.claims[id]
+		switch {
+		case c.unready != nil:
+			errs[i] = c.unready
+			continue
+		case busy, held && (!e.Packed() || !volumes[e.Volume].Answers()):
+			errs[i] = ErrAlone
+			continue
+		case !held:
+			errs[i] = notHeld(id)
+			continue
+		}
+		p := parties[e.Volume]
+		if p == nil {
+			p = &party{volume: volumes[e.Volume], claim: make(chan struct{})}
+			parties[e.Volume] = p
+		}
+		c.claims[id] = p.claim
+		c.inventory.Remove(id)
+		removals[i] = &leaving{id: id, entry: e}
+		p.removals = append(p.removals, removals[i])
+	}
+	return removals, parties
+}
+
+// letGo lets the claims of a party go.
+func (c *catalog) letGo(p *party) {
+	c.mu.Lock()
+	for _, r := range p.removals {
+		delete(c.claims, r.id)
+	}
+	c.mu.Unlock()
+	close(p.claim)
+}
