@@ -36,7 +36,8 @@ type Config struct {
 	TrashKeep time.Duration
 
 	HeartbeatInterval time.Duration    // 2 s when 0; a NameNode may ask for another
-	ScrubRate         int64            // bytes of chunks to read again per second, to find damage; 0 turns it off
+	ScrubRate         int64            // bytes of chunks to read again per second, to find damage; 0 turns it off, unless ScrubAuto is set
+	ScrubAuto         bool             // with ScrubRate 0: pace each disk so that a pass ends within ScrubInterval, yielding to clients
 	ScrubInterval     time.Duration    // between the beginnings of two passes over all chunks; 24 h when 0
 	Memory            admission.Memory // that the process may take; what others send and do not take gets a part. admission.DefaultMemory when 0
 	Limits            Limits
@@ -70,9 +71,9 @@ type Limits struct {
 	ReportSize int
 }
 
-// DefaultScrubRate is what the command line scrubs with unless told otherwise,
-// in bytes per second: little beside what even a slow disk can do, and a
-// terabyte in 28 hours.
+// DefaultScrubRate is a rate for Config.ScrubRate, in bytes per second: little beside
+// what even a slow disk can do, and a terabyte in 28 hours. The command line sets
+// Config.ScrubAuto instead.
 const DefaultScrubRate = 10 << 20
 
 // DefaultTrashKeep is what the command line keeps removed chunks for unless told

@@ -51,6 +51,9 @@ func (s *server) mayConfirm() error {
 	if err := s.standing.check(); err != nil {
 		return err
 	}
+	if err := s.store.Ready(); err != nil {
+		return err
+	}
 	if err := s.store.Writable(); err != nil && dfs.CodeOf(err) != dfs.NoSpace {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
 	"github.com/dfs-go/dfs-go/datanode/upkeep"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -159,7 +160,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	}
 	listener = connections.Listen(listener)
 	heartbeats := newHeartbeater(n, d.self, d.caller, nodes, work)
-	heartbeats.scrubbed = work.Progress
+	heartbeats.scrubbed = func() health.Scrub { return scrubVitals(work) }
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopDuties = cancel
@@ -176,7 +177,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 			d.stopped(err) // without chunks there is nothing to serve
 		default:
 			debug.FreeOSMemory() // reading the directories took much more than what is left of it
-			if d.config.ScrubRate > 0 {
+			if d.config.ScrubRate > 0 || d.config.ScrubAuto {
 				work.Scrub(ctx)
 			}
 		}

@@ -27,10 +27,10 @@
 //
 // # Data directories
 //
-// A node serves and reports before its directories have been read. What is not
-// known yet is neither reported nor denied: requests for chunks are answered
-// Unavailable, heartbeats say that the node takes no chunks, and no inventory is
-// begun.
+// A node serves before its directories have been read: it looks single chunks up on
+// the disks, and takes new ones as soon as its segments are loaded. What is not known
+// yet is neither reported nor denied: such requests get Unavailable, and no inventory
+// is begun. /ready fails until the inventory is complete.
 //
 // # Reporting
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -39,7 +40,7 @@ type heartbeater struct {
 	standing  *standing
 	enrolment *enrolment.Enrolment
 	orders    orderTaker
-	scrubbed  func() chunkstore.ScrubState
+	scrubbed  func() health.Scrub
 	metrics   *metrics
 	log       hclog.Logger
 	steps     *watchdog.Steps
@@ -72,7 +73,7 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, orders
 			Instance: identity.Instance, Incarnation: identity.Incarnation, Batching: true,
 		},
 		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, orders: orders, metrics: n.metrics,
-		scrubbed: func() (none chunkstore.ScrubState) { return none },
+		scrubbed: func() (none health.Scrub) { return none },
 		log:      n.log.Named("heartbeat"), limit: n.config.Limits.ReportSize, interval: n.config.HeartbeatInterval, era: identity.Era(),
 	}
 }

@@ -12,12 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// statChunks tells which of the asked chunks are held durably. Before that is
-// known it must not say that there are none.
+// statChunks tells which of the asked chunks are held durably. It fails when
+// that is not known yet of one of them.
 func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
-	if err := s.store.Ready(); err != nil {
-		return err
-	}
 	var request protocol.StatChunksRequest
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
 	defer account.Close()
@@ -37,8 +34,14 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	defer place.release()
 	reply := protocol.StatChunksReply{Chunks: []protocol.ChunkInfo{}}
 	for _, id := range request.IDs {
-		if info, ok := s.store.Stat(id); ok {
+		if r.Context().Err() != nil { // right after a start, each chunk may cost a disk access
+			return dfs.Errorf(dfs.Unavailable, "the request was canceled")
+		}
+		switch info, err := s.store.Find(id); {
+		case err == nil:
 			reply.Chunks = append(reply.Chunks, protocol.ChunkInfo{ID: id, Size: info.Size, CRC32C: info.CRC32C})
+		case dfs.CodeOf(err) != dfs.NotFound:
+			return err
 		}
 	}
 	protocol.WriteJSON(w, http.StatusOK, reply)

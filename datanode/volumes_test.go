@@ -121,6 +121,7 @@ func TestProbeOfAnIdleDisk(t *testing.T) {
 func TestStartWithManyChunks(t *testing.T) {
 	n := newNameNode(t)
 	c := config(t, n, "dn1")
+	c.Unpacked = false // until the segments are loaded, nothing is known of small chunks
 	d := start(t, c)
 	ready(t, n, d)
 	for id := range dfs.ChunkID(5) {
@@ -130,8 +131,8 @@ func TestStartWithManyChunks(t *testing.T) {
 	stop(t, d)
 
 	goOn := make(chan struct{})
-	c.DiskHook = func(op disk.Op, _ string) error {
-		if op == disk.OpOpen {
+	c.DiskHook = func(op disk.Op, path string) error {
+		if op == disk.OpOpen && filepath.Base(filepath.Dir(path)) == "segments" {
 			<-goOn
 		}
 		return nil
@@ -171,6 +172,41 @@ func TestStartWithManyChunks(t *testing.T) {
 	if status, reply := health(t, d); status != http.StatusOK || reply.Status != "ok" {
 		t.Errorf("/health: %d %+v", status, reply)
 	}
+}
+
+// Reads, writes and the leader's verification do not wait for the chunk files to be listed.
+func TestServesWhileLoading(t *testing.T) {
+	n := newNameNode(t)
+	c := config(t, n, "dn1")
+	d := start(t, c)
+	ready(t, n, d)
+	data := content(1, 100_000)
+	put(t, d, 1, data, "")
+	put(t, d, 2, data, "")
+	n.heard(t, "dn1", "all chunks", func(h heartbeat) bool { return h.ChunkCount == 2 })
+	stop(t, d)
+
+	goOn := make(chan struct{})
+	c.DiskHook = func(op disk.Op, path string) error {
+		if op == disk.OpOpen && filepath.Base(path) == dfs.ChunkID(1).String() {
+			<-goOn
+		}
+		return nil
+	}
+	n.set(func(n *nameNode) { delete(n.last, "dn1"); n.want["dn1"] = true })
+	d = start(t, c)
+	h := n.heard(t, "dn1", "that it takes chunks", func(h heartbeat) bool { return h.Seq > 2 && !h.Unwritable })
+	put(t, d, 3, data, "")
+	checkHolds(t, d, 2, data)
+	checkHolds(t, d, 3, data)
+	if h = n.heard(t, "dn1", "another heartbeat", func(next heartbeat) bool { return next.Seq > h.Seq+1 }); h.Inventory != nil || h.ChunkCount != 0 {
+		t.Errorf("a part of the inventory is reported: %+v", h)
+	}
+	if a := get(t, d.URL()+"/ready", nil); a.status != http.StatusServiceUnavailable {
+		t.Errorf("/ready: %d %s", a.status, a.body)
+	}
+	close(goOn)
+	n.heard(t, "dn1", "what it holds", func(h heartbeat) bool { return h.ChunkCount == 3 })
 }
 
 // What cannot be read at all ends the process, as it always did.

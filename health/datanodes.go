@@ -86,6 +86,10 @@ func (j *judge) disks(n *DataNode) {
 			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, a disk %s.", n.ID, trouble.is), fmt.Sprintf(trouble.advice, host))
 		}
 	}
+	if late := n.Scrub.OverdueSeconds; late > 0 {
+		j.add(ScrubOverdue, Healthy, n.ID, fmt.Sprintf("The scrub of DataNode %s is overdue by %s, so damage is found later than planned.", n.ID, Span(float64(late))),
+			"Its disks are too large or too busy for the interval: raise its -scrub-interval, or its -scrub-rate if that is set.")
+	}
 	if n.Quarantined > 0 {
 		j.add(ReplicasDamaged, Healthy, n.ID, fmt.Sprintf("DataNode %s has found %s since its start.", n.ID, counted(n.Quarantined, "damaged replica", "damaged replicas")),
 			fmt.Sprintf("They are replaced from the good ones. A disk may be failing: check the rest with `dfs admin scrub %s --wait`.", n.ID))

@@ -99,6 +99,7 @@ var cases = []struct {
 	{DiskInodes, Healthy, disk("inodes"), "df -i"},
 	{DiskQuota, Healthy, disk("quota"), "quota -s"},
 	{ReplicasDamaged, Healthy, func(s *Status) { s.DataNodes[2].Quarantined = 1 }, "dfs admin scrub dn3"},
+	{ScrubOverdue, Healthy, func(s *Status) { s.DataNodes[2].Scrub.OverdueSeconds = 7200 }, "dn3 is overdue by 2 hours"},
 	{NotSurveyed, Repairing, func(s *Status) { s.DataNodes[1].Unreported = true }, "what DataNode dn2 holds is not confirmed"},
 	{NotSurveyed, Repairing, func(s *Status) { s.Chunks.Surveyed = false }, "has not looked"},
 	{ChunksMissing, AtRisk, func(s *Status) {

@@ -46,6 +46,7 @@ const (
 	DiskInodes       Cause = "disk_inodes"
 	DiskQuota        Cause = "disk_quota"
 	ReplicasDamaged  Cause = "replicas_damaged"
+	ScrubOverdue     Cause = "scrub_overdue"
 	NotSurveyed      Cause = "not_surveyed"
 	ChunksMissing    Cause = "chunks_missing"
 	Partition        Cause = "partition"

@@ -29,15 +29,16 @@ const (
 func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time) Capacity {
 	c := Capacity{Replication: replication, Fullness: Roomy}
 	var free []int64 // of each that could take a chunk if it had room
+	shares, counted := FreeShares(nodes), make(map[string]bool)
 	for i := range nodes {
 		n := &nodes[i]
 		if n.State != "down" {
-			c.Raw, c.RawUsed = plus(c.Raw, n.Capacity), plus(c.RawUsed, n.Used)
+			c.Raw, c.RawUsed = plus(c.Raw, n.uncounted(counted)), plus(c.RawUsed, n.Used)
 		}
 		switch {
 		case n.State != "up":
 		case n.Writable:
-			c.RawFree, free = plus(c.RawFree, n.Free), append(free, n.Free)
+			c.RawFree, free = plus(c.RawFree, shares[i]), append(free, shares[i])
 		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
 			free = append(free, 0)
 		}

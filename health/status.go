@@ -174,6 +174,9 @@ type Disk struct {
 	Used     int64  `json:"used"` // by chunks
 	Free     int64  `json:"free"`
 	Reason   string `json:"reason,omitempty"` // why it takes no chunks, as in DataNode
+
+	// FileSystem is the same for directories that share one, also across DataNodes; "" if unknown.
+	FileSystem string `json:"file_system,omitempty"`
 }
 
 // Scrub is how far a DataNode has come in reading all its chunks again.
@@ -182,4 +185,6 @@ type Scrub struct {
 	Done    bool      `json:"done"`
 	Chunks  int64     `json:"chunks"` // read in it; DataNode.Chunks is how many there are
 	Damaged int64     `json:"damaged"`
+
+	OverdueSeconds int64 `json:"overdue_seconds,omitempty"` // by which the pass has exceeded its interval
 }

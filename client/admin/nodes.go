@@ -33,6 +33,7 @@ type Node struct {
 	Capacity      int64     `json:"capacity"`
 	Used          int64     `json:"used"`
 	Free          int64     `json:"free"`
+	SharedFree    int64     `json:"shared_free,omitempty"` // of Free: the share of other DataNodes on the same file system
 	Chunks        int64     `json:"chunks"`
 	Incarnation   uint64    `json:"incarnation"`
 	LastHeartbeat time.Time `json:"last_heartbeat"`

@@ -12,7 +12,7 @@ import (
 func UsableRoom(nodes []Node) int64 {
 	rooms := make([]health.DataNode, len(nodes))
 	for i, n := range nodes {
-		rooms[i] = health.DataNode{State: n.State, Writable: n.Writable, Reason: n.Reason, Free: n.Free}
+		rooms[i] = health.DataNode{State: n.State, Writable: n.Writable, Reason: n.Reason, Free: n.Free - n.SharedFree}
 	}
 	return health.CapacityOf(rooms, dfs.DefaultReplication, nil, time.Time{}).UsableFree
 }

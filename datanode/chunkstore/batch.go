@@ -70,6 +70,8 @@ func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, er
 	var cold []int
 	for i, id := range ids {
 		switch e, err := s.entry(id); {
+		case err == errLoading:
+			errs[i] = ErrAlone // OpenChunk may find it
 		case err != nil:
 			errs[i] = err
 		case !e.Packed() || e.Size > limit:

@@ -3,6 +3,7 @@ package chunkstore
 import (
 	"context"
 	"iter"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,10 +17,11 @@ import (
 // catalog owns the in-memory state of the chunks: which are held and where, which
 // are being changed (claims.go), and what is still to be reported. It does no I/O.
 type catalog struct {
-	mu        sync.Mutex // guards the next three fields
+	mu        sync.Mutex // guards the next four fields
 	inventory *inventory.Inventory
 	claims    map[dfs.ChunkID]chan struct{} // closed when the chunk is no longer being changed
 	unready   error                         // why chunks cannot be asked for yet, or at all
+	admitted  map[dfs.ChunkID]struct{}      // new chunks since Open; nil once the inventory is complete
 
 	files       atomic.Uint32 // numbers chunk files, so that none is taken for an earlier one of its name
 	quarantined atomic.Int64  // chunks found damaged since Open
@@ -34,13 +36,14 @@ func newCatalog() *catalog {
 		inventory: new(inventory.Inventory),
 		claims:    make(map[dfs.ChunkID]chan struct{}),
 		unready:   errLoading,
+		admitted:  make(map[dfs.ChunkID]struct{}),
 		urgent:    make(chan struct{}, 1),
 		loaded:    make(chan struct{}),
 	}
 }
 
 // install ends loading with the chunks that were found on the disks, and those that
-// were found damaged. After close it does nothing.
+// were found damaged. What was written meanwhile becomes the first report. After close it does nothing.
 func (c *catalog) install(found *inventory.Inventory, lost []dfs.ChunkID, disks []*disk.Disk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,14 +56,36 @@ func (c *catalog) install(found *inventory.Inventory, lost []dfs.ChunkID, disks 
 		}
 	}
 	found.Begin()
+	c.inventory.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
+		found.Add(id, e)
+		return true
+	})
 	c.quarantined.Add(int64(len(lost)))
+	lost = append(lost, c.inventory.Report(math.MaxInt).Corrupt...)
 	for _, id := range lost {
 		if _, held := found.Get(id); !held { // it is nowhere else
 			found.Lost(id)
 		}
 	}
-	c.inventory, c.unready = found, nil
+	c.inventory, c.unready, c.admitted = found, nil, nil
 	c.Hurry()
+}
+
+// admit notes, while loading, that a chunk is in no directory and may be written. From
+// then on the catalog alone knows of it, and loading passes over its file.
+func (c *catalog) admit(id dfs.ChunkID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.admitted != nil {
+		c.admitted[id] = struct{}{}
+	}
+}
+
+func (c *catalog) wasAdmitted(id dfs.ChunkID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, admitted := c.admitted[id]
+	return admitted
 }
 
 // failLoading ends loading with an error. After close it does nothing.
@@ -172,6 +197,23 @@ func (c *catalog) holdsAny(volume uint8, number uint32, records []segment.Record
 	return false
 }
 
+// pageOn looks at the next lookedUpTogether chunks above an ID, and appends those of a
+// volume to page. It returns where to go on, and whether more may follow.
+func (c *catalog) pageOn(volume uint8, after dfs.ChunkID, page []Info) (_ []Info, last dfs.ChunkID, more bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	seen := 0
+	c.inventory.Ascend(after, func(id dfs.ChunkID, e inventory.Entry) bool {
+		if id > after && e.Volume == volume {
+			page = append(page, e.Info(id))
+		}
+		last = id
+		seen++
+		return seen < lookedUpTogether
+	})
+	return page, last, seen == lookedUpTogether
+}
+
 // filesOn lists the chunk files of a volume in the order of their IDs, under the lock.
 func (c *catalog) filesOn(volume uint8) iter.Seq[Info] {
 	return func(yield func(Info) bool) {
@@ -187,9 +229,10 @@ func (c *catalog) filesOn(volume uint8) iter.Seq[Info] {
 // or cannot be: Ready tells.
 func (c *catalog) Loaded() <-chan struct{} { return c.loaded }
 
-// Ready tells why chunks cannot be asked for: nil when they can, Unavailable
+// Ready tells why the inventory is not complete: nil when it is, Unavailable
 // while the directories are being read and after Close, and else why reading
-// them has failed, as Open would say it. Until then nothing is reported.
+// them has failed, as Open would say it. Until then nothing is reported or
+// removed, but single chunks can be read and written.
 func (c *catalog) Ready() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -206,7 +249,7 @@ func (c *catalog) WaitLoaded(ctx context.Context) error {
 	return c.Ready()
 }
 
-// Stat tells what is held under an ID: nothing before Ready.
+// Stat tells what is held under an ID: before Ready, only what was written since Open.
 func (c *catalog) Stat(id dfs.ChunkID) (Info, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -221,6 +264,18 @@ func (c *catalog) entry(id dfs.ChunkID) (inventory.Entry, error) {
 	if c.unready != nil {
 		return inventory.Entry{}, c.unready
 	}
+	return c.get(id)
+}
+
+// admittedEntry is entry for a chunk that was admitted while loading.
+func (c *catalog) admittedEntry(id dfs.ChunkID) (inventory.Entry, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.get(id)
+}
+
+// get is called under the lock.
+func (c *catalog) get(id dfs.ChunkID) (inventory.Entry, error) {
 	e, ok := c.inventory.Get(id)
 	if !ok {
 		return inventory.Entry{}, notHeld(id)
@@ -256,6 +311,9 @@ func (c *catalog) Totals() Totals {
 func (c *catalog) Report(limit int) *Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.admitted != nil {
+		return new(Report) // a count and a digest of a part would mean nothing
+	}
 	return c.inventory.Report(limit)
 }
 

@@ -16,8 +16,8 @@
 //   - identityState: whose the directories are (package identity).
 //
 // Open finds out which directories are this node's (attach.go) and returns;
-// what lies in them is read in the background (recover.go). Probe finds disks
-// that are in trouble (probe.go). Whatever touches a disk is a disk.Task, and who
+// what lies in them is read in the background (recover.go), while single chunks are
+// served already (early.go). Probe finds disks that are in trouble (probe.go). Whatever touches a disk is a disk.Task, and who
 // began it gives up waiting when the disk hangs; the task goes on by itself and
 // cleans up when it has ended.
 //
@@ -25,7 +25,7 @@
 //
 //	lock            held with flock(2) while a process uses the directory
 //	identity.json   whose directory this is; see Identity
-//	scrub.json      how far reading everything again has got; see ScrubState
+//	scrub.json      how far the scrub of this directory has got; see ScrubDir
 //	chunks/00 .. ff chunk files, in the directory named by the low byte of the
 //	                ID; a file's name is the ID as 16 hexadecimal digits
 //	segments/       small chunks, packed: see below

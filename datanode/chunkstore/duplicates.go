@@ -2,50 +2,66 @@ package chunkstore
 
 import (
 	"context"
-	"slices"
+	"iter"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
 )
 
-// settleDuplicates leaves each chunk in one place, and returns all of them in
-// order. A directory that was out of service may come back with chunks that were
+// settleDuplicates leaves each chunk in one place, and returns the inventory of
+// them all. A directory that was out of service may come back with chunks that were
 // copied to another meanwhile, and a segment that was being compacted has some
 // that are in another already. The first volume keeps the chunk, and the newest
 // record on it, unless they differ: then the one does that is good. The others
 // go into quarantine, except for what compacting has left.
-func (set *volumeSet) settleDuplicates(ctx context.Context, contents []volumeContent) ([]found, error) {
-	var all []found
+func (set *volumeSet) settleDuplicates(ctx context.Context, contents []volumeContent) (*inventory.Inventory, error) {
+	var lists [][]found
 	for i := range contents {
-		if all == nil {
-			all = contents[i].held // no copy if there is only one
-		} else {
-			all = append(all, contents[i].held...)
-		}
-		contents[i].held = nil
+		lists = append(lists, contents[i].packed, contents[i].files)
 	}
-	slices.SortFunc(all, found.compare)
-	kept := all[:0]
-	for i := 0; i < len(all); {
-		if err := ctx.Err(); err != nil {
+	kept := new(inventory.Inventory)
+	var keeper found
+	held := false
+	for next := range merged(lists) {
+		err := ctx.Err()
+		switch {
+		case err != nil:
+		case !held:
+			keeper, held = next, true
+		case next.id != keeper.id:
+			kept.Load(keeper.id, keeper.Entry)
+			keeper = next
+		default:
+			keeper, held, err = set.settleDuplicate(contents, keeper, next)
+		}
+		if err != nil {
 			return nil, err
 		}
-		keeper, held := all[i], true
-		for i++; i < len(all) && all[i].id == keeper.id; i++ {
-			if !held {
-				keeper, held = all[i], true
-				continue
-			}
-			var err error
-			if keeper, held, err = set.settleDuplicate(contents, keeper, all[i]); err != nil {
-				return nil, err
-			}
-		}
-		if held {
-			kept = append(kept, keeper)
-		}
+	}
+	if held {
+		kept.Load(keeper.id, keeper.Entry)
 	}
 	return kept, nil
+}
+
+// merged yields the chunks of sorted lists in order. It does not change them: early
+// lookups still search them.
+func merged(lists [][]found) iter.Seq[found] {
+	return func(yield func(found) bool) {
+		for {
+			least := -1
+			for i, list := range lists {
+				if len(list) > 0 && (least < 0 || list[0].compare(lists[least][0]) < 0) {
+					least = i
+				}
+			}
+			if least < 0 || !yield(lists[least][0]) {
+				return
+			}
+			lists[least] = lists[least][1:]
+		}
+	}
 }
 
 // settleDuplicate returns which of two is to be kept, if one is: not when both

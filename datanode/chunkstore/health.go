@@ -16,7 +16,7 @@ func (set *volumeSet) Space() (disk.Space, error) { return disk.SpaceOf(set.disk
 // ones fit follows from Space. Of several directories one that is full comes
 // before one that has failed.
 func (set *volumeSet) Obstacle() (disk.Reason, error) {
-	if err := set.chunks.Ready(); err != nil {
+	if err := set.mayWrite(); err != nil {
 		if dfs.CodeOf(err) == dfs.Unavailable {
 			return disk.Reading, err
 		}
@@ -37,7 +37,8 @@ func (set *volumeSet) Obstacle() (disk.Reason, error) {
 }
 
 // Writable tells why the store takes no chunks: nil while it takes some, NoSpace
-// when it is full, Internal when all disks have failed, and else what Ready says.
+// when it is full, Internal when all disks have failed, and else what Ready says:
+// while the directories are being read, it takes chunks as soon as their segments are.
 func (set *volumeSet) Writable() error {
 	_, err := set.Obstacle()
 	return err

@@ -44,11 +44,6 @@ func testUseWhileLoading(t *testing.T, root string) {
 	default:
 	}
 	checkCode(t, s.Ready(), dfs.Unavailable)
-	checkCode(t, s.Writable(), dfs.Unavailable)
-	_, err = s.Create(1, 10)
-	checkCode(t, err, dfs.Unavailable)
-	_, err = s.OpenChunk(1)
-	checkCode(t, err, dfs.Unavailable)
 	for _, id := range []dfs.ChunkID{1, 99} {
 		checkCode(t, s.Verify(id), dfs.Unavailable)
 		checkCode(t, s.Remove(id), dfs.Unavailable)
@@ -165,7 +160,7 @@ func TestDirectoryGoesWhileLoading(t *testing.T) {
 	mine.Volume = mine.Instance
 	writeIdentity(t, c.Dirs[1], mine)
 	s.Probe()
-	checkCode(t, s.Writable(), dfs.Unavailable)
+	checkCode(t, s.Ready(), dfs.Unavailable)
 	if space, err := s.Space(); err != nil || space.Free == 0 {
 		t.Errorf("while the directories are being read: %+v, %v", space, err)
 	}

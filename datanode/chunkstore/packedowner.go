@@ -13,7 +13,10 @@ type packedOwner struct{ volume *volume }
 
 // Hold puts records that are durable now into the index. The chunks are
 // claimed.
-func (o packedOwner) Hold(writes []*segment.Write) { o.volume.chunks.addPacked(writes, o.volume.Disk) }
+func (o packedOwner) Hold(writes []*segment.Write) {
+	o.volume.requests.Add(1)
+	o.volume.chunks.addPacked(writes, o.volume.Disk)
+}
 
 // Move claims and reads a chunk that is held in a segment. It returns nil
 // when it is not held there, or damaged, which puts it into quarantine. One that

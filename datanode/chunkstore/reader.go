@@ -95,10 +95,18 @@ func (c *Chunk) ReadAt(p []byte, offset int64) (int, error) {
 // is not; a packed chunk is checked wholly. It fails with NotFound when the
 // chunk is not held, Corrupt when it turns out to be damaged, which puts it into
 // quarantine, Internal when the disk fails, Unavailable when it does not answer,
-// and else like Ready.
+// and else like Ready. Before Ready it opens the chunks that it can find.
 func (s *Store) OpenChunk(id dfs.ChunkID) (*Chunk, error) {
+	c, err := s.openChunk(id)
+	if err == nil {
+		c.volume.requests.Add(1)
+	}
+	return c, err
+}
+
+func (s *Store) openChunk(id dfs.ChunkID) (*Chunk, error) {
 	for {
-		e, err := s.entry(id)
+		e, err := s.lookup(id)
 		if err != nil {
 			return nil, err
 		}
@@ -171,9 +179,12 @@ func (v *volume) fileVanished(id dfs.ChunkID, e inventory.Entry) error {
 }
 
 // Verify reads a chunk wholly and compares each block with its checksum. It
-// fails like OpenChunk.
+// fails like OpenChunk, and always before Ready.
 func (s *Store) Verify(id dfs.ChunkID) error {
-	c, err := s.OpenChunk(id)
+	if err := s.Ready(); err != nil {
+		return err
+	}
+	c, err := s.openChunk(id)
 	if err != nil {
 		return err
 	}
@@ -219,6 +230,7 @@ func (s *Store) Reading(c *Chunk, limit time.Duration) (done func()) {
 	if c.file == nil {
 		return func() {} // all of it is in memory
 	}
+	c.volume.requests.Add(1)
 	t := c.volume.NewReading("send a chunk")
 	timer := time.AfterFunc(limit, func() { _ = t.GiveUp() }) // that it does not answer is noted
 	return func() {

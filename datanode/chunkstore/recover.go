@@ -18,23 +18,24 @@ import (
 // volumeContent is what a volume was found to have.
 type volumeContent struct {
 	volume *volume
-	held   []found // a chunk may be there twice
+	packed []found // sorted; a chunk may be there twice
+	files  []found // sorted
 	lost   []dfs.ChunkID
 }
 
 // Expect makes room: to grow a list of millions step by step would take twice the
 // memory.
-func (c *volumeContent) Expect(chunks int64) { c.held = make([]found, 0, chunks) }
+func (c *volumeContent) Expect(chunks int64) { c.packed = make([]found, 0, chunks) }
 
 // Take takes in what a segment has.
 func (c *volumeContent) Take(number uint32, records, damaged []segment.Record) {
 	for _, r := range damaged {
 		c.lost = append(c.lost, r.ID)
 	}
-	c.held = slices.Grow(c.held, len(records))
+	c.packed = slices.Grow(c.packed, len(records))
 	for _, r := range records {
 		if !r.Removed {
-			c.held = append(c.held, found{r.ID, inventory.Entry{Size: r.Size, CRC32C: r.CRC32C, Place: segment.Place{Segment: number, At: r.At}, Volume: c.volume.Index}})
+			c.packed = append(c.packed, found{r.ID, inventory.Entry{Size: r.Size, CRC32C: r.CRC32C, Place: segment.Place{Segment: number, At: r.At}, Volume: c.volume.Index}})
 		}
 	}
 }
@@ -57,18 +58,19 @@ func (f found) compare(other found) int {
 
 // load reads the directories into the catalog. It is what Loaded waits for.
 func (set *volumeSet) load(ctx context.Context) {
-	var all []found
+	defer func() {
+		for _, v := range set.volumes {
+			v.earlyPacked.Store(nil)
+		}
+	}()
+	var held *inventory.Inventory
 	contents, err := set.examineAll(ctx)
 	if err == nil {
-		all, err = set.settleDuplicates(ctx, contents)
+		held, err = set.settleDuplicates(ctx, contents)
 	}
 	if err != nil {
 		set.chunks.failLoading(err)
 		return
-	}
-	held := new(inventory.Inventory)
-	for _, f := range all {
-		held.Load(f.id, f.Entry)
 	}
 	var lost []dfs.ChunkID
 	for _, content := range contents {
@@ -130,6 +132,9 @@ func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeConten
 		t := v.NewTask("read the directory")
 		read := func(t *disk.Task) error {
 			content, err := v.examineAll(ctx, t.Moved)
+			if err != nil {
+				v.earlyPacked.Store(nil)
+			}
 			results <- result{i, content, err}
 			return nil
 		}
@@ -173,7 +178,9 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 	if err := v.segments.Load(ctx, &content, moved); err != nil {
 		return content, err
 	}
-	shards, err := v.files.Load(ctx, moved)
+	slices.SortFunc(content.packed, found.compare)
+	v.earlyPacked.Store(new(content.packed))
+	shards, err := v.files.LoadExcept(ctx, moved, v.chunks.wasAdmitted)
 	if err != nil {
 		return content, err
 	}
@@ -181,15 +188,16 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 	for _, shard := range shards {
 		held += len(shard.Held)
 	}
-	content.held = slices.Grow(content.held, held) // there may be millions
+	content.files = make([]found, 0, held) // there may be millions
 	for i, shard := range shards {
 		for _, info := range shard.Held {
-			content.held = append(content.held, found{info.ID, v.chunks.fileEntry(info, v.Disk)})
+			content.files = append(content.files, found{info.ID, v.chunks.fileEntry(info, v.Disk)})
 		}
 		content.lost = append(content.lost, shard.Lost...)
 		shards[i] = chunkfile.Content{}
 	}
-	if v.HasForbidden() && len(content.held) == 0 { // it is not some files
+	slices.SortFunc(content.files, found.compare)
+	if v.HasForbidden() && len(content.packed)+len(content.files) == 0 { // it is not some files
 		return content, disk.Unreadable(v.Dir, fs.ErrPermission)
 	}
 	return content, nil

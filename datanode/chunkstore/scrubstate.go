@@ -39,6 +39,8 @@ type scrubDocument struct {
 // LoadScrub returns the state that was saved last, in whichever directory. It
 // fails with Corrupt when a file makes no sense and there is no other; nothing
 // is lost with it but the position.
+//
+// Each directory has a position of its own: see ScrubDirs.
 func (set *volumeSet) LoadScrub() (ScrubState, error) {
 	var newest ScrubState
 	var failure error
@@ -46,11 +48,7 @@ func (set *volumeSet) LoadScrub() (ScrubState, error) {
 		if !v.Answers() {
 			continue
 		}
-		var state ScrubState
-		err := v.Within(disk.HangTimeout, "read "+scrubFile, func() (err error) {
-			state, err = v.loadScrub()
-			return err
-		})
+		state, err := ScrubDir{v}.Load()
 		if err != nil {
 			failure = err
 			continue
@@ -117,22 +115,14 @@ func decodeScrub(content []byte) (ScrubState, error) {
 // SaveScrub replaces the saved state durably, in the first directory that
 // takes it. It fails with Internal when none does.
 func (set *volumeSet) SaveScrub(state ScrubState) error {
-	content, err := json.MarshalIndent(scrubDocument{Format: scrubFormat, ScrubState: state}, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode the state of the scrubber: %w", err)
-	}
 	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", scrubFile)
 	for _, v := range set.volumes {
 		if !v.Answers() {
 			continue
 		}
-		err = v.Within(disk.HangTimeout, "write "+scrubFile, func() error {
-			return v.WriteFile(filepath.Join(v.Dir, scrubFile), append(content, '\n'))
-		})
-		if err == nil {
+		if failure = (ScrubDir{v}).Save(state); failure == nil {
 			return nil
 		}
-		failure = dfs.Errorf(dfs.Internal, "%s in %s could not be written: %w", scrubFile, v.Dir, disk.Cause(err))
 	}
 	return failure
 }

@@ -3,6 +3,7 @@ package chunkstore
 import (
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -28,6 +29,11 @@ type volume struct {
 	saving sync.Mutex // of identity.json; guards saved
 	saved  Identity   // what it says
 
+	// earlyPacked is the sorted packed chunks, from when the segments are loaded until the
+	// catalog is complete.
+	earlyPacked atomic.Pointer[[]found]
+
+	requests  atomic.Uint64       // reads and writes of chunks, to which the scrubber yields
 	coldReads *semaphore.Weighted // a place for each of maxColdReads
 }
 

@@ -25,8 +25,8 @@
 //
 // # Scrubbing
 //
-// One goroutine reads all chunks again, in the order of their IDs and at a
-// bounded rate (scrub.go), so that a replica that the disk has damaged is found
+// One goroutine for each disk reads its chunks again, in the order of their IDs
+// (scrub.go) and within the interval or at a fixed rate (scrubpace.go), so that a replica that the disk has damaged is found
 // and replaced while there are good ones. What a reader found bad is read again
 // soon (suspicion.go), but not believed. What an operator asks for is read at once,
 // from the disk itself (request.go). A chunk found damaged, by whomever, is
@@ -36,4 +36,9 @@
 //
 // Disks that fail while nobody writes are noticed every few seconds; the trash is
 // emptied and segments are compacted then, too (directories.go).
+//
+// # Lock order
+//
+// No lock of this package is held while another of them is taken, or during I/O.
+// scrubber.mu is held while Disk.mu is taken. What follows from keeps.mu is in keep.go.
 package upkeep

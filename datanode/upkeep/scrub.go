@@ -2,6 +2,8 @@ package upkeep
 
 import (
 	"context"
+	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,40 +14,129 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// scrubSaveInterval is how often the position is saved at most. What a crash
-// loses is read twice, which harms nothing.
-const scrubSaveInterval = time.Minute
+const (
+	// scrubSaveInterval is how often the position is saved at most. What a crash
+	// loses is read twice, which harms nothing.
+	scrubSaveInterval = time.Minute
 
-// scrubber reads every chunk again, in the order of the IDs, to find those that
-// the disk has changed before all replicas of a chunk are bad. All of it
-// belongs to one goroutine.
+	// scrubRetry is how long a disk that does not respond is left alone.
+	scrubRetry = 5 * time.Second
+
+	// countsPerInterval is how often a pass counts what is left of it, at most: chunks come
+	// and go.
+	countsPerInterval = 64
+)
+
+// scrubber reads every chunk again, to find those that the disk has changed before all
+// replicas of a chunk are bad. Each data directory has a goroutine and a position of its own.
 type scrubber struct {
+	disks   []*diskScrubber
+	metrics *metrics
+
+	mu     sync.Mutex
+	passes int64 // that all disks have completed; guarded by mu
+}
+
+func newScrubber(config Config, store *chunkstore.Store, metrics *metrics, log hclog.Logger) *scrubber {
+	s := &scrubber{metrics: metrics}
+	shared := &fixedPace{rate: config.ScrubRate}
+	for _, dir := range store.ScrubDirs() {
+		d := &diskScrubber{
+			store: store, dir: dir, pace: shared, interval: config.ScrubInterval, metrics: metrics,
+			log: log.Named("scrub").With("dir", dir.Path()), unreadable: make(map[dfs.ChunkID]struct{}),
+		}
+		if config.ScrubRate == 0 {
+			d.pace = &intervalPace{requests: dir.Requests}
+		}
+		d.shown.Store(new(chunkstore.ScrubState))
+		s.disks = append(s.disks, d)
+	}
+	return s
+}
+
+// run scrubs until ctx ends, pass after pass, from where the last run stopped.
+func (s *scrubber) run(ctx context.Context) {
+	var work sync.WaitGroup
+	for _, d := range s.disks {
+		work.Go(func() { d.run(ctx, s.countPasses) })
+	}
+	work.Wait()
+}
+
+// countPasses counts a pass of the node when every disk has completed one more.
+func (s *scrubber) countPasses() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	least := int64(math.MaxInt64)
+	for _, d := range s.disks {
+		if d.dir.Serves() {
+			least = min(least, d.passes.Load())
+		}
+	}
+	if least > s.passes && least < math.MaxInt64 {
+		s.metrics.scrubPasses.Add(float64(least - s.passes))
+		s.passes = least
+	}
+}
+
+// progress sums up the disks in service. The pass began when the earliest of theirs did.
+func (s *scrubber) progress() chunkstore.ScrubState {
+	sum := chunkstore.ScrubState{Done: true}
+	for _, d := range s.disks {
+		if !d.dir.Serves() {
+			continue
+		}
+		state := d.shown.Load()
+		if sum.Started.IsZero() || !state.Started.IsZero() && state.Started.Before(sum.Started) {
+			sum.Started = state.Started
+		}
+		if sum.After == 0 || !state.Done && state.After < sum.After {
+			sum.After = state.After
+		}
+		sum.Done = sum.Done && state.Done
+		sum.Chunks, sum.Bytes, sum.Damaged = sum.Chunks+state.Chunks, sum.Bytes+state.Bytes, sum.Damaged+state.Damaged
+	}
+	sum.Done = sum.Done && !sum.Started.IsZero()
+	return sum
+}
+
+// overdue is for how long the latest disk has been scrubbing beyond the interval.
+func (s *scrubber) overdue() (longest time.Duration) {
+	for _, d := range s.disks {
+		if state := d.shown.Load(); d.dir.Serves() && !state.Done && !state.Started.IsZero() {
+			longest = max(longest, time.Since(state.Started)-d.interval)
+		}
+	}
+	return longest
+}
+
+// diskScrubber scrubs one data directory in the order of the IDs. All but its atomic fields
+// belong to one goroutine.
+type diskScrubber struct {
 	store    *chunkstore.Store
-	rate     int64         // bytes per second
+	dir      chunkstore.ScrubDir
+	pace     scrubPace
 	interval time.Duration // between the beginnings of two passes
 	metrics  *metrics
 	log      hclog.Logger
 
+	shown  atomic.Pointer[chunkstore.ScrubState] // a copy of state
+	passes atomic.Int64                          // completed since the start
+
 	state chunkstore.ScrubState
-	shown atomic.Pointer[chunkstore.ScrubState] // a copy of state for other goroutines
 	saved time.Time
-	due   time.Time // when the rate allows the next chunk
 
 	// Chunks that the disk would not read, in this pass and in the one before.
 	unreadable, unreadableBefore map[dfs.ChunkID]struct{}
 }
 
-func newScrubber(config Config, store *chunkstore.Store, metrics *metrics, log hclog.Logger) *scrubber {
-	return &scrubber{
-		store: store, rate: config.ScrubRate, interval: config.ScrubInterval, metrics: metrics, log: log.Named("scrub"),
-		unreadable: make(map[dfs.ChunkID]struct{}),
+// run scrubs until ctx ends or the directory goes out of service.
+func (s *diskScrubber) run(ctx context.Context, passEnded func()) {
+	if !s.dir.Serves() {
+		return
 	}
-}
-
-// run scrubs until ctx ends, pass after pass, from where the last run stopped.
-func (s *scrubber) run(ctx context.Context) {
 	s.resume()
-	for {
+	for s.dir.Serves() {
 		if s.state.Done {
 			if !sleepUntil(ctx, s.state.Started.Add(s.interval)) {
 				return
@@ -56,13 +147,15 @@ func (s *scrubber) run(ctx context.Context) {
 			s.save()
 			return
 		}
+		s.passes.Add(1)
+		passEnded()
 	}
 }
 
 // resume takes up the saved position.
-func (s *scrubber) resume() {
+func (s *diskScrubber) resume() {
 	var err error
-	if s.state, err = s.store.LoadScrub(); err != nil {
+	if s.state, err = s.dir.Load(); err != nil {
 		s.log.Warn("the position of the scrubber is lost; it begins anew", "error", err)
 	}
 	s.saved = time.Now()
@@ -72,49 +165,78 @@ func (s *scrubber) resume() {
 	s.shown.Store(new(s.state))
 }
 
-// pass reads what is left of a pass, and tells whether it came to the end.
-func (s *scrubber) pass(ctx context.Context) bool {
+// pass reads what is left of a pass, and tells whether it came to the end. Chunks that are
+// newer than the pass wait for the next, or a busy disk would never finish one.
+func (s *diskScrubber) pass(ctx context.Context) bool {
 	if s.state.Started.IsZero() {
 		s.state.Started = time.Now()
 	}
-	for {
-		next := s.store.List(s.state.After, 1)
-		if len(next) == 0 {
+	s.shown.Store(new(s.state))
+	deadline := s.state.Started.Add(s.interval - s.interval/10) // the rest is for surprises
+	left, last := s.costLeft(math.MaxUint64)
+	counted := time.Now()
+	first := true
+	var read time.Duration // of the previous chunk
+	for chunk := range s.dir.Chunks(s.state.After) {
+		if chunk.ID > last {
 			break
 		}
-		if !sleepUntil(ctx, s.due) {
+		if time.Since(counted) >= max(scrubSaveInterval, s.interval/countsPerInterval) {
+			left, _ = s.costLeft(last)
+			counted = time.Now()
+		}
+		if !sleepUntil(ctx, s.pace.next(scrubStep{size: chunk.Size, left: left, deadline: deadline, lastRead: read, first: first})) {
 			return false
 		}
-		s.check(next[0])
+		began := time.Now()
+		for !s.check(chunk) {
+			if !sleepUntil(ctx, time.Now().Add(scrubRetry)) {
+				return false
+			}
+			began = time.Now()
+		}
+		first, read, left = false, time.Since(began), left-scrubCost(chunk.Size)
 		s.shown.Store(new(s.state))
 		if time.Since(s.saved) >= scrubSaveInterval {
 			s.save()
 		}
 	}
+	if !s.dir.Serves() {
+		return false
+	}
 	s.condemnUnreadable()
 	s.state.Done = true
 	s.shown.Store(new(s.state))
-	s.metrics.scrubPasses.Inc()
 	s.log.Info("all chunks have been read again", "chunks", s.state.Chunks, "bytes", s.state.Bytes, "damaged", s.state.Damaged, "since", s.state.Started)
 	s.save()
 	return true
 }
 
-// check reads one chunk, and says when the next may be read: time that was not
-// used is not saved up for a burst.
-func (s *scrubber) check(chunk chunkstore.Info) {
-	began := time.Now()
+// costLeft sums up the chunks from the position up to an ID, and returns the last of them.
+func (s *diskScrubber) costLeft(through dfs.ChunkID) (cost int64, last dfs.ChunkID) {
+	for chunk := range s.dir.Chunks(s.state.After) {
+		if chunk.ID > through {
+			break
+		}
+		cost, last = cost+scrubCost(chunk.Size), chunk.ID
+	}
+	return cost, last
+}
+
+// check reads one chunk. It returns false when the disk does not respond: a pass that
+// went on would end without having read anything.
+func (s *diskScrubber) check(chunk chunkstore.Info) bool {
 	err := s.store.Verify(chunk.ID)
-	s.due = began.Add(time.Duration(float64(chunk.Size) / float64(s.rate) * float64(time.Second)))
+	if dfs.CodeOf(err) == dfs.Unavailable {
+		return false
+	}
 	s.state.After = chunk.ID
 	switch dfs.CodeOf(err) {
 	case dfs.NotFound: // removed meanwhile
-		return
+		return true
 	case dfs.Corrupt: // quarantined and logged by the store
 		s.state.Damaged++
 		s.metrics.scrubDamaged.Inc()
-	case dfs.Unavailable: // its disk does not answer, or the store is being closed: it was not read
-		return
 	case dfs.Internal:
 		if disk.IsUnreadable(err) { // and not a want of memory or of a permission, which says nothing of it
 			s.unreadable[chunk.ID] = struct{}{}
@@ -126,12 +248,13 @@ func (s *scrubber) check(chunk chunkstore.Info) {
 	s.state.Bytes += chunk.Size
 	s.metrics.scrubbedChunks.Inc()
 	s.metrics.scrubbedBytes.Add(float64(chunk.Size))
+	return true
 }
 
 // condemnUnreadable gives up the chunks that the disk refused to read in two
 // passes on end though it read others: their sectors are bad, and not a cable
 // or the whole disk, which may come back.
-func (s *scrubber) condemnUnreadable() {
+func (s *diskScrubber) condemnUnreadable() {
 	for id := range s.unreadable {
 		_, twice := s.unreadableBefore[id]
 		if !twice || int64(len(s.unreadable)) >= s.state.Chunks {
@@ -147,9 +270,9 @@ func (s *scrubber) condemnUnreadable() {
 	s.unreadable, s.unreadableBefore = make(map[dfs.ChunkID]struct{}), s.unreadable
 }
 
-func (s *scrubber) save() {
+func (s *diskScrubber) save() {
 	s.saved = time.Now()
-	if err := s.store.SaveScrub(s.state); err != nil {
+	if err := s.dir.Save(s.state); err != nil && s.dir.Serves() {
 		s.log.Warn("the position of the scrubber could not be saved; a restart will read some chunks twice", "error", err)
 	}
 }

@@ -71,13 +71,13 @@ func (s *scrubbed) check(t *testing.T, ids string, at ...time.Duration) {
 }
 
 // scrubFor runs a scrubber that reads a test chunk, of 4 bytes, in 4 seconds.
-func scrubFor(t *testing.T, st *chunkstore.Store, d time.Duration) *scrubber {
+func scrubFor(t *testing.T, st *chunkstore.Store, d time.Duration) *diskScrubber {
 	t.Helper()
 	s := newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour}, st, newMetrics(), hclog.NewNullLogger())
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	s.run(ctx)
-	return s
+	return s.disks[0]
 }
 
 func TestScrubIsPaced(t *testing.T) {
@@ -178,7 +178,7 @@ func TestScrubUnreadable(t *testing.T) {
 		lines  []string
 	}{
 		"once":            {[]string{"2"}, 3, []string{"scrub_unreadable_total 1", "scrub_damaged_total 0"}},
-		"twice":           {[]string{"2", "2"}, 2, []string{"scrub_unreadable_total 2", "scrub_damaged_total 1", "scrub_passes_total 2"}},
+		"twice":           {[]string{"2", "2"}, 2, []string{"scrub_unreadable_total 2", "scrub_damaged_total 1"}},
 		"now and then":    {[]string{"2", "", "2", "1"}, 3, []string{"scrub_unreadable_total 3", "scrub_damaged_total 0"}},
 		"one after other": {[]string{"12", "23", "3"}, 1, []string{"scrub_unreadable_total 5", "scrub_damaged_total 2"}},
 		"all of them":     {[]string{"123", "123", "123"}, 0, []string{"scrub_unreadable_total 3", "scrub_damaged_total 0"}},
@@ -188,11 +188,11 @@ func TestScrubUnreadable(t *testing.T) {
 				disk := &scrubbed{}
 				st := openAt(t, t.TempDir(), disk.hook)
 				store(t, st, 1, 2, 3)
-				s := newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour}, st, newMetrics(), hclog.NewNullLogger())
+				s := newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour}, st, newMetrics(), hclog.NewNullLogger()).disks[0]
 				for _, bad := range c.passes {
 					disk.bad = bad
 					s.state = chunkstore.ScrubState{}
-					if !s.pass(t.Context()) {
+					if !s.pass(t.Context()) && s.dir.Serves() {
 						t.Fatal("the pass was broken off")
 					}
 				}
@@ -215,7 +215,7 @@ func TestScrubIsRefused(t *testing.T) {
 			st := openAt(t, t.TempDir(), disk.hook)
 			store(t, st, 1, 2, 3)
 			disk.bad = "12"
-			s := newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour}, st, newMetrics(), hclog.NewNullLogger())
+			s := newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour}, st, newMetrics(), hclog.NewNullLogger()).disks[0]
 			for range 3 {
 				s.state = chunkstore.ScrubState{}
 				if !s.pass(t.Context()) {

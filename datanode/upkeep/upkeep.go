@@ -22,7 +22,7 @@ type Config struct {
 	Patience time.Duration                   // with the source of a copy, for its next 128 KiB
 	Allowed  func(bytes int64) time.Duration // how long a source may take for so many, all in all
 
-	ScrubRate     int64         // bytes of chunks to read again per second
+	ScrubRate     int64         // bytes of chunks to read again per second; 0 paces each disk by ScrubInterval
 	ScrubInterval time.Duration // between the beginnings of two passes over all chunks
 	// CacheCopies leaves large copies in the page cache, although no reader has asked for them.
 	CacheCopies bool
@@ -71,12 +71,10 @@ func (u *Upkeep) Run(ctx context.Context, steps *watchdog.Steps) {
 func (u *Upkeep) Scrub(ctx context.Context) { u.scrubber.run(ctx) }
 
 // Progress tells how far Scrub has come.
-func (u *Upkeep) Progress() (state chunkstore.ScrubState) {
-	if shown := u.scrubber.shown.Load(); shown != nil {
-		state = *shown
-	}
-	return state
-}
+func (u *Upkeep) Progress() (state chunkstore.ScrubState) { return u.scrubber.progress() }
+
+// ScrubOverdue tells by how much a running pass has exceeded the interval; 0 if none has.
+func (u *Upkeep) ScrubOverdue() time.Duration { return u.scrubber.overdue() }
 
 // Take puts the orders of an answer, given by a leader of an era, into their queues. It
 // does not wait, and is not for concurrent use.
@@ -100,4 +98,8 @@ func (u *Upkeep) Promise(id dfs.ChunkID) (settle func(good bool), ok bool) {
 }
 
 // Collectors are for /metrics.
-func (u *Upkeep) Collectors() []prometheus.Collector { return u.metrics.collectors() }
+func (u *Upkeep) Collectors() []prometheus.Collector {
+	return append(u.metrics.collectors(), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "dfs_datanode_scrub_overdue_seconds", Help: "By how much the scrub of the slowest disk has exceeded -scrub-interval; 0 while all are on time.",
+	}, func() float64 { return u.ScrubOverdue().Seconds() }))
+}

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	maxReason = 20  // bytes of the word why a DataNode takes no chunks
-	maxDir    = 200 // bytes of the name of a data directory that are kept
+	maxReason     = 20  // bytes of the word why a DataNode takes no chunks
+	maxFileSystem = 32  // hexadecimal digits of the ID of a file system
+	maxDir        = 200 // bytes of the name of a data directory that are kept
 )
 
 // Heard notes what a heartbeat says besides what goes into the state: why the DataNode takes no
@@ -27,6 +28,9 @@ func (c *DataNodes) Heard(request *protocol.HeartbeatRequest) {
 	for i := range vitals.Disks {
 		d := &vitals.Disks[i]
 		d.Dir, d.Reason = strings.Clone(dfs.Printable(d.Dir[:min(len(d.Dir), maxDir)])), word(d.Reason)
+		if len(d.FileSystem) > maxFileSystem || strings.Trim(d.FileSystem, "0123456789abcdef") != "" {
+			d.FileSystem = ""
+		}
 	}
 	if vitals.Scrub.Started = vitals.Scrub.Started.UTC(); vitals.Scrub.Started.Year() < 1970 || vitals.Scrub.Started.Year() > 9000 {
 		vitals.Scrub.Started = time.Time{} // JSON has years of four digits

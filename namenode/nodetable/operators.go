@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
@@ -78,8 +79,15 @@ func (t *Table) listNodes(*calls.Call) (calls.Reply, error) {
 		answer.Nodes = append(answer.Nodes, nodeInfo(&node))
 	}
 	if l := t.Leading(); l != nil {
+		described := make([]health.DataNode, len(answer.Nodes))
 		for i := range answer.Nodes {
-			l.Contacts.Show(&answer.Nodes[i])
+			n := &answer.Nodes[i]
+			l.Contacts.Show(n)
+			described[i] = health.DataNode{ID: string(n.ID), State: n.State, Writable: n.Writable, Free: n.Free}
+			l.Contacts.Describe(&described[i])
+		}
+		for i, share := range health.FreeShares(described) {
+			answer.Nodes[i].SharedFree = answer.Nodes[i].Free - share
 		}
 	}
 	return calls.OK(answer), nil

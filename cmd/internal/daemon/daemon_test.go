@@ -155,8 +155,8 @@ func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
 		d.Reserve != 1<<30 || d.HeartbeatInterval != 3*time.Second || d.ScrubRate != 3<<20 || d.ScrubInterval != 2*time.Hour || d.Logger == nil {
 		t.Errorf("got %+v", d)
 	}
-	for args, rate := range map[string]int64{"": 10 << 20, "-scrub-rate=0": 0} {
-		if d, err := c.dataNodeConfig(strings.Fields(args)); err != nil || d.ScrubRate != rate || d.ScrubInterval != 24*time.Hour ||
+	for args, auto := range map[string]bool{"": true, "-scrub-rate=auto": true, "-scrub-rate=0": false} {
+		if d, err := c.dataNodeConfig(strings.Fields(args)); err != nil || d.ScrubRate != 0 || d.ScrubAuto != auto || d.ScrubInterval != 24*time.Hour ||
 			d.TrashKeep != 2*time.Minute || !slices.Equal(d.DataDirs, []string{"./data"}) {
 			t.Errorf("%q: %+v, %v", args, d, err)
 		}

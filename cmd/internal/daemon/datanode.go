@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"strconv"
 	"strings"
 	"time"
 
@@ -50,7 +51,7 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	var config datanode.Config
 	var id, nameNodes, dataDirs string
 	var reserve arguments.Size
-	scrubRate := arguments.Size(datanode.DefaultScrubRate)
+	scrubRate := scrubRateFlag{auto: true}
 	f := c.newDaemonFlags(settings.DataNode, dataNodeSynopsis, "namenode", "data-dir")
 	f.StringVar(&id, "id", "dn1", "`ID` in the cluster; stays with the data directory")
 	f.StringVar(&config.Addr, "addr", ":9000", "`address` to serve HTTP on")
@@ -62,11 +63,11 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	f.StringVar(&config.Rack, "rack", "", "`name` of what it shares with other DataNodes that may fail together")
 	f.Var(&reserve, "reserve", "`size` of each disk to leave free, like 10GiB (default: 128 MiB or 1 % of it, whichever is more)")
 	f.DurationVar(&config.HeartbeatInterval, "heartbeat", 2*time.Second, "how often to report, until a NameNode asks for another interval")
-	f.Var(&scrubRate, "scrub-rate", "`size` per second to read chunks again with, to find what the disk has damaged; 0 turns it off")
-	f.DurationVar(&config.ScrubInterval, "scrub-interval", 24*time.Hour, "least time between the beginnings of two passes over all chunks")
+	f.Var(&scrubRate, "scrub-rate", "`size` per second at which the node verifies its chunks; auto paces each disk by -scrub-interval and yields to clients; 0 turns scrubbing off")
+	f.DurationVar(&config.ScrubInterval, "scrub-interval", 24*time.Hour, "time between the starts of two scrub passes; a pass that takes longer is reported as overdue")
 	f.Var(&config.Memory, "memory", "`SIZE` that the process may take in all, like 512MiB; what requests may hold and how many connections there may be follows from it (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
 	f.access("a join string ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
-	if err := f.parse(args, *c.Stdout, c.Version, "trash-keep", "scrub-rate"); err != nil {
+	if err := f.parse(args, *c.Stdout, c.Version, "trash-keep"); err != nil {
 		return config, err
 	}
 	if config.Memory == 0 {
@@ -79,7 +80,7 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 		return config, f.settings.Locate(err)
 	}
 	config.Reserve = int64(reserve)
-	config.ScrubRate = int64(scrubRate)
+	config.ScrubRate, config.ScrubAuto = int64(scrubRate.rate), scrubRate.auto
 	config.Logger = c.logger(id, f.logLevel, f.logFormat)
 	return config, nil
 }
@@ -117,3 +118,25 @@ const (
 	shortestHeartbeat = 10 * time.Millisecond
 	longestHeartbeat  = time.Minute
 )
+
+// scrubRateFlag is a size per second, or "auto".
+type scrubRateFlag struct {
+	rate arguments.Size
+	auto bool
+}
+
+// Set implements flag.Value.
+func (f *scrubRateFlag) Set(text string) error {
+	if *f = (scrubRateFlag{auto: text == "auto"}); f.auto {
+		return nil
+	}
+	return f.rate.Set(text)
+}
+
+// String implements flag.Value.
+func (f *scrubRateFlag) String() string {
+	if f.auto {
+		return "auto"
+	}
+	return strconv.FormatInt(int64(f.rate), 10)
+}

@@ -28,13 +28,19 @@ type Content struct {
 // footers. Their data is not read: that would take hours. A file that the inventory of a clean
 // end lists is not opened, but for one in each directory. Moved is called whenever the disk has answered.
 func (c *Files) Load(ctx context.Context, moved func()) ([]Content, error) {
+	return c.LoadExcept(ctx, moved, func(dfs.ChunkID) bool { return false })
+}
+
+// LoadExcept is Load beside writers: it leaves out the chunks that skip names, which is
+// asked after their directory was listed.
+func (c *Files) LoadExcept(ctx context.Context, moved func(), skip func(dfs.ChunkID) bool) ([]Content, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
 	known := c.takeInventory()
 	shards := make([]Content, ShardCount)
 	for shard := range ShardCount {
 		group.Go(func() (err error) {
-			shards[shard], err = c.examineShard(ctx, shard, known[shard], moved)
+			shards[shard], err = c.examineShard(ctx, shard, known[shard], moved, skip)
 			known[shard] = nil // there may be millions
 			return err
 		})
@@ -42,7 +48,7 @@ func (c *Files) Load(ctx context.Context, moved func()) ([]Content, error) {
 	return shards, group.Wait()
 }
 
-func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved func()) (Content, error) {
+func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved func(), skip func(dfs.ChunkID) bool) (Content, error) {
 	var content Content
 	moved()
 	entries, err := disk.ReadDir(c.shardDir(shard))
@@ -69,6 +75,9 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 		id, err := dfs.ParseChunkID(e.Name())
 		if err != nil || shardOf(id) != shard {
 			c.disk.Log.Warn("this is not a chunk and is left alone", "path", filepath.Join(c.shardDir(shard), e.Name()))
+			continue
+		}
+		if skip(id) {
 			continue
 		}
 		at, listed := slices.BinarySearchFunc(known, id, func(info Info, id dfs.ChunkID) int { return cmp.Compare(info.ID, id) })
@@ -109,6 +118,9 @@ func (c *Files) judge(id dfs.ChunkID, why error) (damaged bool, err error) {
 	}
 	return false, disk.Unreadable(c.disk.Dir, why)
 }
+
+// Stat reads the footer of the file of a chunk. It fails like Open.
+func (c *Files) Stat(id dfs.ChunkID) (Info, error) { return c.examine(id, false) }
 
 func (c *Files) examine(id dfs.ChunkID, regular bool) (Info, error) {
 	open := c.disk.Open

@@ -45,6 +45,8 @@ type Disk struct {
 	tried     atomic.Uint64 // files that were made to try the disk
 	forbidden atomic.Int64  // files that could not be opened at the start for want of a right
 
+	mounted atomic.Pointer[mounted] // nil before the first Measure
+
 	lock *os.File // held while this process uses the directory
 
 	allocation sync.Mutex // one file at a time asks for space and takes it

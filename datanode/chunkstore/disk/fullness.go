@@ -192,8 +192,9 @@ func (d *Disk) tell() {
 // Status is how one disk is doing. Sizes are in bytes.
 type Status struct {
 	Dir         string
-	Capacity    int64 // of the file system
-	Free        int64 // that files may still take; those in the trash count as free
+	FileSystem  string // the same for all directories on one file system, also of other processes; "" if unknown
+	Capacity    int64  // of the file system
+	Free        int64  // that files may still take; those in the trash count as free
 	TrashBytes  int64
 	TrashFiles  int64
 	Failure     error  // why it takes no files, however full it is; nil when all is well
@@ -214,6 +215,9 @@ func (d *Disk) Status() Status {
 	}
 	if !d.gone {
 		status.Capacity = d.figures.Capacity
+		if m := d.mounted.Load(); m != nil {
+			status.FileSystem = m.id
+		}
 	}
 	if status.Failure == nil {
 		status.Free = d.free()

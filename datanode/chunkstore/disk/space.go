@@ -36,6 +36,9 @@ func (d *Disk) Measure() error {
 	if err != nil {
 		return err
 	}
+	if f.device != 0 {
+		f.device = d.identify(f.device)
+	}
 	reserve := d.config.Reserve
 	if reserve == 0 {
 		reserve = max(minReserve, f.Capacity/100)

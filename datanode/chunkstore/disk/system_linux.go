@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"os"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -93,3 +94,30 @@ func Uncache(path string) error {
 }
 
 const noAccessTime = unix.O_NOATIME
+
+// mountDevice returns the device of the file system that a directory is on, if /proc tells.
+func mountDevice(dir string) (uint64, bool) {
+	fd, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return 0, false
+	}
+	defer unix.Close(fd) // nothing was written
+	fdinfo, err := os.ReadFile("/proc/self/fdinfo/" + strconv.Itoa(fd))
+	if err != nil {
+		return 0, false
+	}
+	mountinfo, err := os.ReadFile("/proc/self/mountinfo")
+	if err != nil {
+		return 0, false
+	}
+	return deviceOfMount(string(fdinfo), string(mountinfo))
+}
+
+// kernelID is the same for all processes and containers on one running kernel; "" if unknown.
+func kernelID() string {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return ""
+	}
+	return string(id)
+}

@@ -30,3 +30,13 @@ func DataEnd(_ *os.File, size int64) int64 { return size }
 func Uncache(string) error { return nil }
 
 const noAccessTime = 0
+
+func mountDevice(string) (uint64, bool) { return 0, false }
+
+func kernelID() string {
+	id, err := unix.Sysctl("kern.bootsessionuuid") // of macOS
+	if err != nil {
+		return ""
+	}
+	return id
+}

@@ -1,0 +1,51 @@
+package disk
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// mounted says which file system a directory is on.
+type mounted struct {
+	statDevice uint64 // as stat(2) gives it; btrfs gives each subvolume its own
+	device     uint64 // of the file system as a whole
+	id         string // for Status.FileSystem
+}
+
+// identify returns the device number of the file system, given that of the directory.
+func (d *Disk) identify(statDevice uint64) uint64 {
+	m := d.mounted.Load()
+	if m == nil || m.statDevice != statDevice {
+		m = &mounted{statDevice: statDevice, device: statDevice}
+		if device, ok := mountDevice(d.Dir); ok {
+			m.device = device
+		}
+		if kernel := kernelID(); kernel != "" { // device numbers mean something within one running kernel
+			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", kernel, m.device))
+			m.id = fmt.Sprintf("%x", sum[:8])
+		}
+		d.mounted.Store(m)
+	}
+	return m.device
+}
+
+// deviceOfMount finds the mount that /proc/self/fdinfo names in /proc/self/mountinfo, and
+// returns the device of its superblock: see proc(5). Bind mounts and btrfs subvolumes share it.
+func deviceOfMount(fdinfo, mountinfo string) (uint64, bool) {
+	_, rest, _ := strings.Cut(fdinfo, "mnt_id:")
+	var wanted int
+	if _, err := fmt.Sscan(rest, &wanted); err != nil {
+		return 0, false
+	}
+	for line := range strings.Lines(mountinfo) {
+		var id, parent int
+		var major, minor uint32
+		if _, err := fmt.Sscanf(line, "%d %d %d:%d", &id, &parent, &major, &minor); err == nil && id == wanted {
+			return unix.Mkdev(major, minor), true
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,52 @@
+package disk
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+)
+
+func TestDeviceOfMount(t *testing.T) {
+	const mountinfo = `25 1 259:2 / / rw - ext4 /dev/nvme0n1p2 rw
+250 25 259:2 /srv /mnt/bind\040mount rw - ext4 /dev/nvme0n1p2 rw
+31 25 0:35 /a /mnt/a rw - btrfs /dev/sdb rw,subvolid=256,subvol=/a
+32 25 0:35 /b /mnt/b rw - btrfs /dev/sdb rw,subvolid=257,subvol=/b
+`
+	for mount, want := range map[string]uint64{
+		"25": unix.Mkdev(259, 2), "250": unix.Mkdev(259, 2), "31": unix.Mkdev(0, 35), "32": unix.Mkdev(0, 35), "2": 0, "x": 0,
+	} {
+		if got, ok := deviceOfMount("pos:\t0\nmnt_id:\t"+mount+"\nino:\t2\n", mountinfo); got != want || ok != (want != 0) {
+			t.Errorf("mount %s: got %d, %t, want %d", mount, got, ok, want)
+		}
+	}
+}
+
+// Like btrfs subvolumes, the directories are on one mount and have different device numbers.
+func TestSubvolumesCountOnce(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells which mount a directory is on")
+	}
+	root := t.TempDir()
+	var disks []*Disk
+	for i, name := range []string{"a", "b"} {
+		d := New(Config{Dir: filepath.Join(root, name), Reserve: 1, Logger: hclog.NewNullLogger()})
+		d.Ask = func(string) (Figures, error) {
+			return Figures{device: uint64(100 + i), Capacity: 1000, Available: 501}, nil
+		}
+		if err := errors.Join(os.Mkdir(d.Dir, 0o700), d.Measure()); err != nil {
+			t.Fatal(err)
+		}
+		disks = append(disks, d)
+	}
+	if space, err := SpaceOf(disks); err != nil || space != (Space{Capacity: 1000, Free: 500}) {
+		t.Errorf("%+v, %v", space, err)
+	}
+	if a, b := disks[0].Status().FileSystem, disks[1].Status().FileSystem; a == "" || a != b {
+		t.Errorf("the file systems are %q and %q", a, b)
+	}
+}

@@ -1,0 +1,129 @@
+package chunkstore
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// After a crash, loading opens every chunk file, which takes minutes when there are
+// millions. Meanwhile single chunks are looked up on the disks: a chunk file is found by
+// its name, and a packed chunk in the indexes of the segments, which are loaded first.
+//
+// A lookup changes nothing and judges nothing; damage is left for loading to find. A
+// chunk may be written once every volume has said that it does not have it, so loading
+// and writers never deal with the same chunk.
+
+// lookup is catalog.entry that also works while loading. Then it fails with errLoading
+// when it cannot tell whether the chunk is held.
+func (set *volumeSet) lookup(id dfs.ChunkID) (inventory.Entry, error) {
+	e, err := set.chunks.entry(id)
+	if err != errLoading {
+		return e, err
+	}
+	if set.chunks.wasAdmitted(id) {
+		return set.chunks.admittedEntry(id)
+	}
+	failure := notHeld(id)
+	for _, v := range set.volumes {
+		if !v.Serves() {
+			continue
+		}
+		e, err := v.lookup(id)
+		if err == nil {
+			return e, nil
+		}
+		if err == errLoading {
+			failure = err
+		}
+	}
+	if e, err := set.chunks.entry(id); err != errLoading { // loading has ended meanwhile
+		return e, err
+	}
+	return inventory.Entry{}, failure
+}
+
+// lookup fails with NotFound or errLoading. The entry of a file has no number, so it
+// matches none in the catalog.
+func (v *volume) lookup(id dfs.ChunkID) (inventory.Entry, error) {
+	packed := v.earlyPacked.Load() // first: loading the segments may restore files
+	if packed != nil {
+		if at, held := slices.BinarySearchFunc(*packed, id, func(f found, id dfs.ChunkID) int { return cmp.Compare(f.id, id) }); held {
+			return (*packed)[at].Entry, nil
+		}
+	}
+	if !v.Reads() {
+		return inventory.Entry{}, errLoading
+	}
+	var info Info
+	err := v.NewReading("look for a chunk").Run(disk.HangTimeout, func(*disk.Task) (err error) {
+		info, err = v.files.Stat(id)
+		return err
+	}, nil)
+	switch {
+	case err == nil:
+		return inventory.Entry{Size: uint32(info.Size), CRC32C: info.CRC32C, Volume: v.Index}, nil
+	case disk.IsMissing(err) && packed != nil:
+		return inventory.Entry{}, notHeld(id)
+	}
+	return inventory.Entry{}, errLoading
+}
+
+// mayWrite is Ready for writers, who only need the segments of every volume to be loaded.
+func (set *volumeSet) mayWrite() error {
+	err := set.chunks.Ready()
+	if err != errLoading {
+		return err
+	}
+	for _, v := range set.volumes {
+		if v.Serves() && (v.earlyPacked.Load() == nil || !v.Reads()) {
+			return set.chunks.Ready() // loading may have ended meanwhile
+		}
+	}
+	return nil
+}
+
+// mayWriteChunk tells why a chunk cannot be written now. While loading, that is so for one that
+// an earlier process has stored.
+func (set *volumeSet) mayWriteChunk(id dfs.ChunkID) error {
+	if err := set.chunks.Ready(); err != errLoading {
+		return err
+	}
+	if err := set.mayWrite(); err != nil {
+		return err
+	}
+	if _, err := set.lookup(id); dfs.CodeOf(err) != dfs.NotFound && !set.chunks.wasAdmitted(id) {
+		return set.chunks.Ready()
+	}
+	set.chunks.admit(id)
+	return nil
+}
+
+// Find tells what is held durably under an ID. Unlike Stat it also knows, before Ready,
+// what an earlier process has stored. It fails with NotFound when the chunk is not held,
+// and else like Ready.
+func (set *volumeSet) Find(id dfs.ChunkID) (Info, error) {
+	e, err := set.lookup(id)
+	if err != nil || e.Packed() || e.At != 0 {
+		return e.Info(id), err
+	}
+	// The file was found by its name, which the last process may not have made durable.
+	v := set.volumes[e.Volume]
+	if !v.Answers() || v.Failure() != nil {
+		return Info{}, errLoading
+	}
+	err = v.Within(disk.HangTimeout, "sync a directory", func() error {
+		err := v.SyncDir(v.files.ShardOf(id))
+		if err != nil {
+			v.Blame(&disk.Fault{What: "fsync of a directory", Err: err, OfSync: true})
+		}
+		return err
+	})
+	if err != nil {
+		return Info{}, errLoading
+	}
+	return e.Info(id), nil
+}
