@@ -22,3 +22,6 @@ func (c *Client) SetRescueAfter(after time.Duration) { c.uploads.RescueAfter = a
 func (c *Client) SetReportPatience(timeout, grace time.Duration) {
 	c.downloads.ReportTimeout, c.downloads.ReportGrace = timeout, grace
 }
+
+// SetSlowAfter changes how long a replica may always take, however fast the others are.
+func (c *Client) SetSlowAfter(limit time.Duration) { c.data.Slow.SetLeastLimit(limit) }

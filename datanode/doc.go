@@ -16,7 +16,8 @@
 // pipeline fsync at the same time, and a node that fails is passed over: the
 // file is there to begin again with the next one. The answer names the nodes
 // that hold the chunk durably. A small chunk is received into memory, and is
-// written and passed on from there.
+// written and passed on from there. Going around a node that is merely slow is left
+// to the client, which sends hedged PUTs to each node of a pipeline that takes too long.
 //
 // Nodes are named by ID and never by address: the addresses come from the
 // NameNodes alone, so nobody can make a DataNode call a stranger.

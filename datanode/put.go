@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"os"
@@ -85,6 +86,10 @@ func (s *server) putChunk(w http.ResponseWriter, r *http.Request) error {
 		}
 		return err
 	}
+	if s.hasAlready(r, up) {
+		protocol.WriteJSON(w, http.StatusCreated, protocol.ChunkReply{ID: up.id, Size: up.size, CRC32C: up.crc, Nodes: []dfs.NodeID{s.id}})
+		return nil
+	}
 	body := s.newIntake(w, r, up)
 	defer body.close()
 	put := s.putLarge
@@ -101,6 +106,19 @@ func (s *server) putChunk(w http.ResponseWriter, r *http.Request) error {
 		Nodes: append([]dfs.NodeID{s.id}, below.durable...), Failed: below.failed,
 	})
 	return nil
+}
+
+// hasAlready tells whether a hedged PUT is for a chunk that the pipeline has stored here, and
+// waits for one that is being made durable. So hedging adds no writes to disks that are all
+// equally slow.
+func (s *server) hasAlready(r *http.Request, up upload) bool {
+	if r.Header.Get(protocol.HeaderHedged) == "" || len(up.pipeline) > 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), s.limits.ForwardTimeout)
+	defer cancel()
+	held, ok := s.store.AwaitStat(ctx, up.id)
+	return ok && held.Size == up.size && held.CRC32C == up.crc
 }
 
 // putLarge writes a chunk while it comes, and passes it on from what is written.

@@ -556,3 +556,53 @@ func TestFailingDisk(t *testing.T) {
 	}
 	checkHolds(t, d, 1, data)
 }
+
+// A hedged PUT shares the fate of the write that is on the disk, and writes nothing itself.
+func TestHedgedPutJoinsTheWrite(t *testing.T) {
+	n := newNameNode(t)
+	c := config(t, n, "dn1")
+	var created atomic.Int32
+	syncing, goOn := make(chan struct{}), make(chan struct{})
+	c.DiskHook = func(op disk.Op, path string) error {
+		switch {
+		case !strings.HasPrefix(filepath.Base(path), dfs.ChunkID(1).String()):
+		case op == disk.OpCreate:
+			created.Add(1)
+		case op == disk.OpSyncFile && created.Load() == 1:
+			close(syncing)
+			<-goOn
+		}
+		return nil
+	}
+	d := start(t, c)
+	ready(t, n, d)
+	data := content(1, 200_000)
+	hedged := func(id dfs.ChunkID, data []byte) int {
+		r := putRequest(t, d, id, data, "")
+		r.Header.Set(protocol.HeaderHedged, "1")
+		return do(t, r).status
+	}
+	var puts sync.WaitGroup
+	puts.Go(func() { put(t, d, 1, data, "") })
+	<-syncing
+	var durable atomic.Bool
+	puts.Go(func() {
+		if status := hedged(1, data); status != http.StatusCreated || !durable.Load() {
+			t.Errorf("status %d; after the fsync: %t", status, durable.Load())
+		}
+	})
+	if status := hedged(2, data); status != http.StatusCreated {
+		t.Errorf("a chunk that no pipeline has brought: status %d", status)
+	}
+	durable.Store(true)
+	close(goOn)
+	puts.Wait()
+	if created.Load() != 1 {
+		t.Errorf("the chunk was written %d times", created.Load())
+	}
+	if status := hedged(1, content(2, len(data))); status != protocol.StatusOf(dfs.Conflict) {
+		t.Errorf("other content: status %d", status)
+	}
+	checkHolds(t, d, 1, data)
+	checkHolds(t, d, 2, data)
+}

@@ -1,6 +1,7 @@
 package chunkstore
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -110,4 +111,19 @@ func (c *catalog) letGo(p *party) {
 	}
 	c.mu.Unlock()
 	close(p.claim)
+}
+
+// AwaitStat is Stat after a put or removal of the chunk that is on the disk right now has
+// ended, or ctx has.
+func (c *catalog) AwaitStat(ctx context.Context, id dfs.ChunkID) (Info, bool) {
+	c.mu.Lock()
+	claim := c.claims[id]
+	c.mu.Unlock()
+	if claim != nil {
+		select {
+		case <-claim:
+		case <-ctx.Done():
+		}
+	}
+	return c.Stat(id)
 }

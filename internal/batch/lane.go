@@ -77,8 +77,16 @@ func (l *Lane[Q, A]) Carry(ctx context.Context, questions []Q) []frame.Outcome[A
 // with frame.ErrAlone when nothing was done, and with the error of ctx when that has ended
 // while the question was under way; the lane may still read the question then.
 func (l *Lane[Q, A]) Submit(ctx context.Context, question Q) (wait func() (A, error)) {
+	_, wait = l.Begin(ctx, question)
+	return wait
+}
+
+// Begin is Submit that also returns a channel, which is closed when the outcome is there. It
+// is nil for a question that was never queued, whose wait fails at once. Wait may be called
+// again once it has returned an outcome.
+func (l *Lane[Q, A]) Begin(ctx context.Context, question Q) (done <-chan struct{}, wait func() (A, error)) {
 	pending := &l.queue.Submit(ctx, question)[0]
-	return func() (A, error) {
+	return pending.done, func() (A, error) {
 		outcome, begun, err := pending.Wait(ctx)
 		if !begun {
 			err = frame.ErrAlone

@@ -35,13 +35,14 @@ type Namespace struct {
 	Config
 	commits   commitLocks
 	questions questions
+	slow      slowNodes
 	workers   batch.Workers // of questions
 }
 
 // New returns a Namespace; Close ends it.
 func New(config Config) *Namespace {
 	n := &Namespace{Config: config}
-	n.questions.start, n.questions.ask = n.workers.Start, config.Holds
+	n.questions.start, n.questions.ask = n.workers.Start, n.timedHolds
 	return n
 }
 

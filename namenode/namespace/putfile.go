@@ -76,7 +76,7 @@ func (n *Namespace) handOutAhead(c *calls.Call, items []calls.Item[int, frame.Re
 }
 
 func (n *Namespace) reserve(c *calls.Call, l *duties.Duties, locate locator, replication int) (r frame.Reserved, err error) {
-	plan, err := l.Flights.Place(placement.Request{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
+	plan, err := n.placeAroundSlow(l, placement.Request{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
 	if err != nil {
 		return r, err
 	}
@@ -163,6 +163,7 @@ func putCommand(c *calls.Call, request *protocol.PutRequest) (*fsm.PutFile, erro
 func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 	open := make([]*smallFile, 0, len(files))
 	var chunks []protocol.CommittedChunk
+	var needed []int // replicas of each
 	nodes := make(map[dfs.NodeID]fsm.Node)
 	for i := range files {
 		f := &files[i]
@@ -171,10 +172,10 @@ func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 		}
 		open = append(open, f)
 		if f.Err = n.prepare(ctx, f, nodes); f.verify {
-			chunks = append(chunks, *f.asked.Chunk)
+			chunks, needed = append(chunks, *f.asked.Chunk), append(needed, dfs.MinReplicas(f.command.Replication))
 		}
 	}
-	seen := n.askNodes(asking, nodes, chunks)
+	seen := n.askNodes(asking, nodes, chunks, func(i int) int { return needed[i] })
 	for id, node := range nodes {
 		if node.Service == fsm.Drained { // the chunk came late, and the operator was told that the node may go
 			delete(seen.held, id)
@@ -201,6 +202,7 @@ func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 	for _, f := range open {
 		if f.Err == nil && f.verify && len(f.command.Chunk.Nodes) < f.command.Replication {
 			n.unsettle()
+			n.lookForSlow(*f.asked.Chunk)
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (n *Namespace) place(ctx context.Context, request placement.Request, explic
 		}
 		if request.Chunks > 0 {
 			var failed error
-			targets, failed = l.Flights.Place(request, moving)
+			targets, failed = n.placeAroundSlow(l, request, moving)
 			if errors.Is(failed, placement.ErrNotReady) {
 				return failed // it passes
 			}

@@ -3,7 +3,9 @@ package namespace
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
@@ -34,13 +36,17 @@ func (n *Namespace) committing(c *calls.Call, id dfs.UploadID, chunks []protocol
 // client's word is not enough: what is acknowledged must be there. Nodes that do
 // not confirm are left out.
 func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk) ([]fsm.StoredChunk, error) {
-	inventory := n.askNodes(ctx, nodes, chunks)
+	needed := func(int) int { return dfs.MinReplicas(replication) }
+	inventory := n.askNodes(ctx, nodes, chunks, needed)
 	stored := make([]fsm.StoredChunk, len(chunks))
 	for i := range chunks {
 		var err error
 		if stored[i], err = inventory.confirm(&chunks[i], replication); err != nil {
 			return nil, err
 		}
+	}
+	if short := slices.IndexFunc(stored, func(c fsm.StoredChunk) bool { return len(c.Nodes) < replication }); short >= 0 {
+		n.lookForSlow(chunks[short])
 	}
 	return stored, nil
 }
@@ -99,11 +105,13 @@ type holdings struct {
 	unreachable map[dfs.NodeID]error
 }
 
-func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk) *holdings {
-	wanted := make(map[dfs.NodeID][]dfs.ChunkID)
+// askNodes asks the DataNodes that the chunks name. Once each chunk is confirmed by as many as
+// needed says for its position, nodes that lag far behind are not waited for.
+func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings {
+	pending := make(map[dfs.NodeID][]dfs.ChunkID)
 	for i := range chunks {
 		for _, id := range chunks[i].Nodes {
-			wanted[id] = append(wanted[id], chunks[i].ID)
+			pending[id] = append(pending[id], chunks[i].ID)
 		}
 	}
 	h := &holdings{
@@ -111,14 +119,63 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 		held:        make(map[dfs.NodeID]Holding),
 		unreachable: make(map[dfs.NodeID]error),
 	}
-	waits := make(map[dfs.NodeID]func() (Holding, error))
-	for id, ids := range wanted {
-		waits[id] = n.questions.begin(ctx, nodes[id], ids)
+	type response struct {
+		from dfs.NodeID
+		held Holding
+		err  error
 	}
-	for id, wait := range waits {
-		h.held[id], h.unreachable[id] = wait()
+	began, responses := time.Now(), make(chan response, len(pending))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for id, ids := range pending {
+		wait := n.questions.begin(ctx, nodes[id], ids)
+		go func() {
+			held, err := wait()
+			responses <- response{id, held, err}
+		}()
+	}
+	var deadline <-chan time.Time
+	for gaveUp := false; len(pending) > 0; {
+		select {
+		case <-deadline:
+			gaveUp = true
+			cancel()
+		case r := <-responses:
+			delete(pending, r.from)
+			if gaveUp && r.err != nil {
+				r.err = errSlow
+				n.slow.mark(r.from)
+			}
+			h.held[r.from], h.unreachable[r.from] = r.held, r.err
+			if deadline == nil && len(pending) > 0 && h.suffice(chunks, needed) {
+				deadline = time.After(n.slow.grace(maps.Keys(pending), time.Since(began)))
+			}
+		}
 	}
 	return h
+}
+
+// suffice tells whether each chunk is confirmed by as many DataNodes as it needs, not counting
+// those that may be switched off.
+func (h *holdings) suffice(chunks []protocol.CommittedChunk, needed func(int) int) bool {
+	for i := range chunks {
+		count := 0
+		for _, id := range chunks[i].Nodes {
+			if h.holds(id, &chunks[i]) && h.nodes[id].Service != fsm.Drained {
+				count++
+			}
+		}
+		if count < needed(i) {
+			return false
+		}
+	}
+	return true
+}
+
+// holds tells whether a DataNode has said that it holds a chunk as it was sent.
+func (h *holdings) holds(id dfs.NodeID, chunk *protocol.CommittedChunk) bool {
+	info, held := h.held[id][chunk.ID]
+	return held && info == protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}
 }
 
 // confirm turns a chunk of a commit into one that has been seen.
@@ -168,7 +225,7 @@ func (n *Namespace) findHolders(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	answers := n.askNodes(c.Context(), nodes, request.Chunks)
+	answers := n.askNodes(c.Context(), nodes, request.Chunks, oneHolder)
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
 		return e.Object(protocol.Holders{Chunks: []protocol.LocatedChunk{}}, "chunks", len(request.Chunks), func(i int) any {
 			return answers.locate(&request.Chunks[i], c.Tickets)
@@ -180,7 +237,7 @@ func (n *Namespace) findHolders(c *calls.Call) (calls.Reply, error) {
 func (h *holdings) locate(chunk *protocol.CommittedChunk, tickets *ticket.Mint) protocol.LocatedChunk {
 	holders := []protocol.Target{}
 	for _, id := range chunk.Nodes {
-		if h.held[id][chunk.ID] == (protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}) {
+		if h.holds(id, chunk) {
 			holders = append(holders, protocol.Target{ID: id, URL: h.nodes[id].URL})
 		}
 	}

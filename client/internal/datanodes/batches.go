@@ -2,12 +2,14 @@ package datanodes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
@@ -30,7 +32,7 @@ type ticketed[Q any] struct {
 
 // lane is what is used of a batch.Lane. It is an interface for the same reason as leader.Batched.
 type lane[Q, A any] interface {
-	Submit(ctx context.Context, question ticketed[Q]) (wait func() (A, error))
+	Begin(ctx context.Context, question ticketed[Q]) (done <-chan struct{}, wait func() (A, error))
 	Ask(ctx context.Context, question ticketed[Q]) (A, error)
 }
 
@@ -80,7 +82,7 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 		questions[i] = items[i].item
 	}
 	body := l.kind.Encode(questions)
-	x.SetBodies(func() io.ReadCloser { return &moving{x.Guard, body} }, int64(len(body)))
+	x.SetBodies(func() io.ReadCloser { return &moving{guard: x.Guard, data: body} }, int64(len(body)))
 	x.Header.Set("Content-Type", frame.ContentType)
 	response, err := x.Send()
 	if err != nil {
@@ -102,32 +104,75 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 }
 
 // PutEach sends a chunk of at most frame.MaxChunk bytes to all targets at the same time, and
-// says of each why it does not hold it. The data is not touched once PutEach has returned.
-func (d *Caller) PutEach(ctx context.Context, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) []error {
-	chunk := frame.Chunk{CRC32C: sum, Data: bytes.Clone(data)} // a batch goes on when ctx ends
+// says of each why it does not hold it: ErrSlow for a straggler. The data is not touched once
+// PutEach has returned.
+func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target) []error {
+	began, limit := time.Now(), d.Slow.limit(len(c.Data))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	chunk := frame.Chunk{CRC32C: c.Sum, Data: bytes.Clone(c.Data)} // a batch goes on when ctx ends
 	digest := ""
 	if HasTickets(targets) {
-		digest = ticket.Digest(data)
+		digest = ticket.Digest(c.Data)
 	}
-	waits := make([]func() (protocol.ChunkInfo, error), len(targets))
+	puts := make([]batchedPut, len(targets))
 	for i, target := range targets {
-		chunk.Wanted = frame.Wanted{ID: id, Proof: ticket.Prove(target.Ticket, digest)}
-		waits[i] = d.puts(target).Submit(ctx, ticketed[frame.Chunk]{chunk, id, target.Ticket})
+		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: ticket.Prove(target.Ticket, digest)}
+		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.Ticket})
 	}
 	errs := make([]error, len(targets))
-	var alone sync.WaitGroup
-	for i, wait := range waits {
-		switch held, err := wait(); {
-		case errors.Is(err, frame.ErrAlone):
-			alone.Go(func() { _, errs[i] = d.Put(ctx, id, targets[i:i+1], data, sum) })
-		case err != nil:
-			errs[i] = err
-		case held != protocol.ChunkInfo{ID: id, Size: int64(len(data)), CRC32C: sum}:
-			errs[i] = dfs.Errorf(dfs.Internal, "it confirmed another chunk than was sent")
+	if !allStored(ctx, c, puts, limit/stragglerFactor) { // which needs no goroutines
+		errs = d.race(race{
+			targets: targets, needed: c.Needed, began: began, grace: limit, cancel: cancel,
+			put: func(i int) error {
+				err := puts[i].outcome(c)
+				if errors.Is(err, frame.ErrAlone) {
+					_, err = d.put(ctx, c, targets[i:i+1], putOptions{})
+				}
+				return err
+			},
+		})
+	}
+	if len(targets) > 0 && cmp.Or(errs...) == nil {
+		d.Slow.observe(len(c.Data), time.Since(began))
+	}
+	return errs
+}
+
+// batchedPut is a chunk in the batch for one DataNode.
+type batchedPut struct {
+	done <-chan struct{}
+	wait func() (protocol.ChunkInfo, error)
+}
+
+func (p batchedPut) outcome(c Chunk) error {
+	held, err := p.wait()
+	if err == nil && held != (protocol.ChunkInfo{ID: c.ID, Size: int64(len(c.Data)), CRC32C: c.Sum}) {
+		return dfs.Errorf(dfs.Internal, "it confirmed another chunk than was sent")
+	}
+	return err
+}
+
+// allStored tells whether all puts succeed within a time.
+func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Duration) bool {
+	late := time.NewTimer(within)
+	defer late.Stop()
+	for _, p := range puts {
+		if p.done == nil {
+			return false
+		}
+		select {
+		case <-p.done:
+		case <-late.C:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+		if p.outcome(c) != nil {
+			return false
 		}
 	}
-	alone.Wait()
-	return errs
+	return true
 }
 
 // getSmall is Get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.

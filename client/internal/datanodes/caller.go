@@ -36,10 +36,13 @@ const (
 // Caller speaks with DataNodes. It makes one try at a time; what to do about
 // a failure is the business of those who call it.
 type Caller struct {
+	Slow *SlowNodes
+
 	peers     *peer.Client
 	sightings *sightings
 	stall     time.Duration
 	crew      *batch.Crew
+	hedges    chan struct{} // holds a token for each pipeline that is being hedged
 	puts      func(protocol.Target) lane[frame.Chunk, protocol.ChunkInfo]
 	gets      func(protocol.Target) lane[frame.Wanted, []byte]
 }
@@ -49,6 +52,7 @@ type Caller struct {
 func New(names *leader.Caller, party func() *credential.Party, crew *batch.Crew, stallTimeout time.Duration, log hclog.Logger) *Caller {
 	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: names.ClusterID, Party: party})
 	d := &Caller{peers: peers, sightings: newSightings(names, log), stall: stallTimeout, crew: crew}
+	d.Slow, d.hedges = newSlowNodes(stallTimeout), make(chan struct{}, maxHedges)
 	d.puts = (&lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}).to
 	d.gets = (&lanes[frame.Wanted, []byte]{nodes: d, kind: &frame.Read}).to
 	return d
@@ -63,22 +67,40 @@ func (d *Caller) Close() {
 // Peers returns the connections, for calls that are not about chunks.
 func (d *Caller) Peers() *peer.Client { return d.peers }
 
-// Put sends a chunk to the first of targets, which forwards it to the others.
+// Chunk is a chunk to be written.
+type Chunk struct {
+	ID   dfs.ChunkID
+	Data []byte
+	Sum  dfs.Checksum
+	// Needed is how many targets must hold it before slower ones may be given up.
+	Needed int
+}
+
+// putOptions are for the requests of a hedged write.
+type putOptions struct {
+	hedged   bool
+	progress *progress // is told when the connection takes a piece; may be nil
+}
+
+// put sends a chunk to the first of targets, which forwards it to the others.
 // The error is about the first one; the reply says what became of the rest.
-// The data is not touched any more once Put has returned.
-func (d *Caller) Put(ctx context.Context, id dfs.ChunkID, targets []protocol.Target, data []byte, sum dfs.Checksum) (protocol.ChunkReply, error) {
+// The data is not touched any more once put has returned.
+func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, options putOptions) (protocol.ChunkReply, error) {
 	var reply protocol.ChunkReply
 	// Each node waits for those behind it. Those of a long pipeline get more
 	// time, so that the first one can still say which of them stalled.
 	limit := d.stall + d.stall/4*time.Duration(max(0, len(targets)-shortPipeline))
-	x, err := d.peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(id.String()), Patience: limit})
+	x, err := d.peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Patience: limit})
 	if err != nil {
 		return reply, err
 	}
 	defer x.End()
-	x.SetBody(&moving{x.Guard, data}, int64(len(data)))
+	x.SetBody(&moving{guard: x.Guard, data: c.Data, progress: options.progress}, int64(len(c.Data)))
 	x.Header.Set("Content-Type", "application/octet-stream")
-	x.Header.Set(protocol.HeaderChecksum, sum.String())
+	x.Header.Set(protocol.HeaderChecksum, c.Sum.String())
+	if options.hedged {
+		x.Header.Set(protocol.HeaderHedged, "1")
+	}
 	if len(targets) > 1 {
 		x.Header.Set(protocol.HeaderPipeline, pipelineOf(targets[1:]))
 	}
@@ -99,7 +121,7 @@ func (d *Caller) Put(ctx context.Context, id dfs.ChunkID, targets []protocol.Tar
 		}
 		return reply, err
 	}
-	return reply, checkReply(reply, id, targets, data, sum)
+	return reply, checkReply(reply, c.ID, targets, c.Data, c.Sum)
 }
 
 // BusyError is a refusal for lack of a free slot. The same request will do
@@ -199,8 +221,9 @@ func pipelineOf(targets []protocol.Target) string {
 // moving is a request body in memory. Each piece that the connection takes is
 // movement.
 type moving struct {
-	guard *stall.Guard
-	data  []byte // that is left
+	guard    *stall.Guard
+	data     []byte    // that is left
+	progress *progress // may be nil
 }
 
 // Read implements io.Reader.
@@ -211,6 +234,7 @@ func (m *moving) Read(p []byte) (int, error) {
 	n := copy(p, m.data)
 	m.data = m.data[n:]
 	m.guard.Moved()
+	m.progress.note()
 	return n, nil
 }
 
@@ -222,6 +246,7 @@ func (m *moving) WriteTo(w io.Writer) (all int64, err error) {
 		m.data = m.data[n:]
 		all += int64(n)
 		m.guard.Moved()
+		m.progress.note()
 	}
 	return all, err
 }

@@ -4,4 +4,9 @@
 //
 // Start reading at caller.go. batches.go lets small chunks share requests, sightings.go tells the
 // NameNodes who cannot be reached, and record.go leaves those out for a while.
+//
+// A DataNode is slow only by comparison: with the other replicas of the same chunk, and with what
+// is usual for this client. So a slow client or a uniformly slow cluster costs no replica.
+// straggler.go gives up on a replica that lags behind the others, hedge.go finds it in a pipeline,
+// and slow.go remembers it for all transfers of the client.
 package datanodes

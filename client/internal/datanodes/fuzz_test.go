@@ -103,7 +103,7 @@ func FuzzPutAnswer(f *testing.F) {
 		targets := []protocol.Target{{ID: "dn1", URL: "http://dn1:9000"}, {ID: "dn2", URL: "http://dn2:9000"}}
 		header := http.Header{}
 		header.Set("Retry-After", retryAfter)
-		reply, err := answering(status, header, -1, body).Put(t.Context(), 1, targets, data, sum)
+		reply, err := answering(status, header, -1, body).put(t.Context(), Chunk{ID: 1, Data: data, Sum: sum}, targets, putOptions{})
 		var busy *BusyError
 		if errors.As(err, &busy) && (busy.After < 0 || busy.After > maxRetryAfter || dfs.CodeOf(err) != dfs.OverLimit) {
 			t.Fatalf("%v: a pause of %s", err, busy.After)

@@ -61,7 +61,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error
 // tryReplicas asks every location once, those that failed before last.
 func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
 	failures := make(datanodes.Failures)
-	good, bad := v.nodes.Split(v.locationsOf(p.ID))
+	good, bad := v.nodes.Split(v.d.Data.Slow.Last(v.locationsOf(p.ID)))
 	targets := slices.Concat(good, bad)
 	for i, target := range targets {
 		err := v.hedged(ctx, targets[i:], p, buffer)

@@ -35,7 +35,7 @@ func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece
 		ended := make(chan struct{})
 		timer := time.AfterFunc(max(h.least, hedgeFactor*time.Duration(h.usual.Load())), func() {
 			defer close(ended)
-			if spare = v.hedge(race, targets[1], p); spare != nil {
+			if spare = v.hedge(race, targets[1:], p); spare != nil {
 				end()
 			}
 		})
@@ -50,21 +50,25 @@ func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece
 		h.usual.Add((int64(time.Since(began)) - h.usual.Load()) / 8)
 	case spare != nil:
 		v.nodes.Fail(targets[0].ID, time.Now()) // the next pieces ask it last
+		v.d.Data.Slow.MarkRead(targets[0].ID)   // and so do other downloads
 		copy(buffer, spare)
 		return nil
 	}
 	return err
 }
 
-// hedge returns the verified bytes of a piece, or nil. A replica that fails gets its own turn later.
-func (v *Version) hedge(ctx context.Context, target protocol.Target, p piece.Piece) []byte {
+// hedge returns the verified bytes of a piece from the first target that has them, or nil. A
+// replica that fails gets its own turn later.
+func (v *Version) hedge(ctx context.Context, targets []protocol.Target, p piece.Piece) []byte {
 	if v.d.hedging.places.Take(ctx) != nil {
 		return nil
 	}
 	defer v.d.hedging.places.Give()
 	data := make([]byte, p.Length())
-	if v.d.Data.Get(ctx, target, p, data) != nil {
-		return nil
+	for _, target := range targets {
+		if ctx.Err() == nil && v.d.Data.Get(ctx, target, p, data) == nil {
+			return data
+		}
 	}
-	return data
+	return nil
 }

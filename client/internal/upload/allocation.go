@@ -19,7 +19,8 @@ const (
 // and should get another chance with this chunk.
 type allocated struct {
 	protocol.AllocatedChunk
-	trial []dfs.NodeID
+	trial       []dfs.NodeID
+	replacement bool // of one that too few DataNodes took
 }
 
 // allocator hands out allocated chunks and asks for more in batches. Only the
@@ -78,7 +79,7 @@ func (a *allocator) onTrial(ctx context.Context, trial []dfs.NodeID) (allocated,
 		return allocated{}, false
 	}
 	a.remaining = max(0, a.remaining-1)
-	return allocated{chunks[0], trial}, true
+	return allocated{AllocatedChunk: chunks[0], trial: trial}, true
 }
 
 func (a *allocator) fill(ctx context.Context) error {

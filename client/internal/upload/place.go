@@ -28,10 +28,10 @@ const (
 type placement struct {
 	u        *Upload
 	chunk    allocated
-	data     []byte
-	sum      dfs.Checksum
+	write    datanodes.Chunk
 	untried  []protocol.Target // have not had their turn as the first of a pipeline
 	durable  []dfs.NodeID      // hold the chunk
+	slow     []dfs.NodeID      // were not waited for; not in untried
 	failures datanodes.Failures
 	busy     map[dfs.NodeID]protocol.Target // have no slot free; not in untried
 	wait     time.Duration                  // that a busy node asked for
@@ -44,9 +44,16 @@ type placement struct {
 // another chunk would not find either.
 func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
 	p := &placement{
-		u: u, chunk: chunk, data: data, sum: sum,
+		u: u, chunk: chunk, write: datanodes.Chunk{ID: chunk.ID, Data: data, Sum: sum, Needed: 1},
 		untried: chunk.Targets, failures: make(datanodes.Failures), busy: make(map[dfs.NodeID]protocol.Target),
 	}
+	// A slow node may be given up even if the chunk then has to be stored elsewhere. But when
+	// this is the other place, or the NameNode knew no better one, slow is better than not at all.
+	if chunk.replacement || u.nodes.AnyFailed(chunk.Targets) {
+		p.write.Needed = u.minReplicas
+	}
+	p.skipSlow()
+	defer p.blameSlow()
 	until := time.Now().Add(u.by.Patience)
 	for pause := firstBusyPause; ; pause = min(2*pause, longestBusyPause) {
 		p.round(ctx)
@@ -69,15 +76,15 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 
 // round gives every target that is worth it a turn.
 func (p *placement) round(ctx context.Context) {
-	if len(p.data) <= p.u.by.FanOut {
+	if len(p.write.Data) <= p.u.by.FanOut {
 		p.fanOut(ctx)
-		if len(p.durable)+len(p.busy) >= p.u.minReplicas {
+		if len(p.durable)+len(p.busy)+len(p.slow) >= p.u.minReplicas {
 			return
 		}
 		// What cannot be reached from here may be reached from another DataNode.
 		reached := p.durable
 		p.durable = nil
-		p.untried = slices.DeleteFunc(slices.Clone(p.chunk.Targets), func(t protocol.Target) bool { _, busy := p.busy[t.ID]; return busy })
+		p.untried = slices.DeleteFunc(without(p.chunk.Targets, p.slow...), func(t protocol.Target) bool { _, busy := p.busy[t.ID]; return busy })
 		defer func() { p.hold(reached) }()
 	}
 	for ctx.Err() == nil {
@@ -86,7 +93,11 @@ func (p *placement) round(ctx context.Context) {
 			return
 		}
 		first := pipeline[0]
-		reply, err := p.u.by.Data.Put(ctx, p.chunk.ID, pipeline, p.data, p.sum)
+		reply, direct, err := p.u.by.Data.PutPipeline(ctx, p.write, pipeline)
+		if direct != nil {
+			p.record(ctx, pipeline, direct)
+			continue
+		}
 		if err != nil {
 			p.untried = without(p.untried, first.ID)
 			if ctx.Err() == nil {
@@ -113,15 +124,59 @@ func (p *placement) hold(nodes []dfs.NodeID) {
 // fanOut sends the chunk to all targets that are worth it at the same time.
 func (p *placement) fanOut(ctx context.Context) {
 	targets := p.pipeline()
-	errs := p.u.by.Data.PutEach(ctx, p.chunk.ID, targets, p.data, p.sum)
+	p.record(ctx, targets, p.u.by.Data.PutEach(ctx, p.write, targets))
+}
+
+// record notes what came of sending the chunk to each of the targets directly.
+func (p *placement) record(ctx context.Context, targets []protocol.Target, errs []error) {
 	for i, target := range targets {
 		p.untried = without(p.untried, target.ID)
 		switch {
 		case errs[i] == nil:
 			p.hold([]dfs.NodeID{target.ID})
 			p.u.nodes.Succeed(target.ID)
+		case errs[i] == datanodes.ErrSlow:
+			p.u.by.Log.Warn("a DataNode is much slower than the others and is not waited for", "node", target.ID, "chunk", p.chunk.ID)
+			p.leaveOut(target.ID)
 		case ctx.Err() == nil:
 			p.failed(target, errs[i])
+		}
+	}
+}
+
+// skipSlow leaves out the targets that are known to be slow, if enough others remain. One that
+// stays slow gets no new chunks; for a hiccup that would cost more replicas than it saves.
+func (p *placement) skipSlow() {
+	slow := p.u.by.Data.Slow.Among(p.untried)
+	if len(slow) == 0 {
+		return
+	}
+	good, _ := p.u.nodes.Split(p.untried)
+	for _, target := range slow {
+		good = without(good, target.ID)
+	}
+	if len(good) < max(p.write.Needed, len(slow)) {
+		return
+	}
+	nodes := p.u.nodes
+	for _, target := range slow {
+		p.leaveOut(target.ID)
+		if lasting := p.u.by.Data.Try(p.write, target, func() { nodes.Succeed(target.ID) }); lasting {
+			nodes.Fail(target.ID, time.Now())
+		}
+	}
+}
+
+func (p *placement) leaveOut(slow dfs.NodeID) {
+	p.slow, p.untried = append(p.slow, slow), without(p.untried, slow)
+	p.failures[slow] = datanodes.ErrSlow
+}
+
+// blameSlow keeps the replacement of a chunk away from the slow nodes that it lacks.
+func (p *placement) blameSlow() {
+	if len(p.durable) < p.u.minReplicas {
+		for _, id := range p.slow {
+			p.u.blame(p.chunk.ID, id, datanodes.ErrSlow)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (u *Upload) store(ctx context.Context, chunk allocated, data []byte) (proto
 		if err != nil {
 			return protocol.CommittedChunk{}, dfs.Errorf(dfs.CodeOf(err), "%w (after these failures: %s)", err, failures)
 		}
-		chunk = allocated{AllocatedChunk: replacement[0]}
+		chunk = allocated{AllocatedChunk: replacement[0], replacement: true}
 	}
 }
 

@@ -123,8 +123,9 @@ func ofDurability() []Mutant {
 			Name: "commit-without-asking-datanodes",
 			Edits: []Edit{{
 				File: "namenode/namespace/verify.go",
-				Old:  "	inventory := n.askNodes(ctx, nodes, chunks)\n",
-				New: `	inventory := &holdings{nodes: nodes, held: make(map[dfs.NodeID]Holding)}
+				Old:  "	inventory := n.askNodes(ctx, nodes, chunks, needed)\n",
+				New: `	_ = needed
+	inventory := &holdings{nodes: nodes, held: make(map[dfs.NodeID]Holding)}
 	for _, chunk := range chunks {
 		for _, id := range chunk.Nodes {
 			if inventory.held[id] == nil {

@@ -1,0 +1,130 @@
+package datanodes
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// maxHedges is how many pipelines of a client are hedged at once. It bounds the load that
+// hedging adds to a cluster that is overloaded already.
+const maxHedges = 2
+
+// PutPipeline sends a chunk to the first of targets, which forwards it to the others. The error
+// is about the first one; the reply says what became of the rest.
+//
+// A pipeline does not show which of its nodes holds it up. So when it takes too long, the chunk
+// is also sent to each target directly. If that decides first, direct says of each target why it
+// does not hold the chunk, as PutEach does, and the other results are void. The data is not
+// touched once PutPipeline has returned.
+func (d *Caller) PutPipeline(ctx context.Context, c Chunk, targets []protocol.Target) (reply protocol.ChunkReply, direct []error, err error) {
+	if len(targets) == 1 {
+		reply, err = d.put(ctx, c, targets, putOptions{})
+		return reply, nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	sending := &progress{began: time.Now(), moved: make(chan struct{}, 1)}
+	delay := d.Slow.limit(len(c.Data)) / 2
+	ended := make(chan struct{})
+	timer := time.AfterFunc(delay, func() {
+		defer close(ended)
+		if direct = d.hedge(ctx, c, targets, sending, delay); direct != nil {
+			cancel()
+		}
+	})
+	reply, err = d.put(ctx, c, targets, putOptions{progress: sending})
+	if cancel(); !timer.Stop() {
+		<-ended
+	}
+	if err == nil {
+		direct = nil
+	}
+	if err == nil && len(reply.Failed) == 0 || direct != nil && cmp.Or(direct...) == nil {
+		d.Slow.observe(len(c.Data), time.Since(sending.began))
+	}
+	return reply, direct, err
+}
+
+// hedge races direct writes against a pipeline that is late. It returns nil to leave the chunk
+// to the pipeline.
+//
+// While the pipeline still takes bytes, the client's own link may be what is slow, and more
+// requests would make it slower. So a hedge is called off when the pipeline moves before any
+// direct write has succeeded, and the next one waits for a much longer pause.
+func (d *Caller) hedge(ctx context.Context, c Chunk, targets []protocol.Target, sending *progress, delay time.Duration) []error {
+	pause := delay
+	if d.Slow.knowsUsual(len(c.Data)) { // it is late by this client's own standard, moving or not
+		pause = 0
+	}
+	for sending.awaitPause(ctx, pause) {
+		select {
+		case d.hedges <- struct{}{}:
+		case <-ctx.Done():
+			return nil
+		}
+		select {
+		case <-sending.moved: // before the hedge
+		default:
+		}
+		lastMove := sending.lastMove()
+		hedging, cancel := context.WithCancel(ctx)
+		errs := d.race(race{
+			targets: targets, needed: c.Needed, cancel: cancel, callOff: sending.moved,
+			began: time.Now(), grace: time.Since(sending.began), // those that hold the chunk may have needed that long
+			put: func(i int) error {
+				_, err := d.put(hedging, c, targets[i:i+1], putOptions{hedged: true})
+				return err
+			},
+		})
+		cancel()
+		<-d.hedges
+		switch {
+		case errs == nil:
+			pause = max(delay, stragglerFactor*time.Since(lastMove))
+		case cmp.Or(errs...) == nil, slices.Contains(errs, ErrSlow):
+			return errs
+		default:
+			return nil // what the client cannot reach, the pipeline may
+		}
+	}
+	return nil
+}
+
+// progress is how the body of a request gets on. A nil one notes nothing.
+type progress struct {
+	began time.Time
+	last  atomic.Int64  // nanoseconds from began to the last movement
+	moved chan struct{} // holds a token after a movement
+}
+
+func (p *progress) note() {
+	if p == nil {
+		return
+	}
+	p.last.Store(int64(time.Since(p.began)))
+	select {
+	case p.moved <- struct{}{}:
+	default:
+	}
+}
+
+func (p *progress) lastMove() time.Time { return p.began.Add(time.Duration(p.last.Load())) }
+
+// awaitPause waits until nothing has moved for a time. It returns false when ctx ends first.
+func (p *progress) awaitPause(ctx context.Context, pause time.Duration) bool {
+	for ctx.Err() == nil {
+		wait := pause - time.Since(p.lastMove())
+		if wait <= 0 {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+		}
+	}
+	return false
+}

@@ -1,0 +1,79 @@
+package datanodes
+
+import (
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// ErrSlow says that a DataNode was given up because the other replicas were much faster. It
+// may still store the chunk.
+var ErrSlow = dfs.Errorf(dfs.Timeout, "it is much slower than the other DataNodes")
+
+// stragglerFactor is how many times as long as the other replicas a straggler gets at least.
+const stragglerFactor = 4
+
+// race is the writes of one chunk to several DataNodes, each by a request of its own.
+type race struct {
+	targets []protocol.Target
+	put     func(i int) error  // writes to one of them
+	cancel  context.CancelFunc // ends all puts
+	needed  int                // as in Chunk
+	began   time.Time
+	grace   time.Duration   // from began: the least that a DataNode gets, unless it is known to be slow
+	callOff <-chan struct{} // ends the race while nobody holds the chunk; may be nil
+}
+
+// race runs the puts, and returns their errors when all have ended. Stragglers get ErrSlow and
+// are remembered. They are never more than those that hold the chunk: when most are slow, the
+// cluster is. It returns nil when the race was called off.
+func (d *Caller) race(r race) []error {
+	type result struct {
+		at  int
+		err error
+	}
+	results := make(chan result, len(r.targets))
+	pending := make(map[dfs.NodeID]bool, len(r.targets))
+	for i, target := range r.targets {
+		pending[target.ID] = true
+		go func() { results <- result{i, r.put(i)} }()
+	}
+	errs := make([]error, len(r.targets))
+	var deadline <-chan time.Time
+	stored, gaveUp, calledOff := 0, false, false
+	for left := len(r.targets); left > 0; {
+		select {
+		case <-r.callOff:
+			calledOff, r.callOff = true, nil
+			r.cancel()
+		case <-deadline:
+			gaveUp = true
+			r.cancel()
+		case got := <-results:
+			left--
+			id := r.targets[got.at].ID
+			delete(pending, id)
+			switch errs[got.at] = got.err; {
+			case got.err == nil:
+				stored, r.callOff = stored+1, nil
+			case gaveUp:
+				errs[got.at] = ErrSlow
+				d.Slow.mark(id)
+			}
+			if deadline == nil && left > 0 && stored >= max(r.needed, left) {
+				took := time.Since(r.began)
+				grace := max(r.grace, stragglerFactor*took)
+				if d.Slow.hasAll(pending) {
+					grace = stragglerFactor * took
+				}
+				deadline = time.After(grace - took)
+			}
+		}
+	}
+	if calledOff {
+		return nil
+	}
+	return errs
+}
