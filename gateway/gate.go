@@ -168,7 +168,7 @@ type certificate struct {
 }
 
 func (g *Gate) loadCertificate() error {
-	pair, err := tls.LoadX509KeyPair(g.config.CertFile, g.config.KeyFile)
+	pair, err := credential.LoadKeyPair(g.config.CertFile, g.config.KeyFile)
 	if err != nil {
 		return dfs.Errorf(dfs.Invalid, "--tls-cert and --tls-key must name a certificate and its key, in PEM: %w", err)
 	}

@@ -43,7 +43,7 @@ func (g *Gate) Login(ctx context.Context, text string) (User, error) {
 	if known, ok := g.users.Get(hash); ok {
 		return known, nil
 	}
-	key, err := credential.ParseKey(text)
+	key, err := credential.ParseKey(credential.Clean(text))
 	if err != nil {
 		return User{}, dfs.Errorf(dfs.Unauthenticated, "the password must be a key, as 'dfs admin key new' prints it: %w", err)
 	}
@@ -91,7 +91,7 @@ func (g *Gate) KeyOf(name string) (string, error) {
 }
 
 func (g *Gate) reveal(name string, known bool) (string, error) {
-	if own, err := credential.ParseKey(g.config.Client.Credential); err == nil && string(own.ID) == name {
+	if own, err := credential.ParseKey(credential.Clean(g.config.Client.Credential)); err == nil && string(own.ID) == name {
 		return own.Text(), g.learnFingerprints()
 	}
 	if _, err := dfs.ParseKeyID(name); err != nil {

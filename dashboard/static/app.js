@@ -98,7 +98,7 @@ const focusContent = () => root.querySelector('h1').focus({ preventScroll: true 
 function login() {
   const onsubmit = event => {
     event.preventDefault();
-    const text = new FormData(event.target).get('key').trim();
+    const text = new FormData(event.target).get('key').replace(/[\s\p{Cf}\p{Quotation_Mark}]/gu, ''); // what pasting adds
     // Whatever else was pasted, the secret of the cluster above all, is not to leave the browser.
     if (/^dfs-key-[!-~]+$/i.test(text)) {
       api.key.set(text);

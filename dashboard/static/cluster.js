@@ -22,7 +22,7 @@ function findings({ findings }) {
     return h('li', { 'data-key': `${f.cause} ${f.subject}`, 'data-cause': f.cause, 'data-subject': f.subject },
       badge(tone, word),
       h('div', h('p.reason', sentence(f.reason)), f.advice?.map(advice => h('p.advice', sentence(advice)))));
-  })));
+  })), !has('admin') && note('This advice is for an administrator: your key does not have the admin grant. Pass it on to whoever runs the cluster.'));
 }
 
 const tile = (label, value, ...rest) => h('section.card.tile', h('h2', label), h('p.figure', value), rest);

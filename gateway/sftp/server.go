@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
@@ -80,7 +81,7 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 }
 
 func loadHostKey(file string) (ssh.Signer, error) {
-	text, err := os.ReadFile(file)
+	text, err := credential.ReadPEM(file)
 	if errors.Is(err, fs.ErrNotExist) && file != "" {
 		text, err = makeHostKey(file)
 	}

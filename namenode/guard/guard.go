@@ -82,14 +82,11 @@ func (g *Guard) readFile() (credential.Secrets, error) {
 // Open begins with what the meta-dir has kept, which may be nil like log. Errors:
 // dfs.Invalid when the secret file does not fit the meta-dir.
 func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
-	mode, err := dfs.ModeOf(g.SecretFile != "", g.Insecure, kept)
+	last, err := g.resume(kept)
 	if err != nil {
 		return err
 	}
-	last := &Keyring{File: g.keyring.Load().File, Party: &credential.Party{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
-	if err := g.checkFile(last, last.File); err != nil && !g.AdoptSecret {
-		return err
-	}
+	mode := last.Party.Mode
 	first, err := g.follow(last, last.File)
 	if err != nil {
 		return err
@@ -101,6 +98,25 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 		return nil
 	}
 	return g.Keep(&first.Trust)
+}
+
+// Check returns the refusal of Open, and changes nothing.
+func (g *Guard) Check(kept *dfs.Trust) error {
+	_, err := g.resume(kept)
+	return err
+}
+
+// resume returns the keyring of the last run, if the secret file fits it.
+func (g *Guard) resume(kept *dfs.Trust) (*Keyring, error) {
+	mode, err := dfs.ModeOf(g.SecretFile != "", g.Insecure, kept)
+	if err != nil {
+		return nil, err
+	}
+	last := &Keyring{File: g.keyring.Load().File, Party: &credential.Party{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
+	if err := g.checkFile(last, last.File); err != nil && !g.AdoptSecret {
+		return nil, err
+	}
+	return last, nil
 }
 
 // checkFile refuses a file that lacks the secret in use.

@@ -71,6 +71,19 @@ func Open(path string, id dfs.NodeID) (*Dir, error) {
 	return m, nil
 }
 
+// Check returns the identity that Open would find, or its refusal. It only reads, and takes no lock.
+func Check(path string, id dfs.NodeID) (Identity, error) {
+	if err := mayUse(path); err != nil {
+		return Identity{}, err
+	}
+	if err := owner.CanUseDir(path); err != nil {
+		return Identity{}, dfs.Errorf(dfs.Invalid, "the meta-dir cannot be used: %w; it must be readable and writable for this user", err)
+	}
+	m := &Dir{path: path}
+	err := m.identify(id)
+	return m.identity, err
+}
+
 // Lock makes and locks a directory, whosever it is: whoever brings a
 // namespace back there says whose it becomes.
 func Lock(path string) (*Dir, error) {

@@ -377,7 +377,14 @@ be_operator() {
 }
 
 # stranger runs a command on a machine that has no secret.
-stranger() { DFS_SECRET_FILE="" "$@"; }
+stranger() {
+  local own_secret=${DFS_SECRET_FILE-} status
+  unset DFS_SECRET_FILE
+  "$@"
+  status=$?
+  if [[ $own_secret ]]; then export DFS_SECRET_FILE=$own_secret; fi
+  return "$status"
+}
 
 # start_cluster runs the first page, and puts the cluster under load.
 start_cluster() {

@@ -68,7 +68,7 @@ func (c *cluster) fresh(ctx context.Context, dataNodes int) error {
 		line += " && scripts/quorum.sh start"
 	}
 	if dataNodes > 0 && c.secure != "" { // users have keys, which cost more than the operator's certificate
-		line += ` && DFS_KEY_FILE= dfs admin key new bench --grant admin >"$DFS_HOME"/key`
+		line += ` && dfs --secret-file "$DFS_SECRET_FILE" admin key new bench --grant admin >"$DFS_HOME"/key`
 	}
 	_, _, err := c.run(ctx, line)
 	return err

@@ -109,7 +109,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"--timeout 0s ls", "--timeout"},
 		{"--namenodes junk ls", "http://host:8000"},
 		{"--namenodes , ls", "--namenodes: 0 addresses"},
-		{"--namenodes= ls", "--namenodes: 0 addresses"},
+		{"--namenodes= ls", "--namenodes is empty"},
 		{"--timeout -1s ls", "--timeout"},
 		{"upload --parallel 0 a b", "--parallel: 0 chunks"},
 		{"download --parallel=0 a", "--parallel: 0 chunks"},

@@ -5,17 +5,21 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 )
 
 func (a *app) config() *cobra.Command {
 	return verb.Family("config", "Look at the config files of daemons", &cobra.Command{
 		Use:   "check FILE",
 		Short: "Tell whether the daemons would start with a config file",
-		Long: `Tell whether the daemons would start with a config file and this environment.
-Secret files and certificates are read, so run it as the user of the daemons. No
-port or directory is opened, nobody is called, and nothing is changed: it can run
-beside the daemons. The exit code is 2 when the file will not do.`,
+		Long: `Check whether the daemons of a config file would start on this machine, with this
+environment. It reads secret files, certificates and the identity of each directory,
+so run it as the user of the daemons. It changes nothing and can run beside them.
+
+It does not contact the cluster or find ports that are in use: 'dfs doctor' does.
+The exit code is 2 if a daemon would not start.`,
 		Example: "  dfs config check /etc/dfs/namenode.yaml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -27,6 +31,9 @@ beside the daemons. The exit code is 2 when the file will not do.`,
 				if err := d.Check(); err != nil {
 					return err
 				}
+			}
+			if err := daemon.CheckOverlap(daemons...); err != nil {
+				return arguments.Errorf("%s: %s", args[0], err)
 			}
 			if a.JSON {
 				return a.PrintJSON(map[string]any{"daemons": daemons})

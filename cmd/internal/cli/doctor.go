@@ -42,7 +42,8 @@ has; and 3 when there is neither a daemon nor a directory nor a cluster to check
 		for _, file := range files {
 			exam.Daemons = append(exam.Daemons, a.daemonsOf(file)...)
 		}
-		if a.examineCluster(ctx, &exam); exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
+		note := a.examineCluster(ctx, &exam)
+		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
 			if inquiry.Silent(exam.NoStatus) {
 				return verb.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster answers; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
 			}
@@ -52,7 +53,7 @@ has; and 3 when there is neither a daemon nor a directory nor a cluster to check
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := a.printFindings(findings); err != nil || doctor.Passed(findings) {
+		if err := a.printFindings(findings, note); err != nil || doctor.Passed(findings) {
 			return err
 		}
 		return verb.ErrReported
@@ -75,11 +76,12 @@ func (a *app) daemonsOf(file string) (daemons []doctor.Daemon) {
 	return daemons
 }
 
-func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) {
+// examineCluster returns the inquiry.AdminNote for the advice of the cluster.
+func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []string) {
 	c, err := a.Client(inquiry.Unannounced)
 	if err != nil {
 		exam.NoStatus = err
-		return
+		return nil
 	}
 	defer c.Close()
 	// A status is shared for a moment, so it may be a little older than the question.
@@ -88,9 +90,10 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) {
 	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
 		exam.Status = &status
 	}
+	return inquiry.AdminNote(ctx, admin.New(c), status.Advice)
 }
 
-func (a *app) printFindings(findings []doctor.Finding) error {
+func (a *app) printFindings(findings []doctor.Finding, note []string) error {
 	if a.JSON {
 		return a.PrintJSON(map[string]any{"passed": doctor.Passed(findings), "findings": findings})
 	}
@@ -107,5 +110,6 @@ func (a *app) printFindings(findings []doctor.Finding) error {
 			lines = append(lines, fmt.Sprintf("%21s> %s", "", advice))
 		}
 	}
+	lines = append(lines, note...)
 	return a.PrintLines(append(lines, "", fmt.Sprintf("Failed: %d. Warnings: %d. Good: %d.", counts[doctor.Failed], counts[doctor.Warning], counts[doctor.OK])))
 }

@@ -102,7 +102,7 @@ func TestFlagsOfDaemons(t *testing.T) {
 		{"dev", []string{"--data-port", "70000"}, "--data-port is 70000"},
 		{"dev", []string{"--name-nodes", "0"}, "--name-nodes must be 1 to 9"},
 		{"dev", []string{"--data-nodes", "100"}, "--data-nodes 1 to 99"},
-		{"ls", []string{"--namenodes", ""}, "--namenodes: 0 addresses"},
+		{"ls", []string{"--namenodes", ""}, "--namenodes is empty"},
 		{"ls", []string{"--timeout", "0"}, "--timeout must be above zero"},
 	} {
 		args := append([]string{test.program}, test.args...)

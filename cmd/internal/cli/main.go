@@ -58,7 +58,8 @@ chunks a file consists of, and agree on it among themselves.`)
 	a.addClientVerbs(root)
 	args = a.addMountVerbs(root, args)
 	root.AddCommand(a.console.Commands(&a.Verbose)...)
-	root.AddCommand(a.console.Gateway(a.connectGateway), a.config(), a.doctor())
+	root.AddCommand(verb.OwnChecks(a.console.Gateway(a.connectGateway))...)
+	root.AddCommand(a.config(), a.doctor())
 	return a.run(ctx, root, args)
 }
 
@@ -104,10 +105,10 @@ func (a *app) addClientVerbs(root *cobra.Command) {
 			root.AddCommand(command)
 		}
 	}
-	add("Move data", files.Moving(a.Run)...)
-	add("Look", files.Looking(a.Run)...)
-	add("Change", files.Changing(a.Run)...)
-	add("Protect", files.Protecting(a.Run)...)
+	add("Move data", verb.OwnChecks(files.Moving(a.Run)...)...)
+	add("Look", verb.OwnChecks(files.Looking(a.Run)...)...)
+	add("Change", verb.OwnChecks(files.Changing(a.Run)...)...)
+	add("Protect", verb.OwnChecks(files.Protecting(a.Run)...)...)
 	add("Cluster", slices.Concat(operator.Checks(a.Run), []*cobra.Command{benchmark.Command(a.Run)}, operator.Tools(a.Run, a.console.Version))...)
 	root.AddCommand(a.version(), manCommand(root))
 }

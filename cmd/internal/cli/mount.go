@@ -43,13 +43,16 @@ func fromFstab(args []string) []string {
 	}
 	translated := []string{"mount", args[1], "--root=" + strings.TrimPrefix(args[0], "dfs:")}
 	// These are meant for mount(8), or say what cannot be chosen.
-	ignored := strings.Fields("rw defaults auto noauto nofail _netdev user users nouser owner group comment " +
-		"dev nodev suid nosuid exec async atime noatime nodiratime relatime default_permissions")
+	ignored := strings.Fields("defaults auto noauto nofail _netdev user users nouser owner group comment " +
+		"dev nodev suid nosuid async atime noatime nodiratime relatime default_permissions")
 	var nameNodes []string
 	for _, option := range arguments.SplitList(args[3]) {
 		switch name, value, _ := strings.Cut(option, "="); {
+		case option == "rw" || option == "exec": // as for mount(8), the last one counts
+			opposite := map[string]string{"rw": "--read-only", "exec": "--noexec"}[option]
+			translated = slices.DeleteFunc(translated, func(flag string) bool { return flag == opposite })
 		case slices.Contains(ignored, name) || strings.HasPrefix(strings.ToLower(name), "x-"):
-		case name == "ro":
+		case option == "ro":
 			translated = append(translated, "--read-only")
 		case name == "namenodes": // commas part options, so it comes once for each
 			nameNodes = append(nameNodes, value)
@@ -105,6 +108,9 @@ NameNodes, calls wait for --timeout and then fail with EIO. See docs/connect/mou
 		}
 		if m.foreground && m.logFile != "" {
 			return arguments.Errorf("with --foreground the log goes to standard error; leave --log-file out")
+		}
+		if m.keyFile != "" && a.SecretFile != "" {
+			return arguments.Errorf("--key-file and --secret-file cannot be used together")
 		}
 		m.Dir, a.SecretFile = args[0], cmp.Or(m.keyFile, a.SecretFile)
 		switch {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -45,9 +46,18 @@ func process(t *testing.T, program, script string, args ...string) *exec.Cmd {
 	return command
 }
 
+// defaultSignals lets the processes that a test starts receive SIGHUP and SIGINT, also under nohup
+// or as a background job: a child inherits which signals are ignored, but not which are handled.
+func defaultSignals(t *testing.T) {
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGHUP, syscall.SIGINT)
+	t.Cleanup(func() { signal.Stop(caught) })
+}
+
 // The first signal ends a run in good order, and so does the end of its terminal;
 // a signal that was ignored is no signal.
 func TestSignals(t *testing.T) {
+	defaultSignals(t)
 	for name, test := range map[string]struct {
 		script string
 		send   []syscall.Signal // the last one ends it
@@ -82,6 +92,7 @@ func TestSignals(t *testing.T) {
 
 // A terminal that tells twice that it is gone does not kill what is cleaning up.
 func TestTwoHangups(t *testing.T) {
+	defaultSignals(t)
 	command := process(t, "lingers", `exec "$0"`)
 	stdin, err := command.StdinPipe()
 	if err != nil {

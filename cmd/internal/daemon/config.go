@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"cmp"
-	"crypto/tls"
 	"io"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
@@ -26,12 +25,9 @@ type Description struct {
 	Reserve    int64         `json:"reserve,omitempty"` // bytes of each data disk; 0 for the default, which depends on the disk
 	SecretFile string        `json:"secret_file,omitempty"`
 
-	check func() error
+	flags *settings.Flags
+	check func() error // what only this role knows
 }
-
-// Check does what a start does before it opens a directory or a port: it judges the settings as a
-// whole, and reads the secret file and the certificate. Errors: *arguments.Error.
-func (d Description) Check() error { return d.check() }
 
 // Describe returns the daemons of a config file, in its order. It reads no other file, and changes
 // nothing. Errors: *arguments.Error, with file and line.
@@ -50,7 +46,7 @@ func (c *Console) Describe(file string) ([]Description, error) {
 		if daemons[i], err = describe[section.Role]([]string{"--" + settings.ConfigFlag, file}); err != nil {
 			return nil, err
 		}
-		daemons[i].Role = section.Role
+		daemons[i].Role, daemons[i].flags = section.Role, quiet.settings
 	}
 	return daemons, nil
 }
@@ -60,11 +56,17 @@ func (c *Console) describeNameNode(args []string) (Description, error) {
 	if err != nil {
 		return Description{}, err
 	}
-	flags, full := c.settings, config.WithDefaults()
+	full := config.WithDefaults()
 	d := Description{
 		ID: string(full.ID), Listen: []string{full.Addr, full.RaftAddr}, URL: full.Advertise, RaftAddr: full.RaftAdvertise,
 		NameNodes: full.Join, Dirs: []string{full.MetaDir}, BackupDir: full.BackupDir, SecretFile: full.SecretFile,
-		check: func() error { _, err := namenode.New(config); return flags.Locate(err) },
+		check: func() error {
+			n, err := namenode.New(config)
+			if err != nil {
+				return err
+			}
+			return firstOf(n.Check(), checkAuditFile("-audit-file", full.AuditFile, full.MetaDir))
+		},
 	}
 	for _, peer := range full.Peers {
 		d.NameNodes = append(d.NameNodes, peer.URL)
@@ -74,11 +76,16 @@ func (c *Console) describeNameNode(args []string) (Description, error) {
 
 func (c *Console) describeDataNode(args []string) (Description, error) {
 	config, err := c.dataNodeConfig(args)
-	flags := c.settings
 	return Description{
 		ID: string(config.ID), Listen: []string{config.Addr}, URL: config.Self, NameNodes: config.NameNodes,
 		Dirs: config.DataDirs, Reserve: config.Reserve, SecretFile: config.SecretFile,
-		check: func() error { _, err := datanode.New(config); return flags.Locate(err) },
+		check: func() error {
+			d, err := datanode.New(config)
+			if err != nil {
+				return err
+			}
+			return d.Check()
+		},
 	}, err
 }
 
@@ -94,17 +101,14 @@ func (c *Console) describeGateway(args []string) (Description, error) {
 	if err := g.configure(command); err != nil {
 		return Description{}, err
 	}
-	flags, gate := c.settings, &g.faces.gate
 	value := func(name string) string { return command.Flag(name).Value.String() }
 	d := Description{
 		NameNodes: arguments.SplitList(value("namenodes")), SecretFile: cmp.Or(value("secret-file"), arguments.EnvOr(arguments.SecretFileVariable, "")),
 		check: func() error {
-			if gate.CertFile != "" {
-				if _, err := tls.LoadX509KeyPair(gate.CertFile, gate.KeyFile); err != nil {
-					return flags.Locate(arguments.Errorf("--tls-cert and --tls-key must name a certificate and its key, in PEM: %s", err))
-				}
+			if err := connect(command, &g.faces.gate); err != nil {
+				return err
 			}
-			return flags.Locate(connect(command, gate))
+			return g.faces.check()
 		},
 	}
 	for _, address := range []string{g.faces.s3, g.faces.webdav, g.faces.sftp, g.faces.metrics} {

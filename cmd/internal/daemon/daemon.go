@@ -227,7 +227,7 @@ func (c *Console) newDaemonFlags(role settings.Role, synopsis string, lists ...s
 // access adds the flags that say whom a daemon answers and dials. What is what its secret
 // file holds.
 func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
-	f.StringVar(secretFile, "secret-file", os.Getenv(arguments.SecretFileVariable), "`file` with "+what+"; without it only this machine is answered; its default is $"+arguments.SecretFileVariable)
+	f.StringVar(secretFile, "secret-file", arguments.EnvOr(arguments.SecretFileVariable, ""), "`file` with "+what+"; without it only this machine is answered; its default is $"+arguments.SecretFileVariable)
 	f.BoolVar(insecure, "insecure", false, "let everybody on the network do everything; with -secret-file, until 'dfs admin secure require'")
 	f.BoolVar(linkLocal, "allow-link-local", false, "also dial link-local addresses, where clouds hand out credentials; backups to S3 need it to use the role of the machine")
 }
@@ -258,6 +258,9 @@ func (f *daemonFlags) parse(args []string, stdout io.Writer, version string, zer
 	}
 	if err := f.fill(); err != nil {
 		return err
+	}
+	if name, set := arguments.LookupEnv(arguments.SecretFileVariable); set && name == "" && !f.settings.Set.Changed("secret-file") {
+		return arguments.Empty("$" + arguments.SecretFileVariable) // the daemon would run without a secret
 	}
 	if dfs.CheckLogLevel(f.logLevel) != nil {
 		return f.settings.Locate(arguments.Errorf("-log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel))

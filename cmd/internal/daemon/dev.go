@@ -49,7 +49,12 @@ in a temporary directory, which is removed at the end.`,
 		if flags.nameNodes < 1 || flags.nameNodes > 9 || flags.dataNodes < 1 || flags.dataNodes > 99 {
 			return arguments.Errorf("--name-nodes must be 1 to 9 and --data-nodes 1 to 99")
 		}
-		if err := flags.check(command.Flags().Changed("dir")); err != nil {
+		for _, name := range []string{"namenodes", "cluster", "secret-file"} {
+			if f.Changed(name) {
+				return arguments.Errorf("--%s has no effect here: 'dfs dev' runs a cluster of its own, without a secret", name)
+			}
+		}
+		if err := flags.check(); err != nil {
 			return err
 		}
 		return c.runDev(command.Context(), flags, *verbose)
@@ -58,10 +63,7 @@ in a temporary directory, which is removed at the end.`,
 }
 
 // check finds ports that there are not.
-func (f devFlags) check(dirGiven bool) error {
-	if dirGiven && f.dir == "" {
-		return arguments.Errorf("--dir is empty: give it a value, or leave it away")
-	}
+func (f devFlags) check() error {
 	for _, ports := range []struct {
 		name        string
 		first, many int

@@ -13,12 +13,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// adapt makes a flag read sizes and durations as every subcommand does.
+// adapt makes a flag read sizes and durations as every subcommand does, and notice a list that is
+// given twice.
 func (f *daemonFlags) adapt(one *flag.Flag) {
 	if duration, ok := arguments.AsDuration(one.Value); ok {
 		one.Value = duration
 	} else if memory, ok := one.Value.(*admission.Memory); ok {
 		one.Value = &memoryFlag{memory}
+	} else if slices.Contains(f.settings.Lists, one.Name) {
+		one.Value = &arguments.Text{Value: one.Value}
 	}
 }
 
@@ -50,7 +53,7 @@ func (f *daemonFlags) checkGiven(zeroIsOff ...string) (err error) {
 		switch value := getter.Get().(type) {
 		case string:
 			if strings.TrimSpace(value) == "" {
-				err = arguments.Errorf("-%s is empty: give it a value, or leave it away", given.Name)
+				err = arguments.Empty("-" + given.Name)
 			}
 			return
 		case time.Duration:

@@ -110,7 +110,7 @@ func (g *gatewayCommand) sftpFlags(f *pflag.FlagSet, prefix string) {
 func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && f.Value.String() == "" {
-			err = arguments.Errorf("--%s is empty: give it a value, or leave it away", f.Name)
+			err = arguments.Empty("--" + f.Name)
 		}
 	})
 	f := &g.faces

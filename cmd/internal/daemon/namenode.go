@@ -129,7 +129,9 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	if config.FinalizeAfter == 0 {
 		config.FinalizeAfter = namenode.ByHand
 	}
-	config.Join = arguments.SplitList(join)
+	if config.Join = arguments.SplitList(join); join != "" && len(config.Join) == 0 { // it would found a cluster of its own
+		return config, f.settings.Locate(arguments.Errorf("-join lists no NameNode"))
+	}
 	if peers != "" {
 		var err error
 		if config.Peers, err = cluster.ParsePeers(peers); err != nil {

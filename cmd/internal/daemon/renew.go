@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,8 +59,15 @@ func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, 
 		return nil, arguments.Errorf("%s; -help lists the flags", arguments.PlainError(err))
 	case len(rest) != positional:
 		return nil, arguments.Errorf("besides the flags there are to be %d arguments, not %d; -help says more", positional, len(rest))
+	case slices.Contains(rest, ""):
+		return nil, arguments.Errorf("FILE is empty: name a backup")
 	}
-	return rest, nil
+	f.Visit(func(given *flag.Flag) {
+		if _, text := given.Value.(flag.Getter); text && strings.TrimSpace(given.Value.String()) == "" {
+			err = arguments.Empty("-" + given.Name)
+		}
+	})
+	return rest, err
 }
 
 func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
@@ -106,11 +114,18 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 
 func (c *Console) recoverNameNode(ctx context.Context, args []string) error {
 	var config renewal.RecoverConfig
-	var id, others string
+	var id string
 	f := flag.NewFlagSet("namenode recover", flag.ContinueOnError)
 	f.StringVar(&id, "id", "", "`ID` of the NameNode")
 	f.StringVar(&config.MetaDir, "meta-dir", "", "its `directory`")
-	f.StringVar(&others, "others", "", "`list` of meta-dirs, or Raft addresses, of other NameNodes of the group: none of them may know more")
+	f.Func("others", "comma-separated `list` of the meta-dirs or Raft addresses of other NameNodes; none of them may have a newer log", func(list string) error {
+		others := arguments.SplitList(list)
+		if len(others) == 0 {
+			return errors.New("it lists no NameNode")
+		}
+		config.Others = append(config.Others, others...)
+		return nil
+	})
 	if _, err := c.parseRenewal(f, recoverSynopsis, args, 0); err != nil {
 		return unlessHelp(err)
 	}
@@ -118,9 +133,6 @@ func (c *Console) recoverNameNode(ctx context.Context, args []string) error {
 		return err
 	}
 	config.ID = dfs.NodeID(id)
-	if others != "" {
-		config.Others = strings.Split(others, ",")
-	}
 	renewed, err := renewal.Recover(ctx, config)
 	if err != nil {
 		return err

@@ -47,7 +47,7 @@ func ReadSecrets(name string) (Secrets, error) {
 // with # are passed over.
 func ParseSecrets(text string) (s Secrets, err error) {
 	for number, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+		if line = Clean(line); line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		if err := s.add(line); err != nil {
@@ -79,8 +79,8 @@ func (s *Secrets) add(line string) error {
 
 // ReadPrivate reads a small file that nobody else may read.
 func ReadPrivate(name string) (string, error) {
-	if strings.HasPrefix(name, secretPrefix) || strings.HasPrefix(name, joinPrefix) || strings.HasPrefix(name, keyPrefix) {
-		return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(name))
+	if text := Clean(name); strings.HasPrefix(text, secretPrefix) || strings.HasPrefix(text, joinPrefix) || strings.HasPrefix(text, keyPrefix) {
+		return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(text))
 	}
 	file, err := owner.OpenFile(name, maxFile)
 	if err != nil {

@@ -33,7 +33,7 @@ func (*Party) Format(f fmt.State, _ rune) { conceal(f, "credentials") }
 // ParseParty reads what a user has: a key, the lines of a secret file (the operator), the
 // fingerprint of a cluster (no key), or "" for nothing. Errors: dfs.Invalid.
 func ParseParty(text string) (*Party, error) {
-	text = strings.ToLower(strings.TrimSpace(text))
+	text = strings.ToLower(Clean(text))
 	switch {
 	case text == "":
 		return new(Party), nil

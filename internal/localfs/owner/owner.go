@@ -182,7 +182,7 @@ func named(kind string, id dfs.NodeID) string {
 
 func (d *Directory) contents() []string {
 	var held []string
-	if d.chunks && d.holdsChunks() {
+	if d.HasChunks() {
 		held = append(held, "chunks")
 	}
 	if d.raft {

@@ -2,7 +2,6 @@ package arguments
 
 import (
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -45,7 +44,7 @@ func PlainError(err error) string {
 // EnvOr returns the value of a variable, also an empty one, which is not the same
 // as none.
 func EnvOr(name, fallback string) string {
-	if value, there := os.LookupEnv(name); there {
+	if value, there := LookupEnv(name); there {
 		return value
 	}
 	return fallback

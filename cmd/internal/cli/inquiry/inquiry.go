@@ -3,6 +3,8 @@ package inquiry
 import (
 	"context"
 	"fmt"
+	"regexp"
+	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -140,4 +142,19 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 		return true
 	}
+}
+
+// AdminNote returns a line to print under advice that names commands for administrators, or none
+// when the caller may run them, or the cluster does not say.
+func AdminNote(ctx context.Context, c *admin.Client, advice []string) []string {
+	if !slices.ContainsFunc(advice, regexp.MustCompile(`dfs (admin|fsck|namenode|du|trash)\b`).MatchString) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	who, err := c.Whoami(ctx, admin.Stale)
+	if err != nil || who.Key == nil || slices.Contains(who.Key.Grants, "admin") {
+		return nil
+	}
+	return []string{fmt.Sprintf("This advice is for an administrator: key %s does not have the admin grant. Pass it on to whoever runs the cluster.", who.Key.ID)}
 }

@@ -109,8 +109,6 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 func checkBackupFile(path string) error {
 	info, err := os.Stat(path)
 	switch {
-	case path == "":
-		return arguments.Errorf("FILE is empty: name one, or - for standard output")
 	case err == nil && info.IsDir():
 		return arguments.Errorf("%s is a directory: name a file in it", path)
 	case err == nil && !info.Mode().IsRegular(): // what was not verified to its end is no backup

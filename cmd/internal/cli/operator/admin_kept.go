@@ -35,7 +35,7 @@ brought back, so nobody deletes them.
 	command.Flags().Int64Var(&lose, "yes-i-lose", -1, "how many chunks are lost by that; must be the exact number")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		switch {
-		case !remove && lose >= 0:
+		case !remove && command.Flags().Changed(loseFlag):
 			return arguments.Errorf("--yes-i-lose goes with --delete")
 		case remove && lose < 0:
 			return arguments.Errorf("--delete needs --yes-i-lose N, with the number of chunks that `dfs admin kept` lists")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -107,6 +108,14 @@ func checkKey(args []string) error {
 	return err
 }
 
+// checkSeparate refuses a list of grants in one argument, which would be read as one odd path.
+func checkSeparate(grants []string) error {
+	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own):/|,(admin|metrics)$`).MatchString); i >= 0 {
+		return arguments.Errorf("%q looks like several grants: give each one separately", grants[i])
+	}
+	return nil
+}
+
 // printChange says who does not know of a change yet, and then what came of it.
 func printChange(run *verb.Run, change admin.Change, err error, format string, args ...any) error {
 	if err != nil {
@@ -138,7 +147,7 @@ func keyNew(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			if err := cmp.Or(checkKey(append(args, key.Grants...)), run.MakeOutputPrivate()); err != nil {
+			if err := cmp.Or(checkKey(append(args, key.Grants...)), checkSeparate(key.Grants), run.MakeOutputPrivate()); err != nil {
 				return err
 			}
 			key.ID = args[0]
@@ -230,7 +239,7 @@ func adminGrant(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin grant alice read:/reports\n  dfs admin grant anonymous read:/pub",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			if err := checkKey(args); err != nil {
+			if err := cmp.Or(checkKey(args), checkSeparate(args[1:])); err != nil {
 				return err
 			}
 			change, err := c.Grant(ctx, args[0], args[1:]...)

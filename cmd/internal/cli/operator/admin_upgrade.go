@@ -23,13 +23,8 @@ The exit code is 0 when there is nothing to do, 1 when not all daemons are
 upgraded yet or somebody has to finalize, and 3 when nobody answers.`
 
 func adminUpgrade(run *verb.Run) *cobra.Command {
-	command := &cobra.Command{
-		Use:   "upgrade",
-		Short: "Show and finish an upgrade",
-		Long:  "Show and finish an upgrade.\n\n" + upgradeHelp,
-		Args:  cobra.NoArgs,
-		RunE:  func(command *cobra.Command, _ []string) error { return command.Help() },
-	}
+	command := verb.Family("upgrade", "Show and finish an upgrade")
+	command.Long = command.Short + ".\n\n" + upgradeHelp
 	command.AddCommand(&cobra.Command{
 		Use:     "status",
 		Short:   "Show the versions of all daemons, and whether there is a way back",

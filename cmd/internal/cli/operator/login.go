@@ -62,13 +62,15 @@ Scripts need no login: they set DFS_KEY_FILE or DFS_KEY, and DFS_NAMENODES.`,
 	}
 }
 
-// readKey reads one line from standard input.
+// readKey reads the first line of standard input that is not blank.
 func readKey(ctx context.Context, run *verb.Run) (credential.Key, error) {
 	var line string
 	read := make(chan error, 1)
 	go func() { // ends with the process, if nobody types
 		var err error
-		line, err = bufio.NewReader(io.LimitReader(run.Stdin, maxKeyInput)).ReadString('\n')
+		for input := bufio.NewReader(io.LimitReader(run.Stdin, maxKeyInput)); line == "" && err == nil; line = credential.Clean(line) {
+			line, err = input.ReadString('\n')
+		}
 		read <- err
 	}()
 	select {

@@ -47,7 +47,7 @@ been started).
 				}
 				err = run.PrintJSON(map[string][]admin.Node{"nodes": nodes})
 			} else {
-				err = printNodes(run, nodes, append(warnIfOpen(ctx, c), problems...))
+				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, inquiry.AdminNote(ctx, c, problems)))
 			}
 			if err == nil && (old || len(problems) > 0) {
 				return verb.ErrReported

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -46,7 +45,11 @@ NameNode or the operator.`,
 }
 
 func readSecrets(run *verb.Run) (credential.Secrets, error) {
-	return credential.ReadSecrets(cmp.Or(run.SecretFile, os.Getenv(arguments.SecretFileVariable), verb.UsualSecretFile))
+	name := cmp.Or(run.SecretFile, arguments.EnvOr(arguments.SecretFileVariable, verb.UsualSecretFile))
+	if name == "" {
+		return credential.Secrets{}, arguments.Empty("$" + arguments.SecretFileVariable)
+	}
+	return credential.ReadSecrets(name)
 }
 
 func secretShow(run *verb.Run) *cobra.Command {

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -48,6 +49,7 @@ The exit code is 0 when it is healthy, 1 when it is not, and 3 when nobody answe
 				s := screen.Screen{Colour: run.Colours()}
 				s.Status(&status)
 				_, err = io.WriteString(run.Stdout, s.String())
+				err = cmp.Or(err, run.PrintLines(inquiry.AdminNote(ctx, c, status.Advice)))
 			}
 			if err == nil && status.State != health.Healthy {
 				return verb.ErrReported

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
@@ -106,17 +105,23 @@ func (r *Run) destination() (config client.Config, err error) {
 	return config, err
 }
 
-// credential returns the text of the credential, "" for none, and where it comes from.
+// credential returns the text of the credential, "" for none, and where it comes from. The first
+// source that is set counts, and is refused when it is empty: the next one may be the operator's.
 func (r *Run) credential(login logins.Cluster) (text, source string, isFile bool, err error) {
-	fromEnvironment := cmp.Or(os.Getenv(KeyFileVariable), os.Getenv(arguments.SecretFileVariable))
-	switch {
+	variable, value := firstSet(keyVariable, KeyFileVariable, arguments.SecretFileVariable)
+	switch inEnvironment := r.Cluster == "" && variable != ""; {
 	case r.SecretFile != "":
 		source = r.SecretFile
-	case r.Cluster == "" && os.Getenv(keyVariable) != "":
-		return os.Getenv(keyVariable), "$" + keyVariable, false, nil
-	case r.Cluster == "" && fromEnvironment != "":
-		source = fromEnvironment
-	case login.NameNodes != nil:
+	case inEnvironment && credential.Clean(value) == "":
+		return "", "", false, arguments.Empty("$" + variable)
+	case inEnvironment && variable == keyVariable:
+		return value, "$" + keyVariable, false, nil
+	case inEnvironment:
+		source = value
+	case login.NameNodes != nil || login.Key != "":
+		if credential.Clean(login.Key) == "" {
+			return "", "", false, dfs.Errorf(dfs.Invalid, "the key in %s is empty; run 'dfs login' again", logins.Path())
+		}
 		return login.Key, "the key in " + logins.Path(), false, nil
 	default:
 		if usual, err := credential.ReadSecrets(UsualSecretFile); err != nil || len(usual.All) == 0 {
@@ -124,8 +129,18 @@ func (r *Run) credential(login logins.Cluster) (text, source string, isFile bool
 		}
 		source = UsualSecretFile
 	}
-	if text, err = credential.ReadPrivate(source); err == nil && strings.TrimSpace(text) == "" {
-		err = dfs.Errorf(dfs.Invalid, "%s is empty, where a key or a secret is needed", source)
+	if text, err = credential.ReadPrivate(source); err == nil && credential.Clean(text) == "" {
+		err = dfs.Errorf(dfs.Invalid, "%s is empty; it should contain a key or a secret", source)
 	}
 	return text, source, true, err
+}
+
+// firstSet returns the first of these variables that is set, "" for none.
+func firstSet(names ...string) (name, value string) {
+	for _, name := range names {
+		if value, set := arguments.LookupEnv(name); set {
+			return name, value
+		}
+	}
+	return "", ""
 }

@@ -1,6 +1,10 @@
 package verb
 
 import (
+	"fmt"
+	"slices"
+	"strings"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -8,21 +12,101 @@ import (
 )
 
 // AdaptFlags makes every duration flag of a command and its subcommands read what
-// arguments.ParseDuration reads. Run.Execute calls it.
+// arguments.ParseDuration reads, and every string flag notice repeats. Run.Execute calls it.
 func AdaptFlags(command *cobra.Command) {
-	adapt := func(flag *pflag.Flag) {
-		duration, ok := arguments.AsDuration(flag.Value)
-		if !ok {
-			return
-		}
-		flag.Value = duration
-		if flag.DefValue == "0s" { // the help shows no default of 0
-			flag.DefValue = "0"
-		}
-	}
 	command.Flags().VisitAll(adapt)
 	command.PersistentFlags().VisitAll(adapt)
 	for _, subcommand := range command.Commands() {
 		AdaptFlags(subcommand)
 	}
+}
+
+func adapt(flag *pflag.Flag) {
+	if duration, ok := arguments.AsDuration(flag.Value); ok {
+		flag.Value = duration
+		if flag.DefValue == "0s" { // the help shows no default of 0
+			flag.DefValue = "0"
+		}
+	} else if fmt.Sprintf("%T", flag.Value) == "*pflag.stringValue" { // a type of our own may collect its values
+		flag.Value = &arguments.Text{Value: flag.Value}
+	}
+}
+
+const ownChecks = "own-checks" // an annotation
+
+// OwnChecks marks commands that validate their own arguments and flags, because some may be empty
+// or repeated. For all other commands, Run.Execute refuses both.
+func OwnChecks(commands ...*cobra.Command) []*cobra.Command {
+	for _, command := range commands {
+		if command.Annotations == nil {
+			command.Annotations = make(map[string]string)
+		}
+		command.Annotations[ownChecks] = "true"
+		OwnChecks(command.Commands()...)
+	}
+	return commands
+}
+
+// checkArguments refuses what would be dropped or replaced by a default. A global flag may be
+// repeated, so that a wrapper script can set a default for it.
+func (r *Run) checkArguments(command *cobra.Command, args []string) (err error) {
+	if command.DisableFlagParsing {
+		return nil
+	}
+	strict := command.Annotations[ownChecks] == ""
+	if i := slices.Index(args, ""); strict && i >= 0 {
+		return arguments.Errorf("argument %d is empty; usage: %s", i+1, command.UseLine())
+	}
+	command.Flags().Visit(func(flag *pflag.Flag) {
+		global := command.Root().PersistentFlags().Lookup(flag.Name) == flag
+		text, isText := flag.Value.(*arguments.Text)
+		switch repeated := isText && text.Repeated(); {
+		case err != nil:
+		case (strict || global) && isEmpty(flag.Value):
+			err = arguments.Empty("--" + flag.Name)
+		case repeated && strict && !global:
+			err = arguments.Errorf("--%s is given twice with different values: give it once", flag.Name)
+		case repeated:
+			r.Notice(fmt.Sprintf("--%s is given more than once; only the last value is used", flag.Name))
+		}
+	})
+	return err
+}
+
+func isEmpty(value pflag.Value) bool {
+	if list, ok := value.(pflag.SliceValue); ok {
+		return len(list.GetSlice()) == 0 || slices.Contains(list.GetSlice(), "")
+	}
+	return value.Type() == "string" && strings.TrimSpace(value.String()) == ""
+}
+
+// refuseUnknown returns a function that tells whether the help of a group of subcommands was asked
+// for in place of one that does not exist. Cobra would print that help and report success.
+func refuseUnknown(root *cobra.Command) (refusal func() error) {
+	var err error
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(command *cobra.Command, args []string) {
+		if rest := command.Flags().Args(); command.HasSubCommands() && len(rest) > 0 {
+			meant, _, _ := command.Find(rest) // as in "dfs --help ls"
+			if meant == command || !command.Flags().Changed("help") {
+				err = unknownSubcommand(command, rest)
+				return
+			}
+			command = meant
+		}
+		help(command, args)
+	})
+	return func() error { return err }
+}
+
+// unknownSubcommand is the cobra.PositionalArgs of a command that only has subcommands.
+func unknownSubcommand(command *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	command.SuggestionsMinimumDistance = 2
+	if meant := command.SuggestionsFor(args[0]); len(meant) > 0 && args[0] != "" {
+		return arguments.Errorf("unknown command %q for %q; did you mean %s?", args[0], command.CommandPath(), strings.Join(meant, " or "))
+	}
+	return arguments.Errorf("unknown command %q for %q", args[0], command.CommandPath())
 }

@@ -3,6 +3,7 @@ package verb
 import (
 	"context"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
@@ -50,15 +51,26 @@ func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	printed := &output{w: r.Stdout}
 	r.Stdout = printed
 	started := false // the command line was right and a verb has begun
-	root.PersistentPreRun = func(*cobra.Command, []string) { started = true }
+	root.PersistentPreRunE = func(command *cobra.Command, args []string) error {
+		started = true
+		return r.checkArguments(command, args)
+	}
+	unknown := refuseUnknown(root)
 	AdaptFlags(root)
 	root.SetArgs(args)
 	root.SetIn(r.Stdin)
 	root.SetOut(r.Stdout)
 	root.SetErr(r.Stderr)
 	command, err := root.ExecuteContextC(ctx)
+	if unknown() != nil {
+		err, started = unknown(), false
+	}
 	if err != nil && !started {
-		err = arguments.Errorf("%s; see `%s --help`", arguments.PlainError(err), command.CommandPath())
+		mistake := arguments.PlainError(err)
+		if !strings.HasSuffix(mistake, "?") {
+			mistake += ";"
+		}
+		err = arguments.Errorf("%s see `%s --help`", mistake, command.CommandPath())
 	}
 	return r.ExitCode(printed.outcome(err))
 }
@@ -66,7 +78,7 @@ func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) i
 // Family makes a command that only has others below it.
 func Family(name, short string, commands ...*cobra.Command) *cobra.Command {
 	command := &cobra.Command{
-		Use: name, Short: short, Args: cobra.NoArgs,
+		Use: name, Short: short, Args: unknownSubcommand,
 		RunE: func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
 	command.AddCommand(commands...)

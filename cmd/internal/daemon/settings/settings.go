@@ -52,7 +52,7 @@ func (f *Flags) Fill() (err error) {
 		variable := Variable(f.Role, flag.Name)
 		if flag.Changed {
 			f.origins[flag.Name] = ""
-		} else if value, there := os.LookupEnv(variable); there && err == nil {
+		} else if value, there := arguments.LookupEnv(variable); there && err == nil {
 			err = f.set(flag, value, "$"+variable)
 		}
 	})
@@ -61,7 +61,7 @@ func (f *Flags) Fill() (err error) {
 		return err
 	}
 	if f.file = config.Value.String(); f.file == "" {
-		return f.Locate(arguments.Errorf("-%s is empty: give it a value, or leave it away", ConfigFlag))
+		return f.Locate(arguments.Empty("-" + ConfigFlag))
 	}
 	sections, err := Read(f.file)
 	if err != nil {
@@ -155,5 +155,16 @@ func (f *Flags) Strays() (names []string) {
 			names = append(names, name)
 		}
 	}
+	return names
+}
+
+// Repeated returns the lists that stood on the command line more than once. Only the last value
+// counts, so that a wrapper script can set a default.
+func (f *Flags) Repeated() (names []string) {
+	f.Set.VisitAll(func(flag *pflag.Flag) {
+		if text, ok := flag.Value.(*arguments.Text); ok && text.Repeated() && slices.Contains(f.Lists, flag.Name) {
+			names = append(names, "-"+flag.Name)
+		}
+	})
 	return names
 }

@@ -1,0 +1,82 @@
+package datanode
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Check returns what Open would refuse in the data directories, the secret and the list of
+// NameNodes. It only reads and takes no lock, so it may run beside a DataNode that uses the directories.
+func (d *DataNode) Check() error {
+	own, err := checkDirs(d.config.ID, d.config.DataDirs)
+	if err != nil {
+		return err
+	}
+	if _, err := dfs.ModeOf(d.config.SecretFile != "", d.config.Insecure, own.Trust); err != nil {
+		return err
+	}
+	caller, err := leader.New(leader.Config{Endpoints: d.config.NameNodes, Setting: "-namenode"})
+	if err == nil {
+		caller.Close()
+	}
+	return err
+}
+
+// checkDirs returns the identity that the directories agree on. Like a start, it accepts the loss
+// of a disk that another directory has a record of.
+func checkDirs(id dfs.NodeID, dirs []string) (identity.Identity, error) {
+	var found []identity.Found
+	faults := make([]error, len(dirs))
+	for i, dir := range dirs {
+		document, err := readDir(dir)
+		switch {
+		case err == nil:
+			found = append(found, identity.Found{Dir: dir, Document: document})
+		case dfs.CodeOf(err) == dfs.Conflict:
+			return identity.Identity{}, err
+		case !errors.Is(err, errNewDir):
+			faults[i] = err
+		}
+	}
+	own, known, err := identity.Agree(id, found)
+	if err != nil {
+		return own, err
+	}
+	for i, fault := range faults {
+		path, _ := filepath.Abs(dirs[i]) // "" is in no record
+		if fault != nil && !slices.ContainsFunc(known, func(r identity.Record) bool { return r.Dir == path }) {
+			return own, fault
+		}
+	}
+	return own, nil
+}
+
+var errNewDir = errors.New("the data directory is new")
+
+func readDir(dir string) (document identity.Document, err error) {
+	content, err := owner.Look(dir)
+	if err != nil {
+		return document, disk.Unreadable(dir, err)
+	}
+	if err := content.ForDataNode(); err != nil {
+		return document, err
+	}
+	if err := owner.CanUseDir(dir); err != nil {
+		return document, disk.Unreadable(dir, err)
+	}
+	switch document, err = identity.Read(dir); {
+	case !errors.Is(err, fs.ErrNotExist):
+		return document, err
+	case content.HasChunks():
+		return document, dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir", dir, identity.File)
+	}
+	return document, errNewDir
+}
