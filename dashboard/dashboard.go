@@ -80,9 +80,9 @@ type route struct {
 func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 	d := &Dashboard{
 		host: host, logger: logger, ctx: ctx,
-		calls:     admission.NewPlaces("calls of the dashboard", maxCalls),
+		calls:     admission.NewPlaces("dashboard requests", maxCalls),
 		streams:   admission.NewPlaces("open dashboards", maxStreams),
-		transfers: admission.NewPlaces("transfers of the dashboard", maxTransfers),
+		transfers: admission.NewPlaces("dashboard transfers", maxTransfers),
 	}
 	// They fail only for a size below 1.
 	d.clients, _ = lru.NewWithEvict(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
@@ -168,7 +168,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer, err := d.serve(c)
 	if c.answered {
 		if err != nil {
-			d.logger.Debug("an answer is cut off", "route", dfs.Printable(r.URL.Path), "error", err)
+			d.logger.Debug("a response was cut off", "route", dfs.Printable(r.URL.Path), "error", err)
 			panic(http.ErrAbortHandler) // a part of a file must not look like all of it
 		}
 		return
@@ -283,7 +283,7 @@ func (d *Dashboard) serveFile(c *call) error {
 	}
 	content, err := static.ReadFile("static/" + name)
 	if err != nil || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
-		return dfs.Errorf(dfs.NotFound, "the dashboard has no %.20s %.200q; it begins at /", c.r.Method, c.r.URL.Path)
+		return dfs.Errorf(dfs.NotFound, "the dashboard has no %.20s %.200q; its start page is /", c.r.Method, c.r.URL.Path)
 	}
 	h := c.w.Header()
 	h.Set("Content-Security-Policy", policy(d.origins(c.r)))

@@ -187,7 +187,7 @@ func (d *Dashboard) restoreSnapshot(c *call) (any, error) {
 			return nil, err
 		}
 		if differences++; differences > maxDifferences {
-			return nil, dfs.Errorf(dfs.TooLarge, "more than %d names differ from the snapshot; go back to it with 'dfs snapshot restore'", maxDifferences)
+			return nil, dfs.Errorf(dfs.TooLarge, "more than %d names differ from the snapshot; restore it with 'dfs snapshot restore'", maxDifferences)
 		}
 	}
 	return nil, c.client.RestoreSnapshot(d.ctx, c.path(), name)
@@ -235,7 +235,7 @@ func (c *call) number(name string) (int64, error) {
 	text := cmp.Or(c.query.Get(name), "0")
 	n, err := strconv.ParseUint(text, 10, 62)
 	if err != nil {
-		return 0, dfs.Errorf(dfs.Invalid, "%s is a whole number from 0 on, not %.40q", name, text)
+		return 0, dfs.Errorf(dfs.Invalid, "%s must be a whole number, 0 or more, not %.40q", name, text)
 	}
 	return int64(n), nil
 }

@@ -130,7 +130,7 @@ func (d *Dashboard) admit(c *call) error {
 // connect gives a call the client of its key.
 func (d *Dashboard) connect(c *call) error {
 	if d.ctx.Err() != nil {
-		return dfs.Errorf(dfs.Unavailable, "this NameNode is stopping; ask another one")
+		return dfs.Errorf(dfs.Unavailable, "this NameNode is stopping; use another one")
 	}
 	hash := sha256.Sum256([]byte(c.key))
 	own, known := d.clients.Get(hash)

@@ -33,27 +33,27 @@ func (j *judge) dataNodes() {
 }
 
 func (j *judge) dataNode(n *DataNode) {
-	start := fmt.Sprintf("On %s, see why with `journalctl -u dfs-datanode -n 20`, and start it with `systemctl start dfs-datanode`.", hostOf(n.ID, n.URL))
-	forget := fmt.Sprintf("If it is gone for good, take it off the list with `dfs admin forget %s`.", n.ID)
+	start := fmt.Sprintf("On %s, find the cause with `journalctl -u dfs-datanode -n 20`, and start it with `systemctl start dfs-datanode`.", hostOf(n.ID, n.URL))
+	forget := fmt.Sprintf("If it is permanently lost, remove it with `dfs admin forget %s`.", n.ID)
 	switch {
 	case n.Service == "drained":
 		j.add(DataNodeDrained, Healthy, n.ID, fmt.Sprintf("DataNode %s is drained: it holds nothing that is needed.", n.ID),
-			fmt.Sprintf("Switch it off and run `dfs admin forget %s`, or put it back into service with `dfs admin undrain %s`.", n.ID, n.ID))
+			fmt.Sprintf("Shut it down and run `dfs admin forget %s`, or put it back into service with `dfs admin undrain %s`.", n.ID, n.ID))
 	case n.Unreachable != "" && (n.answers() || n.Refused):
-		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s reports, but cannot be reached: %s.", n.ID, n.Unreachable),
-			"Open its port in the firewall, or set its -self to a URL that all reach; `dfs nodes` shows when that has helped.")
+		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s sends heartbeats, but cannot be reached: %s.", n.ID, n.Unreachable),
+			"Open its port in the firewall, or set its -self to a URL that every node can reach; `dfs nodes` shows the result.")
 	case n.State == "down" && n.Healed:
-		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and all that it held has its replicas elsewhere.", n.ID), start, forget)
+		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and its chunks are fully re-replicated.", n.ID), start, forget)
 	case n.State == "down":
 		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), start)
 	case n.Unreported:
 		j.add(NotSurveyed, Repairing, n.ID, fmt.Sprintf("The cluster was restored or recovered, and what DataNode %s holds is not confirmed yet.", n.ID),
 			fmt.Sprintf("If it runs, ask again in a moment. Otherwise start it on %s: `systemctl start dfs-datanode`.", hostOf(n.ID, n.URL)))
 	case n.State == "suspect":
-		j.add(DataNodeSilent, Repairing, n.ID, fmt.Sprintf("DataNode %s has fallen silent. If it stays so, its chunks are copied from their other replicas.", n.ID), start)
+		j.add(DataNodeSilent, Repairing, n.ID, fmt.Sprintf("DataNode %s is unresponsive. If it does not recover, the cluster re-replicates its chunks.", n.ID), start)
 	case n.Service == "draining":
 		j.add(DataNodeDraining, Healthy, n.ID, fmt.Sprintf("DataNode %s is being drained, and still holds %s.", n.ID, counted(n.Chunks, "chunk", "chunks")),
-			fmt.Sprintf("`dfs admin drain %s` returns when it may be switched off.", n.ID))
+			fmt.Sprintf("`dfs admin drain %s` returns when it can be shut down.", n.ID))
 	}
 }
 
@@ -66,12 +66,12 @@ func (j *judge) disks(n *DataNode) {
 		state      State
 		advice     string
 	}{
-		{"broken", "has failed or is not mounted", DiskBroken, AtRisk, "On %s, look at `dmesg`, mount or replace the disk, and run `systemctl restart dfs-datanode`."},
-		{"silent", "does not answer", DiskSilent, AtRisk, "On %s, look at `dmesg`. After five minutes its chunks are copied from elsewhere; then replace the disk."},
-		{"read_only", "is read-only", DiskReadOnly, AtRisk, "On %s, look at `dmesg`, repair the file system, and mount it for writing: `mount -o remount,rw MOUNTPOINT`."},
+		{"broken", "has failed or is not mounted", DiskBroken, AtRisk, "On %s, check `dmesg`, mount or replace the disk, and run `systemctl restart dfs-datanode`."},
+		{"silent", "is unresponsive", DiskSilent, AtRisk, "On %s, check `dmesg`. After five minutes its chunks are re-replicated; then replace the disk."},
+		{"read_only", "is read-only", DiskReadOnly, AtRisk, "On %s, check `dmesg`, repair the file system, and remount it read-write: `mount -o remount,rw MOUNTPOINT`."},
 		{"inodes", "has no inodes left", DiskInodes, Healthy, "On %s, find what uses them with `df -i` and `du --inodes`."},
 		{"quota", "is over its quota", DiskQuota, Healthy, "On %s, raise the quota of the user that runs the DataNode; `quota -s` shows it."},
-		{"full", "is full", DiskFull, Healthy, "On %s, `df -h` shows whether others than DFS-Go fill it. New chunks go to the other disks."},
+		{"full", "is full", DiskFull, Healthy, "On %s, `df -h` shows whether other programs fill it. New chunks go to the other disks."},
 	} {
 		var dirs []string
 		for _, d := range n.Disks {
@@ -91,8 +91,8 @@ func (j *judge) disks(n *DataNode) {
 			"Its disks are too large or too busy for the interval: raise its -scrub-interval, or its -scrub-rate if that is set.")
 	}
 	if n.Quarantined > 0 {
-		j.add(ReplicasDamaged, Healthy, n.ID, fmt.Sprintf("DataNode %s has found %s since its start.", n.ID, counted(n.Quarantined, "damaged replica", "damaged replicas")),
-			fmt.Sprintf("They are replaced from the good ones. A disk may be failing: check the rest with `dfs admin scrub %s --wait`.", n.ID))
+		j.add(ReplicasDamaged, Healthy, n.ID, fmt.Sprintf("DataNode %s has found %s since it started.", n.ID, counted(n.Quarantined, "damaged replica", "damaged replicas")),
+			fmt.Sprintf("The cluster replaces them from good replicas. A disk may be failing: check the rest with `dfs admin scrub %s --wait`.", n.ID))
 	}
 }
 

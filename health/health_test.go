@@ -50,19 +50,19 @@ var cases = []struct {
 	{MajorityDown, NoQuorum, func(s *Status) { s.Leader, s.NameNodes[1].Reachable, s.NameNodes[2].Reachable = "", false, false }, "dfs namenode recover -id nn1"},
 	{NoElection, NoQuorum, func(s *Status) { s.Leader, s.NameNodes[2].Reachable = "", false }, "host1:7000, host2:7000 and host3:7000"},
 	{NoElection, NoQuorum, func(s *Status) { s.Leader, s.NameNodes = "", nil }, "dfs admin join"},
-	{LeaderMute, AtRisk, func(s *Status) { s.Leader, s.AnsweredBy, s.NameNodes[0].Follows = "", "nn2", "" }, "nn1 leads"},
+	{LeaderMute, AtRisk, func(s *Status) { s.Leader, s.AnsweredBy, s.NameNodes[0].Follows = "", "nn2", "" }, "nn1 is the leader"},
 	{NameNodeDown, AtRisk, func(s *Status) { s.NameNodes[1].Reachable = false }, "dfs admin join nn2 host2:7000 https://host2:8000"},
 	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},
 	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
 	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Lag = maxLag + 1 }, "10001 log entries"},
-	{NameNodeJoining, Healthy, func(s *Status) { s.NameNodes[1].Role = "nonvoter" }, "no vote"},
+	{NameNodeJoining, Healthy, func(s *Status) { s.NameNodes[1].Role = "nonvoter" }, "not a voter"},
 	{FewNameNodes, Healthy, func(s *Status) { s.NameNodes = s.NameNodes[:1] }, "1 NameNode,"},
 	{MetaDirFull, AtRisk, func(s *Status) { s.NameNodes[2].MetaFull = true }, "On host3"},
 	{MetaDirLow, Healthy, func(s *Status) { s.NameNodes[2].MetaFree = 100 << 20 }, "100.0 MiB"},
 	{MetaDirSlow, Healthy, func(s *Status) { s.NameNodes[2].FsyncMedian = 0.1 }, "takes 100 ms"},
 	{MetaDirSlow, Healthy, func(s *Status) { s.NameNodes[2].FsyncLongest = 2 }, "stalled for 2.0 s"},
 	{SnapshotOverdue, AtRisk, func(s *Status) { s.NameNodes[2].SnapshotOverdue = true }, "dfs admin snapshot"},
-	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no room"},
+	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no free space"},
 	{BackupOld, AtRisk, func(s *Status) { s.NameNodes[0].Backup.At = noon.Add(-4 * time.Hour) }, "4 hours old"},
 	{NoBackups, Healthy, func(s *Status) {
 		s.NameNodes[0].Backup, s.NameNodes[1].Backup, s.NameNodes[2].Backup = Backup{}, Backup{}, Backup{}
@@ -101,23 +101,23 @@ var cases = []struct {
 	{ReplicasDamaged, Healthy, func(s *Status) { s.DataNodes[2].Quarantined = 1 }, "dfs admin scrub dn3"},
 	{ScrubOverdue, Healthy, func(s *Status) { s.DataNodes[2].Scrub.OverdueSeconds = 7200 }, "dn3 is overdue by 2 hours"},
 	{NotSurveyed, Repairing, func(s *Status) { s.DataNodes[1].Unreported = true }, "what DataNode dn2 holds is not confirmed"},
-	{NotSurveyed, Repairing, func(s *Status) { s.Chunks.Surveyed = false }, "has not looked"},
+	{NotSurveyed, Repairing, func(s *Status) { s.Chunks.Surveyed = false }, "has not finished"},
 	{ChunksMissing, AtRisk, func(s *Status) {
 		down(s, 0, 2)
 		s.Chunks.Missing, s.Chunks.UnderReplicated, s.Chunks.Partition = 1, 9, true
 	}, "Bring back dn1 and dn3"},
-	{ChunksMissing, AtRisk, func(s *Status) { s.Chunks.Missing, s.Chunks.UnderReplicated = 2, 2 }, "from elsewhere"},
+	{ChunksMissing, AtRisk, func(s *Status) { s.Chunks.Missing, s.Chunks.UnderReplicated = 2, 2 }, "from another copy"},
 	{Partition, AtRisk, func(s *Status) { down(s, 0, 2); s.Chunks.UnderReplicated, s.Chunks.Partition = 9, true }, "dn1 and dn3 are down at once"},
 	{RepairStuck, AtRisk, func(s *Status) { down(s, 1); s.Chunks.UnderReplicated, s.Chunks.Stuck = 9, true }, "With dn2 down, 9 chunks lack"},
 	{DrainStuck, AtRisk, func(s *Status) { s.Chunks.Draining, s.Chunks.Stuck = 9, true }, "undrain"},
 	{UnderReplicated, Repairing, func(s *Status) {
 		s.Chunks.UnderReplicated, s.Queues = 1, []Queue{{Name: RepairQueue, SecondsLeft: 180}}
-	}, "1 chunk lacks a replica; the cluster is copying, for about 3 minutes more."},
+	}, "1 chunk lacks a replica; the cluster is re-replicating, for about 3 minutes more."},
 	{Misplaced, Repairing, func(s *Status) { s.Chunks.Misplaced = 2 }, "racks"},
-	{Misplaced, AtRisk, func(s *Status) { s.Chunks.Misplaced, s.Chunks.Draining, s.Chunks.Stuck = 2, 9, true }, "no room"},
+	{Misplaced, AtRisk, func(s *Status) { s.Chunks.Misplaced, s.Chunks.Draining, s.Chunks.Stuck = 2, 9, true }, "no free space"},
 	{KeptAside, Healthy, func(s *Status) { s.Chunks.KeptAside = 2 }, "dfs admin kept"},
 	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},
-	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "room for 1.0 TiB at 3 copies"},
+	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "1.0 TiB free at 3 replicas"},
 	{ClusterFilling, Healthy, func(s *Status) { s.Capacity.FullAt = noon.Add(5 * day) }, "in 5 days"},
 	{ClusterOpen, Healthy, func(s *Status) { s.Open = true }, "dfs admin secure status"},
 }

@@ -80,8 +80,8 @@ func (s *Status) Judge() {
 		j.versions()
 	}
 	if s.Open {
-		j.add(ClusterOpen, Healthy, "", "The cluster is OPEN: whoever reaches it may read, change and delete everything.",
-			"Secure it as docs/security.md says; `dfs admin secure status` tells what is left to do.")
+		j.add(ClusterOpen, Healthy, "", "The cluster is OPEN: anyone who can reach it can read, change and delete everything.",
+			"Secure it as described in docs/security.md; `dfs admin secure status` shows what is left to do.")
 	}
 	slices.SortStableFunc(j.found, func(a, b Finding) int { return cmp.Compare(b.State.rank(), a.State.rank()) })
 	s.Findings, s.Advice = j.found, []string{}

@@ -35,21 +35,21 @@ func (j *judge) voters() (all int, down []*NameNode) {
 }
 
 func startNameNode(n *NameNode) string {
-	return fmt.Sprintf("On %s, see why with `journalctl -u dfs-namenode -n 20`, and start it with `systemctl start dfs-namenode`.", hostOf(n.ID, n.URL))
+	return fmt.Sprintf("On %s, find the cause with `journalctl -u dfs-namenode -n 20`, and start it with `systemctl start dfs-namenode`.", hostOf(n.ID, n.URL))
 }
 
 // quorum says why nobody leads.
 func (j *judge) quorum() {
 	all, down := j.voters()
 	if all == 0 {
-		j.add(NoElection, NoQuorum, "", fmt.Sprintf("NameNode %s belongs to no group yet.", j.AnsweredBy),
-			"Start the other NameNodes of its -peers, or let it in with `dfs admin join`.")
+		j.add(NoElection, NoQuorum, "", fmt.Sprintf("NameNode %s is not in a Raft group yet.", j.AnsweredBy),
+			"Start the other NameNodes of its -peers, or add it with `dfs admin join`.")
 		return
 	}
 	for _, n := range j.NameNodes {
 		if n.ID == j.AnsweredBy && n.Follows != "" && n.Follows != n.ID {
-			j.add(LeaderMute, AtRisk, n.Follows, fmt.Sprintf("NameNode %s leads, but gives no status: it runs an earlier version, is overloaded, or has just ended.", n.Follows),
-				"Ask again in a moment. Until it is upgraded, use `dfs admin members`, `dfs nodes` and `dfs fsck`.")
+			j.add(LeaderMute, AtRisk, n.Follows, fmt.Sprintf("NameNode %s is the leader, but returns no status: it runs an earlier version, is overloaded, or has just exited.", n.Follows),
+				"Try again in a moment. Until it is upgraded, use `dfs admin members`, `dfs nodes` and `dfs fsck`.")
 			return
 		}
 	}
@@ -58,16 +58,16 @@ func (j *judge) quorum() {
 		for _, n := range j.NameNodes {
 			addresses = append(addresses, n.RaftAddr)
 		}
-		j.add(NoElection, NoQuorum, "", fmt.Sprintf("No NameNode leads, although %d of %d answer. Nothing can be changed.", all-len(down), all),
-			fmt.Sprintf("An election takes a few seconds. If this lasts, make sure that they reach each other at %s; `dfs admin members` shows what each knows.", listed(addresses)))
+		j.add(NoElection, NoQuorum, "", fmt.Sprintf("There is no leader, although %d of %d NameNodes respond. Nothing can be changed.", all-len(down), all),
+			fmt.Sprintf("An election takes a few seconds. If this lasts, check that they can reach each other at %s; `dfs admin members` shows the view of each.", listed(addresses)))
 		return
 	}
 	var ids, advice []string
 	for _, n := range down {
 		ids, advice = append(ids, n.ID), append(advice, startNameNode(n))
 	}
-	advice = append(advice, fmt.Sprintf("Only if their meta-dirs are lost for good, stop all NameNodes and go on with `dfs namenode recover -id %s -meta-dir DIR`, as docs/operations.md says.", j.AnsweredBy))
-	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("No NameNode leads: %s cannot be reached, which leaves %d of %d. Nothing can be changed.", listed(ids), all-len(down), all), advice...)
+	advice = append(advice, fmt.Sprintf("Only if their meta-dirs are permanently lost, stop all NameNodes and run `dfs namenode recover -id %s -meta-dir DIR`, as described in docs/operations.md.", j.AnsweredBy))
+	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("There is no leader: %s cannot be reached, which leaves %d of %d. Nothing can be changed.", listed(ids), all-len(down), all), advice...)
 }
 
 func (j *judge) nameNodes() {
@@ -80,8 +80,8 @@ func (j *judge) nameNodes() {
 		j.nameNode(&j.NameNodes[i], margin)
 	}
 	if all < 3 {
-		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The group has %s, so the loss of one machine stops the cluster.", counted(all, "NameNode", "NameNodes")),
-			"Start NameNodes with -join until there are three, and let each in with `dfs admin join`.")
+		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %s, so the loss of one machine stops the cluster.", counted(all, "NameNode", "NameNodes")),
+			"Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
 	}
 	if j.Elections > maxElections {
 		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes.", j.Elections),
@@ -93,27 +93,27 @@ func (j *judge) nameNode(n *NameNode, margin string) {
 	host := hostOf(n.ID, n.URL)
 	switch {
 	case !n.Reachable:
-		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s does not answer. %s", n.ID, margin), startNameNode(n),
-			fmt.Sprintf("If its meta-dir is lost, take it out with `dfs admin remove %s`, start it empty with -join, and let it in with `dfs admin join %s %s %s`.", n.ID, n.ID, n.RaftAddr, n.URL))
+		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s does not respond. %s", n.ID, margin), startNameNode(n),
+			fmt.Sprintf("If its meta-dir is lost, remove it with `dfs admin remove %s`, start it empty with -join, and add it with `dfs admin join %s %s %s`.", n.ID, n.ID, n.RaftAddr, n.URL))
 		return
 	case n.Problem != "":
-		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("The work of NameNode %s stands still: %s.", n.ID, n.Problem),
-			fmt.Sprintf("It ends by itself if this lasts. On %s, look at its disk and at `journalctl -u dfs-namenode -n 20`.", host))
+		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("NameNode %s is stalled: %s.", n.ID, n.Problem),
+			fmt.Sprintf("It exits if this lasts. On %s, check its disk and `journalctl -u dfs-namenode -n 20`.", host))
 	case n.Term == 0: // an earlier version, which says no more than that it is there
 	case n.Follows != j.Leader:
-		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s runs, but does not hear from the leader %s.", n.ID, j.Leader),
-			fmt.Sprintf("Make sure that the others reach it at %s; `dfs admin members` shows what each knows.", n.RaftAddr))
+		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but gets no heartbeats from the leader %s.", n.ID, j.Leader),
+			fmt.Sprintf("Check that the other NameNodes can reach it at %s; `dfs admin members` shows the view of each.", n.RaftAddr))
 	case n.Lag > maxLag:
 		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
-			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, look at the disk and the network of %s.", host))
+			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, check the disk and the network of %s.", host))
 	case n.Role == "nonvoter":
-		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s has no vote yet.", n.ID),
-			fmt.Sprintf("`dfs admin join %s %s %s` gives it one when it has caught up.", n.ID, n.RaftAddr, n.URL))
+		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s is not a voter yet.", n.ID),
+			fmt.Sprintf("`dfs admin join %s %s %s` makes it one when it has caught up.", n.ID, n.RaftAddr, n.URL))
 	}
 	free := fmt.Sprintf("On %s, find the disk with `df -h` and free some space; delete nothing in the meta-dir.", host)
 	switch {
 	case n.MetaFull:
-		j.add(MetaDirFull, AtRisk, n.ID, fmt.Sprintf("The disk of NameNode %s is full, so it cannot lead.", n.ID), free)
+		j.add(MetaDirFull, AtRisk, n.ID, fmt.Sprintf("The disk of NameNode %s is full, so it cannot be the leader.", n.ID), free)
 	case n.MetaFree > 0 && n.MetaFree < lowMetaFree:
 		j.add(MetaDirLow, Healthy, n.ID, fmt.Sprintf("The disk of NameNode %s has only %s left.", n.ID, Size(n.MetaFree)), free)
 	}
@@ -135,7 +135,7 @@ func (j *judge) backups() {
 	for _, n := range j.NameNodes {
 		b := n.Backup
 		kept = kept || b.Interval > 0 || n.Term == 0 // nothing is known of one that does not say
-		byHand := fmt.Sprintf("Mend the -backup-dir of %s. Until then, take backups with `dfs admin backup FILE`.", n.ID)
+		byHand := fmt.Sprintf("Fix the -backup-dir of %s. Until then, take backups with `dfs admin backup FILE`.", n.ID)
 		switch age := j.Time.Sub(b.At).Seconds() + n.ClockOffset; {
 		case b.Failure != "":
 			j.add(BackupFailing, AtRisk, n.ID, fmt.Sprintf("The backups of NameNode %s fail: %s.", n.ID, b.Failure), byHand)
@@ -174,7 +174,7 @@ func (j *judge) clocks() {
 				way = "behind"
 			}
 			j.add(ClockWrong, AtRisk, c.id, fmt.Sprintf("The clock of %s %s is %s %s the others.", c.kind, c.id, Span(math.Abs(off)), way),
-				fmt.Sprintf("On %s, have the time kept: `timedatectl set-ntp true`.", hostOf(c.id, c.url)))
+				fmt.Sprintf("On %s, enable time synchronization: `timedatectl set-ntp true`.", hostOf(c.id, c.url)))
 		}
 	}
 }
@@ -193,10 +193,10 @@ func (j *judge) versions() {
 	delete(versions, "")
 	switch {
 	case len(versions) > 1:
-		j.add(MixedVersions, Healthy, "", fmt.Sprintf("The daemons run the versions %s.", listed(slices.Sorted(maps.Keys(versions)))),
-			"`dfs admin upgrade status` shows which are still to be restarted.")
+		j.add(MixedVersions, Healthy, "", fmt.Sprintf("The daemons run different versions: %s.", listed(slices.Sorted(maps.Keys(versions)))),
+			"`dfs admin upgrade status` shows which still need the upgrade.")
 	case len(j.NameNodes) > 0 && level > j.Level:
-		j.add(UpgradeOpen, Healthy, "", fmt.Sprintf("The cluster is at level %d, and its NameNodes support level %d.", j.Level, level),
-			"When the new version has proved itself, run `dfs admin upgrade finalize`. There is no way back from then on.")
+		j.add(UpgradeOpen, Healthy, "", fmt.Sprintf("The cluster is at feature level %d, and its NameNodes support level %d.", j.Level, level),
+			"When you trust the new version, run `dfs admin upgrade finalize`. You cannot downgrade after that.")
 	}
 }

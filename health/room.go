@@ -106,17 +106,17 @@ func (j *judge) room() {
 	advice := "Add a DataNode or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty` frees what was deleted."
 	switch {
 	case c.Fullness == Full:
-		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits with %s.", counted(c.Replication, "copy", "copies")), advice)
+		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits with %s.", counted(c.Replication, "replica", "replicas")), advice)
 	case c.Fullness == NearFull:
-		j.add(ClusterNearFull, AtRisk, "", fmt.Sprintf("The cluster is nearly full: there is %s.", c.Room()), advice)
+		j.add(ClusterNearFull, AtRisk, "", fmt.Sprintf("The cluster is nearly full: it has %s.", c.Room()), advice)
 	case !c.FullAt.IsZero() && c.FullAt.Sub(j.Time) < fillsSoon:
-		j.add(ClusterFilling, Healthy, "", fmt.Sprintf("At the pace of the last week, the cluster is full in %s.", Span(c.FullAt.Sub(j.Time).Seconds())), advice)
+		j.add(ClusterFilling, Healthy, "", fmt.Sprintf("At last week's rate of growth, the cluster is full in %s.", Span(c.FullAt.Sub(j.Time).Seconds())), advice)
 	}
 }
 
-// Room says how much fits, like "room for 1.2 TiB at 3 copies".
+// Room says how much fits, like "1.2 TiB free at 3 replicas".
 func (c *Capacity) Room() string {
-	return fmt.Sprintf("room for %s at %s", Size(c.UsableFree), counted(c.Replication, "copy", "copies"))
+	return fmt.Sprintf("%s free at %s", Size(c.UsableFree), counted(c.Replication, "replica", "replicas"))
 }
 
 // Size writes bytes for people, like "4.0 MiB".

@@ -5,40 +5,40 @@ import { h, ask, badge, button, card, crumbs, fullness, icon, iconButton, link, 
 import { count, exactSize, parseSize, size } from './format.js';
 import { Pages, has, say } from './state.js';
 
-const grantsField = { name: 'grants', label: 'Grants, one a line', rows: 3, required: true, hint: 'read:PATH, add:PATH, write:PATH, own:PATH, metrics or admin' };
+const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'read:PATH, add:PATH, write:PATH, own:PATH, metrics or admin' };
 const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
 
 export function keys() {
   const pages = new Pages('keys', {});
   const changed = async change => {
     if (!change) return;
-    if (change.unreached?.length) say(`${change.unreached.join(', ')} will learn of this when they are back.`, 'busy');
+    if (change.unreached?.length) say(`${change.unreached.join(', ')} will get this change when they are back.`, 'busy');
     pages.load();
     if (change.key) {
       await ask({
-        title: `The key of ${change.id}`, text: 'Hand it to its holder. The dashboard does not show it again.', confirm: 'Done',
+        title: `The key of ${change.id}`, text: 'Give it to its user. The dashboard does not show it again.', confirm: 'Done',
         fields: [{ name: 'made', label: 'Key', value: change.key, rows: 4, readonly: true }],
       });
     }
   };
   const change = dialog => () => ask(dialog).then(changed);
   const add = change({
-    title: 'New key', confirm: 'Make the key',
+    title: 'New key', confirm: 'Create the key',
     fields: [{ name: 'id', label: 'Name', required: true }, grantsField, { name: 'root', label: 'Root', hint: 'The directory that its holder sees as /. Leave it empty for the whole tree.' }],
     act: ({ id, grants, root }) => post('keys', { id, grant: lines(grants), root }),
   });
-  const chip = ({ id }, grant) => h('span.chip', name(grant), iconButton('close', `Take ${grant} from ${id}`, change({
-    title: 'Take the grant away?', text: [`${id} loses `, name(grant), '.'], confirm: 'Take it away', danger: true, act: () => post('keys/revoke', { id, grant }),
+  const chip = ({ id }, grant) => h('span.chip', name(grant), iconButton('close', `Revoke ${grant} from ${id}`, change({
+    title: 'Revoke the grant?', text: [`${id} loses `, name(grant), '.'], confirm: 'Revoke', danger: true, act: () => post('keys/revoke', { id, grant }),
   })));
   const actions = ({ id }) => [
-    button('Grant', change({ title: `Give ${id} more`, confirm: 'Grant', fields: [grantsField], act: ({ grants }) => post('keys/grant', { id, grant: lines(grants) }) })),
+    button('Grant', change({ title: `Add grants to ${id}`, confirm: 'Grant', fields: [grantsField], act: ({ grants }) => post('keys/grant', { id, grant: lines(grants) }) })),
     id !== 'anonymous' && [
       button('Renew', change({ title: `Renew ${id}?`, text: 'Its holder gets a new key, and the old one stops working.', confirm: 'Renew', danger: true, act: () => post('keys/renew', { id }) })),
-      button('Remove', change({ title: `Remove ${id}?`, text: 'It stops working, and so do the keys that it has made.', confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }) })),
+      button('Remove', change({ title: `Remove ${id}?`, text: 'It stops working, and so do the keys that it created.', confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }) })),
     ],
   ];
-  return () => card('Keys and their grants', button('New key', add, '.primary'), pages.rows('There is no key that yours may change.', rows => table([
-    ['Name', k => [h('strong', k.id), k.id === 'anonymous' && sub('what everybody may'), k.maker && sub(`made by ${k.maker}`), k.lost && badge('bad', 'has to be renewed')], 'lead'],
+  return () => card('Keys and their grants', button('New key', add, '.primary'), pages.rows('Your key may not manage any key.', rows => table([
+    ['Name', k => [h('strong', k.id), k.id === 'anonymous' && sub('applies to everyone'), k.maker && sub(`created by ${k.maker}`), k.lost && badge('bad', 'has to be renewed')], 'lead'],
     ['Grants', k => k.grants?.length ? h('div.chips', k.grants.map(grant => chip(k, grant))) : 'none', 'wide'],
     ['Root', k => name(k.root || '/')],
     ['Actions', actions, 'actions'],
@@ -49,10 +49,10 @@ export function quotas(query) {
   const path = query.get('path') || '/';
   const pages = new Pages('usage', { path });
   const edit = ({ path, quota }) => ask({
-    title: 'Set the quota', text: ['Of ', name(path), '. An empty field is no bound.'], confirm: 'Set it',
+    title: 'Set the quota', text: ['Of ', name(path), '. An empty field means no limit.'], confirm: 'Set it',
     fields: [
       { name: 'bytes', label: 'Size of the files', value: exactSize(quota.bytes ?? 0), hint: 'Like 10 GiB' },
-      { name: 'raw', label: 'Size of all their copies', value: exactSize(quota.raw_bytes ?? 0) },
+      { name: 'raw', label: 'Size of all their replicas', value: exactSize(quota.raw_bytes ?? 0) },
       { name: 'files', label: 'Number of files', value: quota.files, type: 'number', min: 0 },
     ],
     act: ({ bytes, raw, files }) => post('quota', { path, bytes: parseSize(bytes), raw_bytes: parseSize(raw), files }),
@@ -67,13 +67,13 @@ export function quotas(query) {
     : h('a.entry', { href: link('quotas', { path: u.path }), 'data-type': 'directory' }, icon('directory'), name(u.path.slice(u.path.lastIndexOf('/') + 1)));
   return () => [
     h('div.toolbar', crumbs('quotas', path)),
-    card('What directories take, and may take', null, pages.rows('', rows => table([
+    card('Usage and quotas', null, pages.rows('', rows => table([
       ['Directory', title, 'lead'],
       ['Size', amount('bytes', size), 'number'],
-      ['With copies', amount('raw_bytes', size), 'number'],
+      ['With replicas', amount('raw_bytes', size), 'number'],
       ['Files', amount('files', count), 'number'],
       ['Actions', u => u.quota && has('own') && button('Set quota', () => edit(u)), 'actions'],
     ], rows, u => u.path))),
-    note('What was moved from a directory into the trash counts until it is deleted there.'),
+    note('Items in the trash count against their original directory until they are deleted.'),
   ];
 }

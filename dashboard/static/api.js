@@ -17,7 +17,7 @@ export const through = () => new URL(base).host;
 export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
 const failure = ({ code, message }) => Object.assign(new Error(message), { code });
-const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not answer. Try again: the page is looking for another one.` });
+const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not respond. Try again: the page is looking for another one.` });
 const authorization = () => key.get() ? { Authorization: `Bearer ${key.get()}` } : {};
 
 function url(route, query) {

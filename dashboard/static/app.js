@@ -51,15 +51,15 @@ function render() {
 // verdict is the headline: the cluster's own word, or else what the page can tell.
 function verdict() {
   const { news, status } = state;
-  if (!news) return { state: 'connecting', tone: 'plain', word: 'Connecting', reason: 'Asking the cluster how it is.' };
+  if (!news) return { state: 'connecting', tone: 'plain', word: 'Connecting', reason: 'Requesting the status of the cluster.' };
   if (news.status) return { state: status.state, ...states[status.state], reason: status.reason };
-  const old = status ? ` What is shown here is of ${clock(status.time)}.` : '';
+  const old = status ? ` The figures shown are from ${clock(status.time)}.` : '';
   if (news.error?.code === 'unreachable') {
-    return { state: 'unreachable', tone: 'bad', word: 'No answer', reason: `No NameNode answers this browser. Look at your network, and run \`dfs status\` on one of their machines. The page keeps trying.${old}` };
+    return { state: 'unreachable', tone: 'bad', word: 'No response', reason: `No NameNode responds to this browser. Check your network, and run \`dfs status\` on one of their machines. The page keeps trying.${old}` };
   }
-  if (news.error) return { state: 'unknown', tone: 'bad', word: 'Not known', reason: `The NameNode at ${api.through()} cannot say how the cluster is: ${news.error.message}.${old}` };
-  if (!news.led) return { state: 'no_quorum', ...states.no_quorum, reason: 'No NameNode leads, so files can be neither read nor changed. Tell whoever runs the cluster.' };
-  return { state: 'connected', tone: 'plain', word: 'Connected', reason: 'A key with the grant `metrics` would also see how the cluster is.' };
+  if (news.error) return { state: 'unknown', tone: 'bad', word: 'Unknown', reason: `The NameNode at ${api.through()} cannot report the status: ${news.error.message}.${old}` };
+  if (!news.led) return { state: 'no_quorum', ...states.no_quorum, reason: 'There is no leader, so files cannot be read or changed. Tell an administrator.' };
+  return { state: 'connected', tone: 'plain', word: 'Connected', reason: 'The status of the cluster needs a key with the `metrics` grant.' };
 }
 
 function headline() {
@@ -85,7 +85,7 @@ function page() {
     h('main',
       headline(),
       h('h1', { tabindex: -1 }, view.title),
-      h('p.note.old', Boolean(view.live && status && !(news.status && news.led)) && 'No leader has confirmed these figures: they may be old.'),
+      h('p.note.old', Boolean(view.live && status && !(news.status && news.led)) && 'No leader has confirmed these figures: they may be stale.'),
       h('div.view', { 'data-key': current.key, 'data-view': current.id }, view.live && !status ? waiting() : current.show()),
       h('p.note.through', { 'data-through': api.through() }, `Through ${api.through()}`, news?.status && ` · as of ${clock(status.time)} · cluster ${status.cluster_id.slice(0, 8)}`),
       h('div.corner', uploads(),
@@ -104,7 +104,7 @@ function login() {
       api.key.set(text);
       return begin();
     }
-    refusal = 'That is no key. A key is one line that begins with dfs-key-.';
+    refusal = 'That is not a key. A key is one line that begins with dfs-key-.';
     render();
   };
   return h('main.login', { 'data-key': 'login' }, h('form.card', { onsubmit },
@@ -113,7 +113,7 @@ function login() {
     field({ label: 'Key', name: 'key', type: 'password', required: true, autofocus: true, autocomplete: 'current-password', hint: 'It stays in this tab, until you log out or close it.' }),
     h('p.failure', { role: 'alert' }, refusal),
     h('button.primary', { type: 'submit' }, 'Log in'),
-    h('p.note', sentence('Whoever runs the cluster makes one with `dfs admin key new NAME --grant admin`.'))));
+    h('p.note', sentence('Ask an administrator for a key. Administrators create their own with `dfs admin key new NAME --grant admin`.'))));
 }
 
 async function begin() {

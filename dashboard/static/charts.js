@@ -13,15 +13,15 @@ export function trafficCharts() {
   const hour = { samples: state.history.traffic, interval: 10e3, span: 3600e3, time: clock };
   return [
     chart('Throughput', hour, v => `${size(v)}/s`, [['Read', 'read_bytes_per_second'], ['Written', 'written_bytes_per_second']]),
-    chart('Calls', hour, v => `${count(v)}/s`, [['To the leader', 'calls_per_second']]),
+    chart('Requests', hour, v => `${count(v)}/s`, [['To the leader', 'calls_per_second']]),
     chart('Latency', hour, latency, [['Median', 'p50_seconds'], ['99th percentile', 'p99_seconds']]),
   ];
 }
 
 export const charts = () => () => [
   h('div.charts.large', trafficCharts(),
-    chart('Space used', { samples: state.history.usage, interval: 3600e3, span: 7 * 86400e3, time: moment }, size, [['All copies', 'raw_used']])),
-  note('Traffic is that of the last hour, and what is written counts once for each copy. Space is that of the last week.'),
+    chart('Space used', { samples: state.history.usage, interval: 3600e3, span: 7 * 86400e3, time: moment }, size, [['All replicas', 'raw_used']])),
+  note('Traffic covers the last hour, and writes count once for each replica. Space covers the last week.'),
 ];
 
 // chart draws lines of [label, field] over the time that there are samples of, up to span.
@@ -29,7 +29,7 @@ function chart(title, { samples, interval, span, time }, format, lines) {
   const at = sample => Date.parse(sample.time);
   const end = samples.length ? at(samples.at(-1)) : 0;
   samples = samples.filter(sample => at(sample) >= end - span);
-  if (samples.length < 2) return h('section.card.chart', h('h2', title), h('p.empty', `It is measured every ${duration(interval / 1000)}, and a line takes two points.`));
+  if (samples.length < 2) return h('section.card.chart', h('h2', title), h('p.empty', `A sample is taken every ${duration(interval / 1000)}, and the chart needs two.`));
   const start = at(samples[0]);
   const peak = Math.max(...samples.flatMap(sample => lines.map(([, field]) => sample[field])));
   const x = t => (width * (t - start) / (end - start)).toFixed(1);

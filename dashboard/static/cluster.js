@@ -31,16 +31,16 @@ function room({ capacity: c, time }) {
   let pace = 'No growth has been measured yet.';
   if (known(c.full_at)) pace = `At ${size(c.raw_per_day)} a day it is full in ${duration((Date.parse(c.full_at) - Date.parse(time)) / 1000)}, on ${day(c.full_at)}.`;
   else if (c.raw_per_day < 0) pace = `It has shrunk by ${size(-c.raw_per_day)} a day.`;
-  return h('section.card.tile.wide', h('h2', 'Room'),
-    h('p.figure', size(c.usable_free), h('small', ` at ${plural(c.replication, 'copy', 'copies')}`)),
-    fullness(c.raw - c.raw_free, c.raw, 'Disks taken'),
+  return h('section.card.tile.wide', h('h2', 'Free space'),
+    h('p.figure', size(c.usable_free), h('small', ` at ${plural(c.replication, 'replica')}`)),
+    fullness(c.raw - c.raw_free, c.raw, 'Disk usage'),
     note(`Chunks take ${size(c.raw_used)} of ${size(c.raw)} on the disks; ${size(c.raw_free)} are free. ${pace}`));
 }
 
 function backup({ namenodes, time }) {
   const backups = (namenodes ?? []).map(n => n.backup);
   const newest = backups.map(b => b.at).filter(known).sort((a, b) => Date.parse(a) - Date.parse(b)).at(-1);
-  return newest ? `Last backup ${ago(newest, time)}` : backups.some(b => b.interval_seconds) ? 'No backup yet' : 'No backups are made';
+  return newest ? `Last backup ${ago(newest, time)}` : backups.some(b => b.interval_seconds) ? 'No backup yet' : 'Backups are off';
 }
 
 const dataNodeTone = n => n.state === 'down' ? 'bad' : n.state === 'up' && n.writable ? 'good' : n.state === 'drained' ? 'plain' : 'busy';
@@ -57,9 +57,9 @@ export const overview = () => () => {
       room(status),
       tile('Stored', size(status.totals.bytes), note(plural(status.totals.names, 'name'), h('br'), plural(status.totals.chunks, 'chunk'))),
       tile('NameNodes', of(nameNodes.filter(n => n.reachable), nameNodes), dots(nameNodes, n => n.reachable ? 'good' : 'bad'),
-        note(status.leader ? `${status.leader} leads` : 'Nobody leads', h('br'), backup(status))),
+        note(status.leader ? `${status.leader} is the leader` : 'No leader', h('br'), backup(status))),
       tile('DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(dataNodes, dataNodeTone),
-        note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} take new chunks`))),
+        note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} accept writes`))),
     busy.length > 0 && queues(busy),
     h('div.charts', trafficCharts().slice(0, 2)),
     card('Latest events', more('events', 'All events'), eventList(history.events.slice(-5))),
@@ -72,9 +72,9 @@ export const nodes = () => () => {
   const trouble = text => text && h('span.sub.trouble', text);
   const skew = n => trouble(Math.abs(n.clock_offset_seconds) >= 1 && `clock ${duration(Math.abs(n.clock_offset_seconds))} ${n.clock_offset_seconds > 0 ? 'ahead' : 'behind'}`);
   return [
-    card('NameNodes', sub(`The cluster is at level ${level}`), table([
+    card('NameNodes', sub(`The cluster is at feature level ${level}`), table([
       ['Node', n => [h('strong', n.id), sub(n.url), trouble(n.problem), skew(n)], 'lead'],
-      ['Role', n => n.reachable ? badge(n.role === 'leader' ? 'accent' : 'plain', n.role) : badge('bad', 'no answer')],
+      ['Role', n => n.reachable ? badge(n.role === 'leader' ? 'accent' : 'plain', n.role) : badge('bad', 'no response')],
       ['Term', said(n => count(n.term)), 'number'],
       ['Applied', said(n => count(n.applied_index)), 'number'],
       ['Lag', said(n => count(n.lag)), 'number'],
@@ -86,27 +86,27 @@ export const nodes = () => () => {
     ], namenodes ?? [], n => n.id)),
     card('DataNodes', null, datanodes?.length ? table([
       ['Node', n => [h('strong', n.id), sub(n.url), trouble(n.unreachable), skew(n)], 'lead'],
-      ['State', n => [badge(dataNodeTone(n), n.state), n.healed && sub('all copied elsewhere'), trouble(n.reason && words(n.reason))]],
+      ['State', n => [badge(dataNodeTone(n), n.state), n.healed && sub('fully re-replicated'), trouble(n.reason && words(n.reason))]],
       ['Rack', n => n.rack || '–'],
       ['Disks', disks, 'wide'],
       ['Chunks', n => [count(n.chunks), trouble(n.quarantined > 0 && `${count(n.quarantined)} damaged`)], 'number'],
       ['Heartbeat', n => ago(n.last_heartbeat, time), 'number'],
       ['Scrub', n => scrub(n, time)],
       ['Version', n => n.version || '–'],
-    ], datanodes, n => n.id) : empty('No DataNode has reported yet.')),
+    ], datanodes, n => n.id) : empty('No DataNode has registered yet.')),
   ];
 };
 
 // disks shows how full each is, also with what is not ours.
 const disks = node => (node.disks?.length ? node.disks : [node]).map(d => h('div.disk',
-  d.reason ? bar(d.capacity - d.free, d.capacity, 'Taken', 'bad') : fullness(d.capacity - d.free, d.capacity, 'Taken'),
+  d.reason ? bar(d.capacity - d.free, d.capacity, 'Used', 'bad') : fullness(d.capacity - d.free, d.capacity, 'Used'),
   sub(`${size(d.free)} free of ${size(d.capacity)}`, d.dir && d.reason && h('span.trouble', ` · ${words(d.reason)}`)),
   d.dir && (node.disks.length > 1 || d.reason) && sub(d.dir)));
 
 function scrub({ scrub, chunks }, now) {
   if (!known(scrub.started)) return '–';
-  if (scrub.done) return ['done', sub(`began ${ago(scrub.started, now)}`)];
-  return [bar(scrub.chunks, chunks, 'Read again'), sub(`${count(scrub.chunks)} of ${count(chunks)}`)];
+  if (scrub.done) return ['done', sub(`started ${ago(scrub.started, now)}`)];
+  return [bar(scrub.chunks, chunks, 'Scrubbed'), sub(`${count(scrub.chunks)} of ${count(chunks)}`)];
 }
 
 const queues = all => card('Queues', null, all.length ? table([
@@ -120,11 +120,11 @@ export function problems() {
   let first = 0;
   const report = new Loaded(() => get('fsck').finally(() => { first = 0; }));
   const turn = by => () => { first += by; redraw(); };
-  const chunkTable = ({ problems, truncated, chunks }) => !problems?.length ? empty(`All ${plural(chunks, 'chunk')} are as they should be.`) : [
+  const chunkTable = ({ problems, truncated, chunks }) => !problems?.length ? empty(`All ${plural(chunks, 'chunk')} are healthy.`) : [
     table([
       ['Files', p => [p.files?.map(path => h('a.block', { href: link('file', { path }) }, name(path))), sub(`chunk ${p.chunk}`)], 'lead'],
       ['Problem', p => badge(p.kind === 'missing' || p.stuck ? 'bad' : 'busy', words(p.kind))],
-      ['Copies', p => [`${p.live?.length ?? 0} of ${p.wanted}`, sub(p.live?.join(', ')), p.lost?.length > 0 && h('span.sub.trouble', `lost on ${p.lost.join(', ')}`)]],
+      ['Replicas', p => [`${p.live?.length ?? 0} of ${p.wanted}`, sub(p.live?.join(', ')), p.lost?.length > 0 && h('span.sub.trouble', `lost on ${p.lost.join(', ')}`)]],
       ['What is being done', p => sentence(p.action), 'wide'],
     ], problems.slice(first, first + 100), p => `${p.chunk} ${p.kind}`),
     pager(`From ${first + 1} of ${count(problems.length)}`, first > 0 && turn(-100), first + 100 < problems.length && turn(100)),
@@ -135,14 +135,14 @@ export function problems() {
     return [
       findings(status),
       card('Chunks', null, c.surveyed ? facts([
-        ['Missing', c.missing], ['Too few copies', c.under_replicated], ['Damaged', c.corrupt], ['On too few racks', c.misplaced],
-        ['Draining', c.draining], ['Too many copies', c.over_replicated], ['Kept aside', c.kept_aside],
+        ['Missing', c.missing], ['Under-replicated', c.under_replicated], ['Damaged', c.corrupt], ['On too few racks', c.misplaced],
+        ['Draining', c.draining], ['Over-replicated', c.over_replicated], ['Retained after restore', c.kept_aside],
       ].map(([term, n]) => [term, h('span.figure', count(n))])) : empty('The leader has not counted them yet.')),
       queues(status.queues ?? []),
-      card('Which files', has('admin') && button(report.value ? 'Check again' : 'Check all files', () => report.busy || report.load()),
+      card('Affected files', has('admin') && button(report.value ? 'Check again' : 'Check all files', () => report.busy || report.load()),
         report.busy || report.value || report.error ? report.show(chunkTable) : empty(sentence(has('admin')
-          ? 'The leader goes through every chunk for this, as for `dfs fsck`, so it is done only when you ask.'
-          : 'To name the files takes a key with the grant `admin`.'))),
+          ? 'The leader scans every chunk for this, as for `dfs fsck`, so it runs only on request.'
+          : 'Listing the files needs a key with the `admin` grant.'))),
     ];
   };
 }
@@ -157,7 +157,7 @@ export function events() {
   const oninput = event => { text = event.target.value.toLowerCase(); redraw(); };
   return () => {
     const found = state.history.events.filter(e => `${e.kind} ${e.subject ?? ''} ${e.message}`.toLowerCase().includes(text));
-    return card('The newest first', h('input', { type: 'search', 'aria-label': 'Filter the events', placeholder: 'Filter', oninput }),
+    return card('Newest first', h('input', { type: 'search', 'aria-label': 'Filter the events', placeholder: 'Filter', oninput }),
       text && !found.length ? empty('No event has that text.') : eventList(found.slice(-200)),
       found.length > 200 && note(`${count(found.length - 200)} older ones are left out; the filter finds them.`));
   };

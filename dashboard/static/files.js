@@ -70,7 +70,7 @@ export function files(query) {
     ];
   };
   const nothing = () => {
-    if (pages.route === 'search') return pages.value?.next ? `No match among these ${count(pages.value.seen)} names. Next goes on searching.` : 'No more names below here have that text.';
+    if (pages.route === 'search') return pages.value?.next ? `No match among these ${count(pages.value.seen)} names. Next continues the search.` : 'No more names below here have that text.';
     return pages.query.prefix ? 'No name here begins like that. "Search below" looks further.' : frozen(path) ? 'This directory was empty.' : 'Nothing is here yet. Drop files on this page to upload them.';
   };
   return () => [
@@ -86,7 +86,7 @@ export function files(query) {
       pages.rows(nothing(), rows => table([
         ['Name', e => [
           h('a.entry', { href: link(e.type === 'directory' ? 'files' : 'file', { path: join(path, e.name) }), 'data-type': e.type }, icon(e.type), name(e.name)),
-          e.target && sub('leads to ', name(e.target)),
+          e.target && sub('links to ', name(e.target)),
         ], 'lead'],
         ['Size', e => e.type === 'file' && size(e.size), 'number'],
         ['Changed', e => moment(e.mtime), 'number'],
@@ -136,15 +136,15 @@ export function file(query) {
       if (!preview.busy && !preview.value && !preview.error) preview.load();
       return [
         card('About', null, facts([
-          ['Size', [size(f.size), f.size >= 1024 && sub(plural(f.size, 'byte'))]], ['Changed', moment(f.mtime)], ['Copies wanted', count(f.replication)], ['Chunks', count(f.count)],
+          ['Size', [size(f.size), f.size >= 1024 && sub(plural(f.size, 'byte'))]], ['Changed', moment(f.mtime)], ['Replication', count(f.replication)], ['Chunks', count(f.count)],
           ...Object.entries(f.attributes ?? {}).map(([term, value]) => [name(term), name(value)]),
         ])),
         card('Preview', null, preview.show(showPreview)),
-        f.count > 0 && card('Where its chunks lie', null, table([
+        f.count > 0 && card('Chunk locations', null, table([
           ['Chunk', c => [h('strong', count(c.number)), ' ', h('code', c.id)], 'lead'],
           ['Size', c => size(c.size), 'number'],
           ['CRC-32C', c => h('code', c.crc32c)],
-          ['DataNodes', c => h('div.chips', c.locations?.length ? c.locations.map(l => badge(c.locations.length < f.replication ? 'busy' : 'plain', l.id)) : badge('bad', 'none that answers'))],
+          ['DataNodes', c => h('div.chips', c.locations?.length ? c.locations.map(l => badge(c.locations.length < f.replication ? 'busy' : 'plain', l.id)) : badge('bad', 'none reachable'))],
         ], f.chunks.map((c, i) => ({ ...c, number: first + i + 1 })), c => c.number),
         pager(`From ${count(first + 1)} of ${count(f.count)}`, first > 0 && turn(-100), first + 100 < f.count && turn(100))),
       ];
@@ -160,10 +160,10 @@ export function trash() {
     act: ({ to }) => post('trash/restore', { id: t.id, to }),
   }).then(after('Restored.'));
   const purge = t => ask({
-    title: 'Delete for good?', text: [name(t.path), ` cannot be brought back${t.snapshots ? `, nor its ${plural(t.snapshots, 'snapshot')}` : ''}.`], confirm: 'Delete for good', danger: true,
+    title: 'Delete permanently?', text: [name(t.path), ` cannot be restored${t.snapshots ? `, nor its ${plural(t.snapshots, 'snapshot')}` : ''}.`], confirm: 'Delete permanently', danger: true,
     act: () => post('trash/empty', { id: t.id }),
-  }).then(after('Deleted for good.'));
-  return () => card('The oldest first', null, pages.rows('The trash is empty.', rows => table([
+  }).then(after('Deleted permanently.'));
+  return () => card('Oldest first', null, pages.rows('The trash is empty.', rows => table([
     ['Path', t => h('span.entry', { 'data-type': t.type }, icon(t.type), name(t.path)), 'lead'],
     ['Size', t => [size(t.bytes), t.type === 'directory' && sub(plural(t.files, 'file'))], 'number'],
     ['Deleted', t => [moment(t.deleted), t.key && sub(`by ${t.key}`)]],
@@ -177,15 +177,15 @@ export function snapshots(query) {
   const pages = new Pages('snapshots', { path });
   const after = text => done => { if (done) { say(text); pages.load(); } };
   const take = () => ask({
-    title: 'Take a snapshot', text: 'It takes room only for what changes afterwards.', confirm: 'Take it', fields: [{ name: 'name', label: 'Name', required: true }],
+    title: 'Take a snapshot', text: 'It uses space only for what changes afterwards.', confirm: 'Take it', fields: [{ name: 'name', label: 'Name', required: true }],
     act: values => post('snapshots', { path, name: values.name }),
   }).then(after('The snapshot is taken.'));
   const restore = s => ask({
-    title: 'Go back to this snapshot?', text: [name(path), ' becomes what it was in ', name(s.name), '. What was made or changed since goes into the trash. If this is interrupted, do it again.'], confirm: 'Go back', danger: true,
+    title: 'Restore this snapshot?', text: [name(path), ' becomes what it was in ', name(s.name), '. What was made or changed since goes into the trash. If this is interrupted, do it again.'], confirm: 'Restore', danger: true,
     act: () => post('snapshots/restore', { path, name: s.name }),
   }).then(after('The directory is as it was.'));
   const remove = s => ask({
-    title: 'Delete the snapshot?', text: ['What only ', name(s.name), ' holds will be gone for good.'], confirm: 'Delete for good', danger: true,
+    title: 'Delete the snapshot?', text: ['What only ', name(s.name), ' holds will be deleted permanently.'], confirm: 'Delete permanently', danger: true,
     act: () => post('snapshots/remove', { path, name: s.name }),
   }).then(after('The snapshot is deleted.'));
   return () => [
@@ -193,7 +193,7 @@ export function snapshots(query) {
     card('Of this directory', null, pages.rows('It has no snapshots.', rows => table([
       ['Name', s => h('a.entry', { href: link('files', { path: join(path, `.snapshot/${s.name}`) }), 'data-type': 'directory' }, icon('directory'), name(s.name)), 'lead'],
       ['Taken', s => moment(s.mtime)],
-      ['Actions', s => [button('Go back to it', () => restore(s)), button('Delete', () => remove(s))], 'actions'],
+      ['Actions', s => [button('Restore', () => restore(s)), button('Delete', () => remove(s))], 'actions'],
     ], rows, s => s.name))),
   ];
 }

@@ -11,7 +11,7 @@ export function size(bytes) {
 // parseSize reads sizes as the command line does: G and GiB are powers of 1024, GB of 1000. Nothing is 0.
 export function parseSize(text) {
   const [, number, prefix, suffix] = /^\s*(\d+(?:\.\d+)?)?\s*(?:([kmgtp])(i?b?)|b)?\s*$/i.exec(text) ?? [];
-  if (text.trim() && !number) throw new Error(`"${text}" is no size: write it like 10 GiB`);
+  if (text.trim() && !number) throw new Error(`"${text}" is not a size: write it like 10 GiB`);
   return Math.round((number ?? 0) * (suffix?.toLowerCase() === 'b' ? 1000 : 1024) ** (prefix ? 1 + 'kmgtp'.indexOf(prefix.toLowerCase()) : 0));
 }
 

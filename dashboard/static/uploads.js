@@ -30,7 +30,7 @@ async function send(item) {
   item.abort = new AbortController();
   // A refusal would come only when the browser has sent much of the file. Who may not list just tries.
   const overwrite = await get('list', { path: dir, prefix: rest }).then(page => page.rows[0]?.name === rest, () => false);
-  if (overwrite && !await ask({ title: 'Replace the file?', text: [name(path), ' exists. What it holds now will be gone for good.'], confirm: 'Replace', danger: true, act() {} })) {
+  if (overwrite && !await ask({ title: 'Replace the file?', text: [name(path), ' exists. Its current content will be lost permanently.'], confirm: 'Replace', danger: true, act() {} })) {
     throw new Error('It exists, and was left as it is.');
   }
   for (let tries = 1; ; tries++) {

@@ -9,13 +9,13 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No NameNode leads, so nothing can be changed."
+          summary: "There is no leader, so nothing can be changed."
       - alert: DFSNameNodeDown
         expr: max by (id) (dfs_cluster_namenode_reachable) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "NameNode {{ $labels.id }} does not answer."
+          summary: "NameNode {{ $labels.id }} does not respond."
       - alert: DFSMetaDirFull
         expr: max by (subject) (dfs_cluster_finding{cause="meta_dir_full"})
         for: 1m
@@ -27,13 +27,13 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} chunks have no replica that answers, so some files cannot be read."
+          summary: "{{ $value }} chunks have no reachable replica, so some files cannot be read."
       - alert: DFSPartition
         expr: max(dfs_cluster_partition) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "So many DataNodes are down that it is taken for a partition."
+          summary: "So many DataNodes are down that the leader assumes a network partition."
       - alert: DFSRepairStuck
         expr: max(dfs_cluster_finding{cause=~"repair_stuck|drain_stuck"})
         for: 10m
@@ -57,7 +57,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "DataNode {{ $labels.subject }} reports, but cannot be reached."
+          summary: "DataNode {{ $labels.subject }} sends heartbeats, but cannot be reached."
       - alert: DFSDiskFailed
         expr: max by (subject) (dfs_cluster_finding{cause=~"disk_broken|disk_silent|disk_read_only"})
         for: 2m
@@ -98,10 +98,10 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "Whoever reaches the cluster may read, change and delete everything."
+          summary: "Anyone who can reach the cluster can read, change and delete everything."
       - alert: DFSAtRisk
         expr: max(dfs_cluster_state{state="at_risk"}) == 1
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The cluster has needed somebody for half an hour."
+          summary: "The cluster has needed attention for half an hour."

@@ -134,7 +134,7 @@ done
 step "a new secret file is read at a reload"
 inside sh -c 'cp /etc/dfs/secret /etc/dfs/new && dfs secret new >> /etc/dfs/new && mv /etc/dfs/new /etc/dfs/secret'
 inside systemctl reload dfs-namenode
-await inside journalctl --unit dfs-namenode --grep 'the secret file was read again'
+await inside journalctl --unit dfs-namenode --grep 'the secret file was reloaded'
 
 step "an upgrade restarts nothing"
 install_package

@@ -58,7 +58,7 @@ func (p *person) logsIn() {
 	p.mu.Unlock()
 	p.inspect("login")
 	p.enter("dfs-secret-1-pasted-by-mistake")
-	p.waitFor("[role=alert]", "That is no key")
+	p.waitFor("[role=alert]", "That is not a key")
 	p.enter(p.key)
 	p.WaitForState("healthy")
 
@@ -192,7 +192,7 @@ func (p *person) makesKeyAndQuota() {
 
 	p.click("nav", "Keys")
 	p.click("main", "New key")
-	p.answer("Make the key", "id", "alice", "grants", "write:/projects/atlas\nread:/pub")
+	p.answer("Create the key", "id", "alice", "grants", "write:/projects/atlas\nread:/pub")
 	p.waitFor("dialog [name=made]", "dfs-key-")
 	alice := eval[string](p.Tab, `document.querySelector('dialog [name=made]').value`)
 	p.answer("Done")
@@ -288,7 +288,7 @@ func (p *person) losesNameNodes() {
 		row := fmt.Sprintf("tr[data-key=%s]", p.bed.LeaderAmong(p.bed.Others(first)...))
 		return eval[bool](p.Tab, `!!document.querySelector(%s)?.textContent.includes('leader')`, row)
 	})
-	p.waitFor(fmt.Sprintf("tr[data-key=%s]", first), "no answer")
+	p.waitFor(fmt.Sprintf("tr[data-key=%s]", first), "no response")
 
 	// Files go both ways through the other member.
 	p.visit("#files?path=/projects")

@@ -60,14 +60,14 @@ func TestDrainInTrouble(t *testing.T) {
 	h.waitFsck("three nodes hold everything", func(r admin.Report) bool { return r.Healthy })
 
 	said, ended := h.drain("dn1")
-	h.b.WaitUntil("it says that there is nowhere to go", func() bool { return said.says("need a DataNode with room") })
+	h.b.WaitUntil("it says that there is nowhere to go", func() bool { return said.says("need a DataNode with free space") })
 	before := h.node("dn1").Chunks
 	h.b.Start("dn4")
 	h.b.WaitUntil("it gets on with another node", func() bool { return h.node("dn1").Chunks < before })
 	if _, err := admin.New(h.c).Undrain(t.Context(), "dn1"); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-ended; err == nil || !said.says("put back into service") && !said.says("may be switched off") {
+	if err := <-ended; err == nil || !said.says("put back into service") && !said.says("can be shut down") {
 		t.Errorf("draining, undone half-way: %v: %s", err, said)
 	}
 	h.waitFsck("all is in order with dn1 in service", whole)
@@ -75,7 +75,7 @@ func TestDrainInTrouble(t *testing.T) {
 	said, ended = h.drain("dn2")
 	h.waitState("dn2", protocol.StateDraining)
 	h.b.Kill("dn2")
-	if err := <-ended; err != nil || !said.says("what it held is elsewhere") {
+	if err := <-ended; err != nil || !said.says("its chunks are fully re-replicated") {
 		t.Errorf("draining a node that dies: %v: %s", err, said)
 	}
 	stop()

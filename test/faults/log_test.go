@@ -163,7 +163,7 @@ func TestSignals(t *testing.T) {
 	}
 	h.heartbeats(1, "dn2") // by then the request is being served
 	h.b.Signal("dn2", syscall.SIGTERM)
-	h.b.WaitUntil("dn2 stops in good order", func() bool { return strings.Contains(h.b.Log("dn2"), "stopping in good order") })
+	h.b.WaitUntil("dn2 stops in good order", func() bool { return strings.Contains(h.b.Log("dn2"), "stopping gracefully") })
 	if !h.b.Running("dn2") {
 		t.Error("dn2 does not wait for the request, so that this test shows nothing")
 	}

@@ -166,7 +166,7 @@ func roomTroubles() []trouble {
 		{"files take nine tenths", func(s *scene) func() {
 			s.store("/large", 54<<20, 3)
 			return nil
-		}, health.AtRisk, health.ClusterNearFull, "at 3 copies", "dfs du", []string{"DFSNearlyFull"}},
+		}, health.AtRisk, health.ClusterNearFull, "at 3 replicas", "dfs du", []string{"DFSNearlyFull"}},
 	}
 }
 

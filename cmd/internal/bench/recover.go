@@ -207,7 +207,7 @@ func healthyCluster(ctx context.Context, c *client.Client) ([]admin.Node, error)
 			return nodes, nil
 		}
 		if waiting := pause(ctx, poll); waiting != nil {
-			return nil, dfs.Errorf(dfs.Unavailable, "not all DataNodes that are up report: %w", waiting)
+			return nil, dfs.Errorf(dfs.Unavailable, "not all DataNodes that are up send heartbeats: %w", waiting)
 		}
 	}
 }

@@ -59,12 +59,12 @@ func TestExitCodesForCron(t *testing.T) {
 		}
 	}
 
-	s.waitFor(0, []string{"All agree", "3 of 3 answer: one more may fail"}, "admin", "members")
+	s.waitFor(0, []string{"All agree", "3 of 3 respond: one more may fail"}, "admin", "members")
 	s.waitFor(0, nil, "nodes")
 	s.waitFor(0, nil, "nodes", "--stale")
 	s.waitFor(0, []string{"healthy"}, "fsck")
-	s.waitFor(0, []string{"at level 6, the highest", "nn3  namenode  " + dfs.Version}, "admin", "upgrade", "status")
-	s.waitFor(0, []string{"at level 6, the highest"}, "admin", "upgrade", "finalize")
+	s.waitFor(0, []string{"at feature level 6, the highest", "nn3  namenode  " + dfs.Version}, "admin", "upgrade", "status")
+	s.waitFor(0, []string{"at feature level 6, the highest"}, "admin", "upgrade", "finalize")
 	var upgrade admin.Upgrade
 	decode(t, s.run("--json", "admin", "upgrade", "status"), &upgrade)
 	if upgrade.Level != 6 || len(upgrade.Members) != 3 || len(upgrade.DataNodes) != 3 {
@@ -73,7 +73,7 @@ func TestExitCodesForCron(t *testing.T) {
 
 	s.ok("upload", "--replication", "3", "-", "/f")
 	stop("dn3")
-	s.waitFor(1, []string{"dn3 has been silent"}, "nodes")
+	s.waitFor(1, []string{"dn3 has been unresponsive"}, "nodes")
 	s.waitFor(1, []string{"dn3 is down"}, "nodes")
 	s.waitFor(1, []string{"NOT healthy"}, "fsck")
 	s.waitFor(1, []string{`"id": "dn3"`}, "--json", "nodes")
@@ -81,15 +81,15 @@ func TestExitCodesForCron(t *testing.T) {
 	leader := strings.TrimSpace(s.ok("admin", "leader"))
 	rest := map[string][]string{"nn1": {"nn2", "nn3"}, "nn2": {"nn1", "nn3"}, "nn3": {"nn1", "nn2"}}[leader]
 	stop(rest[0])
-	s.waitFor(1, []string{rest[0] + " does not answer: ", "2 of 3 answer: no more may fail", leader + " leads"}, "admin", "members")
+	s.waitFor(1, []string{rest[0] + " does not respond: ", "2 of 3 respond: no more may fail", leader + " is the leader"}, "admin", "members")
 	s.waitFor(1, []string{"stays there: ", "remove " + rest[0]}, "admin", "upgrade", "status")
 
 	stop(leader)
-	s.waitFor(1, []string{"There is no leader", "1 of 3 answer: a majority is missing"}, "admin", "members")
-	if got := s.waitFor(1, []string{"nobody leads, so this is what", "may be old: no NameNode leads (", "dn3 is down"}, "nodes"); strings.Contains(got.errors, "context") {
+	s.waitFor(1, []string{"There is no leader", "1 of 3 respond: a majority is missing"}, "admin", "members")
+	if got := s.waitFor(1, []string{"there is no leader, so this comes", "may be stale: there is no leader (", "dn3 is down"}, "nodes"); strings.Contains(got.errors, "context") {
 		t.Errorf("nodes says %q", got.errors)
 	}
-	s.waitFor(1, []string{"nobody leads, so this is what", "NOT healthy"}, "fsck")
+	s.waitFor(1, []string{"there is no leader, so this comes", "NOT healthy"}, "fsck")
 	if got := s.waitFor(1, []string{"dn3 is down"}, "nodes", "--stale"); got.errors != "" {
 		t.Errorf("--stale says %q", got.errors)
 	}

@@ -81,7 +81,7 @@ func TestBackup(t *testing.T) {
 	if to, err := os.Readlink(link); err != nil || to != file {
 		t.Errorf("the link was replaced: %q, %v", to, err)
 	}
-	if got := s.run("admin", "backup", pipe); got.code != 2 || !strings.Contains(got.errors, "is no file") {
+	if got := s.run("admin", "backup", pipe); got.code != 2 || !strings.Contains(got.errors, "is not a regular file") {
 		t.Errorf("to what is no file: %d, %s", got.code, got.errors)
 	}
 	if info, err := os.Stat(pipe); err != nil || info.Mode().IsRegular() {
@@ -144,13 +144,13 @@ func TestRestoreSaysWhatIsNext(t *testing.T) {
 	}
 	s.end()
 	got := run(t, cli.Main, "", append([]string{"namenode"}, args...)...)
-	for _, says := range []string{dir + " holds cluster ", "leads alone", "dfs fsck", "dfs admin kept", "nn2, nn3 are removed for good", "dfs admin join nn2 127.0.0.1:"} {
+	for _, says := range []string{dir + " holds cluster ", "is the only member", "dfs fsck", "dfs admin kept", "nn2, nn3 are removed permanently", "dfs admin join nn2 127.0.0.1:"} {
 		if got.code != 0 || got.errors != "" || !strings.Contains(got.out, says) {
 			t.Fatalf("%q is not in %+v", says, got)
 		}
 	}
 	got = run(t, cli.NameNodeMain, "", "recover", "-id", "nn1", "-meta-dir", dir)
-	if got.code != 0 || !strings.Contains(got.out, "goes on alone") || !strings.Contains(got.out, "raft.before-") {
+	if got.code != 0 || !strings.Contains(got.out, "continues alone") || !strings.Contains(got.out, "raft.before-") {
 		t.Fatalf("%+v", got)
 	}
 }

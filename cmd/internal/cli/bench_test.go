@@ -47,7 +47,7 @@ func testBench(t *testing.T, s session) {
 		"--operations":          "meta --operations fly --count 1",
 		"--replication":         "put --replication 99",
 		"--names":               "meta --names 0",
-		"--start is for":        "failover --start true",
+		"--start needs --kill":  "failover --start true",
 		"--kill must say":       "recover",
 		"--count and --size":    "recover --kill true --size 0",
 	} {

@@ -81,7 +81,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"admin backup /", "is a directory"},
 		{"admin kept --delete", "--yes-i-lose"},
 		{"admin kept --yes-i-lose 3", "--delete"},
-		{"namenode restore", "1 arguments, not 0"},
+		{"namenode restore", "1 arguments besides the flags, not 0"},
 		{"namenode restore x", "-id and -meta-dir"},
 		{"namenode restore -id nn1 x", "-id and -meta-dir"},
 		{"namenode restore -id a/b -meta-dir d x", "-id"},
@@ -513,12 +513,12 @@ func testAdmin(t *testing.T, s session) {
 		t.Errorf("leadership went from %q to %q", before, after)
 	}
 	s.equal(before+"\n", "admin", "transfer", before)
-	s.waitFor(0, []string{"All agree: " + before + " leads in term"}, "admin", "members")
+	s.waitFor(0, []string{"All agree: " + before + " is the leader in term"}, "admin", "members")
 	if table := s.ok("admin", "snapshot"); strings.Count(table, "nn") != 3 {
 		t.Errorf("snapshot: %s", table)
 	}
 	s.ok("admin", "remove", after)
-	if got := s.waitFor(0, []string{"All agree", "2 of 2 answer: no more may fail"}, "admin", "members"); strings.Contains(got.out, after+" ") {
+	if got := s.waitFor(0, []string{"All agree", "2 of 2 respond: no more may fail"}, "admin", "members"); strings.Contains(got.out, after+" ") {
 		t.Errorf("%s is still a member: %s", after, got.out)
 	}
 	s.ok("admin", "remove", after) // again: it is removed

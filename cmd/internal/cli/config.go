@@ -11,9 +11,9 @@ import (
 )
 
 func (a *app) config() *cobra.Command {
-	return verb.Family("config", "Look at the config files of daemons", &cobra.Command{
+	return verb.Family("config", "Work with the config files of daemons", &cobra.Command{
 		Use:   "check FILE",
-		Short: "Tell whether the daemons would start with a config file",
+		Short: "Check whether the daemons would start with a config file",
 		Long: `Check whether the daemons of a config file would start on this machine, with this
 environment. It reads secret files, certificates and the identity of each directory,
 so run it as the user of the daemons. It changes nothing and can run beside them.

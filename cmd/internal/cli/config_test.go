@@ -82,7 +82,7 @@ gateway:
 func TestConfigMistakes(t *testing.T) {
 	for _, test := range []struct{ role, text, says string }{
 		{"namenode", "", "c.yaml:1: there are no settings"},
-		{"namenode", "id: nn1", `c.yaml:1: "id" is no daemon`},
+		{"namenode", "id: nn1", `c.yaml:1: "id" is not a daemon`},
 		{"namenode", "namenode:", "c.yaml:1: the section namenode has no settings"},
 		{"namenode", "namenode:\n\tid: a", "c.yaml:2: found character"},
 		{"namenode", "namenode: {}\n---\nnamenode: {}", "c.yaml:2: a second document"},
@@ -108,7 +108,7 @@ func TestConfigMistakes(t *testing.T) {
 		{"datanode", "datanode:\n  id: a\n  self: h1:9000", "c.yaml:3: -self: "},
 		{"datanode", "datanode:\n  id: a\n  cache: some", "c.yaml:3: this DataNode cannot be started: -cache"},
 		{"gateway", "gateway:\n  listen: :9100", `c.yaml:2: a gateway has no setting "listen"`},
-		{"gateway", "gateway:\n  log-level: info", "c.yaml: say what to serve"},
+		{"gateway", "gateway:\n  log-level: info", "c.yaml: no protocol is chosen"},
 		{"gateway", "gateway:\n  s3: :1\n  webdav: 9101", "c.yaml:3: --webdav: "},
 		{"gateway", "gateway:\n  s3: :1\n  s3-root: ''", "c.yaml:3: --s3-root is empty"},
 		{"gateway", "gateway:\n  s3: :1\n  timeout: 0s", "c.yaml:3: --timeout must be above zero"},

@@ -24,13 +24,13 @@ func (a *app) doctor() *cobra.Command {
 		Use:   "doctor [CONFIG...]",
 		Short: "Check this machine and the cluster, before and after a start",
 		Long: `Check what the daemons of the config files need on this machine: settings, secret file,
-ports, disks (mounted, writable, room, fsync), open files, and names both ways. Without
-a file those of ` + installedConfigs + ` are taken. Where a cluster answers, check also that this
+ports, disks (mounted, writable, free space, fsync), the open file limit, and DNS.
+The default is ` + installedConfigs + `. If the cluster responds, also check that this
 machine reaches every daemon, and clocks, leadership, versions, snapshots and backups.
 Each finding says what to do. Nothing is changed. Run it as the user of the daemons.
 
-The exit code is 0 when nothing has failed, whatever the warnings; 1 when something
-has; and 3 when there is neither a daemon nor a directory nor a cluster to check.`,
+The exit code is 0 if no check failed, even with warnings; 1 if one failed; and 3 if
+there is no daemon, directory or cluster to check.`,
 		Example: "  dfs doctor\n  dfs doctor /etc/dfs/datanode.yaml\n  dfs doctor --dir /disk1/dfs --dir /disk2/dfs",
 	}
 	dirs := command.Flags().StringArray("dir", nil, "also check the directory `DIR`, which need not exist yet")
@@ -45,7 +45,7 @@ has; and 3 when there is neither a daemon nor a directory nor a cluster to check
 		note := a.examineCluster(ctx, &exam)
 		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
 			if inquiry.Silent(exam.NoStatus) {
-				return verb.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster answers; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
+				return verb.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster responds; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
 			}
 			return exam.NoStatus
 		}

@@ -35,8 +35,8 @@ func TestDrainAndUndrain(t *testing.T) {
 	s.fails("there is no DataNode dn9", "admin", "drain", "dn9")
 	s.fails("there is no DataNode dn9", "admin", "undrain", "dn9")
 	s.misused("node ID", "admin", "drain", "a/b")
-	s.equal("dn3 is empty and may be switched off\n", "admin", "drain", "dn3")
-	s.equal("dn3 is empty and may be switched off\n", "admin", "drain", "dn3")
+	s.equal("dn3 is empty and can be shut down\n", "admin", "drain", "dn3")
+	s.equal("dn3 is empty and can be shut down\n", "admin", "drain", "dn3")
 	if table := s.ok("nodes"); !strings.Contains(table, "dn3  drained") {
 		t.Errorf("%s", table)
 	}
@@ -50,11 +50,11 @@ func TestDrainAndUndrain(t *testing.T) {
 	// Three replicas on three nodes cannot do without one of them.
 	s.ok("upload", "-", "/f")
 	started, interrupt := context.WithCancel(t.Context())
-	notices := &interrupter{at: "1 chunk needs a DataNode with room that does not hold it: start another, or lower its replication", cancel: interrupt}
+	notices := &interrupter{at: "1 chunk needs a DataNode with free space that does not hold it: start another, or lower its replication", cancel: interrupt}
 	var out bytes.Buffer
 	code := cli.Main(started, []string{"--namenodes", s.names, "admin", "drain", "dn1"}, nil, &out, notices)
 	if text := notices.text.String(); code != 1 || out.Len() > 0 || !strings.Contains(text, "dfs: dn1: 1 chunk left\n") ||
-		!strings.Contains(text, "dn1 goes on being emptied; `dfs admin undrain dn1` would put it back into service") {
+		!strings.Contains(text, "dn1 continues to drain; `dfs admin undrain dn1` would put it back into service") {
 		t.Errorf("exit %d, %q, %q", code, out.String(), text)
 	}
 	if report := s.ok("fsck"); !strings.Contains(report, "draining           1\n") || !strings.HasSuffix(report, "\nhealthy\n") || !strings.Contains(report, "it is to leave dn1") {
@@ -64,7 +64,7 @@ func TestDrainAndUndrain(t *testing.T) {
 		t.Errorf("%s", table)
 	}
 	s.ok("admin", "undrain", "dn1")
-	s.equal("dn1 is being emptied; `dfs nodes` tells when it is drained\n", "admin", "drain", "--no-wait", "dn1")
+	s.equal("dn1 is draining; `dfs nodes` shows when it is drained\n", "admin", "drain", "--no-wait", "dn1")
 	decode(t, s.run("--json", "admin", "drain", "--no-wait", "dn1"), &node)
 	if node.Service != protocol.StateDraining || node.Chunks != 1 {
 		t.Errorf("%+v", node)

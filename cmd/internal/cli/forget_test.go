@@ -43,7 +43,7 @@ func TestForgetRefusals(t *testing.T) {
 	s.fails("there is no DataNode dn9", "admin", "forget", "dn9")
 	s.misused("node ID", "admin", "forget", "a/b")
 	s.fails("DataNode dn1 is up: stop it first", "admin", "forget", "dn1")
-	s.misused("there are no -1 chunks", "admin", "forget", "--yes-i-lose", "-1", "dn1")
+	s.misused("cannot be -1", "admin", "forget", "--yes-i-lose", "-1", "dn1")
 	if got := s.run("admin", "forget", "--yes-i-lose", "all", "dn1"); got.code != 2 {
 		t.Errorf("exit %d, %q", got.code, got.errors)
 	}

@@ -51,10 +51,10 @@ func endingContext(signals ...os.Signal) (context.Context, context.CancelFunc) {
 // Main is the program dfs: everything.
 func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := newApp("dfs", stdin, stdout, stderr)
-	root := a.root("A distributed file system", `dfs keeps files on several machines, so that they survive any one of them.
+	root := a.root("A distributed file system", `dfs stores files on several machines, so that they survive the loss of any one.
 
-The files are cut into chunks, which lie on DataNodes; NameNodes know which
-chunks a file consists of, and agree on it among themselves.`)
+Files are split into chunks, which DataNodes store. NameNodes hold the metadata
+and replicate it with Raft.`)
 	a.addClientVerbs(root)
 	args = a.addMountVerbs(root, args)
 	root.AddCommand(a.console.Commands(&a.Verbose)...)
@@ -66,7 +66,7 @@ chunks a file consists of, and agree on it among themselves.`)
 // ClientMain is the program client: what dfs can do without the daemons.
 func ClientMain(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := newApp("client", stdin, stdout, stderr)
-	root := a.root("The client of DFS-Go", "client moves files to and from a DFS-Go cluster, and looks after it.")
+	root := a.root("The client of DFS-Go", "client moves files to and from a DFS-Go cluster, and administers it.")
 	a.addClientVerbs(root)
 	return a.run(ctx, root, args)
 }
@@ -106,7 +106,7 @@ func (a *app) addClientVerbs(root *cobra.Command) {
 		}
 	}
 	add("Move data", verb.OwnChecks(files.Moving(a.Run)...)...)
-	add("Look", verb.OwnChecks(files.Looking(a.Run)...)...)
+	add("Inspect", verb.OwnChecks(files.Looking(a.Run)...)...)
 	add("Change", verb.OwnChecks(files.Changing(a.Run)...)...)
 	add("Protect", verb.OwnChecks(files.Protecting(a.Run)...)...)
 	add("Cluster", slices.Concat(operator.Checks(a.Run), []*cobra.Command{benchmark.Command(a.Run)}, operator.Tools(a.Run, a.console.Version))...)

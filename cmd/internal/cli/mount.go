@@ -78,36 +78,36 @@ type mountFlags struct {
 func (a *app) mount(all []string) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "mount DIR",
-		Short: "Show the cluster as a local directory",
-		Long: `Show the cluster, or one directory of it, at the local directory DIR. It returns when the mount
-works, and goes on in the background until 'dfs umount DIR' or SIGTERM.
+		Short: "Mount the cluster as a local directory",
+		Long: `Mount the cluster, or one directory of it, at the local directory DIR. The command returns when
+the mount is ready, and serves it in the background until 'dfs umount DIR' or SIGTERM.
 
-Others see what a program has written when it closes or syncs the file, all at once. When
-somebody else has changed the file meanwhile, that fails with ESTALE. Without a quorum of
-NameNodes, calls wait for --timeout and then fail with EIO. See docs/connect/mount.md.`,
+Other clients see a program's writes, all at once, when it closes or syncs the file. If another
+client has changed the file in the meantime, that fails with ESTALE. Without a quorum of
+NameNodes, system calls wait for --timeout and then fail with EIO. See docs/connect/mount.md.`,
 		Example: `  dfs mount /mnt/dfs
   dfs mount --root /photos --read-only ~/photos`,
 		Args: cobra.ExactArgs(1),
 	}
 	var m mountFlags
 	f := command.Flags()
-	f.StringVar(&m.Root, "root", "/", "the `PATH` in the cluster that is shown")
-	f.BoolVarP(&m.foreground, "foreground", "f", false, "stay, and log to standard error")
+	f.StringVar(&m.Root, "root", "/", "the `PATH` in the cluster to mount")
+	f.BoolVarP(&m.foreground, "foreground", "f", false, "stay in the foreground, and log to standard error")
 	f.BoolVar(&m.ReadOnly, "read-only", false, "refuse all changes")
 	f.BoolVar(&m.NoExec, "noexec", false, "refuse to run programs")
-	f.BoolVar(&m.AllowOther, "allow-other", false, "let other local users in, with your key and as far as modes allow")
-	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may show what others have changed since; open always asks")
-	f.Var(&m.cacheSize, "cache-size", "of memory for blocks that were read, besides the kernel's cache (default none)")
-	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` where changes wait that are not written in order (default $TMPDIR or /tmp)")
-	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "of what may wait there (default 8GiB)")
-	f.StringVar(&m.keyFile, "key-file", "", "act with the key in `FILE`; $"+verb.KeyFileVariable)
+	f.BoolVar(&m.AllowOther, "allow-other", false, "give other local users access, with your key and subject to file modes")
+	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
+	f.Var(&m.cacheSize, "cache-size", "memory for caching blocks that were read, in addition to the kernel's cache (default none)")
+	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that buffers non-sequential writes (default $TMPDIR or /tmp)")
+	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "limit for the data in --spool-dir (default 8GiB)")
+	f.StringVar(&m.keyFile, "key-file", "", "use the key in `FILE`; $"+verb.KeyFileVariable)
 	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: no log)")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if _, err := arguments.RemotePath(m.Root); err != nil || m.AttrTimeout < 0 {
-			return cmp.Or(err, arguments.Errorf("--attr-timeout cannot be negative; 0s has the kernel ask each time"))
+			return cmp.Or(err, arguments.Errorf("--attr-timeout cannot be negative; 0s turns the cache off"))
 		}
 		if m.foreground && m.logFile != "" {
-			return arguments.Errorf("with --foreground the log goes to standard error; leave --log-file out")
+			return arguments.Errorf("with --foreground the log goes to standard error; leave out --log-file")
 		}
 		if m.keyFile != "" && a.SecretFile != "" {
 			return arguments.Errorf("--key-file and --secret-file cannot be used together")
@@ -167,7 +167,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	return mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.
 		if err := errors.Join(os.Chdir("/"), announce()); err != nil {
-			m.Logger.Warn("the mount works, but its process is not on its own", "error", err)
+			m.Logger.Warn("the mount works, but its process could not detach", "error", err)
 		}
 		m.Logger.Info("mounted", "root", m.Root, "at", m.Dir)
 	})
@@ -177,11 +177,11 @@ func (a *app) umount() *cobra.Command {
 	command := &cobra.Command{
 		Use:     "umount DIR",
 		Aliases: []string{"unmount"},
-		Short:   "End a mount, also one whose process has died",
+		Short:   "Unmount a directory, even if its process has died",
 		Example: `  dfs umount /mnt/dfs`,
 		Args:    cobra.ExactArgs(1),
 	}
-	lazy := command.Flags().BoolP("lazy", "l", false, "also while it is in use: it then ends with its last user")
+	lazy := command.Flags().BoolP("lazy", "l", false, "detach it even while it is in use; it goes away with its last user")
 	command.RunE = func(_ *cobra.Command, args []string) error { return mount.Unmount(args[0], *lazy) }
 	return command
 }

@@ -51,7 +51,7 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 		return child.Process.Release()
 	}
 	if ended := child.Wait(); err != nil {
-		return dfs.Errorf(dfs.Internal, "the mount has ended before it worked (%v); try --foreground", ended)
+		return dfs.Errorf(dfs.Internal, "the mount process exited before the mount was ready (%v); try --foreground", ended)
 	}
 	return errors.New(strings.TrimSpace(line))
 }

@@ -126,7 +126,7 @@ func TestScriptsLeaveNothingOut(t *testing.T) {
 		}
 		for section := range strings.SplitSeq(run(t, cli.ClientMain, "", append(verb, "--help")...).out, "\n\n") {
 			switch title, _, _ := strings.Cut(section, ":\n"); title {
-			case "Move data", "Look", "Change", "Protect", "Available Commands":
+			case "Move data", "Inspect", "Change", "Protect", "Available Commands":
 				for _, line := range strings.Split(section, "\n")[1:] {
 					look(append(verb, strings.Fields(line)[0])...)
 				}

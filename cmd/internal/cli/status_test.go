@@ -13,7 +13,7 @@ func TestFirstScreen(t *testing.T) {
 	t.Parallel()
 	s := newCluster(t, 1, 3)
 	s.ok("upload", "--replication", "2", "-", "/f")
-	s.waitFor(0, []string{"HEALTHY: Every file", "3 of 3 up", "19 B; files and directories: 1;", "at 2 copies", "Worth knowing", "-backup-dir"}, "status")
+	s.waitFor(0, []string{"HEALTHY: Every file", "3 of 3 up", "19 B; files and directories: 1;", "at 2 replicas", "Notices", "-backup-dir"}, "status")
 	var status health.Status
 	decode(t, s.run("status", "--json"), &status)
 	if status.State != health.Healthy || status.Capacity.UsableFree <= 0 || status.Capacity.RawFree < 2*status.Capacity.UsableFree {
@@ -41,7 +41,7 @@ func TestFirstScreen(t *testing.T) {
 	s.misused("--since", "admin", "events", "--since", "-1h")
 
 	good := writeFile(t, t.TempDir()+"/good.yaml", "datanode:\n  id: dn4\n  addr: 127.0.0.1:1\n  reserve: 1MiB\n  data-dir: ["+t.TempDir()+"/data]\n")
-	s.waitFor(0, []string{"127.0.0.1:1 is free for datanode dn4", "reaches all 4 daemons", "WARNING  backups"}, "doctor", good)
+	s.waitFor(0, []string{"127.0.0.1:1 is free for datanode dn4", "reaches all 4 running daemons", "WARNING  backups"}, "doctor", good)
 	s.waitFor(1, []string{"FAILED   settings", "bad.yaml:2"}, "doctor", writeFile(t, t.TempDir()+"/bad.yaml", "datanode:\n  colour: red\n"))
 }
 
@@ -50,7 +50,7 @@ func TestFirstScreenWithoutACluster(t *testing.T) {
 	if got := run(t, cli.Main, "", "--namenodes", "http://127.0.0.1:1", "status"); got.code != 3 || got.out != "" || strings.Count(got.errors, "\n") != 1 {
 		t.Errorf("status: %+v", got)
 	}
-	if got := run(t, cli.Main, "", "--namenodes", "http://127.0.0.1:1", "top", "--count", "1"); got.code != 0 || !strings.HasPrefix(got.out, "NO ANSWER") {
+	if got := run(t, cli.Main, "", "--namenodes", "http://127.0.0.1:1", "top", "--count", "1"); got.code != 0 || !strings.HasPrefix(got.out, "NO RESPONSE") {
 		t.Errorf("top: %+v", got)
 	}
 }

@@ -52,7 +52,7 @@ func (c *Console) logger(name, level, format string) hclog.Logger {
 	logger := hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.LevelFromString(level), JSONFormat: json, Output: *c.Stderr})
 	if c.settings != nil {
 		if strays := c.settings.Strays(); strays != nil {
-			logger.Warn("these variables belong to no flag and are ignored; --help lists the flags", "variables", strays)
+			logger.Warn("these variables match no flag and are ignored; --help lists the flags", "variables", strays)
 		}
 		for _, name := range c.settings.Repeated() {
 			logger.Warn(name + " is given more than once, and only the last value is used; to use all, separate them with commas")

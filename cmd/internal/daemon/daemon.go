@@ -38,8 +38,8 @@ const (
 
 // The help of the flags that all daemons have.
 const (
-	logFormatUsage = "`format` of the log: text, or json for one object a line"
-	configUsage    = "`file` with settings, in YAML"
+	logFormatUsage = "`format` of the log: text, or json for one object per line"
+	configUsage    = "YAML `file` with settings"
 )
 
 func checkLogFormat(flag, format string) error {
@@ -75,12 +75,12 @@ func serve(ctx context.Context, d daemon, logger hclog.Logger) error {
 	case <-ctx.Done():
 	case fault := <-ended:
 		if fault != nil {
-			logger.Error("this process cannot go on and ends", "error", fault)
+			logger.Error("this process cannot continue and exits", "error", fault)
 			abandon(d, faultTimeout)
 			return fault
 		}
 	}
-	logger.Info("stopping in good order; a second signal ends it at once", "because", context.Cause(ctx))
+	logger.Info("stopping gracefully; a second signal exits immediately", "because", context.Cause(ctx))
 	if err := shut(ctx, d, ended); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func open(ctx context.Context, d daemon, patience time.Duration) error {
 	case err := <-opened:
 		return err
 	case <-time.After(patience):
-		return fmt.Errorf("it was told to stop while it was starting and has waited %s for that; a disk may hang", patience)
+		return fmt.Errorf("the daemon was stopped during startup, which did not finish within %s; a disk may be unresponsive", patience)
 	}
 }
 
@@ -119,7 +119,7 @@ func shut(ctx context.Context, d daemon, ended <-chan error) error {
 		select {
 		case err := <-closed:
 			if err != nil {
-				return fmt.Errorf("it did not stop in good order: %w", err)
+				return fmt.Errorf("the daemon did not stop gracefully: %w", err)
 			}
 			return nil
 		case fault := <-ended:
@@ -127,7 +127,7 @@ func shut(ctx context.Context, d daemon, ended <-chan error) error {
 				patience.Reset(faultTimeout)
 			}
 		case <-patience.C:
-			return fmt.Errorf("it did not stop in good order within %s; a disk may hang", stopTimeout+closeMargin)
+			return fmt.Errorf("the daemon did not stop gracefully within %s; a disk may be unresponsive", stopTimeout+closeMargin)
 		}
 	}
 }
@@ -180,11 +180,11 @@ func heedSignals(logger hclog.Logger, reload func() error) (stop func()) {
 
 func hangUp(logger hclog.Logger, reload func() error) {
 	if reload == nil {
-		logger.Warn("SIGHUP changes nothing: no file is opened again, and no setting read; SIGTERM stops this process")
+		logger.Warn("SIGHUP changes nothing: no file is reopened and no setting is reloaded; SIGTERM stops this process")
 	} else if err := reload(); err != nil {
-		logger.Error("the secret file was not read again, and the secrets stay as they were", "error", err)
+		logger.Error("the secret file could not be reloaded; the previous secrets stay in use", "error", err)
 	} else {
-		logger.Info("the secret file was read again")
+		logger.Info("the secret file was reloaded")
 	}
 }
 
@@ -220,16 +220,16 @@ func (c *Console) newDaemonFlags(role settings.Role, synopsis string, lists ...s
 	f.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	f.StringVar(&f.logFormat, "log-format", "text", logFormatUsage)
 	f.String(settings.ConfigFlag, "", configUsage)
-	f.BoolVar(&f.version, "version", false, "print the version and end")
+	f.BoolVar(&f.version, "version", false, "print the version and exit")
 	return f
 }
 
 // access adds the flags that say whom a daemon answers and dials. What is what its secret
 // file holds.
 func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
-	f.StringVar(secretFile, "secret-file", arguments.EnvOr(arguments.SecretFileVariable, ""), "`file` with "+what+"; without it only this machine is answered; its default is $"+arguments.SecretFileVariable)
-	f.BoolVar(insecure, "insecure", false, "let everybody on the network do everything; with -secret-file, until 'dfs admin secure require'")
-	f.BoolVar(linkLocal, "allow-link-local", false, "also dial link-local addresses, where clouds hand out credentials; backups to S3 need it to use the role of the machine")
+	f.StringVar(secretFile, "secret-file", arguments.EnvOr(arguments.SecretFileVariable, ""), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
+	f.BoolVar(insecure, "insecure", false, "give everyone on the network full access; with -secret-file, until 'dfs admin secure require'")
+	f.BoolVar(linkLocal, "allow-link-local", false, "also connect to link-local addresses, where clouds serve credentials; backups to S3 need it to use the role of the machine")
 }
 
 // parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has

@@ -109,7 +109,7 @@ func TestStopIsBounded(t *testing.T) {
 			synctest.Wait()
 			stop()
 			err := <-served
-			if err == nil || !strings.Contains(err.Error(), "a disk may hang") || time.Since(began) > stopTimeout+closeMargin {
+			if err == nil || !strings.Contains(err.Error(), "a disk may be unresponsive") || time.Since(began) > stopTimeout+closeMargin {
 				t.Errorf("opens %t: after %s: %v", opens, time.Since(began), err)
 			}
 			close(d.release)

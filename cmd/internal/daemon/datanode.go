@@ -16,10 +16,10 @@ import (
 )
 
 const dataNodeSynopsis = `
-Run a DataNode. It keeps chunks in -data-dir and reports to the NameNodes. With
-several directories it goes on when the disk of one fails.
+Run a DataNode. It stores chunks in -data-dir and sends heartbeats to the NameNodes.
+With several directories, it keeps running when the disk of one fails.
 
-SIGTERM or SIGINT stops it in good order; a second one ends it at once.`
+SIGTERM or SIGINT stops it gracefully; a second signal makes it exit immediately.`
 
 // DataNode runs a DataNode until ctx ends or it cannot go on: args are those behind `dfs
 // datanode`.
@@ -53,20 +53,20 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	var reserve arguments.Size
 	scrubRate := scrubRateFlag{auto: true}
 	f := c.newDaemonFlags(settings.DataNode, dataNodeSynopsis, "namenode", "data-dir")
-	f.StringVar(&id, "id", "dn1", "`ID` in the cluster; stays with the data directory")
+	f.StringVar(&id, "id", "dn1", "`ID` in the cluster; recorded in the data directory")
 	f.StringVar(&config.Addr, "addr", ":9000", "`address` to serve HTTP on")
-	f.StringVar(&config.Self, "self", "", "base `URL` that others reach -addr by; https:// encrypts the chunks (default http://localhost:PORT)")
-	f.StringVar(&nameNodes, "namenode", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base `URLs` of NameNodes, comma separated; its default is $"+arguments.NameNodesVariable)
-	f.StringVar(&dataDirs, "data-dir", "./data", "`directories` for the chunks, comma separated: one on each disk")
-	f.DurationVar(&config.TrashKeep, "trash-keep", datanode.DefaultTrashKeep, "how long removed chunks stay in trash/ of their directory, unless the room is needed; 0 removes them at once")
+	f.StringVar(&config.Self, "self", "", "base `URL` at which others reach -addr; https:// encrypts the chunks (default http://localhost:PORT)")
+	f.StringVar(&nameNodes, "namenode", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "comma-separated base `URLs` of NameNodes; the default is $"+arguments.NameNodesVariable)
+	f.StringVar(&dataDirs, "data-dir", "./data", "comma-separated `directories` for the chunks, one on each disk")
+	f.DurationVar(&config.TrashKeep, "trash-keep", datanode.DefaultTrashKeep, "how long removed chunks stay in trash/ of their directory, unless the space is needed; 0 removes them immediately")
 	f.StringVar((*string)(&config.Cache), "cache", string(datanode.CacheFirst), "`which` large chunks stay in the page cache after an upload: first (one replica in the cluster), all or none")
-	f.StringVar(&config.Rack, "rack", "", "`name` of what it shares with other DataNodes that may fail together")
+	f.StringVar(&config.Rack, "rack", "", "`name` of its failure domain, shared by DataNodes that may fail together")
 	f.Var(&reserve, "reserve", "`size` of each disk to leave free, like 10GiB (default: 128 MiB or 1 % of it, whichever is more)")
-	f.DurationVar(&config.HeartbeatInterval, "heartbeat", 2*time.Second, "how often to report, until a NameNode asks for another interval")
+	f.DurationVar(&config.HeartbeatInterval, "heartbeat", 2*time.Second, "interval of heartbeats, until a NameNode sets another")
 	f.Var(&scrubRate, "scrub-rate", "`size` per second at which the node verifies its chunks; auto paces each disk by -scrub-interval and yields to clients; 0 turns scrubbing off")
 	f.DurationVar(&config.ScrubInterval, "scrub-interval", 24*time.Hour, "time between the starts of two scrub passes; a pass that takes longer is reported as overdue")
-	f.Var(&config.Memory, "memory", "`SIZE` that the process may take in all, like 512MiB; what requests may hold and how many connections there may be follows from it (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
-	f.access("a join string ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
+	f.access("a join token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
 	if err := f.parse(args, *c.Stdout, c.Version, "trash-keep"); err != nil {
 		return config, err
 	}
@@ -95,7 +95,7 @@ func checkDataNodeFlags(config datanode.Config) error {
 	case config.HeartbeatInterval < shortestHeartbeat || config.HeartbeatInterval > longestHeartbeat:
 		return arguments.Errorf("-heartbeat is %s and must be from %s to %s", config.HeartbeatInterval, shortestHeartbeat, longestHeartbeat)
 	case config.ScrubInterval < shortestHeartbeat:
-		return arguments.Errorf("-scrub-interval is %s and must be %s at least", config.ScrubInterval, shortestHeartbeat)
+		return arguments.Errorf("-scrub-interval is %s and must be at least %s", config.ScrubInterval, shortestHeartbeat)
 	}
 	for _, text := range config.NameNodes {
 		if strings.Contains(text, ":") && !strings.Contains(text, "://") {

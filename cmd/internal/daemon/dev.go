@@ -28,11 +28,11 @@ func (c *Console) dev(verbose *bool) *cobra.Command {
 	var flags devFlags
 	command := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a whole cluster in this process, for a first look",
-		Long: `Run a whole cluster in this process, for a first look: NameNodes that elect a
-leader, DataNodes, and a gateway for S3 and WebDAV 100 and 101 ports above
---data-port, all on 127.0.0.1. Ctrl-C ends it. Without --dir it keeps its data
-in a temporary directory, which is removed at the end.`,
+		Short: "Run a whole cluster in this process, to try it out",
+		Long: `Run a whole cluster in this process, to try it out: NameNodes, DataNodes, and a
+gateway for S3 and WebDAV 100 and 101 ports above --data-port, all on 127.0.0.1.
+Ctrl-C stops it. Without --dir it stores its data in a temporary directory, which
+is removed on exit.`,
 		Example: `  dfs dev
   dfs dev --dir ./dev --http-port 18000 --raft-port 17000 --data-port 19000`,
 		Args: cobra.NoArgs,
@@ -97,7 +97,7 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 	if err := cluster.open(starting); err != nil {
 		return errors.Join(err, cluster.stop(ctx))
 	}
-	fmt.Fprintf(*c.Stdout, `%d NameNodes and %d DataNodes are running in %s. Ctrl-C ends them.
+	fmt.Fprintf(*c.Stdout, `%d NameNodes and %d DataNodes are running in %s. Ctrl-C stops them.
 
 The dashboard is at %s/
 
@@ -108,7 +108,7 @@ In another terminal:
   dfs admin members
   curl %s/nodes
 
-S3 takes any key here, and a browser can look at http://%s (WebDAV):
+S3 accepts any key here, and a browser can open http://%s (WebDAV):
   export AWS_REGION=us-east-1 AWS_ACCESS_KEY_ID=dev AWS_SECRET_ACCESS_KEY=dev
   aws --endpoint-url http://%s s3 mb s3://photos
 `, flags.nameNodes, flags.dataNodes, flags.dir, cluster.urls[0], strings.Join(cluster.urls, ","), cluster.urls[0], cluster.gateway.webdav, cluster.gateway.s3)

@@ -40,26 +40,26 @@ func (c *Console) Gateway(connect Connect) *cobra.Command {
 func (g *gatewayCommand) command() *cobra.Command {
 	all := &cobra.Command{
 		Use:   "gateway",
-		Short: "Serve the cluster by S3, WebDAV or SFTP",
-		Long: `Serve the cluster by S3, WebDAV or SFTP, or by several of them in one process.
+		Short: "Serve the cluster over S3, WebDAV or SFTP",
+		Long: `Serve the cluster over S3, WebDAV or SFTP, or several of them in one process.
 
-A gateway keeps no state, so any number can run side by side. Users show their
-own keys, and the NameNodes judge each call. To check signatures of S3 the
-gateway looks keys up: give it --secret-file, or a key with admin or own.
-Without an answer of the cluster within --timeout (here 20s), callers get 503.
+A gateway keeps no state, so any number can run side by side. Users present their
+own keys, and the NameNodes authorize each request. To verify S3 signatures the
+gateway looks up keys: give it --secret-file, or a key with admin or own.
+If the cluster does not respond within --timeout (here 20s), clients get 503.
 
 ` + settings.Help(settings.Gateway, "s3-root", "/buckets") + `
-The commands for a single protocol take flags only.`,
+The subcommands for a single protocol take flags only.`,
 		Example: "  dfs gateway --s3 :9100 --webdav :9101 --sftp :9102\n  dfs gateway s3 --listen :9100 --tls-cert cert.pem --tls-key key.pem",
 		Args:    cobra.NoArgs,
 		RunE:    g.run,
 	}
 	f, config := all.PersistentFlags(), &g.faces.gate
-	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV speak TLS; read again every minute")
+	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV then use TLS; reloaded every minute")
 	f.StringVar(&config.KeyFile, "tls-key", "", "`FILE` with the key of that certificate")
-	f.BoolVar(&config.Insecure, "insecure", false, "take passwords without TLS, and open a cluster that is not secured to other machines")
+	f.BoolVar(&config.Insecure, "insecure", false, "accept passwords without TLS, and serve an unsecured cluster to other machines")
 	f.StringVar(&config.AuditFile, "audit-file", "", "`FILE` that gets a line of JSON for each request")
-	f.StringVar(&g.faces.metrics, "metrics", "", "`ADDRESS` that answers /metrics and /health to everybody")
+	f.StringVar(&g.faces.metrics, "metrics", "", "`ADDRESS` that serves /metrics and /health without authentication")
 	f.StringVar(&g.logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	f.StringVar(&g.logFormat, "log-format", "text", logFormatUsage)
 	all.Flags().String(settings.ConfigFlag, "", configUsage)
@@ -79,7 +79,7 @@ The commands for a single protocol take flags only.`,
 func (g *gatewayCommand) single(name, protocol, usual string, address *string, flags func(*pflag.FlagSet, string)) *cobra.Command {
 	command := &cobra.Command{
 		Use:     name,
-		Short:   "Serve the cluster by " + protocol,
+		Short:   "Serve the cluster over " + protocol,
 		Example: fmt.Sprintf("  dfs gateway %s --listen %s", name, usual),
 		Args:    cobra.NoArgs,
 	}
@@ -95,16 +95,16 @@ func (g *gatewayCommand) single(name, protocol, usual string, address *string, f
 func (g *gatewayCommand) s3Flags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.faces.s3Config.Root, prefix+"root", "/s3", "`DIRECTORY` of the cluster that holds the buckets")
 	f.StringVar(&g.faces.s3Config.Region, prefix+"region", "us-east-1", "`REGION` that requests are signed for")
-	f.StringVar(&g.faces.s3Config.Domain, prefix+"domain", "", "also answer requests to BUCKET.`DOMAIN`")
+	f.StringVar(&g.faces.s3Config.Domain, prefix+"domain", "", "also serve requests to BUCKET.`DOMAIN`")
 }
 
 func (g *gatewayCommand) webdavFlags(f *pflag.FlagSet, prefix string) {
-	f.StringVar(&g.faces.webdavConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that WebDAV shows")
+	f.StringVar(&g.faces.webdavConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that WebDAV serves")
 }
 
 func (g *gatewayCommand) sftpFlags(f *pflag.FlagSet, prefix string) {
-	f.StringVar(&g.faces.sftpConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that SFTP shows")
-	f.StringVar(&g.faces.sftpConfig.HostKeyFile, prefix+"host-key", "", "`FILE` with the host key of SSH; made if it is missing (default: ~/.config/dfs/sftp_host_key)")
+	f.StringVar(&g.faces.sftpConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that SFTP serves")
+	f.StringVar(&g.faces.sftpConfig.HostKeyFile, prefix+"host-key", "", "`FILE` with the SSH host key; created if it is missing (default: ~/.config/dfs/sftp_host_key)")
 }
 
 func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
@@ -118,9 +118,9 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 	case err != nil:
 		return err
 	case f.s3+f.webdav+f.sftp == "":
-		return arguments.Errorf("say what to serve: --s3 :9100, --webdav :9101 or --sftp :9102")
+		return arguments.Errorf("no protocol is chosen: give --s3 :9100, --webdav :9101 or --sftp :9102")
 	case (f.gate.CertFile == "") != (f.gate.KeyFile == ""):
-		return arguments.Errorf("--tls-cert and --tls-key are needed together")
+		return arguments.Errorf("--tls-cert and --tls-key must be given together")
 	case dfs.CheckLogLevel(g.logLevel) != nil:
 		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", g.logLevel)
 	}
@@ -138,7 +138,7 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 	if f.sftp != "" && f.sftpConfig.HostKeyFile == "" {
 		home, err := os.UserConfigDir()
 		if err != nil {
-			return arguments.Errorf("there is no home directory for the host key of SFTP: name a file for it, see --help")
+			return arguments.Errorf("there is no home directory for the SFTP host key: name a file for it, see --help")
 		}
 		f.sftpConfig.HostKeyFile = filepath.Join(home, "dfs", "sftp_host_key")
 	}

@@ -20,14 +20,14 @@ import (
 const nameNodeSynopsis = `
 Run a NameNode.
 
-Without -peers and -join it is a group of its own. Three form a group when they
+Without -peers and -join it is a Raft group of one. Three form a group when they
 are started with the same -peers and the same secret:
   -id nn1 -secret-file /etc/dfs/secret -peers nn1=host1:7000@https://host1:8000,nn2=...
 
-  dfs namenode restore -help    bring a cluster back from a backup
-  dfs namenode recover -help    go on alone when a majority of the NameNodes is lost
+  dfs namenode restore -help    restore a cluster from a backup
+  dfs namenode recover -help    continue from one NameNode after losing the majority
 
-SIGTERM or SIGINT stops it in good order; a second one ends it at once.`
+SIGTERM or SIGINT stops it gracefully; a second signal makes it exit immediately.`
 
 // NameNode runs a NameNode until ctx ends or it cannot go on, or makes the meta-dir of
 // one anew: args are those behind `dfs namenode`.
@@ -76,36 +76,36 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	var id, peers, join string
 	timing := cluster.DefaultTiming()
 	f := c.newDaemonFlags(settings.NameNode, nameNodeSynopsis, "peers", "join")
-	f.StringVar(&id, "id", "nn1", "`ID` in the group; stays with the meta-dir")
+	f.StringVar(&id, "id", "nn1", "`ID` in the Raft group; recorded in the meta-dir")
 	f.StringVar(&config.Addr, "addr", ":8000", "`address` to serve HTTP on")
 	f.StringVar(&config.MetaDir, "meta-dir", "./meta", "`directory` for the namespace, the log and the snapshots")
-	f.StringVar(&config.RaftAddr, "raft-addr", "", "`address` for the other NameNodes (default :7000; 127.0.0.1:7000 when alone)")
-	f.StringVar(&config.RaftAdvertise, "raft-advertise", "", "`host:port` that the other NameNodes reach -raft-addr by (default: from -peers, or -raft-addr)")
-	f.StringVar(&config.Advertise, "advertise", "", "base `URL` that others reach -addr by (default: from -peers, or http://localhost:PORT)")
-	f.StringVar(&peers, "peers", "", "first members of a new group, the same on all: `id=raft_host:port@http_url,...`")
-	f.StringVar(&join, "join", "", "`URLs` of NameNodes, comma separated, of the group to wait for being let into, by `dfs admin join`")
-	f.DurationVar(&timing.HeartbeatTimeout, "heartbeat-timeout", timing.HeartbeatTimeout, "silence of the leader after which another is looked for")
+	f.StringVar(&config.RaftAddr, "raft-addr", "", "`address` to listen on for Raft (default :7000; 127.0.0.1:7000 when alone)")
+	f.StringVar(&config.RaftAdvertise, "raft-advertise", "", "`host:port` at which the other NameNodes reach -raft-addr (default: from -peers, or -raft-addr)")
+	f.StringVar(&config.Advertise, "advertise", "", "base `URL` at which others reach -addr (default: from -peers, or http://localhost:PORT)")
+	f.StringVar(&peers, "peers", "", "initial members of a new Raft group, the same on all: `id=raft_host:port@http_url,...`")
+	f.StringVar(&join, "join", "", "comma-separated `URLs` of the NameNodes of an existing Raft group; this one waits until 'dfs admin join' adds it")
+	f.DurationVar(&timing.HeartbeatTimeout, "heartbeat-timeout", timing.HeartbeatTimeout, "time without contact with the leader after which an election starts")
 	f.DurationVar(&timing.ElectionTimeout, "election-timeout", timing.ElectionTimeout, "how long a candidate waits for votes")
 	f.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", 0, "log entries between two snapshots (default: take one when the log has grown by the size of the last)")
-	f.DurationVar(&config.SnapshotInterval, "snapshot-interval", 30*time.Second, "how often to look whether a snapshot is due")
-	f.Uint64Var(&config.TrailingLogs, "trailing-logs", 0, "log entries kept behind a snapshot (default: all since the previous snapshot; with -snapshot-threshold, 5/4 of it and at least 10240)")
-	f.DurationVar(&config.DiskTimeout, "disk-timeout", 10*time.Second, "a disk that takes longer for a write ends the NameNode")
-	f.DurationVar(&config.HeartbeatInterval, "heartbeat", config.HeartbeatInterval, "how often DataNodes are to report")
-	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "silence of a DataNode after which it gets no new chunks")
-	f.DurationVar(&config.DownAfter, "down-after", config.DownAfter, "silence of a DataNode after which it counts as lost")
-	f.DurationVar(&config.UploadExpiry, "upload-expiry", config.UploadExpiry, "how long an upload without a sign of life is kept")
-	f.DurationVar(&config.TrashExpiry, "trash-expiry", config.TrashExpiry, "how long what was moved into the trash can be restored")
-	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files stay for those who still read them; 0 for not at all")
-	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long a replica must have been too many, and no DataNode have come or gone, before it is removed")
-	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks elsewhere, before it is forgotten; 0 for never")
-	f.DurationVar(&config.FinalizeAfter, "finalize-after", 24*time.Hour, "how long all NameNodes must have been upgraded before there is no way back; 0 for 'dfs admin upgrade finalize' only")
-	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` to keep backups of the namespace in, best on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
+	f.DurationVar(&config.SnapshotInterval, "snapshot-interval", 30*time.Second, "how often to check whether a snapshot is due")
+	f.Uint64Var(&config.TrailingLogs, "trailing-logs", 0, "log entries kept after a snapshot (default: all since the previous snapshot; with -snapshot-threshold, 5/4 of it and at least 10240)")
+	f.DurationVar(&config.DiskTimeout, "disk-timeout", 10*time.Second, "the NameNode exits if a disk write takes longer than this")
+	f.DurationVar(&config.HeartbeatInterval, "heartbeat", config.HeartbeatInterval, "interval of the DataNodes' heartbeats")
+	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "time without a heartbeat after which a DataNode gets no new chunks")
+	f.DurationVar(&config.DownAfter, "down-after", config.DownAfter, "time without a heartbeat after which a DataNode counts as down")
+	f.DurationVar(&config.UploadExpiry, "upload-expiry", config.UploadExpiry, "how long an upload is kept without a keepalive")
+	f.DurationVar(&config.TrashExpiry, "trash-expiry", config.TrashExpiry, "how long items in the trash can be restored")
+	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files are kept for open readers; 0 deletes them immediately")
+	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long an excess replica is kept, with no DataNode joining or leaving, before it is removed")
+	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks re-replicated, before it is forgotten; 0 for never")
+	f.DurationVar(&config.FinalizeAfter, "finalize-after", 24*time.Hour, "how long all NameNodes must have been upgraded before the feature level is raised, which rules out a downgrade; 0 for 'dfs admin upgrade finalize' only")
+	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` for backups of the namespace, preferably on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
 	f.DurationVar(&config.BackupInterval, "backup-interval", time.Hour, "how often to write a backup to -backup-dir; 0 for never")
-	f.IntVar(&config.BackupKeep, "backup-keep", 24, "how many backups of this NameNode stay in -backup-dir")
-	f.Var(&config.Memory, "memory", "`SIZE` that the process may take in all, like 512MiB; what calls may hold and how many connections there may be follows from it (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
-	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reads again", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
-	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "the secret of the cluster is lost: take the one in -secret-file in its place")
-	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each call (default: none)")
+	f.IntVar(&config.BackupKeep, "backup-keep", 24, "how many backups of this NameNode to keep in -backup-dir")
+	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
+	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reloads", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "replace a lost cluster secret with the one in -secret-file")
+	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each request (default: none)")
 	f.Var((*arguments.Size)(&config.AuditSize), "audit-size", "`size` at which -audit-file is rotated; eight old ones are kept (default 64MiB)")
 	balance := f.Bool("balance", true, "move chunks from fuller DataNodes to emptier ones")
 	if err := f.parse(args, *c.Stdout, c.Version, "reclaim-grace", "forget-after", "finalize-after", "backup-interval"); err != nil {
@@ -183,7 +183,7 @@ func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string
 	case own >= 0 && config.RaftAdvertise != "" && config.RaftAdvertise != config.Peers[own].RaftAddr:
 		return arguments.Errorf("-raft-advertise is %s, and -peers says %s for %s: make them the same", config.RaftAdvertise, config.Peers[own].RaftAddr, id)
 	case timing.HeartbeatTimeout < shortestTimeout:
-		return arguments.Errorf("-heartbeat-timeout is %s and must be %s at least", timing.HeartbeatTimeout, shortestTimeout)
+		return arguments.Errorf("-heartbeat-timeout is %s and must be at least %s", timing.HeartbeatTimeout, shortestTimeout)
 	case timing.ElectionTimeout < timing.HeartbeatTimeout:
 		return arguments.Errorf("-election-timeout (%s) must not be shorter than -heartbeat-timeout (%s)", timing.ElectionTimeout, timing.HeartbeatTimeout)
 	case config.TrailingLogs > 0 && config.TrailingLogs < config.SnapshotThreshold:
@@ -193,7 +193,7 @@ func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string
 	case config.SuspectAfter <= config.HeartbeatInterval || config.DownAfter <= config.SuspectAfter:
 		return arguments.Errorf("-heartbeat (%s) must be shorter than -suspect-after (%s), and that shorter than -down-after (%s)", config.HeartbeatInterval, config.SuspectAfter, config.DownAfter)
 	case config.UploadExpiry < time.Second:
-		return arguments.Errorf("-upload-expiry is %s and must be 1s at least", config.UploadExpiry)
+		return arguments.Errorf("-upload-expiry is %s and must be at least 1s", config.UploadExpiry)
 	}
 	return nil
 }

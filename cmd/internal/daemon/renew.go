@@ -18,8 +18,8 @@ import (
 )
 
 const restoreSynopsis = `
-Make the meta-dir of a NameNode from a backup, when the NameNodes of a cluster
-are lost. The one that is then started in it leads alone; others join as new.
+Create the meta-dir of a NameNode from a backup, after losing all NameNodes of a
+cluster. The NameNode started in it is the only member; others join as new ones.
 
   dfs namenode restore -id ID -meta-dir DIR [-raft-addr HOST:PORT] [-advertise URL] FILE
 
@@ -28,19 +28,19 @@ files.json of a snapshot, with nodes.json beside it; or the directory of both.
 s3://BUCKET/PREFIX/NAME is a backup in a bucket, and s3://BUCKET/PREFIX the newest
 good one there; endpoint and key come from the usual AWS_ variables or files.
 DIR must be empty or missing. Everything in FILE is verified before anything is
-written. No NameNode of the cluster may run.`
+written. No NameNode of the cluster may be running.`
 
 const recoverSynopsis = `
-Make a NameNode go on alone, when a majority of its group is lost for good and
-its own meta-dir is whole. Choose the one whose state is the newest: -others
-compares. It is to be stopped.
+Make a NameNode the only member of its Raft group, when the majority is permanently
+lost and its own meta-dir is intact. Choose the one with the newest state: -others
+compares them. Stop it first.
 
   dfs namenode recover -id ID -meta-dir DIR [-others DIR_OR_RAFT_ADDR,...]
 
-What the lost ones have acknowledged after the last log entry of this one is
-lost. All of its own entries take effect, also those of which nobody can say
-any more whether they were committed. The old log is kept beside the new one.
-When it is interrupted, run it again.`
+Changes that the lost NameNodes acknowledged after this one's last log entry are
+lost. All of its own entries take effect, including those that may not have been
+committed. The old log is kept beside the new one. If recovery is interrupted, run
+it again.`
 
 // parseRenewal reads the flags of restore or recover, and returns its
 // arguments, which may stand before, between or behind them.
@@ -58,7 +58,7 @@ func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, 
 	case err != nil:
 		return nil, arguments.Errorf("%s; -help lists the flags", arguments.PlainError(err))
 	case len(rest) != positional:
-		return nil, arguments.Errorf("besides the flags there are to be %d arguments, not %d; -help says more", positional, len(rest))
+		return nil, arguments.Errorf("expected %d arguments besides the flags, not %d; see -help", positional, len(rest))
 	case slices.Contains(rest, ""):
 		return nil, arguments.Errorf("FILE is empty: name a backup")
 	}
@@ -75,10 +75,10 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	var reach bucket.Options
 	var id string
 	f := flag.NewFlagSet("namenode restore", flag.ContinueOnError)
-	f.StringVar(&id, "id", "", "`ID` of the NameNode; one that the backup knows is best")
-	f.StringVar(&config.MetaDir, "meta-dir", "", "`directory` to make")
-	f.StringVar(&config.RaftAddr, "raft-addr", "", "`host:port` that other NameNodes will reach it by (default: as the backup says)")
-	f.StringVar(&config.URL, "advertise", "", "base `URL` that others will reach it by (default: as the backup says)")
+	f.StringVar(&id, "id", "", "`ID` of the NameNode; preferably one that is in the backup")
+	f.StringVar(&config.MetaDir, "meta-dir", "", "`directory` to create")
+	f.StringVar(&config.RaftAddr, "raft-addr", "", "`host:port` at which other NameNodes will reach it (default: from the backup)")
+	f.StringVar(&config.URL, "advertise", "", "base `URL` at which others will reach it (default: from the backup)")
 	f.BoolVar(&reach.AllowLinkLocal, "allow-link-local", false, "for a bucket: ask the instance metadata service for the role of the machine")
 	rest, err := c.parseRenewal(f, restoreSynopsis, args, 1)
 	if err != nil {
@@ -103,11 +103,11 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	made := "a moment that it does not say"
+	made := "time unknown"
 	if !renewed.Created.IsZero() {
 		made = renewed.Created.Format(time.RFC3339)
 	}
-	fmt.Fprintf(*c.Stdout, "%s holds cluster %s as of log index %d (%s): %d files, %d chunks, %d DataNodes. Its generation is %d.\nWhat was acknowledged after that is lost.\n",
+	fmt.Fprintf(*c.Stdout, "%s holds cluster %s as of log index %d (%s): %d files, %d chunks, %d DataNodes. Its generation is %d.\nChanges acknowledged after that are lost.\n",
 		config.MetaDir, renewed.ClusterID, renewed.Index, made, renewed.Files, renewed.Chunks, renewed.DataNodes, renewed.Generation)
 	return c.printNext(config.MetaDir, renewed)
 }
@@ -137,7 +137,7 @@ func (c *Console) recoverNameNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(*c.Stdout, "%s goes on alone with log index %d of cluster %s: %d files, %d chunks, %d DataNodes. Its generation is %d.\nWhat was acknowledged after that index is lost. The log of before is in %s/%s.\n",
+	fmt.Fprintf(*c.Stdout, "%s continues alone from log index %d of cluster %s: %d files, %d chunks, %d DataNodes. Its generation is %d.\nChanges acknowledged after that index are lost. The old log is in %s/%s.\n",
 		id, renewed.Index, renewed.ClusterID, renewed.Files, renewed.Chunks, renewed.DataNodes, renewed.Generation, config.MetaDir, renewed.Kept)
 	return c.printNext(config.MetaDir, renewed)
 }
@@ -151,7 +151,7 @@ func unlessHelp(err error) error {
 
 func checkRenewal(id, metaDir string) error {
 	if id == "" || metaDir == "" {
-		return arguments.Errorf("-id and -meta-dir are needed; -help says more")
+		return arguments.Errorf("-id and -meta-dir are required; see -help")
 	}
 	if _, err := dfs.ParseNodeID(id); err != nil {
 		return arguments.Errorf("-id: %s", err)
@@ -179,20 +179,20 @@ func (c *Console) printNext(metaDir string, renewed renewal.Renewed) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, `
 Next:
-  1. Start %s by its usual line, with -id %s and -meta-dir %s: it leads alone, whatever -peers says.
-  2. Start the DataNodes, if they do not run: they report what they hold.
-  3. 'dfs fsck' lists files whose chunks are gone, and counts what is kept aside: chunks that
-     may belong to files which came later. 'dfs admin kept' lists those; nobody deletes them.
+  1. Start %s with its usual command line, with -id %s and -meta-dir %s: it is the only member, whatever -peers says.
+  2. Start the DataNodes, if they are not running: they report their chunks.
+  3. 'dfs fsck' lists files whose chunks are gone, and counts the retained chunks, which
+     may belong to later files. 'dfs admin kept' lists those; they are not deleted automatically.
 `, own.ID, own.ID, metaDir)
 	if len(renewed.Removed) > 0 {
-		fmt.Fprintf(&b, `  4. %s removed for good: what is in their meta-dirs is of the history that was given up.
+		fmt.Fprintf(&b, `  4. %s removed permanently: their meta-dirs hold the abandoned history.
      Keep those or move them away, and start each NameNode with an empty -meta-dir:
 `, removedText(renewed.Removed))
 		for _, m := range renewed.Removed {
 			fmt.Fprintf(&b, "       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
 		}
 	}
-	b.WriteString("In a secured cluster, keys, DataNodes and secrets that were revoked after that index count again:\nlook at 'dfs admin key ls' and 'dfs admin secure status'.\n")
+	b.WriteString("In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:\ncheck 'dfs admin key ls' and 'dfs admin secure status'.\n")
 	_, err := io.WriteString(*c.Stdout, b.String())
 	return err
 }

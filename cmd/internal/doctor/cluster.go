@@ -50,26 +50,26 @@ func (e *exam) peers() (peers []peer) {
 func (e *exam) cluster(ctx context.Context) {
 	s := e.Status
 	if s == nil {
-		e.add("cluster", Warning, fmt.Sprintf("The cluster was not checked: %s", e.NoStatus), "Before its first start that is as it should be. Run `dfs doctor` again afterwards.")
+		e.add("cluster", Warning, fmt.Sprintf("The cluster was not checked: %s", e.NoStatus), "This is expected before its first start. Run `dfs doctor` again afterwards.")
 		return
 	}
 	e.reach(ctx)
 	if ahead, behind := e.Asked.Sub(s.Time), s.Time.Sub(e.Answered); max(ahead, behind) > maxOffset {
-		e.add("clocks", Failed, fmt.Sprintf("The clock of this machine is %s off that of the NameNode which answered.", health.Span(max(ahead, behind).Seconds())),
-			"Have the time kept on both: `timedatectl set-ntp true`.")
+		e.add("clocks", Failed, fmt.Sprintf("The clock of this machine is %s off that of the NameNode that responded.", health.Span(max(ahead, behind).Seconds())),
+			"Enable time synchronization on both: `timedatectl set-ntp true`.")
 	}
 	rest := slices.Clone(s.Findings)
 	for _, group := range []struct {
 		check, well string
 		causes      []health.Cause
 	}{
-		{"leadership", fmt.Sprintf("%s leads. Elections in the last ten minutes: %d.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
+		{"leadership", fmt.Sprintf("%s is the leader. Elections in the last ten minutes: %d.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
 		{"clocks", "The clocks of all daemons agree within a second.", []health.Cause{health.ClockWrong}},
-		{"versions", fmt.Sprintf("All daemons run the same version, at level %d.", s.Level), []health.Cause{health.MixedVersions, health.UpgradeOpen}},
+		{"versions", fmt.Sprintf("All daemons run the same version, at feature level %d.", s.Level), []health.Cause{health.MixedVersions, health.UpgradeOpen}},
 		{"latency", "No NameNode reports slow fsyncs of its Raft log.", []health.Cause{health.MetaDirSlow}},
 		{"snapshots", "No snapshot is overdue. " + newest(s, "snapshot", func(n *health.NameNode) time.Time { return n.SnapshotAt }), []health.Cause{health.SnapshotOverdue}},
-		{"backups", "No backup fails. " + newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At }), []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},
-		{"cluster", "Every file has all its replicas, and there is " + s.Capacity.Room() + ".", nil},
+		{"backups", "No backup is failing. " + newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At }), []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},
+		{"cluster", "Every file has all its replicas, and the cluster has " + s.Capacity.Room() + ".", nil},
 	} {
 		before := len(e.found)
 		rest = slices.DeleteFunc(rest, func(f health.Finding) bool {
@@ -112,11 +112,11 @@ func (e *exam) reach(ctx context.Context) {
 		dialling.Go(func() error { failures[i] = dial(ctx, p.address); return failures[i] })
 	}
 	if dialling.Wait() == nil {
-		e.ok("network", "This machine reaches all %d daemons that run.", len(peers))
+		e.ok("network", "This machine reaches all %d running daemons.", len(peers))
 	}
 	for i, err := range failures {
 		if err != nil {
-			e.add("network", Failed, fmt.Sprintf("This machine does not reach %s: %s", peers[i].name, err), "Open the way to "+peers[i].address+" in the firewalls.")
+			e.add("network", Failed, fmt.Sprintf("This machine cannot reach %s: %s", peers[i].name, err), "Allow connections to "+peers[i].address+" in the firewalls.")
 		}
 	}
 }

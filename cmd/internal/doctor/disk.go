@@ -42,11 +42,11 @@ func (e *exam) disks(ctx context.Context) {
 			case device := <-done:
 				e.found = append(e.found, part.found...)
 				if other := taken[device]; other != "" && device != "" {
-					e.add("disks", Warning, fmt.Sprintf("%s and %s lie on the same file system, and fail together.", other, dir), "Give a DataNode one directory on each disk.")
+					e.add("disks", Warning, fmt.Sprintf("%s and %s are on the same file system, so they fail together.", other, dir), "Give a DataNode one directory on each disk.")
 				}
 				taken[device] = dir
 			case <-time.After(diskPatience):
-				e.add("disks", Failed, fmt.Sprintf("The disk of %s has not answered for %s.", dir, diskPatience), "Look at `dmesg`.")
+				e.add("disks", Failed, fmt.Sprintf("The disk of %s has not responded for %s.", dir, diskPatience), "Check `dmesg`.")
 			case <-ctx.Done():
 				return
 			}
@@ -58,17 +58,17 @@ func (e *exam) disks(ctx context.Context) {
 func (e *exam) directory(dir string, reserve int64) (device string) {
 	there, wanted, err := existing(dir)
 	if err != nil {
-		e.add("disks", Failed, fmt.Sprintf("%s cannot be a directory: %s", dir, err), "Correct its name, or the permissions on the way to it.")
+		e.add("disks", Failed, fmt.Sprintf("%s cannot be a directory: %s", dir, err), "Correct its path, or the permissions of its parent directories.")
 		return ""
 	}
 	m := e.mountOf(there)
 	if point := e.unmounted(wanted, m.point); point != "" {
-		e.add("disks", Failed, fmt.Sprintf("/etc/fstab has a disk for %s, which is not mounted; %s would lie on %s.", point, dir, m.point), "Run `mount "+point+"`.")
+		e.add("disks", Failed, fmt.Sprintf("/etc/fstab has a disk for %s, which is not mounted; %s would be stored on %s.", point, dir, m.point), "Run `mount "+point+"`.")
 		return ""
 	}
 	took, err := trySync(there)
 	if err != nil {
-		e.add("disks", Failed, fmt.Sprintf("%s cannot be written: %s", dir, err), "Give it to the user of the daemon with `chown`, and see with `findmnt -T "+there+"` that it is mounted for writing.")
+		e.add("disks", Failed, fmt.Sprintf("%s cannot be written: %s", dir, err), "Give it to the user of the daemon with `chown`, and check with `findmnt -T "+there+"` that it is mounted read-write.")
 		return m.device
 	}
 	e.room(dir, there, reserve)
@@ -155,7 +155,7 @@ func trySync(dir string) (median time.Duration, err error) {
 func (e *exam) room(dir, there string, reserve int64) {
 	var figures syscall.Statfs_t
 	if err := syscall.Statfs(there, &figures); err != nil {
-		e.add("disks", Failed, fmt.Sprintf("The disk of %s does not say how full it is: %s", dir, err), "Look at `dmesg`.")
+		e.add("disks", Failed, fmt.Sprintf("The disk of %s does not report its free space: %s", dir, err), "Check `dmesg`.")
 		return
 	}
 	free, size := int64(figures.Bavail)*int64(figures.Bsize), int64(figures.Blocks)*int64(figures.Bsize)
@@ -174,18 +174,18 @@ func (e *exam) honesty(dir string, m *mount, took time.Duration) {
 	took = took.Round(10 * time.Microsecond)
 	switch {
 	case m.kind == "tmpfs" || m.kind == "ramfs":
-		e.add("fsync", Failed, dir+" lies in memory: a power cut loses all of it.", "Choose a directory on a disk.")
+		e.add("fsync", Failed, dir+" is stored in memory: a power cut loses all of it.", "Choose a directory on a disk.")
 	case lax >= 0:
-		e.add("fsync", Failed, fmt.Sprintf("%s is mounted with %s: an fsync does not reach the disk.", m.point, m.options[lax]), "Take that option out of /etc/fstab, and mount it again.")
+		e.add("fsync", Failed, fmt.Sprintf("%s is mounted with %s: an fsync does not reach the disk.", m.point, m.options[lax]), "Remove that option from /etc/fstab, and remount.")
 	case strings.HasPrefix(m.kind, "nfs") || strings.HasPrefix(m.kind, "fuse") || m.kind == "cifs" || m.kind == "9p" || m.kind == "overlay":
-		e.add("fsync", Warning, fmt.Sprintf("%s lies on %s, where it depends on others what an fsync is worth.", dir, m.kind), "Choose a directory on a local disk; in a container, a volume.")
+		e.add("fsync", Warning, fmt.Sprintf("%s is stored on %s, where an fsync may not be durable.", dir, m.kind), "Choose a directory on a local disk; in a container, a volume.")
 	case took < quickestTurn && e.spins(m.device):
-		e.add("fsync", Warning, fmt.Sprintf("An fsync in %s takes %s, too little for the spinning disk that it is said to be.", dir, took),
-			"A cache may answer in its place: make sure that it has a battery, or that the hypervisor passes flushes on.")
+		e.add("fsync", Warning, fmt.Sprintf("An fsync in %s takes %s, too fast for the spinning disk that the kernel reports.", dir, took),
+			"A write cache may be acknowledging it: make sure that it has a battery, or that the hypervisor passes flushes on.")
 	case took > slowSync:
 		e.add("fsync", Warning, fmt.Sprintf("An fsync in %s takes %s, and every change waits for one.", dir, took), "`iostat -x 1` shows whether the disk is busy. Give a meta-dir a disk of its own.")
 	default:
-		e.ok("fsync", "An fsync in %s takes %s, and nothing says that it lies.", dir, took)
+		e.ok("fsync", "An fsync in %s takes %s, and appears to reach the disk.", dir, took)
 	}
 }
 

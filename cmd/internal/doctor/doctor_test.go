@@ -82,7 +82,7 @@ func TestFindings(t *testing.T) {
 		"over the network":   {func(_ *Exam, _ *Daemon, f files) { f["/proc/self/mountinfo"] = mounted("nfs4", "rw") }, "fsync", Warning, "nfs4"},
 		"good names":         {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"https://self:8000"} }, "names", OK, ""},
 		"an unknown name":    {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"nowhere:7000"} }, "names", Failed, "getent hosts nowhere"},
-		"no way back":        {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"stale:7000"} }, "names", Warning, "leads back"},
+		"no way back":        {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"stale:7000"} }, "names", Warning, "reverse DNS"},
 		"a name of loopback": {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"self:7000", "host2:7000"} }, "names", Warning, "self is 127.0.1.1"},
 		"no cluster yet":     {func(e *Exam, _ *Daemon, _ files) { e.Status, e.NoStatus = nil, errors.New("nobody answers") }, "cluster", Warning, "nobody answers"},
 		"a firewall":         {func(e *Exam, _ *Daemon, _ files) { e.Status.NameNodes[0].URL = "https://" + closed }, "network", Failed, "NameNode nn1"},

@@ -20,12 +20,12 @@ const wantedFiles = 20_000
 func (e *exam) settings(d *Daemon) {
 	switch err := d.Check(); {
 	case err != nil:
-		e.add("settings", Failed, fmt.Sprintf("%s would not start: %s", d.Name, err), "Mend that. Run the doctor as the user of the daemon, or as root.")
+		e.add("settings", Failed, fmt.Sprintf("%s would not start: %s", d.Name, err), "Fix that. Run `dfs doctor` as the user of the daemon, or as root.")
 	case d.SecretFile == "":
-		e.add("secret", Warning, d.Name+" has no secret file, so it answers only this machine, or with -insecure everybody.",
-			"Make one with `dfs secret new`, as docs/security.md says, and name it as secret-file.")
+		e.add("secret", Warning, d.Name+" has no secret file, so it serves only this machine, or everyone with -insecure.",
+			"Create one with `dfs secret new`, as described in docs/security.md, and set secret-file.")
 	default:
-		e.ok("secret", "%s has a good secret file, %s, which no other user can read.", d.Name, d.SecretFile)
+		e.ok("secret", "%s has a valid secret file, %s, which no other user can read.", d.Name, d.SecretFile)
 	}
 }
 
@@ -39,18 +39,18 @@ func (e *exam) ports(ctx context.Context, d *Daemon) {
 				err = listener.Close()
 			}
 		}
-		who := "`ss -ltnp sport = :" + port + "` shows who has it. Stop that, or choose another port."
+		who := "`ss -ltnp sport = :" + port + "` shows which process uses it. Stop that, or choose another port."
 		switch {
 		case err != nil:
 			e.add("ports", Failed, fmt.Sprintf("%s cannot listen on %s: %s", d.Name, address, err), "Choose an address of this machine; `ip address` lists them.")
 		case dial(ctx, address) != nil:
 			e.ok("ports", "%s is free for %s.", address, d.Name)
 		case e.runs(d.ID):
-			e.ok("ports", "%s is in use, and %s runs.", address, d.Name)
+			e.ok("ports", "%s is in use, and %s is running.", address, d.Name)
 		case e.Status == nil || d.ID == "":
-			e.add("ports", Warning, fmt.Sprintf("%s is in use, which is right only if %s runs.", address, d.Name), who)
+			e.add("ports", Warning, fmt.Sprintf("%s is in use, which is expected only if %s is running.", address, d.Name), who)
 		default:
-			e.add("ports", Failed, fmt.Sprintf("%s is in use, and the cluster does not hear from %s.", address, d.Name), who)
+			e.add("ports", Failed, fmt.Sprintf("%s is in use, and the cluster has no contact with %s.", address, d.Name), who)
 		}
 	}
 }
@@ -74,10 +74,10 @@ func (e *exam) openFiles() {
 	var limit syscall.Rlimit
 	switch err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); {
 	case err != nil:
-		e.add("ulimit", Warning, "The limit of open files cannot be read: "+err.Error(), "Look at `ulimit -Hn`.")
+		e.add("ulimit", Warning, "The limit of open files cannot be read: "+err.Error(), "Check `ulimit -Hn`.")
 	case limit.Max < wantedFiles:
-		e.add("ulimit", Warning, fmt.Sprintf("A daemon started from here may open %d files, and takes half as many connections.", limit.Max),
-			"Raise nofile to 65536 in /etc/security/limits.conf, or start daemons by their systemd units, which do that.")
+		e.add("ulimit", Warning, fmt.Sprintf("A daemon started from here may open %d files, and accepts half as many connections.", limit.Max),
+			"Raise nofile to 65536 in /etc/security/limits.conf, or start the daemons with their systemd units, which do that.")
 	default:
 		e.ok("ulimit", "A daemon started from here may open %d files.", limit.Max)
 	}
@@ -138,16 +138,16 @@ func (e *exam) names(ctx context.Context) {
 	for i, l := range lookups {
 		switch host := hosts[i]; {
 		case l.err != nil:
-			e.add("names", Failed, fmt.Sprintf("%s has no address here: %s", host, l.err), "Put it into DNS or /etc/hosts; `getent hosts "+host+"` tries it.")
+			e.add("names", Failed, fmt.Sprintf("%s does not resolve on this machine: %s", host, l.err), "Add it to DNS or /etc/hosts; `getent hosts "+host+"` tests it.")
 		case l.local && spread:
 			e.add("names", Warning, fmt.Sprintf("%s is %s here, which other machines cannot use.", host, l.addresses[0]),
-				"Give it the address of this machine in /etc/hosts, or a daemon that listens on that name is reached by nobody.")
+				"Give it the address of this machine in /etc/hosts; otherwise a daemon that listens on that name is unreachable.")
 		case !l.back && !l.local:
-			e.add("names", Warning, fmt.Sprintf("%s, the address of %s, has no name that leads back to it.", l.addresses[0], host),
+			e.add("names", Warning, fmt.Sprintf("%s, the address of %s, has no matching reverse DNS entry.", l.addresses[0], host),
 				"DFS-Go needs none, but it may be a stale entry: compare `getent hosts "+l.addresses[0]+"` with `getent hosts "+host+"`.")
 		}
 	}
 	if len(hosts) > 0 && len(e.found) == before {
-		e.ok("names", "All names of hosts lead to an address, and back.")
+		e.ok("names", "All host names resolve, forward and reverse.")
 	}
 }

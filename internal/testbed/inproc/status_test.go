@@ -65,13 +65,13 @@ func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
 	stop(leader)
 	stop(followers[1].ID)
 	waitStatus(last, "there is no quorum", func() bool { return status.Has(health.MajorityDown) })
-	waitEvent(last, health.Began, "No NameNode leads")
+	waitEvent(last, health.Began, "There is no leader")
 	stop(followers[0].ID)
 	for _, id := range []dfs.NodeID{"nn1", "nn2", "nn3"} {
 		if err := cluster.StartNameNode(ctx, id); err != nil {
 			t.Fatal(err)
 		}
 	}
-	waitEvent(operator, health.Ended, "No NameNode leads")
+	waitEvent(operator, health.Ended, "There is no leader")
 	waitEvent(operator, health.Ordered, "/keys viewer")
 }

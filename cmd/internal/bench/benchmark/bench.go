@@ -60,10 +60,10 @@ func (f *benchFlags) add(command *cobra.Command, size int64, count int64, concur
 		flags.Var(&f.size, "size", "`size` of each file")
 		flags.IntVar(&f.replication, "replication", 0, "replicas of each chunk (default: the cluster's)")
 	}
-	flags.Int64Var(&f.count, "count", count, "operations to measure; 0 for as many as --duration lets")
-	flags.IntVar(&f.concurrency, "concurrency", concurrency, "operations at once")
+	flags.Int64Var(&f.count, "count", count, "operations to measure; 0 for as many as fit into --duration")
+	flags.IntVar(&f.concurrency, "concurrency", concurrency, "concurrent operations")
 	flags.DurationVar(&f.duration, "duration", duration, "how long to measure; 0 until --count is reached")
-	flags.DurationVar(&f.warmUp, "warm-up", 0, "time before that, which does not count")
+	flags.DurationVar(&f.warmUp, "warm-up", 0, "time to run before measuring")
 }
 
 func (f *benchFlags) plan() (bench.Plan, error) {
@@ -71,7 +71,7 @@ func (f *benchFlags) plan() (bench.Plan, error) {
 	case f.concurrency < 1 || f.concurrency > 10_000:
 		return bench.Plan{}, arguments.Errorf("--concurrency: choose 1 to 10000")
 	case f.count < 0 || f.duration < 0 || f.warmUp < 0 || f.count == 0 && f.duration == 0:
-		return bench.Plan{}, arguments.Errorf("--count or --duration must say when to stop, and none can be negative")
+		return bench.Plan{}, arguments.Errorf("--count or --duration must be above 0, and neither can be negative")
 	}
 	if err := dfs.CheckReplication(f.replication); err != nil && f.replicated {
 		return bench.Plan{}, arguments.Errorf("--replication: %s", err)
@@ -161,7 +161,7 @@ func (v *verbs) benchGet() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "get",
 		Short: "Measure downloads",
-		Long:  "Measure downloads of files that are stored before, one for each reader.",
+		Long:  "Measure downloads of files that it uploads first, one for each reader.",
 		Example: "  dfs bench get --size 1GiB\n" +
 			"  dfs bench get --size 256MiB --count 32 --concurrency 8",
 		Args: cobra.NoArgs,
@@ -217,8 +217,8 @@ delete. An operation that needs files and is not preceded by create makes --name
 		}),
 	}
 	flags.add(command, 0, 0, 128, 5*time.Second)
-	command.Flags().StringSliceVar(&flags.operations, "operations", bench.MetaKinds(), "what to measure, each alone")
-	command.Flags().Int64Var(&flags.names, "names", 2000, "files to make for operations that need some")
+	command.Flags().StringSliceVar(&flags.operations, "operations", bench.MetaKinds(), "operations to measure, one after the other")
+	command.Flags().Int64Var(&flags.names, "names", 2000, "files to create for operations that need some")
 	command.Flags().Int64Var(&flags.perDirectory, "per-directory", bench.DefaultPerDirectory, "names in each directory")
 	return command
 }

@@ -29,23 +29,23 @@ func (v *verbs) benchFailover() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "failover",
-		Short: "Measure how long nothing is acknowledged when the leader is lost",
+		Short: "Measure the outage when the leader is lost",
 		Long: `Lose the leader again and again, and measure how long it takes until the next
 write, and the next linearizable read, is acknowledged, while clients try as
-fast as they can, each with one in flight. Counted is the longest time without
+fast as they can, each with one in flight. The result is the longest time without
 an acknowledgement from just before the loss until an operation that began after
 it has succeeded.
 
-A client cannot kill a NameNode: --kill says how, and --start how it is started
-again, which is done before the next round. In both {id} stands for the NameNode.
-Without --kill the leader is asked to hand its leadership over, which is milder:
-the result says so.`,
+A client cannot kill a NameNode: --kill gives the command for that, and --start
+the one that restarts it before the next round. In both {id} stands for the NameNode.
+Without --kill the leader transfers leadership, which is faster; the result
+says so.`,
 		Example: "  dfs bench failover --count 20 --kill 'scripts/quorum.sh kill {id}' --start 'scripts/quorum.sh start-one {id}'\n" +
 			"  dfs bench failover",
 		Args: cobra.NoArgs,
 		RunE: v.measure(&flags, func(ctx context.Context, m *measurement) error {
 			if flags.start != "" && flags.kill == "" {
-				return arguments.Errorf("--start is for what --kill has killed: say how to kill, too")
+				return arguments.Errorf("--start needs --kill")
 			}
 			write, read, err := m.failoverLoad()
 			if err != nil {
@@ -58,7 +58,7 @@ the result says so.`,
 		}),
 	}
 	flags.add(command, 0, 10, 1, 0)
-	command.Flags().Lookup("count").Usage = "how often to lose the leader; 0 for as often as --duration lets"
+	command.Flags().Lookup("count").Usage = "how often to lose the leader; 0 for as often as fits into --duration"
 	command.Flags().Lookup("concurrency").Usage = "writers, and as many readers, each with one operation in flight"
 	command.Flags().Var(&flags.size, "size", "`size` of the files to write; 0 makes directories, which needs no DataNode")
 	flags.addFaults(command)
@@ -84,10 +84,10 @@ func (v *verbs) benchRecover() *cobra.Command {
 	var flags benchFlags
 	command := &cobra.Command{
 		Use:   "recover",
-		Short: "Measure how fast the replicas of a lost DataNode come back",
+		Short: "Measure re-replication after the loss of a DataNode",
 		Long: `Store files, kill a DataNode, and measure how long it takes until 'dfs fsck' is
-healthy again: from its death, and from when it was taken for dead, which is when
-copying begins. A light load goes on meanwhile, and what fails of it is counted.
+healthy again: from its death, and from when it was declared down, which is when
+copying begins. A light load goes on meanwhile, and its failures are counted.
 
 --kill says how to kill, and --start how to start it again afterwards; --wipe, in
 between, empties its disks. In all of them {id} stands for the DataNode. There must be one more
@@ -112,7 +112,7 @@ than replicas are wanted.`,
 	f.StringVar(&flags.dir, "dir", "/", "directory to work in")
 	f.Var(&flags.size, "size", "`size` of each file")
 	f.Int64Var(&flags.count, "count", 16, "files to store")
-	f.IntVar(&flags.concurrency, "concurrency", 4, "files stored at once")
+	f.IntVar(&flags.concurrency, "concurrency", 4, "concurrent uploads")
 	f.StringVar(&flags.node, "node", "", "`ID` of the DataNode to kill (default: the one with the most chunks)")
 	f.StringVar(&flags.wipe, "wipe", "", "`command` that empties the disks of {id}, before it is started again")
 	flags.addFaults(command)
@@ -166,6 +166,6 @@ func (v *verbs) shell(command string) func(context.Context, string) error {
 }
 
 func repairSentence(r *bench.Repair) string {
-	return fmt.Sprintf("%s had %d chunks, %s: %s from its death until all was healthy, of which %s until it was taken for dead and %s copying, at %s/s",
+	return fmt.Sprintf("%s had %d chunks, %s: %s from its death until all was healthy, of which %s until it was declared down and %s copying, at %s/s",
 		r.Node, r.Chunks, display.Size(r.Bytes), shortTime(r.Total), shortTime(r.Down), shortTime(r.Copying), display.Size(int64(r.BytesPerSec)))
 }

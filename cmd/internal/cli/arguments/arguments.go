@@ -38,7 +38,7 @@ func PlainError(err error) string {
 		}
 		return text[:i] + ": that is not a number"
 	}
-	return strings.Replace(text, ": parse error", ": that is not a value of this kind", 1)
+	return strings.Replace(text, ": parse error", ": that is not a valid value", 1)
 }
 
 // EnvOr returns the value of a variable, also an empty one, which is not the same

@@ -19,7 +19,7 @@ func JSON(v any, prefix string) ([]byte, error) {
 	encoder.SetIndent(prefix, "  ")
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(v); err != nil {
-		return nil, dfs.Errorf(dfs.Internal, "the answer cannot be written as JSON: %w", err)
+		return nil, dfs.Errorf(dfs.Internal, "the result cannot be written as JSON: %w", err)
 	}
 	return escapeJSON(text.Bytes()), nil
 }

@@ -55,7 +55,7 @@ func Ask[T any](ctx context.Context, r *verb.Run, c *admin.Client, stale bool, g
 	case failure != nil && Silent(failure):
 		return answer, false, verb.NoAnswer(failure)
 	case failure == nil && !stale:
-		r.Notice(fmt.Sprintf("nobody leads, so this is what one of the other NameNodes knows, and may be old: %s", dfs.MessageOf(err)))
+		r.Notice(fmt.Sprintf("there is no leader, so this comes from a follower and may be stale: %s", dfs.MessageOf(err)))
 		return answer, true, nil
 	}
 	return answer, false, failure
@@ -105,9 +105,9 @@ func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
 // cause is why there is nobody to wait for.
 func (w *groupWatch) cause() error {
 	if w.answered {
-		return dfs.Errorf(dfs.Unavailable, "no NameNode leads")
+		return dfs.Errorf(dfs.Unavailable, "there is no leader")
 	}
-	return dfs.Errorf(dfs.Unavailable, "no NameNode answers")
+	return dfs.Errorf(dfs.Unavailable, "no NameNode responds")
 }
 
 func (w *groupWatch) stop() {
@@ -120,7 +120,7 @@ func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) 
 	for begun := time.Now(); ; {
 		status, err := c.Status(ctx)
 		if dfs.CodeOf(err) == dfs.NotFound {
-			return status, dfs.Errorf(dfs.Conflict, "the NameNodes run an earlier version, which gives no status; use 'dfs admin members', 'dfs nodes' and 'dfs fsck'")
+			return status, dfs.Errorf(dfs.Conflict, "the NameNodes run an earlier version, which reports no status; use 'dfs admin members', 'dfs nodes' and 'dfs fsck'")
 		}
 		if err == nil && status.Chunks.Surveyed || err != nil && !Silent(err) {
 			return status, err

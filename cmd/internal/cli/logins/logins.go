@@ -85,7 +85,7 @@ func (f File) At(nameNodes []string) Cluster {
 // Write replaces the file by one that only the user can read.
 func (f File) Write() error {
 	if Path() == "" {
-		return dfs.Errorf(dfs.Invalid, "there is no place to keep the key: set HOME, or use DFS_KEY_FILE")
+		return dfs.Errorf(dfs.Invalid, "there is no directory to save the key in: set HOME, or use DFS_KEY_FILE")
 	}
 	text, err := yaml.Marshal(f)
 	if err == nil {

@@ -17,7 +17,7 @@ import (
 const pollInterval = 200 * time.Millisecond
 
 func adminCommand(run *verb.Run) *cobra.Command {
-	return verb.Family("admin", "Look after NameNodes, DataNodes, keys and secrets",
+	return verb.Family("admin", "Manage NameNodes, DataNodes, keys and secrets",
 		adminMembers(run), adminLeader(run), adminJoin(run), adminRemove(run), adminReaddress(run), adminTransfer(run), adminSnapshot(run), adminBackup(run), adminKept(run),
 		adminDrain(run), adminUndrain(run), adminForget(run), adminUpgrade(run), adminEvents(run),
 		adminScrub(run), adminLocate(run), adminLogLevel(run),
@@ -28,12 +28,12 @@ func adminCommand(run *verb.Run) *cobra.Command {
 func adminLeader(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "leader",
-		Short:   "Print the ID of the NameNode that leads",
-		Long:    "Print the ID of the NameNode that leads. One that believes so itself must be found within --timeout.",
+		Short:   "Print the ID of the leader",
+		Long:    "Print the ID of the leader. A NameNode must confirm within --timeout that it is the leader.",
 		Example: "  dfs admin leader",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			return untilLed(ctx, run, c, func(admin.Group) bool { return true }, "", "no NameNode leads")
+			return untilLed(ctx, run, c, func(admin.Group) bool { return true }, "", "there is no leader")
 		}),
 	}
 }
@@ -41,11 +41,11 @@ func adminLeader(run *verb.Run) *cobra.Command {
 func adminJoin(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "join ID RAFT_ADDR HTTP_URL",
-		Short: "Let a waiting NameNode into the group",
-		Long: `Let a NameNode that was started with -join into the group. It first catches up
-and then gets a vote; join returns when it has it and the leader reaches it at
-HTTP_URL, or says after --timeout what is missing. The group uses the addresses
-that are given here, also when the NameNode itself guesses others.`,
+		Short: "Add a waiting NameNode to the Raft group",
+		Long: `Add a NameNode that was started with -join to the Raft group. It catches up and then
+becomes a voter. The command returns when it is a voter and the leader reaches it at
+HTTP_URL, or reports after --timeout what is missing. The group uses the addresses
+given here, even if the NameNode advertises others.`,
 		Example: "  dfs admin join nn4 10.0.0.4:7000 http://10.0.0.4:8000",
 		Args:    cobra.ExactArgs(3),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -56,12 +56,12 @@ that are given here, also when the NameNode itself guesses others.`,
 			if err := c.Join(ctx, member); err != nil {
 				return err
 			}
-			lacking := "no NameNode has led since"
+			lacking := "there has been no leader since"
 			votes := func(group admin.Group) bool {
 				lacking = lacks(group, member.ID)
 				return lacking == ""
 			}
-			err = untilLed(ctx, run, c, votes, fmt.Sprintf("%s is a member with a vote; leader: ", member.ID), fmt.Sprintf("%s was let in, but is not a working member yet", member.ID))
+			err = untilLed(ctx, run, c, votes, fmt.Sprintf("%s is a voting member; leader: ", member.ID), fmt.Sprintf("%s was added, but is not a working member yet", member.ID))
 			if lacking != "" && err != nil {
 				return dfs.Errorf(dfs.CodeOf(err), "%w: %s; see `dfs admin members`", err, lacking)
 			}
@@ -76,11 +76,11 @@ func lacks(group admin.Group, id string) string {
 	i := slices.IndexFunc(group.Members, func(m admin.Member) bool { return m.ID == id })
 	switch {
 	case i < 0:
-		return "it is not in the group any more"
+		return "it is no longer in the Raft group"
 	case group.Members[i].Problem != "" && group.Members[i].Version == "": // with one it was reached, and it is its clock
 		return group.Members[i].Problem
 	case group.Members[i].Role == admin.RoleNonvoter:
-		return "it is still catching up and has no vote"
+		return "it is still catching up and is not a voter yet"
 	}
 	return ""
 }
@@ -107,9 +107,9 @@ func nodeID(text string) (string, error) {
 func adminRemove(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID",
-		Short: "Take a NameNode out of the group",
-		Long: `Take a NameNode out of the group, for good: its process ends, and it can only
-come back empty, through join. The leader hands leadership over first.`,
+		Short: "Remove a NameNode from the Raft group",
+		Long: `Remove a NameNode from the Raft group permanently. Its process exits, and it can only
+join again with an empty meta-dir. A leader transfers leadership first.`,
 		Example: "  dfs admin remove nn2",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -121,7 +121,7 @@ come back empty, through join. The leader hands leadership over first.`,
 				return err
 			}
 			gone := func(group admin.Group) bool { return !isMember(group, id) }
-			return untilLed(ctx, run, c, gone, fmt.Sprintf("%s is removed; leader: ", id), fmt.Sprintf("%s is still in the group; see `dfs admin members`", id))
+			return untilLed(ctx, run, c, gone, fmt.Sprintf("%s is removed; leader: ", id), fmt.Sprintf("%s is still in the Raft group; see `dfs admin members`", id))
 		}),
 	}
 }
@@ -133,8 +133,8 @@ func isMember(group admin.Group, id string) bool {
 func adminTransfer(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "transfer [ID]",
-		Short:   "Hand leadership over",
-		Long:    "Hand leadership over to ID, or to any other voter, and print who leads then.",
+		Short:   "Transfer leadership",
+		Long:    "Transfer leadership to ID, or to any other voter, and print the new leader.",
 		Example: "  dfs admin transfer nn2",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -158,13 +158,13 @@ func adminTransfer(run *verb.Run) *cobra.Command {
 				}
 				return group.Leader.ID != before.Leader.ID
 			}
-			return untilLed(ctx, run, c, moved, "", fmt.Sprintf("%s still leads", before.Leader.ID))
+			return untilLed(ctx, run, c, moved, "", fmt.Sprintf("%s is still the leader", before.Leader.ID))
 		}),
 	}
 }
 
 func awaitLeader(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Group, error) {
-	return waitLed(ctx, run, c, func(admin.Group) bool { return true }, "no NameNode leads")
+	return waitLed(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 }
 
 // untilLed waits until the group is as wanted, and prints that it is and who

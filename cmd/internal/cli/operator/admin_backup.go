@@ -34,16 +34,16 @@ func adminBackup(run *verb.Run) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Write a backup of the namespace",
 		Long: `Write a backup of the namespace: which chunks each file consists of, and where
-they lie. With it and the DataNodes a cluster can be brought back that has lost
+they are stored. With it and the DataNodes, you can restore a cluster that has lost
 its NameNodes: see 'dfs namenode restore -help'. FILE "-" is standard output.
 
-It holds all that was acknowledged before. It is verified while it arrives, and
-takes the place of FILE when all of it is there.`,
+The backup holds every change acknowledged before it. It is verified as it arrives,
+and replaces FILE only when it is complete.`,
 		Example: `  dfs admin backup /mnt/safe/dfs.dfsbackup
   dfs admin backup --from http://host2:8000 - | ssh safe 'cat > dfs.dfsbackup'`,
 		Args: cobra.ExactArgs(1),
 	}
-	command.Flags().StringVar(&from, "from", "", "base `URL` of the NameNode to take it from, leader or not; it may be a little behind")
+	command.Flags().StringVar(&from, "from", "", "base `URL` of the NameNode to take it from, leader or not; it may lag a little")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		if command.Flags().Changed("from") {
 			var err error
@@ -112,7 +112,7 @@ func checkBackupFile(path string) error {
 	case err == nil && info.IsDir():
 		return arguments.Errorf("%s is a directory: name a file in it", path)
 	case err == nil && !info.Mode().IsRegular(): // what was not verified to its end is no backup
-		return arguments.Errorf("%s is no file: name one, or - for standard output", path)
+		return arguments.Errorf("%s is not a regular file: name one, or - for standard output", path)
 	}
 	return nil
 }

@@ -23,13 +23,12 @@ func adminDrain(run *verb.Run) *cobra.Command {
 	noWait := false
 	command := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Empty a DataNode, so that it can be switched off",
-		Long: `Empty a DataNode, so that it can be switched off: its chunks are copied to others
-and then removed from it. It can be read from meanwhile, and gets no new chunks.
+		Short: "Empty a DataNode, so that it can be shut down",
+		Long: `Decommission a DataNode: the cluster copies its chunks to other DataNodes and then
+removes them from it. In the meantime it serves reads and gets no new chunks.
 
-drain waits until the DataNode is empty and tells how many chunks are left. When
-it is ended before, with Ctrl-C, the DataNode goes on being emptied; undrain
-puts it back into service. It stays drained over restarts.`,
+The command waits until the DataNode is empty and reports how many chunks are left.
+The drain continues after Ctrl-C and across restarts; undrain cancels it.`,
 		Example: "  dfs admin drain dn2\n  dfs admin drain --no-wait dn2",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -42,7 +41,7 @@ puts it back into service. It stays drained over restarts.`,
 				return err
 			}
 			if noWait {
-				return printNode(run, node, fmt.Sprintf("%s is being emptied; `dfs nodes` tells when it is drained", id))
+				return printNode(run, node, fmt.Sprintf("%s is draining; `dfs nodes` shows when it is drained", id))
 			}
 			return waitDrained(ctx, run, c, id)
 		}),
@@ -55,7 +54,7 @@ func adminUndrain(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain NODE",
 		Short:   "Put a DataNode back into service",
-		Long:    "Put a DataNode back into service that was to be emptied, or has been.",
+		Long:    "Put a draining or drained DataNode back into service.",
 		Example: "  dfs admin undrain dn2",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -87,7 +86,7 @@ func waitDrained(ctx context.Context, run *verb.Run, c *admin.Client, id string)
 		node, done, err := w.look(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return dfs.Errorf(dfs.Timeout, "%s goes on being emptied; `dfs admin undrain %s` would put it back into service", id, id)
+			return dfs.Errorf(dfs.Timeout, "%s continues to drain; `dfs admin undrain %s` would put it back into service", id, id)
 		case err != nil:
 			return err
 		case done != "":
@@ -124,9 +123,9 @@ func (w *drainWatch) look(ctx context.Context) (node admin.Node, done string, er
 	node = nodes[at]
 	switch node.Service {
 	case admin.StateDrained:
-		return node, fmt.Sprintf("%s is empty and may be switched off", w.id), nil
+		return node, fmt.Sprintf("%s is empty and can be shut down", w.id), nil
 	case admin.InService:
-		return node, "", dfs.Errorf(dfs.Conflict, "%s has been put back into service by somebody else", w.id)
+		return node, "", dfs.Errorf(dfs.Conflict, "%s has been put back into service by someone else", w.id)
 	}
 	now := time.Now()
 	moved := node.Chunks != w.left
@@ -151,7 +150,7 @@ func (w *drainWatch) ask(ctx context.Context, now time.Time, node *admin.Node) (
 		return "", err
 	}
 	if node.State == admin.StateDown && !needs(&report, w.id) {
-		return fmt.Sprintf("%s is down, and what it held is elsewhere: it may stay off", w.id), nil
+		return fmt.Sprintf("%s is down, and its chunks are fully re-replicated: it can stay off", w.id), nil
 	}
 	if reason := whyStalled(&report, node); reason != w.reason {
 		w.reason = reason
@@ -189,17 +188,17 @@ func whyStalled(report *admin.Report, node *admin.Node) string {
 	}
 	switch {
 	case stuck == 1:
-		return "1 chunk needs a DataNode with room that does not hold it: start another, or lower its replication with dfs setrep"
+		return "1 chunk needs a DataNode with free space that does not hold it: start another, or lower its replication with dfs setrep"
 	case stuck > 1:
-		return chunks(stuck) + " need a DataNode with room that does not hold them: start another, or lower their replication with dfs setrep"
+		return chunks(stuck) + " need a DataNode with free space that does not hold them: start another, or lower their replication with dfs setrep"
 	case action != "":
 		return chunks(node.Chunks) + " left; " + action
 	case report.Truncated:
-		return chunks(node.Chunks) + " left; dfs fsck tells what else has to be done"
+		return chunks(node.Chunks) + " left; dfs fsck shows what else is pending"
 	case node.Chunks > 0:
-		return chunks(node.Chunks) + " left, which belong to deleted files and to uploads that are not over"
+		return chunks(node.Chunks) + " left, which belong to deleted files and to unfinished uploads"
 	}
-	return "no chunk is left; uploads that were begun before may still bring some"
+	return "no chunk is left; uploads that started earlier may still add some"
 }
 
 func chunks(count int64) string {

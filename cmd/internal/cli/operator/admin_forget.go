@@ -23,18 +23,17 @@ func adminForget(run *verb.Run) *cobra.Command {
 	lose := int64(0)
 	command := &cobra.Command{
 		Use:   "forget NODE",
-		Short: "Take a DataNode off the list that never comes back",
-		Long: `Take a DataNode off the list that never comes back. It must be down, and every
-chunk of a file must have a live replica elsewhere. Otherwise forget says how many
-chunks would be lost, and dfs fsck lists them; --yes-i-lose with exactly that
-number gives them up.
+		Short: "Remove a permanently lost DataNode from the cluster",
+		Long: `Remove a permanently lost DataNode from the cluster. It must be down, and every chunk
+of a file must have a live replica elsewhere. Otherwise the command reports how many
+chunks would be lost, and dfs fsck lists them; --yes-i-lose with exactly that number
+accepts the loss.
 
-When the DataNode is started again all the same, it is taken in as a new one, with
-what it has.`,
+If the DataNode is started again anyway, it registers as a new one, with its chunks.`,
 		Example: "  dfs admin forget dn2\n  dfs admin forget --yes-i-lose 3 dn2",
 		Args:    cobra.ExactArgs(1),
 	}
-	command.Flags().Int64Var(&lose, loseFlag, 0, "give up so many `CHUNKS` that are only there")
+	command.Flags().Int64Var(&lose, loseFlag, 0, "accept the loss of this many `CHUNKS` that have no other replica")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
@@ -43,7 +42,7 @@ what it has.`,
 		var agreed *int64
 		sentence := fmt.Sprintf("%s is forgotten", id)
 		if lose < 0 {
-			return arguments.Errorf("--%s: there are no %d chunks", loseFlag, lose)
+			return arguments.Errorf("--%s cannot be %d: give the number of chunks", loseFlag, lose)
 		}
 		if command.Flags().Changed(loseFlag) {
 			agreed = &lose

@@ -21,22 +21,22 @@ func adminKept(run *verb.Run) *cobra.Command {
 	var lose int64
 	command := &cobra.Command{
 		Use:   "kept",
-		Short: "List the chunks of lost histories that DataNodes keep",
-		Long: `List the chunks that DataNodes hold of histories that were given up, by a restore
-or a recovery. They may belong to files that came after the state which was
-brought back, so nobody deletes them.
+		Short: "List the chunks retained after a restore or a recovery",
+		Long: `List chunks that the restored or recovered namespace does not reference. They may
+belong to files written after the restored state, so they are not deleted
+automatically.
 
---delete --yes-i-lose N lets them be deleted; N is how many they are.`,
+--delete --yes-i-lose N deletes them; N is their number.`,
 		Example: `  dfs admin kept
   dfs admin kept --delete --yes-i-lose 12`,
 		Args: cobra.NoArgs,
 	}
-	command.Flags().BoolVar(&remove, "delete", false, "have them deleted")
-	command.Flags().Int64Var(&lose, "yes-i-lose", -1, "how many chunks are lost by that; must be the exact number")
+	command.Flags().BoolVar(&remove, "delete", false, "delete them")
+	command.Flags().Int64Var(&lose, "yes-i-lose", -1, "the exact number of chunks that --delete removes")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		switch {
 		case !remove && command.Flags().Changed(loseFlag):
-			return arguments.Errorf("--yes-i-lose goes with --delete")
+			return arguments.Errorf("--yes-i-lose needs --delete")
 		case remove && lose < 0:
 			return arguments.Errorf("--delete needs --yes-i-lose N, with the number of chunks that `dfs admin kept` lists")
 		case remove:
@@ -47,7 +47,7 @@ brought back, so nobody deletes them.
 			if run.JSON {
 				return run.PrintJSON(map[string]int64{"dropped": dropped})
 			}
-			return run.Say("%d chunks are let go: they are deleted like other orphans", dropped)
+			return run.Say("%d chunks are released and will be deleted like other orphans", dropped)
 		}
 		return listKept(ctx, run, c)
 	})
@@ -65,12 +65,12 @@ func listKept(ctx context.Context, run *verb.Run, c *admin.Client) error {
 		}
 		for _, k := range page.Chunks {
 			if k.Chunk <= last {
-				return dfs.Errorf(dfs.Internal, "the list of kept chunks does not move on from %s", last)
+				return dfs.Errorf(dfs.Internal, "the list of retained chunks does not advance from %s", last)
 			}
 			last = k.Chunk
 		}
 		if count += len(page.Chunks); page.Cursor != "" && len(page.Chunks) == 0 || count > maxKeptListed {
-			return dfs.Errorf(dfs.Internal, "the list of kept chunks does not end: %d have come", count)
+			return dfs.Errorf(dfs.Internal, "the list of retained chunks does not end: %d received", count)
 		}
 		whole.Total, whole.Droppable, whole.Cursor = page.Total, page.Droppable, page.Cursor
 		if run.JSON {
@@ -85,7 +85,7 @@ func listKept(ctx context.Context, run *verb.Run, c *admin.Client) error {
 	if run.JSON {
 		return run.PrintJSON(whole)
 	}
-	_, err := fmt.Fprintf(run.Stdout, "\n%d chunks are kept aside, %d of them can be let go\n", whole.Total, whole.Droppable)
+	_, err := fmt.Fprintf(run.Stdout, "\n%d chunks are retained, %d of them can be deleted\n", whole.Total, whole.Droppable)
 	return err
 }
 

@@ -18,17 +18,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const grantsHelp = `Grants add up, and hold for all that lies below their path:
+const grantsHelp = `Grants add up, and apply to everything below their path:
 
   read:PATH    list and download
-  add:PATH     make what is not there; read, replace, move and delete nothing
-  write:PATH   all of that
-  own:PATH     write, and make keys with read, add or write below
+  add:PATH     create new entries; no reading, replacing, moving or deleting
+  write:PATH   read, create, replace, move and delete
+  own:PATH     write, and create keys with read, add or write below
   metrics      metrics, and the list of DataNodes
   admin        everything`
 
 func adminKey(run *verb.Run) *cobra.Command {
-	return verb.Family("key", "Make, list, renew and remove the keys of users", keyNew(run), &cobra.Command{
+	return verb.Family("key", "Create, list, renew and remove the keys of users", keyNew(run), &cobra.Command{
 		Use:     "ls",
 		Short:   "List the keys",
 		Example: "  dfs admin key ls",
@@ -125,7 +125,7 @@ func printChange(run *verb.Run, change admin.Change, err error, format string, a
 		run.Notice("warning: " + warning)
 	}
 	if len(change.Unreached) > 0 {
-		run.Notice(strings.Join(change.Unreached, ", ") + " could not be told, and will learn of it when back")
+		run.Notice(strings.Join(change.Unreached, ", ") + " could not be reached, and will get the change when back")
 	}
 	if run.JSON {
 		return run.PrintJSON(change)
@@ -134,7 +134,7 @@ func printChange(run *verb.Run, change admin.Change, err error, format string, a
 }
 
 func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
-	command.Flags().BoolVar(now, "now", false, "also end the tickets for chunks, which would live for up to 20 minutes; others get new ones")
+	command.Flags().BoolVar(now, "now", false, "also revoke chunk access tokens, which stay valid for up to 20 minutes; other clients get new ones")
 	return command
 }
 
@@ -142,8 +142,8 @@ func keyNew(run *verb.Run) *cobra.Command {
 	var key admin.Key
 	command := &cobra.Command{
 		Use:     "new NAME",
-		Short:   "Make a key and print it",
-		Long:    "Make a key and print it, once. Directories in which it may write are made, too.\n\n" + grantsHelp,
+		Short:   "Create a key and print it",
+		Long:    "Create a key and print it, once. The directories that it may write to are created too.\n\n" + grantsHelp,
 		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -156,7 +156,7 @@ func keyNew(run *verb.Run) *cobra.Command {
 		}),
 	}
 	command.Flags().StringArrayVar(&key.Grants, "grant", nil, "a `GRANT`, like write:/home/alice; may be repeated")
-	command.Flags().StringVar(&key.Root, "root", "", "`DIRECTORY` that the holder sees as /; grants name whole paths all the same")
+	command.Flags().StringVar(&key.Root, "root", "", "`DIRECTORY` that the holder sees as /; grants still use full paths")
 	return command
 }
 
@@ -170,7 +170,7 @@ func keyRenew(run *verb.Run) *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if all == (len(args) == 1) {
-				return arguments.Errorf("name one key, or say --all")
+				return arguments.Errorf("name one key, or use --all")
 			}
 			if err := run.MakeOutputPrivate(); err != nil {
 				return err
@@ -218,7 +218,7 @@ func keyRemove(run *verb.Run) *cobra.Command {
 	return nowFlag(&cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a key",
-		Long:    "Remove a key, and the keys that it has made with own. It waits until the NameNodes\nrefuse the key, and names those that it could not reach. Files stay.",
+		Long:    "Remove a key, and the keys that it created with own. It waits until the NameNodes\nrefuse the key, and names those that it could not reach. Files stay.",
 		Example: "  dfs admin key rm alice",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -234,8 +234,8 @@ func keyRemove(run *verb.Run) *cobra.Command {
 func adminGrant(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "grant NAME GRANT...",
-		Short:   "Let a key do more",
-		Long:    "Let a key do more. What the name anonymous is granted, everybody may do.\n\n" + grantsHelp,
+		Short:   "Add grants to a key",
+		Long:    "Add grants to a key. Grants of the name anonymous apply to everyone.\n\n" + grantsHelp,
 		Example: "  dfs admin grant alice read:/reports\n  dfs admin grant anonymous read:/pub",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -252,7 +252,7 @@ func adminRevoke(run *verb.Run) *cobra.Command {
 	var now bool
 	return nowFlag(&cobra.Command{
 		Use:     "revoke NAME GRANT...",
-		Short:   "Take grants from a key",
+		Short:   "Remove grants from a key",
 		Example: "  dfs admin revoke alice read:/reports",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {

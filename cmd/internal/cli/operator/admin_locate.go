@@ -17,14 +17,14 @@ func adminLocate(run *verb.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "locate PATH|CHUNK",
-		Short: "Tell where the replicas of a file or a chunk lie",
-		Long: `Tell of each chunk of a file or a tree which DataNodes hold it, also those that are
-down, and in which file of which disk. For a chunk, which is 16 hexadecimal digits,
-also tell the files that use it; write /NAME for a file that is named like one.
+		Short: "Show where the replicas of a file or a chunk are stored",
+		Long: `For each chunk of a file or a tree, show which DataNodes hold it, including those that
+are down, and in which file on which disk. For a chunk ID (16 hexadecimal digits), also
+show the files that use it; write /NAME for a file with such a name.
 
-A replica is held, damaged (in quarantine), absent (its DataNode has yet to report
-that), or unknown (its DataNode does not answer). Nothing is read for this: that
-is what 'dfs admin scrub' does. --json prints one line for each chunk.`,
+A replica is held, damaged (in quarantine), absent (its DataNode has not reported the
+loss yet), or unknown (its DataNode does not respond). No data is read: use
+'dfs admin scrub' for that. --json prints one line for each chunk.`,
 		Example: `  dfs admin locate /photos/cat.jpg
   dfs admin locate 00000000000004d2`,
 		Args: cobra.ExactArgs(1),
@@ -75,7 +75,7 @@ func printChunk(run *verb.Run, chunk admin.Chunk) error {
 	case chunk.MoreFiles > 0:
 		lines = append(lines, fmt.Sprintf("  and in %d more files", chunk.MoreFiles))
 	case len(chunk.Files) == 0:
-		lines = append(lines, "  in no file: it is of an open upload, or waits to be deleted")
+		lines = append(lines, "  in no file: it belongs to an open upload, or is waiting to be deleted")
 	}
 	if len(chunk.Replicas) == 0 {
 		return run.PrintLines(append(lines, "  no DataNode holds it"))

@@ -30,14 +30,14 @@ func adminLogLevel(run *verb.Run) *cobra.Command {
 		Short: "Show or change how much daemons log",
 		Long: `Show how much NameNodes and DataNodes log, or change it while they run: all of them,
 or those that are named. LEVEL is trace, debug, info, warn or error. At debug a daemon
-logs every call. A restart goes back to -log-level. No leader is needed.
+logs every request. A restart returns to -log-level. No leader is needed.
 
-The exit code is 1 when a daemon does not answer; the others are changed all the same.`,
+The exit code is 1 when a daemon does not respond; the others are still changed.`,
 		Example: `  dfs admin log-level
   dfs admin log-level debug --for 10m
   dfs admin log-level info nn1 dn2`,
 	}
-	command.Flags().DurationVar(&while, "for", 0, "fall back after this `DURATION`, also when nobody can reach the daemon then")
+	command.Flags().DurationVar(&while, "for", 0, "revert after this `DURATION`, even if the daemon is unreachable by then")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		ask := c.LogLevel
 		sets := len(args) > 0 && dfs.CheckLogLevel(args[0]) == nil

@@ -48,12 +48,12 @@ func adminMembers(run *verb.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "members",
-		Short: "Show the NameNodes of the group",
-		Long: `Show the NameNodes of the group. Every one of them is asked what it knows itself,
-so that one sees who is behind, who cannot be reached, and whether they agree.
-That needs no leader. Somebody has to look when one does not answer, follows
-another leader or none, has applied nothing, is more than 10,000 log entries
-behind or does not move, or cannot be reached at its address by the others.
+		Short: "Show the members of the Raft group",
+		Long: `Show the members of the Raft group. Each NameNode reports its own view, which shows
+who lags, who is unreachable, and whether they agree. No leader is needed.
+A member needs attention if it does not respond, follows another leader or none,
+has applied nothing, is stalled or more than 10,000 log entries behind, or cannot
+be reached by the others at its address.
 
 ` + exitHelp,
 		Example: "  dfs admin members",
@@ -75,7 +75,7 @@ behind or does not move, or cannot be reached at its address by the others.
 			return nil
 		}, inquiry.Unannounced),
 	}
-	command.Flags().BoolVar(&stale, "stale", false, "changes nothing: members never needs a leader")
+	command.Flags().BoolVar(&stale, "stale", false, "has no effect: members never needs a leader")
 	return command
 }
 
@@ -173,15 +173,15 @@ func (r *membersReply) judge() {
 func (r *membersReply) problemOf(m memberRow) string {
 	switch {
 	case !m.Reachable:
-		return fmt.Sprintf("does not answer: %s; see whether it runs", m.Error)
+		return fmt.Sprintf("does not respond: %s; check that it is running", m.Error)
 	case r.Leads() && m.Follows == "":
-		return "follows nobody: see whether it can reach the others"
+		return "follows no leader: check that it can reach the others"
 	case r.Leads() && (m.Follows != r.Leader.ID || m.Term != r.Term):
-		return fmt.Sprintf("follows %s in term %d, not %s in term %d: see whether it can reach the others", m.Follows, m.Term, r.Leader.ID, r.Term)
+		return fmt.Sprintf("follows %s in term %d, not %s in term %d: check that it can reach the others", m.Follows, m.Term, r.Leader.ID, r.Term)
 	case m.AppliedIndex == 0:
-		return "has applied nothing: see its log, and whether the others can reach it at " + m.RaftAddr
+		return "has applied nothing: check its log, and that the others can reach it at " + m.RaftAddr
 	case m.stuck:
-		return fmt.Sprintf("is %d log entries behind and does not move: see its log, and whether the others can reach it at %s", m.Lag, m.RaftAddr)
+		return fmt.Sprintf("is %d log entries behind and stalled: check its log, and that the others can reach it at %s", m.Lag, m.RaftAddr)
 	case m.Lag > maxLag:
 		return fmt.Sprintf("is %d log entries behind: it is catching up, or too slow", m.Lag)
 	case m.Problem != "":
@@ -218,18 +218,18 @@ func verdict(reply membersReply) string {
 	leads := ""
 	switch {
 	case reply.Agree:
-		leads = fmt.Sprintf("All agree: %s leads in term %d. ", reply.Leader.ID, reply.Term)
+		leads = fmt.Sprintf("All agree: %s is the leader in term %d. ", reply.Leader.ID, reply.Term)
 	case reply.Leads():
-		leads = fmt.Sprintf("%s leads in term %d, but not all is well. ", reply.Leader.ID, reply.Term)
+		leads = fmt.Sprintf("%s is the leader in term %d, but there are problems. ", reply.Leader.ID, reply.Term)
 	}
 	answers, voters := reply.Well, reply.Voters
 	switch {
 	case reply.MayFail < 0:
-		return leads + fmt.Sprintf("%d of %d answer: a majority is missing.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: a majority is missing.", answers, voters)
 	case reply.MayFail == 0:
-		return leads + fmt.Sprintf("%d of %d answer: no more may fail.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: no more may fail.", answers, voters)
 	case reply.MayFail == 1:
-		return leads + fmt.Sprintf("%d of %d answer: one more may fail.", answers, voters)
+		return leads + fmt.Sprintf("%d of %d respond: one more may fail.", answers, voters)
 	}
-	return leads + fmt.Sprintf("%d of %d answer: %d more may fail.", answers, voters, reply.MayFail)
+	return leads + fmt.Sprintf("%d of %d respond: %d more may fail.", answers, voters, reply.MayFail)
 }

@@ -14,11 +14,11 @@ import (
 func adminReaddress(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "readdress ID [RAFT_ADDR] HTTP_URL",
-		Short: "Say where a NameNode or DataNode is now",
-		Long: `Say where a NameNode or DataNode is now, after it was started at another host or
-port, or under another name. With RAFT_ADDR it is a NameNode, without a DataNode.
-The leader dials it there, and has another daemon dial it, before anything
-changes. What still runs at the old address is refused from then on.`,
+		Short: "Change the address of a NameNode or DataNode",
+		Long: `Change the address of a NameNode or DataNode, after it was started on another host
+or port, or under another name. Give RAFT_ADDR for a NameNode only. The leader and
+one other daemon probe the new address before anything changes. After that, a
+process that still runs at the old address is rejected.`,
 		Example: "  dfs admin readdress nn2 10.0.0.12:7000 http://10.0.0.12:8000\n  dfs admin readdress dn3 http://10.0.0.13:9000",
 		Args:    cobra.RangeArgs(2, 3),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {

@@ -23,16 +23,16 @@ func adminScrub(run *verb.Run) *cobra.Command {
 	var wait, stop bool
 	command := &cobra.Command{
 		Use:   "scrub [NODE|PATH]",
-		Short: "Verify replicas now, on the disks where they lie",
+		Short: "Verify the replicas on disk now",
 		Long: `Have the DataNodes read replicas from their disks and verify them now: all of the
-cluster, those on one DataNode, or those of a file or a tree. What is damaged goes
-into quarantine and is repaired as usual. A name without a slash is a DataNode
+cluster, those on one DataNode, or those of a file or a tree. Damaged replicas
+are quarantined and repaired as usual. A name without a slash is a DataNode
 if there is one of that name, and else a path.
 
-Each DataNode reads one chunk at a time, as fast as it can. It goes on when this
-command ends or the leader changes, until it is done, restarted or told to --stop.
+Each DataNode reads one chunk at a time, as fast as it can. It continues when
+this command exits or the leader changes, until it is done, restarted or stopped.
 
-The exit code is 1 when a DataNode could not begin, and with --wait when anything
+The exit code is 1 when a DataNode could not start, and with --wait when anything
 was damaged or could not be checked.`,
 		Example: `  dfs admin scrub --wait /photos
   dfs admin scrub dn2
@@ -40,11 +40,11 @@ was damaged or could not be checked.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	command.Flags().BoolVar(&wait, "wait", false, "show the progress, and report what was found")
-	command.Flags().BoolVar(&stop, "stop", false, "end the scrubs that were asked for, on NODE or everywhere")
+	command.Flags().BoolVar(&stop, "stop", false, "stop the requested scrubs, on NODE or everywhere")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		switch {
 		case stop && wait:
-			return arguments.Errorf("--stop and --wait exclude each other")
+			return arguments.Errorf("--stop and --wait cannot be used together")
 		case stop:
 			return stopScrubs(ctx, run, c, args)
 		}
@@ -55,7 +55,7 @@ was damaged or could not be checked.`,
 		report := scrub.Report()
 		if wait {
 			if report, err = scrub.Wait(ctx, scrubProgress(run)); err != nil {
-				return dfs.Errorf(dfs.CodeOf(err), "the DataNodes go on with the scrub, and log what they find; waiting for it has ended: %w", err)
+				return dfs.Errorf(dfs.CodeOf(err), "stopped waiting; the DataNodes continue the scrub and log what they find: %w", err)
 			}
 		}
 		if err := printScrub(run, report); err != nil || report.Clean {
@@ -122,11 +122,11 @@ func printScrub(run *verb.Run, r admin.ScrubReport) error {
 	}
 	switch {
 	case !r.Done:
-		return run.Say("The scrub has begun. The DataNodes log what they find, and 'dfs fsck' shows what is not repaired yet.")
+		return run.Say("The scrub has started. The DataNodes log what they find, and 'dfs fsck' shows what is not repaired yet.")
 	case r.Clean:
 		return run.Say("Nothing is damaged: %d good, %s read.", r.Good, display.Size(r.Bytes))
 	}
-	return run.Say("NOT clean: %d damaged and put into quarantine, %d not checked. 'dfs fsck' shows how the repair is doing.", r.Damaged, r.Unchecked)
+	return run.Say("NOT clean: %d damaged and quarantined, %d not checked. 'dfs fsck' shows the progress of the repair.", r.Damaged, r.Unchecked)
 }
 
 func stopScrubs(ctx context.Context, run *verb.Run, c *admin.Client, ids []string) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const openWarning = "This cluster is OPEN: whoever reaches it may read, change and delete everything. See docs/security.md."
+const openWarning = "This cluster is OPEN: anyone who can reach it can read, change and delete everything. See docs/security.md."
 
 // warnIfOpen returns a line for the end of a status, or none. A cluster that does not say,
 // like one of an earlier version, does not spoil the status.
@@ -40,23 +40,23 @@ func adminNode(run *verb.Run) *cobra.Command {
 	var key string
 	allow := &cobra.Command{
 		Use:   "allow NODE",
-		Short: "Let in a DataNode that has come with a new key",
-		Long: `Let in a DataNode that has come with a new key under a known ID, say with a new
-disk. The earlier key stops working. 'dfs admin secure status' shows the key that
-waits, and the log of the DataNode shows its own.`,
+		Short: "Approve the new key of a DataNode",
+		Long: `Approve the new key of a DataNode with a known ID, for example after a disk was
+replaced. The previous key stops working. 'dfs admin secure status' shows the pending
+key, and the log of the DataNode shows its own.`,
 		Example: "  dfs admin node allow dn1",
 		Args:    cobra.ExactArgs(1),
 		RunE: changing(run, func(c *admin.Client, ctx context.Context, id string) (admin.Change, error) {
 			return c.AllowNode(ctx, id, key)
-		}, "%s is let in with its new key"),
+		}, "%s is approved with its new key"),
 	}
-	allow.Flags().StringVar(&key, "key", "", "`FINGERPRINT` of the key to let in; needed when several wait")
-	return verb.Family("node", "Let DataNodes into a secured cluster, and lock them out", allow, &cobra.Command{
+	allow.Flags().StringVar(&key, "key", "", "`FINGERPRINT` of the key to approve; required when several are pending")
+	return verb.Family("node", "Approve and lock out the DataNodes of a secured cluster", allow, &cobra.Command{
 		Use:   "forget NODE",
 		Short: "Lock a DataNode out",
-		Long: `Forget the key of a DataNode. From now on it is refused, nobody is sent to it, and
-its chunks are copied from their other replicas. If its join string was stolen too,
-rotate the secret. 'dfs admin forget' takes it off the list once it is down.`,
+		Long: `Revoke the key of a DataNode. The cluster then rejects it, sends no client to it, and
+re-replicates its chunks. If its join token was stolen too, rotate the secret.
+'dfs admin forget' removes it from the cluster once it is down.`,
 		Example: "  dfs admin node forget dn7",
 		Args:    cobra.ExactArgs(1),
 		RunE:    changing(run, (*admin.Client).RevokeNode, "%s is locked out"),
@@ -66,16 +66,16 @@ rotate the secret. 'dfs admin forget' takes it off the list once it is down.`,
 func adminSecret(run *verb.Run) *cobra.Command {
 	return verb.Family("secret", "Rotate the secret of the cluster", &cobra.Command{
 		Use:   "use NUMBER | FINGERPRINT",
-		Short: "Have another secret of the secret file sign",
-		Long: `Have another secret of the secret file sign. First append it to the file on every
-NameNode, and send each SIGHUP. Keys and DataNodes go on working.`,
+		Short: "Make another secret of the secret file the signing secret",
+		Long: `Make another secret of the secret file the signing secret. First append it to the file
+on every NameNode, and send each SIGHUP. Keys and DataNodes keep working.`,
 		Example: "  dfs admin secret use 2",
 		Args:    cobra.ExactArgs(1),
-		RunE:    changing(run, (*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' ends the one before"),
+		RunE:    changing(run, (*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' revokes the previous one"),
 	}, &cobra.Command{
 		Use:     "drop NUMBER | FINGERPRINT",
-		Short:   "End a secret that was in use",
-		Long:    "End a secret that was in use, and all before it, with their join strings.",
+		Short:   "Revoke a previous secret",
+		Long:    "Revoke a previous secret and all before it, with their join tokens.",
 		Example: "  dfs admin secret drop 1",
 		Args:    cobra.ExactArgs(1),
 		RunE:    changing(run, (*admin.Client).DropSecret, "secret %s is dropped; remove its line from the secret files, take a new backup, and if it was stolen run 'dfs admin key renew --all --now'"),
@@ -83,9 +83,9 @@ NameNode, and send each SIGHUP. Keys and DataNodes go on working.`,
 }
 
 func adminSecure(run *verb.Run) *cobra.Command {
-	return verb.Family("secure", "See how the cluster is secured, and close an open one", &cobra.Command{
+	return verb.Family("secure", "Show how the cluster is secured, or secure an open one", &cobra.Command{
 		Use:     "status",
-		Short:   "Show the secrets and keys of all daemons, and who comes without credentials",
+		Short:   "Show the secrets and keys of all daemons, and unauthenticated clients",
 		Example: "  dfs admin secure status",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
@@ -100,8 +100,8 @@ func adminSecure(run *verb.Run) *cobra.Command {
 		}),
 	}, &cobra.Command{
 		Use:     "require",
-		Short:   "Refuse everybody without credentials, for good",
-		Long:    "Refuse everybody without credentials from now on, whatever -insecure says. All\ndaemons must run with -secret-file. There is no way back.",
+		Short:   "Reject unauthenticated clients permanently",
+		Long:    "Reject unauthenticated clients from now on, whatever -insecure says. All\ndaemons must run with -secret-file. This cannot be undone.",
 		Example: "  dfs admin secure require",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
@@ -113,9 +113,9 @@ func adminSecure(run *verb.Run) *cobra.Command {
 
 func printSecurity(run *verb.Run, security admin.Security) error {
 	short := func(fingerprint string) string { return dfs.Fingerprint(fingerprint).Short() }
-	verdict := "This cluster has no secret, and answers only its own machine."
+	verdict := "This cluster has no secret, and serves only its own machine."
 	if security.Secret != "" {
-		verdict = "The NameNodes demand credentials; 'dfs admin secure require' makes that final."
+		verdict = "The NameNodes require credentials; 'dfs admin secure require' makes that permanent."
 	}
 	var notes []string
 	t := display.NewTable(run.Stdout)
@@ -127,10 +127,10 @@ func printSecurity(run *verb.Run, security admin.Security) error {
 		}
 		t.Row(m.ID, cmp.Or(m.Mode, "unknown"), strings.Join(secrets, " "))
 		if m.Problem != "" {
-			notes = append(notes, fmt.Sprintf("%s cannot be asked: %s", m.ID, m.Problem))
+			notes = append(notes, fmt.Sprintf("%s cannot be queried: %s", m.ID, m.Problem))
 		}
 		if len(m.Unchecked) > 0 {
-			notes = append(notes, fmt.Sprintf("%s has served without credentials in the last ten minutes: %s", m.ID, strings.Join(m.Unchecked, ", ")))
+			notes = append(notes, fmt.Sprintf("%s has served clients without credentials in the last ten minutes: %s", m.ID, strings.Join(m.Unchecked, ", ")))
 		}
 		if dfs.Mode(m.Mode).IsOpen() {
 			verdict = openWarning
@@ -139,7 +139,7 @@ func printSecurity(run *verb.Run, security admin.Security) error {
 	for _, n := range security.DataNodes {
 		t.Row(n.ID, enrolmentOf(n), short(n.Key))
 		for _, key := range n.Waiting {
-			notes = append(notes, fmt.Sprintf("key %s waits to be let in as %s: dfs admin node allow %[2]s --key %[1]s", short(key), n.ID))
+			notes = append(notes, fmt.Sprintf("key %s is waiting for approval as %s: dfs admin node allow %[2]s --key %[1]s", short(key), n.ID))
 		}
 	}
 	if security.Required {

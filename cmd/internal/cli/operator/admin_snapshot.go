@@ -24,8 +24,8 @@ func adminSnapshot(run *verb.Run) *cobra.Command {
 		Use:   "snapshot",
 		Short: "Make every NameNode take a snapshot now",
 		Long: `Make every NameNode take a snapshot now, and print the log index that each
-snapshot covers. files.json and nodes.json in each -meta-dir are then new and
-hold all that was acknowledged before.`,
+snapshot covers. files.json and nodes.json in each -meta-dir then hold every
+change acknowledged before.`,
 		Example: "  dfs admin snapshot",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {

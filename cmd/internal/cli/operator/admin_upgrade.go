@@ -14,21 +14,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const upgradeHelp = `NameNodes of different versions write only what all of them can read: the level
-of the cluster says what that is. It is raised when all NameNodes have been
-upgraded for -finalize-after, or by 'dfs admin upgrade finalize'. Until then
-each can go back to its earlier version; after that none can.
+const upgradeHelp = `NameNodes of different versions write only what all of them can read, as set by the
+feature level of the cluster. It is raised when all NameNodes have been upgraded for
+-finalize-after, or by 'dfs admin upgrade finalize'. Until then, each can be
+downgraded; after that, none can.
 
-The exit code is 0 when there is nothing to do, 1 when not all daemons are
-upgraded yet or somebody has to finalize, and 3 when nobody answers.`
+The exit code is 0 if there is nothing to do, 1 if some daemons are not upgraded or
+the upgrade must be finalized, and 3 if no NameNode responds.`
 
 func adminUpgrade(run *verb.Run) *cobra.Command {
 	command := verb.Family("upgrade", "Show and finish an upgrade")
 	command.Long = command.Short + ".\n\n" + upgradeHelp
 	command.AddCommand(&cobra.Command{
 		Use:     "status",
-		Short:   "Show the versions of all daemons, and whether there is a way back",
-		Long:    "Show the versions of all daemons, and whether there is a way back.\n\n" + upgradeHelp,
+		Short:   "Show the versions of all daemons, and whether a downgrade is possible",
+		Long:    "Show the versions of all daemons, and whether a downgrade is possible.\n\n" + upgradeHelp,
 		Example: "  dfs admin upgrade status",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
@@ -36,8 +36,8 @@ func adminUpgrade(run *verb.Run) *cobra.Command {
 		}, inquiry.Unannounced),
 	}, &cobra.Command{
 		Use:     "finalize",
-		Short:   "Raise the level of the cluster: there is no way back after that",
-		Long:    "Raise the level of the cluster as far as all NameNodes allow, or say why that\ncannot be: there is no way back after it.\n\n" + upgradeHelp,
+		Short:   "Raise the feature level, which rules out a downgrade",
+		Long:    "Raise the feature level as far as all NameNodes allow, or report what prevents\nthat. You cannot downgrade afterwards.\n\n" + upgradeHelp,
 		Example: "  dfs admin upgrade finalize",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
@@ -51,7 +51,7 @@ func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, call func(
 	reply, err := inquiry.WhileLed(ctx, c, call)
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.NotFound:
-		return dfs.Errorf(code, "the NameNode that leads runs an earlier version, which knows no levels: upgrade all NameNodes")
+		return dfs.Errorf(code, "the leader runs an earlier version, which has no feature levels: upgrade all NameNodes")
 	case code == dfs.UnknownOutcome || err != nil && inquiry.Silent(err):
 		return verb.NoAnswer(err)
 	case err != nil:
@@ -114,14 +114,14 @@ func upgradeLines(reply admin.Upgrade) []string {
 	var lines []string
 	switch {
 	case reply.Obstacle != "":
-		lines = append(lines, fmt.Sprintf("The cluster is at level %d and stays there: %s.", reply.Level, reply.Obstacle))
+		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d and stays there: %s.", reply.Level, reply.Obstacle))
 	case reply.Next <= reply.Level:
-		lines = append(lines, fmt.Sprintf("The cluster is at level %d, the highest; NameNodes of versions that do not know it cannot take part.", reply.Level))
+		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d, the highest; NameNodes that do not support it cannot join.", reply.Level))
 	case reply.FinalizeIn < 0:
-		lines = append(lines, fmt.Sprintf("The cluster is at level %d and all NameNodes support level %d: there is a way back until 'dfs admin upgrade finalize'.", reply.Level, reply.Next))
+		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d and all NameNodes support level %d: you can downgrade until 'dfs admin upgrade finalize'.", reply.Level, reply.Next))
 	default:
 		left := (time.Duration(reply.FinalizeIn) * time.Millisecond).Round(time.Second)
-		lines = append(lines, fmt.Sprintf("The cluster is at level %d and all NameNodes support level %d: there is a way back for another %s, or until 'dfs admin upgrade finalize'.", reply.Level, reply.Next, left))
+		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d and all NameNodes support level %d: you can downgrade for another %s, or until 'dfs admin upgrade finalize'.", reply.Level, reply.Next, left))
 	}
 	for _, id := range earlier(reply) {
 		lines = append(lines, fmt.Sprintf("%s runs an earlier version: upgrade it.", id))

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	exitHelp  = "The exit code is 0 when all is well, 1 when somebody has to look, and 3 when\nnobody answers, so that a cron job can tell."
-	staleHelp = "When no NameNode leads for some seconds, any other is asked, whose answer may be\nold; that is said, and the exit code is 1. --stale asks any from the start."
+	exitHelp  = "The exit code is 0 if all is well, 1 if something needs attention, and 3 if no\nNameNode responds."
+	staleHelp = "If there is no leader for a few seconds, the command reads from a follower, warns\nthat the result may be stale, and exits 1. --stale reads from any NameNode at once."
 )
 
 // Checks returns the subcommands that report on a cluster.
@@ -32,5 +32,5 @@ func operate(run *verb.Run, f func(ctx context.Context, c *admin.Client, args []
 }
 
 func staleFlag(command *cobra.Command, stale *bool) {
-	command.Flags().BoolVar(stale, "stale", false, "ask any NameNode, whose answer may be old, instead of the leader")
+	command.Flags().BoolVar(stale, "stale", false, "read from any NameNode instead of the leader; the result may be stale")
 }

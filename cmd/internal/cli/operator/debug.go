@@ -24,26 +24,26 @@ func debugCommand(run *verb.Run, version string) *cobra.Command {
 		Use:   "bundle FILE",
 		Short: "Collect logs, metrics, profiles and settings of all daemons",
 		Long: `Write a tar.gz with the latest log lines, metrics, profiles, settings and sizes of
-every NameNode and DataNode that answers, and with the status, events, members,
+every NameNode and DataNode that responds, and with the status, events, members,
 DataNodes and fsck of the cluster. FILE "-" is standard output. No leader is needed.
-What could not be had is told, and listed in index.json.
+Anything missing is reported, and listed in index.json.
 
 It holds no secret, key or content of a file. It does hold names of files, keys
-and machines: look at it before you give it away.
+and machines: review it before you share it.
 
-The exit code is 0 when a bundle was written, and 3 when no NameNode answers.`,
+The exit code is 0 when a bundle was written, and 3 when no NameNode responds.`,
 		Example: `  dfs debug bundle dfs-debug.tar.gz
   dfs debug bundle --cpu 10s dfs-debug.tar.gz`,
 		Args: cobra.ExactArgs(1),
 	}
-	bundle.Flags().DurationVar(&cpu, "cpu", 0, "also watch the processor of each daemon for this `DURATION`, 1s to 30s")
+	bundle.Flags().DurationVar(&cpu, "cpu", 0, "also take a CPU profile of each daemon for this `DURATION`, 1s to 30s")
 	bundle.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		if bundle.Flags().Changed("cpu") && (cpu < time.Second || cpu > dfs.MaxProfileTime) {
 			return arguments.Errorf("--cpu is %s and must be from 1s to %s", cpu, dfs.MaxProfileTime)
 		}
 		return debugBundle(ctx, run, c, args[0], debugbundle.Options{CPU: cpu, Client: version})
 	}, inquiry.Unannounced)
-	return verb.Family("debug", "Collect what is needed to find a fault", bundle)
+	return verb.Family("debug", "Collect diagnostics", bundle)
 }
 
 func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path string, options debugbundle.Options) (err error) {
@@ -73,5 +73,5 @@ func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path strin
 	if piped {
 		return nil
 	}
-	return run.Say("%s: %d of %d daemons answered", path, len(index.Answered), len(index.Answered)+len(index.Silent))
+	return run.Say("%s: %d of %d daemons responded", path, len(index.Answered), len(index.Answered)+len(index.Silent))
 }

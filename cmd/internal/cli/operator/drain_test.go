@@ -21,16 +21,16 @@ func TestWhyStalled(t *testing.T) {
 	}{
 		"stuck": {
 			[]admin.Problem{on(true, "x", "dn1", "dn2"), elsewhere, on(true, "x", "dn2")}, false, 7,
-			"2 chunks need a DataNode with room that does not hold them: start another, or lower their replication with dfs setrep",
+			"2 chunks need a DataNode with free space that does not hold them: start another, or lower their replication with dfs setrep",
 		},
 		"one is stuck, another is not": {
 			[]admin.Problem{on(false, "a copy will be ordered soon", "dn2"), on(true, "x", "dn2")}, false, 7,
-			"1 chunk needs a DataNode with room that does not hold it: start another, or lower its replication with dfs setrep",
+			"1 chunk needs a DataNode with free space that does not hold it: start another, or lower its replication with dfs setrep",
 		},
 		"waiting for something else": {
 			[]admin.Problem{elsewhere, on(false, "waiting for the inventory of dn4", "dn2")}, false, 7, "7 chunks left; waiting for the inventory of dn4",
 		},
-		"not listed":           {[]admin.Problem{elsewhere}, true, 7, "7 chunks left; dfs fsck tells what else has to be done"},
+		"not listed":           {[]admin.Problem{elsewhere}, true, 7, "7 chunks left; dfs fsck shows what else is pending"},
 		"orphans":              {[]admin.Problem{elsewhere}, false, 1, "1 chunk left, which belong"},
 		"nothing, but uploads": {nil, false, 0, "no chunk is left; uploads"},
 	} {

@@ -17,14 +17,13 @@ func fsckCommand(run *verb.Run) *cobra.Command {
 	var stale bool
 	command := &cobra.Command{
 		Use:   "fsck",
-		Short: "Tell how the chunks of all files are doing",
-		Long: `Tell how the chunks of all files are doing: how many have too few replicas, how
-many cannot be read at all, and what is being done about each.
+		Short: "Check the replication of all files",
+		Long: `Check the replication of all files: how many chunks are under-replicated, how many
+cannot be read at all, and what the cluster is doing about each.
 
-The exit code is 0 only when every file has all its replicas where they should
-be. Surplus copies, and chunks on DataNodes that are being emptied, are counted,
-and so are orphans (what is left of deleted files and of uploads that were given
-up): they are no danger.
+The exit code is 0 only if every file has all its replicas where they should be.
+Excess replicas, chunks on draining DataNodes, and orphans (left by deleted files
+and abandoned uploads) are counted, but are harmless.
 
 ` + staleHelp + "\n\n" + exitHelp,
 		Example: `  dfs fsck
@@ -67,8 +66,8 @@ func printFsck(run *verb.Run, report admin.Report) error {
 		{"over-replicated", report.OverReplicated},
 		{"orphaned replicas", report.Orphaned},
 		{"miscounted", report.Miscounted},
-		{"kept aside", report.KeptAside},
-		{"copies under way", report.Repairing},
+		{"retained", report.KeptAside},
+		{"active copies", report.Repairing},
 	} {
 		t.Row(total.name, total.count)
 	}
@@ -82,10 +81,10 @@ func printFsck(run *verb.Run, report admin.Report) error {
 		fmt.Fprintf(run.Stdout, "\nThe cluster was restored or recovered, and these DataNodes have not reported what they hold yet: %s. Start them, and run dfs fsck again.\n", strings.Join(report.Unreported, ", "))
 	}
 	if report.KeptAside > 0 {
-		fmt.Fprintln(run.Stdout, "\nWhat is kept aside may belong to files that came after the state which was brought back: see `dfs admin kept`.")
+		fmt.Fprintln(run.Stdout, "\nRetained chunks may belong to files written after the restored state: see `dfs admin kept`.")
 	}
 	if report.Miscounted > 0 {
-		fmt.Fprintln(run.Stdout, "\nThe references of some chunks are wrong, which is a bug: delete nothing, take `dfs admin backup`, and report it.")
+		fmt.Fprintln(run.Stdout, "\nThe reference counts of some chunks are wrong, which is a bug: delete nothing, take `dfs admin backup`, and report it.")
 	}
 	if report.Open {
 		fmt.Fprintln(run.Stdout, "\n"+openWarning)

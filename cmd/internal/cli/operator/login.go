@@ -28,8 +28,8 @@ const (
 func loginCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "login URL",
-		Short: "Keep a key for a cluster",
-		Long: `Read a key from standard input, try it at the NameNode at URL, and keep it in
+		Short: "Save a key for a cluster",
+		Long: `Read a key from standard input, verify it with the NameNode at URL, and save it in
 ~/.config/dfs/config.yaml with the addresses of all NameNodes. Later commands go to
 that cluster. --cluster gives it a name, so that you can be logged in to several.
 
@@ -75,7 +75,7 @@ func readKey(ctx context.Context, run *verb.Run) (credential.Key, error) {
 	}()
 	select {
 	case <-ctx.Done():
-		return credential.Key{}, fmt.Errorf("no key came on standard input: %w", ctx.Err())
+		return credential.Key{}, fmt.Errorf("no key was read from standard input: %w", ctx.Err())
 	case err := <-read:
 		if err != nil && !errors.Is(err, io.EOF) {
 			return credential.Key{}, arguments.Errorf("standard input cannot be read; give the key there: dfs login URL < FILE")
@@ -98,7 +98,7 @@ func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Ke
 	defer c.Close()
 	who, err := admin.New(c).Whoami(ctx, admin.Current)
 	if err != nil || who.Key == nil {
-		return nil, cmp.Or(err, dfs.Errorf(dfs.Conflict, "this cluster has no secret, and knows no keys"))
+		return nil, cmp.Or(err, dfs.Errorf(dfs.Conflict, "this cluster has no secret, so it uses no keys"))
 	}
 	group, err := admin.New(c).Leader(ctx)
 	for _, m := range group.Members {
@@ -112,8 +112,8 @@ func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Ke
 func logoutCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "logout",
-		Short:   "Forget the key for a cluster",
-		Long:    "Forget the key that login has kept. The key stays valid until 'dfs admin key rm'.",
+		Short:   "Delete the saved key for a cluster",
+		Long:    "Delete the key that login saved. The key stays valid until 'dfs admin key rm'.",
 		Example: "  dfs logout\n  dfs logout --cluster lab",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -142,7 +142,7 @@ func logoutCommand(run *verb.Run) *cobra.Command {
 func whoamiCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "whoami",
-		Short:   "Say whom the cluster takes you for",
+		Short:   "Show your identity and grants",
 		Example: "  dfs whoami",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {

@@ -24,12 +24,11 @@ func nodesCommand(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "nodes",
 		Short: "Show the DataNodes",
-		Long: `Show the DataNodes: their state, how full they are, and when they were last
-heard of. Somebody has to look when one is silent without being drained, when
-one cannot be reached, or takes no chunks for another reason than being full.
-In brackets stands why it takes none: full, inodes (no file can be made), quota,
-read_only, silent (its disk does not answer), broken, or reading (it has just
-been started).
+		Long: `Show the DataNodes: their state, their usage, and their last heartbeat. A DataNode
+needs attention if it is unresponsive and not drained, is unreachable, or rejects
+writes for a reason other than being full. The reason is shown in parentheses:
+full, inodes (none left), quota, read_only, silent (its disk is unresponsive),
+broken, or reading (it has just started).
 
 ` + staleHelp + "\n\n" + exitHelp,
 		Example: "  dfs nodes\n  dfs nodes --json",
@@ -82,18 +81,18 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node) [
 		switch {
 		case n.State == admin.StateDown && n.Service == admin.StateDrained: // as somebody has wanted it
 		case n.State == admin.StateDown && n.Healed:
-			problems[i] = fmt.Sprintf("%s is down, and all that it held has another place: start it again, or forget it with 'dfs admin forget %s'", n.ID, n.ID)
+			problems[i] = fmt.Sprintf("%s is down, and its chunks are fully re-replicated: start it again, or forget it with 'dfs admin forget %s'", n.ID, n.ID)
 		case n.State == admin.StateDown:
-			problems[i] = fmt.Sprintf("%s is down, and not all that it held has another place yet: start it again, or have it replaced", n.ID)
+			problems[i] = fmt.Sprintf("%s is down, and its chunks are not fully re-replicated yet: start it again, or replace it", n.ID)
 		case n.State == admin.StateSuspect:
-			problems[i] = fmt.Sprintf("%s has been silent for some seconds: see whether it runs and can be reached", n.ID)
+			problems[i] = fmt.Sprintf("%s has been unresponsive for a few seconds: check that it is running and reachable", n.ID)
 		case n.Problem != "":
 			problems[i] = fmt.Sprintf("%s: %s", n.ID, n.Problem)
 		case !n.Writable && n.URL != "":
 			asking.Go(func() error {
 				// One that is full says that it is well.
 				if err := c.CheckDataNode(ctx, n.URL); err != nil {
-					problems[i] = fmt.Sprintf("%s takes no chunks: %s", n.ID, dfs.MessageOf(err))
+					problems[i] = fmt.Sprintf("%s rejects writes: %s", n.ID, dfs.MessageOf(err))
 				}
 				return nil
 			})

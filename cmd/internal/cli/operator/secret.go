@@ -15,7 +15,7 @@ import (
 )
 
 func secretCommand(run *verb.Run) *cobra.Command {
-	return verb.Family("secret", "Make the secret of a cluster, and what follows from it", &cobra.Command{
+	return verb.Family("secret", "Create the secret of a cluster and its join token", &cobra.Command{
 		Use:   "new",
 		Short: "Print a new secret",
 		Long: `Print a new secret. Copy it to every NameNode, and start each with -secret-file.
@@ -25,9 +25,9 @@ Whoever can read it is the operator. A file that it is printed into gets mode 06
 		RunE:    func(*cobra.Command, []string) error { return printPrivate(run, credential.NewSecret().Text()) },
 	}, &cobra.Command{
 		Use:   "join",
-		Short: "Print the join string, for machines with only a DataNode",
-		Long: `Print the join string. A DataNode takes it as -secret-file. It makes nobody a
-NameNode or the operator.`,
+		Short: "Print the join token, for machines with only a DataNode",
+		Long: `Print the join token. A DataNode takes it as -secret-file. It does not give the rights
+of a NameNode or of the operator.`,
 		Example: "  dfs secret join > join",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -57,7 +57,7 @@ func secretShow(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "show",
 		Short:   "Print the fingerprints of the secret file, or its CAs",
-		Long:    "Print the fingerprint of each secret in the secret file. Nothing of that is secret.",
+		Long:    "Print the fingerprint of each secret in the secret file. Fingerprints are public.",
 		Example: "  dfs secret show --fingerprint\n  dfs secret show --ca > ca.pem",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -86,7 +86,7 @@ func secretShow(run *verb.Run) *cobra.Command {
 
 func printCAs(run *verb.Run, secrets []credential.Secret) error {
 	if len(secrets) == 0 {
-		return dfs.Errorf(dfs.Invalid, "a join string has no CA; run this on a NameNode")
+		return dfs.Errorf(dfs.Invalid, "a join token has no CA; run this on a NameNode")
 	}
 	for _, secret := range secrets {
 		der, err := secret.Endorse(secret)

@@ -24,18 +24,18 @@ import (
 func statusCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Tell whether the data is safe, what is broken, and what to do",
-		Long: `Tell how the cluster is, in one word and one sentence, and what to do about it:
+		Short: "Show whether the data is safe, what is broken, and what to do",
+		Long: `Show the state of the cluster, its cause, and what to do about it:
 
-  HEALTHY    nobody has to do anything now
-  REPAIRING  something is broken, and the cluster mends it by itself
-  AT RISK    somebody has to act
-  NO QUORUM  no NameNode leads, so nothing can be changed
+  HEALTHY    no action is needed
+  REPAIRING  something is broken, and the cluster is repairing it
+  AT RISK    an administrator has to act
+  NO QUORUM  there is no leader, so nothing can be changed
 
-OPEN beside it means that everybody on the network may do everything. It needs the
-grant metrics, and no leader.
+OPEN beside the state means that everyone on the network has full access. The command
+needs the metrics grant, and works without a leader.
 
-The exit code is 0 when it is healthy, 1 when it is not, and 3 when nobody answers.`,
+The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode responds.`,
 		Example: "  dfs status\n  dfs status --json | jq -r '.findings[].cause'",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
@@ -63,14 +63,14 @@ func topCommand(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "top",
 		Short: "Watch the cluster live",
-		Long: `Show the verdict of 'dfs status', the traffic, every daemon and the latest events,
-again and again until Ctrl-C. It goes on through failovers and outages. Where the
-output is no terminal, one frame follows the other; with --json, a status a line.`,
+		Long: `Show the state from 'dfs status', the traffic, every daemon and the latest events,
+refreshed until Ctrl-C. It keeps running through failovers and outages. If the output
+is not a terminal, frames are appended; --json prints one status per line.`,
 		Example: "  dfs top\n  dfs top --count 1",
 		Args:    cobra.NoArgs,
 	}
-	interval := command.Flags().Duration("interval", 2*time.Second, "between two frames")
-	count := command.Flags().Int("count", 0, "end after so many frames; 0 for never")
+	interval := command.Flags().Duration("interval", 2*time.Second, "time between two frames")
+	count := command.Flags().Int("count", 0, "exit after this many frames; 0 for never")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		if *interval < pollInterval || *count < 0 {
 			return arguments.Errorf("--interval must be at least %s, and --count cannot be negative", pollInterval)
@@ -106,7 +106,7 @@ func showFrame(ctx context.Context, run *verb.Run, c *admin.Client, history *hea
 		run.Notice(err.Error())
 		return nil
 	case err != nil:
-		text = fmt.Sprintf("NO ANSWER at %s: %s\n", display.Time(time.Now()), display.Sentence(err.Error()))
+		text = fmt.Sprintf("NO RESPONSE at %s: %s\n", display.Time(time.Now()), display.Sentence(err.Error()))
 	case run.JSON:
 		return run.PrintLine(status)
 	default:
@@ -139,20 +139,20 @@ func terminalRows() int {
 func adminEvents(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "events",
-		Short: "Tell what has happened to the cluster, and who did what to it",
-		Long: `List the last 1,000 events of the cluster, the oldest first: elections, what 'dfs status'
-began and ceased to find, DataNodes that came, and each change that an operator made
-to nodes, keys or secrets. It needs the grant metrics, and no leader. Changes of
-files are in 'dfs watch', and who made them in the audit log.`,
+		Short: "List the events of the cluster and the changes that operators made",
+		Long: `List the last 1,000 events of the cluster, oldest first: elections, findings of
+'dfs status' that began or ended, new DataNodes, and each change that an operator made to
+nodes, keys or secrets. The command needs the metrics grant, and works without a leader.
+For changes of files use 'dfs watch'; the audit log shows who made them.`,
 		Example: "  dfs admin events --since 1h\n  dfs admin events --follow --json",
 		Args:    cobra.NoArgs,
 	}
-	since := command.Flags().Duration("since", 0, "only those of this much time; 0 for all")
-	follow := command.Flags().BoolP("follow", "f", false, "go on with new ones until Ctrl-C")
+	since := command.Flags().Duration("since", 0, "only events up to this age, like 1h or 7d; 0 for all")
+	follow := command.Flags().BoolP("follow", "f", false, "keep printing new events until Ctrl-C")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		var from time.Time
 		if *since < 0 {
-			return arguments.Errorf("--since cannot be negative; say 1h for the last hour")
+			return arguments.Errorf("--since cannot be negative; use 1h for the last hour")
 		} else if *since > 0 {
 			from = time.Now().Add(-*since)
 		}

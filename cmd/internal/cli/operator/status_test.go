@@ -24,18 +24,18 @@ func TestJudgeMembers(t *testing.T) {
 		mayFail  int
 		lastLine string
 	}{
-		{"well", func(*membersReply) {}, "", 1, "All agree: nn1 leads in term 4. 3 of 3 answer: one more may fail."},
+		{"well", func(*membersReply) {}, "", 1, "All agree: nn1 is the leader in term 4. 3 of 3 respond: one more may fail."},
 		{"a little behind", func(r *membersReply) { r.Members[1].Lag = 30 }, "", 1, "All agree"},
-		{"silent", func(r *membersReply) { r.Members[2].Reachable = false }, "nn3 does not answer", 0, "2 of 3 answer: no more may fail."},
-		{"nothing applied", func(r *membersReply) { r.Members[2].AppliedIndex, r.Members[2].Lag = 0, 20_000 }, "nn3 has applied nothing", 1, "not all is well"},
-		{"far behind", func(r *membersReply) { r.Members[1].Lag = maxLag + 1 }, "nn2 is 10001 log entries behind", 1, "not all is well"},
-		{"stuck", func(r *membersReply) { r.Members[1].Lag, r.Members[1].stuck = 3, true }, "nn2 is 3 log entries behind and does not move", 1, "not all is well"},
-		{"problem", func(r *membersReply) { r.Members[1].Problem = "nobody reaches it at http://x:1" }, "nn2 has a problem: nobody reaches it at http://x:1", 1, "not all is well"},
-		{"alone", func(r *membersReply) { r.Members[1].Follows = "" }, "nn2 follows nobody", 0, "2 of 3 answer"},
-		{"astray", func(r *membersReply) { r.Members[1].Follows = "nn2" }, "nn2 follows nn2 in term 4, not nn1", 0, "2 of 3 answer"},
-		{"another term", func(r *membersReply) { r.Members[1].Term = 3 }, "nn2 follows nn1 in term 3, not nn1 in term 4", 1, "not all is well"},
-		{"no leader", func(r *membersReply) { r.Leader = nil }, "There is no leader", 1, "3 of 3 answer"},
-		{"too few", func(r *membersReply) { r.Members[1].Reachable, r.Members[2].Reachable = false, false }, "nn2 does not answer", -1, "1 of 3 answer: a majority is missing."},
+		{"silent", func(r *membersReply) { r.Members[2].Reachable = false }, "nn3 does not respond", 0, "2 of 3 respond: no more may fail."},
+		{"nothing applied", func(r *membersReply) { r.Members[2].AppliedIndex, r.Members[2].Lag = 0, 20_000 }, "nn3 has applied nothing", 1, "there are problems"},
+		{"far behind", func(r *membersReply) { r.Members[1].Lag = maxLag + 1 }, "nn2 is 10001 log entries behind", 1, "there are problems"},
+		{"stuck", func(r *membersReply) { r.Members[1].Lag, r.Members[1].stuck = 3, true }, "nn2 is 3 log entries behind and stalled", 1, "there are problems"},
+		{"problem", func(r *membersReply) { r.Members[1].Problem = "nobody reaches it at http://x:1" }, "nn2 has a problem: nobody reaches it at http://x:1", 1, "there are problems"},
+		{"alone", func(r *membersReply) { r.Members[1].Follows = "" }, "nn2 follows nobody", 0, "2 of 3 respond"},
+		{"astray", func(r *membersReply) { r.Members[1].Follows = "nn2" }, "nn2 follows nn2 in term 4, not nn1", 0, "2 of 3 respond"},
+		{"another term", func(r *membersReply) { r.Members[1].Term = 3 }, "nn2 follows nn1 in term 3, not nn1 in term 4", 1, "there are problems"},
+		{"no leader", func(r *membersReply) { r.Leader = nil }, "There is no leader", 1, "3 of 3 respond"},
+		{"too few", func(r *membersReply) { r.Members[1].Reachable, r.Members[2].Reachable = false, false }, "nn2 does not respond", -1, "1 of 3 respond: a majority is missing."},
 		{"no vote", func(r *membersReply) { r.Members[2].Role = admin.RoleNonvoter }, "", 0, "2 of 2 answer: no more may fail."},
 	} {
 		reply := membersReply{Group: admin.Group{NodeID: "nn1", Term: 4, Leader: &admin.Address{ID: "nn1"}}}
@@ -81,12 +81,12 @@ func TestProblemsOfNodes(t *testing.T) {
 	}{
 		"well":                {node(admin.StateUp, admin.InService, well, true), ""},
 		"full":                {node(admin.StateUp, admin.InService, well, false), ""},
-		"failing":             {node(admin.StateUp, admin.InService, health(http.StatusServiceUnavailable, "its disk is broken"), false), "dn1 takes no chunks: its disk is broken"},
-		"not there":           {node(admin.StateUp, admin.InService, "http://127.0.0.1:1", false), "dn1 takes no chunks: it does not answer"},
+		"failing":             {node(admin.StateUp, admin.InService, health(http.StatusServiceUnavailable, "its disk is broken"), false), "dn1 rejects writes: its disk is broken"},
+		"not there":           {node(admin.StateUp, admin.InService, "http://127.0.0.1:1", false), "dn1 rejects writes: it does not answer"},
 		"down":                {node(admin.StateDown, admin.InService, well, true), "dn1 is down"},
 		"down while drained":  {node(admin.StateDown, admin.StateDrained, well, true), ""},
 		"down while draining": {node(admin.StateDown, admin.StateDraining, well, true), "dn1 is down"},
-		"suspect":             {node(admin.StateSuspect, admin.InService, well, true), "dn1 has been silent"},
+		"suspect":             {node(admin.StateSuspect, admin.InService, well, true), "dn1 has been unresponsive"},
 		"down and healed":     {healed, "dfs admin forget dn1"},
 		"unreachable":         {unreachable, "dn1: nobody reaches it"},
 	} {
@@ -106,7 +106,7 @@ func TestUpgraded(t *testing.T) {
 		done  bool
 		says  string
 	}{
-		{"done", admin.Upgrade{Level: 2, Next: 2, FinalizeIn: -1, DataNodes: []admin.Daemon{newer, down}}, true, "at level 2, the highest"},
+		{"done", admin.Upgrade{Level: 2, Next: 2, FinalizeIn: -1, DataNodes: []admin.Daemon{newer, down}}, true, "at feature level 2, the highest"},
 		{"a DataNode is left", admin.Upgrade{Level: 2, Next: 2, FinalizeIn: -1, DataNodes: []admin.Daemon{old, newer}}, false, "dn1 runs an earlier version"},
 		{"a NameNode is left", admin.Upgrade{Level: 1, Next: 1, Obstacle: "nn3 runs an earlier version: upgrade it", FinalizeIn: -1}, false, "nn3 runs an earlier version: upgrade it."},
 		{"by hand", admin.Upgrade{Level: 1, Next: 2, FinalizeIn: -1}, false, "until 'dfs admin upgrade finalize'"},
@@ -140,10 +140,10 @@ func TestDescribeMembers(t *testing.T) {
 		agree  bool
 		says   string
 	}{
-		"all well":    {led, admin.MemberView{View: follower}, true, "All agree: nn1 leads in term 3"},
-		"behind":      {led, admin.MemberView{View: behind}, false, "not all is well"},
-		"unreachable": {led, admin.MemberView{Err: dfs.Errorf(dfs.Unavailable, "gone")}, false, "not all is well"},
-		"no leader":   {admin.Group{}, admin.MemberView{}, false, "1 of 1 answer"}, // nn2 has no vote
+		"all well":    {led, admin.MemberView{View: follower}, true, "All agree: nn1 is the leader in term 3"},
+		"behind":      {led, admin.MemberView{View: behind}, false, "there are problems"},
+		"unreachable": {led, admin.MemberView{Err: dfs.Errorf(dfs.Unavailable, "gone")}, false, "there are problems"},
+		"no leader":   {admin.Group{}, admin.MemberView{}, false, "1 of 1 respond"}, // nn2 has no vote
 	} {
 		reply := describe(test.group, views(test.second))
 		reply.judge()

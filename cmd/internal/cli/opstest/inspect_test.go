@@ -328,7 +328,7 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 		status, noStatus := admin.New(c).Status(t.Context()) // which may be a moment older
 		return err == nil && !group.Leads() && noStatus == nil && status.State == health.NoQuorum
 	})
-	says(t, operator(t, cluster, 0, "debug", "bundle", bundle), "2 of 5 daemons answered", "datanodes/dn2/ is missing", "namenodes/"+string(others[0])+"/ is missing")
+	says(t, operator(t, cluster, 0, "debug", "bundle", bundle), "2 of 5 daemons responded", "datanodes/dn2/ is missing", "namenodes/"+string(others[0])+"/ is missing")
 	files := unpack(t, bundle, dir)
 	for name, pattern := range map[string]string{
 		"index.json": `"led": false`, "status.json": "no_quorum", "events.json": "events", "members.json": "nn3", "nodes.json": "dn2", "fsck.json": `"files": 1`,

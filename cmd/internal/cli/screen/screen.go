@@ -71,7 +71,7 @@ func (s *Screen) Status(status *health.Status) {
 	s.summary(status)
 	if notices < len(status.Findings) {
 		s.line("")
-		s.line("Worth knowing:")
+		s.line("Notices:")
 		s.findings(status.Findings[notices:], false)
 	}
 }
@@ -111,21 +111,21 @@ func (s *Screen) summary(status *health.Status) {
 	}
 	s.table(rows)
 	if status.Leader == "" {
-		s.line("These figures are those of %s, and may be old.", status.AnsweredBy)
+		s.line("These figures come from %s and may be stale.", status.AnsweredBy)
 	}
 }
 
 func nameNodes(status *health.Status) string {
-	answer, leads := 0, "none leads"
+	answer, leads := 0, "no leader"
 	for _, n := range status.NameNodes {
 		if n.Reachable {
 			answer++
 		}
 		if n.ID == status.Leader {
-			leads = fmt.Sprintf("%s leads in term %d, version %s, level %d", n.ID, n.Term, n.Version, status.Level)
+			leads = fmt.Sprintf("%s is the leader in term %d, version %s, feature level %d", n.ID, n.Term, n.Version, status.Level)
 		}
 	}
-	return fmt.Sprintf("%d of %d answer; %s", answer, len(status.NameNodes), leads)
+	return fmt.Sprintf("%d of %d up; %s", answer, len(status.NameNodes), leads)
 }
 
 func dataNodes(status *health.Status) string {
@@ -162,7 +162,7 @@ func backup(status *health.Status) string {
 		}
 	}
 	if newest == nil {
-		return "none is known"
+		return "none"
 	}
 	return fmt.Sprintf("the newest is %s old, kept by %s", age(newest.Backup.At, status.Time), newest.ID)
 }
@@ -186,7 +186,7 @@ func (s *Screen) Top(status *health.Status, history *health.History) {
 		if n.Reachable {
 			rows = append(rows, []string{n.ID, n.Role, fmt.Sprint(n.Term), fmt.Sprint(n.AppliedIndex), fmt.Sprint(n.Lag), n.Version, health.Size(n.MetaFree)})
 		} else {
-			rows = append(rows, []string{n.ID, "no answer", "", "", "", "", ""})
+			rows = append(rows, []string{n.ID, "no response", "", "", "", "", ""})
 		}
 	}
 	s.table(rows)
@@ -237,7 +237,7 @@ func (s *Screen) traffic(samples []health.Traffic) {
 	s.table([][]string{
 		row("Read", func(t health.Traffic) float64 { return t.ReadBytes }, bytes),
 		row("Written", func(t health.Traffic) float64 { return t.WrittenBytes }, bytes),
-		row("Calls", func(t health.Traffic) float64 { return t.Calls }, func(v float64) string { return fmt.Sprintf("%.1f/s", v) }),
+		row("Requests", func(t health.Traffic) float64 { return t.Calls }, func(v float64) string { return fmt.Sprintf("%.1f/s", v) }),
 		row("Latency", func(t health.Traffic) float64 { return t.P99 }, func(v float64) string { return fmt.Sprintf("p99 %.1f ms", v*1000) }),
 	})
 }

@@ -27,7 +27,7 @@ func TestNobodyPlaysWithTheTerminal(t *testing.T) {
 func TestCapacitySaysThePace(t *testing.T) {
 	now := time.Now()
 	c := &health.Capacity{Raw: 4 << 40, RawUsed: 3 << 40, UsableFree: 100 << 30, Replication: 3, Fullness: health.NearFull, RawPerDay: 30 << 30, FullAt: now.Add(240 * time.Hour)}
-	const want = "NEAR FULL: room for 100.0 GiB at 3 copies; 3.0 TiB of 4.0 TiB raw are used; at 30.0 GiB a day it is full in 10 days"
+	const want = "NEAR FULL: 100.0 GiB free at 3 replicas; 3.0 TiB of 4.0 TiB raw are used; at 30.0 GiB a day it is full in 10 days"
 	if got := Capacity(c, now); got != want {
 		t.Error(got)
 	}

@@ -35,7 +35,7 @@ func (e *noAnswerError) Unwrap() error { return e.cause }
 // ChildExit ends a run with the exit code of a command that it has run.
 type ChildExit int
 
-func (e ChildExit) Error() string { return fmt.Sprintf("the command has ended with code %d", int(e)) }
+func (e ChildExit) Error() string { return fmt.Sprintf("the command exited with code %d", int(e)) }
 
 // ExitCode prints the error, if any, as the one line that a run ends with.
 func (r *Run) ExitCode(err error) int {

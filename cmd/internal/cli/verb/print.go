@@ -73,7 +73,7 @@ func (r *Run) Complain(err error) {
 // plainTime replaces what Go says of a context that has ended, and what nobody
 // else understands.
 func plainTime(text string) string {
-	return strings.NewReplacer("context deadline exceeded", "the time was up", "context canceled", "it was interrupted").Replace(text)
+	return strings.NewReplacer("context deadline exceeded", "timed out", "context canceled", "interrupted").Replace(text)
 }
 
 func (r *Run) printError(line string) {

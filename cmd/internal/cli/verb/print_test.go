@@ -41,7 +41,7 @@ func TestPlainTime(t *testing.T) {
 	var said bytes.Buffer
 	r := &Run{Name: "dfs", Stderr: &said}
 	r.Complain(fmt.Errorf("http://host1:8000: %w", context.DeadlineExceeded))
-	if said.String() != "dfs: http://host1:8000: the time was up\n" {
+	if said.String() != "dfs: http://host1:8000: timed out\n" {
 		t.Errorf("got %q", said.String())
 	}
 }

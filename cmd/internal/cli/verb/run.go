@@ -36,14 +36,14 @@ type Run struct {
 // AddFlags gives the root of all verbs the global flags, which fill r.
 func (r *Run) AddFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
-	flags.StringVar(&r.NameNodes, "namenodes", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "base URLs of NameNodes, comma separated; $"+arguments.NameNodesVariable)
+	flags.StringVar(&r.NameNodes, "namenodes", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "comma-separated base URLs of NameNodes; $"+arguments.NameNodesVariable)
 	r.namesGiven = func() bool { return flags.Changed("namenodes") }
 	flags.StringVar(&r.Cluster, "cluster", "", "`NAME` of a cluster that you have logged in to (default: the last one)")
 	flags.StringVar(&r.SecretFile, "secret-file", "", "act as the operator, with the secret in `FILE`; $"+arguments.SecretFileVariable)
 	flags.BoolVar(&r.JSON, "json", false, "print JSON")
-	flags.DurationVar(&r.Timeout, "timeout", defaultTimeout, "of one metadata call with its retries, above zero; never cuts off a transfer")
-	flags.BoolVarP(&r.Quiet, "quiet", "q", false, "show no progress and no notices; errors are still told")
-	flags.BoolVarP(&r.Verbose, "verbose", "v", false, "say more: the trace ID, error codes, and what is tried again and why")
+	flags.DurationVar(&r.Timeout, "timeout", defaultTimeout, "limit for one metadata request with its retries; does not apply to transfers")
+	flags.BoolVarP(&r.Quiet, "quiet", "q", false, "hide progress and notices; errors are still printed")
+	flags.BoolVarP(&r.Verbose, "verbose", "v", false, "also print the trace ID, error codes, and retries with their causes")
 }
 
 // Execute runs the verb that args name, and returns the exit code.

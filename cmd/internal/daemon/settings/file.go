@@ -77,7 +77,7 @@ func parse(name string, text []byte) (sections []Section, err error) {
 		role, place := Role(pair[0].Value), fmt.Sprintf("%s:%d", name, pair[0].Line)
 		switch {
 		case role != NameNode && role != DataNode && role != Gateway:
-			return nil, arguments.Errorf("%s: %.40q is no daemon; %s", place, role, begin)
+			return nil, arguments.Errorf("%s: %.40q is not a daemon; %s", place, role, begin)
 		case slices.ContainsFunc(sections, func(s Section) bool { return s.Role == role }):
 			return nil, arguments.Errorf("%s: there is a section %s already; give each %s a file of its own", place, role, role)
 		case pair[1].Kind != yaml.MappingNode:
@@ -109,11 +109,11 @@ func parseEntries(name string, section *yaml.Node) (entries []entry, err error) 
 			item = resolved(item)
 			switch size += len(item.Value); {
 			case item.Kind != yaml.ScalarNode || item.ShortTag() == "!!null":
-				return nil, arguments.Errorf("%s: %.40q needs a value, or a list of values; to have the default, leave it away", e.place, e.key)
+				return nil, arguments.Errorf("%s: %.40q needs a value, or a list of values; to use the default, leave it out", e.place, e.key)
 			case e.list && strings.Contains(item.Value, ","):
 				return nil, arguments.Errorf("%s: an item of %.40q has a comma in it; make two items of it", e.place, e.key)
 			case size > maxFile || len(entries) == maxEntries:
-				return nil, arguments.Errorf("%s: this is more than a daemon can be told; is it the right file?", e.place)
+				return nil, arguments.Errorf("%s: there are too many settings; is it the right file?", e.place)
 			}
 			texts = append(texts, item.Value) // as it is written: 010 and no are not YAML's to interpret
 		}

@@ -35,12 +35,12 @@ func Variable(role Role, flag string) string {
 
 // Help says the rule by an example of a flag and its value, for the help of a daemon.
 func Help(role Role, flag, value string) string {
-	return fmt.Sprintf(`Each setting is a flag, a variable of the environment, and a key in the YAML of
---config. The flag counts before the variable, and that before the file:
+	return fmt.Sprintf(`Each setting is a flag, an environment variable, and a key in the YAML file of
+--config. The flag overrides the variable, which overrides the file:
   --%[2]s %[3]s
   %[4]s=%[3]s
   %[1]s: {%[2]s: %[3]s}
-'dfs config check FILE' tells whether a file will do.`, role, flag, value, Variable(role, flag))
+'dfs config check FILE' validates a file.`, role, flag, value, Variable(role, flag))
 }
 
 // Fill sets the flags that are not Changed from their variables, and then from the section of the
