@@ -62,7 +62,7 @@ var cases = []struct {
 	{MetaDirSlow, Healthy, func(s *Status) { s.NameNodes[2].FsyncMedian = 0.1 }, "takes 100 ms"},
 	{MetaDirSlow, Healthy, func(s *Status) { s.NameNodes[2].FsyncLongest = 2 }, "stalled for 2.0 s"},
 	{SnapshotOverdue, AtRisk, func(s *Status) { s.NameNodes[2].SnapshotOverdue = true }, "dfs admin snapshot"},
-	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no free space"},
+	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no room"},
 	{BackupOld, AtRisk, func(s *Status) { s.NameNodes[0].Backup.At = noon.Add(-4 * time.Hour) }, "4 hours old"},
 	{NoBackups, Healthy, func(s *Status) {
 		s.NameNodes[0].Backup, s.NameNodes[1].Backup, s.NameNodes[2].Backup = Backup{}, Backup{}, Backup{}

@@ -27,8 +27,9 @@ var programs = map[string]cli.Program{"dfs": cli.Main, "lingers": lingers}
 // lingers says when it has begun and when its terminal has ended; then it stays
 // until its input is over.
 func lingers(ctx context.Context, _ []string, stdin io.Reader, stdout, _ io.Writer) int {
-	ctx, stop := cli.UntilHangup(ctx)
-	defer stop()
+	// The signal stays caught to the end: on a busy machine, the handler of one that was sent
+	// before the input ended may run after that.
+	ctx, _ = cli.UntilHangup(ctx)
 	fmt.Fprintln(stdout, "begun")
 	<-ctx.Done()
 	fmt.Fprintln(stdout, "ended")

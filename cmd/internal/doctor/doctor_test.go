@@ -63,7 +63,7 @@ func TestFindings(t *testing.T) {
 		says   string
 	}{
 		"a free port":       {func(_ *Exam, d *Daemon, _ files) { d.Listen = []string{closed} }, "ports", OK, "is free"},
-		"its own port":      {func(_ *Exam, d *Daemon, _ files) { d.Listen = []string{taken} }, "ports", OK, "runs"},
+		"its own port":      {func(_ *Exam, d *Daemon, _ files) { d.Listen = []string{taken} }, "ports", OK, "is running"},
 		"another's port":    {func(_ *Exam, d *Daemon, _ files) { d.ID, d.Listen = "nn7", []string{taken} }, "ports", Failed, "ss -ltnp"},
 		"a foreign address": {func(_ *Exam, d *Daemon, _ files) { d.Listen = []string{"192.0.2.1:8000"} }, "ports", Failed, "ip address"},
 		"a bad secret file": {func(_ *Exam, d *Daemon, _ files) { d.Check = func() error { return errors.New("others can read it") } }, "settings", Failed, "others can read it"},

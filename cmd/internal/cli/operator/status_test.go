@@ -31,12 +31,12 @@ func TestJudgeMembers(t *testing.T) {
 		{"far behind", func(r *membersReply) { r.Members[1].Lag = maxLag + 1 }, "nn2 is 10001 log entries behind", 1, "there are problems"},
 		{"stuck", func(r *membersReply) { r.Members[1].Lag, r.Members[1].stuck = 3, true }, "nn2 is 3 log entries behind and stalled", 1, "there are problems"},
 		{"problem", func(r *membersReply) { r.Members[1].Problem = "nobody reaches it at http://x:1" }, "nn2 has a problem: nobody reaches it at http://x:1", 1, "there are problems"},
-		{"alone", func(r *membersReply) { r.Members[1].Follows = "" }, "nn2 follows nobody", 0, "2 of 3 respond"},
+		{"alone", func(r *membersReply) { r.Members[1].Follows = "" }, "nn2 follows no leader", 0, "2 of 3 respond"},
 		{"astray", func(r *membersReply) { r.Members[1].Follows = "nn2" }, "nn2 follows nn2 in term 4, not nn1", 0, "2 of 3 respond"},
 		{"another term", func(r *membersReply) { r.Members[1].Term = 3 }, "nn2 follows nn1 in term 3, not nn1 in term 4", 1, "there are problems"},
 		{"no leader", func(r *membersReply) { r.Leader = nil }, "There is no leader", 1, "3 of 3 respond"},
 		{"too few", func(r *membersReply) { r.Members[1].Reachable, r.Members[2].Reachable = false, false }, "nn2 does not respond", -1, "1 of 3 respond: a majority is missing."},
-		{"no vote", func(r *membersReply) { r.Members[2].Role = admin.RoleNonvoter }, "", 0, "2 of 2 answer: no more may fail."},
+		{"no vote", func(r *membersReply) { r.Members[2].Role = admin.RoleNonvoter }, "", 0, "2 of 2 respond: no more may fail."},
 	} {
 		reply := membersReply{Group: admin.Group{NodeID: "nn1", Term: 4, Leader: &admin.Address{ID: "nn1"}}}
 		reply.Members = []memberRow{well("nn1"), well("nn2"), well("nn3")}
