@@ -99,6 +99,7 @@ NameNodes, system calls wait for --timeout and then fail with EIO. See docs/conn
 	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
 	f.Var(&m.cacheSize, "cache-size", "memory for caching blocks that were read, in addition to the kernel's cache (default none)")
 	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that buffers non-sequential writes (default $TMPDIR or /tmp)")
+	verb.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
 	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "limit for the data in --spool-dir (default 8GiB)")
 	f.StringVar(&m.keyFile, "key-file", "", "use the key in `FILE`; $"+verb.KeyFileVariable)
 	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: no log)")

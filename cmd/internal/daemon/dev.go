@@ -49,10 +49,8 @@ is removed on exit.`,
 		if flags.nameNodes < 1 || flags.nameNodes > 9 || flags.dataNodes < 1 || flags.dataNodes > 99 {
 			return arguments.Errorf("--name-nodes must be 1 to 9 and --data-nodes 1 to 99")
 		}
-		for _, name := range []string{"namenodes", "cluster", "secret-file"} {
-			if f.Changed(name) {
-				return arguments.Errorf("--%s has no effect here: 'dfs dev' runs a cluster of its own, without a secret", name)
-			}
+		if f.Changed("secret-file") {
+			return arguments.Errorf("--secret-file has no effect here: 'dfs dev' runs a cluster without a secret")
 		}
 		if err := flags.check(); err != nil {
 			return err

@@ -32,7 +32,14 @@ func adapt(flag *pflag.Flag) {
 	}
 }
 
-const ownChecks = "own-checks" // an annotation
+// Annotations of a command and of a flag.
+const (
+	ownChecks   = "own-checks"
+	overridable = "overridable"
+)
+
+// Overridable lets a flag be repeated like a global one.
+func Overridable(flag *pflag.Flag) { flag.Annotations = map[string][]string{overridable: {"true"}} }
 
 // OwnChecks marks commands that validate their own arguments and flags, because some may be empty
 // or repeated. For all other commands, Run.Execute refuses both.
@@ -64,7 +71,7 @@ func (r *Run) checkArguments(command *cobra.Command, args []string) (err error) 
 		case err != nil:
 		case (strict || global) && isEmpty(flag.Value):
 			err = arguments.Empty("--" + flag.Name)
-		case repeated && strict && !global:
+		case repeated && strict && !global && flag.Annotations[overridable] == nil:
 			err = arguments.Errorf("--%s is given twice with different values: give it once", flag.Name)
 		case repeated:
 			r.Notice(fmt.Sprintf("--%s is given more than once; only the last value is used", flag.Name))
@@ -77,7 +84,8 @@ func isEmpty(value pflag.Value) bool {
 	if list, ok := value.(pflag.SliceValue); ok {
 		return len(list.GetSlice()) == 0 || slices.Contains(list.GetSlice(), "")
 	}
-	return value.Type() == "string" && strings.TrimSpace(value.String()) == ""
+	_, isText := value.(*arguments.Text)
+	return isText && strings.TrimSpace(value.String()) == ""
 }
 
 // refuseUnknown returns a function that tells whether the help of a group of subcommands was asked
