@@ -21,6 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -78,6 +79,18 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 		sessions: admission.NewPlaces("sessions", maxSessions), handles: admission.NewPlaces("open files and directories", maxHandles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
 	}, nil
+}
+
+// CheckHostKey tells whether New could read or create the host key in a file. It creates nothing.
+func CheckHostKey(file string) error {
+	text, err := credential.ReadPEM(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return owner.CanUseDir(filepath.Dir(file))
+	}
+	if err == nil {
+		_, err = ssh.ParsePrivateKey(text)
+	}
+	return err
 }
 
 func loadHostKey(file string) (ssh.Signer, error) {

@@ -11,9 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/crypto/ssh"
-
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/gateway/sftp"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
@@ -118,7 +117,7 @@ func (f *faces) check() error {
 		}
 	}
 	if f.sftp != "" {
-		if err := checkHostKey(f.sftpConfig.HostKeyFile); err != nil {
+		if err := sftp.CheckHostKey(f.sftpConfig.HostKeyFile); err != nil {
 			return fmt.Errorf("--sftp-host-key must name a private SSH key without a passphrase, or a place where one can be created: %w", err)
 		}
 	}
@@ -128,15 +127,4 @@ func (f *faces) check() error {
 		return errors.New("--s3 needs a credential to verify signatures: give the gateway --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
 	return checkAuditFile("--audit-file", gate.AuditFile)
-}
-
-func checkHostKey(name string) error {
-	text, err := credential.ReadPEM(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return owner.CanUseDir(filepath.Dir(name))
-	}
-	if err == nil {
-		_, err = ssh.ParsePrivateKey(text)
-	}
-	return err
 }

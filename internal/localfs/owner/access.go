@@ -6,8 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
+)
 
-	"golang.org/x/sys/unix"
+// Modes of access(2).
+const (
+	maySearch = 1
+	mayWrite  = 2
 )
 
 // CanUseDir tells whether this user can write in a directory, or create it with its parents.
@@ -24,7 +29,7 @@ func CanUseDir(dir string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%s is not a directory", dir)
 	}
-	return access(dir, unix.W_OK|unix.X_OK)
+	return access(dir, mayWrite|maySearch)
 }
 
 // CanUseFile tells whether this user can write a regular file, or create it. Its directory must exist.
@@ -32,17 +37,17 @@ func CanUseFile(name string) error {
 	info, err := os.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return access(filepath.Dir(name), unix.W_OK|unix.X_OK)
+		return access(filepath.Dir(name), mayWrite|maySearch)
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file", name)
 	}
-	return access(name, unix.W_OK)
+	return access(name, mayWrite)
 }
 
 func access(path string, mode uint32) error {
-	if err := unix.Access(path, mode); err != nil {
+	if err := syscall.Access(path, mode); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil
