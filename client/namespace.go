@@ -94,6 +94,10 @@ type WalkOptions struct {
 	After   string // a key
 	Shallow bool   // leave out what is in the directories that are yielded
 	Page    int    // entries of one call at most, 16 or more, for a caller who stops early; 0 for hundreds
+
+	// GrantedOnly lets a walk begin above the caller's grants. It then yields what they cover, and
+	// the directories that lead there, as List does. Prefix must have no slash for that.
+	GrantedOnly bool
 }
 
 // Walk goes through all that lies below a directory, hundreds of entries a call, and follows no
@@ -101,6 +105,9 @@ type WalkOptions struct {
 // the end for a directory. Keys come in byte order, so a directory comes before what is in it.
 // Walk a snapshot to see one moment. An error is the last thing it yields.
 func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) iter.Seq2[Entry, error] {
+	if options.GrantedOnly {
+		return c.walkGranted(ctx, name, options)
+	}
 	return c.pages(ctx, name, options.After, func(path dfs.Path, cursor string) (page protocol.Listing, err error) {
 		keys := frame.Keys{Path: path.String(), Prefix: options.Prefix, Cursor: cursor, Shallow: options.Shallow, Limit: protocol.DefaultListLimit}
 		if options.Page > 0 {

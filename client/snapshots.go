@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -46,6 +44,22 @@ type Difference struct {
 // error is the last thing it yields.
 func (c *Client) Diff(ctx context.Context, before, after string) iter.Seq2[Difference, error] {
 	return func(yield func(Difference, error) bool) {
+		for d, err := range c.diff(ctx, before, after) {
+			if !yield(d.Difference, err) {
+				return
+			}
+		}
+	}
+}
+
+// difference has the entries that differ: old unless it was created, now unless it was deleted.
+type difference struct {
+	Difference
+	old, now Entry
+}
+
+func (c *Client) diff(ctx context.Context, before, after string) iter.Seq2[difference, error] {
+	return func(yield func(difference, error) bool) {
 		nextOld, stopOld := iter.Pull2(c.Walk(ctx, before, WalkOptions{}))
 		defer stopOld()
 		nextNew, stopNew := iter.Pull2(c.Walk(ctx, after, WalkOptions{}))
@@ -63,7 +77,7 @@ func (c *Client) Diff(ctx context.Context, before, after string) iter.Seq2[Diffe
 			default:
 				d, err = c.compare(ctx, old, now)
 			}
-			if (err != nil || d.Type != "") && !yield(d, err) || err != nil {
+			if (err != nil || d.Type != "") && !yield(difference{d, old, now}, err) || err != nil {
 				return
 			}
 			if d.Type != EventCreate {
@@ -93,59 +107,4 @@ func (c *Client) compare(ctx context.Context, old, now Entry) (Difference, error
 		return Difference{EventAttributes, now.Name}, nil
 	}
 	return Difference{}, nil
-}
-
-// RestoreSnapshot makes a directory what it was in one of its snapshots. What was made or changed
-// since goes into the trash, and the rest is left alone. That takes a step for each difference;
-// when it is interrupted, call it again. To get all at once at another path, use CopyAll.
-func (c *Client) RestoreSnapshot(ctx context.Context, dir, name string) error {
-	if err := dfs.CheckName(name); err != nil {
-		return outcome(dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot: %w", name, err))
-	}
-	snapshot := SnapshotPath(dir, name)
-	var undo []Difference
-	whole := "/"                // the last directory that comes or goes with all that is in it
-	directories := []string{""} // that only need their attributes
-	for d, err := range c.Diff(ctx, snapshot, dir) {
-		switch isDir := strings.HasSuffix(d.Key, "/"); {
-		case err != nil:
-			return err
-		case strings.HasPrefix(d.Key, whole):
-		case isDir && d.Type == EventAttributes:
-			directories = append(directories, d.Key)
-		case isDir:
-			whole, undo = d.Key, append(undo, d)
-		default:
-			undo = append(undo, d)
-		}
-	}
-	for _, d := range undo { // first, since a file may have taken the name of a directory
-		if d.Type != EventDelete {
-			if err := c.Delete(ctx, path.Join(dir, d.Key), DeleteOptions{Recursive: true}); err != nil {
-				return err
-			}
-		}
-	}
-	for _, d := range undo {
-		if d.Type != EventCreate {
-			if err := c.CopyAll(ctx, path.Join(snapshot, d.Key), path.Join(dir, d.Key), Placing{}); err != nil {
-				return err
-			}
-		}
-	}
-	for _, key := range directories {
-		if err := c.copyAttributes(ctx, path.Join(snapshot, key), path.Join(dir, key)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *Client) copyAttributes(ctx context.Context, from, to string) error {
-	source, errFrom := c.Stat(ctx, from)
-	target, errTo := c.Stat(ctx, to)
-	if err := cmp.Or(errFrom, errTo); err != nil || source.Attributes == target.Attributes {
-		return err
-	}
-	return c.SetAttributes(ctx, target.Path, AttributeChange{Set: source.Attributes, Remove: slices.Collect(maps.Keys(maps.Collect(target.Attributes.All())))})
 }

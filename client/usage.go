@@ -40,14 +40,18 @@ func (c *Client) Usage(ctx context.Context, name string) (Usage, error) {
 	if CodeOf(err) == ErrInvalid {
 		err = nil
 		for e, failed := range c.Walk(ctx, name, WalkOptions{}) {
-			if err = failed; e.IsDir() {
-				reply.Directories++
-			} else {
-				reply.Usage = reply.Plus(dfs.Usage{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1})
-			}
+			reply.Usage, err = reply.Plus(e.usage()), failed
 		}
 	}
 	return Usage{name, Amount(reply.Usage), Amount(reply.Trash), Quota(reply.Quota)}, err
+}
+
+// usage is that of the entry itself, without what is below it.
+func (e Entry) usage() dfs.Usage {
+	if e.IsDir() {
+		return dfs.Usage{Directories: 1}
+	}
+	return dfs.Usage{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1}
 }
 
 // SetQuota bounds a directory; the zero Quota frees it. That needs the grant own on a directory

@@ -78,24 +78,7 @@ func nameOf(e client.Entry) string { return e.Name }
 
 // children goes through the directory of a call, from "after" on, as far as names have the "prefix".
 func (c *call) children(page int) iter.Seq2[client.Entry, error] {
-	prefix, after := c.query.Get("prefix"), c.query.Get("after")
-	return func(yield func(client.Entry, error) bool) {
-		hidden := false
-		for e, err := range c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: prefix, After: after, Page: page}) {
-			if hidden = errors.Is(err, client.ErrNotFound); !hidden && !yield(e, err) {
-				return
-			}
-		}
-		if !hidden {
-			return
-		}
-		// Only List shows a directory above the viewer's grants, with the few names that lead to them.
-		for e, err := range behind(c.client.List(c.ctx, c.path()), after, nameOf) {
-			if (err != nil || strings.HasPrefix(e.Name, prefix)) && !yield(e, err) {
-				return
-			}
-		}
-	}
+	return c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: page, GrantedOnly: true})
 }
 
 func list(c *call) (any, error) { return collect(c.children(pageSize+1), pageSize, nameOf, entryOf) }
@@ -103,7 +86,7 @@ func list(c *call) (any, error) { return collect(c.children(pageSize+1), pageSiz
 // search finds the names below a directory that hold a text, in either case.
 func search(c *call) (any, error) {
 	text := strings.ToLower(c.query.Get("text"))
-	return collect(c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after")}), searchNames, nameOf, func(e client.Entry) (entry, bool) {
+	return collect(c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after"), GrantedOnly: true}), searchNames, nameOf, func(e client.Entry) (entry, bool) {
 		row, _ := entryOf(e)
 		return row, strings.Contains(strings.ToLower(path.Base(row.Name)), text)
 	})

@@ -21,11 +21,12 @@ type remote struct {
 	root                string
 	limit               *limiter
 	preserve, permanent bool
+	partial             bool // a scan may leave out what the grants hide; a deletion must not go by that
 	predictor           *predictor
 }
 
 func newRemote(c *client.Client, root string, o Options, limit *limiter) *remote {
-	return &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, predictor: newPredictor(c, o)}
+	return &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, predictor: newPredictor(c, o)}
 }
 
 func (t *remote) path(key string) string { return path.Join("/", t.root, key) }
@@ -52,7 +53,7 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 		return nil
 	}
 	skipped := "/"
-	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{}) {
+	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.partial}) {
 		if err != nil {
 			return err
 		}

@@ -41,19 +41,6 @@ func (n *Inode) own() dfs.Usage {
 	return dfs.Usage{Bytes: n.Size, Raw: n.Size * int64(n.Replication), Files: 1}
 }
 
-// exceeded names the first bound that a growth would break, "" for none.
-func exceeded(q dfs.Quota, used, growth dfs.Usage) (unit string, limit, needed int64) {
-	switch after := used.Plus(growth); {
-	case q.Bytes > 0 && growth.Bytes > 0 && after.Bytes > q.Bytes:
-		return "bytes", q.Bytes, after.Bytes
-	case q.Raw > 0 && growth.Raw > 0 && after.Raw > q.Raw:
-		return "raw bytes", q.Raw, after.Raw
-	case q.Files > 0 && growth.Files > 0 && after.Files > q.Files:
-		return "files", q.Files, after.Files
-	}
-	return "", 0, 0
-}
-
 // accounts keeps the usage of each directory, and the quotas that bound it.
 type accounts struct {
 	below   totals // what lies in each directory
@@ -118,7 +105,7 @@ func (a *accounts) quotaOf(dir uint64) dfs.Quota {
 
 func (a *accounts) setQuota(dir uint64, path dfs.Path, q dfs.Quota) error {
 	used := a.used(dir)
-	switch unit, limit, needed := exceeded(q, dfs.Usage{}, used); {
+	switch unit, limit, needed := q.Exceeded(dfs.Usage{}, used); {
 	case min(q.Bytes, q.Raw, q.Files) < 0:
 		return dfs.Errorf(dfs.Invalid, "a quota cannot be negative")
 	case unit != "":
@@ -171,7 +158,7 @@ func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *I
 		if !bounded || refusal != nil {
 			return
 		}
-		if unit, limit, needed := exceeded(q.Quota, a.used(dir), a.weigh(n).Plus(credit[dir])); unit != "" {
+		if unit, limit, needed := q.Exceeded(a.used(dir), a.weigh(n).Plus(credit[dir])); unit != "" {
 			advice := "delete something with 'dfs rm --permanent'"
 			if a.trashed.of(dir).Files > 0 {
 				advice = "the trash counts, so try 'dfs trash empty'"

@@ -125,3 +125,10 @@ func MessageOf(err error) string {
 	}
 	return "internal error; the log of the server has the details under this request's ID"
 }
+
+// Hidden tells whether an error is what a NameNode returns for a path that the caller may not
+// read. For a key, that is the same as for a path that does not exist.
+func Hidden(err error) bool {
+	code := CodeOf(err)
+	return code == NotFound || code == Unauthenticated || code == Forbidden
+}

@@ -69,3 +69,16 @@ type Quota struct {
 	Raw   int64 `json:"raw_bytes,omitempty"`
 	Files int64 `json:"files,omitempty"`
 }
+
+// Exceeded names the first limit that a growth would exceed, "" for none.
+func (q Quota) Exceeded(used, growth Usage) (unit string, limit, needed int64) {
+	switch after := used.Plus(growth); {
+	case q.Bytes > 0 && growth.Bytes > 0 && after.Bytes > q.Bytes:
+		return "bytes", q.Bytes, after.Bytes
+	case q.Raw > 0 && growth.Raw > 0 && after.Raw > q.Raw:
+		return "raw bytes", q.Raw, after.Raw
+	case q.Files > 0 && growth.Files > 0 && after.Files > q.Files:
+		return "files", q.Files, after.Files
+	}
+	return "", 0, 0
+}

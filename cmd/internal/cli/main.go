@@ -150,5 +150,5 @@ func helpCommand(root *cobra.Command) *cobra.Command {
 
 func (a *app) run(ctx context.Context, root *cobra.Command, args []string) int {
 	defer a.console.CloseLogs()
-	return a.Execute(ctx, root, files.FindSpelling(root, args))
+	return a.Execute(ctx, root, files.Respell(root, args))
 }

@@ -61,8 +61,14 @@ func SplitList(list string) []string {
 	return items
 }
 
-// RemotePath reads a path from the command line.
+// RemotePath reads a path from the command line. It may be written dfs:/path, as for sync. Any
+// other prefix of that form is a mistake, and must not become a directory.
 func RemotePath(text string) (dfs.Path, error) {
+	if first, _, more := strings.Cut(text, "/"); first == "dfs:" && more {
+		text = strings.TrimPrefix(text, first)
+	} else if more && strings.HasSuffix(first, ":") || strings.HasPrefix(first, "dfs:") {
+		return dfs.Path{}, Errorf("%.200q has an unknown prefix: write a path in the cluster as /path or dfs:/path", text)
+	}
 	path, err := dfs.ParsePath(text)
 	if err != nil {
 		return path, Errorf("%s", err)

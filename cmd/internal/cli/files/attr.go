@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,7 +28,11 @@ func attrGetCommand(r *verb.Run) *cobra.Command {
 		Args: cobra.RangeArgs(1, 2),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return printAttributes(ctx, r, c, args[:1], strings.Join(args[1:], ""))
+		name := strings.Join(args[1:], "")
+		if len(args) > 1 && name == "" {
+			return arguments.Errorf("KEY is empty; leave it out to print all attributes")
+		}
+		return eachPath(ctx, r, c, args[:1], func(path dfs.Path) error { return printAttributes(ctx, r, c.Lstat, path, name) })
 	})
 	return command
 }
@@ -36,9 +41,9 @@ func attrSetCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set PATH KEY VALUE",
 		Short: "Set an attribute",
-		Long: `Set an attribute. A file has at most 256, of 64 KiB together. "mode" is permissions in
-octal and "mtime" a time like 2030-01-31T12:00:00Z. New content removes "mtime",
-"etag", and all that begin with "content-" or "checksum-".`,
+		Long: `Set an attribute. A file has at most 256, of 64 KiB in total. "mode" is an octal mode
+like 644 or 2775, and "mtime" a time like 2030-01-31T12:00:00Z. A change of the content
+removes "mtime", "etag", and attributes that begin with "content-" or "checksum-".`,
 		Example: `  dfs attr set /report.pdf reviewer alice
   dfs attr set /bin/tool mode 755`,
 		Args: cobra.ExactArgs(3),
@@ -57,33 +62,40 @@ func attrRmCommand(r *verb.Run) *cobra.Command {
 		Args:    cobra.MinimumNArgs(2),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if slices.Contains(args[1:], "") {
+			return arguments.Errorf("a KEY is empty; name the attributes to remove")
+		}
 		return eachChange(ctx, r, c, args[:1], func(path string) error { return c.SetAttributes(ctx, path, client.AttributeChange{Remove: args[1:]}) })
 	})
 	return command
 }
 
 func setfattrCommand(r *verb.Run) *cobra.Command {
-	var name, value, remove string
 	command := &cobra.Command{
 		Use:     "setfattr {-n KEY [-v VALUE] | -x KEY} PATH...",
-		Short:   "'attr set' and 'attr rm' as setfattr(1) spells them",
+		Short:   "Set or remove an attribute, with the flags of setfattr(1)",
+		Long:    "Set or remove an attribute. VALUE is stored as it is written. Unlike 'dfs attr', this follows symbolic links.",
 		Example: `  dfs setfattr -n user.color -v red /a.txt`,
 		Args:    cobra.MinimumNArgs(1),
 	}
 	f := command.Flags()
-	f.StringVarP(&name, "name", "n", "", "`KEY` to set")
-	f.StringVarP(&value, "value", "v", "", "its `VALUE`")
-	f.StringVarP(&remove, "remove", "x", "", "`KEY` to remove")
-	f.BoolVar(&r.Verbose, "verbose", false, "say more") // hides the one that has -v
+	name := singleFlag(f, "name", "n", "`KEY` to set")
+	value := f.StringP("value", "v", "", "its `VALUE`")
+	remove := singleFlag(f, "remove", "x", "`KEY` to remove")
+	f.BoolVar(&r.Verbose, "verbose", false, "print the trace ID, error codes and retries") // hides the one that has -v
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if (name == "") == (remove == "") {
-			return arguments.Errorf("give either -n KEY or -x KEY")
+		if (*name == "") == (*remove == "") || *remove != "" && f.Changed("value") {
+			return arguments.Errorf("give either -n KEY with -v VALUE, or -x KEY")
 		}
 		return eachChange(ctx, r, c, args, func(path string) error {
-			if remove != "" {
-				return c.SetAttributes(ctx, path, client.AttributeChange{Remove: []string{remove}})
+			path, err := c.RealPath(ctx, path)
+			switch {
+			case err != nil:
+				return err
+			case *remove != "":
+				return c.SetAttributes(ctx, path, client.AttributeChange{Remove: []string{*remove}})
 			}
-			return setAttribute(ctx, c, path, name, value)
+			return setAttribute(ctx, c, path, *name, *value)
 		})
 	})
 	return command
@@ -92,13 +104,14 @@ func setfattrCommand(r *verb.Run) *cobra.Command {
 func getfattrCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "getfattr [-n KEY] PATH...",
-		Short:   "'attr get' as getfattr(1) spells it",
+		Short:   "Print attributes, with the flags of getfattr(1)",
+		Long:    "Print attributes. Unlike 'dfs attr get', this follows symbolic links.",
 		Example: `  dfs getfattr -n user.color /a.txt`,
 		Args:    cobra.MinimumNArgs(1),
 	}
-	name := command.Flags().StringP("name", "n", "", "only the value of `KEY`")
+	name := singleFlag(command.Flags(), "name", "n", "print only the value of `KEY`")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return printAttributes(ctx, r, c, args, *name)
+		return eachPath(ctx, r, c, args, func(path dfs.Path) error { return printAttributes(ctx, r, c.Stat, path, *name) })
 	})
 	return command
 }
@@ -112,22 +125,20 @@ func setAttribute(ctx context.Context, c *client.Client, path, name, value strin
 }
 
 // printAttributes prints all when the name is "".
-func printAttributes(ctx context.Context, r *verb.Run, c *client.Client, args []string, name string) error {
-	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
-		entry, err := c.Lstat(ctx, path.String())
-		switch value, there := entry.Attributes.Get(name); {
-		case err != nil:
-			return err
-		case there:
-			return r.Show(map[string]string{name: value}, "%s", display.Quoted(value))
-		case name != "":
-			return dfs.Errorf(dfs.NotFound, "%s has no attribute %q; leave the key out to see all", path, name)
-		case r.JSON:
-			return r.PrintLine(entry.Attributes)
-		}
-		for name, value := range entry.Attributes.All() {
-			fmt.Fprintf(r.Stdout, "%s=%s\n", display.Quoted(name), display.Quoted(value))
-		}
-		return nil
-	})
+func printAttributes(ctx context.Context, r *verb.Run, stat func(context.Context, string) (client.Entry, error), path dfs.Path, name string) error {
+	entry, err := stat(ctx, path.String())
+	switch value, there := entry.Attributes.Get(name); {
+	case err != nil:
+		return err
+	case there:
+		return r.Show(map[string]string{name: value}, "%s", display.Quoted(value))
+	case name != "":
+		return dfs.Errorf(dfs.NotFound, "%s has no attribute %q; leave the key out to see all", path, name)
+	case r.JSON:
+		return r.PrintLine(entry.Attributes)
+	}
+	for name, value := range entry.Attributes.All() {
+		fmt.Fprintf(r.Stdout, "%s=%s\n", display.Quoted(name), display.Quoted(value))
+	}
+	return nil
 }

@@ -15,21 +15,20 @@ func catCommand(r *verb.Run) *cobra.Command {
 	var offset, length arguments.Size
 	command := &cobra.Command{
 		Use:   "cat PATH...",
-		Short: "Print files, or a part of each",
+		Short: "Print files, or a byte range of each",
 		Long: `Print files to standard output, one after the other. Every byte is verified
 before it is printed.
 
-With --offset and --length, a part of each file is printed: less where the file
-ends before. An offset beyond the end of a file is an error. Only what is around
-that part is fetched.`,
+--offset and --length select a byte range of each file, and only the blocks that hold
+it are fetched. A range may extend past the end of the file, but must not begin there.`,
 		Example: `  dfs cat /logs/app.log | grep error
   dfs cat --offset 512 --length 16 /disk.img | xxd
   dfs cat --offset 4GiB /backup/big.bin > rest`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	f := command.Flags()
-	f.Var(&offset, "offset", "where to begin, in bytes, or like 4MiB")
-	f.Var(&length, "length", "how much to print (default: up to the end)")
+	f.Var(&offset, "offset", "first byte to print, like 512 or 4MiB")
+	f.Var(&length, "length", "number of bytes to print (default: to the end)")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		count := int64(length)
 		if !f.Changed("length") {

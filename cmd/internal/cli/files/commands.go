@@ -6,22 +6,22 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
-// Moving returns the verbs that move data into and out of a cluster.
+// Moving returns the subcommands that move data into and out of a cluster.
 func Moving(r *verb.Run) []*cobra.Command {
 	return completeRemote(r, uploadCommand(r), downloadCommand(r), syncCommand(r), appendCommand(r), catCommand(r), headCommand(r), tailCommand(r))
 }
 
-// Looking returns the verbs that look at files and directories.
+// Looking returns the subcommands that look at files and directories.
 func Looking(r *verb.Run) []*cobra.Command {
 	return completeRemote(r, lsCommand(r), treeCommand(r), findCommand(r), statCommand(r), duCommand(r), dfCommand(r), checksumCommand(r), checkCommand(r), watchCommand(r))
 }
 
-// Changing returns the verbs that change files and directories where they are.
+// Changing returns the subcommands that change files and directories where they are.
 func Changing(r *verb.Run) []*cobra.Command {
 	return completeRemote(r, mkdirCommand(r), touchCommand(r), truncateCommand(r), cpCommand(r), mvCommand(r), lnCommand(r), rmCommand(r), attrCommand(r), setfattrCommand(r), getfattrCommand(r), setrepCommand(r))
 }
 
-// Protecting returns the verbs that keep files from harm: trash, snapshots, quotas and locks.
+// Protecting returns the subcommands that keep files from harm: trash, snapshots, quotas and locks.
 func Protecting(r *verb.Run) []*cobra.Command {
 	return completeRemote(r, trashCommand(r), snapshotCommand(r), quotaCommand(r), lockCommand(r))
 }

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -18,11 +17,10 @@ func cpCommand(r *verb.Run) *cobra.Command {
 	flags := treeFlags{Options: transfer.Options{Preserve: true}}
 	command := &cobra.Command{
 		Use:   "cp SRC... DST",
-		Short: "Copy within the cluster, without moving a byte",
-		Long: `Copy within the cluster, also out of a snapshot. A copy has the times and the
-attributes of its source and shares its chunks, so it takes no room on the disks.
-A directory that is copied to a new path, with nothing left out, appears at once
-and is of one moment.
+		Short: "Copy within the cluster, without transferring data",
+		Long: `Copy within the cluster, also from a snapshot. A copy keeps the time and attributes of
+its source and shares its chunks, so it uses no disk space. A directory that is copied
+to a new path without filters appears atomically, as a point-in-time copy.
 
 ` + treeHelp,
 		Example: `  dfs cp /a.txt /b.txt
@@ -47,7 +45,7 @@ and is of one moment.
 
 // eachPair calls f for each source of SRC... DST, all in the cluster, with where it goes.
 func eachPair(ctx context.Context, r *verb.Run, c *client.Client, args []string, f func(from, to dfs.Path, o operands) error) error {
-	sources, err := expandAll(ctx, c, args[:len(args)-1])
+	sources, err := expandAll(ctx, r, c, args[:len(args)-1])
 	if err != nil {
 		return err
 	}
@@ -82,20 +80,28 @@ func copyPath(ctx context.Context, r *verb.Run, c *client.Client, from, to dfs.P
 	if err != nil || source.IsDir() && !flags.recursive {
 		return cmp.Or(err, needsRecursion(from.String()))
 	}
-	if !source.IsDir() {
-		if err := flags.predictExists(ctx, c, to); err != nil {
-			return err
-		}
-	}
-	if !flags.compares() && !to.IsRoot() {
-		switch err := c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: flags.overwrite && !source.IsDir()}); {
-		case err == nil:
+	if !flags.conditional() && !to.IsRoot() {
+		switch err := copyWhole(ctx, c, source, to, flags.overwrite && !source.IsDir(), flags.DryRun); {
+		case err == nil && !flags.DryRun:
 			return printPath(r, to)
-		case !source.IsDir() || !errors.Is(err, client.ErrExists):
+		case err != nil && (!source.IsDir() || dfs.CodeOf(err) != dfs.Exists):
 			return hintForce(to, err)
 		}
 	}
 	return moveTree(ctx, r, c, transfer.CopyTree, source.Path, to.String(), flags)
+}
+
+// copyWhole copies with one request, or only predicts its result.
+func copyWhole(ctx context.Context, c *client.Client, source client.Entry, to dfs.Path, replace, dry bool) error {
+	if !dry {
+		return c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: replace})
+	}
+	from, errPath := dfs.ParsePath(source.Path)
+	p, err := newPreview(ctx, c)
+	if err := cmp.Or(errPath, err); err != nil {
+		return err
+	}
+	return p.copy(ctx, from, to, replace)
 }
 
 // refuseSelfLink keeps a link that leads to a file from taking its place, which would lose it.

@@ -74,7 +74,7 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 		return err
 	}
 	flags.IgnoreTimes = flags.IgnoreTimes || !flags.recursive && !flags.conditional() // so the dry run does not compare either
-	sources, err := expandAll(ctx, c, args)
+	sources, err := expandAll(ctx, r, c, args)
 	if err != nil {
 		return err
 	}

@@ -20,17 +20,17 @@ func lnCommand(r *verb.Run) *cobra.Command {
 	var options client.SymlinkOptions
 	command := &cobra.Command{
 		Use:   "ln -s TARGET PATH",
-		Short: "Make a symbolic link",
-		Long: `Make a symbolic link. TARGET need not exist; without a leading slash it counts from
-the directory of the link. PATH is the link, or with a "/" at its end the directory for it.`,
+		Short: "Create a symbolic link",
+		Long: `Create a symbolic link. TARGET need not exist, and a relative one is resolved from the
+directory of the link. PATH is the link itself, or with a trailing slash its directory.`,
 		Example: `  dfs ln -sf releases/2.1 /current`,
 		Args:    cobra.ExactArgs(2),
 	}
-	command.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "needed: there are no hard links")
-	command.Flags().BoolVarP(&options.Overwrite, "force", "f", false, "replace a file or a link, in one step")
+	command.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "required: there are no hard links")
+	command.Flags().BoolVarP(&options.Overwrite, "force", "f", false, "atomically replace a file or a link")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if !symbolic {
-			return arguments.Errorf("there are no hard links; give -s, or use 'dfs cp', which takes no room either")
+			return arguments.Errorf("there are no hard links; give -s, or use 'dfs cp', which uses no extra space either")
 		}
 		path, err := arguments.RemotePath(args[1])
 		if err != nil {
@@ -62,7 +62,7 @@ func touchCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "touch PATH...",
 		Aliases: []string{"touchz"},
-		Short:   "Make empty files, or give what exists the present time",
+		Short:   "Create empty files, or update modification times",
 		Example: `  dfs touch /jobs/done`,
 		Args:    cobra.MinimumNArgs(1),
 	}
@@ -87,33 +87,54 @@ func touch(ctx context.Context, c *client.Client, name string) error {
 func truncateCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "truncate SIZE PATH...",
-		Short: "Cut files off, or lengthen them with zeros",
+		Short: "Shrink files, or extend them with zeros",
+		Long: `Set the size of existing files, or with +SIZE extend them by that many zero bytes. What is
+cut off does not go to the trash.`,
 		Example: `  dfs truncate 0 /logs/app.log
-  dfs truncate 1GiB /disk.img`,
+  dfs truncate 1GiB /disk.img
+  dfs truncate +512MiB /disk.img`,
 		Args: cobra.MinimumNArgs(2),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		size, err := arguments.ParseSize(args[0])
+		size, err := arguments.Named("SIZE", arguments.ParseSize, args[0])
 		if err != nil {
-			return arguments.Errorf("SIZE: %s", err)
+			return err
 		}
-		return eachChange(ctx, r, c, args[1:], func(path string) error { return c.Truncate(ctx, path, size) })
+		return eachChange(ctx, r, c, args[1:], func(path string) error {
+			if strings.HasPrefix(strings.TrimSpace(args[0]), "+") {
+				return extend(ctx, c, path, size)
+			}
+			return c.Truncate(ctx, path, size)
+		})
 	})
 	return command
+}
+
+// extend inserts nothing at an offset beyond the end, which fills the gap with zeros. Unlike
+// Truncate, that cuts off nothing that another client has appended since the Stat.
+func extend(ctx context.Context, c *client.Client, path string, by int64) error {
+	entry, err := c.Stat(ctx, path)
+	if err == nil {
+		_, err = c.Splice(ctx, entry.Path, entry.Size+by, 0, strings.NewReader(""))
+	}
+	return err
 }
 
 func appendCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "append SRC... DST",
 		Aliases: []string{"appendToFile"},
-		Short:   "Add local files to the end of a file",
-		Long: `Add local files to the end of DST, which is made if it is missing. SRC "-" is standard
-input. Each arrives in one piece, also when others append at the same time.`,
+		Short:   "Append local files to a file",
+		Long: `Append local files to DST, which is created if it is missing. SRC "-" is standard input.
+Each source is appended atomically, even if other clients append at the same time.`,
 		Example: `  date | dfs append - /logs/runs.log`,
 		Args:    cobra.MinimumNArgs(2),
 	}
 	command.ValidArgsFunction = completeMixed(r, notFirst)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if dst := args[len(args)-1]; strings.HasSuffix(dst, "/") {
+			return arguments.Errorf("%s names a directory; give the path of the file to append to", dst)
+		}
 		path, err := arguments.RemotePath(args[len(args)-1])
 		for i := 0; i < len(args)-1 && err == nil; i++ { // going on after a failure would leave a gap
 			err = appendOne(ctx, r, c, args[i], path)

@@ -125,15 +125,17 @@ func tailCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "tail PATH...",
 		Short:   "Print the end of files",
-		Long:    `Print the end of files. With -f, go on with what is appended, and with a file that takes the place of this one.`,
+		Long:    `Print the end of files. -f keeps printing what is appended, and follows the name if the file is replaced.`,
 		Example: `  dfs tail -f /logs/app.log`,
 		Args:    cobra.MinimumNArgs(1),
 	}
 	e.add(command, "+N prints from line N on")
-	follow := command.Flags().BoolP("follow", "f", false, "wait for more, until Ctrl-C")
+	follow := command.Flags().BoolP("follow", "f", false, "wait for appended data until interrupted")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if paths, _ := expand(ctx, c, args[0]); *follow && max(len(args), len(paths)) > 1 { // eachFile tells what fails
-			return arguments.Errorf("-f follows one file; run it once for each")
+		if *follow {
+			if paths, _, _ := expand(ctx, r, c, args[0]); max(len(args), len(paths)) > 1 { // eachFile reports what fails
+				return arguments.Errorf("-f follows one file; run it once for each")
+			}
 		}
 		return eachFile(ctx, r, c, args, func(_ dfs.Path, f *client.File) error {
 			from, err := e.tailOf(f)
@@ -212,7 +214,7 @@ func followFile(ctx context.Context, r *verb.Run, c *client.Client, printed clie
 		if err == nil {
 			now := f.Layout().Entry()
 			if now.Inode != printed.Inode || now.Size < printed.Size {
-				r.Notice(path + " was replaced or cut off; it is printed from its beginning")
+				r.Notice(path + " was replaced or truncated; printing it from the start")
 				printed.Size = 0
 			}
 			err, printed = cmp.Or(printFrom(r, f, printed.Size), f.Close()), now

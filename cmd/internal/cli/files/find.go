@@ -2,11 +2,10 @@ package files
 
 import (
 	"context"
-	"math"
+	"errors"
+	"io"
 	"path"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,122 +16,147 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// FindSpelling lets the tests of find be written with one dash, as find(1) has them.
-func FindSpelling(root *cobra.Command, args []string) []string {
-	command, _, err := root.Find(args)
-	if err != nil || command.Name() != "find" {
-		return args
-	}
-	args = slices.Clone(args)
-	for i, arg := range args {
-		if name, dashed := strings.CutPrefix(arg, "-"); dashed && command.Flags().Lookup(name) != nil {
-			args[i] = "-" + arg
-		}
-	}
-	return args
-}
-
-// search is what find looks for.
-type search struct {
-	name, kind, newer, older string
-	larger, smaller          arguments.Size
-	after, before            time.Time
-}
-
 func findCommand(r *verb.Run) *cobra.Command {
-	var s search
 	command := &cobra.Command{
-		Use:   "find [PATH...]",
-		Short: "Print the paths that pass some tests",
-		Long: `Print the paths at and below PATH that pass all tests. WHEN is an age like 36h, a date
-like 2030-01-31, a time like 2030-01-31T12:00:00Z, or the path of a file.`,
-		Example: `  dfs find /logs -name '*.gz' -older 720h
-  dfs find / -type f -larger 1GiB`,
+		Use:   "find [PATH...] [EXPRESSION]",
+		Short: "Print the paths that pass all tests",
+		Long: `Print the paths at and below PATH that pass all tests. As in find(1), flags take one
+dash or two, tests combine with -not or !, -o and parentheses, and a symbolic link is
+followed only if it is a PATH with a trailing slash. Paths are absolute, also for -path.
+
+WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
+2030-01-31T12:00:00Z, or the path of a file.`,
+		Example: `  dfs find /logs -name '*.gz' -older 30d
+  dfs find / -type f -larger 1GiB -not -path '/archive/*'
+  dfs find /docs -iname '*.tmp' -print0 | xargs -0 dfs rm -f --no-glob`,
 	}
+	var terms []term
+	pathsBefore := 0 // the first term
 	f := command.Flags()
-	f.StringVar(&s.name, "name", "*", "the name matches `GLOB`")
-	f.StringVar(&s.kind, "type", "", "it is a file, a directory or a link: `f|d|l`")
-	f.StringVar(&s.newer, "newer", "", "it was changed after `WHEN`")
-	f.StringVar(&s.older, "older", "", "it was changed before `WHEN`")
-	f.Var(&s.larger, "larger", "it has more than so many bytes")
-	f.Var(&s.smaller, "smaller", "it has fewer than so many bytes")
+	f.SortFlags = false
+	add := func(name string) func(string) error {
+		return func(value string) error {
+			if len(terms) == 0 {
+				pathsBefore = f.NArg()
+			}
+			terms = append(terms, term{name, value})
+			return nil
+		}
+	}
+	for _, test := range [][2]string{
+		{"name", "the name matches `GLOB`"},
+		{"iname", "the name matches `GLOB` in any case"},
+		{"path", "the whole path matches `GLOB`, in which * also matches /"},
+		{"ipath", "the whole path matches `GLOB` in any case"},
+		{"type", "it is a file, a directory or a symbolic link: `f|d|l`"},
+		{"newer", "it was modified after `WHEN`"},
+		{"older", "it was modified before `WHEN`"},
+		{"larger", "it has more than `SIZE` bytes"},
+		{"smaller", "it has fewer than `SIZE` bytes"},
+	} {
+		f.Func(test[0], test[1], add(test[0]))
+	}
+	for _, word := range [][3]string{
+		{"not", "", "negate the next test"},
+		{"and", "a", "both tests pass (the default)"},
+		{"or", "o", "either test passes"},
+		{"print", "", "print the path and a newline (the default)"},
+		{"print0", "0", "print the path and a NUL, for xargs -0"},
+		{"(", "", ""}, {")", "", ""},
+	} {
+		f.BoolFuncP(word[0], word[1], word[2], func(value string) error {
+			if value != "true" {
+				return errors.New("it takes no value")
+			}
+			return add(word[0])("")
+		})
+		f.Lookup(word[0]).Hidden = word[2] == ""
+	}
+	var minDepth, maxDepth count
+	f.Var(&maxDepth, "maxdepth", "descend at most `N` levels below PATH")
+	f.Var(&minDepth, "mindepth", "skip what is less than `N` levels below PATH")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if !f.Changed("larger") {
-			s.larger = -1
+		if 0 < pathsBefore && pathsBefore < len(args) {
+			return arguments.Errorf("unexpected %q after a test; put paths first, and quote patterns so that the shell does not expand them", args[pathsBefore])
 		}
-		if !f.Changed("smaller") {
-			s.smaller = math.MaxInt64
+		if r.JSON && f.Changed("print0") {
+			return arguments.Errorf("-print0 and --json exclude each other; choose one")
 		}
-		if err := s.prepare(ctx, c); err != nil {
+		s := search{r: r, c: c, minDepth: int64(minDepth), maxDepth: dfs.MaxPathDepth}
+		if f.Changed("maxdepth") {
+			s.maxDepth = int64(maxDepth)
+		}
+		var err error
+		if s.expression, err = parseExpression(ctx, c, terms, s.print); err != nil {
 			return err
 		}
-		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
-			return walk(ctx, c, path, func(e client.Entry) error {
-				if !s.passes(&e) {
-					return nil
-				}
-				return r.Show(e, "%s", display.Quoted(e.Path))
-			})
+		return verb.Each(ctx, r, orRoot(args), func(arg string) error {
+			return eachPath(ctx, r, c, []string{arg}, func(top dfs.Path) error { return s.run(ctx, top, strings.HasSuffix(arg, "/")) })
 		})
 	})
 	return command
 }
 
-// walk calls visit with what a path leads to, and then with all below it.
-func walk(ctx context.Context, c *client.Client, path dfs.Path, visit func(client.Entry) error) error {
-	top, err := c.Stat(ctx, path.String())
+// search is one run of find.
+type search struct {
+	r                  *verb.Run
+	c                  *client.Client
+	expression         predicate
+	minDepth, maxDepth int64
+	outputErr          error
+}
+
+func (s *search) print(e *client.Entry, nul bool) {
+	if nul {
+		_, s.outputErr = io.WriteString(s.r.Stdout, e.Path+"\x00")
+	} else {
+		s.outputErr = s.r.Show(e, "%s", display.Quoted(e.Path))
+	}
+}
+
+func (s *search) visit(e client.Entry, depth int64) error {
+	if depth >= s.minDepth {
+		s.expression(&e)
+	}
+	return s.outputErr
+}
+
+func (s *search) run(ctx context.Context, top dfs.Path, followLink bool) error {
+	stat := s.c.Lstat
+	if followLink {
+		stat = s.c.Stat
+	}
+	entry, err := stat(ctx, top.String())
 	if err != nil {
 		return err
 	}
-	if err := visit(top); err != nil || !top.IsDir() {
+	entry.Path = top.String() // as it was named, not where links lead
+	if err := s.visit(entry, 0); err != nil || !entry.IsDir() {
 		return err
 	}
-	for e, err := range c.Walk(ctx, top.Path, client.WalkOptions{}) {
+	return s.descend(ctx, entry.Path, 0)
+}
+
+// descend visits what is below a directory. With -maxdepth it lists one directory at a time, so
+// that it reads nothing deeper.
+func (s *search) descend(ctx context.Context, dir string, depth int64) error {
+	if depth >= s.maxDepth {
+		return nil
+	}
+	shallow := s.maxDepth < dfs.MaxPathDepth
+	for e, err := range s.c.Walk(ctx, dir, client.WalkOptions{Shallow: shallow, GrantedOnly: true}) {
 		if err != nil {
 			return err
 		}
-		if err := visit(e); err != nil {
+		e.Path = path.Join(dir, e.Name)
+		if err := s.visit(e, depth+1+int64(strings.Count(strings.TrimSuffix(e.Name, "/"), "/"))); err != nil {
 			return err
+		}
+		if shallow && e.IsDir() {
+			if err := unlessMissing(s.descend(ctx, e.Path, depth+1)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
-}
-
-func (s *search) prepare(ctx context.Context, c *client.Client) (err error) {
-	kind, known := map[string]string{"": "", "f": client.TypeFile, "d": client.TypeDirectory, "l": client.TypeSymlink}[s.kind]
-	if !known {
-		return arguments.Errorf("-type is f, d or l, not %q", s.kind)
-	}
-	if _, err := match(s.name, ""); err != nil {
-		return arguments.Errorf("-name: %q is not a pattern; write it like '*.log'", s.name)
-	}
-	s.kind = kind
-	if s.after, err = moment(ctx, c, s.newer); err == nil {
-		s.before, err = moment(ctx, c, s.older)
-	}
-	return err
-}
-
-// moment reads a WHEN; "" is the zero time.
-func moment(ctx context.Context, c *client.Client, text string) (time.Time, error) {
-	if age, err := time.ParseDuration(text); err == nil {
-		return time.Now().Add(-age), nil
-	}
-	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
-		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil || text == "" {
-			return at, nil
-		}
-	}
-	entry, err := c.Stat(ctx, text)
-	if missing(err) {
-		err = arguments.Errorf("%q is no age like 36h, no date like 2030-01-31, and no file", text)
-	}
-	return entry.MTime, err
-}
-
-func (s *search) passes(e *client.Entry) bool {
-	_, name := path.Split(e.Path)
-	named, _ := match(s.name, name) // prepare has seen it
-	return named && (s.kind == "" || s.kind == e.Type) && e.Size > int64(s.larger) && e.Size < int64(s.smaller) &&
-		(s.after.IsZero() || e.MTime.After(s.after)) && (s.before.IsZero() || e.MTime.Before(s.before))
 }

@@ -22,26 +22,27 @@ import (
 const lockPause = 250 * time.Millisecond // between two tries
 
 func lockCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("lock", "Take turns with others, by advisory locks on paths", lockRunCommand(r), lockAcquireCommand(r), lockLsCommand(r),
-		lockTokenCommand(r, "renew", "Begin the time of a lock anew", (*client.Client).Renew),
-		lockTokenCommand(r, "release", "Give a lock up", (*client.Client).Release))
+	return verb.Family("lock", "Coordinate clients with advisory locks on paths", lockRunCommand(r), lockAcquireCommand(r), lockLsCommand(r),
+		lockTokenCommand(r, "renew", "Restart the TTL of a lock", (*client.Client).Renew),
+		lockTokenCommand(r, "release", "Release a lock", (*client.Client).Release))
 }
 
 // lockFlags adds the flags of a lock, and returns what takes one by them.
 func lockFlags(command *cobra.Command) func(context.Context, *client.Client, string) (client.Lease, error) {
 	var options client.LockOptions
 	f := command.Flags()
-	f.BoolVar(&options.Shared, "shared", false, "together with other shared locks")
-	f.BoolVarP(&options.Deep, "recursive", "r", false, "also all below PATH")
-	f.StringVar(&options.Owner, "owner", "", "a `TEXT` that tells others who holds it")
-	f.DurationVar(&options.TTL, "ttl", 30*time.Second, "how long it lasts without being renewed")
-	wait := f.Duration("wait", 0, "how long to wait while somebody else holds it")
-	return func(ctx context.Context, c *client.Client, path string) (client.Lease, error) {
-		if _, err := arguments.RemotePath(path); err != nil || options.TTL <= 0 {
-			return client.Lease{}, cmp.Or(err, arguments.Errorf("--ttl must be above zero, like 30s"))
+	f.BoolVar(&options.Shared, "shared", false, "take a shared lock instead of an exclusive one")
+	f.BoolVarP(&options.Deep, "recursive", "r", false, "also lock everything below PATH")
+	f.StringVar(&options.Owner, "owner", "", "`TEXT` that identifies the holder to others")
+	f.DurationVar(&options.TTL, "ttl", 30*time.Second, "how long the lock lasts without renewal")
+	wait := f.Duration("wait", 0, "how long to wait for a conflicting lock")
+	return func(ctx context.Context, c *client.Client, arg string) (client.Lease, error) {
+		path, err := arguments.RemotePath(arg)
+		if err != nil || options.TTL <= 0 || *wait < 0 {
+			return client.Lease{}, cmp.Or(err, arguments.Errorf("--ttl must be positive and --wait must not be negative; write them like 30s"))
 		}
 		for until := time.Now().Add(*wait); ; <-time.After(lockPause) {
-			if lease, err := c.Lock(ctx, path, options); !errors.Is(err, client.ErrLocked) || time.Now().After(until) {
+			if lease, err := c.Lock(ctx, path.String(), options); !errors.Is(err, client.ErrLocked) || time.Now().After(until) {
 				return lease, err
 			}
 		}
@@ -50,11 +51,12 @@ func lockFlags(command *cobra.Command) func(context.Context, *client.Client, str
 
 func lockRunCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
-		Use:   "run PATH -- COMMAND...",
+		Use:   "run PATH [--] COMMAND [ARG...]",
 		Short: "Run a command while holding a lock",
-		Long: `Run a command while holding a lock, and end with its exit code. The command finds the token in
-$DFS_LOCK_TOKEN. When the lock cannot be renewed it gets SIGTERM, and SIGKILL before the
-lock ends. It has to end its own children.`,
+		Long: `Run a command while holding a lock, and exit with its exit code. All arguments after
+COMMAND are its own. It finds the fencing token in $DFS_LOCK_TOKEN. If the lock cannot be
+renewed, the command gets SIGTERM, and SIGKILL before the lock expires. It must stop its
+own child processes.`,
 		Example: `  dfs lock run --wait 10m /jobs/nightly -- ./backup.sh`,
 		Args:    cobra.MinimumNArgs(2),
 	}
@@ -74,6 +76,11 @@ lock ends. It has to end its own children.`,
 			if code := child.ProcessState.ExitCode(); code > 0 {
 				return verb.ChildExit(code)
 			}
+			if child.ProcessState != nil && ctx.Err() == nil { // not stopped by dfs itself
+				if status, ok := child.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+					return verb.ChildExit(128 + int(status.Signal())) // as flock(1) and the shell report it
+				}
+			}
 			return err
 		})
 	})
@@ -83,7 +90,7 @@ lock ends. It has to end its own children.`,
 func lockAcquireCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "acquire PATH",
-		Short:   "Take a lock and print its token",
+		Short:   "Acquire a lock and print its token",
 		Example: `  token=$(dfs lock acquire --ttl 1h /data)`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -104,7 +111,7 @@ func lockTokenCommand(r *verb.Run, name, short string, do func(*client.Client, c
 		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {
 			token, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
-				return arguments.Errorf("TOKEN is the number that 'dfs lock acquire' has printed, not %q", args[0])
+				return arguments.Errorf("TOKEN is the number that 'dfs lock acquire' printed, not %q", args[0])
 			}
 			if err := do(c, ctx, token); err != nil || !r.JSON {
 				return err
@@ -117,12 +124,16 @@ func lockTokenCommand(r *verb.Run, name, short string, do func(*client.Client, c
 func lockLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls [PATH]",
-		Short:   "List the locks that cover a path or lie below it",
+		Short:   "List the locks that cover a path or are below it",
 		Example: `  dfs lock ls /jobs`,
 		Args:    cobra.MaximumNArgs(1),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		locks, err := c.Locks(ctx, orRoot(args)[0])
+		path, err := arguments.RemotePath(orRoot(args)[0])
+		if err != nil {
+			return err
+		}
+		locks, err := c.Locks(ctx, path.String())
 		if err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package files
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -26,21 +26,21 @@ func lsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "ls [PATH...]",
 		Short: "List directories",
-		Long: `List directories, the root without PATH. Names of directories end in "/".
+		Long: `List directories; by default, the root. Names of directories end in "/".
 
-With -l: type, replication, size, time of the last change, name.`,
+-l prints type, replication, size, modification time and name.`,
 		Example: `  dfs ls
   dfs ls -l /backup
   dfs ls --json /backup`,
 	}
-	command.Flags().BoolVarP(&long, "long", "l", false, "show more than names")
-	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list all that lies below, too")
+	command.Flags().BoolVarP(&long, "long", "l", false, "use the long format")
+	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list subdirectories recursively")
 	command.Flags().BoolVarP(&recursive, "recurse", "r", false, "the same as -R")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		several, gap := len(args) > 1 || strings.ContainsAny(strings.Join(args, ""), wildcards), ""
+		gap := ""
 		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			heading := ""
-			if several && !r.JSON {
+			if named, _ := arguments.RemotePath(orRoot(args)[0]); (len(args) > 1 || path != named) && !r.JSON {
 				heading, gap = gap+display.Quoted(path.String())+":\n", "\n"
 			}
 			return list(ctx, r, c, path, heading, long, recursive)
@@ -50,16 +50,13 @@ With -l: type, replication, size, time of the last change, name.`,
 }
 
 func list(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, heading string, long, recursive bool) error {
-	entry, err := c.Stat(ctx, path.String())
-	if missing(err) || errors.Is(err, client.ErrInvalid) { // a link that leads nowhere
-		entry, err = c.Lstat(ctx, path.String())
-	}
+	entry, err := statOrLink(ctx, c, path)
 	if err != nil {
 		return err
 	}
 	entries := c.List(ctx, path.String())
 	if recursive {
-		entries = c.Walk(ctx, path.String(), client.WalkOptions{})
+		entries = c.Walk(ctx, path.String(), client.WalkOptions{GrantedOnly: true})
 	}
 	if entry.Type != client.TypeDirectory {
 		entry.Name = path.String()

@@ -15,13 +15,13 @@ func mkdirCommand(r *verb.Run) *cobra.Command {
 	var parents bool
 	command := &cobra.Command{
 		Use:   "mkdir PATH...",
-		Short: "Make directories",
-		Long:  "Make directories. With -p, missing parents are made as well, and a directory that exists is fine.",
+		Short: "Create directories",
+		Long:  "Create directories. With -p, also create missing parents, and accept a directory that exists.",
 		Example: `  dfs mkdir /backup
   dfs mkdir -p /backup/2026/11`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	command.Flags().BoolVarP(&parents, "parents", "p", false, "make missing parents; a directory that exists is fine")
+	command.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parents; no error if the directory exists")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		mkdir := c.Mkdir
 		if parents {
@@ -41,7 +41,7 @@ func mkdirCommand(r *verb.Run) *cobra.Command {
 	return command
 }
 
-// printPath answers for a mutation, which says nothing to people.
+// printPath reports a change, which prints nothing without --json.
 func printPath(r *verb.Run, path dfs.Path) error {
 	if !r.JSON {
 		return nil

@@ -2,10 +2,12 @@ package files
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -16,35 +18,41 @@ func mvCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "mv SRC... DST",
 		Short: "Rename or move files and directories",
-		Long: `Rename or move files and directories. DST is the new path, or a directory to move
-into: one that exists, or a path that ends in "/". With -f, a file replaces a file
-and a directory an empty one, in one step and for good.`,
+		Long: `Rename or move files and directories. DST is the new path, or an existing directory to
+move into. With -f, a file replaces a file, and a directory an empty directory. That is
+atomic, and what is replaced does not go to the trash.`,
 		Example: `  dfs mv /a.txt /b.txt
   dfs mv -f /site/index.new /site/index.html
   dfs mv '/inbox/*.pdf' /archive/`,
 		Args: cobra.MinimumNArgs(2),
 	}
-	command.Flags().BoolVarP(&how.Replace, "force", "f", false, "replace what exists")
+	command.Flags().BoolVarP(&how.Replace, "force", "f", false, "replace an existing target")
 	command.Flags().BoolVar(&how.Replace, "overwrite", false, "the same as --force")
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachPair(ctx, r, c, args, func(from, to dfs.Path, _ operands) error {
-			if dry {
-				return pretend(ctx, r, c, step{Action: "move", Path: from.String(), To: to.String()})
-			}
-			if err := hintForce(to, c.RenameWith(ctx, from.String(), to.String(), how)); err != nil {
+		rename := func(from, to dfs.Path) error { return c.RenameWith(ctx, from.String(), to.String(), how) }
+		if dry {
+			p, err := newPreview(ctx, c)
+			if err != nil {
 				return err
+			}
+			rename = func(from, to dfs.Path) error { return p.rename(ctx, from, to, how.Replace) }
+		}
+		return eachPair(ctx, r, c, args, func(from, to dfs.Path, o operands) error {
+			if from.IsRoot() || strings.HasSuffix(o.source, "/.") {
+				return arguments.Errorf("%s cannot be moved; name a directory without \"/.\", or its contents with a pattern like 'DIR/*'", o.source)
+			}
+			if err := refuseSlashOnLink(ctx, c, o.source, from); err != nil {
+				return err
+			}
+			if err := hintForce(to, rename(from, to)); err != nil {
+				return err
+			}
+			if dry {
+				return showStep(r, step{Action: "move", Path: from.String(), To: to.String()})
 			}
 			return printPath(r, to)
 		})
 	})
 	return command
-}
-
-// pretend prints a step of a dry run, if there is something to take it with.
-func pretend(ctx context.Context, r *verb.Run, c *client.Client, s step) error {
-	if _, err := c.Lstat(ctx, s.Path); err != nil {
-		return err
-	}
-	return showStep(r, s)
 }

@@ -5,55 +5,19 @@ import (
 	"context"
 	"errors"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const wildcards = `*?[`
-
-// expand returns the paths that an argument stands for. One with wildcards is a pattern, as in
-// the shell, unless something has just that name.
-func expand(ctx context.Context, c *client.Client, arg string) ([]dfs.Path, error) {
-	pattern, err := arguments.RemotePath(arg)
-	if err != nil || !strings.ContainsAny(arg, wildcards) {
-		return []dfs.Path{pattern}, err
-	}
-	if _, err := c.Lstat(ctx, arg); !missing(err) {
-		return []dfs.Path{pattern}, err
-	}
-	if _, err := path.Match(arg, ""); err != nil {
-		return nil, arguments.Errorf("there is no %s, and it is no pattern either; write a [ that is meant as \\[", pattern)
-	}
-	found, err := glob(ctx, c, dfs.Root, pattern.Names())
-	if strings.HasSuffix(arg, "/") { // only directories
-		found = slices.DeleteFunc(found, func(p dfs.Path) bool {
-			entry, failed := c.Lstat(ctx, p.String())
-			err = cmp.Or(err, unlessMissing(failed))
-			return !entry.IsDir()
-		})
-	}
-	if err == nil && len(found) == 0 {
-		err = dfs.Errorf(dfs.NotFound, "nothing matches %s; see what is there with 'dfs ls'", pattern)
-	}
-	return found, err
-}
-
-// match is path.Match with the shell's way to negate a class, [!x].
-func match(pattern, name string) (bool, error) {
-	return path.Match(strings.NewReplacer(`\\`, `\\`, `\[`, `\[`, "[!", "[^").Replace(pattern), name)
-}
-
 func missing(err error) bool {
-	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory)
+	return dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.NotDirectory
 }
 
 func unlessMissing(err error) error {
@@ -63,59 +27,40 @@ func unlessMissing(err error) error {
 	return err
 }
 
-func glob(ctx context.Context, c *client.Client, dir dfs.Path, patterns []string) (found []dfs.Path, err error) {
-	names, err := matching(ctx, c, dir, patterns[0])
-	for i := 0; i < len(names) && err == nil; i++ {
-		below := make([]dfs.Path, 1)
-		if below[0], err = dir.Join(names[i]); err == nil && len(patterns) > 1 {
-			below, err = glob(ctx, c, below[0], patterns[1:])
-		}
-		found = append(found, below...)
+// statOrLink is Stat, and Lstat for a link that is dangling or part of a loop.
+func statOrLink(ctx context.Context, c *client.Client, p dfs.Path) (client.Entry, error) {
+	entry, err := c.Stat(ctx, p.String())
+	if missing(err) || errors.Is(err, client.ErrInvalid) {
+		return c.Lstat(ctx, p.String())
 	}
-	return found, unlessMissing(err)
+	return entry, err
 }
 
-// matching returns the names in a directory that a valid pattern stands for. As in the shell, a
-// dot at the beginning has to be written.
-func matching(ctx context.Context, c *client.Client, dir dfs.Path, pattern string) (names []string, err error) {
-	if !strings.ContainsAny(pattern, wildcards) {
-		_, err := c.Lstat(ctx, path.Join(dir.String(), pattern))
-		return []string{pattern}, err
+// realPath resolves all links in a path, which need not exist.
+func realPath(ctx context.Context, c *client.Client, p dfs.Path) (dfs.Path, error) {
+	real, err := c.RealPath(ctx, p.String())
+	if err != nil {
+		return p, err
 	}
-	for entry, err := range c.List(ctx, dir.String()) {
-		if err != nil {
-			return nil, err
-		}
-		if matches, _ := match(pattern, entry.Name); matches && (entry.Name[0] != '.' || pattern[0] == '.') {
-			names = append(names, entry.Name)
-		}
-	}
-	return names, nil
+	return dfs.ParsePath(real)
 }
 
-// expandAll expands the sources of a verb, before anything is done. A source that is written DIR/.
-// stays so.
-func expandAll(ctx context.Context, c *client.Client, args []string) (sources []string, err error) {
-	for _, arg := range args {
-		if !strings.ContainsAny(arg, wildcards) {
-			sources = append(sources, arg)
-			continue
-		}
-		paths, err := expand(ctx, c, arg)
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range paths {
-			sources = append(sources, p.String())
-		}
+// refuseSlashOnLink is for rm and mv, to which "link/" could mean the link or its target.
+func refuseSlashOnLink(ctx context.Context, c *client.Client, arg string, p dfs.Path) error {
+	if !strings.HasSuffix(arg, "/") {
+		return nil
 	}
-	return sources, apart(sources, path.Base)
+	entry, err := c.Lstat(ctx, p.String())
+	if err == nil && entry.Type == client.TypeSymlink {
+		return dfs.Errorf(dfs.Invalid, "%s is a symbolic link; leave out the trailing slash to mean the link, or name its target", p)
+	}
+	return err
 }
 
 // eachPath is verb.Each for remote paths and patterns.
 func eachPath(ctx context.Context, r *verb.Run, c *client.Client, args []string, f func(dfs.Path) error) error {
 	return verb.Each(ctx, r, args, func(arg string) error {
-		paths, err := expand(ctx, c, arg)
+		paths, _, err := expand(ctx, r, c, arg)
 		if err != nil {
 			return err
 		}
@@ -123,7 +68,7 @@ func eachPath(ctx context.Context, r *verb.Run, c *client.Client, args []string,
 	})
 }
 
-// eachChange is eachPath for a change that has nothing to tell.
+// eachChange is eachPath for a change that prints only its path, and only with --json.
 func eachChange(ctx context.Context, r *verb.Run, c *client.Client, args []string, change func(path string) error) error {
 	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
 		if err := change(path.String()); err != nil {
@@ -133,7 +78,7 @@ func eachChange(ctx context.Context, r *verb.Run, c *client.Client, args []strin
 	})
 }
 
-// orRoot is for verbs that mean / when they are given nothing.
+// orRoot is for subcommands that mean / when they are given nothing.
 func orRoot(args []string) []string {
 	if len(args) == 0 {
 		return []string{"/"}
@@ -146,7 +91,7 @@ const (
 	maxCompletions    = 1000
 )
 
-// completeRemote has the shell complete the remote paths of verbs.
+// completeRemote has the shell complete the remote paths of subcommands.
 func completeRemote(r *verb.Run, commands ...*cobra.Command) []*cobra.Command {
 	for _, command := range commands {
 		if completeRemote(r, command.Commands()...); command.ValidArgsFunction == nil && !command.HasSubCommands() {
@@ -158,7 +103,7 @@ func completeRemote(r *verb.Run, commands ...*cobra.Command) []*cobra.Command {
 	return commands
 }
 
-// completeMixed is for verbs with paths on both sides. Remote says of an argument, by its number,
+// completeMixed is for subcommands with paths on both sides. Remote says of an argument, by its number,
 // whether it may be one in the cluster. When nothing there fits, the shell offers local files.
 func completeMixed(r *verb.Run, remote func(n int, typed string) bool) cobra.CompletionFunc {
 	return func(command *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
@@ -185,7 +130,7 @@ func completePath(r *verb.Run, command *cobra.Command, typed string) (found []st
 		typed += "/"
 	}
 	dir, begun := path.Split(typed)
-	for entry, err := range c.Walk(command.Context(), cmp.Or(strings.TrimPrefix(dir, remotePrefix), "/"), client.WalkOptions{Prefix: begun, Shallow: true}) {
+	for entry, err := range c.Walk(command.Context(), cmp.Or(strings.TrimPrefix(dir, remotePrefix), "/"), client.WalkOptions{Prefix: begun, Shallow: true, GrantedOnly: true}) {
 		if err != nil || len(found) == maxCompletions {
 			break
 		}

@@ -14,27 +14,28 @@ import (
 )
 
 func quotaCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("quota", "Bound what may lie in a directory", quotaSetCommand(r), quotaShowCommand(r), quotaRmCommand(r))
+	return verb.Family("quota", "Limit the size of directories", quotaSetCommand(r), quotaShowCommand(r), quotaRmCommand(r))
 }
 
 func quotaSetCommand(r *verb.Run) *cobra.Command {
 	var bytes, raw arguments.Size
 	command := &cobra.Command{
 		Use:   "set DIR",
-		Short: "Set bounds of a directory",
-		Long: `Set bounds of a directory; those that are not named stay, and 0 removes one. What is moved
-from it into the trash counts until that is emptied. It needs the grant own on a directory
-above it.`,
+		Short: "Set the quota of a directory",
+		Long: `Set the quota of a directory. Limits that are not given stay, and 0 removes one. What was
+deleted from the directory counts until it leaves the trash. This needs the own grant on
+a directory above DIR.`,
 		Example: `  dfs quota set /home/alice --bytes 100GiB --files 1000000`,
 		Args:    cobra.ExactArgs(1),
 	}
 	f := command.Flags()
-	f.Var(&bytes, "bytes", "of the files")
-	f.Var(&raw, "raw-bytes", "of the files with all their replicas")
-	files := f.Uint32("files", 0, "how many files and links")
+	f.Var(&bytes, "bytes", "limit on the total size of the files")
+	f.Var(&raw, "raw-bytes", "limit on the total size including replicas")
+	var files count
+	f.Var(&files, "files", "limit on the number of files and symbolic links")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if !f.Changed("bytes") && !f.Changed("raw-bytes") && !f.Changed("files") {
-			return arguments.Errorf("name a bound: --bytes, --raw-bytes or --files")
+			return arguments.Errorf("give a limit: --bytes, --raw-bytes or --files")
 		}
 		given := func(flag string, value, old int64) int64 {
 			if f.Changed(flag) {
@@ -48,7 +49,7 @@ above it.`,
 				return err
 			}
 			return c.SetQuota(ctx, u.Path, client.Quota{
-				Bytes: given("bytes", int64(bytes), u.Quota.Bytes), Raw: given("raw-bytes", int64(raw), u.Quota.Raw), Files: given("files", int64(*files), u.Quota.Files),
+				Bytes: given("bytes", int64(bytes), u.Quota.Bytes), Raw: given("raw-bytes", int64(raw), u.Quota.Raw), Files: given("files", int64(files), u.Quota.Files),
 			})
 		})
 	})
@@ -67,7 +68,7 @@ func usageBehind(ctx context.Context, c *client.Client, path string) (client.Usa
 func quotaShowCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "show DIR",
-		Short:   "Show what a directory uses, and its bounds",
+		Short:   "Show the usage and the quota of a directory",
 		Example: `  dfs quota show /home/alice`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -101,7 +102,7 @@ func quotaShowCommand(r *verb.Run) *cobra.Command {
 func quotaRmCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm DIR",
-		Short:   "Remove all bounds of a directory",
+		Short:   "Remove the quota of a directory",
 		Example: `  dfs quota rm /home/alice`,
 		Args:    cobra.ExactArgs(1),
 	}

@@ -2,10 +2,13 @@ package files
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -15,52 +18,103 @@ func rmCommand(r *verb.Run) *cobra.Command {
 	var force, dry bool
 	command := &cobra.Command{
 		Use:   "rm PATH...",
-		Short: "Move files and directories into the trash",
-		Long: `Move files and empty directories into the trash; with -r, directories with all that
-is in them. 'dfs trash restore' brings them back for 24 hours, and until then they
-take room and count for quotas. --permanent deletes at once and for good.`,
+		Short: "Move files and directories to the trash",
+		Long: `Move files and empty directories to the trash; with -r, directories and their contents.
+'dfs trash restore' brings them back until they expire, by default after 24 hours. Until
+then they use space and count toward quotas. --permanent bypasses the trash.`,
 		Example: `  dfs rm /logs/app.log
   dfs rm -r /logs
-  dfs rm --permanent '/tmp/*.iso'`,
-		Args: cobra.MinimumNArgs(1),
+  dfs rm --permanent '/tmp/*.iso'
+  dfs rm --no-glob -- "$name"`,
+		Args: func(command *cobra.Command, args []string) error {
+			if force { // xargs runs it without arguments when nothing was found
+				return nil
+			}
+			return cobra.MinimumNArgs(1)(command, args)
+		},
 	}
-	command.Flags().BoolVarP(&options.Recursive, "recursive", "r", false, "directories with all that is in them")
-	command.Flags().BoolVar(&options.Permanent, "permanent", false, "delete for good, not into the trash")
-	command.Flags().BoolVarP(&force, "force", "f", false, "what does not exist is fine")
+	command.Flags().BoolVarP(&options.Recursive, "recursive", "r", false, "remove directories and their contents")
+	command.Flags().BoolVar(&options.Permanent, "permanent", false, "delete permanently, bypassing the trash")
+	command.Flags().BoolVarP(&force, "force", "f", false, "ignore paths that do not exist")
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		forgive := func(err error) error {
-			if force && dfs.CodeOf(err) == dfs.NotFound {
+			if force && missing(err) {
 				return nil
 			}
 			return err
 		}
+		remove := func(path dfs.Path) error { return c.Delete(ctx, path.String(), options) }
+		report := func(path dfs.Path) error { return printPath(r, path) }
+		if dry {
+			p, err := newPreview(ctx, c)
+			if err != nil {
+				return err
+			}
+			remove = func(path dfs.Path) error { return p.delete(ctx, path, options) }
+			report = func(path dfs.Path) error { return showStep(r, step{Action: "delete", Path: path.String()}) }
+		}
 		return verb.Each(ctx, r, args, func(arg string) error {
-			paths, err := expand(ctx, c, arg)
+			paths, err := pathsToRemove(ctx, r, c, arg, options.Permanent)
 			if err != nil {
 				return forgive(err)
 			}
-			return verb.Each(ctx, r, paths, func(path dfs.Path) error { return forgive(remove(ctx, r, c, path, options, dry)) })
+			return verb.Each(ctx, r, paths, func(path dfs.Path) error {
+				if path.IsRoot() {
+					return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
+				}
+				if err := remove(path); err != nil {
+					return forgive(explainRemoval(path, options, err))
+				}
+				return report(path)
+			})
 		})
 	})
 	return command
 }
 
-func remove(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, options client.DeleteOptions, dry bool) error {
-	switch {
-	case path.IsRoot():
-		return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
-	case dry:
-		return pretend(ctx, r, c, step{Action: "delete", Path: path.String()})
+// pathsToRemove is expand for rm, which must be safe to run twice: once a file named "a*" is
+// gone, the same command must not delete "ab". The trash remembers such a name. A permanent
+// deletion leaves no trace, so it is refused where its repetition would delete other files.
+func pathsToRemove(ctx context.Context, r *verb.Run, c *client.Client, arg string, permanent bool) ([]dfs.Path, error) {
+	paths, isPattern, err := expand(ctx, r, c, arg)
+	if err == nil && !isPattern {
+		err = refuseSlashOnLink(ctx, c, arg, paths[0])
 	}
-	err := c.Delete(ctx, path.String(), options)
+	if err != nil || r.Glob || r.NoGlob {
+		return paths, err
+	}
+	named, err := arguments.RemotePath(arg)
+	switch {
+	case err != nil:
+		return nil, err
+	case isPattern:
+		items, real, err := trashAt(ctx, c, named, false)
+		if err != nil && !errors.Is(err, client.ErrConflict) && !missing(err) { // a cluster without a trash
+			return nil, err
+		}
+		if slices.ContainsFunc(items, func(item client.Trashed) bool { return item.Path == real.String() }) {
+			r.Notice(named.String() + " is the name of something in your trash, so it is not expanded; --glob makes it a pattern")
+			return nil, dfs.Errorf(dfs.NotFound, "there is no %s", named)
+		}
+	case permanent && starred(named.Name()):
+		matches, err := glob(ctx, c, named, len(named.Names())-1, starred)
+		if err != nil && !errors.As(err, new(*arguments.Error)) { // an invalid pattern matches nothing
+			return nil, err
+		}
+		if i := slices.IndexFunc(matches, func(match dfs.Path) bool { return match != named }); i >= 0 {
+			return nil, arguments.Errorf("%s is a name, and also a pattern that matches %s; add --no-glob to delete only that name", named, matches[i])
+		}
+	}
+	return paths, nil
+}
+
+func explainRemoval(path dfs.Path, options client.DeleteOptions, err error) error {
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.NotEmpty && !options.Recursive:
-		return &dfs.Error{Code: code, Message: path.String() + " is not empty; -r deletes it with all that is in it", Cause: err}
+		return &dfs.Error{Code: code, Message: path.String() + " is not empty; -r deletes it with its contents", Cause: err}
 	case code == dfs.Conflict && !options.Permanent:
 		return dfs.Errorf(code, "this cluster has no trash yet, so only --permanent deletes: %w", err)
-	case err != nil:
-		return err
 	}
-	return printPath(r, path)
+	return err
 }

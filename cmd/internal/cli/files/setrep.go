@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,23 +17,22 @@ func setrepCommand(r *verb.Run) *cobra.Command {
 	var recursive bool
 	command := &cobra.Command{
 		Use:   "setrep N PATH...",
-		Short: "Set how many replicas files should have",
-		Long: `Set how many replicas files should have; with -R, all files in directories.
+		Short: "Set the replication factor of files",
+		Long: `Set the replication factor of files; with -R, of all files below directories.
 
-The leader has missing replicas made and surplus ones removed afterwards; see
-dfs fsck.`,
+The cluster adds or removes replicas in the background; 'dfs fsck' shows the progress.`,
 		Example: `  dfs setrep 2 /logs/app.log
   dfs setrep -R 3 /backup`,
 		Args: cobra.MinimumNArgs(2),
 	}
-	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "all files in directories, and in those below them")
+	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "apply to all files below directories")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		replication, err := strconv.Atoi(args[0])
 		if err == nil {
 			err = dfs.CheckReplication(replication)
 		}
-		if err != nil {
-			return arguments.Errorf("%.40q is no number of replicas: 1 to %d are possible; see `dfs setrep --help`", args[0], dfs.MaxReplication)
+		if err != nil || strings.HasPrefix(args[0], "+") { // +1 must not mean one replica
+			return arguments.Errorf("%.40q is not a number of replicas: give 1 to %d, without a sign; see `dfs setrep --help`", args[0], dfs.MaxReplication)
 		}
 		set := setReplication
 		if recursive {

@@ -33,7 +33,7 @@ var prefixLike = regexp.MustCompile(`^([A-Za-z]{1,4}:|[^/:]*:(/|$))`)
 // checkLocal refuses a local path that looks like a mistyped path in the cluster.
 func checkLocal(text string) error {
 	if prefix := prefixLike.FindString(text); prefix != "" {
-		return arguments.Errorf("%s is taken for a local path, but starts with %s; the only prefix is dfs:, and only sync and check have it: write ./%s for a local path", text, strings.TrimSuffix(prefix, "/"), text)
+		return arguments.Errorf("%s is taken for a local path, but starts with %s; the only prefix is dfs:, where a path in the cluster is expected: write ./%s for a local path", text, strings.TrimSuffix(prefix, "/"), text)
 	}
 	return nil
 }

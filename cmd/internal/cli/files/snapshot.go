@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -14,27 +15,27 @@ import (
 )
 
 func snapshotCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("snapshot", "Keep a directory as it is, and come back to it", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r))
+	return verb.Family("snapshot", "Create, compare and restore snapshots of directories", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r))
 }
 
-// snapshotPaths reads DIR NAME..., and returns where each of those snapshots is.
+// snapshotPaths reads DIR NAME..., and returns the path of each snapshot and then that of DIR.
 func snapshotPaths(args []string) (paths []string, err error) {
 	dir, err := arguments.RemotePath(args[0])
 	for _, name := range args[1:] {
 		if bad := dfs.CheckName(name); bad != nil {
-			return nil, arguments.Errorf("%q cannot name a snapshot, which is called like a file, without a slash: %s", name, bad)
+			return nil, arguments.Errorf("%q cannot name a snapshot: %s", name, bad)
 		}
 		paths = append(paths, client.SnapshotPath(dir.String(), name))
 	}
-	return paths, err
+	return append(paths, dir.String()), err
 }
 
 func snapshotCreateCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "create DIR NAME",
-		Short: "Take a snapshot",
-		Long: `Take a snapshot of a directory, at once and whatever its size. It is read under
-DIR/.snapshot/NAME, and takes room only for what changes afterwards.`,
+		Short: "Create a snapshot",
+		Long: `Create a read-only snapshot of a directory, in constant time. It appears under
+DIR/.snapshot/NAME, and uses space only for what changes afterwards.`,
 		Example: `  dfs snapshot create /docs monday
   dfs cat /docs/.snapshot/monday/plan.txt`,
 		Args: cobra.ExactArgs(2),
@@ -51,7 +52,7 @@ DIR/.snapshot/NAME, and takes room only for what changes afterwards.`,
 func snapshotLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls DIR",
-		Short:   "List the snapshots of a directory, the oldest first",
+		Short:   "List the snapshots of a directory, oldest first",
 		Example: `  dfs snapshot ls /docs`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -89,7 +90,7 @@ func snapshotDiffCommand(r *verb.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for d, err := range c.Diff(ctx, paths[0], append(paths, args[0])[1]) {
+		for d, err := range c.Diff(ctx, paths[0], paths[1]) {
 			if err != nil {
 				return err
 			}
@@ -105,32 +106,104 @@ func snapshotDiffCommand(r *verb.Run) *cobra.Command {
 func snapshotRestoreCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore DIR NAME",
-		Short: "Make a directory what it was, or get that at another path",
-		Long: `Make DIR what it was in a snapshot, difference by difference. What was made or changed since
-goes into the trash. With --to, DIR stays, and all of the snapshot appears at once at a new path.`,
-		Example: `  dfs snapshot restore /docs monday
+		Short: "Return a directory to a snapshot, or copy the snapshot elsewhere",
+		Long: `Return DIR to its state in a snapshot. What was created or changed since moves to the
+trash, where it still counts toward quotas. A restore that does not fit is refused, and one
+that fails or is interrupted is rolled back. If the process is killed, run it again.
+
+With --to, DIR stays as it is, and a copy of the snapshot appears atomically at a new path.`,
+		Example: `  dfs snapshot restore --dry-run /docs monday
+  dfs snapshot restore /docs monday
   dfs snapshot restore /docs monday --to /docs-monday`,
 		Args: cobra.ExactArgs(2),
 	}
-	to := command.Flags().String("to", "", "a `PATH` that is free")
+	var dry bool
+	to := singleFlag(command.Flags(), "to", "", "copy the snapshot to this `PATH`, which must not exist")
+	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		paths, err := snapshotPaths(args)
+		switch {
+		case err != nil:
+			return err
+		case *to != "":
+			return restoreTo(ctx, r, c, paths[0], *to, dry)
+		case dry:
+			return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error { return hintQuota(previewRestore(ctx, r, c, dir, args[1])) })
+		}
+		return eachChange(ctx, r, c, args[:1], func(dir string) error { return hintQuota(c.RestoreSnapshot(ctx, dir, args[1])) })
+	})
+	return command
+}
+
+func hintQuota(err error) error {
+	if dfs.CodeOf(err) != dfs.OverQuota {
+		return err
+	}
+	return dfs.Errorf(dfs.OverQuota, "%w ('dfs snapshot diff' lists the changed files, and a new snapshot keeps them without counting)", err)
+}
+
+func restoreTo(ctx context.Context, r *verb.Run, c *client.Client, snapshot, target string, dry bool) error {
+	from, errFrom := arguments.RemotePath(snapshot)
+	to, errTo := arguments.RemotePath(target)
+	if err := cmp.Or(errFrom, errTo); err != nil {
+		return err
+	}
+	if !dry {
+		if err := c.CopyAll(ctx, snapshot, to.String(), client.Placing{}); err != nil {
+			return hintTo(to, err)
+		}
+		return printPath(r, to)
+	}
+	p, err := newPreview(ctx, c)
+	if err == nil {
+		err = p.copy(ctx, from, to, false)
+	}
+	if err != nil {
+		return hintTo(to, err)
+	}
+	return showStep(r, step{Action: "copy", Path: to.String()})
+}
+
+func previewRestore(ctx context.Context, r *verb.Run, c *client.Client, dir dfs.Path, name string) error {
+	steps, errPlan := c.PlanRestore(ctx, dir.String(), name)
+	p, err := newPreview(ctx, c)
+	if err := cmp.Or(errPlan, err); err != nil {
+		return err
+	}
+	var lines []step // printed only if all steps would succeed, since the restore is rolled back otherwise
+	for _, s := range steps {
+		at, err := dfs.ParsePath(s.Path)
 		if err != nil {
 			return err
 		}
-		if command.Flags().Changed("to") {
-			return restoreTo(r, *to, func(to string) error { return c.CopyAll(ctx, paths[0], to, client.Placing{}) })
+		line := step{Action: "copy", Path: s.Path}
+		switch {
+		case s.Trash:
+			if err = p.delete(ctx, at, client.DeleteOptions{Recursive: true}); !s.Copy {
+				line.Action = "delete"
+			}
+		case s.Copy:
+			err = p.demand(dfs.RightAdd, at)
+		default:
+			line.Action, err = "update", p.demand(dfs.RightWrite, at)
 		}
-		return eachChange(ctx, r, c, args[:1], func(dir string) error { return c.RestoreSnapshot(ctx, dir, args[1]) })
-	})
-	return command
+		if lines = append(lines, line); err != nil {
+			return err
+		}
+	}
+	for _, line := range lines {
+		if err := showStep(r, line); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func snapshotRmCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "rm DIR NAME",
 		Aliases: []string{"delete"},
-		Short:   "Delete a snapshot for good",
+		Short:   "Delete a snapshot permanently",
 		Example: `  dfs snapshot rm /docs monday`,
 		Args:    cobra.ExactArgs(2),
 	}

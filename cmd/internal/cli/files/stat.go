@@ -17,16 +17,23 @@ func statCommand(r *verb.Run) *cobra.Command {
 	var chunks bool
 	command := &cobra.Command{
 		Use:   "stat PATH...",
-		Short: "Show what is known of a file or directory",
-		Long:  "Show what is known of a file or directory. With --json, a file comes with its chunks.",
+		Short: "Show the metadata of files and directories",
+		Long:  "Show the metadata of a file, directory or symbolic link. --json includes the chunks of a file.",
 		Example: `  dfs stat /backup/big.bin
   dfs stat --chunks /backup/big.bin`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	command.Flags().BoolVar(&chunks, "chunks", false, "show the chunks and where they lie")
+	command.Flags().BoolVar(&chunks, "chunks", false, "list the chunks and the DataNodes that store them")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
-			return statOne(ctx, r, c, path, chunks)
+		return verb.Each(ctx, r, args, func(arg string) error {
+			return eachPath(ctx, r, c, []string{arg}, func(path dfs.Path) (err error) {
+				if strings.HasSuffix(arg, "/") { // the directory that a link leads to
+					if path, err = realPath(ctx, c, path); err != nil {
+						return err
+					}
+				}
+				return statOne(ctx, r, c, path, chunks)
+			})
 		})
 	})
 	return command

@@ -3,10 +3,12 @@ package files
 import (
 	"cmp"
 	"context"
-	"errors"
+	"fmt"
 	"iter"
+	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,26 +20,83 @@ import (
 )
 
 func trashCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("trash", "See, restore and empty what rm has deleted", trashLsCommand(r), trashRestoreCommand(r), trashEmptyCommand(r))
+	return verb.Family("trash", "List, restore and purge deleted files", trashLsCommand(r), trashRestoreCommand(r), trashEmptyCommand(r))
 }
 
 func allFlag(command *cobra.Command) *bool {
-	return command.Flags().Bool("all", false, "also what other keys have deleted; for admins")
+	return command.Flags().Bool("all", false, "include what other keys deleted; needs the admin grant")
 }
 
-// trashAt lists the trash at and below a path. It also returns the path as the trash has it:
-// rmCommand has followed the links on the way.
-func trashAt(ctx context.Context, c *client.Client, arg string, all bool) (items []client.Trashed, real string, err error) {
+// trashAt lists the trash at and below a path. It also returns the path as the trash records it,
+// with the links in its parent directories resolved.
+func trashAt(ctx context.Context, c *client.Client, named dfs.Path, all bool) (items []client.Trashed, real dfs.Path, err error) {
+	real = named
+	if dir, err := c.RealPath(ctx, named.Parent().String()); err == nil { // otherwise the listing reports the error
+		if real, err = dfs.ParsePath(path.Join(dir, named.Name())); err != nil {
+			return nil, real, err
+		}
+	}
+	items, err = collect(c.Trash(ctx, real.String(), all))
+	return items, real, err
+}
+
+// trashed is an item that an argument selects.
+type trashed struct {
+	client.Trashed
+	named bool // the argument means this path, and not a directory above it
+}
+
+// selectTrash returns the items at and below the paths that an argument stands for, oldest first.
+// It is expand for the trash: a component is a name if something in the trash or in the namespace
+// has exactly that name.
+func selectTrash(ctx context.Context, r *verb.Run, c *client.Client, arg string, all bool) (selected []trashed, err error) {
 	named, err := arguments.RemotePath(arg)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
-	real = named.String()
-	if dir, err := c.RealPath(ctx, named.Parent().String()); err == nil { // else the listing tells what is wrong
-		real = path.Join(dir, named.Name())
+	rule, components := ruleOf(r), named.Names()
+	literal, err := literalDepth(ctx, c, named, rule)
+	if err != nil {
+		return nil, err
 	}
-	items, err = collect(c.Trash(ctx, real, all))
-	return items, real, err
+	start := named
+	for range len(components) - literal {
+		start = start.Parent()
+	}
+	if start != named { // a directory that the pattern goes through
+		if start, err = realPath(ctx, c, start); err != nil {
+			return nil, err
+		}
+	}
+	items, start, err := trashAt(ctx, c, start, all)
+	if err != nil {
+		return nil, err
+	}
+	depth, expanded := len(start.Names()), false
+	for _, component := range components[literal:] {
+		nameOf := func(item client.Trashed) string {
+			if names := strings.Split(item.Path, "/")[1:]; depth < len(names) {
+				return names[depth]
+			}
+			return ""
+		}
+		matches := func(name string) bool { return name == component }
+		if rule(component) && (expanded || !slices.ContainsFunc(items, func(item client.Trashed) bool { return matches(nameOf(item)) })) {
+			if matches, err = compileComponent(component); err != nil {
+				return nil, err
+			}
+			expanded = true
+		}
+		items = slices.DeleteFunc(items, func(item client.Trashed) bool { return nameOf(item) == "" || !matches(nameOf(item)) })
+		depth++
+	}
+	for _, item := range items {
+		exact := strings.Count(item.Path, "/") == depth
+		if !exact || !strings.HasSuffix(arg, "/") || item.Type == client.TypeDirectory {
+			selected = append(selected, trashed{item, exact})
+		}
+	}
+	return selected, nil
 }
 
 func collect[T any](items iter.Seq2[T, error]) ([]T, error) {
@@ -53,19 +112,20 @@ func collect[T any](items iter.Seq2[T, error]) ([]T, error) {
 
 func trashLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
-		Use:     "ls [PATH]",
-		Short:   "List what you have deleted at and below a path",
-		Example: `  dfs trash ls`,
-		Args:    cobra.MaximumNArgs(1),
+		Use:   "ls [PATH]",
+		Short: "List what you deleted at and below a path",
+		Example: `  dfs trash ls
+  dfs trash ls '/photos/*.tmp'`,
+		Args: cobra.MaximumNArgs(1),
 	}
 	all := allFlag(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		items, _, err := trashAt(ctx, c, orRoot(args)[0], *all)
+		items, err := selectTrash(ctx, r, c, orRoot(args)[0], *all)
 		if err != nil {
 			return err
 		}
 		if r.JSON {
-			return r.PrintJSON(map[string]any{"items": items})
+			return r.PrintJSON(map[string]any{"items": append([]trashed{}, items...)})
 		}
 		t := display.NewTable(r.Stdout)
 		for i, item := range items {
@@ -82,45 +142,62 @@ func trashLsCommand(r *verb.Run) *cobra.Command {
 func trashRestoreCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore PATH...",
-		Short: "Bring back what was deleted",
-		Long: `Bring back what was deleted at PATH: the last of it, unless --id names another. Nothing that
-exists is replaced. What went with its directory comes back with that.`,
+		Short: "Restore deleted files and directories",
+		Long: `Restore what was deleted at PATH, or at each path that matches a pattern: the most recent
+item, unless --id selects another. Nothing is overwritten. A file that was deleted with
+its directory is restored with that directory.`,
 		Example: `  dfs trash restore /logs
+  dfs trash restore '/photos/*.tmp'
   dfs trash restore /a.txt --to /a.old.txt`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	all := allFlag(command)
-	to := command.Flags().String("to", "", "bring it to this `PATH`")
-	id := command.Flags().String("id", "", "the `ID` from 'dfs trash ls'")
+	to := singleFlag(command.Flags(), "to", "", "restore to this `PATH`, or into it if it is a directory")
+	id := singleFlag(command.Flags(), "id", "", "the `ID` from 'dfs trash ls'")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return verb.Each(ctx, r, args, func(arg string) error {
-			items, real, err := trashAt(ctx, c, arg, *all)
+		newest := make(map[string]string) // IDs by path
+		notFound := verb.Each(ctx, r, args, func(arg string) error {
+			items, err := selectTrash(ctx, r, c, arg, *all)
+			items = slices.DeleteFunc(items, func(item trashed) bool { return !item.named || cmp.Or(*id, item.ID) != item.ID })
+			if err == nil && len(items) == 0 {
+				return dfs.Errorf(dfs.NotFound, "%s is not in your trash; 'dfs trash ls' shows what is, and what was deleted with a directory is restored with it", arg)
+			}
+			for _, item := range items {
+				newest[item.Path] = item.ID
+			}
+			return err
+		})
+		paths := slices.Sorted(maps.Keys(newest)) // a directory before what was deleted from it earlier
+		var place remotePlace
+		if *to != "" && len(paths) > 0 {
+			var err error
+			if place, err = destination(ctx, c, *to, len(args) > 1 || len(paths) > 1); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(verb.Each(ctx, r, paths, func(from string) error {
+			target, err := dfs.ParsePath(from)
+			if err == nil && *to != "" {
+				target, err = place.of(from)
+			}
 			if err != nil {
 				return err
 			}
-			for _, item := range slices.Backward(items) {
-				if item.Path == real && cmp.Or(*id, item.ID) == item.ID {
-					return restoreTo(r, cmp.Or(*to, item.Path), func(to string) error { return c.Restore(ctx, item.ID, to) })
-				}
+			if err := c.Restore(ctx, newest[from], target.String()); err != nil {
+				return hintTo(target, err)
 			}
-			return dfs.Errorf(dfs.NotFound, "%s is not in your trash by itself; 'dfs trash ls' shows what is", arg)
-		})
+			return printPath(r, target)
+		}), notFound)
 	})
 	return command
 }
 
-func restoreTo(r *verb.Run, text string, restore func(to string) error) error {
-	to, err := arguments.RemotePath(text)
-	if err != nil {
+// hintTo names the flag that helps when the target of a restore exists.
+func hintTo(target dfs.Path, err error) error {
+	if dfs.CodeOf(err) != dfs.Exists {
 		return err
 	}
-	if err = restore(to.String()); errors.Is(err, client.ErrExists) {
-		return dfs.Errorf(dfs.Exists, "%s exists; move it away, or name another path with --to", to)
-	}
-	if err != nil {
-		return err
-	}
-	return printPath(r, to)
+	return dfs.Errorf(dfs.Exists, "%s exists; move it away, or name another path with --to", target)
 }
 
 func trashEmptyCommand(r *verb.Run) *cobra.Command {
@@ -128,7 +205,7 @@ func trashEmptyCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "empty [PATH]",
 		Aliases: []string{"expunge"},
-		Short:   "Delete for good what you have deleted at and below a path",
+		Short:   "Permanently delete what you deleted at and below a path",
 		Example: `  dfs trash empty
   dfs trash empty --dry-run /logs`,
 		Args: cobra.MaximumNArgs(1),
@@ -136,19 +213,30 @@ func trashEmptyCommand(r *verb.Run) *cobra.Command {
 	all := allFlag(command)
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		items, _, err := trashAt(ctx, c, orRoot(args)[0], *all)
+		items, err := selectTrash(ctx, r, c, orRoot(args)[0], true) // only an admin gets those of other keys
 		if err != nil {
 			return err
 		}
-		var ids []string
-		for _, item := range items {
-			if !dry {
-				ids = append(ids, item.ID)
-			} else if err := showStep(r, step{Action: "delete", Path: item.Path}); err != nil {
+		if everybody := len(items); !*all {
+			if items, err = selectTrash(ctx, r, c, orRoot(args)[0], false); err != nil {
 				return err
 			}
+			if len(items) < everybody {
+				r.Notice(fmt.Sprintf("what other keys deleted stays in the trash (%d items); --all includes it", everybody-len(items)))
+			}
 		}
-		if err := c.EmptyTrash(ctx, ids...); err != nil || !r.JSON {
+		var ids []string
+		for _, item := range items {
+			if ids = append(ids, item.ID); dry {
+				if err := showStep(r, step{Action: "delete", Path: item.Path}); err != nil {
+					return err
+				}
+			}
+		}
+		if !dry {
+			err = c.EmptyTrash(ctx, ids...)
+		}
+		if err != nil || !r.JSON {
 			return err
 		}
 		return r.PrintLine(map[string]int{"deleted": len(ids)})

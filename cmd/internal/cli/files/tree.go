@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -15,26 +16,30 @@ import (
 func treeCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "tree [PATH...]",
-		Short:   "Draw directories with all that is in them",
+		Short:   "Print directories as a tree",
 		Example: `  dfs tree -L 2 /projects`,
 	}
-	depth := command.Flags().UintP("level", "L", 0, "only so many levels (default: all)")
+	var depth count
+	command.Flags().VarP(&depth, "level", "L", "descend at most `N` levels (default: all)")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if command.Flags().Changed("level") && depth == 0 {
+			return arguments.Errorf("--level must be 1 or more; leave it out for all levels")
+		}
 		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
-			top, err := c.Stat(ctx, path.String())
+			top, err := statOrLink(ctx, c, path)
 			if err != nil {
 				return err
 			}
 			if err := r.Show(top, "%s", display.Quoted(path.String())); err != nil || !top.IsDir() {
 				return err
 			}
-			return drawTree(ctx, r, c, top.Path, "", cmp.Or(*depth, dfs.MaxPathDepth))
+			return drawTree(ctx, r, c, top.Path, "", cmp.Or(depth, dfs.MaxPathDepth))
 		})
 	})
 	return command
 }
 
-func drawTree(ctx context.Context, r *verb.Run, c *client.Client, dir, indent string, depth uint) error {
+func drawTree(ctx context.Context, r *verb.Run, c *client.Client, dir, indent string, depth count) error {
 	paint := painter(r)
 	var held *client.Entry // until it is known whether it is the last
 	draw := func(branch, below string) error {

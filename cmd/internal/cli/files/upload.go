@@ -177,9 +177,6 @@ type remotePlace struct {
 
 // destination finds out what a DST means. Several sources need a directory.
 func destination(ctx context.Context, c *client.Client, text string, several bool) (remotePlace, error) {
-	if rest, ok := strings.CutPrefix(text, remotePrefix); ok {
-		return remotePlace{}, arguments.Errorf("only sync and check take the prefix dfs:; write %s, or /%s if that is its name", cmp.Or(rest, "/"), text)
-	}
 	path, err := arguments.RemotePath(text)
 	if err != nil {
 		return remotePlace{}, err

@@ -19,7 +19,7 @@ import (
 // sizeFlag adds -h, and returns what writes a size by it.
 func sizeFlag(command *cobra.Command) func(int64) string {
 	command.Flags().Bool("help", false, "help for "+command.Name()) // without its -h
-	human := command.Flags().BoolP("human-readable", "h", false, "sizes like 4.0 MiB")
+	human := command.Flags().BoolP("human-readable", "h", false, "print sizes like 4.0 MiB")
 	return func(bytes int64) string {
 		if *human {
 			return display.Size(bytes)
@@ -32,61 +32,84 @@ func duCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "du [PATH...]",
 		Aliases: []string{"count"},
-		Short:   "Tell how much lies in directories",
-		Long: `Print bytes, bytes with all replicas, files and the path: of each thing in a directory,
-and last of all of it. That takes no longer for a large one. Copies count in full; the
-trash, and what only snapshots hold, do not count.`,
+		Short:   "Show the space that directories use",
+		Long: `Print bytes, bytes including replicas, number of files and path for each entry of a
+directory, and then its total. The NameNode keeps totals, so large directories take no
+longer. Copies count in full. The trash and data that only snapshots hold do not count.`,
 		Example: `  dfs du -h /home
   dfs du -s --json /home/alice`,
 	}
 	size := sizeFlag(command)
-	summary := command.Flags().BoolP("summarize", "s", false, "only the total")
+	summary := command.Flags().BoolP("summarize", "s", false, "print only the total")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		line := func(u client.Usage) error {
+		line := func(_ client.Entry, u client.Usage) error {
 			return r.Show(u, "%s\t%s\t%d\t%s", size(u.Bytes), size(u.Raw), u.Files, display.Quoted(u.Path))
 		}
 		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
-			top, err := c.Stat(ctx, path.String())
+			top, err := statOrLink(ctx, c, path)
 			if err != nil {
 				return err
 			}
-			return usages(ctx, c, top, !*summary, line)
+			if top.IsDir() && !*summary {
+				if err := usageOfParts(ctx, c, top, line); err != nil {
+					return err
+				}
+			}
+			total, err := usageOf(ctx, c, top)
+			if err != nil {
+				return err
+			}
+			return line(top, total)
 		})
 	})
 	return command
 }
 
-// usages tells that of an entry, and with parts first that of each thing in it.
-func usages(ctx context.Context, c *client.Client, e client.Entry, parts bool, tell func(client.Usage) error) error {
+// usageOf returns the usage of an entry. For a directory above the caller's grants, that is the
+// sum of what they cover.
+func usageOf(ctx context.Context, c *client.Client, e client.Entry) (client.Usage, error) {
 	if !e.IsDir() {
-		return tell(client.Usage{Path: e.Path, Amount: client.Amount{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1}})
+		return client.Usage{Path: e.Path, Amount: client.Amount{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1}}, nil
 	}
-	if parts {
-		for part, err := range c.List(ctx, e.Path) {
-			if err != nil {
-				return err
-			}
-			if err := unlessMissing(usages(ctx, c, part, false, tell)); err != nil {
-				return err
-			}
+	if usage, err := c.Usage(ctx, e.Path); !dfs.Hidden(err) {
+		return usage, err
+	}
+	var sum dfs.Usage
+	err := usageOfParts(ctx, c, e, func(part client.Entry, u client.Usage) error {
+		if sum = sum.Plus(dfs.Usage(u.Amount)); part.IsDir() {
+			sum.Directories++
+		}
+		return nil
+	})
+	return client.Usage{Path: e.Path, Amount: client.Amount(sum)}, err
+}
+
+// usageOfParts calls visit for each entry of a directory that still exists when its turn comes.
+func usageOfParts(ctx context.Context, c *client.Client, dir client.Entry, visit func(client.Entry, client.Usage) error) error {
+	for part, err := range c.List(ctx, dir.Path) {
+		if err != nil {
+			return err
+		}
+		usage, err := usageOf(ctx, c, part)
+		if err == nil {
+			err = visit(part, usage)
+		}
+		if unlessMissing(err) != nil {
+			return err
 		}
 	}
-	usage, err := c.Usage(ctx, e.Path)
-	if err != nil {
-		return err
-	}
-	return tell(usage)
+	return nil
 }
 
 func dfCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "df",
-		Short: "Tell how much room the cluster has",
-		Long: `Tell how much room the DataNodes have together. USABLE is how many bytes of files still
+		Short: "Show the capacity and free space of the cluster",
+		Long: `Show the capacity of all DataNodes together. USABLE is how many bytes of files still
 fit, with as many COPIES as the stored files have on average. FULLNESS is near_full
 from 85 %, and full when no chunk of 4 MiB fits. PER DAY is how the used bytes have
 grown over the last week, and FULL when they reach the limit at that pace.
-It needs the grant metrics; 'dfs quota show' needs none.`,
+It needs the metrics grant; 'dfs quota show' needs none.`,
 		Example: `  dfs df -h`,
 		Args:    cobra.NoArgs,
 	}
@@ -97,7 +120,7 @@ It needs the grant metrics; 'dfs quota show' needs none.`,
 			return err
 		}
 		if status.Leader == "" {
-			r.Notice("nobody leads, so this is what " + status.AnsweredBy + " knows, and may be old")
+			r.Notice("there is no leader, so these figures are from " + status.AnsweredBy + " and may be stale")
 		}
 		space := &status.Capacity
 		if r.JSON {

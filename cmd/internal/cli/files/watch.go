@@ -1,7 +1,9 @@
 package files
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,40 +12,55 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func watchCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "watch [PATH]",
 		Short: "Print changes as they happen",
-		Long: `Print the changes at and below PATH as they happen, each once and in order, also when
-the leader changes. A line has the index of the event, its type (create, modify, rename,
-delete, mkdir, attributes) and its path. --since goes on behind an index, as long as
-that is among the last 65,536 events of the cluster.`,
+		Long: `Print the changes at and below PATH as they happen, each once and in order, even across
+leader changes. A line has the index of the event, its type (create, modify, rename, delete,
+mkdir, attributes) and its path. --since resumes after an index that is among the last
+65,536 events of the cluster. PATH need not exist yet, and is not a pattern.`,
 		Example: `  dfs watch /inbox
   dfs watch --json --since 1041 /inbox`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	since := command.Flags().Uint64("since", 0, "go on behind the event with this `INDEX` (default: from now on)")
-	count := command.Flags().Uint64("count", 0, "end after so many events (default: at Ctrl-C)")
+	var since, limit count
+	f := command.Flags()
+	f.Var(&since, "since", "resume after the event with this `INDEX` (default: from now)")
+	f.Var(&limit, "count", "exit after `N` events (default: when interrupted)")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if f.Changed("count") && limit == 0 {
+			return arguments.Errorf("--count must be 1 or more; leave it out to watch until interrupted")
+		}
 		path, err := arguments.RemotePath(orRoot(args)[0])
 		if err != nil {
 			return err
 		}
-		real, err := c.RealPath(ctx, path.String())
-		if err == nil && !command.Flags().Changed("since") {
-			*since, err = c.LastEvent(ctx, real)
+		if literal, err := literalDepth(ctx, c, path, ruleOf(r)); err != nil || literal < len(path.Names()) {
+			return cmp.Or(err, arguments.Errorf("watch takes no pattern; name the directory, or add --no-glob if %s is a name", path))
 		}
+		real, err := c.RealPath(ctx, path.String())
 		if err != nil {
 			return err
 		}
-		seen := uint64(0)
-		for e, err := range c.Watch(ctx, real, *since) {
+		index, err := c.LastEvent(ctx, real)
+		if errors.Is(err, client.ErrNotFound) { // the path need not exist, so it is a grant that is missing
+			return dfs.Errorf(dfs.NotFound, "%w; watch a path that your key can read, as 'dfs whoami' lists them", err)
+		} else if err != nil {
+			return err
+		}
+		if f.Changed("since") {
+			index = uint64(since)
+		}
+		seen := count(0)
+		for e, err := range c.Watch(ctx, real, index) {
 			if err == nil {
 				err = r.Show(e, "%d %s %s", e.Index, e.Type, strings.TrimSuffix(display.Quoted(e.Path)+" -> "+display.Quoted(e.To), " -> "))
 			}
-			if seen++; err != nil || seen == *count {
+			if seen++; err != nil || seen == limit {
 				return untilInterrupted(ctx, err)
 			}
 		}
@@ -52,7 +69,7 @@ that is among the last 65,536 events of the cluster.`,
 	return command
 }
 
-// untilInterrupted is for verbs whose usual end is Ctrl-C.
+// untilInterrupted is for subcommands whose usual end is Ctrl-C.
 func untilInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil

@@ -67,7 +67,13 @@ func (r *Run) Complain(err error) {
 	if r.Verbose && dfs.CodeOf(err) != "" {
 		code = fmt.Sprintf(" (%s)", display.Line(string(dfs.CodeOf(err))))
 	}
-	r.printError(plainTime(display.Sentence(err.Error())) + code)
+	r.printError(fullAdvice(plainTime(display.Sentence(err.Error()))) + code)
+}
+
+// fullAdvice completes the advice on a full quota. A NameNode cannot reword it, because its
+// refusals are part of the replicated state.
+func fullAdvice(text string) string {
+	return strings.Replace(text, "so try 'dfs trash empty'", "so run 'dfs trash empty' on that directory (what other keys deleted takes an admin, with --all)", 1)
 }
 
 // plainTime replaces what Go says of a context that has ended, and what nobody

@@ -28,6 +28,8 @@ type Run struct {
 	Quiet      bool
 	Verbose    bool
 	Timeout    time.Duration
+	Glob       bool
+	NoGlob     bool
 
 	namesGiven func() bool // by the flag
 	printing   sync.Mutex  // held while a line goes to stderr: notices come from elsewhere
@@ -44,6 +46,8 @@ func (r *Run) AddFlags(root *cobra.Command) {
 	flags.DurationVar(&r.Timeout, "timeout", defaultTimeout, "limit for one metadata request with its retries; does not apply to transfers")
 	flags.BoolVarP(&r.Quiet, "quiet", "q", false, "hide progress and notices; errors are still printed")
 	flags.BoolVarP(&r.Verbose, "verbose", "v", false, "also print the trace ID, error codes, and retries with their causes")
+	flags.BoolVar(&r.Glob, "glob", false, "make ? and [...] wildcards in remote paths also where there is no *")
+	flags.BoolVar(&r.NoGlob, "no-glob", false, "take remote paths literally, even those with a *; overrides --glob")
 }
 
 // Execute runs the verb that args name, and returns the exit code.

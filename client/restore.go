@@ -1,0 +1,235 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// RestoreStep is what RestoreSnapshot does at one path. With neither Trash nor Copy, it resets
+// the attributes of a directory.
+type RestoreStep struct {
+	Path  string
+	Trash bool // what is at Path moves to the trash
+	Copy  bool // the snapshot's file or directory is copied to Path
+
+	source        string    // in the snapshot
+	size          dfs.Usage // of the copy
+	inode         uint64    // at Path before the restore
+	before, after Attributes
+}
+
+// rank orders the steps. A replacement needs every right that the others need, so a restore
+// that lacks one fails at its first step. What has no replacement is removed last.
+func (s *RestoreStep) rank() int {
+	switch {
+	case s.Trash && s.Copy:
+		return 0
+	case s.Trash:
+		return 2
+	}
+	return 1
+}
+
+// PlanRestore returns the steps that RestoreSnapshot would take, and changes nothing.
+// Errors: ErrOverQuota when the restored files and the trash together would exceed a quota.
+func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreStep, error) {
+	if err := dfs.CheckName(name); err != nil {
+		return nil, outcome(dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot: %w", name, err))
+	}
+	now, err := c.Stat(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	snapshot := SnapshotPath(now.Path, name)
+	old, err := c.Stat(ctx, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	var steps []RestoreStep
+	if old.Attributes != now.Attributes {
+		steps = append(steps, RestoreStep{Path: now.Path, before: now.Attributes, after: old.Attributes})
+	}
+	index := make(map[string]int) // a file and a directory of one name are two differences, and one step
+	subtree, last := "/", 0       // the key of the last directory that is copied or removed whole, and its step
+	for d, err := range c.diff(ctx, snapshot, now.Path) {
+		if err != nil {
+			return nil, err
+		}
+		if !strings.HasPrefix(d.Key, subtree) {
+			at := path.Join(now.Path, d.Key)
+			if d.Type == EventAttributes && d.now.IsDir() {
+				steps = append(steps, RestoreStep{Path: at, before: d.now.Attributes, after: d.old.Attributes})
+				continue
+			}
+			if _, seen := index[at]; !seen {
+				index[at], steps = len(steps), append(steps, RestoreStep{Path: at, source: path.Join(snapshot, d.Key)})
+			}
+			if last = index[at]; strings.HasSuffix(d.Key, "/") {
+				subtree = d.Key
+			}
+			if d.Type != EventDelete {
+				steps[last].Trash, steps[last].inode = true, d.now.Inode
+			}
+		}
+		if d.Type != EventCreate {
+			steps[last].Copy, steps[last].size = true, steps[last].size.Plus(d.old.usage())
+		}
+	}
+	slices.SortStableFunc(steps, func(a, b RestoreStep) int { return a.rank() - b.rank() })
+	if err := c.checkRestoreFits(ctx, steps); err != nil {
+		return nil, err
+	}
+	return steps, nil
+}
+
+// checkRestoreFits checks the quotas that the caller can read. The trash counts toward a quota,
+// so no step frees anything.
+func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) error {
+	growth := make(map[string]dfs.Usage)
+	for _, step := range steps {
+		for dir := step.Path; step.Copy && dir != "/"; {
+			dir = path.Dir(dir)
+			growth[dir] = growth[dir].Plus(step.size)
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(growth)) {
+		u, err := c.Usage(ctx, dir)
+		if err != nil && !dfs.Hidden(err) {
+			return err
+		}
+		if unit, limit, needed := dfs.Quota(u.Quota).Exceeded(dfs.Usage(u.Amount).Plus(dfs.Usage(u.Trash)), growth[dir]); unit != "" {
+			return outcome(dfs.Errorf(dfs.OverQuota, "nothing was restored: the quota of %s is %d %s, and the restore needs %d, because what it replaces moves to the trash, which counts; "+
+				"ask for a larger quota, or first delete permanently the changed files and the trash there", dir, limit, unit, needed))
+		}
+	}
+	return nil
+}
+
+// RestoreSnapshot returns a directory to its state in one of its snapshots. What was created or
+// changed since moves to the trash, and the rest is left alone.
+//
+// It takes the steps of PlanRestore one by one, and other clients see each. When a step fails or
+// ctx ends, it rolls back the earlier steps. If that fails too, the error says so, and calling it
+// again completes the restore. For an atomic copy at another path, use CopyAll.
+func (c *Client) RestoreSnapshot(ctx context.Context, dir, name string) error {
+	steps, err := c.PlanRestore(ctx, dir, name)
+	if err != nil {
+		return err
+	}
+	steady := context.WithoutCancel(ctx) // a canceled request could still take effect after the rollback
+	for i := range steps {
+		begun := steps[:i]
+		if ctx.Err() != nil {
+			err = dfs.Errorf(dfs.Unavailable, "%w", ctx.Err())
+		} else {
+			begun, err = steps[:i+1], c.restore(steady, &steps[i])
+		}
+		if err == nil {
+			continue
+		}
+		if failed := c.rollBack(steady, dir, begun); failed != nil {
+			return outcome(dfs.Errorf(dfs.CodeOf(err), "%s is partly restored, and what was replaced is in the trash; restore it again to finish: %w; the rollback failed: %s", dir, err, failed))
+		}
+		return outcome(dfs.Errorf(dfs.CodeOf(err), "the restore was rolled back, and %s is unchanged: %w", dir, err))
+	}
+	return nil
+}
+
+func (c *Client) restore(ctx context.Context, step *RestoreStep) error {
+	if !step.Trash && !step.Copy {
+		return c.replaceAttributes(ctx, step.Path, step.after)
+	}
+	if step.Trash {
+		err := c.Delete(ctx, step.Path, DeleteOptions{Recursive: true})
+		if errors.Is(err, ErrNotFound) {
+			step.Trash = false // another client has removed it, so a rollback has nothing to bring back
+		} else if err != nil {
+			return err
+		}
+	}
+	if !step.Copy {
+		return nil
+	}
+	return c.CopyAll(ctx, step.source, step.Path, Placing{})
+}
+
+// rollBack undoes steps, of which the last may have taken effect in part or not at all.
+func (c *Client) rollBack(ctx context.Context, dir string, steps []RestoreStep) error {
+	dir, err := c.RealPath(ctx, dir)
+	if err != nil {
+		return err
+	}
+	newest := make(map[string]string) // trash IDs by path
+	for item, err := range c.Trash(ctx, dir, false) {
+		if err != nil {
+			return err
+		}
+		newest[item.Path] = item.ID
+	}
+	var conflict error
+	for _, step := range slices.Backward(steps) {
+		switch err := c.undo(ctx, step, newest[step.Path]); {
+		case errors.Is(err, ErrConflict), errors.Is(err, ErrExists): // concerns this path only
+			conflict = cmp.Or(conflict, err)
+		case err != nil:
+			return err
+		}
+	}
+	return conflict
+}
+
+func (c *Client) undo(ctx context.Context, step RestoreStep, trashID string) error {
+	if !step.Trash && !step.Copy {
+		if step.source != "" { // a removal that found nothing
+			return nil
+		}
+		return c.replaceAttributes(ctx, step.Path, step.before)
+	}
+	switch now, err := c.Lstat(ctx, step.Path); {
+	case errors.Is(err, ErrNotFound):
+	case err != nil || now.Inode == step.inode:
+		return err
+	case step.Copy:
+		if err := c.removeCopy(ctx, step.source, now); err != nil {
+			return err
+		}
+	}
+	if !step.Trash {
+		return nil
+	}
+	return c.Restore(ctx, trashID, step.Path)
+}
+
+// removeCopy deletes a copy permanently, unless it has something that its source lacks.
+func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) error {
+	changed := outcome(dfs.Errorf(dfs.Conflict, "another client has written to %s", copied.Path))
+	original, err := c.Lstat(ctx, source)
+	if err != nil {
+		return err
+	}
+	if d, err := c.compare(ctx, original, copied); err != nil || d.Type != "" || original.Type != copied.Type {
+		return cmp.Or(err, changed)
+	}
+	if !copied.IsDir() {
+		return c.Delete(ctx, copied.Path, DeleteOptions{Permanent: true, If: Condition{Version: copied.Version}})
+	}
+	for _, err := range c.Diff(ctx, source, copied.Path) {
+		return cmp.Or(err, changed)
+	}
+	return c.RemoveAll(ctx, copied.Path)
+}
+
+func (c *Client) replaceAttributes(ctx context.Context, name string, with Attributes) error {
+	now, err := c.Lstat(ctx, name)
+	if err != nil || now.Attributes == with {
+		return err
+	}
+	return c.SetAttributes(ctx, name, AttributeChange{Set: with, Remove: slices.Collect(maps.Keys(maps.Collect(now.Attributes.All())))})
+}

@@ -1,0 +1,205 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// globRule tells whether one component of a path may be a pattern.
+type globRule func(component string) bool
+
+// starred is the default rule. Names such as "r[1].txt" and "why?.mp3" are common, and must not
+// come to mean other files once they are deleted; so it takes a *, or an escaped wildcard.
+func starred(component string) bool {
+	return strings.Contains(component, "*") || strings.Contains(component, `\[`) || strings.Contains(component, `\?`)
+}
+
+// anyWildcard is the rule of --glob.
+func anyWildcard(component string) bool { return strings.ContainsAny(component, "*?[") }
+
+func ruleOf(r *verb.Run) globRule {
+	switch {
+	case r.NoGlob:
+		return func(string) bool { return false }
+	case r.Glob:
+		return anyWildcard
+	}
+	return starred
+}
+
+func (rule globRule) appliesTo(p dfs.Path) bool { return slices.ContainsFunc(p.Names(), rule) }
+
+// compileComponent returns the test for names. As in the shell, a leading dot must be spelled out.
+func compileComponent(component string) (func(name string) bool, error) {
+	pattern, err := compileWildcard(component, false)
+	if err != nil {
+		return nil, arguments.Errorf("%s is not a valid pattern: %s, or add --no-glob if it is a name", component, err)
+	}
+	dotted := strings.HasPrefix(component, ".") || strings.HasPrefix(component, `\.`)
+	return func(name string) bool { return (dotted || name[0] != '.') && pattern.MatchString(name) }, nil
+}
+
+// literalDepth returns how many leading components of a path are names: because the rule says
+// so, or because something has exactly that name.
+func literalDepth(ctx context.Context, c *client.Client, named dfs.Path, rule globRule) (int, error) {
+	names := named.Names()
+	for i, name := range names {
+		if !rule(name) {
+			continue
+		}
+		if _, err := c.Lstat(ctx, "/"+path.Join(names[:i+1]...)); missing(err) || dfs.Hidden(err) {
+			return i, nil
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	return len(names), nil
+}
+
+// glob returns the existing paths that match a pattern whose first components are names.
+func glob(ctx context.Context, c *client.Client, pattern dfs.Path, literal int, rule globRule) ([]dfs.Path, error) {
+	found := []dfs.Path{dfs.Root}
+	for i, component := range pattern.Names() {
+		var matches func(string) bool
+		var err error
+		if i >= literal && rule(component) {
+			if matches, err = compileComponent(component); err != nil {
+				return nil, err
+			}
+		}
+		var below []dfs.Path
+		for _, dir := range found {
+			names, err := []string{component}, error(nil)
+			if matches != nil {
+				names, err = matchingNames(ctx, c, dir, matches)
+			} else if i > literal {
+				_, err = c.Lstat(ctx, path.Join(dir.String(), component))
+			}
+			if missing(err) || i > literal && (dfs.Hidden(err) || errors.Is(err, client.ErrInvalid)) { // the last: a loop of links
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			for _, name := range names {
+				child, err := dir.Join(name)
+				if err != nil {
+					return nil, err
+				}
+				below = append(below, child)
+			}
+		}
+		found = below
+	}
+	return found, nil
+}
+
+func matchingNames(ctx context.Context, c *client.Client, dir dfs.Path, matches func(string) bool) (names []string, err error) {
+	for entry, err := range c.List(ctx, dir.String()) {
+		if err != nil {
+			return nil, err
+		}
+		if matches(entry.Name) {
+			names = append(names, entry.Name)
+		}
+	}
+	return names, nil
+}
+
+// expand returns the paths that an argument stands for: the matches of a pattern, or else the
+// path itself, which need not exist. An argument with a trailing slash means only directories.
+func expand(ctx context.Context, r *verb.Run, c *client.Client, arg string) (paths []dfs.Path, isPattern bool, err error) {
+	named, err := arguments.RemotePath(arg)
+	if err != nil {
+		return nil, false, err
+	}
+	literal, err := literalDepth(ctx, c, named, ruleOf(r))
+	if err != nil {
+		return nil, false, err
+	}
+	if literal == len(named.Names()) {
+		suggestGlob(ctx, r, c, named)
+		if strings.HasSuffix(arg, "/") && !named.IsRoot() {
+			err = requireDirectory(ctx, c, named)
+		}
+		return []dfs.Path{named}, false, err
+	}
+	matches, err := glob(ctx, c, named, literal, ruleOf(r))
+	if err != nil {
+		return nil, true, err
+	}
+	for _, match := range matches {
+		if strings.HasSuffix(arg, "/") {
+			if entry, err := c.Lstat(ctx, match.String()); unlessMissing(err) != nil {
+				return nil, true, err
+			} else if !entry.IsDir() {
+				continue
+			}
+		}
+		paths = append(paths, match)
+	}
+	switch {
+	case len(paths) > 0:
+		return paths, true, nil
+	case strings.Contains(arg, "{"):
+		return nil, true, dfs.Errorf(dfs.NotFound, "nothing matches %s; braces are not expanded, so give one pattern for each alternative", named)
+	}
+	suggestGlob(ctx, r, c, named)
+	return nil, true, dfs.Errorf(dfs.NotFound, "nothing matches %s; add --no-glob if it is a name", named)
+}
+
+// suggestGlob prints a notice if a path finds nothing, and would with --glob. It is only a hint,
+// so the subcommand itself reports what fails.
+func suggestGlob(ctx context.Context, r *verb.Run, c *client.Client, named dfs.Path) {
+	if r.Glob || r.NoGlob || !slices.ContainsFunc(named.Names(), func(name string) bool { return anyWildcard(name) && !starred(name) }) {
+		return
+	}
+	literal, err := literalDepth(ctx, c, named, anyWildcard)
+	if err != nil || literal == len(named.Names()) {
+		return
+	}
+	if matches, _ := glob(ctx, c, named, literal, anyWildcard); len(matches) > 0 {
+		r.Notice("in " + named.String() + ", ? and [ are part of a name; --glob makes them wildcards, which match " + matches[0].String())
+	}
+}
+
+func requireDirectory(ctx context.Context, c *client.Client, p dfs.Path) error {
+	entry, err := c.Stat(ctx, p.String())
+	if err == nil && !entry.IsDir() {
+		return dfs.Errorf(dfs.NotDirectory, "%s is not a directory; leave out the trailing slash", p)
+	}
+	return err
+}
+
+// expandAll expands the sources of a subcommand before anything is done. A name stays as it was
+// typed, and a trailing "/." stays on every match.
+func expandAll(ctx context.Context, r *verb.Run, c *client.Client, args []string) (sources []string, err error) {
+	if err := apart(slices.DeleteFunc(slices.Clone(args), anyWildcard), path.Base); err != nil { // needs no request
+		return nil, err
+	}
+	for _, arg := range args {
+		pattern, suffix := arg, ""
+		if strings.HasSuffix(arg, "/.") {
+			pattern, suffix = strings.TrimSuffix(arg, "."), "/."
+		}
+		paths, isPattern, err := expand(ctx, r, c, pattern)
+		if err != nil && (isPattern || dfs.CodeOf(err) == dfs.NotDirectory) {
+			return nil, err
+		}
+		if !isPattern { // any other error recurs when it is this source's turn, and the others go on
+			sources = append(sources, arg)
+			continue
+		}
+		for _, p := range paths {
+			sources = append(sources, p.String()+suffix)
+		}
+	}
+	return sources, apart(sources, path.Base)
+}

@@ -1,0 +1,103 @@
+package inproc_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+)
+
+// fuse is a context that cancels itself when it has been asked for its error often enough.
+type fuse struct {
+	context.Context
+	cancel func()
+	left   atomic.Int64
+}
+
+func (f *fuse) Err() error {
+	if f.left.Add(-1) < 0 {
+		f.cancel()
+	}
+	return f.Context.Err()
+}
+
+// A restore that is interrupted before any of its steps leaves the directory as it was.
+func TestInterruptedSnapshotRestoreRollsBack(t *testing.T) {
+	t.Parallel()
+	_, c := inproc.Run(t, 1, 2)
+	ctx := t.Context()
+	put := func(content string, names ...string) (err error) {
+		for _, name := range names {
+			_, failed := c.Upload(ctx, "/d/"+name, strings.NewReader(content), client.UploadOptions{Overwrite: true})
+			err = errors.Join(err, failed)
+		}
+		return err
+	}
+	color, err := client.NewAttributes(map[string]string{"color": "red"})
+	if err := errors.Join(err,
+		put("old", "changed", "gone", "was-dir/f", "was-dir.txt", "was-file", "sub/same", "gone-dir/deep/f"), c.TakeSnapshot(ctx, "/d", "old"),
+		c.Remove(ctx, "/d/gone"), c.Remove(ctx, "/d/was-file"), c.RemoveAll(ctx, "/d/was-dir"), c.RemoveAll(ctx, "/d/gone-dir"),
+		put("newer", "changed", "was-dir", "was-dir.txt", "was-file/f", "added", "added-dir/f"),
+		c.SetAttributes(ctx, "/d/sub", client.AttributeChange{Set: color}), c.TakeSnapshot(ctx, "/d", "new"),
+	); err != nil {
+		t.Fatal(err)
+	}
+	rollbacks := 0
+	for allowed := int64(0); ; allowed++ {
+		f := new(fuse)
+		f.Context, f.cancel = context.WithCancel(ctx)
+		f.left.Store(allowed)
+		err := c.RestoreSnapshot(f, "/d", "old")
+		f.cancel()
+		want := "new"
+		if err == nil {
+			want = "old"
+		}
+		for d, failed := range c.Diff(ctx, client.SnapshotPath("/d", want), "/d") {
+			t.Fatalf("after %v, /d differs from the snapshot %q: %v %v", err, want, d, failed)
+		}
+		if err == nil {
+			break
+		}
+		for item, failed := range c.Trash(ctx, "/", false) {
+			t.Fatalf("after %v, the trash has %v %v", err, item, failed)
+		}
+		if strings.Contains(err.Error(), "rolled back") {
+			rollbacks++
+		}
+	}
+	if rollbacks < 9 {
+		t.Errorf("%d rollbacks, want one before each of 9 steps", rollbacks)
+	}
+}
+
+// A walk that begins above the grants can resume after any key.
+func TestWalkAboveGrants(t *testing.T) {
+	t.Parallel()
+	cluster, operator := inproc.Run(t, 1, 2)
+	ctx := t.Context()
+	alice := inproc.ClientWith(t, cluster, inproc.NewKey(t, operator, "alice", "read:/a/b", "read:/a.x", "read:/c/d/e"))
+	for _, dir := range []string{"/a/b/1/2", "/a/b/3", "/a/hidden", "/a.x/4", "/c/d/e", "/hidden"} {
+		if err := operator.MkdirAll(ctx, dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	keys := []string{"", "a.x/", "a.x/4/", "a/", "a/b/", "a/b/1/", "a/b/1/2/", "a/b/3/", "c/", "c/d/", "c/d/e/"}
+	for i, after := range keys {
+		var got []string
+		for entry, err := range alice.Walk(ctx, "/", client.WalkOptions{After: after, GrantedOnly: true}) {
+			if got = append(got, entry.Name); err != nil {
+				got = append(got, fmt.Sprint(err))
+			}
+		}
+		if !slices.Equal(got, keys[i+1:]) {
+			t.Errorf("after %q: got %q, want %q", after, got, keys[i+1:])
+		}
+	}
+}
