@@ -105,8 +105,10 @@ func TestResumeComparesTheBytes(t *testing.T) {
 	options := client.UploadOptions{ChunkSize: chunk, Journal: t.TempDir() + "/journal", Progress: progress}
 	_, first := c.Upload(ctx, "/f", bytes.NewReader(data), options)
 	copy(data, other[:6*chunk])
-	if result, err := c.Upload(t.Context(), "/f", bytes.NewReader(data), options); first == nil || err != nil || result.Resumed < 6*chunk {
-		t.Fatalf("%v, then %+v, %v", first, result, err)
+	var throttled int64
+	options.Throttle = func(_ context.Context, n int64) error { throttled += n; return nil }
+	if result, err := c.Upload(t.Context(), "/f", bytes.NewReader(data), options); first == nil || err != nil || result.Resumed < 6*chunk || throttled != result.Size-result.Resumed {
+		t.Fatalf("%v, then %+v, %v, with %d bytes throttled", first, result, err, throttled)
 	}
 	inproc.Expect(t, c, "/f", data)
 
