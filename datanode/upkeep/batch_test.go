@@ -189,10 +189,10 @@ func TestCommandsYieldToClients(t *testing.T) {
 		least, most float64 // of the time that is worked
 	}{
 		"idle":        {0, 10 * time.Millisecond, 2, 0.99, 1},
-		"nearly idle": {0.002, 10 * time.Millisecond, 2, 0.9, 1},
-		"busy":        {1, 10 * time.Millisecond, 1, 0.24, 0.26},
-		"two workers": {1, 10 * time.Millisecond, 2, 0.24, 0.26},
-		"a slow disk": {50, 500 * time.Millisecond, 2, 0.24, 0.27},
+		"nearly idle": {0.002, 10 * time.Millisecond, 2, 0.85, 1},
+		"busy":        {1, 10 * time.Millisecond, 1, 0.16, 0.18},
+		"two workers": {1, 10 * time.Millisecond, 2, 0.16, 0.18},
+		"a slow disk": {50, 500 * time.Millisecond, 2, 0.16, 0.18},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

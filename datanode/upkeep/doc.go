@@ -17,7 +17,7 @@
 //
 // Each kind waits in a lane of its own (lane.go), and leaves it in batches of about
 // 4 MiB that share requests and fsyncs (fetchbatch.go). While clients keep the node
-// busy, a lane works a quarter of the time (pace.go). Orders that take something
+// busy, a lane works a sixth of the time (pace.go). Orders that take something
 // away are void after a while, and ask for their term again right before they
 // do. For a trim the leader's word is not enough: the node asks those that are
 // to keep their replicas, and they read them again first. Why two nodes never

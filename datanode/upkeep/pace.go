@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// restFactor is how many times as long as they have worked commands pause on a busy node:
-	// clients keep three quarters of its time, however fast its disks are.
-	restFactor = 3
+	// restFactor is how many times as long as they have worked commands pause on a busy node,
+	// however fast its disks are. They get a sixth of its time, and the other nodes' copies
+	// take about as much again by reading from it.
+	restFactor = 5
 	// maxRest bounds the pause after one batch, which may have spent its time waiting for a
 	// node that hangs.
 	maxRest = 3 * time.Second
