@@ -9,6 +9,7 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -223,10 +224,10 @@ func (r *run) repair() {
 	leader, rate := r.Leader(), r.load.meter()
 	_, stop := r.load.start(r.t.Context(), math.MaxInt64)
 	time.Sleep(baseline)
-	before, earlier := rate(), r.copies(leader)
+	before := rate()
 	r.Kill(victim)
 	r.until(victim+" is down", func() bool { return r.victim().State == protocol.StateDown })
-	down, rate := time.Now(), r.load.meter()
+	down, rate, earlier := time.Now(), r.load.meter(), r.copies(leader)
 	lost, copied := float64(r.victim().Chunks), func() float64 { return r.copies(leader) - earlier }
 
 	// The scan that finds the work counts for the time of the repair, not for its rates.
@@ -263,11 +264,19 @@ func (r *run) repair() {
 	r.row("time to repair a dead node", "%.1f s for %.0f replicas: %.0f replicas/s", took, total, total/took)
 }
 
-// replaceVictim starts the dead DataNode with an empty disk.
+// replaceVictim starts the dead DataNode with an empty disk, and approves its new key as its log says.
 func (r *run) replaceVictim() {
-	if err := os.RemoveAll(r.Dir(victim)); err != nil {
-		r.t.Fatal(err)
-	}
+	r.Wipe(victim)
+	logged := len(r.Log(victim))
 	r.Start(victim)
+	advice := regexp.MustCompile(`'dfs (admin node allow [^']+)'`)
+	var found []string
+	r.WaitUntil(victim+" asks for approval", func() bool {
+		found = advice.FindStringSubmatch(r.Log(victim)[logged:])
+		return found != nil
+	})
+	if out, err := r.Command(strings.Fields(found[1])...).CombinedOutput(); err != nil {
+		r.t.Fatalf("%s: %v: %s", found[0], err, out)
+	}
 	r.until(victim+" is up", func() bool { return r.victim().State == protocol.StateUp })
 }
