@@ -21,7 +21,7 @@ import (
 // checkInvariants recomputes everything that the state keeps up to date by
 // small steps, and says what does not agree.
 func checkInvariants(s *State) error {
-	if err := s.codec().validate(); err != nil {
+	if err := s.codec().validate(func() {}); err != nil {
 		return err // the rest could go round in circles
 	}
 	return errors.Join(checkSums(s), checkTotals(s), checkDirs(s), checkExtents(s), checkRefs(s), checkPools(s), checkHeld(s), checkGarbage(s), checkOrphans(s), checkLost(s), checkNodes(s), checkNames(s), checkRequests(s))

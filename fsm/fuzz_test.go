@@ -151,7 +151,7 @@ func readFuzzed(t *testing.T, data []byte) {
 		}
 		return
 	}
-	if err := s.codec().validate(); err != nil {
+	if err := s.codec().validate(func() {}); err != nil {
 		t.Fatalf("an invalid state was accepted: %v", err)
 	}
 	again, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, s)))

@@ -111,12 +111,16 @@ func (s *State) WriteSnapshot(w io.Writer) error {
 // ReadSnapshot reads a snapshot: a tar stream of exactly files.json and
 // nodes.json. It returns a fresh state, or a Corrupt error when anything is
 // missing, miscounted, damaged or does not fit together.
-func ReadSnapshot(r io.Reader) (*State, error) {
+func ReadSnapshot(r io.Reader) (*State, error) { return ReadSnapshotWithProgress(r, func() {}) }
+
+// ReadSnapshotWithProgress is ReadSnapshot that calls progress again and again while it validates
+// what it has read: with millions of files that takes long enough to look like a stall.
+func ReadSnapshotWithProgress(r io.Reader, progress func()) (*State, error) {
 	s := newState()
 	if err := snapshot.Read(r, s.codec().codeFiles, s.codec().codeNodes); err != nil {
 		return nil, err
 	}
-	if err := s.codec().complete(); err != nil {
+	if err := s.codec().complete(progress); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -132,7 +136,7 @@ func ReadDocuments(files io.Reader, filesSize int64, nodes io.Reader, nodesSize 
 	if err := snapshot.ReadDocument(snapshot.Nodes, nodes, nodesSize, s.codec().codeNodes); err != nil {
 		return nil, err
 	}
-	if err := s.codec().complete(); err != nil {
+	if err := s.codec().complete(func() {}); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -140,10 +144,10 @@ func ReadDocuments(files io.Reader, filesSize int64, nodes io.Reader, nodesSize 
 
 // complete adds what the documents do not say, and makes sure that all fits
 // together.
-func (s snapshotCodec) complete() error {
+func (s snapshotCodec) complete(progress func()) error {
 	s.store.FindGarbage(s.now())
 	s.store.Recount()
-	if err := cmp.Or(s.validate(), s.repin()); err != nil {
+	if err := cmp.Or(s.validate(progress), s.repin()); err != nil {
 		return dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
 	}
 	s.tree.Recount()

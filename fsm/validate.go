@@ -15,13 +15,15 @@ import (
 // Sums (references, digests) are not judged: if a bug made them wrong, they are
 // equally wrong on every NameNode, and to refuse them would keep all of them
 // from starting.
-func (s snapshotCodec) validate() error {
+func (s snapshotCodec) validate(progress func()) error {
 	if err := s.validateHeader(); err != nil {
 		return err
 	}
-	if err := s.validateInodes(); err != nil {
+	if err := s.validateInodes(progress); err != nil {
 		return err
 	}
+	progress()
+	defer progress()
 	return s.store.Validate(s.now())
 }
 
@@ -44,8 +46,9 @@ func (s snapshotCodec) validateHeader() error {
 	return nil
 }
 
-func (s snapshotCodec) validateInodes() error {
+func (s snapshotCodec) validateInodes(progress func()) error {
 	return s.tree.Validate(func(n *tree.Inode) error {
+		progress()
 		for _, id := range n.Chunks() {
 			if c, ok := s.store.Chunks.Get(id); !ok || c.Refs == 0 {
 				return fmt.Errorf("inode %d refers to chunk %s, which is not there", n.ID, id)

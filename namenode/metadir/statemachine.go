@@ -73,7 +73,7 @@ func (s *StateMachine) noteCluster() {
 func (s *StateMachine) Restore(r io.ReadCloser) error {
 	s.Steps.Begin()
 	defer s.Steps.End()
-	state, err := fsm.ReadSnapshot(countedReader{r, s.Steps})
+	state, err := fsm.ReadSnapshotWithProgress(countedReader{r, s.Steps}, s.Steps.Moved)
 	if err := errors.Join(err, r.Close()); err != nil {
 		if fsm.Newer(err) { // Raft would go on from an older snapshot
 			s.Machine.Refuse(err)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 )
 
 // fullSink is a raft.SnapshotSink on a disk that is full.
@@ -85,5 +87,29 @@ func TestSnapshotOfALaterVersion(t *testing.T) {
 		if reason != nil && !strings.Contains(reason.Error(), "needs version 99.9") {
 			t.Errorf("%s: it does not name the version: %v", test.what, reason)
 		}
+	}
+}
+
+// readFunc is an io.Reader.
+type readFunc func([]byte) (int, error)
+
+func (f readFunc) Read(p []byte) (int, error) { return f(p) }
+
+// The stall watchdog sees progress for each inode that is validated after the last read.
+func TestValidationIsProgress(t *testing.T) {
+	const inodes = 2 // a directory and a file
+	var archive bytes.Buffer
+	if err := machineWith(t, "/d").Freeze().WriteSnapshot(&archive); err != nil {
+		t.Fatal(err)
+	}
+	s := &StateMachine{Machine: fsm.New(func(err error) { t.Error(err) }), Steps: new(watchdog.Steps), OnState: func(dfs.ClusterID, uint64) {}}
+	var atLastRead uint64
+	err := s.Restore(io.NopCloser(readFunc(func(p []byte) (int, error) {
+		atLastRead, _ = s.Steps.Look()
+		return archive.Read(p)
+	})))
+	const others = 4 // the last read, before and after the chunks, and the end
+	if atEnd, _ := s.Steps.Look(); err != nil || atEnd-atLastRead < inodes+others {
+		t.Errorf("%d steps after the last read, for %d inodes; %v", atEnd-atLastRead, inodes, err)
 	}
 }
