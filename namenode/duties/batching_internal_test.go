@@ -53,3 +53,29 @@ func TestOrdersFitTheResponse(t *testing.T) {
 		}
 	}
 }
+
+// Surveys of a large namespace are minutes apart. Replicas that are wanted again meanwhile stay.
+func TestRaisedReplicationStopsTrims(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, func(c *Config) { c.SurveyPause, c.SurveyAnyway, c.TrimDelay = time.Minute, time.Minute, 10*time.Second })
+		nodes := l.start("dn1", "dn2", "dn3")
+		l.put("/raised", nodes...)
+		lowered := l.put("/lowered", nodes...)
+		set := func(path string, replication int) {
+			l.apply(&fsm.SetReplication{Path: mustPath(t, path), Replication: replication})
+			l.Repair.ReplicationChanged()
+		}
+		set("/raised", 1)
+		set("/lowered", 2)
+		l.until("the surplus is found", 2*time.Minute, func() bool { r := l.Repair.Surveyed(); return r != nil && r.Over == 2 })
+		set("/raised", 3)
+		time.Sleep(3 * time.Minute)
+		var orders []protocol.Order
+		for _, n := range nodes {
+			orders = append(orders, n.told()...)
+		}
+		if len(orders) != 1 || orders[0].Kind != protocol.OrderTrim || orders[0].Chunk != lowered {
+			t.Errorf("want only a trim of chunk %s, got %+v", lowered, orders)
+		}
+	})
+}

@@ -33,6 +33,7 @@ type Repair struct {
 	healed  *healed
 
 	unsettled    atomic.Bool                   // chunks may lack replicas since the last survey
+	outdated     atomic.Bool                   // a replication has changed since the last survey began
 	surveyed     atomic.Pointer[repair.Report] // the last; nil before the first
 	surveyedDown atomic.Int64                  // DataNodes that were down then
 
@@ -66,6 +67,13 @@ func newDice() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint
 
 // Unsettle has the next round look at all chunks.
 func (d *Repair) Unsettle() { d.unsettled.Store(true) }
+
+// ReplicationChanged is Unsettle that also suspends trimming until that survey: the backlog
+// may call replicas surplus that are wanted again.
+func (d *Repair) ReplicationChanged() {
+	d.outdated.Store(true)
+	d.Unsettle()
+}
 
 // Surveyed is what was found when all chunks were looked at last, nil before that.
 func (d *Repair) Surveyed() *repair.Report { return d.surveyed.Load() }
@@ -101,7 +109,7 @@ func (d *Repair) round() {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.plan(time.Now(), true)
+	d.plan(time.Now(), !d.outdated.Load())
 }
 
 func countDown(nodes []fsm.Node) (down int) {
@@ -196,6 +204,7 @@ func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
 
 // survey looks at all chunks. Nothing waits for it.
 func (d *Repair) survey(now time.Time) {
+	d.outdated.Store(false) // before the view is taken
 	view := d.view()
 	d.mu.Lock()
 	view.Imbalance = d.imbalance(view)

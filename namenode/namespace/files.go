@@ -93,7 +93,9 @@ func (n *Namespace) setReplication(c *calls.Call) (calls.Reply, error) {
 	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
 		return calls.Reply{}, err
 	}
-	n.unsettle()
+	if l := n.Duties(); l != nil {
+		l.Repair.ReplicationChanged()
+	}
 	return calls.OK(protocol.ReplicationRequest{Path: c.Shown(path.String()), Replication: request.Replication}), nil
 }
 
