@@ -17,6 +17,8 @@ type served struct {
 	*solo.Leader
 	mu   sync.Mutex
 	held map[dfs.NodeID]Holding // guarded by mu
+
+	frozen sync.Map // from node ID to a channel that is closed when it responds again
 }
 
 func serve(t *testing.T) *served {
@@ -34,6 +36,9 @@ func serve(t *testing.T) *served {
 
 // holds plays all DataNodes.
 func (s *served) holds(node fsm.Node, _ []dfs.ChunkID) (Holding, error) {
+	if thawed, ok := s.frozen.Load(node.ID); ok {
+		<-thawed.(chan struct{})
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.held[node.ID], nil
@@ -52,4 +57,11 @@ func (s *served) store(chunk protocol.AllocatedChunk, data string) protocol.Comm
 		stored.Nodes = append(stored.Nodes, target.ID)
 	}
 	return stored
+}
+
+// freeze keeps a DataNode from responding until thaw is called.
+func (s *served) freeze(id dfs.NodeID) (thaw func()) {
+	thawed := make(chan struct{})
+	s.frozen.Store(id, thawed)
+	return func() { close(thawed) }
 }

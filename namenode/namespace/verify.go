@@ -106,7 +106,8 @@ type holdings struct {
 }
 
 // askNodes asks the DataNodes that the chunks name. Once each chunk is confirmed by as many as
-// needed says for its position, nodes that lag far behind are not waited for.
+// needed says for its position, nodes that lag far behind are not waited for. They are never more
+// than those that have responded: when most are slow, the cluster is overloaded.
 func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings {
 	pending := make(map[dfs.NodeID][]dfs.ChunkID)
 	for i := range chunks {
@@ -147,7 +148,7 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 				n.slow.mark(r.from)
 			}
 			h.held[r.from], h.unreachable[r.from] = r.held, r.err
-			if deadline == nil && len(pending) > 0 && h.suffice(chunks, needed) {
+			if deadline == nil && len(pending) > 0 && len(pending) <= len(h.held) && h.suffice(chunks, needed) {
 				deadline = time.After(n.slow.grace(maps.Keys(pending), time.Since(began)))
 			}
 		}
