@@ -63,6 +63,14 @@ func TestDrainInTrouble(t *testing.T) {
 	h.b.WaitUntil("it says that there is nowhere to go", func() bool { return said.says("need a DataNode with free space") })
 	before := h.node("dn1").Chunks
 	h.b.Start("dn4")
+	// Replicas move in batches, so the drain could end at once. One file keeps it half-way.
+	h.waitState("dn4", protocol.StateUp)
+	replicate := func(count int) {
+		if err := h.c.SetReplication(t.Context(), h.paths[0], count); err != nil {
+			t.Fatal(err)
+		}
+	}
+	replicate(4)
 	h.b.WaitUntil("it gets on with another node", func() bool { return h.node("dn1").Chunks < before })
 	if _, err := admin.New(h.c).Undrain(t.Context(), "dn1"); err != nil {
 		t.Fatal(err)
@@ -70,6 +78,7 @@ func TestDrainInTrouble(t *testing.T) {
 	if err := <-ended; err == nil || !said.says("put back into service") && !said.says("can be shut down") {
 		t.Errorf("draining, undone half-way: %v: %s", err, said)
 	}
+	replicate(3)
 	h.waitFsck("all is in order with dn1 in service", whole)
 
 	said, ended = h.drain("dn2")

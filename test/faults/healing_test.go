@@ -81,6 +81,14 @@ func (h *healing) fill(count int) {
 	}
 }
 
+// fillWhole is fill for tests that count replicas or copies: on a busy machine an upload may
+// go around a DataNode, which gets its replica later.
+func (h *healing) fillWhole(count int) {
+	h.t.Helper()
+	h.fill(count)
+	h.waitFsck("every chunk has its replicas", whole)
+}
+
 // fillLarge stores count files of one chunk of 4 MiB: what balancing moves must
 // be worth the while.
 func (h *healing) fillLarge(count int) {
@@ -265,7 +273,7 @@ func TestFlippedBits(t *testing.T) {
 	h := newHealing(t, 4, func(o *faults.Options) {
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "1GiB", "-scrub-interval", "2s")
 	})
-	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fillWhole(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	stop := h.traffic()
 	flipped := make(map[string]string) // by chunk
 	for _, id := range h.b.DataNodes() {
@@ -296,7 +304,7 @@ func TestAllReplicasBad(t *testing.T) {
 		o.DataNodeFlags = append(o.DataNodeFlags, "-scrub-rate", "1GiB", "-scrub-interval", "2s")
 		o.Patience = 2 * time.Second
 	})
-	h.fill(9)
+	h.fillWhole(9)
 	file, err := h.c.Layout(t.Context(), h.paths[0])
 	if err != nil {
 		t.Fatal(err)
@@ -437,7 +445,7 @@ const slowUploads = 20
 // upload that died has left on the DataNodes goes, too.
 func TestSpaceComesBack(t *testing.T) {
 	h := newHealing(t, 4, nil)
-	h.fill(9)
+	h.fillWhole(9)
 	before := h.disks()
 	slow := randomData(h.random, 10*chunkSize)
 	var wg sync.WaitGroup

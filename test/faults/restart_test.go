@@ -27,7 +27,7 @@ func TestRestartOneByOne(t *testing.T) {
 		o.NameNodeFlags = append(o.NameNodeFlags, "-down-after", "20s")
 		o.Patience = 5 * time.Second
 	})
-	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fillWhole(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	for _, path := range h.paths {
 		h.file(path)
 	}
@@ -109,7 +109,7 @@ func (h *healing) untouched() {
 // given up.
 func TestFlappingDataNode(t *testing.T) {
 	h := newHealing(t, 4, nil)
-	h.fill(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
+	h.fillWhole(faults.Count(t, "DFS_FAULT_CHUNKS", healChunks))
 	h.readOnly = true // what is written meanwhile needs copies, too
 	const flapper = "dn2"
 	held := len(h.chunkFiles(flapper))

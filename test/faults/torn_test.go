@@ -75,7 +75,7 @@ func TestTornUploads(t *testing.T) {
 		o.Stand = func(_, baseURL string) { torn.stand(t, baseURL) }
 		o.NameNodeFlags = append(o.NameNodeFlags, "-upload-expiry", tornExpiry.String())
 	})
-	h.fill(3)
+	h.fillWhole(3)
 	before := h.disks()
 	ways := []struct {
 		name   string
@@ -162,7 +162,7 @@ func TestSleepingClient(t *testing.T) {
 	h := newHealing(t, 4, func(o *faults.Options) {
 		o.NameNodeFlags = append(o.NameNodeFlags, "-upload-expiry", "2s")
 	})
-	h.fill(3)
+	h.fillWhole(3)
 	before := h.disks()
 	r := h.upload("/late")
 	r.feed(randomData(h.random, 9*chunkSize))
