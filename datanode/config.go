@@ -38,7 +38,7 @@ type Config struct {
 	HeartbeatInterval time.Duration    // 2 s when 0; a NameNode may ask for another
 	ScrubRate         int64            // bytes of chunks to read again per second, to find damage; 0 turns it off, unless ScrubAuto is set
 	ScrubAuto         bool             // with ScrubRate 0: pace each disk so that a pass ends within ScrubInterval, yielding to clients
-	ScrubInterval     time.Duration    // between the beginnings of two passes over all chunks; 24 h when 0
+	ScrubInterval     time.Duration    // between the beginnings of two passes over all chunks; a week when 0
 	Memory            admission.Memory // that the process may take; what others send and do not take gets a part. admission.DefaultMemory when 0
 	Limits            Limits
 	Logger            hclog.Logger  // nil logs nothing
@@ -83,7 +83,7 @@ const DefaultTrashKeep = 2 * time.Minute
 
 const (
 	defaultAddr           = ":9000"
-	defaultScrubInterval  = 24 * time.Hour
+	defaultScrubInterval  = 7 * 24 * time.Hour
 	defaultCopies         = 2
 	defaultInterval       = 2 * time.Second
 	defaultWrites         = 64
