@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -16,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -50,27 +48,64 @@ func (t *local) predictChange(_ context.Context, it, old *item) error {
 	return &fs.PathError{Op: "write to", Path: dir, Err: err}
 }
 
+func (t *local) predictStamp(_ context.Context, old *item) error {
+	info, err := os.Lstat(t.path(old.key))
+	if user := os.Geteuid(); err == nil && user != 0 && user != int(info.Sys().(*syscall.Stat_t).Uid) {
+		err = &fs.PathError{Op: "chmod", Path: t.path(old.key), Err: syscall.EPERM}
+	}
+	return err
+}
+
+func (t *remote) predictStamp(ctx context.Context, old *item) error {
+	return t.predictChange(ctx, nil, old)
+}
+
 func (t *remote) predictRead(string) error { return nil }
 
 func (t *remote) predictChange(ctx context.Context, it, old *item) error {
-	return t.predictor.change(ctx, t.path(cmp.Or(it, old).key), it, old)
+	root, err := t.predictor.resolve(ctx, t.path(top))
+	if err != nil {
+		return err
+	}
+	return t.predictor.change(ctx, path.Join(root, cmp.Or(it, old).key), it, old)
 }
 
 // predictor foresees which changes a cluster would refuse for a snapshot, a grant or a quota.
 type predictor struct {
 	c           *client.Client
+	grants      *grants
 	permanent   bool
 	replication int64
 
-	mu       sync.Mutex
-	identity *admin.Identity          // nil until it is asked for
-	usage    map[string]*client.Usage // by directory, with the changes so far
+	mu    sync.Mutex
+	root  string                   // "" until it is resolved
+	usage map[string]*client.Usage // by directory, with the changes so far
 }
 
-func newPredictor(c *client.Client, o Options) *predictor {
+func newPredictor(c *client.Client, g *grants, o Options) *predictor {
 	replication := *cmp.Or(o.Upload.Replication, new(dfs.DefaultReplication))
-	return &predictor{c: c, permanent: o.Permanent, replication: int64(replication), usage: make(map[string]*client.Usage)}
+	return &predictor{c: c, grants: g, permanent: o.Permanent, replication: int64(replication), usage: make(map[string]*client.Usage)}
 }
+
+// resolve follows the links above the top of the tree, which the scan has not done if the top is
+// missing. Grants and quotas go by where they lead.
+func (p *predictor) resolve(ctx context.Context, root string) (string, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.root == "" {
+		parent, err := p.c.RealPath(ctx, path.Dir(root))
+		if isHidden(err) {
+			parent = path.Dir(root)
+		} else if err != nil {
+			return "", err
+		}
+		p.root = path.Join(parent, path.Base(root))
+	}
+	return p.root, nil
+}
+
+// isHidden tells whether a path is missing, or above what the key may see.
+func isHidden(err error) bool { return isMissing(err) || errors.Is(err, fs.ErrPermission) }
 
 func (p *predictor) change(ctx context.Context, name string, it, old *item) error {
 	if strings.Contains(name, "/"+dfs.SnapshotDir+"/") {
@@ -82,7 +117,7 @@ func (p *predictor) change(ctx context.Context, name string, it, old *item) erro
 	if old == nil {
 		right = dfs.RightAdd
 	}
-	if err := p.checkGrant(ctx, right, name); err != nil {
+	if err := p.grants.check(ctx, right, name); err != nil {
 		return err
 	}
 	if it == nil {
@@ -96,32 +131,8 @@ func (p *predictor) change(ctx context.Context, name string, it, old *item) erro
 	if old != nil && p.permanent && !old.mode.IsDir() {
 		growth = client.Amount{Bytes: it.size - old.size}
 	}
-	growth.Raw = growth.Bytes * p.replication
+	growth.Raw = growth.Bytes * cmp.Or(int64(it.replication), p.replication)
 	return p.charge(ctx, name, growth)
-}
-
-func (p *predictor) checkGrant(ctx context.Context, right dfs.Right, name string) error {
-	if p.identity == nil {
-		identity, err := admin.New(p.c).Whoami(ctx, admin.Current)
-		if err != nil {
-			return err
-		}
-		p.identity = &identity
-	}
-	key := p.identity.Key
-	if key == nil {
-		return nil
-	}
-	grants, errGrants := dfs.ParseGrants(key.Grants)
-	absolute, errPath := dfs.ParsePath(path.Join(key.Root, name))
-	if err := cmp.Or(errGrants, errPath); err != nil {
-		return err
-	}
-	needed := dfs.Grant{Right: right, Path: absolute}
-	if !slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Includes(needed) }) {
-		return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant %s", key.ID, needed)
-	}
-	return nil
 }
 
 // charge adds to the usage of all directories above a file, unless that exceeds a quota.
@@ -132,7 +143,7 @@ func (p *predictor) charge(ctx context.Context, name string, growth client.Amoun
 		dir = path.Dir(dir)
 		if p.usage[dir] == nil {
 			usage, err := p.c.Usage(ctx, dir)
-			if err != nil && !isMissing(err) && !errors.Is(err, fs.ErrPermission) { // a key may not see all that is above it
+			if err != nil && !isHidden(err) {
 				return err
 			}
 			p.usage[dir] = &usage

@@ -22,11 +22,13 @@ type remote struct {
 	limit               *limiter
 	preserve, permanent bool
 	partial             bool // a scan may leave out what the grants hide; a deletion must not go by that
+	grants              *grants
 	predictor           *predictor
 }
 
 func newRemote(c *client.Client, root string, o Options, limit *limiter) *remote {
-	return &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, predictor: newPredictor(c, o)}
+	g := &grants{c: c}
+	return &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, grants: g, predictor: newPredictor(c, g, o)}
 }
 
 func (t *remote) path(key string) string { return path.Join("/", t.root, key) }
@@ -37,7 +39,7 @@ func (t *remote) spellings() []string {
 
 func itemOf(key string, e *client.Entry) *item {
 	_, stored := e.Attributes.Get(dfs.AttrMode)
-	return &item{key: key, mode: e.Mode(), noMode: !stored, size: e.Size, mtime: e.MTime, target: e.Target(), stored: e.Attributes}
+	return &item{key: key, mode: e.Mode(), noMode: !stored, size: e.Size, mtime: e.MTime, target: e.Target(), stored: e.Attributes, replication: e.Replication}
 }
 
 func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, _ func(string, error)) error {

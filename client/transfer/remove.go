@@ -94,11 +94,15 @@ func (r *run) replace(ctx context.Context, it *item, files int64) error {
 	return nil
 }
 
-// clearStaging removes what a killed run has left at the key that an item is written to. The
-// scan has not looked beside the top.
-func (r *run) clearStaging(ctx context.Context, it *item, key string) error {
-	if r.leftovers[key] == nil && (it.key != top || key == top) {
+// prepareStaging is called before an item is written to a key. If that is a staging key, it
+// removes what a killed run has left there; the scan has not looked beside the top.
+func (r *run) prepareStaging(ctx context.Context, it *item, key string) error {
+	if key == it.key || r.found[it.key] == nil {
 		return nil
+	}
+	// A key that may only add files could neither put the staged entry in place nor remove it.
+	if err := r.target.denied(ctx, it.key); err != nil || r.leftovers[key] == nil && it.key != top {
+		return err
 	}
 	return r.target.discard(ctx, key)
 }

@@ -36,7 +36,8 @@ type run struct {
 	copy         func(context.Context, job) (moved int64, err error)
 	sharesChunks bool // copy moves no bytes
 
-	entered sync.Map // the directories that are ready: key to the *item that was there
+	entered     sync.Map  // the directories that are ready: key to the *item that was there
+	timesDenied sync.Once // for the notice that directories keep their times
 }
 
 func newRun(o Options, source tree, target destination, copy func(context.Context, job) (int64, error)) *run {
@@ -120,7 +121,7 @@ func (r *run) enter(ctx context.Context, it *item) (err error) {
 	old, key := r.counterpart(it)
 	switch {
 	case !r.DryRun:
-		if err = r.clearStaging(ctx, it, key); err == nil {
+		if err = r.prepareStaging(ctx, it, key); err == nil {
 			err = r.target.enter(ctx, key, it, old)
 		}
 	case old == nil:
@@ -136,11 +137,24 @@ func (r *run) enter(ctx context.Context, it *item) (err error) {
 }
 
 func (r *run) leave(ctx context.Context, it *item) error {
-	old, entered := r.entered.Load(it.key)
-	if !entered || !r.Preserve || r.DryRun || it.unlisted || it.replacement != nil && !it.replacement.inPlace {
+	there, entered := r.entered.Load(it.key)
+	if !entered || !r.Preserve || it.unlisted || it.replacement != nil && !it.replacement.inPlace {
 		return nil
 	}
-	return r.target.leave(ctx, it, old.(*item))
+	old := there.(*item)
+	differs := old != nil && !r.target.stamped(it, old)
+	switch {
+	case differs && (it.noMode || it.mode == old.mode) && r.target.denied(ctx, it.key) != nil:
+		// Each new file changes the time of its directory, and a key that may add files should not fail for that.
+		r.timesDenied.Do(func() {
+			r.notice(r.target.path(top), fmt.Errorf("the times of directories in %s are not updated, because the key has no write grant on them", r.target.path(top)))
+		})
+	case !r.DryRun:
+		return r.target.leave(ctx, it, old)
+	case differs:
+		return r.target.predictStamp(ctx, old)
+	}
+	return nil
 }
 
 // mayBeSame compares what costs nothing.
@@ -234,11 +248,17 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	staged := old != nil && !r.target.overwrites(it, old)
 	if staged {
 		key = stagingKey(r.target, it.key)
+		if r.target.denied(ctx, key) != nil && r.target.denied(ctx, it.key) == nil {
+			staged, key = false, it.key
+			r.notice(r.target.path(key), fmt.Errorf("the previous version of %s skips the trash, because the key has no write grant on its directory", r.target.path(key)))
+		}
 	}
-	// A staging key is overwritten, so that a key that may only add files is refused at the start.
 	moved, err := r.write(ctx, job{it, key, r.found[it.key] != nil, progress})
-	if staged && client.CodeOf(err) == client.ErrOverQuota {
+	switch code := client.CodeOf(err); {
+	case staged && code == client.ErrOverQuota:
 		err = fmt.Errorf("%w (the previous version would stay in the trash; --permanent replaces it for good)", err)
+	case old == nil && code == client.ErrExists && r.target.denied(ctx, key) != nil:
+		err = &dfs.Error{Code: dfs.Exists, Message: r.target.path(key) + " exists; the key needs a read grant to compare it, and a write grant to replace it", Cause: err}
 	}
 	if err == nil && staged && !r.DryRun {
 		if err = r.target.swap(ctx, key, it, old); err != nil {
@@ -254,10 +274,12 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 // restamp gives a file whose content is up to date its mode and time.
 func (r *run) restamp(ctx context.Context, it, old *item) error {
 	if r.Preserve && !r.target.stamped(it, old) {
-		if !r.DryRun {
-			if err := r.target.stamp(ctx, it); err != nil {
-				return err
-			}
+		stamp, what := r.target.stamp, it
+		if r.DryRun {
+			stamp, what = r.target.predictStamp, old
+		}
+		if err := stamp(ctx, what); err != nil {
+			return err
 		}
 		r.done(it, Updated, 0)
 	}
@@ -278,7 +300,7 @@ func (r *run) write(ctx context.Context, j job) (moved int64, err error) {
 		}
 		return j.size, err
 	}
-	if err := r.clearStaging(ctx, j.item, j.to); err != nil {
+	if err := r.prepareStaging(ctx, j.item, j.to); err != nil {
 		return 0, err
 	}
 	if j.target != "" {

@@ -45,7 +45,11 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 	s.listing = listing{make(map[string]*item), make(map[string]*item), make(map[string]bool), make(map[string]bool), make(map[string]*item)}
 	roots := source.spellings()
 	name := path.Base(roots[0]) // rsync has it in every path, unless SRC ends in a slash
-	rules.suspect(slices.Concat(roots, target.spellings()[:2], []string{name, "/" + name}))
+	targets := target.spellings()
+	if !o.Delete { // the relative one is often a name within the tree too; suspect it only if files are at stake
+		targets = targets[:2]
+	}
+	rules.suspect(slices.Concat(roots, targets, []string{name, "/" + name}))
 	if err := s.scanSource(ctx); err != nil {
 		return listing{}, err
 	}

@@ -25,6 +25,8 @@ type item struct {
 	target string            // of a link
 	stored client.Attributes // in a cluster; of a local set-ID file, its owner
 
+	replication int // of a file in a cluster
+
 	// Of a local item.
 	id, parent fileID
 	mounted    bool // it is a mount point, or below one
@@ -87,6 +89,10 @@ type destination interface {
 	accepts(it *item) error
 	// predictChange is predictRead for a change from old to it, either of which may be nil.
 	predictChange(ctx context.Context, it, old *item) error
+	// predictStamp is predictRead for a change of the mode and time of old.
+	predictStamp(ctx context.Context, old *item) error
+	// denied returns an error if the client's grants do not let it change or remove an entry.
+	denied(ctx context.Context, key string) error
 
 	// enter gets a directory ready for its files, and leave gives it its mode and time afterwards.
 	// Old is nil when it was missing.

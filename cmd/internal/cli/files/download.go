@@ -70,7 +70,7 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 	if dst == "" {
 		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
 	}
-	if err := checkLocal(dst); err != nil {
+	if err := checkLocal(dst, prefixLike); err != nil {
 		return err
 	}
 	flags.IgnoreTimes = flags.IgnoreTimes || !flags.recursive && !flags.conditional() // so the dry run does not compare either

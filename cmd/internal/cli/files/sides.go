@@ -26,14 +26,18 @@ type side struct {
 	slash bool // it is written as a directory
 }
 
-// prefixLike matches what rsync and rclone would take for a host or a remote, but not a name with
-// a time of day in it.
-var prefixLike = regexp.MustCompile(`^([A-Za-z]{1,4}:|[^/:]*:(/|$))`)
+var (
+	// prefixLike matches a prefix like dfs:, but not a name like "Re: hello".
+	prefixLike = regexp.MustCompile(`^(dfs:|[^/:]*:/)`)
+	// hostLike also matches what rsync and rclone take for a host or a remote, but not a name with
+	// a time of day in it.
+	hostLike = regexp.MustCompile(`^([^/:]*:(/|$)|[A-Za-z]+:[^\s]|[\w.@-]+:[^\s\d])`)
+)
 
 // checkLocal refuses a local path that looks like a mistyped path in the cluster.
-func checkLocal(text string) error {
-	if prefix := prefixLike.FindString(text); prefix != "" {
-		return arguments.Errorf("%s is taken for a local path, but starts with %s; the only prefix is dfs:, where a path in the cluster is expected: write ./%s for a local path", text, strings.TrimSuffix(prefix, "/"), text)
+func checkLocal(text string, mistyped *regexp.Regexp) error {
+	if prefix, _, _ := strings.Cut(text, ":"); mistyped.MatchString(text) {
+		return arguments.Errorf("%s is taken for a local path, but starts with %s:; the only prefix is dfs:, where a path in the cluster is expected: write ./%s for a local path", text, prefix, text)
 	}
 	return nil
 }
@@ -43,7 +47,7 @@ func parseSide(text string) (side, error) {
 	s.Path, s.Remote = strings.CutPrefix(text, remotePrefix)
 	s.slash = strings.HasSuffix(s.Path, "/") || strings.HasSuffix("/"+s.Path, "/.") || strings.HasSuffix("/"+s.Path, "/..")
 	if !s.Remote {
-		return s, checkLocal(text)
+		return s, checkLocal(text, hostLike)
 	}
 	if s.Path == "" {
 		return s, nil

@@ -122,6 +122,8 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 			return arguments.Errorf("standard input has no name, time or permissions to go by; of the flags for files only --overwrite fits it")
 		case source != "-" && err == nil && info.IsDir() && !flags.recursive:
 			return needsRecursion(source)
+		case err == nil && !info.Mode().IsRegular() && flags.DryRun && !flags.recursive && !flags.Preserve && !flags.conditional():
+			return showStep(r, step{Action: transfer.Copied, Path: path.String()}) // a pipe, which a tree would refuse
 		case source != "-" && (flags.recursive || flags.Preserve || flags.compares()):
 			return placeTree(r, operands{source, target, place.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
 				return moveTree(ctx, r, c, transfer.UploadTree, source, to, flags)
