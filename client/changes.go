@@ -76,7 +76,7 @@ func (c *Client) Delete(ctx context.Context, name string, options DeleteOptions)
 }
 
 // Placing says how a rename or a copy treats what stands at its target. With the zero value that
-// is ErrExists. What is replaced is deleted for good, in the same step.
+// is ErrExists. What is replaced is deleted in the same step: for good, except by RenameWithTrash.
 type Placing struct {
 	Replace    bool // as rename(2): a file for a file, a directory for an empty one
 	ReplaceAll bool // whatever is there, with all that is in it
@@ -94,8 +94,19 @@ func (c *Client) Rename(ctx context.Context, from, to string) error {
 
 // RenameWith is Rename that may replace something, or has a condition.
 func (c *Client) RenameWith(ctx context.Context, from, to string, how Placing) error {
+	return c.rename(ctx, from, to, how, false)
+}
+
+// RenameWithTrash is RenameWith that moves what it replaces into the trash, in the same step.
+// A cluster below feature level 6 changes nothing, and the error is ErrConflict; from NameNodes
+// older than 0.6.0 it is ErrInvalid.
+func (c *Client) RenameWithTrash(ctx context.Context, from, to string, how Placing) error {
+	return c.rename(ctx, from, to, how, true)
+}
+
+func (c *Client) rename(ctx context.Context, from, to string, how Placing, trash bool) error {
 	return outcome(c.names.Between(ctx, from, to, func(from, to string) error {
-		return c.names.Call(ctx, protocol.Rename, leader.Call{Body: how.request(from, to)})
+		return c.names.Call(ctx, protocol.Rename, leader.Call{Body: protocol.MoveRequest{RenameRequest: how.request(from, to), Trash: trash}})
 	}))
 }
 

@@ -498,7 +498,7 @@ func TestWeight(t *testing.T) {
 			if !Grows(c) {
 				t.Errorf("%T does not grow the namespace", c)
 			}
-		case *Delete, *Rename, *AbortUpload, *Purge, *ExpireUploads, *Heartbeats:
+		case *Delete, *Rename, *RenameWithTrash, *AbortUpload, *Purge, *ExpireUploads, *Heartbeats:
 			if Grows(c) {
 				t.Errorf("%T is refused when memory is short", c)
 			}

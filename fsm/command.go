@@ -74,6 +74,7 @@ var kinds = [...]kind{
 	51: of[ExpireLease](4),
 	52: of[Pin](4),
 	53: of[Unpin](4),
+	54: of[RenameWithTrash](6),
 }
 
 // kind is what all commands of a number have in common.
@@ -292,6 +293,18 @@ func (c *Rename) code(x *codec.Coder) {
 }
 
 func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
+
+// RenameWithTrash is a Rename that moves what it replaces into the trash.
+type RenameWithTrash struct {
+	From, To dfs.Path
+	dfs.Placing
+}
+
+func (c *RenameWithTrash) code(x *codec.Coder) {
+	x.Path(&c.From)
+	x.Path(&c.To)
+	x.Placing(&c.Placing)
+}
 
 // SetReplication changes how many replicas a file should have.
 type SetReplication struct {

@@ -48,7 +48,7 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	case c.To.Within(c.From):
 		return Result{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
 	}
-	at, err := tx.placeFor(source.Inode, c.From, c.To, &c.Placing)
+	at, err := tx.placeFor(source.Inode, c.From, c.To, &c.Placing, false)
 	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
 		err = tx.tree.CheckRoom(at, source.Inode, nil)
 	}
@@ -89,7 +89,7 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		tx.tree.AdvanceCopy(job, c.Limit)
 		return Result{ID: job, More: true}, nil
 	}
-	at, err := tx.placeFor(top, c.From, c.To, &c.Placing)
+	at, err := tx.placeFor(top, c.From, c.To, &c.Placing, false)
 	if err != nil {
 		return Result{}, err
 	}

@@ -81,6 +81,7 @@ func everyCommand(t testing.TB) []Command {
 		&UseSecret{Fingerprint: "f2", Previous: "f1", Certificate: "certificate", Lost: true},
 		&DropSecret{Fingerprint: "f1"},
 		&RequireCredentials{},
+		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, append(namespaceCommands(t), anchoredCommands(t)...)...)
 }
 

@@ -20,7 +20,8 @@ import (
 //	3  keys, secrets and enrolments; entries that say who has asked
 //	4  attributes, links, copies, snapshots of directories, trash, quotas, leases, events; tails of commands
 //	5  anchors; directories that are pruned once they are empty; lifecycle rules
-//	6  stricter grants for copies, restores and renames; public grants cover no snapshots
+//	6  stricter grants for copies, restores and renames; public grants cover no snapshots;
+//	   renames that move what they replace into the trash
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
 	MaxLevel uint64 = 6 // the highest

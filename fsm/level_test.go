@@ -45,6 +45,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if slices.ContainsFunc(anchoredCommands(t), func(late Command) bool { return reflect.DeepEqual(c, late) }) {
 			want = 5
 		}
+		if numberOf(c) > numberOf(&Unpin{}) {
+			want = 6
+		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)
 		}

@@ -106,37 +106,48 @@ func (c *Purge) apply(tx *transaction) (Result, error) {
 }
 
 func (c *Rename) apply(tx *transaction) (Result, error) {
-	if c.From.IsRoot() || c.To.IsRoot() {
-		return Result{}, dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
-	}
-	how := orZero(c.Terms)
-	n, err := tx.tree.Lookup(c.From)
-	if err := cmp.Or(err, tx.checkCondition(&how.If, n, c.From, true)); err != nil || c.To == c.From {
-		return Result{}, err
-	}
-	if c.To.Within(c.From) {
-		return Result{}, dfs.Errorf(dfs.Invalid, "%s cannot be moved into itself", c.From)
-	}
-	if _, err := tx.tree.Directory(c.To.Parent()); err != nil {
-		return Result{}, err
-	}
-	at, err := tx.placeFor(n, c.From, c.To, &how)
-	if err != nil {
-		return Result{}, err
-	}
-	if err := tx.tree.Move(n, c.From, c.To, at, tx.clock); err != nil {
-		return Result{}, err
-	}
-	if at.Old != nil && (at.Old.Directory || n.Directory) {
-		tx.emit(event.Event{Type: event.Delete, Path: c.To})
-	}
-	tx.emit(event.Event{Type: event.Rename, Path: c.From, To: c.To, Tree: n.Directory})
-	return Result{}, nil
+	return Result{}, tx.rename(c.From, c.To, orZero(c.Terms), false)
 }
 
-// placeFor judges the target of a rename or a copy.
-func (tx *transaction) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing) (tree.Place, error) {
-	at, err := tx.tree.PlaceFor(n, to, how)
+func (c *RenameWithTrash) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.rename(c.From, c.To, c.Placing, true)
+}
+
+func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) error {
+	if from.IsRoot() || to.IsRoot() {
+		return dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
+	}
+	n, err := tx.tree.Lookup(from)
+	if err := cmp.Or(err, tx.checkCondition(&how.If, n, from, true)); err != nil || to == from {
+		return err
+	}
+	if to.Within(from) {
+		return dfs.Errorf(dfs.Invalid, "%s cannot be moved into itself", from)
+	}
+	if _, err := tx.tree.Directory(to.Parent()); err != nil {
+		return err
+	}
+	at, err := tx.placeFor(n, from, to, &how, trash)
+	if err != nil {
+		return err
+	}
+	if err := tx.tree.MoveWith(n, from, to, at, tx.supersession(to, trash)); err != nil {
+		return err
+	}
+	if at.Old != nil && (at.Old.Directory || n.Directory) {
+		tx.emit(event.Event{Type: event.Delete, Path: to})
+	}
+	tx.emit(event.Event{Type: event.Rename, Path: from, To: to, Tree: n.Directory})
+	return nil
+}
+
+// placeFor judges the target of a rename or a copy; with trash, what it replaces is kept.
+func (tx *transaction) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placing, trash bool) (tree.Place, error) {
+	find := tx.tree.PlaceFor
+	if trash {
+		find = tx.tree.PlaceKeepingOld
+	}
+	at, err := find(n, to, how)
 	if err == nil && from.Within(to) {
 		err = dfs.Errorf(dfs.Invalid, "%s cannot replace %s, in which it lies", from, to)
 	}

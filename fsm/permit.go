@@ -39,6 +39,8 @@ func (v View) Permit(command Command) error {
 		return v.Demand(dfs.RightWrite, c.Path)
 	case *Rename:
 		return cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To), v.demandMove(c))
+	case *RenameWithTrash:
+		return v.Permit(&Rename{From: c.From, To: c.To})
 	case *Adopt:
 		_, _, err := v.find(dfs.RightRead, c.Source)
 		return cmp.Or(v.demandUpload(c.Upload, nil), err)

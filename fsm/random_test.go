@@ -187,6 +187,9 @@ func (d *driver) namespace(s *State) Command {
 		&TakeLease{lease.Lock{Path: sometimes(d, 2, to), Deep: d.chance(2)}, 9}, &RenewLease{l.Token}, &EndLease{l.Token}, &ExpireLease{l.Token, l.Renewals},
 		&Pin{l.Token, from}, &Unpin{l.Token, pinned},
 	}
+	if s.level >= GrantsLevel {
+		all = append(all, &RenameWithTrash{from, to, how}, &RenameWithTrash{from, d.existing(s), dfs.Placing{ReplaceAll: true}})
+	}
 	return all[d.rng.IntN(len(all))]
 }
 

@@ -93,12 +93,17 @@ func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
 	})
 }
 
-// remove frees the name of n, which is at path, for good or into the trash.
-func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
+// supersession says that what is at path goes for good, or into the caller's trash.
+func (tx *transaction) supersession(path dfs.Path, trash bool) tree.Supersession {
 	how := tree.Supersession{Now: tx.clock}
 	if trash {
 		how.TrashAs, how.By = path, tx.acting.Key()
 	}
-	tx.tree.Supersede(n.Place(), nil, how)
+	return how
+}
+
+// remove frees the name of n, which is at path, for good or into the trash.
+func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
+	tx.tree.Supersede(n.Place(), nil, tx.supersession(path, trash))
 	tx.emit(event.Event{Type: event.Delete, Path: path})
 }

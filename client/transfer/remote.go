@@ -9,6 +9,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -24,6 +25,7 @@ type remote struct {
 	partial             bool // a scan may leave out what the grants hide; a deletion must not go by that
 	grants              *grants
 	predictor           *predictor
+	twoSteps            atomic.Bool // the cluster has no RenameWithTrash
 }
 
 func newRemote(c *client.Client, root string, o Options, limit *limiter) *remote {
@@ -161,13 +163,28 @@ func (t *remote) stamp(ctx context.Context, it *item) error {
 // overwrites holds only without the trash: the cluster deletes for good what a commit replaces.
 func (t *remote) overwrites(_, _ *item) bool { return t.permanent }
 
-// swap takes two requests to use the trash, and the name is missing between them. So it is not
-// interrupted, and undoes the first if the second fails.
+// swap is atomic, unless it uses the trash of a cluster below feature level 6.
 func (t *remote) swap(ctx context.Context, staged string, it, _ *item) error {
-	name := t.path(it.key)
+	from, to, how := t.path(staged), t.path(it.key), client.Placing{ReplaceAll: true}
 	if t.permanent {
-		return t.c.RenameWith(ctx, t.path(staged), name, client.Placing{ReplaceAll: true})
+		return t.c.RenameWith(ctx, from, to, how)
 	}
+	if !t.twoSteps.Load() {
+		if err := t.c.RenameWithTrash(ctx, from, to, how); !errors.Is(err, client.ErrConflict) && !errors.Is(err, client.ErrInvalid) {
+			return err
+		}
+	}
+	err := t.swapInTwoSteps(ctx, staged, it)
+	if err == nil { // so the refusal was about the cluster, and not about this entry
+		t.twoSteps.Store(true)
+	}
+	return err
+}
+
+// swapInTwoSteps leaves the name missing between two requests. So it is not interrupted, and
+// undoes the first if the second fails.
+func (t *remote) swapInTwoSteps(ctx context.Context, staged string, it *item) error {
+	name := t.path(it.key)
 	ctx = context.WithoutCancel(ctx)
 	if err := t.remove(ctx, it.key); err != nil {
 		return err

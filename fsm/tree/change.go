@@ -52,6 +52,15 @@ func (t *Tree) PlaceOf(path dfs.Path, overwrite bool) (Place, error) {
 
 // PlaceFor finds the place to which n may be moved or copied.
 func (t *Tree) PlaceFor(n *Inode, to dfs.Path, how *dfs.Placing) (Place, error) {
+	at, err := t.PlaceKeepingOld(n, to, how)
+	if err == nil && at.Old != nil {
+		err = t.CheckDiscard(at.Old, to)
+	}
+	return at, err
+}
+
+// PlaceKeepingOld is PlaceFor when what stands there goes into the trash, and so may hold snapshots.
+func (t *Tree) PlaceKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Place, error) {
 	if to.IsRoot() {
 		return Place{}, dfs.Errorf(dfs.Invalid, "the root cannot be replaced")
 	}
@@ -69,7 +78,7 @@ func (t *Tree) PlaceFor(n *Inode, to dfs.Path, how *dfs.Placing) (Place, error) 
 	case t.firstChild(old.ID) != nil:
 		return Place{}, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it first, or choose another name", to)
 	}
-	return at, t.CheckDiscard(at.Old, to)
+	return at, nil
 }
 
 // PlaceBelow finds the place of what would lie in a new directory at path, so MakeParents makes
@@ -127,7 +136,16 @@ func (t *Tree) Add(n *Inode) {
 // path to, and discards what stood there. Errors: dfs.OverQuota, and dfs.Invalid for what would
 // lie too deep.
 func (t *Tree) Move(n *Inode, from, to dfs.Path, at Place, now int64) error {
-	if err := t.CheckRoom(at, n, n); err != nil {
+	return t.MoveWith(n, from, to, at, Supersession{Now: now})
+}
+
+// MoveWith is Move that can put what stood there into the trash.
+func (t *Tree) MoveWith(n *Inode, from, to dfs.Path, at Place, how Supersession) error {
+	room := at
+	if !how.TrashAs.IsZero() {
+		room.Old = nil // it frees nothing: the trash counts toward every quota above the place
+	}
+	if err := t.CheckRoom(room, n, n); err != nil {
 		return err
 	}
 	if err := t.checkExtent(n, from, to); err != nil {
@@ -135,6 +153,6 @@ func (t *Tree) Move(n *Inode, from, to dfs.Path, at Place, now int64) error {
 	}
 	n = t.Child(n.Parent, n.Name) // it may just have been measured
 	at.name = to.Name()
-	t.Supersede(at, n, Supersession{Now: now})
+	t.Supersede(at, n, how)
 	return nil
 }

@@ -35,7 +35,7 @@ var sent = []any{
 	protocol.HeartbeatRequest{}, protocol.IdentityReply{}, protocol.JoinRequest{}, protocol.KeptReply{},
 	protocol.LeaderReply{}, protocol.Listing{}, protocol.MemberRequest{}, protocol.MkdirRequest{},
 	protocol.NodesReply{}, protocol.PathReply{}, protocol.PutReply{}, protocol.PutRequest{}, protocol.ReachReply{},
-	protocol.ReachRequest{}, protocol.ReaddressRequest{}, protocol.RenameRequest{}, protocol.ReplicationRequest{},
+	protocol.ReachRequest{}, protocol.ReaddressRequest{}, protocol.RenameRequest{}, protocol.MoveRequest{}, protocol.ReplicationRequest{},
 	protocol.SnapshotReply{}, protocol.SnapshotRequest{}, protocol.StatChunksReply{}, protocol.StatChunksRequest{},
 	protocol.UnreachableRequest{}, protocol.UpgradeReply{},
 	protocol.Holders{}, protocol.Key{}, protocol.KeysReply{}, protocol.WhoamiReply{}, protocol.KeyRequest{}, protocol.GrantsRequest{},

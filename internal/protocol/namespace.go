@@ -21,7 +21,13 @@ type PathReply struct {
 	Path string `json:"path"`
 }
 
-// RenameRequest is the body of POST /rename. To must not exist, unless it may be replaced.
+// MoveRequest is the body of POST /rename.
+type MoveRequest struct {
+	RenameRequest
+	Trash bool `json:"trash,omitempty"` // what is replaced goes into the trash; from level 6 on
+}
+
+// RenameRequest is what a rename and a copy have in common. To must not exist, unless it may be replaced.
 type RenameRequest struct {
 	From string `json:"from" dfs:"required"`
 	To   string `json:"to" dfs:"required"`

@@ -51,7 +51,7 @@ func (n *Namespace) deleteFile(c *calls.Call) (calls.Reply, error) {
 }
 
 func (n *Namespace) rename(c *calls.Call) (calls.Reply, error) {
-	var request protocol.RenameRequest
+	var request protocol.MoveRequest
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
@@ -63,9 +63,14 @@ func (n *Namespace) rename(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	command := &fsm.Rename{From: from, To: to}
-	if request.Replaces() || !request.If.IsZero() {
-		command.Terms = &request.Placing
+	var command fsm.Command
+	switch {
+	case request.Trash:
+		command = &fsm.RenameWithTrash{From: from, To: to, Placing: request.Placing}
+	case request.Replaces() || !request.If.IsZero():
+		command = &fsm.Rename{From: from, To: to, Terms: &request.Placing}
+	default:
+		command = &fsm.Rename{From: from, To: to}
 	}
 	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
 		return calls.Reply{}, err
