@@ -97,7 +97,7 @@ func newClient(config Config) (*Client, error) {
 	var told sync.Once
 	names, err := leader.New(leader.Config{Endpoints: config.NameNodes, Setting: "--namenodes", Party: party, Logger: config.Logger, Notice: func(reason string) {
 		told.Do(func() {
-			config.Notice(fmt.Sprintf("no NameNode answers yet (%s); trying for %gs, see --timeout", reason, timeout.Seconds()))
+			config.Notice(fmt.Sprintf("no NameNode responds yet (%s); trying for %gs, see --timeout", reason, timeout.Seconds()))
 		})
 	}})
 	if err != nil {

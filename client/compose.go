@@ -82,7 +82,7 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 	largest := int64(0)
 	for i, p := range parts {
 		if (p.Data == nil) == (p.File == nil) || p.File != nil && (p.Offset < 0 || p.Length < 0 || p.Length > p.File.Size()-p.Offset) {
-			err = dfs.Errorf(dfs.Invalid, "part %d must be either data, or a range that lies within a file", i)
+			err = dfs.Errorf(dfs.Invalid, "part %d must be either data or a range within a file", i)
 		} else if p.File != nil {
 			largest = max(largest, p.File.v.File.ChunkSize)
 		}

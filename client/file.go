@@ -174,7 +174,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	case io.SeekEnd:
 		offset += f.Size()
 	default:
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "%d is no place to seek from", whence))
+		return 0, outcome(dfs.Errorf(dfs.Invalid, "%d is not a valid whence for Seek", whence))
 	}
 	if offset < 0 {
 		return 0, outcome(dfs.Errorf(dfs.Invalid, "%s has no byte %d", f.v.Path, offset))

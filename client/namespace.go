@@ -116,7 +116,7 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 		page, err = c.names.Keys(ctx, path, keys)
 		for _, entry := range page.Entries { // callers make local paths of keys
 			if key := strings.TrimSuffix(entry.Name, "/"); key == "." || !fs.ValidPath(key) {
-				return page, dfs.Errorf(dfs.Internal, "%.80q is said to lie below %s, which is not possible", entry.Name, path)
+				return page, dfs.Errorf(dfs.Internal, "the NameNode lists %.80q below %s, which is not possible", entry.Name, path)
 			}
 		}
 		return page, err
@@ -174,7 +174,7 @@ func (l *listing) check(path dfs.Path, page protocol.Listing) error {
 		return nil
 	}
 	if page.Cursor == l.cursor || len(page.Entries) == 0 {
-		return dfs.Errorf(dfs.Internal, "the listing of %s does not move on from %.80q", path, page.Cursor)
+		return dfs.Errorf(dfs.Internal, "the listing of %s does not advance past %.80q", path, page.Cursor)
 	}
 	l.cursor = page.Cursor
 	if weight < fewEntries {

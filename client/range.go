@@ -29,7 +29,7 @@ func (c *Client) ReadRange(ctx context.Context, name string, w io.Writer, offset
 	defer v.Close()
 	left := v.File.Size - offset
 	if left < 0 {
-		return 0, outcome(dfs.Errorf(dfs.Invalid, "byte %d lies beyond the end of %s, which has %d bytes", offset, v.Path, v.File.Size))
+		return 0, outcome(dfs.Errorf(dfs.Invalid, "byte %d is beyond the end of %s, which has %d bytes", offset, v.Path, v.File.Size))
 	}
 	if length == ToTheEnd {
 		length = left

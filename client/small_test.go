@@ -390,7 +390,7 @@ func TestOddHandOuts(t *testing.T) {
 			return false
 		})
 		_, err := f.client().Upload(t.Context(), "/file", strings.NewReader("x"), client.UploadOptions{})
-		if dfs.CodeOf(err) != dfs.Internal || !strings.Contains(err.Error(), "makes no sense") {
+		if dfs.CodeOf(err) != dfs.Internal || !strings.Contains(err.Error(), "an invalid upload") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

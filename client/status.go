@@ -20,7 +20,7 @@ func (c *Client) checkDataNode(ctx context.Context, baseURL string) error {
 	return c.probe(ctx, baseURL, protocol.Health, func(response *http.Response) error {
 		var health protocol.HealthReply
 		if err := protocol.DecodeJSON(response.Body, protocol.Health.Answer.Bytes, false, &health); err != nil {
-			return dfs.Errorf(dfs.Unavailable, "what it says of itself at %s cannot be understood: %w", baseURL, err)
+			return dfs.Errorf(dfs.Unavailable, "its status response at %s is invalid: %w", baseURL, err)
 		}
 		if response.StatusCode != http.StatusOK {
 			return protocol.ErrorBody{Code: dfs.Internal, Message: health.Status}.Err()
@@ -37,7 +37,7 @@ func (c *Client) metrics(ctx context.Context, baseURL string) (text string, err 
 		}
 		all, err := io.ReadAll(io.LimitReader(response.Body, protocol.Metrics.Answer.Bytes))
 		if err != nil {
-			return dfs.Errorf(dfs.Unavailable, "it does not end its answer at %s: %s", baseURL, peer.Reason(err))
+			return dfs.Errorf(dfs.Unavailable, "its response at %s is incomplete: %s", baseURL, peer.Reason(err))
 		}
 		text = string(all)
 		return nil
@@ -60,7 +60,7 @@ func (c *Client) probe(ctx context.Context, baseURL string, route protocol.Route
 	defer x.End()
 	response, err := x.Send()
 	if err != nil {
-		return dfs.Errorf(dfs.Unavailable, "it does not answer at %s: %s", baseURL, peer.Reason(err))
+		return dfs.Errorf(dfs.Unavailable, "it does not respond at %s: %s", baseURL, peer.Reason(err))
 	}
 	defer response.Body.Close()
 	return read(response)

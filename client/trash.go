@@ -35,7 +35,7 @@ func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.S
 			var page protocol.TrashReply
 			err := c.about(ctx, protocol.ListTrash, below, namenodes.KeepLast, &page, url.Values{protocol.QueryCursor: {cursor}, protocol.QueryAll: {strconv.FormatBool(everybody)}})
 			if err == nil && page.Cursor != "" && page.Cursor <= cursor {
-				err = outcome(dfs.Errorf(dfs.Internal, "the listing of the trash does not move on from %.80q", cursor))
+				err = outcome(dfs.Errorf(dfs.Internal, "the listing of the trash does not advance past %.80q", cursor))
 			}
 			if err != nil {
 				yield(Trashed{}, err)

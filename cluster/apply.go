@@ -29,7 +29,7 @@ func (g *Group) Apply(ctx context.Context, entry []byte) (response any, err erro
 		return nil, dfs.Errorf(dfs.TooLarge, "a log entry of %d bytes is too long: at most %d are possible", len(entry), wire.MaxEntrySize)
 	}
 	if ctx.Err() != nil {
-		return nil, dfs.Errorf(dfs.Timeout, "the request ran out of time before it was begun: %w", ctx.Err())
+		return nil, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", ctx.Err())
 	}
 	var future raft.ApplyFuture
 	err = g.await(ctx, func() raft.Future {
@@ -70,13 +70,13 @@ func applyError(err error) error {
 	case errors.As(err, &known):
 		return err
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead: %w", err)
+		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader: %w", err)
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return dfs.Errorf(dfs.Unavailable, "the leader is overloaded; try again later: %w", err)
 	}
 	// Leadership lost, shut down, out of time, a disk that failed: the entry
 	// may lie in the log of somebody who becomes leader.
-	return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (%w); ask again with the same request ID", err)
+	return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (%w); retry with the same request ID", err)
 }
 
 // leaderError says what an error of raft means for a call that only the leader
@@ -93,5 +93,5 @@ func leaderError(err error) error {
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return dfs.Errorf(dfs.Unavailable, "the leader is overloaded; try again later: %w", err)
 	}
-	return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead: %w", err)
+	return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader: %w", err)
 }

@@ -201,7 +201,7 @@ func (c Config) prepared() (Config, error) {
 	}
 	if c.Fatal == nil {
 		logger := c.Logger
-		c.Fatal = func(err error) { logger.Error("this node cannot go on", "error", err) }
+		c.Fatal = func(err error) { logger.Error("this node cannot continue", "error", err) }
 	}
 	return c, c.check()
 }
@@ -224,19 +224,19 @@ func (c Config) check() error {
 	threshold := cmp.Or(c.SnapshotThreshold, minSnapshotEntries)
 	switch {
 	case c.Dir == "" || c.FSM == nil:
-		return dfs.Errorf(dfs.Invalid, "a member of the group needs a directory and a state machine")
+		return dfs.Errorf(dfs.Invalid, "a member of the Raft group needs a directory and a state machine")
 	case len(c.Instance) > wire.MaxInstance:
 		return dfs.Errorf(dfs.Invalid, "the instance is longer than %d bytes", wire.MaxInstance)
 	case len(c.Version) > wire.MaxVersion:
 		return dfs.Errorf(dfs.Invalid, "the version is longer than %d bytes", wire.MaxVersion)
 	case c.Levels.Min == 0 || c.Levels.Max < c.Levels.Min:
-		return dfs.Errorf(dfs.Invalid, "the levels %d to %d are none", c.Levels.Min, c.Levels.Max)
+		return dfs.Errorf(dfs.Invalid, "%d to %d is not a valid range of feature levels", c.Levels.Min, c.Levels.Max)
 	case c.Join && len(c.Peers) > 0:
-		return dfs.Errorf(dfs.Invalid, "a node either forms a group with its peers or joins one: choose one")
+		return dfs.Errorf(dfs.Invalid, "a node either forms a Raft group with its peers or joins one: choose one")
 	case len(c.Peers) > 0 && !listed:
 		return dfs.Errorf(dfs.Invalid, "%s is not in its own list of peers: every member is given the same list, itself included", c.ID)
 	case (c.Join || len(c.Peers) > 0) && c.Admit == nil:
-		return dfs.Errorf(dfs.Invalid, "a member of a group of several needs somebody to ask for admission")
+		return dfs.Errorf(dfs.Invalid, "a member of a multi-node Raft group needs a way to request admission")
 	case c.SnapshotInterval < 5*time.Millisecond:
 		return dfs.Errorf(dfs.Invalid, "the snapshot interval (%s) must be at least 5ms", c.SnapshotInterval)
 	case c.TrailingLogs < threshold:
@@ -268,7 +268,7 @@ func (c Config) advertised(listening net.Addr) (string, error) {
 	}
 	if err != nil || !reachableHost(host) {
 		if c.Join {
-			return "", dfs.Errorf(dfs.Invalid, "others cannot dial %q: say with an advertised address where they reach this node", c.RaftAddr)
+			return "", dfs.Errorf(dfs.Invalid, "other nodes cannot connect to %q: set an advertised address at which they can reach this node", c.RaftAddr)
 		}
 		host = "127.0.0.1" // a group of one
 	}

@@ -50,7 +50,7 @@ func (f *formation) run(ctx context.Context) error {
 		// The ID is only learned from the log. Whoever knows it has had one.
 		return dfs.Errorf(dfs.Corrupt, "this NameNode belonged to cluster %s, but its Raft log is gone: %s", f.cfg.ClusterID(), raftdir.RejoinAdvice)
 	case f.cfg.Join:
-		f.logger.Info("waiting to be let into a group", "node", f.cfg.ID, "raft_addr", f.address)
+		f.logger.Info("waiting to be added to a Raft group", "node", f.cfg.ID, "raft_addr", f.address)
 		return f.waitForGroup(ctx)
 	case len(f.cfg.Peers) == 0:
 		return f.bootstrap([]member.Peer{{ID: f.cfg.ID, RaftAddr: f.address}})
@@ -69,7 +69,7 @@ func (f *formation) waitForGroup(ctx context.Context) error {
 				return err
 			}
 			f.cluster.Store(nil)
-			f.logger.Warn("another cluster wants to take this NameNode in", "cluster", id, "error", err)
+			f.logger.Warn("another cluster is trying to add this NameNode", "cluster", id, "error", err)
 		case <-ctx.Done():
 			return nil
 		}
@@ -160,7 +160,7 @@ func (f *formation) bootstrap(peers []member.Peer) error {
 	}
 	f.founded.Store(true)
 	f.ready.Store(true)
-	f.logger.Info("started a new group", "peers", len(peers))
+	f.logger.Info("started a new Raft group", "peers", len(peers))
 	return nil
 }
 
@@ -181,7 +181,7 @@ func (f *formation) seekAdmission(ctx context.Context, id dfs.ClusterID) error {
 		default:
 			return dfs.Errorf(dfs.CodeOf(err), "this NameNode may not take part in cluster %s with an empty directory: %w", id, err)
 		}
-		f.logger.Warn("not admitted to the group yet", "cluster", id, "error", err, "retry_in", delay)
+		f.logger.Warn("not admitted to the Raft group yet", "cluster", id, "error", err, "retry_in", delay)
 		if !sleep(ctx, delay) {
 			return nil
 		}

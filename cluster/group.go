@@ -141,7 +141,7 @@ func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) 
 func newRaft(c *raft.Config, machine raft.FSM, log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore, t raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = dfs.Errorf(dfs.Corrupt, "log and snapshots do not fit together (%v): %s", p, raftdir.RejoinAdvice)
+			err = dfs.Errorf(dfs.Corrupt, "the log and the snapshots are inconsistent (%v): %s", p, raftdir.RejoinAdvice)
 		}
 	}()
 	return raft.NewRaft(c, machine, log, stable, snapshots, t)

@@ -94,7 +94,7 @@ func (n *identity) checkGeneration(ctx context.Context) error {
 	defer cancel()
 	for _, answer := range n.port.ProbeAll(ctx, n.unmet()) {
 		if answer.Err == nil && answer.Info.Generation > n.generation() {
-			return dfs.Errorf(dfs.Conflict, "%s is of generation %d of the cluster: a restore or a recovery has replaced this group, whose members may only join as new", answer.Info.ID, answer.Info.Generation)
+			return dfs.Errorf(dfs.Conflict, "%s is of generation %d of the cluster: a restore or a recovery has replaced this Raft group, whose members can only join as new members", answer.Info.ID, answer.Info.Generation)
 		}
 	}
 	return nil
@@ -131,7 +131,7 @@ func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) er
 		return n.admit(ctx, seat.Claim{Info: found, Ordered: c.Ordered}, raftAddr)
 	}
 	if err == nil && found.Instance == instance && found.Incarnation.Nonce == 0 { // of an earlier version, or taken for one
-		return dfs.Errorf(dfs.Unavailable, "the %s that answers at %s does not say which process it is; try again", id, raftAddr)
+		return dfs.Errorf(dfs.Unavailable, "%s at %s does not identify its process; try again", id, raftAddr)
 	}
 	// It cannot be reached; it may have to end all the same.
 	c.Blind = true
@@ -140,16 +140,16 @@ func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) er
 	case verdict != wire.StatusOK:
 		return dfs.Errorf(verdict.Code(), "%s", reason)
 	case err == nil:
-		return dfs.Errorf(dfs.Conflict, "at %s another process answers as %s than the one that says to be there: stop it, or correct the address", raftAddr, id)
+		return dfs.Errorf(dfs.Conflict, "the process that responds at %s as %s is not the one that advertises this address: stop it, or correct the address", raftAddr, id)
 	}
-	return dfs.Errorf(dfs.Unavailable, "%s is not reached at %s, where it says to be%w", id, raftAddr, dfs.Private(err, ""))
+	return dfs.Errorf(dfs.Unavailable, "%s is unreachable at its advertised address %s%w", id, raftAddr, dfs.Private(err, ""))
 }
 
 func (n *identity) checkOwn(instance string, inc member.Incarnation) error {
 	if instance == n.instance && inc.Nonce == n.incarnation.Nonce {
 		return nil
 	}
-	return dfs.Errorf(dfs.Conflict, "%s already runs at %s, and leads: stop it before another takes its place", n.state.id, n.address)
+	return dfs.Errorf(dfs.Conflict, "%s already runs at %s and is the leader: stop it before starting a replacement", n.state.id, n.address)
 }
 
 // admit gives a process that was found at addr its seat, or says why not.
@@ -218,7 +218,7 @@ func (n *identity) MemberInfos(ctx context.Context) ([]MemberInfo, error) {
 	for i, answer := range n.port.ProbeAll(ctx, servers) {
 		infos[i] = MemberInfo{Member: members[i], PeerInfo: answer.Info, Err: answer.Err}
 		if answer.Err == nil && members[i].ID == n.state.id && answer.Info.Incarnation.Nonce != n.incarnation.Nonce {
-			infos[i].Err = dfs.Errorf(dfs.Conflict, "another process answers at %s", members[i].RaftAddr)
+			infos[i].Err = dfs.Errorf(dfs.Conflict, "another process responds at %s", members[i].RaftAddr)
 		}
 	}
 	return infos, nil

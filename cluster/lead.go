@@ -110,9 +110,9 @@ func (l *leadership) rule(r *reign, d duties) {
 		if r.ctx.Err() != nil || l.closing.Load() || l.raft.State() != raft.Leader {
 			return
 		}
-		l.logger.Error("cannot perform the duties of the leader; handing over", "term", l.raft.CurrentTerm(), "error", err)
+		l.logger.Error("cannot run the leader's background tasks; transferring leadership", "term", l.raft.CurrentTerm(), "error", err)
 		if err := l.Transfer(r.ctx, ""); err != nil && r.ctx.Err() == nil {
-			l.logger.Warn("cannot hand over; trying again myself", "error", err)
+			l.logger.Warn("cannot transfer leadership; retrying the leader's background tasks", "error", err)
 		}
 		sleep(r.ctx, retryDuties)
 	}

@@ -73,7 +73,7 @@ func (l *lifecycle) watchRaft(ended <-chan raft.Observation) {
 	select {
 	case <-ended:
 		if l.ctx.Err() == nil {
-			l.fatal(dfs.Errorf(dfs.Unavailable, "raft has stopped: this NameNode was removed from the group"))
+			l.fatal(dfs.Errorf(dfs.Unavailable, "raft has stopped: this NameNode was removed from the Raft group"))
 		}
 	case <-l.ctx.Done():
 	}
@@ -158,7 +158,7 @@ func (l *lifecycle) shutdown(ctx context.Context) error {
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
-	err := waitFor(ctx, "the duties of the leader", l.tasks.Wait)
+	err := waitFor(ctx, "the leader's background tasks", l.tasks.Wait)
 	if !l.isLost() {
 		// Raft answers all that it was given, but not what lies in its queue
 		// when it stops.
@@ -190,6 +190,6 @@ func waitFor(ctx context.Context, what string, end func()) error {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return dfs.Errorf(dfs.Timeout, "%s did not end in time", what)
+		return dfs.Errorf(dfs.Timeout, "%s did not stop in time", what)
 	}
 }

@@ -85,7 +85,7 @@ func (m *membershipChanges) UpdateAddress(ctx context.Context, id dfs.NodeID, ra
 	return m.change(ctx, func(c membership) (begin, error) {
 		s, ok := c.find(raft.ServerID(id))
 		if !ok {
-			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the group", id)
+			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the Raft group", id)
 		}
 		if string(s.Address) == raftAddr {
 			return nil, nil
@@ -128,7 +128,7 @@ func (m *membershipChanges) Remove(ctx context.Context, id dfs.NodeID) error {
 	err := m.change(ctx, func(c membership) (begin, error) {
 		s, ok := c.find(raft.ServerID(id))
 		if !ok {
-			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the group", id)
+			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the Raft group", id)
 		}
 		switch {
 		case id != m.state.id:
@@ -150,7 +150,7 @@ func (m *membershipChanges) Remove(ctx context.Context, id dfs.NodeID) error {
 	if err := m.leader.Transfer(ctx, ""); err != nil {
 		return err
 	}
-	return dfs.Errorf(dfs.NotLeader, "%s led the group and has handed over: ask the new leader to remove it", id)
+	return dfs.Errorf(dfs.NotLeader, "%s was the leader and has transferred leadership: ask the new leader to remove it", id)
 }
 
 var errRemoveSelf = errors.New("the leader is to be removed")
@@ -186,7 +186,7 @@ type begin func() raft.Future
 // and returns how to begin, or nil when there is nothing to do.
 func (m *membershipChanges) change(ctx context.Context, plan func(membership) (begin, error)) error {
 	if !m.leader.IsLeader() {
-		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead")
+		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
 	}
 	select {
 	case m.changes <- struct{}{}:
@@ -208,7 +208,7 @@ func (m *membershipChanges) change(ctx context.Context, plan func(membership) (b
 	}
 	err = m.life.await(ctx, start)
 	if err != nil && m.dir.Broken() { // a part of it may be on the disk
-		return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the group was changed, because the disk of the leader failed (%w); list its members", err)
+		return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the Raft group was changed, because the disk of the leader failed (%w); list its members", err)
 	}
 	return changeError(err)
 }
@@ -221,7 +221,7 @@ func changeError(err error) error {
 		return nil
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown),
 		errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the group was changed (%w); list its members", err)
+		return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the Raft group was changed (%w); list its members", err)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
 		return leaderError(err)
 	}
@@ -229,7 +229,7 @@ func changeError(err error) error {
 	if errors.As(err, &known) {
 		return err
 	}
-	return dfs.Errorf(dfs.Conflict, "the group was not changed (%w); look at its members and try again", err)
+	return dfs.Errorf(dfs.Conflict, "the Raft group was not changed (%w); list its members and try again", err)
 }
 
 // checkReachable refuses a member that could not take part.
@@ -241,9 +241,9 @@ func (m *membershipChanges) checkReachable(ctx context.Context, id dfs.NodeID, r
 	case dfs.WrongCluster:
 		return info, dfs.Errorf(dfs.WrongCluster, "%s belongs to another cluster: start it with a new -meta-dir, and leave the one it has as it is%w", id, dfs.Private(err, ""))
 	case dfs.Conflict:
-		return info, dfs.Errorf(dfs.Conflict, "%s is not at %s: another NameNode answers there%w", id, raftAddr, dfs.Private(err, ""))
+		return info, dfs.Errorf(dfs.Conflict, "%s is not at %s: another NameNode responds there%w", id, raftAddr, dfs.Private(err, ""))
 	}
-	return info, dfs.Errorf(dfs.Unavailable, "the group is not changed because %s does not answer at %s: start it first%w", id, raftAddr, dfs.Private(err, ""))
+	return info, dfs.Errorf(dfs.Unavailable, "the Raft group is not changed because %s does not respond at %s: start it first%w", id, raftAddr, dfs.Private(err, ""))
 }
 
 // checkRemaining refuses to remove id when too few of the other voters answer.
@@ -268,7 +268,7 @@ func (m *membershipChanges) checkRemaining(ctx context.Context, c membership, id
 // members then still holds of all of them when it acts on it.
 func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 	if !m.leader.IsLeader() {
-		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead")
+		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
 	}
 	select {
 	case m.changes <- struct{}{}:
@@ -294,7 +294,7 @@ func (m *membershipChanges) correctOwnAddress(ctx context.Context) {
 		err := m.UpdateAddress(ctx, m.state.id, m.identity.address)
 		switch {
 		case err == nil:
-			m.logger.Info("the group knows this leader's new address", "raft_addr", m.identity.address)
+			m.logger.Info("the Raft group has recorded this leader's new address", "raft_addr", m.identity.address)
 		case ctx.Err() == nil && err.Error() != reported:
 			reported = err.Error()
 			m.logger.Warn("the address of this leader could not be changed", "raft_addr", m.identity.address, "error", err)

@@ -40,12 +40,12 @@ func newReadIndex(id dfs.NodeID, life *lifecycle, leader *leadership, r *raft.Ra
 func (x *readIndex) ReadIndex(ctx context.Context) error {
 	r := x.leader.reign.Load()
 	if r == nil || x.raft.State() != raft.Leader {
-		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead")
+		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
 	}
 	select {
 	case <-r.effective:
 	case <-r.ctx.Done():
-		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead any longer")
+		return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 	case <-ctx.Done():
 		return dfs.Errorf(dfs.Timeout, "the leader is not up to date yet: %w", ctx.Err())
 	}
@@ -63,7 +63,7 @@ func (x *readIndex) confirmLeadership() error {
 	since := x.transport.Now()
 	r := x.leader.reign.Load()
 	if r == nil || !r.isEffective() {
-		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead any longer")
+		return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 	}
 	heard := x.transport.Heard()
 	asked := make(chan error, 1)
@@ -82,10 +82,10 @@ func (x *readIndex) confirmLeadership() error {
 			err = raft.ErrRaftShutdown
 		}
 		if err != nil {
-			return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead any longer: %w", err)
+			return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader: %w", err)
 		}
 		if x.raft.CurrentTerm() != r.term.Load() || x.raft.State() != raft.Leader {
-			return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead any longer")
+			return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 		}
 		heard = x.transport.Heard() // before looking, so that nothing is missed
 		voters := x.raft.GetConfiguration().Configuration()
@@ -122,7 +122,7 @@ func (q *readRounds) join(ctx context.Context) error {
 	case <-round.done:
 		return round.err
 	case <-ctx.Done():
-		return dfs.Errorf(dfs.Timeout, "the leader could not confirm in time that it leads: %w", ctx.Err())
+		return dfs.Errorf(dfs.Timeout, "the leader could not confirm its leadership in time: %w", ctx.Err())
 	}
 }
 

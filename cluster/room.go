@@ -54,7 +54,7 @@ func (w *spaceWatch) watchRoom(ctx context.Context) {
 		case now && !before:
 			w.logger.Error("the disk of the meta-dir is full; free some space")
 		case before && !now:
-			w.logger.Info("the disk of the meta-dir has room again")
+			w.logger.Info("the disk of the meta-dir has free space again")
 			next = time.Time{} // a disk that fills up anew is another matter
 		}
 		if !now {
@@ -75,7 +75,7 @@ func (w *spaceWatch) watchRoom(ctx context.Context) {
 		next = time.Now().Add(handoverPeriod)
 		if err := w.handOver(ctx); err != nil {
 			next = time.Now().Add(handoverRetry)
-			w.logger.Warn("the leadership could not be handed over for want of room; trying again", "error", err)
+			w.logger.Warn("the disk is full, and leadership could not be transferred; trying again", "error", err)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 // leads.
 func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
 	if l.raft.State() != raft.Leader {
-		return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead")
+		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
 	}
 	if id == l.state.id {
 		return nil
@@ -44,7 +44,7 @@ func (l *leadership) successor(ctx context.Context, id dfs.NodeID) (raft.Server,
 	if id != "" {
 		i := slices.IndexFunc(voters, func(s raft.Server) bool { return s.ID == raft.ServerID(id) })
 		if i < 0 {
-			return raft.Server{}, dfs.Errorf(dfs.NotFound, "%s is not a voting member of the group", id)
+			return raft.Server{}, dfs.Errorf(dfs.NotFound, "%s is not a voting member of the Raft group", id)
 		}
 		return voters[i], nil
 	}
@@ -56,7 +56,7 @@ func (l *leadership) successor(ctx context.Context, id dfs.NodeID) (raft.Server,
 		}
 	}
 	if best < 0 {
-		return raft.Server{}, dfs.Errorf(dfs.Unavailable, "there is no other voting member that can be reached to lead the group")
+		return raft.Server{}, dfs.Errorf(dfs.Unavailable, "there is no other voting member that is reachable and could become the leader")
 	}
 	return voters[best], nil
 }
@@ -77,6 +77,6 @@ func (l *leadership) resign(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := l.Transfer(ctx, ""); err != nil {
-		l.logger.Warn("stopping without a handover of the leadership", "error", err)
+		l.logger.Warn("stopping without transferring leadership", "error", err)
 	}
 }

@@ -75,7 +75,7 @@ func TestCheckIsAsked(t *testing.T) {
 		want  string
 	}{
 		"error": {func() error { return gone }, gone.Error()},
-		"hangs": {func() error { <-release; return nil }, "has not answered for 2s"},
+		"hangs": {func() error { <-release; return nil }, "has not responded for 2s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

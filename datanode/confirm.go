@@ -16,7 +16,7 @@ const confirmationsAtATime = 2
 // trims, so nodes that ask each other never wait in a circle.
 func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, ids []dfs.ChunkID) error {
 	if len(ids) > protocol.MaxVerifiedChunks {
-		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many to be verified for one question: ask for at most %d", len(ids), protocol.MaxVerifiedChunks)
+		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many to verify in one request: ask for at most %d", len(ids), protocol.MaxVerifiedChunks)
 	}
 	if err := s.mayConfirm(); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (s *server) mayConfirm() error {
 // confirm fails only when the caller has gone.
 func (s *server) confirm(ctx context.Context, id dfs.ChunkID) (info protocol.ChunkInfo, ok bool, err error) {
 	if ctx.Err() != nil {
-		return info, false, dfs.Errorf(dfs.Unavailable, "the caller has gone while its chunks were being verified")
+		return info, false, dfs.Errorf(dfs.Unavailable, "the client disconnected while its chunks were being verified")
 	}
 	settle, ok := s.upkeep.Promise(id)
 	if !ok {

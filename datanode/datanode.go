@@ -253,7 +253,7 @@ func (d *DataNode) awaitRest() error {
 	case <-ended:
 		return nil
 	case <-patience.C:
-		return dfs.Errorf(dfs.Internal, "DataNode %s waits for a disk that does not answer; some requests are left behind", d.config.ID)
+		return dfs.Errorf(dfs.Internal, "DataNode %s waits for a disk that does not respond; some requests are abandoned", d.config.ID)
 	}
 }
 

@@ -73,7 +73,7 @@ func (d *directory) lookup(ctx context.Context, id dfs.NodeID) (string, error) {
 	if baseURL, ok := d.known(id); ok {
 		return baseURL, nil
 	}
-	return "", dfs.Errorf(dfs.NotFound, "the NameNodes know no DataNode %s", id)
+	return "", dfs.Errorf(dfs.NotFound, "the NameNodes have no record of DataNode %s", id)
 }
 
 // failureAge is how long it is told that a node could not be reached.
@@ -124,7 +124,7 @@ func (d *directory) refresh(ctx context.Context, id dfs.NodeID) error {
 	})
 	d.asked = time.Now()
 	if err != nil {
-		return dfs.Errorf(dfs.Unavailable, "the address of DataNode %s is not known, and no NameNode tells it%w", id, dfs.Private(err, ""))
+		return dfs.Errorf(dfs.Unavailable, "the address of DataNode %s is not known, and no NameNode provides it%w", id, dfs.Private(err, ""))
 	}
 	nodes := make([]protocol.Target, len(reply.Nodes))
 	for i, node := range reply.Nodes {

@@ -87,7 +87,7 @@ func ofAnother(id dfs.NodeID, err error) error {
 	code := dfs.CodeOf(err)
 	switch code {
 	case dfs.NoSpace:
-		why = "has no room"
+		why = "has no free space"
 	case dfs.Conflict:
 		why = "has other content under this ID, or is not the node that is meant"
 	case dfs.WrongCluster:
@@ -95,7 +95,7 @@ func ofAnother(id dfs.NodeID, err error) error {
 	case dfs.Timeout:
 		why = "did not take the chunk in time"
 	case dfs.Unauthenticated:
-		why = "did not accept the ticket"
+		why = "did not accept the chunk access token"
 	case dfs.OverLimit:
 		why = "is busy"
 	case dfs.Invalid, dfs.Corrupt, dfs.Internal, dfs.Unavailable:
@@ -185,7 +185,7 @@ func (t *transfer) run(ctx context.Context) outcome {
 		behind := t.up.pipeline[i+1:]
 		reply, err := t.attempt(ctx, id, behind)
 		if err != nil {
-			t.f.log.Info("a chunk was not passed on", "chunk", t.up.id, "to", id, "trace", t.up.trace, "error", dfs.DetailOf(err))
+			t.f.log.Info("a chunk was not forwarded", "chunk", t.up.id, "to", id, "trace", t.up.trace, "error", dfs.DetailOf(err))
 			all.fail(id, err)
 			continue
 		}
@@ -238,10 +238,10 @@ func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.Node
 		return reply, ofAnother(id, protocol.ReadError(response))
 	}
 	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, &reply); err != nil {
-		return reply, dfs.Errorf(dfs.Unavailable, "DataNode %s gave no valid answer%w", id, dfs.Private(err, ""))
+		return reply, dfs.Errorf(dfs.Unavailable, "DataNode %s sent an invalid response%w", id, dfs.Private(err, ""))
 	}
 	if reply.ID != t.up.id || reply.Size != t.up.size || reply.CRC32C != t.up.crc || !slices.Contains(reply.Nodes, id) {
-		return reply, dfs.Errorf(dfs.Internal, "DataNode %s answered for another chunk than %s", id, t.up.id)
+		return reply, dfs.Errorf(dfs.Internal, "DataNode %s responded for a chunk other than %s", id, t.up.id)
 	}
 	return reply, nil
 }
@@ -267,9 +267,9 @@ func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.
 func unreachable(x *peer.Exchange, id dfs.NodeID, limit time.Duration, err error) error {
 	switch {
 	case x.Stalled():
-		return dfs.Errorf(dfs.Timeout, "DataNode %s has shown no sign of life for %s", id, limit)
+		return dfs.Errorf(dfs.Timeout, "DataNode %s has sent no data or keepalive for %s", id, limit)
 	case x.Context().Err() != nil:
-		return dfs.Errorf(dfs.Unavailable, "the upload was broken off before DataNode %s had the chunk", id)
+		return dfs.Errorf(dfs.Unavailable, "the upload was interrupted before DataNode %s had the chunk", id)
 	}
 	return dfs.Errorf(dfs.Unavailable, "DataNode %s cannot be reached%w", id, dfs.Private(err, ""))
 }

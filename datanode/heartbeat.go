@@ -101,9 +101,9 @@ func (h *heartbeater) works() bool {
 	if (err != nil) != h.silent {
 		h.silent = err != nil
 		if h.silent {
-			h.log.Error("this DataNode is silent until a disk answers, so that others do its work", "error", err)
+			h.log.Error("this DataNode sends no heartbeats until a disk responds, so that other DataNodes take over", "error", err)
 		} else {
-			h.log.Info("a disk answers again, and this DataNode reports again")
+			h.log.Info("a disk responds again, and this DataNode reports again")
 		}
 	}
 	return !h.silent
@@ -202,10 +202,10 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 func (h *heartbeater) accept(reply protocol.HeartbeatReply) error {
 	era := eraOf(reply)
 	if era.Before(h.era) {
-		return dfs.Errorf(dfs.Unavailable, "the answer is of %s, which %s has replaced", era, h.era)
+		return dfs.Errorf(dfs.Unavailable, "the response is from %s, which %s has replaced", era, h.era)
 	}
 	if reply.ClusterID == "" {
-		return dfs.Errorf(dfs.Unavailable, "the answer does not say which cluster it comes from")
+		return dfs.Errorf(dfs.Unavailable, "the response does not say which cluster it comes from")
 	}
 	if err := h.store.SetClusterID(reply.ClusterID); err != nil {
 		return err
@@ -223,7 +223,7 @@ func (h *heartbeater) succeeded(report *chunkstore.Report, reply protocol.Heartb
 	if h.standing.accept() {
 		h.log.Info("accepted by the NameNodes", "cluster", reply.ClusterID, "chunks", report.Count)
 	} else if h.failures > 0 {
-		h.log.Info("the NameNodes answer again", "missed", h.failures)
+		h.log.Info("the NameNodes respond again", "missed", h.failures)
 	}
 	h.failures = 0
 	h.obey(reply)
@@ -261,7 +261,7 @@ func (h *heartbeater) obey(reply protocol.HeartbeatReply) {
 	case err == nil:
 		h.orders.Take(era, reply.Orders)
 	case len(reply.Orders) > 0:
-		h.log.Warn("the leader's orders are not obeyed, because its term could not be noted", "orders", len(reply.Orders), "generation", era.Generation, "term", era.Term, "error", err)
+		h.log.Warn("the leader's commands are ignored because its term could not be saved", "orders", len(reply.Orders), "generation", era.Generation, "term", era.Term, "error", err)
 	}
 }
 
@@ -280,7 +280,7 @@ func (h *heartbeater) failed(err error) time.Duration {
 	h.metrics.heartbeats.WithLabelValues("failed").Inc()
 	h.failures++
 	if h.failures == 1 {
-		h.log.Warn("a heartbeat got no answer; trying on", "error", err)
+		h.log.Warn("a heartbeat got no response; retrying", "error", err)
 	}
 	return h.interval
 }

@@ -30,13 +30,13 @@ type metrics struct {
 
 func newMetrics(store *chunkstore.Store) *metrics {
 	m := &metrics{
-		requests:        prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_requests_total", Help: "Requests answered, by route and HTTP status."}, []string{"route", "status"}),
-		seconds:         prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "dfs_datanode_request_seconds", Help: "Time to answer a request.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 8)}, []string{"route"}),
+		requests:        prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_requests_total", Help: "Requests served, by route and HTTP status."}, []string{"route", "status"}),
+		seconds:         prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "dfs_datanode_request_seconds", Help: "Time to serve a request.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 8)}, []string{"route"}),
 		received:        prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_received_bytes_total", Help: "Bytes of chunks received."}),
 		sent:            prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_sent_bytes_total", Help: "Bytes of chunks sent to readers."}),
 		forwardFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_forward_failures_total", Help: "Nodes of pipelines that did not get a chunk."}),
 		heartbeats:      prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_heartbeats_total", Help: "Heartbeats sent, by result."}, []string{"result"}),
-		confirmations:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_confirmations_total", Help: "Replicas that other nodes asked about before they gave up theirs, by result: confirmed or refused."}, []string{"result"}),
+		confirmations:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_confirmations_total", Help: "Replicas that other nodes checked before removing their own, by result: confirmed or refused."}, []string{"result"}),
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
@@ -46,17 +46,17 @@ func newMetrics(store *chunkstore.Store) *metrics {
 	}
 	gauge("dfs_datanode_chunks", "Chunks held.", func() float64 { return float64(store.Totals().Count) })
 	gauge("dfs_datanode_chunk_bytes", "Bytes of chunks held.", func() float64 { return float64(store.Totals().Used) })
-	gauge("dfs_datanode_free_bytes", "Bytes that chunks may still take; -1 when the disk does not answer.", func() float64 {
+	gauge("dfs_datanode_free_bytes", "Free bytes for chunks; -1 when the disk does not respond.", func() float64 {
 		space, err := store.Space()
 		if err != nil {
 			return -1
 		}
 		return float64(space.Free)
 	})
-	gauge("dfs_datanode_writable", "1 when new chunks are taken.", func() float64 {
+	gauge("dfs_datanode_writable", "1 when the DataNode accepts new chunks.", func() float64 {
 		return boolean(store.Writable() == nil)
 	})
-	gauge("dfs_datanode_volumes_silent", "Data directories whose disk does not answer.", func() float64 {
+	gauge("dfs_datanode_volumes_silent", "Data directories whose disk does not respond.", func() float64 {
 		silent := 0
 		for _, v := range store.Volumes() {
 			if v.Obstacle == disk.Silent {
@@ -66,7 +66,7 @@ func newMetrics(store *chunkstore.Store) *metrics {
 		return float64(silent)
 	})
 	registry.MustRegister(newVolumeCollector(store), prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "dfs_datanode_quarantined_total", Help: "Replicas that were found damaged, by whomever, and put into quarantine.",
+		Name: "dfs_datanode_quarantined_total", Help: "Replicas that were found damaged, by any check, and put into quarantine.",
 	}, func() float64 { return float64(store.Quarantined()) }))
 	m.registry = registry
 	m.handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
@@ -112,17 +112,17 @@ func newVolumeCollector(store *chunkstore.Store) *volumeCollector {
 	return &volumeCollector{
 		store:      store,
 		capacity:   desc("dfs_datanode_volume_capacity_bytes", "Size of the file system of a data directory."),
-		free:       desc("dfs_datanode_volume_free_bytes", "Bytes that chunks may still take in a data directory; what is in its trash counts as free."),
+		free:       desc("dfs_datanode_volume_free_bytes", "Free bytes for chunks in a data directory; what is in its trash counts as free."),
 		freeFiles:  desc("dfs_datanode_volume_free_inodes", "Files that can still be made in a data directory beyond the reserve, those in its trash included; missing where their number is not limited."),
 		used:       desc("dfs_datanode_volume_chunk_bytes", "Bytes of chunks held in a data directory."),
 		chunks:     desc("dfs_datanode_volume_chunks", "Chunks held in a data directory."),
-		writable:   desc("dfs_datanode_volume_writable", "0 when the disk of a data directory has failed or does not answer."),
+		writable:   desc("dfs_datanode_volume_writable", "0 when the disk of a data directory has failed or does not respond."),
 		gone:       desc("dfs_datanode_volume_gone", "1 when a data directory is out of service: its chunks do not count."),
 		trashBytes: desc("dfs_datanode_trash_bytes", "Bytes of chunks in the trash of a data directory."),
 		trashFiles: desc("dfs_datanode_trash_files", "Chunks in the trash of a data directory."),
 
 		segmentBytes: desc("dfs_datanode_segment_bytes", "Bytes of small chunks in the segments of a data directory, removed ones too."),
-		deadBytes:    desc("dfs_datanode_segment_dead_bytes", "Bytes of them that are given back when their segment is compacted."),
+		deadBytes:    desc("dfs_datanode_segment_dead_bytes", "Bytes in segments that compaction will free."),
 	}
 }
 

@@ -278,7 +278,7 @@ func TestRefusedIdentity(t *testing.T) {
 	waitUntil(t, "the refusal", func() bool { return get(t, d.URL()+"/ready", nil).status == 503 })
 	a := get(t, d.URL()+"/health", nil)
 	var reply protocol.HealthReply
-	if err := json.Unmarshal(a.body, &reply); err != nil || a.status != 503 || !strings.Contains(reply.Status, "another address than they know") || strings.Contains(reply.Status, "marker") {
+	if err := json.Unmarshal(a.body, &reply); err != nil || a.status != 503 || !strings.Contains(reply.Status, "differs from the registered one") || strings.Contains(reply.Status, "marker") {
 		t.Errorf("/health: %d %s", a.status, a.body)
 	}
 	if a := do(t, putRequest(t, d, 2, data, "")); a.code(t) != dfs.Conflict || strings.Contains(string(a.body), "marker") {

@@ -33,7 +33,7 @@ func newProgress() *progress {
 	p := &progress{}
 	p.watch = watchdog.NewWatch(
 		watchdog.Work{Name: "reporting to the NameNodes", Limit: heartbeatStandstill, Look: p.heartbeats.Look},
-		watchdog.Work{Name: "looking after the data directories", Limit: upkeepStandstill, Look: p.upkeep.Look},
+		watchdog.Work{Name: "checking the data directories", Limit: upkeepStandstill, Look: p.upkeep.Look},
 	)
 	return p
 }
@@ -42,7 +42,7 @@ func newProgress() *progress {
 // work stands still takes no chunks and says so.
 func (p *progress) standstill() error {
 	if err := p.watch.Standstill(); err != nil {
-		return dfs.Errorf(dfs.Unavailable, "the work of this DataNode stands still (%w); if that does not pass, start it again", err)
+		return dfs.Errorf(dfs.Unavailable, "this DataNode is stalled (%w); if it does not recover, restart it", err)
 	}
 	return nil
 }
@@ -51,10 +51,10 @@ func (p *progress) standstill() error {
 func (p *progress) run(ctx context.Context, log hclog.Logger) {
 	p.watch.Run(ctx, func(still error) {
 		if still == nil {
-			log.Info("the work of this DataNode goes on again")
+			log.Info("this DataNode is no longer stalled")
 			return
 		}
-		log.Error("the work of this DataNode stands still, so that it takes no chunks", "what", still)
+		log.Error("this DataNode is stalled and rejects new chunks", "what", still)
 	})
 }
 
@@ -64,11 +64,11 @@ func (m *metrics) registerProgress(p *progress, droppedLogLines func() uint64) {
 	m.registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "dfs_datanode_standstill",
-			Help: "1 while the work of this DataNode comes no further; its log says which.",
+			Help: "1 while this DataNode is stalled; its log names the task.",
 		}, func() float64 { return boolean(p.standstill() != nil) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "dfs_datanode_log_lines_dropped_total",
-			Help: "Lines of the log that were dropped because nobody read it.",
+			Help: "Log lines dropped because the log output was blocked.",
 		}, func() float64 { return float64(droppedLogLines()) }),
 	)
 }

@@ -45,7 +45,7 @@ func TestStandstillTakesNoChunks(t *testing.T) {
 	if !s.heartbeats[1].Unwritable {
 		t.Error("it calls itself writable")
 	}
-	if err := h.standing.check(); dfs.CodeOf(err) != dfs.Unavailable || !strings.Contains(err.Error(), "a duty has come no further") {
+	if err := h.standing.check(); dfs.CodeOf(err) != dfs.Unavailable || !strings.Contains(err.Error(), "a duty has made no progress") {
 		t.Errorf("chunks are refused with %v", err)
 	}
 }

@@ -295,7 +295,7 @@ func (b *intake) close() {
 
 func (s *server) bodyError(got, size int64, err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return dfs.Errorf(dfs.Timeout, "the body came too slowly: %d of %d bytes; it may stand still for %s, and has to come with %d bytes a second", got, size, s.limits.BodyTimeout, slowestRate)
+		return dfs.Errorf(dfs.Timeout, "the body came too slowly: %d of %d bytes; it may stall for at most %s, and must arrive at %d bytes a second or more", got, size, s.limits.BodyTimeout, slowestRate)
 	}
 	return dfs.Errorf(dfs.Invalid, "the body ended after %d of %d bytes", got, size)
 }

@@ -96,7 +96,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		nonce:         max(1, rand.Uint64()),
 		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
-		gathering:     admission.NewPlaces("downloads that gather", gatheringAtATime),
+		gathering:     admission.NewPlaces("buffered downloads", gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
 		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),
@@ -214,7 +214,7 @@ func refuse(err error) handler {
 }
 
 func refuseDelete(http.ResponseWriter, *http.Request) error {
-	return dfs.Errorf(dfs.Forbidden, "chunks are deleted by order of the leading NameNode only; delete the file instead")
+	return dfs.Errorf(dfs.Forbidden, "only the NameNode leader can have chunks deleted; delete the file instead")
 }
 
 // answer is what every request goes through.

@@ -53,11 +53,11 @@ func inOwnWords(refusal error) error {
 	why := "the NameNodes refuse this DataNode; its log says why"
 	switch code {
 	case dfs.Conflict:
-		why = "the NameNodes refuse this DataNode: another one has its ID, it was started again since, or it is at another address than they know; its log says more"
+		why = "the NameNodes refuse this DataNode: another one has its ID, a newer process has registered, or its address differs from the registered one; its log says more"
 	case dfs.WrongCluster:
 		why = "the NameNodes refuse this DataNode: it belongs to another cluster; its log says more"
 	case dfs.Unreachable:
-		why = "the NameNodes do not reach this DataNode at the address that it gives: set -self; its log says more"
+		why = "the NameNodes do not reach this DataNode at its advertised address: set -self; its log says more"
 	}
 	return dfs.Errorf(code, "%s%w", why, dfs.Private(refusal, ""))
 }

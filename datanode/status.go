@@ -22,7 +22,7 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if len(request.IDs) > dfs.MaxChunksPerReport {
-		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one question: ask for at most %d", len(request.IDs), dfs.MaxChunksPerReport)
+		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(request.IDs), dfs.MaxChunksPerReport)
 	}
 	if request.Verify {
 		return s.confirmChunks(w, r, request.IDs)

@@ -121,7 +121,7 @@ func (x *Exchange) run(face Face) {
 		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
 	}
 	if err == nil && x.gate.LocalOnly() && edge.CheckLocal(x.Request, x.gate.hosts) != nil {
-		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway answers only programs on its own machine; secure it, or give the gateway --insecure")
+		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}
 	if err == nil {
 		err = face.Serve(x)
@@ -194,7 +194,7 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		x.bodyErr = dfs.Errorf(dfs.Invalid, "%s", err) // not wrapped: libraries take io.ErrUnexpectedEOF for the end
 	case x.streams || x.In <= freeDocument:
 	case !x.expected:
-		x.bodyErr = dfs.Errorf(dfs.TooLarge, "until a key is shown, a body may have %d bytes at most", freeDocument)
+		x.bodyErr = dfs.Errorf(dfs.TooLarge, "without a key, a body may have %d bytes at most", freeDocument)
 	case x.In > maxDocument:
 		x.bodyErr = dfs.Errorf(dfs.TooLarge, "the body of this request may have %d bytes at most", maxDocument)
 	default:
@@ -251,7 +251,7 @@ func (x *Exchange) Write(p []byte) (int, error) {
 
 func untaken(err error) error {
 	if err != nil {
-		err = dfs.Errorf(dfs.Invalid, "the caller does not take the answer: %w", err)
+		err = dfs.Errorf(dfs.Invalid, "the client does not read the response: %w", err)
 	}
 	return err
 }

@@ -188,10 +188,10 @@ func (g *Gate) getCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 }
 
 func (g *Gate) register() {
-	g.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_requests_total", Help: "Requests that were answered."}, []string{"face", "operation", "code"})
+	g.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_requests_total", Help: "Requests served."}, []string{"face", "operation", "code"})
 	g.bytes = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_bytes_total", Help: "Bytes of bodies, in and out."}, []string{"face", "direction"})
 	g.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "dfs_gateway_request_duration_seconds", Help: "From a request to the end of its answer.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+		Name: "dfs_gateway_request_duration_seconds", Help: "Time from a request to the end of its response.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 	}, []string{"face", "operation"})
 	g.registry = prometheus.NewRegistry()
 	g.registry.MustRegister(g.requests, g.bytes, g.seconds, buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),

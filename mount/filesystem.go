@@ -53,7 +53,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		return nil, err
 	}
 	if !root.IsDir() {
-		return nil, dfs.Errorf(dfs.NotDirectory, "%s is no directory, and only a directory can be mounted", config.Root)
+		return nil, dfs.Errorf(dfs.NotDirectory, "%s is not a directory, and only a directory can be mounted", config.Root)
 	}
 	fs := &fileSystem{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
@@ -83,7 +83,7 @@ func (fs *fileSystem) status(err error) fuse.Status {
 	}
 	errno, plain := errnoOf(client.CodeOf(err))
 	if !plain {
-		fs.log.Warn("a call has failed", "told", errno, "error", err)
+		fs.log.Warn("a file system operation failed", "told", errno, "error", err)
 	}
 	return fuse.Status(errno)
 }

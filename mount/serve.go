@@ -75,7 +75,7 @@ func (fs *fileSystem) leave() {
 	if m, _ := mountedAt(fs.config.Dir); m != fs.mounted || Unmount(fs.config.Dir, false) == nil {
 		return
 	}
-	fs.log.Info("the mount is in use, and ends when its last file or directory is closed")
+	fs.log.Info("the mount is in use, and is unmounted when its last file or directory is closed")
 	if err := Unmount(fs.config.Dir, true); err != nil {
 		fs.log.Error("the mount stays", "error", err)
 	}
@@ -101,7 +101,7 @@ func (c *Config) prepare() (err error) {
 		return nil
 	}
 	if strings.HasPrefix(c.SpoolDir+"/", c.Dir+"/") {
-		return dfs.Errorf(dfs.Invalid, "the spool %s would lie in the mount itself; choose another with --spool-dir", c.SpoolDir)
+		return dfs.Errorf(dfs.Invalid, "the spool %s would be inside the mount itself; choose another with --spool-dir", c.SpoolDir)
 	}
 	if err := unix.Access(c.SpoolDir+"/.", unix.W_OK); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the spool cannot be kept in %s (%w); choose a directory with --spool-dir", c.SpoolDir, err)

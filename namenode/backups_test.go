@@ -387,7 +387,7 @@ func TestKeptAside(t *testing.T) {
 		}
 	}
 	for _, lose := range []int64{0, 2, 4, -1} {
-		if _, failure := n.call(http.MethodPost, "/cluster/kept", protocol.DropKeptRequest{Lose: lose}, nil); failure.Code != dfs.Conflict || !strings.Contains(failure.Message, "3 can be let go") {
+		if _, failure := n.call(http.MethodPost, "/cluster/kept", protocol.DropKeptRequest{Lose: lose}, nil); failure.Code != dfs.Conflict || !strings.Contains(failure.Message, "3 can be deleted") {
 			t.Fatalf("%d: %+v", lose, failure)
 		}
 	}

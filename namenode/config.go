@@ -189,11 +189,11 @@ func (c *Config) validate() error {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "-join lists %d URLs; %d are enough", len(c.Join), maxJoin))
 	}
 	if len(c.Join) > 0 && len(c.Peers) > 0 {
-		faults = append(faults, dfs.Errorf(dfs.Invalid, "-peers and -join exclude each other: -peers starts a new group, -join waits to be let into one"))
+		faults = append(faults, dfs.Errorf(dfs.Invalid, "-peers and -join exclude each other: -peers starts a new Raft group, -join waits to be added to one"))
 	}
 	faults = append(faults, c.checkLoopbackPeers())
 	if c.Memory < admission.MinMemory {
-		faults = append(faults, dfs.Errorf(dfs.Invalid, "a NameNode cannot do with %s of memory: give it %s at least", c.Memory, admission.MinMemory))
+		faults = append(faults, dfs.Errorf(dfs.Invalid, "%s of memory is too little for a NameNode: give it at least %s", c.Memory, admission.MinMemory))
 	}
 	faults = append(faults, c.Faults()...)
 	if c.BackupInterval < 0 || c.BackupKeep < 0 {
@@ -275,7 +275,7 @@ func (c *Config) checkLoopbackPeers() error {
 	}
 	for _, a := range []struct{ address, setting string }{{c.Advertise, "-advertise"}, {c.RaftAdvertise, "-raft-advertise"}} {
 		if a.address != "" && dfs.IsLoopback(a.address) {
-			return dfs.Errorf(dfs.Invalid, "%s cannot be at %s: that is every machine itself, and %s is on another one; correct -peers, or set %s", c.ID, a.address, c.Peers[i].ID, a.setting)
+			return dfs.Errorf(dfs.Invalid, "%s advertises the loopback address %s, which %s cannot reach from another machine; correct -peers, or set %s", c.ID, a.address, c.Peers[i].ID, a.setting)
 		}
 	}
 	return nil

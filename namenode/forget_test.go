@@ -191,7 +191,7 @@ func TestForgetNeedsItsLevel(t *testing.T) {
 		t.Errorf("down: %s, healed: %s", down, healed)
 	}
 	failure := f.n.forget(on[0], -1)
-	if failure.Code != dfs.Conflict || !strings.Contains(failure.Message, "this needs level 2 and the cluster is at level 1") {
+	if failure.Code != dfs.Conflict || !strings.Contains(failure.Message, "this needs feature level 2 and the cluster is at level 1") {
 		t.Errorf("%+v", failure)
 	}
 	f.raise()

@@ -155,7 +155,7 @@ func TestJoinAndRemove(t *testing.T) {
 	}
 	select {
 	case <-leader.Failed():
-		if err := leader.Wait(); !strings.Contains(err.Error(), "was removed from the group") {
+		if err := leader.Wait(); !strings.Contains(err.Error(), "was removed from the Raft group") {
 			t.Fatalf("the removed NameNode ends with %v", err)
 		}
 	case <-time.After(patience):

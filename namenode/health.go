@@ -31,11 +31,11 @@ func (n *NameNode) ready(c *calls.Call) (calls.Reply, error) {
 	case n.hasFailed():
 		answer.Status = dfs.MessageOf(n.failure)
 	case !member && len(n.config.Join) > 0:
-		answer.Status = "waiting to be let in: dfs admin join " + string(n.config.ID) + " " + n.group.RaftAddr() + " " + n.ownURL()
+		answer.Status = "waiting to be added: dfs admin join " + string(n.config.ID) + " " + n.group.RaftAddr() + " " + n.ownURL()
 	case err != nil:
 		answer.Status = dfs.MessageOf(err)
 	case !hasLeader:
-		answer.Status = "no NameNode leads"
+		answer.Status = "no NameNode is the leader"
 	default:
 		return calls.OK(answer), nil
 	}

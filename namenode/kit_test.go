@@ -326,7 +326,7 @@ func (d *fakeDataNode) beat(n *nameNode, change ...func(*protocol.HeartbeatReque
 	var failure protocol.ErrorBody
 	waitUntil(d.t, "the leader has dialled "+string(request.ID), func() bool {
 		_, failure = n.call(http.MethodPost, "/heartbeat", request, &reply)
-		return failure.Code != dfs.Unavailable || !strings.Contains(failure.Message, "is being dialled")
+		return failure.Code != dfs.Unavailable || !strings.Contains(failure.Message, "is being probed")
 	})
 	return reply, failure
 }

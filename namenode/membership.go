@@ -96,7 +96,7 @@ func newMembershipWatch(n *self, leads func() bool, fatal func(error)) *membersh
 
 // noteOutcast makes this NameNode ask the leader at once whether it may go on.
 func (w *membershipWatch) noteOutcast(err error) {
-	w.logger.Warn("another NameNode does not take this one for the member it is", "error", err)
+	w.logger.Warn("another NameNode rejects this one's membership claim", "error", err)
 	select {
 	case w.outcast <- struct{}{}:
 	default: // about to ask
@@ -184,12 +184,12 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
 		if w.problem != err.Error() {
 			w.problem = err.Error()
-			w.logger.Error("this NameNode and the others do not believe each other", "error", err)
+			w.logger.Error("this NameNode and the others do not trust each other", "error", err)
 		}
 	case dfs.CodeOf(err) == dfs.Unreachable:
 		if w.problem != err.Error() {
 			w.problem = err.Error()
-			w.logger.Error("this NameNode is not reached where it says it is", "error", err)
+			w.logger.Error("this NameNode is unreachable at its advertised address", "error", err)
 		}
 	default:
 		w.logger.Debug("the leader could not be told this NameNode's address yet", "error", err)
@@ -199,9 +199,9 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 
 // leaveForGood ends a NameNode that was removed.
 func (w *membershipWatch) leaveForGood() {
-	w.logger.Warn("this NameNode was removed from the group")
+	w.logger.Warn("this NameNode was removed from the Raft group")
 	if err := w.meta.SetRemoved(); err != nil {
-		w.logger.Error("the removal could not be written down", "error", err)
+		w.logger.Error("the removal could not be saved", "error", err)
 	}
 	w.fatal(dfs.Errorf(dfs.Conflict, "%s", metadir.RemovedAdvice(w.config.ID, w.config.MetaDir)))
 }

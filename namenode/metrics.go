@@ -32,7 +32,7 @@ func newMetrics(n *NameNode) *metrics {
 		registry: prometheus.NewRegistry(),
 		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "dfs_namenode_call_seconds",
-			Help:    "Calls by route and HTTP status.",
+			Help:    "Requests by route and HTTP status.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16),
 		}, []string{"method", "route", "status"}),
 		commits: prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -47,7 +47,7 @@ func newMetrics(n *NameNode) *metrics {
 		}),
 		deletes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "dfs_namenode_deletes_ordered_total",
-			Help: "Replicas of garbage, and orphans, that this NameNode has ordered DataNodes to delete.",
+			Help: "Garbage and orphan replicas that this NameNode has told DataNodes to delete.",
 		}),
 	}
 	m.backupFailures = prometheus.NewCounter(prometheus.CounterOpts{
@@ -119,20 +119,20 @@ func newStateCollector(n *NameNode) *stateCollector {
 		chunks:      describe("dfs_namenode_chunks", "Chunks that the namespace knows."),
 		uploads:     describe("dfs_namenode_uploads", "Uploads that are open."),
 		weight:      describe("dfs_namenode_state_bytes", "Memory that the namespace takes, as it is estimated."),
-		mostWeight:  describe("dfs_namenode_state_limit_bytes", "Memory that it may take before changes that make it grow are refused."),
-		dns:         describe("dfs_namenode_datanodes", "DataNodes by state; those that are down and were drained, or are healed, count as that.", "state"),
-		under:       describe("dfs_namenode_chunks_under_replicated", "Chunks with too few live replicas when the leader last looked."),
-		missing:     describe("dfs_namenode_chunks_missing", "Chunks without a live replica when the leader last looked."),
-		draining:    describe("dfs_namenode_chunks_draining", "Chunks with too few replicas on DataNodes in service, but enough in all, when the leader last looked."),
-		over:        describe("dfs_namenode_chunks_over_replicated", "Chunks with more live replicas than wanted when the leader last looked."),
-		trims:       describe("dfs_namenode_trims_under_way", "Replicas too many that the leader has ordered to be removed and that are not reported as gone yet."),
-		copies:      describe("dfs_namenode_copies_under_way", "Copies that the leader has ordered and that are not reported yet."),
-		unreachable: describe("dfs_namenode_datanodes_unreachable", "DataNodes that report and do not count, because nobody reaches them at their URL."),
-		skew:        describe("dfs_namenode_clock_skew_seconds", "How far the clock of another daemon is ahead of that of the leader, beyond doubt.", "id"),
+		mostWeight:  describe("dfs_namenode_state_limit_bytes", "Memory limit of the namespace; above it, changes that grow it are refused."),
+		dns:         describe("dfs_namenode_datanodes", "DataNodes by state; down nodes that are drained or fully re-replicated count as drained or healed.", "state"),
+		under:       describe("dfs_namenode_chunks_under_replicated", "Chunks with too few live replicas, at the last replication scan."),
+		missing:     describe("dfs_namenode_chunks_missing", "Chunks without a live replica, at the last replication scan."),
+		draining:    describe("dfs_namenode_chunks_draining", "Chunks with too few replicas on DataNodes in service, but enough in all, at the last replication scan."),
+		over:        describe("dfs_namenode_chunks_over_replicated", "Chunks with more live replicas than wanted, at the last replication scan."),
+		trims:       describe("dfs_namenode_trims_under_way", "Excess replicas whose removal is pending."),
+		copies:      describe("dfs_namenode_copies_under_way", "Copies that the leader has scheduled and that are not reported yet."),
+		unreachable: describe("dfs_namenode_datanodes_unreachable", "DataNodes that send heartbeats but are unreachable at their URL."),
+		skew:        describe("dfs_namenode_clock_skew_seconds", "How far the clock of another daemon is ahead of the leader's, beyond the measurement error.", "id"),
 		garbage:     describe("dfs_namenode_chunks_garbage", "Chunks that no file and no upload uses and that DataNodes still hold."),
 		orphans:     describe("dfs_namenode_replicas_orphaned", "Replicas on DataNodes of chunks that the namespace does not know."),
-		kept:        describe("dfs_namenode_chunks_kept_aside", "Chunks of lost histories that DataNodes hold and nobody deletes."),
-		backupAge:   describe("dfs_namenode_backup_age_seconds", "Since the state of the newest good backup of this NameNode in its directory of backups."),
+		kept:        describe("dfs_namenode_chunks_kept_aside", "Unreferenced chunks retained after a restore or recovery."),
+		backupAge:   describe("dfs_namenode_backup_age_seconds", "Age of the state in this NameNode's newest good backup."),
 	}
 }
 

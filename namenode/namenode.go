@@ -280,7 +280,7 @@ func (n *NameNode) serveHTTP(listener net.Listener) {
 	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler())))
 	n.background.Go(func() {
 		if err := n.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			n.fatal(dfs.Errorf(dfs.Internal, "the HTTP server ended: %w", err))
+			n.fatal(dfs.Errorf(dfs.Internal, "the HTTP server stopped: %w", err))
 		}
 	})
 }

@@ -178,12 +178,12 @@ func TestClonedDataNode(t *testing.T) {
 		code   dfs.Code
 		says   string
 	}{
-		{"another directory, same ID", func(h *protocol.HeartbeatRequest) { h.Instance = dfs.RandomHex() }, dfs.Conflict, "another DataNode calls itself dn1"},
+		{"another directory, same ID", func(h *protocol.HeartbeatRequest) { h.Instance = dfs.RandomHex() }, dfs.Conflict, "another DataNode has the ID dn1"},
 		{"a copy, started later", func(h *protocol.HeartbeatRequest) { h.URL, h.Incarnation = "http://127.0.0.1:1", 2 }, dfs.Conflict, "copy of its data directory"},
 		{"a copy, same start", func(h *protocol.HeartbeatRequest) { h.URL = "http://127.0.0.1:1" }, dfs.Conflict, "copy of its data directory"},
 		{"an earlier start", func(h *protocol.HeartbeatRequest) { h.Incarnation = 0; h.Chunks = nil }, dfs.Conflict, "incarnation"},
 		{"a new start in place", func(h *protocol.HeartbeatRequest) { h.Incarnation = 5 }, "", ""},
-		{"an earlier start, late", func(h *protocol.HeartbeatRequest) { h.Incarnation = 4 }, dfs.Conflict, "started again since"},
+		{"an earlier start, late", func(h *protocol.HeartbeatRequest) { h.Incarnation = 4 }, dfs.Conflict, "a newer process has registered"},
 	}
 	for _, test := range tests {
 		_, failure := d.beat(n, test.change)

@@ -92,7 +92,7 @@ func (n *self) contradictions() (differences []string) {
 		i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.ID == peer.ID })
 		switch {
 		case i < 0:
-			differences = append(differences, fmt.Sprintf("%s is no member", peer.ID))
+			differences = append(differences, fmt.Sprintf("%s is not a member", peer.ID))
 			continue
 		case members[i].RaftAddr != peer.RaftAddr:
 			differences = append(differences, fmt.Sprintf("the Raft address of %s is %s, not %s", peer.ID, members[i].RaftAddr, peer.RaftAddr))
@@ -112,6 +112,6 @@ func (n *self) contradictions() (differences []string) {
 // reportContradictions logs what -peers has wrong.
 func (n *self) reportContradictions() {
 	if differences := n.contradictions(); len(differences) > 0 {
-		n.logger.Warn("-peers contradicts what the group knows, which counts; correct it", "differences", strings.Join(differences, "; "))
+		n.logger.Warn("-peers contradicts the membership of the Raft group, which takes precedence; correct it", "differences", strings.Join(differences, "; "))
 	}
 }

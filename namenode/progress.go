@@ -49,7 +49,7 @@ func newProgress(n *self, background *sync.WaitGroup) *progress {
 	}
 	p := &progress{self: n, background: background}
 	p.watch = watchdog.NewWatch(
-		watchdog.Work{Name: "applying what the Raft log holds", Limit: limit, Look: p.applies.Look},
+		watchdog.Work{Name: "applying the Raft log", Limit: limit, Look: p.applies.Look},
 		watchdog.Work{Name: "Raft's main loop", Limit: limit, Look: p.lookAtLoop},
 	)
 	return p
@@ -78,11 +78,11 @@ func (p *progress) run(ctx context.Context) {
 	stop := func() {}
 	p.watch.Run(ctx, func(still error) {
 		if still == nil {
-			p.logger.Info("the work of this NameNode goes on again")
+			p.logger.Info("this NameNode is no longer stalled")
 			stop()
 			return
 		}
-		p.logger.Error("the work of this NameNode stands still", "what", still)
+		p.logger.Error("this NameNode is stalled", "what", still)
 		timer := watchdog.AfterFunc(p.config.endAfter, func() { p.abandon(still) })
 		stop = timer.Stop
 		p.background.Go(func() { p.yield(ctx, still) })
@@ -100,21 +100,21 @@ func (p *progress) yield(ctx context.Context, still error) {
 	select {
 	case err = <-answer:
 	case <-waiting.Done():
-		err = dfs.Errorf(dfs.Timeout, "nothing came of it within %s", handOverTime)
+		err = dfs.Errorf(dfs.Timeout, "it did not complete within %s", handOverTime)
 	}
 	switch {
 	case ctx.Err() != nil || dfs.CodeOf(err) == dfs.NotLeader:
 	case err == nil:
-		p.logger.Warn("another NameNode leads, because the work of this one stands still")
+		p.logger.Warn("leadership was transferred because this NameNode is stalled")
 	case p.standstill() != nil:
-		p.logger.Error("the leadership could not be handed over", "error", err)
+		p.logger.Error("leadership could not be transferred", "error", err)
 		p.abandon(still)
 	}
 }
 
 // abandon leaves the group and has the process end.
 func (p *progress) abandon(still error) {
-	p.group.Abandon(dfs.Errorf(dfs.Internal, "the work of this NameNode stands still (%w), so it leaves the group for others to go on; start it again", still))
+	p.group.Abandon(dfs.Errorf(dfs.Internal, "this NameNode is stalled (%w), so it exits to let the others continue; start it again", still))
 }
 
 // register adds what this file knows to the metrics.
@@ -122,7 +122,7 @@ func (p *progress) register(registry *prometheus.Registry) {
 	registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "dfs_namenode_standstill",
-			Help: "1 while the work of this NameNode comes no further; its log says which.",
+			Help: "1 while this NameNode is stalled; its log names the task.",
 		}, func() float64 {
 			if p.standstill() != nil {
 				return 1
@@ -131,7 +131,7 @@ func (p *progress) register(registry *prometheus.Registry) {
 		}),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "dfs_namenode_log_lines_dropped_total",
-			Help: "Lines of the log that were dropped because nobody read it.",
+			Help: "Log lines dropped because the log output was blocked.",
 		}, func() float64 { return float64(p.config.DroppedLogLines()) }),
 	)
 }

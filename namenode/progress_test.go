@@ -41,7 +41,7 @@ func (n *nameNode) waitSick() {
 		defer response.Body.Close()
 		var said protocol.HealthReply
 		err = json.NewDecoder(response.Body).Decode(&said)
-		return err == nil && response.StatusCode == http.StatusServiceUnavailable && strings.HasPrefix(said.Status, "applying what the Raft log holds")
+		return err == nil && response.StatusCode == http.StatusServiceUnavailable && strings.HasPrefix(said.Status, "applying the Raft log")
 	})
 }
 
@@ -99,7 +99,7 @@ func TestStandstillEndsTheProcess(t *testing.T) {
 	go func() { ended <- follower.Wait() }()
 	select {
 	case err := <-ended:
-		if err == nil || !strings.Contains(err.Error(), "applying what the Raft log holds has come no further") || !strings.Contains(err.Error(), "start it again") {
+		if err == nil || !strings.Contains(err.Error(), "applying the Raft log has made no progress") || !strings.Contains(err.Error(), "start it again") {
 			t.Errorf("it ends for %v", err)
 		}
 	case <-time.After(patience):

@@ -373,9 +373,9 @@ func TestJoinIsDialledBack(t *testing.T) {
 	member := others(nodes, leader)[0]
 	waitUntil(t, "the member has been announced", func() bool { return announced(t, leader, member.ID()) })
 	for name, c := range map[string]struct{ url, says string }{
-		"nobody":     {deadURL(t), "nobody answers there"},
-		"the leader": {leader.URL(), "another daemon (" + string(leader.ID()) + ") answers there"},
-		"a member":   {member.URL(), "another daemon (" + string(member.ID()) + ") answers there"},
+		"nobody":     {deadURL(t), "nothing responds there"},
+		"the leader": {leader.URL(), "another daemon (" + string(leader.ID()) + ") responds there"},
+		"a member":   {member.URL(), "another daemon (" + string(member.ID()) + ") responds there"},
 	} {
 		_, failure := leader.call(http.MethodPost, "/cluster/join", protocol.JoinRequest{ID: "nn4", RaftAddr: joiner.RaftAddr(), URL: c.url}, nil)
 		if failure.Code != dfs.Unreachable || !strings.Contains(failure.Message, c.says) {
@@ -486,13 +486,13 @@ func TestReaddress(t *testing.T) {
 		code    dfs.Code
 		says    string
 	}{
-		"nobody there":      {protocol.ReaddressRequest{ID: "dn1", URL: deadURL(t)}, dfs.Unreachable, "nobody answers there"},
+		"nobody there":      {protocol.ReaddressRequest{ID: "dn1", URL: deadURL(t)}, dfs.Unreachable, "nothing responds there"},
 		"another there":     {protocol.ReaddressRequest{ID: "dn1", URL: known["dn2"].server.URL}, dfs.Unreachable, "another daemon (dn2)"},
 		"not known":         {protocol.ReaddressRequest{ID: "dn9", URL: moved.server.URL}, dfs.NotFound, "no DataNode dn9"},
 		"no URL":            {protocol.ReaddressRequest{ID: "dn1", URL: "x"}, dfs.Invalid, "address"},
 		"no member":         {protocol.ReaddressRequest{ID: "nn9", RaftAddr: member.RaftAddr(), URL: member.URL()}, dfs.NotFound, "not a NameNode"},
 		"of another member": {protocol.ReaddressRequest{ID: member.ID(), RaftAddr: leader.RaftAddr(), URL: leader.URL()}, dfs.Unreachable, "another daemon (" + string(leader.ID()) + ")"},
-		"its Raft is not":   {protocol.ReaddressRequest{ID: member.ID(), RaftAddr: deadURL(t)[len("http://"):], URL: member.URL()}, dfs.Unreachable, "nobody answers"},
+		"its Raft is not":   {protocol.ReaddressRequest{ID: member.ID(), RaftAddr: deadURL(t)[len("http://"):], URL: member.URL()}, dfs.Unreachable, "nothing responds"},
 	} {
 		_, failure := leader.call(http.MethodPost, "/cluster/readdress", c.request, nil)
 		if failure.Code != c.code || !strings.Contains(failure.Message, c.says) {
@@ -553,7 +553,7 @@ func TestPeersThatContradict(t *testing.T) {
 	member.stop()
 	again := open(t, config)
 	want := []string{
-		"nn9 is no member", string(gone) + " is a member, too",
+		"nn9 is not a member", string(gone) + " is a member, too",
 		"the Raft address of " + string(leader.ID()) + " is " + leader.RaftAddr() + ", not 127.0.0.1:2",
 		"the URL of " + string(leader.ID()) + " is " + leader.URL() + ", not http://127.0.0.1:2",
 	}

@@ -176,7 +176,7 @@ func TestRestartedAfterRemoval(t *testing.T) {
 	waitUntil(t, "the member has been announced", func() bool { return announced(t, leader, id) })
 	member.stop()
 	leader.must(http.MethodPost, "/cluster/remove", protocol.MemberRequest{ID: id}, nil)
-	mustFail(t, again(t, configs[id], url, raftAddr), "was removed from the group")
+	mustFail(t, again(t, configs[id], url, raftAddr), "was removed from the Raft group")
 }
 
 // TestGracefulStopSendsCallersOn: what a leader that is stopping cannot finish

@@ -237,7 +237,7 @@ func TestFsckSaysWhatIsMissing(t *testing.T) {
 	wait("waiting for another DataNode")
 	f.nodes["dn4"] = newDataNode(t, "dn4")
 	f.nodes["dn4"].heartbeat.Unwritable = true // from its first word on, or a copy may be ordered to it
-	wait("waiting for a DataNode with room")
+	wait("waiting for a DataNode with free space")
 	f.mute[on[1]], f.mute["dn4"] = true, true
 	f.nodes["dn4"].heartbeat.Unwritable = false
 	f.mute[on[2]] = true
@@ -250,7 +250,7 @@ func TestFsckSaysWhatIsMissing(t *testing.T) {
 		f.mute[id] = false
 		f.report(id, func(h *protocol.HeartbeatRequest) { h.Corrupt = []dfs.ChunkID{chunk} })
 	}
-	wait("no good replica is left: the damaged ones lie in the quarantine of dn1, dn2 and dn3")
+	wait("no good replica is left: the damaged ones are in quarantine on dn1, dn2 and dn3")
 }
 
 // TestMassLossHoldsRepair cuts half of the nodes off: what has two replicas left
@@ -278,7 +278,7 @@ func TestMassLossHoldsRepair(t *testing.T) {
 		beat()
 		for _, p := range f.n.fsck().Problems {
 			switch {
-			case strings.Contains(p.Action, "3 of 6 DataNodes are down, which is taken for a partition"):
+			case strings.Contains(p.Action, "3 of 6 DataNodes are down, which suggests a network partition"):
 				waiting[p.Chunk] = true
 			case p.Kind == protocol.ProblemUnderReplicated && len(p.Live) == 1:
 				singles = append(singles, p.Chunk)

@@ -246,7 +246,7 @@ func TestRestoreRefusesWhileTheClusterRuns(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "meta")
 	config := renewal.RestoreConfig{ID: "nn1", MetaDir: dir, File: b.file}
 	_, err := renewal.Restore(t.Context(), config)
-	if dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), "nn1 answers at") {
+	if dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), "nn1 responds at") {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(dir); err == nil {
@@ -430,7 +430,7 @@ func TestRecoverRefusesWhileOthersLive(t *testing.T) {
 	})
 	victim.stop()
 	_, err := renewal.Recover(t.Context(), config)
-	if dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), string(leader.ID())+" answers at") {
+	if dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), string(leader.ID())+" responds at") {
 		t.Fatal(err)
 	}
 }

@@ -70,7 +70,7 @@ func TestCommitQuotesNobody(t *testing.T) {
 				{http.MethodPut, "/files", send(nodes, pooled, "data")},
 			} {
 				status, failure := n.call(call.method, call.path, call.body, nil)
-				if status != 503 || failure.Code != dfs.Unavailable || !strings.Contains(failure.Message, "does not answer for chunk") {
+				if status != 503 || failure.Code != dfs.Unavailable || !strings.Contains(failure.Message, "does not respond about chunk") {
 					t.Errorf("%s: %d %+v", call.path, status, failure)
 				}
 				for _, secret := range []string{marker, "127.0.0.1", "JSON", "EOF"} {

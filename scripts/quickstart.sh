@@ -30,7 +30,7 @@ head -c 67108864 /dev/urandom >"$work/in.bin"
 "$dfs" stat /quickstart/file.bin
 
 killed=$("$quorum" kill-leader)
-say "Killed the leader, $killed, with SIGKILL; downloading through the next"
+say "Killed the leader, $killed, with SIGKILL; downloading through the new leader"
 "$dfs" download --no-progress /quickstart/file.bin "$work/out.bin"
 echo "the leader now is $("$quorum" leader)"
 
@@ -56,7 +56,7 @@ until well_again; do
   sleep 0.2
 done
 
-say "The file outlived the leader. $killed is back, and these are left running:"
+say "The file survived the loss of the leader. $killed is back, and these are left running:"
 "$quorum" status
 look="curl http://localhost:${DFS_HTTP_BASE:-8000}/nodes"
 keys="AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any"
@@ -72,7 +72,7 @@ Look at next:
   $dfs admin members
   $look
   less $home/nn1.log
-  scripts/quorum.sh stop               end everything listed above
+  scripts/quorum.sh stop               stop everything listed above
 
 Or by S3, before you stop it (docs/connect has more tools):
   $dfs gateway s3 --listen localhost:9100 --root / &

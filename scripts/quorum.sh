@@ -33,15 +33,15 @@ usage() {
 usage: scripts/quorum.sh COMMAND
 
   start         build, start what is not running, wait for a leader and all DataNodes
-  stop          end everything that start started
-  status        who runs, who leads
+  stop          stop all nodes
+  status        show which nodes are running and which is the leader
   leader        print the ID of the leader
   kill-leader   kill the leader with SIGKILL and print its ID
   kill ID       kill one node with SIGKILL
   start-one ID  start one node again
-  env           print what to put into the environment
+  env           print the environment variables for dfs
 
-Data, logs and pid files lie in \$DFS_HOME (now $home).
+Data, logs and pid files are in \$DFS_HOME (now $home).
 Also: DFS_HTTP_BASE=$http_base DFS_RAFT_BASE=$raft_base DFS_DATA_BASE=$data_base NAMENODES=$namenodes DATANODES=$datanodes
 NAMENODE_FLAGS and DATANODE_FLAGS are more flags for the daemons, separated by spaces.
 SECURE=1 gives the cluster a secret; SECURE=https also encrypts the chunks.
@@ -144,7 +144,7 @@ wait_ready() {
   local deadline=$((SECONDS + patience)) id
   until leader >/dev/null && (($(nodes_up) >= datanodes)); do
     for id in $(ids); do
-      pid_of "$id" >/dev/null || { tail -n 5 "$home/$id.log" >&2; die "$id has ended; see $home/$id.log"; }
+      pid_of "$id" >/dev/null || { tail -n 5 "$home/$id.log" >&2; die "$id has exited; see $home/$id.log"; }
     done
     ((SECONDS < deadline)) || die "no leader with $datanodes DataNodes after $patience seconds; see $home/*.log"
     sleep 0.2
@@ -161,12 +161,12 @@ start() {
       if pid_of "$id" >/dev/null; then left+=("$id"); fi
     done
     if ((${#left[@]} > 0)); then
-      echo "quorum.sh: still running: ${left[*]}; scripts/quorum.sh stop ends them" >&2
+      echo "quorum.sh: still running: ${left[*]}; scripts/quorum.sh stop stops them" >&2
     fi
     exit 1
   fi
   cat <<EOF
-$namenodes NameNodes and $datanodes DataNodes are running; $(leader) leads. Logs and data: $home
+$namenodes NameNodes and $datanodes DataNodes are running; the leader is $(leader). Logs and data: $home
 
 Try next:
   eval "\$(scripts/quorum.sh env)"
@@ -198,7 +198,7 @@ stop() {
   for id in $(started); do
     while pid=$(pid_of "$id"); do
       if ((SECONDS >= deadline)); then
-        echo "quorum.sh: $id does not end; killing it" >&2
+        echo "quorum.sh: $id does not exit; killing it" >&2
         kill -KILL "$pid" 2>/dev/null || true
       fi
       sleep 0.1
@@ -219,7 +219,7 @@ status() {
   current=$(leader) || current=""
   for id in $(ids); do
     if pid=$(pid_of "$id"); then
-      echo "$id running, pid $pid$([[ $id == "$current" ]] && echo ", leads")"
+      echo "$id running, pid $pid$([[ $id == "$current" ]] && echo ", leader")"
     else
       echo "$id not running"
     fi
@@ -230,9 +230,9 @@ case ${1:-} in
   start) start ;;
   stop) stop ;;
   status) status ;;
-  leader) leader || die "no NameNode leads" ;;
+  leader) leader || die "no NameNode is the leader" ;;
   kill-leader)
-    id=$(leader) || die "no NameNode leads"
+    id=$(leader) || die "no NameNode is the leader"
     kill_one "$id"
     echo "$id" ;;
   kill) check_id "${2:-}"; kill_one "$2" ;;

@@ -53,7 +53,7 @@ func (c *Client) backupOfLeader(ctx context.Context, read func(io.Reader) error)
 		return err
 	}
 	if group.Leader == nil || group.Leader.URL == "" {
-		return c.session.Outcome(dfs.Errorf(dfs.Unavailable, "no NameNode leads; --from URL takes the backup of one that does not"))
+		return c.session.Outcome(dfs.Errorf(dfs.Unavailable, "no NameNode is the leader; use --from URL to back up a follower"))
 	}
 	return c.backupFrom(ctx, group.Leader.URL, leader.Call{Query: url.Values{protocol.QueryLeader: {strconv.FormatBool(true)}}, Read: read})
 }

@@ -119,7 +119,7 @@ func silence(known []string, failures []error) error {
 		}
 		reasons[i] = dfs.MessageOf(err)
 	}
-	return dfs.Errorf(dfs.Unavailable, "no NameNode answers: %s", strings.Join(reasons, "; "))
+	return dfs.Errorf(dfs.Unavailable, "no NameNode responds: %s", strings.Join(reasons, "; "))
 }
 
 func (c *Client) viewAt(ctx context.Context, baseURL string) (view Group, err error) {
@@ -133,7 +133,7 @@ func (c *Client) view(ctx context.Context, member Member) MemberView {
 	v := MemberView{Member: member}
 	v.View, v.Err = c.viewAt(ctx, member.URL)
 	if v.Err == nil && v.View.NodeID != member.ID {
-		v.Err = dfs.Errorf(dfs.Conflict, "%s answers as %q", member.URL, v.View.NodeID)
+		v.Err = dfs.Errorf(dfs.Conflict, "%s responds as %q", member.URL, v.View.NodeID)
 	}
 	v.Err = c.session.Outcome(v.Err)
 	return v

@@ -68,7 +68,7 @@ func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Rout
 func (c *Client) fetch(ctx context.Context, d Server, own, relayed protocol.Route, call leader.Call) (content []byte, err error) {
 	call.Read = func(r io.Reader) (err error) {
 		if content, err = io.ReadAll(io.LimitReader(r, own.Answer.Bytes+1)); int64(len(content)) > own.Answer.Bytes {
-			return dfs.Errorf(dfs.TooLarge, "the answer has more than %d bytes", own.Answer.Bytes)
+			return dfs.Errorf(dfs.TooLarge, "the response has more than %d bytes", own.Answer.Bytes)
 		}
 		return err
 	}

@@ -155,7 +155,7 @@ func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options)
 		return Summary{}, err
 	}
 	if contains(realFrom, realTo) || contains(realTo, realFrom) {
-		return Summary{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself or over what it lies in; choose another place than %s", from, to)
+		return Summary{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself or over a directory that contains it; choose a destination other than %s", from, to)
 	}
 	limit := newLimiter(o.BandwidthLimit)
 	source, target := newRemote(c, from, o, limit), newRemote(c, to, o, limit)

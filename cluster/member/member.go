@@ -95,20 +95,20 @@ func CheckConfiguration(c raft.Configuration) error {
 	ids, addresses, voters := make(map[raft.ServerID]bool), make(map[raft.ServerAddress]bool), 0
 	for _, s := range c.Servers {
 		if err := Check(dfs.NodeID(s.ID), string(s.Address)); err != nil {
-			return dfs.Errorf(dfs.Invalid, "a list of members with one that can be none: %w", err)
+			return dfs.Errorf(dfs.Invalid, "a list of members with an invalid member: %w", err)
 		}
 		switch {
 		case ids[s.ID] || addresses[s.Address]:
 			return dfs.Errorf(dfs.Invalid, "a list of members with %s or its address twice", s.ID)
 		case s.Suffrage > raft.Staging:
-			return dfs.Errorf(dfs.Invalid, "a list of members of which nobody knows how they vote")
+			return dfs.Errorf(dfs.Invalid, "a list of members with an unknown voting status")
 		case s.Suffrage == raft.Voter:
 			voters++
 		}
 		ids[s.ID], addresses[s.Address] = true, true
 	}
 	if voters == 0 {
-		return dfs.Errorf(dfs.Invalid, "a list of members without one that votes")
+		return dfs.Errorf(dfs.Invalid, "a list of members without a voter")
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func ParsePeers(list string) ([]Peer, error) {
 	}
 	parts := strings.Split(list, ",")
 	if len(parts) > MaxPeers {
-		return nil, dfs.Errorf(dfs.Invalid, "%d peers are too many: a group has at most %d", len(parts), MaxPeers)
+		return nil, dfs.Errorf(dfs.Invalid, "%d peers are too many: a Raft group has at most %d", len(parts), MaxPeers)
 	}
 	peers := make([]Peer, 0, len(parts))
 	for _, part := range parts {

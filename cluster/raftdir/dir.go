@@ -125,7 +125,7 @@ func (d *Dir) Check() error {
 		return err
 	}
 	if err := d.files.Check(); err != nil {
-		return dfs.Errorf(dfs.Internal, "the Raft log in %s is not the one any more that was opened (%w), so that what this NameNode acknowledges would be lost; put the directory back, and start this NameNode again; when it is lost: %s", d.path, err, RejoinAdvice)
+		return dfs.Errorf(dfs.Internal, "the Raft log in %s was moved or replaced while open (%w), so writes that this NameNode acknowledges would be lost; put the directory back, and start this NameNode again; if it is lost: %s", d.path, err, RejoinAdvice)
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (d *Dir) checkInTime() error {
 	case err := <-answer:
 		return err
 	case <-late:
-		return dfs.Errorf(dfs.Internal, "the disk has not answered for %s when %s was looked at; repair it, and start this NameNode again", d.Store.timeout, d.path)
+		return dfs.Errorf(dfs.Internal, "the disk has not responded for %s to a check of %s; repair it, and start this NameNode again", d.Store.timeout, d.path)
 	}
 }
 

@@ -121,7 +121,7 @@ func (a *Arrival) checkRoom() error {
 		return err
 	}
 	if a.in.full() || free < a.left+a.size+roomLeft {
-		return dfs.Errorf(dfs.NoSpace, "there is no room for a snapshot of %d bytes: free some space on the disk of the meta-dir", a.size)
+		return dfs.Errorf(dfs.NoSpace, "there is no space for a snapshot of %d bytes: free some space on the disk of the meta-dir", a.size)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (a *Arrival) Receive(r io.Reader) error {
 		n, err := io.CopyN(file, r, min(a.left, roomEvery))
 		a.left -= n
 		if isFull(err) {
-			return dfs.Errorf(dfs.NoSpace, "there is no room for the snapshot: %w", err)
+			return dfs.Errorf(dfs.NoSpace, "there is no space for the snapshot: %w", err)
 		}
 		if err != nil {
 			return err

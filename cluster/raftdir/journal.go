@@ -82,7 +82,7 @@ func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {
 	known, err := bolt.Get(journalKey)
 	if err == nil {
 		if copy(id[:], known) < len(id) || len(known) > len(id) {
-			return id, dfs.Errorf(dfs.Corrupt, "raft.db names it by %d bytes", len(known))
+			return id, dfs.Errorf(dfs.Corrupt, "its ID in raft.db has an invalid length of %d bytes", len(known))
 		}
 		return id, nil
 	}
@@ -95,7 +95,7 @@ func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {
 	case err != nil:
 		return id, err
 	case !empty:
-		return id, dfs.Errorf(dfs.Corrupt, "it holds entries, but raft.db is of a time before it")
+		return id, dfs.Errorf(dfs.Corrupt, "it holds entries, but raft.db is older than it")
 	}
 	if _, err := rand.Read(id[:]); err != nil {
 		return id, err

@@ -93,7 +93,7 @@ func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) 
 	case failed == nil && len(known) == len(wal.ID{}):
 		log.journal, err = wal.Peek(path, wal.ID(known), bolt)
 	case failed == nil:
-		err = dfs.Errorf(dfs.Corrupt, "raft.db names it by %d bytes", len(known))
+		err = dfs.Errorf(dfs.Corrupt, "its ID in raft.db has an invalid length of %d bytes", len(known))
 	case !errors.Is(failed, raftboltdb.ErrKeyNotFound): // of a version without a journal
 		err = failed
 	}

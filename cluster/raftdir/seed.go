@@ -43,7 +43,7 @@ func seed(dir string, image Image, reached func(step string) error) error {
 		return err
 	}
 	if image.Index < 1 || image.Term < 1 {
-		return dfs.Errorf(dfs.Invalid, "a state at index %d of term %d cannot be begun with", image.Index, image.Term)
+		return dfs.Errorf(dfs.Invalid, "cannot start from a state at index %d of term %d", image.Index, image.Term)
 	}
 	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return dfs.Errorf(dfs.Conflict, "%s is there already", dir)

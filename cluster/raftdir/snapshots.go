@@ -156,7 +156,7 @@ func MetaOf(r io.ReadCloser) (*raft.SnapshotMeta, error) {
 		case raft.ReadCloserWrapper:
 			r = v.WrappedReadCloser()
 		default:
-			return nil, dfs.Errorf(dfs.Internal, "a snapshot that says nothing of where it ends")
+			return nil, dfs.Errorf(dfs.Internal, "a snapshot without a last index or term")
 		}
 	}
 }

@@ -211,7 +211,7 @@ func openFailure(path string, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		return dfs.Errorf(dfs.Internal, "may not open %s: %w", path, err)
 	case isFull(err):
-		return dfs.Errorf(dfs.NoSpace, "no room for %s: free some space on that disk: %w", path, err)
+		return dfs.Errorf(dfs.NoSpace, "no space for %s: free some space on that disk: %w", path, err)
 	}
 	return dfs.Errorf(dfs.Corrupt, "cannot open %s: %w: %s", path, err, RejoinAdvice)
 }
@@ -313,7 +313,7 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 		return nil
 	}
 	if s.cut.Load() || s.leads != nil && s.leads() && slices.ContainsFunc(entries, isConfiguration) {
-		return s.fail(dfs.Errorf(dfs.Internal, "the Raft log could not take entries that Raft relies on (%w); if the disk is full, free some space; then start this NameNode again", err))
+		return s.fail(dfs.Errorf(dfs.Internal, "the Raft log could not store entries that Raft relies on (%w); if the disk is full, free some space; then start this NameNode again", err))
 	}
 	return err
 }

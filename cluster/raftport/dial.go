@@ -93,7 +93,7 @@ func (p *Port) dialIn(ctx context.Context, version byte, addr string, q question
 		err = p.checkPeer(conn, w.Info.ID)
 	}
 	if !stop() && err == nil {
-		err = dfs.Errorf(dfs.Unavailable, "the NameNode at %s does not answer: %w", addr, ctx.Err())
+		err = dfs.Errorf(dfs.Unavailable, "the NameNode at %s does not respond: %w", addr, ctx.Err())
 	}
 	if err != nil {
 		conn.Close()
@@ -121,7 +121,7 @@ func (p *Port) introduce(conn net.Conn, version byte, q question) (wire.Welcome,
 		return wire.Welcome{}, err
 	}
 	if answered != version {
-		return wire.Welcome{}, dfs.Errorf(dfs.Invalid, "greeted in version %d of the Raft preamble, the other side answers in version %d", version, answered)
+		return wire.Welcome{}, dfs.Errorf(dfs.Invalid, "sent version %d of the Raft preamble, but the other side responded with version %d", version, answered)
 	}
 	w, err := wire.ParseWelcome(version, body)
 	if err != nil {

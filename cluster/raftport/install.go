@@ -20,7 +20,7 @@ func (c *carried) install(q *raft.InstallSnapshotRequest) error {
 		if dfs.CodeOf(err) == dfs.NoSpace {
 			return c.refuseSnapshot(err)
 		}
-		c.logger.Warn("a snapshot did not come to its end", "node", c.from.id, "error", err)
+		c.logger.Warn("a snapshot transfer did not complete", "node", c.from.id, "error", err)
 		return err
 	}
 	if err := snapshot.Verify(); err != nil {

@@ -28,7 +28,7 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 		return rc.judgeSnapshot(q)
 	case *raft.TimeoutNowRequest:
 		if leader := rc.view.Leader(); leader != "" && leader != from.id {
-			return dfs.Errorf(dfs.Conflict, "%s does not lead, so that it cannot hand over: %s does", from.id, leader)
+			return dfs.Errorf(dfs.Conflict, "%s cannot transfer leadership: the leader is %s", from.id, leader)
 		}
 	}
 	return nil
@@ -36,14 +36,14 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 
 func (rc *receiver) judgeSender(h *raft.RPCHeader, from *sender) error {
 	if string(h.ID) != string(from.id) {
-		return dfs.Errorf(dfs.Conflict, "%s speaks for %.80q", from.id, h.ID)
+		return dfs.Errorf(dfs.Conflict, "%s sent a message in the name of %.80q", from.id, h.ID)
 	}
 	if members := rc.view.Members(); len(members) > 0 && !from.vouched && !isIn(members, from.id) {
 		return errNoMember
 	}
 	if !bytes.Equal(h.Addr, from.addr) || len(h.Addr) == 0 {
 		if _, err := dfs.ParseHostPort(string(h.Addr)); err != nil {
-			return dfs.Errorf(dfs.Invalid, "%s says that it is at %.80q, where nobody can be", from.id, h.Addr)
+			return dfs.Errorf(dfs.Invalid, "%s advertises the invalid address %.80q", from.id, h.Addr)
 		}
 		from.addr = h.Addr
 	}
@@ -63,7 +63,7 @@ func judgeEnd(term, index, lastTerm uint64) error {
 // is committed. It bounds the commit index as the sender should have.
 func (rc *receiver) judgeEntries(q *raft.AppendEntriesRequest) error {
 	if q.Term == 0 {
-		return dfs.Errorf(dfs.Invalid, "nobody leads in term 0")
+		return dfs.Errorf(dfs.Invalid, "term 0 has no leader")
 	}
 	if err := judgeEnd(q.Term, q.PrevLogEntry, q.PrevLogTerm); err != nil {
 		return err
@@ -113,13 +113,13 @@ func (rc *receiver) judgeEntry(e *raft.Log, committed uint64) error {
 // judgeSnapshot judges what is said of a snapshot; its content comes later.
 func (rc *receiver) judgeSnapshot(q *raft.InstallSnapshotRequest) error {
 	if q.LastLogIndex == 0 || q.ConfigurationIndex > q.LastLogIndex || q.SnapshotVersion != raft.SnapshotVersionMax || q.Size == 0 {
-		return dfs.Errorf(dfs.Invalid, "a snapshot up to entry %d, of version %d, with %d bytes, and members of entry %d, can be none", q.LastLogIndex, q.SnapshotVersion, q.Size, q.ConfigurationIndex)
+		return dfs.Errorf(dfs.Invalid, "a snapshot up to entry %d, of version %d, with %d bytes, and members of entry %d, is invalid", q.LastLogIndex, q.SnapshotVersion, q.Size, q.ConfigurationIndex)
 	}
 	if err := judgeEnd(q.Term, q.LastLogIndex, q.LastLogTerm); err != nil {
 		return err
 	}
 	if last := rc.view.Last(); q.LastLogIndex > last && q.LastLogIndex-last > maxIndexJump {
-		return dfs.Errorf(dfs.Invalid, "a snapshot up to entry %d cannot be: this node is at entry %d", q.LastLogIndex, last)
+		return dfs.Errorf(dfs.Invalid, "a snapshot up to entry %d is implausible: this node is at entry %d", q.LastLogIndex, last)
 	}
 	if committed := rc.view.Committed(); q.LastLogIndex < committed {
 		return dfs.Errorf(dfs.Conflict, "the snapshot ends at entry %d, and this node has entries up to %d for certain", q.LastLogIndex, committed)

@@ -63,7 +63,7 @@ func (o *outgoing) Read(p []byte) (int, error) {
 	n, err := o.trackedConn.Read(p)
 	if o.left.Add(-int64(n)) < 0 {
 		o.Close()
-		return 0, dfs.Errorf(dfs.TooLarge, "the answer is longer than %d bytes", wire.MaxAnswer)
+		return 0, dfs.Errorf(dfs.TooLarge, "the response is longer than %d bytes", wire.MaxAnswer)
 	}
 	return n, err
 }

@@ -147,7 +147,7 @@ func (p *Port) NoteRefusal(addr string, err error) {
 		return // down; raft says so itself
 	}
 	if p.addresses.isNews(addr, err.Error()) {
-		p.logger.Warn("a member refuses to talk", "error", err)
+		p.logger.Warn("a member refuses the Raft connection", "error", err)
 	}
 }
 

@@ -84,7 +84,7 @@ func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 		}
 		var said wire.Fault
 		if errors.As(err, &said) || errors.Is(err, os.ErrDeadlineExceeded) {
-			rc.logger.Warn("ended a connection of another NameNode", "node", from.id, "from", conn.RemoteAddr(), "error", err)
+			rc.logger.Warn("closed a connection from another NameNode", "node", from.id, "from", conn.RemoteAddr(), "error", err)
 		}
 		return
 	}
@@ -105,8 +105,8 @@ type carried struct {
 }
 
 var (
-	errAnswered = errors.New("answered for the last time")
-	errNoMember = wire.Fault{Err: errors.New("it is no member of the group")}
+	errAnswered = errors.New("sent the last response on this connection")
+	errNoMember = wire.Fault{Err: errors.New("it is not a member of the Raft group")}
 )
 
 // next carries one message to raft, and the answer back.

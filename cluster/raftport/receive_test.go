@@ -220,7 +220,7 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 		"a pre-vote": us.RequestPreVote("nn2", to, &raft.RequestPreVoteRequest{RPCHeader: h, Term: 3}, new(raft.RequestPreVoteResponse)),
 		"a snapshot": us.InstallSnapshot("nn2", to, &raft.InstallSnapshotRequest{RPCHeader: h, SnapshotVersion: 1, Term: 3, LastLogIndex: 1, LastLogTerm: 1, Configuration: raft.EncodeConfiguration(someConfiguration("nn1")), Size: 1}, new(raft.InstallSnapshotResponse), strings.NewReader("x")),
 	} {
-		if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), "no elections explain") {
+		if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), "elections cannot explain") {
 			t.Errorf("the answer to %s: %v", name, err)
 		}
 	}

@@ -52,11 +52,11 @@ func (p *Port) connect(ctx context.Context, addr string) (*trackedConn, error) {
 	case hungUp && party.Mode == dfs.ModeMixed:
 		return p.connectPlain(ctx, addr)
 	case hungUp:
-		return nil, dfs.Errorf(dfs.Unavailable, "%s hangs up when it is greeted with TLS: it is ending, or it runs without -secret-file", addr)
+		return nil, dfs.Errorf(dfs.Unavailable, "%s closes the connection during the TLS handshake: it is shutting down, or it runs without -secret-file", addr)
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
-		return nil, dfs.Errorf(dfs.Unauthenticated, "%s is not believed: %w", addr, err)
+		return nil, dfs.Errorf(dfs.Unauthenticated, "%s is not trusted: %w", addr, err)
 	}
-	return nil, dfs.Errorf(dfs.Unavailable, "the NameNode at %s does not answer: %w", addr, err)
+	return nil, dfs.Errorf(dfs.Unavailable, "the NameNode at %s does not respond: %w", addr, err)
 }
 
 func (p *Port) connectPlain(ctx context.Context, addr string) (*trackedConn, error) {

@@ -66,7 +66,7 @@ func (t *terms) check(term uint64, addr []byte) error {
 		t.asked = now
 		t.ask(string(addr), t.learn)
 	}
-	return dfs.Errorf(dfs.Invalid, "term %d cannot be: this node is in term %d, and no elections explain so many", term, own)
+	return dfs.Errorf(dfs.Invalid, "term %d is implausible: this node is in term %d, and elections cannot explain the difference", term, own)
 }
 
 // learn takes note of the term that a majority has reached.

@@ -62,7 +62,7 @@ func (v *vouching) end(id dfs.NodeID, good bool) {
 
 // vouchFor decides whether a dialler that the configuration lacks is a member.
 func (p *Port) vouchFor(ctx context.Context, h wire.Hello) (wire.Status, string) {
-	refusal := string(h.ID) + " is no member of the group that " + string(p.view.ID) + " knows"
+	refusal := string(h.ID) + " is not a member of the Raft group that " + string(p.view.ID) + " knows"
 	if !p.vouching.begin(h.ID) {
 		return wire.StatusStranger, refusal
 	}

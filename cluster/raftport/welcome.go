@@ -16,13 +16,13 @@ func judge(h wire.Hello, me member.Info) (wire.Status, string) {
 	case h.Expected != "" && h.Expected != me.ID:
 		return wire.StatusWrongNode, "this is " + string(me.ID)
 	case h.Version == wire.PreambleFirst && me.Level > wire.StandingOfFirst.Level:
-		return wire.StatusInvalid, "this group writes what " + string(h.ID) + " cannot read: install version " + orNewer(me.Version) + " on it"
+		return wire.StatusInvalid, "this Raft group writes a format that " + string(h.ID) + " cannot read: install version " + orNewer(me.Version) + " on it"
 	case h.Kind != wire.KindRaft:
 		return wire.StatusOK, ""
 	case h.ID == me.ID:
 		return wire.StatusWrongNode, "this node is " + string(me.ID) + " too: no two NameNodes may share an ID"
 	case !me.Ready:
-		return wire.StatusNotReady, string(me.ID) + " is not admitted to the group yet"
+		return wire.StatusNotReady, string(me.ID) + " is not admitted to the Raft group yet"
 	}
 	return judgeStanding(h.Info(), me)
 }
@@ -43,7 +43,7 @@ func judgeStanding(they, me member.Info) (wire.Status, string) {
 
 // TooOld says that node cannot take part at a level, and which version could.
 func TooOld(node member.Info, level uint64, needs string) string {
-	return fmt.Sprintf("%s cannot read what the group writes (level %d): it is of version %q and knows the levels %d to %d; install version %s on it",
+	return fmt.Sprintf("%s cannot read what the Raft group writes (feature level %d): it runs version %q, which supports levels %d to %d; install version %s on it",
 		node.ID, level, node.Version, node.Levels.Min, node.Levels.Max, orNewer(needs))
 }
 
@@ -59,5 +59,5 @@ func replacedHistory(id dfs.NodeID, its, other uint64) string {
 	if its > other {
 		older = "the other's has been replaced"
 	}
-	return fmt.Sprintf("%s is of generation %d of the cluster, the other of %d: %s by a restore or a recovery, and may only join as new", id, its, other, older)
+	return fmt.Sprintf("%s is of generation %d of the cluster, the other of %d: %s by a restore or a recovery, and can only join as a new member", id, its, other, older)
 }

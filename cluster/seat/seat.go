@@ -114,7 +114,7 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	}
 	if s.waiting >= maxClaims {
 		t.mu.Unlock()
-		return wire.StatusNotReady, "too many claim to be " + string(c.ID) + " at once"
+		return wire.StatusNotReady, "too many processes claim to be " + string(c.ID) + " at once"
 	}
 	s.waiting++
 	check := t.dialBack(s, addr)
@@ -130,12 +130,12 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	select {
 	case <-check.done:
 	default:
-		return wire.StatusNotReady, "it could not be found out in time who runs at " + addr
+		return wire.StatusNotReady, "timed out identifying the process at " + addr
 	}
 	// Somebody else may have come first.
 	verdict, reason, sure = s.look(c, said, t.TermLed())
 	if verdict == wire.StatusOK && !sure && t.answersFor(s, c, check, said) {
-		verdict, reason = wire.StatusSuperseded, string(c.ID)+" already runs at "+addr+": stop it before another takes its place"
+		verdict, reason = wire.StatusSuperseded, string(c.ID)+" already runs at "+addr+": stop it before starting a replacement"
 	}
 	if verdict == wire.StatusOK && take {
 		t.give(s, c, said)
@@ -189,16 +189,16 @@ func (s *seat) holds(c Claim) bool {
 // comesAgain says why a process must be one whose place was taken by another, or
 // a copy of it; it returns "" when it need not be.
 func (s *seat) comesAgain(c Claim, said member.Known, news bool) string {
-	const advice = ": stop one of the two for good"
+	const advice = ": stop one of the two permanently"
 	id := string(c.ID)
 	switch {
 	case c.Incarnation.Nonce != 0 && c.Incarnation.Nonce == s.lost:
-		return "another process has taken the place of this " + id + advice
+		return "another process has replaced this " + id + advice
 	case said.Instance != "" && said.Instance != c.Instance:
-		return "the group knows " + id + " by another meta-dir than this one; if that is lost, 'dfs admin remove " + id + "', then let it join again"
+		return "the Raft group knows " + id + " by another meta-dir than this one; if that is lost, 'dfs admin remove " + id + "', then let it join again"
 	case s.taken && !news && s.instance == c.Instance && c.Incarnation.ReplacedBy(s.holder),
 		said.Instance == c.Instance && c.Incarnation.ReplacedBy(said.Incarnation):
-		return "a later start of " + id + " is known, so that this is an old process or runs from a copy of its meta-dir" + advice
+		return "a later start of " + id + " is known, so this process is outdated or runs from a copy of its meta-dir" + advice
 	}
 	return ""
 }
@@ -332,7 +332,7 @@ func (t *Table) Remember(id dfs.NodeID, changes uint64, m Memory) error {
 	case s == nil:
 		return nil
 	case s.changes != changes:
-		return dfs.Errorf(dfs.Conflict, "another process has taken the place of the %s that answers", id)
+		return dfs.Errorf(dfs.Conflict, "another process has replaced the %s that responded", id)
 	case m.Term > s.acked.Term:
 		s.acked = m
 	case m.Term == s.acked.Term && m.Index > s.acked.Index:

@@ -35,7 +35,7 @@ func (l *Log) run() {
 // turn carries what is pending and empties the journal. Each is watched on its own,
 // as it may have to wait for an append.
 func (l *Log) turn() error {
-	if err := l.guard("carrying log entries", l.carry); err != nil {
+	if err := l.guard("checkpointing log entries", l.carry); err != nil {
 		return err
 	}
 	return l.guard("emptying the journal of the log", l.tidy)

@@ -245,7 +245,7 @@ func (u *unpacker) installSnapshot() *raft.InstallSnapshotRequest {
 		case "Size":
 			size := u.uint()
 			if size > maxSnapshotSize {
-				u.fail("a snapshot too long to be one")
+				u.fail("the snapshot is too large")
 				size = 0
 			}
 			q.Size = int64(size)
@@ -276,7 +276,7 @@ func ParseConfiguration(b []byte) (raft.Configuration, error) {
 		return true
 	})
 	if u.err == nil && u.left > 0 {
-		u.fail("it goes on too long")
+		u.fail("it has trailing bytes")
 	}
 	if u.err != nil {
 		return c, dfs.Errorf(dfs.Invalid, "a list of members that cannot be read: %w", u.err)

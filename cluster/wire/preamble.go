@@ -291,7 +291,7 @@ func ReadFrame(r io.Reader) (version byte, body []byte, err error) {
 	size := int(binary.BigEndian.Uint16(header[frameHeader-2:]))
 	switch {
 	case string(header[:len(preambleMagic)]) != preambleMagic:
-		return 0, nil, dfs.Errorf(dfs.Invalid, "what answers is not the Raft port of a NameNode")
+		return 0, nil, dfs.Errorf(dfs.Invalid, "the other side is not the Raft port of a NameNode")
 	case version < PreambleFirst || version > PreambleVersion:
 		return 0, nil, dfs.Errorf(dfs.Invalid, "the other side speaks version %d of the Raft preamble, this node versions %d to %d: run the same release on both", version, PreambleFirst, PreambleVersion)
 	case size > maxFrameBody:
@@ -384,7 +384,7 @@ func (d *decoder) clusterID() dfs.ClusterID {
 
 func (d *decoder) end() error {
 	if len(d.rest) > 0 {
-		d.fail("it goes on too long")
+		d.fail("it has trailing bytes")
 	}
 	return d.err
 }

@@ -305,7 +305,7 @@ func (u *unpacker) skipScalar(first byte) {
 	case first >= 0xd4 && first <= 0xd8:
 		u.discard(1<<(first-0xd4) + 1)
 	default:
-		u.fail("a value of no kind")
+		u.fail("a value of an unknown type")
 	}
 }
 

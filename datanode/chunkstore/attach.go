@@ -129,7 +129,7 @@ func (set *volumeSet) setAside(found attachment, before []identity.Record) error
 		case id == "":
 			continue // it is new
 		case fault == nil:
-			fault = dfs.Errorf(dfs.Internal, "the data directory %s has lost its %s: the disk may not be mounted; mount it and start this DataNode again, or start it once without this directory to give it up", v.Dir, identity.File)
+			fault = dfs.Errorf(dfs.Internal, "the data directory %s has lost its %s: the disk may not be mounted; mount it and start this DataNode again, or start it once without this directory to abandon it", v.Dir, identity.File)
 		}
 		v.id = id
 		v.Leave(fault)
@@ -278,7 +278,7 @@ func (v *volume) makeDirectories(isNew bool) error {
 		err := v.Mkdir(dir)
 		if errors.Is(err, fs.ErrExist) {
 			if info, lost := os.Stat(dir); lost != nil || !info.IsDir() {
-				return disk.Strange(dir, errors.New("it is no directory"))
+				return disk.Strange(dir, errors.New("it is not a directory"))
 			}
 		} else if err != nil {
 			return disk.Unreadable(v.Dir, err)

@@ -59,5 +59,5 @@ func (set *volumeSet) Answers() error {
 	if !serving {
 		return nil // nothing is held any more, and that has been said
 	}
-	return dfs.Errorf(dfs.Unavailable, "no disk of this DataNode answers; look at its log and at that of the kernel")
+	return dfs.Errorf(dfs.Unavailable, "no disk of this DataNode responds; look at its log and at that of the kernel")
 }

@@ -71,7 +71,7 @@ func (s *identityState) RaiseTerm(generation, term uint64) error {
 	case next == raised.Era():
 		return nil
 	case next.Before(raised.Era()):
-		return dfs.Errorf(dfs.Conflict, "%s is over: DataNode %s has heard from a leader of %s", next, raised.NodeID, raised.Era())
+		return dfs.Errorf(dfs.Conflict, "%s is outdated: DataNode %s has heard from a leader of %s", next, raised.NodeID, raised.Era())
 	}
 	raised.Generation, raised.Term = generation, term
 	return s.changeIdentity(raised)

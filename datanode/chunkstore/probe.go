@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-var errSilent = errors.New("its disk has not answered for minutes")
+var errSilent = errors.New("its disk has not responded for minutes")
 
 // probeAll is Store.Probe. CatchUp brings the identity of a volume up to date.
 func (set *volumeSet) probeAll(catchUp func(*volume) error) {
@@ -66,7 +66,7 @@ func (v *volume) missing() error {
 	case err != nil:
 		return vanished(err)
 	case found.Instance != v.instance || found.Volume != v.id:
-		return errors.New("another directory has taken its place")
+		return errors.New("another directory has replaced it")
 	}
 	return nil
 }

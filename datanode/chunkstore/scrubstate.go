@@ -77,7 +77,7 @@ func (s ScrubState) after(other ScrubState) bool {
 func (v *volume) loadScrub() (ScrubState, error) {
 	f, err := disk.OpenRegular(filepath.Join(v.Dir, scrubFile), os.O_RDONLY)
 	if disk.IsDamage(err) {
-		return ScrubState{}, dfs.Errorf(dfs.Corrupt, "%s in %s cannot be used (%w); it begins anew", scrubFile, v.Dir, err)
+		return ScrubState{}, dfs.Errorf(dfs.Corrupt, "%s in %s cannot be used (%w); it is reset", scrubFile, v.Dir, err)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return ScrubState{}, nil
@@ -92,7 +92,7 @@ func (v *volume) loadScrub() (ScrubState, error) {
 	}
 	state, err := decodeScrub(content)
 	if err != nil {
-		return ScrubState{}, dfs.Errorf(dfs.Corrupt, "%s in %s is damaged (%w); it begins anew", scrubFile, v.Dir, err)
+		return ScrubState{}, dfs.Errorf(dfs.Corrupt, "%s in %s is damaged (%w); it is reset", scrubFile, v.Dir, err)
 	}
 	return state, nil
 }

@@ -47,7 +47,7 @@ func (set *volumeSet) close() error {
 		case <-v.Close(v.segments.Close):
 			err = errors.Join(err, v.CloseError())
 		case <-ctx.Done():
-			err = errors.Join(err, dfs.Errorf(dfs.Internal, "the disk of the data directory %s does not answer; it stays in use until it does or this process ends", v.Dir))
+			err = errors.Join(err, dfs.Errorf(dfs.Internal, "the disk of the data directory %s does not respond; it stays in use until it does or this process ends", v.Dir))
 		}
 	}
 	return err

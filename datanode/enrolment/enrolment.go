@@ -67,7 +67,7 @@ func Open(config Config) (*Enrolment, error) {
 	}
 	e := &Enrolment{config: config, failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "dfs_datanode_authentication_failures_total",
-		Help: "Requests that were refused for who made them, by reason.",
+		Help: "Requests refused by authentication or authorization, by reason.",
 	}, []string{"reason"})}
 	e.party.Store(&credential.Party{Mode: mode})
 	e.keys.Store(new(keys))
@@ -140,7 +140,7 @@ func (e *Enrolment) Ensure(ctx context.Context, nameNodes Caller) (stamp string,
 	}
 	if e.problem != err.Error() {
 		e.problem = err.Error()
-		e.config.Logger.Warn("this DataNode cannot enrol at the moment, and goes on as it is", "error", err)
+		e.config.Logger.Warn("this DataNode cannot enrol at the moment, and continues unchanged", "error", err)
 	}
 	return "", nil
 }
@@ -149,7 +149,7 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	chain, badChain := fromBase64(reply.Chain)
 	ring, badKeys := fromBase64(reply.Keys)
 	if err := cmp.Or(badChain, badKeys); err != nil {
-		return dfs.Errorf(dfs.Unavailable, "the answer to the enrolment cannot be read: %w", err)
+		return dfs.Errorf(dfs.Unavailable, "the enrolment response cannot be read: %w", err)
 	}
 	e.trust.Required, e.trust.Believed = e.trust.Required || reply.Required, reply.Believed
 	// A cluster that was restored may have forgotten what it has dropped.
@@ -158,7 +158,7 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	e.show(chain)
 	e.stamp = reply.Stamp
 	if err := e.config.Keep(e.trust); err != nil { // a node with full disks still serves what it has
-		e.config.Logger.Warn("how the cluster is secured cannot be written down; it is tried again in the next epoch", "error", err)
+		e.config.Logger.Warn("the cluster's security settings cannot be saved; retrying in the next epoch", "error", err)
 	}
 	return nil
 }

@@ -74,9 +74,9 @@ func (o *orders) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() 
 func checkDelete(o protocol.Order) error {
 	switch {
 	case len(o.Chunks) == 0 || len(o.Chunks) > protocol.MaxOrderChunks:
-		return dfs.Errorf(dfs.Invalid, "an order to delete %d chunks is not possible: 1 to %d are", len(o.Chunks), protocol.MaxOrderChunks)
+		return dfs.Errorf(dfs.Invalid, "a delete command names %d chunks; 1 to %d are allowed", len(o.Chunks), protocol.MaxOrderChunks)
 	case slices.Contains(o.Chunks, 0):
-		return dfs.Errorf(dfs.Invalid, "the order names a chunk without an ID")
+		return dfs.Errorf(dfs.Invalid, "the command names a chunk without an ID")
 	}
 	return nil
 }

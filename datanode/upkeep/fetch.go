@@ -110,7 +110,7 @@ func (f *fetcher) receive(x *peer.Exchange, source protocol.Target, want chunkst
 		began := time.Now()
 		n, err := io.ReadFull(response.Body, buffer[:min(left, pieceSize)])
 		if err != nil {
-			return dfs.Errorf(dfs.Unavailable, "DataNode %s broke off chunk %s after %d of %d bytes: %w", source.ID, want.ID, want.Size-left+int64(n), want.Size, err)
+			return dfs.Errorf(dfs.Unavailable, "DataNode %s stopped sending chunk %s after %d of %d bytes: %w", source.ID, want.ID, want.Size-left+int64(n), want.Size, err)
 		}
 		x.Guard.Moved() // what this disk takes to write is not the source's fault
 		if spent += time.Since(began); spent > f.allowed(want.Size-left+int64(n)) {

@@ -70,7 +70,7 @@ func (k *keeps) mark(id dfs.ChunkID) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if _, going := k.going[id]; going {
-		return dfs.Errorf(dfs.Conflict, "chunk %s is about to be given up already", id)
+		return dfs.Errorf(dfs.Conflict, "chunk %s is already being removed", id)
 	}
 	if k.promised[id].holds(time.Now()) {
 		return dfs.Errorf(dfs.Conflict, "another DataNode counts on chunk %s here", id)

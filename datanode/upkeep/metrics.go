@@ -18,16 +18,16 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	return &metrics{
-		orders:          prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_orders_total", Help: "Orders of leaders, by kind and result: done, failed, refused (not understood, or of a term that is over), dropped (too many) or expired."}, []string{"kind", "result"}),
-		deleted:         prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_deleted_chunks_total", Help: "Chunks deleted by order, because nothing uses them."}),
-		trimmed:         prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_trimmed_chunks_total", Help: "Replicas given up by order, after enough keepers confirmed theirs."}),
-		suspicions:      prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_suspicions_total", Help: "Chunks that readers found bad, by what came of it: damaged, unfounded, unreadable or dropped (verified a moment ago, or too many)."}, []string{"result"}),
-		copied:          prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_copied_bytes_total", Help: "Bytes of chunks received from other DataNodes by order."}),
+		orders:          prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_orders_total", Help: "Commands from the leader, by kind and result: done, failed, refused (not understood, or from an old term), dropped (too many) or expired."}, []string{"kind", "result"}),
+		deleted:         prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_deleted_chunks_total", Help: "Unused chunks deleted on the leader's command."}),
+		trimmed:         prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_trimmed_chunks_total", Help: "Excess replicas removed after enough remaining replicas were confirmed."}),
+		suspicions:      prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_suspicions_total", Help: "Chunks that readers found bad, by result: damaged, unfounded, unreadable or dropped (verified a moment ago, or too many)."}, []string{"result"}),
+		copied:          prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_copied_bytes_total", Help: "Bytes of chunks copied from other DataNodes on the leader's command."}),
 		scrubbedBytes:   prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_scrubbed_bytes_total", Help: "Bytes of chunks read again to find damage."}),
 		scrubbedChunks:  prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_scrubbed_chunks_total", Help: "Chunks read again to find damage."}),
 		scrubDamaged:    prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_scrub_damaged_total", Help: "Chunks that the scrubber found damaged and put into quarantine."}),
-		scrubUnreadable: prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_scrub_unreadable_total", Help: "Chunks that the disk did not let the scrubber read."}),
-		scrubPasses:     prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_scrub_passes_total", Help: "Times that the scrubber came to the end of all chunks."}),
+		scrubUnreadable: prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_scrub_unreadable_total", Help: "Chunks that the scrubber could not read from the disk."}),
+		scrubPasses:     prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_scrub_passes_total", Help: "Completed passes of the scrubber over all chunks."}),
 	}
 }
 

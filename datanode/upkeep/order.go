@@ -124,7 +124,7 @@ func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
 	for _, item := range list {
 		if err := checkOrder(item, o.trimmer.self); err != nil {
 			o.count(item.Kind, orderRefused)
-			o.log.Warn("an order is not obeyed", "kind", item.Kind, "chunk", item.Chunk, "error", err)
+			o.log.Warn("a command from the leader is refused", "kind", item.Kind, "chunk", item.Chunk, "error", err)
 			continue
 		}
 		o.taken++
@@ -135,7 +135,7 @@ func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
 		}
 	}
 	if dropped > 0 {
-		o.log.Warn("too many orders at once; some are dropped", "dropped", dropped)
+		o.log.Warn("too many commands at once; some are dropped", "dropped", dropped)
 	}
 }
 
@@ -172,12 +172,12 @@ func (o *orders) carryOut(ctx context.Context, batch ...order) {
 		default:
 			o.count(next.Kind, orderFailed)
 			if failed++; failed == 1 {
-				o.log.Warn("an order could not be carried out", "kind", next.Kind, "chunk", next.Chunk, "error", err)
+				o.log.Warn("a command from the leader failed", "kind", next.Kind, "chunk", next.Chunk, "error", err)
 			}
 		}
 	}
 	if failed > 1 {
-		o.log.Warn("other orders of the same batch have failed, too", "count", failed-1)
+		o.log.Warn("other commands of the same batch also failed", "count", failed-1)
 	}
 }
 
@@ -187,10 +187,10 @@ func (o *orders) carryOut(ctx context.Context, batch ...order) {
 func (o *orders) fence(next order) error {
 	identity := o.store.Identity()
 	if now := identity.Era(); next.era.Before(now) {
-		return &voidError{orderRefused, fmt.Sprintf("it is of %s, which %s has replaced", next.era, now)}
+		return &voidError{orderRefused, fmt.Sprintf("it is from %s, which %s has replaced", next.era, now)}
 	}
 	if age := time.Since(next.received); next.perishable() && age >= protocol.OrderLifetime {
-		return &voidError{orderExpired, fmt.Sprintf("it came %s ago and holds for %s", age, protocol.OrderLifetime)}
+		return &voidError{orderExpired, fmt.Sprintf("it arrived %s ago and is valid for %s", age, protocol.OrderLifetime)}
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (o *orders) obey(ctx context.Context, batch []order) []error {
 		case protocol.OrderDelete:
 			errs[i] = o.delete(ctx, next.Chunks, fence)
 		default:
-			errs[i] = dfs.Errorf(dfs.Internal, "an order of the kind %.40q was let in", next.Kind)
+			errs[i] = dfs.Errorf(dfs.Internal, "a command of the unknown kind %.40q was accepted", next.Kind)
 		}
 	}
 	if len(copies) > 0 {
@@ -282,12 +282,12 @@ func checkOrder(o protocol.Order, self dfs.NodeID) error {
 		return checkDelete(o)
 	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderTrim:
 	default:
-		return dfs.Errorf(dfs.Invalid, "orders of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)
+		return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)
 	}
 	unsized := o.Kind == protocol.OrderVerify && o.Size == 0
 	switch {
 	case o.Chunk == 0:
-		return dfs.Errorf(dfs.Invalid, "the order names no chunk")
+		return dfs.Errorf(dfs.Invalid, "the command names no chunk")
 	case !unsized && (o.Size < 1 || o.Size > dfs.MaxChunkSize):
 		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes is not possible", o.Size)
 	case o.Kind == protocol.OrderCopy:

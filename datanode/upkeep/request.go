@@ -52,7 +52,7 @@ func newScrubs(store *chunkstore.Store, metrics *metrics, log hclog.Logger) *Scr
 // dfs.Invalid, dfs.OverLimit, and those of Store.Ready.
 func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply, err error) {
 	if _, err := dfs.ParseRequestID(string(request.Name)); err != nil {
-		return state, dfs.Errorf(dfs.Invalid, "a scrub is named like a request: %w", err)
+		return state, dfs.Errorf(dfs.Invalid, "a scrub name must be a valid request ID: %w", err)
 	}
 	if request.All == (len(request.Chunks) > 0) {
 		return state, dfs.Errorf(dfs.Invalid, "a scrub needs either all or chunks")
@@ -70,7 +70,7 @@ func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply
 		return known.copyState(), nil
 	}
 	if len(s.running) >= maxScrubs {
-		return state, dfs.Errorf(dfs.OverLimit, "%d scrubs are under way; wait for them, or end them with 'dfs admin scrub --stop'", maxScrubs)
+		return state, dfs.Errorf(dfs.OverLimit, "%d scrubs are under way; wait for them, or stop them with 'dfs admin scrub --stop'", maxScrubs)
 	}
 	s.running = append(s.running, job)
 	select {
@@ -146,7 +146,7 @@ func (s *Scrubs) endFirst() {
 		s.done = slices.Delete(s.done, 0, 1)
 	}
 	state := &job.state
-	s.log.Info("a scrub that an operator asked for has ended", "name", job.name, "good", state.Good, "damaged", state.Damaged, "unreadable", state.Unreadable, "bytes", state.Bytes, "stopped", state.Stopped)
+	s.log.Info("a scrub that an operator requested has finished", "name", job.name, "good", state.Good, "damaged", state.Damaged, "unreadable", state.Unreadable, "bytes", state.Bytes, "stopped", state.Stopped)
 }
 
 // run carries scrubs out until ctx ends.

@@ -156,7 +156,7 @@ func (s *diskScrubber) run(ctx context.Context, passEnded func()) {
 func (s *diskScrubber) resume() {
 	var err error
 	if s.state, err = s.dir.Load(); err != nil {
-		s.log.Warn("the position of the scrubber is lost; it begins anew", "error", err)
+		s.log.Warn("the position of the scrubber is lost; it starts from the beginning", "error", err)
 	}
 	s.saved = time.Now()
 	if s.state.Started.After(s.saved) { // the clock was wrong then or is now

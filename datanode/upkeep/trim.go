@@ -68,7 +68,7 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 		switch held, ok := t.store.Stat(want.ID); {
 		case !ok:
 		case held != want:
-			one.err = dfs.Errorf(dfs.Conflict, "chunk %s is held with other content (%d bytes, CRC-32C %s; %d, %s are to be given up)",
+			one.err = dfs.Errorf(dfs.Conflict, "chunk %s is held with other content (%d bytes, CRC-32C %s; %d, %s were to be removed)",
 				want.ID, held.Size, held.CRC32C, want.Size, want.CRC32C)
 		default:
 			if one.err = t.keeps.mark(want.ID); one.err == nil {
@@ -93,7 +93,7 @@ func (t *trimmer) remove(trims []*trim, asked time.Time) {
 	allowed := func(one *trim) bool {
 		one.err = one.fence()
 		if took := time.Since(asked); one.err == nil && took >= t.bound {
-			one.err = dfs.Errorf(dfs.Timeout, "the keepers of chunk %s confirmed it %s ago, and that counts for %s", one.Chunk, took, t.bound)
+			one.err = dfs.Errorf(dfs.Timeout, "the remaining replicas of chunk %s were confirmed %s ago, and a confirmation is valid for %s", one.Chunk, took, t.bound)
 		}
 		return one.err == nil
 	}
@@ -172,7 +172,7 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 				confirmed = append(confirmed, one)
 				continue
 			}
-			one.err = dfs.Errorf(dfs.Conflict, "chunk %s stays here, because %d of %d keepers had to confirm it, and too few did (%s)",
+			one.err = dfs.Errorf(dfs.Conflict, "chunk %s stays here, because %d of %d remaining replicas had to be confirmed, and too few were (%s)",
 				one.Chunk, one.Keep, len(one.Keepers), strings.Join(one.refusals, "; "))
 		}
 		remove(confirmed)
@@ -209,20 +209,20 @@ func (t *trimmer) ask(ctx context.Context, keeper protocol.Target, ids []dfs.Chu
 // different nodes, none of them the one that is to give its replica up.
 func checkKeepers(o protocol.Order, self dfs.NodeID) error {
 	if len(o.Keepers) == 0 || len(o.Keepers) > dfs.MaxReplication {
-		return dfs.Errorf(dfs.Invalid, "%d keepers are not possible: 1 to %d are", len(o.Keepers), dfs.MaxReplication)
+		return dfs.Errorf(dfs.Invalid, "the command names %d remaining replicas; 1 to %d are allowed", len(o.Keepers), dfs.MaxReplication)
 	}
 	if o.Keep < 1 || o.Keep > len(o.Keepers) {
-		return dfs.Errorf(dfs.Invalid, "%d of %d keepers cannot confirm: 1 to %d can", o.Keep, len(o.Keepers), len(o.Keepers))
+		return dfs.Errorf(dfs.Invalid, "the command requires %d confirmations from %d remaining replicas; 1 to %d are allowed", o.Keep, len(o.Keepers), len(o.Keepers))
 	}
 	for i, keeper := range o.Keepers {
 		if _, err := dfs.ParseNodeID(string(keeper.ID)); err != nil {
 			return err
 		}
 		if keeper.ID == self {
-			return dfs.Errorf(dfs.Invalid, "this DataNode is named as keeper of what it is to give up")
+			return dfs.Errorf(dfs.Invalid, "the replica to remove is also listed as a remaining replica")
 		}
 		if slices.ContainsFunc(o.Keepers[:i], func(t protocol.Target) bool { return t.ID == keeper.ID }) {
-			return dfs.Errorf(dfs.Invalid, "%s is named as keeper twice", keeper.ID)
+			return dfs.Errorf(dfs.Invalid, "%s is listed twice as a remaining replica", keeper.ID)
 		}
 	}
 	return nil

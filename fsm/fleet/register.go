@@ -33,7 +33,7 @@ func (t *Table) Register(r *Registration, clock int64, bounded bool) (chunk.Node
 	old, _ := t.Rows.Get(num)
 	replaced := r.Instance != old.Instance // another disk, which counts its starts anew
 	if r.Incarnation < old.Incarnation && !replaced {
-		return 0, dfs.Errorf(dfs.Conflict, "DataNode %s has been started again since; this is an earlier start of it", r.ID)
+		return 0, dfs.Errorf(dfs.Conflict, "DataNode %s: a newer process has registered with this ID", r.ID)
 	}
 	changed := *old
 	if r.Incarnation > old.Incarnation || replaced {
@@ -50,7 +50,7 @@ func (t *Table) add(r *Registration, clock int64, bounded bool) (chunk.NodeNum, 
 	}
 	num := t.freeNumber(bounded)
 	if num == 0 {
-		return 0, dfs.Errorf(dfs.OverLimit, "%d DataNodes are registered; no more can be before some are forgotten: dfs admin forget NODE", chunk.MaxNodes-1)
+		return 0, dfs.Errorf(dfs.OverLimit, "%d DataNodes are registered, which is the limit; remove unused ones first: dfs admin forget NODE", chunk.MaxNodes-1)
 	}
 	t.Rows.Set(num, &Row{
 		Num: num, ID: r.ID, URL: r.URL, Rack: r.Rack, Instance: r.Instance,
@@ -92,7 +92,7 @@ func (t *Table) mayRegister(url string, bounded bool) error {
 		return nil
 	}
 	if t.Rows.Len() >= Max {
-		return dfs.Errorf(dfs.OverLimit, "%d DataNodes are registered; no more can be before some are forgotten: dfs admin forget NODE", t.Rows.Len())
+		return dfs.Errorf(dfs.OverLimit, "%d DataNodes are registered, which is the limit; remove unused ones first: dfs admin forget NODE", t.Rows.Len())
 	}
 	if url != "" {
 		return nil
@@ -105,7 +105,7 @@ func (t *Table) mayRegister(url string, bounded bool) error {
 		return true
 	})
 	if without >= MaxUnaddressed {
-		return dfs.Errorf(dfs.OverLimit, "%d DataNodes without an address are registered; no more can be before some are forgotten: dfs admin forget NODE", without)
+		return dfs.Errorf(dfs.OverLimit, "%d DataNodes without an address are registered, which is the limit; remove unused ones first: dfs admin forget NODE", without)
 	}
 	return nil
 }

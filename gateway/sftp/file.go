@@ -309,6 +309,6 @@ func (f *file) withdraw() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyPatience)
 	defer cancel()
 	if err := f.s.user.Delete(ctx, f.path, client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}); err != nil {
-		f.s.gate.Logger.Warn("the beginning of a file that was given up may be left", "face", face, "path", f.path, "error", err)
+		f.s.gate.Logger.Warn("an abandoned upload may have left a partial file", "face", face, "path", f.path, "error", err)
 	}
 }

@@ -116,7 +116,7 @@ func (h *handle) WriteAt(p []byte, offset int64) (int, error) {
 // TransferError implements sftp.TransferError: the session is over, and the client has not closed
 // the handle.
 func (h *handle) TransferError(error) {
-	_ = h.file.fail(dfs.Errorf(dfs.Invalid, "the session has ended before %s was closed, so its changes are given up", h.file.name)) // Close notes it
+	_ = h.file.fail(dfs.Errorf(dfs.Invalid, "the session has ended before %s was closed, so its changes are discarded", h.file.name)) // Close notes it
 }
 
 // Close implements io.Closer.

@@ -107,7 +107,7 @@ type listing struct {
 func (s *session) list(ctx context.Context, name string) (sftp.ListerAt, error) {
 	dir, err := s.stat(ctx, name, true)
 	if err == nil && !dir.IsDir() {
-		err = dfs.Errorf(dfs.NotDirectory, "%s is no directory", name)
+		err = dfs.Errorf(dfs.NotDirectory, "%s is not a directory", name)
 	}
 	if err == nil {
 		err = s.handles.Take(s.address)

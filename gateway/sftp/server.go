@@ -70,7 +70,7 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 	}
 	key, err := loadHostKey(config.HostKeyFile)
 	if err != nil {
-		return nil, dfs.Errorf(dfs.Invalid, "--host-key must name a private SSH key without a passphrase, or a place where one can be made: %w", err)
+		return nil, dfs.Errorf(dfs.Invalid, "--host-key must name a private SSH key without a passphrase, or a path where one can be created: %w", err)
 	}
 	gate.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
 	return &Server{
@@ -227,7 +227,7 @@ func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfi
 
 func (c *connection) login(ctx context.Context, conn net.Conn, name, password string) error {
 	if c.gate.LocalOnly() && !edge.SameMachine(c.remote, conn.LocalAddr()) {
-		return dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway answers only programs on its own machine; secure it, or give the gateway --insecure")
+		return dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}
 	user, err := c.gate.Login(ctx, password)
 	if err != nil || c.gate.Keyless() {

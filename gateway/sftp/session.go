@@ -331,7 +331,7 @@ func (s *session) remove(ctx context.Context, name string, directory bool) error
 	case e.IsDir() && !directory:
 		return dfs.Errorf(dfs.IsDirectory, "%s is a directory; use rmdir", name)
 	case !e.IsDir() && directory:
-		return dfs.Errorf(dfs.Invalid, "%s is no directory; use rm", name)
+		return dfs.Errorf(dfs.Invalid, "%s is not a directory; use rm", name)
 	case s.writesBelow(full):
 		return errNotEmpty(name)
 	}
@@ -448,7 +448,7 @@ func (s *session) Readlink(name string) (string, error) {
 	return do(s, "readlink", name, func(ctx context.Context) (string, error) {
 		e, err := s.stat(ctx, name, false)
 		if err == nil && e.Mode().Type() != fs.ModeSymlink {
-			err = dfs.Errorf(dfs.Invalid, "%s is no symbolic link", name)
+			err = dfs.Errorf(dfs.Invalid, "%s is not a symbolic link", name)
 		}
 		return e.Target(), err
 	})

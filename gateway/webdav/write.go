@@ -171,7 +171,7 @@ func (c *call) destination() (to resource, how client.Placing, err error) {
 	}
 	c.Subject += " -> " + name
 	if to, err = c.find(name, false); err == nil && (to.path.Within(c.path) || c.path.Within(to.path)) {
-		err = dfs.Errorf(dfs.Forbidden, "source and destination are the same, or one lies in the other; choose another destination")
+		err = dfs.Errorf(dfs.Forbidden, "source and destination are the same, or one contains the other; choose another destination")
 	}
 	return to, client.Placing{ReplaceAll: overwrite == "T", If: c.condition}, err
 }

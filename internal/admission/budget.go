@@ -126,7 +126,7 @@ func (b *Budget) take(ctx context.Context, a *Account, bytes int64, patience tim
 		select {
 		case <-freed:
 		case <-ctx.Done():
-			return dfs.Errorf(dfs.Unavailable, "the caller has gone while it waited for memory: %w", context.Cause(ctx))
+			return dfs.Errorf(dfs.Unavailable, "the client disconnected while it waited for memory: %w", context.Cause(ctx))
 		case <-timer.C:
 			_, err := b.tryTake(a, bytes, false)
 			return err
@@ -151,7 +151,7 @@ func (b *Budget) tryTake(a *Account, bytes int64, wait bool) (freed <-chan struc
 		return nil, nil
 	case !b.possible(total):
 		b.refused++
-		return nil, dfs.Errorf(dfs.OverLimit, "the call takes more than %d bytes of memory, more than one may ever have of the %d bytes for all calls; ask for less, or raise -memory", a.held, b.size)
+		return nil, dfs.Errorf(dfs.OverLimit, "the request needs more than %d bytes of memory, the most that one request may use of the budget of %d bytes; ask for less, or raise -memory", a.held, b.size)
 	case wait:
 		if b.freed == nil {
 			b.freed = make(chan struct{})
@@ -159,7 +159,7 @@ func (b *Budget) tryTake(a *Account, bytes int64, wait bool) (freed <-chan struc
 		return b.freed, nil
 	}
 	b.refused++
-	return nil, dfs.Errorf(dfs.OverLimit, "calls hold %d of the %d bytes of memory for them; try again", b.taken, b.size)
+	return nil, dfs.Errorf(dfs.OverLimit, "requests are using %d of the %d bytes of the memory budget; try again", b.taken, b.size)
 }
 
 // fits tells whether a call that has total bytes then may take so many of them now;

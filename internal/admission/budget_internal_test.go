@@ -106,7 +106,7 @@ func TestBytesThatCanNeverBeHad(t *testing.T) {
 	a := b.Open("a")
 	began := time.Now()
 	err := a.Take(t.Context(), 33*mib)
-	if dfs.CodeOf(err) != dfs.OverLimit || !strings.Contains(err.Error(), "than one may ever have") {
+	if dfs.CodeOf(err) != dfs.OverLimit || !strings.Contains(err.Error(), "the most that one request may use") {
 		t.Error(err)
 	}
 	if time.Since(began) >= budgetPatience {

@@ -38,7 +38,7 @@ func ParseMemory(text string) (Memory, error) {
 	value, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	bytes := value * unit
 	if err != nil || math.IsNaN(bytes) || bytes < float64(MinMemory) || bytes > 1<<50 {
-		return 0, dfs.Errorf(dfs.Invalid, "%.40q is no size of memory: give 128MiB or more, like 512MiB or 2GiB", text)
+		return 0, dfs.Errorf(dfs.Invalid, "%.40q is not a valid memory size: give 128MiB or more, like 512MiB or 2GiB", text)
 	}
 	return Memory(bytes), nil
 }

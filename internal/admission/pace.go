@@ -102,7 +102,7 @@ func (b *Body) Read(data []byte) (int, error) {
 		b.finished = true
 		return n, io.EOF
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return n, dfs.Errorf(dfs.Timeout, "the body comes too slowly: %d bytes within %.0f seconds, and none of late; send at least %d bytes a second", b.moved, time.Since(b.started).Seconds(), b.pace.Rate)
+		return n, dfs.Errorf(dfs.Timeout, "the body comes too slowly: %d bytes within %.0f seconds, and none recently; send at least %d bytes a second", b.moved, time.Since(b.started).Seconds(), b.pace.Rate)
 	}
 	return n, dfs.Errorf(dfs.Invalid, "the body ended after %d bytes: %w", b.moved, err)
 }
@@ -147,7 +147,7 @@ func (b *Body) Finish(w http.ResponseWriter) error {
 		return nil
 	}
 	if err := b.control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return dfs.Errorf(dfs.Internal, "the deadline of a body cannot be taken back: %w", err)
+		return dfs.Errorf(dfs.Internal, "the deadline of a body cannot be cleared: %w", err)
 	}
 	return nil
 }
@@ -205,14 +205,14 @@ func (a *Answer) Write(data []byte) (int, error) {
 		if a.set.IsZero() || now.Sub(a.set) > a.pace.Idle/16 {
 			a.set = now
 			if err := a.control.SetWriteDeadline(a.pace.deadline(a.started, now, a.moved)); err != nil && !errors.Is(err, http.ErrNotSupported) {
-				return written, dfs.Errorf(dfs.Internal, "no deadline can be set for an answer: %w", err)
+				return written, dfs.Errorf(dfs.Internal, "no deadline can be set for a response: %w", err)
 			}
 		}
 		n, err := a.w.Write(data[written:min(len(data), written+pieces)])
 		written += n
 		a.moved += int64(n)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return written, dfs.Errorf(dfs.Timeout, "the answer is not taken: %d bytes within %.0f seconds, and none of late", a.moved, time.Since(a.started).Seconds())
+			return written, dfs.Errorf(dfs.Timeout, "the client does not read the response: %d bytes within %.0f seconds, and none recently", a.moved, time.Since(a.started).Seconds())
 		}
 		if err != nil {
 			return written, err

@@ -72,7 +72,7 @@ func (p *Places) Wait(ctx context.Context, address string, patience time.Duratio
 		if p.leave(address, w) {
 			return nil
 		}
-		return dfs.Errorf(dfs.Unavailable, "the caller has gone while it waited for one of %d %s to end: %w", p.count, p.what, context.Cause(ctx))
+		return dfs.Errorf(dfs.Unavailable, "the client disconnected while it waited for one of %d %s to finish: %w", p.count, p.what, context.Cause(ctx))
 	case <-timer.C:
 		if p.leave(address, w) {
 			return nil
@@ -165,7 +165,7 @@ func (p *Places) refusal(address string) error {
 	if held := p.held[address]; held > 0 && p.taken < p.count {
 		return dfs.Errorf(dfs.OverLimit, "%d of %d %s are being served, %d of them for your address, which is its share; try again", p.taken, p.count, p.what, held)
 	}
-	return dfs.Errorf(dfs.OverLimit, "%d %s are being served, which is all there is room for; try again", p.taken, p.what)
+	return dfs.Errorf(dfs.OverLimit, "%d %s are being served, which is the limit; try again", p.taken, p.what)
 }
 
 // Taken returns how many places are taken.

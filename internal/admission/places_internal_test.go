@@ -60,15 +60,15 @@ func TestPlacesNeverExceedTheirCount(t *testing.T) {
 }
 
 func TestRefusalsSayWhatIsFull(t *testing.T) {
-	p := NewPlaces("calls of clients", 4)
+	p := NewPlaces("client requests", 4)
 	takeAll(t, p, "a")
-	if err := p.Take("a"); err == nil || !strings.Contains(err.Error(), "3 of 4 calls of clients are being served, 3 of them for your address") {
+	if err := p.Take("a"); err == nil || !strings.Contains(err.Error(), "3 of 4 client requests are being served, 3 of them for your address") {
 		t.Error(err)
 	}
 	if err := p.Take("b"); err != nil {
 		t.Error(err)
 	}
-	if err := p.Take("c"); err == nil || !strings.Contains(err.Error(), "4 calls of clients are being served, which is all") {
+	if err := p.Take("c"); err == nil || !strings.Contains(err.Error(), "4 client requests are being served, which is the limit") {
 		t.Error(err)
 	}
 }

@@ -79,5 +79,5 @@ func BareHealth(well bool) any {
 	if well {
 		return map[string]string{"status": StatusOK}
 	}
-	return map[string]string{"status": "not ready or not well; its log says why"}
+	return map[string]string{"status": "not ready or unhealthy; its log says why"}
 }

@@ -143,7 +143,7 @@ func TestDecodeSaysWhere(t *testing.T) {
 		{"{\"a\u202eb\x7f\":1}", `the field "a\u202eb\x7f" is not known here`},
 		{`{"path":"/a"} {`, `there is something after the JSON value`},
 		{`{"path":"/a"`, `it ends in the middle of the JSON`},
-		{`path=/a`, `it is no JSON from "path=/a" on`},
+		{`path=/a`, `it is not valid JSON from "path=/a" on`},
 	}
 	if err := protocol.Decode([]byte(`{"path" : ""}`), true, new(protocol.LeaseRequest)); err == nil || !strings.HasSuffix(err.Error(), `field "path": it cannot be empty`) {
 		t.Errorf("%v", err)

@@ -128,7 +128,7 @@ func WriteJSON(w http.ResponseWriter, status int, body any) {
 	encoded, err := json.Marshal(body)
 	if err != nil {
 		status = http.StatusInternalServerError
-		encoded = []byte(`{"error":{"code":"internal","message":"the answer could not be encoded"}}`)
+		encoded = []byte(`{"error":{"code":"internal","message":"the response could not be encoded"}}`)
 	}
 	encoded = append(dfs.PrintableJSON(encoded), '\n')
 	if signer, ok := w.(Signer); ok {
@@ -154,5 +154,5 @@ func ReadError(response *http.Response) error {
 	if response.Request != nil {
 		host = response.Request.URL.Host
 	}
-	return dfs.Errorf(codeOfStatus(response.StatusCode), "%s answered %s", host, StatusText(response.StatusCode))
+	return dfs.Errorf(codeOfStatus(response.StatusCode), "%s responded %s", host, StatusText(response.StatusCode))
 }

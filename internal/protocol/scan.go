@@ -359,5 +359,5 @@ func (s *scanner) broken() *fault {
 	if s.at >= len(s.data) {
 		return faultf("it ends in the middle of the JSON")
 	}
-	return faultf("it is no JSON from %.20q on", s.data[s.at:])
+	return faultf("it is not valid JSON from %.20q on", s.data[s.at:])
 }

@@ -109,7 +109,7 @@ func Read(r io.Reader) (Header, *fsm.State, error) {
 	case err != nil:
 		return Header{}, nil, unusable(err)
 	case !b.header.agrees(state):
-		return Header{}, nil, unusable(errors.New(headerDocument + " is of another state than the documents behind it"))
+		return Header{}, nil, unusable(errors.New(headerDocument + " does not match the documents that follow it"))
 	}
 	return b.header, state, nil
 }
@@ -187,7 +187,7 @@ func open(r io.Reader) (*opened, error) {
 func (b *opened) next(name string, size int64) error {
 	entry, err := b.archive.Next()
 	if err == nil && isSparse(entry) {
-		return dfs.Errorf(dfs.Corrupt, "%s is one with holes, which no backup has", name)
+		return dfs.Errorf(dfs.Corrupt, "%s is a sparse file, which no backup contains", name)
 	}
 	if err == nil && (entry.Name != name || entry.Size != size) {
 		err = dfs.Errorf(dfs.Corrupt, "it holds %.80q with %d bytes where %s with %d was expected", entry.Name, entry.Size, name, size)
@@ -231,7 +231,7 @@ func (b *opened) finish() error {
 	if _, err := b.archive.Next(); errors.Is(err, ErrUnreachable) {
 		return err
 	} else if err != io.EOF {
-		return dfs.Errorf(dfs.Corrupt, "it goes on behind %s", endDocument)
+		return dfs.Errorf(dfs.Corrupt, "it has trailing data after %s", endDocument)
 	}
 	whole := want.Bytes + block + (entry.Size+block-1)/block*block + 2*block
 	if _, err := io.CopyN(io.Discard, b.passed, max(whole-b.passed.count, 0)+1); err != nil && err != io.EOF {

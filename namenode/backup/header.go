@@ -101,9 +101,9 @@ func readHeader(r io.Reader, size int64) (h Header, err error) {
 func (h *Header) check() error {
 	switch {
 	case h.Format > format || h.Level > fsm.MaxLevel:
-		return dfs.Errorf(dfs.Invalid, "it has format %d and level %d, which needs version %.*s; this is version %s", h.Format, h.Level, maxTextLength, h.Needs, dfs.Version)
+		return dfs.Errorf(dfs.Invalid, "it has format %d and feature level %d, which needs version %.*s; this is version %s", h.Format, h.Level, maxTextLength, h.Needs, dfs.Version)
 	case h.Format < 1 || h.Level < fsm.MinLevel:
-		return dfs.Errorf(dfs.Corrupt, "it has format %d and level %d", h.Format, h.Level)
+		return dfs.Errorf(dfs.Corrupt, "it has format %d and feature level %d", h.Format, h.Level)
 	case h.FilesSize < 0 || h.NodesSize < 0 || h.Files < 0 || h.Chunks < 0:
 		return dfs.Errorf(dfs.Corrupt, "a size in it is negative")
 	case len(h.Members) > maxMembers:

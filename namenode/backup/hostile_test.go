@@ -58,7 +58,7 @@ func TestEntriesWithHoles(t *testing.T) {
 		}
 		copy(head[sumAt:], fmt.Sprintf("%06o\x00 ", sum))
 		for name, read := range readers() {
-			if err := read(data); dfs.CodeOf(err) != dfs.Corrupt || kind == '7' && !strings.Contains(err.Error(), "with holes") {
+			if err := read(data); dfs.CodeOf(err) != dfs.Corrupt || kind == '7' && !strings.Contains(err.Error(), "is a sparse file") {
 				t.Errorf("%s with kind %q: %v", name, kind, err)
 			}
 		}

@@ -36,18 +36,18 @@ type entrance struct {
 func newEntrance(memory admission.Memory) *entrance {
 	return &entrance{
 		places: [protocol.Classes]*admission.Places{
-			protocol.ClientClass:  admission.NewPlaces("calls of clients", maxCalls),
-			protocol.NodeClass:    admission.NewPlaces("reports of nodes", MaxNodes),
-			protocol.ProbeClass:   admission.NewPlaces("calls of probes and operators", maxProbes),
-			protocol.WaitingClass: admission.NewPlaces("calls that may take long", maxWaiting),
+			protocol.ClientClass:  admission.NewPlaces("client requests", maxCalls),
+			protocol.NodeClass:    admission.NewPlaces("node reports", MaxNodes),
+			protocol.ProbeClass:   admission.NewPlaces("probe and operator requests", maxProbes),
+			protocol.WaitingClass: admission.NewPlaces("long-running requests", maxWaiting),
 		},
 		shares: [protocol.Classes]*keyShares{
 			protocol.ClientClass: newKeyShares(maxCalls), protocol.NodeClass: newKeyShares(MaxNodes),
 			protocol.ProbeClass: newKeyShares(maxProbes), protocol.WaitingClass: newKeyShares(maxWaiting),
 		},
-		feeds:       admission.NewPlaces("streams of events", maxFeeds),
+		feeds:       admission.NewPlaces("event streams", maxFeeds),
 		feedShares:  newKeyShares(maxFeeds),
-		bundles:     admission.NewPlaces("bundles of calls", maxBundles),
+		bundles:     admission.NewPlaces("request bundles", maxBundles),
 		budget:      admission.NewBudget(memory.Bytes()),
 		connections: admission.NewConnections(memory.Connections()),
 	}

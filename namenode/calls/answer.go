@@ -67,7 +67,7 @@ func (s *Server) send(c *Call, answer Reply) error {
 	}
 	encoded, err := json.Marshal(answer.Body)
 	if err != nil {
-		return dfs.Errorf(dfs.Internal, "the answer could not be encoded: %w", err)
+		return dfs.Errorf(dfs.Internal, "the response could not be encoded: %w", err)
 	}
 	if err := c.Bill(len(encoded)); err != nil {
 		return err

@@ -41,7 +41,7 @@ func (c *Caller) IsStranger() bool { return c.By.Key == dfs.Anonymous && c.Peer.
 // dfs.Forbidden, which would make a NameNode leave its group for good.
 func (c *Caller) SpeaksFor(id dfs.NodeID) error {
 	if c.Peer.ID != "" && c.Peer.ID != id {
-		return dfs.Errorf(dfs.Unauthenticated, "the certificate of %s does not speak for %.80q", c.Peer, id)
+		return dfs.Errorf(dfs.Unauthenticated, "the certificate of %s is not valid for %.80q", c.Peer, id)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (k *keyShares) take(key dfs.KeyID) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.taken[key] >= k.most {
-		return dfs.Errorf(dfs.OverLimit, "key %s has %d calls under way, which is its share; try again", key, k.most)
+		return dfs.Errorf(dfs.OverLimit, "key %s has %d requests in progress, which is its share; try again", key, k.most)
 	}
 	k.taken[key]++
 	return nil

@@ -22,7 +22,7 @@ type Feed func(context.Context) (protocol.EventPage, error)
 // has been sent.
 func (s *Server) sendFeed(c *Call, next Feed) error {
 	if bundle.Within(c.Context()) {
-		return dfs.Errorf(dfs.Invalid, "events cannot be sent in a bundle of calls: ask for them alone")
+		return dfs.Errorf(dfs.Invalid, "events cannot be sent in a bundle of requests: ask for them alone")
 	}
 	address := admission.Address(c.RemoteAddr)
 	if err := s.entrance.feeds.Take(address); err != nil {

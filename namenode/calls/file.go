@@ -29,7 +29,7 @@ func (s *Server) sendFile(w http.ResponseWriter, r *http.Request, f *File) {
 	defer f.Close()
 	controller := http.NewResponseController(w)
 	if bundle.Within(r.Context()) {
-		s.fail(w, r, dfs.Errorf(dfs.Invalid, "a file cannot be sent in a bundle of calls: ask for it alone"))
+		s.fail(w, r, dfs.Errorf(dfs.Invalid, "a file cannot be sent in a bundle of requests: ask for it alone"))
 		return
 	}
 	// When the NameNode stops, nobody waits for a slow caller.
@@ -42,7 +42,7 @@ func (s *Server) sendFile(w http.ResponseWriter, r *http.Request, f *File) {
 	if err == nil {
 		return
 	}
-	s.Logger.Warn("a file was not sent to its end", "name", f.Name, "to", r.RemoteAddr, "error", err)
+	s.Logger.Warn("a file was not sent completely", "name", f.Name, "to", r.RemoteAddr, "error", err)
 	panic(http.ErrAbortHandler)
 }
 

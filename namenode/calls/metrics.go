@@ -21,12 +21,12 @@ func newEntranceCollector(of *entrance) *entranceCollector {
 	}
 	return &entranceCollector{
 		of:          of,
-		places:      describe("dfs_namenode_places_taken", "Calls that are being served, by class; bundles count besides the calls in them.", "class"),
-		refused:     describe("dfs_namenode_refused_total", "Calls that were refused since something was full, by what: the places of a class, memory, or connections.", "reason"),
-		size:        describe("dfs_namenode_budget_bytes", "Bytes of memory for bodies, decoded requests and answers."),
-		taken:       describe("dfs_namenode_budget_taken_bytes", "Those of them that are taken."),
+		places:      describe("dfs_namenode_places_taken", "Requests in progress, by class; bundles count in addition to the requests in them.", "class"),
+		refused:     describe("dfs_namenode_refused_total", "Requests refused at a limit, by limit: the concurrency slots of a class, memory, or connections.", "reason"),
+		size:        describe("dfs_namenode_budget_bytes", "Memory budget for bodies, decoded requests and responses."),
+		taken:       describe("dfs_namenode_budget_taken_bytes", "Bytes of the request memory budget in use."),
 		connections: describe("dfs_namenode_connections", "Connections to the HTTP port."),
-		evicted:     describe("dfs_namenode_connections_evicted_total", "Quiet connections that were closed to make room for others."),
+		evicted:     describe("dfs_namenode_connections_evicted_total", "Idle connections closed to admit new ones."),
 	}
 }
 

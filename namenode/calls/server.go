@@ -336,7 +336,7 @@ func (c *confirmation) get(confirm func() error) error {
 
 // NotLeader refuses what only the leader may do; the caller is sent on to it.
 func NotLeader() error {
-	return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead")
+	return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
 }
 
 // setIdentity says who answers, and how far it has come. It is the last thing
@@ -364,7 +364,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	s.setIdentity(w)
 	if detail := dfs.DetailOf(err); detail != err.Error() { // more than the caller is told
-		s.Logger.Info("call refused", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "error", detail)
+		s.Logger.Info("request refused", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "error", detail)
 	}
 	var lasting proposals.Final
 	err = unlessAbandoned(err)
@@ -383,7 +383,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 // unlessAbandoned keeps a caller who has left from looking like a fault of this NameNode.
 func unlessAbandoned(err error) error {
 	if errors.Is(err, context.Canceled) && dfs.CodeOf(err) == dfs.Internal {
-		return dfs.Errorf(dfs.Unavailable, "nobody waits for the answer any more: %w", err)
+		return dfs.Errorf(dfs.Unavailable, "the client no longer waits for the response: %w", err)
 	}
 	return err
 }
@@ -393,7 +393,7 @@ func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
 	leader, ok := s.Leader()
 	if !ok || leader.URL == "" || leader.ID == s.ID {
 		w.Header().Set("Retry-After", "1")
-		return dfs.Errorf(dfs.Unavailable, "no NameNode leads at the moment: an election is under way, or a majority of the NameNodes is down; try again")
+		return dfs.Errorf(dfs.Unavailable, "no NameNode is the leader at the moment: an election is under way, or a majority of the NameNodes is down; try again")
 	}
 	w.Header().Set(protocol.HeaderLeader, leader.URL)
 	location := leader.URL

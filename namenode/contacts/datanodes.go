@@ -133,7 +133,7 @@ func (c *DataNodes) Admit(ctx context.Context, who Claim, known, settled bool) e
 }
 
 func beingDialled(who Claim) error {
-	return dfs.Errorf(dfs.Unavailable, "DataNode %s is being dialled at %s; try again", who.ID, who.URL)
+	return dfs.Errorf(dfs.Unavailable, "DataNode %s is being probed at %s; try again", who.ID, who.URL)
 }
 
 func (c *DataNodes) leaveQueue() {
@@ -151,7 +151,7 @@ func (c *DataNodes) look(who Claim, known, settled bool) (dialing <-chan struct{
 	k := c.nodes[who.ID]
 	if k == nil || k.claim != who {
 		if k == nil && !c.hasRoom() && !known {
-			return nil, dfs.Errorf(dfs.OverLimit, "too many DataNodes are new; try again")
+			return nil, dfs.Errorf(dfs.OverLimit, "too many new DataNodes are being probed; try again")
 		}
 		k = &contact{claim: who, counts: settled, reached: now}
 		c.nodes[who.ID] = k
@@ -245,7 +245,7 @@ func (c *DataNodes) refuse(k *contact, seen *Sightings) {
 	}
 	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach", k.claim.URL, why)
 	if news {
-		c.Logger.Warn("DataNode does not count: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
+		c.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
 	}
 }
 

@@ -30,7 +30,7 @@ func (p *Prober) CheckNotLoopback(id dfs.NodeID, addresses map[string]string) er
 	}
 	for _, setting := range slices.Sorted(maps.Keys(addresses)) {
 		if address := addresses[setting]; address != "" && dfs.IsLoopback(address) {
-			return dfs.Errorf(dfs.Unreachable, "%s cannot be at %s: that is every machine itself, and the group has members on others (%s at %s); set %s to an address that they all reach", id, address, far.ID, far.URL, setting)
+			return dfs.Errorf(dfs.Unreachable, "%s advertises the loopback address %s, which members on other machines cannot reach (%s at %s); set %s to an address that they all reach", id, address, far.ID, far.URL, setting)
 		}
 	}
 	return nil

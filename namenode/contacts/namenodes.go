@@ -89,7 +89,7 @@ func (f *NameNodes) LookAround() {
 func (f *NameNodes) dial(id dfs.NodeID) fellow {
 	url := f.peers.URLOf(id)
 	if url == "" {
-		return fellow{problem: "it has not said its URL yet"}
+		return fellow{problem: "it has not announced its URL yet"}
 	}
 	var record fsm.Member
 	f.Read(func(s *fsm.State) { record, _ = s.Member(id) })
@@ -152,9 +152,9 @@ func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
 	if f.correctGuess(witnesses, self.URL) || successor == "" {
 		return
 	}
-	f.Logger.Error("no other NameNode reaches this one, so another is to lead; set -advertise to a URL that all NameNodes, DataNodes and clients reach", "url", self.URL, "to", successor)
+	f.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; set -advertise to a URL that all NameNodes, DataNodes and clients reach", "url", self.URL, "to", successor)
 	if err := f.peers.HandOver(f.ctx, successor); err != nil && !errors.Is(err, context.Canceled) {
-		f.Logger.Warn("the leadership could not be handed over", "to", successor, "error", err)
+		f.Logger.Warn("leadership could not be transferred", "to", successor, "error", err)
 	}
 }
 

@@ -181,13 +181,13 @@ func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Answer, error)
 	why := Describe(seen.own)
 	switch {
 	case seen.own == protocol.ReachAnother && answer.ID != s.Want.ID && p.knows(answer.ID):
-		why = fmt.Sprintf("another daemon (%s) answers there", answer.ID)
+		why = fmt.Sprintf("another daemon (%s) responds there", answer.ID)
 	case seen.own == protocol.ReachAnother && answer.ID == s.Want.ID:
-		why = fmt.Sprintf("what answers there calls itself %s, but has another directory, another cluster or another role", answer.ID)
+		why = fmt.Sprintf("the daemon there identifies as %s, but has another directory, another cluster or another role", answer.ID)
 	case seen.own == "":
 		why = listed(seen.deniedBy) + " cannot reach it there"
 	}
-	return answer, dfs.Errorf(dfs.Unreachable, "%s is not taken to be at %s: %s; nothing was changed", s.Want.ID, where, why)
+	return answer, dfs.Errorf(dfs.Unreachable, "%s could not be verified at %s: %s; nothing was changed", s.Want.ID, where, why)
 }
 
 // knows tells whether a daemon of this ID is, or was, of the cluster: what it is

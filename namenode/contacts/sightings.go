@@ -90,11 +90,11 @@ func listed[T ~string](who []T) string {
 func Describe(problem probe.Problem) string {
 	switch problem {
 	case protocol.ReachAnother:
-		return "another daemon answers there"
+		return "another daemon responds there"
 	case protocol.ReachTimeout:
-		return "no answer in time"
+		return "no response in time"
 	}
-	return "nobody answers there"
+	return "nothing responds there"
 }
 
 // cutOff tells whether a leader that reaches so many of the DataNodes that

@@ -32,13 +32,13 @@ func TestSightings(t *testing.T) {
 		{"", "", "nn2", false, isReached, isReached, "nn2 cannot reach it at http://x"},
 		{"", "", "nn2 nn3", false, isReached, isReached, "nn2 and 1 more cannot reach it at http://x"},
 		{"", "nn3", "nn2", true, isReached, isReached, "nn2 cannot reach it at http://x"},
-		{nobody, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: nobody answers there"},
-		{nobody, "nn2", "", false, isReached, isReached, "nn1 cannot reach it at http://x: nobody answers there"},
-		{nobody, "nn2 nn3", "", true, isReached, isReached, "nn1 cannot reach it at http://x: nobody answers there"},
-		{nobody, "nn2", "nn3", false, isReached, isReached, "nn1 cannot reach it at http://x: nobody answers there"},
-		{nobody, "", "nn2", false, notReached, notReached, "nn1 and 1 more cannot reach it at http://x: nobody answers there"},
-		{protocol.ReachAnother, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: another daemon answers there"},
-		{protocol.ReachTimeout, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: no answer in time"},
+		{nobody, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: nothing responds there"},
+		{nobody, "nn2", "", false, isReached, isReached, "nn1 cannot reach it at http://x: nothing responds there"},
+		{nobody, "nn2 nn3", "", true, isReached, isReached, "nn1 cannot reach it at http://x: nothing responds there"},
+		{nobody, "nn2", "nn3", false, isReached, isReached, "nn1 cannot reach it at http://x: nothing responds there"},
+		{nobody, "", "nn2", false, notReached, notReached, "nn1 and 1 more cannot reach it at http://x: nothing responds there"},
+		{protocol.ReachAnother, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: another daemon responds there"},
+		{protocol.ReachTimeout, "", "", false, notReached, notJudged, "nn1 cannot reach it at http://x: no response in time"},
 	} {
 		s := Sightings{leader: "nn1", own: c.own, reachedBy: ids(c.reached), deniedBy: ids(c.denied)}
 		if s.Admits() != c.admits || s.judge(false) != c.judged || s.judge(true) != c.whenAlone || s.Problem("http://x") != c.problem {

@@ -103,7 +103,7 @@ func set[T comparable](field *T, value T) {
 // Faults returns what cannot work.
 func (c *Config) Faults() (faults []error) {
 	if c.ReachInterval < 0 || c.UnreachableAfter < 0 {
-		faults = append(faults, dfs.Errorf(dfs.Invalid, "the time between two dial-backs, and after which nobody reaches a DataNode, cannot be negative"))
+		faults = append(faults, dfs.Errorf(dfs.Invalid, "the probe interval and the time after which a DataNode counts as unreachable cannot be negative"))
 	}
 	if c.SuspectAfter <= c.HeartbeatInterval || c.DownAfter <= c.SuspectAfter {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "the heartbeat interval (%s) must be shorter than suspect-after (%s), and that shorter than down-after (%s)", c.HeartbeatInterval, c.SuspectAfter, c.DownAfter))
@@ -112,7 +112,7 @@ func (c *Config) Faults() (faults []error) {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "uploads must be kept for a second at least"))
 	}
 	if c.ReclaimGrace < 0 && c.ReclaimGrace != AtOnce {
-		faults = append(faults, dfs.Errorf(dfs.Invalid, "what is deleted cannot be reclaimed before that: the grace is 0 at least, not %s", c.ReclaimGrace))
+		faults = append(faults, dfs.Errorf(dfs.Invalid, "the grace period for deleted data must be at least 0, not %s", c.ReclaimGrace))
 	}
 	if c.ForgetAfter < 0 && c.ForgetAfter != Never {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "a DataNode cannot be forgotten before it is down: choose a time above 0, not %s", c.ForgetAfter))

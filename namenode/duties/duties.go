@@ -166,7 +166,7 @@ func newGroup(ctx context.Context, o *Options) *group {
 func (g *group) Try(what string, command fsm.Command) (fsm.Result, bool) {
 	result, err := g.Propose(g.ctx, command, fsm.Asked{})
 	if err != nil && g.ctx.Err() == nil {
-		g.logger.Warn("a duty of the leader failed and will be tried again", "duty", what, "error", err)
+		g.logger.Warn("a background task of the leader failed and will be tried again", "duty", what, "error", err)
 	}
 	return result, err == nil
 }
@@ -196,4 +196,4 @@ func (g *group) remembered(asked fsm.Asked, command fsm.Command) (err error, kno
 	return err, known
 }
 
-func notLeader() error { return dfs.Errorf(dfs.NotLeader, "this NameNode does not lead") }
+func notLeader() error { return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader") }

@@ -62,7 +62,7 @@ func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (i
 	case v.surveys <- struct{}{}: // it costs as much as one
 		defer func() { <-v.surveys }()
 	case <-ctx.Done():
-		return 0, dfs.Errorf(dfs.Timeout, "others are waiting for a survey; try again: %w", ctx.Err())
+		return 0, dfs.Errorf(dfs.Timeout, "timed out waiting for a replication scan; try again: %w", ctx.Err())
 	}
 	// What is counted must not come from a state that is stale.
 	if err := v.ReadIndex(ctx); err != nil {

@@ -73,7 +73,7 @@ func (d *Repair) heal(surveyed []fsm.Node, report *repair.Report) {
 			continue
 		}
 		if d.healed.note(n.Num, last) {
-			d.logger.Info("a DataNode is down, and all that it held has its replicas elsewhere", "id", n.ID)
+			d.logger.Info("a DataNode is down, and all its chunks are fully re-replicated", "id", n.ID)
 		}
 		if command := (&fsm.SettleNode{Node: n.Num}); d.Permitted(command) == nil {
 			d.Try("settling a DataNode", command)

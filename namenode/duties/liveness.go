@@ -43,7 +43,7 @@ func (l *Liveness) judge() {
 		if node.judged == fsm.Down {
 			l.down(node.ID)
 		}
-		l.logger.Warn("DataNode is silent", "id", node.ID, "for", node.silence.Round(time.Millisecond), "down", node.judged == fsm.Down)
+		l.logger.Warn("DataNode is unresponsive", "id", node.ID, "for", node.silence.Round(time.Millisecond), "down", node.judged == fsm.Down)
 	}
 	if len(changes) > 0 {
 		l.Try("liveness", &fsm.SetLiveness{Nodes: changes})

@@ -38,7 +38,7 @@ func (p *progress) note() {
 		}
 	})
 	if err := p.members.TakeSeat(p.ctx); err != nil && p.ctx.Err() == nil {
-		p.logger.Warn("the seat of the leader could not be noted and will be tried again", "error", err)
+		p.logger.Warn("the leader's membership claim could not be recorded and will be tried again", "error", err)
 	}
 	if len(command.Members) == 0 {
 		return

@@ -75,7 +75,7 @@ func (d *reclaimer) order(now time.Time, cutoff uint64, state *fsm.State) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if overdue := d.ledger.Settle(now, state); overdue > 0 {
-		d.logger.Warn("chunks were not deleted in time and will be ordered to be again", "count", overdue, "after", d.timeout)
+		d.logger.Warn("chunks were not deleted in time; the command will be sent again", "count", overdue, "after", d.timeout)
 	}
 	plan := reclaim.Plan(state, cutoff, d.ledger, d.limits, &d.cursor)
 	d.ledger.Add(plan, now)

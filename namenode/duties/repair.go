@@ -162,7 +162,7 @@ func (d *Repair) settleCopies(now time.Time, view repair.View) {
 		overdue[why] = append(overdue[why], c.Chunk.ID)
 	}
 	for why, chunks := range overdue {
-		d.logger.Warn("copies are not expected any more and will be ordered again", "count", len(chunks), "chunk", chunks[0], "target", d.nodeID(why.target), "reason", why.reason)
+		d.logger.Warn("pending copies were abandoned and will be scheduled again", "count", len(chunks), "chunk", chunks[0], "target", d.nodeID(why.target), "reason", why.reason)
 	}
 }
 
@@ -173,7 +173,7 @@ func (d *Repair) settleTrims(now time.Time, view repair.View) {
 	defer d.orders.publish()
 	vain := d.orders.trims.Settle(now, repair.DoomedIn(view), repair.MissedIn(view))
 	if len(vain) > 0 {
-		d.logger.Warn("replicas too many were not given up, although that was ordered again and again; their other holders may not confirm theirs", "count", len(vain),
+		d.logger.Warn("excess replicas were not removed despite repeated commands; the remaining replicas may not be confirmed", "count", len(vain),
 			"chunk", vain[0].Chunk.ID, "datanode", d.nodeID(vain[0].Victim))
 	}
 }
@@ -284,9 +284,9 @@ func (d *Repair) log(report *repair.Report) {
 	}
 	switch {
 	case report.MassLoss() && !before.MassLoss():
-		logger.Error("so many DataNodes are down that it is taken for a partition; only chunks with a single replica left are copied", "down", report.Down, "of", report.InService)
+		logger.Error("so many DataNodes are down that a network partition is assumed; only chunks with a single replica left are copied", "down", report.Down, "of", report.InService)
 	case before.MassLoss() && !report.MassLoss():
-		logger.Info("not so many DataNodes are down any more; all chunks are repaired again", "down", report.Down, "of", report.InService)
+		logger.Info("a network partition is no longer assumed; all chunks are repaired again", "down", report.Down, "of", report.InService)
 	}
 	if report.Missing != before.Missing {
 		logger.Warn("the number of chunks without a live replica has changed", "now", report.Missing, "before", before.Missing)

@@ -103,7 +103,7 @@ func (r *Reports) record(batch []pendingReport) {
 		// The node may have been forgotten, or its disk replaced, while the report waited.
 		switch node, ok := s.NodeByNum(report.Node); {
 		case !ok:
-			refused[i] = dfs.Errorf(dfs.Unavailable, "this DataNode has just been forgotten; with its next heartbeat it registers anew")
+			refused[i] = dfs.Errorf(dfs.Unavailable, "this DataNode has just been forgotten; with its next heartbeat it registers again")
 			continue
 		case node.Instance != batch[i].Instance:
 			refused[i] = dfs.Errorf(dfs.Conflict, "another DataNode has taken the ID of this one")

@@ -129,7 +129,7 @@ func (t turn) take(ctx context.Context) error {
 	case t <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return dfs.Errorf(dfs.Timeout, "others are changing the same; try again: %w", ctx.Err())
+		return dfs.Errorf(dfs.Timeout, "timed out waiting for a concurrent change; try again: %w", ctx.Err())
 	}
 }
 

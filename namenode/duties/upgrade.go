@@ -67,7 +67,7 @@ func (u *Upgrade) round() {
 		return
 	}
 	if err := u.Raise(u.ctx); err != nil && u.ctx.Err() == nil {
-		u.logger.Warn("the level cannot be raised yet", "error", err)
+		u.logger.Warn("the feature level cannot be raised yet", "error", err)
 	}
 }
 
@@ -115,14 +115,14 @@ func (u *Upgrade) Raise(ctx context.Context) error {
 		next, obstacle := Supported(level, u.members.AskMembers(ctx))
 		if next <= level {
 			if obstacle != "" {
-				return dfs.Errorf(dfs.Conflict, "the cluster stays at level %d: %s", level, obstacle)
+				return dfs.Errorf(dfs.Conflict, "the cluster stays at feature level %d: %s", level, obstacle)
 			}
 			return nil
 		}
 		if _, err := u.Propose(ctx, &fsm.RaiseLevel{Level: next, Needs: fsm.FirstVersionOf(next)}, fsm.Asked{}); err != nil {
 			return err
 		}
-		u.logger.Info("the level of the cluster was raised; NameNodes of earlier versions cannot take part any more", "level", next, "needs", fsm.FirstVersionOf(next))
+		u.logger.Info("the feature level of the cluster was raised; NameNodes of earlier versions cannot take part any more", "level", next, "needs", fsm.FirstVersionOf(next))
 		return nil
 	})
 }
@@ -146,7 +146,7 @@ func Supported(level uint64, members []protocol.UpgradeMember) (next uint64, obs
 	for _, m := range members {
 		if m.Problem == "" && m.MinLevel > next {
 			next = level
-			obstacles = append(obstacles, fmt.Sprintf("%s runs %s, which works at level %d and above only", m.ID, versionOf(m), m.MinLevel))
+			obstacles = append(obstacles, fmt.Sprintf("%s runs %s, which requires feature level %d or higher", m.ID, versionOf(m), m.MinLevel))
 		}
 	}
 	return max(next, level), strings.Join(obstacles, "; ")

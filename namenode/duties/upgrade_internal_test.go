@@ -35,7 +35,7 @@ func TestSupported(t *testing.T) {
 		{"one knows less", []protocol.UpgradeMember{own, earlier}, level, []string{"nn2 runs an earlier version: upgrade it"}},
 		{"one is silent", []protocol.UpgradeMember{own, silent}, level, []string{"nn3 could not be asked (it sleeps)"}},
 		{"both", []protocol.UpgradeMember{own, earlier, silent}, level, []string{"nn2 runs an earlier version: upgrade it; nn3 could not be asked"}},
-		{"one is too new", []protocol.UpgradeMember{own, member("nn2", fsm.MaxLevel+1, fsm.MaxLevel+1)}, level, []string{"nn2 runs version 9, which works at level"}},
+		{"one is too new", []protocol.UpgradeMember{own, member("nn2", fsm.MaxLevel+1, fsm.MaxLevel+1)}, level, []string{"nn2 runs version 9, which requires feature level"}},
 	} {
 		next, obstacle := Supported(level, test.members)
 		if next != test.next || (obstacle == "") != (test.says == nil) {

@@ -135,7 +135,7 @@ func (k *sighting) isOver(u fsm.Open, now time.Time, life time.Duration, crowded
 func (o *uploads) expire(life time.Duration, inStock func(dfs.UploadID) bool) {
 	over, abandoned := o.expired(o.Freeze(), time.Now(), life, inStock)
 	if abandoned > 0 { // pools end as a matter of course
-		o.logger.Info("giving up abandoned uploads", "count", abandoned)
+		o.logger.Info("aborting abandoned uploads", "count", abandoned)
 	}
 	for len(over) > 0 {
 		var command fsm.ExpireUploads

@@ -46,7 +46,7 @@ func (g *Guard) Admit(r *http.Request, route *protocol.Route) (calls.Caller, err
 
 // RefuseJoin counts a DataNode without a valid join string, and returns what to tell it.
 func (g *Guard) RefuseJoin(r *http.Request) error {
-	return g.refuse(r, badJoin, dfs.Errorf(dfs.Unauthenticated, "the join string is of another cluster, or of a secret that was dropped; make a new one on a NameNode with 'dfs secret join'"))
+	return g.refuse(r, badJoin, dfs.Errorf(dfs.Unauthenticated, "the join token is of another cluster, or of a secret that was dropped; make a new one on a NameNode with 'dfs secret join'"))
 }
 
 // refuse counts a refusal. An address that shows wrong credentials too often is told to
@@ -74,7 +74,7 @@ func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller
 	caller.By.Key = dfs.Anonymous
 	hasKey := r.Header[protocol.HeaderAuthorization] != nil
 	if r.TLS == nil && (hasKey || caller.Mode == dfs.ModeSecured && route.Permission != protocol.Public) && edge.CheckLocal(r, g.Hosts) != nil {
-		return noTLS, dfs.Errorf(dfs.Unauthenticated, "this NameNode answers plain HTTP only on its own machine: use https://, and log in with 'dfs login'")
+		return noTLS, dfs.Errorf(dfs.Unauthenticated, "this NameNode serves plain HTTP only on its own machine: use https://, and log in with 'dfs login'")
 	}
 	switch {
 	case hasKey:

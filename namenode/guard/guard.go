@@ -58,7 +58,7 @@ type Guard struct {
 func New(config Config) (*Guard, error) {
 	g := &Guard{Config: config, failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "dfs_namenode_authentication_failures_total",
-		Help: "Calls that were refused for who made them, by reason.",
+		Help: "Requests refused by authentication or authorization, by reason.",
 	}, []string{"reason"})}
 	file, err := g.readFile()
 	if err != nil {
@@ -74,7 +74,7 @@ func (g *Guard) readFile() (credential.Secrets, error) {
 	}
 	file, err := credential.ReadSecrets(g.SecretFile)
 	if err == nil && len(file.All) == 0 {
-		err = dfs.Errorf(dfs.Invalid, "%s has a join string, which is for DataNodes; a NameNode needs the secret itself", g.SecretFile)
+		err = dfs.Errorf(dfs.Invalid, "%s has a join token, which is for DataNodes; a NameNode needs the secret itself", g.SecretFile)
 	}
 	return file, err
 }

@@ -87,14 +87,14 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (calls.Reply, error) 
 	defer response.Body.Close()
 	switch status := response.StatusCode; {
 	case response.Header.Get(protocol.HeaderNodeID) != string(r.To.ID):
-		return calls.Reply{}, r.silent(dfs.Errorf(dfs.Conflict, "something else answers at %s", r.To.URL))
+		return calls.Reply{}, r.silent(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
 	case status != http.StatusOK && (status != http.StatusServiceUnavailable || r.Route != protocol.Health):
 		return calls.Reply{}, r.refused(protocol.ReadError(response))
 	}
 	most := r.Route.Answer.Bytes
 	content, err := io.ReadAll(io.LimitReader(response.Body, most+1))
 	if err == nil && int64(len(content)) > most {
-		err = dfs.Errorf(dfs.TooLarge, "its answer has more than %d bytes", most)
+		err = dfs.Errorf(dfs.TooLarge, "its response has more than %d bytes", most)
 	}
 	if err != nil {
 		return calls.Reply{}, r.silent(err)
@@ -104,7 +104,7 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (calls.Reply, error) 
 
 // silent is final: the caller is not to wait for a DataNode that may never come back.
 func (r *relayed) silent(err error) error {
-	return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not answer%w", r.To.ID, dfs.Private(err, ""))}
+	return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not respond%w", r.To.ID, dfs.Private(err, ""))}
 }
 
 // refused passes the words of a DataNode on to an admin. It keeps the code only where that is
@@ -117,7 +117,7 @@ func (r *relayed) refused(err error) error {
 	case dfs.Invalid, dfs.NotFound, dfs.TooLarge, dfs.Conflict, dfs.OverLimit, dfs.Forbidden:
 		return dfs.Errorf(code, "DataNode %s: %w", r.To.ID, err)
 	case dfs.Unauthenticated:
-		return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not take the word of this NameNode: it is of an earlier version, or has heard no leader since its start or for an hour", r.To.ID)}
+		return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not trust this NameNode: it runs an earlier version, or has not heard from a leader since its start or for an hour", r.To.ID)}
 	}
 	return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s: %w", r.To.ID, err)}
 }

@@ -112,18 +112,18 @@ func (m *Members) memberOrWhyNot(request *protocol.AnnounceRequest) (cluster.Mem
 	var record fsm.Member
 	var recorded bool
 	m.State.Read(func(s *fsm.State) { record, recorded = s.Member(request.ID) })
-	invite := fmt.Sprintf("let it in with 'dfs admin join %s %s %s'", request.ID, request.RaftAddr, request.URL)
+	invite := fmt.Sprintf("add it with 'dfs admin join %s %s %s'", request.ID, request.RaftAddr, request.URL)
 	switch {
 	case recorded && record.Removed && record.Instance != "" && record.Instance != request.Instance:
 		// It waits to be let in again, and somebody who does not know of the
 		// removal yet, or had something left to send, has talked to it.
-		return known, dfs.Errorf(dfs.Unavailable, "NameNode %s was removed from the group and has a new meta-dir now; %s", request.ID, invite)
+		return known, dfs.Errorf(dfs.Unavailable, "NameNode %s was removed from the Raft group and has a new meta-dir now; %s", request.ID, invite)
 	case recorded && record.Removed:
-		return known, dfs.Errorf(dfs.Forbidden, "NameNode %s was removed from the group", request.ID)
+		return known, dfs.Errorf(dfs.Forbidden, "NameNode %s was removed from the Raft group", request.ID)
 	case recorded:
-		return known, dfs.Errorf(dfs.Unavailable, "NameNode %s is just joining or leaving the group", request.ID)
+		return known, dfs.Errorf(dfs.Unavailable, "NameNode %s is just joining or leaving the Raft group", request.ID)
 	}
-	return known, dfs.Errorf(dfs.Conflict, "NameNode %s is not a member of this group; %s", request.ID, invite)
+	return known, dfs.Errorf(dfs.Conflict, "NameNode %s is not a member of this Raft group; %s", request.ID, invite)
 }
 
 // memberCommand parses what is said of a NameNode.
@@ -159,7 +159,7 @@ func (m *Members) urlOfMember(ctx context.Context, l *Leadership, request *proto
 	}
 	seen, _ := l.Contacts.See(ctx, contacts.Subject{URL: request.URL, Want: want})
 	if !seen.Admits() {
-		return recorded, dfs.Errorf(dfs.Unreachable, "NameNode %s says that it is at %s, but %s; set -advertise to a URL that all NameNodes, DataNodes and clients reach", request.ID, request.URL, seen.Problem(request.URL))
+		return recorded, dfs.Errorf(dfs.Unreachable, "NameNode %s advertises %s, but %s; set -advertise to a URL that all NameNodes, DataNodes and clients reach", request.ID, request.URL, seen.Problem(request.URL))
 	}
 	return request.URL, nil
 }

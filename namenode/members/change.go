@@ -67,13 +67,13 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 func notThere(member *fsm.SeatMember, err error) error {
 	switch code := dfs.CodeOf(err); code {
 	case dfs.Unavailable:
-		return proposals.Final{Err: dfs.Errorf(code, "%s cannot be let in, as no NameNode answers at %s: start it with -join first, secured or open like the others, at an address that the other NameNodes can reach%w", member.ID, member.RaftAddr, dfs.Private(err, ""))}
+		return proposals.Final{Err: dfs.Errorf(code, "%s cannot be added, as no NameNode responds at %s: start it with -join first, secured or open like the others, at an address that the other NameNodes can reach%w", member.ID, member.RaftAddr, dfs.Private(err, ""))}
 	case dfs.Unauthenticated:
-		return dfs.Errorf(dfs.WrongCluster, "%s cannot be let in: what answers at %s has another secret; give it the secret file of the other NameNodes%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
+		return dfs.Errorf(dfs.WrongCluster, "%s cannot be added: the process at %s has another secret; give it the secret file of the other NameNodes%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
 	case dfs.WrongCluster:
-		return dfs.Errorf(code, "%s cannot be let in: what answers at %s belongs to another cluster; start it with a new -meta-dir%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
+		return dfs.Errorf(code, "%s cannot be added: the process at %s belongs to another cluster; start it with a new -meta-dir%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
 	default:
-		return dfs.Errorf(code, "%s cannot be let in: what answers at %s refuses to be asked; the logs of both say why%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
+		return dfs.Errorf(code, "%s cannot be added: the process at %s refuses the request; the logs of both say why%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
 	}
 }
 
@@ -163,7 +163,7 @@ func (m *Members) readdressMember(ctx context.Context, l *Leadership, request *p
 	err = m.State.Confirmed(ctx, func() error {
 		_, found, err := m.find(command.ID)
 		if err == nil && !found {
-			return dfs.Errorf(dfs.NotFound, "%s is not a NameNode of the group; a DataNode is moved by its URL alone: dfs admin readdress %s URL", command.ID, command.ID)
+			return dfs.Errorf(dfs.NotFound, "%s is not a NameNode of the Raft group; a DataNode is moved by its URL alone: dfs admin readdress %s URL", command.ID, command.ID)
 		}
 		return err
 	})

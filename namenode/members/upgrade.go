@@ -54,13 +54,13 @@ func (m *Members) Ask(ctx context.Context) []protocol.UpgradeMember {
 func silence(member *cluster.Member, err error) string {
 	switch dfs.CodeOf(err) {
 	case dfs.Conflict:
-		return "another process answers at " + member.RaftAddr
+		return "another process responds at " + member.RaftAddr
 	case dfs.WrongCluster:
-		return "what answers at " + member.RaftAddr + " belongs to another cluster"
+		return "the process at " + member.RaftAddr + " belongs to another cluster"
 	case dfs.Unavailable, dfs.Timeout:
-		return "nobody answers at " + member.RaftAddr
+		return "nothing responds at " + member.RaftAddr
 	}
-	return "what answers at " + member.RaftAddr + " does not say who it is"
+	return "the process at " + member.RaftAddr + " does not identify itself"
 }
 
 // askDataNodes asks all DataNodes but those that are down. One of an earlier

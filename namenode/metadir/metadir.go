@@ -169,7 +169,7 @@ func (m *Dir) identify(id dfs.NodeID) error {
 
 // RemovedAdvice says how a NameNode that was removed joins again.
 func RemovedAdvice(id dfs.NodeID, metaDir string) string {
-	return fmt.Sprintf("NameNode %s was removed from the group; to let it join again, move %s away, with the Raft log and the copies of the namespace in it, and start it with -join and a new -meta-dir", id, metaDir)
+	return fmt.Sprintf("NameNode %s was removed from the Raft group; to let it join again, move %s away, with the Raft log and the copies of the namespace in it, and start it with -join and a new -meta-dir", id, metaDir)
 }
 
 // ReadIdentity fails with Corrupt when the file makes no sense, and else as
@@ -278,7 +278,7 @@ func (m *Dir) Check() error {
 		return nil
 	}
 	mine := m.Current()
-	return dfs.Errorf(dfs.Internal, "the meta-dir %s is not the directory any more that NameNode %s has opened (%w), so that what it acknowledges would be lost; mount that directory, or put it back, and start this NameNode again; when it is lost: dfs admin remove %s, and let it join again with a new -meta-dir", m.path, mine.NodeID, err, mine.NodeID)
+	return dfs.Errorf(dfs.Internal, "the meta-dir %s was moved or replaced after NameNode %s opened it (%w), so writes that it acknowledges would be lost; mount that directory, or put it back, and start this NameNode again; if it is lost: dfs admin remove %s, and let it join again with a new -meta-dir", m.path, mine.NodeID, err, mine.NodeID)
 }
 
 func (m *Dir) missing() error {
@@ -291,7 +291,7 @@ func (m *Dir) missing() error {
 	}
 	mine := m.Current() // these never change while it runs
 	if read.NodeID != mine.NodeID || read.Instance != mine.Instance || read.Incarnation != mine.Incarnation {
-		return fmt.Errorf("%s is of another NameNode, or of another start", owner.IdentityFile)
+		return fmt.Errorf("%s belongs to another NameNode or another process", owner.IdentityFile)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func (n *Namespace) enterSurvey(c *calls.Call) (leave func(), err error) {
 	case n.Surveys <- struct{}{}:
 		return func() { <-n.Surveys }, nil
 	case <-c.Context().Done():
-		return nil, dfs.Errorf(dfs.Timeout, "others are waiting for the same survey; try again: %w", c.Context().Err())
+		return nil, dfs.Errorf(dfs.Timeout, "timed out waiting for a replication scan; try again: %w", c.Context().Err())
 	}
 }
 
@@ -118,14 +118,14 @@ func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 	case p.Kind == repair.Missing && len(p.Lost) > 0:
 		return "no live replica: bring back " + d.list(p.Lost, " or "), false
 	case p.Kind == repair.Missing && len(d.locate.ids(p.Chunk.Damaged)) > 0:
-		return "no good replica is left: the damaged ones lie in the quarantine of " + d.list(p.Chunk.Damaged, " and "), false
+		return "no good replica is left: the damaged ones are in quarantine on " + d.list(p.Chunk.Damaged, " and "), false
 	case p.Kind == repair.Missing:
 		return "no replica is left: restore the file from elsewhere", false
 	}
 	action, stuck = d.copying(p)
 	switch {
 	case p.Kind == repair.Draining:
-		action = "it is to leave " + d.list(d.leaving(p), " and ") + "; " + action
+		action = "moving off " + d.list(d.leaving(p), " and ") + "; " + action
 	case p.Kind == repair.Under && len(d.locate.ids(p.Chunk.Damaged)) > 0:
 		action = "a replica on " + d.list(p.Chunk.Damaged, " and ") + " was damaged; " + action
 	}
@@ -149,27 +149,27 @@ func (d *describer) copying(p *repair.Problem) (action string, stuck bool) {
 	case d.report.MassLoss() && (p.Kind != repair.Under || len(p.Live) > 1):
 		return d.partition() + "; until it clears only chunks with a single live replica are copied", false
 	case d.nodes == nil:
-		return "the leader sees to it", false
+		return "the leader handles this", false
 	}
 	switch repair.OutlookOf(p, d.nodes, d.random) {
 	case repair.NoNode:
-		return "waiting for another DataNode: every one that answers has a replica", true
+		return "waiting for another DataNode: every responsive one has a replica", true
 	case repair.NoRoom:
-		return "waiting for a DataNode with room", true
+		return "waiting for a DataNode with free space", true
 	case repair.NoRack:
-		return "waiting for a DataNode with room on another rack", true
+		return "waiting for a DataNode with free space on another rack", true
 	}
-	return "a copy will be ordered soon", false
+	return "a copy will be scheduled soon", false
 }
 
 func (d *describer) partition() string {
-	return fmt.Sprintf("waiting: %d of %d DataNodes are down, which is taken for a partition", d.report.Down, d.report.InService)
+	return fmt.Sprintf("waiting: %d of %d DataNodes are down, which suggests a network partition", d.report.Down, d.report.InService)
 }
 
 // trimming says how it stands with the replica that a chunk has too many.
 func (d *describer) trimming(p *repair.Problem) string {
 	if d.obstacle == nil {
-		return "the leader sees to it"
+		return "the leader handles this"
 	}
 	obstacle, nodes := d.obstacle(p)
 	names := d.list(nodes, " and ")
@@ -181,9 +181,9 @@ func (d *describer) trimming(p *repair.Problem) string {
 	case repair.Copying:
 		return "waiting until the copy to " + names + " is done"
 	case repair.Silent:
-		return "waiting for " + names + ", which is silent"
+		return "waiting for " + names + ", which is unresponsive"
 	case repair.NoOrders:
-		return "waiting for " + names + ", which takes no orders: it reports in the short form"
+		return "waiting for " + names + ", which accepts no commands: it sends only short-form heartbeats"
 	case repair.NoInventory:
 		return "waiting for the inventory of " + names
 	case repair.Unreported:

@@ -20,7 +20,7 @@ func TestWhoIsToBeEmptied(t *testing.T) {
 		Kind: repair.Draining, Wanted: 2,
 		Live: []fsm.NodeNum{1, 2, 3}, Serving: []fsm.NodeNum{1}, Doomed: []fsm.NodeNum{2},
 	})
-	if !strings.HasPrefix(action, "it is to leave dn3; ") {
+	if !strings.HasPrefix(action, "moving off dn3; ") {
 		t.Errorf("%q", action)
 	}
 }
@@ -46,9 +46,9 @@ func TestForgottenAreNotNamed(t *testing.T) {
 		{repair.Problem{Kind: repair.Missing, Wanted: 2, Chunk: fsm.Chunk{Replicas: []fsm.NodeNum{7}, Damaged: []fsm.NodeNum{7}}}, "no replica is left: restore the file from elsewhere"},
 		{
 			repair.Problem{Kind: repair.Missing, Wanted: 2, Chunk: fsm.Chunk{Damaged: []fsm.NodeNum{1, 7}}},
-			"no good replica is left: the damaged ones lie in the quarantine of dn1",
+			"no good replica is left: the damaged ones are in quarantine on dn1",
 		},
-		{repair.Problem{Kind: repair.Under, Wanted: 2, Live: []fsm.NodeNum{1}, Chunk: fsm.Chunk{Damaged: []fsm.NodeNum{7}}}, "the leader sees to it"},
+		{repair.Problem{Kind: repair.Under, Wanted: 2, Live: []fsm.NodeNum{1}, Chunk: fsm.Chunk{Damaged: []fsm.NodeNum{7}}}, "the leader handles this"},
 	} {
 		if got := d.problem(&test.problem); got.Action != test.want {
 			t.Errorf("%+v: %q; want %q", test.problem, got.Action, test.want)

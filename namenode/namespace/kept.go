@@ -57,7 +57,7 @@ func (n *Namespace) dropKept(c *calls.Call) (calls.Reply, error) {
 	state := n.State.Freeze()
 	all, droppable := state.KeptAside()
 	if request.Lose != droppable {
-		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "%d chunks are kept aside, of which %d can be let go: only who says that number may; 'dfs admin kept' lists them", all, droppable)
+		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "%d chunks are retained after a restore or recovery, of which %d can be deleted: confirm with that number; 'dfs admin kept' lists them", all, droppable)
 	}
 	answer := protocol.DropKeptReply{Dropped: droppable}
 	step := fsm.DropLost{Through: state.LastKept(), Limit: dropBatch}
@@ -68,6 +68,6 @@ func (n *Namespace) dropKept(c *calls.Call) (calls.Reply, error) {
 		}
 		step.After, more = result.First, result.More
 	}
-	n.Logger.Warn("chunks that were kept aside are let go", "count", answer.Dropped)
+	n.Logger.Warn("chunks retained after a restore or recovery are released", "count", answer.Dropped)
 	return calls.OK(answer), nil
 }

@@ -60,7 +60,7 @@ func (p *replicaPage) addPath(cursor string) error {
 	count, key, whole := strings.Cut(cmp.Or(cursor, "0:"), ":")
 	behind, err := strconv.ParseUint(count, 10, 31)
 	if err != nil || !whole {
-		return dfs.Errorf(dfs.Invalid, "%.80q is no cursor: send that of the page before", cursor)
+		return dfs.Errorf(dfs.Invalid, "%.80q is not a cursor: send the one from the previous page", cursor)
 	}
 	entry, err := p.state.Stat(top)
 	if err != nil {
@@ -128,7 +128,7 @@ func (p *replicaPage) addFile(text, key string, behind int) error {
 func (p *replicaPage) addChunks(list string) error {
 	texts := strings.Split(list, ",")
 	if len(texts) > protocol.MaxLocated {
-		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one question: ask for at most %d", len(texts), protocol.MaxLocated)
+		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(texts), protocol.MaxLocated)
 	}
 	slices.Sort(texts)
 	for _, text := range slices.Compact(texts) {

@@ -190,7 +190,7 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 		case slices.Contains(stored.Nodes, num):
 			return stored, dfs.Errorf(dfs.Invalid, "chunk %s names DataNode %s twice", chunk.ID, id)
 		case h.unreachable[id] != nil:
-			silent = dfs.Private(h.unreachable[id], fmt.Sprintf("DataNode %s does not answer for chunk %s", id, chunk.ID))
+			silent = dfs.Private(h.unreachable[id], fmt.Sprintf("DataNode %s does not respond about chunk %s", id, chunk.ID))
 		case !ok:
 			denied = fmt.Errorf("DataNode %s does not hold chunk %s", id, chunk.ID)
 		case info.Size != chunk.Size || info.CRC32C != chunk.CRC32C:

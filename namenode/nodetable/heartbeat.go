@@ -187,15 +187,15 @@ func identityConflict(known *fsm.Node, request *protocol.HeartbeatRequest) error
 	case known.Incarnation > 0 && request.Incarnation == 0:
 		return dfs.Errorf(dfs.Conflict, "DataNode %s is registered from %s with an incarnation; its heartbeats must carry it", known.ID, known.URL)
 	case known.Instance == request.Instance && known.Incarnation > request.Incarnation:
-		return dfs.Errorf(dfs.Conflict, "DataNode %s has been started again since, and is at %s; this is an earlier start of it", known.ID, known.URL)
+		return dfs.Errorf(dfs.Conflict, "DataNode %s: a newer process has registered with this ID, at %s", known.ID, known.URL)
 	case !alive || known.Incarnation == 0:
 		return nil
 	case known.Instance != request.Instance:
-		return dfs.Errorf(dfs.Conflict, "another DataNode calls itself %s and is alive at %s; choose another -id, or wait until that one is gone", known.ID, known.URL)
+		return dfs.Errorf(dfs.Conflict, "another DataNode has the ID %s and is alive at %s; choose another -id, or wait until that one is gone", known.ID, known.URL)
 	case known.Incarnation == request.Incarnation && known.URL != request.URL:
 		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; %s runs on a copy of its data directory, with copies of its chunks: stop that DataNode, and start it with another -id and a new -data-dir", known.ID, known.URL, request.URL)
 	case known.Incarnation < request.Incarnation && known.URL != request.URL:
-		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; if %s runs on a copy of its data directory, with copies of its chunks, start that one with another -id and a new -data-dir; if it has moved, stop what runs at the old address, or have it taken from there with 'dfs admin readdress %s %s'", known.ID, known.URL, request.URL, known.ID, request.URL)
+		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; if %s runs on a copy of its data directory, with copies of its chunks, start that one with another -id and a new -data-dir; if it has moved, stop what runs at the old address, or change the address with 'dfs admin readdress %s %s'", known.ID, known.URL, request.URL, known.ID, request.URL)
 	}
 	return nil
 }

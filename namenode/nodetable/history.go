@@ -53,7 +53,7 @@ func (t *Table) checkHistory(ctx context.Context, l *Leadership, num fsm.NodeNum
 		return nil
 	}
 	fault := func(ofGeneration, term uint64) error {
-		return dfs.Errorf(dfs.Conflict, "DataNode %s has believed a leader of generation %d and term %d, and NameNode %s leads in generation %d and term %d: its meta-dir is an old copy", request.ID, ofGeneration, term, t.ID, generation, l.Term)
+		return dfs.Errorf(dfs.Conflict, "DataNode %s has followed a leader of generation %d and term %d, and NameNode %s leads in generation %d and term %d: its meta-dir is an old copy", request.ID, ofGeneration, term, t.ID, generation, l.Term)
 	}
 	if !alone && request.Generation == generation { // it may have heard of a new leader earlier than this one
 		t.futures.Do(func() {
@@ -66,12 +66,12 @@ func (t *Table) checkHistory(ctx context.Context, l *Leadership, num fsm.NodeNum
 	case err != nil:
 		return err
 	case !later(answer.Generation, answer.Term) || !alone && answer.Generation == generation:
-		return dfs.Errorf(dfs.Conflict, "a heartbeat says that DataNode %s has believed a leader of generation %d and term %d, which it does not say itself at %s", request.ID, request.Generation, request.Term, request.URL)
+		return dfs.Errorf(dfs.Conflict, "a heartbeat says that DataNode %s has followed a leader of generation %d and term %d, but the DataNode at %s does not confirm it", request.ID, request.Generation, request.Term, request.URL)
 	}
 	err = fault(answer.Generation, answer.Term)
 	switch {
 	case alone:
-		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; nothing that the newer state gave out may be given out again: start the newer one; if it is lost, 'dfs namenode recover -id %s -meta-dir %s' goes on with this one, under a new generation", err, t.ID, t.MetaDir))
+		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s' continues from this one, under a new generation", err, t.ID, t.MetaDir))
 	case t.replaced(l.Histories, num):
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with another -meta-dir", err))
 	}
@@ -108,7 +108,7 @@ func (t *Table) askHistory(ctx context.Context, l *Leadership, num fsm.NodeNum, 
 			return answer.IdentityReply, nil
 		}
 	}
-	return protocol.IdentityReply{}, dfs.Errorf(dfs.Unavailable, "DataNode %s has not said itself yet which leader it has believed; try again", request.ID)
+	return protocol.IdentityReply{}, dfs.Errorf(dfs.Unavailable, "DataNode %s has not confirmed yet which leader it has followed; try again", request.ID)
 }
 
 // mayAsk bounds how often a DataNode is dialled because of what is said

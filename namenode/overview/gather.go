@@ -165,7 +165,7 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 // history is fetched again from one that did not answer: it may have learnt of older events.
 func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.Time) (health.NameNode, time.Time) {
 	if m.URL == "" {
-		return health.NameNode{Problem: "it has not said its URL yet"}, time.Time{}
+		return health.NameNode{Problem: "it has not announced its URL yet"}, time.Time{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

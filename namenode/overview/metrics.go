@@ -41,11 +41,11 @@ func (o *Overview) ownGauges() []gauge[*health.NameNode] {
 	return []gauge[*health.NameNode]{
 		{describe("dfs_namenode_has_leader", "1 while this NameNode knows a leader."),
 			func(n *health.NameNode, show show) { show(flag(n.Follows != "")) }},
-		{describe("dfs_namenode_meta_dir_free_bytes", "Free on the disk of the meta-dir."),
+		{describe("dfs_namenode_meta_dir_free_bytes", "Free bytes on the disk of the meta-dir."),
 			func(n *health.NameNode, show show) { show(float64(n.MetaFree)) }},
 		{describe("dfs_namenode_raft_entries_since_snapshot", "Log entries that were applied since the last snapshot."),
 			func(n *health.NameNode, show show) { show(float64(n.Unsaved)) }},
-		{describe("dfs_namenode_snapshot_age_seconds", "Since this NameNode wrote its newest snapshot; missing before the first."),
+		{describe("dfs_namenode_snapshot_age_seconds", "Time since this NameNode wrote its newest snapshot; missing before the first."),
 			func(n *health.NameNode, show show) {
 				if !n.SnapshotAt.IsZero() {
 					show(o.Now().Sub(n.SnapshotAt).Seconds())
@@ -76,7 +76,7 @@ func clusterGauges() []gauge[*health.Status] {
 		}},
 		{describe("dfs_cluster_partition", "1 while so many DataNodes are down that only chunks with a single replica are copied."),
 			func(s *health.Status, show show) { show(flag(s.Chunks.Partition)) }},
-		one(describe("dfs_cluster_level", "Level of the formats in use."), func(s *health.Status) int64 { return int64(s.Level) }),
+		one(describe("dfs_cluster_level", "Feature level of the cluster."), func(s *health.Status) int64 { return int64(s.Level) }),
 		one(describe("dfs_cluster_stored_bytes", "Bytes of all files, the trash included, without replicas."), func(s *health.Status) int64 { return s.Totals.Bytes }),
 		one(describe("dfs_cluster_capacity_bytes", "Size of the disks of all DataNodes that are not down."), func(s *health.Status) int64 { return s.Capacity.Raw }),
 		one(describe("dfs_cluster_used_bytes", "Bytes of replicas on them."), func(s *health.Status) int64 { return s.Capacity.RawUsed }),
@@ -102,12 +102,12 @@ func daemonGauges() []gauge[*health.Status] {
 		}}
 	}
 	return []gauge[*health.Status]{
-		nameNodes(describe("dfs_cluster_namenode_reachable", "1 when the NameNode answers the leader.", "id"), func(n *health.NameNode) float64 { return flag(n.Reachable) }),
+		nameNodes(describe("dfs_cluster_namenode_reachable", "1 when the NameNode responds to the leader.", "id"), func(n *health.NameNode) float64 { return flag(n.Reachable) }),
 		nameNodes(describe("dfs_cluster_namenode_lag_entries", "Log entries that the NameNode is behind the leader.", "id"), func(n *health.NameNode) float64 { return float64(n.Lag) }),
 		dataNodes(describe("dfs_cluster_datanode_capacity_bytes", "Size of the disks of the DataNode.", "id"), func(n *health.DataNode) int64 { return n.Capacity }),
 		dataNodes(describe("dfs_cluster_datanode_used_bytes", "Bytes of replicas on the DataNode.", "id"), func(n *health.DataNode) int64 { return n.Used }),
-		dataNodes(describe("dfs_cluster_datanode_free_bytes", "Bytes that chunks may still take on the DataNode.", "id"), func(n *health.DataNode) int64 { return n.Free }),
-		{describe("dfs_cluster_datanode_heartbeat_age_seconds", "Since the last heartbeat of the DataNode.", "id"), func(s *health.Status, show show) {
+		dataNodes(describe("dfs_cluster_datanode_free_bytes", "Free bytes for chunks on the DataNode.", "id"), func(n *health.DataNode) int64 { return n.Free }),
+		{describe("dfs_cluster_datanode_heartbeat_age_seconds", "Time since the last heartbeat of the DataNode.", "id"), func(s *health.Status, show show) {
 			for _, n := range s.DataNodes {
 				show(max(0, s.Time.Sub(n.LastHeartbeat).Seconds()), n.ID)
 			}

@@ -138,7 +138,7 @@ func tooFew(live, excluded, needed, replication int) error {
 }
 
 func noRoom(usable int, request Request) error {
-	return dfs.Errorf(dfs.NoSpace, "the %d DataNodes that can take chunks have no room for %d chunks of %d bytes with replication %d: delete files or add a DataNode", usable, request.Chunks, request.ChunkSize, request.Replication)
+	return dfs.Errorf(dfs.NoSpace, "the %d DataNodes that can take chunks have no space for %d chunks of %d bytes with replication %d: delete files or add a DataNode", usable, request.Chunks, request.ChunkSize, request.Replication)
 }
 
 func are(n int) string {

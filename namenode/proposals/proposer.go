@@ -97,9 +97,9 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
 	}
 	switch halted := p.config.Machine.Halted(); {
 	case halted != nil && errors.Is(err, halted): // the others may carry out what this NameNode cannot
-		err = dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (this NameNode ends: %w); ask again with the same request ID", halted)
+		err = dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (this NameNode is stopping: %w); retry with the same request ID", halted)
 	case err == nil:
-		err = fmt.Errorf("the state machine answered %d commands with a %T", len(commands), answer)
+		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), answer)
 	}
 	outcomes = make([]fsm.Outcome, len(commands))
 	for i := range outcomes {
@@ -175,9 +175,9 @@ func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fs
 	case errors.Is(err, batch.ErrClosed):
 		return fsm.Result{}, dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
 	case err != nil && begun:
-		return fsm.Result{}, dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (%w); ask again with the same request ID", err)
+		return fsm.Result{}, dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (%w); retry with the same request ID", err)
 	case err != nil:
-		return fsm.Result{}, dfs.Errorf(dfs.Timeout, "the request ran out of time before it was begun: %w", err)
+		return fsm.Result{}, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", err)
 	}
 	return outcome.Result, outcome.Err
 }
@@ -190,7 +190,7 @@ func (p *Proposer) Reached(level uint64) error { return checkLevel(p.Level(), le
 
 func checkLevel(level, needed uint64) error {
 	if needed > level {
-		return dfs.Errorf(dfs.Conflict, "this needs level %d and the cluster is at level %d, which all NameNodes of earlier versions can still read: upgrade them all, then 'dfs admin upgrade finalize'", needed, level)
+		return dfs.Errorf(dfs.Conflict, "this needs feature level %d and the cluster is at level %d, which all NameNodes of earlier versions can still read: upgrade them all, then 'dfs admin upgrade finalize'", needed, level)
 	}
 	return nil
 }

@@ -112,6 +112,6 @@ func (p *Proposer) CheckAge(request dfs.RequestID, text string) error {
 		return nil
 	}
 	return Final{dfs.Errorf(dfs.UnknownOutcome,
-		"it was first asked for %g s ago, and so much was changed since that it is not known any more whether it was done: look before you try again",
+		"the request was first sent %g s ago, and after so many changes it is not known any more whether it was done: look before you try again",
 		float64(age)/1000)}
 }

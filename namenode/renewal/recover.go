@@ -100,14 +100,14 @@ func (r *renewal) salvage(ctx context.Context, config RecoverConfig, own metadir
 	group := state.ClusterID()
 	switch {
 	case group == "":
-		return nil, Renewed{}, dfs.Errorf(dfs.Invalid, "%s has no state of any cluster: there is nothing to go on with", config.ID)
+		return nil, Renewed{}, dfs.Errorf(dfs.Invalid, "%s has no state of any cluster: there is nothing to recover", config.ID)
 	case own.ClusterID != "" && own.ClusterID != group:
 		return nil, Renewed{}, dfs.Errorf(dfs.WrongCluster, "the meta-dir %s belongs to cluster %s, but the log is of cluster %s", r.dir, own.ClusterID, group)
 	}
 	members := everybody(state, remains)
 	self := slices.IndexFunc(members, func(m backup.Member) bool { return m.ID == config.ID })
 	if self < 0 {
-		return nil, Renewed{}, dfs.Errorf(dfs.Conflict, "NameNode %s does not belong to the group any more, so another one knows more: recover that", config.ID)
+		return nil, Renewed{}, dfs.Errorf(dfs.Conflict, "NameNode %s is no longer in the Raft group, so another one has newer state: recover that one", config.ID)
 	}
 	member := fsm.Member{ID: config.ID, Instance: own.Instance, URL: members[self].URL, RaftAddr: members[self].RaftAddr}
 	rest := slices.Delete(slices.Clone(members), self, self+1)
@@ -158,12 +158,12 @@ func refuseNewer(ctx context.Context, config RecoverConfig, group dfs.ClusterID,
 	defer cancel()
 	info, err := cluster.Ask(ctx, config.ID, addr)
 	if err != nil {
-		return dfs.Errorf(dfs.CodeOf(err), "-others: it cannot be told what the NameNode at %s knows; name its meta-dir, or leave it out if it is lost: %w", addr, err)
+		return dfs.Errorf(dfs.CodeOf(err), "-others: cannot read the state of the NameNode at %s; name its meta-dir, or leave it out if it is lost: %w", addr, err)
 	}
 	if info.ClusterID != group {
 		return dfs.Errorf(dfs.WrongCluster, "-others: %s at %s belongs to cluster %q, %s to %s", info.ID, addr, info.ClusterID, config.ID, group)
 	}
-	return dfs.Errorf(dfs.Conflict, "%s runs at %s, with log entries up to %d in term %d; %s has them up to %d in term %d; stop it, and recover the one that knows more", info.ID, addr, info.LastIndex, info.Term, config.ID, own.Index, own.Term)
+	return dfs.Errorf(dfs.Conflict, "%s runs at %s, with log entries up to %d in term %d; %s has them up to %d in term %d; stop it, and recover the one with the newer log", info.ID, addr, info.LastIndex, info.Term, config.ID, own.Index, own.Term)
 }
 
 func refuseNewerDir(config RecoverConfig, group dfs.ClusterID, own cluster.Remains, dir string) error {
@@ -176,12 +176,12 @@ func refuseNewerDir(config RecoverConfig, group dfs.ClusterID, own cluster.Remai
 	}
 	theirs, err := cluster.Look(filepath.Join(dir, raftDir))
 	if err != nil {
-		return dfs.Errorf(dfs.CodeOf(err), "-others: it cannot be told what %s knows: %w", whose.NodeID, err)
+		return dfs.Errorf(dfs.CodeOf(err), "-others: cannot read the state of %s: %w", whose.NodeID, err)
 	}
 	if !theirs.NewerThan(own) {
 		return nil
 	}
-	return dfs.Errorf(dfs.Conflict, "%s knows more: its log goes on to entry %d of term %d, that of %s to entry %d of term %d; nothing was changed; recover %s instead: dfs namenode recover -id %s -meta-dir %s", whose.NodeID, theirs.Index, theirs.Term, config.ID, own.Index, own.Term, whose.NodeID, whose.NodeID, dir)
+	return dfs.Errorf(dfs.Conflict, "%s has a newer log: it extends to entry %d of term %d, that of %s to entry %d of term %d; nothing was changed; recover %s instead: dfs namenode recover -id %s -meta-dir %s", whose.NodeID, theirs.Index, theirs.Term, config.ID, own.Index, own.Term, whose.NodeID, whose.NodeID, dir)
 }
 
 // replaceLog puts the new log in the place of the old one, which is kept. Each

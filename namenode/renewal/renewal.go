@@ -149,7 +149,7 @@ func (r *renewal) seed(name string, s *fsm.State, renewed Renewed) error {
 		Write: s.WriteSnapshot,
 	})
 	if err != nil {
-		return dfs.Errorf(dfs.CodeOf(err), "the log cannot be begun in %s: %w", r.dir, err)
+		return dfs.Errorf(dfs.CodeOf(err), "the log cannot be created in %s: %w", r.dir, err)
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func refuseLiving(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, memb
 	if len(living) == 0 {
 		return ctx.Err()
 	}
-	return dfs.Errorf(dfs.Conflict, "the cluster %s still runs: %s; nothing was changed; stop all its NameNodes first; if a majority of them is well, nothing needs to be brought back: take out those that are lost (dfs admin remove) and let new ones join", group, strings.Join(living, ", "))
+	return dfs.Errorf(dfs.Conflict, "the cluster %s still runs: %s; nothing was changed; stop all its NameNodes first; if a majority of them is healthy, nothing needs to be restored: remove those that are lost (dfs admin remove) and let new ones join", group, strings.Join(living, ", "))
 }
 
 // answersAt says where the member of the group answers, "" for nowhere.
@@ -182,9 +182,9 @@ func answersAt(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, m backu
 	byHTTP := m.URL != "" && clusterAt(ctx, m.URL) == group
 	switch {
 	case <-byRaft:
-		return string(m.ID) + " answers at " + m.RaftAddr
+		return string(m.ID) + " responds at " + m.RaftAddr
 	case byHTTP:
-		return string(m.ID) + " answers at " + m.URL
+		return string(m.ID) + " responds at " + m.URL
 	}
 	return ""
 }

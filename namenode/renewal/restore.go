@@ -268,7 +268,7 @@ func (s *sources) read(ctx context.Context) (*original, error) {
 		return nil, err
 	}
 	if from.state.ClusterID() == "" {
-		return nil, dfs.Errorf(dfs.Invalid, "it is of no cluster: there is nothing to bring back")
+		return nil, dfs.Errorf(dfs.Invalid, "it belongs to no cluster: there is nothing to restore")
 	}
 	for _, m := range from.state.Members() { // a pair says of no term that it was made in
 		from.term = max(from.term, m.Term)

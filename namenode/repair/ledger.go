@@ -112,9 +112,9 @@ func (o *order) hopeless(now time.Time, targets Targets) string {
 		return "it took too long"
 	case !known:
 	case told && target.Incarnation > o.incarnation:
-		return "the target has been started anew"
+		return "the target has restarted"
 	case (!target.Writable || target.Free < o.Chunk.Size) && (!told || now.Sub(o.delivered) >= roomPatience):
-		return "the target has no room"
+		return "the target has no free space"
 	}
 	return ""
 }

@@ -30,7 +30,7 @@ func (s *Security) enroll(c *calls.Call) (calls.Reply, error) {
 	}
 	k := s.Guard.Keyring()
 	if !k.Enrolled(who.ID, key) {
-		return calls.Reply{}, dfs.Errorf(dfs.Unauthenticated, "DataNode %s was locked out, or the cluster knows it by another key; choose another -id, or let this one in with 'dfs admin node allow %s --key %s'", who.ID, who.ID, key.Short())
+		return calls.Reply{}, dfs.Errorf(dfs.Unauthenticated, "DataNode %s was locked out, or the cluster knows it by another key; choose another -id, or approve this one with 'dfs admin node allow %s --key %s'", who.ID, who.ID, key.Short())
 	}
 	// The certificate names no host: curl would take the DataNode for a NameNode there.
 	issuer := k.Issuer

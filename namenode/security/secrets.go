@@ -100,7 +100,7 @@ func (s *Security) named(c *calls.Call, k *guard.Keyring) (dfs.Fingerprint, erro
 		}
 	}
 	// What was given is not repeated: it may be the secret itself.
-	return "", dfs.Errorf(dfs.NotFound, "NameNode %s, which leads, does not have that secret: its file had %d when it was read; add the line on every NameNode, send each SIGHUP, and name the secret by its number or its fingerprint", s.Guard.ID, lines)
+	return "", dfs.Errorf(dfs.NotFound, "NameNode %s, the leader, does not have that secret: its file had %d when it was read; add the line on every NameNode, send each SIGHUP, and name the secret by its number or its fingerprint", s.Guard.ID, lines)
 }
 
 // useCommand has the secret that signs at the moment vouch for the next.

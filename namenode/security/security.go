@@ -132,7 +132,7 @@ func (s *Security) Run(ctx context.Context) {
 	_ = duties.Every(ctx, roundInterval, func() { // ends only with ctx
 		err := s.Guard.Settle()
 		if err != nil && !failing {
-			s.Logger.Error("how the cluster is secured cannot be written down yet", "error", err)
+			s.Logger.Error("the cluster's security settings cannot be saved yet", "error", err)
 		}
 		failing = err != nil
 		policy := s.Guard.Keyring().Policy

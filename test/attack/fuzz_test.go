@@ -184,7 +184,7 @@ func (f *field) lookAtLogs(r *reports) {
 			r.fail("%v", err)
 			continue
 		}
-		for _, sign := range []string{"panic", "fatal error: ", "call failed", "DATA RACE"} {
+		for _, sign := range []string{"panic", "fatal error: ", "request failed with an internal error", "DATA RACE"} {
 			if at := bytes.Index(data, []byte(sign)); at >= 0 {
 				r.fail("the log of %s says: %.600s", d.id, data[max(0, bytes.LastIndexByte(data[:at], '\n')):])
 			}

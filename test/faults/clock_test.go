@@ -58,7 +58,7 @@ func TestClockJumps(t *testing.T) {
 	}
 	work.quit()
 	for _, id := range b.NameNodes() {
-		if log := b.Log(id); strings.Contains(log, "giving up abandoned uploads") {
+		if log := b.Log(id); strings.Contains(log, "aborting abandoned uploads") {
 			t.Errorf("%s gave up uploads that were not abandoned", id)
 		}
 	}

@@ -31,7 +31,7 @@ func TestFrozenLeaderDisk(t *testing.T) {
 	t.Logf("%s leads %s after the disk of %s froze", next, time.Since(frozen).Round(time.Millisecond), leader)
 	count := l.count()
 	b.WaitUntil("the others go on", func() bool { return l.count() > count+20 })
-	why := regexp.MustCompile("the disk has not (completed a write|answered)") // a write hangs first, or the look at the meta-dir
+	why := regexp.MustCompile("the disk has not (completed a write|responded)") // a write hangs first, or the look at the meta-dir
 	b.WaitUntil("it says why it ends", func() bool { return why.MatchString(b.Log(leader)) })
 	t.Logf("%s says so %s after its disk froze", leader, time.Since(frozen).Round(time.Millisecond))
 	b.WaitUntil("nobody answers there any more", func() bool { return !listens(b.URL(leader)) })

@@ -66,7 +66,7 @@ func TestMetaDirGone(t *testing.T) {
 			if took > lossTime {
 				t.Errorf("%s of %s: it went on for %s", way.name, role, took)
 			}
-			if !strings.Contains(said, b.Dir(id)+" is not the directory any more") {
+			if !strings.Contains(said, b.Dir(id)+" was moved or replaced") {
 				t.Errorf("%s of %s: it does not say why it ended: %s", way.name, role, said)
 			}
 			if found := b.Found(id); len(found) > 0 {

@@ -410,7 +410,7 @@ func TestRecover(t *testing.T) {
 		r.remember(late)
 		if behind {
 			out, err := r.command("namenode", "recover", "-id", id, "-meta-dir", r.b.Dir(id), "-others", r.old[ids[1]])
-			if err == nil || !strings.Contains(out, "knows more") {
+			if err == nil || !strings.Contains(out, "has a newer log") {
 				t.Fatalf("recovered although %s knows more: %s", ids[1], out)
 			}
 		}

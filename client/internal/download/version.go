@@ -90,22 +90,22 @@ func checkFile(file protocol.File) error {
 		return dfs.Errorf(dfs.IsDirectory, "%s is a directory", file.Path)
 	}
 	if len(file.Chunks) > dfs.MaxChunksPerFile {
-		return dfs.Errorf(dfs.Internal, "%s is said to have %d chunks, which is not possible", file.Path, len(file.Chunks))
+		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s has %d chunks, which is not possible", file.Path, len(file.Chunks))
 	}
 	left := file.Size
 	seen := make(map[dfs.ChunkID]struct{}, len(file.Chunks))
 	for _, chunk := range file.Chunks {
 		if chunk.Size <= 0 || chunk.Size > dfs.MaxChunkSize || file.ChunkSize > 0 && chunk.Size > file.ChunkSize {
-			return dfs.Errorf(dfs.Internal, "chunk %s of %s is said to be %d bytes long, which is not possible", chunk.ID, file.Path, chunk.Size)
+			return dfs.Errorf(dfs.Internal, "the NameNode reports that chunk %s of %s is %d bytes long, which is not possible", chunk.ID, file.Path, chunk.Size)
 		}
 		left -= chunk.Size
 		seen[chunk.ID] = struct{}{}
 	}
 	if len(seen) < len(file.Chunks) {
-		return dfs.Errorf(dfs.Internal, "%s is said to have one chunk in two places, which is not possible", file.Path)
+		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s has the same chunk twice, which is not possible", file.Path)
 	}
 	if left != 0 {
-		return dfs.Errorf(dfs.Internal, "%s is said to be %d bytes long, but its chunks are not", file.Path, file.Size)
+		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s is %d bytes long, but its chunks do not add up to that", file.Path, file.Size)
 	}
 	return nil
 }

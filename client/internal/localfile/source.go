@@ -52,7 +52,7 @@ func (s *Source) stat(into *unix.Stat_t) error {
 		err = errors.Join(raw.Control(func(fd uintptr) { failure = unix.Fstat(int(fd), into) }), failure)
 	}
 	if err != nil {
-		return dfs.Errorf(dfs.Internal, "%s cannot be looked at: %w", s.name, err)
+		return dfs.Errorf(dfs.Internal, "cannot stat %s: %w", s.name, err)
 	}
 	return nil
 }

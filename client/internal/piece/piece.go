@@ -71,7 +71,7 @@ func (p Piece) Accept(response *http.Response) (*Proof, error) {
 // expect refuses an answer about other bytes than were asked for.
 func (p Piece) expect(response *http.Response, status int, place string) error {
 	if got := response.Header.Get("Content-Range"); response.StatusCode != status || got != place {
-		return dfs.Errorf(dfs.Corrupt, "it answered %d with the range %.60q, which was not asked for", response.StatusCode, got)
+		return dfs.Errorf(dfs.Corrupt, "it responded %d with the range %.60q, which was not requested", response.StatusCode, got)
 	}
 	return nil
 }

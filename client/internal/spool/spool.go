@@ -94,7 +94,7 @@ func (s *Spool) place() (slot int64, err error) {
 	}
 	if s.disk.free.Add(-PageSize) < 0 {
 		s.disk.free.Add(PageSize)
-		return 0, dfs.Errorf(dfs.NoSpace, "the local spool for changes is full; close or sync files sooner, or allow it more room")
+		return 0, dfs.Errorf(dfs.NoSpace, "the local spool for changes is full; close or sync files sooner, or increase the spool size")
 	}
 	s.size += PageSize
 	return s.size - PageSize, nil

@@ -27,7 +27,7 @@ func (u *Upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (
 		}
 		rescued, failed := u.rescue(ctx, until, chunks)
 		if failed != nil {
-			u.by.Log.Warn("a refused commit could not be helped", "upload", u.id, "refusal", err, "error", failed)
+			u.by.Log.Warn("a refused commit could not be recovered", "upload", u.id, "refusal", err, "error", failed)
 		}
 		if rescued > 0 { // that is progress: the time begins anew
 			u.by.Log.Warn("chunks had lost replicas before the commit and were sent again", "upload", u.id, "chunks", rescued)
@@ -89,7 +89,7 @@ func (u *Upload) askHolders(ctx context.Context, until time.Time, chunks []proto
 		return nil, err
 	}
 	if len(reply.Chunks) != len(chunks) {
-		return nil, dfs.Errorf(dfs.Internal, "the NameNode was asked for %d chunks and answered for %d", len(chunks), len(reply.Chunks))
+		return nil, dfs.Errorf(dfs.Internal, "the NameNode was asked for %d chunks and returned %d", len(chunks), len(reply.Chunks))
 	}
 	holders := make([][]protocol.Target, len(chunks))
 	for i, chunk := range chunks {

@@ -61,7 +61,7 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 		if !again {
 			return result, false, err
 		}
-		up.Log.Info("a small file could not be put at once and is uploaded again", "path", path, "error", err)
+		up.Log.Info("the fast upload of a small file failed; retrying as a regular upload", "path", path, "error", err)
 		if err := u.begin(ctx, options, false); err != nil {
 			return Result{}, true, NotStored(ctx, path, err)
 		}

@@ -72,7 +72,7 @@ func NotStored(ctx context.Context, path dfs.Path, err error) error {
 	case dfs.CodeOf(err) == dfs.UnknownOutcome:
 		return &dfs.Error{
 			Code:    dfs.Unavailable,
-			Message: "nothing is stored as " + path.String() + ": no answer came before the file was complete; try again (" + deepest(err).Error() + ")",
+			Message: "nothing is stored as " + path.String() + ": no response came before the file was complete; try again (" + deepest(err).Error() + ")",
 			Cause:   err,
 		}
 	}
@@ -176,7 +176,7 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 func (u *Upload) take(allocation *protocol.Allocation, options Options, single bool) error {
 	stock := single && allocation.Pool != 0 && len(allocation.Chunks) == 1
 	if err := dfs.CheckChunkSize(allocation.ChunkSize); err != nil || (allocation.UploadID == 0) != stock {
-		return dfs.Errorf(dfs.Internal, "the NameNode began an upload that makes no sense: ID %s, chunk size %d", allocation.UploadID, allocation.ChunkSize)
+		return dfs.Errorf(dfs.Internal, "the NameNode returned an invalid upload: ID %s, chunk size %d", allocation.UploadID, allocation.ChunkSize)
 	}
 	u.id, u.pool, u.base, u.claim = allocation.UploadID, allocation.Pool, allocation.Base, allocation.Claim
 	u.chunkSize, u.buffer = allocation.ChunkSize, allocation.ChunkSize

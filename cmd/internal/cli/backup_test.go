@@ -139,7 +139,7 @@ func TestRestoreSaysWhatIsNext(t *testing.T) {
 	s.ok("admin", "backup", file)
 	dir := filepath.Join(t.TempDir(), "meta")
 	args := []string{"restore", "-id", "nn1", "-meta-dir", dir, file}
-	if got := run(t, cli.NameNodeMain, "", args...); got.code != 1 || !strings.Contains(got.errors, "answers at") {
+	if got := run(t, cli.NameNodeMain, "", args...); got.code != 1 || !strings.Contains(got.errors, "responds at") {
 		t.Fatalf("while it runs: %+v", got)
 	}
 	s.end()

@@ -257,7 +257,7 @@ func TestNoCluster(t *testing.T) {
 func TestWaitingIsSaid(t *testing.T) {
 	got := run(t, cli.Main, "", "--namenodes", "http://127.0.0.1:1", "--timeout", "3s", "ls")
 	lines := strings.Split(strings.TrimSpace(got.errors), "\n")
-	if got.code != 1 || len(lines) != 2 || lines[0] != "dfs: no NameNode answers yet (http://127.0.0.1:1: connection refused); trying for 3s, see --timeout" {
+	if got.code != 1 || len(lines) != 2 || lines[0] != "dfs: no NameNode responds yet (http://127.0.0.1:1: connection refused); trying for 3s, see --timeout" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -287,7 +287,7 @@ func (s session) run(args ...string) result {
 }
 
 // waiting is what is said when a busy machine takes its time.
-var waiting = regexp.MustCompile(`(?m)^dfs: no NameNode answers yet .*\n`)
+var waiting = regexp.MustCompile(`(?m)^dfs: no NameNode responds yet .*\n`)
 
 // ok runs a line that must succeed and returns its output.
 func (s session) ok(args ...string) string {

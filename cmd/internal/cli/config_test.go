@@ -98,7 +98,7 @@ func TestConfigMistakes(t *testing.T) {
 		{"namenode", "namenode:\n  down-after: 60", "c.yaml:2: down-after cannot have this value: \"60\" needs a unit"},
 		{"namenode", "namenode:\n  backup-keep: many", "c.yaml:2: backup-keep cannot have this value: write a whole number"},
 		{"namenode", "namenode:\n  backup-keep: 0", "c.yaml:2: -backup-keep cannot be 0"},
-		{"namenode", "namenode:\n  memory: 1MiB", "c.yaml:2: memory cannot have this value: \"1MiB\" is no size of memory"},
+		{"namenode", "namenode:\n  memory: 1MiB", "c.yaml:2: memory cannot have this value: \"1MiB\" is not a valid memory size"},
 		{"namenode", "namenode:\n  id: a\n  suspect-after: 1s", "c.yaml:3: -heartbeat (2s) must be shorter than -suspect-after"},
 		{"namenode", "namenode:\n  id: a\n  adopt-secret: true", "c.yaml:3: -adopt-secret needs -secret-file"},
 		{"namenode", "namenode:\n  secret-file: none", "c.yaml: the file none cannot be read"},

@@ -178,7 +178,7 @@ func TestConfigCheckRefusesWhatAStartDoes(t *testing.T) {
 		nameNode + "  meta-dir: secured":                                              "secured cluster",
 		nameNode + "  meta-dir: secured\n  secret-file: secret":                       "which is not in secret",
 		nameNode + "  audit-file: none/audit":                                         "no such file",
-		"namenode:\n  addr: 127.0.0.1:0\n  raft-addr: :0\n  join: http://127.0.0.1:1": "cannot dial",
+		"namenode:\n  addr: 127.0.0.1:0\n  raft-addr: :0\n  join: http://127.0.0.1:1": "cannot connect to",
 		"namenode:\n  addr: 192.0.2.1:8000":                                           "192.0.2.1",
 		dataNode + "  data-dir: [new, c.yaml]":                                        "not a directory",
 		dataNode + "  data-dir: [new, ./new]":                                         "given twice",

@@ -70,7 +70,7 @@ func (c *Files) readInventory() ([]byte, error) {
 		return nil, err
 	}
 	if stat.Size() > inventoryHead+maxInventory*inventoryEntry+checksumSize {
-		return nil, disk.Damage("it is longer than any can be")
+		return nil, disk.Damage("it exceeds the maximum size")
 	}
 	data := make([]byte, stat.Size())
 	return data, c.disk.ReadWhole(f, data, 0)
@@ -82,7 +82,7 @@ func decodeInventory(data []byte, incarnation uint64) (known [ShardCount][]Info,
 	little, end := binary.LittleEndian, len(data)-checksumSize
 	switch {
 	case end < inventoryHead || (end-inventoryHead)%inventoryEntry != 0 || !bytes.HasPrefix(data, []byte(inventoryMagic)):
-		return known, disk.Damage("it is no inventory that this version can read")
+		return known, disk.Damage("it is not an inventory that this version can read")
 	case uint32(dfs.ChecksumOf(data[:end])) != little.Uint32(data[end:]):
 		return known, disk.Damage("its checksum is wrong")
 	case little.Uint64(data[len(inventoryMagic):]) != incarnation:

@@ -257,7 +257,7 @@ func (w *Writer) place(final string) error {
 	err := c.disk.Place(w.path, final)
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		c.disk.Log.Warn("something lies where a chunk is to be put, and goes into quarantine", "path", final)
+		c.disk.Log.Warn("an unexpected file is at the path of a new chunk and goes into quarantine", "path", final)
 		if err := c.putAside(w.id, c.QuarantineDir(), c.newName(w.id)); err != nil {
 			return err
 		}

@@ -137,7 +137,7 @@ func (d *Disk) Failure() error {
 // blocked is Writable under the lock.
 func (d *Disk) blocked() error {
 	if d.failure == nil && d.overdue > 0 {
-		return dfs.Errorf(dfs.Internal, "the disk of this DataNode does not answer; it takes no new chunks until it does")
+		return dfs.Errorf(dfs.Internal, "the disk of this DataNode does not respond; it takes no new chunks until it does")
 	}
 	return d.failure
 }

@@ -136,11 +136,11 @@ func IsMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 type NoAnswer struct{ What string }
 
 // Error implements error.
-func (e *NoAnswer) Error() string { return "the disk does not answer (" + e.What + ")" }
+func (e *NoAnswer) Error() string { return "the disk does not respond (" + e.What + ")" }
 
 // Unanswered says for whoever wants a chunk that its disk hangs.
 func Unanswered(id dfs.ChunkID) error {
-	return dfs.Errorf(dfs.Unavailable, "the disk of chunk %s does not answer; use another DataNode and look at the log of this one", id)
+	return dfs.Errorf(dfs.Unavailable, "the disk of chunk %s does not respond; use another DataNode and look at the log of this one", id)
 }
 
 // ErrClosed is of what was asked of a store that is closed.

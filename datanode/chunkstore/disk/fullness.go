@@ -184,7 +184,7 @@ func (d *Disk) tell() {
 	case why == "":
 		d.Log.Info("the disk takes chunks again", "after", before)
 	default:
-		d.Log.Warn("the disk takes no chunks until that is over", "reason", why, "free_bytes", max(0, free), "free_inodes", max(0, files))
+		d.Log.Warn("the disk rejects new chunks until this is resolved", "reason", why, "free_bytes", max(0, free), "free_inodes", max(0, files))
 	}
 	d.announce()
 }

@@ -67,7 +67,7 @@ func (d *Disk) MakeFile(path string) (*os.File, error) {
 
 // Remake makes a directory anew, and makes that durable.
 func (d *Disk) Remake(dir, parent string) error {
-	d.Log.Error("a directory has been removed while it was in use, and is made anew", "path", dir)
+	d.Log.Error("a directory has been removed while it was in use, and is created again", "path", dir)
 	if err := d.Mkdir(dir); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}

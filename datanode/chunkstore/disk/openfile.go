@@ -42,7 +42,7 @@ func OpenRegular(path string, flag int) (*os.File, error) {
 
 // notAFile says what is in the place of a file.
 func notAFile(info fs.FileInfo) error {
-	what := "something that is no file"
+	what := "something that is not a file"
 	switch mode := info.Mode(); {
 	case mode.IsDir():
 		what = "a directory"

@@ -89,7 +89,7 @@ func (d *Disk) HasRoom(id dfs.ChunkID, size, files int64) error {
 func (d *Disk) makeRoom(id dfs.ChunkID, size, files int64) error {
 	for {
 		if err := d.Measure(); err != nil {
-			return dfs.Errorf(dfs.Internal, "the free space for chunk %s cannot be told: %w", id, Cause(err))
+			return dfs.Errorf(dfs.Internal, "the free space for chunk %s cannot be determined: %w", id, Cause(err))
 		}
 		d.mu.Lock()
 		now := d.figures

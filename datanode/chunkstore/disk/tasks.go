@@ -79,7 +79,7 @@ func (t *Task) End(err error) (late bool) {
 	t.ended, t.err = true, err
 	if t.overdue {
 		d.count(t, -1)
-		d.Log.Warn("the disk answers again", "task", t.what)
+		d.Log.Warn("the disk responds again", "task", t.what)
 	}
 	close(t.done)
 	return t.overdue
@@ -98,7 +98,7 @@ func (t *Task) GiveUp() error {
 		t.overdue = true
 		d.count(t, 1)
 		if d.overdue == 1 {
-			d.Log.Error("the disk does not answer; no chunk is written to it until it does", "task", t.what)
+			d.Log.Error("the disk does not respond; no chunk is written to it until it does", "task", t.what)
 		}
 	}
 	return &NoAnswer{t.what}

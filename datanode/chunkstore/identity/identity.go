@@ -122,7 +122,7 @@ func decode(content []byte) (Document, error) {
 	}
 	for _, record := range found.Volumes {
 		if !dfs.IsRandomHex(record.ID) || !filepath.IsAbs(record.Dir) {
-			return Document{}, errors.New("a volume in the list makes no sense")
+			return Document{}, errors.New("a volume in the list is invalid")
 		}
 	}
 	return found, nil

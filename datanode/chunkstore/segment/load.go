@@ -218,7 +218,7 @@ func (l *loading) keepDamaged(seg *segment, found segmentContent, moved func()) 
 func (g *Segments) keepGap(seg *segment, gap gap) error {
 	d := g.disk
 	name := fmt.Sprintf("segment-%s-%d", seg.segmentName, gap.from)
-	d.Log.Error("a part of a segment is damaged so that it cannot be told whose it was; it goes into quarantine", "file", name, "bytes", gap.to-gap.from)
+	d.Log.Error("a part of a segment is damaged and its chunks cannot be identified; it goes into quarantine", "file", name, "bytes", gap.to-gap.from)
 	_, f, err := g.acquire(seg.number)
 	if err != nil {
 		return err
@@ -352,7 +352,7 @@ func (g *Segments) checkHead(name segmentName, f *os.File, size int64) error {
 	var bad disk.Damage
 	err := name.checkHead(head)
 	if errors.As(err, &bad) {
-		g.disk.Log.Warn("the beginning of a segment is damaged; its records may be well", "segment", name)
+		g.disk.Log.Warn("the beginning of a segment is damaged; its records may be intact", "segment", name)
 		return nil
 	}
 	return err

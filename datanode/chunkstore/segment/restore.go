@@ -48,7 +48,7 @@ func (g *Segments) wanted() (map[dfs.ChunkID]struct{}, error) {
 		}
 		id, err := dfs.ParseChunkID(string(line))
 		if err != nil {
-			g.disk.Log.Warn("a line of the list of chunks to bring back is not an ID", "line", string(line[:min(len(line), 40)]))
+			g.disk.Log.Warn("a line of the list of chunks to restore is not an ID", "line", string(line[:min(len(line), 40)]))
 			continue
 		}
 		wanted[id] = struct{}{}
@@ -98,7 +98,7 @@ func (l *loading) endRestoring() error {
 		return nil
 	}
 	if n := len(l.missing); n > 0 {
-		d.Log.Warn("chunks of the list of those to bring back are not among the removed ones of this directory", "count", n, "one of them", first(l.missing))
+		d.Log.Warn("some chunks in the restore list are not among the removed chunks of this directory", "count", n, "one of them", first(l.missing))
 	}
 	for dir := range l.back {
 		if err := d.SyncDir(dir); err != nil {

@@ -101,7 +101,7 @@ func (g *Segments) index(n segmentName) string {
 
 // ErrGone is of a place in a segment that is not there any more: what
 // lived in it has been copied elsewhere.
-var ErrGone = errors.New("the segment has been given up")
+var ErrGone = errors.New("the segment has been abandoned")
 
 func (g *Segments) lookup(number uint32) *segment {
 	g.mu.Lock()

@@ -113,7 +113,7 @@ func (l *Log) write(lines []byte) error {
 	size := int64(0)
 	if info, err := os.Stat(l.path); err == nil {
 		if size = info.Size(); !info.Mode().IsRegular() {
-			return fmt.Errorf("%s is no regular file", l.path)
+			return fmt.Errorf("%s is not a regular file", l.path)
 		}
 	}
 	if size >= l.limit {

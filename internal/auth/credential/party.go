@@ -63,7 +63,7 @@ func (p *Party) Anonymous() bool {
 }
 
 // ErrNoTLS says that the other side answered a handshake with something else.
-var ErrNoTLS = dfs.Errorf(dfs.Unauthenticated, "it does not speak TLS: it runs without -secret-file, so call it with http:// and without a key or a secret")
+var ErrNoTLS = dfs.Errorf(dfs.Unauthenticated, "it does not speak TLS: it runs without -secret-file, so connect with http:// and without a key or a secret")
 
 // Connect begins TLS on conn and makes sure that want answers; an empty field of want
 // matches any. Nothing is shown or sent before that. An Anonymous party has nothing to
@@ -118,7 +118,7 @@ func (p *Party) Verify(chain []*x509.Certificate, want Identity) (Identity, erro
 	}
 	switch {
 	case !certified || who.Role == "":
-		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the two sides have no secret in common: a key, a join string or a secret file is of another cluster, or of a secret that was dropped or lost; compare 'dfs secret show --fingerprint'")
+		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the two sides have no secret in common: a key, a join token or a secret file is of another cluster, or of a secret that was dropped or lost; compare 'dfs secret show --fingerprint'")
 	case want.Role != "" && who.Role != want.Role, want.ID != "" && who.ID != want.ID:
 		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the certificate is that of %s, where %s was expected", who, want)
 	}

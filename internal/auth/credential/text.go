@@ -58,7 +58,7 @@ func read(prefix, what, text string) ([]byte, error) {
 // kindOf says what a text is that is not what was asked for.
 func kindOf(text string) string {
 	for prefix, what := range map[string]string{
-		secretPrefix: "the secret of a cluster", joinPrefix: "a join string", keyPrefix: "the key of a user",
+		secretPrefix: "the secret of a cluster", joinPrefix: "a join token", keyPrefix: "the key of a user",
 	} {
 		if strings.HasPrefix(text, prefix) {
 			return what
@@ -89,7 +89,7 @@ func (j Join) Text() string { return write(joinPrefix, j.proof[:], bytesOf(j.CA)
 
 // ParseJoin reads what Text writes.
 func ParseJoin(text string) (Join, error) {
-	content, err := read(joinPrefix, "a join string", text)
+	content, err := read(joinPrefix, "a join token", text)
 	if err != nil {
 		return Join{}, err
 	}

@@ -17,9 +17,9 @@ type Ring struct {
 
 // The refusals of Check, all dfs.Unauthenticated.
 var (
-	ErrMissing = dfs.Errorf(dfs.Unauthenticated, "this DataNode serves those whom a NameNode has sent: ask one for the file, and send the ticket that it gives in %s", protocol.HeaderGrant)
-	ErrExpired = dfs.Errorf(dfs.Unauthenticated, "the ticket has expired: ask a NameNode again")
-	ErrInvalid = dfs.Errorf(dfs.Unauthenticated, "the ticket is not for this request at this DataNode, or the DataNode has not heard from a leader: ask a NameNode again")
+	ErrMissing = dfs.Errorf(dfs.Unauthenticated, "this DataNode requires a chunk access token: ask a NameNode for the file, and send the token from its response in %s", protocol.HeaderGrant)
+	ErrExpired = dfs.Errorf(dfs.Unauthenticated, "the chunk access token has expired: ask a NameNode again")
+	ErrInvalid = dfs.Errorf(dfs.Unauthenticated, "the chunk access token is not valid for this request at this DataNode, or the DataNode has not heard from a leader: ask a NameNode again")
 )
 
 // Check makes sure, by the head of a request alone, that a NameNode has allowed it. A

@@ -76,7 +76,7 @@ func (s Signature) OfAnswer(status int, body []byte) string {
 // Errors: dfs.Unauthenticated.
 func (s Signature) CheckAnswer(header http.Header, status int, body []byte) error {
 	if !equal(header.Get(protocol.HeaderAnswerMAC), s.OfAnswer(status, body)) {
-		return dfs.Errorf(dfs.Unauthenticated, "the answer is not signed by the DataNode that was asked")
+		return dfs.Errorf(dfs.Unauthenticated, "the response is not signed by the DataNode that was asked")
 	}
 	return nil
 }

@@ -93,17 +93,17 @@ func (l *CallLog) judge(route *protocol.Route, traced bool, err error) (hclog.Le
 	case "":
 		// The items of a batch have their own lines, and heartbeats and probes would bury all others.
 		if route.Is(protocol.Framed) || !traced && (route.Class == protocol.NodeClass || route.Class == protocol.ProbeClass) {
-			return hclog.Trace, "call answered"
+			return hclog.Trace, "request served"
 		}
-		return hclog.Debug, "call answered"
+		return hclog.Debug, "request served"
 	case dfs.Internal, dfs.Corrupt:
-		return hclog.Error, "call failed"
+		return hclog.Error, "request failed with an internal error"
 	case dfs.NotLeader, dfs.NotFound, dfs.Exists, dfs.NotEmpty, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict, dfs.Locked:
 		// These are answers: gateways get them all day, and go on.
 	default:
 		if traced && l.warnings.Allow() {
-			return hclog.Warn, "call refused"
+			return hclog.Warn, "request refused"
 		}
 	}
-	return hclog.Debug, "call refused"
+	return hclog.Debug, "request refused"
 }

@@ -42,11 +42,11 @@ func ParseProfile(name string, query protocol.Query) (Profile, error) {
 			p.Time = time.Duration(count) * time.Second
 		}
 		if debug != "" || p.Time < time.Second || p.Time > dfs.MaxProfileTime {
-			return p, dfs.Errorf(dfs.Invalid, "the profile of the processor takes seconds=1 to %.0f, and nothing else", dfs.MaxProfileTime.Seconds())
+			return p, dfs.Errorf(dfs.Invalid, "the CPU profile takes seconds=1 to %.0f, and nothing else", dfs.MaxProfileTime.Seconds())
 		}
 		return p, nil
 	}
-	return p, dfs.Errorf(dfs.NotFound, "there is no profile %.40q: choose goroutine, heap, allocs, threadcreate, or profile for the processor", name)
+	return p, dfs.Errorf(dfs.NotFound, "there is no profile %.40q: choose goroutine, heap, allocs, threadcreate, or profile for CPU time", name)
 }
 
 // ContentType is that of the profile.
@@ -83,7 +83,7 @@ func (i *Inspector) Profile(ctx context.Context, p Profile) ([]byte, error) {
 func watchProcessor(ctx context.Context, while time.Duration) ([]byte, error) {
 	var content bytes.Buffer
 	if err := pprof.StartCPUProfile(&content); err != nil {
-		return nil, dfs.Errorf(dfs.Conflict, "the processor is being watched for another profile (%w); try again when that is done", err)
+		return nil, dfs.Errorf(dfs.Conflict, "another CPU profile is being taken (%w); try again when that is done", err)
 	}
 	select {
 	case <-time.After(while):
@@ -91,7 +91,7 @@ func watchProcessor(ctx context.Context, while time.Duration) ([]byte, error) {
 	}
 	pprof.StopCPUProfile()
 	if ctx.Err() != nil {
-		return nil, dfs.Errorf(dfs.Unavailable, "the profile was broken off: %w", ctx.Err())
+		return nil, dfs.Errorf(dfs.Unavailable, "the profile was interrupted: %w", ctx.Err())
 	}
 	return content.Bytes(), nil
 }

@@ -24,7 +24,7 @@ func TestLook(t *testing.T) {
 		if (err != nil) != still {
 			t.Errorf("standstill: %v, want %t", err, still)
 		}
-		if err != nil && !strings.HasPrefix(err.Error(), "the work has come no further for 1") {
+		if err != nil && !strings.HasPrefix(err.Error(), "the work has made no progress for 1") {
 			t.Errorf("it says %q", err)
 		}
 	}

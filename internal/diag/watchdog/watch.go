@@ -86,7 +86,7 @@ func (w *Watch) look(ran time.Duration) (still error) {
 		}
 		work.idle += ran
 		if work.idle >= work.Limit && still == nil {
-			still = dfs.Errorf(dfs.Internal, "%s has come no further for %s", work.Name, work.idle.Round(time.Second))
+			still = dfs.Errorf(dfs.Internal, "%s has made no progress for %s", work.Name, work.idle.Round(time.Second))
 		}
 	}
 	return still

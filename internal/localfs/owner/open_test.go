@@ -25,19 +25,19 @@ func sparse(size int64) func(path string) error {
 // TestOpenFile: what nobody has written is refused before anything of it is read.
 func TestOpenFile(t *testing.T) {
 	for says, lay := range map[string]func(path string) error{
-		"larger than 100 bytes":                     func(path string) error { return os.WriteFile(path, make([]byte, 101), 0o600) },
-		"not a regular file":                        func(path string) error { return syscall.Mkfifo(path, 0o600) },
-		"d is not a regular file":                   func(path string) error { return os.Mkdir(path, 0o700) },
-		"link is not a regular file":                func(path string) error { return os.Symlink("/dev/zero", path) },
-		"says to have 1073741824 bytes, but next":   sparse(1 << 30),
-		"says to have 1099511627776 bytes, but nex": sparse(1 << 40),
+		"larger than 100 bytes":                           func(path string) error { return os.WriteFile(path, make([]byte, 101), 0o600) },
+		"not a regular file":                              func(path string) error { return syscall.Mkfifo(path, 0o600) },
+		"d is not a regular file":                         func(path string) error { return os.Mkdir(path, 0o700) },
+		"link is not a regular file":                      func(path string) error { return os.Symlink("/dev/zero", path) },
+		"has a size of 1073741824 bytes but is almost":    sparse(1 << 30),
+		"has a size of 1099511627776 bytes but is almost": sparse(1 << 40),
 	} {
 		path := filepath.Join(t.TempDir(), strings.Fields(says)[0])
 		if err := lay(path); err != nil {
 			t.Fatal(err)
 		}
 		most := int64(100)
-		if strings.HasPrefix(says, "says") {
+		if strings.HasPrefix(says, "has a size") {
 			most = 1 << 50
 		}
 		opened := make(chan error, 1)

@@ -129,7 +129,7 @@ func (d *Directory) ForNameNode() error {
 	case d.raft:
 		return dfs.Errorf(dfs.Conflict, "%s has the Raft log of a NameNode (raft/) but no %s; nothing was changed; put that file back; or remove the NameNode from its group (dfs admin remove ID), move %s away, and let it join again with a new -meta-dir", d.path, IdentityFile, d.path)
 	case d.copied != "":
-		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; to bring it back: dfs namenode restore -id ID -meta-dir DIR FILE; to begin anew choose another -meta-dir", d)
+		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; to bring it back: dfs namenode restore -id ID -meta-dir DIR FILE; to start empty, choose another -meta-dir", d)
 	}
 	return nil
 }
@@ -161,11 +161,11 @@ func (d *Directory) String() string {
 	case d.strange():
 		what = fmt.Sprintf("is the directory of a %.40q, which this version does not know", string(d.Role))
 	case d.raft && d.chunks:
-		what = "is a directory of which it cannot be told whether it is a NameNode's or a DataNode's"
+		what = "is a directory that could be either a NameNode's or a DataNode's"
 	case d.copied != "":
 		return d.path + " holds " + d.copyText()
 	default:
-		return d.path + " is a directory of which nothing tells whose it is"
+		return d.path + " is a directory whose owner cannot be identified"
 	}
 	if held := d.contents(); len(held) > 0 {
 		what += ", with " + strings.Join(held, " and ")

@@ -104,7 +104,7 @@ func check(path string, info os.FileInfo, most int64) error {
 	case size > most:
 		return tooLarge(path, most)
 	case size >= holeFrom && allocated(info) < size/holeRatio:
-		return dfs.Errorf(dfs.Corrupt, "%s says to have %d bytes, but next to none are there: nobody has written it so", path, size)
+		return dfs.Errorf(dfs.Corrupt, "%s has a size of %d bytes but is almost entirely a hole, so DFS-Go did not write it", path, size)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ const (
 
 // ErrAlone is the outcome of an item with which nothing was done. It has to be asked for
 // by its plain call.
-var ErrAlone = errors.New("this has to be asked for alone")
+var ErrAlone = errors.New("this request cannot be batched; send it alone")
 
 // Outcome is what became of one item. Answer counts only when Err is nil.
 type Outcome[A any] struct {
@@ -84,7 +84,7 @@ func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte {
 // of body, and dfs.Invalid.
 func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Outcome[A], error) {
 	if length < 0 || length > k.Route.Answer.Bytes {
-		return nil, dfs.Errorf(dfs.Invalid, "the answer to a batch needs a length of at most %d bytes", k.Route.Answer.Bytes)
+		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch needs a length of at most %d bytes", k.Route.Answer.Bytes)
 	}
 	data := make([]byte, length)
 	if _, err := io.ReadFull(body, data); err != nil {
@@ -92,7 +92,7 @@ func (k *Kind[Q, A]) ReadOutcomes(body io.Reader, length int64, count int) ([]Ou
 	}
 	outcomes, err := decode(k.version(), data, k.outcome)
 	if err == nil && len(outcomes) != count {
-		return nil, dfs.Errorf(dfs.Invalid, "a batch of %d items was answered with %d outcomes", count, len(outcomes))
+		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch of %d items has %d results", count, len(outcomes))
 	}
 	return outcomes, err
 }
@@ -147,7 +147,7 @@ func encode[T any](version byte, items []T, code func(*T, *codec.Coder)) []byte 
 
 func decode[T any](version byte, data []byte, code func(*T, *codec.Coder)) (items []T, err error) {
 	if len(data) == 0 || data[0] != version {
-		return nil, dfs.Errorf(dfs.Invalid, "this is no batch of version %d; docs/http-api.md describes the format", version)
+		return nil, dfs.Errorf(dfs.Invalid, "this is not a batch of version %d; docs/http-api.md describes the format", version)
 	}
 	x := codec.Reader(data[1:])
 	if codec.ListUpTo(x, &items, MaxItems, code); !x.Done() || len(items) == 0 {

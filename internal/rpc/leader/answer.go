@@ -46,9 +46,9 @@ type measured struct {
 func (m *measured) Read(p []byte) (int, error) {
 	switch {
 	case m.left <= 0:
-		return 0, dfs.Errorf(dfs.TooLarge, "the answer is longer than any can be")
+		return 0, dfs.Errorf(dfs.TooLarge, "the response exceeds the maximum size")
 	case m.atOnce <= 0:
-		return 0, dfs.Errorf(dfs.TooLarge, "a part of the answer is longer than %d bytes", maxElement)
+		return 0, dfs.Errorf(dfs.TooLarge, "a part of the response is longer than %d bytes", maxElement)
 	}
 	n, err := m.r.Read(p[:min(int64(len(p)), m.left, m.atOnce)])
 	m.left, m.atOnce = m.left-int64(n), m.atOnce-int64(n)
@@ -122,7 +122,7 @@ func (d *longDecoder) other(name any, value []byte) error {
 	d.others.WriteByte(':')
 	d.others.Write(value)
 	if d.others.Len() > maxElement {
-		return dfs.Errorf(dfs.TooLarge, "the answer is longer than any can be")
+		return dfs.Errorf(dfs.TooLarge, "the response exceeds the maximum size")
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, first
 	case errors.As(first, &lost):
 		t.failed(lost.baseURL, lost.verdict)
 	case errors.Is(first, ctx.Err()):
-		t.failed(leader, verdict{err: dfs.Errorf(dfs.Timeout, "no answer yet"), maybe: true})
+		t.failed(leader, verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), maybe: true})
 	default:
 		t.failed(leader, verdict{err: first, spoken: true, maybe: code == dfs.UnknownOutcome || code == dfs.Timeout})
 	}

@@ -13,7 +13,7 @@ import (
 func (t *task) givenUp(ctx context.Context) error {
 	tried := t.reasons()
 	if tried == "" {
-		tried = "nobody was asked"
+		tried = "no NameNode was contacted"
 	}
 	switch cause := ctx.Err(); {
 	case t.maybe:
@@ -23,19 +23,19 @@ func (t *task) givenUp(ctx context.Context) error {
 			Cause:   errors.New(tried), // for those who know better than that
 		}
 	case cause == nil: // a single try
-		return dfs.Errorf(dfs.Unavailable, "the NameNode did not answer (%s)", tried)
+		return dfs.Errorf(dfs.Unavailable, "the NameNode did not respond (%s)", tried)
 	case errors.Is(cause, context.Canceled):
-		why := "the call was given up"
+		why := "the request was canceled"
 		if given := context.Cause(ctx); given != cause {
 			why = given.Error()
 		}
 		return dfs.Errorf(dfs.Unavailable, "%s (%s): %w", why, tried, cause)
 	case len(t.failures) == 0:
-		return dfs.Errorf(dfs.Timeout, "the time was over before a NameNode could be asked: %w", cause)
+		return dfs.Errorf(dfs.Timeout, "the request timed out before a NameNode could be contacted: %w", cause)
 	}
 	return &dfs.Error{
 		Code:    dfs.Unavailable,
-		Message: "no NameNode could answer in time; is the cluster up, and a majority of its NameNodes? (" + tried + ")",
+		Message: "no NameNode responded in time; is the cluster up, and a majority of its NameNodes? (" + tried + ")",
 		Cause:   ctx.Err(),
 	}
 }

@@ -62,7 +62,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	if response.StatusCode/100 != 2 {
 		v := c.refusal(response)
 		if t.maybe && !t.route.Is(protocol.Harmless) && dfs.CodeOf(v.err) == dfs.Unauthenticated {
-			v.err = dfs.Errorf(dfs.UnknownOutcome, "it may have happened, and no NameNode tells any more: %w", v.err)
+			v.err = dfs.Errorf(dfs.UnknownOutcome, "it may have happened, and no NameNode can confirm it any more: %w", v.err)
 		}
 		return v
 	}
@@ -91,7 +91,7 @@ func fromNameNode(response *http.Response) bool {
 // says, it does not know; only where it points to may be looked at.
 func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verdict {
 	c.known.down(baseURL)
-	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it answered %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true}
+	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it responded %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true}
 	if response.StatusCode/100 == 3 {
 		v.hint = c.hintOf(response.Header)
 	}
@@ -103,15 +103,15 @@ func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verd
 func (c *Caller) noAnswer(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
 	switch {
 	case ctx.Err() != nil: // the caller's time was over; that says nothing about the NameNode
-		return verdict{err: dfs.Errorf(dfs.Timeout, "no answer yet"), over: true}
+		return verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), over: true}
 	case x.Stalled():
 		c.known.silent(baseURL, time.Now())
-		err = dfs.Errorf(dfs.Timeout, "no answer within %s", t.patience())
+		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.patience())
 		t.impatience++
 		return verdict{err: err}
 	case dfs.CodeOf(err) == dfs.Unauthenticated:
 		c.known.down(baseURL)
-		return verdict{err: dfs.Errorf(dfs.Unauthenticated, "is not believed: %w", err), stranger: true}
+		return verdict{err: dfs.Errorf(dfs.Unauthenticated, "is not trusted: %w", err), stranger: true}
 	case peer.TimedOut(err): // the dial ran out of time: packets vanish
 		c.known.silent(baseURL, time.Now())
 	default:
@@ -223,7 +223,7 @@ func (t *task) lastReason() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.last == "" {
-		return "no answer yet"
+		return "no response yet"
 	}
 	return t.last
 }
@@ -321,9 +321,9 @@ func (t *task) notUnderstood(baseURL string, err error) error {
 		return dfs.Errorf(dfs.CodeOf(err), "%s: %w", baseURL, err)
 	}
 	if t.route.Mutates() {
-		return dfs.Errorf(dfs.UnknownOutcome, "%s says that it was done, but answered what this version does not understand; look before you try again: %w", baseURL, err)
+		return dfs.Errorf(dfs.UnknownOutcome, "%s reported success, but sent a response that this version does not understand; look before you try again: %w", baseURL, err)
 	}
-	return dfs.Errorf(dfs.Internal, "%s answered what this version does not understand: %w", baseURL, err)
+	return dfs.Errorf(dfs.Internal, "%s sent a response that this version does not understand: %w", baseURL, err)
 }
 
 // inDoubt tells whether an earlier try may be carried out in spite of a refusal.

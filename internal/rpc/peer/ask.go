@@ -22,7 +22,7 @@ func (c *Client) Ask(ctx context.Context, call Call, question, answer any) error
 	if question != nil {
 		text, err := json.Marshal(question)
 		if err != nil {
-			return dfs.Errorf(dfs.Internal, "the question cannot be encoded: %w", err)
+			return dfs.Errorf(dfs.Internal, "the request cannot be encoded: %w", err)
 		}
 		x.SetJSON(text)
 	}
@@ -35,7 +35,7 @@ func (c *Client) Ask(ctx context.Context, call Call, question, answer any) error
 		return protocol.ReadError(response)
 	}
 	if who := response.Header.Get(protocol.HeaderNodeID); call.To.ID != "" && who != string(call.To.ID) {
-		return dfs.Errorf(dfs.Conflict, "%.80q answered in its place", who)
+		return dfs.Errorf(dfs.Conflict, "%.80q responded instead", who)
 	}
 	limit := call.Route.Answer.Bytes
 	if call.MaxAnswer > 0 {
@@ -50,7 +50,7 @@ func (c *Client) Ask(ctx context.Context, call Call, question, answer any) error
 	case err != nil && x.Stalled():
 		return x.Failure(err)
 	case err != nil:
-		return dfs.Errorf(dfs.Unavailable, "it gave no valid answer: %w", err)
+		return dfs.Errorf(dfs.Unavailable, "it sent an invalid response: %w", err)
 	}
 	return nil
 }

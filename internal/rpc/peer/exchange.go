@@ -191,7 +191,7 @@ func (x *Exchange) Failure(err error) error {
 		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.call.Patience)
 	}
 	if ended := x.Context().Err(); ended != nil {
-		return dfs.Errorf(dfs.Unavailable, "the transfer was given up: %w", ended)
+		return dfs.Errorf(dfs.Unavailable, "the transfer was canceled: %w", ended)
 	}
 	return &dfs.Error{Code: dfs.Unavailable, Message: Reason(err), Cause: err}
 }

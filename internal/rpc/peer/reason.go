@@ -34,7 +34,7 @@ func Reason(err error) string {
 	case TimedOut(err), errors.Is(err, os.ErrDeadlineExceeded):
 		return "cannot be reached"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET):
-		return "the connection was closed before the answer"
+		return "the connection was closed before the response"
 	}
 	var op *net.OpError
 	var request *url.Error

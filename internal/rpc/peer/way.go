@@ -113,7 +113,7 @@ func RefuseLinkLocal(_, address string, _ syscall.RawConn) error {
 	// The metadata services of AWS over IPv6 and of Alibaba Cloud are not link-local.
 	ip := to.Addr().Unmap()
 	if ip.IsLinkLocalUnicast() || ip.String() == "fd00:ec2::254" || ip.String() == "100.100.100.200" {
-		return dfs.Errorf(dfs.Forbidden, "%s is a link-local or metadata address, which is dialled only with -allow-link-local", ip)
+		return dfs.Errorf(dfs.Forbidden, "%s is a link-local or metadata address, which is allowed only with -allow-link-local", ip)
 	}
 	return nil
 }

@@ -37,11 +37,11 @@ func (d *Desk) Reach(ctx context.Context, question protocol.ReachRequest) (proto
 	}
 	switch {
 	case question.Role != dfs.RoleNameNode && question.Role != dfs.RoleDataNode:
-		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "%.40q is no role of a daemon", question.Role)
+		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "%.40q is not a daemon role", question.Role)
 	case question.URL == "" && question.RaftAddr == "":
-		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "there is no address to dial")
+		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "there is no address to probe")
 	case question.RaftAddr != "" && d.raft == nil:
-		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "a DataNode cannot dial a Raft address: ask a NameNode")
+		return protocol.ReachReply{}, dfs.Errorf(dfs.Invalid, "a DataNode cannot probe a Raft address: ask a NameNode")
 	}
 	if question.URL != "" {
 		if question.URL, err = dfs.ParseBaseURL(question.URL); err != nil {
@@ -57,14 +57,14 @@ func (d *Desk) Reach(ctx context.Context, question protocol.ReachRequest) (proto
 	case d.slots <- struct{}{}:
 		defer func() { <-d.slots }()
 	default:
-		return protocol.ReachReply{}, dfs.Errorf(dfs.OverLimit, "%d addresses are being dialled for others; ask again", atATime)
+		return protocol.ReachReply{}, dfs.Errorf(dfs.OverLimit, "%d addresses are already being probed; try again", atATime)
 	}
 	problem := Problem("")
 	if question.URL != "" {
 		var answer Answer
 		if answer, problem = d.dialer.Dial(ctx, question.URL, want); answer.Refuses {
 			// A follower learns of an enrolment, or of a new secret, after the leader that asks.
-			return protocol.ReachReply{}, dfs.Errorf(dfs.Unavailable, "this NameNode may not know the key of %s yet; ask again", want.ID)
+			return protocol.ReachReply{}, dfs.Errorf(dfs.Unavailable, "this NameNode may not know the key of %s yet; try again", want.ID)
 		}
 	}
 	if problem == "" && question.RaftAddr != "" {

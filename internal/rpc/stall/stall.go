@@ -8,7 +8,7 @@ import (
 )
 
 // ErrStalled is the cause of a context that a Guard ended.
-var ErrStalled = errors.New("nothing moved for too long")
+var ErrStalled = errors.New("the transfer stalled")
 
 // Guard ends its context when Moved has not been called for its limit.
 type Guard struct {

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-var errLongHead = errors.New("the head of the answer is too long")
+var errLongHead = errors.New("the response header is too long")
 
 // unexpected turns the plain end of something into one that came too early.
 func unexpected(err error) error {
@@ -38,7 +38,7 @@ func readBlock(r *bufio.Reader, budget *int) (string, error) {
 		case err != nil:
 			return "", unexpected(err)
 		case len(block)-line < 2 || block[len(block)-2] != '\r':
-			return "", errors.New("the answer has a line that does not end in CR LF")
+			return "", errors.New("the response has a line that does not end in CR LF")
 		case len(block)-line == 2:
 			return string(block[:line]), nil
 		}
@@ -76,7 +76,7 @@ func parseFields(block string) (http.Header, error) {
 		key, value, found := strings.Cut(line, ":")
 		value = strings.Trim(value, " \t")
 		if !found || !isToken(key) || !isValue(value) {
-			return nil, fmt.Errorf("the answer has a header that is not valid: %.80q", line)
+			return nil, fmt.Errorf("the response has a header that is not valid: %.80q", line)
 		}
 		key = textproto.CanonicalMIMEHeaderKey(key)
 		if before, again := fields[key]; again {
@@ -102,12 +102,12 @@ func parseStatus(line string) (*head, error) {
 		h.minor = 1
 	case "HTTP/1.0":
 	default:
-		return nil, fmt.Errorf("this is not an answer of HTTP/1.1: %.80q", line)
+		return nil, fmt.Errorf("this is not an HTTP/1.1 response: %.80q", line)
 	}
 	digits, _, _ := strings.Cut(text, " ")
 	status, err := strconv.ParseUint(digits, 10, 16)
 	if err != nil || len(digits) != 3 || status < 100 || !isValue(text) {
-		return nil, fmt.Errorf("the answer has no valid status: %.80q", line)
+		return nil, fmt.Errorf("the response has no valid status: %.80q", line)
 	}
 	h.status = int(status)
 	return h, nil
@@ -128,14 +128,14 @@ func (h *head) framing(method string) (frame, error) {
 	switch {
 	case len(codings) > 0:
 		if h.minor == 0 || len(codings) != 1 || !strings.EqualFold(codings[0], "chunked") || len(lengths) > 0 {
-			return f, errors.New("the answer has a transfer encoding that is not possible here")
+			return f, errors.New("the response has a transfer encoding that is not possible here")
 		}
 		f.chunked = true
 		delete(h.fields, "Transfer-Encoding") // done with, as far as the reader is concerned
 	case len(lengths) > 0:
 		n, err := strconv.ParseUint(lengths[0], 10, 63)
 		if err != nil || len(lengths) != 1 {
-			return f, fmt.Errorf("the answer has no valid length: %.40q", lengths)
+			return f, fmt.Errorf("the response has no valid length: %.40q", lengths)
 		}
 		f.announced, f.left = int64(n), int64(n)
 	default:

@@ -146,7 +146,7 @@ func bodyAgain(request *http.Request) (io.ReadCloser, error) {
 	}
 	body, err := request.GetBody()
 	if err != nil {
-		return nil, fmt.Errorf("the body of the request cannot be had again: %w", err)
+		return nil, fmt.Errorf("the body of the request cannot be read again: %w", err)
 	}
 	return body, nil
 }

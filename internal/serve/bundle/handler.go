@@ -305,7 +305,7 @@ func (r *recorder) WriteHeader(status int) {
 	}
 }
 
-var errTooLong = errors.New("the answer is too long for a bundle")
+var errTooLong = errors.New("the response is too long for a bundle")
 
 // Write implements http.ResponseWriter.
 func (r *recorder) Write(p []byte) (int, error) {

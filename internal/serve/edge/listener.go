@@ -26,7 +26,7 @@ const (
 func BeginsTLS(conn net.Conn) (bool, error) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
-		return false, dfs.Errorf(dfs.Internal, "a %T is no socket", conn)
+		return false, dfs.Errorf(dfs.Internal, "a %T is not a socket", conn)
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNotLocal refuses a caller from another machine.
-var ErrNotLocal = dfs.Errorf(dfs.Forbidden, "this cluster is open and answers only its own machine; give -secret-file, or -insecure")
+var ErrNotLocal = dfs.Errorf(dfs.Forbidden, "this cluster is open and serves only its own machine; give -secret-file, or -insecure")
 
 // SameMachine tells whether a connection comes from loopback, or from the very address
 // that it has dialled.
@@ -67,7 +67,7 @@ func Hosts(addresses ...string) []string {
 // Errors: dfs.Forbidden.
 func CheckPrivate(r *http.Request, hosts []string) error {
 	if CheckLocal(r, hosts) != nil {
-		return dfs.Errorf(dfs.Forbidden, "this is answered on the daemon's own machine, or for an admin of a cluster that has a secret")
+		return dfs.Errorf(dfs.Forbidden, "this is served only to the daemon's own machine, or to an admin of a cluster that has a secret")
 	}
 	return nil
 }

@@ -40,12 +40,12 @@ func Harden(server *http.Server) {
 func LogMode(logger hclog.Logger, mode dfs.Mode) {
 	switch mode {
 	case dfs.ModeLocal:
-		logger.Info("there is no -secret-file, so only this machine is answered")
+		logger.Info("there is no -secret-file, so only this machine is served")
 	case dfs.ModeOpen:
 		logger.Warn("this daemon is OPEN: whoever reaches it may read, change and delete everything; docs/security.md says how to secure it")
 	case dfs.ModeMixed:
-		logger.Warn("this daemon is OPEN until 'dfs admin secure require': it also serves those who show no credentials")
+		logger.Warn("this daemon is OPEN until 'dfs admin secure require': it also serves clients without credentials")
 	case dfs.ModeSecured:
-		logger.Info("only callers with credentials are served")
+		logger.Info("only clients with credentials are served")
 	}
 }

@@ -128,7 +128,7 @@ func refusal(status int, reason string) error {
 	case http.StatusNotImplemented:
 		return dfs.Errorf(dfs.Invalid, "this Transfer-Encoding is not known; send a Content-Length, or chunked")
 	case http.StatusHTTPVersionNotSupported:
-		return dfs.Errorf(dfs.Invalid, "this version of HTTP is not spoken here; use HTTP/1.1")
+		return dfs.Errorf(dfs.Invalid, "this version of HTTP is not supported; use HTTP/1.1")
 	case http.StatusExpectationFailed:
 		return dfs.Errorf(dfs.Invalid, "this expectation is not known; 100-continue is")
 	case http.StatusRequestTimeout:

@@ -246,7 +246,7 @@ func (b *Bucket) failed(what, name string, err error) error {
 		if refusal.ErrorCode() == "NoSuchKey" {
 			return dfs.Errorf(dfs.NotFound, "there is no %s", b.URL(name))
 		}
-		why = refusal.ErrorCode() + ": " + cmp.Or(refusal.ErrorMessage(), "the store says no more")
+		why = refusal.ErrorCode() + ": " + cmp.Or(refusal.ErrorMessage(), "the object store gave no details")
 	}
 	why = dfs.Printable(why[:min(len(why), 500)])
 	return dfs.Errorf(dfs.Unavailable, "%s cannot be %s: %s%w", b.URL(name), what, why, dfs.Private(backup.ErrUnreachable, ""))

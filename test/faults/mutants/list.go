@@ -218,7 +218,7 @@ func ofDeletion() []Mutant {
 				{File: "datanode/heartbeat.go", Old: "era.Before(h.era)", New: "era.Before(h.era) && h.era.Term == 0"},
 				{File: "datanode/chunkstore/identity.go", Old: "case next.Before(raised.Era()):", New: "case next.Before(raised.Era()) && raised.Term == 0:"},
 			},
-			Scenario: "TestOrdersOfAnEarlierTerm", Symptom: `could be read|lies on no DataNode`, Rounds: 1,
+			Scenario: "TestOrdersOfAnEarlierTerm", Symptom: `could be read|is not stored on any DataNode`, Rounds: 1,
 		},
 		{
 			Name: "trims-without-asking-keepers",
@@ -227,7 +227,7 @@ func ofDeletion() []Mutant {
 				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })",
 				New:  "t.remove(slices.Clone(marked), asked)",
 			}},
-			Scenario: "TestRottenKeepers", Symptom: `could be read|lies on no DataNode|gave up waiting`, Rounds: 1,
+			Scenario: "TestRottenKeepers", Symptom: `could be read|is not stored on any DataNode|gave up waiting`, Rounds: 1,
 		},
 		{
 			Name: "reclaim-without-grace",

@@ -12,7 +12,7 @@ func TestWhyStalled(t *testing.T) {
 	on := func(stuck bool, action string, nodes ...string) admin.Problem {
 		return admin.Problem{Kind: protocol.ProblemDraining, Wanted: 3, Live: nodes, Stuck: stuck, Action: action}
 	}
-	elsewhere := on(true, "waiting for a DataNode with room", "dn1", "dn3")
+	elsewhere := on(true, "waiting for a DataNode with free space", "dn1", "dn3")
 	for name, test := range map[string]struct {
 		problems  []admin.Problem
 		truncated bool
@@ -24,7 +24,7 @@ func TestWhyStalled(t *testing.T) {
 			"2 chunks need a DataNode with free space that does not hold them: start another, or lower their replication with dfs setrep",
 		},
 		"one is stuck, another is not": {
-			[]admin.Problem{on(false, "a copy will be ordered soon", "dn2"), on(true, "x", "dn2")}, false, 7,
+			[]admin.Problem{on(false, "a copy will be scheduled soon", "dn2"), on(true, "x", "dn2")}, false, 7,
 			"1 chunk needs a DataNode with free space that does not hold it: start another, or lower its replication with dfs setrep",
 		},
 		"waiting for something else": {

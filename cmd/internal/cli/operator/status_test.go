@@ -82,7 +82,7 @@ func TestProblemsOfNodes(t *testing.T) {
 		"well":                {node(admin.StateUp, admin.InService, well, true), ""},
 		"full":                {node(admin.StateUp, admin.InService, well, false), ""},
 		"failing":             {node(admin.StateUp, admin.InService, health(http.StatusServiceUnavailable, "its disk is broken"), false), "dn1 rejects writes: its disk is broken"},
-		"not there":           {node(admin.StateUp, admin.InService, "http://127.0.0.1:1", false), "dn1 rejects writes: it does not answer"},
+		"not there":           {node(admin.StateUp, admin.InService, "http://127.0.0.1:1", false), "dn1 rejects writes: it does not respond"},
 		"down":                {node(admin.StateDown, admin.InService, well, true), "dn1 is down"},
 		"down while drained":  {node(admin.StateDown, admin.StateDrained, well, true), ""},
 		"down while draining": {node(admin.StateDown, admin.StateDraining, well, true), "dn1 is down"},

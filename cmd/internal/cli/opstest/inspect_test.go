@@ -125,7 +125,7 @@ func TestLocateAndScrub(t *testing.T) {
 	})
 
 	says(t, run(1, "admin", "scrub", "nobody"), "no DataNode nobody, and nothing at /nobody")
-	says(t, run(1, "admin", "locate", "ffffffffffffffff"), "knows no chunk")
+	says(t, run(1, "admin", "locate", "ffffffffffffffff"), "has no chunk")
 	run(1, "admin", "locate", "/nothing")
 	run(2, "admin", "scrub", "--stop", "--wait")
 	if _, err := admin.New(inproc.ClientWith(t, cluster, inproc.NewKey(t, c, "monitor", "metrics"))).ScrubNodes(t.Context()); !errors.Is(err, client.ErrForbidden) {
@@ -271,7 +271,7 @@ func TestLogLevelAndTraces(t *testing.T) {
 	if err := cluster.Stop("dn2"); err != nil {
 		t.Fatal(err)
 	}
-	says(t, run(1, "admin", "log-level", "--json", "error"), `"level": "error"`, "dn2 does not answer")
+	says(t, run(1, "admin", "log-level", "--json", "error"), `"level": "error"`, "dn2 does not respond")
 }
 
 // unpack writes the files of a debug bundle into a directory, profiles uncompressed, and returns them.
