@@ -35,8 +35,6 @@ func ruleOf(r *verb.Run) globRule {
 	return starred
 }
 
-func (rule globRule) appliesTo(p dfs.Path) bool { return slices.ContainsFunc(p.Names(), rule) }
-
 // compileComponent returns the test for names. As in the shell, a leading dot must be spelled out.
 func compileComponent(component string) (func(name string) bool, error) {
 	pattern, err := compileWildcard(component, false)
