@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -20,8 +19,12 @@ type samples map[string]string
 
 // rulesFile is where the alert rules are.
 func rulesFile() string {
-	_, here, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(here), "../../docs/monitoring/alerts.yml")
+	const relative = "../../docs/monitoring/alerts.yml" // from test/troubles and test/browser
+	absolute, err := filepath.Abs(relative)
+	if err != nil {
+		return relative // reading it reports the cause
+	}
+	return absolute
 }
 
 // scrape reads the metrics of all daemons that answer, and has promtool judge their names.
