@@ -398,7 +398,7 @@ start_cluster() {
 }
 
 # earlier_version has the hosts begin with the version before this one. It is built once,
-# into bin/: without optimizing, and with the libraries of this tree, which are compiled already.
+# into bin/, without optimizing.
 earlier_version() {
   local revision=960a9d9 # the last commit of 0.4.0
   installed=$root/bin/dfs-$revision
@@ -411,7 +411,6 @@ earlier_version() {
       exit 0
     fi
     tar -C "$work/earlier" -xf "$work/earlier.tar"
-    cp "$root"/go.{mod,sum} "$work/earlier"
     go build -C "$work/earlier" -gcflags='./...=-N -l -dwarf=false' -ldflags='-s -w' -o "$installed" ./cmd/dfs
   } 4>"$installed.lock"
 }

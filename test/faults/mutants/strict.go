@@ -61,7 +61,7 @@ func ofStrict() []Mutant {
 		one("files-that-are-none", "internal/localfs/owner/read.go",
 			"case !info.Mode().IsRegular():", "case info.IsDir():", owner, "TestOpenFile", `still being opened|not a regular file`),
 		one("holes-are-read", "internal/localfs/owner/read.go",
-			"case size >= holeFrom && allocated(info) < size/holeRatio:", "case false:", owner, "TestOpenFile", `next`),
+			"case size >= holeFrom && allocated(info) < size/holeRatio:", "case false:", owner, "TestOpenFile", `but is almost`),
 		one("snapshots-are-not-looked-at", "cluster/raftdir/dir.go",
 			"if err := checkSnapshotFiles(d.path); err != nil {\n\t\treturn err\n\t}\n", "", cluster, "TestLongSnapshotIsRefused", `failed to load any existing snapshots`),
 		one("notes-beside-a-fifo", "internal/localfs/durable/durable.go",
