@@ -80,7 +80,8 @@ func FuzzAnswer(f *testing.F) {
 		if status != x.response.StatusCode || fmt.Sprint(header) != fmt.Sprint(x.response.Header) || (wantErr == nil) != (err == nil) || !bytes.Equal(wanted, body) {
 			t.Fatalf("%q: %d %q %q %v; net/http: %d %q %q %v", input, x.response.StatusCode, x.response.Header, body, err, status, header, wanted, wantErr)
 		}
-		if kept && (err != nil || rest > 0) {
+		// Bytes that were never read from the source are found when the connection is taken again.
+		if kept && (err != nil || rest > source.Len()) {
 			t.Fatalf("%q: the connection is kept with %d bytes and %v", input, rest, err)
 		}
 	})
