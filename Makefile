@@ -78,6 +78,14 @@ faces: ## gateways and the mount, with other people's tools and suites, and FACE
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -vet=off -count=1 -parallel 3 -timeout 1h -v ./test/faces
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -run Posix ./mount
 
+.PHONY: s3-tests s3-clients
+s3-tests: ## ceph/s3-tests from the checkout S3_TESTS, or those of its tests that the pytest expression ONLY selects; minutes
+	test -n "$(S3_TESTS)"
+	DFS_FAULTS=$(FAULT_TIME) DFS_S3_TESTS=$(abspath $(S3_TESTS)) DFS_S3_TESTS_ONLY='$(ONLY)' $(GO) test -vet=off -count=1 -timeout 1h -v -run SuiteOfCeph ./test/faces
+
+s3-clients: ## mc, OpenTofu and pgBackRest at their real work, those that are installed; as root
+	DFS_FAULTS=$(FAULT_TIME) DFS_S3_CLIENTS=1 $(GO) test -vet=off -count=1 -timeout 30m -v -run RealClients ./test/faces
+
 BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -parallel 3 -timeout 30m -v
 
 browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also takes screenshots, with cwebp

@@ -119,6 +119,10 @@ func (x *Exchange) run(face Face) {
 	var err error
 	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
 		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
+	} else if x.Request.ProtoAtLeast(1, 1) && strings.EqualFold(x.Request.Header.Get("Expect"), "100-continue") {
+		// net/http sends none for an empty body. botocore then takes the response for that of its next request, too.
+		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
+		x.w.WriteHeader(http.StatusContinue)
 	}
 	if err == nil && x.gate.LocalOnly() && edge.CheckLocal(x.Request, x.gate.hosts) != nil {
 		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
@@ -130,7 +134,9 @@ func (x *Exchange) run(face Face) {
 		if x.Err = err; x.answered.Load() {
 			panic(http.ErrAbortHandler)
 		}
-		maps.DeleteFunc(x.Header(), func(name string, _ []string) bool { return !strings.HasPrefix(name, "Access-Control-") })
+		maps.DeleteFunc(x.Header(), func(name string, _ []string) bool {
+			return name != "Vary" && !strings.HasPrefix(name, "Access-Control-")
+		})
 		face.Refuse(x, err)
 	}
 	if x.WriteHeader(http.StatusOK); !x.whole.Load() {
@@ -207,7 +213,7 @@ func (x *Exchange) Read(p []byte) (int, error) {
 	return n, cmp.Or(x.bodyErr, err)
 }
 
-// BodyErr returns why the body could not be read, for a library that keeps this to itself.
+// BodyErr returns why the body could not be read.
 func (x *Exchange) BodyErr() error {
 	x.reading.Lock()
 	defer x.reading.Unlock()

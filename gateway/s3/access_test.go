@@ -3,7 +3,6 @@ package s3
 import (
 	"bytes"
 	"encoding/xml"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -217,16 +216,6 @@ func FuzzPartSizes(f *testing.F) {
 		sizes := partSizes(text, total)
 		if written := formatSizes(sizes); len(sizes) > maxParts || written != "" && !slices.Equal(partSizes(written, total), sizes) {
 			t.Errorf("%v is written as %q", sizes, written)
-		}
-	})
-}
-
-func FuzzUnverifiedChunks(f *testing.F) {
-	f.Add([]byte("1;chunk-signature=00\r\nx\r\n0;chunk-signature=00\r\nx-amz-checksum-crc32:jNwWgw==\r\n\r\n"))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		chunks := newUnverifiedChunks(bytes.NewReader(body), "x-amz-checksum-crc32")
-		if content, err := io.ReadAll(chunks); err == nil && (len(content) > len(body) || chunks.Checksum() == "") {
-			t.Errorf("%q, with the checksum %q", content, chunks.Checksum())
 		}
 	})
 }

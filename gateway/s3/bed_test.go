@@ -36,8 +36,12 @@ func newBed(t *testing.T, config inproc.Config, change ...func(*gateway.Config))
 
 // gateway starts one more, and returns its URL.
 func (b *bed) gateway(change ...func(*gateway.Config)) string {
+	return b.gatewayWith(Config{}, change...)
+}
+
+func (b *bed) gatewayWith(config Config, change ...func(*gateway.Config)) string {
 	gate := b.Gate(change...)
-	face, err := New(gate, Config{})
+	face, err := New(gate, config)
 	check(b.t, err)
 	return b.Serve(gate, "s3", face)
 }

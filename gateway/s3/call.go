@@ -4,188 +4,268 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
+	"net"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"path"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
-	"github.com/valyala/fasthttp"
-	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxKey is S3's bound, in bytes.
-const maxKey = 1024
+const (
+	maxHeaders = 8 << 10 // bytes, as at Amazon
+	maxKey     = 1024    // likewise
+	sideBySide = 32      // calls that one request makes at once
+)
 
-// store is the library's backend. What it lacks is answered with NotImplemented.
-type store struct{ backend.BackendUnsupported }
-
-type callKey struct{}
-
-// call is one request, as the backend sees it.
+// call is one request. Its handler runs when the signature is verified.
 type call struct {
 	*gateway.Exchange
-	face  *Face
-	inner *fasthttp.RequestCtx
-	body  io.Reader              // as the library gets it
-	send  func(status int) error // the content of an object, when the library has made the headers
+	face *Face
+	op   *operation
 
+	bucket, key string // the key is never cleaned
+	dir         string // of the bucket
+	hostStyle   bool   // the bucket is named in the host
+	query       url.Values
+	header      http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
+
+	identity identity
+	user     gateway.User // acts for identity
+	payload  payload
+	form     *form // of PostObject
 	reserved bool  // memory for a copy
-	refused  error // by the library
 
-	// Set by enter.
-	user        gateway.User
-	bucket, dir string // its name and its path
+	values      []string // of the response's headers, which so need no allocation each
+	firstValues [16]string
 }
 
-func callOf(ctx context.Context) *call { return ctx.Value(callKey{}).(*call) }
+func (c *call) serve() (err error) {
+	if err := c.parse(); err != nil {
+		return err
+	}
+	if c.Request.Method == http.MethodOptions {
+		c.Operation = "Preflight"
+		return c.preflight()
+	}
+	if err := c.allowOrigin(); err != nil {
+		return err
+	}
+	if c.op, err = c.route(); err != nil {
+		return err
+	}
+	c.Operation = c.op.name
+	if err := c.authenticate(); err != nil {
+		return err
+	}
+	if c.op.on != onService && !isBucketName(c.bucket) {
+		return errInvalidBucketName.with("BucketName", c.bucket)
+	}
+	if err := cmp.Or(checkKeyText(c.key), c.checkFeatures()); err != nil {
+		return err
+	}
+	if err := c.enter(); err != nil {
+		return err
+	}
+	c.Admit(c.user)
+	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner"); err != nil {
+		return err
+	}
+	return c.explain(c.op.handle(c))
+}
 
-// address returns what the URL names.
-func (c *call) address() (bucket, key string) {
+// parse reads what the URL names.
+func (c *call) parse() (err error) {
+	size := len(c.Request.Host)
+	for name, values := range c.header {
+		for _, value := range values {
+			size += len(name) + len(": \r\n") + len(value)
+		}
+	}
+	if size > maxHeaders {
+		return problem(http.StatusBadRequest, "RequestHeaderSectionTooLarge", "Your request header section exceeds the maximum allowed size.").with("MaxSizeAllowed", maxHeaders)
+	}
 	rest := strings.TrimPrefix(c.Request.URL.Path, "/")
-	if bucket, _, ok := strings.Cut(c.Request.Host, "."+c.face.config.Domain); ok && c.face.config.Domain != "" {
-		return bucket, rest
+	if c.bucket, c.hostStyle = c.face.bucketOf(c.Request.Host); c.hostStyle {
+		c.key = rest
+	} else {
+		c.bucket, c.key, _ = strings.Cut(rest, "/")
 	}
-	bucket, key, _ = strings.Cut(rest, "/")
-	return bucket, key
+	c.dir = c.face.dirOf(c.bucket)
+	c.query, err = parseQuery(c.Request.URL.RawQuery)
+	return err
 }
 
-// account is zero for a request without a signature. It is proved once the library asks the
-// backend for anything but CORS.
-func (c *call) account() auth.Account {
-	account, _ := c.inner.UserValue(string(utils.ContextKeyAccount)).(auth.Account)
-	return account
+// bucketOf returns the bucket that a host names.
+func (f *Face) bucketOf(host string) (bucket string, named bool) {
+	if f.config.Domain == "" {
+		return "", false
+	}
+	if name, _, err := net.SplitHostPort(host); err == nil && !strings.Contains(f.config.Domain, ":") {
+		host = name
+	}
+	return strings.CutSuffix(strings.ToLower(host), "."+strings.ToLower(f.config.Domain))
 }
 
-func (c *call) owner() string { return cmp.Or(c.account().Access, string(dfs.Anonymous)) }
+func (f *Face) dirOf(bucket string) string { return path.Join(f.root.String(), bucket) }
 
-// in does something in a bucket as the caller, and puts its error into the words of S3. That the
-// bucket exists is asked only when something was not found.
-func in[T any](ctx context.Context, bucket string, do func(*call) (T, error)) (out T, err error) {
-	c := callOf(ctx)
-	if err = c.enter(bucket, c.account().Secret); err == nil {
-		out, err = do(c)
+// parseQuery takes a semicolon for text, as S3 does. It refuses a parameter with two values, whose
+// order no signature covers.
+func parseQuery(raw string) (url.Values, error) {
+	if raw == "" {
+		return nil, nil
 	}
+	query, err := url.ParseQuery(strings.ReplaceAll(raw, ";", "%3B"))
+	if err != nil {
+		return nil, errInvalidURI
+	}
+	for name, values := range query {
+		for _, value := range values {
+			if value != values[0] {
+				return nil, invalidArgument("A query parameter may have only one value.", name, value)
+			}
+		}
+	}
+	return query, nil
+}
+
+func isBucketName(name string) bool {
+	if len(name) < 3 || len(name) > 63 {
+		return false
+	}
+	for i, b := range []byte(name) {
+		if inner := i > 0 && i < len(name)-1; (b < 'a' || b > 'z') && (b < '0' || b > '9') && (!inner || b != '.' && b != '-') {
+			return false
+		}
+	}
+	if strings.Count(name, ".") == 3 {
+		_, err := netip.ParseAddr(name)
+		return err != nil
+	}
+	return true
+}
+
+// checkKeyText refuses what S3 does not take for a key.
+func checkKeyText(key string) error {
+	switch {
+	case len(key) > maxKey:
+		return problem(http.StatusBadRequest, "KeyTooLongError", "Your key is too long.").with("Size", len(key)).with("MaxSizeAllowed", maxKey)
+	case !utf8.ValidString(key):
+		return errInvalidURI
+	}
+	return nil
+}
+
+// checkFeatures refuses a request for a promise that is not kept here. To ignore it would mislead.
+func (c *call) checkFeatures() error {
+	if c.op.handle == nil {
+		return errNotImplemented.with("additionalMessage", c.op.name+" is not supported by DFS-Go")
+	}
+	for name, values := range c.header {
+		switch {
+		case name == "X-Amz-Write-Offset-Bytes", name == "X-Amz-Rename-Source":
+			return notImplemented("The header " + name)
+		case strings.HasPrefix(name, encryptionHeader), strings.HasPrefix(name, "X-Amz-Copy-Source-Server-Side-Encryption"):
+			if err := c.checkEncryption(name, strings.Join(values, ",")); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkOwner judges a header that says whose a bucket must be.
+func (c *call) checkOwner(header string) error {
+	if expected := c.header.Get(header); expected != "" && expected != c.owner() {
+		return errAccessDenied
+	}
+	return nil
+}
+
+// explain asks whether the bucket exists only when something in it was not found.
+func (c *call) explain(err error) error {
 	if err == nil {
-		return out, nil
+		return nil
 	}
-	if code := refusal(err).BaseError().Code; code == "NoSuchKey" || code == "NoSuchUpload" {
-		_, lacking := c.statBucket(bucket)
-		err = cmp.Or(lacking, err)
-	}
-	if _, plain := errors.AsType[s3err.S3Error](err); !plain {
-		c.Err = err
-	}
-	return *new(T), refusal(err)
-}
-
-// enter has the call act in a bucket with a key that was proved, or with none.
-func (c *call) enter(bucket, key string) (err error) {
-	c.user, c.bucket, c.dir = c.face.gate.Anonymous, bucket, path.Join(c.face.root.String(), bucket)
-	if key != "" {
-		c.user, err = c.face.gate.Login(c.Context, c.face.gate.KeyForm(key, 0)) // an old form trusts an old CA
-	}
-	if err == nil {
-		c.Admit(c.user)
+	if answer := refusal(err); answer.Is(errNoSuchKey) || answer.Is(errNoSuchUpload) {
+		_, lacking := c.statBucket(c.bucket)
+		return cmp.Or(lacking, err)
 	}
 	return err
 }
 
-// change is in for what has no result.
-func change(ctx context.Context, bucket string, do func(*call) error) error {
-	_, err := in(ctx, bucket, func(c *call) (any, error) { return nil, do(c) })
-	return err
+// set gives the response a header, unless the value is "". The name keeps its spelling.
+func (c *call) set(name, value string) {
+	if value != "" {
+		c.setAlways(name, value)
+	}
+}
+
+func (c *call) setAlways(name, value string) {
+	c.values = append(c.values, value)
+	end := len(c.values)
+	c.Header()[name] = c.values[end-1 : end : end]
+}
+
+func (c *call) noContent() error {
+	c.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// location returns the URL of the object.
+func (c *call) location() string {
+	scheme, bucket := "http://", "/"+c.bucket
+	if c.Request.TLS != nil {
+		scheme = "https://"
+	}
+	if c.hostStyle {
+		bucket = ""
+	}
+	return scheme + c.Request.Host + bucket + "/" + escapePath(c.key)
+}
+
+// number reads a parameter like max-keys.
+func number(name, text string, otherwise int) (int, error) {
+	if text == "" {
+		return otherwise, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 32)
+	switch {
+	case err != nil:
+		return 0, invalidArgument("Provided "+text+" not an integer or within integer range", name, text)
+	case n < 0:
+		return 0, invalidArgument("Argument "+text+" must be an integer between 0 and 2147483647", name, text)
+	}
+	return int(n), nil
+}
+
+// maxPage is how many entries a page of any listing has at most.
+const maxPage = 1000
+
+// pageSize reads a parameter that bounds a listing.
+func (c *call) pageSize(name string) (int, error) {
+	n, err := number(name, c.query.Get(name), maxPage)
+	return min(n, maxPage), err
 }
 
 func (c *call) statBucket(bucket string) (client.Entry, error) {
-	entry, err := c.user.Stat(c.Context, path.Join(c.face.root.String(), bucket))
+	entry, err := c.user.Stat(c.Context, c.face.dirOf(bucket))
 	if missing(err) || err == nil && !entry.IsDir() {
-		err = s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
+		err = errNoSuchBucket.with("BucketName", bucket)
 	}
 	return entry, err
 }
 
 func missing(err error) bool {
 	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || errors.Is(err, client.ErrIsSymlink)
-}
-
-// isMarker tells whether a key stands for a directory.
-func isMarker(key string) bool { return strings.HasSuffix(key, "/") }
-
-// checkKey refuses a key that cannot be a path.
-func checkKey(key string) error {
-	if len(key) > maxKey {
-		return s3err.GetKeyTooLongErr(int64(len(key)), maxKey)
-	}
-	if strings.HasPrefix(key+"/", dfs.MultipartDir+"/") {
-		return problem(http.StatusBadRequest, "InvalidArgument", "The directory "+dfs.MultipartDir+" of a bucket holds multipart uploads; choose another key.")
-	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(key, "/"), "/") {
-		if err := dfs.CheckName(name); err != nil {
-			return problem(http.StatusBadRequest, "InvalidArgument", "A key is a path here, and this one cannot be: "+err.Error()+".")
-		}
-	}
-	return nil
-}
-
-// pathOf returns where an object lies. Each has one version, which S3 calls null.
-func (c *call) pathOf(key, version string) (string, error) {
-	if version != "" && version != "null" {
-		return "", s3err.GetInvalidArgumentErr(s3err.InvalidArgVersionId, version)
-	}
-	return c.dir + "/" + key, checkKey(key)
-}
-
-// anchor says that the bucket must exist. A key that is too deep for it is too deep for a path.
-func anchor(key string) uint8 { return uint8(1 + strings.Count(strings.TrimSuffix(key, "/"), "/")) }
-
-var errNoSuchKey = s3err.GetAPIError(s3err.ErrNoSuchKey)
-
-func problem(status int, code, sentence string) s3err.APIError {
-	return s3err.APIError{Code: code, Description: sentence, HTTPStatusCode: status}
-}
-
-func notImplemented(what string) error {
-	return problem(http.StatusNotImplemented, "NotImplemented", what+" is not supported by DFS-Go; docs/connect/s3.md says what to use.")
-}
-
-// incomplete names the error of a body that was cut off.
-func incomplete(err error) error {
-	if dfs.CodeOf(err) != dfs.Invalid {
-		return err
-	}
-	return dfs.Errorf(dfs.Invalid, "%w", problem(http.StatusBadRequest, "IncompleteBody", err.Error()))
-}
-
-// codes are S3's names for ours. The sentence stays ours.
-var codes = map[dfs.Code]string{
-	dfs.Invalid: "InvalidArgument", dfs.Exists: "OperationAborted", dfs.Conflict: "OperationAborted", dfs.NotEmpty: "BucketNotEmpty",
-	dfs.IsDirectory: "ExistingObjectIsDirectory", dfs.NotDirectory: "ObjectParentIsFile", dfs.IsSymlink: "ObjectParentIsFile",
-	dfs.NoSpace: "InsufficientStorage", dfs.OverQuota: "QuotaExceeded",
-}
-
-func refusal(err error) s3err.S3Error {
-	if plain, ok := errors.AsType[s3err.S3Error](err); ok {
-		return plain
-	}
-	code, status := dfs.CodeOf(err), gateway.Status(err)
-	switch {
-	case code == dfs.NotFound:
-		return errNoSuchKey
-	case code == dfs.Unauthenticated, code == dfs.Forbidden:
-		return problem(http.StatusForbidden, "AccessDenied", err.Error())
-	case code == dfs.TooLarge:
-		return problem(http.StatusBadRequest, "EntityTooLarge", err.Error())
-	case status == http.StatusServiceUnavailable:
-		return problem(status, "SlowDown", err.Error())
-	}
-	return problem(status, cmp.Or(codes[code], "InternalError"), err.Error())
 }
 
 // denied is for a change that makes what is missing. If it finds nothing, the caller may not see
@@ -206,6 +286,16 @@ func retry(do func() error) (err error) {
 		}
 	}
 	return err
+}
+
+// each makes calls side by side, and begins none after one has failed.
+func each(count int, do func(i int) error) error {
+	group, failed := errgroup.WithContext(context.Background())
+	group.SetLimit(sideBySide)
+	for i := 0; i < count && failed.Err() == nil; i++ {
+		group.Go(func() error { return do(i) })
+	}
+	return group.Wait()
 }
 
 // some returns nil for the zero value, which the XML then leaves out.

@@ -1,40 +1,31 @@
 package s3
 
 import (
-	"cmp"
-	"crypto/md5"
-	"encoding/hex"
-	"hash"
-	"io"
-	"reflect"
-	"slices"
+	"net/http"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
-
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 )
 
-// defaultAlgorithm is Amazon's, for an object that comes without a checksum.
-const defaultAlgorithm = types.ChecksumAlgorithmCrc64nvme
+// The kinds of checksum.
+const (
+	composite  = "COMPOSITE" // of the checksums of the parts
+	fullObject = "FULL_OBJECT"
+)
 
-var algorithms = defaultAlgorithm.Values()
+const checksumPrefix = "x-amz-checksum-"
 
 // checksum is what S3 keeps of an object beside the ETag.
 type checksum struct {
-	algorithm types.ChecksumAlgorithm
-	value     string // base64; that of the checksums of N parts ends in -N
+	algorithm digest.Algorithm
+	value     string // base64; a composite one ends in -N
 }
 
 func checksumOf(e client.Entry) checksum {
 	for name, value := range e.Attributes.All() {
 		if rest, ok := strings.CutPrefix(name, attrChecksum); ok {
-			if algorithm := types.ChecksumAlgorithm(strings.ToUpper(rest)); slices.Contains(algorithms, algorithm) {
+			if algorithm, ok := digest.Parse(rest); ok {
 				return checksum{algorithm, value}
 			}
 		}
@@ -42,96 +33,98 @@ func checksumOf(e client.Entry) checksum {
 	return checksum{}
 }
 
-func (s checksum) hashType() utils.HashType {
-	return utils.HashType(strings.ToLower(string(s.algorithm)))
-}
+func (s checksum) attribute() string { return attrChecksum + s.algorithm.Lower() }
+func (s checksum) header() string    { return checksumPrefix + s.algorithm.Lower() }
+func (s checksum) addTo(m metadata)  { m[s.attribute()] = s.value }
 
-func (s checksum) addTo(m metadata) { m[attrChecksum+string(s.hashType())] = s.value }
-
-func (s checksum) kind() types.ChecksumType {
+func (s checksum) kind() string {
 	switch {
 	case s.value == "":
 		return ""
 	case strings.Contains(s.value, "-"):
-		return types.ChecksumTypeComposite
+		return composite
 	}
-	return types.ChecksumTypeFullObject
+	return fullObject
 }
 
-// fieldOf finds ChecksumCRC32 or one of its nine siblings, which a dozen of the library's structs have.
-func fieldOf(message any, algorithm types.ChecksumAlgorithm) **string {
-	if field := reflect.ValueOf(message).Elem().FieldByName("Checksum" + string(algorithm)); algorithm != "" && field.IsValid() {
-		return field.Addr().Interface().(**string)
-	}
-	return new(*string)
+func (s checksum) mismatch() apiError {
+	return problem(http.StatusBadRequest, "BadDigest", "The "+string(s.algorithm)+" you specified did not match the calculated checksum.")
 }
 
-func (s checksum) tell(message any) { *fieldOf(message, s.algorithm) = some(s.value) }
+func (w *xmlWriter) checksum(s checksum) { w.optional("Checksum"+string(s.algorithm), s.value) }
 
-// checksumsIn returns those that a request gives.
-func checksumsIn(message any) (given []checksum) {
-	for _, algorithm := range algorithms {
-		if value := aws.ToString(*fieldOf(message, algorithm)); value != "" {
-			given = append(given, checksum{algorithm, value})
+// tellChecksum puts that of a whole object into the response.
+func (c *call) tellChecksum(s checksum) {
+	c.set(s.header(), s.value)
+	c.set("x-amz-checksum-type", s.kind())
+}
+
+var errTwoChecksums = invalidRequest("Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
+
+// algorithmIn reads a header that names an algorithm, or is missing.
+func (c *call) algorithmIn(header string) (digest.Algorithm, error) {
+	name := c.header.Get(header)
+	algorithm, ok := digest.Parse(name)
+	if name != "" && !ok {
+		return "", invalidRequest("Checksum algorithm provided is unsupported. Please try again with any of the valid types: [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]")
+	}
+	return algorithm, nil
+}
+
+// checksumKind reads x-amz-checksum-type.
+func (c *call) checksumKind() (string, error) {
+	kind := strings.ToUpper(c.header.Get("X-Amz-Checksum-Type"))
+	if kind != "" && kind != composite && kind != fullObject {
+		return "", invalidHeader("x-amz-checksum-type")
+	}
+	return kind, nil
+}
+
+// checksumInHeader returns the one that a request gives, without a look at its value.
+func (c *call) checksumInHeader() (given checksum, _ error) {
+	for name, values := range c.header {
+		rest, ok := strings.CutPrefix(name, "X-Amz-Checksum-")
+		if !ok || rest == "Type" || rest == "Algorithm" || rest == "Mode" {
+			continue
 		}
+		algorithm, ok := digest.Parse(rest)
+		switch {
+		case !ok:
+			return given, invalidRequest("The algorithm type you specified in x-amz-checksum- header is invalid.")
+		case given.algorithm != "" || len(values) > 1:
+			return given, errTwoChecksums
+		}
+		given = checksum{algorithm, values[0]}
 	}
-	return given
+	return given, nil
 }
 
-// promised returns the checksum that a request gives in a header, or announces for the trailer.
-func (c *call) promised(message any, algorithm types.ChecksumAlgorithm) checksum {
-	trailer := strings.TrimPrefix(strings.ToUpper(c.Request.Header.Get("X-Amz-Trailer")), "X-AMZ-CHECKSUM-")
-	return cmp.Or(append(checksumsIn(message), checksum{algorithm: cmp.Or(types.ChecksumAlgorithm(trailer), algorithm)})...)
-}
-
-// content reads the bytes of an object. It ends with io.EOF only when they are as many as was
-// said, and have their checksum: the library takes a body that is cut off for a whole one.
-type content struct {
-	source   io.Reader
-	sums     *utils.HashReader // of source
-	left     int64
-	md5      hash.Hash
-	checksum checksum
-}
-
-func newContent(r io.Reader, size int64, promised checksum) (*content, error) {
-	promised.algorithm = cmp.Or(promised.algorithm, defaultAlgorithm)
-	sums, err := utils.NewHashReader(r, "", promised.hashType())
+// promised returns the checksum of the body that a header gives. One that is announced for the
+// trailer has no value yet.
+func (c *call) promised() (checksum, error) {
+	named, err := c.algorithmIn("X-Amz-Sdk-Checksum-Algorithm")
 	if err != nil {
-		return nil, s3err.GetAPIError(s3err.ErrInvalidChecksumAlgorithm)
+		return checksum{}, err
 	}
-	return &content{source: r, sums: sums, left: size, md5: md5.New(), checksum: promised}, nil
-}
-
-func (c *content) Read(p []byte) (n int, err error) {
-	defer func() { // the library's readers run on a goroutine of the upload, which no server guards
-		if reason := recover(); reason != nil {
-			n, err = 0, dfs.Errorf(dfs.Invalid, "the body cannot be read (%v); send it again", reason)
+	given, err := c.checksumInHeader()
+	switch trailer := c.header.Get("X-Amz-Trailer"); {
+	case err != nil:
+		return given, err
+	case trailer != "" && given.algorithm != "":
+		return given, errTwoChecksums
+	case trailer != "":
+		name, prefixed := strings.CutPrefix(strings.ToLower(trailer), checksumPrefix)
+		if given.algorithm, _ = digest.Parse(name); !prefixed || given.algorithm == "" || !c.payload.chunked() {
+			return given, invalidRequest("The value specified in the x-amz-trailer header is not supported")
 		}
-	}()
-	n, err = c.sums.Read(p)
-	c.md5.Write(p[:n])
-	if c.left -= int64(n); c.left < 0 || err == io.EOF && c.left > 0 {
-		return 0, s3err.GetAPIError(s3err.ErrContentLengthMismatch)
+	case given.algorithm != "" && !given.algorithm.Valid(given.value):
+		return given, invalidHeader(given.header())
 	}
-	if err == io.EOF {
-		if trailer, ok := c.source.(middlewares.ChecksumReader); ok {
-			if c.checksum.value = cmp.Or(c.checksum.value, trailer.Checksum()); trailer.Algorithm() != "" && trailer.Checksum() == "" {
-				return 0, s3err.GetAPIError(s3err.ErrMalformedTrailer)
-			}
-		}
-		if c.checksum.value = cmp.Or(c.checksum.value, c.sums.Sum()); c.checksum.value != c.sums.Sum() {
-			return 0, s3err.GetChecksumBadDigestErr(c.checksum.algorithm)
-		}
+	switch {
+	case named == "" || named == given.algorithm:
+		return given, nil
+	case given.algorithm == "":
+		return given, invalidRequest("x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.")
 	}
-	return n, err
-}
-
-// etag and describe are asked after the end.
-func (c *content) etag() string { return `"` + hex.EncodeToString(c.md5.Sum(nil)) + `"` }
-
-func (c *content) describe(m metadata) (client.Attributes, error) {
-	m[attrETag] = strings.Trim(c.etag(), `"`)
-	c.checksum.addTo(m)
-	return m.pack()
+	return given, invalidHeader("x-amz-sdk-checksum-algorithm")
 }

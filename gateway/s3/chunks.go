@@ -3,111 +3,154 @@ package s3
 import (
 	"bufio"
 	"cmp"
+	"crypto/sha256"
+	"errors"
+	"hash"
 	"io"
-	"net/http/httputil"
-	"regexp"
+	"net/http"
 	"strconv"
 	"strings"
-
-	"github.com/versity/versitygw/s3err"
 )
 
-// maxTrailer is the bytes that may follow the last chunk.
-const maxTrailer = 1 << 10
-
-var (
-	chunkHeader = regexp.MustCompile(`^([0-9a-fA-F]{1,12})(;[^\r\n]{0,100})?\r\n$`)
-	// minio-go writes this line feed behind the checksum, and the library would take it for a part of it.
-	strayLineFeed = regexp.MustCompile(`([^\r])\n(\r\nx-amz-trailer-signature:)`)
+const (
+	maxTrailer      = 1 << 10 // bytes that may follow the last chunk
+	minChunk        = 8 << 10 // bytes, but for the last one, as at Amazon
+	signatureLength = 2 * sha256.Size
 )
 
-// framing passes a body in the encoding aws-chunked on to the library, as long as it is well
-// formed. The library panics at a negative size, holds a trailer of any length in memory, and
-// does not check the signature of a chunk that no other follows.
-type framing struct {
+var errMalformedTrailer = problem(http.StatusBadRequest, "MalformedTrailerError", "The request contained trailing data that was not well-formed or did not conform to our published schema.")
+
+// chunkReader decodes aws-chunked. It passes bytes on before the signature of their chunk is
+// verified, so they count only once it has returned io.EOF.
+type chunkReader struct {
 	raw     *bufio.Reader
-	pending []byte // what is between the chunks
-	data    int64  // bytes of this chunk that are still to come
-	begun   bool
-	err     error // that follows pending
+	kind    string       // x-amz-content-sha256
+	signer  *chunkSigner // nil if signatures are not verified
+	hash    hash.Hash    // of this chunk, for the signer
+	trailer string       // the name that was announced, or ""
+	value   string       // that it has, after the end
+
+	number     int   // of this chunk
+	size, left int64 // its bytes
+	signature  string
+	end        error
 }
 
-func newFraming(body io.Reader) *framing { return &framing{raw: bufio.NewReader(body)} }
-
-func (f *framing) Read(p []byte) (n int, err error) {
-	if len(f.pending) == 0 && f.data == 0 && f.err == nil {
-		f.err = f.next()
-	}
-	if len(f.pending) > 0 || f.err != nil {
-		n = copy(p, f.pending)
-		if f.pending = f.pending[n:]; len(f.pending) > 0 {
-			return n, nil
-		}
-		return n, f.err
-	}
-	n, err = f.raw.Read(p[:min(int64(len(p)), f.data)])
-	if f.data -= int64(n); err != nil {
-		f.err = s3err.GetAPIError(s3err.ErrIncompleteBody)
-	}
-	return n, f.err
+func newChunkReader(r io.Reader, p payload, trailer string) *chunkReader {
+	return &chunkReader{raw: bufio.NewReader(r), kind: p.hash, signer: p.signer, hash: sha256.New(), trailer: trailer}
 }
 
-// next reads what stands before the data of a chunk. After the last one it returns io.EOF.
-func (f *framing) next() error {
-	var before []byte
-	if f.begun {
-		if end, _ := f.raw.ReadSlice('\n'); string(end) != "\r\n" {
-			return s3err.GetAPIError(s3err.ErrIncompleteBody)
+func (r *chunkReader) Read(p []byte) (n int, _ error) {
+	if r.end == nil && r.left == 0 {
+		r.end = r.beginChunk()
+	}
+	if r.end != nil {
+		return 0, r.end
+	}
+	n, err := r.raw.Read(p[:min(int64(len(p)), r.left)])
+	if r.signer != nil {
+		r.hash.Write(p[:n])
+	}
+	if r.left -= int64(n); err != nil {
+		r.end = cutShort(err)
+	} else if r.left == 0 {
+		r.end = r.endChunk()
+	}
+	return n, r.end
+}
+
+// cutShort keeps the error of the connection, which says more.
+func cutShort(err error) error {
+	if err == nil || err == io.EOF || errors.Is(err, bufio.ErrBufferFull) {
+		return errIncompleteBody
+	}
+	return err
+}
+
+func (r *chunkReader) line() (string, error) {
+	line, err := r.raw.ReadSlice('\n')
+	text, whole := strings.CutSuffix(string(line), "\r\n")
+	if !whole {
+		return "", cutShort(err)
+	}
+	return text, nil
+}
+
+// beginChunk reads what stands before the data. After the last chunk it returns io.EOF.
+func (r *chunkReader) beginChunk() error {
+	digits, err := r.line()
+	if err != nil {
+		return err
+	}
+	if r.kind != unsignedChunks {
+		if digits, r.signature, _ = strings.Cut(digits, ";chunk-signature="); len(r.signature) != signatureLength {
+			return errIncompleteBody
 		}
-		before = []byte("\r\n")
 	}
-	line, _ := f.raw.ReadSlice('\n') // what is cut off does not match
-	header := chunkHeader.FindSubmatch(line)
-	if header == nil {
-		return s3err.GetAPIError(s3err.ErrIncompleteBody)
+	size, err := strconv.ParseUint(digits, 16, 40)
+	switch {
+	case err != nil:
+		return errIncompleteBody
+	case size == 0:
+		return cmp.Or(r.readTrailer(), io.EOF)
+	case r.number > 0 && r.size < minChunk:
+		return problem(http.StatusBadRequest, "InvalidChunkSizeError", "Only the last chunk is allowed to have a size less than 8192 bytes").with("Chunk", r.number+1).with("BadChunkSize", r.size)
 	}
-	f.begun, f.pending = true, append(before, line...)
-	if f.data, _ = strconv.ParseInt(string(header[1]), 16, 64); f.data > 0 { // twelve digits fit
+	r.number, r.size, r.left = r.number+1, int64(size), int64(size)
+	return nil
+}
+
+func (r *chunkReader) endChunk() error {
+	if rest, err := r.line(); err != nil || rest != "" {
+		return cutShort(err)
+	}
+	return r.verifyChunk()
+}
+
+func (r *chunkReader) verifyChunk() error {
+	if r.signer == nil {
 		return nil
 	}
-	trailer, err := io.ReadAll(io.LimitReader(f.raw, maxTrailer+1))
-	if err != nil || len(trailer) > maxTrailer {
-		f.pending = nil
-		return cmp.Or(err, error(s3err.GetAPIError(s3err.ErrMalformedTrailer)))
+	defer r.hash.Reset()
+	return r.signer.verifyChunk(r.hash.Sum(nil), r.signature)
+}
+
+// readTrailer reads all that follows the last chunk. Clients differ in their line ends and empty lines there.
+func (r *chunkReader) readTrailer() error {
+	rest, err := io.ReadAll(io.LimitReader(r.raw, maxTrailer+1))
+	switch text := string(rest); {
+	case err != nil:
+		return err
+	case len(text) > maxTrailer:
+		return errMalformedTrailer
+	case text != "\r\n" && !strings.HasSuffix(text, "\n\r\n"), strings.Count(text, "\r") != strings.Count(text, "\r\n"):
+		return errIncompleteBody
 	}
-	f.pending = append(f.pending, strayLineFeed.ReplaceAll(trailer, []byte("$1$2"))...)
-	return io.EOF
-}
-
-// unverifiedChunks reads a body of signed chunks without the signatures. It is a
-// middlewares.ChecksumReader.
-type unverifiedChunks struct {
-	raw            *bufio.Reader
-	chunks         io.Reader
-	trailer, value string
-}
-
-func newUnverifiedChunks(r io.Reader, trailer string) *unverifiedChunks {
-	raw := bufio.NewReader(r)
-	return &unverifiedChunks{raw: raw, chunks: httputil.NewChunkedReader(raw), trailer: strings.ToLower(trailer)}
-}
-
-func (u *unverifiedChunks) Read(p []byte) (int, error) {
-	n, err := u.chunks.Read(p)
-	if err != nil && err != io.EOF {
-		return n, s3err.GetAPIError(s3err.ErrIncompleteBody)
-	}
-	if err == io.EOF && u.trailer != "" && u.value == "" {
-		line, _ := u.raw.ReadSlice('\n') // without one it is refused
-		name, value, _ := strings.Cut(string(line), ":")
-		if u.value = strings.TrimSpace(value); !strings.EqualFold(name, u.trailer) || u.value == "" {
-			return n, s3err.GetAPIError(s3err.ErrMalformedTrailer)
+	lines := strings.FieldsFunc(string(rest), func(r rune) bool { return r == '\r' || r == '\n' })
+	var signature string
+	if r.kind == signedChunksTrailer {
+		if len(lines) == 0 {
+			return errIncompleteBody
+		}
+		last, named := strings.CutPrefix(lines[len(lines)-1], "x-amz-trailer-signature:")
+		if signature, lines = strings.TrimSpace(last), lines[:len(lines)-1]; !named || len(signature) != signatureLength {
+			return errIncompleteBody
 		}
 	}
-	return n, err
+	var signed string
+	switch {
+	case len(lines) == 0 && r.trailer == "":
+	case len(lines) != 1 || r.trailer == "" || r.kind == signedChunks:
+		return errMalformedTrailer
+	default:
+		name, value, _ := strings.Cut(lines[0], ":")
+		if r.value = strings.TrimSpace(value); !strings.EqualFold(name, r.trailer) {
+			return errMalformedTrailer
+		}
+		signed = strings.ToLower(name) + ":" + r.value + "\n"
+	}
+	if err := r.verifyChunk(); err != nil || r.signer == nil || r.kind != signedChunksTrailer {
+		return err
+	}
+	return r.signer.verifyTrailer(signed, signature)
 }
-
-func (u *unverifiedChunks) Algorithm() string {
-	return strings.TrimPrefix(u.trailer, "x-amz-checksum-")
-}
-func (u *unverifiedChunks) Checksum() string { return u.value }

@@ -2,63 +2,128 @@ package s3
 
 import (
 	"cmp"
-	"context"
+	"crypto/md5"
+	"encoding/hex"
+	"encoding/xml"
 	"fmt"
 	"math"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 )
 
-// partBytes is about the memory that an open part takes.
-const partBytes = 2 << 10
+const (
+	minPart   = 5 << 20 // bytes, but for the last one
+	partBytes = 2 << 10 // about the memory that an open part takes
+)
 
-// CompleteMultipartUpload has the object take over the chunks of the parts. One entry of the log
-// shows the object and deletes the upload.
-func (store) CompleteMultipartUpload(ctx context.Context, q *s3.CompleteMultipartUploadInput) (_ s3response.CompleteMultipartUploadResult, version string, _ error) {
-	out, err := in(ctx, *q.Bucket, func(c *call) (out s3response.CompleteMultipartUploadResult, _ error) {
-		made, err := c.complete(q)
-		if err != nil { // it may be a repetition, also of one that was still under way
-			etag, _ := backend.ComputeMultipartETagFromPartETags(q.MultipartUpload.Parts) // "" matches nothing
-			if gateway.Status(err) != http.StatusServiceUnavailable {
-				made, _ = c.stat(*q.Key, "") // else the first error stands
-			}
-			if made.Path == "" || attribute(made, attrUpload) != *q.UploadId || gateway.ETag(made) != etag {
-				return out, err
-			}
-		}
-		sum := checksumOf(made)
-		out = s3response.CompleteMultipartUploadResult{Bucket: q.Bucket, Key: q.Key, ETag: new(gateway.ETag(made)), ChecksumType: some(sum.kind())}
-		sum.tell(&out)
-		return out, nil
-	})
-	return out, "", err
+// completion is what CompleteMultipartUpload says of the object.
+type completion struct {
+	Parts []namedPart `xml:"Part"`
+
+	size     int64 // -1 if it is not given
+	checksum checksum
+	kind     string
 }
 
-func (c *call) complete(q *s3.CompleteMultipartUploadInput) (out client.Entry, _ error) {
-	u, err := c.upload(*q.Key, *q.UploadId)
+type namedPart struct {
+	PartNumber *int
+	ETag       *string
+	Checksums  []struct {
+		XMLName xml.Name
+		Value   string `xml:",chardata"`
+	} `xml:",any"`
+}
+
+func (c *call) parseCompletion() (q completion, err error) {
+	text, err := c.document(maxListXML)
+	if err != nil {
+		return q, err
+	}
+	if err := decodeXML(text, &q); err != nil || len(q.Parts) == 0 || len(q.Parts) > maxParts {
+		return q, errMalformedXML
+	}
+	q.size = -1
+	if text := c.header.Get("X-Amz-Mp-Object-Size"); text != "" {
+		if q.size, err = strconv.ParseInt(text, 10, 64); err != nil {
+			return q, invalidRequest("Value for x-amz-mp-object-size header is invalid: '" + text + "'")
+		} else if q.size < 0 {
+			return q, invalidRequest("Value for x-amz-mp-object-size header is less than zero: '" + text + "'")
+		}
+	}
+	if q.checksum, err = c.checksumInHeader(); err != nil {
+		return q, err
+	}
+	if value, count, counted := strings.Cut(q.checksum.value, "-"); q.checksum.algorithm != "" {
+		if _, err := strconv.Atoi(count); !q.checksum.algorithm.Valid(value) || counted && (err != nil || q.checksum.algorithm == digest.CRC64NVME) {
+			return q, invalidHeader(q.checksum.header())
+		}
+	}
+	q.kind, err = c.checksumKind()
+	return q, err
+}
+
+// etag returns that of the object, without quotes, or "" if that of a part is no MD5.
+func (q *completion) etag() string {
+	all := md5.New()
+	for _, part := range q.Parts {
+		if part.ETag == nil {
+			return ""
+		}
+		raw, err := hex.DecodeString(unquote(*part.ETag))
+		if err != nil {
+			return ""
+		}
+		all.Write(raw)
+	}
+	return fmt.Sprintf("%x-%d", all.Sum(nil), len(q.Parts))
+}
+
+// completeUpload has the object take over the chunks of the parts. One entry of the log shows the
+// object and deletes the upload.
+func (c *call) completeUpload() error {
+	q, err := c.parseCompletion()
+	if err != nil {
+		return err
+	}
+	made, err := c.complete(&q)
+	if err != nil { // it may be a repetition, also of one that was still under way
+		if gateway.Status(err) != http.StatusServiceUnavailable {
+			made, _ = c.stat(c.key, "") // else the first error stands
+		}
+		if made.Path == "" || attribute(made, attrUpload) != c.query.Get("uploadId") || unquote(gateway.ETag(made)) != q.etag() {
+			return err
+		}
+	}
+	c.tellEncryption()
+	w, sum := newDocument("CompleteMultipartUploadResult", 512), checksumOf(made)
+	w.text("Location", c.location())
+	w.text("Bucket", c.bucket)
+	w.text("Key", c.key)
+	w.text("ETag", gateway.ETag(made))
+	w.checksum(sum)
+	w.optional("ChecksumType", sum.kind())
+	return c.reply(w, "CompleteMultipartUploadResult")
+}
+
+func (c *call) complete(q *completion) (out client.Entry, _ error) {
+	u, err := c.upload()
 	if err != nil {
 		return out, err
 	}
-	if q.ChecksumType != "" && q.ChecksumType != u.kind() {
-		return out, s3err.GetChecksumTypeMismatchOnMpErr(cmp.Or(u.kind(), "null"))
+	if q.kind != "" && q.kind != u.kind() {
+		return out, invalidRequest("The upload was created using the " + cmp.Or(u.kind(), "null") + " checksum mode. The complete request must use the same checksum mode.")
 	}
-	to, err := c.prepare(*q.Key, q.IfMatch, q.IfNoneMatch)
+	to, err := c.prepare(c.key)
 	if err != nil {
 		return out, err
 	}
-	parts, err := c.openParts(u, q.MultipartUpload.Parts)
+	parts, err := c.openParts(u, q.Parts)
 	if err != nil {
 		return out, err
 	}
@@ -72,7 +137,7 @@ func (c *call) complete(q *s3.CompleteMultipartUploadInput) (out client.Entry, _
 	}
 	to.Consume, to.Buffers = u.Path, 1
 	if _, err := c.user.Compose(c.Context, to.path, parts, to.UploadOptions); err != nil {
-		_, ended := c.upload(*q.Key, u.Name)
+		_, ended := c.upload()
 		return out, cmp.Or(ended, to.verdict(c.denied(err)))
 	}
 	_ = c.user.Remove(c.Context, c.uploads()) // it stays while it holds others
@@ -80,15 +145,15 @@ func (c *call) complete(q *s3.CompleteMultipartUploadInput) (out client.Entry, _
 }
 
 // openParts makes sure that the parts are those that the request names.
-func (c *call) openParts(u upload, named []types.CompletedPart) (out []client.Part, _ error) {
+func (c *call) openParts(u upload, named []namedPart) (out []client.Part, _ error) {
 	for i, part := range named {
 		switch {
 		case part.PartNumber == nil || part.ETag == nil:
-			return nil, s3err.GetAPIError(s3err.ErrMalformedXML)
+			return nil, errMalformedXML
 		case *part.PartNumber < 1:
-			return nil, s3err.GetInvalidArgumentErr(s3err.InvalidArgCompleteMpPartNumber, fmt.Sprint(*part.PartNumber))
+			return nil, invalidArgument("PartNumber must be >= 1", "PartNumber", strconv.Itoa(*part.PartNumber))
 		case i > 0 && *part.PartNumber <= *named[i-1].PartNumber:
-			return nil, s3err.GetAPIError(s3err.ErrInvalidPartOrder)
+			return nil, problem(http.StatusBadRequest, "InvalidPartOrder", "The list of parts was not in ascending order. Parts must be ordered by part number.")
 		}
 	}
 	if err := c.Account.Take(c.Context, partBytes*int64(len(named))); err != nil {
@@ -105,84 +170,89 @@ func (c *call) openParts(u upload, named []types.CompletedPart) (out []client.Pa
 	return parts, each(len(named), func(i int) error {
 		file, err := c.user.Open(c.Context, u.part(*named[i].PartNumber).path)
 		if missing(err) {
-			return s3err.GetInvalidPartErr(u.Name, *named[i].PartNumber, *named[i].ETag)
+			return u.invalidPart(named[i])
 		} else if err != nil {
 			return err
 		}
-		if parts[i] = (client.Part{File: file, Length: file.Size()}); i < len(named)-1 && file.Size() < backend.MinPartSize {
-			return s3err.GetEntityTooSmallErr(file.Size(), backend.MinPartSize)
+		if parts[i] = (client.Part{File: file, Length: file.Size()}); i < len(named)-1 && file.Size() < minPart {
+			return tooSmall(file.Size(), minPart).with("PartNumber", *named[i].PartNumber)
 		}
-		return u.checkPart(file.Entry(), &named[i])
+		return u.checkPart(file.Entry(), named[i])
 	})
 }
 
-func (u upload) checkPart(e client.Entry, named *types.CompletedPart) error {
-	given := checksumsIn(named)
+func (u upload) invalidPart(named namedPart) error {
+	return problem(http.StatusBadRequest, "InvalidPart", "One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.").
+		with("UploadId", u.Name).with("PartNumber", *named.PartNumber).with("ETag", *named.ETag)
+}
+
+func (u upload) checkPart(e client.Entry, named namedPart) error {
+	var given checksum
+	for _, element := range named.Checksums {
+		name, isChecksum := strings.CutPrefix(element.XMLName.Local, "Checksum")
+		algorithm, known := digest.Parse(name)
+		switch {
+		case !isChecksum || element.Value == "": // some clients send back all that ListParts has said
+		case !known || given.algorithm != "" || !algorithm.Valid(element.Value):
+			return invalidArgument("Invalid Base64 or multiple checksums present in request", "Checksum", element.Value)
+		default:
+			given = checksum{algorithm, element.Value}
+		}
+	}
 	switch {
-	case len(given) > 1:
-		return s3err.GetInvalidArgumentErr(s3err.InvalidArgChecksumPart, given[1].value)
-	case len(given) == 1 && !utils.IsValidChecksum(given[0].value, given[0].algorithm):
-		return s3err.GetInvalidArgumentErr(s3err.InvalidArgChecksumPart, given[0].value)
-	case !backend.AreEtagsSame(gateway.ETag(e), *named.ETag), len(given) == 1 && given[0] != checksumOf(e):
-		return s3err.GetInvalidPartErr(u.Name, *named.PartNumber, *named.ETag)
-	case len(given) == 0 && u.kind() == types.ChecksumTypeComposite:
-		return problem(http.StatusBadRequest, "InvalidRequest", fmt.Sprintf( // Amazon's words
-			"The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.",
-			strings.ToLower(string(u.algorithm())), *named.PartNumber))
+	case unquote(*named.ETag) != unquote(gateway.ETag(e)), given.algorithm != "" && given != checksumOf(e):
+		return u.invalidPart(named)
+	case given.algorithm == "" && u.kind() == composite:
+		return invalidRequest(fmt.Sprintf("The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.",
+			u.algorithm().Lower(), *named.PartNumber))
 	}
 	return nil
 }
 
 // describe returns the attributes of the object, if it is what the request says.
-func (u upload) describe(q *s3.CompleteMultipartUploadInput, parts []client.Part) (out client.Attributes, _ error) {
+func (u upload) describe(q *completion, parts []client.Part) (out client.Attributes, _ error) {
 	sizes, total := make([]int64, len(parts)), int64(0)
 	for i, part := range parts {
 		sizes[i], total = part.Length, total+part.Length
 	}
-	if q.MpuObjectSize != nil && *q.MpuObjectSize != total {
-		return out, s3err.GetIncorrectMpObjectSizeErr(total, *q.MpuObjectSize)
+	if q.size >= 0 && q.size != total {
+		return out, invalidRequest(fmt.Sprintf("The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", total, q.size))
 	}
-	etag, err := backend.ComputeMultipartETagFromPartETags(q.MultipartUpload.Parts)
-	if err != nil {
-		return out, err
-	}
-	sum, err := u.combine(parts)
-	if err != nil {
-		return out, err
-	}
-	if given := aws.ToString(*fieldOf(q, sum.algorithm)); given != "" && !strings.HasPrefix(sum.value+"-", given+"-") {
-		return out, s3err.GetChecksumBadDigestErr(sum.algorithm)
+	sum, ofParts := u.combine(parts)
+	if given := q.checksum; given.algorithm != "" && (given.algorithm == sum.algorithm || u.algorithm() != "") &&
+		(given.algorithm != sum.algorithm || !strings.HasPrefix(sum.value+"-", given.value+"-")) {
+		return out, given.mismatch()
 	}
 	m := metadataOf(u.Entry)
-	m[attrETag], m[attrUpload], m[attrParts] = strings.Trim(etag, `"`), u.Name, formatSizes(sizes)
+	m[attrETag], m[attrUpload], m[attrParts] = q.etag(), u.Name, formatSizes(sizes)
+	if text := strings.Join(ofParts, " "); u.algorithm() != "" && len(text) <= maxPartsText {
+		m[attrPartSums] = text
+	}
 	sum.addTo(m)
 	return m.pack()
 }
 
-// combine returns the checksum of the object. An upload that has named no algorithm gets one
-// only if its parts happen to have the same CRC.
-func (u upload) combine(parts []client.Part) (out checksum, err error) {
-	if out = checksumOf(parts[0].File.Entry()); u.kind() == types.ChecksumTypeComposite {
-		all, err := utils.NewCompositeChecksumReader(out.hashType())
-		if err != nil {
-			return out, err
-		}
-		for _, part := range parts {
-			if err := all.Process(checksumOf(part.File.Entry()).value); err != nil {
-				return out, err
-			}
-		}
-		return checksum{out.algorithm, fmt.Sprintf("%s-%d", all.Sum(), len(parts))}, nil
-	}
-	for _, part := range parts[1:] {
-		next := checksumOf(part.File.Entry())
-		if next.algorithm != out.algorithm || !utils.IsChecksumComposable(out.algorithm) {
+// combine returns the checksum of the object, and those of its parts. An upload that has named no
+// algorithm gets one only if its parts happen to have the same CRC.
+func (u upload) combine(parts []client.Part) (sum checksum, values []string) {
+	sum = checksumOf(parts[0].File.Entry())
+	for _, part := range parts {
+		own := checksumOf(part.File.Entry())
+		if own.algorithm == "" || own.algorithm != sum.algorithm {
 			return checksum{}, nil
 		}
-		out.value, err = utils.AddCRCChecksum(out.algorithm, out.value, next.value, part.Length)
-		if err != nil {
-			return out, err
+		values = append(values, own.value)
+	}
+	ok := true
+	if u.kind() == composite {
+		sum.value, ok = sum.algorithm.Composite(values)
+	} else {
+		for i := 1; i < len(parts) && ok; i++ {
+			sum.value, ok = sum.algorithm.Concat(sum.value, values[i], parts[i].Length)
 		}
 	}
-	return out, nil
+	if !ok {
+		return checksum{}, nil
+	}
+	return sum, values
 }

@@ -2,48 +2,67 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"path"
+	"strconv"
+	"strings"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 )
 
-// source opens what a copy is made from.
-func (c *call) source(header string, expectedOwner *string) (out object, _ error) {
-	bucket, key, version, err := backend.ParseCopySource(header)
-	switch {
-	case err != nil:
-		return out, err
-	case !utils.IsValidBucketName(bucket):
-		return out, s3err.GetBucketErr(s3err.ErrInvalidBucketName, bucket)
-	case cmp.Or(aws.ToString(expectedOwner), c.owner()) != c.owner():
-		return out, s3err.GetAPIError(s3err.ErrAccessDenied)
+// copySource is what x-amz-copy-source names.
+type copySource struct{ bucket, key, version string }
+
+func parseCopySource(header string) (s copySource, _ error) {
+	name, version, _ := strings.Cut(header, "?versionId=") // a question mark in the key is escaped
+	name, bad := url.QueryUnescape(name)
+	version, worse := url.QueryUnescape(version)
+	s.bucket, s.key, _ = strings.Cut(strings.TrimPrefix(name, "/"), "/")
+	switch s.version = version; {
+	case bad != nil || worse != nil:
+		return s, invalidArgument("Invalid copy source encoding", "x-amz-copy-source", header)
+	case !isBucketName(s.bucket):
+		return s, invalidArgument("Invalid copy source bucket name", "x-amz-copy-source", header)
+	case s.key == "":
+		return s, invalidArgument("Invalid copy source object key", "x-amz-copy-source", header)
 	}
-	there := *c
-	there.dir = path.Join(c.face.root.String(), bucket)
-	if out, err = there.open(key, version); errors.Is(err, errNoSuchKey) {
-		_, lacking := c.statBucket(bucket)
-		err = cmp.Or(lacking, err)
-	}
-	return out, err
+	return s, checkKeyText(s.key)
 }
 
-// digest reads a range of an object for its MD5 and a checksum.
-func digest(o object, offset, length int64, algorithm types.ChecksumAlgorithm) (out *content, err error) {
-	out, err = newContent(io.NewSectionReader(o.file, offset, length), length, checksum{algorithm: algorithm})
+// parseCopy reads what CopyObject and UploadPartCopy have in common.
+func (c *call) parseCopy() (copySource, error) {
+	s, err := parseCopySource(c.header.Get("X-Amz-Copy-Source"))
+	if err == nil && c.Request.ContentLength > 0 {
+		err = invalidRequest("The request included a body. Requests of this type must not include a non-empty body.")
+	}
+	return s, cmp.Or(err, c.checkOwner("X-Amz-Source-Expected-Bucket-Owner"))
+}
+
+// source opens what a copy is made from, if it meets the conditions.
+func (c *call) source(s copySource) (object, error) {
+	there := *c
+	there.bucket, there.dir = s.bucket, c.face.dirOf(s.bucket)
+	from, err := there.open(s.key, s.version)
+	if errors.Is(err, errNoSuchKey) {
+		_, lacking := c.statBucket(s.bucket)
+		err = cmp.Or(lacking, err)
+	}
+	if err != nil {
+		return from, err
+	}
+	return from, c.checkRead(from.Entry, "X-Amz-Copy-Source-")
+}
+
+// digestOf reads a range of an object for its MD5 and a checksum.
+func digestOf(o object, offset, length int64, algorithm digest.Algorithm) (out *content, err error) {
+	out = newContent(io.NewSectionReader(o.file, offset, length), length, checksum{algorithm: cmp.Or(algorithm, digest.CRC64NVME)})
 	for buffer := make([]byte, min(length+1, 1<<20)); err == nil; {
 		_, err = out.Read(buffer)
 	}
@@ -71,120 +90,150 @@ func (c *call) share(to commit, from object, offset, length int64) (client.Uploa
 	return c.user.Compose(c.Context, to.path, parts, to.UploadOptions)
 }
 
-func (store) CopyObject(ctx context.Context, q s3response.CopyObjectInput) (s3response.CopyObjectOutput, error) {
-	return in(ctx, *q.Bucket, func(c *call) (out s3response.CopyObjectOutput, _ error) {
-		if err := checkUnlocked(q.ObjectLockMode, q.ObjectLockLegalHoldStatus); err != nil {
-			return out, err
-		}
-		err := retry(func() (err error) {
-			out.CopyObjectResult, err = c.copy(&q)
-			return err
-		})
-		return out, c.denied(err)
-	})
+// copyRequest is what CopyObject asks for.
+type copyRequest struct {
+	source                       copySource
+	given                        metadata
+	replaceMetadata, replaceTags bool
+	algorithm                    digest.Algorithm // "" keeps the checksum
 }
 
-func (c *call) copy(q *s3response.CopyObjectInput) (out *s3response.CopyObjectResult, _ error) {
-	from, err := c.source(*q.CopySource, q.ExpectedSourceBucketOwner)
-	if err := cmp.Or(err, checkRead(from.Entry, q.CopySourceIfMatch, q.CopySourceIfNoneMatch, q.CopySourceIfModifiedSince, q.CopySourceIfUnmodifiedSince)); err != nil {
+// replaces reads x-amz-metadata-directive or x-amz-tagging-directive.
+func (c *call) replaces(what string) (bool, error) {
+	name := "x-amz-" + what + "-directive"
+	value := c.header.Get(name)
+	if value != "" && value != "COPY" && value != "REPLACE" {
+		return false, invalidArgument("Unknown "+what+" directive.", name, value)
+	}
+	return value == "REPLACE", nil
+}
+
+func (c *call) copyObject() error {
+	var q copyRequest
+	var errs [5]error
+	q.source, errs[0] = c.parseCopy()
+	q.given, errs[1] = c.newMetadata()
+	q.replaceMetadata, errs[2] = c.replaces("metadata")
+	q.replaceTags, errs[3] = c.replaces("tagging")
+	q.algorithm, errs[4] = c.algorithmIn("X-Amz-Checksum-Algorithm")
+	if err := cmp.Or(cmp.Or(errs[:]...), c.checkUnlocked()); err != nil {
+		return err
+	}
+	var made client.Entry
+	err := retry(func() (err error) {
+		made, err = c.copy(&q)
+		return err
+	})
+	if err != nil {
+		return c.denied(err)
+	}
+	c.tellEncryption()
+	w, sum := newDocument("CopyObjectResult", 256), checksumOf(made)
+	w.time("LastModified", time.Now())
+	w.text("ETag", gateway.ETag(made))
+	w.checksum(sum)
+	w.optional("ChecksumType", sum.kind())
+	return c.reply(w, "CopyObjectResult")
+}
+
+func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
+	from, err := c.source(q.source)
+	if err != nil {
 		return out, err
 	}
 	if err := c.reserve(from.Size, from.ChunkSize); err != nil {
 		return out, err
 	}
-	header := func(name string) *string { return backend.TrimEtag(some(c.Request.Header.Get(name))) }
-	to, err := c.prepare(*q.Key, header("If-Match"), header("If-None-Match"))
-	if err != nil {
-		return out, err
-	}
-	m, err := copiedMetadata(q, from.Entry)
+	to, err := c.prepare(c.key)
 	if err != nil {
 		return out, err
 	}
 	conditions := to
 	if path.Clean(to.path) == from.Path {
-		if q.MetadataDirective != types.MetadataDirectiveReplace {
-			return nil, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
+		if !q.replaceMetadata && c.header.Get(encryptionHeader) == "" {
+			return out, invalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
 		to.If.Version = cmp.Or(to.If.Version, from.Version) // or it could undo a write
 	}
-	sum := checksumOf(from.Entry)
-	m[attrETag], m[attrParts] = attribute(from.Entry, attrETag), attribute(from.Entry, attrParts)
-	if q.ChecksumAlgorithm != "" && q.ChecksumAlgorithm != sum.algorithm {
-		read, err := digest(from, 0, from.Size, q.ChecksumAlgorithm)
+	m, sum := q.metadata(from.Entry), checksumOf(from.Entry)
+	if q.algorithm != "" && q.algorithm != sum.algorithm {
+		read, err := digestOf(from, 0, from.Size, q.algorithm)
 		if err != nil {
 			return out, err
 		}
-		sum = read.checksum
+		sum, m[attrPartSums] = read.checksum, ""
 	}
 	sum.addTo(m)
-	to.Attributes, err = m.pack()
-	if err != nil {
+	if to.Attributes, err = m.pack(); err != nil {
 		return out, err
 	}
 	var made client.UploadResult
-	if isMarker(*q.Key) {
-		var empty *content
-		if empty, err = newContent(http.NoBody, from.Size, sum); err == nil {
-			err = c.mark(to, empty, m)
-		}
+	if isMarker(c.key) {
+		err = c.mark(to, newContent(http.NoBody, from.Size, checksum{algorithm: sum.algorithm}), m)
 	} else {
 		made, err = c.share(to, from, 0, from.Size)
 	}
-	out = &s3response.CopyObjectResult{
-		ETag: new(gateway.ETag(client.Entry{Version: made.Version, Attributes: to.Attributes})), LastModified: new(time.Now().UTC()), ChecksumType: sum.kind(),
-	}
-	sum.tell(out)
-	return out, conditions.verdict(err)
+	return client.Entry{Version: made.Version, Attributes: to.Attributes}, conditions.verdict(err)
 }
 
-func copiedMetadata(q *s3response.CopyObjectInput, from client.Entry) (metadata, error) {
-	given, err := newMetadata(q.Metadata, q.Tagging, [...]*string{q.ContentType, q.ContentEncoding, q.ContentDisposition, q.ContentLanguage, q.CacheControl, q.Expires, q.WebsiteRedirectLocation})
-	if q.TaggingDirective != types.TaggingDirectiveReplace {
-		given[attrTags] = attribute(from, attrTags)
+// metadata returns that of the copy, but for its checksum.
+func (q *copyRequest) metadata(from client.Entry) metadata {
+	m := metadataOf(from)
+	if q.replaceMetadata {
+		m = maps.Clone(q.given)
 	}
-	if q.MetadataDirective == types.MetadataDirectiveReplace {
-		return given, err
+	m[attrRedirect], m[attrTags] = q.given[attrRedirect], attribute(from, attrTags)
+	if q.replaceTags {
+		m[attrTags] = q.given[attrTags]
 	}
-	kept := metadataOf(from)
-	kept[attrTags], kept[attrRedirect] = given[attrTags], given[attrRedirect]
-	return kept, err
+	for _, name := range []string{attrETag, attrParts, attrPartSums} {
+		m[name] = attribute(from, name)
+	}
+	return m
 }
 
-// UploadPartCopy reads the range for its checksums, and writes only the chunks at its ends.
-func (store) UploadPartCopy(ctx context.Context, q *s3.UploadPartCopyInput) (s3response.CopyPartResult, error) {
-	return in(ctx, *q.Bucket, func(c *call) (out s3response.CopyPartResult, _ error) {
-		u, err := c.upload(*q.Key, *q.UploadId)
-		if err != nil {
-			return out, err
-		}
-		from, err := c.source(*q.CopySource, q.ExpectedSourceBucketOwner)
-		if err := cmp.Or(err, checkRead(from.Entry, q.CopySourceIfMatch, q.CopySourceIfNoneMatch, q.CopySourceIfModifiedSince, q.CopySourceIfUnmodifiedSince)); err != nil {
-			return out, err
-		}
-		offset, length, err := backend.ParseCopySourceRange(from.Size, aws.ToString(q.CopySourceRange))
-		if err != nil {
-			return out, err
-		}
-		if length = min(length, from.Size-offset); length > maxPut { // the library counts one too many up to an open end
-			return out, s3err.GetCopySourceObjectTooLargeErr(maxPut)
-		}
-		if err := c.reserve(length, from.ChunkSize); err != nil {
-			return out, err
-		}
-		read, err := digest(from, offset, length, u.algorithm())
-		if err != nil {
-			return out, err
-		}
-		to := u.part(*q.PartNumber)
-		to.Attributes, err = read.describe(metadata{})
-		if err != nil {
-			return out, err
-		}
-		_, err = c.share(to, from, offset, length)
-		if out.ETag, out.LastModified = new(read.etag()), time.Now().UTC(); u.algorithm() != "" {
-			read.checksum.tell(&out)
-		}
-		return out, u.verdict(err)
-	})
+// uploadPartCopy reads the range for its checksums, and writes only the chunks at its ends.
+func (c *call) uploadPartCopy() error {
+	source, bad := c.parseCopy()
+	number, worse := c.partNumber()
+	if err := cmp.Or(bad, worse); err != nil {
+		return err
+	}
+	u, err := c.upload()
+	if err != nil {
+		return err
+	}
+	from, err := c.source(source)
+	if err != nil {
+		return err
+	}
+	s, err := parseCopyRange(c.header.Get("X-Amz-Copy-Source-Range"), from.Size)
+	if err != nil {
+		return err
+	}
+	if s.length > maxPut {
+		return invalidRequest("The specified copy source is larger than the maximum allowable size for a copy source: " + strconv.Itoa(maxPut))
+	}
+	if err := c.reserve(s.length, from.ChunkSize); err != nil {
+		return err
+	}
+	read, err := digestOf(from, s.offset, s.length, u.algorithm())
+	if err != nil {
+		return err
+	}
+	to := u.part(number)
+	if to.Attributes, err = read.describe(metadata{}); err != nil {
+		return err
+	}
+	if _, err := c.share(to, from, s.offset, s.length); err != nil {
+		return u.verdict(err)
+	}
+	c.tellEncryption()
+	w := newDocument("CopyPartResult", 256)
+	w.time("LastModified", time.Now())
+	w.text("ETag", read.etag())
+	if u.algorithm() != "" {
+		w.checksum(read.checksum)
+	}
+	return c.reply(w, "CopyPartResult")
 }

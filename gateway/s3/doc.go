@@ -1,14 +1,14 @@
-// Package s3 is the face that speaks Amazon's S3. The library versitygw checks signatures and
-// reads and writes the XML; this package is its backend. A bucket is a directory, an object a
-// file, and what S3 knows of either lies in attributes. docs/connect/s3.md has the mapping.
+// Package s3 is the gateway that speaks Amazon's S3. A bucket is a directory, an object a file, and
+// what S3 knows of either lies in attributes. It translates; the NameNodes decide.
+// docs/connect/s3.md has the mapping.
 //
-//   - server.go: from a request of net/http to the library and back
-//   - shortcut.go: the plain GET, which does without the library
-//   - call.go: who asks, names, errors
-//   - buckets.go, lifecycle.go, list.go
-//   - read.go, write.go, copy.go, multipart.go, complete.go: objects
-//   - metadata.go, checksum.go: what is kept with an object
-//   - chunks.go: bodies in the encoding aws-chunked
+// A request goes through these files in order:
 //
-// Strings that come from the library lie in buffers that it uses again. None outlives its request.
+//   - server.go, call.go: the request and its bounds
+//   - operations.go: which operation it is
+//   - authenticate.go, sigv4.go, sigv2.go, form.go, formpolicy.go: who has signed it
+//   - identity.go: from an access key to its secrets, and to a client
+//   - content.go, chunks.go, checksum.go, xml.go: its body, which is verified before anything is stored
+//   - the handlers; those of objects are in read.go, write.go, delete.go, copy.go, multipart.go and complete.go
+//   - errors.go: Amazon's errors. Clients and test suites compare their messages, too
 package s3

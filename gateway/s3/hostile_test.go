@@ -1,13 +1,10 @@
 package s3
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
-	"testing/iotest"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
@@ -37,24 +34,13 @@ func TestMalformedChunks(t *testing.T) {
 	})
 }
 
-func FuzzFraming(f *testing.F) {
-	f.Add([]byte("1;chunk-signature=00\r\nx\r\n0;chunk-signature=00\r\nx-amz-checksum-crc32:jNwWgw==\n\r\nx-amz-trailer-signature:00\r\n\r\n"))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		whole, err := io.ReadAll(newFraming(bytes.NewReader(body)))
-		bytewise, again := io.ReadAll(iotest.OneByteReader(newFraming(iotest.OneByteReader(bytes.NewReader(body)))))
-		if (err == nil) != (again == nil) || !bytes.Equal(whole, bytewise) || err == nil && !bytes.Equal(whole, body) && !strayLineFeed.Match(body) {
-			t.Errorf("%q, %v; byte by byte %q, %v", whole, err, bytewise, again)
-		}
-	})
-}
-
-// TestStrangersSendLittle: the library reads a form before it looks at its signature.
+// TestStrangersSendLittle: the signature of a form stands in its body.
 func TestStrangersSendLittle(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
 	form := "--b\r\nContent-Disposition: form-data; name=\"x-amz-meta-a\"\r\n\r\n" + strings.Repeat("x", 60<<10) + "\r\n--b--\r\n"
 	for _, c := range []*caller{newCaller(t, b.URL, "", ""), newCaller(t, b.URL, "alice", "wrong")} {
-		c.want("400 EntityTooLarge", "POST", "/box", []byte(form), "Content-Type", "multipart/form-data; boundary=b")
+		c.want("400 MaxPostPreDataLengthExceededError", "POST", "/box", []byte(form), "Content-Type", "multipart/form-data; boundary=b")
 	}
 	batch := []byte("<Delete>" + strings.Repeat("<Object><Key>"+strings.Repeat("k", 200)+"</Key></Object>", 200) + "</Delete>")
 	b.want("200", "POST", "/box?delete", batch, "Content-MD5", sum("md5", batch))

@@ -8,13 +8,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/gofiber/fiber/v3"
-	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/s3api/controllers"
-	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
-
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -26,8 +19,6 @@ type lifecycleDocument struct {
 	XMLName xml.Name        `xml:"LifecycleConfiguration"`
 	Rules   []lifecycleRule `xml:"Rule"`
 }
-
-type unknown []struct{ XMLName xml.Name }
 
 type lifecycleRule struct {
 	ID     string `xml:",omitempty"`
@@ -51,8 +42,8 @@ type abortion struct{ DaysAfterInitiation uint16 }
 
 func parseLifecycle(text []byte) (rules []dfs.LifecycleRule, err error) {
 	var document lifecycleDocument
-	if xml.Unmarshal(text, &document) != nil {
-		return nil, s3err.GetAPIError(s3err.ErrMalformedXML)
+	if err := decodeXML(text, &document); err != nil {
+		return nil, err
 	}
 	if len(document.Rules) == 0 || len(document.Rules) > maxRules {
 		return nil, dfs.Errorf(dfs.Invalid, "a lifecycle has 1 to %d rules", maxRules)
@@ -85,50 +76,36 @@ func formatLifecycle(rules []dfs.LifecycleRule) (document lifecycleDocument) {
 	return document
 }
 
-// lifecycleRoutes answers what the library has no backend for, with its checks of signatures.
-func (f *Face) lifecycleRoutes(root middlewares.RootUserConfig, keys auth.IAMService) fiber.Handler {
-	serve := controllers.ProcessHandlers(func(ctx fiber.Ctx) (*controllers.Response, error) {
-		response := &controllers.Response{MetaOpts: new(controllers.MetaOptions)}
-		bucket, _ := callOf(ctx.RequestCtx()).address()
-		return response, change(ctx.RequestCtx(), bucket, func(c *call) error { return c.lifecycle(ctx.BodyRaw(), response) })
-	}, "BucketLifecycle", &controllers.Services{MetricsManager: observer{}},
-		middlewares.VerifyPresignedV4Signature(root, keys, f.config.Region, false),
-		middlewares.VerifyV4Signature(root, keys, f.config.Region, false, true, false),
-		middlewares.VerifyChecksums(false, false, false))
-	return func(ctx fiber.Ctx) error {
-		if bucket, key := callOf(ctx.RequestCtx()).address(); key == "" && ctx.Request().URI().QueryArgs().Has("lifecycle") && utils.IsValidBucketName(bucket) {
-			return serve(ctx)
-		}
-		return ctx.Next()
-	}
-}
-
-func (c *call) lifecycle(body []byte, response *controllers.Response) error {
+func (c *call) getBucketLifecycle() error {
 	bucket, err := c.statBucket(c.bucket)
 	if err != nil {
 		return err
 	}
-	switch c.Request.Method {
-	case http.MethodGet:
-		rules := dfs.LifecycleOf(bucket.Inode, attribute(bucket, dfs.AttrLifecycle))
-		if len(rules) == 0 {
-			return problem(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
-		}
-		response.Data = formatLifecycle(rules)
-		return nil
-	case http.MethodPut:
-		rules, err := parseLifecycle(body)
-		if err != nil {
-			return err
-		}
-		text, err := json.Marshal(dfs.Lifecycle{Inode: bucket.Inode, Rules: rules})
-		if err != nil {
-			return err
-		}
-		return c.denied(c.annotate(bucket, dfs.AttrLifecycle, string(text)))
-	case http.MethodDelete:
-		response.MetaOpts.Status = http.StatusNoContent
-		return c.denied(c.annotate(bucket, dfs.AttrLifecycle, ""))
+	rules := dfs.LifecycleOf(bucket.Inode, attribute(bucket, dfs.AttrLifecycle))
+	if len(rules) == 0 {
+		return problem(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
 	}
-	return s3err.GetAPIError(s3err.ErrMethodNotAllowed)
+	return c.replyXML(formatLifecycle(rules))
 }
+
+func (c *call) putBucketLifecycle() error {
+	bucket, err := c.statBucket(c.bucket)
+	if err != nil {
+		return err
+	}
+	body, err := c.document(maxXML)
+	if err != nil {
+		return err
+	}
+	rules, err := parseLifecycle(body)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(dfs.Lifecycle{Inode: bucket.Inode, Rules: rules})
+	if err != nil {
+		return err
+	}
+	return c.denied(c.annotate(bucket, dfs.AttrLifecycle, string(text)))
+}
+
+func (c *call) deleteBucketLifecycle() error { return c.unconfigure(dfs.AttrLifecycle) }

@@ -2,17 +2,11 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"iter"
 	"net/url"
 	"path"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/s3response"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
@@ -24,7 +18,7 @@ var beyond = strings.Repeat(string(utf8.MaxRune), dfs.MaxNameLength/utf8.UTFMax+
 
 const (
 	listedBytes = 768       // of memory for an entry, besides its key
-	maxPageKeys = 512 << 10 // bytes; escaped, they still fit the library's bound of an answer
+	maxPageKeys = 512 << 10 // bytes of the keys of a page
 )
 
 // isObject leaves out links, and directories that nobody has put through S3.
@@ -72,99 +66,154 @@ func (c *call) walk(prefix, after string, shallow bool, page int) iter.Seq2[clie
 	}
 }
 
-// page is one of a listing.
-type page struct {
-	objects  []s3response.Object
-	prefixes []types.CommonPrefix
-	next     string // the last key or prefix, when more follow
-	encoding types.EncodingType
+// listing is what all listings by key ask for.
+type listing struct {
+	prefix, delimiter string
+	limit             int
+	encoded           bool // keys are to be escaped as in a URL
 }
 
-func (p *page) count() int32 { return int32(len(p.objects) + len(p.prefixes)) }
+func (c *call) parseListing(limitName string) (l listing, err error) {
+	l.prefix, l.delimiter = c.query.Get("prefix"), c.query.Get("delimiter")
+	encoding := c.query.Get("encoding-type")
+	if l.encoded = encoding == "url"; encoding != "" && !l.encoded {
+		return l, invalidArgument("Invalid Encoding Method specified in Request", "encoding-type", encoding)
+	}
+	l.limit, err = c.pageSize(limitName)
+	return l, err
+}
 
 // shown writes a key as the caller has asked for it.
-func (p *page) shown(key *string) *string {
-	if key == nil || p.encoding == "" {
-		return some(aws.ToString(key))
+func (l listing) shown(key string) string {
+	if l.encoded {
+		return escapePath(key)
 	}
-	return some(strings.ReplaceAll(url.QueryEscape(*key), "%2F", "/"))
+	return key
 }
 
-func (c *call) list(prefix, delimiter, after string, limit int32, owner bool) (out page, _ error) {
-	if c.Request.URL.Query().Get("encoding-type") == string(types.EncodingTypeUrl) {
-		out.encoding = types.EncodingTypeUrl
+// echo writes the parameters into the result, but for the limit.
+func (l listing) echo(w *xmlWriter) {
+	w.text("Prefix", l.shown(l.prefix))
+	w.optional("Delimiter", l.shown(l.delimiter))
+	if l.encoded {
+		w.text("EncodingType", "url")
 	}
-	last, bytes := after, 0
-	if strings.HasPrefix(after, prefix) && commonPrefix(after, prefix, delimiter) != "" {
-		after = commonPrefix(after, prefix, delimiter) + beyond
+}
+
+func (l listing) writePrefixes(w *xmlWriter, prefixes []string) {
+	for _, prefix := range prefixes {
+		w.begin("CommonPrefixes")
+		w.text("Prefix", l.shown(prefix))
+		w.end("CommonPrefixes")
 	}
-	for e, err := range c.walk(prefix, after, delimiter == "/", int(limit)+1) {
-		if err != nil || limit == 0 {
+}
+
+// page is one of a listing.
+type page struct {
+	objects  []client.Entry // with the key as the Name
+	prefixes []string
+	next     string // the last key or prefix, when more follow
+	bytes    int    // of all keys and prefixes
+}
+
+func (p *page) count() int { return len(p.objects) + len(p.prefixes) }
+
+// size is about that of the XML.
+func (p *page) size() int { return p.bytes + 340*len(p.objects) + 56*len(p.prefixes) + 256 }
+
+func (c *call) list(l listing, after string) (out page, _ error) {
+	last := after
+	if strings.HasPrefix(after, l.prefix) && commonPrefix(after, l.prefix, l.delimiter) != "" {
+		after = commonPrefix(after, l.prefix, l.delimiter) + beyond
+	}
+	for e, err := range c.walk(l.prefix, after, l.delimiter == "/", l.limit+1) {
+		if err != nil || l.limit == 0 {
 			return out, err
 		}
-		common := commonPrefix(e.Name, prefix, delimiter)
+		common := commonPrefix(e.Name, l.prefix, l.delimiter)
 		if common == "" && !isObject(e) || common != "" && common == last {
 			continue
 		}
-		if out.count() == limit || bytes > maxPageKeys {
+		if out.count() == l.limit || out.bytes > maxPageKeys {
 			out.next = last
 			break
 		}
-		last, bytes = cmp.Or(common, e.Name), bytes+len(e.Name)
+		last, out.bytes = cmp.Or(common, e.Name), out.bytes+len(e.Name)
 		if err := c.Account.Take(c.Context, listedBytes+4*int64(len(last))); err != nil {
 			return out, err
 		}
 		if common != "" {
-			out.prefixes = append(out.prefixes, types.CommonPrefix{Prefix: out.shown(&common)})
-			continue
+			out.prefixes = append(out.prefixes, common)
+		} else {
+			out.objects = append(out.objects, e)
 		}
-		o := s3response.Object{Key: out.shown(&last), ETag: new(gateway.ETag(e)), LastModified: new(modifiedAt(e)), Size: new(e.Size), StorageClass: types.ObjectStorageClassStandard}
-		if sum := checksumOf(e); sum.algorithm != "" {
-			o.ChecksumAlgorithm, o.ChecksumType = []types.ChecksumAlgorithm{sum.algorithm}, sum.kind()
-		}
-		if owner {
-			o.Owner = &types.Owner{ID: new(c.owner())}
-		}
-		out.objects = append(out.objects, o)
+	}
+	if out.count() == 0 { // the bucket may be missing, too
+		_, err := c.statBucket(c.bucket)
+		return out, err
 	}
 	return out, nil
 }
 
-func (store) ListObjects(ctx context.Context, q *s3.ListObjectsInput) (s3response.ListObjectsResult, error) {
-	return in(ctx, *q.Bucket, func(c *call) (s3response.ListObjectsResult, error) {
-		p, err := c.list(aws.ToString(q.Prefix), aws.ToString(q.Delimiter), aws.ToString(q.Marker), aws.ToInt32(q.MaxKeys), true)
-		return s3response.ListObjectsResult{
-			Name: q.Bucket, Prefix: p.shown(q.Prefix), Delimiter: p.shown(q.Delimiter), Marker: p.shown(q.Marker), MaxKeys: q.MaxKeys, EncodingType: p.encoding,
-			Contents: p.objects, CommonPrefixes: p.prefixes, IsTruncated: new(p.next != ""), NextMarker: p.shown(&p.next),
-		}, err
-	})
+// object writes what listings say of one, after its key. The owner may be "".
+func (w *xmlWriter) object(e client.Entry, owner string) {
+	w.time("LastModified", modifiedAt(e))
+	w.text("ETag", gateway.ETag(e))
+	if sum := checksumOf(e); sum.value != "" {
+		w.text("ChecksumAlgorithm", string(sum.algorithm))
+		w.text("ChecksumType", sum.kind())
+	}
+	w.number("Size", e.Size)
+	if owner != "" {
+		w.account("Owner", owner)
+	}
+	w.text("StorageClass", storageClass)
 }
 
-func (store) ListObjectsV2(ctx context.Context, q *s3.ListObjectsV2Input) (s3response.ListObjectsV2Result, error) {
-	return in(ctx, *q.Bucket, func(c *call) (s3response.ListObjectsV2Result, error) {
-		token := aws.ToString(q.ContinuationToken)
-		p, err := c.list(aws.ToString(q.Prefix), aws.ToString(q.Delimiter), max(token, aws.ToString(q.StartAfter)), aws.ToInt32(q.MaxKeys), aws.ToBool(q.FetchOwner))
-		return s3response.ListObjectsV2Result{
-			Name: q.Bucket, Prefix: p.shown(q.Prefix), Delimiter: p.shown(q.Delimiter), StartAfter: p.shown(q.StartAfter), MaxKeys: q.MaxKeys, EncodingType: p.encoding,
-			Contents: p.objects, CommonPrefixes: p.prefixes, KeyCount: new(p.count()), IsTruncated: new(p.next != ""), ContinuationToken: some(token), NextContinuationToken: some(p.next),
-		}, err
-	})
-}
-
-// ListObjectVersions is what tools empty a bucket by. Each object has one version.
-func (store) ListObjectVersions(ctx context.Context, q *s3.ListObjectVersionsInput) (s3response.ListVersionsResult, error) {
-	return in(ctx, *q.Bucket, func(c *call) (s3response.ListVersionsResult, error) {
-		p, err := c.list(aws.ToString(q.Prefix), aws.ToString(q.Delimiter), aws.ToString(q.KeyMarker), aws.ToInt32(q.MaxKeys), true)
-		out := s3response.ListVersionsResult{
-			Name: q.Bucket, Prefix: p.shown(q.Prefix), Delimiter: p.shown(q.Delimiter), KeyMarker: p.shown(q.KeyMarker), MaxKeys: q.MaxKeys, EncodingType: p.encoding,
-			CommonPrefixes: p.prefixes, IsTruncated: new(p.next != ""), NextKeyMarker: p.shown(&p.next),
+// listObjects serves both versions.
+func (c *call) listObjects() error {
+	l, err := c.parseListing("max-keys")
+	if err != nil {
+		return err
+	}
+	second, after, owner := c.query.Get("list-type") == "2", c.query.Get("marker"), c.owner()
+	token := c.query.Get("continuation-token")
+	if second {
+		c.Operation = "ListObjectsV2"
+		if after, err = url.PathUnescape(token); err != nil {
+			return invalidArgument("The continuation token provided is incorrect", "continuation-token", token)
 		}
-		for _, o := range p.objects {
-			out.Versions = append(out.Versions, s3response.ObjectVersion{
-				Key: o.Key, ETag: o.ETag, LastModified: o.LastModified, Size: o.Size, Owner: o.Owner, ChecksumAlgorithm: o.ChecksumAlgorithm, ChecksumType: o.ChecksumType,
-				IsLatest: new(true), VersionId: new("null"), StorageClass: types.ObjectVersionStorageClassStandard,
-			})
+		if after = max(after, c.query.Get("start-after")); !strings.EqualFold(c.query.Get("fetch-owner"), "true") {
+			owner = ""
 		}
-		return out, err
-	})
+	}
+	p, err := c.list(l, after)
+	if err != nil {
+		return err
+	}
+	w := newDocument("ListBucketResult", p.size())
+	w.text("Name", c.bucket)
+	l.echo(&w)
+	if second {
+		if c.query.Has("continuation-token") {
+			w.text("ContinuationToken", token)
+		}
+		w.optional("NextContinuationToken", escapePath(p.next))
+		w.optional("StartAfter", l.shown(c.query.Get("start-after")))
+		w.number("KeyCount", int64(p.count()))
+	} else {
+		w.text("Marker", l.shown(after))
+		w.optional("NextMarker", l.shown(p.next))
+	}
+	w.number("MaxKeys", int64(l.limit))
+	w.flag("IsTruncated", p.next != "")
+	for _, e := range p.objects {
+		w.begin("Contents")
+		w.text("Key", l.shown(e.Name))
+		w.object(e, owner)
+		w.end("Contents")
+	}
+	l.writePrefixes(&w, p.prefixes)
+	c.set("x-amz-bucket-region", c.face.config.Region)
+	return c.reply(w, "ListBucketResult")
 }

@@ -1,18 +1,14 @@
 package s3
 
 import (
-	"cmp"
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"net/url"
+	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/versity/versitygw/backend"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -29,65 +25,97 @@ const (
 	attrCache       = "cache-control"
 	attrExpires     = "expires"
 	attrRedirect    = "s3-redirect"
-	attrTags        = "s3-tags"        // like the query of a URL
-	attrUser        = "x-amz-meta-"    // and a name
-	attrLongUser    = "s3-meta-"       // and the hash of a name that is too long for that; the value begins with name and colon
-	attrChecksum    = "checksum-"      // and an algorithm
-	attrParts       = "content-parts"  // their sizes; see partSizes
-	attrUpload      = "content-upload" // the ID of the multipart upload that made it
+	attrTags        = "s3-tags"                // like the query of a URL
+	attrUser        = "x-amz-meta-"            // and a name
+	attrLongUser    = "s3-meta-"               // and the hash of a name that is too long for that; the value begins with name and colon
+	attrChecksum    = "checksum-"              // and an algorithm
+	attrParts       = "content-parts"          // their sizes; see partSizes
+	attrPartSums    = "content-part-checksums" // with spaces between
+	attrUpload      = "content-upload"         // the ID of the multipart upload that made it
 
-	attrCreated   = "s3-created"            // of a bucket or an upload
-	attrCORS      = dfs.AttrCORS            // of a bucket, as XML
-	attrAlgorithm = "s3-checksum-algorithm" // of an upload
-	attrKind      = "s3-checksum-type"      // likewise
+	attrCreated    = "s3-created"            // of a bucket or an upload
+	attrCORS       = dfs.AttrCORS            // of a bucket, as XML
+	attrEncryption = "s3-encryption"         // of a bucket
+	attrAlgorithm  = "s3-checksum-algorithm" // of an upload
+	attrKind       = "s3-checksum-type"      // likewise
 )
 
 // defaultType is not stored.
 const defaultType = "binary/octet-stream"
 
-// headers are the attributes that a request gives, in the order in which newMetadata takes them.
-var headers = [...]string{attrType, attrEncoding, attrDisposition, attrLanguage, attrCache, attrExpires, attrRedirect}
+// maxUserMetadata is the bytes of all names and values, as at Amazon.
+const maxUserMetadata = 2 << 10
+
+// headers are those that are kept with an object, by attribute.
+var headers = map[string]string{
+	attrType: "Content-Type", attrEncoding: "Content-Encoding", attrDisposition: "Content-Disposition", attrLanguage: "Content-Language",
+	attrCache: "Cache-Control", attrExpires: "Expires", attrRedirect: "X-Amz-Website-Redirect-Location",
+}
 
 // metadata is attributes on their way to an object.
 type metadata map[string]string
 
-func newMetadata(user map[string]string, tagging *string, values [len(headers)]*string) (metadata, error) {
-	tags, err := backend.ParseObjectTags(aws.ToString(tagging))
-	m := metadata{attrTags: encodeTags(tags)}
-	for i, value := range values {
-		m[headers[i]] = aws.ToString(value)
-	}
-	for name, value := range user {
-		if name = strings.ToLower(name); len(attrUser+name) <= dfs.MaxNameLength {
-			m[attrUser+name] = value
-		} else {
-			m[fmt.Sprintf("%s%x", attrLongUser, sha256.Sum256([]byte(name)))] = name + ":" + value
+// newMetadata returns what the request gives for an object.
+func (c *call) newMetadata() (metadata, error) {
+	m, size := make(metadata), 0
+	for name, header := range headers {
+		if value := strings.Join(c.header[header], ","); value != "" {
+			m[name] = value
 		}
+	}
+	for header, values := range c.header {
+		if !strings.HasPrefix(header, "X-Amz-Meta-") {
+			continue
+		}
+		name, value := strings.ToLower(header), strings.Join(values, ",")
+		short := name[len(attrUser):]
+		if size += len(short) + len(value); len(name) <= dfs.MaxNameLength {
+			m[name] = value
+		} else {
+			m[fmt.Sprintf("%s%x", attrLongUser, sha256.Sum256([]byte(short)))] = short + ":" + value
+		}
+	}
+	if size > maxUserMetadata {
+		return nil, problem(http.StatusBadRequest, "MetadataTooLarge", "Your metadata headers exceed the maximum allowed metadata size").with("Size", size).with("MaxSizeAllowed", maxUserMetadata)
+	}
+	if to := m[attrRedirect]; to != "" && !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") {
+		return nil, problem(http.StatusBadRequest, "InvalidRedirectLocation", "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
 	}
 	if m[attrType] == defaultType {
 		delete(m, attrType)
 	}
-	m[attrEncoding] = strings.Trim(strings.Replace(m[attrEncoding], "aws-chunked", "", 1), ", ") // that was of the request
-	_, bad := m.pack()
-	return m, cmp.Or(err, bad)
+	if strings.Contains(m[attrEncoding], "aws-chunked") { // that is of the request
+		kept := slices.DeleteFunc(strings.Split(m[attrEncoding], ","), func(one string) bool { return strings.TrimSpace(one) == "aws-chunked" })
+		m[attrEncoding] = strings.TrimSpace(strings.Join(kept, ","))
+	}
+	tags, err := parseTagHeader(c.header.Get("X-Amz-Tagging"))
+	if m[attrTags] = tags; err == nil {
+		_, err = m.pack() // before the body comes
+	}
+	return m, err
 }
 
-// userMetadata returns what newMetadata was given as user.
-func userMetadata(e client.Entry) map[string]string {
-	user := make(map[string]string)
+// tellMetadata gives the response what newMetadata has found.
+func (c *call) tellMetadata(e client.Entry) {
 	for name, value := range e.Attributes.All() {
-		if short, ok := strings.CutPrefix(name, attrUser); ok {
-			user[short] = value
-		} else if long, rest, ok := strings.Cut(value, ":"); ok && strings.HasPrefix(name, attrLongUser) {
-			user[long] = rest
+		if long, rest, ok := strings.Cut(value, ":"); ok && strings.HasPrefix(name, attrLongUser) {
+			name, value = attrUser+long, rest
+		}
+		switch {
+		case strings.HasPrefix(name, attrUser):
+			c.setAlways(name, value) // in lower case, since SDKs hand the name on as it is
+			c.expose(name)
+		case name == attrTags:
+			c.set("x-amz-tagging-count", strconv.Itoa(len(decodeTags(value))))
+		case headers[name] != "":
+			c.set(headers[name], value)
 		}
 	}
-	return user
 }
 
 // isGiven tells whether newMetadata can have made an attribute.
 func isGiven(name string) bool {
-	return name == attrTags || strings.HasPrefix(name, attrUser) || strings.HasPrefix(name, attrLongUser) || slices.Contains(headers[:], name)
+	return name == attrTags || strings.HasPrefix(name, attrUser) || strings.HasPrefix(name, attrLongUser) || headers[name] != ""
 }
 
 // metadataOf returns what was given for an object.
@@ -128,47 +156,10 @@ func createdAt(e client.Entry) time.Time {
 // modifiedAt is in whole seconds, like the times that it is compared with.
 func modifiedAt(e client.Entry) time.Time { return e.MTime.Truncate(time.Second) }
 
-func encodeTags(tags map[string]string) string {
-	values := make(url.Values)
-	for name, value := range tags {
-		values.Set(name, value)
-	}
-	return values.Encode()
-}
-
-func decodeTags(text string) map[string]string {
-	values, _ := url.ParseQuery(text) // what another face has spoilt is left out
-	tags := make(map[string]string)
-	for name := range values {
-		tags[name] = values.Get(name)
-	}
-	return tags
-}
-
-func (store) GetObjectTagging(ctx context.Context, bucket, key, version string) (map[string]string, error) {
-	return in(ctx, bucket, func(c *call) (map[string]string, error) {
-		e, err := c.stat(key, version)
-		return decodeTags(attribute(e, attrTags)), err
-	})
-}
-
-func (store) PutObjectTagging(ctx context.Context, bucket, key, version string, tags map[string]string) error {
-	return change(ctx, bucket, func(c *call) error {
-		return retry(func() error {
-			e, err := c.stat(key, version)
-			if err != nil {
-				return err
-			}
-			return c.annotate(e, attrTags, encodeTags(tags))
-		})
-	})
-}
-
-func (s store) DeleteObjectTagging(ctx context.Context, bucket, key, version string) error {
-	return s.PutObjectTagging(ctx, bucket, key, version, nil)
-}
-
-const maxParts = 10000
+const (
+	maxParts     = 10000
+	maxPartsText = 16 << 10 // bytes of attrParts, and of attrPartSums
+)
 
 // formatSizes writes runs, like "12x8388608 1x77". Parts too uneven for 16 KiB are not kept, and
 // the object then reads as one part.
@@ -179,7 +170,7 @@ func formatSizes(sizes []int64) string {
 			runs, first = append(runs, fmt.Sprintf("%dx%d", i-first, sizes[first])), i
 		}
 	}
-	if text := strings.Join(runs, " "); len(text) <= 16<<10 {
+	if text := strings.Join(runs, " "); len(text) <= maxPartsText {
 		return text
 	}
 	return ""
@@ -199,4 +190,16 @@ func partSizes(text string, total int64) (sizes []int64) {
 		return nil
 	}
 	return sizes
+}
+
+// partChecksums returns those of the count parts of an object, or nil if they were not kept.
+func partChecksums(e client.Entry, count int) (sums []checksum) {
+	algorithm := checksumOf(e).algorithm
+	for value := range strings.FieldsSeq(attribute(e, attrPartSums)) {
+		sums = append(sums, checksum{algorithm, value})
+	}
+	if len(sums) != count || algorithm == "" {
+		return nil
+	}
+	return sums
 }

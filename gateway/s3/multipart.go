@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,14 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
-
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -28,176 +22,264 @@ const maxPartChunk = 16 << 20
 // the object to come, and its files are the parts.
 type upload struct{ client.Entry }
 
-func (u upload) algorithm() types.ChecksumAlgorithm {
-	return types.ChecksumAlgorithm(attribute(u.Entry, attrAlgorithm))
+func (u upload) algorithm() digest.Algorithm {
+	algorithm, _ := digest.Parse(attribute(u.Entry, attrAlgorithm)) // "" if it names none
+	return algorithm
 }
-func (u upload) kind() types.ChecksumType { return types.ChecksumType(attribute(u.Entry, attrKind)) }
+
+func (u upload) kind() string { return attribute(u.Entry, attrKind) }
 
 // part says where one goes. It cannot bring back an upload that has ended.
-func (u upload) part(number int32) commit {
+func (u upload) part(number int) commit {
 	return commit{fmt.Sprintf("%s/%05d", u.Path, number), client.UploadOptions{Overwrite: true, Anchor: 1}}
 }
 
 func (u upload) verdict(err error) error {
 	if errors.Is(err, client.ErrNotFound) {
-		return s3err.GetNoSuchUploadErr(u.Name)
+		return errNoSuchUpload.with("UploadId", u.Name)
 	}
 	return err
 }
 
 func (c *call) uploads() string { return c.dir + "/" + dfs.MultipartDir }
 
-func (c *call) upload(key, id string) (upload, error) {
+// upload finds the one that the URL names.
+func (c *call) upload() (upload, error) {
+	id := c.query.Get("uploadId")
 	if dfs.IsRandomHex(id) {
 		e, err := c.user.Lstat(c.Context, c.uploads()+"/"+id)
-		if err != nil && !missing(err) || attribute(e, dfs.AttrUploadKey) == key {
+		if err != nil && !missing(err) || attribute(e, dfs.AttrUploadKey) == c.key {
 			return upload{e}, err
 		}
 	}
-	return upload{}, s3err.GetNoSuchUploadErr(id)
+	return upload{}, errNoSuchUpload.with("UploadId", id)
 }
 
-func (store) CreateMultipartUpload(ctx context.Context, q s3response.CreateMultipartUploadInput) (s3response.InitiateMultipartUploadResult, error) {
-	return in(ctx, *q.Bucket, func(c *call) (out s3response.InitiateMultipartUploadResult, _ error) {
-		if isMarker(*q.Key) {
-			return out, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
-		}
-		m, err := newMetadata(q.Metadata, q.Tagging, [...]*string{q.ContentType, q.ContentEncoding, q.ContentDisposition, q.ContentLanguage, q.CacheControl, q.Expires, q.WebsiteRedirectLocation})
-		if err := cmp.Or(err, checkUnlocked(q.ObjectLockMode, q.ObjectLockLegalHoldStatus)); err != nil {
-			return out, err
-		}
-		if err := c.demandWrite(c.uploads()); err != nil {
-			return out, err
-		}
-		now := time.Now()
-		m[dfs.AttrUploadKey], m[attrCreated], m[attrAlgorithm], m[attrKind] = *q.Key, dfs.FormatTime(now), string(q.ChecksumAlgorithm), string(q.ChecksumType)
-		attributes, err := m.pack()
-		if err != nil {
-			return out, err
-		}
-		id := fmt.Sprintf("%016x%.16s", now.UnixNano(), dfs.RandomHex()) // S3 lists them by age
-		err = c.user.MkdirWith(c.Context, c.uploads()+"/"+id, client.MkdirOptions{Parents: true, Anchor: 2, Attributes: attributes})
-		return s3response.InitiateMultipartUploadResult{Bucket: c.bucket, Key: *q.Key, UploadId: id}, c.denied(err)
-	})
-}
-
-func (store) UploadPart(ctx context.Context, q *s3.UploadPartInput) (*s3.UploadPartOutput, error) {
-	return in(ctx, *q.Bucket, func(c *call) (out *s3.UploadPartOutput, _ error) {
-		u, err := c.upload(*q.Key, *q.UploadId)
-		if err != nil {
-			return out, err
-		}
-		promised := c.promised(q, q.ChecksumAlgorithm)
-		if wanted := u.algorithm(); wanted != "" && wanted != promised.algorithm && (promised.algorithm != "" || u.kind() == types.ChecksumTypeComposite) {
-			return nil, s3err.GetChecksumTypeMismatchErr(wanted, cmp.Or(promised.algorithm, "null"))
-		}
-		promised.algorithm = cmp.Or(promised.algorithm, u.algorithm())
-		body, err := newContent(q.Body, *q.ContentLength, promised)
-		if err != nil {
-			return out, err
-		}
-		// All parts together must not have more chunks than a file may.
-		if err := c.receive(u.part(*q.PartNumber), body, metadata{}, min(body.left/(dfs.MaxChunksPerFile/maxParts)+1, maxPartChunk)); err != nil {
-			return nil, u.verdict(err)
-		}
-		if out = (&s3.UploadPartOutput{ETag: new(body.etag())}); promised.algorithm != "" {
-			body.checksum.tell(out)
-		}
-		return out, nil
-	})
-}
-
-func (store) AbortMultipartUpload(ctx context.Context, q *s3.AbortMultipartUploadInput) error {
-	return change(ctx, *q.Bucket, func(c *call) error {
-		u, err := c.upload(*q.Key, *q.UploadId)
-		if err != nil {
-			return err
-		}
-		if at := q.IfMatchInitiatedTime; at != nil && at.Unix() != createdAt(u.Entry).Unix() {
-			return s3err.GetPreconditionFailedErr(s3err.ConditionIfMatchInitiatedTime)
-		}
-		return u.verdict(c.user.Delete(c.Context, u.Path, client.DeleteOptions{Permanent: true, Recursive: true, Prune: true}))
-	})
-}
-
-func (store) ListParts(ctx context.Context, q *s3.ListPartsInput) (s3response.ListPartsResult, error) {
-	return in(ctx, *q.Bucket, func(c *call) (out s3response.ListPartsResult, _ error) {
-		u, err := c.upload(*q.Key, *q.UploadId)
-		if err != nil {
-			return out, err
-		}
-		after, err := strconv.Atoi(cmp.Or(aws.ToString(q.PartNumberMarker), "0"))
-		if err != nil {
-			return out, s3err.GetInvalidArgMaxLimiter("part-number-marker", *q.PartNumberMarker)
-		}
-		out = s3response.ListPartsResult{
-			Bucket: c.bucket, Key: *q.Key, UploadID: u.Name, StorageClass: types.StorageClassStandard, PartNumberMarker: after, MaxParts: int(aws.ToInt32(q.MaxParts)),
-			ChecksumAlgorithm: u.algorithm(), ChecksumType: u.kind(),
-		}
-		for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: fmt.Sprintf("%05d", min(after, maxParts))}) {
-			if out.IsTruncated = len(out.Parts) == out.MaxParts; err != nil || out.IsTruncated {
-				return out, u.verdict(err)
-			}
-			if number, err := strconv.Atoi(e.Name); err == nil {
-				part := s3response.Part{PartNumber: number, LastModified: e.MTime, ETag: gateway.ETag(e), Size: e.Size}
-				if u.algorithm() != "" {
-					checksumOf(e).tell(&part)
-				}
-				out.Parts, out.NextPartNumberMarker = append(out.Parts, part), number
-			}
-		}
-		return out, nil
-	})
-}
-
-func (store) ListMultipartUploads(ctx context.Context, q *s3.ListMultipartUploadsInput) (s3response.ListMultipartUploadsResult, error) {
-	return in(ctx, *q.Bucket, func(c *call) (s3response.ListMultipartUploadsResult, error) {
-		out := s3response.ListMultipartUploadsResult{
-			Bucket: c.bucket, Prefix: aws.ToString(q.Prefix), Delimiter: aws.ToString(q.Delimiter), MaxUploads: int(aws.ToInt32(q.MaxUploads)),
-			KeyMarker: aws.ToString(q.KeyMarker), UploadIDMarker: aws.ToString(q.UploadIdMarker),
-		}
-		if out.KeyMarker != "" && out.UploadIDMarker != "" && !dfs.IsRandomHex(out.UploadIDMarker) {
-			return out, s3err.GetInvalidArgumentErr(s3err.InvalidArgUploadIdMarker, out.UploadIDMarker)
-		}
-		first, err := c.firstUploads(&out)
-		out.IsTruncated = len(first) > out.MaxUploads && out.MaxUploads > 0
-		for _, u := range first[:min(len(first), out.MaxUploads)] {
-			if u.UploadID == "" {
-				out.CommonPrefixes = append(out.CommonPrefixes, s3response.CommonPrefix{Prefix: u.Key})
-			} else {
-				out.Uploads = append(out.Uploads, u)
-			}
-			if out.IsTruncated {
-				out.NextKeyMarker, out.NextUploadIDMarker = u.Key, u.UploadID
-			}
-		}
-		return out, err
-	})
-}
-
-// firstUploads looks at all uploads, and keeps one more than the page takes, by key. A common
-// prefix is an upload without an ID.
-func (c *call) firstUploads(page *s3response.ListMultipartUploadsResult) (first []s3response.Upload, _ error) {
-	order := func(a, b s3response.Upload) int {
-		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.UploadID, b.UploadID))
+func (c *call) partNumber() (int, error) {
+	text := c.query.Get("partNumber")
+	number, err := strconv.Atoi(text)
+	if err != nil || number < 1 || number > maxParts {
+		return 0, invalidArgument("Part number must be an integer between 1 and 10000, inclusive.", "partNumber", text)
 	}
-	marker := s3response.Upload{Key: page.KeyMarker, UploadID: cmp.Or(page.UploadIDMarker, beyond)}
+	return number, nil
+}
+
+// uploadChecksum reads how the object of a new upload is to get its checksum.
+func (c *call) uploadChecksum() (digest.Algorithm, string, error) {
+	algorithm, bad := c.algorithmIn("X-Amz-Checksum-Algorithm")
+	kind, worse := c.checksumKind()
+	switch err := cmp.Or(bad, worse); {
+	case err != nil, algorithm == "" && kind == "":
+		return "", "", err
+	case algorithm == "":
+		return "", "", invalidRequest("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
+	case kind == fullObject && !algorithm.IsCRC(), kind == composite && algorithm == digest.CRC64NVME:
+		return "", "", invalidRequest("The " + kind + " checksum type cannot be used with the " + algorithm.Lower() + " checksum algorithm.")
+	case algorithm == digest.CRC64NVME:
+		return algorithm, fullObject, nil
+	}
+	return algorithm, cmp.Or(kind, composite), nil
+}
+
+func (c *call) createUpload() error {
+	if isMarker(c.key) {
+		return errDirectoryWithData
+	}
+	m, bad := c.newMetadata()
+	algorithm, kind, worse := c.uploadChecksum()
+	if err := cmp.Or(checkKey(c.key), bad, c.checkUnlocked(), worse); err != nil {
+		return err
+	}
+	if err := c.demandWrite(c.uploads()); err != nil {
+		return err
+	}
+	now := time.Now()
+	m[dfs.AttrUploadKey], m[attrCreated], m[attrAlgorithm], m[attrKind] = c.key, dfs.FormatTime(now), string(algorithm), kind
+	attributes, err := m.pack()
+	if err != nil {
+		return err
+	}
+	id := fmt.Sprintf("%016x%.16s", now.UnixNano(), dfs.RandomHex()) // S3 lists them by age
+	if err := c.user.MkdirWith(c.Context, c.uploads()+"/"+id, client.MkdirOptions{Parents: true, Anchor: 2, Attributes: attributes}); err != nil {
+		return c.denied(err)
+	}
+	c.set("x-amz-checksum-algorithm", string(algorithm))
+	c.set("x-amz-checksum-type", kind)
+	c.tellEncryption()
+	w := newDocument("InitiateMultipartUploadResult", 256)
+	w.text("Bucket", c.bucket)
+	w.text("Key", c.key)
+	w.text("UploadId", id)
+	return c.reply(w, "InitiateMultipartUploadResult")
+}
+
+func (c *call) uploadPart() error {
+	number, bad := c.partNumber()
+	promised, worse := c.promised()
+	if err := cmp.Or(bad, worse); err != nil {
+		return err
+	}
+	u, err := c.upload()
+	if err != nil {
+		return err
+	}
+	if wanted := u.algorithm(); wanted != "" && wanted != promised.algorithm && (promised.algorithm != "" || u.kind() == composite) {
+		return invalidRequest(fmt.Sprintf("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", wanted, cmp.Or(promised.algorithm, "null")))
+	}
+	body, err := c.content(promised, u.algorithm())
+	if err != nil {
+		return err
+	}
+	// All parts together must not have more chunks than a file may.
+	if err := c.receive(u.part(number), body, metadata{}, min(body.size/(dfs.MaxChunksPerFile/maxParts)+1, maxPartChunk)); err != nil {
+		return u.verdict(err)
+	}
+	c.set("ETag", body.etag())
+	if promised.algorithm != "" || u.algorithm() != "" {
+		c.set(body.checksum.header(), body.checksum.value)
+	}
+	c.tellEncryption()
+	return nil
+}
+
+func (c *call) abortUpload() error {
+	u, err := c.upload()
+	if err != nil {
+		return err
+	}
+	if at, ok := c.pastDate("X-Amz-If-Match-Initiated-Time"); ok && at.Unix() != createdAt(u.Entry).Unix() {
+		return preconditionFailed("If-Match-Initiated-Time")
+	}
+	if err := c.user.Delete(c.Context, u.Path, client.DeleteOptions{Permanent: true, Recursive: true, Prune: true}); err != nil {
+		return u.verdict(err)
+	}
+	return c.noContent()
+}
+
+// upload writes what both listings say of one.
+func (w *xmlWriter) upload(u upload, owner string) {
+	w.text("UploadId", u.Name)
+	w.account("Initiator", owner)
+	w.account("Owner", owner)
+	w.text("StorageClass", storageClass)
+	w.optional("ChecksumAlgorithm", string(u.algorithm()))
+	w.optional("ChecksumType", u.kind())
+}
+
+func (c *call) listParts() error {
+	after, bad := number("part-number-marker", c.query.Get("part-number-marker"), 0)
+	limit, worse := c.pageSize("max-parts")
+	if err := cmp.Or(bad, worse); err != nil {
+		return err
+	}
+	u, err := c.upload()
+	if err != nil {
+		return err
+	}
+	w := newDocument("ListPartsResult", 1<<10)
+	w.text("Bucket", c.bucket)
+	w.text("Key", c.key)
+	w.upload(u, c.owner())
+	w.number("PartNumberMarker", int64(after))
+	w.number("MaxParts", int64(limit))
+	last, truncated := 0, false
+	for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: fmt.Sprintf("%05d", min(after, maxParts))}) {
+		if err := cmp.Or(err, c.Account.Take(c.Context, listedBytes)); err != nil {
+			return u.verdict(err)
+		}
+		number, err := strconv.Atoi(e.Name)
+		if err != nil {
+			continue // another face has put it there
+		}
+		if truncated = limit == 0; truncated {
+			break
+		}
+		w.begin("Part")
+		w.number("PartNumber", int64(number))
+		w.time("LastModified", e.MTime)
+		w.text("ETag", gateway.ETag(e))
+		w.number("Size", e.Size)
+		if u.algorithm() != "" {
+			w.checksum(checksumOf(e))
+		}
+		w.end("Part")
+		last, limit = number, limit-1
+	}
+	w.number("NextPartNumberMarker", int64(last))
+	w.flag("IsTruncated", truncated)
+	return c.reply(w, "ListPartsResult")
+}
+
+// listedUpload is an upload under its key, or a common prefix, which has no ID.
+type listedUpload struct {
+	key, id string
+	upload  upload
+}
+
+func (c *call) listUploads() error {
+	l, err := c.parseListing("max-uploads")
+	if err != nil {
+		return err
+	}
+	marker := listedUpload{key: c.query.Get("key-marker"), id: c.query.Get("upload-id-marker")}
+	if marker.key != "" && marker.id != "" && !dfs.IsRandomHex(marker.id) {
+		return invalidArgument("Invalid uploadId marker", "upload-id-marker", marker.id)
+	}
+	if _, err := c.statBucket(c.bucket); err != nil {
+		return err
+	}
+	first, err := c.firstUploads(l, marker)
+	if err != nil {
+		return err
+	}
+	truncated := len(first) > l.limit && l.limit > 0
+	first = first[:min(len(first), l.limit)]
+	w := newDocument("ListMultipartUploadsResult", 512*len(first))
+	w.text("Bucket", c.bucket)
+	l.echo(&w)
+	w.text("KeyMarker", l.shown(marker.key))
+	w.text("UploadIdMarker", marker.id)
+	var next listedUpload
+	if truncated {
+		next = first[len(first)-1]
+	}
+	w.text("NextKeyMarker", l.shown(next.key))
+	w.text("NextUploadIdMarker", next.id)
+	w.number("MaxUploads", int64(l.limit))
+	w.flag("IsTruncated", truncated)
+	var prefixes []string
+	for _, u := range first {
+		if u.id == "" {
+			prefixes = append(prefixes, u.key)
+			continue
+		}
+		w.begin("Upload")
+		w.text("Key", l.shown(u.key))
+		w.upload(u.upload, c.owner())
+		w.time("Initiated", createdAt(u.upload.Entry))
+		w.end("Upload")
+	}
+	l.writePrefixes(&w, prefixes)
+	return c.reply(w, "ListMultipartUploadsResult")
+}
+
+// firstUploads looks at all uploads, and keeps one more than the page takes, by key.
+func (c *call) firstUploads(l listing, marker listedUpload) (first []listedUpload, _ error) {
+	order := func(a, b listedUpload) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id)) }
+	marker.id = cmp.Or(marker.id, beyond)
 	for e, err := range c.user.List(c.Context, c.uploads()) {
 		if err != nil && !missing(err) {
 			return nil, err
 		}
-		u := s3response.Upload{
-			Key: strings.Clone(attribute(e, dfs.AttrUploadKey)), UploadID: e.Name, Initiated: createdAt(e), StorageClass: types.StorageClassStandard,
-			ChecksumAlgorithm: upload{e}.algorithm(), ChecksumType: upload{e}.kind(),
-		}
-		if u.Key == "" || !strings.HasPrefix(u.Key, page.Prefix) {
+		u := listedUpload{attribute(e, dfs.AttrUploadKey), e.Name, upload{e}}
+		if u.key == "" || !strings.HasPrefix(u.key, l.prefix) {
 			continue
 		}
-		if common := commonPrefix(u.Key, page.Prefix, page.Delimiter); common != "" {
-			u = s3response.Upload{Key: common}
+		if common := commonPrefix(u.key, l.prefix, l.delimiter); common != "" {
+			u = listedUpload{key: common}
 		}
 		if at, there := slices.BinarySearchFunc(first, u, order); !there && order(u, marker) > 0 {
-			first = slices.Insert(first, at, u)[:min(len(first), page.MaxUploads)+1]
+			first = slices.Insert(first, at, u)[:min(len(first), l.limit)+1]
 		}
 	}
 	return first, nil

@@ -2,19 +2,14 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"mime"
+	"net/http"
 	"path"
-	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
@@ -60,117 +55,202 @@ func (c *call) open(key, version string) (out object, err error) {
 	return object{file.Entry(), file}, nil
 }
 
-// checkRead judges the conditions of a read. The library would take a file for modified since
-// the very second that it has.
-func checkRead(e client.Entry, match, noneMatch *string, modified, unmodified *time.Time) error {
-	if unmodified != nil {
-		unmodified = new(unmodified.Add(time.Nanosecond))
-	}
-	return backend.EvaluatePreconditions(gateway.ETag(e), modifiedAt(e), backend.PreConditions{IfMatch: match, IfNoneMatch: noneMatch, IfModSince: modified, IfUnmodeSince: unmodified})
-}
-
-// span is what a read asks for.
-type span struct {
-	offset, length int64
-	partial        bool
-	parts          int32 // of the object, when one was asked for
-}
-
-func spanOf(e client.Entry, ranges *string, part *int32) (out span, err error) {
-	if part == nil {
-		out.offset, out.length, out.partial, err = backend.ParseObjectRange(e.Size, aws.ToString(ranges))
-		return out, err
-	}
-	sizes := partSizes(attribute(e, attrParts), e.Size)
-	if out.parts = int32(len(sizes)); sizes == nil {
-		sizes = []int64{e.Size}
-	}
-	if int(*part) > len(sizes) {
-		return out, s3err.GetInvalidPartNumberRangeErr(int32(len(sizes)), *part)
-	}
-	for _, size := range sizes[:*part] {
-		out.offset, out.length, out.partial = out.offset+out.length, size, size > 0
-	}
-	return out, nil
-}
-
 func typeOf(e client.Entry) string {
 	switch {
 	case e.IsDir():
-		return backend.DirContentType
+		return cmp.Or(attribute(e, attrType), "application/x-directory")
 	case attribute(e, attrETag) == "": // from another face
 		return cmp.Or(attribute(e, attrType), mime.TypeByExtension(path.Ext(e.Path)), defaultType)
 	}
 	return cmp.Or(attribute(e, attrType), defaultType)
 }
 
-// head returns the headers of a read.
-func head(e client.Entry, s span, mode types.ChecksumMode) (*s3.HeadObjectOutput, checksum) {
-	header := func(name string) *string { return some(attribute(e, name)) }
-	out := &s3.HeadObjectOutput{
-		AcceptRanges: new("bytes"), ContentLength: &s.length, ETag: new(gateway.ETag(e)), LastModified: new(modifiedAt(e)), PartsCount: some(s.parts),
-		ContentType: new(typeOf(e)), ContentEncoding: header(attrEncoding), ContentDisposition: header(attrDisposition), ContentLanguage: header(attrLanguage),
-		CacheControl: header(attrCache), ExpiresString: header(attrExpires), WebsiteRedirectLocation: header(attrRedirect),
-		Metadata: userMetadata(e), TagCount: some(int32(len(decodeTags(attribute(e, attrTags))))), StorageClass: types.StorageClassStandard,
+func (c *call) getObject() error {
+	want, err := c.parseRead()
+	if err != nil {
+		return err
 	}
+	o, err := c.open(c.key, c.query.Get("versionId"))
+	if err != nil {
+		return err
+	}
+	s, err := c.describe(o.Entry, want)
+	if err != nil {
+		return err
+	}
+	if s.length == 0 {
+		return nil
+	}
+	return c.Send(s.status(), o.file, s.offset, s.length)
+}
+
+func (c *call) headObject() error {
+	want, err := c.parseRead()
+	if err != nil {
+		return err
+	}
+	e, err := c.stat(c.key, c.query.Get("versionId"))
+	if err != nil {
+		return err
+	}
+	s, err := c.describe(e, want)
+	if err == nil {
+		c.WriteHeader(s.status())
+	}
+	return err
+}
+
+// read is what GetObject or HeadObject asks for.
+type read struct {
+	ranges    string
+	part      int // 0 for none
+	checksum  bool
+	overrides []field // of headers
+}
+
+func (c *call) parseRead() (want read, err error) {
+	mode := c.header.Get("X-Amz-Checksum-Mode")
+	if want.checksum = strings.EqualFold(mode, "ENABLED"); mode != "" && !want.checksum {
+		return want, invalidHeader("x-amz-checksum-mode")
+	}
+	for parameter, values := range c.query {
+		if name, ok := strings.CutPrefix(parameter, "response-"); ok && headers[name] != "" && name != attrRedirect {
+			want.overrides = append(want.overrides, field{headers[name], values[0]})
+		}
+	}
+	if len(want.overrides) > 0 && c.anonymous() {
+		return want, invalidRequest("Request specific response headers cannot be used for anonymous GET requests.")
+	}
+	if want.ranges = c.header.Get("Range"); !c.query.Has("partNumber") {
+		return want, nil
+	}
+	if want.part, err = c.partNumber(); err == nil && want.ranges != "" {
+		err = invalidRequest("Cannot specify both Range header and partNumber query parameter")
+	}
+	return want, err
+}
+
+// describe judges the conditions of a read, sets the headers of its response, and returns the bytes to send.
+func (c *call) describe(e client.Entry, want read) (s span, err error) {
+	if err := c.checkRead(e, ""); err != nil {
+		return s, err
+	}
+	etag, modified := gateway.ETag(e), modifiedAt(e).UTC().Format(http.TimeFormat)
+	if known := c.header.Get("If-Range"); known != "" && known != etag && known != modified {
+		want.ranges = ""
+	}
+	if want.part == 0 {
+		s, err = parseRange(want.ranges, e.Size)
+	} else {
+		s, err = spanOfPart(e, want.part)
+	}
+	if err != nil {
+		return s, err
+	}
+	c.tellMetadata(e)
+	c.tellEncryption()
+	c.set("Accept-Ranges", "bytes")
+	c.set("Content-Length", strconv.FormatInt(s.length, 10))
+	c.set("Content-Type", typeOf(e))
+	c.set("ETag", etag)
+	c.set("Last-Modified", modified)
+	c.set("x-amz-storage-class", storageClass)
 	if s.partial {
-		out.ContentRange = new(fmt.Sprintf("bytes %d-%d/%d", s.offset, s.offset+s.length-1, e.Size))
+		c.set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", s.offset, s.offset+s.length-1, e.Size))
 	}
-	var sum checksum
-	if mode == types.ChecksumModeEnabled && s.length == e.Size {
-		sum = checksumOf(e)
+	if s.parts > 0 {
+		c.set("x-amz-mp-parts-count", strconv.Itoa(s.parts))
 	}
-	out.ChecksumType = sum.kind()
-	return out, sum
+	if want.checksum {
+		c.tellChecksumOf(e, want.part, s)
+	}
+	for _, h := range want.overrides {
+		c.set(h.name, h.value)
+	}
+	return s, nil
 }
 
-func (store) HeadObject(ctx context.Context, q *s3.HeadObjectInput) (*s3.HeadObjectOutput, error) {
-	return in(ctx, *q.Bucket, func(c *call) (out *s3.HeadObjectOutput, _ error) {
-		e, err := c.stat(*q.Key, aws.ToString(q.VersionId))
-		if err != nil {
-			return out, err
-		}
-		s, err := spanOf(e, q.Range, q.PartNumber)
-		out, sum := head(e, s, q.ChecksumMode)
-		sum.tell(out)
-		return out, cmp.Or(checkRead(e, q.IfMatch, q.IfNoneMatch, q.IfModifiedSince, q.IfUnmodifiedSince), err)
-	})
+// tellChecksumOf gives the checksum of what is sent, if there is one.
+func (c *call) tellChecksumOf(e client.Entry, part int, s span) {
+	if sums := partChecksums(e, s.parts); sums != nil {
+		c.set(sums[part-1].header(), sums[part-1].value)
+		c.set("x-amz-checksum-type", checksumOf(e).kind())
+	} else if s.length == e.Size {
+		c.tellChecksum(checksumOf(e))
+	}
 }
 
-func (store) GetObject(ctx context.Context, q *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	return in(ctx, *q.Bucket, func(c *call) (out *s3.GetObjectOutput, _ error) {
-		o, err := c.open(*q.Key, aws.ToString(q.VersionId))
-		if err != nil {
-			return out, err
+// storageClass is that of every object.
+const storageClass = "STANDARD"
+
+func (c *call) getObjectAttributes() error {
+	list := strings.Join(c.header["X-Amz-Object-Attributes"], ",")
+	wanted := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+	if len(wanted) == 0 {
+		_, lacking := c.statBucket(c.bucket)
+		return cmp.Or[error](lacking, invalidRequest("The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty"))
+	}
+	for _, name := range wanted {
+		if !slices.Contains([]string{"ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"}, name) {
+			return invalidArgument("Invalid attribute name specified.", "x-amz-object-attributes", name)
 		}
-		s, err := spanOf(o.Entry, q.Range, q.PartNumber)
-		if err := cmp.Or(checkRead(o.Entry, q.IfMatch, q.IfNoneMatch, q.IfModifiedSince, q.IfUnmodifiedSince), err); err != nil {
-			return out, err
-		}
-		if s.length > 0 {
-			c.send = func(status int) error { return c.Send(status, o.file, s.offset, s.length) }
-		}
-		h, sum := head(o.Entry, s, q.ChecksumMode)
-		out = &s3.GetObjectOutput{
-			AcceptRanges: h.AcceptRanges, ContentLength: h.ContentLength, ContentRange: h.ContentRange, ETag: h.ETag, LastModified: h.LastModified, PartsCount: h.PartsCount,
-			ContentType: h.ContentType, ContentEncoding: h.ContentEncoding, ContentDisposition: h.ContentDisposition, ContentLanguage: h.ContentLanguage,
-			CacheControl: h.CacheControl, ExpiresString: h.ExpiresString, WebsiteRedirectLocation: h.WebsiteRedirectLocation,
-			Metadata: h.Metadata, TagCount: h.TagCount, StorageClass: h.StorageClass, ChecksumType: h.ChecksumType,
-		}
-		sum.tell(out)
-		return out, nil
-	})
+	}
+	limit, bad := number("x-amz-max-parts", c.header.Get("X-Amz-Max-Parts"), maxPage)
+	after, worse := number("x-amz-part-number-marker", c.header.Get("X-Amz-Part-Number-Marker"), 0)
+	if err := cmp.Or(bad, worse); err != nil {
+		return err
+	}
+	e, err := c.stat(c.key, c.query.Get("versionId"))
+	if err != nil {
+		return err
+	}
+	if err := c.checkRead(e, ""); err != nil {
+		return err
+	}
+	w := newDocument("GetObjectAttributesResponse", 256)
+	if slices.Contains(wanted, "ETag") {
+		w.text("ETag", unquote(gateway.ETag(e)))
+	}
+	if sum := checksumOf(e); slices.Contains(wanted, "Checksum") && sum.value != "" {
+		w.begin("Checksum")
+		value, _, _ := strings.Cut(sum.value, "-") // here S3 leaves the number of parts out
+		w.checksum(checksum{sum.algorithm, value})
+		w.text("ChecksumType", sum.kind())
+		w.end("Checksum")
+	}
+	if slices.Contains(wanted, "ObjectParts") {
+		w.objectParts(e, after, min(limit, maxPage))
+	}
+	if slices.Contains(wanted, "StorageClass") {
+		w.text("StorageClass", storageClass)
+	}
+	if slices.Contains(wanted, "ObjectSize") {
+		w.number("ObjectSize", e.Size)
+	}
+	c.set("Last-Modified", modifiedAt(e).UTC().Format(http.TimeFormat))
+	return c.reply(w, "GetObjectAttributesResponse")
 }
 
-func (store) GetObjectAttributes(ctx context.Context, q *s3.GetObjectAttributesInput) (s3response.GetObjectAttributesResponse, error) {
-	return in(ctx, *q.Bucket, func(c *call) (s3response.GetObjectAttributesResponse, error) {
-		e, err := c.stat(*q.Key, aws.ToString(q.VersionId))
-		sum := checksumOf(e)
-		out := s3response.GetObjectAttributesResponse{
-			ETag: backend.TrimEtag(new(gateway.ETag(e))), ObjectSize: &e.Size, StorageClass: types.StorageClassStandard, LastModified: new(modifiedAt(e)),
-			Checksum: &types.Checksum{ChecksumType: sum.kind()},
+func (w *xmlWriter) objectParts(e client.Entry, after, limit int) {
+	sizes := partSizes(attribute(e, attrParts), e.Size)
+	if sizes == nil {
+		return
+	}
+	sums, end := partChecksums(e, len(sizes)), min(after+limit, len(sizes))
+	w.begin("ObjectParts")
+	w.number("PartsCount", int64(len(sizes)))
+	w.number("PartNumberMarker", int64(after))
+	w.number("NextPartNumberMarker", int64(end))
+	w.number("MaxParts", int64(limit))
+	w.flag("IsTruncated", end < len(sizes))
+	for i := after; i < end; i++ {
+		w.begin("Part")
+		w.number("PartNumber", int64(i+1))
+		w.number("Size", sizes[i])
+		if sums != nil {
+			w.checksum(sums[i])
 		}
-		sum.tell(out.Checksum)
-		return out, err
-	})
+		w.end("Part")
+	}
+	w.end("ObjectParts")
 }

@@ -2,48 +2,16 @@ package s3
 
 import (
 	"bytes"
-	"encoding/base64"
-	"encoding/hex"
 	"fmt"
-	"mime/multipart"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
-
-// postForm uploads as a browser does, with a policy that the caller has signed.
-func (c *caller) postForm(bucket, key string, content []byte) gateways.Answer {
-	now := time.Now().UTC()
-	stamp, scope := now.Format("20060102T150405Z"), now.Format("20060102")+"/us-east-1/s3/aws4_request"
-	fields := [][2]string{{"key", key}, {"x-amz-algorithm", scheme}, {"x-amz-credential", c.Name + "/" + scope}, {"x-amz-date", stamp}}
-	conditions := fmt.Sprintf(`{"bucket":%q}`, bucket)
-	for _, field := range fields {
-		conditions += fmt.Sprintf(`,{%q:%q}`, field[0], field[1])
-	}
-	policy := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"expiration":%q,"conditions":[%s]}`, now.Add(time.Hour).Format(time.RFC3339), conditions))
-	signing := []byte("AWS4" + c.Key)
-	for part := range strings.SplitSeq(scope, "/") {
-		signing = sign(signing, part)
-	}
-	var body bytes.Buffer
-	form := multipart.NewWriter(&body)
-	for _, field := range append(fields, [2]string{"policy", policy}, [2]string{"x-amz-signature", hex.EncodeToString(sign(signing, policy))}) {
-		check(c.t, form.WriteField(field[0], field[1]))
-	}
-	file, err := form.CreateFormFile("file", "file")
-	check(c.t, err)
-	_, err = file.Write(content)
-	check(c.t, err)
-	check(c.t, form.Close())
-	return newCaller(c.t, c.URL, "", "").Do(c.t.Context(), "POST", "/"+bucket, body.Bytes(), "Content-Type", form.FormDataContentType())
-}
 
 // works makes each kind of request that is signed in its own way.
 func (c *caller) works() {

@@ -96,6 +96,7 @@ func (g *gatewayCommand) s3Flags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.faces.s3Config.Root, prefix+"root", "/s3", "`DIRECTORY` of the cluster that holds the buckets")
 	f.StringVar(&g.faces.s3Config.Region, prefix+"region", "us-east-1", "`REGION` that requests are signed for")
 	f.StringVar(&g.faces.s3Config.Domain, prefix+"domain", "", "also serve requests to BUCKET.`DOMAIN`")
+	f.BoolVar(&g.faces.s3Config.DisksEncrypted, "disks-encrypted", false, "state that all disks of the cluster are encrypted: S3 then accepts and reports server-side encryption with AES256")
 }
 
 func (g *gatewayCommand) webdavFlags(f *pflag.FlagSet, prefix string) {

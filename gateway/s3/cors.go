@@ -1,0 +1,227 @@
+package s3
+
+import (
+	"encoding/xml"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Bounds of a bucket's CORS rules.
+const (
+	maxCORS      = 60 << 10 // bytes; they must fit into its attributes
+	maxCORSRules = 100
+)
+
+type corsConfiguration struct {
+	XMLName xml.Name   `xml:"CORSConfiguration"`
+	Rules   []corsRule `xml:"CORSRule"`
+	Other   unknown    `xml:",any"`
+}
+
+type corsRule struct {
+	ID            string   `xml:",omitempty"`
+	Headers       []string `xml:"AllowedHeader"`
+	Methods       []string `xml:"AllowedMethod"`
+	Origins       []string `xml:"AllowedOrigin"`
+	Exposed       []string `xml:"ExposeHeader"`
+	MaxAgeSeconds *int32
+	Other         unknown `xml:",any"`
+}
+
+var (
+	corsMethods = []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete}
+	errNoCORS   = problem(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
+)
+
+func (r corsRule) check() error {
+	if len(r.Origins) == 0 || len(r.Methods) == 0 || len(r.Other) > 0 {
+		return errMalformedXML
+	}
+	for _, origin := range r.Origins {
+		if strings.Count(origin, "*") > 1 {
+			return invalidRequest(`AllowedOrigin "` + origin + `" can not have more than one wildcard.`)
+		}
+	}
+	for _, method := range r.Methods {
+		if !slices.Contains(corsMethods, method) {
+			return invalidRequest("Found unsupported HTTP method in CORS config. Unsupported method is " + method)
+		}
+	}
+	for _, name := range slices.Concat(r.Headers, r.Exposed) {
+		if name != "" && !isToken(name) {
+			return invalidRequest(`AllowedHeader "` + name + `" contains invalid character.`)
+		}
+	}
+	for _, name := range r.Headers {
+		if strings.Count(name, "*") > 1 {
+			return invalidRequest(`AllowedHeader "` + name + `" can not have more than one wildcard.`)
+		}
+	}
+	return nil
+}
+
+func (c *call) putBucketCors() error {
+	var document corsConfiguration
+	if err := c.readXMLUpTo(maxCORS, &document); err != nil {
+		return err
+	}
+	if len(document.Rules) == 0 || len(document.Rules) > maxCORSRules || len(document.Other) > 0 {
+		return errMalformedXML
+	}
+	for _, rule := range document.Rules {
+		if err := rule.check(); err != nil {
+			return err
+		}
+	}
+	text, err := xml.Marshal(document)
+	if err != nil {
+		return err
+	}
+	return c.configure(attrCORS, string(text))
+}
+
+func (c *call) getBucketCors() error {
+	text, err := c.setting(attrCORS, errNoCORS)
+	if err != nil {
+		return err
+	}
+	return c.replyXML(parseCORS(text))
+}
+
+func (c *call) deleteBucketCors() error { return c.unconfigure(attrCORS) }
+
+// parseCORS finds no rules in an attribute that another face has spoilt.
+func parseCORS(text string) corsConfiguration {
+	var stored struct {
+		Rules []corsRule `xml:"CORSRule"`
+	}
+	if xml.Unmarshal([]byte(text), &stored) != nil {
+		return corsConfiguration{}
+	}
+	return corsConfiguration{Rules: stored.Rules}
+}
+
+// corsRules looks with the gateway's own key, because a browser asks without one.
+func (c *call) corsRules() ([]corsRule, error) {
+	if !isBucketName(c.bucket) {
+		return nil, errInvalidBucketName.with("BucketName", c.bucket)
+	}
+	own := call{Exchange: c.Exchange, face: c.face, bucket: c.bucket, user: c.face.gate.Own}
+	text, err := own.setting(attrCORS, errNoCORS)
+	return parseCORS(text).Rules, err
+}
+
+// corsRequest is what a browser wants to do.
+type corsRequest struct {
+	origin, method string
+	headers        []string // in lower case
+}
+
+func (c *call) corsRequest(method string) (corsRequest, error) {
+	r := corsRequest{origin: c.header.Get("Origin"), method: method}
+	if !slices.Contains(corsMethods, method) {
+		return r, problem(http.StatusBadRequest, "BadRequest", "Invalid Access-Control-Request-Method: "+method)
+	}
+	if list := strings.Join(c.header["Access-Control-Request-Headers"], ","); list != "" {
+		for name := range strings.SplitSeq(list, ",") {
+			if !isToken(strings.TrimSpace(name)) {
+				return r, problem(http.StatusBadRequest, "BadRequest", `Access-Control-Request-Headers "`+name+`" contains invalid character.`)
+			}
+			r.headers = append(r.headers, strings.ToLower(strings.TrimSpace(name)))
+		}
+	}
+	return r, nil
+}
+
+// matchesWildcard takes a pattern with at most one *.
+func matchesWildcard(pattern, text string) bool {
+	before, after, wild := strings.Cut(pattern, "*")
+	return pattern == text || wild && len(text) >= len(before)+len(after) && strings.HasPrefix(text, before) && strings.HasSuffix(text, after)
+}
+
+// grantOrigin gives the response the headers of the first rule that allows a request.
+func (c *call) grantOrigin(rules []corsRule, r corsRequest) bool {
+	for _, rule := range rules {
+		at := slices.IndexFunc(rule.Origins, func(pattern string) bool { return matchesWildcard(pattern, r.origin) })
+		forbidden := func(name string) bool {
+			return !slices.ContainsFunc(rule.Headers, func(pattern string) bool { return matchesWildcard(strings.ToLower(pattern), name) })
+		}
+		if at < 0 || !slices.Contains(rule.Methods, r.method) || slices.ContainsFunc(r.headers, forbidden) {
+			continue
+		}
+		if rule.Origins[at] == "*" {
+			r.origin = "*"
+		}
+		if !slices.ContainsFunc(rule.Exposed, func(name string) bool { return name == "*" || strings.EqualFold(name, "ETag") }) {
+			rule.Exposed = append(rule.Exposed, "ETag") // no multipart upload can do without
+		}
+		c.set("Access-Control-Allow-Origin", r.origin)
+		c.set("Access-Control-Allow-Credentials", strconv.FormatBool(r.origin != "*"))
+		c.set("Access-Control-Allow-Methods", strings.Join(rule.Methods, ", "))
+		c.set("Access-Control-Allow-Headers", strings.Join(r.headers, ", "))
+		c.set("Access-Control-Expose-Headers", strings.Join(rule.Exposed, ", "))
+		if rule.MaxAgeSeconds != nil {
+			c.set("Access-Control-Max-Age", strconv.Itoa(int(*rule.MaxAgeSeconds)))
+		}
+		c.set("Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
+		return true
+	}
+	return false
+}
+
+// expose lets a web page that may read the response also read one more of its headers.
+func (c *call) expose(name string) {
+	if exposed := c.Header()["Access-Control-Expose-Headers"]; exposed != nil {
+		exposed[0] += ", " + name
+	}
+}
+
+// allowOrigin comes before the signature, so that a web page can also read an error.
+func (c *call) allowOrigin() error {
+	if c.header.Get("Origin") == "" {
+		return nil
+	}
+	method := c.header.Get("Access-Control-Request-Method")
+	if method == "" {
+		if method = c.Request.Method; !slices.Contains(corsMethods, method) {
+			return nil
+		}
+	}
+	rules, err := c.corsRules()
+	if err != nil {
+		if refusal(err).status < http.StatusInternalServerError {
+			return nil // there are none
+		}
+		return err
+	}
+	r, err := c.corsRequest(method)
+	if err == nil {
+		c.grantOrigin(rules, r)
+	}
+	return err
+}
+
+func (c *call) preflight() error {
+	if c.header.Get("Origin") == "" {
+		return problem(http.StatusBadRequest, "BadRequest", "Insufficient information. Origin request header needed.")
+	}
+	r, err := c.corsRequest(c.header.Get("Access-Control-Request-Method"))
+	if err != nil {
+		return err
+	}
+	forbidden := func(why string) error {
+		return problem(http.StatusForbidden, "AccessForbidden", "CORSResponse: "+why).with("Method", r.method).with("ResourceType", c.resource())
+	}
+	switch rules, err := c.corsRules(); {
+	case errors.Is(err, errNoCORS):
+		return forbidden("CORS is not enabled for this bucket.")
+	case err != nil:
+		return err
+	case !c.grantOrigin(rules, r):
+		return forbidden("This CORS request is not allowed. This is usually because the evalution of Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.")
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package s3
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"math/big"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+	"unicode/utf8"
+)
+
+// FuzzChunks: the result does not depend on how the bytes arrive, and what is encoded comes back.
+func FuzzChunks(f *testing.F) {
+	f.Add([]byte("1\r\nx\r\n0\r\nx-amz-checksum-crc32:jNwWgw==\r\n\r\n"), uint8(0))
+	f.Add(fmt.Appendf(nil, "0;chunk-signature=%064d\r\nx-amz-checksum-crc32:AAAAAA==\n\r\nx-amz-trailer-signature:%064d\r\n\r\n", 0, 0), uint8(2))
+	f.Fuzz(func(t *testing.T, body []byte, kind uint8) {
+		p := payload{hash: []string{unsignedChunks, signedChunks, signedChunksTrailer}[kind%3]}
+		const trailer = "x-amz-checksum-crc32"
+		whole, err := io.ReadAll(newChunkReader(bytes.NewReader(body), p, trailer))
+		bytewise, again := io.ReadAll(iotest.OneByteReader(newChunkReader(iotest.OneByteReader(bytes.NewReader(body)), p, trailer)))
+		if fmt.Sprint(err) != fmt.Sprint(again) || !bytes.Equal(whole, bytewise) {
+			t.Errorf("%q, %v; byte by byte %q, %v", whole, err, bytewise, again)
+		}
+		encoded, _ := trailed(append(body, 0), 0, "crc32", "value")
+		r := newChunkReader(bytes.NewReader(encoded), payload{hash: unsignedChunks}, trailer)
+		if decoded, err := io.ReadAll(r); err != nil || !bytes.Equal(decoded, append(body, 0)) || r.value != "value" {
+			t.Errorf("%q, %v", decoded, err)
+		}
+		if _, err := io.ReadAll(newChunkReader(bytes.NewReader(encoded[:int(kind)%len(encoded)]), payload{hash: unsignedChunks}, trailer)); err == nil {
+			t.Error("a body that is cut off passes")
+		}
+	})
+}
+
+// FuzzRange compares with a model that picks bytes one by one.
+func FuzzRange(f *testing.F) {
+	f.Add("bytes=2-99999999999999999999", uint8(10))
+	f.Add("bytes=-3", uint8(0))
+	syntax := regexp.MustCompile(`^bytes=(\d*)-(\d*)$`)
+	f.Fuzz(func(t *testing.T, text string, size uint8) {
+		got, err := parseRange(text, int64(size))
+		m := syntax.FindStringSubmatch(text)
+		if m == nil {
+			m = []string{"", "", ""}
+		}
+		position := func(digits string) int64 {
+			n, _ := new(big.Int).SetString("0"+digits, 10)
+			if !n.IsInt64() {
+				return 1<<63 - 1
+			}
+			return n.Int64()
+		}
+		first, last := position(m[1]), position(m[2])
+		var picked []int64
+		for i := range int64(size) {
+			if m[1] == "" && int64(size)-i <= last || m[1] != "" && i >= first && (m[2] == "" || i <= last) {
+				picked = append(picked, i)
+			}
+		}
+		want, refused := span{length: int64(size)}, false
+		switch {
+		case m[1]+m[2] == "", m[2] != "" && first > last, m[1] == "" && last > 0 && size == 0:
+		case len(picked) == 0:
+			want, refused = span{}, true
+		default:
+			want = span{offset: picked[0], length: int64(len(picked)), partial: true}
+		}
+		if got != want || (err != nil) != refused {
+			t.Errorf("%+v, %v; want %+v", got, err, want)
+		}
+	})
+}
+
+// FuzzText: what is written into XML or a URL is read back as it was.
+func FuzzText(f *testing.F) {
+	f.Add("a/b +%<&>\"'\r\n\ufffdü")
+	f.Fuzz(func(t *testing.T, text string) {
+		if back, err := url.QueryUnescape(escapePath(text)); err != nil || back != text {
+			t.Errorf("%q, %v", back, err)
+		}
+		if s, err := parseCopySource("/box/" + escapePath(text) + "?versionId=1"); (err == nil) != (text != "" && checkKeyText(text) == nil) || err == nil && s != (copySource{"box", text, "1"}) {
+			t.Errorf("%+v, %v", s, err)
+		}
+		var w xmlWriter
+		w.text("Key", text)
+		var back string
+		legal := !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\r\n", r) || r == 0xfffe || r == 0xffff })
+		if err := decodeXML(w, &back); !utf8.Valid(w) || legal && (err != nil || back != string([]rune(text))) {
+			t.Errorf("%q is read as %q, %v", w, back, err)
+		}
+		var ours, theirs tagging
+		if decodeXML([]byte(text), &ours) == nil && (xml.Unmarshal([]byte(text), &theirs) != nil || !slices.Equal(ours.Tags, theirs.Tags)) {
+			t.Errorf("%+v, but encoding/xml reads %+v", ours, theirs)
+		}
+		if stored, err := parseTagHeader(text); err == nil {
+			if again, err := encodeTags(decodeTags(stored), maxObjectTags); err != nil || again != stored {
+				t.Errorf("the tags %q, then %q, %v", stored, again, err)
+			}
+		}
+	})
+}
+
+func FuzzAuthorization(f *testing.F) {
+	f.Add("AWS4-HMAC-SHA256 Credential=a/b/20300101/us-east-1/s3/aws4_request, SignedHeaders=host;x-amz-date,Signature=00")
+	f.Fuzz(func(t *testing.T, text string) {
+		s, err := parseAuthorization(text)
+		if err != nil {
+			return
+		}
+		written := fmt.Sprintf("%s Credential=%s/%s/%s/s3/aws4_request,SignedHeaders=%s,Signature=%s", scheme, s.accessKey, s.day, s.region, s.headers, s.value)
+		if again, err := parseAuthorization(written); err != nil || again != s {
+			t.Errorf("%+v, then %+v, %v", s, again, err)
+		}
+	})
+}
+
+// FuzzFormPolicy: no policy lets a field pass that it does not name.
+func FuzzFormPolicy(f *testing.F) {
+	f.Add(`{"expiration":"2100-01-01T00:00:00Z","conditions":[{"bucket":"box"},["starts-with","$key",""],["content-length-range",1,"2"]]}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		p, err := parseFormPolicy(base64.StdEncoding.EncodeToString([]byte(text)))
+		if err != nil {
+			return
+		}
+		sent := &form{fields: map[string]string{"key": "k", "x-amz-meta-" + text: "v"}}
+		if p.least < 0 || p.most < 0 || p.most > maxPut || p.apply(sent, "box", time.Time{}) == nil {
+			t.Errorf("%+v", p)
+		}
+	})
+}

@@ -1,0 +1,379 @@
+package s3
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Signature Version 4, as "Authenticating Requests" of Amazon's S3 reference describes it.
+
+const (
+	scheme      = "AWS4-HMAC-SHA256"
+	stampLayout = "20060102T150405Z"
+	dayLayout   = "20060102"
+	emptyHash   = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+	maxExpires  = 7 * 24 * 60 * 60 // seconds
+)
+
+// signatureV4 is what a header, a URL or a form says of one.
+type signatureV4 struct {
+	accessKey, day, region string
+	scope                  string // DAY/REGION/s3/aws4_request
+	stamp                  string
+	headers                string // names, with semicolons between
+	value                  string
+}
+
+// parseCredential returns what is wrong with the text, or "". An access key may have slashes.
+func (s *signatureV4) parseCredential(text string) (mistake string) {
+	var parts [4]string
+	s.accessKey = text
+	for i := len(parts) - 1; i >= 0; i-- {
+		at := strings.LastIndexByte(s.accessKey, '/')
+		if at <= 0 {
+			return malformedCredential
+		}
+		s.accessKey, parts[i] = s.accessKey[:at], s.accessKey[at+1:]
+	}
+	s.day, s.region, s.scope = parts[0], parts[1], text[len(s.accessKey)+1:]
+	_, badDay := time.Parse(dayLayout, s.day)
+	switch {
+	case badDay != nil && strings.Contains(s.accessKey, "/"):
+		return malformedCredential
+	case parts[2] != "s3":
+		return fmt.Sprintf(`incorrect service %q. This endpoint belongs to "s3".`, parts[2])
+	case parts[3] != "aws4_request":
+		return fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, parts[3])
+	case badDay != nil:
+		return fmt.Sprintf(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`, s.day)
+	}
+	return ""
+}
+
+const malformedCredential = `the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`
+
+// regionMistake returns what is wrong with the region of a signature, or "".
+func (c *call) regionMistake(region string) string {
+	if region == c.face.config.Region || region == defaultRegion && c.op.flags&anyRegion != 0 || c.face.gate.Keyless() {
+		return ""
+	}
+	return fmt.Sprintf("the region %q is wrong; expecting %q", region, c.face.config.Region)
+}
+
+func malformedHeader(mistake string) apiError {
+	return problem(http.StatusBadRequest, "AuthorizationHeaderMalformed", "The authorization header is malformed; "+mistake)
+}
+
+func parseAuthorization(text string) (s signatureV4, _ error) {
+	algorithm, rest, ok := strings.Cut(text, " ")
+	switch {
+	case !ok:
+		return s, invalidArgument("Authorization header is invalid -- one and only one ' ' (space) required.", "Authorization", text)
+	case algorithm != scheme:
+		return s, invalidArgument("Unsupported Authorization Type", "Authorization", algorithm)
+	case strings.Count(rest, ",") != 2:
+		return s, malformedHeader("the authorization header requires three components: Credential, SignedHeaders, and Signature.")
+	}
+	var credential string
+	for component := range strings.SplitSeq(rest, ",") {
+		switch name, value, ok := strings.Cut(strings.TrimSpace(component), "="); {
+		case !ok:
+			return s, malformedHeader(fmt.Sprintf("the authorization component %q is malformed.", name))
+		case name == "Credential":
+			credential = value
+		case name == "SignedHeaders":
+			s.headers = value
+		case name == "Signature":
+			s.value = value
+		}
+	}
+	switch "" {
+	case credential:
+		return s, malformedHeader("missing Credential.")
+	case s.headers:
+		return s, malformedHeader("missing SignedHeaders.")
+	case s.value:
+		return s, malformedHeader("missing Signature.")
+	}
+	if mistake := s.parseCredential(credential); mistake != "" {
+		return s, malformedHeader(mistake)
+	}
+	return s, nil
+}
+
+func (c *call) verifyHeaderV4(authorization string) error {
+	s, err := parseAuthorization(authorization)
+	if err != nil {
+		return err
+	}
+	at, err := c.requestTime()
+	if err != nil {
+		return err
+	}
+	if mistake := c.regionMistake(s.region); mistake != "" {
+		region := c.face.config.Region
+		return malformedHeader(mistake).with("Region", region).withHeader("X-Amz-Bucket-Region", region)
+	}
+	if s.stamp = at.UTC().Format(stampLayout); s.stamp[:len(dayLayout)] != s.day {
+		return malformedHeader("Invalid credential date. Date is not the same as X-Amz-Date.")
+	}
+	hash := c.header.Get("X-Amz-Content-Sha256")
+	if hash == "" {
+		if c.Request.ContentLength != 0 {
+			return invalidRequest("Missing required header for this request: x-amz-content-sha256")
+		}
+		hash = emptyHash // as curl signs it
+	}
+	if err := checkPayloadHash(hash); err != nil {
+		return err
+	}
+	key, err := c.verifyV4(&s, hash)
+	if err == nil && strings.HasPrefix(hash, signedChunks) {
+		c.payload.signer = &chunkSigner{key: key, context: s.stamp + "\n" + s.scope + "\n", previous: s.value}
+	}
+	return err
+}
+
+func (c *call) isPresignedV4() bool {
+	return c.query.Has("X-Amz-Algorithm") || c.query.Has("X-Amz-Credential") || c.query.Has("X-Amz-Signature")
+}
+
+func badQuery(message string) apiError {
+	return problem(http.StatusBadRequest, "AuthorizationQueryParametersError", message)
+}
+
+func (c *call) verifyQueryV4() error {
+	get := c.query.Get
+	s := signatureV4{stamp: get("X-Amz-Date"), headers: get("X-Amz-SignedHeaders"), value: get("X-Amz-Signature")}
+	switch algorithm := get("X-Amz-Algorithm"); {
+	case algorithm == "AWS4-ECDSA-P256-SHA256":
+		return badQuery(`X-Amz-Algorithm only supports "AWS4-HMAC-SHA256"`)
+	case algorithm != scheme && algorithm != "":
+		return badQuery(`X-Amz-Algorithm only supports "AWS4-HMAC-SHA256 and AWS4-ECDSA-P256-SHA256"`)
+	case slices.Contains([]string{algorithm, get("X-Amz-Credential"), get("X-Amz-Expires"), s.stamp, s.headers, s.value}, ""):
+		return badQuery("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
+	}
+	mistake := s.parseCredential(get("X-Amz-Credential"))
+	if mistake = cmp.Or(mistake, c.regionMistake(s.region)); mistake != "" {
+		return badQuery("Error parsing the X-Amz-Credential parameter; " + mistake)
+	}
+	if err := cmp.Or(s.checkLifetime(get("X-Amz-Expires")), c.adoptParameters()); err != nil {
+		return err
+	}
+	defer c.dropEmptyCRC32()
+	if c.face.gate.Keyless() {
+		return nil
+	}
+	hashes := []string{unsignedPayload} // some presigners sign the hash that they are given, others never do
+	if hash := c.header.Get("X-Amz-Content-Sha256"); hash != "" && hash != unsignedPayload {
+		hashes = append(hashes, hash)
+	}
+	_, err := c.verifyV4(&s, hashes...)
+	return err
+}
+
+func (s *signatureV4) checkLifetime(expires string) error {
+	at, badDate := time.Parse(stampLayout, s.stamp)
+	seconds, badNumber := strconv.ParseInt(expires, 10, 64)
+	switch end := at.Add(time.Duration(seconds) * time.Second); {
+	case badDate != nil:
+		return badQuery(`X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`)
+	case s.stamp[:len(dayLayout)] != s.day:
+		return badQuery(fmt.Sprintf("Invalid credential date %q. This date is not the same as X-Amz-Date: %q.", s.day, s.stamp[:len(dayLayout)]))
+	case badNumber != nil:
+		return badQuery("X-Amz-Expires should be a number")
+	case seconds < 0:
+		return badQuery("X-Amz-Expires must be non-negative")
+	case seconds > maxExpires:
+		return badQuery("X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds")
+	case time.Until(at) > maxSkew:
+		return accessDenied("Request is not valid yet.")
+	case time.Now().After(end):
+		return expired(end).with("X-Amz-Expires", seconds)
+	}
+	return nil
+}
+
+// verifyV4 sets the identity if the request is signed with one of the hashes of its payload, and
+// returns the signing key.
+func (c *call) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) {
+	who, secrets, err := c.lookUp(s.accessKey)
+	if err := cmp.Or(err, checkAllSigned(c.Request.Header, s.headers)); err != nil {
+		return nil, err
+	}
+	// Some clients sign the path as they have escaped it. Both forms name the same key.
+	paths := []string{escapePath(cmp.Or(c.Request.URL.Path, "/")), c.Request.URL.EscapedPath()}
+	for _, path := range slices.Compact(paths) {
+		for _, hash := range hashes {
+			toSign := s.stringToSign(c.canonicalRequest(make([]byte, 0, 1<<10), path, s.headers, hash))
+			for _, secret := range secrets {
+				if key = c.face.signingKey(secret, s.scope); signs(key, toSign, s.value) {
+					c.identity = who
+					return key, nil
+				}
+			}
+		}
+	}
+	canonical := c.canonicalRequest(nil, paths[0], s.headers, hashes[0])
+	return nil, mismatch(s.accessKey, s.stringToSign(canonical), s.value).with("CanonicalRequest", string(canonical)).with("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
+}
+
+// checkAllSigned keeps whoever holds a request or a URL from adding to its meaning.
+func checkAllSigned(header http.Header, signed string) error {
+	names := slices.AppendSeq(make([]string, 0, 16), strings.SplitSeq(strings.ToLower(signed), ";"))
+	listed := len(names)
+	if slices.Sort(names); len(slices.Compact(names)) < listed { // a long header, named again and again, would use up memory
+		return malformedHeader("SignedHeaders names a header twice.")
+	}
+	isSigned := func(name string) bool {
+		return slices.ContainsFunc(names, func(other string) bool { return len(other) == len(name) && strings.EqualFold(other, name) })
+	}
+	var unsigned []string
+	if !isSigned("host") {
+		unsigned = append(unsigned, "host")
+	}
+	for name := range header {
+		if strings.HasPrefix(name, "X-Amz-") && name != "X-Amz-Content-Sha256" && !isSigned(name) {
+			unsigned = append(unsigned, strings.ToLower(name))
+		}
+	}
+	if slices.Sort(unsigned); len(unsigned) > 0 {
+		return accessDenied("There were headers present in the request which were not signed").with("HeadersNotSigned", strings.Join(unsigned, ", "))
+	}
+	return nil
+}
+
+func (c *call) canonicalRequest(b []byte, path, signed, hash string) []byte {
+	b = append(append(append(append(b, c.Request.Method...), '\n'), path...), '\n')
+	parameters := make([]field, 0, 8)
+	for name, values := range c.query {
+		for _, value := range values {
+			if name != "X-Amz-Signature" {
+				parameters = append(parameters, field{escape(name, false), escape(value, false)})
+			}
+		}
+	}
+	slices.SortFunc(parameters, func(a, b field) int { return strings.Compare(a.name, b.name) })
+	for i, p := range parameters {
+		if i > 0 {
+			b = append(b, '&')
+		}
+		b = append(append(append(b, p.name...), '='), p.value...)
+	}
+	b = append(b, '\n')
+	for name := range strings.SplitSeq(signed, ";") {
+		b = append(append(b, name...), ':')
+		for i, value := range signedValues(c.Request, name) {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			for strings.Contains(value, "  ") {
+				value = strings.ReplaceAll(value, "  ", " ")
+			}
+			b = append(b, value...)
+		}
+		b = append(b, '\n')
+	}
+	return append(append(append(append(b, '\n'), signed...), '\n'), hash...)
+}
+
+// signedValues returns a header by its name in lower case, also if net/http has taken it out.
+func signedValues(r *http.Request, name string) []string {
+	switch name {
+	case "host":
+		return []string{r.Host}
+	case "transfer-encoding":
+		return r.TransferEncoding
+	}
+	key := append(make([]byte, 0, 64), name...) // http.Header.Values would allocate
+	for i, b := range key {
+		if (i == 0 || key[i-1] == '-') && 'a' <= b && b <= 'z' {
+			key[i] -= 'a' - 'A'
+		}
+	}
+	return r.Header[string(key)]
+}
+
+func (s *signatureV4) stringToSign(canonical []byte) string {
+	hash := sha256.Sum256(canonical)
+	return scheme + "\n" + s.stamp + "\n" + s.scope + "\n" + hex.EncodeToString(hash[:])
+}
+
+func sign(key []byte, text string) []byte {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(text))
+	return mac.Sum(nil)
+}
+
+// signs tells whether a signature, in hex, is that of the text.
+func signs(key []byte, text, signature string) bool {
+	return hmac.Equal([]byte(signature), hex.AppendEncode(make([]byte, 0, 64), sign(key, text)))
+}
+
+// signingKey is the same for a day.
+func (f *Face) signingKey(secret, scope string) []byte {
+	key, known := f.signingKeys.Get([2]string{secret, scope})
+	if !known {
+		key = []byte("AWS4" + secret)
+		for part := range strings.SplitSeq(scope, "/") {
+			key = sign(key, part)
+		}
+		f.signingKeys.Add([2]string{secret, strings.Clone(scope)}, key)
+	}
+	return key
+}
+
+// chunkSigner verifies the chunks of a body. Each signature covers the one before.
+type chunkSigner struct {
+	key      []byte
+	context  string // the time and the scope
+	previous string
+}
+
+func (s *chunkSigner) verifyChunk(hash []byte, signature string) error {
+	return s.verify(scheme+"-PAYLOAD\n"+s.context+s.previous+"\n"+emptyHash+"\n"+hex.EncodeToString(hash), signature)
+}
+
+func (s *chunkSigner) verifyTrailer(trailer, signature string) error {
+	return s.verify(fmt.Sprintf("%s-TRAILER\n%s%s\n%x", scheme, s.context, s.previous, sha256.Sum256([]byte(trailer))), signature)
+}
+
+func (s *chunkSigner) verify(toSign, signature string) error {
+	if !signs(s.key, toSign, signature) {
+		return mismatch("", toSign, signature)
+	}
+	s.previous = signature
+	return nil
+}
+
+func escapePath(path string) string { return escape(path, true) }
+
+// escape percent-encodes all but the unreserved characters of RFC 3986, and perhaps the slash.
+func escape(text string, keepSlash bool) string {
+	var out []byte
+	for i := range len(text) {
+		switch b := text[i]; {
+		case 'a' <= b && b <= 'z', 'A' <= b && b <= 'Z', '0' <= b && b <= '9', b == '-', b == '_', b == '.', b == '~', b == '/' && keepSlash:
+			if out != nil {
+				out = append(out, b)
+			}
+		default:
+			if out == nil {
+				out = append(make([]byte, 0, len(text)+16), text[:i]...)
+			}
+			out = append(out, '%', "0123456789ABCDEF"[b>>4], "0123456789ABCDEF"[b&15])
+		}
+	}
+	if out == nil {
+		return text
+	}
+	return string(out)
+}

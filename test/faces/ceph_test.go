@@ -1,0 +1,56 @@
+//go:build linux
+
+package faces
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+// cephLeftOut are the markers of tests that Amazon fails itself, that need Ceph's own settings, or
+// that are about other services.
+var cephLeftOut = []string{
+	"fails_on_aws", "lifecycle_expiration", "lifecycle_transition", "cloud_transition", "cloud_restore", "storage_class", "encryption", "sse_s3",
+	"bucket_logging", "s3website", "object_lock", "test_of_sts", "iam_tenant", "webidentity_test", "checksum", "appendobject", "sns",
+}
+
+const cephAtLeast = 380 // of 467 at commit 8f0ae7b
+
+// TestSuiteOfCeph runs ceph/s3-tests, unchanged, with three keys for its three accounts.
+func TestSuiteOfCeph(t *testing.T) {
+	checkout, only := os.Getenv("DFS_S3_TESTS"), os.Getenv("DFS_S3_TESTS_ONLY")
+	if checkout == "" {
+		t.Skip("'make s3-tests S3_TESTS=CHECKOUT' runs this")
+	}
+	s := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	check(t, s.Client().MkdirAll(t.Context(), "/s3"))
+	g := s.gateway("gateway", "--disks-encrypted")
+	config := "[DEFAULT]\nhost = 127.0.0.1\nport = " + g.s3 + "\nis_secure = False\nssl_verify = False\n[fixtures]\nbucket prefix = dfs-{random}-\n"
+	for name, sections := range map[string][]string{"main": {"s3 main", "iam root"}, "alt": {"s3 alt", "iam alt root"}, "tenant": {"s3 tenant", "iam"}} {
+		made, err := admin.New(s.Client()).AddKey(t.Context(), admin.Key{ID: name, Grants: []string{"write:/s3"}})
+		check(t, err)
+		for _, section := range sections {
+			config += fmt.Sprintf("[%s]\ndisplay_name = %[2]s\nuser_id = %[2]s\nemail = %[2]s@dfs.invalid\ntenant = %[2]s\napi_name = us-east-1\naccess_key = %[2]s\nsecret_key = %s\n", section, name, made.Key)
+		}
+	}
+	home := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(home, "config"), []byte(config), 0o600))
+	pytest := exec.CommandContext(t.Context(), "/usr/bin/python3", "-B", "-m", "pytest", "s3tests/functional/test_s3.py", "-p", "no:cacheprovider",
+		"-q", "--tb=no", "-rA", "--show-capture=no", "--timeout=90", "-k", only, "-m", "not "+strings.Join(cephLeftOut, " and not "))
+	pytest.Dir, pytest.Env = checkout, append(g.environment(home), "S3TEST_CONF="+filepath.Join(home, "config"), "COLUMNS=200")
+	printed, err := pytest.CombinedOutput() // it fails with any of its tests
+	passed := len(regexp.MustCompile(`(?m)^PASSED `).FindAll(printed, -1))
+	failed := regexp.MustCompile(`(?m)^(FAILED|ERROR) .*`).FindAllString(string(printed), -1)
+	t.Logf("%d pass, %d fail:\n%s", passed, len(failed), strings.Join(failed, "\n"))
+	if passed == 0 || only == "" && passed < cephAtLeast {
+		t.Errorf("too few tests pass: %v\n%s", err, printed[max(0, len(printed)-2000):])
+	}
+}

@@ -1,0 +1,34 @@
+//go:build linux
+
+package faces
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+// TestRealClients runs the scripts in testdata/clients. $AWS_ENDPOINT_URL is a gateway, and
+// $TLS_PORT that of another one, whose certificate is $CERTIFICATE.
+func TestRealClients(t *testing.T) {
+	if os.Getenv("DFS_S3_CLIENTS") == "" {
+		t.Skip("'make s3-clients' runs this")
+	}
+	need(t, "aws", "openssl")
+	s := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	certificate, key := s.Path("s3.crt"), s.Path("s3.key")
+	run(t, ".", nil, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", certificate)
+	plain, secure := s.gateway("gateway", "--disks-encrypted"), s.gateway("tls", "--tls-cert", certificate, "--tls-key", key)
+	for _, tool := range []string{"mc", "tofu", "pgbackrest"} {
+		t.Run(tool, func(t *testing.T) {
+			need(t, tool)
+			script, err := filepath.Abs("testdata/clients/" + tool + ".sh")
+			check(t, err)
+			home := t.TempDir()
+			run(t, home, append(plain.environment(home), "AWS_REGION=us-east-1", "AWS_ENDPOINT_URL=http://127.0.0.1:"+plain.s3, "TLS_PORT="+secure.s3, "CERTIFICATE="+certificate),
+				"bash", "-euxo", "pipefail", script)
+		})
+	}
+}

@@ -1,0 +1,24 @@
+# shellcheck shell=bash
+# MinIO's client mirrors a tree into a versioned bucket, and undoes an overwrite and a deletion.
+mc alias set dfs "$AWS_ENDPOINT_URL" "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY"
+mc mb dfs/mirror
+mc version enable dfs/mirror
+mkdir -p tree/sub
+head -c 70M /dev/urandom >tree/large
+echo one >tree/sub/a
+echo two >'tree/sub/b + ü'
+touch tree/empty
+cp -r tree original
+mc mirror tree dfs/mirror
+
+echo changed >tree/sub/a
+rm 'tree/sub/b + ü'
+mc mirror --overwrite --remove tree dfs/mirror
+mc mirror dfs/mirror changed
+diff -r tree changed
+
+mc undo dfs/mirror/sub/a
+mc undo 'dfs/mirror/sub/b + ü'
+mc mirror dfs/mirror undone
+diff -r original undone
+mc rb --force dfs/mirror
