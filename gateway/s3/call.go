@@ -190,10 +190,14 @@ func (c *call) checkOwner(header string) error {
 	return nil
 }
 
-// explain asks whether the bucket exists only when something in it was not found.
+// explain names the cause of a failure. It asks whether the bucket exists only when something in
+// it was not found.
 func (c *call) explain(err error) error {
 	if err == nil {
 		return nil
+	}
+	if c.Context.Err() != nil && c.BodyErr() != nil { // the end of the connection has also ended the calls
+		return incomplete(c.BodyErr())
 	}
 	if answer := refusal(err); answer.Is(errNoSuchKey) || answer.Is(errNoSuchUpload) {
 		_, lacking := c.statBucket(c.bucket)

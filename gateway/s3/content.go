@@ -40,10 +40,15 @@ type rawBody struct{ x *gateway.Exchange }
 
 func (b rawBody) Read(p []byte) (int, error) {
 	n, err := b.x.Read(p)
+	return n, incomplete(err)
+}
+
+// incomplete names the error of a body that was cut off.
+func incomplete(err error) error {
 	if err != nil && err != io.EOF && dfs.CodeOf(err) == dfs.Invalid {
-		err = problem(http.StatusBadRequest, "IncompleteBody", err.Error())
+		return problem(http.StatusBadRequest, "IncompleteBody", err.Error())
 	}
-	return n, err
+	return err
 }
 
 // content reads the bytes of an object or a document. It ends with io.EOF only when they are as
