@@ -34,108 +34,105 @@ type operation struct {
 	flags  flags
 }
 
-var (
-	operations   []operation
-	subresources = make(map[string]bool) // all that select an operation
-)
+var operations = []operation{
+	{"GetObject", "GET", onObject, "", (*call).getObject, 0},
+	{"HeadObject", "HEAD", onObject, "", (*call).headObject, 0},
+	{"PutObject", "PUT", onObject, "", (*call).putObject, streams},
+	{"CopyObject", "PUT", onObject, "", (*call).copyObject, copies},
+	{"DeleteObject", "DELETE", onObject, "", (*call).deleteObject, 0},
+	{"PostObject", "POST", onBucket, "", (*call).postObject, streams},
+	{"DeleteObjects", "POST", onBucket, "delete", (*call).deleteObjects, needsDigest},
+	{"ListObjects", "GET", onBucket, "", (*call).listObjects, 0},
+	{"GetObjectAttributes", "GET", onObject, "attributes", (*call).getObjectAttributes, 0},
 
-func init() { // handlers may refer to the table
-	operations = []operation{
-		{"GetObject", "GET", onObject, "", (*call).getObject, 0},
-		{"HeadObject", "HEAD", onObject, "", (*call).headObject, 0},
-		{"PutObject", "PUT", onObject, "", (*call).putObject, streams},
-		{"CopyObject", "PUT", onObject, "", (*call).copyObject, copies},
-		{"DeleteObject", "DELETE", onObject, "", (*call).deleteObject, 0},
-		{"PostObject", "POST", onBucket, "", (*call).postObject, streams},
-		{"DeleteObjects", "POST", onBucket, "delete", (*call).deleteObjects, needsDigest},
-		{"ListObjects", "GET", onBucket, "", (*call).listObjects, 0},
-		{"GetObjectAttributes", "GET", onObject, "attributes", (*call).getObjectAttributes, 0},
+	{"CreateMultipartUpload", "POST", onObject, "uploads", (*call).createUpload, 0},
+	{"UploadPart", "PUT", onObject, "uploadId", (*call).uploadPart, streams},
+	{"UploadPartCopy", "PUT", onObject, "uploadId", (*call).uploadPartCopy, copies},
+	{"CompleteMultipartUpload", "POST", onObject, "uploadId", (*call).completeUpload, 0},
+	{"AbortMultipartUpload", "DELETE", onObject, "uploadId", (*call).abortUpload, 0},
+	{"ListParts", "GET", onObject, "uploadId", (*call).listParts, 0},
+	{"ListMultipartUploads", "GET", onBucket, "uploads", (*call).listUploads, 0},
 
-		{"CreateMultipartUpload", "POST", onObject, "uploads", (*call).createUpload, 0},
-		{"UploadPart", "PUT", onObject, "uploadId", (*call).uploadPart, streams},
-		{"UploadPartCopy", "PUT", onObject, "uploadId", (*call).uploadPartCopy, copies},
-		{"CompleteMultipartUpload", "POST", onObject, "uploadId", (*call).completeUpload, 0},
-		{"AbortMultipartUpload", "DELETE", onObject, "uploadId", (*call).abortUpload, 0},
-		{"ListParts", "GET", onObject, "uploadId", (*call).listParts, 0},
-		{"ListMultipartUploads", "GET", onBucket, "uploads", (*call).listUploads, 0},
+	{"ListBuckets", "GET", onService, "", (*call).listBuckets, anyRegion},
+	{"CreateBucket", "PUT", onBucket, "", (*call).createBucket, anyRegion},
+	{"HeadBucket", "HEAD", onBucket, "", (*call).headBucket, anyRegion},
+	{"DeleteBucket", "DELETE", onBucket, "", (*call).deleteBucket, 0},
+	{"GetBucketLocation", "GET", onBucket, "location", (*call).getBucketLocation, anyRegion},
 
-		{"ListBuckets", "GET", onService, "", (*call).listBuckets, anyRegion},
-		{"CreateBucket", "PUT", onBucket, "", (*call).createBucket, anyRegion},
-		{"HeadBucket", "HEAD", onBucket, "", (*call).headBucket, anyRegion},
-		{"DeleteBucket", "DELETE", onBucket, "", (*call).deleteBucket, 0},
-		{"GetBucketLocation", "GET", onBucket, "location", (*call).getBucketLocation, anyRegion},
+	{"GetObjectTagging", "GET", onObject, "tagging", (*call).getObjectTagging, 0},
+	{"PutObjectTagging", "PUT", onObject, "tagging", (*call).putObjectTagging, 0},
+	{"DeleteObjectTagging", "DELETE", onObject, "tagging", (*call).deleteObjectTagging, 0},
+	{"GetBucketTagging", "GET", onBucket, "tagging", (*call).getBucketTagging, 0},
+	{"PutBucketTagging", "PUT", onBucket, "tagging", (*call).putBucketTagging, 0},
+	{"DeleteBucketTagging", "DELETE", onBucket, "tagging", (*call).deleteBucketTagging, 0},
 
-		{"GetObjectTagging", "GET", onObject, "tagging", (*call).getObjectTagging, 0},
-		{"PutObjectTagging", "PUT", onObject, "tagging", (*call).putObjectTagging, 0},
-		{"DeleteObjectTagging", "DELETE", onObject, "tagging", (*call).deleteObjectTagging, 0},
-		{"GetBucketTagging", "GET", onBucket, "tagging", (*call).getBucketTagging, 0},
-		{"PutBucketTagging", "PUT", onBucket, "tagging", (*call).putBucketTagging, 0},
-		{"DeleteBucketTagging", "DELETE", onBucket, "tagging", (*call).deleteBucketTagging, 0},
+	{"GetBucketCors", "GET", onBucket, "cors", (*call).getBucketCors, 0},
+	{"PutBucketCors", "PUT", onBucket, "cors", (*call).putBucketCors, 0},
+	{"DeleteBucketCors", "DELETE", onBucket, "cors", (*call).deleteBucketCors, 0},
 
-		{"GetBucketCors", "GET", onBucket, "cors", (*call).getBucketCors, 0},
-		{"PutBucketCors", "PUT", onBucket, "cors", (*call).putBucketCors, 0},
-		{"DeleteBucketCors", "DELETE", onBucket, "cors", (*call).deleteBucketCors, 0},
+	{"GetBucketEncryption", "GET", onBucket, "encryption", (*call).getBucketEncryption, 0},
+	{"PutBucketEncryption", "PUT", onBucket, "encryption", (*call).putBucketEncryption, 0},
+	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", (*call).deleteBucketEncryption, 0},
 
-		{"GetBucketEncryption", "GET", onBucket, "encryption", (*call).getBucketEncryption, 0},
-		{"PutBucketEncryption", "PUT", onBucket, "encryption", (*call).putBucketEncryption, 0},
-		{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", (*call).deleteBucketEncryption, 0},
+	{"ListObjectVersions", "GET", onBucket, "versions", (*call).listObjectVersions, 0},
+	{"GetBucketVersioning", "GET", onBucket, "versioning", (*call).getBucketVersioning, 0},
+	{"PutBucketVersioning", "PUT", onBucket, "versioning", nil, 0},
+	{"GetObjectLockConfiguration", "GET", onBucket, "object-lock", (*call).getObjectLockConfiguration, 0},
+	{"PutObjectLockConfiguration", "PUT", onBucket, "object-lock", nil, 0},
+	{"GetObjectRetention", "GET", onObject, "retention", nil, 0},
+	{"PutObjectRetention", "PUT", onObject, "retention", nil, 0},
+	{"GetObjectLegalHold", "GET", onObject, "legal-hold", nil, 0},
+	{"PutObjectLegalHold", "PUT", onObject, "legal-hold", nil, 0},
+	{"GetBucketLifecycleConfiguration", "GET", onBucket, "lifecycle", (*call).getBucketLifecycle, 0},
+	{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", (*call).putBucketLifecycle, 0},
+	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", (*call).deleteBucketLifecycle, 0},
 
-		{"ListObjectVersions", "GET", onBucket, "versions", (*call).listObjectVersions, 0},
-		{"GetBucketVersioning", "GET", onBucket, "versioning", (*call).getBucketVersioning, 0},
-		{"PutBucketVersioning", "PUT", onBucket, "versioning", nil, 0},
-		{"GetObjectLockConfiguration", "GET", onBucket, "object-lock", (*call).getObjectLockConfiguration, 0},
-		{"PutObjectLockConfiguration", "PUT", onBucket, "object-lock", nil, 0},
-		{"GetObjectRetention", "GET", onObject, "retention", nil, 0},
-		{"PutObjectRetention", "PUT", onObject, "retention", nil, 0},
-		{"GetObjectLegalHold", "GET", onObject, "legal-hold", nil, 0},
-		{"PutObjectLegalHold", "PUT", onObject, "legal-hold", nil, 0},
-		{"GetBucketLifecycleConfiguration", "GET", onBucket, "lifecycle", (*call).getBucketLifecycle, 0},
-		{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", (*call).putBucketLifecycle, 0},
-		{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", (*call).deleteBucketLifecycle, 0},
+	{"GetObjectAcl", "GET", onObject, "acl", (*call).getACL, 0},
+	{"PutObjectAcl", "PUT", onObject, "acl", (*call).putACL, 0},
+	{"GetBucketAcl", "GET", onBucket, "acl", (*call).getACL, 0},
+	{"PutBucketAcl", "PUT", onBucket, "acl", (*call).putACL, 0},
+	{"GetBucketOwnershipControls", "GET", onBucket, "ownershipControls", (*call).getOwnershipControls, 0},
+	{"PutBucketOwnershipControls", "PUT", onBucket, "ownershipControls", nil, 0},
+	{"DeleteBucketOwnershipControls", "DELETE", onBucket, "ownershipControls", nil, 0},
+	{"GetBucketPolicy", "GET", onBucket, "policy", (*call).getBucketPolicy, 0},
+	{"PutBucketPolicy", "PUT", onBucket, "policy", nil, 0},
+	{"DeleteBucketPolicy", "DELETE", onBucket, "policy", (*call).deleteBucketPolicy, 0},
+	{"GetBucketPolicyStatus", "GET", onBucket, "policyStatus", nil, 0},
+	{"GetPublicAccessBlock", "GET", onBucket, "publicAccessBlock", nil, 0},
+	{"PutPublicAccessBlock", "PUT", onBucket, "publicAccessBlock", nil, 0},
+	{"DeletePublicAccessBlock", "DELETE", onBucket, "publicAccessBlock", nil, 0},
+	{"GetBucketNotificationConfiguration", "GET", onBucket, "notification", nil, 0},
+	{"PutBucketNotificationConfiguration", "PUT", onBucket, "notification", nil, 0},
 
-		{"GetObjectAcl", "GET", onObject, "acl", (*call).getACL, 0},
-		{"PutObjectAcl", "PUT", onObject, "acl", (*call).putACL, 0},
-		{"GetBucketAcl", "GET", onBucket, "acl", (*call).getACL, 0},
-		{"PutBucketAcl", "PUT", onBucket, "acl", (*call).putACL, 0},
-		{"GetBucketOwnershipControls", "GET", onBucket, "ownershipControls", (*call).getOwnershipControls, 0},
-		{"PutBucketOwnershipControls", "PUT", onBucket, "ownershipControls", nil, 0},
-		{"DeleteBucketOwnershipControls", "DELETE", onBucket, "ownershipControls", nil, 0},
-		{"GetBucketPolicy", "GET", onBucket, "policy", (*call).getBucketPolicy, 0},
-		{"PutBucketPolicy", "PUT", onBucket, "policy", nil, 0},
-		{"DeleteBucketPolicy", "DELETE", onBucket, "policy", (*call).deleteBucketPolicy, 0},
-		{"GetBucketPolicyStatus", "GET", onBucket, "policyStatus", nil, 0},
-		{"GetPublicAccessBlock", "GET", onBucket, "publicAccessBlock", nil, 0},
-		{"PutPublicAccessBlock", "PUT", onBucket, "publicAccessBlock", nil, 0},
-		{"DeletePublicAccessBlock", "DELETE", onBucket, "publicAccessBlock", nil, 0},
-		{"GetBucketNotificationConfiguration", "GET", onBucket, "notification", nil, 0},
-		{"PutBucketNotificationConfiguration", "PUT", onBucket, "notification", nil, 0},
-
-		{"BucketAbac", "", onBucket, "abac", nil, 0},
-		{"BucketAccelerateConfiguration", "", onBucket, "accelerate", nil, 0},
-		{"BucketAnalyticsConfiguration", "", onBucket, "analytics", nil, 0},
-		{"BucketIntelligentTieringConfiguration", "", onBucket, "intelligent-tiering", nil, 0},
-		{"BucketInventoryConfiguration", "", onBucket, "inventory", nil, 0},
-		{"BucketLogging", "", onBucket, "logging", nil, 0},
-		{"BucketMetadataConfiguration", "", onBucket, "metadataConfiguration", nil, 0},
-		{"BucketMetadataTableConfiguration", "", onBucket, "metadataTable", nil, 0},
-		{"BucketMetricsConfiguration", "", onBucket, "metrics", nil, 0},
-		{"BucketReplication", "", onBucket, "replication", nil, 0},
-		{"BucketRequestPayment", "", onBucket, "requestPayment", nil, 0},
-		{"BucketWebsite", "", onBucket, "website", nil, 0},
-		{"CreateSession", "", onBucket, "session", nil, 0},
-		{"ListenBucketNotification", "", onBucket, "events", nil, 0},
-		{"GetObjectTorrent", "", onObject, "torrent", nil, 0},
-		{"RenameObject", "", onObject, "renameObject", nil, 0},
-		{"RestoreObject", "", onObject, "restore", nil, 0},
-		{"SelectObjectContent", "", onObject, "select", nil, 0},
-		{"UpdateObjectEncryption", "PUT", onObject, "encryption", nil, 0},
-	}
-	for _, op := range operations {
-		if op.sub != "" {
-			subresources[op.sub] = true
-		}
-	}
+	{"BucketAbac", "", onBucket, "abac", nil, 0},
+	{"BucketAccelerateConfiguration", "", onBucket, "accelerate", nil, 0},
+	{"BucketAnalyticsConfiguration", "", onBucket, "analytics", nil, 0},
+	{"BucketIntelligentTieringConfiguration", "", onBucket, "intelligent-tiering", nil, 0},
+	{"BucketInventoryConfiguration", "", onBucket, "inventory", nil, 0},
+	{"BucketLogging", "", onBucket, "logging", nil, 0},
+	{"BucketMetadataConfiguration", "", onBucket, "metadataConfiguration", nil, 0},
+	{"BucketMetadataTableConfiguration", "", onBucket, "metadataTable", nil, 0},
+	{"BucketMetricsConfiguration", "", onBucket, "metrics", nil, 0},
+	{"BucketReplication", "", onBucket, "replication", nil, 0},
+	{"BucketRequestPayment", "", onBucket, "requestPayment", nil, 0},
+	{"BucketWebsite", "", onBucket, "website", nil, 0},
+	{"CreateSession", "", onBucket, "session", nil, 0},
+	{"ListenBucketNotification", "", onBucket, "events", nil, 0},
+	{"GetObjectTorrent", "", onObject, "torrent", nil, 0},
+	{"RenameObject", "", onObject, "renameObject", nil, 0},
+	{"RestoreObject", "", onObject, "restore", nil, 0},
+	{"SelectObjectContent", "", onObject, "select", nil, 0},
+	{"UpdateObjectEncryption", "PUT", onObject, "encryption", nil, 0},
 }
+
+// subresources are the parameters that select an operation.
+var subresources = func() map[string]bool {
+	all := make(map[string]bool)
+	for _, op := range operations {
+		all[op.sub] = op.sub != ""
+	}
+	return all
+}()
 
 func (c *call) resource() resource {
 	switch {

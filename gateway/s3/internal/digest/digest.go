@@ -1,4 +1,3 @@
-// Package digest has the ten checksum algorithms of S3. Values are in base64, as S3 writes them.
 package digest
 
 import (
