@@ -8,7 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
+	"net/http/httputil"
 	"testing"
 )
 
@@ -43,6 +43,7 @@ func FuzzAnswer(f *testing.F) {
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3;e=1\r\nllo\r\n0\r\nX: y\r\n\r\n",
 		"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 404 Not Found\r\nConnection: keep-alive\r\nContent-Length: 0\r\n\r\n",
 		"HTTP/1.1 204 \r\nConnection: close\r\n\r\n",
+		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n0\r\n\nX: y\r\n\r\n",
 		"HTTP/1.0 200 OK\r\n\r\nuntil the end",
 	} {
 		f.Add("GET", []byte(seed))
@@ -74,7 +75,7 @@ func FuzzAnswer(f *testing.F) {
 		transport.CloseIdleConnections()
 		x.response.Header.Del("Connection") // which net/http drops when it has understood it
 		status, header, wanted, rest, wantErr := reference(input, request)
-		if wantErr == nil && err != nil && strings.Contains(err.Error(), "header that is not valid") {
+		if wantErr == nil && err != nil && hasTrailer(input, request) {
 			wantErr = err // a trailer is read as strictly as the head, where net/http is lenient
 		}
 		if status != x.response.StatusCode || fmt.Sprint(header) != fmt.Sprint(x.response.Header) || (wantErr == nil) != (err == nil) || !bytes.Equal(wanted, body) {
@@ -106,4 +107,21 @@ func reference(input []byte, request *http.Request) (status int, header http.Hea
 		left, _ := io.Copy(io.Discard, r) // from memory
 		return response.StatusCode, response.Header, body, int(left), err
 	}
+}
+
+// hasTrailer tells whether the response is chunked, and anything but CR LF follows its last chunk.
+func hasTrailer(input []byte, request *http.Request) bool {
+	r := bufio.NewReader(bytes.NewReader(input))
+	response, err := http.ReadResponse(r, request)
+	for err == nil && response.StatusCode < 200 {
+		response, err = http.ReadResponse(r, request)
+	}
+	if err != nil || len(response.TransferEncoding) == 0 {
+		return false
+	}
+	if _, err := io.Copy(io.Discard, httputil.NewChunkedReader(r)); err != nil {
+		return false
+	}
+	next, err := r.Peek(2)
+	return err == nil && string(next) != "\r\n"
 }
