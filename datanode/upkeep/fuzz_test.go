@@ -146,7 +146,7 @@ func FuzzPeerAnswer(f *testing.F) {
 		right := json.Unmarshal(body, &said) == nil && len(said.Chunks) == 1 && said.Chunks[0] == protocol.ChunkInfo(want)
 		confirmed := false
 		o.trimmer.confirm(t.Context(), []*trim{{Order: order}}, func(trims []*trim) { confirmed = len(trims) > 0 })
-		if confirmed && (status/100 != 2 || node != "dn2" || !right) {
+		if confirmed && (status != http.StatusOK || node != "dn2" || !right) {
 			t.Fatalf("%d from %q, %s, is taken for a promise", status, node, body)
 		}
 	})

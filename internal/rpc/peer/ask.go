@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net/http"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -31,7 +32,7 @@ func (c *Client) Ask(ctx context.Context, call Call, question, answer any) error
 		return x.Failure(err)
 	}
 	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
-	if response.StatusCode/100 != 2 {
+	if response.StatusCode/100 != 2 || answer != nil && response.StatusCode != http.StatusOK {
 		return protocol.ReadError(response)
 	}
 	if who := response.Header.Get(protocol.HeaderNodeID); call.To.ID != "" && who != string(call.To.ID) {
