@@ -10,12 +10,13 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // Append adds what r gives to the end of a file, in one piece, and makes the file if there is
 // none. The commit chooses the offset, so appenders never overwrite each other; the Size of the
-// result is where this piece ends. Each append takes a chunk at least, of which a file can have
-// 131,072. Errors: those of Upload, and ErrConflict when the file is replaced meanwhile.
+// result is where this piece ends. Below feature level 6 a file can take 131,072 appends.
+// Errors: those of Upload, and ErrConflict when the file is replaced meanwhile.
 func (c *Client) Append(ctx context.Context, name string, r io.Reader, options UploadOptions) (UploadResult, error) {
 	entry, err := c.Stat(ctx, name)
 	switch {
@@ -31,8 +32,8 @@ func (c *Client) Append(ctx context.Context, name string, r io.Reader, options U
 
 // Splice puts what r gives in the place of length bytes from offset on, or of all that follow for
 // ToTheEnd. A gap behind the end is filled with zeros. The file keeps its identity and
-// attributes, and only the chunks at the cuts are written anew. Errors: ErrConflict when
-// somebody changes the file meanwhile.
+// attributes, and only the chunks at the cuts are written anew; of a file with extents, all. Errors:
+// ErrConflict when somebody changes the file meanwhile.
 func (c *Client) Splice(ctx context.Context, name string, offset, length int64, r io.Reader) (UploadResult, error) {
 	if offset < 0 || length < ToTheEnd {
 		return UploadResult{}, outcome(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
@@ -53,9 +54,27 @@ func (c *Client) Splice(ctx context.Context, name string, offset, length int64, 
 	return c.Compose(ctx, entry.Path, parts, options)
 }
 
-// Truncate cuts a file off, or lengthens it with zeros, as Splice does.
+// Truncate cuts a file off, or lengthens it with zeros. From feature level 6 on those are a hole.
 func (c *Client) Truncate(ctx context.Context, name string, size int64) error {
-	_, err := c.Splice(ctx, name, size, ToTheEnd, strings.NewReader(""))
+	return c.resize(ctx, name, dfs.Edit{Op: dfs.OpResize, Offset: size}, ToTheEnd)
+}
+
+// Grow is Truncate that never cuts anything off.
+func (c *Client) Grow(ctx context.Context, name string, size int64) error {
+	return c.resize(ctx, name, dfs.Edit{Op: dfs.OpGrow, Offset: size}, 0)
+}
+
+// resize makes an edit, or else a Splice of so many bytes at its offset. That keeps a file of whole
+// chunks one, works in any cluster, and says what is wrong.
+func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length int64) error {
+	if path, file, err := c.names.Find(ctx, name); err == nil && edit.Offset >= 0 && (file.Window != nil || edit.Offset > file.Size) {
+		request := protocol.WriteRequest{FileRef: protocol.FileRef{Path: path.String(), Inode: file.Inode}, Edits: []dfs.Edit{edit}}
+		err := c.names.Call(ctx, protocol.WriteFile, leader.Call{Body: request})
+		if code := dfs.CodeOf(err); file.Window != nil || code != dfs.Conflict && code != dfs.NotFound {
+			return outcome(err)
+		}
+	}
+	_, err := c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))
 	return err
 }
 

@@ -63,6 +63,7 @@ type draftModel struct {
 	name               string
 	chunk              int
 	content, committed []byte
+	shared             bool // the draft, which then also commits by itself
 }
 
 func (m *draftModel) bytes(n int) []byte {
@@ -108,8 +109,12 @@ func (m *draftModel) read(offset, length int) {
 }
 
 func (m *draftModel) commit() {
-	wantStored(m.t, m.c, m.name, m.committed)
-	succeeds(m.t, m.d.Commit(client.Attributes{}))
+	if m.shared {
+		succeeds(m.t, m.d.Merge(client.Attributes{}))
+	} else {
+		wantStored(m.t, m.c, m.name, m.committed)
+		succeeds(m.t, m.d.Commit(client.Attributes{}))
+	}
 	m.committed = slices.Clone(m.content)
 	wantStored(m.t, m.c, m.name, m.committed)
 }
@@ -213,14 +218,17 @@ func TestDraftsShareTheSpool(t *testing.T) {
 	const page = 64 << 10
 	c, scratch := draftCluster(t), client.NewScratch(t.TempDir(), 2*page, 1)
 	greedy, modest := draftOf(t, c, "greedy", []byte("old"), 0, scratch), draftOf(t, c, "modest", nil, 0, scratch)
+	_, err := greedy.WriteAt(make([]byte, page), 9*page) // what follows is out of order
+	succeeds(t, err)
 	if _, err := greedy.WriteAt(make([]byte, 3*page), page); !errors.Is(err, client.ErrNoSpace) || !errors.Is(greedy.Commit(client.Attributes{}), client.ErrNoSpace) {
 		t.Fatalf("more than the spool takes: %v", err)
 	}
 	wantStored(t, c, "greedy", []byte("old"))
 	for range 3 { // what has failed, and what is cut off, takes no room
+		_, first := modest.WriteAt(make([]byte, page), 9*page)
 		_, err := modest.WriteAt(make([]byte, 2*page), page)
-		succeeds(t, errors.Join(err, modest.Truncate(0)))
+		succeeds(t, errors.Join(first, err, modest.Truncate(0)))
 	}
-	_, err := modest.WriteAt(make([]byte, 9<<20), 0) // in order, it needs none
+	_, err = modest.WriteAt(make([]byte, 9<<20), 0) // in order, it needs none
 	succeeds(t, errors.Join(err, modest.Commit(client.Attributes{})))
 }

@@ -3,9 +3,12 @@ package client
 import (
 	"context"
 	"io"
+	"slices"
 
+	"github.com/dfs-go/dfs-go/client/internal/spool"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -20,36 +23,47 @@ func (d *Draft) Commit(attributes Attributes) error {
 	if d.failure != nil || !d.changed {
 		return d.failure
 	}
-	options := UploadOptions{Size: d.size, If: Condition{Version: d.entry.Version}, Attributes: attributes}
+	size := d.Size()
+	if !d.shared && size > upload.MaxSmall && d.kept() > 0 {
+		if err := d.load(0); err != nil {
+			return d.fail(err)
+		}
+	}
+	if d.shared || d.base != nil && d.base.v.File.Window != nil && len(d.buffer.changes) <= maxChanges {
+		return d.fail(d.sendEdits(attributes, dfs.Condition{Version: d.entry.Version}))
+	}
+	options := UploadOptions{Size: size, If: Condition{Version: d.entry.Version}, Attributes: attributes}
 	options.editing(d.entry)
-	result, err := d.commit(options)
+	result, err := d.rewrite(options)
 	if err != nil {
 		return d.fail(err)
 	}
-	d.reset()
-	d.entry.Version, d.kept, d.changed = result.Version, d.size, false
+	d.committed(result.Version, size)
+	d.entry.Holes = 0
 	return nil
 }
 
-func (d *Draft) commit(options UploadOptions) (UploadResult, error) {
-	if d.size <= upload.MaxSmall {
-		return d.c.upload(d.ctx, d.path, &draftReader{d: d, to: d.size}, options, nil)
+// rewrite commits the draft as whole chunks, as a cluster of any feature level can take it.
+func (d *Draft) rewrite(options UploadOptions) (UploadResult, error) {
+	b := &d.buffer
+	if options.Size <= upload.MaxSmall {
+		return d.c.upload(d.ctx, d.path, &draftReader{d: d, to: options.Size}, options, nil)
 	}
-	if !d.writing { // else it has its memory already
+	if !b.writing { // else it has its memory already
 		if err := d.scratch.commits.Take(d.ctx); err != nil {
 			return UploadResult{}, upload.NotStored(d.ctx, d.path, err)
 		}
 		defer d.scratch.commits.Give()
 	}
-	if err := d.stage(); err != nil {
+	if err := b.stage(); err != nil {
 		return UploadResult{}, err
 	}
-	result, err := d.staging.Commit(d.ctx, options.inside(), func(ctx context.Context, u *upload.Upload) ([]protocol.CommittedChunk, error) {
+	result, err := b.staging.Commit(d.ctx, options.inside(), func(ctx context.Context, u *upload.Upload) ([]protocol.CommittedChunk, error) {
 		w := draftComposer{d: d, u: u, sent: []protocol.CommittedChunk{}}
 		err := w.compose(ctx)
 		return w.sent, err
 	})
-	d.staging = nil // it has ended in any case
+	b.staging = nil // it has ended in any case
 	return UploadResult(result), err
 }
 
@@ -62,47 +76,50 @@ type draftComposer struct {
 }
 
 func (w *draftComposer) compose(ctx context.Context) error {
-	d := w.d
-	if err := d.staging.Wait(); err != nil {
+	b := &w.d.buffer
+	if err := b.staging.Wait(); err != nil {
 		return err
 	}
-	if d.kept > 0 {
-		if err := w.adopt(ctx); err != nil {
-			return err
+	for _, c := range b.changes {
+		if c.Kind != spool.Logged {
+			continue
 		}
-	}
-	for i, chunk := range d.staging.Chunks {
-		if from := d.kept + int64(i)*chunk.Size; !d.spool.Overlaps(from, from+chunk.Size) {
-			if err := w.sendUpTo(ctx, from); err != nil {
+		// The staged chunks that lie wholly within the change.
+		for i := (c.At + b.chunkSize - 1) / b.chunkSize; (i+1)*b.chunkSize <= min(b.staged(), c.From(c.End).At); i++ {
+			from := c.Offset + i*b.chunkSize - c.At
+			if err := w.fill(ctx, from); err != nil {
 				return err
 			}
-			w.sent, w.done = append(w.sent, *chunk), from+chunk.Size
+			w.sent, w.done = append(w.sent, *b.staging.Chunks[i]), from+b.chunkSize
 		}
 	}
-	return w.sendUpTo(ctx, d.size)
+	return w.fill(ctx, w.d.Size())
 }
 
-func (w *draftComposer) adopt(ctx context.Context) error {
-	d := w.d
-	if err := d.load(); err != nil {
-		return err
+// fill goes on to an offset with the chunks of the file that have not changed, and sends the rest.
+func (w *draftComposer) fill(ctx context.Context, offset int64) error {
+	d, follows := w.d, false
+	if w.done >= d.kept() || d.base.v.File.Window != nil {
+		return w.sendUpTo(ctx, offset)
 	}
-	for i, to := range d.base.v.Ends {
-		from := to - d.base.v.File.Chunks[i].Size
-		switch short := to == d.kept && to-from < min(shortChunk, d.entry.ChunkSize); {
-		case to > d.kept || short || d.spool.Overlaps(from, to):
+	v := d.base.v
+	for i, _ := slices.BinarySearch(v.Ends, w.done+1); i < len(v.Ends) && v.Ends[i] <= min(offset, d.kept()); i++ {
+		from, to := v.Ends[i]-v.File.Chunks[i].Size, v.Ends[i]
+		switch short := to == d.kept() && to-from < min(shortChunk, d.entry.ChunkSize); {
+		case from < w.done || short || d.buffer.changes.Overlaps(from, to):
+			follows = false
 			continue
-		case i > 0 && w.done == from:
+		case follows:
 			w.u.AdoptNext()
 		default:
 			if err := w.sendUpTo(ctx, from); err != nil {
 				return err
 			}
-			w.u.Adopt(protocol.Adoption{Before: len(w.sent), Path: d.path.String(), Inode: d.entry.Inode, Version: d.entry.Version, From: i, Count: 1})
+			w.u.Adopt(protocol.Adoption{Before: len(w.sent), Path: d.path.String(), Inode: d.entry.Inode, Version: v.File.Version, From: i, Count: 1})
 		}
-		w.done = to
+		w.done, follows = to, true
 	}
-	return nil
+	return w.sendUpTo(ctx, offset)
 }
 
 func (w *draftComposer) sendUpTo(ctx context.Context, offset int64) error {

@@ -30,6 +30,8 @@ type Entry struct {
 	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
 	Attributes  Attributes `json:"attributes,omitzero"`
 	Implicit    bool       `json:"implicit,omitempty"` // a directory that may be pruned
+	Holes       int64      `json:"holes,omitempty"`    // bytes of Size that take no space
+	Links       int        `json:"links,omitempty"`    // names of a file with hard links, but for those in the trash; else 0
 }
 
 // IsDir tells whether it is a directory.
@@ -79,8 +81,9 @@ func (e Entry) Mode() fs.FileMode {
 // entryOf takes the time from the attribute, if there is one: batches have only milliseconds.
 func entryOf(e protocol.Entry) Entry {
 	return Entry{
-		Name: e.Name, Path: e.Path, Type: e.Type, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode, Version: e.Version,
+		Name: e.Name, Path: e.Path, Type: e.Type, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode, Version: e.Content(),
 		Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Attributes: Attributes{e.Attributes}, Implicit: e.Implicit,
+		Holes: e.Holes, Links: e.Links,
 	}
 }
 
@@ -96,6 +99,18 @@ type Layout struct {
 	Chunks      []Chunk    `json:"chunks"`
 	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
 	Attributes  Attributes `json:"attributes,omitzero"`
+	Holes       int64      `json:"holes,omitempty"` // bytes
+	Links       int        `json:"links,omitempty"`
+	// Mapped says that the file was edited in place: each of Chunks has an Extent, a chunk may come
+	// several times, and what no extent covers is a hole.
+	Mapped bool `json:"mapped,omitempty"`
+}
+
+// Extent says that Length bytes of a file, from Offset on, are those of a chunk from Skip on.
+type Extent struct {
+	Offset int64 `json:"offset"`
+	Length int64 `json:"length"`
+	Skip   int64 `json:"skip,omitempty"`
 }
 
 // Chunk is a part of a file, and the DataNodes that can be asked for it.
@@ -104,6 +119,7 @@ type Chunk struct {
 	Size      int64      `json:"size"`
 	CRC32C    string     `json:"crc32c"`
 	Locations []Location `json:"locations"`
+	Extent    Extent     `json:"extent,omitzero"` // in a Layout that is Mapped
 }
 
 // Location is a DataNode that holds a chunk.
@@ -120,19 +136,24 @@ func (l Layout) Entry() Entry {
 	return Entry{
 		Name: path.Base(l.Path), Path: l.Path, Type: l.Type, Size: l.Size, MTime: l.MTime, Inode: l.Inode,
 		Version: l.Version, Attributes: l.Attributes, Replication: l.Replication, ChunkSize: l.ChunkSize, Chunks: len(l.Chunks),
+		Holes: l.Holes, Links: l.Links,
 	}
 }
 
 func layoutOf(file protocol.File) Layout {
 	layout := Layout{
 		Path: file.Path, Type: file.Type, Size: file.Size, MTime: file.Attributes.MTime(file.MTime), Inode: file.Inode,
-		Version: file.Version, Attributes: Attributes{file.Attributes}, Replication: file.Replication, ChunkSize: file.ChunkSize,
+		Version: file.Content(), Attributes: Attributes{file.Attributes}, Replication: file.Replication, ChunkSize: file.ChunkSize,
+		Holes: file.Holes, Links: file.Links, Mapped: file.Window != nil,
 	}
 	if file.Chunks != nil { // in JSON, none is not the same as an empty list
 		layout.Chunks = make([]Chunk, len(file.Chunks))
 	}
 	for i, chunk := range file.Chunks {
 		layout.Chunks[i] = Chunk{ID: chunk.ID.String(), Size: chunk.Size, CRC32C: chunk.CRC32C.String()}
+		if chunk.Extent != nil {
+			layout.Chunks[i].Extent = Extent(*chunk.Extent)
+		}
 		if chunk.Locations != nil {
 			layout.Chunks[i].Locations = make([]Location, len(chunk.Locations))
 		}

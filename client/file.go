@@ -64,6 +64,25 @@ func (f *File) Stat() (fs.FileInfo, error) { return f.Entry().Info(), nil }
 // Layout returns the chunks that the file consists of.
 func (f *File) Layout() Layout { return layoutOf(f.v.File) }
 
+// Range is Length bytes of a file, from Offset on.
+type Range struct{ Offset, Length int64 }
+
+// Data returns the ranges of the file that are not holes, in order.
+func (f *File) Data() []Range { return dataOf(f.v) }
+
+func dataOf(v *download.Version) (ranges []Range) {
+	for offset := int64(0); offset < v.End(); {
+		data, end := v.RunAt(offset)
+		if last := len(ranges) - 1; data && last >= 0 && ranges[last].Offset+ranges[last].Length == offset {
+			ranges[last].Length += end - offset
+		} else if data {
+			ranges = append(ranges, Range{offset, end - offset})
+		}
+		offset = end
+	}
+	return ranges
+}
+
 // Read implements io.Reader.
 func (f *File) Read(p []byte) (int, error) {
 	f.mu.Lock()
@@ -226,7 +245,7 @@ func errClosed(path dfs.Path) error {
 
 // fetch takes the next piece, of which the caller wants so many bytes at least.
 func (f *File) fetch(wanted int64) error {
-	if f.offset >= f.Size() {
+	if f.offset >= f.v.End() {
 		return io.EOF
 	}
 	if f.ahead == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // WithoutLinks returns a context in which calls follow no symbolic link, and fail with
@@ -38,4 +39,18 @@ func (c *Client) Symlink(ctx context.Context, target, name string, options Symli
 	return c.post(ctx, protocol.Symlink, name, namenodes.KeepLast, nil, func(path string) any {
 		return protocol.SymlinkRequest{Path: path, Target: target, Overwrite: options.Overwrite, Attributes: options.Attributes.packed}
 	})
+}
+
+// LinkOptions say how a hard link is made. The zero value is fine.
+type LinkOptions struct {
+	Inode uint64 // the file that is meant: at the path, or pinned, and then also when it is deleted
+}
+
+// Link gives a file or a symbolic link another name, whose parent must exist. Both names stand for
+// one file; an upload that overwrites one of them replaces only that. It needs the grant write for
+// both, and feature level 6. Errors: ErrExists, ErrIsDirectory, and ErrTooLarge beyond 1,024 names.
+func (c *Client) Link(ctx context.Context, existing, name string, options LinkOptions) error {
+	return outcome(c.names.Between(ctx, existing, name, func(from, to string) error {
+		return c.names.Call(ctx, protocol.Link, leader.Call{Body: protocol.LinkRequest{FileRef: protocol.FileRef{Path: from, Inode: options.Inode}, To: to}})
+	}))
 }

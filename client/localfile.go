@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -12,7 +13,7 @@ import (
 
 // DownloadFile is Download into a local file, as WriteLocal writes one. A named
 // pipe is waited for until somebody reads it; Config.Notice is told so. What an earlier download
-// of the same version to the same place has left is verified, and not fetched again.
+// of the same version to the same place has left is verified, and not fetched again. Holes stay holes.
 func (c *Client) DownloadFile(ctx context.Context, name, local string, options DownloadOptions) (layout Layout, err error) {
 	err = localfile.Write(ctx, local, 0o666, c.notice, func(w *localfile.Writer) error {
 		w.Keep = options.KeepPartial
@@ -35,9 +36,30 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 		if options.Resumed != nil {
 			options.Resumed(from)
 		}
+		if layout.Holes > 0 && w.CanSkip() {
+			return writeSparse(ctx, v, w, options.Progress)
+		}
 		return v.Write(ctx, w, from, layout.Size, options.Progress)
 	})
 	return layout, outcome(err)
+}
+
+// writeSparse leaves holes where the version has them. Progress may be nil.
+func writeSparse(ctx context.Context, v *download.Version, w *localfile.Writer, progress func(int64)) error {
+	done := int64(0)
+	for _, data := range append(dataOf(v), Range{Offset: v.File.Size}) {
+		if err := w.Skip(data.Offset - done); err != nil {
+			return err
+		}
+		if progress != nil {
+			progress(data.Offset - done)
+		}
+		done = data.Offset + data.Length
+		if err := v.Write(ctx, w, data.Offset, done, progress); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // WriteLocal has a local file written: beside its final place, where it is renamed
@@ -83,6 +105,19 @@ func (c *Client) OpenSource(ctx context.Context, name string) (*Source, error) {
 // Size returns how many bytes will come, -1 when nobody knows. Files that the
 // kernel makes up say that they are empty, and are not.
 func (s *Source) Size() int64 { return s.file.Size() }
+
+// HasHoles tells whether some bytes of the file take no space. Ask before reading.
+func (s *Source) HasHoles() bool { return s.file.HasHoles() }
+
+// NextData skips a hole, and returns the bytes up to the next one, which Read gives then. At the
+// end it returns io.EOF.
+func (s *Source) NextData() (Range, error) {
+	from, to, err := s.file.NextData()
+	if err != nil && err != io.EOF {
+		err = outcome(err)
+	}
+	return Range{from, to - from}, err
+}
 
 // Read implements io.Reader. It fails when the file turns out to have grown:
 // somebody who goes on writing might otherwise keep an upload from ever ending.

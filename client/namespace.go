@@ -63,10 +63,17 @@ func (c *Client) Layout(ctx context.Context, name string) (Layout, error) {
 }
 
 // CRC32C returns the checksum of a whole file. It follows from those of the chunks, so no byte
-// is read. It detects damage, but does not identify content: all files of one size that end in
+// is read unless the file was edited in place. It detects damage, but does not identify content: all files of one size that end in
 // their own CRC-32C have the same.
 func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
-	_, file, err := c.names.Find(ctx, name)
+	path, file, err := c.names.Find(ctx, name)
+	if err == nil && file.Window != nil {
+		hash := dfs.NewHash()
+		if _, err := c.Download(ctx, path.String(), hash, DownloadOptions{}); err != nil {
+			return 0, err // a write to hash may still be running
+		}
+		return hash.Sum32(), nil
+	}
 	var sum dfs.Checksum
 	for _, chunk := range file.Chunks {
 		sum = dfs.Combine(sum, chunk.CRC32C, chunk.Size)

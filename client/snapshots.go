@@ -98,7 +98,7 @@ func (c *Client) compare(ctx context.Context, old, now Entry) (Difference, error
 		if err := cmp.Or(errOld, errNew); err != nil {
 			return Difference{}, err
 		}
-		same = slices.EqualFunc(a.Chunks, b.Chunks, func(a, b Chunk) bool { return a.ID == b.ID })
+		same = slices.EqualFunc(a.Chunks, b.Chunks, func(a, b Chunk) bool { return a.ID == b.ID && a.Extent == b.Extent })
 	}
 	switch {
 	case !same:

@@ -76,6 +76,17 @@ func (d *directory) lookup(ctx context.Context, id dfs.NodeID) (string, error) {
 	return "", dfs.Errorf(dfs.NotFound, "the NameNodes have no record of DataNode %s", id)
 }
 
+// resolve gives targets the addresses that the NameNodes know, and leaves out the others.
+func (d *directory) resolve(ctx context.Context, targets []protocol.Target) (known []protocol.Target) {
+	for _, target := range targets {
+		var err error
+		if target.URL, err = d.lookup(ctx, target.ID); err == nil {
+			known = append(known, target)
+		}
+	}
+	return known
+}
+
 // failureAge is how long it is told that a node could not be reached.
 const failureAge = 10 * time.Second
 

@@ -66,6 +66,7 @@ type server struct {
 	gathering     *admission.Places
 	confirmations *slots
 	questions     *slots
+	assemblies    *slots
 	buffers       sync.Pool // of *[transferBuffer]byte
 	smallBuffers  sync.Pool // of *[]byte with room for any chunk that is kept in memory
 	tinyBuffers   sync.Pool // of *[]byte of tinyChunk
@@ -100,6 +101,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
 		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),
+		assemblies:    newSlots("assemblies", assembliesAtATime, limits.ForwardTimeout/2),
 		budget:        admission.NewBudget(n.config.Memory.Bytes()),
 		smallBuffers:  newBuffers(chunkstore.PackLimit),
 		tinyBuffers:   newBuffers(tinyChunk),
@@ -119,6 +121,7 @@ func (s *server) endpoints() []endpoint {
 		{protocol.DeleteChunk, refuseDelete},
 		{protocol.StatChunks, s.statChunks},
 		{protocol.VerifyChunk, s.verifyChunk},
+		{protocol.Assemble, s.assemble},
 		{protocol.Identity, s.identity},
 		{protocol.Reach, s.reach},
 		{protocol.Health, s.health},

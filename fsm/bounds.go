@@ -71,7 +71,7 @@ func Grows(command Command) bool {
 	switch c := command.(type) {
 	case *Commit:
 		return c.Terms != nil
-	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore:
+	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore, *Write, *Link:
 		return true
 	}
 	return false

@@ -24,7 +24,7 @@ func checkInvariants(s *State) error {
 	if err := s.codec().validate(func() {}); err != nil {
 		return err // the rest could go round in circles
 	}
-	return errors.Join(checkSums(s), checkTotals(s), checkDirs(s), checkExtents(s), checkRefs(s), checkPools(s), checkHeld(s), checkGarbage(s), checkOrphans(s), checkLost(s), checkNodes(s), checkNames(s), checkRequests(s))
+	return errors.Join(checkSums(s), checkTotals(s), checkDirs(s), checkExtents(s), checkRefs(s), checkLinks(s), checkPools(s), checkHeld(s), checkGarbage(s), checkOrphans(s), checkLost(s), checkNodes(s), checkNames(s), checkRequests(s))
 }
 
 // checkDirs compares the tree's index of directories, and its sums, with the inodes.
@@ -141,12 +141,13 @@ func checkRefs(s *State) error {
 		size := int64(0)
 		for _, id := range n.Chunks() {
 			refs[id]++
-			if c, ok := s.store.Chunks.Get(id); ok {
-				size += int64(c.Size)
-			}
 		}
+		n.Extents(0, s.chunkSize, func(e dfs.Extent) bool {
+			size += int64(e.Length)
+			return true
+		})
 		// What is being purged has lost some of its chunks.
-		if _, alive := s.tree.PathOf(n.Parent); alive && !n.Directory && size != n.Size {
+		if _, alive := s.tree.PathOf(n.Parent); alive && !n.Directory && size+n.Holes() != n.Size {
 			faults = append(faults, fmt.Errorf("file %d says it has %d bytes; its chunks have %d", n.ID, n.Size, size))
 		}
 		return true

@@ -75,6 +75,10 @@ var kinds = [...]kind{
 	52: of[Pin](4),
 	53: of[Unpin](4),
 	54: of[RenameWithTrash](6),
+	55: of[Write](6),
+	56: of[Compact](6),
+	57: of[Flatten](6),
+	58: of[Link](6),
 }
 
 // kind is what all commands of a number have in common.

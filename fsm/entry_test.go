@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,7 +83,7 @@ func everyCommand(t testing.TB) []Command {
 		&DropSecret{Fingerprint: "f1"},
 		&RequireCredentials{},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
-	}, append(namespaceCommands(t), anchoredCommands(t)...)...)
+	}, slices.Concat(editCommands(t), namespaceCommands(t), anchoredCommands(t))...)
 }
 
 func namespaceCommands(t testing.TB) []Command {

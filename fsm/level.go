@@ -86,6 +86,9 @@ const FacesLevel uint64 = 5
 // Every other change that 0.6.0 makes to the state machine begins there, too.
 const GrantsLevel uint64 = 6
 
+// ExtentsLevel is the level from which files can be edited in place, and have holes and hard links.
+const ExtentsLevel uint64 = 6
+
 // bounded tells whether the rules hold that came with level 2: before, all versions
 // of the group must judge as the first did.
 func (p *position) bounded() bool { return p.level >= 2 }

@@ -128,7 +128,7 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 		return err
 	}
 	at, err := tx.placeFor(n, from, to, &how, trash)
-	if err != nil {
+	if err != nil || at.Old != nil && at.Old.ID == n.ID { // as rename(2), it leaves two links to one file alone
 		return err
 	}
 	if err := tx.tree.MoveWith(n, from, to, at, tx.supersession(to, trash)); err != nil {
@@ -197,8 +197,7 @@ func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	tx.setAttributes(n, attributes)
-	tx.blindPins(n.ID, path)
-	tx.emit(event.Event{Type: event.Attributes, Path: path})
+	tx.emitChange(event.Attributes, n, path)
 	return Result{}, nil
 }
 

@@ -44,6 +44,10 @@ func (v View) Permit(command Command) error {
 	case *Adopt:
 		_, _, err := v.find(dfs.RightRead, c.Source)
 		return cmp.Or(v.demandUpload(c.Upload, nil), err)
+	case *Write:
+		return v.demandEdit(c)
+	case *Link:
+		return v.demandLink(c)
 	case *SetAttributes:
 		_, _, err := v.find(dfs.RightWrite, c.Target)
 		return err

@@ -23,6 +23,11 @@ type File struct {
 	Entry
 	Contents []Chunk
 	Hidden   bool // in a Walk: it is in the trash, a snapshot or the like, and Path says which
+
+	// Unless Extents is nil, Contents has the chunk of each extent, and they describe the bytes between From and To.
+	Extents   []dfs.Extent
+	From, To  int64
+	GrownFrom uint64 // see tree.Inode.GrownFrom
 }
 
 // Member is a NameNode.
@@ -85,11 +90,33 @@ func (s *State) File(path dfs.Path) (File, error) {
 }
 
 func (s *State) fileView(n *tree.Inode, path dfs.Path) (File, error) {
+	return s.filePart(n, path, 0, dfs.MaxExtents)
+}
+
+// filePart describes at most limit extents, from an offset on; or all of a file that has no more.
+func (s *State) filePart(n *tree.Inode, path dfs.Path, offset int64, limit int) (File, error) {
 	if err := n.CheckFile(path); err != nil {
 		return File{}, err
 	}
-	file := File{Entry: n.Entry(path.String()), Contents: make([]Chunk, 0, len(n.Chunks()))}
-	for _, id := range n.Chunks() {
+	file := File{Entry: n.Entry(path.String()), Contents: make([]Chunk, 0, min(limit, n.ChunkCount())), To: n.Size, GrownFrom: n.GrownFrom()}
+	var ids []dfs.ChunkID
+	plain := false
+	if n.ChunkCount() <= limit {
+		offset = 0
+		ids, plain = n.PlainList(s.chunkSize)
+	}
+	if !plain {
+		ids, file.Extents, file.From = nil, []dfs.Extent{}, min(offset, n.Size)
+		n.Extents(offset, s.chunkSize, func(x dfs.Extent) bool {
+			if len(ids) == limit {
+				file.To = x.Offset
+				return false
+			}
+			ids, file.Extents = append(ids, x.Chunk), append(file.Extents, x)
+			return true
+		})
+	}
+	for _, id := range ids {
 		c, ok := s.store.Chunks.Get(id)
 		if !ok {
 			return File{}, dfs.Errorf(dfs.Corrupt, "%s refers to chunk %s, which the namespace does not know", path, id)

@@ -189,6 +189,7 @@ func (d *driver) namespace(s *State) Command {
 	}
 	if s.level >= GrantsLevel {
 		all = append(all, &RenameWithTrash{from, to, how}, &RenameWithTrash{from, d.existing(s), dfs.Placing{ReplaceAll: true}})
+		all = append(all, d.edits(s, from, to, pinned, l.Token)...)
 	}
 	return all[d.rng.IntN(len(all))]
 }

@@ -42,6 +42,12 @@ func (s *State) Walk(fn func(*File) bool) {
 			return true
 		}
 		file.Entry, file.Contents, file.Hidden = h.Entry(h.Path), file.Contents[:0], h.Path[0] != '/'
+		if file.Extents = nil; h.Mapped() {
+			h.Extents(0, s.chunkSize, func(x dfs.Extent) bool {
+				file.Extents = append(file.Extents, x)
+				return true
+			})
+		}
 		for _, id := range h.Chunks() {
 			view := Chunk{ID: id} // no replica: a reader finds none either
 			if c, ok := s.store.Chunks.Get(id); ok {

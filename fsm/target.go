@@ -23,7 +23,7 @@ func changedMeanwhile(path dfs.Path) error {
 }
 
 func checkVersion(c *dfs.Condition, n *tree.Inode, path dfs.Path) error {
-	if c.Version != 0 && c.Version != n.Version() {
+	if c.Version != 0 && c.Version != n.Version() && c.Version != n.Layout() {
 		return changedMeanwhile(path)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // validate makes sure of what the commands rely on: whatever refers to
@@ -54,8 +55,20 @@ func (s snapshotCodec) validateInodes(progress func()) error {
 				return fmt.Errorf("inode %d refers to chunk %s, which is not there", n.ID, id)
 			}
 		}
-		return nil
+		return s.validateExtents(n)
 	})
+}
+
+func (s snapshotCodec) validateExtents(n *tree.Inode) (fault error) {
+	if n.Mapped() {
+		n.Extents(0, s.chunkSize, func(x dfs.Extent) bool {
+			if x.Skip+x.Length > s.chunkSize(x.Chunk) {
+				fault = fmt.Errorf("inode %d refers to more bytes than chunk %s has", n.ID, x.Chunk)
+			}
+			return fault == nil
+		})
+	}
+	return fault
 }
 
 // repin tells the tree of a snapshot which files are pinned.

@@ -71,6 +71,15 @@ func (v View) File(t Target) (File, error) {
 	return v.state.fileView(n.Inode, path)
 }
 
+// FilePart is File for at most limit extents, from an offset on. A file that has no more comes whole.
+func (v View) FilePart(t Target, offset int64, limit int) (File, error) {
+	n, path, err := v.find(dfs.RightRead, t)
+	if err != nil {
+		return File{}, err
+	}
+	return v.state.filePart(n.Inode, path, offset, limit)
+}
+
 // Entry is Stat for a Target.
 func (v View) Entry(t Target) (Entry, error) {
 	if t.Inode == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/codec"
@@ -120,8 +121,8 @@ func (tx *transaction) draft(d *destination, c payload) error {
 			file.SetChunks(nil)
 		}
 	}
-	if len(file.Chunks())+c.chunks > dfs.MaxChunksPerFile {
-		return dfs.Errorf(dfs.TooLarge, "%s would have more than %d chunks, as each append adds one at least; begin another file", d.path, dfs.MaxChunksPerFile)
+	if err := tx.checkLength(d, file, c); err != nil {
+		return err
 	}
 	attributes, err := file.Attributes().Change(d.Attributes, file.Attributes().OfContent())
 	if err != nil {
@@ -131,6 +132,25 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	file.MTime, file.Size, file.ChunkSize = tx.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
 	d.file = file
 	return tx.tree.CheckRoom(d.Place, file, d.consumed)
+}
+
+// extends tells whether the content goes behind that of a file, as extents.
+func (tx *transaction) extends(d *destination) bool {
+	return d.inPlace && d.Append && tx.level >= ExtentsLevel
+}
+
+// checkLength refuses a payload that would make a file too long.
+func (tx *transaction) checkLength(d *destination, file *tree.Inode, c payload) error {
+	count, most := file.ChunkCount()+c.chunks, dfs.MaxChunksPerFile*max(int64(file.ChunkSize), c.chunkSize)
+	switch {
+	case !tx.extends(d) && count > dfs.MaxChunksPerFile:
+		return dfs.Errorf(dfs.TooLarge, "%s would have more than %d chunks, as each append adds one at least; begin another file", d.path, dfs.MaxChunksPerFile)
+	case !tx.extends(d):
+		return nil
+	case file.Size+c.size > most:
+		return dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; begin another file", d.path, most)
+	}
+	return checkExtentCount(d.path, d.Old, count)
 }
 
 // mayGoOn stops an upload that no quota will let be committed. Chunks may have been stored
@@ -150,19 +170,18 @@ func (tx *transaction) mayGoOn(u *upload.Upload) error {
 func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	path, _ := dfs.ParsePath(d.path) // for events, of a level at which it is one
 	file := d.file
-	file.SetChunks(slices.Concat(file.Chunks(), sealed))
-	tx.store.HandOver(sealed)
+	if tx.store.HandOver(sealed); !tx.extends(d) {
+		file.SetChunks(slices.Concat(file.Chunks(), sealed))
+	}
 	if d.inPlace {
 		tx.blindPins(file.ID, path)
-		file.SetVersion(tx.tree.NewID())
-		if tx.tree.Modify(d.Old, file); !d.Append {
-			tx.tree.DiscardContent(d.Old)
-		}
+		tx.replaceContent(d, sealed)
 	} else {
 		tx.emitParents(path.Parent(), len(d.Missing))
 		tx.tree.Supersede(d.Place, file, tree.Supersession{Now: tx.clock, Implicit: d.Implicit})
 	}
 	tx.emitFile(path, d.Old)
+	tx.emitLinks(event.Modify, file, path)
 	if d.consumed != nil {
 		tx.remove(d.consumed, d.Consume, false)
 	}
@@ -171,6 +190,18 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		result.ID = file.Version()
 	}
 	return result
+}
+
+// replaceContent is publish for a file that stays what it is.
+func (tx *transaction) replaceContent(d *destination, sealed []dfs.ChunkID) {
+	if tx.extends(d) {
+		tx.appendChunks(d.Old, d.file, sealed)
+		return
+	}
+	d.file.SetVersion(tx.tree.NewID())
+	if tx.tree.Modify(d.Old, d.file); !d.Append {
+		tx.tree.DiscardContent(d.Old)
+	}
 }
 
 // MaxAdopt is how many chunks one Adopt may name.
@@ -182,7 +213,7 @@ type Adopt struct {
 	Upload      dfs.UploadID
 	Position    int
 	Source      Target
-	Version     uint64 // that the source must have
+	Version     uint64 // the layout that the source must have
 	From, Count int
 }
 
@@ -204,21 +235,25 @@ func (c *Adopt) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(source.CheckFile(c.Source.Path), c.check(u, source.Inode), u.CheckPosition(c.Upload, c.Position, c.Count)); err != nil {
+	chunks, plain := tx.plainList(source.Inode)
+	if !plain {
+		return Result{}, dfs.Errorf(dfs.Conflict, "%s has an extent map, so its chunks have no numbers; look at it, then try again", c.Source.Path)
+	}
+	if err := cmp.Or(source.CheckFile(c.Source.Path), c.check(u, source.Inode, len(chunks)), u.CheckPosition(c.Upload, c.Position, c.Count)); err != nil {
 		return Result{}, err
 	}
-	tx.store.Adopt(tx.now(), c.Upload, u, c.Position, source.Chunks()[c.From:c.From+c.Count])
+	tx.store.Adopt(tx.now(), c.Upload, u, c.Position, chunks[c.From:c.From+c.Count])
 	return Result{}, nil
 }
 
-func (c *Adopt) check(u *upload.Upload, source *tree.Inode) error {
+func (c *Adopt) check(u *upload.Upload, source *tree.Inode, chunks int) error {
 	switch {
 	case u.Late.IsZero():
 		return dfs.Errorf(dfs.Invalid, "upload %s can adopt no chunks: begin it with terms", c.Upload)
-	case source.Version() != c.Version:
+	case source.Layout() != c.Version:
 		return changedMeanwhile(c.Source.Path)
-	case c.From+c.Count > len(source.Chunks()):
-		return dfs.Errorf(dfs.Invalid, "%s has only %d chunks", c.Source.Path, len(source.Chunks()))
+	case c.From+c.Count > chunks:
+		return dfs.Errorf(dfs.Invalid, "%s has only %d chunks", c.Source.Path, chunks)
 	case int64(source.ChunkSize) > u.ChunkSize || dfs.MinReplicas(int(source.Replication)) < dfs.MinReplicas(u.Replication):
 		return dfs.Errorf(dfs.Invalid, "%s has larger chunks or fewer replicas than the upload allows; upload its bytes anew", c.Source.Path)
 	}

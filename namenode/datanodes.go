@@ -2,9 +2,11 @@ package namenode
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -27,4 +29,18 @@ func (n *NameNode) statChunks(node fsm.Node, ids []dfs.ChunkID) (namespace.Holdi
 		held[info.ID] = info
 	}
 	return held, nil
+}
+
+const assembleTimeout = time.Minute // for one DataNode to put a chunk together
+
+// assemble is a duties.Assembler.
+func (n *NameNode) assemble(ctx context.Context, node protocol.Target, request protocol.AssembleRequest) (info protocol.ChunkInfo, err error) {
+	ctx, cancel := context.WithTimeout(ctx, assembleTimeout)
+	defer cancel()
+	request.Ranges = slices.Clone(request.Ranges)
+	for i, c := range request.Ranges {
+		request.Ranges[i].Locations = n.guard.Mint().Targets(c.Locations, ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
+	}
+	err = n.peers.Ask(ctx, peer.Call{Route: protocol.Assemble, To: node}, request, &info)
+	return info, err
 }

@@ -52,6 +52,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 		Config: n.config.Config, Reader: led, Proposer: led, Members: led, Logger: n.logger,
 		Surveys: n.surveys, Down: l.dataNodes.Lost, Forgotten: histories.Forget,
 		Deleting: func(replicas int) { n.metrics.deletes.Add(float64(replicas)) },
+		Assemble: n.assemble, Compacted: func(bytes int64) { n.metrics.compacted.Add(float64(bytes)) },
 	}
 	l.members = &members.Leadership{Contacts: contacts.NewNameNodes(ctx, l.prober, led), Upgrade: duties.NewUpgrade(ctx, options)}
 	if err := l.establish(); err != nil {

@@ -24,6 +24,7 @@ type metrics struct {
 	commits        prometheus.Histogram
 	syncs          prometheus.Histogram
 	deletes        prometheus.Counter
+	compacted      prometheus.Counter
 	backupFailures prometheus.Counter
 }
 
@@ -45,6 +46,10 @@ func newMetrics(n *NameNode) *metrics {
 			Help:    "Time of an fsync of the Raft log.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 4, 9),
 		}),
+		compacted: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "dfs_namenode_compacted_bytes_total",
+			Help: "Bytes of fragmented files that this NameNode has had rewritten, without replicas.",
+		}),
 		deletes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "dfs_namenode_deletes_ordered_total",
 			Help: "Garbage and orphan replicas that this NameNode has told DataNodes to delete.",
@@ -54,7 +59,7 @@ func newMetrics(n *NameNode) *metrics {
 		Name: "dfs_namenode_backup_failures_total",
 		Help: "Backups to the directory of backups that failed.",
 	})
-	m.registry.MustRegister(m.calls, m.commits, buildinfo.Collector(), m.deletes, m.backupFailures, collectors.NewGoCollector(),
+	m.registry.MustRegister(m.calls, m.commits, buildinfo.Collector(), m.deletes, m.compacted, m.backupFailures, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n), n.calls.Collector())
 	m.registry.MustRegister(n.guard.Collectors()...)
 	m.registry.MustRegister(m.syncs,

@@ -101,6 +101,7 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 	it = &item{key: key, mode: info.Mode() & (fs.ModeType | dfs.ModeBits), mtime: storable(info.ModTime()), id: idOf(info)}
 	switch it.mode.Type() {
 	case 0:
+		it.linked = info.Sys().(*syscall.Stat_t).Nlink > 1
 		if it.size = info.Size(); it.mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 {
 			owner := localfile.OwnerOf(info)
 			it.stored, err = client.NewAttributes(map[string]string{localfile.AttrUID: owner.UID, localfile.AttrGID: owner.GID})

@@ -18,6 +18,8 @@ type plan struct {
 	directories  [][]*item // by depth
 	small, large []*item
 	lookalikes   []*item // come last: a local file system may take one for its twin
+	followers    []*item // hard links to those
+	leaders      map[fileID]*item
 	bytes        int64
 
 	replacements []*item          // directories in the place of something else, and the other way round
@@ -26,7 +28,7 @@ type plan struct {
 }
 
 func (r *run) plan(ctx context.Context) (*plan, error) {
-	p := &plan{files: make(map[string]int64)}
+	p := &plan{files: make(map[string]int64), leaders: make(map[fileID]*item)}
 	if r.Delete {
 		r.planDeletion(p)
 	}
@@ -153,6 +155,9 @@ func (r *run) add(p *plan, it *item) {
 		p.directories[depth] = append(p.directories[depth], it)
 	case twin:
 		p.lookalikes = append(p.lookalikes, it)
+	case r.follows(p, it):
+		p.followers = append(p.followers, it)
+		return
 	case it.size > smallFile:
 		p.large = append(p.large, it)
 	default:

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"strconv"
 	"strings"
@@ -41,7 +42,10 @@ func (t *remote) spellings() []string {
 
 func itemOf(key string, e *client.Entry) *item {
 	_, stored := e.Attributes.Get(dfs.AttrMode)
-	return &item{key: key, mode: e.Mode(), noMode: !stored, size: e.Size, mtime: e.MTime, target: e.Target(), stored: e.Attributes, replication: e.Replication}
+	return &item{
+		key: key, mode: e.Mode(), noMode: !stored, size: e.Size, mtime: e.MTime, target: e.Target(), stored: e.Attributes, replication: e.Replication,
+		id: fileID{inode: e.Inode}, linked: e.Links > 1,
+	}
 }
 
 func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, _ func(string, error)) error {
@@ -83,6 +87,9 @@ func (t *remote) vanished(ctx context.Context, key string, err error) bool {
 
 func (t *remote) fingerprint(ctx context.Context, key string) (fingerprint, error) {
 	layout, err := t.c.Layout(ctx, t.path(key))
+	if layout.Mapped {
+		return t.readFingerprint(ctx, key)
+	}
 	var sum dfs.Checksum
 	var chunks strings.Builder
 	for _, chunk := range layout.Chunks {
@@ -94,6 +101,16 @@ func (t *remote) fingerprint(ctx context.Context, key string) (fingerprint, erro
 		chunks.WriteString(chunk.ID + " ")
 	}
 	return fingerprint{crc: uint32(sum), chunks: chunks.String()}, err
+}
+
+// readFingerprint is for a file with extents, of which the namespace knows no checksum.
+func (t *remote) readFingerprint(ctx context.Context, key string) (fingerprint, error) {
+	weak, strong := dfs.NewHash(), sha256.New()
+	_, err := t.c.Download(ctx, t.path(key), io.MultiWriter(weak, strong), client.DownloadOptions{Progress: func(bytes int64) { t.limit.pause(ctx, bytes) }})
+	if err != nil {
+		return fingerprint{}, err // a write to the hashes may still be running
+	}
+	return fingerprint{crc: weak.Sum32(), sha256: string(strong.Sum(nil))}, nil
 }
 
 func (t *remote) sha256(ctx context.Context, key string) (string, error) {

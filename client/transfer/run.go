@@ -37,6 +37,7 @@ type run struct {
 	sharesChunks bool // copy moves no bytes
 
 	entered     sync.Map  // the directories that are ready: key to the *item that was there
+	led         sync.Map  // the items with hard links that are up to date
 	timesDenied sync.Once // for the notice that directories keep their times
 }
 
@@ -69,6 +70,7 @@ func (r *run) do(ctx context.Context) (_ Summary, err error) {
 	r.each(ctx, p.small, small, r.file)
 	others.Wait()
 	r.each(ctx, p.lookalikes, 1, r.file)
+	r.each(ctx, p.followers, small, r.follow)
 	r.removeObsolete(ctx, p)
 	for _, level := range slices.Backward(p.directories) {
 		r.each(ctx, level, manySmall, r.leave)
@@ -228,6 +230,9 @@ func (r *run) file(ctx context.Context, it *item) error {
 		r.noticeVanished(r.source.path(it.key))
 		return nil
 	}
+	if err == nil && it.linked {
+		r.led.Store(it, nil)
+	}
 	return err
 }
 
@@ -265,7 +270,7 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 			r.abandon(ctx, key)
 		}
 	}
-	if err == nil {
+	if it.copied = err == nil; it.copied {
 		r.done(it, Copied, moved)
 	}
 	return err

@@ -41,6 +41,7 @@ type Options struct {
 	Progress func(bytes int64) // with bytes of those that are dealt with
 	Report   func(Step)
 
+	HardLinks      bool   // names of one file in the source become names of one file in the target
 	IgnoreTimes    bool   // copy every file that may be replaced, without comparing it
 	Permanent      bool   // what is replaced or deleted in a cluster skips the trash
 	BandwidthLimit int64  // bytes per second of file content, on average; 0 for no limit
@@ -108,6 +109,11 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 		if options.Attributes, err = it.attributes(o.Preserve); err != nil {
 			return 0, err
 		}
+		if file.HasHoles() {
+			if sent, err := target.uploadSparse(ctx, j.to, file, options); err != errDense {
+				return sent, err
+			}
+		}
 		result, err := c.Upload(ctx, target.path(j.to), file, options)
 		return result.Size - result.Resumed, err
 	}
@@ -141,7 +147,7 @@ func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Opti
 				limit.pause(ctx, bytes)
 			},
 		})
-		return layout.Size - resumed, err
+		return layout.Size - layout.Holes - resumed, err
 	}).do(ctx)
 }
 

@@ -27,9 +27,14 @@ type item struct {
 
 	replication int // of a file in a cluster
 
+	id     fileID
+	linked bool  // it has other names
+	copied bool  // by this run
+	leader *item // the first of those in the source, if this is to be a link to it
+
 	// Of a local item.
-	id, parent fileID
-	mounted    bool // it is a mount point, or below one
+	parent  fileID
+	mounted bool // it is a mount point, or below one
 
 	unlisted    bool         // the top, if a list of files lacks it: its mode and time are not copied
 	replacement *replacement // that it is a part of, or nil
@@ -99,6 +104,9 @@ type destination interface {
 	enter(ctx context.Context, key string, it, old *item) error
 	leave(ctx context.Context, it, old *item) error
 	link(ctx context.Context, key string, it *item, overwrite bool) error
+	// hardLink gives the file at existing a key that is free, and identify tells which file a key is.
+	hardLink(ctx context.Context, existing, key string) error
+	identify(ctx context.Context, key string) (fileID, error)
 	// stamped tells whether old has the mode and time of it, and stamp gives it those.
 	stamped(it, old *item) bool
 	stamp(ctx context.Context, it *item) error

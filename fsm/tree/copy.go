@@ -61,6 +61,7 @@ func (t *Tree) duplicate(n *Inode) *Inode {
 	c := *n
 	c.ID, c.Below = 0, Extent{}
 	c.SetVersion(0)
+	c.setLinks(false, 0)
 	if c.Directory && t.CopiesDropLifecycle && c.Attributes().HasSettings() {
 		c.SetAttributes(c.Attributes().Without(dfs.AttrLifecycle))
 	}

@@ -38,7 +38,7 @@ func (t *Tree) Discard(n *Inode) {
 	switch {
 	case t.Pinned(n.ID) != nil:
 		t.hide(n, Unlinked)
-	case len(n.Chunks()) > MaxDirectRelease, n.Directory && t.firstChild(n.ID) != nil:
+	case n.ChunkCount() > MaxDirectRelease, n.Directory && t.firstChild(n.ID) != nil:
 		t.hide(n, Discarded)
 	default:
 		t.unlink(n)
@@ -47,7 +47,7 @@ func (t *Tree) Discard(n *Inode) {
 
 // DiscardContent releases the chunks that a file had before an Update, as Discard would.
 func (t *Tree) DiscardContent(old *Inode) {
-	if len(old.Chunks()) <= MaxDirectRelease {
+	if old.ChunkCount() <= MaxDirectRelease {
 		t.refs.Release(old.Chunks())
 		return
 	}
@@ -87,6 +87,10 @@ func (t *Tree) Purge(limit int) {
 // purgeLeaf removes an empty directory or a file with at most limit chunks; of
 // a larger file it releases that many. It returns the work done, at least 1.
 func (t *Tree) purgeLeaf(n *Inode, limit int) int {
+	if n.Linked() {
+		t.unlink(n)
+		return 1 + n.Links()
+	}
 	chunks := n.Chunks()
 	switch rest := len(chunks) - limit; {
 	case t.Pinned(n.ID) != nil:

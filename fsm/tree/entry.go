@@ -22,14 +22,19 @@ type Entry struct {
 	Symlink     bool
 	Implicit    bool
 	Attributes  dfs.Attributes
+	Layout      uint64 // see Inode.Layout; 0 while it is the Version
+	Mapped      bool   // it has an extent map, and Chunks counts the extents
+	Holes       int64  // bytes
+	Links       int    // see Inode.Links
 }
 
 // Entry shows the inode as it stands at path.
 func (n *Inode) Entry(path string) Entry {
 	return Entry{
 		Path: path, Name: n.Name, Inode: n.ID, Directory: n.Directory, MTime: time.UnixMilli(n.MTime),
-		Size: n.Size, Replication: int(n.Replication), ChunkSize: int64(n.ChunkSize), Chunks: len(n.Chunks()),
+		Size: n.Size, Replication: int(n.Replication), ChunkSize: int64(n.ChunkSize), Chunks: n.ChunkCount(),
 		Version: n.Version(), Symlink: n.Symlink, Implicit: n.Implicit, Attributes: n.Attributes(),
+		Layout: n.getMore().layout, Mapped: n.Mapped(), Holes: n.Holes(), Links: n.Links(),
 	}
 }
 

@@ -13,14 +13,18 @@ func (t *Tree) Find(named dfs.Path, inode uint64) (Ref, dfs.Path, error) {
 	if inode == 0 || err == nil && found.ID == inode {
 		return found, named, err
 	}
+	for _, n := range t.links.of(inode) {
+		if path := t.PathTo(n); !path.IsZero() {
+			return Present(n), path, nil
+		}
+	}
 	dir, _ := t.DirectoryByID(inode)
 	if n := cmp.Or(dir, t.Pinned(inode)); n != nil {
-		above, reachable := t.PathOf(n.Parent)
-		if path, err := dfs.ParsePath(above + "/" + n.Name); reachable && err == nil {
+		if path := t.PathTo(n); !path.IsZero() {
 			return Present(n), path, nil
 		}
 		if !n.Directory {
-			return Present(n), dfs.Path{}, nil
+			return Present(t.links.first(n)), dfs.Path{}, nil
 		}
 	}
 	return Ref{}, dfs.Path{}, ReplacedMeanwhile(named)

@@ -188,7 +188,7 @@ func (h *history) sweep(live *index, limit int) (unseen []former) {
 			return false
 		}
 		if limit--; !h.shown(live, f.Parent, f.born, f.died, &h.searched) {
-			unseen, limit = append(unseen, f), limit-len(f.Chunks())
+			unseen, limit = append(unseen, f), limit-f.ChunkCount()
 		}
 		return true
 	})

@@ -30,6 +30,31 @@ type rare struct {
 	chunks     []dfs.ChunkID // when there are several
 	attributes dfs.Attributes
 	version    uint64 // 0 while it is the ID
+	more       *more
+	extents    *extentMap // in place of chunks
+}
+
+// more is what few files have. It is comparable, and never changed, so copies share it.
+type more struct {
+	layout    uint64 // 0 while it is the version
+	grownFrom uint64
+	links     uint16
+	linked    bool
+}
+
+func (n *Inode) getMore() more {
+	if n.rare == nil || n.rare.more == nil {
+		return more{}
+	}
+	return *n.rare.more
+}
+
+func (n *Inode) setMore(m more) {
+	r := n.getRare()
+	if r.more = nil; m != (more{}) {
+		r.more = new(m)
+	}
+	n.setRare(r)
 }
 
 // recordBytes is about what a small record and its place in a B-tree take.
@@ -39,7 +64,11 @@ func (n *Inode) rareBytes() int64 {
 	if n.rare == nil {
 		return 0
 	}
-	return int64(48 + 8*len(n.rare.chunks) + len(n.rare.attributes))
+	bytes := 48 + 8*len(n.rare.chunks) + len(n.rare.attributes)
+	if n.Mapped() {
+		bytes += recordBytes + extentBytes*n.ChunkCount()
+	}
+	return int64(bytes)
 }
 
 func (n *Inode) getRare() rare {
@@ -50,15 +79,19 @@ func (n *Inode) getRare() rare {
 }
 
 func (n *Inode) setRare(r rare) {
-	if n.rare = nil; r.chunks != nil || r.attributes != "" || r.version != 0 {
+	if n.rare = nil; r.chunks != nil || r.attributes != "" || r.version != 0 || r.more != nil || r.extents != nil {
 		n.rare = new(r)
 	}
 }
 
-// Chunks returns the chunks of a file in order. The slice must not be changed.
+// Chunks returns the chunks of a file in order; of an extent map that of each extent, so they may
+// repeat. The slice must not be changed.
 func (n *Inode) Chunks() []dfs.ChunkID {
 	if n.only[0] != 0 {
 		return n.only[:]
+	}
+	if n.Mapped() {
+		return n.rare.extents.chunks()
 	}
 	return n.getRare().chunks
 }
@@ -67,7 +100,7 @@ func (n *Inode) Chunks() []dfs.ChunkID {
 // after that, except when there is just one.
 func (n *Inode) SetChunks(ids []dfs.ChunkID) {
 	r := n.getRare()
-	n.only[0], r.chunks = 0, nil
+	n.only[0], r.chunks, r.extents = 0, nil, nil
 	if len(ids) == 1 {
 		n.only[0] = ids[0]
 	} else if len(ids) > 1 {
@@ -99,6 +132,10 @@ func (n *Inode) SetVersion(version uint64) {
 	if r := n.getRare(); r.version != version {
 		r.version = version
 		n.setRare(r)
+	}
+	if m := n.getMore(); m.layout != 0 || m.grownFrom != 0 {
+		m.layout, m.grownFrom = 0, 0
+		n.setMore(m)
 	}
 }
 

@@ -30,6 +30,8 @@ func (t *Tree) insert(n *Inode) {
 	t.index.add(n)
 	t.accounts.add(&t.index, &t.trash, n)
 	t.pins.follow(n)
+	t.links.add(n)
+	t.fragments.add(n)
 }
 
 func (t *Tree) remove(n *Inode) {
@@ -38,6 +40,8 @@ func (t *Tree) remove(n *Inode) {
 	}
 	t.accounts.remove(&t.index, &t.trash, n)
 	t.index.drop(n)
+	t.links.remove(n)
+	t.fragments.remove(n)
 }
 
 func (t *Tree) move(n *Inode, parent uint64, name string) {
@@ -46,14 +50,24 @@ func (t *Tree) move(n *Inode, parent uint64, name string) {
 	t.Update(n, &moved)
 }
 
-// hide moves n below a hidden root.
-func (t *Tree) hide(n *Inode, root uint64) { t.move(n, root, hiddenName(n.ID)) }
+// hide moves n below a hidden root. If its inode has other records, those keep it.
+func (t *Tree) hide(n *Inode, root uint64) {
+	if n.Linked() {
+		t.unlink(n)
+		return
+	}
+	t.move(n, root, hiddenName(n.ID))
+}
 
 func hiddenName(id uint64) string { return strconv.FormatUint(id, 16) }
 
 // unlink ends a file or an empty directory.
 func (t *Tree) unlink(n *Inode) {
 	t.remove(n) // first: the past may want the chunks
+	if n.Linked() {
+		t.countLinks(n.ID)
+		return
+	}
 	t.refs.Release(n.Chunks())
 	if !n.Directory {
 		return

@@ -158,14 +158,15 @@ type Holding struct {
 	Wanted bool   // somebody can still read the file, or will be able to
 }
 
-// Holdings calls fn with every file of the present and the past, until it returns false.
+// Holdings calls fn with every file of the present and the past, until it returns false. The
+// present names of a linked file come as one.
 func (t *Tree) Holdings(fn func(Holding) bool) {
 	var dir, root uint64 // files of a directory follow each other
 	var prefix string
 	var kept bool // a snapshot shows that directory, and so perhaps its files
 	going := true
 	visit := func(f former) bool {
-		if f.Directory {
+		if f.Directory || f.died == present && t.links.first(f.Inode) != f.Inode {
 			return true
 		}
 		if f.Parent != dir {
@@ -179,7 +180,7 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 			h.Path = "(snapshot) " + h.Path
 		case f.Parent == Trash:
 			h.Path = t.trash.label(f.Inode)
-		case root == Discarded:
+		case root == Discarded && !f.Linked():
 			h.Wanted = t.Pinned(f.ID) != nil || kept
 		}
 		going = fn(h)

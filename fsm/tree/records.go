@@ -28,10 +28,14 @@ type record struct {
 	attributes dfs.Attributes
 	died       Epoch
 	rich       bool // it is of level 4 or above
+	content    contentRecord
 }
 
 func (r *record) of(n *Inode) *record {
-	r.Inode, r.ids, r.kind = n, n.Chunks(), typeFile
+	r.Inode, r.ids, r.kind = n, nil, typeFile
+	if r.content.of(n); !n.Mapped() {
+		r.ids = n.Chunks()
+	}
 	if n.Directory {
 		r.kind = typeDirectory
 	} else if n.Symlink {
@@ -60,6 +64,7 @@ func (r *record) code(x *document.Coder) {
 			document.SomeText(x, "attributes", &r.attributes)
 			document.SomeNumber(x, "born", &r.born, maxEpoch)
 			document.SomeNumber(x, "died", &r.died, maxEpoch)
+			r.content.code(x)
 		}
 	}
 }
@@ -82,7 +87,7 @@ func (r *record) complete() error {
 	r.setRare(rare{attributes: r.attributes, version: r.version})
 	r.SetChunks(chunks)
 	r.Directory, r.Symlink = r.kind == typeDirectory, r.kind == typeSymlink
-	return nil
+	return r.content.complete(r.Inode)
 }
 
 // Code writes the inodes into a snapshot, or reads them into a new tree. measured says
@@ -105,6 +110,8 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 		if err := r.complete(); err != nil {
 			return err
 		}
+		t.links.add(r.Inode)
+		t.fragments.add(r.Inode)
 		return once(t.load(r.Inode))
 	})
 	if t.Reserved {

@@ -45,13 +45,18 @@ func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
 	t.widen(parent, next.Below.Under(name))
 	if next.Parent == Trash {
 		t.trash.forget(next.Name)
+		t.countLinks(next.ID)
 	}
 }
 
 // Modify gives the inode old the content and the attributes of changed, a copy that the tree
-// takes over. The inode keeps its ID and its name. Chunks that a file has lost are for the
+// takes over. The inode keeps its ID and its names. Chunks that a file has lost are for the
 // caller to release afterwards, with DiscardContent.
 func (t *Tree) Modify(old, changed *Inode) {
 	changed.ID, changed.Parent, changed.Name = old.ID, old.Parent, old.Name
+	if old.Linked() {
+		t.updateAll(t.links.of(old.ID), changed)
+		return
+	}
 	t.Update(old, changed)
 }

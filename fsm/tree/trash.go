@@ -66,6 +66,7 @@ func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	item.payers = t.accounts.trashPayers(&t.index, n.Parent)
 	t.trash.add(item)
 	t.move(n, Trash, item.ID)
+	t.countLinks(n.ID)
 }
 
 // InTrash returns what is in the trash under an ID; nil and nil for nothing.

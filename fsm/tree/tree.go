@@ -22,7 +22,7 @@ const (
 func isHiddenRoot(id uint64) bool { return id == Discarded || id >= Trash && id <= Staged }
 
 // References counts who holds a chunk. Every inode of a tree, present or past, holds each of
-// its chunks once.
+// its chunks once, or once for each extent.
 type References interface {
 	Retain([]dfs.ChunkID)
 	Release([]dfs.ChunkID)
@@ -44,6 +44,9 @@ type Tree struct {
 	trash    trashBin
 	copies   copyJobs
 	pins     pinTable
+
+	links     linkTable
+	fragments fragmentTable
 }
 
 // New returns a tree with an empty root.
@@ -52,6 +55,7 @@ func New(refs References) Tree {
 		NextID: Discarded + 1, refs: refs,
 		index: newIndex(), history: newHistory(), accounts: newAccounts(),
 		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(),
+		links: newLinkTable(), fragments: newFragmentTable(),
 	}
 }
 
@@ -61,6 +65,7 @@ func (t *Tree) Copy(refs References) Tree {
 		NextID: t.NextID, Reserved: t.Reserved, CopiesDropLifecycle: t.CopiesDropLifecycle, refs: refs,
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
+		links: t.links.copy(), fragments: t.fragments.copy(),
 	}
 }
 

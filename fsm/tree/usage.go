@@ -38,7 +38,7 @@ func (n *Inode) own() dfs.Usage {
 	if n.Directory {
 		return dfs.Usage{Directories: 1}
 	}
-	return dfs.Usage{Bytes: n.Size, Raw: n.Size * int64(n.Replication), Files: 1}
+	return dfs.Usage{Bytes: n.Size, Raw: (n.Size - n.Holes()) * int64(n.Replication), Files: 1}
 }
 
 // accounts keeps the usage of each directory, and the quotas that bound it.
@@ -154,20 +154,29 @@ func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *I
 		}
 	}
 	live.climb(at.deepest, func(dir uint64) {
-		q, bounded := a.quotas.Get(dir)
-		if !bounded || refusal != nil {
-			return
-		}
-		if unit, limit, needed := q.Exceeded(a.used(dir), a.weigh(n).Plus(credit[dir])); unit != "" {
-			advice := "delete something with 'dfs rm --permanent'"
-			if a.trashed.of(dir).Files > 0 {
-				advice = "the trash counts, so try 'dfs trash empty'"
-			}
-			path, _ := live.PathOf(dir)
-			refusal = dfs.Errorf(dfs.OverQuota, "the quota of %s is %d %s, and this needs at least %d; %s, or ask for more", cmp.Or(path, "/"), limit, unit, needed, advice)
+		if refusal == nil {
+			refusal = a.checkQuota(live, dir, a.weigh(n).Plus(credit[dir]))
 		}
 	})
 	return refusal
+}
+
+// checkQuota tells whether the quota of a directory, if it has one, allows a growth.
+func (a *accounts) checkQuota(live *index, dir uint64, growth dfs.Usage) error {
+	q, bounded := a.quotas.Get(dir)
+	if !bounded {
+		return nil
+	}
+	unit, limit, needed := q.Exceeded(a.used(dir), growth)
+	if unit == "" {
+		return nil
+	}
+	advice := "delete something with 'dfs rm --permanent'"
+	if a.trashed.of(dir).Files > 0 {
+		advice = "the trash counts, so try 'dfs trash empty'"
+	}
+	path, _ := live.PathOf(dir)
+	return dfs.Errorf(dfs.OverQuota, "the quota of %s is %d %s, and this needs at least %d; %s, or ask for more", cmp.Or(path, "/"), limit, unit, needed, advice)
 }
 
 func (a *accounts) recount(live *index, trash *trashBin, past *history) {
@@ -232,6 +241,9 @@ func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
 // CheckRoom tells whether all quotas hold when n takes a place, and both what stands there and
 // freed, which may be nil, go. Errors: dfs.OverQuota.
 func (t *Tree) CheckRoom(at Place, n, freed *Inode) error {
+	if at.Old != nil && at.Old.Linked() && at.Old.ID == n.ID { // it changes under all its names
+		return t.CheckChange(at.Old, n)
+	}
 	return t.accounts.checkRoom(&t.index, &t.trash, at, n, freed)
 }
 

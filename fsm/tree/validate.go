@@ -15,7 +15,9 @@ func (t *Tree) Validate(check func(*Inode) error) error {
 	var fault error
 	ids := make([]uint64, 0, t.Len())
 	t.Scan(func(n *Inode) bool {
-		ids = append(ids, n.ID)
+		if t.links.first(n) == n {
+			ids = append(ids, n.ID)
+		}
 		if fault = t.validateInode(n); fault == nil {
 			fault = check(n)
 		}
@@ -25,10 +27,10 @@ func (t *Tree) Validate(check func(*Inode) error) error {
 		return fault
 	}
 	slices.Sort(ids)
-	if len(slices.Compact(ids)) != t.Len() {
+	if len(slices.Compact(ids)) != len(ids) {
 		return errors.New("two inodes share an ID")
 	}
-	if err := cmp.Or(t.findCycle(), t.trash.validate(&t.index), t.history.validateSnapshots(&t.index), t.validateCopies()); err != nil {
+	if err := cmp.Or(t.findCycle(), t.trash.validate(&t.index), t.history.validateSnapshots(&t.index), t.validateCopies(), t.links.validate()); err != nil {
 		return err
 	}
 	return t.history.validatePast(&t.index, check)
@@ -41,7 +43,7 @@ func (t *Tree) validateInode(n *Inode) error {
 	if n.Parent == Trash && t.trash.get(n.Name) == nil {
 		return fmt.Errorf("inode %d is in the trash, and nothing says where it came from", n.ID)
 	}
-	if n.born > t.history.epoch || n.Version() >= t.NextID || n.ID <= Discarded || n.ID >= t.NextID {
+	if n.born > t.history.epoch || max(n.Version(), n.Layout()) >= t.NextID || n.ID <= Discarded || n.ID >= t.NextID {
 		return fmt.Errorf("inode %d is not within the counter", n.ID)
 	}
 	if n.Below != (Extent{}) && (!n.Directory || !t.measured) {

@@ -238,8 +238,10 @@ func (s *session) Filecmd(r *sftp.Request) error {
 			return nil, s.mkdir(ctx, r.Filepath)
 		case "Symlink":
 			return nil, s.symlink(ctx, r.Filepath, r.Target)
+		case "Link":
+			return nil, s.link(ctx, r.Filepath, r.Target)
 		}
-		return nil, dfs.Errorf(dfs.MethodNotAllowed, "there are no hard links; make a copy or a symbolic link")
+		return nil, dfs.Errorf(dfs.MethodNotAllowed, "%.40q is not supported", r.Method)
 	})
 	return err
 }
@@ -351,6 +353,27 @@ func (s *session) mkdir(ctx context.Context, name string) error {
 		return err
 	}
 	return s.user.MkdirWith(ctx, full, client.MkdirOptions{Attributes: attributes})
+}
+
+// link also stores what the session has written to the file, as rename does.
+func (s *session) link(ctx context.Context, existing, name string) error {
+	from, badFrom := s.resolve(ctx, existing, false)
+	to, badTo := s.vacant(ctx, name)
+	if err := cmp.Or(badFrom, badTo); err != nil {
+		return err
+	}
+	if s.written(from) != nil {
+		if _, err := s.user.Lstat(ctx, to); err == nil {
+			return errExists(name)
+		}
+		if _, err := s.user.Stat(ctx, path.Dir(to)); err != nil {
+			return err
+		}
+		if err := s.settle(from); err != nil {
+			return err
+		}
+	}
+	return s.user.Link(ctx, from, to, client.LinkOptions{})
 }
 
 func (s *session) symlink(ctx context.Context, target, name string) error {

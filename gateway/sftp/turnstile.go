@@ -127,10 +127,10 @@ func (t *turnstile) between(do func()) {
 	}
 }
 
-// version is the answer to init. That of the library would promise hard links, and no fsync.
+// version is the answer to init. That of the library would promise no fsync.
 func version() packet {
 	answer := packet{kindVersion, 0, 0, 0, 3}
-	for _, extension := range []struct{ Name, Version string }{{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {fsync, "1"}} {
+	for _, extension := range []struct{ Name, Version string }{{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {"hardlink@openssh.com", "1"}, {fsync, "1"}} {
 		answer = append(answer, ssh.Marshal(extension)...)
 	}
 	return answer

@@ -32,7 +32,7 @@ var importRules = []importRule{
 		instead: "a judgement is a pure function of the facts: let namenode/overview gather them",
 	},
 	{
-		of: []string{"internal/protocol"}, except: []string{"internal/protocol/frame"}, only: []string{"health", "internal/dfs"}, stdlib: true,
+		of: []string{"internal/protocol"}, except: []string{"internal/protocol/frame", "internal/protocol/piece"}, only: []string{"health", "internal/dfs"}, stdlib: true,
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
@@ -88,7 +88,7 @@ var importRules = []importRule{
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
-		of: []string{"datanode/upkeep"}, only: []string{"datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/auth/ticket", "internal/rpc/peer", "internal/protocol", "internal/protocol/frame", "internal/diag/watchdog"},
+		of: []string{"datanode/upkeep"}, only: []string{"datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/auth/ticket", "internal/rpc/peer", "internal/protocol", "internal/protocol/frame", "internal/protocol/piece", "internal/diag/watchdog"},
 		instead: "what looks after chunks serves nobody, and calls no NameNode: let datanode hand it what it needs",
 	},
 	{
@@ -125,7 +125,7 @@ var importRules = []importRule{
 		instead: "the local end of a transfer calls no cluster: let client join the two",
 	},
 	{
-		of: []string{"client/internal/piece"}, only: []string{"internal/dfs", "internal/protocol"}, stdlib: true,
+		of: []string{"internal/protocol/piece"}, only: []string{"internal/dfs", "internal/protocol"}, stdlib: true,
 		instead: "a piece judges an answer and calls nobody: let client/internal/datanodes ask",
 	},
 	{
@@ -133,15 +133,15 @@ var importRules = []importRule{
 		instead: "a metadata call knows nothing of the transfer that makes it: let the caller decide",
 	},
 	{
-		of: []string{"client/internal/datanodes"}, only: []string{"client/internal/piece", "internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"},
+		of: []string{"client/internal/datanodes"}, only: []string{"internal/protocol/piece", "internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"},
 		instead: "a call to a DataNode is one try: let upload or download decide what follows",
 	},
 	{
-		of: []string{"client/internal/download"}, only: []string{"client/internal/datanodes", "client/internal/memory", "client/internal/namenodes", "client/internal/piece", "client/internal/waiting", "internal/dfs", "internal/protocol"},
+		of: []string{"client/internal/download"}, only: []string{"client/internal/datanodes", "client/internal/memory", "client/internal/namenodes", "internal/protocol/piece", "client/internal/waiting", "internal/dfs", "internal/protocol"},
 		instead: "reading knows nothing of writing, nor of the public types: let client join and translate",
 	},
 	{
-		of: []string{"client/internal/upload"}, only: []string{"client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "client/internal/piece", "client/internal/waiting", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol"},
+		of: []string{"client/internal/upload"}, only: []string{"client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "internal/protocol/piece", "client/internal/waiting", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol"},
 		instead: "writing knows nothing of reading files, nor of the public types: let client join and translate",
 	},
 	{
@@ -181,14 +181,14 @@ var importRules = []importRule{
 		instead: "what the public packages share is the way to the NameNodes: put what only one of them does there",
 	},
 	{
-		of:      []string{"namenode/placement", "namenode/repair", "namenode/reclaim"},
+		of:      []string{"namenode/placement", "namenode/repair", "namenode/reclaim", "namenode/internal/compaction"},
 		nor:     []string{"net/...", "github.com/hashicorp/raft/..."},
 		never:   []string{"cluster"},
 		instead: "a plan is a pure function of a view of the state: hand it the view, and let namenode/duties carry it out",
 	},
 	{
 		of: []string{"namenode/duties"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		only:    []string{"fsm", "internal/dfs", "internal/protocol", "namenode/placement", "namenode/reclaim", "namenode/repair"},
+		only:    []string{"fsm", "fsm/lease", "internal/dfs", "internal/protocol", "namenode/internal/compaction", "namenode/placement", "namenode/reclaim", "namenode/repair"},
 		instead: "a duty sees the group through the interfaces in duties.go, so that one process may lead several groups: let namenode hand it what it needs",
 	},
 	{

@@ -45,6 +45,7 @@ var sent = []any{
 	protocol.QuotaRequest{}, protocol.UsageReply{}, protocol.DirSnapshotRequest{}, protocol.TrashReply{}, protocol.RestoreRequest{},
 	protocol.EmptyTrashRequest{}, protocol.LeaseRequest{}, protocol.Token{}, protocol.LocksReply{}, protocol.PinRequest{},
 	protocol.Pinned{}, protocol.EventPage{},
+	protocol.WriteRequest{}, protocol.WriteReply{}, protocol.LinkRequest{}, protocol.AssembleRequest{},
 	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
 	health.Status{}, health.History{},

@@ -158,6 +158,7 @@ type Entry struct {
 	Version     uint64         `json:"version,omitempty"`
 	Attributes  dfs.Attributes `json:"attributes,omitzero"`
 	Implicit    bool           `json:"implicit,omitempty"`
+	Edited
 }
 
 // Listing answers GET /list: a page of entries ordered by name. Cursor is
@@ -174,6 +175,7 @@ type LocatedChunk struct {
 	Size      int64        `json:"size"`
 	CRC32C    dfs.Checksum `json:"crc32c"`
 	Locations []Target     `json:"locations"`
+	Extent    *Extent      `json:"extent,omitempty"` // in a File with a Window
 }
 
 // File answers GET /files: everything needed to read it.
@@ -188,6 +190,10 @@ type File struct {
 	Chunks      []LocatedChunk `json:"chunks"`
 	Version     uint64         `json:"version,omitempty"`
 	Attributes  dfs.Attributes `json:"attributes,omitzero"`
+	Edited
+	// With a Window, Chunks are extents: in order, perhaps of one chunk several times, with holes between.
+	Window    *Window `json:"window,omitempty"`
+	GrownFrom uint64  `json:"grown_from,omitempty"` // since this content version the file has only grown at its end
 }
 
 // Holders answers POST /uploads/{id}/holders, whose body is a CommitRequest: for each chunk,

@@ -41,7 +41,7 @@ var (
 var (
 	CreateFile     = Route{post, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Short | Harmless}
 	PutFile        = Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow}
-	GetFile        = Route{get, "/files", nameNode, Read, Linearizable, ClientClass, noBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, inodeQuery, 0}
+	GetFile        = Route{get, "/files", nameNode, Read, Linearizable, ClientClass, noBody, Answer{256 << 20, "chunks", dfs.MaxExtents}, Parameters{QueryPath, QueryInode, QueryOffset, QueryLimit, QueryConsistency}, 0}
 	DeleteFile     = Route{remove, "/files", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QueryRecursive}, Short}
 	AddChunks      = Route{post, "/uploads/{id}/chunks", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Harmless}
 	CommitUpload   = Route{post, "/uploads/{id}/commit", nameNode, Write, LeaderOnly, ClientClass, commitBody, usualAnswer, noQuery, Slow}
@@ -57,6 +57,8 @@ var (
 	Copy           = Route{post, "/copy", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	SetAttributes  = Route{post, "/attributes", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, Short}
 	Symlink        = Route{post, "/symlink", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	Link           = Route{post, "/link", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	WriteFile      = Route{post, "/write", nameNode, Write, LeaderOnly, ClientClass, commitBody, usualAnswer, noQuery, Slow}
 	SetQuota       = Route{post, "/quota", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	AddSnapshot    = Route{post, "/snapshots", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	RemoveSnapshot = Route{post, "/snapshots/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
@@ -128,6 +130,8 @@ var (
 	// DeleteChunk is refused: the leader orders what is deleted.
 	DeleteChunk = Route{remove, "/chunks/{id}", dataNode, Node, AnyNode, NodeClass, noBody, smallAnswer, noQuery, 0}
 	StatChunks  = Route{post, "/chunks/stat", dataNode, Node, AnyNode, NodeClass, heartbeatBody, largeAnswer, noQuery, Proven}
+	// Assemble is for compaction. Like the other calls that only the leader makes for an admin, it needs a ticket to inspect.
+	Assemble = Route{post, "/assemble", dataNode, Admin, AnyNode, NodeClass, heartbeatBody, smallAnswer, noQuery, Harmless | Proven}
 	// VerifyChunk tells a node that its replica looked bad to a reader. The node
 	// reads it again in its own time and believes only what it finds itself.
 	VerifyChunk = Route{post, "/chunks/{id}/verify", dataNode, Read, AnyNode, ClientClass, noBody, smallAnswer, noQuery, Proven}
@@ -191,6 +195,7 @@ func Routes() []Route {
 		List, Mkdir, Rename, SetReplication, ListNodes, ReportUnreachable, ListKept, Fsck,
 		Delete, Copy, SetAttributes, Symlink, SetQuota, AddSnapshot, RemoveSnapshot, Restore, EmptyTrash,
 		TakeLease, RenewLease, EndLease, Pin, Unpin, ListTree, GetUsage, ListTrash, ListLocks, Events, NextEvents,
+		Link, WriteFile, Assemble,
 		GetStatus, GetHistory, MemberStatus,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,

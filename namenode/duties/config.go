@@ -40,6 +40,8 @@ type Config struct {
 	Moves        repair.Limits // of batches of copies under way at once to make DataNodes equally full
 	BalanceSlack int64         // bytes by which they may differ
 
+	CompactIdle time.Duration // without a write, after which a fragmented file is compacted in full
+
 	FinalizeAfter time.Duration // for which all NameNodes must have supported a higher level before it is raised; ByHand for never
 
 	// Deprecated: RefillPause has no effect; repair plans whenever a copy is reported.
@@ -90,6 +92,7 @@ func (c *Config) SetDefaults() {
 	set(&c.TrimAgain, 15*time.Second)
 	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})
 	set(&c.BalanceSlack, 4*dfs.DefaultChunkSize)
+	set(&c.CompactIdle, 10*time.Minute)
 	set(&c.FinalizeAfter, 24*time.Hour)
 }
 

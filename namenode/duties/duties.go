@@ -58,6 +58,9 @@ type Options struct {
 	Down      func(dfs.NodeID)   // is told of DataNodes that fell silent
 	Forgotten func(fsm.NodeNum)  // is told of numbers that others may get now
 	Deleting  func(replicas int) // is told of what DataNodes are ordered to delete
+
+	Assemble  Assembler
+	Compacted func(bytes int64) // is told of each chunk that compaction has written; may be nil
 }
 
 // Duties are those of one leader, from its election to its loss. What they know is
@@ -77,6 +80,9 @@ type Duties struct {
 	healed   *healed
 	reclaim  *reclaimer
 	progress *progress
+
+	PlainCopies *PlainCopies
+	compactor   *compactor
 }
 
 // New returns the duties of a leadership that lasts until ctx ends.
@@ -99,6 +105,8 @@ func New(ctx context.Context, o Options) *Duties {
 			o.Forgotten(num)
 		},
 	}
+	d.PlainCopies = newPlainCopies(&assembler{g, o.Assemble, d.Stock, d.Flights, d.Repair})
+	d.compactor = &compactor{assembler: d.PlainCopies.assembler, idleAfter: o.Config.CompactIdle, compacted: o.Compacted, plain: d.PlainCopies}
 	d.Flights.refresh()
 	return d
 }
@@ -123,6 +131,12 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(forgetInterval, d.Services.forgetNodes())
 	every(sweepInterval, d.sweep)
 	every(progressInterval, d.progress.note)
+	if d.compactor.ask != nil {
+		every(compactInterval, d.compactor.round)
+		for range plainWorkers {
+			tasks.Go(d.PlainCopies.work)
+		}
+	}
 }
 
 // Every calls round at intervals until ctx ends.

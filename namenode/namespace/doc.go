@@ -7,6 +7,7 @@
 //   - changes.go: the calls that are one command each; queries.go: trees, usage, trash and locks
 //   - events.go: watching
 //   - uploads.go: a file from its first chunk to the commit; putfile.go: a small one
+//   - write.go: edits in place; extents.go: how files with extents are described
 //   - verify.go, questions.go: how DataNodes are asked before a commit
 //   - fsck.go: what is told about chunks that are not as they should be
 //   - kept.go: chunks of histories that were given up

@@ -157,8 +157,9 @@ func statIn(v fsm.View, c *calls.Call, name string, inode uint64) (protocol.Entr
 func entryOf(e fsm.Entry) protocol.Entry {
 	entry := protocol.Entry{
 		Name: e.Name, Path: e.Path, Type: protocol.TypeFile, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode,
-		Version: e.Version, Attributes: e.Attributes, Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Implicit: e.Implicit,
+		Attributes: e.Attributes, Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Implicit: e.Implicit,
 	}
+	entry.Version, entry.Edited = versionsOf(&e)
 	if e.Directory {
 		entry.Type = protocol.TypeDirectory
 	} else if e.Symlink {
@@ -335,7 +336,8 @@ func encodeListing(entries []fsm.Entry, more bool, bytes int) (calls.JSON, error
 
 func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
 	target, err := targetOf(c)
-	if err != nil {
+	wanted, bad := partOf(c)
+	if err := cmp.Or(err, bad); err != nil {
 		return calls.Reply{}, err
 	}
 	locate := newLocator(nil)
@@ -343,13 +345,13 @@ func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	if file.Chunks > fewChunks {
-		return n.getLargeFile(c, target, file.Chunks)
+	if file.Chunks > min(fewChunks, wanted.limit) || file.Extents != nil && !knowsExtents(c) {
+		return n.getLargeFile(c, target, wanted, min(file.Chunks, wanted.limit))
 	}
 	return calls.OK(locate.file(c, &file)), nil
 }
 
-// getFiles leaves large files, and what comes after batchChunks chunks, to plain calls.
+// getFiles leaves large files, those with extents, and what comes after batchChunks chunks, to plain calls.
 func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.File]) error {
 	locate := newLocator(nil)
 	left := batchChunks
@@ -360,7 +362,7 @@ func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.
 		if err == nil {
 			file, err = n.fileUpTo(&item.Call, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
 		}
-		if item.Err = err; len(file.Contents) < file.Chunks || len(file.Attributes) > batchAttributes {
+		if item.Err = err; len(file.Contents) < file.Chunks || file.Extents != nil || len(file.Attributes) > batchAttributes {
 			item.Err = frame.ErrAlone
 		}
 		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)
@@ -395,17 +397,20 @@ const (
 )
 
 // getLargeFile describes a file while the answer is written.
-func (n *Namespace) getLargeFile(c *calls.Call, target fsm.Target, chunks int) (calls.Reply, error) {
+func (n *Namespace) getLargeFile(c *calls.Call, target fsm.Target, wanted part, chunks int) (calls.Reply, error) {
 	if err := c.Account.Take(c.Context(), int64(chunks)*bytesPerChunk); err != nil {
 		return calls.Reply{}, err
 	}
 	var file fsm.File
 	var nodes []fsm.Node
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		file, err = v.File(target)
+		file, err = v.FilePart(target, wanted.offset, wanted.limit)
 		nodes = s.Nodes()
 		return err
 	})
+	if err == nil && file.Extents != nil && !knowsExtents(c) {
+		err = n.withoutExtents(c, &file)
+	}
 	if err != nil {
 		return calls.Reply{}, err
 	}
@@ -414,13 +419,17 @@ func (n *Namespace) getLargeFile(c *calls.Call, target fsm.Target, chunks int) (
 	}
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
 		locate := newLocator(nodes)
-		return e.Object(describeFile(c, &file.Entry), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.Tickets) })
+		return e.Object(describeFile(c, &file), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.Tickets) })
 	}}), nil
 }
 
-func describeFile(c *calls.Call, e *fsm.Entry) protocol.File {
-	return protocol.File{
-		Path: c.Shown(e.Path), Type: protocol.TypeFile, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode,
-		Version: e.Version, Attributes: e.Attributes, Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: []protocol.LocatedChunk{},
+func describeFile(c *calls.Call, f *fsm.File) protocol.File {
+	file := protocol.File{
+		Path: c.Shown(f.Path), Type: protocol.TypeFile, Size: f.Size, MTime: f.Attributes.MTime(f.MTime), Inode: f.Inode,
+		Attributes: f.Attributes, Replication: f.Replication, ChunkSize: f.ChunkSize, Chunks: []protocol.LocatedChunk{}, GrownFrom: f.GrownFrom,
 	}
+	if file.Version, file.Edited = versionsOf(&f.Entry); f.Extents != nil {
+		file.Window = &protocol.Window{From: f.From, To: f.To}
+	}
+	return file
 }

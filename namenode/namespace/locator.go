@@ -51,7 +51,7 @@ func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
 
 // file says of a file where its chunks can be read.
 func (l locator) file(c *calls.Call, file *fsm.File) protocol.File {
-	answer := describeFile(c, &file.Entry)
+	answer := describeFile(c, file)
 	for i := range file.Contents {
 		answer.Chunks = append(answer.Chunks, l.chunk(file, i, c.Tickets))
 	}
@@ -70,7 +70,7 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 		lot = rand.Uint64()
 	}
 	locations := tickets.Targets(l.replicas(placement.ByLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
-	return protocol.LocatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Locations: locations}
+	return protocol.LocatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Locations: locations, Extent: extentOf(file, i)}
 }
 
 // targets returns where a chunk should be written, in pipeline order.

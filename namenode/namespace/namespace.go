@@ -69,6 +69,8 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.Copy, Serve: change(n, copyCommand, copyReply)},
 		{Route: protocol.SetAttributes, Serve: change(n, setAttributesCommand, nil)},
 		{Route: protocol.Symlink, Serve: change(n, symlinkCommand, nil)},
+		{Route: protocol.Link, Serve: change(n, linkCommand, nil)},
+		{Route: protocol.WriteFile, Serve: n.write},
 		{Route: protocol.SetQuota, Serve: change(n, setQuotaCommand, nil)},
 		{Route: protocol.AddSnapshot, Serve: change(n, addSnapshotCommand, nil)},
 		{Route: protocol.RemoveSnapshot, Serve: change(n, removeSnapshotCommand, nil)},

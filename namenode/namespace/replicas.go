@@ -112,6 +112,9 @@ func (p *replicaPage) addFile(text, key string, behind int) error {
 	}
 	use := protocol.Use{Path: p.call.Shown(text), Replication: file.Replication}
 	for i := range file.Contents {
+		if file.Extents != nil {
+			use.Offset = file.Extents[i].Offset
+		}
 		if i >= behind {
 			p.Chunks, p.bytes = append(p.Chunks, p.describe(&file.Contents[i], use)), p.bytes+len(text)
 			if p.full() {
@@ -152,6 +155,9 @@ func (p *replicaPage) findUses() {
 	p.state.Walk(func(file *fsm.File) bool {
 		offset := int64(0)
 		for i := range file.Contents {
+			if file.Extents != nil {
+				offset = file.Extents[i].Offset
+			}
 			switch c := wanted[file.Contents[i].ID]; {
 			case c == nil:
 			case len(c.Uses) == protocol.MaxUses || len(c.Uses) > 0 && p.bytes > calls.PageBytes:

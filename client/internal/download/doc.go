@@ -2,6 +2,7 @@
 // whichever replicas are good.
 //
 // Start reading at version.go (what a file consisted of when it was opened), stream.go (its
-// pieces, fetched ahead) and fetch.go (one piece). output.go writes a stream out, report.go tells
+// pieces, fetched ahead) and fetch.go (one piece). extents.go has holes, and bytes that compaction
+// has moved. output.go writes a stream out, report.go tells
 // DataNodes of replicas that look bad, and cache.go and hedge.go make reads faster.
 package download

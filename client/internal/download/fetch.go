@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
-	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
 const (
@@ -25,12 +25,19 @@ const (
 // the NameNode is asked again where the chunk lies, until the patience is over:
 // a DataNode may be about to come back, or a repair about to finish.
 func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error {
+	if p.ID == 0 {
+		clear(buffer)
+		return nil
+	}
 	if v.d.cache.get(p, buffer) {
 		return nil
 	}
 	started := time.Now()
 	until := started.Add(v.d.Patience)
 	for pause := firstFetchPause; ; pause = min(2*pause, longestFetchPause) {
+		if next := v.successorFor(p.ID); next != nil {
+			return next.fill(ctx, p.Wanted(buffer), p.At)
+		}
 		refreshes := v.refreshCount()
 		failures, err := v.tryReplicas(ctx, p, buffer)
 		if err == nil || ctx.Err() != nil {
@@ -52,7 +59,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error
 		} else if err != nil {
 			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
 		}
-		if v.isGone(p.ID) && failures.Only(dfs.NotFound, dfs.Unauthenticated) {
+		if v.isGone(p.ID) && v.successorFor(p.ID) == nil && failures.Only(dfs.NotFound, dfs.Unauthenticated) {
 			return dfs.Errorf(dfs.NotFound, "%s was replaced or removed during the download, and its old content is gone; start again", v.Path)
 		}
 	}
@@ -114,7 +121,8 @@ func (v *Version) isGone(id dfs.ChunkID) bool {
 
 // refresh asks the NameNode for the locations anew, unless another chunk's
 // trouble has made that happen since. Chunks that the file no longer has keep
-// their old locations, because deleted chunks are kept for a while.
+// their old locations, because deleted chunks are kept for a while. If compaction
+// has moved their bytes, the file as it is now becomes the successor.
 func (v *Version) refresh(ctx context.Context, since int, until time.Time) error {
 	v.refreshing.Lock()
 	defer v.refreshing.Unlock()
@@ -144,5 +152,11 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 			v.gone[id] = true
 		}
 	}
-	return nil
+	if len(v.gone) == 0 || v.successor != nil || err != nil || !holdsBytesOf(&file, &v.File) {
+		return nil
+	}
+	if v.successor, err = v.d.NewVersion(v.reports.ctx, v.Path, file); err == nil {
+		v.successor.pinned = v.pinned
+	}
+	return err
 }

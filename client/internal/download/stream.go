@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client/internal/memory"
-	"github.com/dfs-go/dfs-go/client/internal/piece"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
 // Stream gives the bytes of a range in order, verified, in pieces that are

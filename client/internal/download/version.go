@@ -2,13 +2,12 @@ package download
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
-	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
 // Version is one version of a file, as it was when it was opened. Whoever reads
@@ -16,7 +15,7 @@ import (
 type Version struct {
 	Path  dfs.Path // where the NameNode is asked again; may be changed while nobody reads
 	File  protocol.File
-	Ends  []int64 // of the chunks in the file
+	Ends  []int64 // of the chunks, or of the extents, in the file
 	Unpin func()  // when set, is called by Close
 
 	d       *Downloader
@@ -31,6 +30,7 @@ type Version struct {
 	mu        sync.Mutex                        // never held during a call
 	locations map[dfs.ChunkID][]protocol.Target // of the chunks that were read; guarded by mu
 	gone      map[dfs.ChunkID]bool              // no longer part of the file; guarded by mu
+	successor *Version                          // has the same bytes in place of those that are gone, or nil; guarded by mu
 	refreshes int                               // guarded by mu
 }
 
@@ -53,7 +53,7 @@ func (d *Downloader) NewVersion(ctx context.Context, path dfs.Path, file protoco
 		d:         d,
 		Path:      path,
 		File:      file,
-		Ends:      endsOf(file.Chunks),
+		Ends:      endsOf(&file),
 		nodes:     datanodes.NewRecord(d.Penalty),
 		reports:   newReports(ctx, d),
 		locations: make(map[dfs.ChunkID][]protocol.Target),
@@ -61,10 +61,12 @@ func (d *Downloader) NewVersion(ctx context.Context, path dfs.Path, file protoco
 	}, nil
 }
 
-func endsOf(chunks []protocol.LocatedChunk) []int64 {
-	ends, end := make([]int64, len(chunks)), int64(0)
-	for i, chunk := range chunks {
-		end += chunk.Size
+func endsOf(file *protocol.File) []int64 {
+	ends, end := make([]int64, len(file.Chunks)), int64(0)
+	for i, chunk := range file.Chunks {
+		if end += chunk.Size; file.Window != nil {
+			end = chunk.Extent.Offset + chunk.Extent.Length
+		}
 		ends[i] = end
 	}
 	return ends
@@ -79,6 +81,9 @@ func (v *Version) Pin(inode uint64) {
 
 // Close ends what goes on in the background. Nobody may be reading.
 func (v *Version) Close() {
+	if v.successor != nil {
+		v.successor.Close()
+	}
 	if v.reports.wait(); v.Unpin != nil {
 		v.Unpin()
 	}
@@ -89,13 +94,16 @@ func checkFile(file protocol.File) error {
 	if file.Type == protocol.TypeDirectory {
 		return dfs.Errorf(dfs.IsDirectory, "%s is a directory", file.Path)
 	}
+	if file.Window != nil {
+		return checkExtents(file)
+	}
 	if len(file.Chunks) > dfs.MaxChunksPerFile {
 		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s has %d chunks, which is not possible", file.Path, len(file.Chunks))
 	}
 	left := file.Size
 	seen := make(map[dfs.ChunkID]struct{}, len(file.Chunks))
 	for _, chunk := range file.Chunks {
-		if chunk.Size <= 0 || chunk.Size > dfs.MaxChunkSize || file.ChunkSize > 0 && chunk.Size > file.ChunkSize {
+		if chunk.ID == 0 || chunk.Size <= 0 || chunk.Size > dfs.MaxChunkSize || file.ChunkSize > 0 && chunk.Size > file.ChunkSize {
 			return dfs.Errorf(dfs.Internal, "the NameNode reports that chunk %s of %s is %d bytes long, which is not possible", chunk.ID, file.Path, chunk.Size)
 		}
 		left -= chunk.Size
@@ -108,20 +116,6 @@ func checkFile(file protocol.File) error {
 		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s is %d bytes long, but its chunks do not add up to that", file.Path, file.Size)
 	}
 	return nil
-}
-
-// Pieces cuts the bytes of the file from one offset to another along its chunks.
-func (v *Version) Pieces(from, to int64) []piece.Piece {
-	first, _ := slices.BinarySearch(v.Ends, from+1)
-	last, _ := slices.BinarySearch(v.Ends, to)
-	list := make([]piece.Piece, 0, max(last-first+1, 0))
-	for i := first; from < to; i++ {
-		chunk, end := v.File.Chunks[i], v.Ends[i]
-		start := end - chunk.Size
-		list = append(list, piece.New(chunk, from-start, min(to, end)-start))
-		from = end
-	}
-	return list
 }
 
 // locate notes where the chunks of pieces lie, unless newer locations are known.

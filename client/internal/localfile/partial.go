@@ -69,6 +69,15 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return n, localError(w.local, err)
 }
 
+// CanSkip tells whether the file is a new regular one that is not being resumed.
+func (w *Writer) CanSkip() bool { return w.partial && w.trailer == nil }
+
+// Skip leaves a hole of so many bytes.
+func (w *Writer) Skip(bytes int64) error {
+	w.size += bytes
+	return localError(w.local, CutAt(w.f, w.size))
+}
+
 // Begin keeps the chunks of file that an earlier download has left in the partial file, and
 // returns their length. The trailer shows that they are of the same version; their CRC-32C only
 // shows that they are undamaged.
@@ -76,7 +85,8 @@ func (w *Writer) Begin(file protocol.File) (good int64, err error) {
 	if !w.partial {
 		return 0, nil
 	}
-	if len(file.Chunks) > 1 { // the last chunk is always fetched, so a small file needs no trailer
+	// The last chunk is always fetched, so a small file needs no trailer. Extents have no checksums.
+	if len(file.Chunks) > 1 && file.Window == nil {
 		if w.trailer = trailerOf(file); w.endsInTrailer() {
 			good = w.intact(file.Chunks[:len(file.Chunks)-1])
 		}

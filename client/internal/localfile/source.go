@@ -1,9 +1,11 @@
 package localfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"sync/atomic"
@@ -78,6 +80,40 @@ func (s *Source) Read(p []byte) (int, error) {
 		}
 	}
 	return n, err
+}
+
+// HasHoles tells whether it is a regular file of which some bytes take no space. Ask before reading.
+func (s *Source) HasHoles() bool {
+	if !s.regular() || s.before.Blocks*512 >= s.before.Size {
+		return false
+	}
+	hole, err := s.f.Seek(0, unix.SEEK_HOLE)
+	if err != nil {
+		return false // the file system does not tell
+	}
+	_, err = s.f.Seek(0, io.SeekStart)
+	return err == nil && hole < s.before.Size
+}
+
+// NextData skips a hole, and returns the bytes up to the next one, which Read gives then. At the
+// end it returns io.EOF.
+func (s *Source) NextData() (from, to int64, err error) {
+	from, err = s.f.Seek(s.read.Load(), unix.SEEK_DATA)
+	if errors.Is(err, unix.ENXIO) || err == nil && from >= s.before.Size {
+		s.read.Store(s.before.Size)
+		return 0, 0, io.EOF
+	}
+	if err == nil {
+		to, err = s.f.Seek(from, unix.SEEK_HOLE)
+	}
+	if err == nil {
+		_, err = s.f.Seek(from, io.SeekStart)
+	}
+	if err != nil {
+		return 0, 0, cmp.Or(s.changed(), dfs.Errorf(dfs.Internal, "the holes of %s cannot be found: %w", s.name, err))
+	}
+	s.read.Store(from)
+	return from, min(to, s.before.Size), nil
 }
 
 // Check tells whether what was read is the file.

@@ -39,6 +39,16 @@ func (c *Caller) File(ctx context.Context, path dfs.Path, inode uint64) (file pr
 	return file, err
 }
 
+// FilePart is File for at most limit extents from an offset on, unless the file has no more in all.
+func (c *Caller) FilePart(ctx context.Context, path dfs.Path, inode uint64, offset int64, limit int) (file protocol.File, err error) {
+	query := PathQuery(path)
+	query.Set(protocol.QueryInode, strconv.FormatUint(inode, 10))
+	query.Set(protocol.QueryOffset, strconv.FormatInt(offset, 10))
+	query.Set(protocol.QueryLimit, strconv.Itoa(limit))
+	err = c.Call(ctx, protocol.GetFile, leader.Call{Query: query, Out: &file})
+	return file, err
+}
+
 // List returns the page of a directory that follows a cursor.
 func (c *Caller) List(ctx context.Context, path dfs.Path, cursor string) (protocol.Listing, error) {
 	return ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: cursor}, func() leader.Call {

@@ -25,7 +25,7 @@ func NewDisk(dir string, bytes int64) *Disk {
 	return d
 }
 
-// Spool keeps whole pages of a file on the local disk.
+// Spool keeps bytes of a file on the local disk, in pages. Which of them were written, Changes know.
 type Spool struct {
 	disk  *Disk
 	file  *os.File        // nil until there is a page
@@ -37,36 +37,14 @@ type Spool struct {
 // New returns an empty Spool, which takes no room yet.
 func New(disk *Disk) Spool { return Spool{disk: disk} }
 
-// At returns where the byte at an offset of the draft lies in the spool.
-func (s *Spool) At(offset int64) (int64, bool) {
-	slot, ok := s.slots[offset/PageSize]
-	return slot + offset%PageSize, ok
-}
-
-// Read fills p from a place that At has named. It must not reach beyond that page.
-func (s *Spool) Read(p []byte, at int64) error {
-	_, err := s.file.ReadAt(p, at)
+// Read fills p with bytes of one page that were written.
+func (s *Spool) Read(p []byte, offset int64) error {
+	_, err := s.file.ReadAt(p, s.slots[offset/PageSize]+offset%PageSize)
 	return spoolError(err)
 }
 
-// Write changes a page at a place that At has named.
-func (s *Spool) Write(p []byte, at int64) (int, error) {
-	n, err := s.file.WriteAt(p, at)
-	return n, spoolError(err)
-}
-
-// Overlaps tells whether there is a page for any byte from one offset to another.
-func (s *Spool) Overlaps(from, to int64) bool {
-	for page := from / PageSize; len(s.slots) > 0 && page*PageSize < to; page++ {
-		if _, ok := s.slots[page]; ok {
-			return true
-		}
-	}
-	return false
-}
-
-// Add keeps a whole page that is not there yet.
-func (s *Spool) Add(number int64, page []byte) error {
+// Write keeps bytes of one page.
+func (s *Spool) Write(p []byte, offset int64) (err error) {
 	if s.file == nil {
 		file, err := os.CreateTemp(s.disk.dir, "dfs-spool-")
 		if err != nil {
@@ -77,12 +55,14 @@ func (s *Spool) Add(number int64, page []byte) error {
 			return spoolError(err)
 		}
 	}
-	slot, err := s.place()
-	if err != nil {
-		return err
+	slot, known := s.slots[offset/PageSize]
+	if !known {
+		if slot, err = s.place(); err != nil {
+			return err
+		}
+		s.slots[offset/PageSize] = slot
 	}
-	s.slots[number] = slot
-	_, err = s.file.WriteAt(page, slot)
+	_, err = s.file.WriteAt(p, slot+offset%PageSize)
 	return spoolError(err)
 }
 
@@ -100,18 +80,14 @@ func (s *Spool) place() (slot int64, err error) {
 	return s.size - PageSize, nil
 }
 
-// Truncate leaves nothing but zeros from an offset on.
-func (s *Spool) Truncate(size int64) (err error) {
+// Truncate drops the pages that lie behind an offset.
+func (s *Spool) Truncate(size int64) {
 	for page, slot := range s.slots {
 		if page*PageSize >= size {
 			delete(s.slots, page)
 			s.spare = append(s.spare, slot)
 		}
 	}
-	if at, ok := s.At(size); ok {
-		_, err = s.file.WriteAt(make([]byte, PageSize-size%PageSize), at)
-	}
-	return spoolError(err)
 }
 
 // Clear drops all pages, and gives their room back.

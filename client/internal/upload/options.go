@@ -30,6 +30,8 @@ type Options struct {
 	Anchor     uint8
 	Describer  Describer
 	Append     bool // the commit chooses the offset
+
+	Write *Write // nil for a file of its own
 }
 
 // Throttle blocks until so many bytes may be sent. It may be nil.

@@ -20,7 +20,7 @@ func (up *Uploader) Begin(ctx context.Context, path dfs.Path, options Options) (
 
 // Suits tells whether the chunks of another file may become part of this one.
 func (u *Upload) Suits(file *protocol.File) bool {
-	return file.ChunkSize <= u.chunkSize && dfs.MinReplicas(file.Replication) >= u.minReplicas
+	return file.Window == nil && file.ChunkSize <= u.chunkSize && dfs.MinReplicas(file.Replication) >= u.minReplicas
 }
 
 // Adopt has the commit take chunks of another file.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
-	"github.com/dfs-go/dfs-go/client/internal/piece"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
@@ -40,6 +40,9 @@ func (u *Upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (
 }
 
 func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
+	if u.write != nil {
+		return u.sendWrite(ctx, chunks, nil)
+	}
 	var reply protocol.CommitReply
 	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Call{
 		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply, Patience: u.by.RescueAfter,

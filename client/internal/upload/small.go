@@ -98,7 +98,7 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 	}
 	request.Terms = u.terms
 	until := time.Now().Add(u.by.Timeout)
-	reply, err := u.by.Names.Put(ctx, request, u.by.RescueAfter)
+	reply, err := u.sendPut(ctx, request, chunks)
 	switch code := dfs.CodeOf(err); {
 	case err == nil:
 		u.replication = reply.Replication

@@ -104,7 +104,7 @@ func (s *Staging) Read(i int64) ([]byte, error) {
 // compose returns, and those that it adopts.
 func (s *Staging) Commit(ctx context.Context, options Options, compose func(context.Context, *Upload) ([]protocol.CommittedChunk, error)) (Result, error) {
 	defer s.stop()
-	s.u.terms = options.terms()
+	s.u.terms, s.u.write = options.terms(), options.Write
 	return s.u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return compose(ctx, s.u) })
 }
 

@@ -107,12 +107,13 @@ type Upload struct {
 	buffers     int   // of that size
 	terms       *dfs.Terms
 	adopted     []protocol.Adoption
+	write       *Write   // may be nil
 	journal     *journal // may be nil
 	resumed     int64    // bytes
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
-	u := &Upload{by: up, path: path, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(up.Penalty), terms: options.terms()}
+	u := &Upload{by: up, path: path, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(up.Penalty), terms: options.terms(), write: options.Write}
 	if u.buffers = up.Parallelism + 1; options.Buffers > 0 { // one is being filled
 		u.buffers = min(u.buffers, options.Buffers)
 	}

@@ -45,7 +45,7 @@ func sampleOf[Q, A any](kind *frame.Kind[Q, A], question Q, answer A) sample {
 		if _, err := read(s.answer, 4); err == nil {
 			t.Error("an answer that lacks an outcome is believed")
 		}
-		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{question}, frame.MaxItems+1)), slices.Concat(s.question, []byte{0}), slices.Concat([]byte{3}, s.question[1:])}
+		bad := [][]byte{kind.Encode(nil), kind.Encode(slices.Repeat([]Q{question}, frame.MaxItems+1)), slices.Concat(s.question, []byte{0}), slices.Concat([]byte{9}, s.question[1:])}
 		for end := range s.question {
 			bad = append(bad, s.question[:end])
 		}
@@ -78,13 +78,19 @@ func samples() map[string]sample {
 	rich, first := entry, []byte{1}
 	rich.Version, rich.Attributes, rich.Implicit = 7, "a\x00b\x00", true
 	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
+	edited, second := rich, []byte{2}
+	edited.Edited = protocol.Edited{ContentVersion: 6, Holes: 3, Links: 2}
 	return map[string]sample{
+		"level-6/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Limit: 16}, protocol.Listing{Entries: []protocol.Entry{edited}}),
+		"level-6/stat":   sampleOf(&frame.Stat, "/a/b", edited),
+		"level-6/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{edited}}),
+		"level-6/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Edited: edited.Edited, Chunks: []protocol.LocatedChunk{}}),
 		"level-6/change": sampleOf(&frame.Changes, frame.Change{RequestID: "request", Method: "POST", Target: "/mkdir", Body: []byte(`{"path":"/a"}`)}, []byte(`{"path":"/a"}`)),
-		"level-5/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
-		"level-4/stat":   sampleOf(&frame.Stat, "/a/b", rich),
-		"level-4/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
+		"level-5/tree":   sampleOf(frame.Tree.Of(first), frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
+		"level-4/stat":   sampleOf(frame.Stat.Of(second), "/a/b", rich),
+		"level-4/list":   sampleOf(frame.List.Of(second), frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
 		"level-4/put":    sampleOf(&frame.Put, frame.File{PutRequest: protocol.PutRequest{Path: "/a/b", Terms: terms}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7}}),
-		"level-4/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Attributes: rich.Attributes, Chunks: []protocol.LocatedChunk{}}),
+		"level-4/get":    sampleOf(frame.Get.Of(second), "/a/b", protocol.File{MTime: at, Version: 7, Attributes: rich.Attributes, Chunks: []protocol.LocatedChunk{}}),
 		"level-3/ids":    sampleOf(&frame.IDs, 2, frame.Reserved{AllocatedChunk: protocol.AllocatedChunk{ID: 300, Targets: targets}, Pool: 6, Claim: "claim", Replication: 2}),
 		"level-3/chunks": sampleOf(&frame.Chunks, frame.Chunk{Wanted: wanted, CRC32C: 9, Data: []byte("data")}, protocol.ChunkInfo{ID: 300, Size: 4, CRC32C: 9}),
 		"level-3/read":   sampleOf(&frame.Read, wanted, []byte("data")),

@@ -18,15 +18,15 @@ var (
 	// Put makes files whose chunks are stored.
 	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply, nil}.next(codeFile2, codePutReply2)
 	// Get asks for the chunks of files, by their paths.
-	Get = Kind[string, protocol.File]{protocol.BatchGet, protocol.GetFile, codePath, codeLayout, nil}.next(codePath, codeLayout2)
+	Get = Kind[string, protocol.File]{protocol.BatchGet, protocol.GetFile, codePath, codeLayout, nil}.next(codePath, codeLayout2).next(codePath, codeLayout3)
 	// Read fetches whole chunks from a DataNode.
 	Read = Kind[Wanted, []byte]{protocol.BatchRead, protocol.GetChunk, (*Wanted).code, codeData, nil}
 	// Stat asks what stands at paths.
-	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry, nil}.next(codePath, codeEntry2)
+	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry, nil}.next(codePath, codeEntry2).next(codePath, codeEntry3)
 	// List asks for pages of directories.
-	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2))
+	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2)).next((*Page).code, listingOf(codeEntry3))
 	// Tree asks for pages of all that lies below directories.
-	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, codeKeyed, nil}
+	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, keyedOf(codeLevel4), nil}.next((*Keys).code, keyedOf(codeLevel6))
 	// Changes makes namespace changes. An answer is the JSON that the plain request is answered with.
 	Changes = Kind[Change, []byte]{protocol.BatchChange, protocol.Route{}, (*Change).code, codeData, nil}
 )
@@ -156,14 +156,16 @@ func (k *Keys) code(x *codec.Coder) {
 	}
 }
 
-// codeKeyed is for entries whose name is a key, which can be as long as a path.
-func codeKeyed(l *protocol.Listing, x *codec.Coder) {
-	codec.ListUpTo(x, &l.Entries, protocol.MaxListLimit, func(e *protocol.Entry, x *codec.Coder) {
-		codeHead(e, x)
-		codePath(&e.Name, x)
-		codeLevel4(e, x)
-	})
-	codePath(&l.Cursor, x)
+// keyedOf is for entries whose name is a key, which can be as long as a path.
+func keyedOf(rest func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *codec.Coder) {
+	return func(l *protocol.Listing, x *codec.Coder) {
+		codec.ListUpTo(x, &l.Entries, protocol.MaxListLimit, func(e *protocol.Entry, x *codec.Coder) {
+			codeHead(e, x)
+			codePath(&e.Name, x)
+			rest(e, x)
+		})
+		codePath(&l.Cursor, x)
+	}
 }
 
 func listingOf(entry func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *codec.Coder) {
@@ -267,4 +269,27 @@ func codeLevel4(e *protocol.Entry, x *codec.Coder) {
 	x.Uint(&e.Version)
 	x.Attributes(&e.Attributes)
 	x.Bool(&e.Implicit)
+}
+
+// Version 3 of an item, and 2 of a tree, adds what came with level 6.
+
+func codeLayout3(f *protocol.File, x *codec.Coder) {
+	codeLayout2(f, x)
+	codeEdited(&f.Edited, x)
+}
+
+func codeEntry3(e *protocol.Entry, x *codec.Coder) {
+	codeEntry(e, x)
+	codeLevel6(e, x)
+}
+
+func codeLevel6(e *protocol.Entry, x *codec.Coder) {
+	codeLevel4(e, x)
+	codeEdited(&e.Edited, x)
+}
+
+func codeEdited(e *protocol.Edited, x *codec.Coder) {
+	x.Uint(&e.ContentVersion)
+	x.Int(&e.Holes)
+	codec.UpTo(x, &e.Links, dfs.MaxLinks)
 }

@@ -287,6 +287,9 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	} else if t.body != nil {
 		x.SetJSON(t.body)
 	}
+	if t.route == protocol.GetFile {
+		x.Header.Set(protocol.HeaderExtents, "1")
+	}
 	if t.requestID != "" {
 		x.Header.Set(protocol.HeaderRequestID, string(t.requestID))
 		if t.maybe {

@@ -169,8 +169,9 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":        admins + users,
 		"/trash /trash/restore /trash/empty /tree /usage /events /events/page":          admins + users,
 		"/leases /leases/renew /leases/end /locks /pins /pins/remove":                   admins + users,
-		"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":                 admins + "own",
-		"/metrics GET/cluster/upgrade /nodes/{id}/metrics /nodes/{id}/health":           admins + "metrics",
+		"/write /link": admins + users,
+		"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":       admins + "own",
+		"/metrics GET/cluster/upgrade /nodes/{id}/metrics /nodes/{id}/health": admins + "metrics",
 		"/status /events/cluster": admins + "metrics",
 		"/status/member":          "namenode",
 		"/nodes /identity":        admins + "metrics datanode",
@@ -274,7 +275,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 	}
 	for _, route := range []protocol.Route{
 		protocol.GetLogLevel, protocol.SetLogLevel, protocol.About, protocol.RecentLog, protocol.Profile,
-		protocol.BeginScrub, protocol.GetScrub, protocol.StopScrubs, protocol.FindPlaces,
+		protocol.BeginScrub, protocol.GetScrub, protocol.StopScrubs, protocol.FindPlaces, protocol.Assemble,
 	} {
 		needs[route] = ticket.Inspect
 	}

@@ -19,18 +19,20 @@ func lnCommand(r *verb.Run) *cobra.Command {
 	var symbolic bool
 	var options client.SymlinkOptions
 	command := &cobra.Command{
-		Use:   "ln -s TARGET PATH",
-		Short: "Create a symbolic link",
-		Long: `Create a symbolic link. TARGET need not exist, and a relative one is resolved from the
-directory of the link. PATH is the link itself, or with a trailing slash its directory.`,
-		Example: `  dfs ln -sf releases/2.1 /current`,
-		Args:    cobra.ExactArgs(2),
+		Use:   "ln [-s] TARGET PATH",
+		Short: "Create a hard or symbolic link",
+		Long: `Give the file TARGET another name, or with -s create a symbolic link. Its TARGET need not
+exist, and a relative one is resolved from the directory of the link. PATH is the link
+itself, or with a trailing slash its directory.`,
+		Example: `  dfs ln /logs/today.log /archive/
+  dfs ln -sf releases/2.1 /current`,
+		Args: cobra.ExactArgs(2),
 	}
-	command.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "required: there are no hard links")
-	command.Flags().BoolVarP(&options.Overwrite, "force", "f", false, "atomically replace a file or a link")
+	command.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "create a symbolic link")
+	command.Flags().BoolVarP(&options.Overwrite, "force", "f", false, "with -s, atomically replace a file or a link")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if !symbolic {
-			return arguments.Errorf("there are no hard links; give -s, or use 'dfs cp', which uses no extra space either")
+		if !symbolic && options.Overwrite {
+			return arguments.Errorf("a hard link replaces nothing; remove PATH first, or give -s")
 		}
 		path, err := arguments.RemotePath(args[1])
 		if err != nil {
@@ -39,6 +41,9 @@ directory of the link. PATH is the link itself, or with a trailing slash its dir
 		path, err = remotePlace{path, strings.HasSuffix(args[1], "/")}.of(args[0])
 		if err != nil {
 			return err
+		}
+		if !symbolic {
+			return hardLink(ctx, r, c, args[0], path)
 		}
 		if err := refuseSelfLink(ctx, c, leadsTo(path, args[0]), path); err != nil {
 			return err
@@ -49,6 +54,17 @@ directory of the link. PATH is the link itself, or with a trailing slash its dir
 		return printPath(r, path)
 	})
 	return command
+}
+
+func hardLink(ctx context.Context, r *verb.Run, c *client.Client, target string, link dfs.Path) error {
+	existing, err := arguments.RemotePath(target)
+	if err == nil {
+		err = c.Link(ctx, existing.String(), link.String(), client.LinkOptions{})
+	}
+	if err != nil {
+		return err
+	}
+	return printPath(r, link)
 }
 
 func leadsTo(link dfs.Path, target string) string {
@@ -110,12 +126,11 @@ cut off does not go to the trash.`,
 	return command
 }
 
-// extend inserts nothing at an offset beyond the end, which fills the gap with zeros. Unlike
-// Truncate, that cuts off nothing that another client has appended since the Stat.
+// extend cuts off nothing that another client has appended since the Stat.
 func extend(ctx context.Context, c *client.Client, path string, by int64) error {
 	entry, err := c.Stat(ctx, path)
 	if err == nil {
-		_, err = c.Splice(ctx, entry.Path, entry.Size+by, 0, strings.NewReader(""))
+		err = c.Grow(ctx, entry.Path, entry.Size+by)
 	}
 	return err
 }

@@ -67,6 +67,12 @@ func statOne(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, 
 		t.Row("replication", entry.Replication)
 		t.Row("chunks", fmt.Sprintf("%d of %s", entry.Chunks, display.Size(entry.ChunkSize)))
 	}
+	if entry.Holes > 0 {
+		t.Row("holes", fmt.Sprintf("%s (%d bytes)", display.Size(entry.Holes), entry.Holes))
+	}
+	if entry.Links > 1 {
+		t.Row("links", entry.Links)
+	}
 	if entry.Version != 0 {
 		t.Row("version", entry.Version)
 	}

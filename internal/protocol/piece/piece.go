@@ -15,6 +15,7 @@ type Piece struct {
 	protocol.LocatedChunk
 	From, To   int64 // wanted
 	Start, End int64 // fetched
+	At         int64 // the offset of the wanted bytes in their file
 }
 
 // New returns the piece for the bytes of a chunk from one offset to another.

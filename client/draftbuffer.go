@@ -1,0 +1,148 @@
+package client
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/client/internal/spool"
+	"github.com/dfs-go/dfs-go/client/internal/upload"
+)
+
+// writeBuffer holds the bytes that were written to a draft. The first 64 KiB, and all that comes in
+// ascending order, go into a log: its full chunks are sent to the DataNodes at once, and its tail is
+// in memory. All else goes into the spool.
+type writeBuffer struct {
+	c         *Client
+	scratch   *Scratch
+	chunkSize int64
+	begin     func() (*upload.Staging, error)
+
+	changes spool.Changes
+	spool   spool.Spool
+	staging *upload.Staging // nil until tail outgrows a page
+	tail    []byte
+	buffer  *[]byte // of the staging, in which tail lies
+	next    int64   // the offset behind what was logged last
+	writing bool    // it has a turn of the Scratch to send
+}
+
+// staged returns how many bytes of the log are in chunks.
+func (b *writeBuffer) staged() int64 {
+	if b.staging == nil {
+		return 0
+	}
+	return int64(len(b.staging.Chunks)) * b.chunkSize
+}
+
+func (b *writeBuffer) write(p []byte, offset int64) error {
+	for len(p) > 0 {
+		n, err := b.writeSome(p[:min(int64(len(p)), spool.PageSize-offset%spool.PageSize)], offset)
+		if err != nil {
+			return err
+		}
+		p, offset = p[n:], offset+int64(n)
+	}
+	return nil
+}
+
+// writeSome takes some bytes of one page.
+func (b *writeBuffer) writeSome(p []byte, offset int64) (int, error) {
+	if rest := b.changes.Behind(offset); len(rest) > 0 && rest[0].Offset <= offset && rest[0].Kind == spool.Logged {
+		if at := rest[0].From(offset).At - b.staged(); at >= 0 {
+			return copy(b.tail[at:at+rest[0].End-offset], p), nil
+		}
+	}
+	length := int64(len(b.tail) + len(p))
+	switch {
+	case b.buffer == nil && length <= spool.PageSize && length < b.chunkSize:
+	case offset >= b.next && b.scratch.writes.Hold(&b.writing):
+		if err := b.growTail(); err != nil {
+			return 0, err
+		}
+		p = p[:min(int64(len(p)), b.chunkSize-int64(len(b.tail)))]
+	default:
+		b.changes.Put(spool.Change{Offset: offset, End: offset + int64(len(p)), Kind: spool.Spooled})
+		return len(p), b.spool.Write(p, offset)
+	}
+	b.next = offset + int64(len(p))
+	b.changes.Put(spool.Change{Offset: offset, End: b.next, Kind: spool.Logged, At: b.staged() + int64(len(b.tail))})
+	if b.tail = append(b.tail, p...); int64(len(b.tail)) < b.chunkSize {
+		return len(p), nil
+	}
+	full := b.buffer
+	b.tail, b.buffer = nil, nil
+	if err := b.staging.Send(full); err != nil {
+		return 0, err
+	}
+	return len(p), b.growTail()
+}
+
+func (b *writeBuffer) stage() (err error) {
+	if b.staging == nil {
+		b.staging, err = b.begin()
+	}
+	return err
+}
+
+// growTail moves the tail into a buffer that takes a whole chunk.
+func (b *writeBuffer) growTail() (err error) {
+	if err := b.stage(); err != nil || b.buffer != nil {
+		return err
+	}
+	if b.buffer, err = b.staging.Buffer(); err != nil {
+		return err
+	}
+	b.tail = append((*b.buffer)[:0], b.tail...)
+	return nil
+}
+
+// read fills the beginning of p with the beginning of a change, and returns how many bytes that were.
+func (b *writeBuffer) read(p []byte, c spool.Change) (int, error) {
+	p = p[:min(int64(len(p)), c.End-c.Offset)]
+	switch inTail := c.At - b.staged(); {
+	case c.Kind == spool.Hole:
+		clear(p)
+		return len(p), nil
+	case c.Kind == spool.Spooled:
+		p = p[:min(int64(len(p)), spool.PageSize-c.Offset%spool.PageSize)]
+		return len(p), b.spool.Read(p, c.Offset)
+	case inTail >= 0:
+		return copy(p, b.tail[inTail:]), nil
+	}
+	data, err := b.staging.Read(c.At / b.chunkSize)
+	if err != nil {
+		return 0, err
+	}
+	return copy(p, data[c.At%b.chunkSize:]), nil
+}
+
+// truncate drops what lies at and behind an offset.
+func (b *writeBuffer) truncate(size int64) {
+	b.changes.Cut(size)
+	b.spool.Truncate(size)
+	if b.next = min(b.next, size); slices.ContainsFunc(b.changes, func(c spool.Change) bool { return c.Kind == spool.Logged }) {
+		return
+	}
+	if b.tail, b.next = b.tail[:0], 0; b.staging != nil {
+		b.staging.Chunks = nil
+	}
+}
+
+// bytes returns how many the changes have, without holes.
+func (b *writeBuffer) bytes() (sum int64) {
+	for _, c := range b.changes {
+		if c.Kind != spool.Hole {
+			sum += c.End - c.Offset
+		}
+	}
+	return sum
+}
+
+// release frees memory, disk and turn. The caller has ended the staging.
+func (b *writeBuffer) release() {
+	if b.buffer != nil {
+		b.c.buffers.Put(b.buffer)
+	}
+	b.spool.Clear()
+	b.scratch.writes.LetGo(&b.writing)
+	b.changes, b.staging, b.tail, b.buffer, b.next = nil, nil, nil, nil, 0
+}

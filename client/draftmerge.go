@@ -1,0 +1,165 @@
+package client
+
+import (
+	"context"
+	"io"
+
+	"github.com/dfs-go/dfs-go/client/internal/spool"
+	"github.com/dfs-go/dfs-go/client/internal/upload"
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Fence has every later Merge and Clone fail with ErrConflict unless a session still lasts. So a
+// writer that has lost its session, and with it its locks, changes nothing. 0 is no session.
+func (d *Draft) Fence(session uint64) { d.session = session }
+
+// Merge is Commit for a shared draft without its condition: what others have written to other bytes
+// stays, and on the same bytes the last commit wins. It sends only the bytes that were changed, and
+// holes stay holes. It also works on a file that is deleted and pinned. For a draft that is not
+// shared it is Commit.
+func (d *Draft) Merge(attributes Attributes) error {
+	if !d.shared {
+		return d.Commit(attributes)
+	}
+	if d.failure != nil || !d.changed {
+		return d.failure
+	}
+	return d.fail(d.sendEdits(attributes, dfs.Condition{}))
+}
+
+func (d *Draft) writeRequest(edits []dfs.Edit) protocol.WriteRequest {
+	return protocol.WriteRequest{FileRef: d.ref(), Session: d.session, Base: d.entry.Version, Edits: edits}
+}
+
+func (d *Draft) ref() protocol.FileRef {
+	return protocol.FileRef{Path: d.path.String(), Inode: d.entry.Inode}
+}
+
+// sendEdits commits the changes as one write.
+func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err error) {
+	b := &d.buffer
+	edits, rest := d.edits()
+	write := &upload.Write{Request: d.writeRequest(edits)}
+	write.Request.Attributes, write.Request.If = attributes.packed, condition
+	options := d.uploadOptions()
+	options.Size, options.Write = rest.size, write
+	if b.staging == nil {
+		_, err = d.c.uploads.Store(d.ctx, d.path, rest, options, d.scratch.commits)
+	} else {
+		_, err = b.staging.Commit(d.ctx, options, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
+			if err := b.staging.Wait(); err != nil {
+				return nil, err
+			}
+			for _, chunk := range b.staging.Chunks {
+				chunks = append(chunks, *chunk)
+			}
+			u.Expect(rest.size)
+			last, err := u.Cut(ctx, rest)
+			return append(chunks, last...), err
+		})
+		b.staging = nil // it has ended in any case
+	}
+	if err == nil {
+		d.written(&write.Reply)
+	}
+	return err
+}
+
+// written goes on from the outcome of a write.
+func (d *Draft) written(reply *protocol.WriteReply) {
+	d.committed(reply.Version, reply.Size)
+	d.foreign = d.foreign || reply.Foreign
+	if e := reply.Entry; e != nil && (d.shared || e.Content() == reply.Version) {
+		d.entry, d.foreign = entryOf(*e), d.foreign || e.Content() != reply.Version
+	}
+}
+
+// edits returns what the changes do to the file. Their payload is the chunks that are staged, and
+// then the rest.
+func (d *Draft) edits() (edits []dfs.Edit, rest *changeReader) {
+	staged, rest := d.buffer.staged(), &changeReader{buffer: &d.buffer}
+	put := func(offset, length, from int64) {
+		op := dfs.OpPut
+		if d.appending {
+			op = dfs.OpAppend
+		}
+		if n := len(edits) - 1; n >= 0 && edits[n].Op == op && edits[n].Offset+edits[n].Length == offset && edits[n].From+edits[n].Length == from {
+			edits[n].Length += length
+		} else {
+			edits = append(edits, dfs.Edit{Op: op, Offset: offset, Length: length, From: from})
+		}
+	}
+	if d.cut != uncut {
+		edits = append(edits, dfs.Edit{Op: dfs.OpResize, Offset: d.cut})
+	}
+	for _, c := range d.buffer.changes {
+		if c.Kind == spool.Hole {
+			edits = append(edits, dfs.Edit{Op: dfs.OpPunch, Offset: c.Offset, Length: c.End - c.Offset})
+			continue
+		}
+		if n := min(c.End-c.Offset, staged-c.At); c.Kind == spool.Logged && n > 0 {
+			put(c.Offset, n, c.At)
+			c = c.From(c.Offset + n)
+		}
+		if n := c.End - c.Offset; n > 0 {
+			put(c.Offset, n, staged+rest.size)
+			rest.changes, rest.size = append(rest.changes, c), rest.size+n
+		}
+	}
+	if !d.appending {
+		edits = append(edits, dfs.Edit{Op: dfs.OpGrow, Offset: d.end})
+	}
+	return edits, rest
+}
+
+// changeReader gives the bytes of changes, one after the other. No Read of it is left behind when
+// a context ends.
+type changeReader struct {
+	waiting.Prompt
+	buffer  *writeBuffer
+	changes spool.Changes
+	size    int64
+}
+
+func (r *changeReader) Read(p []byte) (int, error) {
+	if len(r.changes) == 0 {
+		return 0, io.EOF
+	}
+	c := &r.changes[0]
+	n, err := r.buffer.read(p, *c)
+	if *c = c.From(c.Offset + int64(n)); c.Offset == c.End {
+		r.changes = r.changes[1:]
+	}
+	return n, err
+}
+
+// Clone puts length bytes of source, from one offset on, at an offset of this draft, and returns
+// how many: fewer when the source ends before. No byte moves; the files share chunks from then on.
+// Both drafts must be shared, and may be the same. They are merged first, and the clone is committed
+// at once. Errors: those of Merge; and ErrConflict or ErrInvalid, with nothing lost, when the range
+// cannot be cloned and has to be copied.
+func (d *Draft) Clone(source *Draft, from, to, length int64) (int64, error) {
+	if !d.shared || !source.shared || from < 0 {
+		return 0, outcome(dfs.Errorf(dfs.Invalid, "only a range that %s has can be cloned, and only between shared drafts", source.path))
+	}
+	for _, draft := range []*Draft{source, d} {
+		if err := draft.Merge(Attributes{}); err != nil {
+			return 0, err
+		}
+	}
+	length = min(length, max(0, source.Size()-from))
+	if err := d.check(to, length); err != nil || length == 0 {
+		return 0, err
+	}
+	request := d.writeRequest([]dfs.Edit{{Op: dfs.OpClone, Offset: to, Length: length, From: from}})
+	request.Source = new(source.ref())
+	var reply protocol.WriteReply
+	if err := d.c.names.Call(d.ctx, protocol.WriteFile, leader.Call{Body: request, Out: &reply}); err != nil {
+		return 0, outcome(err)
+	}
+	d.written(&reply)
+	return length, nil
+}

@@ -1,0 +1,126 @@
+package download
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+)
+
+// holePiece is how many bytes of a hole are handed out at once.
+const holePiece = dfs.DefaultChunkSize
+
+// checkExtents refuses extents that are out of order, or do not lie within their chunks and the file.
+func checkExtents(file protocol.File) error {
+	w, end := file.Window, int64(0)
+	good := 0 <= w.From && w.From <= w.To && w.To <= file.Size && file.Size <= dfs.MaxChunksPerFile*dfs.MaxChunkSize && len(file.Chunks) <= dfs.MaxExtents
+	for _, c := range file.Chunks {
+		e := c.Extent
+		good = good && e != nil && c.ID != 0 && c.Size <= dfs.MaxChunkSize && e.Length > 0 && e.Length <= c.Size &&
+			e.Skip >= 0 && e.Skip <= c.Size-e.Length && e.Offset >= end && e.Offset <= w.To-e.Length
+		if good {
+			end = e.Offset + e.Length
+		}
+	}
+	if !good {
+		return dfs.Errorf(dfs.Internal, "the NameNode reports extents of %s that are not possible", file.Path)
+	}
+	return nil
+}
+
+// End returns up to where the version is described: its size, unless only a window was asked for.
+func (v *Version) End() int64 {
+	if w := v.File.Window; w != nil {
+		return w.To
+	}
+	return v.File.Size
+}
+
+// Describes tells whether it is known what the file has at an offset, if anything.
+func (v *Version) Describes(offset int64) bool {
+	w := v.File.Window
+	return w == nil || offset >= v.File.Size || w.From <= offset && offset < w.To
+}
+
+// extent returns which bytes of the file the i-th chunk has.
+func (v *Version) extent(i int) protocol.Extent {
+	c := &v.File.Chunks[i]
+	if v.File.Window != nil {
+		return *c.Extent
+	}
+	return protocol.Extent{Offset: v.Ends[i] - c.Size, Length: c.Size}
+}
+
+// RunAt tells whether an offset that is described has data, and where that extent or hole ends.
+func (v *Version) RunAt(offset int64) (data bool, end int64) {
+	i, _ := slices.BinarySearch(v.Ends, offset+1)
+	if i == len(v.Ends) {
+		return false, v.End()
+	}
+	if start := v.extent(i).Offset; start > offset {
+		return false, start
+	}
+	return true, v.Ends[i]
+}
+
+// Pieces cuts the bytes of the file from one offset to another along its chunks. A piece with the
+// ID 0 is part of a hole.
+func (v *Version) Pieces(from, to int64) []piece.Piece {
+	to = min(to, v.End())
+	i, _ := slices.BinarySearch(v.Ends, from+1)
+	last, _ := slices.BinarySearch(v.Ends, to)
+	list := make([]piece.Piece, 0, max(last-i+1, 0))
+	for from < to {
+		e := protocol.Extent{Offset: to}
+		if i < len(v.Ends) {
+			e = v.extent(i)
+		}
+		var p piece.Piece
+		if from < e.Offset {
+			size := min(min(e.Offset, to)-from, holePiece)
+			p = piece.New(protocol.LocatedChunk{Size: size}, 0, size)
+		} else {
+			p = piece.New(v.File.Chunks[i], e.Skip+from-e.Offset, e.Skip+min(to-e.Offset, e.Length))
+			i++
+		}
+		p.At, from = from, from+p.To-p.From
+		list = append(list, p)
+	}
+	return list
+}
+
+// holdsBytesOf tells whether a file has all the bytes that it had in an older description, in
+// whichever chunks: it was only compacted since, or appended to.
+func holdsBytesOf(now, old *protocol.File) bool {
+	return now.Inode == old.Inode && (now.Content() == old.Content() || now.GrownFrom != 0 && now.GrownFrom <= old.Content() && old.Content() < now.Content())
+}
+
+// successorFor returns the version that has the bytes of a chunk which the file has lost, or nil.
+func (v *Version) successorFor(id dfs.ChunkID) *Version {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.gone[id] {
+		return v.successor
+	}
+	return nil
+}
+
+// fill reads the bytes from an offset on into p.
+func (v *Version) fill(ctx context.Context, p []byte, offset int64) error {
+	s := v.streamWithin(ctx, offset, offset+int64(len(p)), 1)
+	defer s.Close()
+	for len(p) > 0 {
+		f, err := s.Next()
+		if err == io.EOF {
+			return dfs.Errorf(dfs.Internal, "the NameNode reports that %s has only grown, and it is shorter", v.Path)
+		} else if err != nil {
+			return err
+		}
+		p = p[copy(p, f.Data):]
+		s.Done(f)
+	}
+	return nil
+}

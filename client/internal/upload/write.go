@@ -1,0 +1,33 @@
+package upload
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Write makes what is uploaded the payload of edits of a file, and not a file of its own.
+type Write struct {
+	Request protocol.WriteRequest // without its chunks
+	Reply   protocol.WriteReply   // is set when the upload has succeeded
+}
+
+// sendWrite ends the upload, or uses its chunk in stock, with the write.
+func (u *Upload) sendWrite(ctx context.Context, chunks []protocol.CommittedChunk, replication *int) (protocol.CommitReply, error) {
+	request, reply := u.write.Request, &u.write.Reply
+	if request.Upload, request.Chunks = u.id, chunks; u.id == 0 {
+		request.Pool, request.Claim, request.Replication = u.pool, u.claim, replication
+	}
+	err := u.by.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: reply, Patience: u.by.RescueAfter})
+	return protocol.CommitReply{Path: request.Path, Size: reply.Size, Version: reply.Version}, err
+}
+
+// sendPut makes a small file, or sends a small write.
+func (u *Upload) sendPut(ctx context.Context, request protocol.PutRequest, chunks []protocol.CommittedChunk) (protocol.PutReply, error) {
+	if u.write == nil {
+		return u.by.Names.Put(ctx, request, u.by.RescueAfter)
+	}
+	reply, err := u.sendWrite(ctx, chunks, request.Replication)
+	return protocol.PutReply{CommitReply: reply, Replication: u.replication}, err
+}

@@ -1,0 +1,76 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+// errDense says that nothing was read or changed, and that the file has to be uploaded with zeros.
+var errDense = errors.New("holes cannot be kept")
+
+// uploadSparse is Upload for a file with holes. It is written under a temporary name, so that it
+// appears whole. That takes feature level 6 and a write grant; else the error is errDense.
+func (t *remote) uploadSparse(ctx context.Context, key string, file *client.Source, options client.UploadOptions) (sent int64, err error) {
+	staged := stagingKey(t, key)
+	if t.denied(ctx, staged) != nil || t.denied(ctx, key) != nil {
+		return 0, errDense
+	}
+	empty := client.UploadOptions{Size: options.Size, Replication: options.Replication, ChunkSize: options.ChunkSize, Overwrite: true, Attributes: options.Attributes}
+	if _, err := t.c.Upload(ctx, t.path(staged), strings.NewReader(""), empty); err != nil {
+		return 0, err
+	}
+	if sent, err = t.fillSparse(ctx, t.path(staged), file, options); err == nil {
+		err = t.c.RenameWith(ctx, t.path(staged), t.path(key), client.Placing{Replace: options.Overwrite})
+	}
+	if err != nil {
+		_ = t.discard(context.WithoutCancel(ctx), staged) // the next run removes what is left
+	}
+	return sent, err
+}
+
+func (t *remote) fillSparse(ctx context.Context, name string, file *client.Source, options client.UploadOptions) (sent int64, err error) {
+	entry, err := t.c.Lstat(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	draft, err := t.c.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // it is written in order
+	if err != nil {
+		return 0, errDense
+	}
+	defer draft.Close()
+	if err := cmp.Or(draft.Grow(options.Size), draft.Merge(options.Attributes)); errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrNotFound) {
+		return 0, errDense
+	} else if err != nil {
+		return 0, err
+	}
+	buffer := make([]byte, smallFile)
+	for {
+		data, err := file.NextData()
+		if err == io.EOF {
+			break
+		}
+		for end := data.Offset + data.Length; err == nil && data.Offset < end; {
+			some := buffer[:min(int64(len(buffer)), end-data.Offset)]
+			if _, err = io.ReadFull(file, some); err != nil {
+				return 0, cmp.Or(file.Check(), err)
+			}
+			if _, err = draft.WriteAt(some, data.Offset); err == nil {
+				err = options.Throttle(ctx, int64(len(some)))
+			}
+			options.Progress(int64(len(some)))
+			data.Offset, sent = data.Offset+int64(len(some)), sent+int64(len(some))
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	if err := file.Check(); err != nil {
+		return 0, err
+	}
+	return sent, draft.Merge(options.Attributes)
+}

@@ -1,0 +1,38 @@
+package datanode
+
+import (
+	"net/http"
+
+	"github.com/dfs-go/dfs-go/datanode/upkeep"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// assembliesAtATime is how many chunks are put together at once. Each lies in memory.
+const assembliesAtATime = 4
+
+// assemble stores a chunk that the leader wants made of ranges of others.
+func (s *server) assemble(w http.ResponseWriter, r *http.Request) error {
+	var request protocol.AssembleRequest
+	account := s.budget.Open(admission.Address(r.RemoteAddr))
+	defer account.Close()
+	if err := s.decode(w, r, protocol.Assemble, &account, &request); err != nil {
+		return err
+	}
+	if err := upkeep.CheckAssembly(&request); err != nil {
+		return err
+	}
+	for i := range request.Ranges {
+		request.Ranges[i].Locations = s.forward.nodes.resolve(r.Context(), request.Ranges[i].Locations)
+	}
+	place, err := s.assemblies.take(w, r, func() {})
+	if err != nil {
+		return err
+	}
+	defer place.release()
+	info, err := s.upkeep.Assemble(r.Context(), &request)
+	if err == nil {
+		protocol.WriteJSON(w, http.StatusOK, protocol.ChunkInfo{ID: info.ID, Size: info.Size, CRC32C: info.CRC32C})
+	}
+	return err
+}

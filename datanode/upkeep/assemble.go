@@ -1,0 +1,104 @@
+package upkeep
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+// rangesAtATime is how many ranges of one new chunk are fetched at once.
+const rangesAtATime = 4
+
+// CheckAssembly finds out whether a request to assemble a chunk makes sense.
+func CheckAssembly(r *protocol.AssembleRequest) error {
+	if r.ID == 0 || r.Size < 1 || r.Size > dfs.MaxChunkSize {
+		return dfs.Errorf(dfs.Invalid, "a chunk with the ID %s and %d bytes is not possible", r.ID, r.Size)
+	}
+	end := int64(0)
+	for i, c := range r.Ranges {
+		e := c.Extent
+		if e == nil || c.Size > dfs.MaxChunkSize || e.Length < 1 || e.Length > c.Size || e.Skip < 0 || e.Skip > c.Size-e.Length || e.Offset < end || e.Offset > r.Size-e.Length {
+			return dfs.Errorf(dfs.Invalid, "range %d is out of order, or does not lie within chunk %s and the new one", i, c.ID)
+		}
+		end = e.Offset + e.Length
+	}
+	return nil
+}
+
+// Assemble stores a new chunk that is made of ranges of others, as a request says that
+// CheckAssembly has passed. Each range is verified against the checksum in the request. It takes
+// about twice the chunk's size in memory.
+func (u *Upkeep) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chunkstore.Info, error) {
+	writer, err := u.store.Create(r.ID, r.Size) // first, so that a full disk costs no transfer
+	if err != nil {
+		return chunkstore.Info{}, err
+	}
+	defer writer.Abort()
+	data := make([]byte, r.Size)
+	fetches, ctx := errgroup.WithContext(ctx)
+	fetches.SetLimit(rangesAtATime)
+	for _, c := range r.Ranges {
+		fetches.Go(func() error {
+			e := c.Extent
+			return u.orders.fetcher.fetchRange(ctx, piece.New(c, e.Skip, e.Skip+e.Length), data[e.Offset:e.Offset+e.Length])
+		})
+	}
+	if err := fetches.Wait(); err != nil {
+		return chunkstore.Info{}, err
+	}
+	if _, err := writer.Write(data); err != nil {
+		return chunkstore.Info{}, err
+	}
+	return writer.Commit(dfs.ChecksumOf(data))
+}
+
+// fetchRange fills into with the wanted bytes of a piece, from the first replica that is good.
+func (f *fetcher) fetchRange(ctx context.Context, p piece.Piece, into []byte) error {
+	blocks := into
+	if p.Length() != int64(len(into)) {
+		blocks = make([]byte, p.Length())
+	}
+	err := dfs.Errorf(dfs.Unavailable, "no DataNode is known to hold it")
+	for _, source := range p.Locations {
+		if err = f.fetchBlocks(ctx, source, p, blocks); err == nil {
+			copy(into, p.Wanted(blocks))
+			return nil
+		}
+	}
+	return dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read: %w", p.ID, err)
+}
+
+func (f *fetcher) fetchBlocks(ctx context.Context, source protocol.Target, p piece.Piece, blocks []byte) error {
+	x, err := f.peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: source, Target: protocol.GetChunk.Path(p.ID.String()), Patience: f.limit})
+	if err != nil {
+		return err
+	}
+	defer x.End()
+	x.Header.Set(protocol.HeaderBackground, "1")
+	p.Ask(x.Header)
+	response, err := x.Send()
+	if err != nil {
+		return x.Failure(err)
+	}
+	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
+	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusPartialContent {
+		return protocol.ReadError(response)
+	}
+	proof, err := p.Accept(response)
+	for ; err == nil && len(blocks) > 0; x.Guard.Moved() {
+		next := blocks[:min(len(blocks), pieceSize)]
+		if _, err := io.ReadFull(response.Body, next); err != nil {
+			return x.Failure(err)
+		}
+		blocks, err = blocks[len(next):], proof.Add(next)
+	}
+	return err
+}

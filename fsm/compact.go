@@ -1,0 +1,250 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// MaxMoves is how many ranges one chunk of a Compact may be made of.
+const MaxMoves = 4096
+
+// Compact has a file read some of its bytes from a new chunk of a pool, which is the ranges of Moves
+// one after the other; a range without a chunk is zeros. Only what still is as Moves say is
+// replaced, so a Compact neither undoes a Write nor fails because of one. Without a chunk, it turns
+// an extent map that is whole chunks into a plain list.
+type Compact struct {
+	Inode uint64
+	Moves []dfs.Extent
+	Pool  dfs.UploadID
+	Chunk StoredChunk
+}
+
+func (c *Compact) code(x *codec.Coder) {
+	x.Uint(&c.Inode)
+	codec.List(x, &c.Moves, func(e *dfs.Extent, x *codec.Coder) {
+		x.Int(&e.Offset)
+		x.ChunkID(&e.Chunk)
+		skip, length := int(e.Skip), int(e.Length)
+		codec.UpTo(x, &skip, dfs.MaxChunkSize)
+		if codec.UpTo(x, &length, dfs.MaxChunkSize); x.Reads() {
+			e.Skip, e.Length = int32(skip), int32(length)
+		}
+	})
+	if x.UploadID(&c.Pool); c.Pool != 0 {
+		c.Chunk.Code(x)
+	}
+}
+
+func (c *Compact) apply(tx *transaction) (Result, error) {
+	old := tx.tree.Fragmented(c.Inode)
+	if old == nil {
+		return Result{}, dfs.Errorf(dfs.NotFound, "inode %d is gone, or has nothing to compact", c.Inode)
+	}
+	if err := c.check(tx, old); err != nil {
+		return Result{}, err
+	}
+	e, skip := tree.Edit(old, func(id dfs.ChunkID) int32 {
+		if c.Pool != 0 && id == c.Chunk.ID {
+			return int32(c.Chunk.Size)
+		}
+		return tx.chunkSize(id)
+	}), int32(0)
+	for _, move := range c.Moves {
+		e.Relocate(move, c.Chunk.ID, skip)
+		skip += move.Length
+	}
+	file := *old
+	e.Into(&file, c.Pool == 0)
+	if err := cmp.Or(checkExtentCount("the file", old, file.ChunkCount()), tx.tree.CheckChange(old, &file)); err != nil {
+		return Result{}, err
+	}
+	var sealed []dfs.ChunkID
+	if c.Pool != 0 {
+		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunk)
+	}
+	tx.tree.Rearrange(e, &file)
+	tx.store.HandOver(sealed)
+	tx.store.Release(tx.now(), sealed)
+	return Result{ID: file.Layout()}, nil
+}
+
+func (c *Compact) check(tx *transaction, file *tree.Inode) error {
+	var size, end int64
+	for _, move := range c.Moves {
+		if move.Length < 1 || move.Offset < end || move.Offset > tree.MaxFileSize {
+			return dfs.Errorf(dfs.Invalid, "the ranges of a compaction must be in order, and not be empty")
+		}
+		size, end = size+int64(move.Length), move.End()
+	}
+	switch {
+	case c.Pool == 0 && size == 0:
+		return nil
+	case c.Pool == 0 || size != c.Chunk.Size || len(c.Moves) > MaxMoves:
+		return dfs.Errorf(dfs.Invalid, "a compaction needs a chunk as long as its ranges, of which it has at most %d", MaxMoves)
+	}
+	return tx.checkReserved(c.Pool, &c.Chunk, file)
+}
+
+// MaxPlainCopies is how many plain copies there can be. They are leases, and leave room for others.
+const MaxPlainCopies = lease.Max / 4
+
+// Flatten adds chunks to the plain copy of a layout, and renews its lease. If there is none, it
+// begins one. Position is how many chunks the copy must have. The Result has the token.
+type Flatten struct {
+	Layout      uint64
+	Replication int
+	ChunkSize   int64
+	Seconds     int
+	Position    int
+	Parts       []PlainPart
+}
+
+// PlainPart is a new chunk of a pool or, without one, a chunk that a file has.
+type PlainPart struct {
+	Pool  dfs.UploadID
+	Chunk StoredChunk // without a pool, only its ID counts
+}
+
+func (c *Flatten) code(x *codec.Coder) {
+	x.Uint(&c.Layout)
+	x.Small(&c.Replication)
+	x.Int(&c.ChunkSize)
+	x.Small(&c.Seconds)
+	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
+	codec.List(x, &c.Parts, func(p *PlainPart, x *codec.Coder) {
+		x.UploadID(&p.Pool)
+		p.Chunk.Code(x)
+	})
+}
+
+func (c *Flatten) apply(tx *transaction) (Result, error) {
+	plain, token := tx.tree.PlainCopy(c.Layout)
+	if err := c.check(tx, plain); err != nil {
+		return Result{}, err
+	}
+	if plain == nil {
+		l := &lease.Lease{Seconds: c.Seconds}
+		if err := tx.leases.Admit(l, tx.tenant); err != nil {
+			return Result{}, err
+		}
+		plain, token = tx.tree.BeginPlainCopy(c.Layout, c.Replication, c.ChunkSize)
+		l.Token = token
+		tx.leases.Set(token, l)
+	} else if err := tx.renewLease(token, nil); err != nil {
+		return Result{}, err
+	}
+	var ids []dfs.ChunkID
+	var size int64
+	for i := range c.Parts {
+		p := &c.Parts[i]
+		if p.Pool == 0 {
+			tx.store.Chunks.Retain([]dfs.ChunkID{p.Chunk.ID})
+		} else {
+			tx.store.HandOver(tx.store.Put(tx.now(), p.Pool, &p.Chunk))
+		}
+		ids, size = append(ids, p.Chunk.ID), size+int64(tx.chunkSize(p.Chunk.ID))
+	}
+	if len(ids) > 0 {
+		tx.tree.ExtendPlainCopy(plain, ids, size)
+	}
+	return Result{ID: token}, nil
+}
+
+func (c *Flatten) check(tx *transaction, plain *tree.Inode) error {
+	if err := cmp.Or(dfs.CheckReplication(c.Replication), dfs.CheckChunkSize(c.ChunkSize)); err != nil {
+		return err
+	}
+	plain = cmp.Or(plain, &tree.Inode{Replication: uint8(c.Replication), ChunkSize: int32(c.ChunkSize)})
+	switch {
+	case c.Layout == 0 || c.Layout >= tx.tree.NextID || c.Position+len(c.Parts) > dfs.MaxChunksPerFile:
+		return dfs.Errorf(dfs.Invalid, "there can be no plain copy of version %d with %d chunks", c.Layout, c.Position+len(c.Parts))
+	case c.Position != plain.ChunkCount():
+		return dfs.Errorf(dfs.Conflict, "the plain copy of version %d has %d chunks, not %d", c.Layout, plain.ChunkCount(), c.Position)
+	}
+	named := make(map[dfs.ChunkID]bool, len(c.Parts))
+	for i := range c.Parts {
+		p := &c.Parts[i]
+		if known, _ := tx.store.Chunks.Get(p.Chunk.ID); named[p.Chunk.ID] || p.Pool == 0 && known.Refs == 0 {
+			return dfs.Errorf(dfs.Conflict, "chunk %s is named twice, or in no file any more", p.Chunk.ID)
+		}
+		if named[p.Chunk.ID] = true; p.Pool != 0 {
+			if err := tx.checkReserved(p.Pool, &p.Chunk, plain); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// plainList returns the chunks that clients without extents are told of: those of the file, or
+// else those of its plain copy, if that is complete.
+func (s *tables) plainList(n *tree.Inode) ([]dfs.ChunkID, bool) {
+	if ids, ok := n.PlainList(s.chunkSize); ok {
+		return ids, true
+	}
+	if plain, _ := s.tree.PlainCopy(n.Layout()); plain != nil && plain.Size == n.Size {
+		return plain.Chunks(), true
+	}
+	return nil, false
+}
+
+// PlainCopy is how far the plain copy of a layout has come.
+type PlainCopy struct {
+	Token, Layout uint64
+	Size          int64
+	Chunks        int
+}
+
+// PlainCopies returns all of them.
+func (s *State) PlainCopies() (all []PlainCopy) {
+	for token, plain := range s.tree.PlainCopies {
+		all = append(all, PlainCopy{token, plain.Layout(), plain.Size, plain.ChunkCount()})
+	}
+	return all
+}
+
+// PlainChunks returns the chunks of the plain copy of a layout, if it has all size bytes.
+func (s *State) PlainChunks(layout uint64, size int64) (chunks []Chunk, complete bool) {
+	plain, _ := s.tree.PlainCopy(layout)
+	if plain == nil || plain.Size != size {
+		return nil, false
+	}
+	for _, id := range plain.Chunks() {
+		c, _ := s.store.Chunks.Get(id) // the copy holds it
+		chunks = append(chunks, storage.ChunkOf(id, &c, c.Replicas()))
+	}
+	return chunks, true
+}
+
+// AllFragmented calls fn with each file that has an extent map or many short chunks, until it
+// returns false. The entries have no path.
+func (s *State) AllFragmented(fn func(Entry) bool) {
+	s.tree.AllFragmented(func(n *tree.Inode) bool { return fn(n.Entry("")) })
+}
+
+// Fragments returns the extents of a file that AllFragmented has named.
+func (s *State) Fragments(inode uint64) (extents []dfs.Extent) {
+	if n := s.tree.Fragmented(inode); n != nil {
+		extents = make([]dfs.Extent, 0, n.ChunkCount())
+		n.Extents(0, s.chunkSize, func(x dfs.Extent) bool {
+			extents = append(extents, x)
+			return true
+		})
+	}
+	return extents
+}
+
+// CouldBePlain tells whether a Compact without a chunk would give a file a plain list.
+func (s *State) CouldBePlain(inode uint64) bool {
+	n := s.tree.Fragmented(inode)
+	if n == nil || !n.Mapped() {
+		return false
+	}
+	_, plain := n.PlainList(s.chunkSize)
+	return plain
+}

@@ -1,0 +1,325 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// maxEditWork bounds how many extents may come and go in one Write.
+const maxEditWork = 3 * dfs.MaxExtents
+
+// Write edits a file in place, also one that is deleted and pinned. Its edits take effect in their
+// order and all at once. Its payload is one chunk of a pool, or the chunks of an upload, which it
+// ends as a final Commit would; or nothing.
+//
+// The Result has the size and the version. More says that the file was not at version Base before.
+type Write struct {
+	Target
+	Session    uint64 // unless 0, a lease that the caller must still hold
+	Base       uint64
+	If         dfs.Condition
+	Attributes dfs.Attributes
+	Source     *Target // of edits that clone
+	Edits      []dfs.Edit
+
+	Pool, Upload dfs.UploadID
+	Position     int
+	Chunks       []StoredChunk
+}
+
+func (c *Write) code(x *codec.Coder) {
+	c.Target.code(x)
+	x.Uint(&c.Session)
+	x.Uint(&c.Base)
+	x.Condition(&c.If)
+	x.Attributes(&c.Attributes)
+	codec.Optional(x, &c.Source, func(x *codec.Coder, t *Target) { t.code(x) })
+	codec.List(x, &c.Edits, func(e *dfs.Edit, x *codec.Coder) {
+		codec.UpTo(x, &e.Op, uint64(dfs.OpGrow))
+		x.Int(&e.Offset)
+		x.Int(&e.Length)
+		x.Int(&e.From)
+	})
+	x.UploadID(&c.Pool)
+	x.UploadID(&c.Upload)
+	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
+	codec.List(x, &c.Chunks, (*StoredChunk).Code)
+}
+
+func (v View) demandEdit(c *Write) error {
+	_, _, err := v.find(dfs.RightWrite, c.Target)
+	if err == nil && c.Source != nil {
+		_, _, err = v.find(dfs.RightRead, *c.Source)
+	}
+	if err == nil && c.Upload != 0 {
+		_, err = v.ownUpload(c.Upload)
+	}
+	return err
+}
+
+// chunkSize is a tree.ChunkSizes.
+func (s *tables) chunkSize(id dfs.ChunkID) int32 {
+	c, _ := s.store.Chunks.Get(id)
+	return c.Size
+}
+
+// editing is a Write that is being judged.
+type editing struct {
+	*tree.Editor
+	file    tree.Inode // what it will be
+	path    dfs.Path
+	upload  *upload.Upload
+	payload []dfs.Extent
+	source  *tree.Inode
+	sizes   tree.ChunkSizes // also of the chunks that are not sealed yet
+}
+
+func (c *Write) apply(tx *transaction) (Result, error) {
+	old, path, err := tx.present(c.Target)
+	if err != nil {
+		return Result{}, err
+	}
+	w := &editing{file: *old, path: cmp.Or(path, c.Path)}
+	if err := cmp.Or(old.CheckFile(w.path), tx.checkSession(c.Session), tx.checkCondition(&c.If, old, w.path, false)); err != nil {
+		return Result{}, err
+	}
+	if err := cmp.Or(c.checkPayload(tx, w), c.checkSource(tx, w)); err != nil {
+		return Result{}, err
+	}
+	w.Editor = tree.Edit(old, w.sizes)
+	if err := w.edit(c.Edits); err != nil {
+		return Result{}, err
+	}
+	attributes, err := old.Attributes().Change(c.Attributes, old.Attributes().OfContent())
+	w.Into(&w.file, false)
+	w.file.MTime = tx.clock
+	w.file.SetAttributes(attributes)
+	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckChange(old, &w.file)); err != nil {
+		return Result{}, err
+	}
+	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })
+	tx.emitChange(event.Modify, &w.file, path)
+	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
+}
+
+// present finds a record that is in no snapshot, and its path; that is zero if it is deleted.
+func (tx *transaction) present(t Target) (*tree.Inode, dfs.Path, error) {
+	found, path, err := tx.tree.Find(t.Path, t.Inode)
+	if err == nil && found.InSnapshot() {
+		err = dfs.Errorf(dfs.Invalid, "%s is in a snapshot, and nothing in one can be changed or linked; copy it", t.Path)
+	}
+	return found.Inode, path, err
+}
+
+// checkSession fences a writer whose session, and with it its locks, has ended.
+func (tx *transaction) checkSession(token uint64) error {
+	if l, ok := tx.leases.Get(token); token != 0 && (!ok || l.Key != tx.acting.Key()) {
+		return lease.Gone(token)
+	}
+	return nil
+}
+
+// checkExtentCount makes a writer wait for compaction.
+func checkExtentCount(path string, old *tree.Inode, count int) error {
+	if count > dfs.MaxExtents && count > old.ChunkCount() {
+		return dfs.Errorf(dfs.OverLimit, "%s would have more than %d extents; try again when compaction has merged some", path, dfs.MaxExtents)
+	}
+	return nil
+}
+
+// checkPayload makes sure that the chunks can become part of the file, and lays them out.
+func (c *Write) checkPayload(tx *transaction, w *editing) (err error) {
+	var earlier []dfs.ChunkID
+	switch {
+	case c.Pool != 0 && c.Upload == 0 && len(c.Chunks) == 1:
+		err = tx.checkReserved(c.Pool, &c.Chunks[0], &w.file)
+	case c.Pool == 0 && c.Upload != 0:
+		if w.upload, err = tx.store.Open.Get(c.Upload); err != nil {
+			return err
+		}
+		err = cmp.Or(tx.store.CheckCommit(c.Upload, w.upload, c.Position, c.Chunks), w.admit(w.upload.Replication, w.upload.ChunkSize))
+		if c.Position > 0 {
+			earlier = w.upload.Sealed
+		}
+	case c.Pool != 0 || len(c.Chunks) > 0:
+		err = dfs.Errorf(dfs.Invalid, "a write brings one chunk of a pool, or the chunks of an upload, or none")
+	}
+	var last dfs.Extent
+	add := func(id dfs.ChunkID, size int32) {
+		last = dfs.Extent{Offset: last.End(), Chunk: id, Length: size}
+		w.payload = append(w.payload, last)
+	}
+	for _, id := range earlier {
+		add(id, tx.chunkSize(id))
+	}
+	fresh := make(map[dfs.ChunkID]int32, len(c.Chunks))
+	for _, stored := range c.Chunks {
+		fresh[stored.ID] = int32(stored.Size)
+		add(stored.ID, int32(stored.Size))
+	}
+	w.sizes = func(id dfs.ChunkID) int32 { return cmp.Or(fresh[id], tx.chunkSize(id)) }
+	return err
+}
+
+// checkReserved makes sure that a chunk of a pool can become part of a file.
+func (tx *transaction) checkReserved(pool dfs.UploadID, stored *StoredChunk, file *tree.Inode) error {
+	known, ok := tx.store.Chunks.Get(stored.ID)
+	if !ok || known.Upload != pool || !tx.store.Open.PoolOpen(pool) {
+		return dfs.Errorf(dfs.Conflict, "chunk %s is not reserved any more: a file has it, or the reservation has expired; send its bytes again", stored.ID)
+	}
+	return tx.store.CheckStored(stored, int(file.Replication), int64(file.ChunkSize))
+}
+
+// admit makes sure that chunks of another upload or file can become part of the file.
+func (w *editing) admit(replication int, chunkSize int64) error {
+	if dfs.MinReplicas(replication) < dfs.MinReplicas(int(w.file.Replication)) {
+		return dfs.Errorf(dfs.Conflict, "%s has replication %d; write to it with the same", w.path, w.file.Replication)
+	}
+	w.file.ChunkSize = max(w.file.ChunkSize, int32(chunkSize))
+	return nil
+}
+
+func (c *Write) checkSource(tx *transaction, w *editing) error {
+	if c.Source == nil {
+		return nil
+	}
+	found, _, err := tx.tree.Find(c.Source.Path, c.Source.Inode)
+	if err != nil {
+		return err
+	}
+	w.source = found.Inode
+	return cmp.Or(found.CheckFile(c.Source.Path), w.admit(int(found.Replication), int64(found.ChunkSize)))
+}
+
+func (w *editing) edit(edits []dfs.Edit) error {
+	if len(edits) > dfs.MaxEdits {
+		return dfs.Errorf(dfs.TooLarge, "a write has at most %d edits, not %d", dfs.MaxEdits, len(edits))
+	}
+	most, clones := dfs.MaxChunksPerFile*int64(w.file.ChunkSize), 0
+	for i, e := range edits {
+		if e.Op == dfs.OpAppend {
+			e.Offset = w.Size()
+		}
+		switch {
+		case min(e.Offset, e.Length, e.From) < 0:
+			return dfs.Errorf(dfs.Invalid, "edit %d has a negative offset or length", i)
+		case e.Offset > most || e.Length > most-e.Offset:
+			return dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; upload it with a larger chunk size", w.path, most)
+		}
+		var err error
+		switch e.Op {
+		case dfs.OpPut, dfs.OpAppend:
+			err = w.put(e)
+		case dfs.OpClone:
+			if clones++; clones > 1 || w.source == nil {
+				return dfs.Errorf(dfs.Invalid, "a write can clone one range, and must name its source")
+			}
+			err = w.clone(e)
+		case dfs.OpPunch:
+			w.Punch(e.Offset, e.Offset+e.Length)
+		case dfs.OpResize:
+			w.Resize(e.Offset)
+		case dfs.OpGrow:
+			w.Resize(max(w.Size(), e.Offset))
+		}
+		if err != nil {
+			return err
+		}
+		if w.Work() > maxEditWork {
+			return dfs.Errorf(dfs.TooLarge, "the edits touch more than %d extents; send fewer at once", maxEditWork)
+		}
+	}
+	return nil
+}
+
+// lay puts the part of x that an edit takes where the edit says.
+func (w *editing) lay(x dfs.Extent, e dfs.Edit) (more bool) {
+	if more = e.Length > 0 && x.Offset < e.From+e.Length; more {
+		x = x.Clip(e.From, e.From+e.Length)
+		x.Offset += e.Offset - e.From
+		w.Put(x)
+	}
+	return more
+}
+
+func (w *editing) put(e dfs.Edit) error {
+	if len(w.payload) == 0 || e.From > w.payload[len(w.payload)-1].End()-e.Length {
+		return dfs.Errorf(dfs.Invalid, "the chunks of the write have no %d bytes from byte %d on", e.Length, e.From)
+	}
+	i, _ := slices.BinarySearchFunc(w.payload, e.From+1, func(x dfs.Extent, end int64) int { return cmp.Compare(x.End(), end) })
+	for i < len(w.payload) && w.lay(w.payload[i], e) {
+		i++
+	}
+	return nil
+}
+
+// clone reads the source as it was before the write, so the ranges may overlap.
+func (w *editing) clone(e dfs.Edit) error {
+	if e.From > w.source.Size-e.Length {
+		return dfs.Errorf(dfs.Conflict, "the source has no %d bytes from byte %d on; look at it, then try again", e.Length, e.From)
+	}
+	if e.Length > 0 {
+		w.Punch(e.Offset, e.Offset+e.Length)
+		w.Resize(max(w.Size(), e.Offset+e.Length))
+		w.source.Extents(e.From, w.sizes, func(x dfs.Extent) bool { return w.lay(x, e) })
+	}
+	return nil
+}
+
+// seal holds the chunks of the payload while use retains those that it needs.
+func (c *Write) seal(tx *transaction, u *upload.Upload, use func()) {
+	var sealed []dfs.ChunkID
+	if c.Pool != 0 {
+		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunks[0])
+	} else if u != nil {
+		u = tx.store.Commit(tx.now(), c.Upload, u, c.Position, c.Chunks, true)
+		sealed = u.Sealed
+	}
+	use()
+	tx.store.HandOver(sealed)
+	if u != nil {
+		tx.store.Finish(tx.now(), c.Upload, u)
+	}
+	tx.store.Release(tx.now(), sealed)
+}
+
+// appendChunks is the end of an upload that appends: file is old with all but the new content. It
+// takes over the references of the chunks.
+func (tx *transaction) appendChunks(old, file *tree.Inode, sealed []dfs.ChunkID) {
+	e := tree.Edit(old, tx.chunkSize)
+	for _, id := range sealed {
+		e.Put(dfs.Extent{Offset: e.Size(), Chunk: id, Length: tx.chunkSize(id)})
+	}
+	e.Into(file, false)
+	tx.tree.Rewrite(e, file)
+	tx.store.Release(tx.now(), sealed)
+}
+
+// emitChange tells of a change of n, which was made at path, under each of its names. The path is
+// zero for a file that is deleted.
+func (tx *transaction) emitChange(kind event.Type, n *tree.Inode, path dfs.Path) {
+	if !path.IsZero() {
+		tx.blindPins(n.ID, path)
+		tx.emit(event.Event{Type: kind, Path: path})
+	}
+	tx.emitLinks(kind, n, path)
+}
+
+// emitLinks tells of a change of n under its names other than path.
+func (tx *transaction) emitLinks(kind event.Type, n *tree.Inode, path dfs.Path) {
+	if !n.Linked() {
+		return
+	}
+	for _, record := range tx.tree.Records(n) {
+		if other := tx.tree.PathTo(record); !other.IsZero() && other != path {
+			tx.emit(event.Event{Type: kind, Path: other})
+		}
+	}
+}

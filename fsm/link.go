@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Link gives a file or a symbolic link another name, which must be free and have its parent.
+type Link struct {
+	Source Target
+	To     dfs.Path
+}
+
+func (c *Link) code(x *codec.Coder) {
+	c.Source.code(x)
+	x.Path(&c.To)
+}
+
+// demandLink asks for write on both names: through the new one, a reader could change the file.
+func (v View) demandLink(c *Link) error {
+	if err := v.Demand(dfs.RightWrite, c.To); err != nil {
+		return err
+	}
+	_, _, err := v.find(dfs.RightWrite, c.Source)
+	return err
+}
+
+func (c *Link) apply(tx *transaction) (Result, error) {
+	file, _, err := tx.present(c.Source)
+	switch {
+	case err != nil:
+		return Result{}, err
+	case file.Directory:
+		return Result{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory, and only files can have hard links", c.Source.Path)
+	case c.To.IsRoot():
+		return Result{}, dfs.Errorf(dfs.Exists, "/ exists; choose another name")
+	}
+	dir, err := tx.tree.Directory(c.To.Parent())
+	at, taken := tx.tree.PlaceFor(file, c.To, new(dfs.Placing))
+	if err := cmp.Or(err, taken); err != nil {
+		return Result{}, err
+	}
+	if err := tx.tree.AddLink(file, at, tx.clock); err != nil {
+		return Result{}, err
+	}
+	tx.emit(event.Event{Type: event.Create, Path: c.To})
+	tx.emitLinks(event.Attributes, tx.tree.Child(dir.ID, c.To.Name()), c.To)
+	return Result{ID: file.ID}, nil
+}

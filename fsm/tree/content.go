@@ -1,0 +1,216 @@
+package tree
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The content of a file is a plain list of whole chunks or, once it was edited, an extent map.
+
+// ChunkSizes returns how many bytes a chunk has, 0 for one that is not known.
+type ChunkSizes func(dfs.ChunkID) int32
+
+// extentMap is extents that do not overlap. One that an inode has is never changed.
+type extentMap struct {
+	ordered.Set[dfs.Extent]       // by their ends
+	holes                   int64 // bytes of the file that they do not cover
+}
+
+// extentBytes is about what an extent and its place in a B-tree take.
+const extentBytes = 40
+
+func newExtentSet() ordered.Set[dfs.Extent] {
+	return ordered.NewSet(func(a, b dfs.Extent) bool { return a.End() < b.End() })
+}
+
+// Mapped tells whether the file has an extent map.
+func (n *Inode) Mapped() bool { return n.rare != nil && n.rare.extents != nil }
+
+// ChunkCount is the length of Chunks, in O(1).
+func (n *Inode) ChunkCount() int {
+	if n.Mapped() {
+		return n.rare.extents.Len()
+	}
+	return len(n.Chunks())
+}
+
+func (m *extentMap) chunks() []dfs.ChunkID {
+	ids := make([]dfs.ChunkID, 0, m.Len())
+	for e := range m.Scan {
+		ids = append(ids, e.Chunk)
+	}
+	return ids
+}
+
+// Holes returns how many bytes of the file take no space.
+func (n *Inode) Holes() int64 {
+	if n.Mapped() {
+		return n.rare.extents.holes
+	}
+	return 0
+}
+
+// Extents calls fn with the extents of any file that end behind an offset, until it returns false.
+func (n *Inode) Extents(from int64, sizes ChunkSizes, fn func(dfs.Extent) bool) {
+	if n.Mapped() {
+		n.rare.extents.Ascend(dfs.Extent{Offset: from + 1}, fn)
+		return
+	}
+	var e dfs.Extent
+	for _, id := range n.Chunks() {
+		if e = (dfs.Extent{Offset: e.End(), Chunk: id, Length: sizes(id)}); e.End() > from && !fn(e) {
+			return
+		}
+	}
+}
+
+// PlainList returns the content as whole chunks, each once, if it is that.
+func (n *Inode) PlainList(sizes ChunkSizes) ([]dfs.ChunkID, bool) {
+	if !n.Mapped() {
+		return n.Chunks(), true
+	}
+	m := n.rare.extents
+	if m.holes > 0 || m.Len() > dfs.MaxChunksPerFile {
+		return nil, false
+	}
+	for e := range m.Scan {
+		if e.Length != sizes(e.Chunk) {
+			return nil, false
+		}
+	}
+	ids := m.chunks()
+	return ids, len(slices.Compact(slices.Sorted(slices.Values(ids)))) == len(ids)
+}
+
+// Layout is a version that also changes when compaction moves the same bytes into other chunks.
+// Whoever names chunks by their positions must go by it.
+func (n *Inode) Layout() uint64 {
+	if n == nil {
+		return 0
+	}
+	return cmp.Or(n.getMore().layout, n.Version())
+}
+
+// SetLayout is for an inode that is in no tree. SetVersion undoes it.
+func (n *Inode) SetLayout(layout uint64) {
+	m := n.getMore()
+	m.layout = layout
+	n.setMore(m)
+}
+
+// GrownFrom returns a version since which the file has only grown at its end, or 0. A reader of
+// any version from that on finds its bytes in the present one.
+func (n *Inode) GrownFrom() uint64 { return n.getMore().grownFrom }
+
+// fragmentTable finds, by ID, the present files that compaction has to look at.
+type fragmentTable struct{ byID ordered.Map[uint64, *Inode] }
+
+func newFragmentTable() fragmentTable { return fragmentTable{ordered.NewMap[uint64, *Inode]()} }
+
+func (ft fragmentTable) copy() fragmentTable { return fragmentTable{ft.byID.Copy()} }
+
+// fewChunks is how many short chunks a plain file may have before it counts as fragmented.
+const fewChunks = 16
+
+func (n *Inode) fragmented() bool {
+	if n.rare == nil || n.Directory || n.Parent == Discarded || n.Parent == Staged {
+		return false
+	}
+	return n.Mapped() || int64(len(n.rare.chunks)) > fewChunks+2*n.Size/max(1, int64(n.ChunkSize))
+}
+
+func (ft fragmentTable) add(n *Inode) {
+	if n.fragmented() {
+		ft.byID.Set(n.ID, n)
+	}
+}
+
+func (ft fragmentTable) remove(n *Inode) {
+	if n.fragmented() {
+		ft.byID.Delete(n.ID)
+	}
+}
+
+// Fragmented returns the file with an ID if it has an extent map or many short chunks, else nil.
+func (t *Tree) Fragmented(id uint64) *Inode {
+	n, ok := t.fragments.byID.Get(id)
+	if !ok {
+		return nil
+	}
+	return t.links.first(n)
+}
+
+// AllFragmented calls fn with each file that Fragmented finds, until it returns false.
+func (t *Tree) AllFragmented(fn func(*Inode) bool) { document.Values(t.fragments.byID.Scan)(fn) }
+
+// contentRecord is what a record says of edits and links.
+type contentRecord struct {
+	mapped            bool
+	extents           []dfs.Extent
+	layout, grownFrom uint64
+	linked            bool
+	links             uint16
+}
+
+func (r *contentRecord) of(n *Inode) {
+	m := n.getMore()
+	*r = contentRecord{n.Mapped(), r.extents[:0], m.layout, m.grownFrom, m.linked, m.links}
+	if r.mapped {
+		r.extents = slices.AppendSeq(r.extents, n.rare.extents.Scan)
+	}
+}
+
+func (r *contentRecord) code(x *document.Coder) {
+	document.SomeBool(x, "mapped", &r.mapped)
+	document.List(x, "extents", &r.extents, codeExtent)
+	document.SomeNumber(x, "layout", &r.layout, math.MaxUint64)
+	document.SomeNumber(x, "grown_from", &r.grownFrom, math.MaxUint64)
+	document.SomeBool(x, "linked", &r.linked)
+	document.SomeNumber(x, "links", &r.links, dfs.MaxLinks)
+}
+
+func codeExtent(e *dfs.Extent, x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "offset", &e.Offset, MaxFileSize)
+		document.Number(x, "length", &e.Length, dfs.MaxChunkSize)
+		document.ID(x, "chunk", &e.Chunk)
+		document.SomeNumber(x, "skip", &e.Skip, dfs.MaxChunkSize)
+	}
+}
+
+// complete gives n, which has all else, what the record says.
+func (r *contentRecord) complete(n *Inode) error {
+	if r.layout != 0 || r.grownFrom != 0 || r.linked {
+		m := n.getMore()
+		m.layout, m.grownFrom, m.linked, m.links = r.layout, r.grownFrom, r.linked, r.links
+		n.setMore(m)
+	}
+	switch {
+	case n.Directory && (r.mapped || r.linked), r.mapped && n.ChunkCount() > 0, !r.mapped && len(r.extents) > 0:
+		return errors.New("it has extents or links that it cannot have")
+	case !r.mapped:
+		return nil
+	}
+	m, end := &extentMap{newExtentSet(), n.Size}, int64(0)
+	for _, e := range r.extents {
+		if e.Length == 0 || e.Offset < end || e.End() > n.Size {
+			return errors.New("its extents overlap, or lie beyond its end")
+		}
+		m.Load(e)
+		m.holes, end = m.holes-int64(e.Length), e.End()
+	}
+	n.setExtents(m)
+	return nil
+}
+
+func (n *Inode) setExtents(m *extentMap) {
+	r := n.getRare()
+	n.only[0], r.chunks, r.extents = 0, nil, m
+	n.setRare(r)
+}

@@ -1,0 +1,157 @@
+package tree
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Editor works out the next content of a file. Each edit takes O(log n) for each extent that it
+// touches. Nothing changes until Tree.Rewrite, so a command may still refuse.
+type Editor struct {
+	old          *Inode
+	sizes        ChunkSizes
+	extents      ordered.Set[dfs.Extent]
+	size, stored int64         // bytes of the file, and of its extents
+	lowest       int64         // offset of the first byte that was edited
+	gained, lost []dfs.ChunkID // one for each extent that came or went
+}
+
+// Edit begins with the content that a file has. Sizes must also know the chunks that are put.
+func Edit(file *Inode, sizes ChunkSizes) *Editor {
+	e := &Editor{old: file, sizes: sizes, size: file.Size, stored: file.Size - file.Holes(), lowest: math.MaxInt64}
+	if file.Mapped() {
+		e.extents = file.rare.extents.Copy()
+		return e
+	}
+	e.extents = newExtentSet()
+	file.Extents(0, sizes, func(x dfs.Extent) bool {
+		e.extents.Load(x)
+		return true
+	})
+	return e
+}
+
+// Size returns how many bytes the file has by now.
+func (e *Editor) Size() int64 { return e.size }
+
+// Work returns how many extents have come and gone.
+func (e *Editor) Work() int { return len(e.gained) + len(e.lost) }
+
+func (e *Editor) add(x dfs.Extent) {
+	e.extents.Set(x)
+	e.stored, e.gained = e.stored+int64(x.Length), append(e.gained, x.Chunk)
+}
+
+func (e *Editor) remove(x dfs.Extent) {
+	e.extents.Delete(x)
+	e.stored, e.lost = e.stored-int64(x.Length), append(e.lost, x.Chunk)
+}
+
+// between returns the extents that have bytes between two offsets.
+func (e *Editor) between(from, to int64) (found []dfs.Extent) {
+	e.extents.Ascend(dfs.Extent{Offset: from + 1}, func(x dfs.Extent) bool {
+		if x.Offset < to {
+			found = append(found, x)
+		}
+		return x.Offset < to
+	})
+	return found
+}
+
+// Punch makes a hole of the bytes between two offsets. The size stays.
+func (e *Editor) Punch(from, to int64) {
+	if from >= to {
+		return
+	}
+	e.lowest = min(e.lowest, from)
+	for _, x := range e.between(from, to) {
+		if e.remove(x); x.Offset < from {
+			e.add(x.Clip(x.Offset, from))
+		}
+		if x.End() > to {
+			e.add(x.Clip(to, x.End()))
+		}
+	}
+}
+
+// Put lays an extent over what is there, and joins it with neighbors that it continues.
+func (e *Editor) Put(x dfs.Extent) {
+	e.Punch(x.Offset, x.End())
+	for _, next := range e.between(x.Offset-1, x.End()+1) {
+		if next.InLine(x) {
+			e.remove(next)
+			x = dfs.Extent{Offset: min(x.Offset, next.Offset), Chunk: x.Chunk, Skip: min(x.Skip, next.Skip), Length: x.Length + next.Length}
+		}
+	}
+	e.add(x)
+	e.size = max(e.size, x.End())
+}
+
+// Resize cuts the file off, or lengthens it with a hole.
+func (e *Editor) Resize(size int64) {
+	e.Punch(size, e.size)
+	e.size = size
+}
+
+// Relocate says that the bytes of old, or zeros if it has no chunk, are also in another chunk from
+// skip on. Those parts of the file that still are what old says are read from there.
+func (e *Editor) Relocate(old dfs.Extent, chunk dfs.ChunkID, skip int32) {
+	moved := dfs.Extent{Offset: old.Offset, Chunk: chunk, Skip: skip, Length: old.Length}
+	gap, end := old.Offset, min(old.End(), e.size)
+	if gap >= end {
+		return
+	}
+	for _, x := range append(e.between(gap, end), dfs.Extent{Offset: end}) {
+		switch {
+		case old.Chunk == 0 && gap < x.Offset:
+			e.Put(moved.Clip(gap, x.Offset))
+		case old.Chunk != 0 && x.InLine(old):
+			e.Put(moved.Clip(x.Offset, x.End()))
+		}
+		gap = x.End()
+	}
+}
+
+// fewExtents is how many extents a file may have for every edit to look whether it is plain again.
+const fewExtents = 64
+
+// Into gives file, a copy of the edited one, the content. That is a plain list if it can be, and
+// finding out takes no longer than the edits did; or else if thorough.
+func (e *Editor) Into(file *Inode, thorough bool) {
+	file.Size = e.size
+	file.setExtents(&extentMap{e.extents, e.size - e.stored})
+	if !thorough && e.extents.Len() > fewExtents+2*e.Work() {
+		return
+	}
+	if ids, plain := file.PlainList(e.sizes); plain {
+		file.SetChunks(ids)
+	}
+}
+
+// Rewrite makes file, which Into has filled, the next version of the edited one.
+func (t *Tree) Rewrite(e *Editor, file *Inode) {
+	if file.SetVersion(t.NewID()); e.old.Size > 0 && e.lowest >= e.old.Size {
+		m := file.getMore()
+		m.grownFrom = cmp.Or(e.old.GrownFrom(), e.old.Version())
+		file.setMore(m)
+	}
+	t.refs.Retain(e.gained)
+	t.Modify(e.old, file)
+	t.refs.Release(e.lost)
+}
+
+// Rearrange is Rewrite for edits that have left all bytes as they were. It is no change of the
+// inode: at most its layout is new.
+func (t *Tree) Rearrange(e *Editor, file *Inode) {
+	if e.Work() > 0 {
+		file.SetLayout(t.NewID())
+	} else if file.Mapped() || !e.old.Mapped() {
+		return
+	}
+	t.refs.Retain(e.gained)
+	t.updateAll(t.Records(e.old), file)
+	t.refs.Release(e.lost)
+}

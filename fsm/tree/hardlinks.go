@@ -1,0 +1,195 @@
+package tree
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// A file with hard links has one record for each name. They are equal but for parent and name,
+// and together hold its chunks once. None of them lies directly below Discarded or Unlinked: only
+// the last record of an inode goes there, and that one is not linked any more.
+
+// maxLinkedChunks bounds names times chunks of a file: a snapshot of the state has them all.
+const maxLinkedChunks = 1 << 21
+
+// Linked tells whether the inode has other records.
+func (n *Inode) Linked() bool { return n.getMore().linked }
+
+// Links returns how many names a linked file has, without those directly in the trash; else 0.
+func (n *Inode) Links() int { return int(n.getMore().links) }
+
+func (n *Inode) setLinks(linked bool, links int) {
+	if m := n.getMore(); m.linked != linked || int(m.links) != links {
+		m.linked, m.links = linked, uint16(links)
+		n.setMore(m)
+	}
+}
+
+// linkTable has the present records of linked inodes. It follows from them.
+type linkTable struct{ records ordered.Set[*Inode] }
+
+func newLinkTable() linkTable {
+	return linkTable{ordered.NewSet(func(a, b *Inode) bool {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Parent, b.Parent), strings.Compare(a.Name, b.Name)) < 0
+	})}
+}
+
+func (lt linkTable) copy() linkTable { return linkTable{lt.records.Copy()} }
+
+func (lt linkTable) add(n *Inode) {
+	if n.Linked() {
+		lt.records.Set(n)
+	}
+}
+
+func (lt linkTable) remove(n *Inode) {
+	if n.Linked() {
+		lt.records.Delete(n)
+	}
+}
+
+// of returns the records of a linked inode, and none for any other.
+func (lt linkTable) of(id uint64) (all []*Inode) {
+	if lt.records.Len() == 0 {
+		return nil
+	}
+	lt.records.Ascend(&Inode{ID: id}, func(n *Inode) bool {
+		if n.ID == id {
+			all = append(all, n)
+		}
+		return n.ID == id
+	})
+	return all
+}
+
+// first returns the record that stands for the inode of n, the same on every NameNode.
+func (lt linkTable) first(n *Inode) *Inode {
+	if !n.Linked() {
+		return n
+	}
+	first := n
+	lt.records.Ascend(&Inode{ID: n.ID}, func(record *Inode) bool {
+		first = record
+		return false
+	})
+	return first
+}
+
+// Records returns all records of a present inode.
+func (t *Tree) Records(n *Inode) []*Inode {
+	if n.Linked() {
+		return t.links.of(n.ID)
+	}
+	return []*Inode{n}
+}
+
+// PathTo returns where a record is; the zero Path if none leads there.
+func (t *Tree) PathTo(n *Inode) dfs.Path {
+	above, reachable := t.PathOf(n.Parent)
+	if path, err := dfs.ParsePath(above + "/" + n.Name); reachable && err == nil {
+		return path
+	}
+	return dfs.Path{}
+}
+
+// AddLink gives a file another name, at a place that is free and has its parents. A file that is
+// deleted and pinned gets its first. Errors: dfs.TooLarge, dfs.OverQuota.
+func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
+	if file.Parent == Unlinked {
+		err := t.CheckRoom(at, file, file)
+		if err == nil {
+			t.Supersede(at, file, Supersession{Now: now})
+		}
+		return err
+	}
+	names := len(t.Records(file)) + 1
+	if names > dfs.MaxLinks {
+		return dfs.Errorf(dfs.TooLarge, "a file can have %d names, those in the trash included; copy it instead", dfs.MaxLinks)
+	}
+	if err := cmp.Or(checkLinkedChunks(names, file), t.CheckRoom(at, file, nil)); err != nil {
+		return err
+	}
+	if !file.Linked() {
+		first := *file
+		first.setLinks(true, 1)
+		t.Update(file, &first)
+		file = &first
+	}
+	record := *file
+	record.Parent, record.Name = at.deepest, strings.Clone(at.name)
+	t.insert(&record)
+	t.widen(record.Parent, Extent{}.Under(record.Name))
+	t.countLinks(record.ID)
+	return nil
+}
+
+func checkLinkedChunks(names int, file *Inode) error {
+	if names*file.ChunkCount() > maxLinkedChunks {
+		return dfs.Errorf(dfs.TooLarge, "a file with %d names can have %d chunks or extents; use copies instead of links", names, maxLinkedChunks/names)
+	}
+	return nil
+}
+
+// countLinks tells the records of a linked inode how many they are by now.
+func (t *Tree) countLinks(id uint64) {
+	all, links := t.links.of(id), 0
+	for _, n := range all {
+		if len(all) > 1 && n.Parent != Trash {
+			links++
+		}
+	}
+	if len(all) > 0 {
+		changed := *all[0]
+		changed.setLinks(len(all) > 1, links)
+		t.updateAll(all, &changed)
+	}
+}
+
+// updateAll makes each record what changed is, at its own place.
+func (t *Tree) updateAll(records []*Inode, changed *Inode) {
+	for _, old := range records {
+		next := *changed
+		next.Parent, next.Name = old.Parent, old.Name
+		t.Update(old, &next)
+	}
+}
+
+// CheckChange tells whether all quotas hold when the inode old becomes changed, under all its
+// names. A refusal tells only of directories above old. Errors: dfs.OverQuota, dfs.TooLarge.
+func (t *Tree) CheckChange(old, changed *Inode) (refusal error) {
+	records, growth := t.Records(old), changed.own().Plus(old.own().Negated())
+	if changed.ChunkCount() > old.ChunkCount() {
+		refusal = checkLinkedChunks(len(records), changed)
+	}
+	if refusal != nil || t.accounts.quotas.Len() == 0 {
+		return refusal
+	}
+	sums := make(map[uint64]dfs.Usage)
+	for _, n := range records {
+		t.accounts.payers(&t.index, &t.trash, n, func(_ totals, dir uint64) { sums[dir] = sums[dir].Plus(growth) })
+	}
+	t.climb(old.Parent, func(dir uint64) { refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, dir, sums[dir])) })
+	for dir, sum := range sums { // in any order: the refusal is the same
+		if refusal == nil && t.accounts.checkQuota(&t.index, dir, sum) != nil {
+			refusal = dfs.Errorf(dfs.OverQuota, "this would exceed the quota of a directory in which the file has or had another name; delete something there, or ask for more")
+		}
+	}
+	return refusal
+}
+
+// validate makes sure that the records of each linked inode are several, and hold the same.
+func (lt linkTable) validate() error {
+	for n := range lt.records.Scan {
+		first := lt.first(n)
+		alone := n == first && len(lt.of(n.ID)) < 2
+		if alone || n.Parent == Discarded || n.Parent == Unlinked || n.Size != first.Size || n.Layout() != first.Layout() || !slices.Equal(n.Chunks(), first.Chunks()) {
+			return fmt.Errorf("the names of inode %d do not agree", n.ID)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,88 @@
+package protocol
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// HeaderExtents, with any value, says that the caller of GET /files understands extents. It is a
+// header because NameNodes before 0.6.0 refuse a parameter that they do not know.
+const HeaderExtents = "X-Dfs-Extents"
+
+// QueryOffset is where the part of a file begins that GET /files describes, with QueryLimit.
+const QueryOffset = "offset"
+
+// Extent says that Length bytes of a file, from Offset on, are those of a chunk from Skip on.
+type Extent struct {
+	Offset int64 `json:"offset"`
+	Length int64 `json:"length"`
+	Skip   int64 `json:"skip,omitempty"`
+}
+
+// Edited is what level 6 adds to an Entry and a File.
+type Edited struct {
+	// ContentVersion is the version that the file had before compaction changed it, if it has.
+	ContentVersion uint64 `json:"content_version,omitempty"`
+	Holes          int64  `json:"holes,omitempty"` // bytes
+	Links          int    `json:"links,omitempty"` // names of a file with hard links
+}
+
+// Content returns the version that changes only with the bytes.
+func (e *Entry) Content() uint64 { return cmp.Or(e.ContentVersion, e.Version) }
+
+// Content returns the version that changes only with the bytes.
+func (f *File) Content() uint64 { return cmp.Or(f.ContentVersion, f.Version) }
+
+// Window is the bytes of a file that an answer with extents describes.
+type Window struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+// FileRef names a file by its path or, with Inode, that very one.
+type FileRef struct {
+	Path  string `json:"path" dfs:"required"`
+	Inode uint64 `json:"inode,omitempty"`
+}
+
+// WriteRequest is the body of POST /write. The payload of its edits is one chunk of a Pool, as for
+// PUT /files, or the chunks of an Upload, which ends with it; or there is none.
+type WriteRequest struct {
+	FileRef
+	Session    uint64         `json:"session,omitempty"` // a lease that the caller must still hold
+	Base       uint64         `json:"base,omitempty"`    // the content version that the caller knows
+	If         dfs.Condition  `json:"if,omitzero"`
+	Attributes dfs.Attributes `json:"attributes,omitempty"`
+	Source     *FileRef       `json:"source,omitempty"` // of a clone
+	Edits      []dfs.Edit     `json:"edits" dfs:"required,max=8192"`
+
+	Upload      dfs.UploadID     `json:"upload,omitempty"`
+	Pool        dfs.UploadID     `json:"pool,omitempty"`
+	Claim       string           `json:"claim,omitempty"`
+	Replication *int             `json:"replication,omitempty"` // of the chunk of a pool
+	Chunks      []CommittedChunk `json:"chunks,omitempty" dfs:"max=131072"`
+}
+
+// WriteReply answers POST /write.
+type WriteReply struct {
+	Size    int64  `json:"size"`
+	Version uint64 `json:"version"`
+	Foreign bool   `json:"foreign,omitempty"` // the file was not at the Base before
+	Entry   *Entry `json:"entry,omitempty"`   // as it is by now, if the caller can still find it
+}
+
+// LinkRequest is the body of POST /link.
+type LinkRequest struct {
+	FileRef
+	To string `json:"to" dfs:"required"`
+}
+
+// AssembleRequest is the body of POST /assemble: a DataNode is to store a new chunk that is made of
+// ranges of others. The offsets of their extents are those in the new chunk, and the rest of it is
+// zeros. The answer is a ChunkInfo.
+type AssembleRequest struct {
+	ID     dfs.ChunkID    `json:"id" dfs:"required"`
+	Size   int64          `json:"size" dfs:"required"`
+	Ranges []LocatedChunk `json:"ranges,omitempty" dfs:"max=4096"`
+}

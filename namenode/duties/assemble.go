@@ -1,0 +1,114 @@
+package duties
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/placement"
+)
+
+const (
+	maxSources = 3                     // DataNodes that are named for one range
+	stockPoll  = 20 * time.Millisecond // between looks whether chunks were reserved
+	stockWait  = 5 * time.Second
+)
+
+// Assembler has a DataNode store a chunk that is made of ranges of others. It adds the chunk access
+// tokens, and ends by itself in bounded time.
+type Assembler func(ctx context.Context, node protocol.Target, request protocol.AssembleRequest) (protocol.ChunkInfo, error)
+
+// assembler makes new chunks of ranges of old ones. No byte passes through the leader.
+type assembler struct {
+	*group
+	ask     Assembler
+	stock   *Stock
+	flights *Flights
+	repair  *Repair
+}
+
+// assemble stores the bytes of ranges, one after the other, as a chunk of a pool; a range without a
+// chunk is zeros. One DataNode puts it together, and the others fetch it from there. If no command
+// names the chunk, it is garbage when its pool expires.
+func (a *assembler) assemble(ranges []dfs.Extent, replication int) (pool dfs.UploadID, stored fsm.StoredChunk, err error) {
+	for _, r := range ranges {
+		stored.Size += int64(r.Length)
+	}
+	plan, err := a.flights.Place(placement.Request{Chunks: 1, ChunkSize: stored.Size, Replication: replication}, true)
+	if err != nil {
+		return 0, stored, err
+	}
+	targets := plan[0]
+	if pool, stored.ID, err = a.reserve(targets, stored.Size); err != nil {
+		return 0, stored, err
+	}
+	at := addresses(a.nodes())
+	info, err := a.ask(a.ctx, at[targets[0]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: a.locate(ranges, targets[0], at)})
+	if err != nil {
+		return 0, stored, dfs.Errorf(dfs.Unavailable, "DataNode %s could not assemble a chunk: %w", at[targets[0]].ID, err)
+	}
+	whole := protocol.LocatedChunk{ID: stored.ID, Size: stored.Size, CRC32C: info.CRC32C, Locations: at.of(targets[:1]), Extent: &protocol.Extent{Length: stored.Size}}
+	failures := make([]error, len(targets))
+	var copies sync.WaitGroup
+	for i := 1; i < len(targets); i++ {
+		copies.Go(func() {
+			_, failures[i] = a.ask(a.ctx, at[targets[i]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: []protocol.LocatedChunk{whole}})
+		})
+	}
+	copies.Wait()
+	stored.Checksum = info.CRC32C
+	for i, num := range targets {
+		if failures[i] == nil {
+			stored.Nodes = append(stored.Nodes, num)
+		}
+	}
+	if len(stored.Nodes) < len(targets) { // nobody waits for it, so the bytes do not move to fewer replicas
+		return 0, stored, dfs.Errorf(dfs.Unavailable, "a new chunk reached only %d of %d DataNodes: %w", len(stored.Nodes), len(targets), cmp.Or(failures...))
+	}
+	if len(targets) < replication {
+		a.repair.Unsettle()
+	}
+	return pool, stored, nil
+}
+
+// reserve waits for a chunk in stock.
+func (a *assembler) reserve(targets []fsm.NodeNum, size int64) (pool dfs.UploadID, id dfs.ChunkID, err error) {
+	for began := time.Now(); time.Since(began) < stockWait && a.ctx.Err() == nil; a.rest(stockPoll) {
+		var ok bool
+		if a.Read(func(s *fsm.State) { pool, id, ok = a.stock.Take(s, targets, size) }); ok {
+			return pool, id, nil
+		}
+	}
+	return 0, 0, dfs.Errorf(dfs.Unavailable, "no chunk ID could be reserved")
+}
+
+// locate says where the ranges are to be read: on the assembling DataNode itself, if it can be.
+func (a *assembler) locate(ranges []dfs.Extent, self fsm.NodeNum, at addressBook) (located []protocol.LocatedChunk) {
+	a.Read(func(s *fsm.State) {
+		rank := func(num fsm.NodeNum) int {
+			if num == self {
+				return -1
+			}
+			node, _ := s.NodeByNum(num)
+			return int(node.Liveness)
+		}
+		offset := int64(0)
+		for _, r := range ranges {
+			if r.Chunk != 0 {
+				c, _ := s.Chunk(r.Chunk) // the DataNode refuses one that is gone
+				slices.SortStableFunc(c.Replicas, func(a, b fsm.NodeNum) int { return rank(a) - rank(b) })
+				located = append(located, protocol.LocatedChunk{
+					ID: r.Chunk, Size: c.Size, CRC32C: c.Checksum, Locations: at.of(c.Replicas[:min(len(c.Replicas), maxSources)]),
+					Extent: &protocol.Extent{Offset: offset, Length: int64(r.Length), Skip: int64(r.Skip)},
+				})
+			}
+			offset += int64(r.Length)
+		}
+	})
+	return located
+}

@@ -1,0 +1,182 @@
+package compaction
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const chunkSize = dfs.DefaultChunkSize
+
+// file is a File that can be written to and compacted.
+type file struct {
+	File
+	sizes     []int64 // by chunk ID
+	shared    bool
+	rewritten int64
+}
+
+func newFile() *file { return &file{File: File{ChunkSize: chunkSize}, sizes: []int64{0}} }
+
+func (f *file) newChunk(size int64) dfs.ChunkID {
+	f.sizes = append(f.sizes, size)
+	return dfs.ChunkID(len(f.sizes) - 1)
+}
+
+func (f *file) write(offset int64, length int32) {
+	f.put(dfs.Extent{Offset: offset, Chunk: f.newChunk(int64(length)), Length: length})
+}
+
+func (f *file) put(x dfs.Extent) {
+	first, _ := slices.BinarySearchFunc(f.Extents, x.Offset+1, func(e dfs.Extent, end int64) int { return int(e.End() - end) })
+	end, parts := first, []dfs.Extent{x}
+	for ; end < len(f.Extents) && f.Extents[end].Offset < x.End(); end++ {
+		e := f.Extents[end]
+		if e.Offset < x.Offset {
+			parts = slices.Insert(parts, 0, e.Clip(0, x.Offset))
+		}
+		if e.End() > x.End() {
+			parts = append(parts, e.Clip(x.End(), e.End()))
+		}
+	}
+	f.Extents, f.Size = slices.Replace(f.Extents, first, end, parts...), max(f.Size, x.End())
+}
+
+func (f *file) plan() [][]dfs.Extent {
+	refs := make(map[dfs.ChunkID]int)
+	for _, e := range f.Extents {
+		refs[e.Chunk]++
+	}
+	return Plan(f.File, func(id dfs.ChunkID) Chunk {
+		if f.shared {
+			return Chunk{Size: f.sizes[id], Refs: refs[id] + 1}
+		}
+		return Chunk{Size: f.sizes[id], Refs: refs[id]}
+	})
+}
+
+// compact carries out one plan, and returns how many windows it had.
+func (f *file) compact(t *testing.T) int {
+	windows := f.plan()
+	for i := range windows {
+		windows[i] = slices.Clone(windows[i]) // put changes what they are parts of
+	}
+	for _, window := range windows {
+		var runs []dfs.Extent
+		size := int32(0)
+		for _, r := range window {
+			if last := len(runs) - 1; last >= 0 && runs[last].End() == r.Offset {
+				runs[last].Length += r.Length
+			} else {
+				runs = append(runs, dfs.Extent{Offset: r.Offset, Skip: size, Length: r.Length})
+			}
+			size += r.Length
+		}
+		if size > chunkSize || len(window) > MaxRanges {
+			t.Fatalf("a window has %d bytes in %d ranges", size, len(window))
+		}
+		id := f.newChunk(int64(size))
+		for _, run := range runs {
+			run.Chunk = id
+			f.put(run)
+		}
+		f.rewritten += int64(size)
+	}
+	return len(windows)
+}
+
+func (f *file) stored() (bytes int64) {
+	for _, e := range f.Extents {
+		bytes += int64(e.Length)
+	}
+	return bytes
+}
+
+func TestLogIsNotRewrittenOverAndOver(t *testing.T) {
+	f, most := newFile(), 0
+	for i := range 200_000 {
+		if f.write(f.Size, 100); i%300 == 0 {
+			f.compact(t)
+			most = max(most, len(f.Extents))
+		}
+	}
+	if f.rewritten > 6*f.Size || most > 2*crowded {
+		t.Errorf("%d bytes were rewritten for a log of %d, which had up to %d extents", f.rewritten, f.Size, most)
+	}
+}
+
+func TestCompactionComesToAnEndAndKeepsHoles(t *testing.T) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	for range 20 {
+		f := newFile()
+		for range 1 + random.IntN(2000) {
+			f.write(random.Int64N(10*chunkSize), 1+random.Int32N([]int32{100, 10_000, 10_000, 10_000, chunkSize}[random.IntN(5)]))
+		}
+		before := f.stored()
+		if f.shared, f.Idle = true, true; f.compact(t) > 0 {
+			t.Fatal("chunks that a snapshot holds were rewritten")
+		}
+		f.shared = false
+		for rounds := 0; f.compact(t) > 0; rounds++ {
+			if rounds > 30 {
+				t.Fatalf("it goes on with %v", f.plan())
+			}
+		}
+		held := make(map[dfs.ChunkID]int64)
+		for _, e := range f.Extents {
+			held[e.Chunk] += int64(e.Length)
+		}
+		for id, live := range held {
+			if live != f.sizes[id] {
+				t.Fatalf("%d of the %d bytes of chunk %d are in use", live, f.sizes[id], id)
+			}
+		}
+		if f.stored() != before {
+			t.Fatalf("%d bytes have become %d", before, f.stored())
+		}
+	}
+}
+
+func TestNothingIsSparedNearTheBound(t *testing.T) {
+	f := newFile()
+	for i := range int64(dfs.MaxExtents) {
+		f.write(i*64<<10, 4096)
+	}
+	f.shared = true
+	if windows := f.plan(); len(windows) != dfs.MaxExtents/64 || len(windows[0]) != 2*64-1 {
+		t.Errorf("%d windows are planned", len(windows))
+	}
+}
+
+func TestPlainCoversTheFileWithWholeChunks(t *testing.T) {
+	f := newFile()
+	f.write(100, chunkSize)
+	f.write(3*chunkSize, chunkSize)
+	f.write(3*chunkSize+5, 5)
+	f.put(dfs.Extent{Offset: 5 * chunkSize, Chunk: 1, Length: chunkSize}) // a clone
+	f.Size += 7
+	done, kept := int64(0), 0
+	for _, part := range Plain(f.File, func(id dfs.ChunkID) int64 { return f.sizes[id] }) {
+		if part.Keep != 0 {
+			part.Ranges, kept = []dfs.Extent{{Offset: done, Chunk: part.Keep, Length: chunkSize}}, kept+1
+		}
+		began := done
+		for _, r := range part.Ranges {
+			i := slices.IndexFunc(f.Extents, func(e dfs.Extent) bool { return e.Offset < r.End() && r.Offset < e.End() })
+			if r.Offset != done || (i < 0) != (r.Chunk == 0) || i >= 0 && f.Extents[i].Clip(r.Offset, r.End()) != r {
+				t.Fatalf("%+v does not follow byte %d", r, done)
+			}
+			done = r.End()
+		}
+		if done-began > chunkSize {
+			t.Fatalf("a part has %d bytes", done-began)
+		}
+	}
+	if done != f.Size || kept != 1 {
+		t.Errorf("the parts have %d of %d bytes, and keep %d chunks", done, f.Size, kept)
+	}
+}
