@@ -61,8 +61,17 @@ type DeleteOptions struct {
 	If        Condition
 }
 
-// Delete moves a file or directory into the trash, from which Restore brings it back.
+// Delete moves a file or directory into the trash, from which Restore brings it back. In a
+// versioned bucket it leaves a delete marker for each file instead.
 func (c *Client) Delete(ctx context.Context, name string, options DeleteOptions) error {
+	err := c.delete(ctx, name, options)
+	if goesFileByFile(ctx, err) {
+		return c.deleteFileByFile(ctx, name, options)
+	}
+	return err
+}
+
+func (c *Client) delete(ctx context.Context, name string, options DeleteOptions) error {
 	if options.Permanent && !options.Prune && dfs.Condition(options.If).IsZero() { // every version knows that
 		query := url.Values{}
 		if options.Recursive {
@@ -105,9 +114,13 @@ func (c *Client) RenameWithTrash(ctx context.Context, from, to string, how Placi
 }
 
 func (c *Client) rename(ctx context.Context, from, to string, how Placing, trash bool) error {
-	return outcome(c.names.Between(ctx, from, to, func(from, to string) error {
+	err := c.names.Between(ctx, from, to, func(from, to string) error {
 		return c.names.Call(ctx, protocol.Rename, leader.Call{Body: protocol.MoveRequest{RenameRequest: how.request(from, to), Trash: trash}})
-	}))
+	})
+	if goesFileByFile(ctx, err) {
+		return c.placeFileByFile(ctx, from, to, how, true, func(from, to string, how Placing) error { return c.rename(ctx, from, to, how, trash) })
+	}
+	return outcome(err)
 }
 
 // Copy copies a file or a link with its time and attributes, also out of a snapshot, and makes
@@ -118,12 +131,20 @@ func (c *Client) Copy(ctx context.Context, from, to string, how Placing) error {
 }
 
 // CopyAll is Copy for a directory with all that is in it. The copy appears whole or not at all,
-// and is of one moment, whatever changes meanwhile.
+// and is of one moment, whatever changes meanwhile; but see InOneStep.
 func (c *Client) CopyAll(ctx context.Context, from, to string, how Placing) error {
 	return c.copy(ctx, from, to, how, true)
 }
 
 func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursive bool) error {
+	err := c.copyInOneStep(ctx, from, to, how, recursive)
+	if goesFileByFile(ctx, err) {
+		return c.placeFileByFile(ctx, from, to, how, false, func(from, to string, how Placing) error { return c.copy(ctx, from, to, how, recursive) })
+	}
+	return err
+}
+
+func (c *Client) copyInOneStep(ctx context.Context, from, to string, how Placing, recursive bool) error {
 	return outcome(c.names.Between(ctx, from, to, func(from, to string) error {
 		for request := (protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}); ; {
 			var reply protocol.CopyReply

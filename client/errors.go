@@ -28,6 +28,11 @@ const (
 	ErrLocked          Code = "locked"          // wait for whoever holds the lock
 	ErrOverQuota       Code = "over_quota"      // delete something, empty the trash, or ask for more
 	ErrTooLate         Code = "too_late"        // those events are forgotten; watch from now, and list
+	ErrCrossDevice     Code = "cross_device"    // that cannot be one step there; see InOneStep
+	ErrRetained        Code = "retained"        // object lock protects it
+	ErrNoSuchBucket    Code = "no_such_bucket"  // of a Bucket: its directory is missing
+	ErrNoSuchKey       Code = "no_such_key"     // likewise: the object is missing, or deleted
+	ErrNoSuchVersion   Code = "no_such_version" // likewise: that version is missing
 	ErrWrongCluster    Code = "wrong_cluster"   // the addresses belong to two clusters
 	ErrTooLarge        Code = "too_large"       // a file has more bytes or chunks than it may
 	ErrNoSpace         Code = "no_space"        // delete something or add a DataNode
@@ -68,11 +73,11 @@ func (f *failure) Is(target error) bool {
 	code := dfs.CodeOf(f.error)
 	switch target {
 	case fs.ErrNotExist:
-		return code == dfs.NotFound
+		return code == dfs.NotFound || code == dfs.NoSuchBucket || code == dfs.NoSuchKey || code == dfs.NoSuchVersion
 	case fs.ErrExist:
 		return code == dfs.Exists
 	case fs.ErrPermission:
-		return code == dfs.Forbidden || code == dfs.Unauthenticated
+		return code == dfs.Forbidden || code == dfs.Unauthenticated || code == dfs.Retained
 	case fs.ErrInvalid:
 		return code == dfs.Invalid
 	}

@@ -46,6 +46,7 @@ type UploadOptions struct {
 	Describe func() (Attributes, error)
 
 	appends bool
+	object  *dfs.ObjectTerms
 }
 
 // editing makes the options those for new content of a file.
@@ -62,7 +63,7 @@ func (o *UploadOptions) inside() upload.Options {
 		Size: o.Size, Replication: o.Replication, ChunkSize: o.ChunkSize, Overwrite: o.Overwrite, Buffers: o.Buffers,
 		Check: o.Check, Progress: o.Progress, Throttle: o.Throttle, Journal: o.Journal,
 		Late: o.Late, If: dfs.Condition(o.If), Attributes: o.Attributes.packed, Inode: o.Inode,
-		Implicit: o.Implicit, Consume: o.Consume, Anchor: o.Anchor, Append: o.appends,
+		Implicit: o.Implicit, Consume: o.Consume, Anchor: o.Anchor, Append: o.appends, Object: o.object,
 	}
 	if o.Describe != nil {
 		options.Describer = describer(o.Describe)
@@ -92,6 +93,8 @@ type UploadResult struct {
 
 	Version uint64 `json:"version,omitempty"`
 	Resumed int64  `json:"resumed,omitempty"` // bytes that the Journal has spared
+
+	VersionID string `json:"version_id,omitempty"` // of an object that Bucket has stored in a versioned bucket
 }
 
 // Upload stores what r gives, to its end, as the file path. The file appears

@@ -71,7 +71,9 @@ func Grows(command Command) bool {
 	switch c := command.(type) {
 	case *Commit:
 		return c.Terms != nil
-	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore, *Write, *Link:
+	case *UpdateObject:
+		return c.Set != ""
+	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore, *Write, *Link, *SetBucket:
 		return true
 	}
 	return false

@@ -79,6 +79,9 @@ var kinds = [...]kind{
 	56: of[Compact](6),
 	57: of[Flatten](6),
 	58: of[Link](6),
+	59: of[SetBucket](6),
+	60: of[DeleteObject](6),
+	61: of[UpdateObject](6),
 }
 
 // kind is what all commands of a number have in common.
@@ -160,9 +163,7 @@ func (c *BeginUpload) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
 
-func (c *BeginUpload) tailLevel() uint64 {
-	return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != 0)
-}
+func (c *BeginUpload) tailLevel() uint64 { return levelOfTerms(c.Terms) }
 
 // ReserveChunks makes a pool: Count chunks that files of one chunk may be made
 // of by PutFile. Like an upload it is open until it expires, which no use of it puts
@@ -202,7 +203,7 @@ func (c *PutFile) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
 
-func (c *PutFile) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != 0) }
+func (c *PutFile) tailLevel() uint64 { return levelOfTerms(c.Terms) }
 
 // AddChunks adds a chunk to an upload for each list of targets, and is a sign
 // of life of the upload also when there is none.
@@ -235,7 +236,7 @@ func (c *Commit) code(x *codec.Coder) {
 	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
 }
 
-func (c *Commit) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != 0) }
+func (c *Commit) tailLevel() uint64 { return levelOfTerms(c.Terms) }
 
 // AbortUpload gives an upload up.
 type AbortUpload struct {

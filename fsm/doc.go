@@ -15,7 +15,8 @@
 //     View is a State as one caller may see and change it (view.go, permit.go).
 //   - transaction is one command being applied. It owns the caller's rights, the checks of
 //     conditions, and the events (transaction.go). What each command does is in namespace.go,
-//     write.go, edit.go, link.go, compact.go, upload.go, pool.go, copy.go, trash.go, leases.go, access.go, node.go and member.go.
+//     write.go, edit.go, link.go, compact.go, upload.go, pool.go, copy.go, trash.go,
+//     objects.go, leases.go, access.go, node.go and member.go.
 //   - snapshotCodec writes, reads and validates files.json and nodes.json (snapshot.go,
 //     validate.go). Package document has their syntax, and package snapshot their frame.
 //

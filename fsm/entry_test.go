@@ -82,6 +82,10 @@ func everyCommand(t testing.TB) []Command {
 		&UseSecret{Fingerprint: "f2", Previous: "f1", Certificate: "certificate", Lost: true},
 		&DropSecret{Fingerprint: "f1"},
 		&RequireCredentials{},
+		&SetBucket{path(t, "/b"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true, Default: dfs.DefaultRetention{Mode: dfs.Governance, Years: 2}}},
+		&DeleteObject{ObjectRef{path(t, "/b"), "a//\x00", 9}, dfs.ObjectMatch{ETag: "x", Size: new(int64(0)), MTime: new(int64(-1)), Version: 3}, Release{true, true}, true, true},
+		&UpdateObject{ObjectRef{path(t, "/b"), "k", dfs.NullVersion}, attributes(t, "a", "b"), []string{"c"}, &dfs.Retention{Mode: dfs.Compliance, Until: 1}, new(false), Release{}},
+		&PutFile{Path: path(t, "/b"), Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: "../k", Lock: dfs.ObjectLock{Hold: true}}}},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, slices.Concat(editCommands(t), namespaceCommands(t), anchoredCommands(t))...)
 }

@@ -21,7 +21,7 @@ import (
 //	4  attributes, links, copies, snapshots of directories, trash, quotas, leases, events; tails of commands
 //	5  anchors; directories that are pruned once they are empty; lifecycle rules
 //	6  stricter grants for copies, restores and renames; public grants cover no snapshots;
-//	   renames that move what they replace into the trash
+//	   renames that move what they replace into the trash; commands by key, versions, object lock
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
 	MaxLevel uint64 = 6 // the highest
@@ -68,6 +68,13 @@ func levelOfTail(terms, anchor bool) uint64 {
 		return NamespaceLevel
 	}
 	return MinLevel
+}
+
+func levelOfTerms(terms *dfs.Terms) uint64 {
+	if orZero(terms).Object != nil {
+		return ObjectsLevel
+	}
+	return levelOfTail(terms != nil, orZero(terms).Anchor != 0)
 }
 
 // AskedLevel is the level from which entries may say what was asked.

@@ -45,7 +45,7 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if slices.ContainsFunc(anchoredCommands(t), func(late Command) bool { return reflect.DeepEqual(c, late) }) {
 			want = 5
 		}
-		if numberOf(c) > numberOf(&Unpin{}) {
+		if put, ok := c.(*PutFile); numberOf(c) > numberOf(&Unpin{}) || ok && orZero(put.Terms).Object != nil {
 			want = 6
 		}
 		if got := LevelOf(c); got != want {

@@ -148,7 +148,7 @@ func (m *Machine) apply(e *entry) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	m.tx = transaction{tables: &s.tables, acting: view.Rights}
+	m.tx = transaction{tables: &s.tables, acting: view.Rights, stamp: e.Stamp}
 	defer func() { m.tx = transaction{} }() // or it would keep a replaced state in memory
 	return e.command.apply(&m.tx)
 }

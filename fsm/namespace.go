@@ -164,7 +164,7 @@ func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	}
 	changed := *n
 	changed.Replication = uint8(c.Replication)
-	if err := tx.tree.CheckRoom(tx.tree.PlaceIn(n.Parent, n.Name), &changed, nil); err != nil {
+	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckRoomExactly(n.Place(), &changed, nil)); err != nil {
 		return Result{}, err
 	}
 	tx.tree.Modify(n, &changed)
@@ -193,7 +193,7 @@ func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	attributes, err := n.Attributes().Change(c.Set, c.Remove)
-	if err := cmp.Or(err, tx.checkCondition(&c.If, n, path, false)); err != nil {
+	if err := cmp.Or(err, tx.checkCondition(&c.If, n, path, false), checkAttributes(n, attributes, path.String())); err != nil {
 		return Result{}, err
 	}
 	tx.setAttributes(n, attributes)

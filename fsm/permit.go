@@ -15,6 +15,9 @@ func (v View) Permit(command Command) error {
 	if v.Admin() {
 		return nil
 	}
+	if handled, err := v.permitObject(command); handled {
+		return err
+	}
 	switch c := command.(type) {
 	case *Mkdir:
 		attributes := orZero(c.Terms).Attributes
@@ -42,7 +45,7 @@ func (v View) Permit(command Command) error {
 	case *RenameWithTrash:
 		return v.Permit(&Rename{From: c.From, To: c.To})
 	case *Adopt:
-		_, _, err := v.find(dfs.RightRead, c.Source)
+		_, _, err := v.findReadable(c.Source)
 		return cmp.Or(v.demandUpload(c.Upload, nil), err)
 	case *Write:
 		return v.demandEdit(c)

@@ -94,6 +94,9 @@ func (d *driver) command() Command {
 	if s.level >= NamespaceLevel && d.chance(3) {
 		return d.namespace(s)
 	}
+	if s.level >= ObjectsLevel && d.chance(10) {
+		return d.object(s)
+	}
 	switch d.rng.IntN(29) {
 	case 27, 28:
 		return d.access(s)
@@ -316,6 +319,9 @@ func (d *driver) commit(s *State) Command {
 	}
 	if !u.Late.IsZero() {
 		c.Terms = d.terms(s, u.Late)
+	}
+	if u.Object != "" && !d.chance(8) {
+		c.Terms = termsOf(u, nil)
 	}
 	if d.chance(2) {
 		c.Position = len(u.Sealed)

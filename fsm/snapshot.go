@@ -67,6 +67,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	if h.Format >= snapshot.LevelFormat {
 		s.store.CodeLost(x)
 	}
+	if s.level >= ObjectsLevel {
+		s.tree.CodeBuckets(x)
+	}
 }
 
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.

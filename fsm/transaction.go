@@ -15,6 +15,7 @@ import (
 type transaction struct {
 	*tables
 	acting access.Rights // of whoever has asked for the command
+	stamp  int64         // of its entry, in Unix milliseconds
 }
 
 // checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.

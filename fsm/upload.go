@@ -29,7 +29,7 @@ func (c *BeginUpload) apply(tx *transaction) (Result, error) {
 		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: tx.clock, Key: tx.acting.Key(),
 	}
 	if c.Terms != nil {
-		u.Late = c.Path
+		u.Late, u.Object = c.Path, orZero(c.Terms.Object).Key
 	} else {
 		u.Parent, u.Base = tx.makeParents(d.Place, c.Path.Parent(), false), d.Old.Version()
 	}

@@ -64,7 +64,7 @@ func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 
 // File is State.File.
 func (v View) File(t Target) (File, error) {
-	n, path, err := v.find(dfs.RightRead, t)
+	n, path, err := v.findReadable(t)
 	if err != nil {
 		return File{}, err
 	}
@@ -73,7 +73,7 @@ func (v View) File(t Target) (File, error) {
 
 // FilePart is File for at most limit extents, from an offset on. A file that has no more comes whole.
 func (v View) FilePart(t Target, offset int64, limit int) (File, error) {
-	n, path, err := v.find(dfs.RightRead, t)
+	n, path, err := v.findReadable(t)
 	if err != nil {
 		return File{}, err
 	}
@@ -85,7 +85,7 @@ func (v View) Entry(t Target) (Entry, error) {
 	if t.Inode == 0 {
 		return v.Stat(t.Path)
 	}
-	n, path, err := v.find(dfs.RightRead, t)
+	n, path, err := v.findReadable(t)
 	if err != nil {
 		return Entry{}, err
 	}
@@ -108,7 +108,7 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 
 // Keys is State.ListKeys.
 func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	if err := v.Demand(dfs.RightRead, path); err != nil {
+	if err := v.demandRead(path); err != nil {
 		return err
 	}
 	return v.state.ListKeys(path, prefix, after, shallow, fn)
@@ -116,7 +116,7 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.
 func (v View) Stat(path dfs.Path) (Entry, error) {
-	hidden := v.Demand(dfs.RightRead, path)
+	hidden := v.demandRead(path)
 	entry, err := v.state.Stat(path)
 	if hidden == nil {
 		return entry, err

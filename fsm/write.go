@@ -22,6 +22,7 @@ type destination struct {
 	inPlace  bool   // Old gets the content, and stays what it is
 	consumed *tree.Inode
 	file     *tree.Inode // from draft, without the new chunks
+	slot     tree.Slot   // of a write by key
 }
 
 // payload is what an upload brings.
@@ -41,6 +42,9 @@ func orZero[T any](tail *T) (value T) {
 }
 
 func (tx *transaction) destination(path dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
+	if orZero(terms).Object != nil {
+		return tx.objectDestination(path, overwrite, terms)
+	}
 	if d.Terms = orZero(terms); d.Inode != 0 {
 		if _, path, err = tx.tree.Changeable(path, d.Inode); err != nil {
 			return d, err
@@ -51,22 +55,40 @@ func (tx *transaction) destination(path dfs.Path, overwrite bool, terms *dfs.Ter
 	if d.path, d.inPlace = path.String(), edits && d.Old != nil; d.inPlace {
 		err = d.Old.CheckFile(path)
 	}
-	if err = cmp.Or(err, checkAnchor(path, d.Anchor, len(d.Missing)), tx.checkCondition(&d.If, d.Old, path, false)); err != nil || d.Consume.IsZero() {
+	if err = cmp.Or(err, checkAnchor(path, d.Anchor, len(d.Missing)), tx.checkCondition(&d.If, d.Old, path, false)); err != nil {
 		return d, err
+	}
+	err = tx.findConsumed(&d, path)
+	return d, err
+}
+
+// findConsumed judges the directory, if any, that goes when a file appears at path.
+func (tx *transaction) findConsumed(d *destination, path dfs.Path) (err error) {
+	if d.Consume.IsZero() {
+		return nil
 	}
 	if path.Within(d.Consume) {
-		return d, dfs.Errorf(dfs.Invalid, "%s cannot consume %s, in which it lies", path, d.Consume)
+		return dfs.Errorf(dfs.Invalid, "%s cannot consume %s, in which it lies", path, d.Consume)
 	}
 	if d.consumed, err = tx.tree.Directory(d.Consume); err != nil {
-		return d, err
+		return err
 	}
-	return d, cmp.Or(tx.tree.CheckDiscard(d.consumed, d.Consume), tx.checkLocks(&d.If, d.Consume, true))
+	return cmp.Or(tx.tree.CheckDiscard(d.consumed, d.Consume), tx.checkLocks(&d.If, d.Consume, true))
+}
+
+// termsOf returns the terms, which may be nil, of a command for an open upload. One that was begun
+// by key goes on by that key.
+func termsOf(u *upload.Upload, terms *dfs.Terms) *dfs.Terms {
+	if terms == nil && u.Object != "" {
+		return &dfs.Terms{Object: &dfs.ObjectTerms{Key: u.Object}}
+	}
+	return terms
 }
 
 // destinationOf is destination for an open upload.
 func (tx *transaction) destinationOf(u *upload.Upload, terms *dfs.Terms) (destination, error) {
 	if !u.Late.IsZero() {
-		return tx.destination(u.Late, u.Overwrite, terms)
+		return tx.destination(u.Late, u.Overwrite, termsOf(u, terms))
 	}
 	dir, _ := tx.tree.PathOf(u.Parent) // checkPlace looks
 	return destination{Place: tx.tree.PlaceIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkPlace(u)
@@ -76,6 +98,9 @@ func (tx *transaction) destinationOf(u *upload.Upload, terms *dfs.Terms) (destin
 func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, err error) {
 	if u.Late.IsZero() != (c.Terms == nil) {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
+	}
+	if orZero(orZero(c.Terms).Object).Key != u.Object {
+		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with the key that it was begun with", c.Upload)
 	}
 	d, err = tx.destinationOf(u, c.Terms)
 	if err != nil {
@@ -131,7 +156,7 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	file.SetAttributes(attributes)
 	file.MTime, file.Size, file.ChunkSize = tx.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
 	d.file = file
-	return tx.tree.CheckRoom(d.Place, file, d.consumed)
+	return cmp.Or(tx.tree.CheckRoom(d.Place, file, d.consumed), tx.checkPart(d))
 }
 
 // extends tells whether the content goes behind that of a file, as extents.
@@ -169,6 +194,9 @@ func (tx *transaction) mayGoOn(u *upload.Upload) error {
 // publish makes the file of a sealed upload appear. The file takes over the upload's references.
 func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	path, _ := dfs.ParsePath(d.path) // for events, of a level at which it is one
+	if d.makesDirectory() {
+		return tx.publishDirectory(d, path)
+	}
 	file := d.file
 	if tx.store.HandOver(sealed); !tx.extends(d) {
 		file.SetChunks(slices.Concat(file.Chunks(), sealed))
@@ -177,8 +205,9 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.blindPins(file.ID, path)
 		tx.replaceContent(d, sealed)
 	} else {
+		tx.clearSlot(&d.slot)
 		tx.emitParents(path.Parent(), len(d.Missing))
-		tx.tree.Supersede(d.Place, file, tree.Supersession{Now: tx.clock, Implicit: d.Implicit})
+		tx.tree.Supersede(d.Place, file, tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock})
 	}
 	tx.emitFile(path, d.Old)
 	tx.emitLinks(event.Modify, file, path)
@@ -188,6 +217,9 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	result := Result{Path: d.path, Parent: file.Parent, Size: file.Size}
 	if tx.level >= NamespaceLevel {
 		result.ID = file.Version()
+	}
+	if tx.tree.Versioned(file.Parent) {
+		result.Version = file.VersionID()
 	}
 	return result
 }
@@ -232,6 +264,9 @@ func (c *Adopt) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	source, _, err := tx.tree.Find(c.Source.Path, c.Source.Inode)
+	if version, _, _ := tx.tree.Noncurrent(c.Source.Inode); version != nil {
+		source, err = tree.Present(version), nil
+	}
 	if err != nil {
 		return Result{}, err
 	}

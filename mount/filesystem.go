@@ -109,6 +109,10 @@ func errnoOf(code client.Code) (errno syscall.Errno, plain bool) {
 		return syscall.ESTALE, false
 	case client.ErrLocked:
 		return syscall.EBUSY, false
+	case client.ErrCrossDevice:
+		return syscall.EXDEV, true
+	case client.ErrRetained:
+		return syscall.EPERM, false
 	case client.ErrOverQuota:
 		return syscall.EDQUOT, false
 	case client.ErrNoSpace:

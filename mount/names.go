@@ -257,7 +257,7 @@ func (fs *fileSystem) move(dir *node, name string, newDir *node, newName string,
 	if err != nil {
 		return err
 	}
-	if err := fs.c.RenameWith(fs.ctx, from, to, how); err != nil {
+	if err := fs.c.RenameWith(client.InOneStep(fs.ctx), from, to, how); err != nil {
 		return err
 	}
 	fs.mu.Lock()

@@ -27,6 +27,8 @@ type Result struct {
 	Node          chunk.NodeNum   // RegisterNode
 	More          bool            // Purge, Copy, SweepNode, DropLost: there is more to do
 	ID            uint64          // from level 4 on. Commit, PutFile, Copy: the version that was made; TakeLease, an unfinished Copy: the token; Pin: the inode
+	Version       dfs.VersionID   // from level 6 on: of the object that was made, changed or deleted
+	Marker        bool            // DeleteObject: that version is a delete marker
 }
 
 // Answer is the remembered answer to a mutation.

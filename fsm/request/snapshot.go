@@ -29,6 +29,8 @@ func (r *record) code(x *document.Coder) {
 			document.SomeHex(x, "digest", &r.Digest, document.IDDigits)
 			document.SomeNumber(x, "made", &r.Result.ID, math.MaxUint64)
 			document.SomeNumber(x, "parent", &r.Result.Parent, math.MaxUint64)
+			document.SomeNumber(x, "version_id", &r.Result.Version, math.MaxUint64)
+			document.SomeBool(x, "delete_marker", &r.Result.Marker)
 		}
 		document.SomeText(x, "path", &r.Result.Path)
 		document.SomeInt(x, "size", &r.Result.Size)

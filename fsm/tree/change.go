@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -12,6 +13,8 @@ type Place struct {
 	name    string
 	Missing []string // directories below that, which do not
 	Old     *Inode   // that stands there now, or nil
+	byKey   bool     // Claim has made it
+	rest    string   // then the object.rest of the file
 }
 
 // Place returns the place at which n stands.
@@ -67,7 +70,7 @@ func (t *Tree) PlaceKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Place, 
 	at, err := t.placeAt(to)
 	switch old := at.Old; {
 	case old == nil:
-		return at, err
+		return at, cmp.Or(err, t.checkArrival(n, at, to))
 	case how.ReplaceAll:
 	case !how.Replace:
 		return Place{}, dfs.Errorf(dfs.Exists, "%s exists; delete it first, or choose another name", to)
@@ -78,7 +81,7 @@ func (t *Tree) PlaceKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Place, 
 	case t.firstChild(old.ID) != nil:
 		return Place{}, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it first, or choose another name", to)
 	}
-	return at, nil
+	return at, cmp.Or(t.CheckDeparture(at.Old, to), t.checkArrival(n, at, to))
 }
 
 // PlaceBelow finds the place of what would lie in a new directory at path, so MakeParents makes
@@ -141,11 +144,16 @@ func (t *Tree) Move(n *Inode, from, to dfs.Path, at Place, now int64) error {
 
 // MoveWith is Move that can put what stood there into the trash.
 func (t *Tree) MoveWith(n *Inode, from, to dfs.Path, at Place, how Supersession) error {
+	if n.Linked() {
+		if err := t.checkLink(n, at); err != nil {
+			return err
+		}
+	}
 	room := at
 	if !how.TrashAs.IsZero() {
 		room.Old = nil // it frees nothing: the trash counts toward every quota above the place
 	}
-	if err := t.CheckRoom(room, n, n); err != nil {
+	if err := cmp.Or(t.CheckDeparture(n, from), t.CheckRoom(room, n, n)); err != nil {
 		return err
 	}
 	if err := t.checkExtent(n, from, to); err != nil {

@@ -62,6 +62,9 @@ func (t *Tree) duplicate(n *Inode) *Inode {
 	c.ID, c.Below = 0, Extent{}
 	c.SetVersion(0)
 	c.setLinks(false, 0)
+	if o := c.getObject(); o != (object{rest: o.rest}) { // a copy is no version, and has no lock
+		c.setObject(object{rest: o.rest})
+	}
 	if c.Directory && t.CopiesDropLifecycle && c.Attributes().HasSettings() {
 		c.SetAttributes(c.Attributes().Without(dfs.AttrLifecycle))
 	}

@@ -15,21 +15,24 @@ func (t *Tree) Deletable(path dfs.Path, recursive bool) (*Inode, error) {
 	if err == nil && n.Directory && !recursive && t.firstChild(n.ID) != nil {
 		return nil, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it recursively to delete all that is in it", path)
 	}
-	return n, err
+	if err != nil {
+		return nil, err
+	}
+	return n, t.CheckDeparture(n, path)
 }
 
 // CheckDiscard refuses to lose snapshots along with their directory: they are there for
-// just that mistake.
+// just that mistake. It includes CheckDeparture.
 func (t *Tree) CheckDiscard(n *Inode, path dfs.Path) error {
 	if count := t.accounts.weigh(n).Snapshots; count > 0 {
 		return dfs.Errorf(dfs.Conflict, "%s holds snapshots (%d); remove them first with 'dfs snapshot rm', or move it into the trash", path, count)
 	}
-	return nil
+	return t.CheckDeparture(n, path)
 }
 
 // Prunable tells whether a directory was made only for files that are gone.
 func (t *Tree) Prunable(dir *Inode) bool {
-	return dir.Implicit && t.accounts.below.of(dir.ID) == dfs.Usage{} && t.QuotaOf(dir) == dfs.Quota{}
+	return dir.Implicit && t.accounts.below.of(dir.ID) == dfs.Usage{} && t.QuotaOf(dir) == dfs.Quota{} && t.buckets.get(dir.ID) == nil
 }
 
 // Discard ends a record at once, or keeps it below Unlinked while it is pinned; what takes long

@@ -2,7 +2,7 @@
 // by their IDs, and nothing of uploads, nodes and levels. An inode in a tree is replaced and
 // never changed, so a tree is copied in O(1). A change that is refused changes nothing.
 //
-// A Tree has eight parts. Each changes only its own fields, and is handed the parts that it reads.
+// A Tree has nine parts. Each changes only its own fields, and is handed the parts that it reads.
 //
 //   - index (index.go, extent.go): the present inodes, and how deep each directory reaches
 //   - history (history.go): snapshots of directories, and the inodes that only they still show
@@ -12,12 +12,14 @@
 //   - pinTable (pins.go): files that sessions have open
 //   - linkTable (hardlinks.go): the records of files that have several names
 //   - fragmentTable (content.go): files that compaction has to look at
+//   - bucketTable (bucket.go): directories that are versioned
 //
 // Tree itself owns the ID counter and the chunk references, and keeps the parts consistent:
 //
 //   - steps.go: Supersede and Modify, through which commands change names and inodes
 //   - link.go: insert and remove, which tell every part of a change
 //   - tree.go, find.go, change.go: paths, inodes that have left theirs, and places for new names
+//   - object.go, alias.go, versions.go, objectlist.go: keys of S3, their versions, and their listing
 //   - discard.go: deletion in bounded steps; snapshots.go: taking and deleting snapshots
 //   - content.go, editor.go: extent maps; plaincopy.go: their bytes as whole chunks, for older clients
 //   - read.go, entry.go: listings, in the present and in snapshots

@@ -111,7 +111,7 @@ func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
 	if names > dfs.MaxLinks {
 		return dfs.Errorf(dfs.TooLarge, "a file can have %d names, those in the trash included; copy it instead", dfs.MaxLinks)
 	}
-	if err := cmp.Or(checkLinkedChunks(names, file), t.CheckRoom(at, file, nil)); err != nil {
+	if err := cmp.Or(t.checkLink(file, at), checkLinkedChunks(names, file), t.CheckRoom(at, file, nil)); err != nil {
 		return err
 	}
 	if !file.Linked() {

@@ -13,10 +13,11 @@ import (
 type index struct {
 	inodes    ordered.Set[*Inode]         // by parent and name: a listing is a range
 	dirs      ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
-	keys      *sync.Pool                  // inodes to search with
-	nameBytes int64                       // of all inodes
-	rareBytes int64                       // of memory that their attributes and lists of chunks take
-	measured  bool                        // directories know their extent
+	byKey     keyIndex
+	keys      *sync.Pool // inodes to search with
+	nameBytes int64      // of all inodes
+	rareBytes int64      // of memory that their attributes and lists of chunks take
+	measured  bool       // directories know their extent
 }
 
 func newIndex() index {
@@ -27,15 +28,16 @@ func newIndex() index {
 			}
 			return a.Name < b.Name
 		}),
-		dirs: ordered.NewMap[uint64, *Inode](),
-		keys: &sync.Pool{New: func() any { return new(Inode) }},
+		dirs:  ordered.NewMap[uint64, *Inode](),
+		byKey: newKeyIndex(),
+		keys:  &sync.Pool{New: func() any { return new(Inode) }},
 	}
 	ix.dirs.Set(Root, &Inode{ID: Root, Directory: true})
 	return ix
 }
 
 func (ix index) copy() index {
-	ix.inodes, ix.dirs = ix.inodes.Copy(), ix.dirs.Copy()
+	ix.inodes, ix.dirs, ix.byKey = ix.inodes.Copy(), ix.dirs.Copy(), ix.byKey.copy()
 	return ix
 }
 
@@ -82,7 +84,8 @@ func (ix *index) Directories(fn func(*Inode) bool) {
 	ix.dirs.Scan(func(_ uint64, n *Inode) bool { return fn(n) })
 }
 
-// firstChild returns the first entry of a directory, nil when it is empty.
+// firstChild returns the first entry of a directory, or else a noncurrent version that it holds;
+// nil when it is empty.
 func (ix *index) firstChild(dir uint64) (first *Inode) {
 	key := ix.keys.Get().(*Inode)
 	defer ix.keys.Put(key)
@@ -93,6 +96,9 @@ func (ix *index) firstChild(dir uint64) (first *Inode) {
 		}
 		return false
 	})
+	if first == nil && ix.byKey.versions.Len() > 0 {
+		return ix.byKey.anyVersion(dir)
+	}
 	return first
 }
 
@@ -131,6 +137,7 @@ func (ix *index) Put(n *Inode) {
 	if _, there := ix.inodes.Set(n); !there {
 		ix.nameBytes += int64(len(n.Name))
 	}
+	ix.byKey.add(n)
 	if n.Directory {
 		ix.dirs.Set(n.ID, n)
 	}
@@ -145,6 +152,7 @@ func (ix *index) add(n *Inode) {
 // its children refer to it while it moves.
 func (ix *index) drop(n *Inode) {
 	ix.inodes.Delete(n)
+	ix.byKey.drop(n)
 	ix.nameBytes -= int64(len(n.Name))
 	ix.rareBytes -= n.rareBytes()
 }
@@ -160,6 +168,7 @@ func (ix *index) load(n *Inode) (twice bool) {
 	}
 	ix.nameBytes += int64(len(n.Name))
 	ix.rareBytes += n.rareBytes()
+	ix.byKey.add(n)
 	if n.Directory {
 		ix.dirs.Set(n.ID, n)
 	}

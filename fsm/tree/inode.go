@@ -40,6 +40,7 @@ type more struct {
 	grownFrom uint64
 	links     uint16
 	linked    bool
+	object    *object
 }
 
 func (n *Inode) getMore() more {
@@ -68,7 +69,7 @@ func (n *Inode) rareBytes() int64 {
 	if n.Mapped() {
 		bytes += recordBytes + extentBytes*n.ChunkCount()
 	}
-	return int64(bytes)
+	return int64(bytes) + n.objectBytes()
 }
 
 func (n *Inode) getRare() rare {

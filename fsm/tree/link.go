@@ -77,4 +77,5 @@ func (t *Tree) unlink(n *Inode) {
 	}
 	t.dropDirectory(n.ID)
 	t.accounts.forget(n.ID)
+	t.buckets.Delete(n.ID)
 }

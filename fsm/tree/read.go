@@ -100,36 +100,44 @@ func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
 // That order differs from the order of names only in that directory "a" comes after "a-b" and
 // "a.txt". So directories wait on a stack until a name comes that sorts behind them.
 func (t *Tree) Keys(dir Ref, from string, deep func(key string) bool, fn func(key string, r Ref) bool) {
-	(&keyWalk{t, from, deep, fn}).directory(dir, "")
+	(&keyWalk{t: t, from: from, deep: deep, fn: fn}).directory(dir, "")
 }
 
 type keyWalk struct {
-	t    *Tree
-	from string
-	deep func(key string) bool
-	fn   func(string, Ref) bool
+	t     *Tree
+	from  string
+	deep  func(key string) bool
+	fn    func(string, Ref) bool
+	byKey bool // aliases come under their keys; only in the present
 }
 
 // directory returns false when the walk is over.
 func (w *keyWalk) directory(dir Ref, prefix string) bool {
 	var waiting []Ref
-	going := true
+	rest, onTheWay := strings.CutPrefix(w.from, prefix)
+	if !onTheWay {
+		rest = ""
+	}
+	first, _, _ := strings.Cut(rest, "/")
+	going, markedBelow := true, w.marked(dir, prefix, rest)
+	visit := func(r Ref, key string) { going = going && markedBelow(key) && w.visit(r, prefix+key) }
 	upTo := func(name string) {
 		for last := len(waiting) - 1; going && last >= 0 && waiting[last].Name+"/" < name; last-- {
-			going, waiting = w.visit(waiting[last], prefix+waiting[last].Name+"/"), waiting[:last]
+			visit(waiting[last], waiting[last].Name+"/")
+			waiting = waiting[:last]
 		}
 	}
+	atMark := false
 	take := func(r Ref) bool {
+		if atMark = w.byKey && strings.HasPrefix(r.Name, aliasMark); atMark {
+			return false
+		}
 		if upTo(r.Name); r.Directory {
 			waiting = append(waiting, r)
 		} else {
-			going = going && w.visit(r, prefix+r.Name)
+			visit(r, r.Name)
 		}
 		return going
-	}
-	first := ""
-	if rest, onTheWay := strings.CutPrefix(w.from, prefix); onTheWay {
-		first, _, _ = strings.Cut(rest, "/")
 	}
 	for end := 1; end <= min(len(first), dfs.MaxNameLength); end++ { // what would be waiting at first, and first itself
 		if end < len(first) && first[end] > '/' {
@@ -139,9 +147,35 @@ func (w *keyWalk) directory(dir Ref, prefix string) bool {
 			take(r)
 		}
 	}
-	w.t.List(dir, first, take)
-	upTo("\xff")
-	return going
+	atMark = false
+	if w.t.List(dir, first, take); atMark {
+		w.t.List(dir, aliasMark+aboveUTF8, take)
+	}
+	upTo(aboveUTF8)
+	return going && markedBelow(aboveUTF8)
+}
+
+// marked returns a function that visits those names of a directory that the keyIndex has, from a
+// key on and up to a bound that rises. It returns false when the walk is over.
+func (w *keyWalk) marked(dir Ref, prefix, from string) (below func(bound string) bool) {
+	if !w.byKey || w.t.byKey.marked.Len() == 0 {
+		return func(string) bool { return true }
+	}
+	if name, _, deeper := strings.Cut(from, "/"); deeper && strings.HasPrefix(name, aliasMark) {
+		if n := w.t.Child(dir.ID, name); n != nil && n.Directory {
+			from = name + "/"
+		}
+	}
+	next := w.t.byKey.marked.Cursor(keyed{dir: dir.ID, key: from})
+	entry, more := next()
+	return func(bound string) bool {
+		for ; more && entry.dir == dir.ID && entry.key < bound; entry, more = next() {
+			if !w.visit(Present(entry.Inode), prefix+entry.key) {
+				return false
+			}
+		}
+		return true
+	}
 }
 
 func (w *keyWalk) visit(r Ref, key string) bool {
@@ -166,7 +200,7 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 	var kept bool // a snapshot shows that directory, and so perhaps its files
 	going := true
 	visit := func(f former) bool {
-		if f.Directory || f.died == present && t.links.first(f.Inode) != f.Inode {
+		if f.Directory || f.IsDeleteMarker() || f.died == present && t.links.first(f.Inode) != f.Inode {
 			return true
 		}
 		if f.Parent != dir {
@@ -180,6 +214,9 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 			h.Path = "(snapshot) " + h.Path
 		case f.Parent == Trash:
 			h.Path = t.trash.label(f.Inode)
+		case f.IsNoncurrent():
+			above, top := t.whereabouts(f.asNoncurrent().bucket)
+			h.Path, h.Wanted = "(version "+f.VersionID().String()+") "+above+"/"+f.asNoncurrent().key, top != Discarded
 		case root == Discarded && !f.Linked():
 			h.Wanted = t.Pinned(f.ID) != nil || kept
 		}

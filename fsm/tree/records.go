@@ -27,6 +27,7 @@ type record struct {
 	version    uint64
 	attributes dfs.Attributes
 	died       Epoch
+	object     objectFields
 	rich       bool // it is of level 4 or above
 	content    contentRecord
 }
@@ -42,6 +43,7 @@ func (r *record) of(n *Inode) *record {
 		r.kind = typeSymlink
 	}
 	r.version, r.attributes = n.getRare().version, n.Attributes()
+	r.object = objectFieldsOf(n)
 	return r
 }
 
@@ -65,6 +67,7 @@ func (r *record) code(x *document.Coder) {
 			document.SomeNumber(x, "born", &r.born, maxEpoch)
 			document.SomeNumber(x, "died", &r.died, maxEpoch)
 			r.content.code(x)
+			r.object.code(x)
 		}
 	}
 }
@@ -87,7 +90,7 @@ func (r *record) complete() error {
 	r.setRare(rare{attributes: r.attributes, version: r.version})
 	r.SetChunks(chunks)
 	r.Directory, r.Symlink = r.kind == typeDirectory, r.kind == typeSymlink
-	return r.content.complete(r.Inode)
+	return cmp.Or(r.content.complete(r.Inode), r.object.complete(r.Inode))
 }
 
 // Code writes the inodes into a snapshot, or reads them into a new tree. measured says

@@ -12,10 +12,12 @@ import (
 
 // Supersession is what Supersede needs to know besides the two records.
 type Supersession struct {
-	Now      int64     // clock
-	Implicit bool      // the parents that are made are implicit
-	TrashAs  dfs.Path  // unless zero, the old record goes into the trash, as deleted from this path
-	By       dfs.KeyID // who has deleted it
+	Now      int64          // clock
+	Implicit bool           // the parents that are made are implicit
+	TrashAs  dfs.Path       // unless zero, the old record goes into the trash, as deleted from this path
+	By       dfs.KeyID      // who has deleted it
+	Lock     dfs.ObjectLock // of the version that next becomes
+	exact    bool           // no version is made
 }
 
 // Supersede takes the name of a place from the record that has it, if any, decides the fate of
@@ -24,6 +26,9 @@ type Supersession struct {
 // A nil next leaves the name free. One with ID 0 is a new inode, whose chunks the caller has
 // retained. Any other is moved from where it is.
 func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
+	if !how.exact {
+		next = t.makeVersions(at, next, &how)
+	}
 	switch {
 	case at.Old == nil:
 	case how.TrashAs.IsZero():
@@ -54,9 +59,12 @@ func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
 // caller to release afterwards, with DiscardContent.
 func (t *Tree) Modify(old, changed *Inode) {
 	changed.ID, changed.Parent, changed.Name = old.ID, old.Parent, old.Name
-	if old.Linked() {
+	if old.Linked() { // and so in no versioned bucket
 		t.updateAll(t.links.of(old.ID), changed)
 		return
+	}
+	if changed.Version() != old.Version() {
+		t.versionContent(old, changed)
 	}
 	t.Update(old, changed)
 }

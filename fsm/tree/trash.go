@@ -2,6 +2,7 @@ package tree
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -64,6 +65,9 @@ func (b *trashBin) validate(live *index) error {
 func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	item := &Trashed{ID: fmt.Sprintf("%016x", t.NewID()), Path: path, Key: key, Deleted: now}
 	item.payers = t.accounts.trashPayers(&t.index, n.Parent)
+	if v := n.asNoncurrent(); v != nil {
+		item.payers = slices.Concat(v.payers, t.accounts.trashPayers(&t.index, v.bucket))
+	}
 	t.trash.add(item)
 	t.move(n, Trash, item.ID)
 	t.countLinks(n.ID)

@@ -17,9 +17,10 @@ const (
 	Trash     = 1 << 52   // what can be restored
 	Unlinked  = Trash + 1 // files that are deleted and still pinned
 	Staged    = Trash + 2 // copies of trees that are not complete
+	Versions  = Trash + 3 // noncurrent versions and delete markers of all buckets
 )
 
-func isHiddenRoot(id uint64) bool { return id == Discarded || id >= Trash && id <= Staged }
+func isHiddenRoot(id uint64) bool { return id == Discarded || id >= Trash && id <= Versions }
 
 // References counts who holds a chunk. Every inode of a tree, present or past, holds each of
 // its chunks once, or once for each extent.
@@ -47,6 +48,7 @@ type Tree struct {
 
 	links     linkTable
 	fragments fragmentTable
+	buckets   bucketTable
 }
 
 // New returns a tree with an empty root.
@@ -55,7 +57,7 @@ func New(refs References) Tree {
 		NextID: Discarded + 1, refs: refs,
 		index: newIndex(), history: newHistory(), accounts: newAccounts(),
 		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(),
-		links: newLinkTable(), fragments: newFragmentTable(),
+		links: newLinkTable(), fragments: newFragmentTable(), buckets: newBucketTable(),
 	}
 }
 
@@ -65,7 +67,7 @@ func (t *Tree) Copy(refs References) Tree {
 		NextID: t.NextID, Reserved: t.Reserved, CopiesDropLifecycle: t.CopiesDropLifecycle, refs: refs,
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
-		links: t.links.copy(), fragments: t.fragments.copy(),
+		links: t.links.copy(), fragments: t.fragments.copy(), buckets: t.buckets.copy(),
 	}
 }
 
@@ -77,7 +79,7 @@ func (t *Tree) NewID() uint64 {
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
 func (t *Tree) RareBytes() int64 {
-	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes()
+	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes()
 }
 
 // Lookup finds the inode at path, to change it. A file in the middle of the path is

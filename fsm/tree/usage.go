@@ -38,6 +38,9 @@ func (n *Inode) own() dfs.Usage {
 	if n.Directory {
 		return dfs.Usage{Directories: 1}
 	}
+	if n.IsNoncurrent() && n.Size == 0 { // so that no quota stands in the way of a delete marker
+		return dfs.Usage{}
+	}
 	return dfs.Usage{Bytes: n.Size, Raw: (n.Size - n.Holes()) * int64(n.Replication), Files: 1}
 }
 
@@ -132,6 +135,13 @@ func (a *accounts) charge(live *index, dir uint64, by dfs.Usage) {
 
 // payers calls visit with the directories for which n counts, and the totals that it is in.
 func (a *accounts) payers(live *index, trash *trashBin, n *Inode, visit func(in totals, dir uint64)) {
+	if v := n.asNoncurrent(); v != nil {
+		live.climb(v.bucket, func(dir uint64) { visit(a.below, dir) })
+		for _, dir := range v.payers {
+			visit(a.trashed, dir)
+		}
+		return
+	}
 	if n.Parent != Trash {
 		live.climb(n.Parent, func(dir uint64) { visit(a.below, dir) })
 		return
@@ -175,6 +185,9 @@ func (a *accounts) checkQuota(live *index, dir uint64, growth dfs.Usage) error {
 	if a.trashed.of(dir).Files > 0 {
 		advice = "the trash counts, so try 'dfs trash empty'"
 	}
+	if live.byKey.anyVersion(dir) != nil {
+		advice = "noncurrent versions count, so try 'dfs versions rm'"
+	}
 	path, _ := live.PathOf(dir)
 	return dfs.Errorf(dfs.OverQuota, "the quota of %s is %d %s, and this needs at least %d; %s, or ask for more", cmp.Or(path, "/"), limit, unit, needed, advice)
 }
@@ -199,10 +212,12 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 			a.below.add(dir.Parent, a.below.of(dir.ID))
 		}
 	}
-	live.Children(Trash, "", func(n *Inode) bool {
-		a.add(live, trash, n)
-		return true
-	})
+	for _, root := range []uint64{Versions, Trash} { // a bucket in the trash weighs its versions
+		live.Children(root, "", func(n *Inode) bool {
+			a.add(live, trash, n)
+			return true
+		})
+	}
 }
 
 // Usage returns what a file takes or what lies in a directory, and what of the trash counts
@@ -241,6 +256,17 @@ func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
 // CheckRoom tells whether all quotas hold when n takes a place, and both what stands there and
 // freed, which may be nil, go. Errors: dfs.OverQuota.
 func (t *Tree) CheckRoom(at Place, n, freed *Inode) error {
+	if t.accounts.quotas.Len() > 0 && t.keeps(at.Old) {
+		at.Old = nil
+	}
+	if t.accounts.quotas.Len() > 0 && t.keeps(freed) {
+		freed = nil
+	}
+	return t.CheckRoomExactly(at, n, freed)
+}
+
+// CheckRoomExactly is CheckRoom for a change that leaves no noncurrent version behind.
+func (t *Tree) CheckRoomExactly(at Place, n, freed *Inode) error {
 	if at.Old != nil && at.Old.Linked() && at.Old.ID == n.ID { // it changes under all its names
 		return t.CheckChange(at.Old, n)
 	}

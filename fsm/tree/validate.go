@@ -52,7 +52,7 @@ func (t *Tree) validateInode(n *Inode) error {
 	if n.Directory && len(n.Chunks()) > 0 {
 		return fmt.Errorf("directory %d has chunks", n.ID)
 	}
-	return nil
+	return t.validateObject(n)
 }
 
 // validateCopies makes sure that each job finds its snapshot and the directories that it fills.

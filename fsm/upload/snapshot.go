@@ -45,6 +45,7 @@ func (r *record) code(x *document.Coder) {
 		document.SomeNumber(x, "parent", &r.Parent, math.MaxUint64)
 		document.SomeText(x, "name", &r.Name)
 		document.Path(x, "late", &r.Late)
+		document.SomeText(x, "object", &r.Object)
 		document.SomeNumber(x, "base", &r.Base, math.MaxUint64)
 		document.SomeBool(x, "overwrite", &r.Overwrite)
 		document.SomeText(x, "key", &r.Key)

@@ -20,6 +20,7 @@ type Upload struct {
 	Promised    int           // allocated chunks that no node holds
 	Key         dfs.KeyID     // that has begun it; "" for the operator
 	Late        dfs.Path      // that the commit resolves; then there is no parent and no base
+	Object      string        // its key, if Late is a bucket
 }
 
 // Allocation is a chunk that was allocated and where it should go.

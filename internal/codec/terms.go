@@ -63,12 +63,23 @@ func (x *Coder) Terms(v *dfs.Terms) {
 	if v.Implicit {
 		parents++
 	}
-	if UpTo(x, &parents, 2*math.MaxUint8+1); x.reads {
+	if v.Object != nil {
+		parents |= byKey
+	}
+	if UpTo(x, &parents, byKey+2*math.MaxUint8+1); x.reads {
 		v.Anchor, v.Implicit = uint8(parents/2), parents%2 == 1
 	}
 	x.Attributes(&v.Attributes)
-	x.SomePath(&v.Consume)
+	if x.SomePath(&v.Consume); parents&byKey != 0 {
+		if x.reads {
+			v.Object = new(dfs.ObjectTerms)
+		}
+		x.objectTerms(v.Object)
+	}
 }
+
+// byKey is the bit, above anchor and implicit, by which Terms say that they end in dfs.ObjectTerms.
+const byKey = 1 << 9
 
 // Placing is a dfs.Placing.
 func (x *Coder) Placing(v *dfs.Placing) {

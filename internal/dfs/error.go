@@ -26,6 +26,11 @@ const (
 	Locked           Code = "locked"             // wait for whoever holds the lock
 	OverQuota        Code = "over_quota"         // delete something, empty the trash, or ask for more
 	TooLate          Code = "too_late"           // those events are forgotten; list the directory, and watch from now
+	CrossDevice      Code = "cross_device"       // that cannot be one step there; copy or delete file by file
+	Retained         Code = "retained"           // object lock protects it; wait for its retention to end, or lift its hold
+	NoSuchBucket     Code = "no_such_bucket"     // of a request by key: the directory is missing
+	NoSuchKey        Code = "no_such_key"        // likewise: the object is missing, or deleted
+	NoSuchVersion    Code = "no_such_version"    // likewise: that version is missing
 	WrongCluster     Code = "wrong_cluster"      // the addresses belong to two clusters
 	TooLarge         Code = "too_large"          // send less at once
 	NoSpace          Code = "no_space"           // delete something or add a DataNode

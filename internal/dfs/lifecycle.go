@@ -1,6 +1,11 @@
 package dfs
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"net/url"
+	"slices"
+	"strings"
+)
 
 const (
 	// AttrLifecycle is the attribute of a directory that holds its Lifecycle, as JSON.
@@ -16,15 +21,60 @@ type Lifecycle struct {
 	// Inode is that of the directory. A copy has another, so nothing expires in a backup.
 	Inode uint64          `json:"inode"`
 	Rules []LifecycleRule `json:"rules"`
+	// Rules6 takes the place of Rules when any of them is extended. Release 0.5.0 would overlook
+	// their filters and delete too much; so it finds none.
+	Rules6 []LifecycleRule `json:"rules6,omitempty"`
 }
 
-// LifecycleRule is for the files whose path, from the directory on, begins with Prefix.
+// NewLifecycle returns the Lifecycle of a directory.
+func NewLifecycle(inode uint64, rules []LifecycleRule) Lifecycle {
+	if slices.ContainsFunc(rules, LifecycleRule.extended) {
+		return Lifecycle{Inode: inode, Rules6: rules}
+	}
+	return Lifecycle{Inode: inode, Rules: rules}
+}
+
+// LifecycleRule is for the objects whose key begins with Prefix. A number that is 0 is not set.
 type LifecycleRule struct {
 	ID         string `json:"id,omitempty"`
 	Disabled   bool   `json:"disabled,omitempty"`
 	Prefix     string `json:"prefix,omitempty"`
-	Days       uint16 `json:"days,omitempty"`        // from its commit until a file expires; 0 for never
-	UploadDays uint16 `json:"upload_days,omitempty"` // until a multipart upload is given up; 0 for never
+	NoFilter   bool   `json:"no_filter,omitempty"`   // it was given in S3's older form, with the prefix outside a filter
+	Days       uint16 `json:"days,omitempty"`        // from its commit until a file expires
+	UploadDays uint16 `json:"upload_days,omitempty"` // until a multipart upload is given up
+
+	// What follows extends a rule, from level 6 on.
+	Tags      string `json:"tags,omitempty"`       // that an object must all have, written like AttrTags
+	MinSize   int64  `json:"min_size,omitempty"`   // bytes that it must have
+	SizeBelow int64  `json:"size_below,omitempty"` // bytes that it must not reach
+	Date      int64  `json:"date,omitempty"`       // Unix seconds from which on files expire
+
+	NoncurrentDays            uint16 `json:"noncurrent_days,omitempty"`           // from when a version became noncurrent until it expires
+	NewerNoncurrentVersions   uint16 `json:"newer_noncurrent_versions,omitempty"` // that are kept whatever their age
+	ExpiredObjectDeleteMarker bool   `json:"expired_delete_marker,omitempty"`     // a marker goes when it is all that is left of its key
+}
+
+func (r LifecycleRule) extended() bool {
+	return r != LifecycleRule{ID: r.ID, Disabled: r.Disabled, Prefix: r.Prefix, NoFilter: r.NoFilter, Days: r.Days, UploadDays: r.UploadDays}
+}
+
+// Covers tells whether the rule is enabled, and its filter accepts an object.
+func (r *LifecycleRule) Covers(key string, size int64, attributes Attributes) bool {
+	if r.Disabled || !strings.HasPrefix(key, r.Prefix) || size < r.MinSize || r.SizeBelow > 0 && size >= r.SizeBelow {
+		return false
+	}
+	if r.Tags == "" {
+		return true
+	}
+	text, _ := attributes.Get(AttrTags)
+	tags, _ := url.ParseQuery(text) // what is spoilt matches nothing
+	wanted, err := url.ParseQuery(r.Tags)
+	for name := range wanted {
+		if !tags.Has(name) || tags.Get(name) != wanted.Get(name) {
+			return false
+		}
+	}
+	return err == nil
 }
 
 // LifecycleOf returns the rules that hold for a directory, from the text of its AttrLifecycle.
@@ -33,5 +83,5 @@ func LifecycleOf(inode uint64, text string) []LifecycleRule {
 	if json.Unmarshal([]byte(text), &l) != nil || l.Inode != inode {
 		return nil
 	}
-	return l.Rules
+	return append(l.Rules, l.Rules6...)
 }

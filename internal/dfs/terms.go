@@ -31,6 +31,9 @@ type Terms struct {
 	// Anchor names a directory that must exist, by how many steps it lies above the file: 1 is
 	// the parent. Only what is missing below it is made. From level 5 on.
 	Anchor uint8 `json:"anchor,omitempty"`
+	// Object makes the path that of a bucket, and names the file by its key. Of the other terms
+	// only Attributes and Consume go with it. From level 6 on.
+	Object *ObjectTerms `json:"object,omitempty"`
 }
 
 // Placing says how a rename or a copy treats what stands at its target.

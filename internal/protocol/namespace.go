@@ -132,9 +132,10 @@ type CommitRequest struct {
 
 // CommitReply answers a commit.
 type CommitReply struct {
-	Path    string `json:"path"`
-	Size    int64  `json:"size"`
-	Version uint64 `json:"version,omitempty"`
+	Path      string        `json:"path"`
+	Size      int64         `json:"size"`
+	Version   uint64        `json:"version,omitempty"`
+	VersionID dfs.VersionID `json:"version_id,omitempty"` // in a versioned bucket
 }
 
 // File types.

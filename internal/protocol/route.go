@@ -67,7 +67,7 @@ type Answer struct {
 
 // Parameters is the names that the query of a call may have; those
 // at the end are "".
-type Parameters [6]string
+type Parameters [8]string
 
 // Traits is what else is to be known of a route.
 type Traits uint8
@@ -139,6 +139,10 @@ const (
 	QueryPrefix      = "prefix"
 	QueryDelimiter   = "delimiter"
 	QuerySince       = "since"
+	QueryKey         = "key"
+	QueryVersion     = "version_id"
+	QueryVersions    = "versions" // true: a listing has all versions
+	QueryContent     = "content"  // true: with the chunks
 	QueryAll         = "all"
 	QueryCursor      = "cursor"
 	QueryLimit       = "limit"

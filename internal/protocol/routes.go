@@ -73,6 +73,13 @@ var (
 	GetUsage       = Route{get, "/usage", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, 0}
 	ListTrash      = Route{get, "/trash", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "items", MaxListLimit}, Parameters{QueryPath, QueryAll, QueryCursor, QueryConsistency}, 0}
 	ListLocks      = Route{get, "/locks", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "locks", MaxListLimit}, pathQuery, 0}
+	GetLevel       = Route{get, "/level", nameNode, Known, Linearizable, ClientClass, noBody, smallAnswer, staleQuery, 0}
+	GetBucket      = Route{get, "/bucket", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, 0}
+	SetBucket      = Route{post, "/bucket", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	GetObject      = Route{get, "/object", nameNode, Read, Linearizable, ClientClass, noBody, largeAnswer, Parameters{QueryPath, QueryKey, QueryVersion, QueryContent, QueryConsistency}, 0}
+	UpdateObject   = Route{post, "/object", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, Short}
+	DeleteObject   = Route{post, "/object/delete", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	ListObjects    = Route{get, "/objects", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "objects", MaxListLimit}, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryVersions, QueryKey, QueryVersion, QueryLimit, QueryConsistency}, 0}
 	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
 	Events     = Route{get, "/events", nameNode, Read, LeaderOnly, ClientClass, noBody, rawAnswer, Parameters{QueryPath, QuerySince}, 0}
 	NextEvents = Route{get, "/events/page", nameNode, Read, LeaderOnly, ClientClass, noBody, Answer{8 << 20, "events", MaxEvents}, Events.Query, 0}
@@ -140,14 +147,17 @@ var (
 	Ready   = Route{get, "/ready", everyone, Public, AnyNode, ProbeClass, noBody, smallAnswer, noQuery, 0}
 	Metrics = Route{get, "/metrics", everyone, Monitor, AnyNode, ProbeClass, noBody, Answer{Bytes: 4 << 20}, noQuery, 0}
 	// Identity says which process answers; Reach has it dial another one.
-	Identity  = Route{get, "/identity", everyone, Node, AnyNode, ProbeClass, noBody, smallAnswer, noQuery, Proven}
-	Reach     = Route{post, "/reach", everyone, NameNode, AnyNode, ProbeClass, smallBody, smallAnswer, noQuery, Lenient | Proven}
-	BatchIDs  = Route{post, "/batch/ids", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Framed}
-	BatchPut  = Route{post, "/batch/put", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, Framed | Slow}
-	BatchGet  = Route{post, "/batch/get", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
-	BatchStat = Route{post, "/batch/stat", nameNode, Read, Linearizable, ClientClass, batchBody, usualAnswer, staleQuery, Framed}
-	BatchTree = Route{post, "/batch/tree", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
-	BatchList = Route{post, "/batch/list", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
+	Identity       = Route{get, "/identity", everyone, Node, AnyNode, ProbeClass, noBody, smallAnswer, noQuery, Proven}
+	Reach          = Route{post, "/reach", everyone, NameNode, AnyNode, ProbeClass, smallBody, smallAnswer, noQuery, Lenient | Proven}
+	BatchIDs       = Route{post, "/batch/ids", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Framed}
+	BatchPut       = Route{post, "/batch/put", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, Framed | Slow}
+	BatchGet       = Route{post, "/batch/get", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
+	BatchStat      = Route{post, "/batch/stat", nameNode, Read, Linearizable, ClientClass, batchBody, usualAnswer, staleQuery, Framed}
+	BatchTree      = Route{post, "/batch/tree", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
+	BatchList      = Route{post, "/batch/list", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
+	BatchPutObject = Route{post, "/batch/put-object", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, Framed | Slow}
+	BatchObject    = Route{post, "/batch/object", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
+	BatchObjects   = Route{post, "/batch/objects", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, Framed}
 	// BatchChange carries requests to the Short routes.
 	BatchChange = Route{post, "/batch/change", nameNode, Write, LeaderOnly, ClientClass, batchBody, largeAnswer, noQuery, Framed}
 	// BatchChunks and BatchRead name their first chunk. Its ticket signs the request, so a
@@ -196,6 +206,7 @@ func Routes() []Route {
 		Delete, Copy, SetAttributes, Symlink, SetQuota, AddSnapshot, RemoveSnapshot, Restore, EmptyTrash,
 		TakeLease, RenewLease, EndLease, Pin, Unpin, ListTree, GetUsage, ListTrash, ListLocks, Events, NextEvents,
 		Link, WriteFile, Assemble,
+		GetLevel, GetBucket, SetBucket, GetObject, UpdateObject, DeleteObject, ListObjects, BatchPutObject, BatchObject, BatchObjects,
 		GetStatus, GetHistory, MemberStatus,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,

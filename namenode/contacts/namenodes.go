@@ -118,6 +118,22 @@ func (f *NameNodes) AddSkews(skews map[dfs.NodeID]time.Duration) {
 	}
 }
 
+// maxTimelySkew is how far a clock may be from the leader's and still confirm it.
+const maxTimelySkew = time.Minute
+
+// ClockConfirmed tells whether a majority of the NameNodes, this one included, had about the same
+// time when they were last reached.
+func (f *NameNodes) ClockConfirmed() bool {
+	members, err := f.peers.Members()
+	agreeing := 0
+	for _, m := range members {
+		if seen := f.of(m.ID); m.ID == f.ID || seen.reached && seen.skew.Abs() < maxTimelySkew {
+			agreeing++
+		}
+	}
+	return err == nil && 2*agreeing > len(members)
+}
+
 // Joined notes a NameNode that was reached when it was let in.
 func (f *NameNodes) Joined(id dfs.NodeID, answer probe.Answer) {
 	f.mu.Lock()

@@ -57,6 +57,7 @@ type Options struct {
 	Surveys   chan struct{}      // one place for whoever is asked for a look at all chunks
 	Down      func(dfs.NodeID)   // is told of DataNodes that fell silent
 	Forgotten func(fsm.NodeNum)  // is told of numbers that others may get now
+	Timely    func() bool        // tells whether most NameNodes confirm this one's clock; nil for never
 	Deleting  func(replicas int) // is told of what DataNodes are ordered to delete
 
 	Assemble  Assembler
@@ -169,11 +170,15 @@ type group struct {
 	Proposer
 	ctx    context.Context // ends with the leadership
 	logger hclog.Logger
+	timely func() bool
 }
 
 func newGroup(ctx context.Context, o *Options) *group {
-	return &group{Reader: o.Reader, Proposer: o.Proposer, ctx: ctx, logger: o.Logger}
+	return &group{Reader: o.Reader, Proposer: o.Proposer, ctx: ctx, logger: o.Logger, timely: o.Timely}
 }
+
+// Timely tells whether most NameNodes confirm this one's clock, so that it may end a retention.
+func (g *group) Timely() bool { return g.timely != nil && g.timely() }
 
 // Try proposes a command of a duty. What fails is tried again by the duty's next
 // round, or by the next leader.

@@ -40,6 +40,9 @@ func (p *parser) names(what string, names []string) []string {
 }
 
 func (p *parser) terms(given *dfs.Terms) *dfs.Terms {
+	if given != nil && given.Object != nil {
+		p.err = cmp.Or(p.err, given.Object.Check())
+	}
 	if given == nil || given.Consume.IsZero() {
 		return given
 	}

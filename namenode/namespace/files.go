@@ -377,13 +377,7 @@ func (n *Namespace) fileUpTo(c *calls.Call, target fsm.Target, chunks int, locat
 		if file.Entry, err = v.Entry(target); err == nil && file.Chunks <= chunks {
 			file, err = v.File(target)
 		}
-		for i := range file.Contents {
-			for _, num := range file.Contents[i].Replicas {
-				if _, known := locate.nodes[num]; !known {
-					locate.nodes[num], _ = s.NodeByNum(num) // one that is forgotten has no URL, and is left out
-				}
-			}
-		}
+		locate.add(s, &file)
 		return err
 	})
 	return file, err

@@ -31,6 +31,17 @@ func newLocator(nodes []fsm.Node) locator {
 	return l
 }
 
+// add looks up the DataNodes of a file.
+func (l locator) add(s *fsm.State, file *fsm.File) {
+	for i := range file.Contents {
+		for _, num := range file.Contents[i].Replicas {
+			if _, known := l.nodes[num]; !known {
+				l.nodes[num], _ = s.NodeByNum(num) // one that is forgotten has no URL, and is left out
+			}
+		}
+	}
+}
+
 // replicas returns where a chunk can be read: live nodes, then suspect ones. Nodes that are
 // down are left out.
 func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {

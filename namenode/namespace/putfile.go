@@ -107,7 +107,7 @@ func (f *smallFile) reply() (protocol.PutReply, error) {
 		return protocol.PutReply{}, f.Err
 	}
 	return protocol.PutReply{
-		CommitReply: protocol.CommitReply{Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID}, Replication: f.command.Replication,
+		CommitReply: protocol.CommitReply{Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version}, Replication: f.command.Replication,
 	}, nil
 }
 

@@ -283,7 +283,7 @@ func (n *Namespace) committed(c *calls.Call, result fsm.Result) calls.Reply {
 	if n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Demand(dfs.RightAdd, path) }) != nil {
 		result.Path = ""
 	}
-	return calls.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size, Version: result.ID})
+	return calls.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size, Version: result.ID, VersionID: result.Version})
 }
 
 func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, asked *protocol.CommitRequest) (fsm.Result, error) {

@@ -74,8 +74,11 @@ func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page
 
 // Put makes a small file in one call. Patience is that of a leader.Call.
 func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, patience time.Duration) (protocol.PutReply, error) {
-	id := dfs.RequestIDIn(ctx)
-	return ask(ctx, c, c.puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Call {
+	id, puts := dfs.RequestIDIn(ctx), c.puts
+	if request.Terms != nil && request.Terms.Object != nil {
+		puts = c.objectPuts
+	}
+	return ask(ctx, c, puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Call {
 		return leader.Call{RequestID: id, Body: request, Patience: patience}
 	})
 }

@@ -31,6 +31,11 @@ type Caller struct {
 	trees leader.Batched[frame.Keys, protocol.Listing]
 	lists leader.Batched[frame.Page, protocol.Listing]
 
+	objectPuts  leader.Batched[frame.File, protocol.PutReply]
+	objects     leader.Batched[frame.WantedObject, protocol.Object]
+	objectPages leader.Batched[frame.ObjectQuery, protocol.ObjectPage]
+	level       knownLevel
+
 	changes leader.Changes
 }
 
@@ -47,6 +52,10 @@ func New(s *session.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 		lists:   leader.NewBatched(s.NameNodes, crew, &frame.List),
 		trees:   leader.NewBatched(s.NameNodes, crew, &frame.Tree),
 		changes: leader.NewChanges(s.NameNodes, crew),
+
+		objectPuts:  leader.NewBatched(s.NameNodes, crew, &frame.PutObject),
+		objects:     leader.NewBatched(s.NameNodes, crew, &frame.Object),
+		objectPages: leader.NewBatched(s.NameNodes, crew, &frame.Objects),
 	}
 }
 

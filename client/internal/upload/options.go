@@ -29,7 +29,8 @@ type Options struct {
 	Consume    string
 	Anchor     uint8
 	Describer  Describer
-	Append     bool // the commit chooses the offset
+	Append     bool             // the commit chooses the offset
+	Object     *dfs.ObjectTerms // the path is then that of the bucket
 
 	Write *Write // nil for a file of its own
 }
@@ -60,15 +61,16 @@ func (o *Options) Prepare() error {
 	return fitChunkSize(o)
 }
 
-// edits tells whether a file that exists gets the content. Then a link to it is followed.
-func (o *Options) edits() bool { return o.Append || o.Inode != 0 }
+// edits tells whether the path names what exists: a file that gets the content, or a bucket. Then a
+// link to it is followed.
+func (o *Options) edits() bool { return o.Append || o.Inode != 0 || o.Object != nil }
 
 // terms returns nil for an upload that is not late.
 func (o *Options) terms() *dfs.Terms {
 	if !o.Late && !o.edits() && !o.Implicit && o.Anchor == 0 && o.Describer == nil && o.Consume == "" && o.Attributes == "" && o.If.IsZero() {
 		return nil
 	}
-	terms := &dfs.Terms{If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes}
+	terms := &dfs.Terms{If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes, Object: o.Object}
 	terms.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Store has returned
 	if o.Consume != "" {
 		terms.Consume, _ = dfs.ParsePath(o.Consume) // Prepare has seen it

@@ -49,7 +49,7 @@ func (u *Upload) RunWith(ctx context.Context, send func(context.Context) ([]prot
 }
 
 func (u *Upload) result(reply protocol.CommitReply, chunks []protocol.CommittedChunk) Result {
-	result := Result{Path: reply.Path, Size: reply.Size, Version: reply.Version, Resumed: u.resumed, Chunks: len(chunks), Replication: u.replication}
+	result := Result{Path: reply.Path, Size: reply.Size, Version: reply.Version, VersionID: reply.VersionID.String(), Resumed: u.resumed, Chunks: len(chunks), Replication: u.replication}
 	for _, chunk := range chunks {
 		replicas := len(chunk.Nodes)
 		if replicas >= u.replication {

@@ -62,6 +62,7 @@ type Result struct {
 	LeastReplicas   int // of those
 	Version         uint64
 	Resumed         int64 // bytes that the journal has spared
+	VersionID       string
 }
 
 // Store stores what r gives, to its end, as a file. It takes one of the turns for a file that

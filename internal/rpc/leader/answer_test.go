@@ -119,6 +119,7 @@ func TestBounds(t *testing.T) {
 		protocol.FindHolders: new(protocol.Holders), protocol.ListKeys: new(protocol.KeysReply),
 		protocol.ListTree: new(protocol.Listing), protocol.ListTrash: new(protocol.TrashReply),
 		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage),
+		protocol.ListObjects: new(protocol.ObjectPage),
 	}
 	for _, route := range protocol.Routes() {
 		if out := outs[route]; (out != nil) != (route.Answer.List != "") {

@@ -59,7 +59,8 @@ func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (
 // settled tells whether the outcome of an item is final: the state has accepted or refused it.
 func settled(outcome error) bool {
 	switch dfs.CodeOf(outcome) {
-	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict:
+	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict,
+		dfs.CrossDevice, dfs.Retained, dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
 		return true
 	}
 	return false

@@ -162,8 +162,8 @@ func TestWhoMayCallANameNode(t *testing.T) {
 	secret, stolen := inproc.SecretOf(t, cluster), nodeKey(t, cluster, "dn1")
 	const admins, users = "admin operator namenode ", "none read add write own metrics "
 	allowed := map[string]string{ // by route; what is not listed is for admins
-		"/health /ready":  admins + users + "nothing datanode",
-		"/leader /whoami": admins + users + "datanode",
+		"/health /ready":         admins + users + "nothing datanode",
+		"/leader /whoami /level": admins + users + "datanode",
 		"/files /stat /list /mkdir /rename /replication /nodes/unreachable":             admins + users,
 		"/uploads/{id} /uploads/{id}/chunks /uploads/{id}/commit /uploads/{id}/holders": admins + users,
 		"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":        admins + users,
@@ -175,7 +175,8 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/status /events/cluster": admins + "metrics",
 		"/status/member":          "namenode",
 		"/nodes /identity":        admins + "metrics datanode",
-		"/batch/ids /batch/put /batch/get /batch/stat /batch/list /batch/tree /batch/change": admins + users,
+		"/batch/ids /batch/put /batch/get /batch/stat /batch/list /batch/tree /batch/change":     admins + users,
+		"/bucket /object /object/delete /objects /batch/put-object /batch/object /batch/objects": admins + users,
 		"/heartbeat":      "datanode",
 		"/cluster/enroll": "datanode another-datanode",
 		"/cluster/announce /reach /cluster/security/member": "namenode",

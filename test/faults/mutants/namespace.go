@@ -34,7 +34,7 @@ func ofNamespace() []Mutant {
 		in("fsm/lease/table.go", "fsm", refusals, `want "locked"`, cut{"one-shared-lock-is-enough", "l.Shared && other.Shared", "other.Shared"}),
 		in("fsm/permit.go", "fsm", "TestGrantsOfLevel4", `; want "`,
 			cut{"copy-of-anything", "v.Demand(dfs.RightRead, c.From), ", ""},
-			cut{"adoption-of-anything", "v.find(dfs.RightRead, c.Source)", "v.state.tree.Find(c.Source.Path, c.Source.Inode)"},
+			cut{"adoption-of-anything", "v.findReadable(c.Source)", "v.state.tree.Find(c.Source.Path, c.Source.Inode)"},
 			cut{"add-appends", "overwrite || t.Append", "overwrite"},
 			cut{"trash-of-anybody", "item.Key == v.Key() && ", ""},
 			cut{"lease-of-anybody", "l.Key != v.Key()", "l == nil"},

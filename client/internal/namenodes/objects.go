@@ -1,0 +1,78 @@
+package namenodes
+
+import (
+	"context"
+	"net/url"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// ObjectsLevel is the feature level from which requests name files by bucket and key.
+const ObjectsLevel = 6
+
+// levelAge is for how long a level that is too low is taken to be so still. Levels never fall.
+const levelAge = time.Second
+
+// knownLevel is the feature level of the cluster, as it was last seen.
+type knownLevel struct{ last atomic.Pointer[levelSighting] }
+
+type levelSighting struct {
+	level uint64
+	at    time.Time
+}
+
+// Reached tells whether the cluster has a feature level of 6 or above. It is false with an error.
+func (c *Caller) Reached(ctx context.Context, level uint64) (bool, error) {
+	if last := c.level.last.Load(); last != nil && (last.level >= level || time.Since(last.at) < levelAge) {
+		return last.level >= level, nil
+	}
+	now, err := c.askLevel(ctx)
+	return now >= level, err
+}
+
+// Needs refuses a feature unless the cluster has a level of 6 or above.
+func (c *Caller) Needs(ctx context.Context, level uint64, feature string) error {
+	if last := c.level.last.Load(); last != nil && last.level >= level {
+		return nil
+	}
+	now, err := c.askLevel(ctx)
+	if err == nil && now < level {
+		err = dfs.Errorf(dfs.Conflict, "%s needs feature level %d, which the cluster has not reached; see 'dfs admin upgrade status'", feature, level)
+	}
+	return err
+}
+
+// askLevel returns 0 for NameNodes before 0.6.0, which do not know the route.
+func (c *Caller) askLevel(ctx context.Context) (uint64, error) {
+	var reply protocol.LevelReply
+	if err := c.Call(ctx, protocol.GetLevel, leader.Call{Out: &reply}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+		return 0, err
+	}
+	c.level.last.Store(&levelSighting{reply.Level, time.Now()})
+	return reply.Level, nil
+}
+
+// Object returns a version of an object.
+func (c *Caller) Object(ctx context.Context, wanted frame.WantedObject) (protocol.Object, error) {
+	return ask(ctx, c, c.objects, wanted, func() leader.Call {
+		query := url.Values{protocol.QueryPath: {wanted.Path}, protocol.QueryKey: {wanted.Key}, protocol.QueryContent: {strconv.FormatBool(wanted.Content)}}
+		return leader.Call{Query: withQuery(query, protocol.QueryVersion, wanted.VersionID.String())}
+	})
+}
+
+// Objects returns a page of a bucket.
+func (c *Caller) Objects(ctx context.Context, q frame.ObjectQuery) (protocol.ObjectPage, error) {
+	return ask(ctx, c, c.objectPages, q, func() leader.Call {
+		query := url.Values{protocol.QueryPath: {q.Path}, protocol.QueryLimit: {strconv.Itoa(q.Limit)}, protocol.QueryVersions: {strconv.FormatBool(q.Versions)}}
+		withQuery(query, protocol.QueryPrefix, q.Prefix)
+		withQuery(query, protocol.QueryDelimiter, q.Delimiter)
+		withQuery(query, protocol.QueryKey, q.AfterKey)
+		return leader.Call{Query: withQuery(query, protocol.QueryVersion, q.AfterVersion.String())}
+	})
+}

@@ -1,0 +1,370 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"iter"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+// The modes of a retention.
+const (
+	Governance = dfs.Governance // whoever has the right own can bypass it
+	Compliance = dfs.Compliance // nobody can
+)
+
+// Retention keeps a version from being deleted until a time. The zero value is none.
+type Retention struct {
+	Mode  string
+	Until time.Time
+}
+
+func (r Retention) inside() dfs.Retention {
+	if r.Until.IsZero() {
+		return dfs.Retention{Mode: r.Mode}
+	}
+	return dfs.Retention{Mode: r.Mode, Until: r.Until.UnixMilli()}
+}
+
+// ObjectLock is the retention and the legal hold of a version.
+type ObjectLock struct {
+	Mode  string    `json:"mode,omitempty"`
+	Until time.Time `json:"until,omitzero"`
+	Hold  bool      `json:"hold,omitempty"`
+}
+
+// Object is a version of an object, a delete marker or, in a listing, a common prefix.
+type Object struct {
+	Entry                   // a directory for an empty object whose key ends in a slash; without a Path in a listing
+	Key          string     `json:"key"`
+	VersionID    string     `json:"version_id,omitempty"` // "" in a bucket that was never versioned
+	Latest       bool       `json:"latest"`
+	DeleteMarker bool       `json:"delete_marker,omitempty"`
+	Prefix       bool       `json:"prefix,omitempty"` // it has only a Key
+	Lock         ObjectLock `json:"lock,omitzero"`
+}
+
+func objectOf(o *protocol.Object) Object {
+	object := Object{
+		Entry: entryOf(o.Entry), Key: o.Name, VersionID: o.VersionID.String(), Latest: o.Latest, DeleteMarker: o.DeleteMarker, Prefix: o.Prefix,
+		Lock: ObjectLock{Mode: o.Lock.Mode, Hold: o.Lock.Hold},
+	}
+	if o.Lock.Mode != "" {
+		object.Lock.Until = time.UnixMilli(o.Lock.Until).UTC()
+	}
+	return object
+}
+
+// ObjectMatch is what a version must be like for a change; else the error is ErrConflict. The zero
+// value always holds.
+type ObjectMatch struct {
+	ETag    string // without quotes; "*" for any
+	Size    *int64
+	MTime   time.Time // to the second
+	Version uint64    // of its Entry
+}
+
+func (m ObjectMatch) inside() dfs.ObjectMatch {
+	match := dfs.ObjectMatch{ETag: m.ETag, Size: m.Size, Version: m.Version}
+	if len(m.ETag) > dfs.MaxETagLength || !utf8.ValidString(m.ETag) {
+		match.ETag = `"` // like that one, the ETag of nothing
+	}
+	if !m.MTime.IsZero() {
+		match.MTime = new(m.MTime.Unix())
+	}
+	return match
+}
+
+// ref checks a key and a version ID, and tells whether the cluster takes requests by key.
+func (b Bucket) ref(ctx context.Context, key, version string) (ref protocol.ObjectRef, byKey bool, err error) {
+	id, err := dfs.ParseVersionID(version)
+	if err = cmp.Or(dfs.CheckKey(key), err); err != nil {
+		return ref, false, outcome(err)
+	}
+	byKey, err = b.byKey(ctx)
+	return protocol.ObjectRef{Key: key, VersionID: id}, byKey, err
+}
+
+// inSnapshot tells whether a key that no object has may still lead into a snapshot.
+func inSnapshot(key string) bool { return strings.Contains("/"+key, "/"+dfs.SnapshotDir+"/") }
+
+// Stat returns a version of an object: the current one for "". Errors: ErrNoSuchBucket, ErrNoSuchKey,
+// ErrNoSuchVersion; ErrNotFound for what the caller may not see. A delete marker is returned along
+// with ErrNoSuchKey.
+func (b Bucket) Stat(ctx context.Context, key, version string) (Object, error) {
+	_, object, err := b.find(ctx, key, version, false)
+	return object, err
+}
+
+// Open is Stat that also opens the content, as Client.Open does. The File is nil for a directory.
+func (b Bucket) Open(ctx context.Context, key, version string) (file *File, object Object, err error) {
+	for range maxReopens {
+		if file, object, err = b.find(ctx, key, version, true); CodeOf(err) != ErrConflict {
+			break
+		}
+	}
+	return file, object, err
+}
+
+// maxReopens is how often Open begins again because a large object was replaced between its requests.
+const maxReopens = 8
+
+func (b Bucket) find(ctx context.Context, key, version string, open bool) (*File, Object, error) {
+	ref, byKey, err := b.ref(ctx, key, version)
+	if err != nil {
+		return nil, Object{}, err
+	}
+	if !byKey {
+		return b.findPath(ctx, ref, open)
+	}
+	var found protocol.Object
+	err = b.c.names.At(ctx, b.dir, namenodes.FollowLast, func(dir dfs.Path) (err error) {
+		ref.Path = dir.String()
+		found, err = b.c.names.Object(ctx, frame.WantedObject{ObjectRef: ref, Content: open})
+		return err
+	})
+	switch code := dfs.CodeOf(err); {
+	case (code == dfs.NoSuchKey || code == dfs.NotFound) && inSnapshot(key):
+		return b.findPath(ctx, ref, open)
+	case err != nil:
+		return nil, Object{}, outcome(err)
+	case found.DeleteMarker:
+		return nil, objectOf(&found), outcome(dfs.Errorf(dfs.NoSuchKey, "version %s of %.200q is a delete marker", found.VersionID, key))
+	case !open || found.Type == TypeDirectory:
+		return nil, objectOf(&found), nil
+	}
+	file, err := b.openContent(ctx, &found)
+	return file, objectOf(&found), outcome(err)
+}
+
+func (b Bucket) openContent(ctx context.Context, o *protocol.Object) (*File, error) {
+	path, err := dfs.ParsePath(o.Path)
+	if err != nil {
+		return nil, err
+	}
+	if o.Content != nil {
+		o.Content.Attributes = o.Attributes
+	} else {
+		content, err := b.c.names.File(ctx, path, o.Inode)
+		if err != nil {
+			return nil, err
+		}
+		if layoutOf(content).Version != entryOf(o.Entry).Version {
+			return nil, dfs.Errorf(dfs.Conflict, "%s was changed while it was opened; try again", path)
+		}
+		o.Content = &content
+	}
+	v, err := b.c.downloads.NewVersion(ctx, path, *o.Content)
+	if err != nil {
+		return nil, err
+	}
+	v.Pin(o.Inode) // no path leads to a noncurrent version
+	return newFile(ctx, v), nil
+}
+
+// PutObjectOptions say how an object is stored. Without Overwrite, one that exists is ErrExists.
+// Of the UploadOptions, If, Inode, Anchor and Journal are not used.
+type PutObjectOptions struct {
+	UploadOptions
+	Match ObjectMatch // of the current version; without one it is ErrNoSuchKey
+	Lock  ObjectLock  // without a Mode, the bucket's default retention applies
+}
+
+// Put is Client.Upload for an object. Its ETag and its metadata are attributes.
+func (b Bucket) Put(ctx context.Context, key string, r io.Reader, options PutObjectOptions) (UploadResult, error) {
+	return b.store(ctx, key, options, r, func(name string, options UploadOptions) (UploadResult, error) {
+		return b.c.Upload(ctx, name, r, options)
+	})
+}
+
+// Compose is Client.Compose for an object. The parts may be noncurrent versions.
+func (b Bucket) Compose(ctx context.Context, key string, parts []Part, options PutObjectOptions) (UploadResult, error) {
+	var content []io.Reader
+	for _, p := range parts {
+		if p.File != nil {
+			content = append(content, io.NewSectionReader(p.File, p.Offset, p.Length))
+		} else if p.Data != nil {
+			content = append(content, p.Data)
+		}
+	}
+	return b.store(ctx, key, options, io.MultiReader(content...), func(name string, options UploadOptions) (UploadResult, error) {
+		return b.c.Compose(ctx, name, parts, options)
+	})
+}
+
+// store has write make an object. Content is what that would store.
+func (b Bucket) store(ctx context.Context, key string, options PutObjectOptions, content io.Reader, write writer) (UploadResult, error) {
+	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
+	terms := &dfs.ObjectTerms{Key: key, Match: options.Match.inside(), Lock: lock}
+	if err := terms.Check(); err != nil { // it would spoil a batch that others share
+		return UploadResult{}, outcome(err)
+	}
+	upload := options.UploadOptions
+	upload.If, upload.Inode, upload.Anchor, upload.Journal = Condition{}, 0, 0, ""
+	switch byKey, err := b.byKey(ctx); {
+	case err != nil:
+		return UploadResult{}, err
+	case !byKey:
+		return b.storePath(ctx, terms, upload, content, write)
+	}
+	upload.object = terms
+	return write(b.dir, upload)
+}
+
+// writer stores content that it knows.
+type writer func(name string, options UploadOptions) (UploadResult, error)
+
+// Restore makes a copy of a version the current one. No byte moves.
+func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult, error) {
+	file, o, err := b.Open(ctx, key, version)
+	if err != nil {
+		return UploadResult{}, err
+	}
+	options := PutObjectOptions{UploadOptions: UploadOptions{Overwrite: true, Attributes: o.Attributes}}
+	var parts []Part
+	if file != nil {
+		defer file.Close() // only read from
+		options.editing(o.Entry)
+		parts = append(parts, Part{File: file, Length: file.Size()})
+	}
+	return b.Compose(ctx, key, parts, options)
+}
+
+// DeleteObjectOptions are for Bucket.Delete.
+type DeleteObjectOptions struct {
+	VersionID        string // that is destroyed
+	Match            ObjectMatch
+	BypassGovernance bool
+	Trash            bool // what would be destroyed goes into the trash
+}
+
+// DeletedObject names the version that was destroyed, or the delete marker that was made.
+type DeletedObject struct {
+	VersionID    string `json:"version_id,omitempty"`
+	DeleteMarker bool   `json:"delete_marker,omitempty"`
+}
+
+// Delete deletes an object for good or, in a versioned bucket, adds a delete marker. With a VersionID
+// it destroys that version or marker, and the one before it takes its place. What is not there is no
+// error, though ErrNotFound below feature level 6. Errors: ErrRetained.
+func (b Bucket) Delete(ctx context.Context, key string, options DeleteObjectOptions) (DeletedObject, error) {
+	ref, byKey, err := b.ref(ctx, key, options.VersionID)
+	if err != nil {
+		return DeletedObject{}, err
+	}
+	if !byKey {
+		return DeletedObject{VersionID: options.VersionID}, b.deletePath(ctx, ref, options)
+	}
+	var reply protocol.ObjectReply
+	err = b.c.post(ctx, protocol.DeleteObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
+		ref.Path = dir
+		return protocol.DeleteObjectRequest{ObjectRef: ref, Match: options.Match.inside(), Bypass: options.BypassGovernance, Trash: options.Trash}
+	})
+	return DeletedObject{reply.VersionID.String(), reply.DeleteMarker}, err
+}
+
+// ObjectChange removes some attributes of a version and then sets others, or changes its lock.
+type ObjectChange struct {
+	VersionID        string // "" for the current one
+	Set              Attributes
+	Remove           []string
+	Retention        *Retention // nil leaves it; the zero value removes it
+	Hold             *bool      // to lift it needs the right own
+	BypassGovernance bool
+}
+
+// Update changes a version without making a new one, and returns its ID. Errors: those of Stat, and
+// ErrRetained for what would weaken a lock.
+func (b Bucket) Update(ctx context.Context, key string, change ObjectChange) (versionID string, err error) {
+	ref, byKey, err := b.ref(ctx, key, change.VersionID)
+	if err != nil {
+		return "", err
+	}
+	if !byKey {
+		return "", b.updatePath(ctx, ref, change)
+	}
+	request := protocol.UpdateObjectRequest{ObjectRef: ref, Set: change.Set.packed, Remove: change.Remove, Hold: change.Hold, Bypass: change.BypassGovernance}
+	if change.Retention != nil {
+		request.Retention = new(change.Retention.inside())
+	}
+	var reply protocol.ObjectReply
+	err = b.c.post(ctx, protocol.UpdateObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
+		request.Path = dir
+		return request
+	})
+	return reply.VersionID.String(), err
+}
+
+// ListObjectsOptions choose a part of a bucket. The zero value is all current objects.
+type ListObjectsOptions struct {
+	Prefix       string
+	Delimiter    string // keys that have it behind the Prefix are listed once, as a common prefix
+	After        string // a key, or a common prefix
+	AfterVersion string // with Versions: go on behind this version of After, and not behind all
+	Versions     bool   // also noncurrent versions and delete markers
+	Page         int    // objects of one request at most, for a caller who stops early; 0 for 1,000
+}
+
+// List goes through a bucket in the byte order of keys, and the versions of a key from the newest. It
+// needs the right to read the directory of the Prefix. An error is the last thing it yields.
+func (b Bucket) List(ctx context.Context, options ListObjectsOptions) iter.Seq2[Object, error] {
+	return func(yield func(Object, error) bool) {
+		empty := true
+		byKey, err := b.byKey(ctx)
+		if byKey {
+			err = b.list(ctx, options, func(o Object) bool {
+				empty = false
+				return yield(o, nil)
+			})
+		}
+		if err == nil && empty && (!byKey || inSnapshot(options.Prefix)) {
+			err = b.listPaths(ctx, options, func(o Object) bool { return yield(o, nil) })
+		}
+		if err != nil {
+			yield(Object{}, outcome(err))
+		}
+	}
+}
+
+func (b Bucket) list(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
+	after, err := dfs.ParseVersionID(options.AfterVersion)
+	for _, text := range []string{options.Prefix, options.Delimiter, options.After} {
+		if text != "" {
+			err = cmp.Or(err, dfs.CheckKey(text))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	q := frame.ObjectQuery{
+		Prefix: options.Prefix, Delimiter: options.Delimiter, Versions: options.Versions, AfterKey: options.After, AfterVersion: after,
+		Limit: min(cmp.Or(max(options.Page, 0), protocol.DefaultListLimit), protocol.MaxListLimit),
+	}
+	return b.c.names.At(ctx, b.dir, namenodes.FollowLast, func(dir dfs.Path) error {
+		for q.Path = dir.String(); ; {
+			page, err := b.c.names.Objects(ctx, q)
+			if err != nil {
+				return err
+			}
+			if page.NextKey != "" && (page.NextKey < q.AfterKey || page.NextKey == q.AfterKey && page.NextVersion == q.AfterVersion) {
+				return dfs.Errorf(dfs.Internal, "the listing of %s does not advance past %.80q", dir, q.AfterKey)
+			}
+			for i := range page.Objects {
+				if !yield(objectOf(&page.Objects[i])) {
+					return nil
+				}
+			}
+			if q.AfterKey, q.AfterVersion = page.NextKey, page.NextVersion; q.AfterKey == "" {
+				return nil
+			}
+		}
+	})
+}

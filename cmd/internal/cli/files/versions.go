@@ -1,0 +1,269 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func versionsCommand(r *verb.Run) *cobra.Command {
+	return verb.Family("versions", "List, restore and delete the versions of files in a versioned bucket",
+		versioningCommand(r, true), versioningCommand(r, false), versionsLsCommand(r), versionsRestoreCommand(r), versionsRmCommand(r))
+}
+
+func versioningCommand(r *verb.Run, enable bool) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "enable DIR",
+		Short: "Keep every version of the files in a directory",
+		Long: `Keep every version of the files in DIR, as S3's PutBucketVersioning does. From then on a
+write adds a version, and rm adds a delete marker. Versions count toward quotas.`,
+		Example: `  dfs versions enable /s3/photos`,
+		Args:    cobra.ExactArgs(1),
+	}
+	if !enable {
+		command.Use, command.Short, command.Example = "suspend DIR", "Stop making versions, and keep those that exist", `  dfs versions suspend /s3/photos`
+		command.Long = "Stop making versions in DIR. Those that exist stay, and each write replaces the version null."
+	}
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachChange(ctx, r, c, args, func(dir string) error { return c.Bucket(dir).SetVersioning(ctx, enable) })
+	})
+	return command
+}
+
+// versioned is a path in a versioned bucket.
+type versioned struct {
+	client.Bucket
+	dir, key string
+}
+
+// findVersioned does not clean the path: what follows the bucket is a key.
+func findVersioned(ctx context.Context, c *client.Client, arg string) (versioned, error) {
+	text := strings.TrimPrefix(arg, "/")
+	if err := dfs.CheckKey(text); err != nil {
+		return versioned{}, arguments.Errorf("%q is no path in a bucket", arg)
+	}
+	config, err := c.Bucket(dfs.KeyPath(dfs.Root, text).String()).Config(ctx)
+	if err != nil {
+		return versioned{}, err
+	}
+	if config.Path == "" {
+		return versioned{}, dfs.Errorf(dfs.Invalid, "%s is not in a versioned bucket; see 'dfs versions enable --help'", display.Quoted(arg))
+	}
+	dir := strings.TrimSuffix(config.Path, "/")
+	return versioned{c.Bucket(config.Path), dir, strings.TrimPrefix(strings.TrimPrefix("/"+text, dir), "/")}, nil
+}
+
+// own yields the versions of the key itself.
+func (v versioned) own(ctx context.Context) iter.Seq2[client.Object, error] {
+	return func(yield func(client.Object, error) bool) {
+		for o, err := range v.List(ctx, client.ListObjectsOptions{Prefix: v.key, Versions: true}) {
+			if err == nil && o.Key != v.key || !yield(o, err) {
+				return
+			}
+		}
+	}
+}
+
+// all yields the versions of the key, and of all that is below it.
+func (v versioned) all(ctx context.Context) iter.Seq2[client.Object, error] {
+	return func(yield func(client.Object, error) bool) {
+		below := v.key
+		if below != "" && !strings.HasSuffix(below, "/") {
+			below += "/"
+			for o, err := range v.own(ctx) {
+				if !dfs.Hidden(err) && (!yield(o, err) || err != nil) { // a grant may begin at this directory
+					return
+				}
+			}
+		}
+		v.List(ctx, client.ListObjectsOptions{Prefix: below, Versions: true})(yield)
+	}
+}
+
+func versionsLsCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:     "ls PATH",
+		Short:   "List the versions of a file, or of all files below a directory, newest first",
+		Example: `  dfs versions ls /s3/photos/2026`,
+		Args:    cobra.ExactArgs(1),
+	}
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		v, err := findVersioned(ctx, c, args[0])
+		if err != nil {
+			return err
+		}
+		for o, err := range v.all(ctx) {
+			if err != nil {
+				return err
+			}
+			o.Path = v.dir + "/" + o.Key
+			if err := r.Show(o, "%-16s  %-10s  %12d  %s  %s%s", o.VersionID, versionState(o), o.Size, display.Time(o.MTime), display.Quoted(o.Path), lockNote(o.Lock)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return command
+}
+
+func versionState(o client.Object) string {
+	switch {
+	case o.DeleteMarker:
+		return "deleted"
+	case o.Latest:
+		return "current"
+	}
+	return "noncurrent"
+}
+
+func lockNote(lock client.ObjectLock) (note string) {
+	if lock.Mode != "" {
+		note = "  (" + lock.Mode + " until " + display.Time(lock.Until) + ")"
+	}
+	if lock.Hold {
+		note += "  (legal hold)"
+	}
+	return note
+}
+
+func versionsRestoreCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "restore PATH [VERSION]",
+		Short: "Make a copy of an earlier version the current one",
+		Long: `Make a copy of a version the current one. Without VERSION it is the newest noncurrent
+version, which undoes the last write or rm. No version is lost, and no byte moves.`,
+		Example: `  dfs versions restore /s3/photos/cat.jpg
+  dfs versions restore /s3/photos/cat.jpg 00000000000004d2`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		v, err := findVersioned(ctx, c, args[0])
+		if err != nil {
+			return err
+		}
+		version := args[len(args)-1]
+		if len(args) == 1 {
+			version, err = v.previous(ctx)
+		}
+		if err = cmp.Or(err, checkVersionIDs(version)); err != nil {
+			return err
+		}
+		made, err := v.Restore(ctx, v.key, version)
+		if err != nil {
+			return err
+		}
+		return r.Show(made, "restored version %s of %s as %s", version, display.Quoted(v.dir+"/"+v.key), made.VersionID)
+	})
+	return command
+}
+
+// previous returns the ID of the newest noncurrent version.
+func (v versioned) previous(ctx context.Context) (string, error) {
+	for o, err := range v.own(ctx) {
+		if err != nil || !o.Latest && !o.DeleteMarker {
+			return o.VersionID, err
+		}
+	}
+	return "", dfs.Errorf(dfs.NotFound, "%s has no noncurrent version", display.Quoted(v.dir+"/"+v.key))
+}
+
+func checkVersionIDs(ids ...string) error {
+	for _, id := range ids {
+		if _, err := dfs.ParseVersionID(id); err != nil || id == "" {
+			return arguments.Errorf("%q is not a version ID; 'dfs versions ls' shows them", id)
+		}
+	}
+	return nil
+}
+
+func versionsRmCommand(r *verb.Run) *cobra.Command {
+	var noncurrent, all, permanent bool
+	var options client.DeleteObjectOptions
+	command := &cobra.Command{
+		Use:   "rm PATH {VERSION... | --noncurrent | --all}",
+		Short: "Delete versions and delete markers",
+		Long: `Move versions to the trash, and remove delete markers. When the newest goes, the one before
+it becomes current. A version with a retention or a legal hold is refused.`,
+		Example: `  dfs versions rm /s3/photos/cat.jpg 00000000000004d2
+  dfs versions rm --noncurrent --permanent /s3/photos/2025`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	command.Flags().BoolVar(&noncurrent, "noncurrent", false, "delete all but the newest version of every file at or below PATH")
+	command.Flags().BoolVar(&all, "all", false, "delete every version of every file at or below PATH")
+	command.Flags().BoolVar(&permanent, "permanent", false, "do not use the trash")
+	command.Flags().BoolVar(&options.BypassGovernance, "bypass-governance", false, "also versions that are retained in governance mode; needs the grant own")
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		if (noncurrent || all) == (len(args) > 1) || noncurrent && all {
+			return arguments.Errorf("name versions, or give one of --noncurrent and --all")
+		}
+		if err := checkVersionIDs(args[1:]...); err != nil {
+			return err
+		}
+		v, err := findVersioned(ctx, c, args[0])
+		if err != nil {
+			return err
+		}
+		options.Trash = !permanent
+		if len(args) == 1 {
+			return v.removeAll(ctx, r, all, options)
+		}
+		return verb.Each(ctx, r, args[1:], func(id string) error {
+			o, err := v.Stat(ctx, v.key, id) // a deletion would succeed for a mistyped ID
+			if err != nil && !o.DeleteMarker {
+				return err
+			}
+			return v.remove(ctx, r, o, options)
+		})
+	})
+	return command
+}
+
+func (v versioned) remove(ctx context.Context, r *verb.Run, o client.Object, options client.DeleteObjectOptions) error {
+	options.VersionID, options.Match.Version = o.VersionID, o.Version
+	if _, err := v.Delete(ctx, o.Key, options); err != nil {
+		return err
+	}
+	o.Path = v.dir + "/" + o.Key
+	return r.Show(o, "deleted version %s of %s", o.VersionID, display.Quoted(o.Path))
+}
+
+// removeAll reports locked versions and goes on. The newest version of a key goes last, and stays if
+// an older one does: that one must not become current.
+func (v versioned) removeAll(ctx context.Context, r *verb.Run, newest bool, options client.DeleteObjectOptions) (failed error) {
+	var last *client.Object
+	try := func(o *client.Object) error {
+		if o == nil {
+			return nil
+		}
+		err := v.remove(ctx, r, *o, options)
+		if client.CodeOf(err) == client.ErrRetained {
+			r.Complain(err)
+			failed, last, err = verb.ErrReported, nil, nil
+		}
+		return err
+	}
+	for o, err := range v.all(ctx) {
+		if err == nil && !o.Latest {
+			err = try(&o)
+		} else if err == nil && newest {
+			err = try(last)
+			last = &o
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := try(last); err != nil {
+		return err
+	}
+	return failed
+}

@@ -1,0 +1,113 @@
+package fsm
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+type (
+	// ObjectQuery chooses a page of a bucket.
+	ObjectQuery = tree.ObjectQuery
+	// ObjectCursor is a position in a listing.
+	ObjectCursor = tree.ObjectCursor
+)
+
+// Object is a version of an object, a delete marker, or a common prefix in a listing. Its Name is
+// its key.
+type Object struct {
+	Entry
+	VersionID dfs.VersionID // 0 in a bucket that was never versioned
+	Latest    bool
+	Marker    bool
+	Prefix    bool
+	Lock      dfs.ObjectLock
+	Since     time.Time // in a listing, when it became noncurrent
+
+	record *tree.Inode
+}
+
+func objectOf(o tree.Object) Object {
+	if o.Record == nil {
+		return Object{Entry: Entry{Name: o.Key}, Prefix: true}
+	}
+	shown := Object{Entry: o.Record.Entry(""), VersionID: o.VersionID, Latest: o.Latest, Marker: o.Record.IsDeleteMarker(), Lock: o.Record.Lock(), record: o.Record}
+	if shown.Name = o.Key; o.Since != 0 {
+		shown.Since = time.UnixMilli(o.Since)
+	}
+	return shown
+}
+
+// Object returns a version, or a delete marker. Its Path and Inode make a Target for its content.
+// Errors: dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion, and those of Demand.
+func (v View) Object(ref ObjectRef) (Object, error) {
+	slot, err := v.state.tree.Locate(ref.Bucket, ref.Key)
+	n, latest := v.state.tree.Version(&slot, ref.Version), v.state.tree.Latest(&slot)
+	action := "s3:GetObject"
+	if ref.Version == 0 {
+		n = latest
+	} else if slot.Config().Versioning != "" {
+		action = "s3:GetObjectVersion"
+	}
+	if err := v.demandObject(action, dfs.RightRead, ref.Bucket, ref.Key, n); err != nil {
+		return Object{}, err
+	}
+	if err != nil {
+		return Object{}, err
+	}
+	if n == nil {
+		return Object{}, ref.missing()
+	}
+	o := objectOf(tree.Object{Key: ref.Key, Record: n, VersionID: versionOf(&slot, n), Latest: n == latest})
+	if o.Path = dfs.KeyPath(ref.Bucket, ref.Key).String(); n == slot.Current && !n.Directory {
+		if path, err := slot.Dir.Join(n.Name); err == nil {
+			o.Path = path.String()
+		}
+	}
+	return o, nil
+}
+
+// Content returns the chunks of a file that View.Object has found in this state.
+func (s *State) Content(o *Object) (File, error) {
+	path, err := dfs.ParsePath(o.Path)
+	if err != nil {
+		return File{}, err
+	}
+	return s.fileView(o.record, path)
+}
+
+// Objects is State.ListObjects.
+func (v View) Objects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*ObjectCursor, error) {
+	action := "s3:ListBucket"
+	if config, _ := v.state.tree.BucketAround(bucket); q.Versions && config.Versioning != "" {
+		action = "s3:ListBucketVersions"
+	}
+	if err := v.demandListing(action, bucket, q); err != nil {
+		return nil, err
+	}
+	return v.state.ListObjects(bucket, q, fn)
+}
+
+// demandListing needs the directory of the prefix, which also holds the names that begin alike.
+func (v View) demandListing(action string, bucket dfs.Path, q ObjectQuery) error {
+	_, rest := dfs.SplitKey(bucket, q.Prefix)
+	return v.demandObject(action, dfs.RightRead, bucket, q.Prefix[:len(q.Prefix)-len(rest)], nil)
+}
+
+// ListObjects lists a page of a bucket: see tree.Tree.ListObjects. The objects have no Path.
+func (s *State) ListObjects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*ObjectCursor, error) {
+	return s.tree.ListObjects(bucket, q, func(o tree.Object) bool { return fn(objectOf(o)) })
+}
+
+// Bucket returns the settings and the path of the versioned bucket that a path is or would lie in;
+// zero values if there is none. Whoever may see the path, or add there, may know them.
+func (v View) Bucket(path dfs.Path) (dfs.BucketConfig, dfs.Path, error) {
+	if _, onTheWay := v.Ways(path); !onTheWay && !v.May(dfs.RightAdd, path) {
+		if err := v.demandObject("s3:GetBucketVersioning", dfs.RightRead, path, "", nil); err != nil {
+			return dfs.BucketConfig{}, dfs.Path{}, err
+		}
+	}
+	config, bucket := v.state.tree.BucketAround(path)
+	return config, bucket, nil
+}

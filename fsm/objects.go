@@ -1,0 +1,349 @@
+package fsm
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// ObjectsLevel is the level from which commands name files by bucket and key, and buckets can have
+// versions and object lock.
+const ObjectsLevel uint64 = 6
+
+// ObjectRef names a version of an object. Any directory can be the Bucket.
+type ObjectRef struct {
+	Bucket  dfs.Path
+	Key     string
+	Version dfs.VersionID // 0 for the current one
+}
+
+func (r *ObjectRef) code(x *codec.Coder) {
+	x.Path(&r.Bucket)
+	x.Key(&r.Key)
+	x.VersionID(&r.Version)
+}
+
+// missing is the refusal for a version that is not there.
+func (r *ObjectRef) missing() error {
+	if r.Version != 0 {
+		return dfs.Errorf(dfs.NoSuchVersion, "%.200q in %s has no version %s", r.Key, r.Bucket, r.Version)
+	}
+	return dfs.Errorf(dfs.NoSuchKey, "there is no object %.200q in %s", r.Key, r.Bucket)
+}
+
+// check judges a condition on n, which may be nil.
+func (r *ObjectRef) check(match dfs.ObjectMatch, n *tree.Inode) error {
+	switch {
+	case match == dfs.ObjectMatch{}:
+	case n == nil:
+		return r.missing()
+	case !match.Holds(n.Attributes(), n.Version(), n.Size, time.UnixMilli(n.MTime)):
+		return dfs.Errorf(dfs.Conflict, "%.200q in %s does not match the condition; look at it, then try again", r.Key, r.Bucket)
+	}
+	return nil
+}
+
+// versionOf returns the ID that a response has for a record in a slot.
+func versionOf(slot *tree.Slot, n *tree.Inode) dfs.VersionID {
+	if slot.Config().Versioning == "" {
+		return 0
+	}
+	return n.VersionID()
+}
+
+// SetBucket enables or suspends versioning, unless Versioning is "". With ObjectLock it also enables
+// that, for ever, and replaces the default retention.
+type SetBucket struct {
+	Path dfs.Path
+	dfs.BucketConfig
+}
+
+func (c *SetBucket) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.BucketConfig(&c.BucketConfig)
+}
+
+func (c *SetBucket) apply(tx *transaction) (Result, error) {
+	dir, err := tx.tree.Bucket(c.Path)
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{}, tx.tree.SetBucket(dir, c.Path, c.BucketConfig)
+}
+
+// objectDestination is destination for a write by key.
+func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, terms *dfs.Terms) (d destination, err error) {
+	if terms.Inode != 0 || terms.Append || terms.Anchor != 0 || !terms.If.IsZero() {
+		return d, dfs.Errorf(dfs.Invalid, "a write by key takes no inode, append, anchor or if; its conditions are in match")
+	}
+	d.Terms = *terms
+	d.Implicit = true
+	ref := ObjectRef{Bucket: bucket, Key: d.Object.Key}
+	if d.slot, err = tx.tree.Locate(bucket, ref.Key); err != nil {
+		return d, err
+	}
+	if err := cmp.Or(ref.check(d.Object.Match, d.slot.Current), tx.checkNewLock(&d.slot, bucket, d.Object.Lock)); err != nil {
+		return d, err
+	}
+	if d.slot.Current != nil && !overwrite {
+		return d, dfs.Errorf(dfs.Exists, "%.200q exists in %s; ask for overwrite to replace it", ref.Key, bucket)
+	}
+	var path dfs.Path
+	if d.Place, path, err = tx.tree.Claim(&d.slot); err != nil {
+		return d, err
+	}
+	d.path = path.String()
+	err = tx.findConsumed(&d, path)
+	return d, err
+}
+
+// clearSlot prepares a slot for a file: it moves aside the file that has the name of a directory,
+// and takes the key from a directory that stands for it.
+func (tx *transaction) clearSlot(slot *tree.Slot) {
+	if slot.Blocker != nil {
+		from := slot.BlockerPath()
+		to, _ := from.Parent().Join(tx.tree.Clear(slot)) // Claim has seen to the length
+		tx.emit(event.Event{Type: event.Rename, Path: from, To: to})
+	}
+	if slot.Current != nil && slot.Current.Directory {
+		if _, put := slot.Current.Attributes().Get(dfs.AttrETag); put {
+			tx.releaseKey(slot, true)
+		}
+	}
+}
+
+func (tx *transaction) releaseKey(slot *tree.Slot, keepVersion bool) {
+	tx.tree.ReleaseKey(slot, keepVersion, tx.clock)
+	tx.emit(event.Event{Type: event.Attributes, Path: slot.Dir})
+}
+
+// makesDirectory tells whether a drafted write by key is what S3 clients call a folder: an empty
+// object whose key ends in a slash. A directory can have no versions.
+func (d *destination) makesDirectory() bool {
+	return d.Object != nil && d.slot.Rest == "" && d.file.Size == 0 && d.slot.Config().Versioning == ""
+}
+
+// publishDirectory is publish for such a write.
+func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
+	if d.Old != nil {
+		tx.remove(d.Old, path, false)
+	}
+	if d.slot.Blocker != nil {
+		tx.clearSlot(&d.slot)
+	}
+	dir, _ := tx.tree.DirectoryByID(tx.makeParents(d.Place, d.slot.Dir, true))
+	attributes, err := dir.Attributes().Change(d.file.Attributes(), dir.Attributes().OfObject())
+	if err != nil { // together they are too many
+		attributes = d.file.Attributes()
+	}
+	tx.setAttributes(dir, attributes)
+	tx.emit(event.Event{Type: event.Attributes, Path: d.slot.Dir})
+	if d.consumed != nil {
+		tx.remove(d.consumed, d.Consume, false)
+	}
+	return Result{Path: d.slot.Dir.String(), Parent: dir.Parent, ID: dir.Version()}
+}
+
+// DeleteObject without a Version deletes an object for good or, in a versioned bucket, adds a
+// delete marker. With one it destroys that version or marker; no other command does. What is not
+// there is no error.
+type DeleteObject struct {
+	ObjectRef
+	Match dfs.ObjectMatch
+	Release
+	Trash   bool // what would be destroyed goes into the trash
+	Expired bool // only if the version is noncurrent, or a delete marker that has no other version
+}
+
+func (c *DeleteObject) code(x *codec.Coder) {
+	c.ObjectRef.code(x)
+	x.ObjectMatch(&c.Match)
+	c.Release.code(x)
+	x.Bool(&c.Trash)
+	x.Bool(&c.Expired)
+}
+
+func (c *DeleteObject) apply(tx *transaction) (Result, error) {
+	slot, err := tx.tree.Locate(c.Bucket, c.Key)
+	if err != nil {
+		return Result{}, err
+	}
+	n, marks := tx.tree.Version(&slot, c.Version), c.Version == 0 && slot.Config().Versioning != ""
+	if n == nil && (!marks || c.Match != dfs.ObjectMatch{} || c.Expired) {
+		return Result{Version: c.Version}, nil
+	}
+	if err := c.check(c.Match, n); err != nil {
+		return Result{}, err
+	}
+	if c.Expired && n == tx.tree.Latest(&slot) && (!n.IsDeleteMarker() || tx.tree.Predecessor(&slot, n) != nil) {
+		return Result{}, dfs.Errorf(dfs.Conflict, "version %s of %.200q has become the current one", c.Version, c.Key)
+	}
+	result, how := Result{Version: c.Version}, tx.supersession(c.Bucket, false)
+	if c.Trash && n != nil && !n.Directory && !n.IsDeleteMarker() {
+		how = tx.supersession(slot.TrashPath(n), true)
+	}
+	switch {
+	case marks:
+		result.Version, result.Marker = tx.markDeleted(&slot, how), true
+	case n.Directory:
+		err = tx.deleteDirectory(&slot)
+	default:
+		result.Marker = n.IsDeleteMarker()
+		err = tx.destroyVersion(c, &slot, n, how)
+	}
+	if err == nil {
+		tx.objectRemoved(c, &slot, result)
+	}
+	return result, err
+}
+
+// objectRemoved ends a deletion by key. It deletes the implicit directories that are empty now, and
+// gives their names back to the files that had to leave them.
+func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, _ Result) {
+	if slot.Missing() > 0 {
+		return
+	}
+	dir, _ := tx.tree.Directory(slot.Dir) // nil if deleteDirectory has removed it
+	for path := slot.Dir; dir != nil && path != c.Bucket && tx.tree.Prunable(dir); path = path.Parent() {
+		tx.removeDirectory(dir, path)
+		dir, _ = tx.tree.DirectoryByID(dir.Parent)
+	}
+}
+
+func (tx *transaction) removeDirectory(dir *tree.Inode, path dfs.Path) {
+	tx.remove(dir, path, false)
+	if from, err := path.Parent().Join(tx.tree.Unalias(dir.Parent, dir.Name)); err == nil {
+		tx.emit(event.Event{Type: event.Rename, Path: from, To: path})
+	}
+}
+
+func (tx *transaction) markDeleted(slot *tree.Slot, how tree.Supersession) dfs.VersionID {
+	if slot.Current != nil && slot.Current.Directory {
+		tx.releaseKey(slot, true)
+	}
+	tx.emitRemoval(slot, slot.Current)
+	return tx.tree.MarkDeleted(slot, how).VersionID()
+}
+
+// emitRemoval tells of a file, which may be nil, that leaves a slot.
+func (tx *transaction) emitRemoval(slot *tree.Slot, n *tree.Inode) {
+	if n == nil {
+		return
+	}
+	if path, err := slot.Dir.Join(n.Name); err == nil {
+		tx.emit(event.Event{Type: event.Delete, Path: path})
+	}
+}
+
+// deleteDirectory deletes a key that a directory stands for. One that did not come through S3 goes
+// only when it is empty, and then alone.
+func (tx *transaction) deleteDirectory(slot *tree.Slot) error {
+	dir := slot.Current
+	if _, put := dir.Attributes().Get(dfs.AttrETag); put {
+		tx.releaseKey(slot, false)
+		return nil
+	}
+	if _, err := tx.tree.Deletable(slot.Dir, false); dfs.CodeOf(err) == dfs.NotEmpty {
+		return nil
+	}
+	if tx.tree.QuotaOf(dir) != (dfs.Quota{}) {
+		return dfs.Errorf(dfs.Forbidden, "%s has a quota; remove that first", slot.Dir)
+	}
+	if err := tx.tree.CheckDiscard(dir, slot.Dir); err != nil {
+		return err
+	}
+	tx.removeDirectory(dir, slot.Dir)
+	return nil
+}
+
+// destroyVersion also promotes the predecessor of the newest version, unless that is a delete marker.
+func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.Inode, how tree.Supersession) error {
+	if err := tx.checkDestruction(&c.ObjectRef, n.Lock(), c.Release); err != nil {
+		return err
+	}
+	heir := tx.tree.Predecessor(slot, n)
+	if n != tx.tree.Latest(slot) || heir == nil || heir.IsDeleteMarker() {
+		if tx.tree.DestroyVersion(n, how); n == slot.Current {
+			tx.emitRemoval(slot, n)
+		}
+		return nil
+	}
+	at, path, err := tx.tree.Claim(slot)
+	room := at
+	if !how.TrashAs.IsZero() {
+		room.Old = nil
+	}
+	if err := cmp.Or(err, tx.tree.CheckPromotion(room, heir)); err != nil {
+		return err
+	}
+	tx.tree.DestroyVersion(n, how)
+	tx.clearSlot(slot)
+	tx.emitParents(slot.Dir, slot.Missing())
+	tx.tree.Promote(heir, at, tx.clock)
+	tx.emitFile(path, at.Old)
+	return nil
+}
+
+// UpdateObject changes attributes, the retention or the legal hold of a version, and makes no new one.
+type UpdateObject struct {
+	ObjectRef
+	Set       dfs.Attributes
+	Remove    []string
+	Retention *dfs.Retention
+	Hold      *bool
+	Release
+}
+
+func (c *UpdateObject) code(x *codec.Coder) {
+	c.ObjectRef.code(x)
+	x.Attributes(&c.Set)
+	x.Names(&c.Remove, dfs.MaxAttributes)
+	codec.Optional(x, &c.Retention, (*codec.Coder).Retention)
+	codec.Optional(x, &c.Hold, (*codec.Coder).Bool)
+	c.Release.code(x)
+}
+
+func (c *UpdateObject) apply(tx *transaction) (Result, error) {
+	slot, err := tx.tree.Locate(c.Bucket, c.Key)
+	if err != nil {
+		return Result{}, err
+	}
+	if c.Retention != nil || c.Hold != nil {
+		if err := tx.checkNewLock(&slot, c.Bucket, dfs.ObjectLock{Retention: orZero(c.Retention), Hold: true}); err != nil {
+			return Result{}, err
+		}
+	}
+	n := tx.tree.Version(&slot, c.Version)
+	if n == nil || n.IsDeleteMarker() {
+		return Result{}, c.missing()
+	}
+	lock := n.Lock()
+	attributes, err := n.Attributes().Change(c.Set, c.Remove)
+	if err = cmp.Or(err, checkAttributes(n, attributes, c.Key)); c.Retention != nil {
+		err, lock.Retention = cmp.Or(err, tx.checkRetention(&c.ObjectRef, lock.Retention, *c.Retention, c.Release)), *c.Retention
+	}
+	if c.Hold != nil {
+		lock.Hold = *c.Hold
+	}
+	if n.Directory && lock != (dfs.ObjectLock{}) {
+		err = dfs.Errorf(dfs.Invalid, "%.200q is a directory from before versioning, and cannot be locked; put it again", c.Key)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	changed := *n
+	changed.SetAttributes(attributes)
+	changed.SetLock(lock)
+	tx.tree.Modify(n, &changed)
+	if path, err := slot.Dir.Join(n.Name); n.Directory {
+		tx.emit(event.Event{Type: event.Attributes, Path: slot.Dir})
+	} else if err == nil && n == slot.Current {
+		tx.blindPins(n.ID, path)
+		tx.emit(event.Event{Type: event.Attributes, Path: path})
+	}
+	return Result{Version: versionOf(&slot, n)}, nil
+}

@@ -1,0 +1,260 @@
+package tree
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// dfs.SplitKey divides a key into a directory and a rest. When the rest is no name, or its name is
+// taken, the object is an ordinary file under an alias, and its record keeps the rest. That counts
+// only while the name is an alias of it, so a rename makes the file one like any other.
+
+const (
+	// aliasMark begins every alias. It is not reserved: a listing finds all names with it in the
+	// keyIndex, and so steps over any number of them at once.
+	aliasMark = "~s3~"
+	// maxEscaped is how many bytes of a rest an alias shows. A hash and a number may follow.
+	maxEscaped = 200
+)
+
+// aliasOf returns the first choice for the name of a rest. Others add a hyphen and a number.
+func aliasOf(rest string) string {
+	var name strings.Builder
+	name.WriteString(aliasMark)
+	for _, r := range rest {
+		switch {
+		case name.Len() >= maxEscaped:
+			fmt.Fprintf(&name, "%%%%%.8x", sha256.Sum256([]byte(rest)))
+			return name.String()
+		case r == '/' || r == '%' || unicode.IsControl(r):
+			for _, b := range []byte(string(r)) {
+				fmt.Fprintf(&name, "%%%02X", b)
+			}
+		default:
+			name.WriteRune(r)
+		}
+	}
+	return name.String()
+}
+
+// restUnder returns the object.rest of n if name is an alias of it, else "".
+func (n *Inode) restUnder(name string) string {
+	if !strings.HasPrefix(name, aliasMark) {
+		return ""
+	}
+	if rest := n.getObject().rest; rest != "" {
+		if number, ok := strings.CutPrefix(name, aliasOf(rest[1:])); ok && (number == "" || number[0] == '-') {
+			return rest
+		}
+	}
+	return ""
+}
+
+// rest returns the key of n as seen from its directory. That of a directory ends in a slash.
+func (n *Inode) rest() string {
+	if n.Directory {
+		return n.Name + "/"
+	}
+	if rest := n.restUnder(n.Name); rest != "" {
+		return rest[1:]
+	}
+	return n.Name
+}
+
+// fileOf returns the file that has a rest in a directory, or nil.
+func (t *Tree) fileOf(dir uint64, rest string) *Inode {
+	if n := t.Child(dir, rest); n.isObject() && n.restUnder(rest) == "" {
+		return n
+	}
+	if n := t.byKey.marked.first(dir, rest, math.MaxUint64); n.isObject() {
+		return n
+	}
+	return nil
+}
+
+// freeAlias returns an alias for a rest that nothing in a directory has, and that is not avoided.
+func (t *Tree) freeAlias(dir uint64, rest, avoided string) string {
+	first := aliasOf(rest)
+	name := first
+	for number := t.NextID; name == avoided || t.Child(dir, name) != nil; number++ {
+		name = first + "-" + strconv.FormatUint(number, 36)
+	}
+	return name
+}
+
+// KeyOf returns the key of a record that is in or below the directory bucket, or is a noncurrent
+// version.
+func (t *Tree) KeyOf(bucket uint64, n *Inode) string {
+	if v := n.asNoncurrent(); v != nil {
+		return v.key
+	}
+	return t.prefixOf(bucket, n.Parent) + n.rest()
+}
+
+// prefixOf returns what the keys in dir begin with, as seen from top.
+func (t *Tree) prefixOf(top, dir uint64) string {
+	names := []string{""}
+	for n, ok := t.dirs.Get(dir); ok && n.ID != top; n, ok = t.dirs.Get(n.Parent) {
+		names = append(names, n.Name)
+	}
+	slices.Reverse(names)
+	return strings.Join(names, "/")
+}
+
+// Slot is where the object with a key is, or would be. It is good until the tree changes.
+type Slot struct {
+	Top     uint64   // the directory that the key is relative to
+	Dir     dfs.Path // that holds the object; it may be missing
+	Rest    string
+	Current *Inode // a file; Dir itself when that stands for a key that ends in a slash; or nil
+	Blocker *Inode // a file or a link that has the name of the first missing directory
+
+	deepest uint64
+	missing []string
+	plain   bool    // Rest can be a name
+	bucket  *bucket // nil unless versioned
+	key     string  // in that bucket
+}
+
+// Bucket finds the directory at path. Errors: dfs.NoSuchBucket, dfs.IsSymlink.
+func (t *Tree) Bucket(path dfs.Path) (*Inode, error) {
+	dir, err := t.Directory(path)
+	if err != nil && dfs.CodeOf(err) != dfs.IsSymlink {
+		return nil, dfs.Errorf(dfs.NoSuchBucket, "there is no bucket %s", path)
+	}
+	return dir, err
+}
+
+// Locate finds the slot of a key below a directory. Errors: those of Bucket.
+func (t *Tree) Locate(top dfs.Path, key string) (s Slot, _ error) {
+	dir, err := t.Bucket(top)
+	if err != nil {
+		return s, err
+	}
+	s.Top = dir.ID
+	s.Dir, s.Rest = dfs.SplitKey(top, key)
+	s.plain = dfs.IsKeyName(s.Rest, s.Dir == top)
+	for way := key[:len(key)-len(s.Rest)]; way != ""; {
+		name, below, _ := strings.Cut(way, "/")
+		next := t.Child(dir.ID, name)
+		if next == nil || !next.Directory {
+			s.Blocker, s.missing = next, strings.Split(way[:len(way)-1], "/")
+			break
+		}
+		dir, way = next, below
+	}
+	s.deepest = dir.ID
+	if s.bucket = t.bucketAt(Place{deepest: dir.ID, Missing: s.missing}); s.bucket != nil {
+		s.key = t.keyAt(s.bucket, dir.ID, s.missing, s.Rest)
+	}
+	if s.missing == nil {
+		s.Current = t.fileOf(dir.ID, s.Rest)
+	}
+	if s.Current == nil && s.missing == nil && s.Rest == "" && !dir.Implicit && dir.ID != s.Top {
+		if s.bucket == nil || s.bucket.dir != dir.ID && t.standsForKey(dir, s.bucket, s.key) {
+			s.Current = dir
+		}
+	}
+	return s, nil
+}
+
+// keyAt returns the key in a bucket for a rest in a directory that may be missing.
+func (t *Tree) keyAt(b *bucket, deepest uint64, missing []string, rest string) string {
+	return t.prefixOf(b.dir, deepest) + strings.Join(append(slices.Clip(missing), rest), "/")
+}
+
+// standsForKey tells whether a directory is an object: it was put through S3, and no file or
+// version has taken over its key. The bucket may be nil.
+func (t *Tree) standsForKey(dir *Inode, b *bucket, key string) bool {
+	_, put := dir.Attributes().Get(dfs.AttrETag)
+	return put && !dir.Implicit && t.fileOf(dir.ID, "") == nil && (b == nil || t.byKey.versions.first(b.dir, key, math.MaxUint64) == nil)
+}
+
+// Missing returns how many directories are missing above the slot.
+func (s *Slot) Missing() int { return len(s.missing) }
+
+// BlockerPath returns the path of the Blocker.
+func (s *Slot) BlockerPath() dfs.Path {
+	path := s.Dir
+	for range len(s.missing) - 1 {
+		path = path.Parent()
+	}
+	return path
+}
+
+// Claim returns the place and the path for a new file in a slot. Clear must come before Supersede.
+// Errors: dfs.IsSymlink, and dfs.Invalid for a path that would be too long.
+func (t *Tree) Claim(s *Slot) (at Place, path dfs.Path, err error) {
+	at = Place{deepest: s.deepest, Missing: s.missing, name: s.Rest, byKey: true}
+	dir := uint64(0) // in which no name is taken
+	if s.missing == nil {
+		dir = s.deepest
+	}
+	if s.Current.isObject() {
+		at.Old = s.Current
+	}
+	if holder := t.Child(dir, s.Rest); !s.plain || holder != nil && holder != at.Old {
+		if at.rest = "/" + s.Rest; at.Old != nil {
+			at.name = at.Old.Name
+		} else {
+			at.name = t.freeAlias(dir, s.Rest, "")
+		}
+	}
+	switch {
+	case s.Blocker == nil:
+	case s.Blocker.Symlink:
+		return at, path, isSymlink(s.BlockerPath().String())
+	case len(s.Dir.String())+1+dfs.MaxNameLength > dfs.MaxPathLength:
+		return at, path, notDirectory(s.Blocker, s.BlockerPath().String())
+	}
+	path, err = s.Dir.Join(at.name)
+	return at, path, err
+}
+
+// Clear moves the Blocker of a slot that was claimed to an alias, and returns that.
+func (t *Tree) Clear(s *Slot) string {
+	n, rest := s.Blocker, s.Blocker.rest()
+	name := t.freeAlias(n.Parent, rest, n.Name)
+	t.rename(t.withObject(n, func(o *object) { o.rest = "/" + rest }), name)
+	return name
+}
+
+// Unalias gives a name that has become free back to the file that left it for a directory. It
+// returns the alias that the file had; "" if there is none.
+func (t *Tree) Unalias(dir uint64, name string) string {
+	n := t.fileOf(dir, name)
+	if n == nil || t.Child(dir, name) != nil {
+		return ""
+	}
+	t.rename(t.withObject(n, func(o *object) { o.rest = "" }), name)
+	return n.Name
+}
+
+// rename changes the name of a file and not its key, so it makes no version.
+func (t *Tree) rename(n *Inode, name string) {
+	t.move(n, n.Parent, strings.Clone(name))
+	t.widen(n.Parent, Extent{}.Under(name))
+}
+
+// withObject changes the object of a file, and returns its record.
+func (t *Tree) withObject(n *Inode, change func(*object)) *Inode {
+	o := n.getObject()
+	if change(&o); o == n.getObject() {
+		return n
+	}
+	if n.ID == 0 { // in no tree
+		n.setObject(o)
+		return n
+	}
+	changed := *n
+	changed.setObject(o)
+	t.Modify(n, &changed)
+	return t.Child(n.Parent, n.Name)
+}

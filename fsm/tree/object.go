@@ -1,0 +1,218 @@
+package tree
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// object is what a record has only for the sake of S3. One that is in a record is never changed.
+type object struct {
+	rest       string // of an alias: a slash, and the part of its key below its directory
+	serial     uint64 // orders the versions of a key; 0 for a file from before versioning
+	suspended  bool   // it was written while versioning was suspended
+	lock       dfs.ObjectLock
+	noncurrent *noncurrent // of a record below Versions
+}
+
+// noncurrent says whose version a record is.
+type noncurrent struct {
+	bucket uint64
+	key    string
+	since  int64    // clock
+	marker bool     // a delete marker
+	payers []uint64 // the directories between bucket and key that had a quota then
+}
+
+func (n *Inode) getObject() object {
+	if o := n.getMore().object; o != nil {
+		return *o
+	}
+	return object{}
+}
+
+func (n *Inode) setObject(o object) {
+	m := n.getMore()
+	if m.object = nil; o != (object{}) {
+		m.object = new(o)
+	}
+	n.setMore(m)
+}
+
+func (n *Inode) objectBytes() int64 {
+	switch o := n.getMore().object; {
+	case o == nil:
+		return 0
+	case o.noncurrent == nil:
+		return int64(96 + len(o.rest))
+	default:
+		return int64(176 + len(o.rest) + len(o.noncurrent.key) + 8*len(o.noncurrent.payers))
+	}
+}
+
+// isObject tells whether n, which may be nil, is a file. Only files have versions.
+func (n *Inode) isObject() bool { return n != nil && !n.Directory && !n.Symlink }
+
+// asNoncurrent returns nil unless n is a noncurrent version or a delete marker.
+func (n *Inode) asNoncurrent() *noncurrent {
+	if n.Parent != Versions {
+		return nil
+	}
+	return n.getObject().noncurrent
+}
+
+// IsNoncurrent tells whether n is a noncurrent version or a delete marker.
+func (n *Inode) IsNoncurrent() bool { return n.Parent == Versions }
+
+// IsDeleteMarker tells whether n says that its key was deleted.
+func (n *Inode) IsDeleteMarker() bool { return n.IsNoncurrent() && n.asNoncurrent().marker }
+
+// VersionID returns the ID that n has in a versioned bucket.
+func (n *Inode) VersionID() dfs.VersionID {
+	if o := n.getObject(); o.serial != 0 && !o.suspended {
+		return dfs.VersionID(o.serial)
+	}
+	return dfs.NullVersion
+}
+
+// Lock returns the retention and the legal hold.
+func (n *Inode) Lock() dfs.ObjectLock { return n.getObject().lock }
+
+// SetLock is for a file that is in no tree.
+func (n *Inode) SetLock(lock dfs.ObjectLock) {
+	o := n.getObject()
+	o.lock = lock
+	n.setObject(o)
+}
+
+// keyed is a record under a key.
+type keyed struct {
+	dir    uint64
+	key    string
+	serial uint64
+	*Inode
+}
+
+func (a keyed) less(b keyed) bool {
+	if order := cmp.Or(cmp.Compare(a.dir, b.dir), strings.Compare(a.key, b.key), cmp.Compare(b.serial, a.serial)); order != 0 {
+		return order < 0
+	}
+	return b.Inode != nil && (a.Inode == nil || a.Name < b.Name)
+}
+
+// keySet has records by directory, key and descending serial.
+type keySet struct{ ordered.Set[keyed] }
+
+// first returns the record of a key that has the highest serial up to a bound, or nil.
+func (s keySet) first(dir uint64, key string, upTo uint64) (found *Inode) {
+	s.Ascend(keyed{dir: dir, key: key, serial: upTo}, func(k keyed) bool {
+		if k.dir == dir && k.key == key {
+			found = k.Inode
+		}
+		return false
+	})
+	return found
+}
+
+// keyIndex finds the records whose keys do not follow from their places. It is derived from the
+// records, so no snapshot of the state has it.
+type keyIndex struct {
+	marked   keySet // all whose name begins with aliasMark, by directory and rest
+	versions keySet // noncurrent versions and delete markers, by bucket and whole key
+	nulls    keySet // those of them that have dfs.NullVersion
+}
+
+func newKeyIndex() keyIndex {
+	return keyIndex{keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}}
+}
+
+func (k keyIndex) copy() keyIndex {
+	return keyIndex{keySet{k.marked.Copy()}, keySet{k.versions.Copy()}, keySet{k.nulls.Copy()}}
+}
+
+func (k *keyIndex) bytes() int64 { return 64 * int64(k.marked.Len()+k.versions.Len()+k.nulls.Len()) }
+
+func (k *keyIndex) add(n *Inode)  { k.each(n, ordered.Set[keyed].Set) }
+func (k *keyIndex) drop(n *Inode) { k.each(n, ordered.Set[keyed].Delete) }
+
+// each calls change for the sets that n belongs into.
+func (k *keyIndex) each(n *Inode, change func(ordered.Set[keyed], keyed) (keyed, bool)) {
+	if v := n.asNoncurrent(); v != nil {
+		entry := keyed{v.bucket, v.key, n.getObject().serial, n}
+		if change(k.versions.Set, entry); n.VersionID() == dfs.NullVersion {
+			change(k.nulls.Set, entry)
+		}
+	} else if strings.HasPrefix(n.Name, aliasMark) {
+		change(k.marked.Set, keyed{n.Parent, n.rest(), 0, n})
+	}
+}
+
+// anyVersion returns a noncurrent record of a bucket, or nil.
+func (k *keyIndex) anyVersion(bucket uint64) (found *Inode) {
+	k.versions.Ascend(keyed{dir: bucket, serial: math.MaxUint64}, func(e keyed) bool {
+		if e.dir == bucket {
+			found = e.Inode
+		}
+		return false
+	})
+	return found
+}
+
+// objectFields are those of an object in files.json.
+type objectFields struct {
+	object
+	version noncurrent
+}
+
+func objectFieldsOf(n *Inode) objectFields {
+	f := objectFields{object: n.getObject()}
+	if f.noncurrent != nil {
+		f.version = *f.noncurrent
+	}
+	return f
+}
+
+func (f *objectFields) code(x *document.Coder) {
+	document.SomeText(x, "rest", &f.rest)
+	document.SomeNumber(x, "serial", &f.serial, math.MaxUint64)
+	document.SomeBool(x, "suspended", &f.suspended)
+	document.SomeText(x, "retention", &f.lock.Mode)
+	document.SomeInt(x, "retain_until_ms", &f.lock.Until)
+	document.SomeBool(x, "legal_hold", &f.lock.Hold)
+	document.SomeNumber(x, "bucket", &f.version.bucket, math.MaxUint64)
+	document.SomeText(x, "key", &f.version.key)
+	document.SomeInt(x, "noncurrent_ms", &f.version.since)
+	document.SomeBool(x, "delete_marker", &f.version.marker)
+	document.SomeNumbers(x, "payers", &f.version.payers, math.MaxUint64)
+}
+
+// complete gives n what was read.
+func (f *objectFields) complete(n *Inode) error {
+	if f.version.bucket != 0 {
+		f.noncurrent = new(f.version)
+	}
+	switch {
+	case f.rest != "" && f.rest[0] != '/', f.object != object{} && !n.isObject():
+		return errors.New("it cannot be an object")
+	case f.object != object{}:
+		n.setObject(f.object)
+	}
+	return f.lock.Check()
+}
+
+// validateObject makes sure that a noncurrent version finds its bucket.
+func (t *Tree) validateObject(n *Inode) error {
+	if n.getObject().serial >= t.NextID {
+		return fmt.Errorf("the serial of inode %d is not within the counter", n.ID)
+	}
+	if v := n.asNoncurrent(); n.IsNoncurrent() && (v == nil || t.buckets.get(v.bucket) == nil || n.Name != hiddenName(n.ID)) {
+		return fmt.Errorf("inode %d is a version of no versioned bucket", n.ID)
+	}
+	return nil
+}

@@ -1,0 +1,295 @@
+package tree
+
+import (
+	"math"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The current version of a key is the file at its place. Its predecessors and its delete markers
+// are records below the hidden root Versions. Supersede and Modify call this file, so versions are
+// made whichever command writes. These hold after every command:
+//
+//   - A key has a current file exactly when its newest version is no delete marker.
+//   - A key has at most one null version, and no other version ID ever changes its bytes.
+//   - Only DestroyVersion, and a new null version for the old one, end a version.
+
+// keeps tells whether n, which may be nil, becomes a noncurrent version when it is superseded.
+func (t *Tree) keeps(n *Inode) bool {
+	if !n.isObject() {
+		return false
+	}
+	b := t.bucketAt(n.Place())
+	return b != nil && b.keeps(n)
+}
+
+func (b *bucket) keeps(n *Inode) bool {
+	return b.Versioning == dfs.VersioningEnabled || n.VersionID() != dfs.NullVersion
+}
+
+// makeVersions is the part of Supersede that is about keys. It leaves all records at their places,
+// and returns the one of next.
+func (t *Tree) makeVersions(at Place, next *Inode, how *Supersession) *Inode {
+	b, old := t.bucketAt(at), at.Old
+	if b != nil && old.isObject() {
+		if t.archive(b, old, how.Now) {
+			how.TrashAs = dfs.Path{}
+		}
+		if !next.isObject() {
+			t.addMarker(b, t.KeyOf(b.dir, old), how.Now)
+		}
+	}
+	if !next.isObject() {
+		return next
+	}
+	if from := t.bucketAt(next.Place()); from != nil && next.ID != 0 {
+		t.archive(from, next, how.Now)
+		t.addMarker(from, t.KeyOf(from.dir, next), how.Now)
+	}
+	o, rest := object{rest: t.restAt(at, next)}, at.name
+	if o.rest != "" {
+		rest = o.rest[1:]
+	} else if twin := t.fileIn(at, rest); twin != nil && twin != old && twin != next {
+		t.displace(b, twin, how.Now)
+	}
+	if b != nil {
+		t.stamp(b, t.keyAt(b, at.deepest, at.Missing, rest), &o, how.Lock, how.Now)
+	}
+	return t.withObject(next, func(changed *object) { *changed = o })
+}
+
+// fileIn is fileOf for the directory of a place.
+func (t *Tree) fileIn(at Place, rest string) *Inode {
+	if len(at.Missing) > 0 || t.byKey.marked.Len() == 0 {
+		return nil
+	}
+	return t.fileOf(at.deepest, rest)
+}
+
+// restAt returns the object.rest that a file gets at a place. A file that replaces an alias takes
+// over its key, and one that comes back under its alias has its own again.
+func (t *Tree) restAt(at Place, file *Inode) string {
+	switch own := file.restUnder(at.name); {
+	case at.byKey:
+		return at.rest
+	case at.Old.isObject():
+		return at.Old.restUnder(at.name)
+	case own != "" && t.fileIn(at, own[1:]) == nil:
+		return own
+	}
+	return ""
+}
+
+// displace takes its key from an alias, because a file is made under the plain name. The alias
+// becomes a noncurrent version; in a bucket without any, which may be nil, an ordinary file.
+func (t *Tree) displace(b *bucket, alias *Inode, now int64) {
+	if b == nil {
+		t.withObject(alias, func(o *object) { o.rest = "" })
+		return
+	}
+	t.archive(b, alias, now)
+	t.Discard(alias)
+}
+
+// CheckRewrite is CheckChange for new content, which may leave the old behind as a version.
+func (t *Tree) CheckRewrite(old, changed *Inode) error {
+	if t.accounts.quotas.Len() > 0 && t.keeps(old) {
+		return t.CheckRoom(old.Place(), changed, nil)
+	}
+	return t.CheckChange(old, changed)
+}
+
+// versionContent is the part of Modify for new content.
+func (t *Tree) versionContent(old, changed *Inode) {
+	b := t.bucketAt(old.Place())
+	if b == nil || !old.isObject() {
+		return
+	}
+	// File systems create a file before they write to it. That is no version of its own.
+	if _, put := old.Attributes().Get(dfs.AttrETag); put || old.Size > 0 || old.Lock() != (dfs.ObjectLock{}) {
+		t.archive(b, old, changed.MTime)
+	}
+	o := object{rest: old.getObject().rest}
+	t.stamp(b, t.KeyOf(b.dir, old), &o, dfs.ObjectLock{}, changed.MTime)
+	changed.setObject(o)
+}
+
+// stamp makes o the newest version of a key.
+func (t *Tree) stamp(b *bucket, key string, o *object, lock dfs.ObjectLock, now int64) {
+	o.serial, o.suspended, o.lock = t.NewID(), b.Versioning == dfs.VersioningSuspended, lock
+	if lock.Mode == "" {
+		o.lock.Retention = b.Default.From(now)
+	}
+	if o.suspended {
+		if null := t.byKey.nulls.first(b.dir, key, math.MaxUint64); null != nil {
+			t.Discard(null) // never locked: versioning cannot be suspended with object lock
+		}
+	}
+}
+
+// archive adds a copy of a current version to the noncurrent ones, if the bucket keeps it. The copy
+// is another inode, so nobody who has the file open can write to it.
+func (t *Tree) archive(b *bucket, n *Inode, now int64) (kept bool) {
+	if !b.keeps(n) {
+		return false
+	}
+	version, o := &Inode{MTime: n.MTime, Replication: dfs.DefaultReplication, ChunkSize: dfs.DefaultChunkSize}, n.getObject()
+	if n.Directory { // that stands for a key
+		version.SetAttributes(n.Attributes())
+		version.SetVersion(n.Version())
+	} else {
+		version = t.duplicateVersion(n)
+	}
+	o.noncurrent = &noncurrent{bucket: b.dir, key: t.KeyOf(b.dir, n), since: now, payers: t.quotasWithin(b.dir, n.Parent)}
+	t.addNoncurrent(version, o)
+	return true
+}
+
+// duplicateVersion is duplicate that keeps the numbers of the content: the ETag may follow from them.
+func (t *Tree) duplicateVersion(n *Inode) *Inode {
+	c := t.duplicate(n)
+	if c.SetVersion(n.Version()); n.Layout() != n.Version() {
+		c.SetLayout(n.Layout())
+	}
+	return c
+}
+
+func (t *Tree) addMarker(b *bucket, key string, now int64) *Inode {
+	o := object{noncurrent: &noncurrent{bucket: b.dir, key: key, since: now, marker: true}}
+	t.stamp(b, key, &o, dfs.ObjectLock{}, now)
+	o.lock = dfs.ObjectLock{}
+	return t.addNoncurrent(&Inode{MTime: now}, o)
+}
+
+func (t *Tree) addNoncurrent(n *Inode, o object) *Inode {
+	n.setObject(o)
+	n.Parent, n.Name = Versions, hiddenName(t.NextID)
+	return t.Link(n)
+}
+
+// quotasWithin returns the directories from dir up to, and without, top that have a quota.
+func (t *Tree) quotasWithin(top, dir uint64) (bounded []uint64) {
+	for n, ok := t.dirs.Get(dir); ok && n.ID != top && t.accounts.quotas.Len() > 0; n, ok = t.dirs.Get(n.Parent) {
+		if t.QuotaOf(n) != (dfs.Quota{}) {
+			bounded = append(bounded, n.ID)
+		}
+	}
+	return bounded
+}
+
+// CheckRoomWithin tells whether the quotas between the top of a slot and its key allow a growth.
+// The growth is only asked for when there are any.
+func (t *Tree) CheckRoomWithin(s *Slot, growth func() dfs.Usage) error {
+	for _, dir := range t.quotasWithin(s.Top, s.deepest) {
+		if unit, limit, needed := t.accounts.quotaOf(dir).Exceeded(t.accounts.used(dir), growth()); unit != "" {
+			path, _ := t.PathOf(dir)
+			return dfs.Errorf(dfs.OverQuota, "the quota of %s is %d %s, and with the multipart uploads to it this needs %d; abort an upload, delete something, or ask for more", path, limit, unit, needed)
+		}
+	}
+	return nil
+}
+
+// Version returns a version of the key of a slot, the current one for 0; nil if there is none.
+func (t *Tree) Version(s *Slot, id dfs.VersionID) *Inode {
+	switch {
+	case id == 0, s.Current != nil && s.Current.VersionID() == id:
+		return s.Current
+	case s.bucket == nil:
+		return nil
+	case id == dfs.NullVersion:
+		return t.byKey.nulls.first(s.bucket.dir, s.key, math.MaxUint64)
+	}
+	if n := t.byKey.versions.first(s.bucket.dir, s.key, uint64(id)); n != nil && n.VersionID() == id {
+		return n
+	}
+	return nil
+}
+
+// Latest returns the newest version or delete marker of the key of a slot, or nil.
+func (t *Tree) Latest(s *Slot) *Inode {
+	if s.Current != nil || s.bucket == nil {
+		return s.Current
+	}
+	return t.byKey.versions.first(s.bucket.dir, s.key, math.MaxUint64)
+}
+
+// Predecessor returns the version or delete marker that came before n, or nil.
+func (t *Tree) Predecessor(s *Slot, n *Inode) *Inode {
+	serial := n.getObject().serial
+	if s.bucket == nil || serial == 0 {
+		return nil
+	}
+	return t.byKey.versions.first(s.bucket.dir, s.key, serial-1)
+}
+
+// Noncurrent returns the noncurrent version with an inode, and its bucket and key; nil if there is
+// none that a path leads to.
+func (t *Tree) Noncurrent(inode uint64) (_ *Inode, bucket dfs.Path, key string) {
+	if n := t.Child(Versions, hiddenName(inode)); n != nil && !n.IsDeleteMarker() {
+		text, _ := t.PathOf(n.asNoncurrent().bucket)
+		if bucket, err := dfs.ParsePath(text); err == nil {
+			return n, bucket, n.asNoncurrent().key
+		}
+	}
+	return nil, bucket, ""
+}
+
+// ReleaseKey has the directory that is the Current of a slot stand for its key no longer. It goes
+// with the last thing in it.
+func (t *Tree) ReleaseKey(s *Slot, keepVersion bool, now int64) {
+	dir := s.Current
+	if keepVersion && s.bucket != nil {
+		t.archive(s.bucket, dir, now)
+	}
+	changed := *dir
+	changed.Implicit = true
+	changed.SetAttributes("")
+	t.Modify(dir, &changed)
+	s.Current = nil
+}
+
+// MarkDeleted adds a delete marker to a versioned slot whose Current is a file or nil.
+func (t *Tree) MarkDeleted(s *Slot, how Supersession) *Inode {
+	if s.Current == nil {
+		return t.addMarker(s.bucket, s.key, how.Now)
+	}
+	t.Supersede(s.Current.Place(), nil, how)
+	s.Current = nil
+	return t.Latest(s)
+}
+
+// DestroyVersion ends a file or a delete marker without making a version. The caller has checked
+// its lock, and promotes its predecessor.
+func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
+	how.exact = true
+	t.Supersede(n.Place(), nil, how)
+}
+
+// CheckPromotion tells whether all quotas hold after Promote: one may be newer than the version.
+func (t *Tree) CheckPromotion(at Place, n *Inode) error {
+	current := *n
+	current.Parent = 0
+	return t.CheckRoomExactly(at, &current, n)
+}
+
+// Promote makes a noncurrent version the current one, at the place that was claimed for its key.
+// What stood there has been destroyed.
+func (t *Tree) Promote(n *Inode, at Place, now int64) {
+	current, o := t.duplicateVersion(n), n.getObject()
+	o.rest, o.noncurrent, at.Old = at.rest, nil, nil
+	current.setObject(o)
+	t.Discard(n)
+	t.Supersede(at, current, Supersession{Now: now, Implicit: true, exact: true})
+}
+
+// TrashPath returns the path to which a version in a slot can be restored from the trash.
+func (s *Slot) TrashPath(n *Inode) dfs.Path {
+	name := s.Rest
+	if n.getObject().rest != "" || !s.plain {
+		name = aliasOf(s.Rest)
+	}
+	if path, err := s.Dir.Join(name); err == nil {
+		return path
+	}
+	return s.Dir
+}

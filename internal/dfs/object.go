@@ -1,0 +1,235 @@
+package dfs
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// Limits of objects.
+const (
+	MaxKeyLength     = MaxPathLength // bytes; S3 allows 1,024, but every file in a bucket has a key
+	MaxETagLength    = 128           // bytes in a condition
+	MaxRetentionDays = 100 * 365     // from now
+)
+
+// Attributes of objects that the NameNodes understand.
+const (
+	AttrETag = "etag"    // without quotes
+	AttrTags = "s3-tags" // like the query of a URL
+)
+
+// CheckKey tells whether key can name an object.
+func CheckKey(key string) error {
+	if key == "" || len(key) > MaxKeyLength || !utf8.ValidString(key) {
+		return Errorf(Invalid, "%.40q cannot name an object: a key is 1 to %d bytes of UTF-8", key, MaxKeyLength)
+	}
+	return nil
+}
+
+// IsKeyName tells whether a segment of a key can be a name in a directory as it is. Top says
+// that the directory is the bucket.
+func IsKeyName(segment string, top bool) bool {
+	return segment != SnapshotDir && !(top && segment == MultipartDir) && CheckName(segment) == nil
+}
+
+// SplitKey divides a key into the longest run of leading segments that can be directories below
+// the bucket, and the rest. The key is not cleaned: "a/../b" is the rest "../b" in a.
+func SplitKey(bucket Path, key string) (dir Path, rest string) {
+	above := strings.TrimSuffix(bucket.s, "/")
+	end := 0 // of the directories in key, with their last slash
+	for depth := strings.Count(above, "/"); depth+2 <= MaxPathDepth; depth++ {
+		name, _, more := strings.Cut(key[end:], "/")
+		if !more || len(above)+end+len(name)+3 > MaxPathLength || !IsKeyName(name, end == 0) {
+			break
+		}
+		end += len(name) + 1
+	}
+	if end == 0 {
+		return bucket, key
+	}
+	return Path{above + "/" + key[:end-1]}, key[end:]
+}
+
+// KeyPath returns the path by which grants cover a key: its own if it can be one, else that of
+// its directory.
+func KeyPath(bucket Path, key string) Path {
+	dir, rest := SplitKey(bucket, key)
+	if IsKeyName(rest, dir == bucket) {
+		if path, err := dir.Join(rest); err == nil {
+			return path
+		}
+	}
+	return dir
+}
+
+// CommonPrefix returns what a key, which begins with prefix, is listed as when the delimiter
+// follows the prefix; else "".
+func CommonPrefix(key, prefix, delimiter string) string {
+	if at := strings.Index(key[len(prefix):], delimiter); delimiter != "" && at >= 0 {
+		return key[:len(prefix)+at+len(delimiter)]
+	}
+	return ""
+}
+
+// ETag returns that of a file with a content version, without quotes. A file that did not come
+// through S3 has no MD5; the "-1" tells tools not to take its ETag for one.
+func (a Attributes) ETag(version uint64) string {
+	if tag, ok := a.Get(AttrETag); ok {
+		return tag
+	}
+	return fmt.Sprintf("%032x-1", version)
+}
+
+// OfObject returns the names of the attributes that a new object does not inherit from a
+// directory that stood for its key.
+func (a Attributes) OfObject() (names []string) {
+	for name := range a.All() {
+		given := name == AttrTags || name == "cache-control" || name == "expires" || name == "s3-redirect"
+		if given || boundToContent(name) || strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, "s3-meta-") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// VersionID names a version of an object. In a request 0 means the current version; in a response,
+// that the bucket was never versioned. Above NullVersion, later versions have higher IDs.
+type VersionID uint64
+
+// NullVersion was written before versioning was enabled, or while it was suspended.
+const NullVersion VersionID = 1
+
+// String returns "", "null", or 16 hexadecimal digits.
+func (v VersionID) String() string {
+	switch v {
+	case 0:
+		return ""
+	case NullVersion:
+		return "null"
+	}
+	return formatHex(uint64(v))
+}
+
+// ParseVersionID accepts exactly what String writes.
+func ParseVersionID(text string) (VersionID, error) {
+	switch v, ok := parseHex(text); {
+	case text == "":
+		return 0, nil
+	case text == "null":
+		return NullVersion, nil
+	case ok && VersionID(v) > NullVersion:
+		return VersionID(v), nil
+	}
+	return 0, Errorf(Invalid, "%.40q is not a version ID: it is null, or 16 lower-case hexadecimal digits", text)
+}
+
+// MarshalText is String.
+func (v VersionID) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
+
+// UnmarshalText is ParseVersionID.
+func (v *VersionID) UnmarshalText(text []byte) (err error) {
+	*v, err = ParseVersionID(string(text))
+	return err
+}
+
+// The modes of a Retention.
+const (
+	Governance = "governance" // the bucket's owner can bypass it
+	Compliance = "compliance" // nobody can
+)
+
+// Retention keeps a version from being deleted until a time. The zero Retention is none.
+type Retention struct {
+	Mode  string `json:"mode,omitempty"`
+	Until int64  `json:"until_ms,omitempty"` // Unix milliseconds
+}
+
+// Check validates the fields.
+func (r Retention) Check() error {
+	if r == (Retention{}) || (r.Mode == Governance || r.Mode == Compliance) && r.Until > 0 {
+		return nil
+	}
+	return Errorf(Invalid, "a retention needs the mode %s or %s, and a time after 1970", Governance, Compliance)
+}
+
+// ObjectLock is what protects a version.
+type ObjectLock struct {
+	Retention
+	Hold bool `json:"hold,omitempty"` // a legal hold, which has no end
+}
+
+// ObjectMatch is what a version must be like for a change. The zero ObjectMatch always holds.
+type ObjectMatch struct {
+	ETag    string `json:"etag,omitempty"` // without quotes; "*" for any
+	Size    *int64 `json:"size,omitempty"`
+	MTime   *int64 `json:"mtime,omitempty"`   // Unix seconds
+	Version uint64 `json:"version,omitempty"` // of the content
+}
+
+// Holds judges a file or a directory.
+func (m ObjectMatch) Holds(attributes Attributes, version uint64, size int64, committed time.Time) bool {
+	return (m.ETag == "" || m.ETag == "*" || m.ETag == attributes.ETag(version)) && (m.Size == nil || *m.Size == size) &&
+		(m.MTime == nil || *m.MTime == attributes.MTime(committed).Unix()) && (m.Version == 0 || m.Version == version)
+}
+
+// ObjectTerms make a write one by key. Its path is then that of the bucket.
+type ObjectTerms struct {
+	Key   string      `json:"key" dfs:"required"`
+	Match ObjectMatch `json:"match,omitzero"` // of the current version, which must exist then
+	Lock  ObjectLock  `json:"lock,omitzero"`  // without a retention, the bucket's default applies
+}
+
+// Check validates the fields.
+func (t *ObjectTerms) Check() error {
+	if len(t.Match.ETag) > MaxETagLength || !utf8.ValidString(t.Match.ETag) {
+		return Errorf(Invalid, "an ETag is at most %d bytes of UTF-8", MaxETagLength)
+	}
+	if err := CheckKey(t.Key); err != nil {
+		return err
+	}
+	return t.Lock.Check()
+}
+
+// The states of versioning. A bucket that was never versioned has "".
+const (
+	VersioningEnabled   = "enabled"
+	VersioningSuspended = "suspended"
+)
+
+// DefaultRetention is what a new version gets unless it brings its own. The zero value is none.
+type DefaultRetention struct {
+	Mode  string `json:"mode,omitempty"`
+	Days  int    `json:"days,omitempty"`
+	Years int    `json:"years,omitempty"` // of 365 days
+}
+
+// From returns the retention of a version that is written at a time, in Unix milliseconds.
+func (d DefaultRetention) From(now int64) Retention {
+	if d.Mode == "" {
+		return Retention{}
+	}
+	return Retention{d.Mode, now + int64(d.Days+365*d.Years)*(24*time.Hour).Milliseconds()}
+}
+
+// BucketConfig is the settings of a bucket that the NameNodes enforce on every write.
+type BucketConfig struct {
+	Versioning string           `json:"versioning,omitempty"`
+	ObjectLock bool             `json:"object_lock,omitempty"`
+	Default    DefaultRetention `json:"default_retention,omitzero"`
+}
+
+// Check validates each field by itself.
+func (c BucketConfig) Check() error {
+	switch d := c.Default; {
+	case c.Versioning != "" && c.Versioning != VersioningEnabled && c.Versioning != VersioningSuspended:
+		return Errorf(Invalid, "versioning is %s or %s, not %.40q", VersioningEnabled, VersioningSuspended, c.Versioning)
+	case d == DefaultRetention{}:
+	case !c.ObjectLock || d.Mode != Governance && d.Mode != Compliance:
+		return Errorf(Invalid, "a default retention needs object lock, and the mode %s or %s", Governance, Compliance)
+	case min(d.Days, d.Years) != 0 || max(d.Days, d.Years) == 0 || d.Days > MaxRetentionDays || d.Years > MaxRetentionDays/365:
+		return Errorf(Invalid, "a default retention is either 1 to %d days or 1 to %d years", MaxRetentionDays, MaxRetentionDays/365)
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package frame
+
+import (
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// The kinds of batches that name files by bucket and key.
+var (
+	// PutObject is Put, and its answers have the version ID.
+	PutObject = Kind[File, protocol.PutReply]{protocol.BatchPutObject, protocol.PutFile, Put.question, codeObjectPut, nil}
+	// Object asks for versions of objects.
+	Object = Kind[WantedObject, protocol.Object]{protocol.BatchObject, protocol.GetObject, (*WantedObject).code, codeObject, nil}
+	// Objects asks for pages of buckets.
+	Objects = Kind[ObjectQuery, protocol.ObjectPage]{protocol.BatchObjects, protocol.ListObjects, (*ObjectQuery).code, codeObjectPage, nil}
+)
+
+// WantedObject names a version, and says whether its chunks are wanted.
+type WantedObject struct {
+	protocol.ObjectRef
+	Content bool
+}
+
+func (w *WantedObject) code(x *codec.Coder) {
+	codePath(&w.Path, x)
+	x.Key(&w.Key)
+	x.VersionID(&w.VersionID)
+	x.Bool(&w.Content)
+}
+
+// ObjectQuery names a page of a bucket. Limit is 1 to protocol.MaxListLimit.
+type ObjectQuery struct {
+	Path, Prefix, Delimiter string
+	Versions                bool
+	AfterKey                string
+	AfterVersion            dfs.VersionID
+	Limit                   int
+}
+
+func (q *ObjectQuery) code(x *codec.Coder) {
+	codePath(&q.Path, x)
+	codePath(&q.Prefix, x)
+	codePath(&q.Delimiter, x)
+	x.Bool(&q.Versions)
+	codePath(&q.AfterKey, x)
+	x.VersionID(&q.AfterVersion)
+	if codec.UpTo(x, &q.Limit, protocol.MaxListLimit); x.Reads() && q.Limit < 1 {
+		x.Fail()
+	}
+}
+
+func codeObjectPut(r *protocol.PutReply, x *codec.Coder) {
+	Put.answer(r, x)
+	x.VersionID(&r.VersionID)
+}
+
+func codeObject(o *protocol.Object, x *codec.Coder) {
+	codePath(&o.Name, x)
+	if x.Bool(&o.Prefix); o.Prefix {
+		return
+	}
+	nameless := o.Entry // a key can be longer than a name
+	nameless.Name = ""
+	if Stat.answer(&nameless, x); x.Reads() {
+		nameless.Name = o.Name
+		o.Entry = nameless
+	}
+	x.VersionID(&o.VersionID)
+	x.Bool(&o.DeleteMarker)
+	x.Bool(&o.Latest)
+	x.ObjectLock(&o.Lock)
+	codec.Optional(x, &o.Content, func(x *codec.Coder, f *protocol.File) { Get.answer(f, x) })
+}
+
+func codeObjectPage(p *protocol.ObjectPage, x *codec.Coder) {
+	codec.ListUpTo(x, &p.Objects, protocol.MaxListLimit, codeObject)
+	codePath(&p.NextKey, x)
+	x.VersionID(&p.NextVersion)
+}
