@@ -49,6 +49,11 @@ type Config struct {
 	// is rotated. It is ignored for a key, which a rotation does not affect.
 	SecretFile string
 
+	// Remembered, when set, returns the base URLs of further NameNodes, such as the members that an
+	// earlier run has seen. They are tried when those of NameNodes do not respond, and one that has
+	// passed to another cluster is skipped. It is called from several goroutines, and must not block.
+	Remembered func() []string
+
 	// Notice, when set, is told a sentence for the user when something is waited
 	// for: once for the NameNodes, and once in each download. It is called from
 	// several goroutines at once, and must not block.
@@ -95,7 +100,7 @@ func newClient(config Config) (*Client, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
 	var told sync.Once
-	names, err := leader.New(leader.Config{Endpoints: config.NameNodes, Setting: "--namenodes", Party: party, Logger: config.Logger, Notice: func(reason string) {
+	names, err := leader.New(leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", Party: party, Logger: config.Logger, Notice: func(reason string) {
 		told.Do(func() {
 			config.Notice(fmt.Sprintf("no NameNode responds yet (%s); trying for %gs, see --timeout", reason, timeout.Seconds()))
 		})

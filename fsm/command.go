@@ -82,6 +82,9 @@ var kinds = [...]kind{
 	59: of[SetBucket](6),
 	60: of[DeleteObject](6),
 	61: of[UpdateObject](6),
+	62: of[AddToken](6),
+	63: of[RemoveToken](6),
+	64: of[MarkServers](6),
 }
 
 // kind is what all commands of a number have in common.

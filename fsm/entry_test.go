@@ -86,6 +86,7 @@ func everyCommand(t testing.TB) []Command {
 		&DeleteObject{ObjectRef{path(t, "/b"), "a//\x00", 9}, dfs.ObjectMatch{ETag: "x", Size: new(int64(0)), MTime: new(int64(-1)), Version: 3}, Release{true, true}, true, true},
 		&UpdateObject{ObjectRef{path(t, "/b"), "k", dfs.NullVersion}, attributes(t, "a", "b"), []string{"c"}, &dfs.Retention{Mode: dfs.Compliance, Until: 1}, new(false), Release{}},
 		&PutFile{Path: path(t, "/b"), Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: "../k", Lock: dfs.ObjectLock{Hold: true}}}},
+		&AddToken{"t1", 1 << 40}, &RemoveToken{"t1"}, &MarkServers{},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, slices.Concat(editCommands(t), namespaceCommands(t), anchoredCommands(t))...)
 }

@@ -209,6 +209,9 @@ func (d *driver) access(s *State) Command {
 		&ChangeGrants{id, nil, given}, &ChangeGrants{id, given, nil}, &EnrollNode{node, name}, &AllowNode{node, name}, &RevokeNode{node},
 		&AdvanceEpoch{d.rng.Uint64N(9)}, &UseSecret{name, secret.By, "c", d.chance(4)}, &DropSecret{name}, &RequireCredentials{},
 	}
+	if s.level >= GrantsLevel {
+		all = append(all, &AddToken{name, s.clock + 1}, &RemoveToken{name}, &MarkServers{})
+	}
 	return all[d.rng.IntN(len(all))]
 }
 

@@ -82,6 +82,9 @@ func (s snapshotCodec) codeNodes(x *document.Coder) {
 		if s.level >= AccessLevel {
 			s.policy.CodeHeader(x)
 		}
+		if s.level >= GrantsLevel {
+			document.SomeBool(x, "servers", &s.store.Nodes.Servers)
+		}
 	}
 	if x.Reads() && h != s.header() {
 		x.Fail(fmt.Errorf("it is of another moment than %s", snapshot.Files))
@@ -91,6 +94,9 @@ func (s snapshotCodec) codeNodes(x *document.Coder) {
 	if s.level >= AccessLevel {
 		s.policy.Code(x)
 		s.keys.Code(x)
+	}
+	if s.level >= GrantsLevel {
+		s.policy.CodeTokens(x)
 	}
 	s.store.CodeReplicas(x, s.now())
 }

@@ -33,9 +33,9 @@ func (j *judge) repair() {
 		because = "With " + listed(absent) + " down, "
 	}
 	lacks := because + counted(lacking, "chunk lacks", "chunks lack") + " a replica"
-	another := "Add a DataNode with `systemctl start dfs-datanode` on another machine, or free space on the existing ones."
+	another := j.either(addMachine, "Add a DataNode with `systemctl start dfs-datanode` on another machine, or free space on the existing ones.")
 	if len(absent) > 0 {
-		another = fmt.Sprintf("Bring back %s, or add a DataNode on another machine: `systemctl start dfs-datanode`.", listed(absent))
+		another = fmt.Sprintf("Bring back %s, or add %s.", listed(absent), j.either("a machine with `dfs server --join`", "a DataNode on another machine: `systemctl start dfs-datanode`"))
 	}
 	switch {
 	case c.Partition && len(absent) > 0:

@@ -23,10 +23,12 @@ func (j *judge) dataNodes() {
 			serving++
 		}
 	}
-	another := "Start a DataNode on another machine: `systemctl start dfs-datanode`."
+	another := j.either(addMachine, "Start a DataNode on another machine: `systemctl start dfs-datanode`.")
 	switch {
 	case serving == 0:
 		j.add(NoDataNodes, AtRisk, "", "There is no DataNode in service, so no file can be stored.", another)
+	case j.Servers && len(j.DataNodes) == 1:
+		j.add(FewDataNodes, AtRisk, "", "The cluster has one machine, so each file has one replica and is lost with its disk.", another)
 	case serving < usualReplication:
 		j.add(FewDataNodes, Healthy, "", fmt.Sprintf("The cluster has %s in service, too few for %d replicas.", counted(serving, "DataNode", "DataNodes"), usualReplication), another)
 	}

@@ -111,7 +111,25 @@ type judge struct {
 }
 
 func (j *judge) add(cause Cause, state State, subject, reason string, advice ...string) {
-	j.found = append(j.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: append([]string{}, advice...)})
+	advice = append([]string{}, advice...)
+	for i := 0; j.Servers && i < len(advice); i++ {
+		advice[i] = serverUnit.Replace(advice[i])
+	}
+	j.found = append(j.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: advice})
+}
+
+// serverUnit turns advice about the units of separate daemons into advice about that of a server.
+var serverUnit = strings.NewReplacer("dfs-namenode`", "dfs`", "dfs-datanode`", "dfs`", "-u dfs-namenode", "-u dfs", "-u dfs-datanode", "-u dfs")
+
+// addMachine is how a cluster of servers gets another NameNode or DataNode.
+const addMachine = "Add a machine: `dfs admin token` prints a token for `dfs server --join`."
+
+// either returns the advice for a cluster of servers, or that for separate daemons.
+func (j *judge) either(servers, daemons string) string {
+	if j.Servers {
+		return servers
+	}
+	return daemons
 }
 
 // hostOf names the machine of a daemon.

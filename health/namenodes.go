@@ -81,7 +81,7 @@ func (j *judge) nameNodes() {
 	}
 	if all < 3 {
 		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %s, so the loss of one machine stops the cluster.", counted(all, "NameNode", "NameNodes")),
-			"Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
+			j.either(addMachine, "Start NameNodes with -join until there are three, and add each with `dfs admin join`."))
 	}
 	if j.Elections > maxElections {
 		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes.", j.Elections),
@@ -94,7 +94,8 @@ func (j *judge) nameNode(n *NameNode, margin string) {
 	switch {
 	case !n.Reachable:
 		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s does not respond. %s", n.ID, margin), startNameNode(n),
-			fmt.Sprintf("If its meta-dir is lost, remove it with `dfs admin remove %s`, start it empty with -join, and add it with `dfs admin join %s %s %s`.", n.ID, n.ID, n.RaftAddr, n.URL))
+			j.either(fmt.Sprintf("If its directory is lost, remove it with `dfs admin remove %s`; a server without a NameNode then takes its place.", n.ID),
+				fmt.Sprintf("If its meta-dir is lost, remove it with `dfs admin remove %s`, start it empty with -join, and add it with `dfs admin join %s %s %s`.", n.ID, n.ID, n.RaftAddr, n.URL)))
 		return
 	case n.Problem != "":
 		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("NameNode %s is stalled: %s.", n.ID, n.Problem),

@@ -25,9 +25,10 @@ type Status struct {
 	Time       time.Time `json:"time"`
 	ClusterID  string    `json:"cluster_id"`
 	AnsweredBy string    `json:"answered_by"`
-	Leader     string    `json:"leader"`    // "" while there is none; then all else may be old
-	Level      uint64    `json:"level"`     // of the formats in use
-	Elections  int       `json:"elections"` // within the last ElectionWindow
+	Leader     string    `json:"leader"`            // "" while there is none; then all else may be old
+	Level      uint64    `json:"level"`             // of the formats in use
+	Elections  int       `json:"elections"`         // within the last ElectionWindow
+	Servers    bool      `json:"servers,omitempty"` // the cluster is run by `dfs server`
 
 	Capacity  Capacity   `json:"capacity"`
 	Totals    Totals     `json:"totals"`

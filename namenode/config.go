@@ -35,6 +35,10 @@ type Config struct {
 	Peers         []cluster.Peer // initial members, this one included; none for a one-node group
 	Join          []string       // URLs of NameNodes of the group to be let into
 
+	// Server says that this NameNode is part of 'dfs server'. Once it has led, the cluster stores
+	// files also while it has a single DataNode.
+	Server bool
+
 	Timing            cluster.Timing
 	SnapshotThreshold uint64 // log entries; default: by the size of the last snapshot
 	SnapshotInterval  time.Duration

@@ -83,6 +83,20 @@ func (l *leadership) run(tasks *errgroup.Group) {
 	}
 	look(l.n.config.ReachInterval, l.dataNodes.Round)
 	look(l.n.config.ReachInterval/2, l.members.Contacts.LookAround)
+	if l.n.config.Server {
+		look(time.Second, l.markServers)
+	}
+}
+
+// markServers notes in the state that the cluster is run by 'dfs server', once its level allows.
+func (l *leadership) markServers() {
+	command, marked := new(fsm.MarkServers), false
+	if l.n.machine.Read(func(s *fsm.State) { marked = s.Servers() }); marked || l.n.proposals.Permitted(command) != nil {
+		return
+	}
+	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {
+		l.n.logger.Debug("the cluster is marked as one of servers later", "error", err)
+	}
 }
 
 // establish mints the cluster's ID when there is none, and makes this

@@ -20,6 +20,7 @@ type Policy struct {
 	Epoch    uint64   // of tickets
 	Secrets  []Secret // all that the cluster has had; the last is in use
 	Nodes    []Enrolment
+	Tokens   []Token // they yield the secret, so each step of a rotation ends them
 }
 
 // Secret is what everybody may know of a secret of the cluster.
@@ -68,7 +69,7 @@ func (p *Policy) Use(secret Secret, previous dfs.Fingerprint, lost bool) (*Polic
 	for i := range next.Secrets {
 		next.Secrets[i].Dropped = next.Secrets[i].Dropped || lost
 	}
-	next.Secrets = append(next.Secrets, secret)
+	next.Secrets, next.Tokens = append(next.Secrets, secret), nil
 	return &next, nil
 }
 
@@ -82,7 +83,7 @@ func (p *Policy) Drop(f dfs.Fingerprint) (*Policy, error) {
 		return nil, dfs.Errorf(dfs.Conflict, "secret %s is in use; 'dfs admin secret use' another one first", f.Short())
 	}
 	next := *p
-	next.Secrets = slices.Clone(p.Secrets)
+	next.Secrets, next.Tokens = slices.Clone(p.Secrets), nil
 	for i := range last + 1 {
 		next.Secrets[i].Dropped = true
 	}

@@ -13,6 +13,8 @@ type Table struct {
 	Next chunk.NodeNum // the lowest number that was never used
 	Rows ordered.Map[chunk.NodeNum, *Row]
 	ByID ordered.Map[dfs.NodeID, chunk.NodeNum] // of those that are not forgotten
+	// Servers says that the cluster is run by 'dfs server', which stores files from the first machine on.
+	Servers bool
 }
 
 // NewTable returns a Table without any DataNode.

@@ -76,7 +76,11 @@ func (l *Ledger) checkChunk(id dfs.UploadID, u *upload.Upload, position int, sto
 
 // CheckStored makes sure that the chunk is stored as one of a file must be.
 func (l *Ledger) CheckStored(stored *Stored, replication int, chunkSize int64) error {
-	switch needed := dfs.MinReplicas(replication); {
+	needed := dfs.MinReplicas(replication)
+	if l.Nodes.Servers {
+		needed = 1 // the leader knows whether the write began with one DataNode
+	}
+	switch {
 	case stored.Size < 1 || stored.Size > chunkSize:
 		return dfs.Errorf(dfs.Invalid, "chunk %s has %d bytes; 1 to %d, the chunk size, are possible", stored.ID, stored.Size, chunkSize)
 	case len(stored.Nodes) < needed || len(stored.Nodes) > dfs.MaxReplication:

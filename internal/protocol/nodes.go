@@ -202,6 +202,8 @@ type JoinRequest struct {
 	ID       dfs.NodeID `json:"id" dfs:"required"`
 	RaftAddr string     `json:"raft_addr" dfs:"required"`
 	URL      string     `json:"url" dfs:"required"`
+	// Limit, when above 0, refuses a new member of a group that has so many already.
+	Limit int `json:"limit,omitempty"`
 }
 
 // DrainRequest is the body of POST /nodes/drain and POST /nodes/undrain. Both

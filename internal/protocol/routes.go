@@ -126,6 +126,12 @@ var (
 	MemberSecurity = Route{get, "/cluster/security/member", nameNode, NameNode, AnyNode, NodeClass, noBody, usualAnswer, Parameters{QueryAtLeast}, 0}
 	UseSecret      = Route{post, "/cluster/secret/use", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
 	DropSecret     = Route{post, "/cluster/secret/drop", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
+	AddToken       = Route{post, "/cluster/tokens", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0}
+	ListTokens     = Route{get, "/cluster/tokens", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
+	RevokeToken    = Route{post, "/cluster/tokens/revoke", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0}
+	// RedeemToken is authorized by its handler, by the token in its body.
+	RedeemToken = Route{post, "/cluster/tokens/redeem", nameNode, Public, LeaderOnly, WaitingClass, 1 << 10, usualAnswer, noQuery, Lenient | Harmless}
+	CheckStop   = Route{get, "/cluster/stop-check", nameNode, Admin, Linearizable, WaitingClass, noBody, usualAnswer, Parameters{QueryNodes, QueryDown, QueryConsistency}, Slow}
 	// NodeMetrics and NodeHealth ask a DataNode for the holder of a key: DataNodes know no keys.
 	NodeMetrics = Route{get, "/nodes/{id}/metrics", nameNode, Monitor, AnyNode, WaitingClass, noBody, Answer{Bytes: 4 << 20}, noQuery, 0}
 	NodeHealth  = Route{get, "/nodes/{id}/health", nameNode, Monitor, AnyNode, WaitingClass, noBody, smallAnswer, noQuery, 0}
@@ -212,6 +218,7 @@ func Routes() []Route {
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
 		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,
 		Enroll, AllowNode, RevokeNode, GetSecurity, Require, MemberSecurity, UseSecret, DropSecret, NodeMetrics, NodeHealth,
+		AddToken, ListTokens, RevokeToken, RedeemToken, CheckStop,
 		ListReplicas, GetLogLevel, SetLogLevel, About, RecentLog, Profile, BeginScrub, GetScrub, StopScrubs, FindPlaces,
 		NodeGetLogLevel, NodeSetLogLevel, NodeAbout, NodeRecentLog, NodeProfile, NodeBeginScrub, NodeGetScrub, NodeStopScrubs, NodeFindPlaces,
 		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,

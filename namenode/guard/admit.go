@@ -49,6 +49,11 @@ func (g *Guard) RefuseJoin(r *http.Request) error {
 	return g.refuse(r, badJoin, dfs.Errorf(dfs.Unauthenticated, "the join token is of another cluster, or of a secret that was dropped; make a new one on a NameNode with 'dfs secret join'"))
 }
 
+// RefuseToken counts a server without a valid token, and returns what to tell it.
+func (g *Guard) RefuseToken(r *http.Request, why string) error {
+	return g.refuse(r, badJoin, dfs.Errorf(dfs.Unauthenticated, "%s; make a new one on a server with 'dfs admin token'", why))
+}
+
 // refuse counts a refusal. An address that shows wrong credentials too often is told to
 // wait; right ones from there are served all the same, so nobody can be locked out.
 func (g *Guard) refuse(r *http.Request, reason string, err error) error {

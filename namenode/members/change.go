@@ -3,6 +3,7 @@ package members
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
@@ -28,6 +29,13 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	l := m.Leading()
 	if l == nil {
 		return calls.Reply{}, calls.NotLeader()
+	}
+	if request.Limit > 0 {
+		m.joining.Lock()
+		defer m.joining.Unlock()
+		if err := m.checkVacancy(command.ID, request.Limit); err != nil {
+			return calls.Reply{}, err
+		}
 	}
 	joiner, err := m.Group.Probe(c.Context(), command.RaftAddr)
 	if err != nil {
@@ -60,6 +68,15 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	}
 	l.Contacts.Joined(command.ID, answer)
 	return calls.OK(protocol.Empty{}), nil
+}
+
+// checkVacancy keeps servers that see the same vacancy from all filling it.
+func (m *Members) checkVacancy(id dfs.NodeID, limit int) error {
+	members, err := m.Group.Members()
+	if err == nil && len(members) >= limit && !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id }) {
+		return dfs.Errorf(dfs.Conflict, "%s is not added, as the Raft group has %d members already", id, len(members))
+	}
+	return err
 }
 
 // notThere is the answer when the NameNode that is to be let in does not say who it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -57,10 +58,13 @@ type Leadership struct {
 }
 
 // Members answers the calls of NameNodes, and those about them.
-type Members struct{ Config }
+type Members struct {
+	Config
+	joining sync.Mutex // held by a join with a limit
+}
 
 // New returns Members.
-func New(config Config) *Members { return &Members{config} }
+func New(config Config) *Members { return &Members{Config: config} }
 
 // Endpoints says which calls are answered here. No call may come before New.
 func (m *Members) Endpoints() []calls.Endpoint {

@@ -94,6 +94,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.ListLocks, Serve: n.listLocks},
 		{Route: protocol.Events, Serve: n.events},
 		{Route: protocol.NextEvents, Serve: n.nextEvents},
+		{Route: protocol.CheckStop, Serve: n.checkStop},
 		{Route: protocol.Fsck, Serve: n.fsck},
 		{Route: protocol.ListReplicas, Serve: n.listReplicas},
 		{Route: protocol.ListKept, Serve: n.listKept},

@@ -172,7 +172,7 @@ func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 		}
 		open = append(open, f)
 		if f.Err = n.prepare(ctx, f, nodes); f.verify {
-			chunks, needed = append(chunks, *f.asked.Chunk), append(needed, dfs.MinReplicas(f.command.Replication))
+			chunks, needed = append(chunks, *f.asked.Chunk), append(needed, dfs.MinReplicas(n.durable(f.command.Replication, nil)))
 		}
 	}
 	seen := n.askNodes(asking, nodes, chunks, func(i int) int { return needed[i] })
@@ -189,7 +189,7 @@ func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 		if f.verify && slices.ContainsFunc(f.asked.Chunk.Nodes, late) {
 			f.Err = frame.ErrAlone
 		} else if f.verify {
-			stored, err := seen.confirm(f.asked.Chunk, f.command.Replication)
+			stored, err := seen.confirm(f.asked.Chunk, n.durable(f.command.Replication, nil))
 			if f.Err = n.unseen(f, err); err == nil {
 				f.command.Chunk = stored
 			}

@@ -127,6 +127,7 @@ func oneHolder(int) int { return 1 }
 
 // placeAroundSlow places chunks without the slow DataNodes, if that is possible.
 func (n *Namespace) placeAroundSlow(l *duties.Duties, request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
+	request.Replication = n.durable(request.Replication, nil)
 	if slow := n.slow.list(); len(slow) > 0 {
 		around := request
 		around.Exclude = slices.Concat(request.Exclude, slow)

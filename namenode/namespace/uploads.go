@@ -161,7 +161,7 @@ func (n *Namespace) describe(c *calls.Call, upload *fsm.Upload, nodes []fsm.Node
 	locate := newLocator(nodes)
 	answer := protocol.Allocation{
 		Path: c.Shown(upload.Path), ChunkSize: upload.ChunkSize, Replication: upload.Replication,
-		MinReplicas: dfs.MinReplicas(upload.Replication), ExpiresIn: max(1, int64(n.UploadLife(upload.Stored).Seconds())),
+		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)), ExpiresIn: max(1, int64(n.UploadLife(upload.Stored).Seconds())),
 		Chunks: make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
 	}
 	for _, a := range upload.Allocated {
@@ -295,7 +295,7 @@ func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, asked *protocol.Commi
 	if chunks == nil && len(upload.Allocated) > 0 {
 		return fsm.Result{}, dfs.Errorf(dfs.Invalid, `the field "chunks" is missing, and upload %s has allocated chunks: list them, or send [] to store an empty file`, id)
 	}
-	stored, err := n.verify(ctx, upload.Replication, nodes, chunks)
+	stored, err := n.verify(ctx, n.durable(upload.Replication, &upload), nodes, chunks)
 	if err != nil {
 		return fsm.Result{}, err
 	}

@@ -77,7 +77,7 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 	o.State.Read(func(state *fsm.State) {
 		names, chunks, uploads := state.Counts()
 		held = state.Held()
-		s.ClusterID, s.Level = string(state.ClusterID()), state.Level()
+		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
 		s.Chunks.KeptAside, _ = state.KeptAside()
 	})

@@ -61,6 +61,10 @@ func (s *Security) Endpoints() []calls.Endpoint {
 		{Route: protocol.GetSecurity, Serve: s.getSecurity},
 		{Route: protocol.Require, Serve: s.secured(s.require)},
 		{Route: protocol.MemberSecurity, Serve: s.memberSecurity},
+		{Route: protocol.AddToken, Serve: s.secured(s.addToken)},
+		{Route: protocol.ListTokens, Serve: s.secured(s.listTokens)},
+		{Route: protocol.RevokeToken, Serve: s.secured(s.revokeToken)},
+		{Route: protocol.RedeemToken, Serve: s.redeemToken},
 		{Route: protocol.UseSecret, Serve: s.secured(s.useSecret)},
 		{Route: protocol.DropSecret, Serve: s.secured(s.dropSecret)},
 	}

@@ -18,6 +18,7 @@
 #   dfs                            /usr/local/bin/dfs of the host, or else of the operator's
 #   systemctl                      runs the ExecStart line of the unit, with the ports above,
 #                                  a log, and shorter times, so that nobody waits for minutes
+#                                  a server's gets its ports from variables, and its host as its ID
 #   scp                            cp
 #
 # The comment behind a line counts as the book says: "on host2 and host3", "one at a time"
@@ -221,7 +222,8 @@ finish() {
 
 # --- what the lines call
 
-dfs() { "$work/${host:-$operator}/usr/local/bin/dfs" "$@"; }
+# All daemons are on this machine, so upgrade-check is told which are those of the host.
+dfs() { DFS_SERVER_ID=$host,nn${host#host},dn${host#host} "$work/${host:-$operator}/usr/local/bin/dfs" "$@"; }
 
 scp() { cp "$@"; }
 
@@ -257,6 +259,7 @@ reboot_host() {
 launch() {
   local host=$1 role=$2 port raft command flags
   if runs "$host" "$role"; then fail "the $role on $host runs already"; fi
+  if [[ $role == dfs ]]; then launch_server; return; fi
   command=$(sed -n 's/^ExecStart=//p' "$work/$host/etc/systemd/system/dfs-$role.service")
   flags=$(<"$work/$host/etc/dfs/$role.flags")
   translate "${command/\$FLAGS/${flags#FLAGS=}}"
@@ -273,6 +276,33 @@ launch() {
   env -u DFS_SECRET_FILE -u DFS_NAMENODES ${clocks[$host]:+DFS_TEST_CLOCK_OFFSET=${clocks[$host]}} $command </dev/null >>"$work/$host/$role.log" 2>&1 &
   running[$host/$role]=$!
   until_true "the $role on $host does not answer" answers_or_ended "$host" "$role" "$port"
+}
+
+# launch_server runs the unit of the package on $host, and waits until systemd would be told that it is ready.
+launch_server() {
+  local variables=() role word name
+  command=$(sed -n 's/^ExecStart=//p' "$root/packaging/systemd/dfs.service")
+  flags=$(<"$work/$host/etc/default/dfs")
+  translate "/usr/local/bin/${command/\$FLAGS/${flags#FLAGS=}}"
+  command=$translated
+  [[ $flags == *--peers* ]] || command+=" --advertise localhost --id $host"
+  port "$host" 7000 && raft=$port
+  port "$host" 8000
+  for role in "NAMENODE -addr :$port -raft-addr :$raft $namenode_flags" "DATANODE -addr :$((port - http_base + data_base)) $datanode_flags"; do
+    for word in ${role#* }; do
+      if [[ $word == -* ]]; then name=${word//-/_}; else variables+=("DFS_${role%% *}${name^^}=$word"); fi
+    done
+  done
+  port=$((port + 500))
+  # shellcheck disable=SC2086 # systemd splits it, too
+  env "${variables[@]}" "DFS_GATEWAY_S3=:$port" $command </dev/null >>"$work/$host/dfs.log" 2>&1 &
+  running[$host/dfs]=$!
+  until_true "the server on $host does not get ready" server_ready "$port"
+}
+
+server_ready() {
+  runs "$host" dfs || fail "the server on $host has ended"
+  [[ -s $work/$host/var/lib/dfs/env ]] && { : <>"/dev/tcp/localhost/$1"; } 2>/dev/null
 }
 
 answers_or_ended() {
@@ -358,7 +388,7 @@ make_hosts() {
   [[ ${DFS_BINARY:-} ]] || go build -C "$root" -o "$binary" ./cmd/dfs
   [[ ${DFS_LOAD_BINARY:-} ]] || go build -C "$root/test/outside" -o "$load_binary" ./load
   cd "$work"
-  mkdir -p backup desk/tmp units host{1..6}/{usr/local/bin,etc/systemd/system}
+  mkdir -p backup desk/tmp units host{1..6}/{usr/local/bin,etc/default,etc/systemd/system}
   touch stored read failed lost
   for role in namenode datanode; do
     sed -n "\\|^# /etc/systemd/system/dfs-$role.service|,/^WantedBy/p" "$root/docs/operations.md" >"units/dfs-$role.service"
@@ -397,10 +427,10 @@ start_cluster() {
   say "three NameNodes and three DataNodes run, under load"
 }
 
-# earlier_version has the hosts begin with the version before this one. It is built once,
+# earlier_version [REVISION] has the hosts begin with an earlier version. It is built once,
 # into bin/, without optimizing.
 earlier_version() {
-  local revision=960a9d9 # the last commit of 0.4.0
+  local revision=${1:-960a9d9} # the last commit of 0.4.0
   installed=$root/bin/dfs-$revision
   mkdir -p "$root/bin" "$work/earlier"
   {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the image and runs what the compose file and the manifests for Kubernetes say, without
+# Builds the image and runs what the compose file, the Helm chart and the manifests say, without
 # Docker or a kubelet: each container is a process of user 65532 in the image's root, read-only,
 # with an address and a name of its own. Called by run.sh.
 # shellcheck disable=SC2154 # run.sh exports them
@@ -24,7 +24,7 @@ build() {
   container=$("${buildah[@]}" from --pull-never dfs-go)
   mount --bind "$("${buildah[@]}" mount "$container")" "$image"
   read -r user entrypoint < <("${buildah[@]}" inspect --type image dfs-go | jq -r '.OCIv1.config | "\(.User) \(.Entrypoint[0])"')
-  mkdir -p "$image"/{etc/dfs,run/dfs,run/secrets,tmp,proc,dev} # as a runtime does
+  mkdir -p "$image"/{etc/dfs,run/dfs,mnt,tmp,proc,dev} # as a runtime does
   touch "$image"/{etc/hosts,dev/null}
   ip link add bridge type bridge
   ip address add 10.99.0.1/24 dev bridge
@@ -71,11 +71,11 @@ remove() {
 # volume NAME prints the directory of a new volume that the user may write to.
 volume() { install -d -o "${user%:*}" "$work/volumes/$1" && echo "$work/volumes/$1"; }
 
-three_datanodes() { in_container "$1" nodes --json | jq -e '[.. | objects | select(.writable? == true)] | length == 3'; }
+datanodes() { in_container "$1" nodes --json | jq -e "[.. | objects | select(.writable? == true)] | length == $2"; }
 
-# use CONTAINER GATEWAY stores a file by S3, and reads it as the operator.
+# use CONTAINER GATEWAY [DATANODES] stores a file by S3, and reads it as the operator.
 use() {
-  await three_datanodes "$1"
+  await datanodes "$1" "${3:-3}"
   await in_container "$1" admin members
   in_container "$1" admin key new app --grant write:/s3 >/dev/null
   eval "$(in_container "$1" admin key show app --s3)"
@@ -88,14 +88,15 @@ use() {
 
 # shellcheck disable=SC2016 # variables of yq
 compose() {
-  local file=packaging/container/compose.yaml name variables target command
-  install -o "${user%:*}" -m 600 "$work/secret" "$(volume secrets)/secret"
-  while read -r name target variables command; do
+  local name mounts variables command mount settings
+  while read -r name mounts variables command; do
+    settings=${variables//;/ }
+    for mount in ${mounts//;/ }; do settings+=" $(volume "${mount%%:*}"):${mount#*:}"; done
     # shellcheck disable=SC2086 # no argument has a space
-    launch "$name" "$name" "$work/volumes/secrets:/run/secrets $(volume "$name"):$target ${variables//;/ }" $command
+    launch "$name" "$name" "$settings" $command
   done < <(yq -r '.services | to_entries[] | .value as $s |
-    [.key, ($s.volumes[0] | split(":")[1]), ($s.environment | to_entries | map("\(.key)=\(.value)") | join(";")), $s.command[]] | join(" ")' "$file")
-  use nn1 gateway
+    [.key, ($s.volumes | map(rtrimstr(":ro")) | join(";")), ($s.environment | to_entries | map("\(.key)=\(.value)") | join(";")), $s.command[]] | join(" ")' packaging/container/compose.yaml)
+  use dfs1 dfs2
 }
 
 # pod MANIFEST NUMBER does what a kubelet does for one pod of a StatefulSet or Deployment.
@@ -113,21 +114,42 @@ pod() {
   chroot --userspec="$user" / "${init[@]}"
   # shellcheck disable=SC2046 # no argument has a space
   launch "$name" "$dns" "$mounts $(jq -r --arg name "$name" \
-    '.containers[0].env[]? | "\(.name)=\(.value // $name | sub("\\$\\(DFS_DATANODE_ID\\)"; $name))"' <<<"$spec")" $(jq -r '.containers[0].args[]' <<<"$spec")
+    '.containers[0].env[]? | "\(.name)=\(.value // $name | sub("\\$\\(DFS_DATANODE_ID\\)"; $name))"' <<<"$spec")" \
+    $(jq -r --arg name "$name" '.containers[0].args[] | sub("\\$\\(POD\\)"; $name)' <<<"$spec")
   probes+=$(jq -r --arg host "${address[$name]}" '.containers[0] | (.startupProbe, .livenessProbe, .readinessProbe).httpGet // empty |
     "\(.scheme // "http" | ascii_downcase)://\($host):\(.port)\(.path)"' <<<"$spec")$'\n'
 }
 
-kubernetes() {
+# pods MANIFEST... runs all their pods, and waits for the probes.
+pods() {
   local spec number probes="" probe
-  install -D -m 644 packaging/kubernetes/dfs.yaml "$work/config/dfs.yaml"
   install -D -g "${user#*:}" -m 440 -t "$work/mounted" "$work"/{secret,join}
   while read -r spec; do
     for ((number = 0; number < $(jq .spec.replicas <<<"$spec"); number++)); do pod "$spec" "$number"; done
-  done < <(yq -c 'select(.spec.template)' packaging/kubernetes/{namenode,datanode,gateway}.yaml)
+  done < <(yq -c 'select(.spec.template)' "$@")
   for probe in $probes; do await curl -fsSk --noproxy '*' "$probe"; done
+}
+
+kubernetes() {
+  install -D -m 644 packaging/kubernetes/dfs.yaml "$work/config/dfs.yaml"
+  pods packaging/kubernetes/{namenode,datanode,gateway}.yaml
   use dfs-namenode-0 dfs-gateway-1
   jq -e 'has("@message")' "$work"/dfs-*.log >/dev/null || fail "a log is not JSON"
+}
+
+chart() {
+  helm template store packaging/helm --namespace dfs --set replicas=4 >"$work/chart.yaml"
+  yq -r '.data["dfs.yaml"] // empty' "$work/chart.yaml" | install -D -m 644 /dev/stdin "$work/config/dfs.yaml"
+  pods "$work/chart.yaml"
+  use store-0 store-3 4
+  in_container store-0 stat /s3/data >/dev/null
+}
+
+# remove_all ends the containers that are left.
+remove_all() {
+  local name
+  for name in "${!supervisor[@]}"; do remove "$name"; done
+  supervisor=()
 }
 
 trap '(($? == 0)) || tail -n 15 "$work"/*.log' EXIT
@@ -139,6 +161,11 @@ head -c 5000000 /dev/urandom >"$work/file"
 echo '127.0.0.1 localhost' >"$work/hosts"
 step "the cluster of compose.yaml"
 compose
-for name in "${!address[@]}"; do remove "$name"; done
+remove_all
+if can "the cluster of the Helm chart" helm; then
+  step "the cluster of the Helm chart"
+  chart
+  remove_all
+fi
 step "the cluster of the manifests"
 kubernetes

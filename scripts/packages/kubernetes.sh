@@ -23,3 +23,6 @@ await kube get --raw /readyz
 step "apply"
 kube apply -f packaging/kubernetes/namespace.yaml
 kube apply --validate=strict --warnings-as-errors -k packaging/kubernetes
+if can "the judgement of the Helm chart" helm; then
+  helm template store packaging/helm --namespace dfs | kube apply --validate=strict --warnings-as-errors --namespace dfs -f -
+fi

@@ -10,6 +10,7 @@ set -euo pipefail
 step "versions and SBOM"
 [[ $("$dfs" version --json | jq -r .version) == "$version" ]] || fail "the binary is not version $version"
 grep -q "newTag: $version\$" packaging/kubernetes/kustomization.yaml || fail "kustomization.yaml does not name version $version"
+grep -q "^appVersion: $version\$" packaging/helm/Chart.yaml || fail "Chart.yaml does not name version $version"
 grep -q "^## .*$version" CHANGELOG.md || fail "CHANGELOG.md has no section for $version"
 sbom "$dfs" | jq -e 'any(.components[]; .purl | startswith("pkg:golang/github.com/hashicorp/raft@v"))' >/dev/null || fail "the SBOM does not list Raft"
 
@@ -25,7 +26,7 @@ fi
 
 if can "the lint of the units" systemd-analyze; then
   step "systemd-analyze security"
-  for unit in packaging/systemd/dfs-{namenode,datanode,gateway}.service; do
+  for unit in packaging/systemd/dfs{,-namenode,-datanode,-gateway}.service; do
     said=$(systemd-analyze security --offline=true --threshold=20 "$unit" 2>&1) || fail "$said"
     echo "${said##*$'\n'}"
   done
@@ -34,4 +35,9 @@ fi
 if can "the lint of the compose file" docker-compose; then
   step "docker-compose config"
   docker-compose -f packaging/container/compose.yaml config --quiet
+fi
+
+if can "the lint of the Helm chart" helm; then
+  step "helm lint"
+  helm lint --quiet --strict packaging/helm
 fi

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Tests the Debian package, the units, the image, the compose file and the manifests for Kubernetes.
+# Tests the Debian package, the units, the image, the compose file, the Helm chart and the manifests.
 #
 #   run.sh        of this tree; the binary is linked from Go's ordinary cache, which saves minutes
 #   run.sh DIR    of the release in DIR
 #
-# PARTS chooses among: lint systemd containers kubernetes. What needs root or a program that is
+# PARTS chooses among: lint servers systemd containers kubernetes. What needs root or a program that is
 # missing is skipped with a message. Nothing is installed on this machine.
 set -euo pipefail
 dist=${1:+$(realpath "$1")}
@@ -37,7 +37,7 @@ export dist version dfs=$dist/dfs-linux-$arch package=$dist/dfs-go_${version}_$a
 
 # Side by side, as they mostly wait. Each has a directory of its own.
 declare -A running=()
-for part in ${PARTS:-lint systemd containers kubernetes}; do
+for part in ${PARTS:-lint servers systemd containers kubernetes}; do
   mkdir "$work/$part"
   env work="$work/$part" "scripts/packages/$part.sh" >"$work/$part.out" 2>&1 &
   running[$part]=$!

@@ -92,7 +92,7 @@ boot
 step "to install starts nothing"
 install_package
 [[ $(state ActiveState) == "inactive inactive inactive" && $(state UnitFileState) == "disabled disabled disabled" ]] || fail "$(state ActiveState), $(state UnitFileState)"
-said=$(inside systemd-analyze verify --man=no "${units[@]/%/.service}" dfs-mount@photos.service 2>&1) || fail "$said"
+said=$(inside systemd-analyze verify --man=no "${units[@]/%/.service}" dfs.service dfs-mount@photos.service 2>&1) || fail "$said"
 [[ $said != *dfs-* ]] || fail "$said"
 manual=$(inside zcat /usr/share/man/man1/dfs-namenode.1.gz)
 [[ $manual == *meta-dir* ]] || fail "the manual of dfs namenode has no flags"
@@ -158,3 +158,18 @@ start
 inside dfs cat /s3/bucket/file | cmp - "$work/file"
 await by_s3
 inside dfs fsck >/dev/null
+
+step "a server takes the directories over"
+inside systemctl --quiet disable --now "${units[@]}"
+inside sh -c 'echo FLAGS=--peers localhost --advertise localhost --secret-file /etc/dfs/secret > /etc/default/dfs'
+inside systemctl --quiet enable --now dfs
+by_s3 # the start has waited for it
+fed() { [[ $(inside systemctl show --value --property WatchdogTimestampMonotonic dfs) != "$1" ]]; }
+await fed "$(inside systemctl show --value --property WatchdogTimestampMonotonic dfs)"
+inside systemctl reload dfs
+await inside journalctl --unit dfs --grep 'the secret file was reloaded'
+
+step "a new server"
+inside systemctl stop dfs
+inside sh -c 'rm -r /var/lib/dfs && echo FLAGS=--init > /etc/default/dfs && systemctl start dfs && . /var/lib/dfs/env && echo hello | dfs put --quiet - /s3/data/hello'
+[[ ! $(inside journalctl --no-pager --unit dfs) =~ dfs-(key|token|secret)-1- ]] || fail "a credential is in the journal"

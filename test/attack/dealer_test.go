@@ -64,6 +64,10 @@ var byOperators = map[protocol.Route][]string{
 	protocol.BeginScrub: wrongScrubs, protocol.NodeBeginScrub: wrongScrubs,
 	protocol.FindPlaces: anyPlaces, protocol.NodeFindPlaces: anyPlaces,
 
+	protocol.AddToken:    {`{"hash":"x","seconds":1}`, `{"hash":"","seconds":-1}`, `{"seconds":1e99}`, `{}`, `[`},
+	protocol.RevokeToken: {`{"id":"nobody"}`, `{"id":""}`, `{"id":7}`, `{}`, `{`},
+	protocol.RedeemToken: {`{"secret":7}`, `{"secret":null}`, `{}`, `[]`, `{`},
+
 	protocol.DropKept: {`{"lose":-5}`, `{"lose":99999999}`, `{}`, `{"lose":"x"}`, `[`},
 }
 

@@ -57,7 +57,7 @@ func (u *Upload) fromStock(s *stock) bool {
 	chunk, ok := s.take(time.Now())
 	if ok {
 		u.pool, u.claim, u.chunkSize = chunk.Pool, chunk.Claim, MaxSmall
-		u.replication, u.minReplicas = chunk.Replication, max(1, dfs.MinReplicas(chunk.Replication))
+		u.replication, u.minReplicas = chunk.Replication, max(1, min(dfs.MinReplicas(chunk.Replication), len(chunk.Targets)))
 		u.allocator = &allocator{u: u, queue: []protocol.AllocatedChunk{chunk.AllocatedChunk}}
 	}
 	return ok

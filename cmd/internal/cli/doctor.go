@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/doctor"
@@ -25,8 +27,9 @@ func (a *app) doctor() *cobra.Command {
 		Short: "Check this machine and the cluster, before and after a start",
 		Long: `Check what the daemons of the config files need on this machine: settings, secret file,
 ports, disks (mounted, writable, free space, fsync), the open file limit, and DNS.
-The default is ` + installedConfigs + `. If the cluster responds, also check that this
-machine reaches every daemon, and clocks, leadership, versions, snapshots and backups.
+The default is ` + installedConfigs + `; on a machine with 'dfs server' it is the disk of that.
+If the cluster responds, also check that this machine reaches every daemon, and
+clocks, leadership, versions, snapshots and backups.
 Each finding says what to do. Nothing is changed. Run it as the user of the daemons.
 
 The exit code is 0 if no check failed, even with warnings; 1 if one failed; and 3 if
@@ -36,7 +39,9 @@ there is no daemon, directory or cluster to check.`,
 	dirs := command.Flags().StringArray("dir", nil, "also check the directory `DIR`, which need not exist yet")
 	command.RunE = func(command *cobra.Command, files []string) error {
 		ctx, exam := command.Context(), doctor.Exam{Dirs: *dirs}
-		if len(files) == 0 {
+		if dir := serverDir(); len(files) == 0 && dir != "" {
+			exam.Dirs = append(exam.Dirs, dir) // the config files of the package are not in use
+		} else if len(files) == 0 {
 			files, _ = filepath.Glob(installedConfigs) // the pattern is good
 		}
 		for _, file := range files {
@@ -59,6 +64,15 @@ there is no daemon, directory or cluster to check.`,
 		return verb.ErrReported
 	}
 	return command
+}
+
+// serverDir returns the directory of the server on this machine, "" if there is none.
+func serverDir() string {
+	dir := filepath.Dir(arguments.EnvOr(arguments.MembersFileVariable, "/var/lib/dfs/members"))
+	if _, err := os.Stat(filepath.Join(dir, "server.json")); err != nil {
+		return ""
+	}
+	return dir
 }
 
 // daemonsOf returns those of a config file. One that cannot be read is a daemon that would not start.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -11,9 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/gateway"
 )
-
-// gatewayTimeout is below the minute after which the tools of S3 give up, so that they hear why.
-const gatewayTimeout = 20 * time.Second
 
 // gatewayRoot is daemon.Console.NewRoot.
 func gatewayRoot() (*cobra.Command, daemon.Connect) {
@@ -24,7 +20,7 @@ func gatewayRoot() (*cobra.Command, daemon.Connect) {
 // connectGateway has a gateway find its cluster and its credential as every verb does.
 func (a *app) connectGateway(command *cobra.Command, config *gateway.Config) error {
 	if !command.Flags().Changed("timeout") {
-		a.Timeout = gatewayTimeout
+		a.Timeout = daemon.GatewayTimeout
 	}
 	c, err := a.Client(func(found *client.Config) { config.Client = *found })
 	if err == nil {

@@ -9,7 +9,7 @@ import (
 
 // Commands are those of dfs that run daemons. Verbose is asked when one begins.
 func (c *Console) Commands(verbose *bool) []*cobra.Command {
-	return []*cobra.Command{c.nameNode(), c.dataNode(), c.dev(verbose)}
+	return []*cobra.Command{c.server(), c.nameNode(), c.dataNode(), c.dev(verbose)}
 }
 
 // Manual returns the help of the command namenode or datanode, whose flags cobra does not know;

@@ -26,8 +26,8 @@ type faces struct {
 	end     context.CancelFunc
 }
 
-// server answers on a listener until the context ends.
-type server func(context.Context, net.Listener) error
+// serveFunc answers on a listener until the context ends.
+type serveFunc func(context.Context, net.Listener) error
 
 func (f *faces) Open(ctx context.Context) (err error) {
 	if f.opened, err = gateway.Open(ctx, f.gate); err != nil {
@@ -38,15 +38,15 @@ func (f *faces) Open(ctx context.Context) (err error) {
 	for _, port := range []struct {
 		name    string
 		address *string
-		make    func() (server, error)
+		make    func() (serveFunc, error)
 	}{
-		{"s3", &f.s3, func() (server, error) { return f.overHTTP("s3")(s3.New(f.opened, f.s3Config)) }},
-		{"webdav", &f.webdav, func() (server, error) { return f.overHTTP("webdav")(webdav.New(f.opened, f.webdavConfig)) }},
-		{"sftp", &f.sftp, func() (server, error) {
+		{"s3", &f.s3, func() (serveFunc, error) { return f.overHTTP("s3")(s3.New(f.opened, f.s3Config)) }},
+		{"webdav", &f.webdav, func() (serveFunc, error) { return f.overHTTP("webdav")(webdav.New(f.opened, f.webdavConfig)) }},
+		{"sftp", &f.sftp, func() (serveFunc, error) {
 			s, err := sftp.New(f.opened, f.sftpConfig)
 			return s.Serve, err
 		}},
-		{"metrics", &f.metrics, func() (server, error) { return f.opened.ServeMetrics, nil }},
+		{"metrics", &f.metrics, func() (serveFunc, error) { return f.opened.ServeMetrics, nil }},
 	} {
 		if *port.address == "" {
 			continue
@@ -59,13 +59,13 @@ func (f *faces) Open(ctx context.Context) (err error) {
 	return nil
 }
 
-func (f *faces) overHTTP(name string) func(gateway.Face, error) (server, error) {
-	return func(face gateway.Face, err error) (server, error) {
+func (f *faces) overHTTP(name string) func(gateway.Face, error) (serveFunc, error) {
+	return func(face gateway.Face, err error) (serveFunc, error) {
 		return func(ctx context.Context, l net.Listener) error { return f.opened.Serve(ctx, l, name, face) }, err
 	}
 }
 
-func (f *faces) listen(ctx context.Context, name string, address *string, newServer func() (server, error)) error {
+func (f *faces) listen(ctx context.Context, name string, address *string, newServer func() (serveFunc, error)) error {
 	serve, err := newServer()
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@
 //
 //   - secret.go: the secret, and the keys that are derived from it
 //   - text.go, file.go: how secrets are written down and read
+//   - token.go: the token with which a machine joins as a server
 //   - authority.go: the CA that follows from a secret, and what it certifies
 //   - party.go: one side of a connection: what it shows, and whom it believes
 //   - follow.go: the operator's side, which follows the secret file through rotations

@@ -79,7 +79,7 @@ func (s *Secrets) add(line string) error {
 
 // ReadPrivate reads a small file that nobody else may read.
 func ReadPrivate(name string) (string, error) {
-	if text := Clean(name); strings.HasPrefix(text, secretPrefix) || strings.HasPrefix(text, joinPrefix) || strings.HasPrefix(text, keyPrefix) {
+	if text := Clean(name); strings.HasPrefix(text, secretPrefix) || strings.HasPrefix(text, joinPrefix) || strings.HasPrefix(text, keyPrefix) || strings.HasPrefix(text, tokenPrefix) {
 		return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(text))
 	}
 	file, err := owner.OpenFile(name, maxFile)

@@ -39,11 +39,15 @@ func sumOf(prefix string, content []byte) []byte {
 
 // read is the way back. Errors never repeat what was given.
 func read(prefix, what, text string) ([]byte, error) {
+	return readUpTo(maxTextLength, prefix, what, text)
+}
+
+func readUpTo(length int, prefix, what, text string) ([]byte, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	switch {
 	case text == "":
 		return nil, dfs.Errorf(dfs.Invalid, "it is empty; %s begins with %s", what, prefix)
-	case len(text) > maxTextLength:
+	case len(text) > length:
 		return nil, dfs.Errorf(dfs.Invalid, "it is too long for %s", what)
 	case !strings.HasPrefix(text, prefix):
 		return nil, dfs.Errorf(dfs.Invalid, "it is %s, not %s, which begins with %s", kindOf(text), what, prefix)
@@ -58,7 +62,7 @@ func read(prefix, what, text string) ([]byte, error) {
 // kindOf says what a text is that is not what was asked for.
 func kindOf(text string) string {
 	for prefix, what := range map[string]string{
-		secretPrefix: "the secret of a cluster", joinPrefix: "a join token", keyPrefix: "the key of a user",
+		secretPrefix: "the secret of a cluster", joinPrefix: "a join token", keyPrefix: "the key of a user", tokenPrefix: "a server token",
 	} {
 		if strings.HasPrefix(text, prefix) {
 			return what

@@ -32,10 +32,13 @@ const (
 
 // Config says which NameNodes to call.
 type Config struct {
-	Endpoints []string                 // base URLs of some NameNodes of one cluster; at least one
-	ClusterID dfs.ClusterID            // what the caller knows already; "" to learn it from the first answer
-	Logger    hclog.Logger             // nil logs nothing
-	Party     func() *credential.Party // as in peer.Config
+	Endpoints []string // base URLs of some NameNodes of one cluster; at least one
+	// Remembered, when set, returns base URLs at which NameNodes of the cluster were seen. They count
+	// like learnt ones, and are asked for again when nobody has responded. It must not block.
+	Remembered func() []string
+	ClusterID  dfs.ClusterID            // what the caller knows already; "" to learn it from the first answer
+	Logger     hclog.Logger             // nil logs nothing
+	Party      func() *credential.Party // as in peer.Config
 	// TryTimeout is how long one NameNode may be silent before the next is
 	// tried; 0 means 3 s. Routes that work for long get 30 s in any case.
 	TryTimeout time.Duration
@@ -111,7 +114,10 @@ func (c *Caller) Close() { c.peers.Close() }
 
 // Endpoints returns the base URLs of all NameNodes known: the configured ones,
 // then those learnt.
-func (c *Caller) Endpoints() []string { return c.known.all() }
+func (c *Caller) Endpoints() []string {
+	c.known.recall()
+	return c.known.all()
+}
 
 // ClusterID returns the ID of the cluster, "" as long as nobody has answered.
 func (c *Caller) ClusterID() dfs.ClusterID { return c.known.clusterID() }
@@ -137,6 +143,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 		if v := c.round(ctx, t); v.final {
 			return v.err
 		}
+		c.known.recall()
 		if t.refusedFor() > t.endurance {
 			return t.refusal
 		}

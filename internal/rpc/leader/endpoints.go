@@ -27,6 +27,7 @@ type endpoints struct {
 	configured []string
 	setting    string                       // where the operator has put the configured ones
 	parse      func(string) (string, error) // of an address that can be called
+	remembered func() []string              // may be nil
 
 	mu       sync.Mutex
 	learnt   []string             // guarded by mu
@@ -38,7 +39,7 @@ type endpoints struct {
 }
 
 func newEndpoints(config Config, parse func(string) (string, error)) (*endpoints, error) {
-	e := &endpoints{cluster: config.ClusterID, told: "this node", setting: config.Setting, parse: parse, asked: time.Now(), suspects: make(map[string]time.Time)}
+	e := &endpoints{cluster: config.ClusterID, told: "this node", setting: config.Setting, parse: parse, remembered: config.Remembered, asked: time.Now(), suspects: make(map[string]time.Time)}
 	for _, text := range config.Endpoints {
 		baseURL, err := e.parseEndpoint(text)
 		if err != nil {
@@ -51,7 +52,23 @@ func newEndpoints(config Config, parse func(string) (string, error)) (*endpoints
 	if len(e.configured) == 0 || len(e.configured) > maxEndpoints {
 		return nil, dfs.Errorf(dfs.Invalid, "%d addresses of NameNodes are given: name 1 to %d, like http://host:8000", len(e.configured), maxEndpoints)
 	}
+	e.recall()
 	return e, nil
+}
+
+// recall adds the NameNodes that the caller remembers.
+func (e *endpoints) recall() {
+	if e.remembered == nil {
+		return
+	}
+	remembered := e.remembered()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, text := range remembered {
+		if baseURL, err := e.parse(text); err == nil {
+			e.add(baseURL)
+		}
+	}
 }
 
 // parseEndpoint is parse with a plain word on what is left out most

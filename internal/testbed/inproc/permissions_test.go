@@ -164,6 +164,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 	allowed := map[string]string{ // by route; what is not listed is for admins
 		"/health /ready":         admins + users + "nothing datanode",
 		"/leader /whoami /level": admins + users + "datanode",
+		"/cluster/tokens/redeem": admins + users + "nothing datanode",
 		"/files /stat /list /mkdir /rename /replication /nodes/unreachable":             admins + users,
 		"/uploads/{id} /uploads/{id}/chunks /uploads/{id}/commit /uploads/{id}/holders": admins + users,
 		"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":        admins + users,

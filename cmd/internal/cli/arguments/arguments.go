@@ -11,7 +11,11 @@ import (
 const (
 	NameNodesVariable  = "DFS_NAMENODES"   // of the environment
 	SecretFileVariable = "DFS_SECRET_FILE" // likewise
-	DefaultNameNodes   = "http://localhost:8000,http://localhost:8001,http://localhost:8002"
+	// MembersFileVariable names a file with more NameNodes, and ServerIDVariable has the IDs of the
+	// daemons of a server. The env file of a server sets both.
+	MembersFileVariable = "DFS_MEMBERS_FILE"
+	ServerIDVariable    = "DFS_SERVER_ID"
+	DefaultNameNodes    = "http://localhost:8000,http://localhost:8001,http://localhost:8002"
 )
 
 // Error is the caller's mistake in the command line itself.

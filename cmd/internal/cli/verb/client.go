@@ -3,6 +3,7 @@ package verb
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -38,7 +39,10 @@ func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) 
 			ctx, trace = client.WithTrace(ctx)
 			r.printError("trace ID " + trace)
 		}
-		return f(ctx, c, args)
+		if err = f(ctx, c, args); err == nil || errors.Is(err, ErrReported) {
+			r.remember(ctx, c)
+		}
+		return err
 	}
 }
 
@@ -95,10 +99,12 @@ func (r *Run) destination() (config client.Config, err error) {
 	if err != nil {
 		return config, err
 	}
-	if _, err := credential.ParseParty(proof); err != nil {
+	party, err := credential.ParseParty(proof)
+	if err != nil {
 		return config, fmt.Errorf("%s cannot be used: %w", source, err)
 	}
 	config = client.Config{NameNodes: nameNodes, Credential: proof}
+	r.recall(&config, party)
 	if isFile {
 		config.SecretFile, err = filepath.Abs(source) // a mount leaves its working directory
 	}

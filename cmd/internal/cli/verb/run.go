@@ -31,8 +31,9 @@ type Run struct {
 	Glob       bool
 	NoGlob     bool
 
-	namesGiven func() bool // by the flag
-	printing   sync.Mutex  // held while a line goes to stderr: notices come from elsewhere
+	namesGiven  func() bool // by the flag
+	membersFile string      // in which the members of the cluster are remembered; "" for none
+	printing    sync.Mutex  // held while a line goes to stderr: notices come from elsewhere
 }
 
 // AddFlags gives the root of all verbs the global flags, which fill r.

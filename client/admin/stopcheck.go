@@ -1,0 +1,23 @@
+package admin
+
+import (
+	"context"
+	"net/url"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// UnreadableWithout counts the chunks that can be read now, and could not if the DataNodes of
+// stopping were stopped. Down names others that are not to be relied on, although the leader may
+// not miss them yet. With a leader before version 0.6.0 the error is client.ErrNotFound.
+func (c *Client) UnreadableWithout(ctx context.Context, stopping, down []string) (int64, error) {
+	query := url.Values{protocol.QueryNodes: {strings.Join(stopping, ",")}}
+	if len(down) > 0 {
+		query.Set(protocol.QueryDown, strings.Join(down, ","))
+	}
+	var reply protocol.StopCheckReply
+	err := c.call(ctx, protocol.CheckStop, leader.Call{Query: query, Out: &reply})
+	return reply.Unreadable, err
+}

@@ -1,0 +1,221 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	probeTimeout = 3 * time.Second // of one DataNode, and of one name lookup
+	// maxVoterLag is how many log entries a voter may be behind and still count: commits would wait for it.
+	maxVoterLag = 10_000
+)
+
+// stopVerdict says whether some daemons can be stopped.
+type stopVerdict struct {
+	Safe      bool     `json:"safe"`
+	NameNodes []string `json:"namenodes"`
+	DataNodes []string `json:"datanodes"`
+	Reasons   []string `json:"reasons"`  // why it is not safe
+	Warnings  []string `json:"warnings"` // which leave it safe
+}
+
+func adminUpgradeCheck(run *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:   "upgrade-check [ID | HOST]...",
+		Short: "Check whether this machine can be stopped now",
+		Long: `Check whether this machine can be stopped now: a majority of the NameNodes remains,
+and every chunk that can be read now can still be read.
+
+Without arguments it checks the server of $` + arguments.ServerIDVariable + `, which the env file of a
+server sets, or else all daemons with an address of this machine. Arguments name other
+daemons or machines, which are taken to stop together.
+
+The exit code is 0 if that is safe, 1 if it is not, and 3 if no NameNode responds.`,
+		Example: "  dfs admin upgrade-check && systemctl restart dfs\n  dfs admin upgrade-check host2",
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			status, err := inquiry.SettledStatus(ctx, c)
+			if err != nil {
+				return err
+			}
+			verdict, err := chooseDaemons(ctx, &status, args)
+			if err != nil {
+				return err
+			}
+			if verdict.checkQuorum(&status); status.Leader != "" && len(verdict.DataNodes) > 0 {
+				if err := verdict.checkChunks(ctx, c, &status); err != nil {
+					return err
+				}
+			}
+			return verdict.print(run)
+		}, inquiry.Unannounced),
+	}
+}
+
+// chooseDaemons returns a verdict that so far only names the daemons that are meant.
+func chooseDaemons(ctx context.Context, status *health.Status, names []string) (*stopVerdict, error) {
+	v := &stopVerdict{NameNodes: []string{}, DataNodes: []string{}, Reasons: []string{}, Warnings: []string{}}
+	add := func(meant func(id, host string) bool) (found bool) {
+		for _, n := range status.NameNodes {
+			if meant(n.ID, dfs.HostOf(n.URL)) {
+				v.NameNodes, found = append(v.NameNodes, n.ID), true
+			}
+		}
+		for _, n := range status.DataNodes {
+			if meant(n.ID, dfs.HostOf(n.URL)) {
+				v.DataNodes, found = append(v.DataNodes, n.ID), true
+			}
+		}
+		return found
+	}
+	own := arguments.SplitList(arguments.EnvOr(arguments.ServerIDVariable, ""))
+	switch {
+	case len(names) > 0:
+		for _, name := range names {
+			// An ID comes first: a server's is the name of its host, which others may share.
+			if !add(func(id, _ string) bool { return id == name }) && !add(func(_, host string) bool { return strings.EqualFold(host, name) }) {
+				return nil, arguments.Errorf("the cluster has no daemon or host %q; 'dfs status' lists them", name)
+			}
+		}
+	case len(own) > 0:
+		if !add(func(id, _ string) bool { return slices.Contains(own, id) }) {
+			return nil, arguments.Errorf("the cluster has no daemon of $%s, %q; name an ID or a host", arguments.ServerIDVariable, own)
+		}
+	case !add(func(_, host string) bool { return isThisMachine(ctx, host) }):
+		return nil, arguments.Errorf("no daemon of the cluster has an address of this machine; name an ID or a host")
+	}
+	slices.Sort(v.NameNodes)
+	slices.Sort(v.DataNodes)
+	v.NameNodes, v.DataNodes = slices.Compact(v.NameNodes), slices.Compact(v.DataNodes)
+	return v, nil
+}
+
+func isThisMachine(ctx context.Context, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // a name that is not known here is of another machine
+	own, _ := net.InterfaceAddrs()                          // without them only loopback is found
+	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool { network, ok := a.(*net.IPNet); return ok && network.IP.Equal(ip) })
+	})
+}
+
+func (v *stopVerdict) checkQuorum(status *health.Status) {
+	if status.Leader == "" {
+		v.Reasons = append(v.Reasons, "there is no leader")
+		return
+	}
+	voters, remaining := 0, 0
+	var unfit []string
+	for _, n := range status.NameNodes {
+		if n.Role == admin.RoleNonvoter {
+			continue
+		}
+		voters++
+		switch {
+		case slices.Contains(v.NameNodes, n.ID):
+		case !n.Reachable || n.Problem != "" || n.MetaFull || n.Lag > maxVoterLag || n.Term > 0 && n.Follows != status.Leader:
+			unfit = append(unfit, n.ID)
+		default:
+			remaining++
+		}
+	}
+	if remaining > voters/2 || remaining+len(unfit) == voters { // or no voter stops
+		return
+	}
+	reason := fmt.Sprintf("%d of %d voting NameNodes would remain, and a majority is %d", remaining, voters, voters/2+1)
+	if len(unfit) > 0 {
+		reason += "; down or behind: " + strings.Join(unfit, ", ")
+	}
+	v.Reasons = append(v.Reasons, reason)
+}
+
+func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *health.Status) error {
+	others := slices.DeleteFunc(slices.Clone(status.DataNodes), func(n health.DataNode) bool {
+		return slices.Contains(v.DataNodes, n.ID) || n.State == admin.StateDown
+	})
+	down, writable := unresponsive(ctx, c, others), 0
+	for _, n := range others {
+		if n.Writable && n.Service == admin.InService && !slices.Contains(down, n.ID) {
+			writable++
+		}
+	}
+	if writable < dfs.MinReplicas(dfs.DefaultReplication) {
+		v.Warnings = append(v.Warnings, "fewer than two writable DataNodes would remain, so writes would fail meanwhile")
+	}
+	unreadable, err := c.UnreadableWithout(ctx, v.DataNodes, down)
+	switch {
+	case dfs.CodeOf(err) == dfs.NotFound:
+		return v.checkByFsck(ctx, c, down)
+	case inquiry.Silent(err):
+		return verb.NoAnswer(err)
+	case unreadable > 0:
+		v.Reasons = append(v.Reasons, chunks(unreadable)+" could not be read from the other DataNodes")
+	}
+	return err
+}
+
+// checkByFsck does what can be done with a leader before 0.6.0.
+func (v *stopVerdict) checkByFsck(ctx context.Context, c *admin.Client, down []string) error {
+	report, err := c.Fsck(ctx)
+	if err != nil {
+		return err
+	}
+	v.Warnings = append(v.Warnings, "the leader runs an earlier version, so files with replication 1 were not checked")
+	switch {
+	case len(v.DataNodes) > 1:
+		v.Reasons = append(v.Reasons, "with a leader of an earlier version only one DataNode can be checked")
+	case len(down) > 0:
+		v.Reasons = append(v.Reasons, "other DataNodes do not respond: "+strings.Join(down, ", "))
+	case report.UnderReplicated > 0:
+		v.Reasons = append(v.Reasons, "replicas of "+chunks(report.UnderReplicated)+" are missing")
+	}
+	return nil
+}
+
+// unresponsive asks DataNodes themselves: the leader takes seconds to miss one that has just stopped.
+func unresponsive(ctx context.Context, c *admin.Client, nodes []health.DataNode) (ids []string) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	failures := make([]error, len(nodes))
+	var asking sync.WaitGroup
+	for i, n := range nodes {
+		asking.Go(func() { failures[i] = c.CheckDataNode(ctx, n.URL) })
+	}
+	asking.Wait()
+	for i, n := range nodes {
+		if failures[i] != nil || n.State == admin.StateSuspect || n.Reason == "reading" {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+func (v *stopVerdict) print(run *verb.Run) error {
+	v.Safe = len(v.Reasons) == 0
+	for _, warning := range v.Warnings {
+		run.Notice("warning: " + warning)
+	}
+	who := strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.NameNodes, v.DataNodes)))), ", ")
+	if v.Safe {
+		return run.Show(v, "%s can be stopped now", who)
+	}
+	if err := run.Show(v, "%s cannot be stopped now: %s", who, strings.Join(v.Reasons, "; ")); err != nil {
+		return err
+	}
+	return verb.ErrReported
+}

@@ -1,0 +1,55 @@
+package verb
+
+import (
+	"context"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/members"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+)
+
+const (
+	rememberFor     = time.Minute // before a complete list of members is asked for again
+	rememberTimeout = time.Second
+	usualMembers    = 3 // a cluster with fewer is about to grow
+)
+
+// recall adds the NameNodes that earlier runs have seen, and those that a server on this machine
+// lists. It does so only where they must prove to be of the cluster, and not when the flag
+// --namenodes says exactly whom to ask.
+func (r *Run) recall(config *client.Config, party *credential.Party) {
+	if party.Anonymous() || r.namesGiven() {
+		return
+	}
+	r.membersFile = members.CacheFile(party.Believed[0], config.NameNodes)
+	seen := slices.Concat(members.Read(arguments.EnvOr(arguments.MembersFileVariable, "")), members.Read(r.membersFile))
+	config.Remembered = func() []string { return seen }
+}
+
+// remember saves the members for later runs. A failure loses only that.
+func (r *Run) remember(ctx context.Context, c *client.Client) {
+	if r.membersFile == "" {
+		return
+	}
+	if info, err := os.Stat(r.membersFile); err == nil && time.Since(info.ModTime()).Abs() < rememberFor && len(members.Read(r.membersFile)) >= usualMembers {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, rememberTimeout)
+	defer cancel()
+	group, err := admin.New(c).Leader(ctx)
+	if err != nil || group.Leader == nil {
+		return
+	}
+	var urls []string
+	for _, m := range group.Members {
+		urls = append(urls, m.URL)
+	}
+	if err := members.Cache(r.membersFile, urls); err != nil && r.Verbose {
+		r.printError("the members of the cluster cannot be remembered: " + err.Error())
+	}
+}

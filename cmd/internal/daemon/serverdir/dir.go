@@ -1,0 +1,113 @@
+package serverdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+)
+
+// minFree is the space that a new server needs in each directory: a DataNode leaves 128 MiB free,
+// and the Raft log needs some.
+const minFree = 256 << 20
+
+// Dir is a directory that this process has locked.
+type Dir struct {
+	Path string // absolute
+
+	lock    *os.File
+	created []string // directories, the outermost first
+	written []string // files that were not there
+}
+
+// Open locks a directory. With create it makes one that is missing. Otherwise it changes nothing.
+func Open(path string, create bool) (*Dir, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
+	}
+	d := &Dir{Path: path}
+	if create {
+		err = d.mkdirAll(path)
+	}
+	if err == nil {
+		d.lock, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	}
+	if err != nil {
+		return nil, errors.Join(unusable(path, err), d.Undo())
+	}
+	if err := unix.Flock(int(d.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			err = errors.New("another 'dfs server' is running in it")
+		}
+		return nil, errors.Join(unusable(path, err), d.Close())
+	}
+	return d, nil
+}
+
+func unusable(dir string, cause error) error {
+	if path, ok := errors.AsType[*fs.PathError](cause); ok {
+		cause = path.Err
+	}
+	return fmt.Errorf("the directory %s cannot be used: %w", dir, cause)
+}
+
+// Close unlocks the directory.
+func (d *Dir) Close() error { return d.lock.Close() }
+
+// File returns the path of a name in the directory.
+func (d *Dir) File(name string) string { return filepath.Join(d.Path, name) }
+
+func (d *Dir) mkdirAll(path string) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := d.mkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(path, 0o700); errors.Is(err, fs.ErrExist) { // a server beside this one shares a parent
+		return nil
+	} else if err != nil {
+		return err
+	}
+	d.created = append(d.created, path)
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+// Prepare makes a directory for a new server, and refuses one that is full or cannot be written.
+func (d *Dir) Prepare(dir string) error {
+	if err := d.mkdirAll(dir); err != nil {
+		return unusable(dir, err)
+	}
+	probe := filepath.Join(dir, ".probe")
+	if err := durable.Replace(probe, make([]byte, 4096)); err != nil {
+		return unusable(dir, err)
+	}
+	var space unix.Statfs_t
+	if err := errors.Join(durable.Remove(probe), unix.Statfs(dir, &space)); err != nil {
+		return unusable(dir, err)
+	}
+	if free := int64(space.Bavail) * int64(space.Bsize); free < minFree {
+		return unusable(dir, fmt.Errorf("its disk is full: %s are free, and a new server needs %s", health.Size(free), health.Size(minFree)))
+	}
+	return nil
+}
+
+// Undo removes what this process has made, when a first start fails before Save.
+func (d *Dir) Undo() (err error) {
+	for _, file := range d.written {
+		err = errors.Join(err, durable.Remove(file))
+	}
+	for _, dir := range slices.Backward(d.created) {
+		_ = os.Remove(dir) // it stays if somebody else has put something there
+	}
+	d.created, d.written = nil, nil
+	return err
+}

@@ -1,0 +1,15 @@
+// Package serverdir is the directory of 'dfs server':
+//
+//	server.json   who this server is, and the flags that it remembers; written last at the first start
+//	secret        of the cluster, unless --secret-file names another file
+//	meta/, data/  of the NameNode and the DataNode, as for separate daemons
+//	members       base URLs of the NameNodes
+//	env           variables for a shell
+//	join-token    on the first server
+//	ca.pem        the CA of the cluster
+//	gateway.pem   certificate and key of the gateway
+//
+// The last five are derived, and are written again when they are missing or outdated, except for the token.
+//
+// dir.go claims a directory, record.go is server.json, and files.go writes the rest.
+package serverdir

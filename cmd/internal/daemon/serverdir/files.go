@@ -1,0 +1,93 @@
+package serverdir
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+)
+
+// Names in the directory.
+const (
+	Secret      = "secret"
+	Meta        = "meta"
+	Data        = "data"
+	Members     = "members"
+	Env         = "env"
+	JoinToken   = "join-token"
+	CA          = "ca.pem"
+	Certificate = "gateway.pem"
+)
+
+// Write replaces a file by one of mode 0600, unless it has that content already.
+func (d *Dir) Write(name string, content []byte) error {
+	old, err := owner.ReadFile(d.File(name), maxFile)
+	if err == nil && bytes.Equal(old, content) {
+		return nil
+	}
+	if errors.Is(err, fs.ErrNotExist) && !slices.Contains(d.written, d.File(name)) {
+		d.written = append(d.written, d.File(name))
+	}
+	if err := durable.Replace(d.File(name), content); err != nil {
+		return unusable(d.Path, err)
+	}
+	return nil
+}
+
+// Variable is one line of the env file.
+type Variable struct{ Name, Value string }
+
+// WriteEnv writes the variables that have a value, for a POSIX shell to source.
+func (d *Dir) WriteEnv(variables []Variable) error {
+	text := []byte("# For dfs and aws: source this file. 'dfs server' keeps it up to date.\n")
+	for _, v := range variables {
+		if v.Value != "" {
+			text = fmt.Appendf(text, "export %s=%s\n", v.Name, Quote(v.Value))
+		}
+	}
+	return d.Write(Env, text)
+}
+
+// Quote makes one word for a shell of any text.
+func Quote(text string) string {
+	if text != "" && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_./:,") == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// WriteCertificates writes the CAs of all secrets, and a new certificate for the gateway under the first.
+func (d *Dir) WriteCertificates(secrets []credential.Secret, hosts []string) error {
+	var authorities []byte
+	for _, secret := range secrets {
+		der, err := secret.Endorse(secret)
+		if err != nil {
+			return err
+		}
+		authorities = append(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	// The role is none that a daemon accepts.
+	issued, err := credential.Issuer{Secrets: secrets[:1], Now: time.Now()}.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
+	if err != nil {
+		return err
+	}
+	key, err := x509.MarshalPKCS8PrivateKey(issued.PrivateKey)
+	if err != nil {
+		return err
+	}
+	if err := d.Write(CA, authorities); err != nil {
+		return err
+	}
+	return d.Write(Certificate, slices.Concat(
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issued.Certificate[0]}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+}

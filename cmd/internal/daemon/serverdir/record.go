@@ -1,0 +1,80 @@
+package serverdir
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+)
+
+const (
+	recordFile = "server.json"
+	format     = 1
+	maxFile    = 1 << 20 // bytes
+)
+
+// Settings are the flags that a server remembers. Paths are absolute.
+type Settings struct {
+	Host       string   `json:"advertise"`
+	PortBase   int      `json:"port_base,omitempty"`
+	DataDirs   []string `json:"data_dirs,omitempty"`   // none for data/ in the directory
+	SecretFile string   `json:"secret_file,omitempty"` // "" for that in the directory
+	Config     string   `json:"config,omitempty"`
+	TLSNames   []string `json:"tls_names,omitempty"`
+	Voters     int      `json:"voters"`
+}
+
+// Record is server.json.
+type Record struct {
+	Format     int        `json:"format"`
+	NameNodeID dfs.NodeID `json:"namenode_id"`
+	DataNodeID dfs.NodeID `json:"datanode_id"`
+	// ClusterID is "" only while this server founds a cluster: alone, or with Peers. Once it is
+	// known, an empty meta-dir never starts a new cluster.
+	ClusterID dfs.ClusterID `json:"cluster_id"`
+	Peers     string        `json:"peers,omitempty"`    // as for -peers
+	Founder   bool          `json:"founder,omitempty"`  // it makes the first key and bucket
+	Welcomed  bool          `json:"welcomed,omitempty"` // the first start is complete
+	Settings
+}
+
+// Load returns the record, nil if the directory has none.
+func (d *Dir) Load() (*Record, error) {
+	content, err := owner.ReadFile(d.File(recordFile), maxFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, unusable(d.Path, err)
+	}
+	r := new(Record)
+	text, err := dfs.DecodeText(content)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), r)
+	}
+	if err == nil && r.Format > format {
+		return nil, fmt.Errorf("%s has format %d and this version knows %d; upgrade this server", d.File(recordFile), r.Format, format)
+	}
+	_, badNameNode := dfs.ParseNodeID(string(r.NameNodeID))
+	_, badDataNode := dfs.ParseNodeID(string(r.DataNodeID))
+	if err := cmp.Or(err, badNameNode, badDataNode); err != nil {
+		return nil, fmt.Errorf("%s is damaged (%w); remove it, and start once with --peers and --secret-file", d.File(recordFile), err)
+	}
+	return r, nil
+}
+
+// Save writes the record. From then on the directory is a server's, and Undo leaves it alone.
+func (d *Dir) Save(r *Record) error {
+	r.Format = format
+	content, err := json.MarshalIndent(r, "", "  ")
+	if err == nil {
+		err = d.Write(recordFile, append(content, '\n'))
+	}
+	if err == nil {
+		d.created, d.written = nil, nil
+	}
+	return err
+}

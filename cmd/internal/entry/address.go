@@ -1,0 +1,136 @@
+package entry
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Ports are those of a server.
+type Ports struct{ HTTP, Raft, Data, S3 int }
+
+const usualHTTP = 8000
+
+// MaxPortBase is the highest base of PortsAt.
+const MaxPortBase = 1<<16 - 4
+
+// PortsAt returns the ports that begin at a base; for 0, those of the separate daemons.
+func PortsAt(base int) Ports {
+	if base == 0 {
+		return Ports{HTTP: usualHTTP, Raft: 7000, Data: 9000, S3: 9100}
+	}
+	return Ports{HTTP: base, Raft: base + 1, Data: base + 2, S3: base + 3}
+}
+
+// HostPort joins the two.
+func HostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+// ParseHost accepts a name or an IP address without a port, which others could dial.
+func ParseHost(text string) (string, error) {
+	host := strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"))
+	ip, notIP := netip.ParseAddr(host)
+	if _, err := dfs.ParseHostPort(HostPort(host, 1)); err != nil || notIP != nil && strings.Contains(host, ":") {
+		return "", dfs.Errorf(dfs.Invalid, "%.120q is not a host: give a name or an IP address, without scheme and port", text)
+	}
+	if ip.IsUnspecified() || ip.IsMulticast() {
+		return "", dfs.Errorf(dfs.Invalid, "nobody can connect to %s: give a name or an address of this machine", host)
+	}
+	return host, nil
+}
+
+// Peer is a server that is known by the address of its NameNode.
+type Peer struct {
+	Host string
+	Port int
+}
+
+// ParsePeer reads HOST, HOST:PORT or https://HOST:PORT.
+func ParsePeer(text string) (Peer, error) {
+	p := Peer{Host: strings.TrimPrefix(text, "https://"), Port: usualHTTP}
+	if host, port, err := net.SplitHostPort(p.Host); err == nil {
+		number, err := strconv.Atoi(port)
+		if err != nil || number < 1 || number > MaxPortBase {
+			return p, dfs.Errorf(dfs.Invalid, "%.120q is not a server: write HOST, or HOST:PORT with the port of its NameNode", text)
+		}
+		p = Peer{host, number}
+	}
+	var err error
+	p.Host, err = ParseHost(p.Host)
+	return p, err
+}
+
+// URL is that of its NameNode.
+func (p Peer) URL() string { return "https://" + HostPort(p.Host, p.Port) }
+
+// RaftAddr is where it has its Raft port, unless its settings say otherwise.
+func (p Peer) RaftAddr() string {
+	if p.Port == usualHTTP {
+		return HostPort(p.Host, PortsAt(0).Raft)
+	}
+	return HostPort(p.Host, PortsAt(p.Port).Raft)
+}
+
+// ID derives an ID from the address, so that machines which join at once choose different ones.
+// A name is cut at its first dot. An ID that is taken gets a number.
+func (p Peer) ID(taken []string) dfs.NodeID {
+	name := p.Host
+	if _, err := netip.ParseAddr(name); err != nil {
+		name, _, _ = strings.Cut(name, ".")
+	}
+	name = strings.TrimLeft(strings.ReplaceAll(name, ":", "-"), "-_")
+	if name = name[:min(len(name), dfs.MaxNodeIDLength-12)]; name == "" {
+		name = "server"
+	}
+	if p.Port != usualHTTP {
+		name += "-" + strconv.Itoa(p.Port)
+	}
+	id := name
+	for n := 2; slices.Contains(taken, id); n++ {
+		id = fmt.Sprintf("%s_%d", name, n)
+	}
+	return dfs.NodeID(id)
+}
+
+// HostTowards returns the address of this machine on its route to a NameNode. It sends nothing.
+func HostTowards(baseURL string) (string, error) {
+	_, address, _ := strings.Cut(baseURL, "://")
+	conn, err := net.Dial("udp", address)
+	if err != nil {
+		return "", fmt.Errorf("there is no route to %s: %w", baseURL, err)
+	}
+	return dfs.HostOf(conn.LocalAddr().String()), conn.Close()
+}
+
+// DefaultHost returns an address of the interface with the default route, or else of another one
+// that is up, or else loopback. It prefers IPv4.
+func DefaultHost() string {
+	routes, _ := os.ReadFile("/proc/net/route") // without it any interface will do
+	interfaces, _ := net.Interfaces()
+	best, highest := "127.0.0.1", 0
+	for _, i := range interfaces {
+		addresses, _ := i.Addrs()
+		for _, address := range addresses {
+			network, ok := address.(*net.IPNet)
+			if !ok || i.Flags&net.FlagUp == 0 || !network.IP.IsGlobalUnicast() {
+				continue
+			}
+			rank := 1
+			if network.IP.To4() != nil {
+				rank++
+			}
+			if strings.Contains(string(routes), "\n"+i.Name+"\t00000000\t") {
+				rank += 2
+			}
+			if rank > highest {
+				best, highest = network.IP.String(), rank
+			}
+		}
+	}
+	return best
+}

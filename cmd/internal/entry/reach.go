@@ -1,0 +1,139 @@
+package entry
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+)
+
+const probeTries = 3 // a busy machine may miss one
+
+// Port is one that a server needs.
+type Port struct {
+	Name   string // like "the NameNode"
+	Listen string // [HOST]:PORT
+	Dial   string // HOST:PORT at which the other servers must reach it; "" if they need not
+}
+
+// CheckFree refuses ports that cannot be listened on.
+func CheckFree(ports []Port) error {
+	listeners, err := listen(ports)
+	return errors.Join(err, closeAll(listeners))
+}
+
+// listen returns what it has opened, also with an error.
+func listen(ports []Port) (listeners []net.Listener, err error) {
+	for _, port := range ports {
+		listener, err := net.Listen("tcp", port.Listen)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return listeners, fmt.Errorf("the port %s, for %s, is in use; stop what uses it, or move all ports with --port-base", port.Listen, port.Name)
+		} else if err != nil {
+			return listeners, fmt.Errorf("%s cannot listen on %s: %w", port.Name, port.Listen, err)
+		}
+		listeners = append(listeners, listener)
+	}
+	return listeners, nil
+}
+
+func closeAll(listeners []net.Listener) (err error) {
+	for _, listener := range listeners {
+		err = errors.Join(err, listener.Close())
+	}
+	return err
+}
+
+// CheckReached refuses ports at which this machine, or a member of the cluster, does not reach this
+// process. For that a stand-in listens on them, and responds to probes as a NameNode would.
+func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets, members []admin.Member) error {
+	self := protocol.IdentityReply{ID: "stand-in", Role: dfs.RoleNameNode, Nonce: rand.Uint64() | 1}
+	certificate, err := credential.Issuer{Secrets: secrets.All, Now: time.Now()}.Issue(credential.Identity{Role: self.Role, ID: self.ID})
+	if err != nil {
+		return err
+	}
+	party := func() *credential.Party {
+		return &credential.Party{Mode: dfs.ModeSecured, Believed: secrets.Fingerprints(), Certificate: certificate}
+	}
+	listeners, err := listen(ports)
+	if err != nil {
+		return errors.Join(err, closeAll(listeners))
+	}
+	server := &http.Server{
+		Handler:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { protocol.WriteJSON(w, http.StatusOK, self) }),
+		ReadTimeout: probe.Timeout, WriteTimeout: probe.Timeout, ErrorLog: hclog.NewNullLogger().StandardLogger(nil),
+	}
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer server.Close() // and with it the listeners
+	for _, listener := range listeners {
+		serving.Go(func() { _ = server.Serve(tls.NewListener(listener, credential.ServerConfig(party, "http/1.1"))) })
+	}
+	own := party()
+	peers := peer.New(peer.Config{Party: func() *credential.Party { return own }, RefuseLinkLocal: true})
+	defer peers.Close()
+	for _, port := range ports {
+		if err := checkPort(ctx, &probe.Dialer{Peers: peers}, port, self, members); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkPort(ctx context.Context, dialer *probe.Dialer, port Port, self protocol.IdentityReply, members []admin.Member) error {
+	if port.Dial == "" {
+		return nil
+	}
+	question := protocol.ReachRequest{ID: self.ID, Role: self.Role, Nonce: self.Nonce, URL: "https://" + port.Dial}
+	if !succeeds(func() bool {
+		_, problem := dialer.Dial(ctx, question.URL, probe.Want{ID: self.ID, Role: self.Role, Nonce: self.Nonce})
+		return problem == ""
+	}) {
+		return errors.Join(ctx.Err(), fmt.Errorf("%s does not lead to this machine; set --advertise to a name or an address of it that all machines reach", port.Dial))
+	}
+	for _, m := range members {
+		if !succeeds(func() bool {
+			reached, told := dialer.Ask(ctx, probe.Witness{ID: dfs.NodeID(m.ID), URL: m.URL, Role: dfs.RoleNameNode}, question)
+			return reached || !told // it may be down
+		}) {
+			return fmt.Errorf("%s cannot reach this machine at %s; open that port in the firewall, or set --advertise to an address that all machines reach", m.ID, port.Dial)
+		}
+	}
+	return ctx.Err()
+}
+
+func succeeds(try func() bool) bool {
+	for range probeTries {
+		if try() {
+			return true
+		}
+	}
+	return false
+}
+
+// Responds tells whether a daemon of this process responds to a health check, however it is.
+func Responds(ctx context.Context, baseURL string) bool {
+	peers := peer.New(peer.Config{})
+	defer peers.Close()
+	x, err := peers.Begin(ctx, peer.Call{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
+	if err != nil {
+		return false
+	}
+	defer x.End()
+	response, err := x.Send()
+	return err == nil && response.Body.Close() == nil
+}

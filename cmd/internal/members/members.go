@@ -1,0 +1,62 @@
+package members
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+)
+
+const (
+	maxFile = 16 << 10 // bytes
+	maxURLs = 15
+)
+
+// Read returns the URLs in a file. They are only hints, so what cannot be read is left out.
+func Read(file string) (urls []string) {
+	content, _ := owner.ReadFile(file, maxFile)
+	for line := range strings.FieldsSeq(string(content)) {
+		if url, err := dfs.ParseBaseURL(line); err == nil && len(urls) < maxURLs {
+			urls = append(urls, url)
+		}
+	}
+	return urls
+}
+
+// Format returns the content of a file.
+func Format(urls []string) []byte { return []byte(strings.Join(urls, "\n") + "\n") }
+
+// CacheFile returns the file of this user for a cluster, which is known by its CA and by the
+// addresses that were given for it. It is "" for a user without a home.
+func CacheFile(ca dfs.Fingerprint, given []string) string {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	name := sha256.Sum256(append([]byte(ca), Format(given)...))
+	return filepath.Join(dir, "dfs", "members", fmt.Sprintf("%x", name[:12]))
+}
+
+// Cache replaces a CacheFile. Several processes may do that at once.
+func Cache(file string, urls []string) error {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	next, err := os.CreateTemp(filepath.Dir(file), "new-")
+	if err != nil {
+		return err
+	}
+	_, err = next.Write(Format(urls))
+	if err = errors.Join(err, next.Close()); err == nil {
+		err = os.Rename(next.Name(), file)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(next.Name()))
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The commands of a cluster that is run by 'dfs server'.
+
+// AddToken lets whoever shows the secret with this hash join as a server.
+type AddToken struct {
+	Hash    dfs.Fingerprint
+	Expires int64 // Unix milliseconds
+}
+
+func (c *AddToken) code(x *codec.Coder) {
+	x.Fingerprint(&c.Hash)
+	x.Int(&c.Expires)
+}
+
+func (c *AddToken) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.AddToken(access.Token{Hash: c.Hash, Expires: c.Expires}, tx.clock))
+}
+
+// RemoveToken revokes a token.
+type RemoveToken struct{ Hash dfs.Fingerprint }
+
+func (c *RemoveToken) code(x *codec.Coder) { x.Fingerprint(&c.Hash) }
+
+func (c *RemoveToken) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.RemoveToken(c.Hash))
+}
+
+// MarkServers notes that the cluster is run by 'dfs server'. Such a cluster begins with one
+// machine, so from here on Apply accepts a chunk with one replica. The leader proposes one only
+// for a write that began while the state was Solitary.
+type MarkServers struct{}
+
+func (*MarkServers) code(*codec.Coder) {}
+
+func (*MarkServers) apply(tx *transaction) (Result, error) {
+	tx.store.Nodes.Servers = true
+	return Result{}, nil
+}
+
+// Servers tells whether the cluster is run by 'dfs server'.
+func (s *State) Servers() bool { return s.store.Nodes.Servers }
+
+// Solitary tells whether a write is acknowledged with one replica: the cluster is run by
+// 'dfs server', and has one DataNode. A DataNode that is down counts until it is forgotten.
+func (s *State) Solitary() bool { return s.Servers() && s.store.Nodes.ByID.Len() == 1 }

@@ -1,0 +1,14 @@
+package namespace
+
+import "github.com/dfs-go/dfs-go/fsm"
+
+// durable returns the replication whose minimum a write must reach. That is its own, except in a
+// cluster of one server, and for an upload (which may be nil) that began in one.
+func (n *Namespace) durable(replication int, upload *fsm.Upload) int {
+	var servers, solitary bool
+	n.State.Read(func(s *fsm.State) { servers, solitary = s.Servers(), s.Solitary() })
+	if solitary || servers && upload != nil && len(upload.Allocated) > 0 && len(upload.Allocated[0].Targets) == 1 {
+		return 1
+	}
+	return replication
+}

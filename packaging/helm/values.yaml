@@ -1,0 +1,26 @@
+# Servers, each on a machine of its own. At least 3; the first three found the cluster.
+replicas: 3
+
+image:
+  repository: dfs-go
+  tag: "" # default: the appVersion of the chart
+initImage: busybox:1.37
+
+# A Secret whose key "secret" is from 'dfs secret new'. Default: the name of the release.
+secretName: ""
+
+storage:
+  size: 100Gi
+  className: "" # default: that of the cluster
+
+resources: # a server keeps to half of the limit, which holds two million files
+  requests: {cpu: 250m, memory: 2Gi}
+  limits: {memory: 2Gi}
+
+# More names for the certificate of S3, such as that of a load balancer.
+tlsNames: []
+
+# Settings of the roles, as in a config file. The readiness probe needs gateway.metrics.
+config:
+  gateway:
+    metrics: :9109
