@@ -1,7 +1,6 @@
 package datanode
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -14,7 +13,7 @@ const confirmationsAtATime = 2
 // of the asked chunks are held, have just been read again and found good, and
 // will stay. Confirmations have slots of their own and wait for nobody who
 // trims, so nodes that ask each other never wait in a circle.
-func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, ids []dfs.ChunkID) error {
+func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, ids []dfs.ChunkID, lately bool) error {
 	if len(ids) > protocol.MaxVerifiedChunks {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many to verify in one request: ask for at most %d", len(ids), protocol.MaxVerifiedChunks)
 	}
@@ -28,10 +27,10 @@ func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, ids []dfs
 	defer place.release()
 	reply := protocol.StatChunksReply{Chunks: []protocol.ChunkInfo{}}
 	for _, id := range ids {
-		info, ok, err := s.confirm(r.Context(), id)
-		if err != nil {
-			return err
+		if r.Context().Err() != nil {
+			return dfs.Errorf(dfs.Unavailable, "the client disconnected while its chunks were being verified")
 		}
+		info, ok := s.upkeep.Confirm(id, lately)
 		result := "refused"
 		if ok {
 			result = "confirmed"
@@ -45,7 +44,7 @@ func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, ids []dfs
 
 // mayConfirm tells why nobody should count on this node: a copy of a data
 // directory must not stand in for the original, and disks that have failed to
-// write may be about to fail altogether. If others are well, confirm looks at
+// write may be about to fail altogether. If others are well, Confirm looks at
 // the one that the chunk is on.
 func (s *server) mayConfirm() error {
 	if err := s.standing.check(); err != nil {
@@ -58,35 +57,6 @@ func (s *server) mayConfirm() error {
 		return err
 	}
 	return nil
-}
-
-// confirm fails only when the caller has gone.
-func (s *server) confirm(ctx context.Context, id dfs.ChunkID) (info protocol.ChunkInfo, ok bool, err error) {
-	if ctx.Err() != nil {
-		return info, false, dfs.Errorf(dfs.Unavailable, "the client disconnected while its chunks were being verified")
-	}
-	settle, ok := s.upkeep.Promise(id)
-	if !ok {
-		return info, false, nil
-	}
-	defer func() { settle(ok) }()
-	held, ok := s.store.Stat(id)
-	if !ok {
-		return info, false, nil
-	}
-	if err := s.store.Steady(id); err != nil {
-		return info, false, nil
-	}
-	if err := s.store.Verify(id); err != nil {
-		if code := dfs.CodeOf(err); code != dfs.Corrupt && code != dfs.NotFound { // logged by the store; removed meanwhile
-			s.log.Error("a replica could not be read again to confirm it", "chunk", id, "error", err)
-		}
-		return info, false, nil
-	}
-	if now, there := s.store.Stat(id); !there || now != held { // removed while it was being read
-		return info, false, nil
-	}
-	return protocol.ChunkInfo{ID: id, Size: held.Size, CRC32C: held.CRC32C}, true, nil
 }
 
 // verifyChunk takes a reader's suspicion. The answer does not tell what becomes

@@ -52,8 +52,8 @@ func TestNoConfirmationFromAFailedDisk(t *testing.T) {
 		if err := s.mayConfirm(); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok, err := s.confirm(t.Context(), id); ok != want || err != nil {
-			t.Errorf("confirmed: %t, %v", ok, err)
+		if _, ok := s.upkeep.Confirm(id, false); ok != want {
+			t.Errorf("confirmed: %t", ok)
 		}
 	}
 	check(where[0], true)

@@ -128,12 +128,14 @@ type node struct {
 	metrics   *metrics
 	log       hclog.Logger
 	enrolment *enrolment.Enrolment
+	layouts   *layouts
 }
 
 // start sets the parts to work. From here on only Close ends them.
 func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	progress := newProgress()
 	n := node{config: d.config, store: d.store, enrolment: d.enrolment, standing: &standing{progress: progress}, metrics: newMetrics(d.store), log: d.log}
+	n.layouts = &layouts{self: d.config.ID, caller: d.caller}
 	n.metrics.registerProgress(progress, d.config.DroppedLogLines)
 	nodes := newDirectory(d.caller)
 	d.forward = newForwarder(n, nodes)
@@ -161,6 +163,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	listener = connections.Listen(listener)
 	heartbeats := newHeartbeater(n, d.self, d.caller, nodes, work)
 	heartbeats.scrubbed = func() health.Scrub { return scrubVitals(work) }
+	heartbeats.results, heartbeats.coded = work.StripeResults, n.layouts.coded.Store
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopDuties = cancel

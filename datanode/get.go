@@ -37,12 +37,30 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	defer place.release()
 	chunk, err := s.store.OpenChunk(id)
+	if dfs.CodeOf(err) == dfs.NotFound && s.mayDecode(r) {
+		place.release()
+		return s.getDecoded(w, r, id)
+	}
+	defer place.release()
 	if err != nil {
 		return err
 	}
 	defer chunk.Close() // only read from
+	part, ok := wantedPart(w, r, protocol.ChunkInfo(chunk.Info))
+	if !ok {
+		return nil
+	}
+	if writeHead(w, r, part, chunk.Size, chunk.Blocks()); r.Method == http.MethodHead {
+		return nil
+	}
+	err = s.send(w, connOf(r), control, place, chunk, part)
+	s.store.ReadEnded(chunk, err)
+	return err
+}
+
+// wantedPart returns what a request wants of a chunk, or refuses its range.
+func wantedPart(w http.ResponseWriter, r *http.Request, chunk protocol.ChunkInfo) (part byteRange, ok bool) {
 	header := w.Header()
 	header.Set("Accept-Ranges", "bytes")
 	header.Set(protocol.HeaderChecksum, chunk.CRC32C.String())
@@ -50,25 +68,24 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		header.Set("Content-Range", fmt.Sprintf("bytes */%d", chunk.Size))
 		protocol.WriteJSON(w, http.StatusRequestedRangeNotSatisfiable, protocol.ErrorReply{Error: protocol.BodyOf(err)})
-		return nil
 	}
+	return part, err == nil
+}
+
+// writeHead begins the answer with a part of a chunk.
+func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int64, blocks []dfs.Checksum) {
+	header := w.Header()
 	if r.Header.Get(protocol.HeaderWantBlocks) == protocol.WantBlocks {
-		header.Set(protocol.HeaderBlocks, protocol.FormatBlocks(chunk.Blocks()))
+		header.Set(protocol.HeaderBlocks, protocol.FormatBlocks(blocks))
 	}
 	header.Set("Content-Type", "application/octet-stream")
 	header.Set("Content-Length", strconv.FormatInt(part.length, 10))
 	status := http.StatusOK
 	if part.partial {
 		status = http.StatusPartialContent
-		header.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", part.start, part.start+part.length-1, chunk.Size))
+		header.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", part.start, part.start+part.length-1, size))
 	}
 	w.WriteHeader(status)
-	if r.Method == http.MethodHead {
-		return nil
-	}
-	err = s.send(w, connOf(r), control, place, chunk, part)
-	s.store.ReadEnded(chunk, err)
-	return err
 }
 
 // send copies from the chunk in pieces, each with a deadline that follows from what

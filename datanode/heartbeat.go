@@ -41,6 +41,8 @@ type heartbeater struct {
 	enrolment *enrolment.Enrolment
 	orders    orderTaker
 	scrubbed  func() health.Scrub
+	results   func() (_ []protocol.StripeResult, acknowledge func())
+	coded     func(bool) // is told whether the cluster has stripes
 	metrics   *metrics
 	log       hclog.Logger
 	steps     *watchdog.Steps
@@ -70,10 +72,12 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, orders
 	return &heartbeater{
 		self: protocol.HeartbeatRequest{
 			ID: n.config.ID, URL: self, Rack: n.config.Rack,
-			Instance: identity.Instance, Incarnation: identity.Incarnation, Batching: true,
+			Instance: identity.Instance, Incarnation: identity.Incarnation, Batching: true, MaxLevel: maxLevel,
 		},
 		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, orders: orders, metrics: n.metrics,
 		scrubbed: func() (none health.Scrub) { return none },
+		results:  func() ([]protocol.StripeResult, func()) { return nil, func() {} },
+		coded:    func(bool) {},
 		log:      n.log.Named("heartbeat"), limit: n.config.Limits.ReportSize, interval: n.config.HeartbeatInterval, era: identity.Era(),
 	}
 }
@@ -134,8 +138,10 @@ func (h *heartbeater) rest(ctx context.Context, started time.Time, pause time.Du
 // the next.
 func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.steps.Begin()
+	results, acknowledge := h.results() // first, so that the report has what they speak of
 	report := h.report()
 	request := h.request(report)
+	request.Stripes = results
 	h.steps.End()
 	patience, cancel := context.WithTimeout(ctx, max(minPatience, 2*h.interval))
 	defer cancel()
@@ -160,6 +166,8 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 		return h.failed(err)
 	}
 	h.store.Acknowledge(report)
+	acknowledge()
+	h.coded(reply.Coded)
 	pause := h.succeeded(report, reply)
 	if h.enrolment.Heard(reply.Stamp) {
 		return min(pause, shortestInterval)

@@ -25,6 +25,7 @@ type metrics struct {
 	sent            prometheus.Counter
 	forwardFailures prometheus.Counter
 	heartbeats      *prometheus.CounterVec
+	degradedReads   prometheus.Counter
 	confirmations   *prometheus.CounterVec
 }
 
@@ -36,11 +37,12 @@ func newMetrics(store *chunkstore.Store) *metrics {
 		sent:            prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_sent_bytes_total", Help: "Bytes of chunks sent to readers."}),
 		forwardFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_forward_failures_total", Help: "Nodes of pipelines that did not get a chunk."}),
 		heartbeats:      prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_heartbeats_total", Help: "Heartbeats sent, by result."}, []string{"result"}),
+		degradedReads:   prometheus.NewCounter(prometheus.CounterOpts{Name: "dfs_datanode_degraded_reads_total", Help: "Reads of chunks that this DataNode reconstructed from their stripes."}),
 		confirmations:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_confirmations_total", Help: "Replicas that other nodes checked before removing their own, by result: confirmed or refused."}, []string{"result"}),
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		m.requests, m.seconds, m.received, m.sent, m.forwardFailures, m.heartbeats, m.confirmations)
+		m.requests, m.seconds, m.received, m.sent, m.forwardFailures, m.heartbeats, m.confirmations, m.degradedReads)
 	gauge := func(name, help string, value func() float64) {
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
+	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
 	"github.com/dfs-go/dfs-go/datanode/upkeep"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -53,6 +54,8 @@ type server struct {
 	enrolment *enrolment.Enrolment
 	forward   *forwarder
 	upkeep    *upkeep.Upkeep
+	layouts   *layouts
+	decoder   *stripe.Node
 	inspector *inspect.Inspector
 	metrics   *metrics
 	log       hclog.Logger
@@ -63,6 +66,7 @@ type server struct {
 	budget        *admission.Budget          // of memory for what others send and do not take
 	writes        [dfs.MaxReplication]*slots // by how many nodes come behind
 	reads         *slots
+	decodes       *slots
 	gathering     *admission.Places
 	confirmations *slots
 	questions     *slots
@@ -92,11 +96,12 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 	limits := n.config.Limits
 	s := &server{
 		id: n.config.ID, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
-		forward: forward, upkeep: work, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
+		forward: forward, upkeep: work, layouts: n.layouts, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
 		calls:         inspect.NewCallLog(n.log.Named("http")),
 		nonce:         max(1, rand.Uint64()),
 		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
+		decodes:       newSlots("reconstructed downloads", decodesAtATime, limits.ForwardTimeout/2),
 		gathering:     admission.NewPlaces("buffered downloads", gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
@@ -105,6 +110,9 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		budget:        admission.NewBudget(n.config.Memory.Bytes()),
 		smallBuffers:  newBuffers(chunkstore.PackLimit),
 		tinyBuffers:   newBuffers(tinyChunk),
+	}
+	s.decoder = &stripe.Node{
+		Self: s.id, Store: s.store, Peers: forward.peers, Patience: decodePatience, Allowed: paceOf(decodePatience).allowed, Count: func(int) {},
 	}
 	for behind := range s.writes {
 		s.writes[behind] = newSlots("uploads", limits.Writes, limits.ForwardTimeout/2)

@@ -25,7 +25,7 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(request.IDs), dfs.MaxChunksPerReport)
 	}
 	if request.Verify {
-		return s.confirmChunks(w, r, request.IDs)
+		return s.confirmChunks(w, r, request.IDs, request.Lately)
 	}
 	place, err := s.questions.take(w, r, func() {})
 	if err != nil {
@@ -75,7 +75,7 @@ func readBody(w http.ResponseWriter, r *http.Request, route protocol.Route, acco
 // The levels of disk and wire that this version reads and writes.
 const (
 	minLevel = 1
-	maxLevel = 6
+	maxLevel = 7
 )
 
 // identity says which process this is.

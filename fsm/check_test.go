@@ -245,6 +245,11 @@ func checkGarbage(s *State) error {
 		}
 		return true
 	})
+	for stripe := range s.Stripes {
+		for _, id := range stripe.Shards() {
+			used[id] = true
+		}
+	}
 	garbage, replicas := 0, int64(s.store.Orphans.Len())
 	var faults []error
 	s.store.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {

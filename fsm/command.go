@@ -85,6 +85,10 @@ var kinds = [...]kind{
 	62: of[AddToken](6),
 	63: of[RemoveToken](6),
 	64: of[MarkServers](6),
+	65: of[BeginStripe](7),
+	66: of[SealStripe](7),
+	67: of[DissolveStripe](7),
+	68: of[DropStripe](7),
 }
 
 // kind is what all commands of a number have in common.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/dfs-go/dfs-go/fsm/lease"
-	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -216,7 +215,7 @@ func (s *State) PlainChunks(layout uint64, size int64) (chunks []Chunk, complete
 	}
 	for _, id := range plain.Chunks() {
 		c, _ := s.store.Chunks.Get(id) // the copy holds it
-		chunks = append(chunks, storage.ChunkOf(id, &c, c.Replicas()))
+		chunks = append(chunks, s.readable(id, &c))
 	}
 	return chunks, true
 }

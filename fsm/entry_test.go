@@ -87,6 +87,11 @@ func everyCommand(t testing.TB) []Command {
 		&UpdateObject{ObjectRef{path(t, "/b"), "k", dfs.NullVersion}, attributes(t, "a", "b"), []string{"c"}, &dfs.Retention{Mode: dfs.Compliance, Until: 1}, new(false), Release{}},
 		&PutFile{Path: path(t, "/b"), Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: "../k", Lock: dfs.ObjectLock{Hold: true}}}},
 		&AddToken{"t1", 1 << 40}, &RemoveToken{"t1"}, &MarkServers{},
+		&BeginStripe{Data: []dfs.ChunkID{9, 3, math.MaxUint64}, Parity: dfs.MaxParityShards},
+		&SealStripe{Stripe: 10, Keepers: []NodeNum{3, 1, 2}, Checksums: []dfs.Checksum{0xe3069283}},
+		&DissolveStripe{Stripe: 10},
+		&DropStripe{Stripe: 10},
+		&DropStripe{Stripe: math.MaxUint64, Wanted: []uint8{0, dfs.MaxReplication}},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, slices.Concat(editCommands(t), namespaceCommands(t), anchoredCommands(t))...)
 }

@@ -180,6 +180,8 @@ func goldenState(t *testing.T, level uint64) *State {
 		r := facesRig(t)
 		r.must(&RaiseLevel{Level: GrantsLevel, Needs: FirstVersionOf(GrantsLevel)})
 		return r.m.Freeze()
+	case 7:
+		return stripesRig(t).m.Freeze()
 	}
 	t.Fatalf("say what a state of level %d has", level)
 	return nil

@@ -22,9 +22,10 @@ import (
 //	5  anchors; directories that are pruned once they are empty; lifecycle rules
 //	6  stricter grants for copies, restores and renames; public grants cover no snapshots;
 //	   renames that move what they replace into the trash; commands by key, versions, object lock
+//	7  storage policies and stripes; it also waits for every DataNode
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
-	MaxLevel uint64 = 6 // the highest
+	MaxLevel uint64 = 7 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -41,7 +42,7 @@ func FirstVersionOf(level uint64) string {
 		return "0.4.0"
 	case 5:
 		return "0.5.0"
-	case 6:
+	case 6, 7:
 		return "0.6.0"
 	}
 	return ""
@@ -95,6 +96,9 @@ const GrantsLevel uint64 = 6
 
 // ExtentsLevel is the level from which files can be edited in place, and have holes and hard links.
 const ExtentsLevel uint64 = 6
+
+// PolicyLevel is the level from which directories have storage policies. DataNodes must support it, too.
+const PolicyLevel uint64 = 7
 
 // bounded tells whether the rules hold that came with level 2: before, all versions
 // of the group must judge as the first did.

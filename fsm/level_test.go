@@ -48,6 +48,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if put, ok := c.(*PutFile); numberOf(c) > numberOf(&Unpin{}) || ok && orZero(put.Terms).Object != nil {
 			want = 6
 		}
+		if strings.HasSuffix(reflect.TypeOf(c).String(), "Stripe") {
+			want = 7
+		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)
 		}

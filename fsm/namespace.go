@@ -30,7 +30,7 @@ func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	terms := orZero(c.Terms)
 	at, err := tx.tree.PlaceBelow(c.Path, c.Parents)
 	attributes, refusal := dfs.Attributes("").Change(terms.Attributes, nil)
-	if err := cmp.Or(err, refusal, checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
+	if err := cmp.Or(err, refusal, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
 	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, terms.Anchor != nil))
@@ -167,6 +167,7 @@ func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckRoomExactly(n.Place(), &changed, nil)); err != nil {
 		return Result{}, err
 	}
+	tx.store.AbandonWeaker(tx.now(), c.Replication)
 	tx.tree.Modify(n, &changed)
 	tx.emit(event.Event{Type: event.Attributes, Path: c.Path})
 	return Result{}, nil
@@ -193,7 +194,7 @@ func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	attributes, err := n.Attributes().Change(c.Set, c.Remove)
-	if err := cmp.Or(err, tx.checkCondition(&c.If, n, path, false), checkAttributes(n, attributes, path.String())); err != nil {
+	if err := cmp.Or(err, tx.checkPolicy(c.Set), tx.checkCondition(&c.If, n, path, false), checkAttributes(n, attributes, path.String())); err != nil {
 		return Result{}, err
 	}
 	tx.setAttributes(n, attributes)

@@ -9,7 +9,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
-	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -28,6 +27,8 @@ type File struct {
 	Extents   []dfs.Extent
 	From, To  int64
 	GrownFrom uint64 // see tree.Inode.GrownFrom
+
+	Under uint64 // in a Walk: the directory for State.PolicyIn
 }
 
 // Member is a NameNode.
@@ -121,7 +122,7 @@ func (s *State) filePart(n *tree.Inode, path dfs.Path, offset int64, limit int) 
 		if !ok {
 			return File{}, dfs.Errorf(dfs.Corrupt, "%s refers to chunk %s, which the namespace does not know", path, id)
 		}
-		file.Contents = append(file.Contents, storage.ChunkOf(id, &c, c.Replicas()))
+		file.Contents = append(file.Contents, s.readable(id, &c))
 	}
 	return file, nil
 }

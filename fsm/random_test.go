@@ -194,6 +194,9 @@ func (d *driver) namespace(s *State) Command {
 		all = append(all, &RenameWithTrash{from, to, how}, &RenameWithTrash{from, d.existing(s), dfs.Placing{ReplaceAll: true}})
 		all = append(all, d.edits(s, from, to, pinned, l.Token)...)
 	}
+	if s.level >= PolicyLevel {
+		all = append(all, d.stripes(s)...)
+	}
 	return all[d.rng.IntN(len(all))]
 }
 

@@ -48,6 +48,7 @@ func (s *State) Walk(fn func(*File) bool) {
 				return true
 			})
 		}
+		file.Under = s.tree.HomeOf(h.Inode)
 		for _, id := range h.Chunks() {
 			view := Chunk{ID: id} // no replica: a reader finds none either
 			if c, ok := s.store.Chunks.Get(id); ok {

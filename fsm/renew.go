@@ -42,7 +42,7 @@ type Renewal struct {
 // files. Other members are removed: they can only join as new. DataNodes are
 // suspect until they report, and are asked for their inventory.
 func (s *State) Renew(r Renewal) {
-	s.raiseLevel(MaxLevel, FirstVersionOf(MaxLevel))
+	s.raiseLevel(PolicyLevel-1, FirstVersionOf(PolicyLevel-1)) // the next waits for the DataNodes
 	s.generation = max(s.generation+1, r.Generation)
 	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })
 	s.tree.NextID += counterJump

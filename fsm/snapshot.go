@@ -70,6 +70,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	if s.level >= ObjectsLevel {
 		s.tree.CodeBuckets(x)
 	}
+	if s.level >= PolicyLevel {
+		s.store.CodeStripes(x)
+	}
 }
 
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.

@@ -35,7 +35,7 @@ func (tx *transaction) mayOnlyAdd(path dfs.Path) bool {
 // dropSettings removes from a directory what dfs.Attributes.HasSettings finds.
 func (tx *transaction) dropSettings(id uint64) {
 	if dir, _ := tx.tree.DirectoryByID(id); dir.Attributes().HasSettings() {
-		tx.setAttributes(dir, dir.Attributes().Without(dfs.AttrLifecycle).Without(dfs.AttrCORS))
+		tx.setAttributes(dir, dir.Attributes().Without(dfs.AttrLifecycle).Without(dfs.AttrCORS).Without(dfs.AttrStorage))
 	}
 }
 

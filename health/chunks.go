@@ -33,6 +33,9 @@ func (j *judge) repair() {
 		because = "With " + listed(absent) + " down, "
 	}
 	lacks := because + counted(lacking, "chunk lacks", "chunks lack") + " a replica"
+	if j.Totals.Coded > 0 && j.Margin != nil && *j.Margin >= 0 {
+		lacks += fmt.Sprintf(" or a shard (margin %d)", *j.Margin)
+	}
 	another := j.either(addMachine, "Add a DataNode with `systemctl start dfs-datanode` on another machine, or free space on the existing ones.")
 	if len(absent) > 0 {
 		another = fmt.Sprintf("Bring back %s, or add %s.", listed(absent), j.either("a machine with `dfs server --join`", "a DataNode on another machine: `systemctl start dfs-datanode`"))
@@ -51,6 +54,9 @@ func (j *judge) repair() {
 		j.add(Misplaced, Repairing, "", counted(c.Misplaced, "chunk is", "chunks are")+" on too few racks; the cluster is moving them.", "`dfs fsck` names the files.")
 	case c.Draining > 0 && c.Stuck:
 		j.add(DrainStuck, AtRisk, "", "A drain cannot finish: no DataNode can take "+counted(c.Draining, "chunk", "chunks")+".", another, "`dfs admin undrain NODE` cancels the drain.")
+	}
+	if c.RecodeLacks > 0 {
+		j.add(RecodeStuck, AtRisk, "", "Coded files must be re-encoded, and the cluster lacks "+Size(c.RecodeLacks)+" of free space for that.", another)
 	}
 	if c.KeptAside > 0 {
 		j.add(KeptAside, Healthy, "", counted(c.KeptAside, "chunk is", "chunks are")+" retained after a restore or a recovery.", "`dfs admin kept` lists them. If they are not needed, delete them with `dfs admin kept --delete --yes-i-lose N`.")

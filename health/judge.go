@@ -54,6 +54,7 @@ const (
 	DrainStuck       Cause = "drain_stuck"
 	UnderReplicated  Cause = "under_replicated"
 	Misplaced        Cause = "misplaced"
+	RecodeStuck      Cause = "recode_stuck"
 	KeptAside        Cause = "kept_aside"
 	ClusterFull      Cause = "cluster_full"
 	ClusterNearFull  Cause = "cluster_near_full"

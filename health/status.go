@@ -30,6 +30,10 @@ type Status struct {
 	Elections  int       `json:"elections"`         // within the last ElectionWindow
 	Servers    bool      `json:"servers,omitempty"` // the cluster is run by `dfs server`
 
+	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
+	// one is, and nil until the leader has met a chunk.
+	Margin *int `json:"margin"`
+
 	Capacity  Capacity   `json:"capacity"`
 	Totals    Totals     `json:"totals"`
 	Chunks    Chunks     `json:"chunks"`
@@ -70,6 +74,9 @@ type Totals struct {
 	Chunks  int64 `json:"chunks"`
 	Bytes   int64 `json:"bytes"` // of files, the trash included; copies count in full
 	Uploads int64 `json:"uploads"`
+
+	Coded         int64 `json:"coded_bytes"`     // of chunks that erasure codes protect
+	SavedByCoding int64 `json:"saved_by_coding"` // bytes on disks, against their replicas
 }
 
 // Chunks counts those that are not as they should be, as the leader last found them.
@@ -85,6 +92,8 @@ type Chunks struct {
 	KeptAside       int64 `json:"kept_aside"`
 	Stuck           bool  `json:"stuck"`     // some of the worst kind need another replica, and no DataNode can take one
 	Partition       bool  `json:"partition"` // so many DataNodes are down that only single replicas are copied
+
+	RecodeLacks int64 `json:"recode_lacks_bytes,omitempty"` // of free space, to re-encode the stripes that do not fit the cluster or their policy
 }
 
 // Queue is work of the leader.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -39,7 +38,7 @@ func (n *NameNode) assemble(ctx context.Context, node protocol.Target, request p
 	defer cancel()
 	request.Ranges = slices.Clone(request.Ranges)
 	for i, c := range request.Ranges {
-		request.Ranges[i].Locations = n.guard.Mint().Targets(c.Locations, ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
+		request.Ranges[i].Locations = n.guard.Mint().Decoders(c.Locations, c.ID)
 	}
 	err = n.peers.Ask(ctx, peer.Call{Route: protocol.Assemble, To: node}, request, &info)
 	return info, err

@@ -30,6 +30,9 @@ type Report struct {
 	Truncated       bool      `json:"truncated,omitempty"`
 	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything
 	Miscounted      int64     `json:"miscounted,omitempty"` // chunks whose references differ from a count from scratch: a bug
+	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
+	// one is, and nil without any chunk.
+	Margin *int `json:"margin"`
 	// Unreported is the DataNodes that have not confirmed what they hold since a restore or a
 	// recovery. While there are any, the counts may be too low and Healthy is false.
 	Unreported []string `json:"unreported,omitempty"`

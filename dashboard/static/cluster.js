@@ -137,6 +137,7 @@ export function problems() {
       card('Chunks', null, c.surveyed ? facts([
         ['Missing', c.missing], ['Under-replicated', c.under_replicated], ['Damaged', c.corrupt], ['On too few racks', c.misplaced],
         ['Draining', c.draining], ['Over-replicated', c.over_replicated], ['Retained after restore', c.kept_aside],
+        ...(status.margin >= 0 && status.margin !== null ? [['DataNodes that may still fail', status.margin]] : []),
       ].map(([term, n]) => [term, h('span.figure', count(n))])) : empty('The leader has not counted them yet.')),
       queues(status.queues ?? []),
       card('Affected files', has('admin') && button(report.value ? 'Check again' : 'Check all files', () => report.busy || report.load()),

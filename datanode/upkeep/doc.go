@@ -23,6 +23,9 @@
 // to keep their replicas, and they read them again first. Why two nodes never
 // give up theirs trusting each other is told in keep.go.
 //
+// Orders about stripes (stripes.go) are answered with a result. Encoding and auditing have a lane of
+// their own, so that no repair waits for them.
+//
 // # Scrubbing
 //
 // One goroutine for each disk reads its chunks again, in the order of their IDs

@@ -56,6 +56,7 @@ type keeps struct {
 type promise struct {
 	reading int // answers being found
 	until   time.Time
+	read    time.Time // when it was last read and found good
 }
 
 func (p promise) holds(now time.Time) bool { return p.reading > 0 || now.Before(p.until) }
@@ -114,6 +115,22 @@ func (k *keeps) settle(id dfs.ChunkID, good bool) {
 	if k.promised[id] = p; !p.holds(now) {
 		delete(k.promised, id)
 	}
+}
+
+// noteRead notes that a replica, which is being promised, was read and found good.
+func (k *keeps) noteRead(id dfs.ChunkID) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	p := k.promised[id]
+	p.read = time.Now()
+	k.promised[id] = p
+}
+
+// readLately tells whether that was so within the lifetime of a promise.
+func (k *keeps) readLately(id dfs.ChunkID) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return time.Since(k.promised[id].read) < promiseLifetime
 }
 
 // hasRoom is called with mu held.

@@ -34,11 +34,12 @@ type orders struct {
 	store   *chunkstore.Store
 	fetcher *fetcher
 	trimmer *trimmer
+	coder   *coder
 	metrics *metrics
 	log     hclog.Logger
 
-	copies, deletes, trims *lane[task, order]
-	clients                clientLoad
+	copies, deletes, trims, conversions *lane[task, order]
+	clients                             clientLoad
 
 	taken uint64 // orders so far; take alone uses it, and heartbeats come one at a time
 }
@@ -78,7 +79,7 @@ func (o order) cost() int {
 
 // perishable tells whether the order is void after protocol.OrderLifetime.
 func (o order) perishable() bool {
-	return o.Kind == protocol.OrderDelete || o.Kind == protocol.OrderTrim
+	return o.Kind == protocol.OrderDelete || o.Kind == protocol.OrderTrim || o.Kind == protocol.OrderTrimShards
 }
 
 // Results of orders, as /metrics shows them.
@@ -101,9 +102,10 @@ func (e *voidError) Error() string { return e.reason }
 func newOrders(config Config, store *chunkstore.Store, fetcher *fetcher, trimmer *trimmer, metrics *metrics, log hclog.Logger) *orders {
 	return &orders{
 		store: store, fetcher: fetcher, trimmer: trimmer, metrics: metrics, log: log.Named("orders"),
-		copies:  newLane[task, order](orderQueue, config.Copies),
-		deletes: newLane[task, order](deleteQueue, deletesAtATime),
-		trims:   newLane[task, order](orderQueue, trimsAtATime),
+		copies:      newLane[task, order](orderQueue, config.Copies),
+		deletes:     newLane[task, order](deleteQueue, deletesAtATime),
+		trims:       newLane[task, order](orderQueue, trimsAtATime),
+		conversions: newLane[task, order](protocol.MaxStripeOrders, conversionsAtATime),
 	}
 }
 
@@ -111,8 +113,10 @@ func (o *orders) lane(kind string) *lane[task, order] {
 	switch kind {
 	case protocol.OrderDelete:
 		return o.deletes
-	case protocol.OrderTrim:
+	case protocol.OrderTrim, protocol.OrderTrimShards:
 		return o.trims
+	case protocol.OrderEncode, protocol.OrderAudit:
+		return o.conversions
 	}
 	return o.copies
 }
@@ -142,7 +146,7 @@ func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
 // run carries out orders until ctx ends, and waits for what is under way.
 func (o *orders) run(ctx context.Context) {
 	var lanes sync.WaitGroup
-	for _, l := range []*lane[task, order]{o.copies, o.deletes, o.trims} {
+	for _, l := range []*lane[task, order]{o.copies, o.deletes, o.trims, o.conversions} {
 		pace := &pacer{clients: &o.clients}
 		lanes.Go(func() {
 			l.runBatches(ctx, order.cost, func(batch []order) {
@@ -203,6 +207,10 @@ func (o *orders) obey(ctx context.Context, batch []order) []error {
 	var copiesAt, trimsAt []int // in batch
 	for i, next := range batch {
 		fence := func() error { return o.fence(next) }
+		if isAboutStripe(next.Kind) {
+			errs[i] = o.coder.obey(ctx, next.Order, fence)
+			continue
+		}
 		if errs[i] = fence(); errs[i] != nil {
 			continue
 		}
@@ -269,6 +277,7 @@ func infoOf(o protocol.Order) chunkstore.Info {
 func (o *orders) count(kind, result string) {
 	switch kind {
 	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderDelete, protocol.OrderTrim:
+	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
 	default:
 		kind = "unknown" // no label is made up by others
 	}
@@ -280,6 +289,8 @@ func checkOrder(o protocol.Order, self dfs.NodeID) error {
 	switch o.Kind {
 	case protocol.OrderDelete:
 		return checkDelete(o)
+	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
+		return checkStripeOrder(o, self)
 	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderTrim:
 	default:
 		return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)

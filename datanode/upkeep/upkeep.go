@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -37,6 +38,7 @@ type Upkeep struct {
 	orders     *orders
 	scrubber   *scrubber
 	metrics    *metrics
+	log        hclog.Logger
 }
 
 // New prepares the upkeep of a store, which begins with Run and with Scrub. Other
@@ -46,11 +48,16 @@ func New(config Config, store *chunkstore.Store, peers *peer.Client, log hclog.L
 	suspicions := newSuspicions(store, metrics, log)
 	fetcher := newFetcher(config, store, peers, metrics, log)
 	trimmer := newTrimmer(config, store, keeps, peers, metrics, log)
-	return &Upkeep{
-		store: store, keeps: keeps, suspicions: suspicions, scrubs: newScrubs(store, metrics, log), metrics: metrics,
+	u := &Upkeep{
+		store: store, keeps: keeps, suspicions: suspicions, scrubs: newScrubs(store, metrics, log), metrics: metrics, log: log,
 		orders:   newOrders(config, store, fetcher, trimmer, metrics, log),
 		scrubber: newScrubber(config, store, metrics, log),
 	}
+	u.orders.coder = &coder{trimmer: trimmer, confirm: u.Confirm, node: &stripe.Node{
+		Self: config.Self, Store: store, Peers: peers, Patience: config.Patience, Allowed: config.Allowed,
+		Count: func(bytes int) { metrics.stripeRead.Add(float64(bytes)) },
+	}}
+	return u
 }
 
 // Run looks after the data directories, carries out orders, and looks into what

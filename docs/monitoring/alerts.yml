@@ -35,7 +35,7 @@ groups:
         annotations:
           summary: "So many DataNodes are down that the leader assumes a network partition."
       - alert: DFSRepairStuck
-        expr: max(dfs_cluster_finding{cause=~"repair_stuck|drain_stuck"})
+        expr: max(dfs_cluster_finding{cause=~"repair_stuck|drain_stuck|recode_stuck"})
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -23,6 +23,8 @@ type Ledger struct {
 	Unissued    ordered.Map[dfs.ChunkID, int]    // orphans whose ID was never handed out, and on how many nodes; no upload gets such an ID
 	Garbage     ordered.Map[dfs.ChunkID, uint64] // chunks that nothing uses and some node holds, and the log index since when
 	Lost        []chunk.Range                    // of histories that were given up, in order; replaced, never changed
+
+	stripes stripeTable
 }
 
 // Moment is where the state stands when the ledger is changed.
@@ -38,6 +40,7 @@ func NewLedger() Ledger {
 		Nodes: fleet.NewTable(), Open: upload.NewTable(),
 		NextChunk: 1, Chunks: chunk.NewTable(), Unconfirmed: newReplicaTree(), Orphans: newOrphanTree(),
 		Unissued: ordered.NewMap[dfs.ChunkID, int](), Garbage: ordered.NewMap[dfs.ChunkID, uint64](),
+		stripes: newStripeTable(),
 	}
 }
 
@@ -45,7 +48,7 @@ func NewLedger() Ledger {
 func (l Ledger) Copy() Ledger {
 	l.Nodes, l.Open = l.Nodes.Copy(), l.Open.Copy()
 	l.Chunks, l.Unconfirmed, l.Garbage = l.Chunks.Copy(), l.Unconfirmed.Copy(), l.Garbage.Copy()
-	l.Orphans, l.Unissued = l.Orphans.Copy(), l.Unissued.Copy()
+	l.Orphans, l.Unissued, l.stripes = l.Orphans.Copy(), l.Unissued.Copy(), l.stripes.copy()
 	return l
 }
 
@@ -92,7 +95,9 @@ func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
 		}
 		known.Refs--
 		l.Chunks.Set(id, known)
-		l.settle(now, id, &known)
+		if l.settle(now, id, &known); known.Refs == 0 {
+			l.noteUnused(now, id)
+		}
 	}
 }
 
@@ -102,6 +107,7 @@ func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
 func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 	switch _, garbage := l.Garbage.Get(id); {
 	case !l.Open.Unused(c):
+	case l.stripes.of(id) != nil: // it protects the other shards
 	case c.ReplicaCount() == 0:
 		l.Garbage.Delete(id)
 		l.Chunks.Delete(id)

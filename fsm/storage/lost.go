@@ -26,7 +26,7 @@ func (l *Ledger) closeUploads(now Moment) (lost []chunk.Range) {
 	for _, u := range l.Open.Uploads.Scan {
 		l.unseal(now, new(*u)) // it may have adopted chunks of others
 	}
-	var ids []dfs.ChunkID
+	ids := l.closeStripes()
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		_, upload := l.Open.Uploads.Get(c.Upload)
 		_, pool := l.Open.Pools.Get(c.Upload)
@@ -35,6 +35,7 @@ func (l *Ledger) closeUploads(now Moment) (lost []chunk.Range) {
 		}
 		return true
 	})
+	slices.Sort(ids)
 	for _, id := range ids {
 		lost = chunk.AppendID(lost, id)
 	}

@@ -42,11 +42,12 @@ type Chunk struct {
 	Refs     int // files that use it
 	Replicas []chunk.NodeNum
 	Damaged  []chunk.NodeNum // where a replica was found damaged and no new one has taken its place
+	Parity   []chunk.NodeNum // of a file that is to be read: as Reader.ParityHolders returns them
 }
 
 // ChunkOf shows the chunk with a list of its replicas.
 func ChunkOf(id dfs.ChunkID, c *chunk.Chunk, replicas []chunk.NodeNum) Chunk {
-	return Chunk{id, int64(c.Size), c.Checksum, int(c.Refs), replicas, c.Damaged()}
+	return Chunk{id, int64(c.Size), c.Checksum, int(c.Refs), replicas, c.Damaged(), nil}
 }
 
 // Chunk returns what is known of a chunk.

@@ -216,3 +216,23 @@ func (t *Tree) validateObject(n *Inode) error {
 	}
 	return nil
 }
+
+// HomeOf returns the directory whose settings hold for a file: its own, or for a noncurrent version
+// the deepest that is left on the way to its key.
+func (t *Tree) HomeOf(n *Inode) uint64 {
+	if !n.IsNoncurrent() {
+		return n.Parent
+	}
+	home, rest := n.asNoncurrent().bucket, n.asNoncurrent().key
+	for {
+		name, below, deeper := strings.Cut(rest, "/")
+		if !deeper {
+			return home
+		}
+		dir := t.Child(home, name)
+		if dir == nil || !dir.Directory {
+			return home
+		}
+		home, rest = dir.ID, below
+	}
+}

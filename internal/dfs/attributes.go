@@ -122,7 +122,8 @@ func (a Attributes) MTime(committed time.Time) time.Time {
 func (a Attributes) HasSettings() bool {
 	_, lifecycle := a.Get(AttrLifecycle)
 	_, cors := a.Get(AttrCORS)
-	return lifecycle || cors
+	_, storage := a.Get(AttrStorage)
+	return lifecycle || cors || storage
 }
 
 // Without returns the attributes other than one.

@@ -88,7 +88,7 @@ var importRules = []importRule{
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
-		of: []string{"datanode/upkeep"}, only: []string{"datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/auth/ticket", "internal/rpc/peer", "internal/protocol", "internal/protocol/frame", "internal/protocol/piece", "internal/diag/watchdog"},
+		of: []string{"datanode/upkeep"}, only: []string{"datanode/internal/stripe", "datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/auth/ticket", "internal/rpc/peer", "internal/protocol", "internal/protocol/frame", "internal/protocol/piece", "internal/diag/watchdog"},
 		instead: "what looks after chunks serves nobody, and calls no NameNode: let datanode hand it what it needs",
 	},
 	{
@@ -181,14 +181,14 @@ var importRules = []importRule{
 		instead: "what the public packages share is the way to the NameNodes: put what only one of them does there",
 	},
 	{
-		of:      []string{"namenode/placement", "namenode/repair", "namenode/reclaim", "namenode/internal/compaction"},
+		of:      []string{"namenode/placement", "namenode/repair", "namenode/reclaim", "namenode/internal/compaction", "namenode/internal/striping"},
 		nor:     []string{"net/...", "github.com/hashicorp/raft/..."},
 		never:   []string{"cluster"},
 		instead: "a plan is a pure function of a view of the state: hand it the view, and let namenode/duties carry it out",
 	},
 	{
 		of: []string{"namenode/duties"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		only:    []string{"fsm", "fsm/lease", "internal/dfs", "internal/protocol", "namenode/internal/compaction", "namenode/placement", "namenode/reclaim", "namenode/repair"},
+		only:    []string{"fsm", "fsm/lease", "internal/dfs", "internal/protocol", "namenode/internal/compaction", "namenode/internal/striping", "namenode/placement", "namenode/reclaim", "namenode/repair"},
 		instead: "a duty sees the group through the interfaces in duties.go, so that one process may lead several groups: let namenode hand it what it needs",
 	},
 	{

@@ -26,6 +26,8 @@ type FailedHop struct {
 type StatChunksRequest struct {
 	IDs    []dfs.ChunkID `json:"ids" dfs:"nullable,max=16384"` // at most MaxChunksPerReport
 	Verify bool          `json:"verify,omitempty" dfs:"nullable"`
+	// Lately lets a reading of the last seconds count, so that one serves all who trim a stripe.
+	Lately bool `json:"lately,omitempty"`
 }
 
 // MaxVerifiedChunks bounds what a DataNode is asked to read again at once.

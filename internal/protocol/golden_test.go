@@ -49,6 +49,7 @@ var sent = []any{
 	protocol.WriteRequest{}, protocol.WriteReply{}, protocol.LinkRequest{}, protocol.AssembleRequest{},
 	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
+	protocol.PolicyRequest{}, protocol.PolicyReply{}, protocol.StripeRequest{},
 	health.Status{}, health.History{},
 }
 

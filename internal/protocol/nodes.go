@@ -45,6 +45,10 @@ type HeartbeatRequest struct {
 	// Batching says that the node copies and trims small chunks in batches, and queues
 	// MaxQueuedOrders of each kind. Before 0.6.0 a node queued 256.
 	Batching bool `json:"batching,omitempty"`
+	// MaxLevel is the highest feature level that the node supports. Before 0.6.0 a node did not say.
+	MaxLevel uint64 `json:"max_level,omitempty"`
+	// Stripes is what has come of orders about stripes since the last acknowledged heartbeat.
+	Stripes []StripeResult `json:"stripes,omitempty" dfs:"max=1024"`
 	// Vitals are only shown: the leader acts on none of them.
 	Vitals *health.Vitals `json:"vitals,omitempty"`
 }
@@ -80,6 +84,7 @@ type HeartbeatReply struct {
 	Nodes         []Target      `json:"nodes"`       // DataNodes that can be forwarded to
 	Orders        []Order       `json:"orders,omitempty"`
 	Stamp         string        `json:"stamp,omitempty"` // a node that has another one enrols again
+	Coded         bool          `json:"coded,omitempty"` // there are stripes, so a chunk that the node lacks may be one to reconstruct
 }
 
 // Kinds of orders.
@@ -120,6 +125,7 @@ type Order struct {
 	Keepers []Target      `json:"keepers,omitempty"` // of a trim: the other nodes that hold the chunk
 	Keep    int           `json:"keep,omitempty"`    // of a trim: how many of them must confirm, at least 1
 	Chunks  []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxOrderChunks
+	Stripe  *Stripe       `json:"stripe,omitempty"`  // of the kinds in stripe.go
 }
 
 // DataNode states.

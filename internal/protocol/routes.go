@@ -96,6 +96,11 @@ var (
 	Heartbeat = Route{post, "/heartbeat", nameNode, DataNode, LeaderOnly, NodeClass, inventoryBody, largeAnswer, noQuery, Lenient}
 	Announce  = Route{post, "/cluster/announce", nameNode, NameNode, LeaderOnly, NodeClass, smallBody, usualAnswer, noQuery, Lenient}
 
+	// The policy routes look at all files. FindStripe is for a DataNode that reconstructs a chunk for a reader.
+	GetPolicy  = Route{get, "/policy", nameNode, Read, LeaderOnly, WaitingClass, noBody, usualAnswer, Parameters{QueryPath}, Slow}
+	SetPolicy  = Route{post, "/policy", nameNode, Write, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
+	FindStripe = Route{post, "/stripes", nameNode, DataNode, LeaderOnly, NodeClass, smallBody, usualAnswer, noQuery, Lenient | Harmless}
+
 	DrainNode     = Route{post, "/nodes/drain", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0}
 	UndrainNode   = Route{post, "/nodes/undrain", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0}
 	ForgetNode    = Route{post, "/nodes/forget", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0}
@@ -213,6 +218,7 @@ func Routes() []Route {
 		TakeLease, RenewLease, EndLease, Pin, Unpin, ListTree, GetUsage, ListTrash, ListLocks, Events, NextEvents,
 		Link, WriteFile, Assemble,
 		GetLevel, GetBucket, SetBucket, GetObject, UpdateObject, DeleteObject, ListObjects, BatchPutObject, BatchObject, BatchObjects,
+		GetPolicy, SetPolicy, FindStripe,
 		GetStatus, GetHistory, MemberStatus,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,

@@ -41,6 +41,7 @@ type Config struct {
 	BalanceSlack int64         // bytes by which they may differ
 
 	CompactIdle time.Duration // without a write, after which a fragmented file is compacted in full
+	RecodeAfter time.Duration // down, before stripes are re-encoded for the other DataNodes
 
 	FinalizeAfter time.Duration // for which all NameNodes must have supported a higher level before it is raised; ByHand for never
 
@@ -93,6 +94,7 @@ func (c *Config) SetDefaults() {
 	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})
 	set(&c.BalanceSlack, 4*dfs.DefaultChunkSize)
 	set(&c.CompactIdle, 10*time.Minute)
+	set(&c.RecodeAfter, time.Hour)
 	set(&c.FinalizeAfter, 24*time.Hour)
 }
 
@@ -125,6 +127,9 @@ func (c *Config) Faults() (faults []error) {
 	}
 	if c.TrimDelay < 0 {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "a trim delay of %s is not possible: choose one above 0", c.TrimDelay))
+	}
+	if c.RecodeAfter < 0 {
+		faults = append(faults, dfs.Errorf(dfs.Invalid, "stripes cannot be re-encoded %s after a DataNode went down: choose a time above 0", c.RecodeAfter))
 	}
 	if c.FinalizeAfter < 0 && c.FinalizeAfter != ByHand {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "an upgrade cannot be finalized %s after all NameNodes were upgraded: choose a time above 0, or 0 for by hand only", c.FinalizeAfter))

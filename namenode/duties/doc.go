@@ -13,6 +13,7 @@
 //   - reports.go: how the reports of a tick become one log entry
 //   - repair.go: how chunks get the replicas they should have; what is decided is in
 //     package repair. watchednodes.go: who comes and goes; healed.go: who is missed by nobody
+//   - stripes.go: erasure coding; what is decided is in package striping
 //   - orders.go: what DataNodes are told with the answers to their heartbeats
 //   - reclaim.go: how garbage is ordered to be deleted; what is decided is in
 //     package reclaim
@@ -25,7 +26,7 @@
 // testing/synctest, with a clock of its own that costs no time.
 //
 // Lock order: Services.turn, Repair.mu, orders.mu, one of healed.mu and Flights.mu, the state,
-// Stock.mu. Liveness.mu comes before the state, uploads.mu before Stock.mu; reclaimer.mu is
+// Stock.mu. Liveness.mu and Stripes.mu come before the state, uploads.mu before Stock.mu; reclaimer.mu is
 // held to freeze the state; Upgrade.mu is a leaf. Only Services.turn is held during a proposal
 // or a leadership check.
 package duties

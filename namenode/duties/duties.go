@@ -62,6 +62,9 @@ type Options struct {
 
 	Assemble  Assembler
 	Compacted func(bytes int64) // is told of each chunk that compaction has written; may be nil
+
+	// AskDataNodes asks each DataNode what it supports; nil when none is to be waited for.
+	AskDataNodes func(context.Context) []protocol.UpgradeMember
 }
 
 // Duties are those of one leader, from its election to its loss. What they know is
@@ -76,6 +79,7 @@ type Duties struct {
 	Stock    *Stock
 	Flights  *Flights
 	Repair   *Repair
+	Stripes  *Stripes
 	Services *Services
 	uploads  *uploads
 	healed   *healed
@@ -97,8 +101,9 @@ func New(ctx context.Context, o Options) *Duties {
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
+	d.Stripes = newStripes(g, o.Config, d.Repair)
 	d.Services = &Services{
-		group: g, config: o.Config, turn: make(turn, 1), surveys: o.Surveys, stock: d.Stock, repair: d.Repair, healed: d.healed,
+		group: g, config: o.Config, turn: make(turn, 1), surveys: o.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
 		forgotten: func(num fsm.NodeNum) {
 			d.Liveness.forget(num)
 			d.Flights.forget(num)
@@ -127,6 +132,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(purgeInterval, d.purge)
 	every(flightRefresh, d.Flights.refresh)
 	every(d.config.RepairInterval, d.Repair.round)
+	every(d.config.RepairInterval, d.Stripes.round)
 	every(drainInterval, d.Services.judgeDrains())
 	every(reclaimInterval, d.reclaim.round)
 	every(forgetInterval, d.Services.forgetNodes())

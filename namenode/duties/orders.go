@@ -79,7 +79,7 @@ func (d *Duties) Beat() time.Duration {
 	copies, trims := d.Repair.UnderWay()
 	report := d.Repair.Surveyed()
 	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
-	if copies+trims > 0 || d.reclaim.underWay.Load() || lacking || imminent {
+	if copies+trims > 0 || d.reclaim.underWay.Load() || lacking || imminent || d.Stripes.busy.Load() {
 		return min(d.config.RepairBeat, d.config.HeartbeatInterval)
 	}
 	return d.config.HeartbeatInterval
@@ -89,7 +89,7 @@ func (d *Duties) Beat() time.Duration {
 // known to lead still: of a copy once, of a trim again and again.
 func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	now, ledger := time.Now(), d.Repair.orders
-	if !ledger.waiting(target, now) && !d.reclaim.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
+	if !ledger.waiting(target, now) && !d.reclaim.waiting(target) && !d.Stripes.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
 		return nil
 	}
 	view := d.Repair.view()
@@ -99,7 +99,7 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 	trims := ledger.trims.TakeUpTo(limit, target, now, repair.KeepersIn(view))
 	ledger.mu.Unlock()
 	at := addresses(view.Nodes)
-	orders := d.reclaim.take(target)
+	orders := append(d.reclaim.take(target), d.Stripes.take(target)...)
 	for i := range copies {
 		c := &copies[i]
 		order := orderFor(protocol.OrderCopy, &c.Chunk)

@@ -25,6 +25,7 @@ type Services struct {
 	surveys   chan struct{} // one place for whoever is asked for a look at all chunks
 	stock     *Stock
 	repair    *Repair
+	stripes   *Stripes
 	healed    *healed
 	forgotten func(fsm.NodeNum)
 }
@@ -44,6 +45,11 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 		return node, nil
 	}
 	to := change(node.Service)
+	if node.Service == fsm.InService && to == fsm.Draining {
+		if err := v.stripes.mayDrain(&node); err != nil {
+			return node, err
+		}
+	}
 	if _, err := v.Propose(ctx, &fsm.SetService{Node: node.Num, Service: to}, asked); err != nil {
 		return node, err
 	}

@@ -3,6 +3,7 @@ package duties
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,9 +23,10 @@ const (
 // long enough. That is in the leader's memory only, so a new one waits anew.
 type Upgrade struct {
 	*group
-	members Members
-	after   time.Duration // Config.FinalizeAfter
-	asked   time.Time     // when the members were asked last
+	members   Members
+	dataNodes func(context.Context) []protocol.UpgradeMember
+	after     time.Duration // Config.FinalizeAfter
+	asked     time.Time     // when the members were asked last
 
 	mu    sync.Mutex
 	since time.Time // all members have supported a higher level since then; zero when they do not
@@ -33,7 +35,7 @@ type Upgrade struct {
 // NewUpgrade returns the duty alone: the level of a new group is raised before the
 // others begin.
 func NewUpgrade(ctx context.Context, o Options) *Upgrade {
-	return &Upgrade{group: newGroup(ctx, &o), members: o.Members, after: o.Config.FinalizeAfter}
+	return &Upgrade{group: newGroup(ctx, &o), members: o.Members, dataNodes: o.AskDataNodes, after: o.Config.FinalizeAfter}
 }
 
 // Run performs the duty until the leadership ends.
@@ -61,7 +63,7 @@ func (u *Upgrade) round() {
 		u.RaiseFounded()
 		return
 	}
-	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
+	next, obstacle := u.supported(u.ctx, u.level())
 	waited := u.note(next > u.level() && obstacle == "")
 	if u.after == ByHand || waited < u.after {
 		return
@@ -112,7 +114,7 @@ func (u *Upgrade) RaiseFounded() {
 func (u *Upgrade) Raise(ctx context.Context) error {
 	return u.members.Steady(ctx, func() error {
 		level := u.level()
-		next, obstacle := Supported(level, u.members.AskMembers(ctx))
+		next, obstacle := u.supported(ctx, level)
 		if next <= level {
 			if obstacle != "" {
 				return dfs.Errorf(dfs.Conflict, "the cluster stays at feature level %d: %s", level, obstacle)
@@ -125,6 +127,38 @@ func (u *Upgrade) Raise(ctx context.Context) error {
 		u.logger.Info("the feature level of the cluster was raised; NameNodes of earlier versions cannot take part any more", "level", next, "needs", fsm.FirstVersionOf(next))
 		return nil
 	})
+}
+
+// supported asks the members and, if they are ready for a level that needs them, the DataNodes.
+func (u *Upgrade) supported(ctx context.Context, level uint64) (next uint64, obstacle string) {
+	next, obstacle = Supported(level, u.members.AskMembers(ctx))
+	if obstacle != "" || u.dataNodes == nil {
+		return next, obstacle
+	}
+	return WithDataNodes(level, next, u.nodes(), u.dataNodes(ctx))
+}
+
+// WithDataNodes lowers the level that all members support to what the DataNodes allow. Those that
+// nobody waits for have no say. The obstacle is named only when the level cannot rise at all.
+func WithDataNodes(level, next uint64, nodes []fsm.Node, answers []protocol.UpgradeMember) (_ uint64, obstacle string) {
+	var obstacles []string
+	for _, m := range answers {
+		switch {
+		case level >= fsm.PolicyLevel || m.MaxLevel >= fsm.PolicyLevel:
+		case slices.ContainsFunc(nodes, func(n fsm.Node) bool { return n.ID == m.ID && MissedByNobody(&n) }):
+		case m.Problem != "":
+			obstacles = append(obstacles, fmt.Sprintf("DataNode %s could not be asked (%s): start it, or remove it with 'dfs admin forget %[1]s'", m.ID, m.Problem))
+		default:
+			obstacles = append(obstacles, fmt.Sprintf("DataNode %s runs %s: upgrade it", m.ID, versionOf(m)))
+		}
+	}
+	if len(obstacles) > 0 {
+		next = min(next, fsm.PolicyLevel-1)
+	}
+	if next > level {
+		return next, ""
+	}
+	return next, strings.Join(obstacles, "; ")
 }
 
 // Supported returns the highest level that all members can work at, and what

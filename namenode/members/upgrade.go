@@ -63,9 +63,9 @@ func silence(member *cluster.Member, err error) string {
 	return "the process at " + member.RaftAddr + " does not identify itself"
 }
 
-// askDataNodes asks all DataNodes but those that are down. One of an earlier
+// AskDataNodes asks all DataNodes but those that are down. One of an earlier
 // version cannot say what it supports, which is level 1.
-func (m *Members) askDataNodes(ctx context.Context) []protocol.UpgradeMember {
+func (m *Members) AskDataNodes(ctx context.Context) []protocol.UpgradeMember {
 	var nodes []fsm.Node
 	m.State.Read(func(s *fsm.State) { nodes = s.Nodes() })
 	answers := make([]protocol.UpgradeMember, len(nodes))
@@ -123,11 +123,16 @@ func (m *Members) upgradeReply(ctx context.Context) (calls.Reply, error) {
 	}
 	answer := protocol.UpgradeReply{FinalizeIn: -1}
 	var asking sync.WaitGroup
-	asking.Go(func() { answer.DataNodes = m.askDataNodes(ctx) })
+	asking.Go(func() { answer.DataNodes = m.AskDataNodes(ctx) })
 	answer.Members = m.Ask(ctx)
 	asking.Wait()
 	answer.Level = m.level()
 	answer.Next, answer.Obstacle = duties.Supported(answer.Level, answer.Members)
+	if answer.Obstacle == "" {
+		m.State.Read(func(s *fsm.State) {
+			answer.Next, answer.Obstacle = duties.WithDataNodes(answer.Level, answer.Next, s.Nodes(), answer.DataNodes)
+		})
+	}
 	if after := m.FinalizeAfter; after != duties.ByHand && answer.Obstacle == "" && answer.Next > answer.Level {
 		answer.FinalizeIn = l.Upgrade.Remaining().Milliseconds()
 	}

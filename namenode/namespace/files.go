@@ -100,6 +100,7 @@ func (n *Namespace) setReplication(c *calls.Call) (calls.Reply, error) {
 	}
 	if l := n.Duties(); l != nil {
 		l.Repair.ReplicationChanged()
+		l.Stripes.Changed()
 	}
 	return calls.OK(protocol.ReplicationRequest{Path: c.Shown(path.String()), Replication: request.Replication}), nil
 }

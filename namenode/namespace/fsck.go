@@ -47,6 +47,9 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 		Repairing: d.copies, Truncated: report.Truncated, Unreported: d.locate.ids(report.Unreported),
 		Problems: []protocol.Problem{},
 	}
+	if report.Chunks > 0 {
+		answer.Margin = &report.Margin
+	}
 	size := 0
 	for i := range report.Problems {
 		problem := d.problem(&report.Problems[i])
@@ -113,6 +116,8 @@ func (d *describer) problem(p *repair.Problem) protocol.Problem {
 // whether that is to wait for another DataNode.
 func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 	switch {
+	case p.Coded() && p.Kind != repair.Missing:
+		return d.coded(p)
 	case p.Kind == repair.Over:
 		return d.trimming(p), false
 	case p.Kind == repair.Missing && len(p.Lost) > 0:
@@ -130,6 +135,24 @@ func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 		action = "a replica on " + d.list(p.Chunk.Damaged, " and ") + " was damaged; " + action
 	}
 	return action, stuck
+}
+
+// coded is action for a chunk that parity protects, and that can be read.
+func (d *describer) coded(p *repair.Problem) (action string, stuck bool) {
+	action = fmt.Sprintf("coded %s, margin %d: ", p.Stripe.Code(), p.Margin)
+	switch {
+	case d.nodes == nil:
+		return action + "the leader handles this", false
+	case d.report.MassLoss() && (p.Kind != repair.Under || p.Margin > 0):
+		return action + d.partition(), false
+	case p.Kind == repair.Over:
+		return action + "its excess replicas will be removed soon", false
+	case repair.OutlookOf(p, d.nodes, d.random) == repair.Possible:
+		return action + "its stripe will be repaired soon", false
+	case len(p.Lost) > 0:
+		return action + "no DataNode can take the lost shards; bring back " + d.list(p.Lost, " and ") + ", or it is re-encoded after -recode-after", true
+	}
+	return action + "no DataNode can take another shard, so it is re-encoded if there is space; see 'dfs policy show'", p.Kind == repair.Under
 }
 
 // leaving is the live replicas on nodes that are to be emptied.

@@ -34,7 +34,7 @@ func newLocator(nodes []fsm.Node) locator {
 // add looks up the DataNodes of a file.
 func (l locator) add(s *fsm.State, file *fsm.File) {
 	for i := range file.Contents {
-		for _, num := range file.Contents[i].Replicas {
+		for _, num := range append(file.Contents[i].Replicas, file.Contents[i].Parity...) {
 			if _, known := l.nodes[num]; !known {
 				l.nodes[num], _ = s.NodeByNum(num) // one that is forgotten has no URL, and is left out
 			}
@@ -81,6 +81,10 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 		lot = rand.Uint64()
 	}
 	locations := tickets.Targets(l.replicas(placement.ByLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
+	if len(c.Parity) > 0 { // those who hold parity reconstruct the chunk for a reader whom its replicas fail
+		decoders := slices.DeleteFunc(slices.Compact(placement.ByLot(c.Parity, lot)), func(num fsm.NodeNum) bool { return slices.Contains(c.Replicas, num) })
+		locations = append(locations, tickets.Decoders(l.replicas(decoders), c.ID)...)
+	}
 	return protocol.LocatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Locations: locations, Extent: extentOf(file, i)}
 }
 

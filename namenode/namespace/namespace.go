@@ -95,6 +95,8 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.Events, Serve: n.events},
 		{Route: protocol.NextEvents, Serve: n.nextEvents},
 		{Route: protocol.CheckStop, Serve: n.checkStop},
+		{Route: protocol.GetPolicy, Serve: n.getPolicy},
+		{Route: protocol.SetPolicy, Serve: n.setPolicy},
 		{Route: protocol.Fsck, Serve: n.fsck},
 		{Route: protocol.ListReplicas, Serve: n.listReplicas},
 		{Route: protocol.ListKept, Serve: n.listKept},

@@ -213,6 +213,9 @@ func (n *Namespace) answered(f *smallFile) (known bool) {
 	if f.command, f.Err = putCommand(f.call, f.asked); f.Err != nil {
 		return true
 	}
+	if f.asked.Replication == nil {
+		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Terms)
+	}
 	if c, request := f.call, f.asked; request.Chunk != nil {
 		f.foreign = c.Tickets.CheckClaim(request.Claim, c.By.Key, request.Pool, request.Chunk.ID)
 	}

@@ -29,6 +29,9 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	if request.Replication == nil {
+		command.Replication = n.defaultReplication(command.Path, command.Terms)
+	}
 	result, err, known := n.State.Remembered(c.Asked(), command)
 	if !known {
 		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {

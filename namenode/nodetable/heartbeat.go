@@ -29,7 +29,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
-	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request)); err != nil {
+	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request), t.checkLevel(&request)); err != nil {
 		return calls.Reply{}, err
 	}
 	num, err := t.registered(c.Context(), l, &request)
@@ -52,6 +52,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		l.Repair.Unsettle()
 	}
 	l.Repair.Refill()
+	l.Stripes.Note(num, request.Stripes)
 	answer := protocol.HeartbeatReply{
 		ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, WantInventory: need && request.Incarnation > 0,
 		Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
@@ -62,6 +63,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 				answer.Nodes = append(answer.Nodes, protocol.Target{ID: node.ID, URL: node.URL})
 			}
 		}
+		answer.Coded = s.StripeCount() > 0
 		answer.WantInventory = answer.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
 	})
 	answer.Orders = l.Orders(c.Context(), num, request.Incarnation)
@@ -69,6 +71,9 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		order := &answer.Orders[i]
 		order.Sources = c.Tickets.Targets(order.Sources, ticket.Scope{Operation: ticket.Read, Chunk: order.Chunk})
 		order.Keepers = c.Tickets.Targets(order.Keepers, ticket.Scope{Operation: ticket.Stat})
+		if order.Stripe != nil {
+			signStripe(c.Tickets, order.Kind, order.Stripe)
+		}
 	}
 	if c.Peer.Role == dfs.RoleDataNode {
 		answer.Stamp = t.Stamp(request.ID, request.Stamp)

@@ -49,6 +49,7 @@ func New(config Config) *Table { return &Table{Config: config} }
 func (t *Table) Endpoints() []calls.Endpoint {
 	return []calls.Endpoint{
 		{Route: protocol.Heartbeat, Serve: t.heartbeat},
+		{Route: protocol.FindStripe, Serve: t.findStripe},
 		{Route: protocol.ListNodes, Serve: t.listNodes},
 		{Route: protocol.DrainNode, Serve: t.drainNode},
 		{Route: protocol.UndrainNode, Serve: t.undrainNode},

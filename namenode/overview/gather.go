@@ -97,6 +97,10 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 		Surveyed: true, UnderReplicated: r.Under, Missing: r.Missing, Corrupt: r.Corrupt, Misplaced: r.Misplaced, OverReplicated: r.Over,
 		Draining: r.Draining, KeptAside: s.Chunks.KeptAside, Stuck: outlook.Stuck, Partition: r.MassLoss(),
 	}
+	if r.Chunks > 0 {
+		s.Margin = new(r.Margin)
+	}
+	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingRoom()
 	o.State.Read(func(state *fsm.State) {
 		for i := range s.DataNodes {
 			node, _ := state.Node(dfs.NodeID(s.DataNodes[i].ID))

@@ -76,6 +76,13 @@ func clusterGauges() []gauge[*health.Status] {
 		}},
 		{describe("dfs_cluster_partition", "1 while so many DataNodes are down that only chunks with a single replica are copied."),
 			func(s *health.Status, show show) { show(flag(s.Chunks.Partition)) }},
+		{describe("dfs_cluster_margin", "How many more DataNodes may be lost, in the worst case, before a chunk is unreadable; missing without chunks."),
+			func(s *health.Status, show show) {
+				if s.Margin != nil {
+					show(float64(*s.Margin))
+				}
+			}},
+		one(describe("dfs_cluster_coded_bytes", "Bytes of chunks that erasure codes protect."), func(s *health.Status) int64 { return s.Totals.Coded }),
 		one(describe("dfs_cluster_level", "Feature level of the cluster."), func(s *health.Status) int64 { return int64(s.Level) }),
 		one(describe("dfs_cluster_stored_bytes", "Bytes of all files, the trash included, without replicas."), func(s *health.Status) int64 { return s.Totals.Bytes }),
 		one(describe("dfs_cluster_capacity_bytes", "Size of the disks of all DataNodes that are not down."), func(s *health.Status) int64 { return s.Capacity.Raw }),

@@ -271,7 +271,7 @@ func (p *movePlanner) untouched(problem *Problem) bool {
 		return false
 	}
 	p.fleet.judge(problem)
-	return problem.Kind == 0
+	return problem.Kind == 0 && problem.Stripe == nil
 }
 
 // helps tells whether a move makes the nodes more alike, and whether the trim

@@ -24,10 +24,14 @@ type fleet struct {
 	inService int // without those that are gone
 	down      int // of those
 	doomed    Doomed
+
+	view       *View
+	racksNamed bool
+	last       *standing // of the stripe that was judged last
 }
 
 func newFleet(view *View) *fleet {
-	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), doomed: view.Doomed}
+	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), doomed: view.Doomed, view: view, racksNamed: RacksNamed(view.Nodes)}
 	racks := make(map[string]bool)
 	for _, n := range view.Nodes {
 		f.nodes[n.Num] = n
@@ -71,7 +75,13 @@ func (f *fleet) judge(p *Problem) {
 	} else {
 		f.split(p, doomed)
 	}
-	p.Kind = f.kind(p)
+	p.Kind, p.Margin, p.Stripe, p.siblings = f.kind(p), Margin([][]fsm.NodeNum{p.Live}, 0, 0), nil, nil
+	if f.view.Stripe == nil {
+		return
+	}
+	if p.Stripe = f.view.Stripe(p.Chunk.ID); p.Coded() {
+		f.judgeCoded(p)
+	}
 }
 
 func (f *fleet) allServing(replicas []fsm.NodeNum) bool {

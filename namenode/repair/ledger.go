@@ -134,6 +134,8 @@ func NeededIn(view View) func(*Copy) bool {
 		p := Problem{Chunk: chunk, Wanted: c.Wanted}
 		f.judge(&p)
 		switch {
+		case p.Coded():
+			return false
 		case len(p.Serving) < c.Wanted:
 			return true
 		case c.From != 0:

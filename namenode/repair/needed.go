@@ -7,18 +7,36 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// OnlyOn counts the chunks of files that a node holds, and no other that answers.
+// OnlyOn counts the chunks of files that a node holds, and no other that answers. A coded chunk counts
+// when it cannot be read without the node, and the node holds a shard of its stripe.
 func OnlyOn(view View, num fsm.NodeNum) int64 {
 	f := newFleet(&view)
 	only := make(map[dfs.ChunkID]bool) // several files may use one
 	for file := range view.Files {
 		for i := range file.Contents {
-			if c := &file.Contents[i]; slices.Contains(c.Replicas, num) && !f.answersBut(num, c.Replicas) {
+			if c := &file.Contents[i]; f.needs(c, num) {
 				only[c.ID] = true
 			}
 		}
 	}
 	return int64(len(only))
+}
+
+func (f *fleet) needs(c *fsm.Chunk, num fsm.NodeNum) bool {
+	p := Problem{Chunk: *c}
+	if f.view.Stripe != nil {
+		p.Stripe = f.view.Stripe(c.ID)
+	}
+	if !p.Coded() {
+		return slices.Contains(c.Replicas, num) && !f.answersBut(num, c.Replicas)
+	}
+	s := f.standingOf(p.Stripe)
+	others := make([][]fsm.NodeNum, len(s.live))
+	for i, live := range s.live {
+		others[i] = slices.DeleteFunc(slices.Clone(live), func(other fsm.NodeNum) bool { return other == num })
+	}
+	return slices.ContainsFunc(s.shards, func(shard fsm.Chunk) bool { return slices.Contains(shard.Replicas, num) }) &&
+		Margin(others, slices.Index(p.Stripe.Data, c.ID), int(p.Stripe.Parity)) < 0
 }
 
 // answersBut tells whether one of the nodes besides num answers.

@@ -233,14 +233,14 @@ const (
 // OutlookOf tells whether there is a node for another replica.
 func OutlookOf(p *Problem, nodes []placement.Node, random *rand.Rand) Outlook {
 	holders := numbers(p.Serving)
-	if target, ok := placement.Another(nodes, p.Chunk.Size, holders, numbers(p.Live), random); ok {
+	if target, ok := placement.Another(nodes, p.Chunk.Size, holders, numbers(p.Live, p.siblings), random); ok {
 		if p.Kind == Misplaced && sharesRack(nodes, target, holders) {
 			return NoRack
 		}
 		return Possible
 	}
 	for i := range nodes {
-		if n := &nodes[i]; n.Live && n.Serving && !slices.Contains(numbers(p.Live), n.Num) {
+		if n := &nodes[i]; n.Live && n.Serving && !slices.Contains(numbers(p.Live, p.siblings), n.Num) {
 			return NoRoom
 		}
 	}

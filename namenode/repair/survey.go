@@ -41,6 +41,9 @@ type View struct {
 	Reported func(fsm.NodeNum, dfs.ChunkID) bool
 	// Unreported is as fsm.State.Unreported returns it.
 	Unreported []fsm.NodeNum
+	// Stripe returns that of a chunk, or nil, and Shards the chunks of one. Both are nil without stripes.
+	Stripe func(dfs.ChunkID) *fsm.Stripe
+	Shards func(*fsm.Stripe) []fsm.Chunk
 
 	Doomed    Doomed
 	Watched   func(dfs.ChunkID) bool // surplus that is being watched is listed before any other
@@ -49,10 +52,14 @@ type View struct {
 
 // ViewOf returns the view of a state that does not change any more.
 func ViewOf(s *fsm.State) View {
-	return View{
+	view := View{
 		Now: s.Clock(), Nodes: s.Nodes(), Files: func(yield func(*fsm.File) bool) { s.Walk(yield) },
 		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(),
 	}
+	if s.StripeCount() > 0 {
+		view.Stripe, view.Shards = s.StripeOf, s.ShardsOf
+	}
+	return view
 }
 
 // Report is what a survey found. The counts are of chunks; one that is wrong
@@ -66,6 +73,9 @@ type Report struct {
 	Corrupt   int64 // too few replicas, and one of the lost was found damaged
 	Misplaced int64
 	Draining  int64
+
+	Margin       int   // the lowest of all chunks, if there are any
+	Coded, Saved int64 // bytes of the chunks that parity protects, and by which they take less than their replicas would
 
 	Problems  []Problem // the worst first
 	Truncated bool      // there are more problems than are listed
@@ -99,16 +109,35 @@ type Problem struct {
 	Lost    []fsm.NodeNum // replicas on nodes that are down
 	Serving []fsm.NodeNum // of the live ones: those that are to stay
 	Doomed  []fsm.NodeNum // of the live ones: those that are being trimmed
+
+	Margin int
+	// Stripe is nil for a chunk in none. No replica of a chunk in one is trimmed or moved by this package,
+	// and once it is Coded none is made either: that is planned for the stripe as a whole.
+	Stripe   *fsm.Stripe
+	siblings []fsm.NodeNum // that hold a shard of its stripe, and so can take no other
+}
+
+// Coded tells whether parity protects the chunk.
+func (p *Problem) Coded() bool { return p.Stripe != nil && p.Stripe.Phase != fsm.Encoding }
+
+// excess tells whether there are more live replicas than the chunk is to have.
+func (p *Problem) excess() bool {
+	if p.Coded() {
+		return p.Stripe.Phase == fsm.Sealed && len(p.Live) > 1 && p.Wanted <= p.Stripe.Code().Replication()
+	}
+	return len(p.Live) > p.Wanted
 }
 
 // standing is how many live replicas can be counted on for now.
 func (p *Problem) standing() int { return len(p.Live) - len(p.Doomed) }
 
 // copyable tells whether another replica would help, and there is one to copy.
-func (p *Problem) copyable() bool { return p.Kind >= Draining && p.Kind != Missing }
+func (p *Problem) copyable() bool { return p.Kind >= Draining && p.Kind != Missing && !p.Coded() }
 
 // trimmable tells whether there is a replica too many.
-func (p *Problem) trimmable() bool { return len(p.Serving) >= p.Wanted && p.standing() > p.Wanted }
+func (p *Problem) trimmable() bool {
+	return len(p.Serving) >= p.Wanted && p.standing() > p.Wanted && p.Stripe == nil
+}
 
 // Healthy tells whether every file is known to have all its replicas where they should be.
 func (r *Report) Healthy() bool {
@@ -180,17 +209,17 @@ func (f *fleet) again(problems []Problem, view *View, keep func(*Problem) bool) 
 	return kept
 }
 
-// degree is how bad a problem is: by kind, then by how few replicas live.
+// degree is how bad a problem is: by kind, then by margin.
 type degree struct {
-	kind Kind
-	live int
+	kind   Kind
+	margin int
 }
 
 func (d degree) compare(other degree) int {
 	if d.kind != other.kind {
 		return int(other.kind) - int(d.kind)
 	}
-	return d.live - other.live
+	return d.margin - other.margin
 }
 
 // sample is a bounded choice of all problems that were seen.
@@ -300,8 +329,13 @@ func (s *surveyor) judge(p Problem, path string) {
 }
 
 func (s *surveyor) count(p *Problem) {
-	s.report.Chunks++
-	if len(p.Live) > p.Wanted {
+	if s.report.Chunks++; s.report.Chunks == 1 || p.Margin < s.report.Margin {
+		s.report.Margin = p.Margin
+	}
+	if p.Coded() {
+		s.report.Coded, s.report.Saved = s.report.Coded+p.Chunk.Size, s.report.Saved+s.fleet.saved(p)
+	}
+	if p.excess() {
 		s.report.Over++
 	}
 	if s.view.Doomed != nil && len(s.view.Doomed(p.Chunk.ID)) > 0 {
@@ -328,7 +362,7 @@ func (s *surveyor) count(p *Problem) {
 
 // offer lists a chunk that is as it should be among those that could be moved.
 func (s *surveyor) offer(p *Problem) {
-	if s.view.Imbalance == nil || !s.view.Imbalance.lackedByEmpty(p.Live) {
+	if s.view.Imbalance == nil || p.Stripe != nil || !s.view.Imbalance.lackedByEmpty(p.Live) {
 		return
 	}
 	for _, num := range p.Live {
@@ -343,7 +377,7 @@ func (s *surveyor) offer(p *Problem) {
 }
 
 func (s *surveyor) list(p Problem) {
-	at := degree{p.Kind, len(p.Live)}
+	at := degree{p.Kind, p.Margin}
 	group := s.found[at]
 	if group == nil {
 		group = new(sample)

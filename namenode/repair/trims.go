@@ -241,5 +241,5 @@ func (f *fleet) victim(t *Trim, view *View) (Problem, bool) {
 	}
 	p := Problem{Chunk: chunk, Wanted: t.Wanted}
 	f.judge(&p)
-	return p, true
+	return p, p.Stripe == nil
 }

@@ -98,6 +98,7 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files are kept for open readers; 0 deletes them immediately")
 	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long an excess replica is kept, with no DataNode joining or leaving, before it is removed")
 	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks re-replicated, before it is forgotten; 0 for never")
+	f.DurationVar(&config.RecodeAfter, "recode-after", config.RecodeAfter, "how long a DataNode must be down before coded files that need it are re-encoded for the others")
 	f.DurationVar(&config.FinalizeAfter, "finalize-after", 24*time.Hour, "how long all NameNodes must have been upgraded before the feature level is raised, which rules out a downgrade; 0 for 'dfs admin upgrade finalize' only")
 	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` for backups of the namespace, preferably on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
 	f.DurationVar(&config.BackupInterval, "backup-interval", time.Hour, "how often to write a backup to -backup-dir; 0 for never")

@@ -73,6 +73,7 @@ func (e *exam) directory(dir string, reserve int64) (device string) {
 	}
 	e.room(dir, there, reserve)
 	e.honesty(dir, &m, took)
+	e.encryption(dir, m.device)
 	return m.device
 }
 

@@ -58,8 +58,9 @@ type Exam struct {
 	NoStatus        error
 	Asked, Answered time.Time
 
-	Resolver Resolver                          // nil: that of the system
-	ReadFile func(name string) ([]byte, error) // for /proc, /sys and /etc/fstab; nil: os.ReadFile
+	Resolver Resolver                                 // nil: that of the system
+	ReadFile func(name string) ([]byte, error)        // for /proc, /sys and /etc/fstab; nil: os.ReadFile
+	ReadDir  func(name string) ([]os.DirEntry, error) // for /sys; nil: os.ReadDir
 }
 
 // patience is for one lookup or one connection.
@@ -79,6 +80,9 @@ func Run(ctx context.Context, what Exam) []Finding {
 	}
 	if e.ReadFile == nil {
 		e.ReadFile = os.ReadFile
+	}
+	if e.ReadDir == nil {
+		e.ReadDir = os.ReadDir
 	}
 	for i := range e.Daemons {
 		d := &e.Daemons[i]

@@ -45,7 +45,7 @@ func OperationOf(route *protocol.Route) Operation {
 type Scope struct {
 	Operation Operation
 	Chunk     dfs.ChunkID // 0 but for Read and Write
-	MaxSize   int64       // bytes; of Write only
+	MaxSize   int64       // bytes, of Write; of Read, a voucher or 0
 }
 
 // headRoom is how many bytes any head fits into.

@@ -178,8 +178,9 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/nodes /identity":        admins + "metrics datanode",
 		"/batch/ids /batch/put /batch/get /batch/stat /batch/list /batch/tree /batch/change":     admins + users,
 		"/bucket /object /object/delete /objects /batch/put-object /batch/object /batch/objects": admins + users,
-		"/heartbeat":      "datanode",
-		"/cluster/enroll": "datanode another-datanode",
+		"/policy":             admins + users,
+		"/heartbeat /stripes": "datanode",
+		"/cluster/enroll":     "datanode another-datanode",
 		"/cluster/announce /reach /cluster/security/member": "namenode",
 	}
 	known := map[string]visitor{

@@ -21,7 +21,7 @@ func Changing(r *verb.Run) []*cobra.Command {
 	return completeRemote(r, mkdirCommand(r), touchCommand(r), truncateCommand(r), cpCommand(r), mvCommand(r), lnCommand(r), rmCommand(r), attrCommand(r), setfattrCommand(r), getfattrCommand(r), setrepCommand(r))
 }
 
-// Protecting returns the subcommands that keep files from harm: trash, snapshots, versions, quotas and locks.
+// Protecting returns the subcommands that keep files from harm: trash, snapshots, versions, quotas, storage policies and locks.
 func Protecting(r *verb.Run) []*cobra.Command {
-	return completeRemote(r, trashCommand(r), snapshotCommand(r), versionsCommand(r), quotaCommand(r), lockCommand(r))
+	return completeRemote(r, trashCommand(r), snapshotCommand(r), versionsCommand(r), quotaCommand(r), policyCommand(r), lockCommand(r))
 }

@@ -2,6 +2,7 @@ package files
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -109,6 +110,7 @@ func dfCommand(r *verb.Run) *cobra.Command {
 fit, with as many COPIES as the stored files have on average. FULLNESS is near_full
 from 85 %, and full when no chunk of 4 MiB fits. PER DAY is how the used bytes have
 grown over the last week, and FULL when they reach the limit at that pace.
+With erasure codes, a second table shows the size of all files and what coding saves.
 It needs the metrics grant; 'dfs quota show' needs none.`,
 		Example: `  dfs df -h`,
 		Args:    cobra.NoArgs,
@@ -139,6 +141,13 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 		t := display.NewTable(r.Stdout)
 		t.Row("SIZE", "USED", "FREE", "USABLE", "COPIES", "FULLNESS", "PER DAY", "FULL")
 		t.Row(size(space.Raw), size(space.RawUsed), size(space.RawFree), size(space.UsableFree), space.Replication, space.Fullness, size(space.RawPerDay), full)
+		if err := t.Flush(); err != nil || status.Totals.Coded == 0 {
+			return err
+		}
+		fmt.Fprintln(r.Stdout)
+		t = display.NewTable(r.Stdout)
+		t.Row("LOGICAL", "CODED", "SAVED BY CODING")
+		t.Row(size(status.Totals.Bytes), size(status.Totals.Coded), size(max(0, status.Totals.SavedByCoding)))
 		return t.Flush()
 	})
 	return command

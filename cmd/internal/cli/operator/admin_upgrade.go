@@ -17,7 +17,7 @@ import (
 const upgradeHelp = `NameNodes of different versions write only what all of them can read, as set by the
 feature level of the cluster. It is raised when all NameNodes have been upgraded for
 -finalize-after, or by 'dfs admin upgrade finalize'. Until then, each can be
-downgraded; after that, none can.
+downgraded; after that, none can. Level 7 also waits for every DataNode.
 
 The exit code is 0 if there is nothing to do, 1 if some daemons are not upgraded or
 the upgrade must be finalized, and 3 if no NameNode responds.`

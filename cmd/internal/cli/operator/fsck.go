@@ -71,6 +71,9 @@ func printFsck(run *verb.Run, report admin.Report) error {
 	} {
 		t.Row(total.name, total.count)
 	}
+	if report.Margin != nil {
+		t.Row("margin", *report.Margin)
+	}
 	if err := t.Flush(); err != nil {
 		return err
 	}

@@ -104,6 +104,9 @@ func (s *Screen) summary(status *health.Status) {
 		{"Capacity", Capacity(&status.Capacity, status.Time)},
 		{"Backup", backup(status)},
 	}
+	if status.Margin != nil && status.Totals.Coded > 0 {
+		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; margin %d", health.Size(status.Totals.Coded), *status.Margin)})
+	}
 	for _, q := range status.Queues {
 		if q.Chunks > 0 {
 			rows = append(rows, []string{"To " + q.Name, queue(q)})

@@ -1,0 +1,141 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Names of the settings of a storage policy.
+const (
+	// SettingRedundancy is a number of replicas, like "3", or an erasure code, like "4+2". The second
+	// number is a promise; the first shrinks to fit the cluster.
+	SettingRedundancy = "redundancy"
+	// SettingEncodeAfter is for how long a file must be unchanged before it is coded, like "24h".
+	SettingEncodeAfter = "encode-after"
+)
+
+// Policy is how the files at and below a path are to be stored, and how they are. Sizes are bytes,
+// and chunks that files share count once.
+type Policy struct {
+	Path     string          `json:"path"`
+	Settings []PolicySetting `json:"settings"`
+
+	InUse       string  `json:"in_use"`      // the redundancy as it fits this cluster
+	Cost        float64 `json:"cost"`        // of that: bytes on disk for one of a large file
+	Replication int     `json:"replication"` // of files; they survive the loss of one DataNode fewer
+	DataNodes   int     `json:"datanodes"`   // that count for InUse
+	Spare       int     `json:"spare"`       // of those, beyond what InUse takes
+
+	Bytes   int64           `json:"bytes"`
+	Coded   int64           `json:"coded_bytes"`
+	Stored  int64           `json:"stored_bytes"` // on disks, with replicas and parity
+	Waiting []PolicyWaiting `json:"waiting"`
+}
+
+// PolicySetting is one setting as it holds at a path.
+type PolicySetting struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Source  string `json:"source,omitempty"` // the directory that has it, unless that is above the key's root
+	Default bool   `json:"default,omitempty"`
+}
+
+// PolicyWaiting is bytes that are not in the form that their policy names, for one cause.
+type PolicyWaiting struct {
+	Cause  string `json:"cause"`
+	State  string `json:"state"`
+	Bytes  int64  `json:"bytes"`
+	Reason string `json:"reason"` // a sentence
+}
+
+// States of a PolicyWaiting.
+const (
+	PolicyConverting = "converting" // the cluster works on it
+	PolicyNotDue     = "not_due"    // it needs no work now
+	PolicyBlocked    = "blocked"    // somebody has to act
+)
+
+// Has tells whether any bytes wait in a state.
+func (p Policy) Has(state string) bool {
+	return slices.ContainsFunc(p.Waiting, func(w PolicyWaiting) bool { return w.State == state })
+}
+
+// Policy returns the storage policy at a path. The leader looks at all files for it.
+func (c *Client) Policy(ctx context.Context, name string) (Policy, error) {
+	var policy Policy
+	err := c.about(ctx, protocol.GetPolicy, name, namenodes.FollowLast, &policy, nil)
+	return policy, err
+}
+
+// PolicyChange changes some settings of a directory.
+type PolicyChange struct {
+	Set         map[string]string // values by the names of their settings; the others stay
+	Inherit     bool              // remove all its settings first
+	AllowWeaker bool              // lower the replication of files that have a higher one
+}
+
+// replicationsAtATime is how many files get their replication at once, so that they share requests.
+const replicationsAtATime = 32
+
+// SetPolicy changes the storage policy of a directory. When the redundancy is set or inherited, it
+// then gives the files below their replication, except in directories with a redundancy of their own.
+// Call it again after an interruption. Errors: ErrConflict when files would be weakened, and
+// ErrInvalid or ErrNoSpace when the cluster cannot keep the policy.
+func (c *Client) SetPolicy(ctx context.Context, dir string, change PolicyChange) (Policy, error) {
+	var policy Policy
+	err := c.post(ctx, protocol.SetPolicy, dir, namenodes.FollowLast, &policy, func(path string) any {
+		return protocol.PolicyRequest{Path: path, Set: change.Set, Inherit: change.Inherit, AllowWeaker: change.AllowWeaker}
+	})
+	if _, set := change.Set[SettingRedundancy]; err != nil || !set && !change.Inherit {
+		return policy, err
+	}
+	changed, err := c.replicateBelow(ctx, policy.Path, policy.Replication, change.AllowWeaker)
+	if err != nil {
+		return policy, outcome(dfs.Errorf(dfs.CodeOf(err), "the policy is set, but not every file has its replication yet; set it again: %w", err))
+	}
+	if !changed {
+		return policy, nil
+	}
+	return c.Policy(ctx, policy.Path)
+}
+
+// replicateBelow gives a replication to the files whose redundancy is that of a directory. One that
+// cannot have it does not stand in the way of the others.
+func (c *Client) replicateBelow(ctx context.Context, dir string, replication int, lower bool) (changed bool, err error) {
+	var setting errgroup.Group
+	var failed atomic.Bool
+	setting.SetLimit(replicationsAtATime)
+	skipped := "\x00" // the last directory with a redundancy of its own
+	for entry, failure := range c.Walk(ctx, dir, WalkOptions{}) {
+		if err = failure; err != nil || failed.Load() {
+			break
+		}
+		own, _ := entry.Attributes.packed.StoragePolicy() // what is no policy says nothing
+		switch {
+		case strings.HasPrefix(entry.Name, skipped):
+		case entry.IsDir() && own[SettingRedundancy] != "":
+			skipped = entry.Name
+		case entry.Type == TypeFile && (entry.Replication < replication || entry.Replication > replication && lower):
+			changed = true
+			setting.Go(func() error {
+				err := c.SetReplication(ctx, entry.Path, replication)
+				if code := CodeOf(err); code == ErrNotFound || code == ErrIsDirectory { // it was removed meanwhile
+					return nil
+				} else if code == ErrUnavailable || code == ErrTimeout {
+					failed.Store(true)
+				}
+				return err
+			})
+		}
+	}
+	return changed, cmp.Or(setting.Wait(), err)
+}

@@ -1,0 +1,210 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	policyPoll  = 500 * time.Millisecond
+	policyTell  = 5 * time.Second // between two lines on how much is left
+	policyLooks = 3               // in a row that find only blocked bytes, before wait gives up
+	weakerHelp  = "also lower the replication of files that have a higher one"
+)
+
+func policyCommand(r *verb.Run) *cobra.Command {
+	return verb.Family("policy", "Choose replicas or erasure coding for directories", policySetCommand(r), policyShowCommand(r), policyWaitCommand(r), policyRmCommand(r))
+}
+
+func policySetCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "set DIR",
+		Short: "Set the storage policy of a directory",
+		Long: `Set the storage policy of a directory, for old and new files. Settings that are not given
+stay, and each comes from the nearest directory that has it.
+
+With the erasure code K+M, files survive the loss of M DataNodes and take (K+M)/K times
+their size. M is a promise; K shrinks to fit the cluster. Files are written as M+1
+replicas and coded in the background. If this command is interrupted, run it again.`,
+		Example: `  dfs policy set /archive --redundancy 4+2
+  dfs policy set /s3/photos --redundancy 2+1 --allow-weaker --encode-after 1h`,
+		Args: cobra.ExactArgs(1),
+	}
+	f := command.Flags()
+	f.String(client.SettingRedundancy, "", "`N` replicas, or the erasure code K+M with K from 2 to 8 and M from 1 to 3")
+	f.Var(new(arguments.Duration), client.SettingEncodeAfter, "how long a file must be unchanged before it is coded (24h unless a directory says otherwise)")
+	weaker := f.Bool("allow-weaker", false, weakerHelp)
+	command.RunE = func(command *cobra.Command, args []string) error {
+		change := client.PolicyChange{Set: make(map[string]string), AllowWeaker: *weaker}
+		for _, name := range dfs.SettingNames() {
+			if f.Changed(name) {
+				change.Set[name] = f.Lookup(name).Value.String()
+			}
+		}
+		if len(change.Set) == 0 {
+			return arguments.Errorf("give a setting: --%s", strings.Join(dfs.SettingNames(), " or --"))
+		}
+		if _, err := dfs.NewStoragePolicy(change.Set); err != nil {
+			return arguments.Errorf("%s", err)
+		}
+		return changePolicy(r, change)(command, args)
+	}
+	return command
+}
+
+func policyRmCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:     "rm DIR",
+		Short:   "Let a directory inherit its storage policy again",
+		Long:    "Remove the storage policy of a directory, which then inherits that of its parent. Its files\nget the inherited replication if that is higher, and with --allow-weaker also if it is lower.",
+		Example: `  dfs policy rm /archive`,
+		Args:    cobra.ExactArgs(1),
+	}
+	weaker := command.Flags().Bool("allow-weaker", false, weakerHelp)
+	command.RunE = func(command *cobra.Command, args []string) error {
+		return changePolicy(r, client.PolicyChange{Inherit: true, AllowWeaker: *weaker})(command, args)
+	}
+	return command
+}
+
+func changePolicy(r *verb.Run, change client.PolicyChange) func(*cobra.Command, []string) error {
+	return withPolicy(r, func(ctx context.Context, c *client.Client, path string) (client.Policy, error) {
+		return c.SetPolicy(ctx, path, change)
+	})
+}
+
+// withPolicy makes a subcommand that prints the policy which get returns.
+func withPolicy(r *verb.Run, get func(context.Context, *client.Client, string) (client.Policy, error)) func(*cobra.Command, []string) error {
+	return r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
+			policy, err := get(ctx, c, path.String())
+			if err != nil {
+				return err
+			}
+			return printPolicy(r, policy)
+		})
+	})
+}
+
+func policyShowCommand(r *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:     "show PATH",
+		Short:   "Show the storage policy at a path, and what is still to be converted",
+		Example: `  dfs policy show /archive`,
+		Args:    cobra.ExactArgs(1),
+		RunE: withPolicy(r, func(ctx context.Context, c *client.Client, path string) (client.Policy, error) {
+			return c.Policy(ctx, path)
+		}),
+	}
+}
+
+func policyWaitCommand(r *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:     "wait DIR",
+		Short:   "Wait until the files of a directory are stored as their policy says",
+		Long:    "Wait until all that is due below a directory is converted. The exit code is 1, with the\nreason, when some of it cannot be.",
+		Example: `  dfs policy wait /archive`,
+		Args:    cobra.ExactArgs(1),
+		RunE: withPolicy(r, func(ctx context.Context, c *client.Client, path string) (client.Policy, error) {
+			return waitForPolicy(ctx, r, c, path)
+		}),
+	}
+}
+
+func waitForPolicy(ctx context.Context, r *verb.Run, c *client.Client, path string) (client.Policy, error) {
+	for blocked, told := 0, time.Now(); ; {
+		began := time.Now()
+		policy, err := c.Policy(ctx, path)
+		converting := policy.Has(client.PolicyConverting)
+		if err != nil || !converting && !policy.Has(client.PolicyBlocked) {
+			return policy, err
+		}
+		if blocked++; converting {
+			blocked = 0
+		}
+		if blocked == policyLooks {
+			w := policy.Waiting[slices.IndexFunc(policy.Waiting, func(w client.PolicyWaiting) bool { return w.State == client.PolicyBlocked })]
+			return policy, dfs.Errorf(dfs.Conflict, "%s of %s cannot be converted: %s", display.Size(w.Bytes), policy.Path, w.Reason)
+		}
+		if converting && time.Since(told) >= policyTell {
+			told = time.Now()
+			r.Notice(fmt.Sprintf("%s: %s left", policy.Path, display.Size(bytesIn(policy, client.PolicyConverting))))
+		}
+		select {
+		case <-ctx.Done():
+			return policy, dfs.Errorf(dfs.Timeout, "%s is still being converted", policy.Path)
+		case <-time.After(max(policyPoll, 10*time.Since(began))): // each look is one at all files
+		}
+	}
+}
+
+func bytesIn(policy client.Policy, state string) (bytes int64) {
+	for _, w := range policy.Waiting {
+		if w.State == state {
+			bytes += w.Bytes
+		}
+	}
+	return bytes
+}
+
+func printPolicy(r *verb.Run, p client.Policy) error {
+	if r.JSON {
+		return r.PrintJSON(p)
+	}
+	t := display.NewTable(r.Stdout)
+	t.Row("path", p.Path)
+	for _, s := range p.Settings {
+		source := "from " + s.Source
+		if s.Default {
+			source = "default"
+		} else if s.Source == "" {
+			source = "inherited"
+		}
+		t.Row(s.Name, fmt.Sprintf("%s (%s)", s.Value, source))
+	}
+	form, coded := p.InUse, strings.Contains(p.InUse, "+")
+	if !coded {
+		form = "replication " + form
+	}
+	t.Row("in use", fmt.Sprintf("%s on %s; large files take %.3g times their size", form, dataNodes(p.DataNodes), p.Cost))
+	t.Row("survives", survival(p, coded))
+	t.Row("files", fmt.Sprintf("%s, of which %s coded; %s on disk", display.Size(p.Bytes), display.Size(p.Coded), display.Size(p.Stored)))
+	for _, w := range p.Waiting {
+		t.Row(strings.ReplaceAll(w.State, "_", " "), display.Size(w.Bytes)+": "+w.Reason)
+	}
+	return t.Flush()
+}
+
+func dataNodes(count int) string {
+	if count == 1 {
+		return "1 DataNode"
+	}
+	return fmt.Sprintf("%d DataNodes", count)
+}
+
+// survival says which losses the files survive, and how they stand after the first.
+func survival(p client.Policy, coded bool) string {
+	losses := min(p.Replication, p.DataNodes) - 1
+	if losses < 1 {
+		return "no loss of a DataNode"
+	}
+	text := "the loss of any " + dataNodes(losses)
+	if losses == 1 {
+		text += "; while it is down, one bad block on another loses data"
+	}
+	if coded && p.Spare == 0 {
+		text += "; there is no spare one to rebuild on"
+	}
+	return text
+}

@@ -1,0 +1,131 @@
+package datanode
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+const (
+	decodesAtATime = 16
+	// decodePatience is with the holder of another shard. It is short: the reader waits, and further
+	// shards may do.
+	decodePatience = 3 * time.Second
+	layoutLife     = 2 * time.Second // for which what the leader has said of a stripe serves further reads
+	maxLayouts     = 1024
+)
+
+// layouts asks the leader for the stripes of chunks that readers want.
+type layouts struct {
+	self   dfs.NodeID
+	caller caller
+	coded  atomic.Bool // the cluster has stripes
+
+	mu    sync.Mutex
+	known map[dfs.ChunkID]*protocol.Stripe // guarded by mu
+	since time.Time                        // when known was begun; guarded by mu
+}
+
+// find returns the stripe of a chunk. Errors: NotFound unless this node holds parity of it.
+func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*protocol.Stripe, error) {
+	l.mu.Lock()
+	if time.Since(l.since) > layoutLife || len(l.known) >= maxLayouts {
+		l.known, l.since = make(map[dfs.ChunkID]*protocol.Stripe), time.Now()
+	}
+	found := l.known[id]
+	l.mu.Unlock()
+	if found != nil {
+		return found, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, minPatience)
+	defer cancel()
+	found = new(protocol.Stripe)
+	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Call{Body: protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}, Out: found}); err != nil {
+		if code := dfs.CodeOf(err); code == dfs.NotFound || code == dfs.Unauthenticated {
+			return nil, err
+		}
+		return nil, dfs.Errorf(dfs.Unavailable, "chunk %s is not on this DataNode, and no NameNode tells how to reconstruct it%w", id, dfs.Private(err, ""))
+	}
+	if at := stripe.Index(found, id); at < 0 || at >= found.Data {
+		return nil, dfs.Errorf(dfs.Unavailable, "the leader has named a stripe without chunk %s", id)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.known[id] = found
+	return found, nil
+}
+
+// mayDecode tells whether a chunk that is not held may be one to reconstruct for this request. A
+// ticket without a voucher was meant for a replica.
+func (s *server) mayDecode(r *http.Request) bool {
+	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && ticket.Voucher(r.Header) != "0"
+}
+
+// getDecoded answers getChunk for a data chunk of a stripe of which this node holds parity. It has
+// slots of its own, because it waits for those of reads on other nodes.
+func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.ChunkID) error {
+	control := http.NewResponseController(w)
+	place, err := s.decodes.take(w, r, func() {
+		_ = control.SetWriteDeadline(time.Now()) // fails only when the connection is closed
+	})
+	if err != nil {
+		return err
+	}
+	defer place.release()
+	layout, err := s.layouts.find(r.Context(), id, ticket.Voucher(r.Header))
+	if err != nil {
+		return err
+	}
+	session, err := s.decoder.Open(layout)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	account := s.budget.Open(admission.Address(r.RemoteAddr))
+	defer account.Close()
+	if err := account.Take(r.Context(), session.Memory()); err != nil {
+		return err
+	}
+	index := stripe.Index(layout, id)
+	blocks, err := session.Blocks(r.Context())
+	if err != nil {
+		return err
+	}
+	part, ok := wantedPart(w, r, layout.Shards[index].ChunkInfo)
+	if !ok {
+		return nil
+	}
+	pace, started := paceOf(s.limits.BodyTimeout), time.Now()
+	for at, end := part.start, part.start+part.length; at < end; {
+		place.moves()
+		data, err := session.Read(r.Context(), index, at, end)
+		if err != nil {
+			return err
+		}
+		if at == part.start { // not before: until here a failure can be told
+			s.metrics.degradedReads.Inc()
+			if writeHead(w, r, part, layout.Shards[index].Size, blocks[index]); r.Method == http.MethodHead {
+				return nil
+			}
+		}
+		place.waits()
+		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
+			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
+		}
+		n, err := w.Write(data)
+		s.metrics.sent.Add(float64(n))
+		if at += int64(n); err != nil {
+			return sendError(id, at, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package stripe
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+// Encode computes the parity chunks, and stores each on its holder.
+func (s *Session) Encode(ctx context.Context) error {
+	data := s.stripe.Data
+	parity := make([][]byte, len(s.sources)-data)
+	for i := range parity {
+		if len(s.sources[data+i].Holders) != 1 {
+			return dfs.Errorf(dfs.Invalid, "parity chunk %s needs one DataNode to store it", s.sources[data+i].ID)
+		}
+		parity[i] = make([]byte, s.span, s.sources[data+i].Size)
+	}
+	for at := int64(0); at < s.span; at += window {
+		size, shards := min(window, s.span-at), make([][]byte, data)
+		if err := s.readAll(ctx, upTo(data), at, size, shards); err != nil {
+			return err
+		}
+		for _, whole := range parity {
+			shards = append(shards, whole[at:at+size])
+		}
+		if err := s.coder.Encode(shards); err != nil {
+			return dfs.Errorf(dfs.Internal, "stripe %s cannot be encoded: %w", s.stripe.ID(), err)
+		}
+	}
+	var storing errgroup.Group
+	for i, whole := range parity {
+		target := s.sources[data+i]
+		whole = append(whole, describe(s.stripe, data+i, s.blocksRead())...)
+		storing.Go(func() error {
+			if err := s.node.put(ctx, target.Holders[0], target.ID, whole); err != nil {
+				return dfs.Errorf(dfs.Unavailable, "parity chunk %s cannot be stored on %s: %w", target.ID, target.Holders[0].ID, err)
+			}
+			return nil
+		})
+	}
+	return storing.Wait()
+}
+
+func (n *Node) put(ctx context.Context, target protocol.Target, id dfs.ChunkID, data []byte) error {
+	sum := dfs.ChecksumOf(data)
+	if target.ID == n.Self {
+		_, err := n.Store.Put(id, data, sum)
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.Allowed(int64(len(data))))
+	defer cancel()
+	x, err := n.Peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: target, Target: protocol.PutChunk.Path(id.String())})
+	if err != nil {
+		return err
+	}
+	defer x.End()
+	x.SetBytes("application/octet-stream", data)
+	x.Header.Set(protocol.HeaderChecksum, sum.String())
+	x.Header.Set(protocol.HeaderBackground, "1")
+	x.Header.Set(protocol.HeaderForwarded, "1") // no reader wants it in the page cache
+	response, err := x.Send()
+	if err != nil {
+		return x.Failure(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode/100 != 2 {
+		return protocol.ReadError(response)
+	}
+	return protocol.DecodeJSON(response.Body, protocol.PutChunk.Answer.Bytes, false, new(protocol.ChunkReply))
+}
+
+// Audit reads all shards from their holders, proves every parity chunk, and returns their checksums.
+// It does not repeat what the encoder did: it decodes a data chunk from the other data chunks and that
+// parity alone. Every byte of the parity enters into the result, so only the right parity gives the
+// chunk back. Errors: dfs.Corrupt for parity that is wrong.
+func (s *Session) Audit(ctx context.Context) (checksums []dfs.Checksum, err error) {
+	data, all := s.stripe.Data, len(s.sources)
+	for index := data; index < all; index++ {
+		s.sources[index].unproved = true
+		if _, err := s.description(ctx, index); err != nil {
+			return nil, err
+		}
+		checksums = append(checksums, s.sources[index].CRC32C)
+	}
+	for at := int64(0); at < s.span; at += window {
+		size, shards := min(window, s.span-at), make([][]byte, all)
+		if err := s.readAll(ctx, upTo(all), at, size, shards); err != nil {
+			return nil, err
+		}
+		for index := data; index < all; index++ {
+			erased, known := index%data, slices.Concat(shards[:data], make([][]byte, all-data))
+			known[index] = shards[index]
+			decoded, err := s.solve(known, erased, s.buffer(all, size))
+			if err != nil {
+				return nil, err
+			}
+			if !bytes.Equal(decoded, shards[erased]) {
+				return nil, dfs.Errorf(dfs.Corrupt, "parity chunk %s is wrong: it does not give chunk %s back", s.sources[index].ID, s.sources[erased].ID)
+			}
+		}
+	}
+	return checksums, nil
+}

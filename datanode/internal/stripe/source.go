@@ -1,0 +1,151 @@
+package stripe
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+// Node is a DataNode as far as stripes need it.
+type Node struct {
+	Self     dfs.NodeID
+	Store    *chunkstore.Store
+	Peers    *peer.Client
+	Patience time.Duration                   // with a holder, for its next block
+	Allowed  func(bytes int64) time.Duration // for so many, all in all
+	Count    func(bytes int)                 // is told of what was read, here or elsewhere
+}
+
+// source reads one shard from the first of its holders that has not failed.
+type source struct {
+	protocol.Shard
+	node     *Node
+	unproved bool           // its checksum is not known before it is first read
+	blocks   []dfs.Checksum // once it was read
+	failure  error          // of the last holder that was given up
+}
+
+func newSource(node *Node, shard protocol.Shard) *source {
+	s := &source{Shard: shard, node: node, failure: dfs.Errorf(dfs.Unavailable, "chunk %s has no live replica", shard.ID)}
+	s.Holders = slices.Clone(shard.Holders)
+	if at := slices.IndexFunc(s.Holders, func(t protocol.Target) bool { return t.ID == node.Self }); at > 0 {
+		s.Holders[0], s.Holders[at] = s.Holders[at], s.Holders[0]
+	}
+	return s
+}
+
+func (s *source) local() bool { return len(s.Holders) > 0 && s.Holders[0].ID == s.node.Self }
+
+// read fills whole blocks with the verified bytes of the shard from one of its blocks on, and with
+// zeros beyond its end.
+func (s *source) read(ctx context.Context, at int64, buffer []byte) error {
+	data := buffer[:max(0, min(int64(len(buffer)), s.Size-at))]
+	if clear(buffer[len(data):]); len(data) == 0 {
+		return nil
+	}
+	for ; len(s.Holders) > 0 && ctx.Err() == nil; s.Holders = s.Holders[1:] {
+		read := s.fetch
+		if s.local() {
+			read = s.load
+		}
+		blocks, err := read(ctx, at, data)
+		if err == nil {
+			if err = s.accept(blocks, at, data); err == nil {
+				s.node.Count(len(data))
+				return nil
+			}
+			s.suspect(ctx)
+		}
+		s.failure = dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read from %s: %w", s.ID, s.Holders[0].ID, err)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return s.failure
+}
+
+// accept verifies data by the checksums of the blocks that came with it.
+func (s *source) accept(blocks []dfs.Checksum, at int64, data []byte) error {
+	if !slices.Equal(blocks, s.blocks) {
+		sum := combined(blocks, s.Size)
+		if s.unproved {
+			s.CRC32C, s.unproved = sum, false
+		}
+		if sum != s.CRC32C {
+			return dfs.Errorf(dfs.Corrupt, "its replica has the checksum %s, not %s", sum, s.CRC32C)
+		}
+		s.blocks = blocks
+	}
+	return checkBlocks(s.blocks, at, data)
+}
+
+// load reads from this node's store.
+func (s *source) load(_ context.Context, at int64, data []byte) ([]dfs.Checksum, error) {
+	store := s.node.Store
+	chunk, err := store.OpenChunk(s.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer chunk.Close() // only read from
+	if chunk.Size != s.Size {
+		return nil, dfs.Errorf(dfs.Corrupt, "its replica has %d bytes, not %d", chunk.Size, s.Size)
+	}
+	done := store.Reading(chunk, s.node.Allowed(int64(len(data))))
+	_, err = chunk.ReadAt(data, at)
+	done()
+	store.ReadEnded(chunk, err)
+	return chunk.Blocks(), err
+}
+
+// fetch reads from the first holder.
+func (s *source) fetch(ctx context.Context, at int64, data []byte) ([]dfs.Checksum, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.node.Allowed(int64(len(data))))
+	defer cancel()
+	x, err := s.node.Peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: s.Holders[0], Target: protocol.GetChunk.Path(s.ID.String()), Patience: s.node.Patience})
+	if err != nil {
+		return nil, err
+	}
+	defer x.End()
+	part := fmt.Sprintf("%d-%d", at, at+int64(len(data))-1)
+	x.Header.Set("Range", "bytes="+part)
+	x.Header.Set(protocol.HeaderWantBlocks, protocol.WantBlocks)
+	x.Header.Set(protocol.HeaderBackground, "1")
+	x.Header.Set(protocol.HeaderStored, "1")
+	response, err := x.Send()
+	if err != nil {
+		return nil, x.Failure(err)
+	}
+	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
+	if response.StatusCode/100 != 2 {
+		return nil, protocol.ReadError(response)
+	}
+	if got := response.Header.Get("Content-Range"); response.StatusCode != http.StatusPartialContent || got != fmt.Sprintf("bytes %s/%d", part, s.Size) {
+		return nil, dfs.Errorf(dfs.Corrupt, "it responded %d with the range %.60q, which was not requested", response.StatusCode, got)
+	}
+	for piece := range slices.Chunk(data, 2*dfs.BlockSize) {
+		x.Guard.Moved()
+		if _, err := io.ReadFull(response.Body, piece); err != nil {
+			return nil, x.Failure(err)
+		}
+	}
+	return protocol.ParseBlocks(response.Header.Get(protocol.HeaderBlocks), s.Size)
+}
+
+// suspect has the first holder read its replica again. It believes only what it finds itself, and
+// if it never hears of this, its scrubber will find the damage.
+func (s *source) suspect(ctx context.Context) {
+	if s.local() {
+		_ = s.node.Store.Verify(s.ID) // damage is quarantined and logged
+		return
+	}
+	call := peer.Call{Route: protocol.VerifyChunk, To: s.Holders[0], Target: protocol.VerifyChunk.Path(s.ID.String()), Patience: s.node.Patience}
+	_ = s.node.Peers.Ask(ctx, call, nil, nil)
+}

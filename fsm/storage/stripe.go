@@ -1,0 +1,290 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Phase is how far a stripe has come. It only advances.
+type Phase uint8
+
+// The phases, in snapshots as these numbers.
+const (
+	Encoding   Phase = 1 // its parity is being made, and counts for nothing
+	Sealed     Phase = 2 // its parity was proved, and one replica of each shard is enough
+	Dissolving Phase = 3 // its chunks get their replicas back; the parity still counts
+)
+
+// Stripe is data chunks and the parity chunks over them, together its shards. None of them is
+// garbage while the stripe exists, because an unused chunk still protects the others; Refs does
+// not count that. Which replica of a shard stays is not recorded: any choice on distinct DataNodes
+// is as good. A Stripe in a ledger is replaced, never changed.
+type Stripe struct {
+	ID     dfs.ChunkID // that of its first parity chunk; the others follow it
+	Data   []dfs.ChunkID
+	Unused int64 // the clock when the first data chunk lost its last reference; 0 before
+	Parity uint8
+	Phase  Phase
+}
+
+// Code returns the erasure code of the stripe.
+func (s *Stripe) Code() dfs.Redundancy {
+	return dfs.Redundancy{Data: uint8(len(s.Data)), Parity: s.Parity}
+}
+
+// Shards returns the data chunks and then the parity chunks.
+func (s *Stripe) Shards() []dfs.ChunkID {
+	shards := append(make([]dfs.ChunkID, 0, len(s.Data)+int(s.Parity)), s.Data...)
+	for i := range dfs.ChunkID(s.Parity) {
+		shards = append(shards, s.ID+i)
+	}
+	return shards
+}
+
+// stripeTable holds the stripes, and finds them by their shards.
+type stripeTable struct {
+	byID     ordered.Map[dfs.ChunkID, *Stripe]
+	byData   ordered.Map[dfs.ChunkID, dfs.ChunkID]
+	encoding ordered.Map[dfs.ChunkID, struct{}] // the few that are not sealed yet
+}
+
+func newStripeTable() stripeTable {
+	return stripeTable{ordered.NewMap[dfs.ChunkID, *Stripe](), ordered.NewMap[dfs.ChunkID, dfs.ChunkID](), ordered.NewMap[dfs.ChunkID, struct{}]()}
+}
+
+func (t stripeTable) copy() stripeTable {
+	return stripeTable{t.byID.Copy(), t.byData.Copy(), t.encoding.Copy()}
+}
+
+// of returns the stripe that has the chunk as a shard, nil for none.
+func (t *stripeTable) of(id dfs.ChunkID) *Stripe {
+	if t.byID.Len() == 0 {
+		return nil
+	}
+	if first, ok := t.byData.Get(id); ok {
+		id = first
+	}
+	for back := range dfs.ChunkID(dfs.MaxParityShards) {
+		if s, ok := t.byID.Get(id - back); ok && back < dfs.ChunkID(s.Parity) {
+			return s
+		}
+	}
+	return nil
+}
+
+func (t *stripeTable) set(s *Stripe) {
+	if _, replaced := t.byID.Set(s.ID, s); !replaced {
+		for _, id := range s.Data {
+			t.byData.Set(id, s.ID)
+		}
+	}
+	if s.Phase == Encoding {
+		t.encoding.Set(s.ID, struct{}{})
+	} else {
+		t.encoding.Delete(s.ID)
+	}
+}
+
+func (t *stripeTable) delete(s *Stripe) {
+	t.byID.Delete(s.ID)
+	t.encoding.Delete(s.ID)
+	for _, id := range s.Data {
+		t.byData.Delete(id)
+	}
+}
+
+// unsealed returns the stripes in the phase Encoding.
+func (t *stripeTable) unsealed() (all []*Stripe) {
+	for id := range t.encoding.Scan {
+		all = append(all, t.of(id))
+	}
+	return all
+}
+
+// BeginStripe allocates parity chunks for data chunks, and returns the ID of their stripe.
+func (l *Ledger) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, error) {
+	s := &Stripe{Data: data, Parity: parity, Phase: Encoding}
+	if len(data) > dfs.MaxDataShards || !s.Code().Coded() {
+		return 0, dfs.Errorf(dfs.Invalid, "%d+%d is not an erasure code", len(data), parity)
+	}
+	sizes := make([]int64, len(data))
+	for i, id := range data {
+		c, _ := l.Chunks.Get(id)
+		_, uploading := l.Open.Uploads.Get(c.Upload) // it could be sealed again, with another size
+		switch sizes[i] = int64(c.Size); {
+		case c.Refs == 0 || uploading:
+			return 0, dfs.Errorf(dfs.Conflict, "chunk %s belongs to no file", id)
+		case !dfs.Codable(sizes[i]):
+			return 0, dfs.Errorf(dfs.Invalid, "chunk %s cannot be coded: it has %d bytes", id, c.Size)
+		case l.stripes.of(id) != nil || slices.Contains(data[:i], id):
+			return 0, dfs.Errorf(dfs.Conflict, "chunk %s is in a stripe already", id)
+		}
+	}
+	s.ID = l.unclaimed(int(parity))
+	l.NextChunk = s.ID + dfs.ChunkID(parity)
+	for id := s.ID; id < l.NextChunk; id++ {
+		l.Chunks.Set(id, chunk.Chunk{Size: int32(dfs.ParitySize(sizes))})
+	}
+	l.stripes.set(s)
+	return s.ID, nil
+}
+
+func (l *Ledger) stripeIn(id dfs.ChunkID, phase Phase) (Stripe, error) {
+	s, ok := l.stripes.byID.Get(id)
+	if !ok || s.Phase != phase {
+		return Stripe{}, dfs.Errorf(dfs.Conflict, "stripe %s was given up, or is in another phase", id)
+	}
+	return *s, nil
+}
+
+// holds tells whether a DataNode that is not down has itself reported the chunk.
+func (l *Ledger) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
+	n, ok := l.Nodes.Present(num)
+	return ok && n.Liveness != fleet.Down && l.Reader().Reported(num, id)
+}
+
+// SealStripe makes the parity of a stripe count. Keepers hold its shards, and the checksums are
+// those that the audit found for the parity.
+func (l *Ledger) SealStripe(id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {
+	s, err := l.stripeIn(id, Encoding)
+	if err != nil {
+		return err
+	}
+	shards := s.Shards()
+	if len(keepers) != len(shards) || len(checksums) != int(s.Parity) || repeats(keepers) {
+		return dfs.Errorf(dfs.Invalid, "stripe %s needs a DataNode of its own for each shard, and a checksum for each parity chunk", id)
+	}
+	for i, shard := range shards {
+		if !l.holds(keepers[i], shard) {
+			return dfs.Errorf(dfs.Conflict, "DataNode number %d is down, or has not reported chunk %s", keepers[i], shard)
+		}
+	}
+	for i, shard := range shards[len(s.Data):] {
+		c, _ := l.Chunks.Get(shard)
+		c.Checksum = checksums[i]
+		l.Chunks.Set(shard, c)
+	}
+	s.Phase = Sealed
+	l.stripes.set(&s)
+	return nil
+}
+
+// DissolveStripe ends the trimming of a stripe's replicas, for good.
+func (l *Ledger) DissolveStripe(id dfs.ChunkID) error {
+	s, err := l.stripeIn(id, Sealed)
+	if err == nil {
+		s.Phase = Dissolving
+		l.stripes.set(&s)
+	}
+	return err
+}
+
+// DropStripe frees the parity of a stripe. Without wanted it must not be sealed yet. Otherwise it
+// must be dissolving, and each data chunk that is in use must have the replicas that wanted says.
+func (l *Ledger) DropStripe(now Moment, id dfs.ChunkID, wanted []uint8) error {
+	phase := Dissolving
+	if len(wanted) == 0 {
+		phase = Encoding
+	}
+	s, err := l.stripeIn(id, phase)
+	if err != nil {
+		return err
+	}
+	if phase == Dissolving && len(wanted) != len(s.Data) {
+		return dfs.Errorf(dfs.Invalid, "stripe %s has %d data chunks, not %d", id, len(s.Data), len(wanted))
+	}
+	for i, count := range wanted {
+		c, _ := l.Chunks.Get(s.Data[i])
+		reported := slices.DeleteFunc(c.Replicas(), func(num chunk.NodeNum) bool { return !l.holds(num, s.Data[i]) })
+		if c.Refs > 0 && len(reported) < max(1, int(count)) {
+			return dfs.Errorf(dfs.Conflict, "chunk %s has %d of %d replicas, and still needs its parity", s.Data[i], len(reported), count)
+		}
+	}
+	l.dropStripe(now, &s)
+	return nil
+}
+
+func (l *Ledger) dropStripe(now Moment, s *Stripe) {
+	l.stripes.delete(s)
+	for _, id := range s.Shards() {
+		if c, ok := l.Chunks.Get(id); ok {
+			l.settle(now, id, &c)
+		}
+	}
+}
+
+// AbandonWeaker gives up the stripes that are not sealed and would not keep the promise of a
+// replication. The state does not lead from a chunk to its files, so it is all of them.
+func (l *Ledger) AbandonWeaker(now Moment, replication int) {
+	for _, s := range l.stripes.unsealed() {
+		if s.Code().Replication() < replication {
+			l.dropStripe(now, s)
+		}
+	}
+}
+
+// noteUnused is told of a chunk that has lost its last reference.
+func (l *Ledger) noteUnused(now Moment, id dfs.ChunkID) {
+	s := l.stripes.of(id)
+	used := func(id dfs.ChunkID) bool {
+		c, _ := l.Chunks.Get(id)
+		return c.Refs > 0
+	}
+	switch {
+	case s == nil:
+	case s.Phase == Encoding || !slices.ContainsFunc(s.Data, used):
+		l.dropStripe(now, s)
+	case s.Unused == 0:
+		changed := *s
+		changed.Unused = now.Clock
+		l.stripes.set(&changed)
+	}
+}
+
+// closeStripes is for Renew. It takes the stripes that are not sealed out of the state, and returns
+// their parity chunks: the history that is given up may have sealed them.
+func (l *Ledger) closeStripes() (parity []dfs.ChunkID) {
+	for _, s := range l.stripes.unsealed() {
+		l.stripes.delete(s)
+		parity = append(parity, s.Shards()[len(s.Data):]...)
+	}
+	return parity
+}
+
+// StripeOf returns the stripe that has the chunk as a shard, nil for none. It must not be changed.
+func (r Reader) StripeOf(id dfs.ChunkID) *Stripe { return r.ledger.stripes.of(id) }
+
+// StripeCount returns how many stripes there are.
+func (r Reader) StripeCount() int { return r.ledger.stripes.byID.Len() }
+
+// Stripes calls fn with each stripe, which must not be changed, until it returns false.
+func (r Reader) Stripes(fn func(*Stripe) bool) {
+	r.ledger.stripes.byID.Scan(func(_ dfs.ChunkID, s *Stripe) bool { return fn(s) })
+}
+
+// ShardsOf returns the data chunks of a stripe and then its parity chunks.
+func (r Reader) ShardsOf(s *Stripe) []Chunk {
+	ids := s.Shards()
+	shards := make([]Chunk, len(ids))
+	for i, id := range ids {
+		shards[i], _ = r.Chunk(id)
+	}
+	return shards
+}
+
+// ParityHolders returns the DataNodes that can reconstruct a data chunk for a reader.
+func (r Reader) ParityHolders(id dfs.ChunkID) (holders []chunk.NodeNum) {
+	s := r.ledger.stripes.of(id)
+	if s == nil || s.Phase == Encoding {
+		return nil
+	}
+	for i := range dfs.ChunkID(s.Parity) {
+		c, _ := r.ledger.Chunks.Get(s.ID + i)
+		holders = c.AppendReplicas(holders)
+	}
+	return holders
+}

@@ -1,0 +1,43 @@
+package storage
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// CodeStripes is CodeChunks for the stripes. It comes after the chunks.
+func (l *Ledger) CodeStripes(x *document.Coder) {
+	document.Records(x, "stripes", l.Reader().Stripes, (*Stripe).code, l.takeStripe)
+}
+
+func (s *Stripe) code(x *document.Coder) {
+	for x.Fields() {
+		document.ID(x, "id", &s.ID)
+		document.IDs(x, "data", &s.Data)
+		document.Number(x, "parity", &s.Parity, dfs.MaxParityShards)
+		document.Positive(x, "phase", &s.Phase, uint64(Dissolving))
+		document.SomeInt(x, "unused_ms", &s.Unused)
+	}
+}
+
+func (l *Ledger) takeStripe(s *Stripe) error {
+	if len(s.Data) > dfs.MaxDataShards || !s.Code().Coded() || s.Phase == 0 {
+		return fmt.Errorf("stripe %s has no phase, or the impossible code %d+%d", s.ID, len(s.Data), s.Parity)
+	}
+	shards := s.Shards()
+	for i, id := range shards {
+		c, known := l.Chunks.Get(id)
+		_, garbage := l.Garbage.Get(id)
+		switch {
+		case !known || garbage || c.Size == 0 || i >= len(s.Data) && c.Refs > 0:
+			return fmt.Errorf("chunk %s cannot be a shard of stripe %s", id, s.ID)
+		case l.stripes.of(id) != nil || slices.Contains(shards[:i], id):
+			return fmt.Errorf("chunk %s is a shard twice", id)
+		}
+	}
+	l.stripes.set(s)
+	return nil
+}

@@ -1,0 +1,56 @@
+package ticket
+
+import (
+	"encoding/binary"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// A DataNode that reconstructs a chunk for a reader needs tickets for the other shards, which hold
+// other people's files. It could forge the reader's ticket, since it has the key to check it. So
+// that ticket carries a voucher, in place of the size, which only NameNodes can make.
+
+func voucherOf(root [32]byte, epoch uint64, node dfs.NodeID, chunk dfs.ChunkID) int64 {
+	digest := sum(root[:], nil, "voucher", strconv.FormatUint(epoch, 10), string(node), chunk.String())
+	return int64(binary.LittleEndian.Uint64(digest[:]) >> 1)
+}
+
+// Decoders is Targets for DataNodes that are to reconstruct a chunk for a reader.
+func (m *Mint) Decoders(targets []protocol.Target, chunk dfs.ChunkID) []protocol.Target {
+	if m == nil {
+		return targets
+	}
+	signed := make([]protocol.Target, 0, len(targets))
+	for i := range targets {
+		scope := Scope{Operation: Read, Chunk: chunk, MaxSize: voucherOf(m.roots[0], m.epoch, targets[i].ID, chunk)}
+		signed = append(signed, m.Targets(targets[i:i+1], scope)...)
+	}
+	return signed
+}
+
+// Voucher returns that of a request to read, "" when it has no ticket.
+func Voucher(header http.Header) string {
+	if parts := strings.SplitN(header.Get(protocol.HeaderGrant), ".", 4); len(parts) == 4 {
+		return parts[2]
+	}
+	return ""
+}
+
+// CheckVoucher refuses what Decoders has not made for this DataNode and chunk, in this epoch or the
+// one before. A cluster that requires no credentials requires no voucher. Errors: ErrExpired.
+func (m *Mint) CheckVoucher(voucher string, node dfs.NodeID, chunk dfs.ChunkID) error {
+	if m == nil || !m.required || slices.ContainsFunc(m.roots, func(root [32]byte) bool {
+		is := func(epoch uint64) bool {
+			return equal(voucher, strconv.FormatInt(voucherOf(root, epoch, node, chunk), 10))
+		}
+		return is(m.epoch) || is(m.epoch-1)
+	}) {
+		return nil
+	}
+	return ErrExpired
+}

@@ -1,0 +1,126 @@
+package dfs
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// AttrStorage is the attribute of a directory that holds its StoragePolicy.
+const AttrStorage = "storage-policy"
+
+// Names of the settings of a StoragePolicy.
+const (
+	SettingRedundancy  = "redundancy"
+	SettingEncodeAfter = "encode-after"
+)
+
+// setting is one thing that a policy can say.
+type setting struct {
+	name, fallback string
+	canonical      func(value string) (string, error) // without spaces
+}
+
+var settings = []setting{
+	{SettingRedundancy, Copies(DefaultReplication).String(), func(value string) (string, error) {
+		r, err := ParseRedundancy(value)
+		return r.String(), err
+	}},
+	{SettingEncodeAfter, (24 * time.Hour).String(), func(value string) (string, error) {
+		after, err := time.ParseDuration(value)
+		if err != nil || after < 0 {
+			return "", Errorf(Invalid, "%.40q is not a time to wait: write it like 0s, 15m or 24h", value)
+		}
+		return after.String(), nil
+	}},
+}
+
+// SettingNames returns the names of all settings, in the order in which they are shown.
+func SettingNames() (names []string) {
+	for _, s := range settings {
+		names = append(names, s.name)
+	}
+	return names
+}
+
+// StoragePolicy says how the files below a directory are stored: checked values by the names of
+// their settings. What it leaves out is inherited. It is never changed; nil says nothing.
+type StoragePolicy map[string]string
+
+// NewStoragePolicy checks settings. Errors: Invalid.
+func NewStoragePolicy(values map[string]string) (StoragePolicy, error) {
+	policy := make(StoragePolicy, len(values))
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		at := slices.IndexFunc(settings, func(s setting) bool { return s.name == name })
+		if at < 0 {
+			return nil, Errorf(Invalid, "a storage policy has no setting %.40q; there are %s", name, strings.Join(SettingNames(), ", "))
+		}
+		var err error
+		if policy[name], err = settings[at].canonical(values[name]); err != nil {
+			return nil, err
+		}
+	}
+	return policy, nil
+}
+
+// StoragePolicy returns the policy among the attributes of a directory, nil for none. Errors:
+// Invalid, for an attribute of that name which is no policy.
+func (a Attributes) StoragePolicy() (StoragePolicy, error) {
+	text, there := a.Get(AttrStorage)
+	if !there {
+		return nil, nil
+	}
+	values := make(map[string]string)
+	for field := range strings.SplitSeq(text, " ") {
+		name, value, whole := strings.Cut(field, "=")
+		if _, twice := values[name]; twice || !whole {
+			return nil, Errorf(Invalid, "%.80q is not a storage policy; set one with 'dfs policy set'", text)
+		}
+		values[name] = value
+	}
+	return NewStoragePolicy(values)
+}
+
+// String writes the value of AttrStorage, like "encode-after=1h0m0s redundancy=4+2".
+func (p StoragePolicy) String() string {
+	var fields []string
+	for _, name := range slices.Sorted(maps.Keys(p)) {
+		fields = append(fields, name+"="+p[name])
+	}
+	return strings.Join(fields, " ")
+}
+
+// Over returns p, completed by what it inherits.
+func (p StoragePolicy) Over(inherited StoragePolicy) StoragePolicy {
+	if len(p) == 0 {
+		return inherited
+	}
+	all := make(StoragePolicy, len(settings))
+	maps.Copy(all, inherited)
+	maps.Copy(all, p)
+	return all
+}
+
+// Value returns that of a setting, or its default.
+func (p StoragePolicy) Value(name string) string {
+	for _, s := range settings {
+		if s.name == name {
+			return cmp.Or(p[name], s.fallback)
+		}
+	}
+	return ""
+}
+
+// Redundancy returns the setting. Of a code, Data is an upper bound.
+func (p StoragePolicy) Redundancy() Redundancy {
+	r, _ := ParseRedundancy(p.Value(SettingRedundancy)) // it was checked
+	return r
+}
+
+// EncodeAfter returns for how long a file must be unchanged before it is coded.
+func (p StoragePolicy) EncodeAfter() time.Duration {
+	after, _ := time.ParseDuration(p.Value(SettingEncodeAfter)) // it was checked
+	return after
+}

@@ -1,0 +1,75 @@
+package dfs
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Bounds of an erasure code.
+const (
+	MaxDataShards   = 8
+	MaxParityShards = 3
+	// MaxCodedChunk is the largest chunk that is coded: its parity, which also describes the
+	// stripe, must fit into a chunk.
+	MaxCodedChunk = MaxChunkSize - BlockSize
+)
+
+// Redundancy is a form in which chunks survive the loss of Parity DataNodes: an erasure code, or,
+// when Data is 1, Parity+1 replicas. The zero value is none.
+type Redundancy struct{ Data, Parity uint8 }
+
+// Copies returns the redundancy of so many replicas.
+func Copies(replication int) Redundancy { return Redundancy{1, uint8(replication - 1)} }
+
+// ParseRedundancy reads "N" or "K+M". Errors: Invalid.
+func ParseRedundancy(text string) (Redundancy, error) {
+	first, second, coded := strings.Cut(text, "+")
+	data, badData := strconv.ParseUint(first, 10, 8)
+	parity, badParity := strconv.ParseUint(second, 10, 8)
+	code := Redundancy{uint8(data), uint8(parity)}
+	switch {
+	case badData == nil && !coded && CheckReplication(int(data)) == nil:
+		return Copies(int(data)), nil
+	case badData == nil && badParity == nil && code.Coded():
+		return code, nil
+	}
+	return Redundancy{}, Errorf(Invalid, "%.40q is not a redundancy: give 1 to %d replicas, or a code like 4+2 with 2 to %d data shards and 1 to %d parity shards",
+		text, MaxReplication, MaxDataShards, MaxParityShards)
+}
+
+// Coded tells whether it is an erasure code within the bounds.
+func (r Redundancy) Coded() bool {
+	return r.Data >= 2 && r.Data <= MaxDataShards && r.Parity >= 1 && r.Parity <= MaxParityShards
+}
+
+// Replication is the number of replicas that survive as many losses.
+func (r Redundancy) Replication() int { return int(r.Parity) + 1 }
+
+// Width is how many DataNodes it takes.
+func (r Redundancy) Width() int { return int(r.Data) + int(r.Parity) }
+
+// Cost is the bytes on disk for one byte of a large file.
+func (r Redundancy) Cost() float64 { return float64(r.Width()) / float64(r.Data) }
+
+// String writes what ParseRedundancy reads.
+func (r Redundancy) String() string {
+	if r.Data == 1 {
+		return strconv.Itoa(r.Replication())
+	}
+	return strconv.Itoa(int(r.Data)) + "+" + strconv.Itoa(int(r.Parity))
+}
+
+// Codable tells whether a chunk of this size can be part of a stripe.
+func Codable(size int64) bool { return size > BlockSize && size <= MaxCodedChunk }
+
+// ParitySize returns the size of each parity chunk over data chunks of these sizes: that of the
+// largest, and the description of the stripe behind it. docs/disk-formats.md has the layout.
+func ParitySize(data []int64) int64 {
+	const head, perChunk, perBlock = 8, 12, 4
+	size := slices.Max(data) + head
+	for _, one := range data {
+		size += perChunk + perBlock*((one+BlockSize-1)/BlockSize)
+	}
+	return size
+}

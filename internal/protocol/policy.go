@@ -1,0 +1,50 @@
+package protocol
+
+// PolicyRequest is the body of POST /policy. The answer is a PolicyReply.
+type PolicyRequest struct {
+	Path        string            `json:"path" dfs:"required"`
+	Set         map[string]string `json:"set,omitempty"`          // values by the names of their settings; the others stay
+	Inherit     bool              `json:"inherit,omitempty"`      // remove all settings of the directory first
+	AllowWeaker bool              `json:"allow_weaker,omitempty"` // also if files have a higher replication than the new one
+}
+
+// PolicyReply answers GET /policy: how the files at and below a path are to be stored, and how they
+// are. Sizes are bytes, and chunks that files share count once.
+type PolicyReply struct {
+	Path     string          `json:"path"`
+	Settings []PolicySetting `json:"settings"`
+
+	InUse       string  `json:"in_use"`      // the redundancy as it fits this cluster, like 3+2, or 3 for replicas
+	Cost        float64 `json:"cost"`        // of that: bytes on disk for one of a large file
+	Replication int     `json:"replication"` // of files; they survive the loss of one DataNode fewer
+	DataNodes   int     `json:"datanodes"`   // that count for InUse
+	Spare       int     `json:"spare"`       // of those, beyond what InUse takes
+
+	Bytes   int64           `json:"bytes"`
+	Coded   int64           `json:"coded_bytes"`
+	Stored  int64           `json:"stored_bytes"` // on disks, with replicas and parity
+	Waiting []PolicyWaiting `json:"waiting"`
+}
+
+// PolicySetting is one setting as it holds at a path.
+type PolicySetting struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Source  string `json:"source,omitempty"` // the directory that has it, unless that is above the caller's root
+	Default bool   `json:"default,omitempty"`
+}
+
+// PolicyWaiting is bytes that are not in the form that their policy names, for one cause.
+type PolicyWaiting struct {
+	Cause  string `json:"cause"`
+	State  string `json:"state"`
+	Bytes  int64  `json:"bytes"`
+	Reason string `json:"reason"` // a sentence
+}
+
+// States of a PolicyWaiting.
+const (
+	WaitingConverts = "converting" // the cluster works on it
+	WaitingNotDue   = "not_due"    // it needs no work now
+	WaitingBlocked  = "blocked"    // somebody has to act
+)

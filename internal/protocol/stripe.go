@@ -1,0 +1,54 @@
+package protocol
+
+import "github.com/dfs-go/dfs-go/internal/dfs"
+
+// Kinds of orders that are about a stripe, from feature level 7 on. Each has Order.Stripe, and is
+// answered with a StripeResult.
+const (
+	OrderEncode      = "encode"      // compute the parity chunks, and store each on its holder
+	OrderAudit       = "audit"       // read all shards, and prove the parity by decoding
+	OrderReconstruct = "reconstruct" // get the shard Chunk, from a holder or by decoding, and keep it
+	OrderTrimShards  = "trim_shards" // give up the replicas of Chunks, if the holder of every shard confirms its own
+)
+
+// MaxStripeOrders is how many orders to encode or to audit a DataNode keeps at a time.
+const MaxStripeOrders = 256
+
+// HeaderStored, "1" with GET of a chunk, asks for a stored replica: nothing is reconstructed.
+const HeaderStored = "X-Dfs-Stored"
+
+// Stripe is the shards of a stripe: Data data chunks, and then the parity chunks.
+type Stripe struct {
+	Data   int     `json:"data"`
+	Shards []Shard `json:"shards" dfs:"max=11"`
+}
+
+// Shard is a chunk of a stripe as the namespace knows it. The checksum of a parity chunk is not
+// known before the audit.
+type Shard struct {
+	ChunkInfo
+	Holders []Target `json:"holders,omitempty"`
+}
+
+// MaxShardHolders bounds Shard.Holders.
+const MaxShardHolders = 3
+
+// ID returns that of the stripe, which is that of its first parity chunk.
+func (s *Stripe) ID() dfs.ChunkID { return s.Shards[s.Data].ID }
+
+// StripeResult is what has come of an order about a stripe.
+type StripeResult struct {
+	Kind   string         `json:"kind"`
+	Stripe dfs.ChunkID    `json:"stripe"`
+	Chunk  dfs.ChunkID    `json:"chunk,omitempty"`              // of the order
+	Parity []dfs.Checksum `json:"parity,omitempty" dfs:"max=3"` // of an audit: those of the parity chunks that it has proved
+	Error  string         `json:"error,omitempty"`              // why it failed
+}
+
+// StripeRequest is the body of POST /stripes, by which a DataNode that holds parity asks for the stripe
+// of a chunk that a reader wants. The answer is a Stripe.
+type StripeRequest struct {
+	ID      dfs.NodeID  `json:"id" dfs:"required"`
+	Chunk   dfs.ChunkID `json:"chunk" dfs:"required"`
+	Voucher string      `json:"voucher,omitempty"` // from the reader's chunk access token
+}

@@ -1,0 +1,203 @@
+package striping
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// cause is why bytes are not in the form that their policy names.
+type cause uint8
+
+const (
+	none cause = iota
+	unreadable
+	failing
+	nodesDown
+	noRoom
+	replication
+	repairing
+	dissolving
+	queued
+	trimming
+	recent
+	leftover
+	uncodable
+)
+
+var causes = [...]protocol.PolicyWaiting{
+	unreadable:  {Cause: "unreadable", State: protocol.WaitingBlocked, Reason: "these chunks cannot be read; 'dfs fsck' names their files"},
+	failing:     {Cause: "failing", State: protocol.WaitingBlocked, Reason: "encoding keeps failing, and the replicas stay: "},
+	nodesDown:   {Cause: "datanodes_down", State: protocol.WaitingBlocked, Reason: "too few DataNodes are up: bring them back, add some, or remove lost ones with 'dfs admin forget'"},
+	noRoom:      {Cause: "no_space", State: protocol.WaitingBlocked, Reason: "too few DataNodes have free space: delete files, or add a disk or a DataNode"},
+	replication: {Cause: "replication", State: protocol.WaitingBlocked, Reason: "a file, snapshot or trashed file that has these chunks has a higher replication than the code survives, so they stay replicas: run 'dfs policy set' with --allow-weaker, and remove older snapshots"},
+	repairing:   {Cause: "repair", State: protocol.WaitingConverts, Reason: "replicas or shards are being made"},
+	dissolving:  {Cause: "dissolving", State: protocol.WaitingConverts, Reason: "their stripes are being turned back into replicas, to be coded again or to stay so"},
+	queued:      {Cause: "encoding", State: protocol.WaitingConverts, Reason: "they are being coded"},
+	trimming:    {Cause: "excess_replicas", State: protocol.WaitingConverts, Reason: "their excess replicas are being removed"},
+	recent:      {Cause: "recent", State: protocol.WaitingNotDue, Reason: "their files were changed within encode-after"},
+	leftover:    {Cause: "leftover", State: protocol.WaitingNotDue, Reason: "there are too few other chunks of their size to fill a stripe"},
+	uncodable:   {Cause: "size", State: protocol.WaitingNotDue, Reason: "chunks of up to 64 KiB, and those of the full 64 MiB, stay replicas"},
+}
+
+// account adds up the chunks of the files at and below a path.
+type account struct {
+	Account
+	path    string     // without a slash at the end
+	apart   []dfs.Path // directories below it that have a redundancy of their own
+	striped map[dfs.ChunkID]int64
+	waiting map[cause]int64
+}
+
+// Account is how the files at and below a path are stored.
+type Account struct {
+	Bytes, Coded, Stored int64
+	Waiting              []protocol.PolicyWaiting
+	// Sizes is the bytes of the files whose redundancy is that of the path, by their replication.
+	// Files that share chunks count in full.
+	Sizes map[int]int64
+
+	InUse     dfs.Redundancy // what the redundancy that was asked about becomes on this cluster
+	DataNodes int            // that count for that
+	Free      int64          // bytes that they can take
+}
+
+// AccountFor looks at all files and stripes, as Scan does.
+func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
+	s := newScanner(v)
+	a := &account{path: strings.TrimSuffix(path.String(), "/"), striped: make(map[dfs.ChunkID]int64), waiting: make(map[cause]int64)}
+	for _, dir := range v.State.DirectoriesWith(dfs.AttrStorage) {
+		entry, _ := v.State.Stat(dir) // it was just found
+		if own, _ := entry.Attributes.StoragePolicy(); dir != path && dir.Within(path) && own[dfs.SettingRedundancy] != "" {
+			a.apart = append(a.apart, dir)
+		}
+	}
+	a.Sizes, s.account = make(map[int]int64), a
+	s.files()
+	s.stripes()
+	a.addGroups(s)
+	for id, bytes := range a.striped {
+		a.addStripe(s, v.State.StripeOf(id), bytes)
+	}
+	a.Waiting = []protocol.PolicyWaiting{}
+	for _, why := range slices.Sorted(maps.Keys(a.waiting)) {
+		waiting := causes[why]
+		if why == queued && v.Trouble != "" {
+			waiting = causes[failing]
+			waiting.Reason += v.Trouble
+		}
+		if why == noRoom && s.MissingRoom > 0 {
+			waiting.Reason += fmt.Sprintf("; re-encoding lacks %d MiB", s.MissingRoom>>20+1)
+		}
+		if waiting.Bytes = a.waiting[why]; why != none {
+			a.Waiting = append(a.Waiting, waiting)
+		}
+	}
+	a.InUse, a.DataNodes = s.fit(redundancy), s.count(func(n *node) bool { return n.counts })
+	a.Free, _ = s.room()
+	return a.Account
+}
+
+func within(path, dir string) bool {
+	return strings.HasPrefix(path, dir) && (len(path) == len(dir) || path[len(dir)] == '/')
+}
+
+// note tells whether a file is accounted for.
+func (a *account) note(file *fsm.File) bool {
+	if file.Hidden || !within(file.Path, a.path) {
+		return false
+	}
+	if !slices.ContainsFunc(a.apart, func(dir dfs.Path) bool { return within(file.Path, dir.String()) }) {
+		a.Sizes[file.Replication] += file.Size
+	}
+	return true
+}
+
+func (a *account) addCopies(c *fsm.Chunk, why cause) {
+	a.Bytes, a.Stored = a.Bytes+c.Size, a.Stored+c.Size*int64(len(c.Replicas))
+	a.waiting[why] += c.Size
+}
+
+func (a *account) addGroups(s *scanner) {
+	add := func(all []candidate, why cause) {
+		for _, c := range all {
+			if c.focused {
+				a.waiting[why] += c.size
+			}
+		}
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, g := range s.groups {
+		if !slices.ContainsFunc(g, func(c candidate) bool { return c.focused }) {
+			continue
+		}
+		if _, keepers := s.keepersFor(g, random); keepers == nil {
+			add(g, noRoom)
+		} else {
+			add(g, queued)
+		}
+	}
+	add(s.grouper.rest, leftover)
+}
+
+// addStripe adds bytes of a stripe, with their share of all that it takes.
+func (a *account) addStripe(s *scanner, stripe *fsm.Stripe, bytes int64) {
+	shards := s.State.ShardsOf(stripe)
+	var used, stored int64
+	for _, c := range shards {
+		if stored += c.Size * int64(len(c.Replicas)); c.Refs > 0 {
+			used += c.Size
+		}
+	}
+	a.Bytes, a.Stored = a.Bytes+bytes, a.Stored+int64(float64(stored)*float64(bytes)/float64(max(1, used)))
+	if stripe.Phase == fsm.Sealed {
+		a.Coded += bytes
+	}
+	a.waiting[s.whyStriped(stripe, shards)] += bytes
+}
+
+// whyStriped tells what the chunks of a stripe wait for.
+func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
+	switch c := s.changed[stripe.ID]; {
+	case stripe.Phase == fsm.Encoding:
+		return queued
+	case s.margin(stripe, shards) < 0:
+		return unreadable
+	case c != nil && s.obstacle(&s.Findings, c, stripe, shards) != none:
+		return s.obstacle(&s.Findings, c, stripe, shards)
+	case c != nil || stripe.Phase == fsm.Dissolving:
+		for i, id := range stripe.Data {
+			if wanted := s.wantedOf(stripe, id); shards[i].Refs > 0 && !s.canHold(&shards[i], wanted) {
+				return s.lack(s.count((*node).serving) >= wanted)
+			}
+		}
+		return dissolving
+	case s.settled(stripe, shards):
+		return none
+	case s.Partition:
+		return nodesDown
+	}
+	m := s.match(s.holders(shards, (*node).serving), s.rackLimit(stripe.Parity))
+	random := rand.New(rand.NewPCG(1, 2))
+	switch {
+	case m.complete():
+		return trimming
+	case m.extend(func(shard int) []fsm.NodeNum { return s.takers(shards[shard].Size, random) }):
+		return repairing
+	}
+	return s.lack(s.possible(stripe.Code()))
+}
+
+// lack returns what is lacking where shards cannot be placed.
+func (s *site) lack(enoughNodes bool) cause {
+	if enoughNodes {
+		return noRoom
+	}
+	return nodesDown
+}

@@ -1,0 +1,72 @@
+package striping
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// maxCandidates bounds the chunks that one scan takes up to be coded. The next takes the others.
+const maxCandidates = 1 << 17
+
+// candidate is a chunk that is due to be coded.
+type candidate struct {
+	id      dfs.ChunkID
+	size    int64
+	code    dfs.Redundancy
+	focused bool
+}
+
+// group is the data chunks of a stripe to be, the largest first.
+type group []candidate
+
+// grouper puts chunks of about one size together, because parity is as long as the largest. It
+// prefers those of one file, because they are deleted together.
+type grouper struct {
+	groups     []group
+	file, rest []candidate
+	count      int
+}
+
+// add tells whether there was room.
+func (g *grouper) add(c candidate) bool {
+	if g.count == maxCandidates {
+		return false
+	}
+	g.file, g.count = append(g.file, c), g.count+1
+	return true
+}
+
+func (g *grouper) endFile() {
+	left := g.take(g.file, func(some group) bool { return 8*some[len(some)-1].size >= 7*some[0].size })
+	g.rest, g.file = append(g.rest, left...), g.file[:0]
+}
+
+// finish makes groups across files, if they save a tenth at least. What is left stays in rest.
+func (g *grouper) finish() []group {
+	g.rest = g.take(g.rest, func(some group) bool {
+		var data int64
+		for _, c := range some {
+			data += c.size
+		}
+		code := some[0].code
+		return 10*(data+int64(code.Parity)*some[0].size) <= 9*data*int64(code.Replication())
+	})
+	return g.groups
+}
+
+// take makes the groups of neighbours by size that are good, and returns the other chunks.
+func (g *grouper) take(all []candidate, good func(group) bool) (left []candidate) {
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.code.Data, b.code.Data), cmp.Compare(a.code.Parity, b.code.Parity), cmp.Compare(b.size, a.size), cmp.Compare(a.id, b.id))
+	})
+	for all = slices.Compact(all); len(all) > 0; {
+		if count := int(all[0].code.Data); count <= len(all) && all[count-1].code == all[0].code && good(all[:count]) {
+			g.groups, all = append(g.groups, slices.Clone(all[:count])), all[count:]
+		} else {
+			left, all = append(left, all[0]), all[1:]
+		}
+	}
+	return left
+}

@@ -1,0 +1,201 @@
+package striping
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	maxActive     = 1024 // stripes that are worked on at a time
+	maxEncoding   = 256  // of those: that are not sealed yet
+	maxDissolving = 64   // of those: whose chunks are getting their replicas back
+	maxVisits     = 4096 // stripes and groups that one step takes up, also in vain
+
+	maxFailures  = 3               // that are kept for the log
+	failureRest  = 2 * time.Second // after an order has failed
+	troubleAfter = time.Minute     // of failures without a success, encoding is said to keep failing
+)
+
+// Config is how long a planner waits for others.
+type Config struct {
+	Timeout      time.Duration // for a DataNode to come further with its orders
+	TrimVoid     time.Duration // after which no DataNode can be carrying out an order to trim any more
+	BalanceSlack int64         // bytes by which DataNodes may differ; negative for no balancing
+}
+
+// Planner is the work on stripes of one leader. Not safe for concurrent use.
+type Planner struct {
+	config Config
+	random *rand.Rand
+	began  time.Time
+
+	findings *Findings // what is left of the last scan's
+	budget   int64     // bytes that dissolving may still take before the next scan; negative before the first step
+	active   map[dfs.ChunkID]*work
+	trimmed  map[dfs.ChunkID]time.Time // when a trim in a stripe was last handed out
+	progress map[fsm.NodeNum]time.Time // when a node last finished an order
+
+	failure      string // of the last attempt to encode, unless a stripe was sealed since
+	failingSince time.Time
+	failures     []string
+}
+
+// work is a stripe that is worked on. Its next step is planned when all tasks of the last have
+// ended, so no two choose a DataNode without knowing of each other.
+type work struct {
+	tasks   []*task
+	rest    time.Time // nothing is planned before
+	failure string    // of one of the last tasks
+
+	// Of a stripe that is not sealed:
+	keepers []fsm.NodeNum
+	encoder fsm.NodeNum    // 0 before it is ordered
+	proved  []dfs.Checksum // by the audit; nil before
+}
+
+// NewPlanner returns the planner of a leadership that begins now.
+func NewPlanner(config Config, random *rand.Rand, now time.Time) *Planner {
+	return &Planner{
+		config: config, random: random, began: now, findings: new(Findings), active: make(map[dfs.ChunkID]*work),
+		trimmed: make(map[dfs.ChunkID]time.Time), progress: make(map[fsm.NodeNum]time.Time),
+	}
+}
+
+// Replace takes in a scan. It must be of a state that has all that was proposed before. When a
+// replication has changed since the last, the trims that were not handed out are planned anew.
+func (p *Planner) Replace(f *Findings, changed bool) {
+	p.findings, p.budget = f, -1
+	for _, w := range p.active {
+		if changed {
+			w.withdrawTrims()
+		}
+	}
+}
+
+func (w *work) withdrawTrims() {
+	w.tasks = slices.DeleteFunc(w.tasks, func(t *task) bool { return t.trims() && t.delivered.IsZero() })
+}
+
+// Failures returns why orders have failed since it was last called; a few at most.
+func (p *Planner) Failures() (failures []string) {
+	failures, p.failures = p.failures, nil
+	return failures
+}
+
+// Busy tells whether Step has anything to look at.
+func (p *Planner) Busy() bool {
+	f := p.findings
+	return len(p.active)+len(f.amiss)+len(f.groups)+len(f.changes)+len(f.movable) > 0
+}
+
+// Trouble tells why encoding keeps failing, "" when it does not.
+func (p *Planner) Trouble(now time.Time) string {
+	if now.Sub(p.failingSince) < troubleAfter {
+		return ""
+	}
+	return p.failure
+}
+
+// Proposal is a command for the log. Its outcome must be given to Applied.
+type Proposal struct {
+	Command fsm.Command
+	keepers []fsm.NodeNum // of a BeginStripe
+}
+
+// Applied takes in what a command that was carried out has returned.
+func (p *Planner) Applied(proposal Proposal, result fsm.Result) {
+	switch proposal.Command.(type) {
+	case *fsm.BeginStripe:
+		p.active[result.First] = &work{keepers: proposal.keepers}
+	case *fsm.SealStripe:
+		p.failure = ""
+	}
+}
+
+// step is one round of planning.
+type step struct {
+	*Planner
+	*site
+	now       time.Time
+	proposals []Proposal
+	loads     map[fsm.NodeNum]*load
+
+	encoding, dissolving int
+	mending              bool // shards are being rebuilt
+	visits               int
+}
+
+// Step takes note of what has come of orders, plans more, and returns what is to be proposed. The view
+// must not be stale.
+func (p *Planner) Step(v *View, now time.Time) []Proposal {
+	s := &step{Planner: p, site: newSite(v), now: now, loads: make(map[fsm.NodeNum]*load)}
+	maps.DeleteFunc(p.trimmed, func(_ dfs.ChunkID, at time.Time) bool { return now.Sub(at) >= p.config.TrimVoid })
+	ids := slices.Sorted(maps.Keys(p.active))
+	for _, id := range ids {
+		s.settle(id, p.active[id])
+	}
+	for _, id := range ids {
+		s.advance(id)
+	}
+	f := p.findings
+	for ; len(f.amiss) > 0 && len(p.active) < maxActive && s.visit(); f.amiss = f.amiss[1:] {
+		if id := f.amiss[0]; p.active[id] == nil {
+			p.active[id] = new(work)
+			s.advance(id)
+		}
+	}
+	s.encode()
+	s.dissolve()
+	s.balance()
+	return s.proposals
+}
+
+func (s *step) visit() bool {
+	s.visits++
+	return s.visits <= maxVisits
+}
+
+func (s *step) propose(command fsm.Command) {
+	s.proposals = append(s.proposals, Proposal{Command: command})
+}
+
+// stripe returns nil for one that is gone.
+func (s *step) stripe(id dfs.ChunkID) *fsm.Stripe {
+	if stripe := s.State.StripeOf(id); stripe != nil && stripe.ID == id {
+		return stripe
+	}
+	return nil
+}
+
+// advance plans the next tasks of a stripe. One for which nothing can be done is left to the next scan.
+func (s *step) advance(id dfs.ChunkID) {
+	w, stripe := s.active[id], s.stripe(id)
+	goesOn := stripe != nil
+	if goesOn && len(w.tasks) == 0 && !s.now.Before(w.rest) {
+		switch shards := s.State.ShardsOf(stripe); stripe.Phase {
+		case fsm.Encoding:
+			goesOn = s.convert(w, stripe, shards)
+		case fsm.Sealed:
+			goesOn = s.mend(w, stripe, shards)
+		case fsm.Dissolving:
+			goesOn = s.replicate(w, stripe, shards)
+		}
+		w.failure = ""
+	}
+	switch {
+	case !goesOn:
+		delete(s.active, id)
+	case stripe.Phase == fsm.Encoding:
+		s.encoding++
+	case stripe.Phase == fsm.Dissolving:
+		s.dissolving++
+	default:
+		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *task) bool { return t.kind == protocol.OrderReconstruct })
+	}
+}

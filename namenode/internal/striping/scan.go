@@ -1,0 +1,248 @@
+package striping
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// demand is what the files that use a chunk ask for it.
+type demand struct {
+	after   time.Duration  // the encode-after of its code
+	code    dfs.Redundancy // the strongest that one of them lies under; zero for none
+	wanted  uint8          // the highest replication
+	known   bool           // one of them has a policy: it is not in the trash or the like
+	due     bool           // one that lies under a code has been unchanged for long enough
+	focused bool           // one of them is accounted for
+}
+
+func (d demand) with(other demand) demand {
+	if cmp.Or(cmp.Compare(other.code.Parity, d.code.Parity), cmp.Compare(other.code.Data, d.code.Data), cmp.Compare(d.after, other.after)) > 0 {
+		d.code, d.after = other.code, other.after
+	}
+	d.wanted = max(d.wanted, other.wanted)
+	d.known, d.due, d.focused = d.known || other.known, d.due || other.due, d.focused || other.focused
+	return d
+}
+
+// Findings is the work that a look at all files and stripes has found.
+type Findings struct {
+	groups  []group                // to become stripes
+	amiss   []dfs.ChunkID          // stripes whose replicas need work, the lowest margin first
+	changes []*change              // stripes to dissolve, the most urgent first
+	wanted  map[dfs.ChunkID]uint8  // replicas of the chunks in stripes, unless it is one more than the parity
+	movable map[fsm.NodeNum][]move // shards of stripes that need no work, by their holder
+
+	// MissingRoom is about how many bytes of free space are lacking to re-encode what must be.
+	MissingRoom int64
+}
+
+// wantedOf returns how many replicas a data chunk needs without its stripe.
+func (f *Findings) wantedOf(stripe *fsm.Stripe, id dfs.ChunkID) int {
+	return cmp.Or(int(f.wanted[id]), stripe.Code().Replication())
+}
+
+// scanner looks at all files.
+type scanner struct {
+	*site
+	Findings
+	account *account // nil when only work is looked for
+
+	shared   map[dfs.ChunkID]demand
+	changed  map[dfs.ChunkID]*change // by stripe
+	grouper  grouper
+	emptiest *node // where shards could move; nil while none may
+
+	directory uint64 // of the last file
+	policy    demand // there
+}
+
+// Scan looks at all files and stripes. The time it takes grows with the namespace.
+func Scan(v *View) *Findings {
+	s := newScanner(v)
+	s.files()
+	s.stripes()
+	return &s.Findings
+}
+
+func newScanner(v *View) *scanner {
+	s := &scanner{site: newSite(v), shared: make(map[dfs.ChunkID]demand), changed: make(map[dfs.ChunkID]*change)}
+	s.wanted, s.movable = make(map[dfs.ChunkID]uint8), make(map[fsm.NodeNum][]move)
+	if nodes := s.byFill(); len(nodes) > 0 {
+		s.emptiest = nodes[0]
+	}
+	return s
+}
+
+func (s *scanner) files() {
+	for file := range s.State.Walk {
+		d := s.demandOf(file)
+		for i := range file.Contents {
+			switch c := &file.Contents[i]; {
+			case !dfs.Codable(c.Size) && s.account == nil:
+			case c.Refs > 1:
+				if other, seen := s.shared[c.ID]; seen {
+					s.shared[c.ID] = d.with(other)
+				} else {
+					s.shared[c.ID] = d
+				}
+			default:
+				s.judge(c, d)
+			}
+		}
+		s.grouper.endFile()
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.shared)) {
+		c, _ := s.State.Chunk(id)
+		s.judge(&c, s.shared[id])
+	}
+	s.grouper.endFile()
+	s.groups = s.grouper.finish()
+}
+
+func (s *scanner) demandOf(file *fsm.File) demand {
+	if file.Under != s.directory {
+		policy, known := s.State.PolicyIn(file.Under)
+		s.directory, s.policy = file.Under, demand{known: known, after: policy.EncodeAfter()}
+		if r := policy.Redundancy(); r.Coded() {
+			s.policy.code = r
+		}
+	}
+	d := s.policy
+	d.wanted, d.due = uint8(file.Replication), d.code.Coded() && s.State.Clock().Sub(file.MTime) >= d.after
+	d.focused = s.account != nil && s.account.note(file)
+	return d
+}
+
+// judge decides what is to become of a chunk.
+func (s *scanner) judge(c *fsm.Chunk, d demand) {
+	target := dfs.Copies(int(d.wanted))
+	if code := s.fit(d.code); code.Coded() && int(d.wanted) <= code.Replication() && dfs.Codable(c.Size) {
+		target = code
+	}
+	stripe := s.State.StripeOf(c.ID)
+	if stripe != nil {
+		s.judgeShard(c, d, target, stripe)
+		return
+	}
+	if !target.Coded() && !d.focused {
+		return
+	}
+	why := s.whyCopies(c, d, target)
+	if why == queued && s.grouper.add(candidate{c.ID, c.Size, target, d.focused}) {
+		why = none // its group decides
+	}
+	if d.focused {
+		s.account.addCopies(c, why)
+	}
+}
+
+// whyCopies tells why a chunk is in no stripe, or not as its policy says.
+func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause {
+	live, wanted := len(s.those(c.Replicas, (*node).live)), int(d.wanted)
+	switch {
+	case live == 0:
+		return unreadable
+	case target.Coded() && !d.due:
+		return recent
+	case target.Coded() && !s.possible(target):
+		return nodesDown
+	case live < wanted && s.canHold(c, wanted) && !s.Partition:
+		return repairing
+	case live < wanted && (s.Partition || s.count((*node).serving) < wanted):
+		return nodesDown
+	case live < wanted:
+		return noRoom
+	case target.Coded():
+		return queued
+	case live > wanted && s.Partition:
+		return nodesDown
+	case live > wanted:
+		return trimming
+	case !s.fit(d.code).Coded():
+		return none
+	case !dfs.Codable(c.Size):
+		return uncodable
+	}
+	return replication
+}
+
+func (s *scanner) judgeShard(c *fsm.Chunk, d demand, target dfs.Redundancy, stripe *fsm.Stripe) {
+	code := stripe.Code()
+	if int(d.wanted) != code.Replication() {
+		s.wanted[c.ID] = d.wanted
+	}
+	if d.focused {
+		s.account.striped[stripe.ID] += c.Size
+	}
+	switch {
+	case int(d.wanted) > code.Replication():
+		s.wish(stripe, raised, target)
+	case !d.known:
+		target = s.fit(code)
+	case target.Cost() > code.Cost() || !target.Coded():
+		s.wish(stripe, larger, target)
+	case target != code:
+		s.wish(stripe, smaller, target)
+	}
+	if stripe.Unused != 0 && s.State.Clock().Sub(time.UnixMilli(stripe.Unused)) >= d.after {
+		s.wish(stripe, unused, target)
+	}
+}
+
+// stripes looks at the replicas of all stripes.
+func (s *scanner) stripes() {
+	margins := make(map[dfs.ChunkID]int)
+	for stripe := range s.State.Stripes {
+		shards := s.State.ShardsOf(stripe)
+		settled := stripe.Phase == fsm.Sealed && s.settled(stripe, shards)
+		if stripe.Phase == fsm.Sealed {
+			s.judgeWhole(stripe, shards)
+		}
+		c := s.changed[stripe.ID]
+		if c != nil {
+			c.margin = s.margin(stripe, shards)
+			s.changes = append(s.changes, c)
+		}
+		switch {
+		case !settled:
+			s.amiss, margins[stripe.ID] = append(s.amiss, stripe.ID), s.margin(stripe, shards)
+		case c == nil:
+			s.offer(stripe, shards)
+		}
+	}
+	slices.SortStableFunc(s.amiss, func(a, b dfs.ChunkID) int { return cmp.Compare(margins[a], margins[b]) })
+	slices.SortStableFunc(s.changes, func(a, b *change) int { return cmp.Or(cmp.Compare(b.why, a.why), cmp.Compare(a.margin, b.margin)) })
+	s.MissingRoom = s.missingRoom()
+}
+
+// settled tells whether each shard has just one live replica, where it should be.
+func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
+	keepers := make([]*node, 0, len(shards))
+	for i := range shards {
+		for _, num := range shards[i].Replicas {
+			if n := s.nodes[num]; n != nil && n.live() {
+				keepers = append(keepers, n)
+			}
+		}
+		if len(keepers) != i+1 || !keepers[i].serving() || !s.apart(keepers[:i], keepers[i], stripe.Parity) {
+			return false
+		}
+	}
+	return true
+}
+
+// apart tells whether a node may keep a shard beside the keepers of others.
+func (s *site) apart(keepers []*node, n *node, parity uint8) bool {
+	onRack := 0
+	for _, keeper := range keepers {
+		if keeper.Rack == n.Rack {
+			onRack++
+		}
+	}
+	return onRack < s.rackLimit(parity) && !slices.Contains(keepers, n)
+}

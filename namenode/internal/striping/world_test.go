@@ -1,0 +1,476 @@
+package striping
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/placement"
+	"github.com/dfs-go/dfs-go/namenode/repair"
+)
+
+const (
+	chunkSize   = 1 << 20
+	recodeAfter = time.Minute
+)
+
+var testConfig = Config{Timeout: 10 * time.Second, TrimVoid: 5 * time.Second, BalanceSlack: chunkSize}
+
+// disk is a DataNode that only knows which chunks it has.
+type disk struct {
+	num          fsm.NodeNum
+	capacity     int64
+	down         bool
+	seq          uint64
+	chunks, told map[dfs.ChunkID]int64 // sizes
+	orders       []pending
+}
+
+type pending struct {
+	protocol.Order
+	since time.Time
+}
+
+func (d *disk) used() (bytes int64) {
+	for _, size := range d.chunks {
+		bytes += size
+	}
+	return bytes
+}
+
+// world is a state machine, a leader's planners, and DataNodes that obey them. After everything that
+// the cluster does by itself, it checks the invariants against what is really on the disks.
+type world struct {
+	t       *testing.T
+	random  *rand.Rand
+	machine *fsm.Machine
+	index   uint64
+	now     time.Time
+	disks   []*disk
+	planner *Planner
+	changed bool // a replication, since the last scan
+
+	flaky   bool                 // orders fail or wait, and parity comes out wrong, now and then
+	wrong   map[dfs.ChunkID]bool // parity
+	audited map[dfs.ChunkID]bool // stripes
+	done    map[string]int       // orders and commands, by kind
+}
+
+func newWorld(t *testing.T, seed uint64, racks ...string) *world {
+	w := &world{
+		t: t, random: rand.New(rand.NewPCG(seed, 1)), machine: fsm.New(nil), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
+		wrong: make(map[dfs.ChunkID]bool), audited: make(map[dfs.ChunkID]bool), done: make(map[string]int),
+	}
+	w.must(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	for _, rack := range racks {
+		w.addNode(rack)
+	}
+	w.elect()
+	return w
+}
+
+func plainWorld(t *testing.T, nodes int) *world { return newWorld(t, 1, make([]string, nodes)...) }
+
+func (w *world) elect()            { w.planner = NewPlanner(testConfig, w.random, w.now) }
+func (w *world) state() *fsm.State { return w.machine.Freeze() }
+
+func (w *world) apply(command fsm.Command) (fsm.Result, error) {
+	w.index++
+	return w.machine.Apply(w.index, fsm.Encode(command, "", w.now))
+}
+
+func (w *world) must(command fsm.Command) fsm.Result {
+	w.t.Helper()
+	result, err := w.apply(command)
+	if err != nil {
+		w.t.Fatalf("%T: %v", command, err)
+	}
+	return result
+}
+
+func (w *world) path(text string) dfs.Path {
+	path, err := dfs.ParsePath(text)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return path
+}
+
+func (w *world) addNode(rack string) {
+	id := fmt.Sprint("dn", len(w.disks)+1)
+	num := w.must(&fsm.RegisterNode{ID: dfs.NodeID(id), URL: "http://" + id, Rack: rack, Instance: id, Incarnation: 1}).Node
+	w.disks = append(w.disks, &disk{num: num, capacity: 1 << 30, chunks: make(map[dfs.ChunkID]int64)})
+	w.report()
+}
+
+func (w *world) diskOf(target protocol.Target) *disk {
+	node, _ := w.state().Node(target.ID)
+	return w.disks[node.Num-1]
+}
+
+func (w *world) stop(d *disk) {
+	d.down, d.orders = true, nil
+	w.must(&fsm.SetLiveness{Nodes: []fsm.NodeLiveness{{Node: d.num, Liveness: fsm.Down}}})
+}
+
+func (w *world) report() {
+	heartbeats := new(fsm.Heartbeats)
+	for _, d := range w.disks {
+		if d.down {
+			continue
+		}
+		d.seq++
+		r := fsm.NodeReport{Node: d.num, Incarnation: 1, Seq: d.seq, Capacity: d.capacity, Used: d.used(), Free: d.capacity - d.used(), Writable: true, Count: int64(len(d.chunks))}
+		for _, id := range slices.Sorted(maps.Keys(d.chunks)) {
+			if r.Digest = r.Digest.Add(id); d.told[id] == 0 {
+				r.Added = append(r.Added, id)
+			}
+		}
+		for _, id := range slices.Sorted(maps.Keys(d.told)) {
+			if d.chunks[id] == 0 {
+				r.Removed = append(r.Removed, id)
+			}
+		}
+		d.told, heartbeats.Reports = maps.Clone(d.chunks), append(heartbeats.Reports, r)
+	}
+	w.must(heartbeats)
+}
+
+func (w *world) setPolicy(dir, policy string) {
+	attributes, err := dfs.NewAttributes(map[string]string{dfs.AttrStorage: policy})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.must(&fsm.Mkdir{Path: w.path(dir), Parents: true})
+	w.must(&fsm.SetAttributes{Target: fsm.Target{Path: w.path(dir)}, Set: attributes})
+}
+
+// write stores a file with the replication of its policy, unless too few nodes are there.
+func (w *world) write(path string, size int64) {
+	begin := &fsm.BeginUpload{Path: w.path(path), ChunkSize: chunkSize, Overwrite: true}
+	begin.Replication = w.state().PolicyAt(begin.Path).Redundancy().Replication()
+	plan, err := placement.Plan(w.view().Targets, placement.Request{Chunks: int((size + chunkSize - 1) / chunkSize), ChunkSize: chunkSize, Replication: begin.Replication}, w.random)
+	if err != nil {
+		return
+	}
+	for _, nodes := range plan {
+		var nums []fsm.NodeNum
+		for _, num := range nodes {
+			nums = append(nums, fsm.NodeNum(num))
+		}
+		begin.Targets = append(begin.Targets, nums)
+	}
+	upload := w.must(begin)
+	commit := &fsm.Commit{Upload: upload.Upload, Final: true}
+	for i, nodes := range begin.Targets {
+		c := fsm.StoredChunk{ID: upload.First + dfs.ChunkID(i), Size: min(chunkSize, size-int64(i)*chunkSize), Nodes: nodes}
+		for _, num := range nodes {
+			w.disks[num-1].chunks[c.ID] = c.Size
+		}
+		commit.Chunks = append(commit.Chunks, c)
+	}
+	w.must(commit)
+	w.report()
+}
+
+func (w *world) view() *View {
+	s := w.state()
+	v := &View{
+		State: s, Steady: func(*fsm.Node) bool { return true }, Outdated: w.changed, Partition: repair.MassLossIn(repair.ViewOf(s)),
+		Gone: func(n *fsm.Node) bool { return w.now.Sub(n.LastHeartbeat) >= recodeAfter },
+	}
+	for _, n := range s.Nodes() {
+		v.Targets = append(v.Targets, placement.Node{Num: uint32(n.Num), ID: n.ID, Rack: n.Rack, Live: n.Liveness == fsm.Up, Serving: n.Service == fsm.InService, Writable: true, Free: n.Free})
+	}
+	return v
+}
+
+func (w *world) account(dir string) Account {
+	return AccountFor(w.view(), w.path(dir), w.state().PolicyAt(w.path(dir)).Redundancy())
+}
+
+// holdersOf returns the nodes that are up and really have a good replica, as bits.
+func (w *world) holdersOf(id dfs.ChunkID) (set uint) {
+	for i, d := range w.disks {
+		if !d.down && d.chunks[id] > 0 && !w.wrong[id] {
+			set |= 1 << i
+		}
+	}
+	return set
+}
+
+// standing is the margin of a chunk, and the one that it was promised.
+type standing struct{ margin, promised int }
+
+// margins tries every set of lost nodes on every chunk of every file.
+func (w *world) margins() map[dfs.ChunkID]standing {
+	s, all := w.state(), make(map[dfs.ChunkID]standing)
+	for file := range s.Walk {
+		for _, c := range file.Contents {
+			known, seen := all[c.ID]
+			if !seen {
+				known.margin = w.margin(s, c.ID)
+			}
+			all[c.ID] = standing{known.margin, max(known.promised, file.Replication-1)}
+		}
+	}
+	return all
+}
+
+func (w *world) margin(s *fsm.State, id dfs.ChunkID) int {
+	own, fewest := w.holdersOf(id), len(w.disks)
+	stripe := s.StripeOf(id)
+	if stripe == nil || stripe.Phase == fsm.Encoding {
+		return bits.OnesCount(own) - 1
+	}
+	var shards []uint
+	for _, shard := range stripe.Shards() {
+		shards = append(shards, w.holdersOf(shard))
+	}
+	for lost := range uint(1) << len(w.disks) {
+		if own&^lost != 0 || bits.OnesCount(lost) >= fewest {
+			continue
+		}
+		left := 0
+		for _, holders := range shards {
+			if holders&^lost != 0 {
+				left++
+			}
+		}
+		if left < len(stripe.Data) {
+			fewest = bits.OnesCount(lost)
+		}
+	}
+	return fewest - 1
+}
+
+// safely checks what the cluster takes away by itself.
+func (w *world) safely(what string, do func()) {
+	before := w.margins()
+	do()
+	for id, now := range w.margins() {
+		if now.margin < min(before[id].margin, now.promised) {
+			w.t.Fatalf("%s lowered the margin of chunk %s from %d to %d; %d is promised", what, id, before[id].margin, now.margin, now.promised)
+		}
+	}
+}
+
+// tick lets a second pass.
+func (w *world) tick() {
+	w.now = w.now.Add(time.Second)
+	changed := w.changed
+	w.changed = false
+	w.planner.Replace(Scan(w.view()), changed)
+	for _, proposal := range w.planner.Step(w.view(), w.now) {
+		w.propose(proposal)
+	}
+	for _, d := range w.disks {
+		if !d.down {
+			for _, order := range w.planner.Take(w.state(), d.num, true, w.now) {
+				d.orders = append(d.orders, pending{order, w.now})
+			}
+		}
+	}
+	w.obeyAll(w.flaky)
+	w.repairReplicas()
+	w.reclaim()
+}
+
+func (w *world) propose(proposal Proposal) {
+	if seal, ok := proposal.Command.(*fsm.SealStripe); ok && !w.audited[seal.Stripe] {
+		w.t.Fatalf("stripe %s is sealed, and no other DataNode has proved its parity", seal.Stripe)
+	}
+	do := func() {
+		if result, err := w.apply(proposal.Command); err == nil {
+			w.planner.Applied(proposal, result)
+			w.done[fmt.Sprintf("%T", proposal.Command)]++
+		}
+	}
+	if _, drops := proposal.Command.(*fsm.DropStripe); drops {
+		w.safely("dropping a stripe", do)
+	} else {
+		do()
+	}
+}
+
+func (w *world) obeyAll(dawdle bool) {
+	for _, d := range w.disks {
+		d.orders = slices.DeleteFunc(d.orders, func(o pending) bool {
+			if dawdle && w.random.IntN(3) == 0 && w.now.Sub(o.since) < testConfig.TrimVoid-2*time.Second {
+				return false
+			}
+			result := protocol.StripeResult{Kind: o.Kind, Chunk: o.Chunk, Error: "it failed"}
+			if (!dawdle || w.random.IntN(20) > 0) && w.obey(d, o.Order) {
+				result.Error = ""
+				w.done[o.Kind]++
+			}
+			if o.Stripe != nil {
+				result.Stripe, result.Parity = o.Stripe.ID(), make([]dfs.Checksum, len(o.Stripe.Shards)-o.Stripe.Data)
+				w.planner.Note(d.num, []protocol.StripeResult{result})
+			}
+			return true
+		})
+	}
+	w.report()
+}
+
+// readable counts the shards that one of their named holders has.
+func (w *world) readable(shards ...protocol.Shard) (count int) {
+	for _, shard := range shards {
+		if slices.ContainsFunc(shard.Holders, func(t protocol.Target) bool { return !w.diskOf(t).down && w.diskOf(t).chunks[shard.ID] > 0 }) {
+			count++
+		}
+	}
+	return count
+}
+
+func (d *disk) store(c protocol.ChunkInfo) bool {
+	if d.down || d.used()+c.Size > d.capacity {
+		return false
+	}
+	d.chunks[c.ID] = c.Size
+	return true
+}
+
+func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
+	if o.Kind == protocol.OrderTrim {
+		if ok = len(slices.DeleteFunc(o.Keepers, func(t protocol.Target) bool { return w.diskOf(t).down || w.diskOf(t).chunks[o.Chunk] == 0 })) >= o.Keep; ok {
+			w.safely("a trim in a broken stripe", func() { delete(d.chunks, o.Chunk) })
+		}
+		return ok
+	}
+	s := o.Stripe
+	data, parity := s.Shards[:s.Data], s.Shards[s.Data:]
+	switch o.Kind {
+	case protocol.OrderEncode:
+		ok, w.done[fmt.Sprint("encoder of ", s.ID())] = w.readable(data...) == s.Data, int(d.num)
+		for _, shard := range parity {
+			ok = ok && w.diskOf(shard.Holders[0]).store(shard.ChunkInfo)
+			w.wrong[shard.ID] = w.flaky && w.random.IntN(20) == 0
+		}
+	case protocol.OrderAudit:
+		ok = w.readable(s.Shards...) == len(s.Shards) && !slices.ContainsFunc(parity, func(shard protocol.Shard) bool { return w.wrong[shard.ID] })
+		w.audited[s.ID()] = ok && w.done[fmt.Sprint("encoder of ", s.ID())] != int(d.num)
+	case protocol.OrderReconstruct:
+		shard := s.Shards[slices.IndexFunc(s.Shards, func(shard protocol.Shard) bool { return shard.ID == o.Chunk })]
+		ok = (w.readable(shard) == 1 || w.readable(s.Shards...) >= s.Data) && d.store(shard.ChunkInfo)
+	case protocol.OrderTrimShards:
+		if ok = w.readable(s.Shards...) == len(s.Shards); ok {
+			w.safely("a trim", func() {
+				for _, id := range o.Chunks {
+					if delete(d.chunks, id); w.holdersOf(id) == 0 {
+						w.t.Fatalf("a trim removed the last replica of chunk %s", id)
+					}
+				}
+			})
+		}
+	}
+	return ok
+}
+
+// repairReplicas does at once what package repair plans.
+func (w *world) repairReplicas() {
+	view, ledger := repair.ViewOf(w.state()), repair.NewLedger(time.Minute)
+	report := repair.Survey(view, 1000, nil)
+	for _, c := range repair.Plan(report, w.view().Targets, ledger, repair.Limits{PerTarget: 99, PerSource: 99, InCluster: 999}, w.random) {
+		w.disks[c.Target-1].store(protocol.ChunkInfo{ID: c.Chunk.ID, Size: c.Chunk.Size})
+	}
+	watch, steady := repair.NewWatch(0), make(map[fsm.NodeNum]time.Time)
+	watch.Note(report.Surplus, w.now)
+	for _, d := range w.disks {
+		steady[d.num] = time.Time{}
+	}
+	trims := repair.PlanTrims(&repair.TrimView{
+		View: view, Report: report, Clock: w.now, Changed: steady, Watch: watch, Copies: ledger, Trims: repair.NewTrims(0), Flapping: func(fsm.NodeNum) bool { return false },
+	})
+	if len(trims) > 0 {
+		w.safely("a trim of package repair", func() {
+			for _, trim := range trims {
+				delete(w.disks[trim.Victim-1].chunks, trim.Chunk.ID)
+			}
+		})
+	}
+}
+
+func (w *world) reclaim() {
+	for w.state().Purgeable() {
+		w.must(&fsm.Purge{Limit: 1000})
+	}
+	s := w.state()
+	if garbage, orphans := s.Reclaimable(); garbage+orphans > 0 {
+		w.safely("deleting garbage", func() {
+			for _, d := range slices.DeleteFunc(slices.Clone(w.disks), func(d *disk) bool { return d.down }) {
+				s.GarbageAfter(0, func(g fsm.Garbage) bool { delete(d.chunks, g.ID); return true })
+				s.OrphansAfter(d.num, 0, func(o fsm.Orphan) bool { delete(d.chunks, o.ID); return true })
+			}
+		})
+	}
+	w.report()
+}
+
+// settle ticks until nothing has happened on any disk or to any stripe for a while.
+func (w *world) settle() {
+	w.t.Helper()
+	last := ""
+	for tick, quiet := 0, 0; quiet < 8; tick++ {
+		if tick == 500 {
+			w.t.Fatalf("the cluster does not come to rest: %+v", w.account("/"))
+		}
+		w.tick()
+		now := fmt.Sprint(w.done)
+		for _, d := range w.disks {
+			now += fmt.Sprint(d.chunks)
+		}
+		if quiet++; now != last {
+			quiet, last = 0, now
+		}
+	}
+}
+
+// restart replaces the state by what its snapshot says, under a new leader.
+func (w *world) restart() {
+	var snapshot bytes.Buffer
+	if err := w.state().WriteSnapshot(&snapshot); err != nil {
+		w.t.Fatal(err)
+	}
+	state, err := fsm.ReadSnapshot(&snapshot)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.machine.Replace(state)
+	w.elect()
+}
+
+// codes counts the sealed stripes by their code.
+func (w *world) codes() map[string]int {
+	codes := make(map[string]int)
+	for stripe := range w.state().Stripes {
+		codes[stripe.Code().String()]++
+	}
+	return codes
+}
+
+func (w *world) lowestMargin() int {
+	lowest := len(w.disks)
+	for _, c := range w.margins() {
+		lowest = min(lowest, c.margin)
+	}
+	return lowest
+}
+
+func (w *world) used() (bytes int64) {
+	for _, d := range w.disks {
+		if !d.down {
+			bytes += d.used()
+		}
+	}
+	return bytes
+}

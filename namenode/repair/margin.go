@@ -1,0 +1,149 @@
+package repair
+
+import (
+	"math"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+// Margin returns how many more DataNodes may be lost, in the worst case, before a chunk is
+// unreadable; -1 when it is already. Holders are the live nodes of each shard of its stripe, of
+// which parity are parity chunks, and index is the chunk's own. A chunk that has only replicas is
+// a stripe of one shard.
+//
+// The chunk is unreadable when it is lost together with parity other shards.
+func Margin(holders [][]fsm.NodeNum, index, parity int) int {
+	if parity == 0 {
+		return len(holders[index]) - 1
+	}
+	lost := append(make([]fsm.NodeNum, 0, 32), holders[index]...)
+	return fewestLosses(holders, index, 0, parity, lost, math.MaxInt) - 1
+}
+
+// fewestLosses returns how few nodes, those that are lost included, take with them more of the shards
+// from one on, or best if that is no more.
+func fewestLosses(holders [][]fsm.NodeNum, own, from, more int, lost []fsm.NodeNum, best int) int {
+	if more == 0 || len(lost) >= best {
+		return min(best, len(lost))
+	}
+	for i := from; i < len(holders); i++ {
+		if i == own {
+			continue
+		}
+		also := lost
+		for _, num := range holders[i] {
+			if !slices.Contains(also, num) {
+				also = append(also, num)
+			}
+		}
+		best = fewestLosses(holders, own, i+1, more-1, also, best)
+	}
+	return best
+}
+
+// RacksNamed tells whether the shards of a stripe are to be spread over the racks of these nodes.
+func RacksNamed(nodes []fsm.Node) bool {
+	first := ""
+	return slices.ContainsFunc(nodes, func(n fsm.Node) bool {
+		if n.Service != fsm.InService || n.Rack == "" {
+			return false
+		}
+		if first == "" {
+			first = n.Rack
+		}
+		return n.Rack != first
+	})
+}
+
+// MassLossIn is Report.MassLoss without a survey.
+func MassLossIn(view View) bool { return newFleet(&view).massLoss() }
+
+// standing is how the shards of a stripe stand.
+type standing struct {
+	stripe        *fsm.Stripe
+	shards        []fsm.Chunk
+	live, serving [][]fsm.NodeNum // of each shard
+	lost          []fsm.NodeNum   // that are down, and hold a shard that has no live replica
+	crowded       bool            // to lose one rack would lose more shards than the parity makes up for
+}
+
+// standingOf remembers the last stripe, because the chunks of one mostly follow each other.
+func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
+	if f.last != nil && f.last.stripe == stripe {
+		return f.last
+	}
+	s := &standing{stripe: stripe, shards: f.view.Shards(stripe)}
+	var confined []fsm.NodeNum // a holder of each shard that is on one rack only
+	for i := range s.shards {
+		p := Problem{Chunk: s.shards[i]}
+		if p.Live, p.Serving = p.Chunk.Replicas, p.Chunk.Replicas; !f.allServing(p.Live) {
+			p.Serving = nil
+			f.split(&p, nil)
+		}
+		if s.live, s.serving = append(s.live, p.Live), append(s.serving, p.Serving); len(p.Live) == 0 {
+			s.lost = append(s.lost, p.Lost...)
+		}
+		if f.racksNamed && f.spread(p.Live) == 1 {
+			confined = append(confined, p.Live[0])
+		}
+	}
+	for _, num := range confined {
+		others := slices.DeleteFunc(slices.Clone(confined), func(other fsm.NodeNum) bool { return f.nodes[other].Rack == f.nodes[num].Rack })
+		s.crowded = s.crowded || len(confined)-len(others) > int(stripe.Parity)
+	}
+	f.last = s
+	return s
+}
+
+// judgeCoded judges a chunk by the margin that its stripe gives it, not by its replicas alone.
+func (f *fleet) judgeCoded(p *Problem) {
+	s := f.standingOf(p.Stripe)
+	index, parity := slices.Index(p.Stripe.Data, p.Chunk.ID), int(p.Stripe.Parity)
+	if index < 0 { // parity, which no file has
+		return
+	}
+	goal, sealed := p.Wanted-1, p.Stripe.Phase == fsm.Sealed
+	if sealed {
+		goal = max(goal, parity)
+	}
+	p.Margin, p.Kind = Margin(s.live, index, parity), 0
+	switch {
+	case p.Margin < 0:
+		p.Kind = Missing
+	case p.Margin < goal:
+		p.Kind = Under
+	case !s.allServing() && Margin(s.serving, index, parity) < goal:
+		p.Kind = Draining
+	case sealed && s.crowded:
+		p.Kind = Misplaced
+	case p.excess():
+		p.Kind = Over
+	}
+	if p.Kind > Over {
+		p.Lost = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Lost, s.lost))))
+	}
+	if p.Kind > Over && sealed && p.Wanted <= parity+1 {
+		p.siblings = slices.Concat(s.live...)
+	}
+}
+
+func (s *standing) allServing() bool {
+	return slices.EqualFunc(s.live, s.serving, func(live, serving []fsm.NodeNum) bool { return len(live) == len(serving) })
+}
+
+// saved returns how many bytes less a coded chunk takes than its replicas would. The shards that no
+// file uses are charged to the first that one does.
+func (f *fleet) saved(p *Problem) int64 {
+	bytes := p.Chunk.Size * int64(p.Wanted-len(p.Chunk.Replicas))
+	shards := f.standingOf(p.Stripe).shards
+	if first := slices.IndexFunc(shards, func(c fsm.Chunk) bool { return c.Refs > 0 }); first < 0 || shards[first].ID != p.Chunk.ID {
+		return bytes
+	}
+	for _, c := range shards {
+		if c.Refs == 0 {
+			bytes -= c.Size * int64(len(c.Replicas))
+		}
+	}
+	return bytes
+}
