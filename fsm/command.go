@@ -89,6 +89,8 @@ var kinds = [...]kind{
 	66: of[SealStripe](7),
 	67: of[DissolveStripe](7),
 	68: of[DropStripe](7),
+	69: of[ScheduleSnapshots](6),
+	70: of[ReportOffsite](6),
 }
 
 // kind is what all commands of a number have in common.

@@ -59,9 +59,13 @@ func (v View) Permit(command Command) error {
 	case *Copy:
 		return v.demandCopy(c)
 	case *TakeSnapshot:
-		return v.Demand(dfs.RightWrite, c.Path)
+		return v.demandSnapshot(c.Path, c.Name)
 	case *DeleteSnapshot:
-		return v.Demand(dfs.RightWrite, c.Path)
+		return v.demandSnapshot(c.Path, c.Name)
+	case *ScheduleSnapshots:
+		return v.demandSchedule(c.Path)
+	case *ReportOffsite:
+		return v.Demand(dfs.RightBackup, c.Path)
 	case *SetQuota:
 		return v.demandQuota(c.Path)
 	case *Restore:
@@ -231,6 +235,7 @@ func (v View) demandTrash(ids ...string) error {
 // demandLease judges a lock, or for the zero Path a session.
 func (v View) demandLease(path dfs.Path) error {
 	switch {
+	case v.mayLockOffsite(path):
 	case !path.IsZero():
 		return v.Demand(dfs.RightWrite, path)
 	case v.Key() == dfs.Anonymous || !v.Anywhere(dfs.RightRead):

@@ -69,6 +69,7 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	}
 	if s.level >= ObjectsLevel {
 		s.tree.CodeBuckets(x)
+		s.backups.Code(x)
 	}
 	if s.level >= PolicyLevel {
 		s.store.CodeStripes(x)

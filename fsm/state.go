@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/internal/backups"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
@@ -27,6 +28,7 @@ type tables struct {
 	store    storage.Ledger
 	leases   lease.Table
 	events   event.Feed
+	backups  backups.Table
 	requests request.Memory
 	members  *roster.Roster
 	keys     *access.Keys
@@ -50,6 +52,7 @@ func newState() *State {
 		keys: access.NewKeys(), policy: new(access.Policy),
 		store: storage.NewLedger(),
 	}}
+	s.backups = backups.NewTable()
 	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()
 	return s
 }
@@ -59,6 +62,7 @@ func newState() *State {
 func (s *State) copy() *State {
 	c := *s
 	c.tree, c.requests, c.members, c.keys = s.tree.Copy(references{&c.store, &c.position}), s.requests.Copy(), s.members.Copy(), s.keys.Copy()
+	c.backups = s.backups.Copy()
 	c.store, c.Reader = s.store.Copy(), c.store.Reader()
 	c.leases, c.events = s.leases.Copy(), s.events.Copy()
 	return &c

@@ -26,6 +26,7 @@ const (
 	SnapshotOverdue  Cause = "snapshot_overdue"
 	BackupFailing    Cause = "backup_failing"
 	BackupOld        Cause = "backup_old"
+	OffsiteLate      Cause = "offsite_late"
 	NoBackups        Cause = "no_backups"
 	LeaderUnstable   Cause = "leader_unstable"
 	ClockWrong       Cause = "clock_wrong"
@@ -78,6 +79,7 @@ func (s *Status) Judge() {
 		j.repair()
 		j.clocks()
 		j.backups()
+		j.offsite()
 		j.versions()
 	}
 	if s.Open {

@@ -40,6 +40,7 @@ type Status struct {
 	Queues    []Queue    `json:"queues"`
 	NameNodes []NameNode `json:"namenodes"`
 	DataNodes []DataNode `json:"datanodes"`
+	Offsite   []Offsite  `json:"offsite,omitempty"`
 }
 
 // Finding is one thing that is not as it should be.

@@ -5,7 +5,7 @@ import { h, ask, badge, button, card, crumbs, fullness, icon, iconButton, link, 
 import { count, exactSize, parseSize, size } from './format.js';
 import { Pages, has, say } from './state.js';
 
-const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'read:PATH, add:PATH, write:PATH, own:PATH, metrics or admin' };
+const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, metrics or admin' };
 const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
 
 export function keys() {

@@ -43,6 +43,13 @@ function backup({ namenodes, time }) {
   return newest ? `Last backup ${ago(newest, time)}` : backups.some(b => b.interval_seconds) ? 'No backup yet' : 'Backups are off';
 }
 
+const offsite = ({ offsite }) => offsite?.length > 0 && card('Off-site copies', null, table([
+  ['Directory', c => h('strong', c.dir), 'lead'],
+  ['Target', c => c.target],
+  ['Interval', c => c.interval_seconds ? duration(c.interval_seconds) : 'none'],
+  ['Lag', c => c.point ? duration(c.lag_seconds) : `no restore point after ${duration(c.lag_seconds)}`],
+], offsite, c => `${c.dir} ${c.target}`));
+
 const dataNodeTone = n => n.state === 'down' ? 'bad' : n.state === 'up' && n.writable ? 'good' : n.state === 'drained' ? 'plain' : 'busy';
 const dots = (all, tone) => h('div.dots', { 'aria-hidden': 'true' }, all.map(n => h('span', { 'data-tone': tone(n), title: n.id })));
 
@@ -61,6 +68,7 @@ export const overview = () => () => {
       tile('DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(dataNodes, dataNodeTone),
         note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} accept writes`))),
     busy.length > 0 && queues(busy),
+    offsite(status),
     h('div.charts', trafficCharts().slice(0, 2)),
     card('Latest events', more('events', 'All events'), eventList(history.events.slice(-5))),
   ];

@@ -93,6 +93,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "NameNode {{ $labels.subject }} keeps no fresh backups."
+      - alert: DFSOffsiteLate
+        expr: max by (subject) (dfs_cluster_finding{cause="offsite_late"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The off-site copy {{ $labels.subject }} is more than two intervals behind."
       - alert: DFSOpen
         expr: max(dfs_cluster_finding{cause="cluster_open"})
         for: 1h

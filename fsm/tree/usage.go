@@ -243,6 +243,24 @@ func (t *Tree) HasQuotaBelow(top *Inode) bool {
 	return found
 }
 
+// QuotasWithin calls found with the quotas of top and below it. It looks at limit quotas, from the
+// directory with the ID from on, and returns where to go on: 0 at the end.
+func (t *Tree) QuotasWithin(top *Inode, from uint64, limit int, found func(dir uint64, q dfs.Quota)) (next uint64) {
+	t.accounts.quotas.Ascend(from, func(bounded uint64, q *quota) bool {
+		if limit--; limit < 0 {
+			next = bounded
+			return false
+		}
+		t.climb(bounded, func(dir uint64) {
+			if dir == top.ID {
+				found(bounded, q.Quota)
+			}
+		})
+		return true
+	})
+	return next
+}
+
 // SetQuota bounds a directory; the zero Quota frees it. Errors: dfs.Invalid, also for less
 // than is used.
 func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {

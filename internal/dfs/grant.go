@@ -13,15 +13,17 @@ const (
 	RightOwn     Right = 4 // all of that, and give it to other keys
 	RightMetrics Right = 5 // read the metrics of the daemons
 	RightAdmin   Right = 6 // everything, as whoever has the secret of the cluster
+	RightBackup  Right = 7 // read, and keep off-site copies: their snapshots, lock and reports; from level 6 on
 )
 
 // rightNames are the rights as people write them.
 var rightNames = [...]string{
 	RightRead: "read", RightAdd: "add", RightWrite: "write", RightOwn: "own", RightMetrics: "metrics", RightAdmin: "admin",
+	RightBackup: "backup",
 }
 
 // LastRight is the highest of the rights.
-const LastRight = RightAdmin
+const LastRight = RightBackup
 
 // String returns the word for the right.
 func (r Right) String() string {
@@ -32,7 +34,7 @@ func (r Right) String() string {
 }
 
 // OnPaths tells whether the right is one on paths, not on the whole cluster.
-func (r Right) OnPaths() bool { return r >= RightRead && r <= RightOwn }
+func (r Right) OnPaths() bool { return r >= RightRead && r <= RightOwn || r == RightBackup }
 
 // includes tells whether who has r may do what other allows.
 func (r Right) includes(other Right) bool {
@@ -41,6 +43,8 @@ func (r Right) includes(other Right) bool {
 		return true
 	case r == RightWrite, r == RightOwn:
 		return other < r // all on paths below it
+	case r == RightBackup:
+		return other == RightRead
 	}
 	return false
 }
@@ -64,8 +68,8 @@ func (g Grant) Includes(other Grant) bool {
 	return g.Right.includes(other.Right) && (!g.Right.OnPaths() || other.Path.Within(g.Path))
 }
 
-// ParseGrant accepts "read:/path", "add:/path", "write:/path", "own:/path", "metrics" and
-// "admin".
+// ParseGrant accepts "read:/path", "add:/path", "write:/path", "own:/path", "backup:/path",
+// "metrics" and "admin".
 func ParseGrant(text string) (Grant, error) {
 	name, path, hasPath := strings.Cut(text, ":")
 	for i, known := range rightNames {
@@ -85,7 +89,7 @@ func ParseGrant(text string) (Grant, error) {
 		below, err := ParsePath(path)
 		return Grant{right, below}, err
 	}
-	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, metrics or admin", text)
+	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, metrics or admin", text)
 }
 
 // ParseGrants is ParseGrant for each text.

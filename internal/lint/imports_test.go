@@ -36,7 +36,7 @@ var importRules = []importRule{
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
-		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/envelope", "fsm/event", "fsm/fleet", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/snapshot", "fsm/storage", "fsm/tree", "fsm/upload"},
+		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/envelope", "fsm/event", "fsm/fleet", "fsm/internal/backups", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/snapshot", "fsm/storage", "fsm/tree", "fsm/upload"},
 		nor:     []string{"net/...", "os/...", "math/rand/...", "crypto/rand", "log/...", "github.com/hashicorp/..."},
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},
@@ -220,8 +220,8 @@ var importRules = []importRule{
 		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
 	},
 	{
-		of: product, except: []string{"namenode/backup/bucket", "internal/testbed/gateways"}, nor: []string{"github.com/aws/..."},
-		instead: "the SDK of S3 stays in namenode/backup/bucket",
+		of: product, except: []string{"namenode/backup/bucket", "internal/rpc/s3client", "cmd/internal/offsite/target", "cmd/internal/s3import", "internal/testbed/gateways"}, nor: []string{"github.com/aws/..."},
+		instead: "the SDK of S3 stays in the packages that reach other stores",
 	},
 	{of: product, except: []string{"gateway/webdav"}, nor: []string{"golang.org/x/net/webdav/..."}, instead: "the library of WebDAV stays in gateway/webdav"},
 	{of: product, except: []string{"gateway/sftp"}, nor: []string{"github.com/pkg/sftp/...", "golang.org/x/crypto/ssh/..."}, instead: "the libraries of SFTP stay in gateway/sftp"},

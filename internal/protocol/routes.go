@@ -62,6 +62,9 @@ var (
 	SetQuota       = Route{post, "/quota", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	AddSnapshot    = Route{post, "/snapshots", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	RemoveSnapshot = Route{post, "/snapshots/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	SetSchedule    = Route{post, "/snapshots/schedule", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	ReportOffsite  = Route{post, "/offsite", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
+	GetSettings    = Route{get, "/settings", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "quotas", MaxListLimit}, Parameters{QueryPath, QueryCursor, QueryConsistency}, 0}
 	Restore        = Route{post, "/trash/restore", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	EmptyTrash     = Route{post, "/trash/empty", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	TakeLease      = Route{post, "/leases", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
@@ -220,6 +223,7 @@ func Routes() []Route {
 		GetLevel, GetBucket, SetBucket, GetObject, UpdateObject, DeleteObject, ListObjects, BatchPutObject, BatchObject, BatchObjects,
 		GetPolicy, SetPolicy, FindStripe,
 		GetStatus, GetHistory, MemberStatus,
+		SetSchedule, ReportOffsite, GetSettings,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
 		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,

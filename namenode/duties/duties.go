@@ -129,6 +129,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(leaseInterval, (&leases{group: d.group}).round)
 	every(trashInterval, (&trash{group: d.group, keep: d.config.TrashExpiry}).round)
 	every(lifecycleInterval, (&lifecycle{group: d.group}).round)
+	every(scheduleInterval, (&schedules{group: d.group}).round)
 	every(purgeInterval, d.purge)
 	every(flightRefresh, d.Flights.refresh)
 	every(d.config.RepairInterval, d.Repair.round)

@@ -80,6 +80,10 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
 		s.Chunks.KeptAside, _ = state.KeptAside()
+		for _, c := range state.OffsiteCopies() {
+			lag := max(0, s.Time.Sub(c.Taken).Seconds())
+			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag})
+		}
 	})
 	if held.Bytes <= 0 {
 		return dfs.DefaultReplication

@@ -74,6 +74,11 @@ func clusterGauges() []gauge[*health.Status] {
 				show(float64(q.Chunks), q.Name)
 			}
 		}},
+		{describe("dfs_offsite_lag_seconds", "Age of the snapshot in the last complete restore point; before the first, time since the first run began.", "dir", "target"), func(s *health.Status, show show) {
+			for _, c := range s.Offsite {
+				show(c.Lag, c.Dir, c.Target)
+			}
+		}},
 		{describe("dfs_cluster_partition", "1 while so many DataNodes are down that only chunks with a single replica are copied."),
 			func(s *health.Status, show show) { show(flag(s.Chunks.Partition)) }},
 		{describe("dfs_cluster_margin", "How many more DataNodes may be lost, in the worst case, before a chunk is unreadable; missing without chunks."),

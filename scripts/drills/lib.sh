@@ -445,6 +445,21 @@ earlier_version() {
   } 4>"$installed.lock"
 }
 
+# start_minio runs a MinIO on host6, and points the AWS_ variables at it. Without one, the drill is skipped.
+start_minio() {
+  command -v minio >/dev/null || { say "SKIPPED: minio is not installed; conda-forge has it as minio-server" && exit 0; }
+  port host6 9000
+  unset AWS_CA_BUNDLE AWS_PROFILE AWS_SESSION_TOKEN
+  export AWS_ENDPOINT_URL=http://127.0.0.1:$port AWS_ACCESS_KEY_ID=minio-root AWS_SECRET_ACCESS_KEY=minio-root-secret AWS_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true
+  MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY MINIO_BROWSER=off MINIO_UPDATE=off HOME=$work/host6 \
+    minio server --quiet --address "127.0.0.1:$port" "$work/host6/minio" </dev/null >>"$work/host6/minio.log" 2>&1 &
+  running[host6/minio]=$!
+  until_true "MinIO does not get ready" curl -sf -o /dev/null "$AWS_ENDPOINT_URL/minio/health/cluster"
+}
+
+# boto PROGRAM runs Python with a client `s3` for the AWS_ variables.
+boto() { /usr/bin/python3 -c "import boto3, os; s3 = boto3.client('s3', endpoint_url=os.environ['AWS_ENDPOINT_URL'])"$'\n'"$1"; }
+
 # --- what there is
 
 # ask VERB... prints what dfs --json does, whatever its exit code.

@@ -449,6 +449,8 @@ func (d *dealer) change(route protocol.Route) map[string]any {
 		protocol.SetQuota:       {"path": path, "files": d.IntN(9) - 1},
 		protocol.AddSnapshot:    snapshot,
 		protocol.RemoveSnapshot: snapshot,
+		protocol.SetSchedule:    {"path": path, "every_seconds": 3600 * (d.IntN(3) - 1), "keep": d.IntN(3)},
+		protocol.ReportOffsite:  {"path": path, "target": d.of("t", "", "\x01"), "taken_ms": d.IntN(3) - 1, "forget": yes},
 		protocol.Restore:        {"id": id, "to": path},
 		protocol.EmptyTrash:     {"ids": []string{id, ""}},
 		protocol.TakeLease:      {"path": path, "shared": yes, "seconds": d.IntN(4)},

@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
@@ -90,6 +92,10 @@ func nameNodeTroubles() []trouble {
 			})
 			return func() { s.must(os.Remove(s.Path("backups"))) }
 		}, health.AtRisk, health.BackupFailing, "not a directory", "dfs admin backup", []string{"DFSBackupFailing"}},
+		{"the runner of an off-site copy is dead", func(s *scene) func() {
+			s.must(s.client.ReportOffsite(s.t.Context(), "/", client.OffsiteReport{Target: "s3://far/away", Every: time.Second}))
+			return func() { s.must(s.client.ForgetOffsite(s.t.Context(), "/", "s3://far/away")) }
+		}, health.AtRisk, health.OffsiteLate, "s3://far/away", "dfs offsite forget", []string{"DFSOffsiteLate"}},
 	}
 }
 

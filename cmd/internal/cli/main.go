@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/files"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/operator"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/sites"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 )
@@ -108,7 +109,7 @@ func (a *app) addClientVerbs(root *cobra.Command) {
 	add("Move data", verb.OwnChecks(files.Moving(a.Run)...)...)
 	add("Inspect", verb.OwnChecks(files.Looking(a.Run)...)...)
 	add("Change", verb.OwnChecks(files.Changing(a.Run)...)...)
-	add("Protect", verb.OwnChecks(files.Protecting(a.Run)...)...)
+	add("Protect", append(verb.OwnChecks(files.Protecting(a.Run)...), sites.Offsite(a.Run))...)
 	add("Cluster", slices.Concat(operator.Checks(a.Run), []*cobra.Command{benchmark.Command(a.Run)}, operator.Tools(a.Run, a.console.Version))...)
 	root.AddCommand(a.version(), manCommand(root))
 }

@@ -1,12 +1,9 @@
 package bucket
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
-	"net"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -14,27 +11,21 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
-	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
-	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
-	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go"
-	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
 
 const (
 	scheme = "s3://"
 
-	callTimeout     = time.Minute      // for a listing or a removal, and for the first byte of any answer
+	callTimeout     = time.Minute      // for a listing or a removal
 	transferTimeout = 30 * time.Minute // for a whole backup, one way
 	abortTimeout    = 2 * time.Second  // for giving up the parts of an upload that failed
 	partBytes       = 8 << 20          // of which a few lie in memory; S3 takes 10,000
@@ -81,40 +72,13 @@ func (o Options) open(ctx context.Context, url string, settings ...func(*config.
 	if prefix != "" {
 		prefix += "/"
 	}
-	found, err := config.LoadDefaultConfig(ctx, append(settings, o.settings()...)...)
+	// A bucket with Object Lock refuses an object or a part without a checksum. Every store knows Content-MD5.
+	withMD5 := config.WithAPIOptions([]func(*middleware.Stack) error{smithyhttp.AddContentChecksumMiddleware})
+	client, err := s3client.Options{AllowLinkLocal: o.AllowLinkLocal}.New(ctx, append(settings, withMD5)...)
 	if err != nil {
-		return nil, dfs.Errorf(dfs.Invalid, "the settings of AWS cannot be read: %w", err)
+		return nil, err
 	}
-	client := s3.NewFromConfig(found, func(o *s3.Options) {
-		o.UsePathStyle = o.BaseEndpoint != nil // other stores seldom have a host name for each bucket
-		// Not all stores know the checksums of AWS, and a backup has its own.
-		o.RequestChecksumCalculation, o.ResponseChecksumValidation = aws.RequestChecksumCalculationWhenRequired, aws.ResponseChecksumValidationWhenRequired
-		// A bucket with Object Lock refuses an object or a part without a checksum. Every store knows Content-MD5.
-		o.APIOptions = append(o.APIOptions, smithyhttp.AddContentChecksumMiddleware)
-	})
 	return &Bucket{client, name, prefix}, nil
-}
-
-func (o Options) settings() []func(*config.LoadOptions) error {
-	// An hour lies between two backups: no connection is worth keeping.
-	calls := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) { t.ResponseHeaderTimeout, t.DisableKeepAlives = callTimeout, true })
-	all := []func(*config.LoadOptions) error{config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{})}
-	if !o.AllowLinkLocal {
-		calls = calls.WithDialerOptions(func(d *net.Dialer) { d.Control = peer.RefuseLinkLocal })
-		all = append(all, config.WithEC2IMDSClientEnableState(imds.ClientDisabled),
-			config.WithEC2RoleCredentialOptions(func(role *ec2rolecreds.Options) { role.Client = noMetadata{} }),
-			config.WithEndpointCredentialOptions(func(container *endpointcreds.Options) { container.HTTPClient = calls }))
-	}
-	return append(all, config.WithHTTPClient(calls))
-}
-
-var errNoKey = errors.New("no key was found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give -allow-link-local to use the role of the machine")
-
-// noMetadata stands in for the instance metadata service, so that the error names the flag.
-type noMetadata struct{}
-
-func (noMetadata) GetMetadata(context.Context, *imds.GetMetadataInput, ...func(*imds.Options)) (*imds.GetMetadataOutput, error) {
-	return nil, errNoKey
 }
 
 // Find returns the shelf and the name of the backup at a URL. When that names no backup but a
@@ -233,21 +197,9 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// failed says what went wrong without the IDs of requests, so that the same fault is logged once.
 func (b *Bucket) failed(what, name string, err error) error {
-	why := err.Error()
-	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok {
-		why = "the credential_process has failed; run it by hand" // the error quotes what it printed
+	if s3client.Code(err) == "NoSuchKey" {
+		return dfs.Errorf(dfs.NotFound, "there is no %s", b.URL(name))
 	}
-	if errors.Is(err, errNoKey) {
-		why = errNoKey.Error()
-	}
-	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
-		if refusal.ErrorCode() == "NoSuchKey" {
-			return dfs.Errorf(dfs.NotFound, "there is no %s", b.URL(name))
-		}
-		why = refusal.ErrorCode() + ": " + cmp.Or(refusal.ErrorMessage(), "the object store gave no details")
-	}
-	why = dfs.Printable(why[:min(len(why), 500)])
-	return dfs.Errorf(dfs.Unavailable, "%s cannot be %s: %s%w", b.URL(name), what, why, dfs.Private(backup.ErrUnreachable, ""))
+	return dfs.Errorf(dfs.Unavailable, "%s cannot be %s: %s%w", b.URL(name), what, s3client.Reason(err), dfs.Private(backup.ErrUnreachable, ""))
 }

@@ -67,3 +67,22 @@ func (f *Size) Get() any { return *f }
 
 // Type names the kind of value in the help.
 func (f *Size) Type() string { return "size" }
+
+// Bandwidth is a flag in bytes per second. As in rsync and rclone, a bare number is KiB.
+type Bandwidth int64
+
+// Set is ParseSize, and forgives "/s".
+func (b *Bandwidth) Set(text string) error {
+	text = strings.TrimSuffix(strings.TrimSpace(text), "/s")
+	if text != "" && strings.Trim(text, "0123456789.") == "" {
+		text += "KiB"
+	}
+	n, err := ParseSize(text)
+	*b = Bandwidth(n)
+	return err
+}
+
+func (b *Bandwidth) String() string { return strconv.FormatInt(int64(*b)>>10, 10) }
+
+// Type names the kind of value in the help.
+func (b *Bandwidth) Type() string { return "rate" }

@@ -15,7 +15,7 @@ import (
 )
 
 func snapshotCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("snapshot", "Create, compare and restore snapshots of directories", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r))
+	return verb.Family("snapshot", "Create, compare and restore snapshots of directories", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r), snapshotScheduleCommand(r))
 }
 
 // snapshotPaths reads DIR NAME..., and returns the path of each snapshot and then that of DIR.

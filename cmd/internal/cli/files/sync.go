@@ -46,7 +46,7 @@ devices and files that vanish are reported and skipped.
 	f.BoolVarP(&flags.HardLinks, "hard-links", "H", false, "keep hard links among the files of SRC")
 	f.BoolVarP(&flags.Checksum, "checksum", "c", false, "compare by SHA-256 even if size and time are the same")
 	f.BoolVarP(&flags.IgnoreTimes, "ignore-times", "I", false, "copy every file, without comparing it")
-	f.Var((*bandwidth)(&flags.BandwidthLimit), "bwlimit", "average `RATE` per second, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
+	f.Var((*arguments.Bandwidth)(&flags.BandwidthLimit), "bwlimit", "average `RATE` per second, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
 	flags.filters.addScope(command, &flags.Filter)
 	command.ValidArgsFunction = completeSides(r)
 	return uploading(r, command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
@@ -115,20 +115,4 @@ func (f countFlag) Set(text string) error {
 	}
 	*f.value = &n
 	return nil
-}
-
-// bandwidth is a flag in bytes per second. As in rsync and rclone, a bare number is KiB.
-type bandwidth int64
-
-func (b *bandwidth) Type() string   { return "rate" }
-func (b *bandwidth) String() string { return strconv.FormatInt(int64(*b)>>10, 10) }
-
-func (b *bandwidth) Set(text string) error {
-	text = strings.TrimSuffix(strings.TrimSpace(text), "/s")
-	if text != "" && strings.Trim(text, "0123456789.") == "" {
-		text += "KiB"
-	}
-	n, err := arguments.ParseSize(text)
-	*b = bandwidth(n)
-	return err
 }

@@ -24,6 +24,7 @@ const grantsHelp = `Grants add up, and apply to everything below their path:
   add:PATH     create new entries; no reading, replacing, moving or deleting
   write:PATH   read, create, replace, move and delete
   own:PATH     write, and create keys with read, add or write below
+  backup:PATH  read, and the snapshots, lock and reports of 'dfs offsite run'
   metrics      metrics, and the list of DataNodes
   admin        everything`
 

@@ -107,6 +107,9 @@ func (s *Screen) summary(status *health.Status) {
 	if status.Margin != nil && status.Totals.Coded > 0 {
 		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; margin %d", health.Size(status.Totals.Coded), *status.Margin)})
 	}
+	for _, c := range status.Offsite {
+		rows = append(rows, []string{"Off-site", fmt.Sprintf("%s to %s: %s", c.Dir, c.Target, c.Progress())})
+	}
 	for _, q := range status.Queues {
 		if q.Chunks > 0 {
 			rows = append(rows, []string{"To " + q.Name, queue(q)})

@@ -1,0 +1,84 @@
+package client
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Schedule has the leader take snapshots of a directory, named auto-TIME, and delete the oldest.
+type Schedule struct {
+	Seconds   int64 `json:"every_seconds"`
+	Keep      int64 `json:"keep"`       // the newest
+	KeepDaily int64 `json:"keep_daily"` // also the first of so many days, in UTC
+}
+
+// ScheduleSnapshots sets the schedule of a directory. The zero Schedule ends it, and deletes no
+// snapshot. That needs the grant own on a directory above it.
+func (c *Client) ScheduleSnapshots(ctx context.Context, dir string, schedule Schedule) error {
+	return c.post(ctx, protocol.SetSchedule, dir, namenodes.FollowLast, nil, func(path string) any {
+		return protocol.ScheduleRequest{Path: path, Schedule: dfs.Schedule(schedule)}
+	})
+}
+
+// Settings is what no listing of a directory shows.
+type Settings struct {
+	ClusterID  string
+	Generation uint64           // of the cluster's history; a restore or a recovery raises it
+	Time       time.Time        // by the clock of the leader
+	Schedule   Schedule         // of the directory itself
+	Quotas     map[uint64]Quota // of the directory and those below it, by Entry.Inode
+}
+
+// Settings returns those of a directory.
+func (c *Client) Settings(ctx context.Context, dir string) (Settings, error) {
+	const maxPages = maxEntries / protocol.DefaultListLimit
+	quotas, query := make(map[uint64]Quota), url.Values{}
+	for range maxPages {
+		var page protocol.SettingsReply
+		if err := c.about(ctx, protocol.GetSettings, dir, namenodes.FollowLast, &page, query); err != nil {
+			return Settings{}, err
+		}
+		for _, q := range page.Quotas {
+			quotas[q.Inode] = Quota(q.Quota)
+		}
+		if page.Cursor == "" {
+			return Settings{string(page.ClusterID), page.Generation, page.Time, Schedule(page.Schedule), quotas}, nil
+		}
+		query.Set(protocol.QueryCursor, page.Cursor)
+	}
+	return Settings{}, outcome(dfs.Errorf(dfs.Internal, "the list of the quotas in %s does not end", dir))
+}
+
+// OffsiteReport tells the leader of a run of an off-site copy, so that it can watch the lag.
+type OffsiteReport struct {
+	Target string        // names the copy, together with the directory
+	Every  time.Duration // between two runs, rounded up to seconds; 0 leaves that as it is
+	Point  string        // that is complete; "" when a run begins
+	Taken  time.Time     // when the point's snapshot was taken
+}
+
+// ReportOffsite needs the grant backup.
+func (c *Client) ReportOffsite(ctx context.Context, dir string, report OffsiteReport) error {
+	request := protocol.OffsiteRequest{Target: report.Target, Seconds: int64((report.Every + time.Second - 1) / time.Second), Point: report.Point}
+	if report.Point != "" {
+		request.Taken = report.Taken.UnixMilli()
+	}
+	return c.postOffsite(ctx, dir, request)
+}
+
+// ForgetOffsite undoes ReportOffsite. The directory need not exist any more.
+func (c *Client) ForgetOffsite(ctx context.Context, dir, target string) error {
+	return c.postOffsite(ctx, dir, protocol.OffsiteRequest{Target: target, Forget: true})
+}
+
+func (c *Client) postOffsite(ctx context.Context, dir string, request protocol.OffsiteRequest) error {
+	return c.post(ctx, protocol.ReportOffsite, dir, namenodes.KeepLast, nil, func(path string) any {
+		request.Path = path
+		return request
+	})
+}

@@ -1,0 +1,70 @@
+package files
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func snapshotScheduleCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "schedule DIR",
+		Short: "Have the cluster take snapshots at intervals",
+		Long: `Have the leader take a snapshot of DIR now and in each interval, named auto-TIME in UTC.
+It deletes only those, by count, and makes up no missed ones. This needs the grant own on a
+directory above DIR. Without flags, print the schedule.`,
+		Example: `  dfs snapshot schedule /docs --every 1h --keep 24 --keep-daily 7
+  dfs snapshot schedule /docs
+  dfs snapshot schedule /docs --off`,
+		Args: cobra.ExactArgs(1),
+	}
+	var schedule client.Schedule
+	flags := command.Flags()
+	every := flags.Duration("every", 0, "time between two snapshots, like 1h; at least 1s")
+	flags.Int64Var(&schedule.Keep, "keep", 0, "keep the newest `N` snapshots")
+	flags.Int64Var(&schedule.KeepDaily, "keep-daily", 0, "also keep the first snapshot of each of the last `N` days that have one")
+	off := flags.Bool("off", false, "end the schedule; its snapshots stay")
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		schedule.Seconds = int64(*every / time.Second)
+		switch set := flags.Changed("every") || flags.Changed("keep") || flags.Changed("keep-daily"); {
+		case set && *off:
+			return arguments.Errorf("--off cannot be combined with --every, --keep or --keep-daily")
+		case !set && !*off:
+			return eachPath(ctx, r, c, args, func(dir dfs.Path) error { return showSchedule(ctx, r, c, dir) })
+		case *off:
+		case !flags.Changed("every") || !flags.Changed("keep"):
+			return arguments.Errorf("a schedule needs --every and --keep, like --every 1h --keep 24")
+		case *every%time.Second != 0:
+			return arguments.Errorf("--every takes whole seconds, and at least 1s")
+		default:
+			if err := dfs.Schedule(schedule).Check(); err != nil {
+				return arguments.Errorf("%s", err)
+			}
+		}
+		return eachChange(ctx, r, c, args, func(dir string) error { return c.ScheduleSnapshots(ctx, dir, schedule) })
+	})
+	return command
+}
+
+func showSchedule(ctx context.Context, r *verb.Run, c *client.Client, dir dfs.Path) error {
+	settings, err := c.Settings(ctx, dir.String())
+	switch s := settings.Schedule; {
+	case err != nil:
+		return err
+	case r.JSON:
+		return r.PrintJSON(struct {
+			Path dfs.Path `json:"path"`
+			client.Schedule
+		}{dir, s})
+	case s.Seconds == 0:
+		return r.Say("%s has no snapshot schedule", dir)
+	default:
+		return r.Say("%s: every %s, keep %d, keep daily %d", dir, time.Duration(s.Seconds)*time.Second, s.Keep, s.KeepDaily)
+	}
+}

@@ -1,0 +1,40 @@
+package sites
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// showProgress prints a line at intervals until stop is called: often on a terminal, seldom in a
+// log. The format takes a count and a size.
+func showProgress(r *verb.Run, format string) (progress *offsite.Progress, stop func()) {
+	progress = new(offsite.Progress)
+	interval := 30 * time.Second
+	if verb.IsTerminal(r.Stderr) {
+		interval = 3 * time.Second
+	}
+	ticker, done := time.NewTicker(interval), make(chan struct{})
+	var printer sync.WaitGroup
+	printer.Go(func() {
+		for before := int64(0); ; {
+			select {
+			case <-done:
+				return
+			case <-ticker.C:
+			}
+			bytes := progress.Bytes.Load()
+			r.Notice(fmt.Sprintf(format+", %s/s", progress.Items.Load(), health.Size(bytes), health.Size((bytes-before)/int64(interval/time.Second))))
+			before = bytes
+		}
+	})
+	return progress, func() {
+		ticker.Stop()
+		close(done)
+		printer.Wait()
+	}
+}

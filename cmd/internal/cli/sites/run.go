@@ -1,0 +1,155 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"runtime/debug"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const retryAfter = time.Minute // a failed run, at first
+
+func runCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "run DIR TARGET",
+		Short: "Add a restore point of a directory",
+		Long: `Take a snapshot of DIR, send the data that TARGET lacks, and write a restore point. A run
+replaces and deletes nothing, and can be killed at any time: the next one resumes.
+
+It needs the grant backup:DIR, and in TARGET only the rights to read and to add.`,
+		Example: `  dfs offsite run / s3://vault/dfs --every 1h --lock-for 30d --encryption-key offsite.key
+  dfs offsite run /photos dfs://paris/archives/photos --bwlimit 20M
+  dfs offsite run /docs /mnt/usb/docs`,
+		Args: cobra.ExactArgs(2),
+	}
+	var runner site.Runner
+	reach, flags := addTargetFlags(command), command.Flags()
+	flags.DurationVar(&runner.Every, "every", 0, "keep running, and begin a run in each interval; beyond two, 'dfs status' finds the copy late")
+	flags.DurationVar(&runner.Options.LockFor, "lock-for", 0, "put all that a point uses under S3 object lock in compliance mode, for at least this long")
+	flags.Var((*arguments.Bandwidth)(&reach.bandwidth), "bwlimit", "average `RATE` per second to the target, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
+	addMaxDelete(command, &runner.Options.MaxDelete)
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		dir, err := arguments.RemotePath(args[0])
+		if err = cmp.Or(err, checkInterval("--every", runner.Every, flags.Changed("every"), dfs.MaxInterval*time.Second), checkInterval("--lock-for", runner.Options.LockFor, flags.Changed("lock-for"), maxLock)); err != nil {
+			return err
+		}
+		to, err := reach.open(ctx, r, args[1])
+		if err != nil {
+			return err
+		}
+		defer to.close()
+		runner.Client, runner.Target, runner.Options.Warn = c, to.String(), warner(r)
+		if runner.Every == 0 {
+			return runOnce(ctx, r, runner, dir, to)
+		}
+		return repeat(ctx, r, runner.Every, func() error { return runOnce(ctx, r, runner, dir, to) })
+	})
+	return command
+}
+
+const maxLock = 100 * 365 * 24 * time.Hour // as S3 has it
+
+func checkInterval(flag string, d time.Duration, given bool, most time.Duration) error {
+	if given && (d < time.Second || d > most) {
+		return arguments.Errorf("%s must be between 1s and %dd", flag, most/(24*time.Hour))
+	}
+	return nil
+}
+
+// repeat goes on after failures, which show as lag. Only a first run that cannot ever succeed ends it.
+func repeat(ctx context.Context, r *verb.Run, every time.Duration, run func() error) error {
+	for first, retry := true, retryAfter; ; first = false {
+		next := time.Now().Add(every)
+		err := run()
+		switch code := dfs.CodeOf(err); {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+			retry = retryAfter
+		case first && (code == dfs.Invalid || code == dfs.WrongCluster || code == dfs.Forbidden || code == dfs.Unauthenticated || code == dfs.NotFound):
+			return err
+		default:
+			r.Complain(err)
+			next, retry = time.Now().Add(min(retry, every)), min(2*retry, every)
+		}
+		debug.FreeOSMemory()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Until(next)):
+		}
+	}
+}
+
+func runOnce(ctx context.Context, r *verb.Run, runner site.Runner, dir dfs.Path, to *opened) (err error) {
+	source, err := runner.Client.Stat(ctx, dir.String())
+	if err != nil {
+		return err
+	}
+	if runner.Dir = source.Path; !source.IsDir() {
+		return dfs.Errorf(dfs.Invalid, "%s is not a directory", dir)
+	}
+	if err := cmp.Or(to.create(ctx), checkApart(ctx, runner, to)); err != nil {
+		return err
+	}
+	progress, stop := showProgress(r, "%d files seen, %s sent")
+	runner.Options.Progress = progress
+	point, err := runner.Run(ctx, to.Archive)
+	if stop(); err != nil {
+		return err
+	}
+	sent := progress.Bytes.Load()
+	return r.Show(struct {
+		shownPoint
+		Sent int64 `json:"sent_bytes"`
+	}{show(point), sent}, "restore point %s: %d files, %s; %s of data sent", point.ID, point.Files, health.Size(point.Bytes), health.Size(sent))
+}
+
+// checkApart refuses an archive that would contain itself, and double with each run.
+func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
+	dir, errDir := dfs.ParsePath(runner.Dir)
+	inside, errTarget := dfs.ParsePath(to.path)
+	if to.cluster == nil || errDir != nil || errTarget != nil || !inside.Within(dir) {
+		return nil
+	}
+	here, err := runner.Client.Settings(ctx, runner.Dir)
+	if there, unknown := to.cluster.Settings(ctx, to.path); err == nil && unknown == nil && here.ClusterID == there.ClusterID {
+		return dfs.Errorf(dfs.Invalid, "%s lies in %s of the same cluster; choose a target outside it", to, dir)
+	}
+	return err
+}
+
+func forgetCommand(r *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:     "forget DIR TARGET",
+		Short:   "Stop watching the lag of a copy",
+		Long:    `Remove a copy from 'dfs status' and the metrics. Stop its runner first. The archive stays as it is.`,
+		Example: `  dfs offsite forget /docs s3://vault/docs`,
+		Args:    cobra.ExactArgs(2),
+		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {
+			dir, errDir := arguments.RemotePath(args[0])
+			to, err := parsePlace(args[1])
+			if err = cmp.Or(errDir, err); err != nil {
+				return err
+			}
+			runner := site.Runner{Client: c, Dir: dir.String(), Target: to.String(), Options: offsite.RunOptions{Warn: warner(r)}}
+			if source, err := c.Stat(ctx, runner.Dir); err == nil { // it may be gone
+				runner.Dir = source.Path
+			}
+			if err := runner.Forget(ctx); err != nil || !r.JSON {
+				return err
+			}
+			return r.PrintJSON(map[string]string{"dir": runner.Dir, "target": runner.Target})
+		}),
+	}
+}

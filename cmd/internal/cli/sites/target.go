@@ -1,0 +1,174 @@
+package sites
+
+import (
+	"context"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/time/rate"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/target"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+)
+
+// place is a TARGET.
+type place struct {
+	scheme string // "s3", "dfs", or "" for a local directory
+	host   string // a bucket or a login
+	path   string // absolute and clean
+}
+
+// String is the same for all spellings of a place.
+func (p place) String() string {
+	if p.scheme == "" {
+		return p.path
+	}
+	return p.scheme + "://" + p.host + strings.TrimSuffix(p.path, "/")
+}
+
+// parsePlace does not repeat a URL in its errors, since that may have a password in it.
+func parsePlace(text string) (p place, err error) {
+	scheme, rest, isURL := strings.Cut(text, "://")
+	if first, _, _ := strings.Cut(text, "/"); !isURL && !strings.Contains(first, ":") || strings.HasPrefix(text, "/") {
+		p.path, err = filepath.Abs(text)
+		return p, err
+	}
+	host, below, _ := strings.Cut(rest, "/")
+	p = place{scheme, host, "/" + strings.TrimSuffix(below, "/")}
+	if scheme != "s3" && scheme != "dfs" || host == "" || scheme == "s3" && strings.ContainsAny(host, ":@?#") || path.Clean(p.path) != p.path {
+		return p, arguments.Errorf("a target is s3://BUCKET/PREFIX with the AWS_ variables, dfs://LOGIN/PATH with the name of a 'dfs login', or a local directory")
+	}
+	return p, nil
+}
+
+// targetFlags say how a TARGET is reached.
+type targetFlags struct {
+	keyFile        string
+	allowLinkLocal bool
+	bandwidth      int64 // bytes a second; 0 for no limit
+}
+
+func addTargetFlags(command *cobra.Command) *targetFlags {
+	f := new(targetFlags)
+	command.Flags().StringVar(&f.keyFile, "encryption-key", "", "`FILE` with the age key that encrypts the archive")
+	addLinkLocalFlag(command, &f.allowLinkLocal)
+	return f
+}
+
+func addLinkLocalFlag(command *cobra.Command, allow *bool) {
+	command.Flags().BoolVar(allow, "allow-link-local", false, "for S3, use the role of the machine or container, from its metadata service")
+}
+
+// opened is a target. It must be closed.
+type opened struct {
+	place
+	archive.Archive
+	create  func(context.Context) error
+	cluster *client.Client // of a dfs:// target
+}
+
+func (o *opened) close() {
+	if o.cluster != nil {
+		o.cluster.Close()
+	}
+}
+
+// open calls nobody yet.
+func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *opened, err error) {
+	o = new(opened)
+	if o.place, err = parsePlace(text); err != nil {
+		return nil, err
+	}
+	if o.Key, err = readKey(f.keyFile); err != nil {
+		return nil, err
+	}
+	throttle := newThrottle(f.bandwidth)
+	switch o.scheme {
+	case "s3":
+		store, err := target.NewBucket(ctx, s3client.Options{AllowLinkLocal: f.allowLinkLocal, Throttle: throttle}, o.host, strings.TrimPrefix(strings.TrimSuffix(o.path, "/")+"/", "/"), warner(r))
+		o.Store, o.create = store, store.Create
+		return o, err
+	case "dfs":
+		if o.cluster, err = loggedIn(r, o.host); err != nil {
+			return nil, err
+		}
+		store := target.Cluster{Client: o.cluster, Dir: o.path, Throttle: throttle}
+		o.Store, o.create = store, store.Create
+	default:
+		store := target.Local{Dir: o.path, Throttle: throttle}
+		o.Store, o.create = store, store.Create
+	}
+	return o, nil
+}
+
+// with runs a subcommand whose first argument is a TARGET.
+func (f *targetFlags) with(r *verb.Run, do func(ctx context.Context, a *archive.Archive, args []string) error) func(*cobra.Command, []string) error {
+	return func(command *cobra.Command, args []string) error {
+		o, err := f.open(command.Context(), r, args[0])
+		if err != nil {
+			return err
+		}
+		defer o.close()
+		return do(command.Context(), &o.Archive, args[1:])
+	}
+}
+
+// loggedIn uses the login alone: flags and variables are meant for the other cluster.
+func loggedIn(r *verb.Run, name string) (*client.Client, error) {
+	file, err := logins.Read()
+	if err != nil {
+		return nil, err
+	}
+	login, err := file.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, Timeout: r.Timeout, Notice: r.Notice})
+}
+
+func readKey(file string) (*archive.Key, error) {
+	if file == "" {
+		return nil, nil
+	}
+	if strings.Contains(file, "AGE-SECRET-KEY-") {
+		return nil, arguments.Errorf("--encryption-key takes the name of a file, not the key")
+	}
+	text, err := credential.ReadPrivate(file)
+	if err != nil {
+		return nil, err
+	}
+	key, err := archive.ParseKey(text)
+	if err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "%s cannot be used: %w", file, err)
+	}
+	return key, nil
+}
+
+// newThrottle returns nil for no limit.
+func newThrottle(bytesPerSecond int64) target.Throttle {
+	if bytesPerSecond == 0 {
+		return nil
+	}
+	const burst = 64 << 10
+	limiter := rate.NewLimiter(rate.Limit(bytesPerSecond), burst)
+	return func(ctx context.Context, bytes int64) (err error) {
+		for ; bytes > 0 && err == nil; bytes -= burst {
+			err = limiter.WaitN(ctx, int(min(bytes, burst)))
+		}
+		return err
+	}
+}
+
+// warner prints also with --quiet: a job that nobody watches should leave these in its log.
+func warner(r *verb.Run) func(string) {
+	return func(message string) { r.Complain(dfs.Errorf(dfs.Invalid, "%s", message)) }
+}

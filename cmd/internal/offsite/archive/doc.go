@@ -1,0 +1,10 @@
+// Package archive writes and reads the objects of an off-site archive, which
+// docs/disk-formats.md describes. It knows no cluster, and no store but through Store.
+//
+// Every object is written once, named by its SHA-256, and begins with a random salt. So nobody can
+// take a name in advance, and no run depends on an old object that a prune may be deleting.
+//
+// All that is read is untrusted. Damage, which includes a missing object, is a dfs.Corrupt error.
+// Any other error says that the store could not be asked or that the key does not fit, and must
+// never be taken for damage or absence.
+package archive

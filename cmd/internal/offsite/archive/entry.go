@@ -1,0 +1,102 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Types of an Entry. FIFOs, sockets and devices are empty files with an attribute.
+const (
+	File      = "file"
+	Directory = "directory"
+	Symlink   = "symlink"
+)
+
+// maxFileSize leaves room to add sizes.
+const maxFileSize = 1 << 60
+
+// Entry is a line of a page.
+type Entry struct {
+	// Path is relative, and that of a directory ends with a slash. The top directory has "".
+	Path        string         `json:"path"`
+	Type        string         `json:"type"`
+	Size        int64          `json:"size,omitempty"`
+	MTime       time.Time      `json:"mtime"`
+	Inode       uint64         `json:"inode"`
+	Links       int            `json:"links,omitempty"` // above 1, the entries with this inode are hard links
+	Version     uint64         `json:"version,omitempty"`
+	Attributes  dfs.Attributes `json:"attributes,omitempty"`
+	Replication int            `json:"replication,omitempty"`
+	ChunkSize   int64          `json:"chunk_size,omitempty"`
+	Implicit    bool           `json:"implicit,omitempty"` // a directory that only exists for the S3 keys in it
+	Key         *string        `json:"key,omitempty"`      // of an S3 object whose name is an alias: its key from its directory on
+	Quota       dfs.Quota      `json:"quota,omitzero"`
+	Content     []Range        `json:"content,omitempty"` // in order; gaps are holes
+}
+
+// Range is Size bytes of a file from At on. They lie in a blob, behind Skip bytes.
+type Range struct {
+	At   int64 `json:"at"`
+	Size int64 `json:"size"`
+	Skip int64 `json:"skip"`
+	Blob
+}
+
+// Blob is one zstd frame in a pack. It holds Bytes bytes of a chunk of the source, from From on.
+type Blob struct {
+	Chunk    dfs.ChunkID `json:"chunk"`
+	From     int64       `json:"from,omitempty"`
+	Bytes    int64       `json:"bytes"`
+	SHA256   Hash        `json:"sha256"` // of those bytes
+	Pack     Hash        `json:"pack"`
+	PackSize int64       `json:"pack_size"` // as it is stored
+	Offset   int64       `json:"offset"`    // of the frame in the decrypted pack
+	Length   int64       `json:"length"`
+}
+
+func within(offset, length, size int64) bool {
+	return offset >= 0 && length > 0 && length <= size && offset <= size-length
+}
+
+func (b *Blob) valid() bool {
+	return b.Chunk != 0 && within(b.From, b.Bytes, dfs.MaxChunkSize) && b.PackSize <= maxObject && within(b.Offset, b.Length, b.PackSize)
+}
+
+// Parent returns the Path of the directory that holds the entry; "" also for the top one.
+func (e *Entry) Parent() string {
+	return e.Path[:strings.LastIndexByte(strings.TrimSuffix(e.Path, "/"), '/')+1]
+}
+
+// check refuses what no run writes. Above all, a path that passes stays below the top directory.
+func (e *Entry) check() error {
+	name, slash := strings.CutSuffix(e.Path, "/")
+	_, linked := e.Attributes.Get(dfs.AttrTarget)
+	switch {
+	case e.Type != File && e.Type != Directory && e.Type != Symlink:
+		return fmt.Errorf("the type %.40q is unknown", e.Type)
+	case (slash || e.Path == "") != (e.Type == Directory) || linked != (e.Type == Symlink):
+		return errors.New("the path or the attributes do not fit the type")
+	case len(e.Path) > dfs.MaxPathLength:
+		return errors.New("the path is too long")
+	case e.Size < 0 || e.Size > maxFileSize || e.ChunkSize < 0 || e.ChunkSize > dfs.MaxChunkSize || e.Type != File && len(e.Content) > 0:
+		return errors.New("the size is not possible")
+	}
+	for part := range strings.SplitSeq(name, "/") {
+		if err := dfs.CheckName(part); err != nil && e.Path != "" {
+			return err
+		}
+	}
+	end := int64(0)
+	for i := range e.Content {
+		r := &e.Content[i]
+		if r.At < end || !within(r.At, r.Size, e.Size) || !within(r.Skip, r.Size, r.Bytes) || !r.valid() {
+			return fmt.Errorf("range %d is not possible", i)
+		}
+		end = r.At + r.Size
+	}
+	return nil
+}

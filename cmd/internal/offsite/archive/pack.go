@@ -1,0 +1,80 @@
+package archive
+
+import (
+	"context"
+	"crypto/sha256"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Frame is a blob that lies in no pack yet.
+type Frame struct {
+	blob Blob
+	data []byte
+}
+
+// Compress makes a frame of bytes that a chunk has from an offset on.
+func Compress(chunk dfs.ChunkID, from int64, data []byte) Frame {
+	frame := encoder().EncodeAll(data, make([]byte, 0, encoder().MaxEncodedSize(len(data))))
+	return Frame{Blob{Chunk: chunk, From: from, Bytes: int64(len(data)), SHA256: sha256.Sum256(data), Length: int64(len(frame))}, frame}
+}
+
+// Pack is one that is being filled, by one goroutine at a time.
+type Pack struct {
+	builder *builder
+	blobs   []Blob
+}
+
+// NewPack returns an empty pack with room for about so many bytes.
+func (a *Archive) NewPack(capacity int) (*Pack, error) {
+	b, err := a.newBuilder(capacity)
+	return &Pack{builder: b}, err
+}
+
+// Add appends a frame.
+func (p *Pack) Add(f Frame) error {
+	f.blob.Offset = p.builder.size
+	p.blobs = append(p.blobs, f.blob)
+	return p.builder.write(f.data)
+}
+
+// Size is that of its content.
+func (p *Pack) Size() int64 { return p.builder.size }
+
+// Len is the number of its frames.
+func (p *Pack) Len() int { return len(p.blobs) }
+
+// PutPack stores a pack, and returns its blobs in the order in which they were added.
+func (a *Archive) PutPack(ctx context.Context, p *Pack) ([]Blob, error) {
+	o, sum, err := a.put(ctx, Packs, "", p.builder)
+	if err != nil {
+		return nil, err
+	}
+	for i := range p.blobs {
+		p.blobs[i].Pack, p.blobs[i].PackSize = sum, o.Size
+	}
+	return p.blobs, nil
+}
+
+// Check reads a whole object, and checks it against its name. For a pack it also checks blobs.
+func (a *Archive) Check(ctx context.Context, o Object, blobs []Blob) error {
+	content, err := a.read(ctx, o)
+	for i := 0; i < len(blobs) && err == nil; i++ {
+		_, err = blobs[i].decode(cut(content, blobs[i].Offset, blobs[i].Length))
+	}
+	return err
+}
+
+// cut returns the part of a range that lies within data.
+func cut(data []byte, offset, length int64) []byte {
+	size := int64(len(data))
+	return data[min(offset, size):min(offset+length, size)]
+}
+
+func (b *Blob) decode(frame []byte) ([]byte, error) {
+	data, err := blobDecoder().DecodeAll(frame, make([]byte, 0, b.Bytes))
+	if err != nil || int64(len(data)) != b.Bytes || sha256.Sum256(data) != b.SHA256 {
+		return nil, damaged(Object{Dir: Packs, Name: b.Pack.String()}, "the data at byte %d does not have its SHA-256", b.Offset)
+	}
+	return data, nil
+}

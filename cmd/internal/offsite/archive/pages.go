@@ -1,0 +1,163 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"iter"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// pageEntries is the mean. At a million files, it keeps a point below 64 KiB.
+	pageEntries = 1024
+	pageBytes   = 1 << 20 // after which a page ends whatever the path
+	pagesAtOnce = 8
+)
+
+// PageRef is a page of a point.
+type PageRef struct {
+	Name  Hash   `json:"name"`
+	First string `json:"first"` // path
+}
+
+// Page is one that was read, or could not be.
+type Page struct {
+	PageRef
+	Entries []Entry
+	Sum     Hash  // of its text, which tells whether a new page equals it
+	Damage  error // nil when it has entries
+}
+
+// ReadPages yields pages in order, and reads ahead. An error is the last thing it yields.
+func (a *Archive) ReadPages(ctx context.Context, listing Listing, refs []PageRef) iter.Seq2[*Page, error] {
+	return Ahead(pagesAtOnce, refs, func(ref PageRef) (*Page, error) {
+		page := &Page{PageRef: ref}
+		err := a.readPage(ctx, listing, page)
+		if IsDamage(err) {
+			page.Damage, err = err, nil
+		}
+		return page, err
+	})
+}
+
+func (a *Archive) readPage(ctx context.Context, listing Listing, page *Page) error {
+	o, ok := listing[page.Name.String()]
+	if !ok {
+		return missing(Pages, page.Name.String())
+	}
+	text, err := a.readDocument(ctx, o)
+	if err != nil {
+		return err
+	}
+	entries, err := parsePage(text)
+	if err != nil {
+		return damaged(o, "%w", err)
+	}
+	if entries[0].Path != page.First {
+		return damaged(o, "it begins with %.200q, and not with %.200q", entries[0].Path, page.First)
+	}
+	page.Entries, page.Sum = entries, sha256.Sum256(text)
+	return nil
+}
+
+// parsePage returns at least one entry.
+func parsePage(text []byte) (entries []Entry, _ error) {
+	for line := range bytes.Lines(text) {
+		var e Entry
+		if err := json.Unmarshal(line, &e); err != nil {
+			return nil, fmt.Errorf("line %d: %.200s", len(entries)+1, err)
+		}
+		if err := e.check(); err != nil {
+			return nil, fmt.Errorf("%.200q: %w", e.Path, err)
+		}
+		if len(entries) > 0 && e.Path <= entries[len(entries)-1].Path {
+			return nil, fmt.Errorf("%.200q is out of order", e.Path)
+		}
+		entries = append(entries, e)
+	}
+	if len(entries) == 0 {
+		return nil, fmt.Errorf("it is empty")
+	}
+	return entries, nil
+}
+
+// PageWriter cuts entries into pages. A page ends where the hash of a path says, so a change
+// leaves the other pages as they were.
+type PageWriter struct {
+	archive *Archive
+	known   map[Hash]Hash // names of stored pages, by Page.Sum
+	ctx     context.Context
+	uploads *errgroup.Group
+
+	refs []*PageRef
+	text []byte // of the last page, while it is open
+	last string // path
+}
+
+// NewPageWriter returns one that does not store the known pages again. The caller must call Close.
+func (a *Archive) NewPageWriter(ctx context.Context, known map[Hash]Hash) *PageWriter {
+	w := &PageWriter{archive: a, known: known}
+	w.uploads, w.ctx = errgroup.WithContext(ctx)
+	w.uploads.SetLimit(pagesAtOnce)
+	return w
+}
+
+// Add refuses what a reader would refuse.
+func (w *PageWriter) Add(e *Entry) error {
+	line, err := json.Marshal(e)
+	if err == nil {
+		err = e.check()
+	}
+	if err == nil && ((len(w.refs) == 0) != (e.Path == "") || e.Path != "" && e.Path <= w.last) {
+		err = fmt.Errorf("it is out of order")
+	}
+	if err != nil {
+		return dfs.Errorf(dfs.Internal, "%.200q cannot be archived: %w", e.Path, err)
+	}
+	if len(w.text) == 0 {
+		w.refs = append(w.refs, &PageRef{First: e.Path})
+	}
+	w.text, w.last = append(append(w.text, line...), '\n'), e.Path
+	if sum := sha256.Sum256([]byte(e.Path)); binary.BigEndian.Uint32(sum[:])%pageEntries == 0 || len(w.text) >= pageBytes {
+		w.flush()
+	}
+	return context.Cause(w.ctx)
+}
+
+func (w *PageWriter) flush() {
+	ref, text := w.refs[len(w.refs)-1], w.text
+	w.text = nil
+	if name, ok := w.known[sha256.Sum256(text)]; ok {
+		ref.Name = name
+		return
+	}
+	w.uploads.Go(func() (err error) {
+		_, ref.Name, err = w.archive.putDocument(w.ctx, Pages, "", text)
+		return err
+	})
+}
+
+// Close waits for the uploads, and returns the pages. With a failure, it only waits and returns it.
+func (w *PageWriter) Close(failure error) ([]PageRef, error) {
+	if failure == nil && len(w.text) > 0 {
+		w.flush()
+	}
+	if err := w.uploads.Wait(); failure == nil {
+		failure = err
+	}
+	if failure != nil {
+		return nil, failure
+	}
+	refs := make([]PageRef, len(w.refs))
+	for i, ref := range w.refs {
+		refs[i] = *ref
+	}
+	return refs, nil
+}

@@ -1,0 +1,142 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// Format is that of the points that are written. Readers ignore fields that they do not know.
+	Format = 1
+
+	idTime  = "20060102T150405.000Z"
+	noPoint = "first" // begins the names of the checkpoints of an archive without points
+)
+
+// Origin says what a point is a copy of.
+type Origin struct {
+	Cluster    string    `json:"cluster"`
+	Generation uint64    `json:"generation"`
+	Dir        string    `json:"dir"`
+	Time       time.Time `json:"time"` // of the snapshot
+}
+
+// Point is a restore point. It depends on its pages and their packs, and on no other point.
+type Point struct {
+	ID     string `json:"-"` // the name of its object
+	Format int    `json:"format"`
+	Origin
+	Previous    string    `json:"previous,omitempty"` // the newest point when this one was begun
+	Files       int64     `json:"files"`              // and symbolic links
+	Bytes       int64     `json:"bytes"`
+	LockedUntil time.Time `json:"locked_until,omitzero"` // of all that it uses
+	Pages       []PageRef `json:"pages"`
+}
+
+// PutPoint stores a point and sets its ID, which sorts after Previous whatever the clocks say.
+func (a *Archive) PutPoint(ctx context.Context, p *Point) error {
+	at := p.Time.UTC().Truncate(time.Millisecond)
+	if before, err := time.Parse(idTime, p.Previous[:min(len(p.Previous), len(idTime))]); err == nil && !at.After(before) {
+		at = before.Add(time.Millisecond)
+	}
+	if prefix := at.Format(idTime); len(prefix) != len(idTime) || prefix <= p.Previous {
+		return dfs.Errorf(dfs.Conflict, "no name sorts after that of point %s; begin an archive in another place", p.Previous)
+	}
+	p.Format = Format
+	o, err := a.putJSON(ctx, Points, at.Format(idTime), p)
+	p.ID = o.Name
+	return err
+}
+
+// ReadPoint reads an object of Points.
+func (a *Archive) ReadPoint(ctx context.Context, o Object) (*Point, error) {
+	text, err := a.readDocument(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	p := &Point{ID: o.Name}
+	err = json.Unmarshal(text, p)
+	switch {
+	case p.Format > Format:
+		return nil, dfs.Errorf(dfs.Invalid, "%s has format %d, and version %s reads up to %d; use a newer version", o.Path(), p.Format, dfs.Version, Format)
+	case err != nil:
+		return nil, damaged(o, "%.200s", err)
+	case p.Format < 1 || len(p.Pages) == 0 || p.Pages[0].First != "":
+		return nil, damaged(o, "it lacks its format or its top directory")
+	}
+	for i, page := range p.Pages[1:] {
+		if page.First <= p.Pages[i].First {
+			return nil, damaged(o, "its pages are out of order")
+		}
+	}
+	return p, nil
+}
+
+// Checkpoint lists blobs that an unfinished run has stored.
+type Checkpoint struct {
+	Cluster string `json:"cluster"`
+	Blobs   []Blob `json:"blobs"`
+}
+
+// PutCheckpoint stores one for a run that follows a point, or "".
+func (a *Archive) PutCheckpoint(ctx context.Context, previous string, c *Checkpoint) error {
+	_, err := a.putJSON(ctx, Checkpoints, cmp.Or(previous, noPoint), c)
+	return err
+}
+
+// Follows tells whether an object of Checkpoints is of a run that followed a point, or "". Once
+// there is a newer point, it is of no use.
+func Follows(checkpoint Object, previous string) bool {
+	return strings.HasPrefix(checkpoint.Name, cmp.Or(previous, noPoint)+"-")
+}
+
+// ReadCheckpoint reads an object of Checkpoints.
+func (a *Archive) ReadCheckpoint(ctx context.Context, o Object) (c Checkpoint, err error) {
+	if err = a.readJSON(ctx, o, &c); err == nil && slices.ContainsFunc(c.Blobs, func(b Blob) bool { return !b.valid() }) {
+		return Checkpoint{}, damaged(o, "a blob is not possible")
+	}
+	return c, err
+}
+
+// Note names damaged packs, which no later run relies on.
+type Note struct {
+	Packs []Hash `json:"packs"`
+}
+
+// PutNote stores one.
+func (a *Archive) PutNote(ctx context.Context, n Note) error {
+	_, err := a.putJSON(ctx, Notes, "", n)
+	return err
+}
+
+// ReadNote reads an object of Notes.
+func (a *Archive) ReadNote(ctx context.Context, o Object) (n Note, err error) {
+	err = a.readJSON(ctx, o, &n)
+	return n, err
+}
+
+func (a *Archive) putJSON(ctx context.Context, dir, prefix string, v any) (Object, error) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return Object{}, err
+	}
+	o, _, err := a.putDocument(ctx, dir, prefix, append(text, '\n'))
+	return o, err
+}
+
+func (a *Archive) readJSON(ctx context.Context, o Object, v any) error {
+	text, err := a.readDocument(ctx, o)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, v); err != nil {
+		return damaged(o, "%.200s", err)
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"sync"
+
+	"filippo.io/age"
+	lru "github.com/hashicorp/golang-lru/v2"
+)
+
+const (
+	// Small frames are read in blocks, since their neighbors are mostly wanted next.
+	blockBytes   = 1 << 20
+	smallFrame   = 256 << 10
+	cachedBlocks = 64
+	cachedBlobs  = 8 // of which a range uses only a part
+	cachedEnds   = 64
+
+	// age encrypts pieces of ageChunk bytes, each with a tag, behind a header.
+	ageChunk     = 64 << 10
+	ageStored    = ageChunk + 16
+	maxAgeHeader = 8 << 10
+)
+
+// cache lets concurrent callers share one call of load.
+type cache[K comparable, V any] struct {
+	*lru.Cache[K, func() (V, error)]
+}
+
+func newCache[K comparable, V any](size int) cache[K, V] {
+	c, _ := lru.New[K, func() (V, error)](size) // fails only for a size below 1
+	return cache[K, V]{c}
+}
+
+func (c cache[K, V]) get(key K, load func() (V, error)) (V, error) {
+	shared, ok := c.Get(key)
+	if !ok {
+		own := sync.OnceValues(load)
+		if shared, ok, _ = c.PeekOrAdd(key, own); !ok {
+			shared = own
+		}
+	}
+	return shared()
+}
+
+type block struct {
+	pack   Hash
+	number int64
+}
+
+// Reader reads ranges of files from packs. It is safe for concurrent use.
+type Reader struct {
+	archive *Archive
+	ctx     context.Context // of all reads, since callers share them
+	packs   Listing
+	blocks  cache[block, []byte]
+	blobs   cache[Blob, []byte]
+	ends    cache[string, spans] // of encrypted packs
+}
+
+// NewReader returns one that reads until ctx ends.
+func (a *Archive) NewReader(ctx context.Context, packs Listing) *Reader {
+	return &Reader{a, ctx, packs, newCache[block, []byte](cachedBlocks), newCache[Blob, []byte](cachedBlobs), newCache[string, spans](cachedEnds)}
+}
+
+// Read returns verified bytes, which the caller must not change.
+func (r *Reader) Read(part Range) ([]byte, error) {
+	if part.Size == part.Bytes {
+		return r.blob(&part.Blob)
+	}
+	data, err := r.blobs.get(part.Blob, func() ([]byte, error) { return r.blob(&part.Blob) })
+	return cut(data, part.Skip, part.Size), err
+}
+
+func (r *Reader) blob(b *Blob) ([]byte, error) {
+	o, ok := r.packs[b.Pack.String()]
+	if !ok {
+		return nil, missing(Packs, b.Pack.String())
+	}
+	var frame []byte
+	var err error
+	if b.Length <= smallFrame {
+		frame, err = r.fromBlocks(o, b)
+	}
+	if b.Length > smallFrame || IsDamage(err) { // which may lie elsewhere in the block
+		frame, err = r.content(o, b.Offset, b.Length)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.decode(frame)
+}
+
+func (r *Reader) fromBlocks(o Object, b *Blob) (frame []byte, _ error) {
+	for at, end := b.Offset, b.Offset+b.Length; at < end; at += blockBytes - at%blockBytes {
+		data, err := r.blocks.get(block{b.Pack, at / blockBytes}, func() ([]byte, error) { return r.content(o, at-at%blockBytes, blockBytes) })
+		if err != nil {
+			return nil, err
+		}
+		frame = append(frame, cut(data, at%blockBytes, end-at)...)
+	}
+	return frame, nil
+}
+
+// content returns the part of a range that lies within the decrypted pack.
+func (r *Reader) content(o Object, offset, length int64) ([]byte, error) {
+	if r.archive.Key == nil {
+		return r.archive.get(r.ctx, o, offset, length)
+	}
+	// age reads the header and the last piece first, and then one piece at a time.
+	ends, err := r.ends.get(o.Name, func() (spans, error) {
+		head, errHead := r.span(o, 0, maxAgeHeader)
+		tail, errTail := r.span(o, max(0, o.Size-ageStored), ageStored)
+		if errHead != nil {
+			return nil, errHead
+		}
+		return spans{head, tail}, errTail
+	})
+	if err != nil {
+		return nil, err
+	}
+	first, last := offset/ageChunk, (offset+length-1)/ageChunk
+	middle, err := r.span(o, first*ageStored, (last-first+1)*ageStored+maxAgeHeader)
+	if err != nil {
+		return nil, err
+	}
+	plain, size, err := age.DecryptReaderAt(append(spans{middle}, ends...), o.Size, r.archive.Key.identities...)
+	if err != nil {
+		return nil, damaged(o, "%.200s", err)
+	}
+	data := make([]byte, max(0, min(length, size-offset)))
+	if _, err := io.ReadFull(io.NewSectionReader(plain, offset, int64(len(data))), data); err != nil {
+		return nil, damaged(o, "%.200s", err)
+	}
+	return data, nil
+}
+
+func (r *Reader) span(o Object, offset, length int64) (span, error) {
+	data, err := r.archive.get(r.ctx, o, offset, length)
+	return span{offset, data}, err
+}
+
+type span struct {
+	offset int64
+	data   []byte
+}
+
+// spans is an io.ReaderAt for the parts of an object that were fetched.
+type spans []span
+
+func (all spans) ReadAt(p []byte, offset int64) (int, error) {
+	for _, s := range all {
+		if within(offset-s.offset, int64(len(p)), int64(len(s.data))) {
+			return copy(p, s.data[offset-s.offset:]), nil
+		}
+	}
+	for _, s := range all { // the header is read through a buffer, which a small pack does not fill
+		if s.offset == 0 && offset < int64(len(s.data)) {
+			return bytes.NewReader(s.data).ReadAt(p, offset)
+		}
+	}
+	return 0, errors.New("its encryption header is too long")
+}

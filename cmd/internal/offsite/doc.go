@@ -1,0 +1,10 @@
+// Package offsite makes, verifies, restores and prunes the restore points of an archive.
+//
+// It knows a cluster only as a Snapshot to read and a Destination to write; package site provides
+// both. Package archive has the format, and package target the stores.
+//
+//   - run.go, send.go: a run, in three walks of one snapshot. index.go is what it knows of the archive.
+//   - census.go: the deletion check, for runs and prunes
+//   - restore.go, local.go: a restore, and a local Destination
+//   - verify.go, prune.go
+package offsite

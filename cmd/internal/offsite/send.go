@@ -1,0 +1,154 @@
+package offsite
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	packBytes   = 32 << 20
+	packBlobs   = 1 << 16 // at most, which bounds a checkpoint
+	packsAtOnce = 2       // on their way, while the next is filled
+
+	// A checkpoint follows each pack, unless the last was so recent.
+	checkpointEvery = 2 * time.Second
+	// lastCheckpoint is how long a run that failed or was interrupted tries to write one.
+	lastCheckpoint = 5 * time.Second
+)
+
+// send stores the extents that the archive lacks.
+func (r *run) send(ctx context.Context) error {
+	p := &packer{run: r}
+	var packing context.Context
+	p.uploads, packing = errgroup.WithContext(ctx)
+	p.uploads.SetLimit(packsAtOnce)
+	workers, reading := NewWorkers(packing)
+	err := workers.Wait(r.eachFile(reading, func(e *archive.Entry) error {
+		if extents, known := r.index.extentsOf(e); e.Type != archive.File || known && r.index.covers(extents) {
+			return nil
+		}
+		return workers.Go(e.Size, func() error {
+			return r.open(reading, e, func(file File, extents []Extent) error { return p.addFile(packing, e, file, extents) })
+		})
+	}))
+	if err == nil {
+		p.flush(packing)
+	}
+	if err = cmp.Or(p.uploads.Wait(), err); err == nil {
+		return p.checkpoint(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckpoint)
+	defer cancel()
+	_ = p.checkpoint(ctx) // without it, the next run only sends more
+	return err
+}
+
+// packer fills packs from several goroutines, and stores them.
+type packer struct {
+	*run
+	uploads *errgroup.Group
+
+	filling sync.Mutex // guards what follows; held while a full pack waits for its turn
+	pack    *archive.Pack
+	claims  []int32 // of its blobs
+
+	noting  sync.Mutex // guards what follows
+	unnoted []archive.Blob
+	noted   time.Time
+}
+
+// depthFor returns how many pieces of a file are read ahead.
+func depthFor(e *archive.Entry) int {
+	return int(min(heaviest/max(e.ChunkSize, 1), 16))
+}
+
+func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, extents []Extent) error {
+	type piece struct {
+		claim int32
+		frame archive.Frame
+	}
+	for piece, err := range archive.Ahead(depthFor(e), extents, func(x Extent) (piece, error) {
+		claim := p.index.claim(x)
+		if claim == 0 {
+			return piece{}, nil
+		}
+		data := make([]byte, x.Size)
+		if _, err := io.ReadFull(io.NewSectionReader(file, x.At, int64(x.Size)), data); err != nil {
+			return piece{}, dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Path, err)
+		}
+		return piece{claim, archive.Compress(x.Chunk, int64(x.From), data)}, nil
+	}) {
+		if err == nil && piece.claim != 0 {
+			err = p.add(ctx, piece.claim, piece.frame)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *packer) add(ctx context.Context, claim int32, frame archive.Frame) (err error) {
+	p.filling.Lock()
+	defer p.filling.Unlock()
+	size := cmp.Or(p.packBytes, packBytes)
+	if p.pack == nil {
+		if p.pack, err = p.archive.NewPack(size + size/6); err != nil { // and the chunk that fills it
+			p.pack = nil
+			return err
+		}
+	}
+	p.claims = append(p.claims, claim)
+	if err := p.pack.Add(frame); err != nil {
+		return err
+	}
+	if p.pack.Size() >= int64(size) || p.pack.Len() >= packBlobs {
+		p.flush(ctx)
+	}
+	return context.Cause(ctx)
+}
+
+// flush begins to store the pack. The caller holds filling, or is the last who adds.
+func (p *packer) flush(ctx context.Context) {
+	pack, claims := p.pack, p.claims
+	if p.pack, p.claims = nil, nil; pack == nil {
+		return
+	}
+	p.uploads.Go(func() error {
+		blobs, err := p.archive.PutPack(ctx, pack)
+		if err != nil {
+			return err
+		}
+		p.index.settle(claims, blobs)
+		p.Progress.Bytes.Add(blobs[0].PackSize)
+		p.noting.Lock()
+		p.unnoted = append(p.unnoted, blobs...)
+		due := time.Since(p.noted) >= cmp.Or(p.checkpointEvery, checkpointEvery) || len(p.unnoted) >= packBlobs
+		p.noting.Unlock()
+		if due {
+			return p.checkpoint(ctx)
+		}
+		return nil
+	})
+}
+
+func (p *packer) checkpoint(ctx context.Context) error {
+	p.noting.Lock()
+	defer p.noting.Unlock()
+	if len(p.unnoted) == 0 {
+		return nil
+	}
+	err := p.archive.PutCheckpoint(ctx, p.point.Previous, &archive.Checkpoint{Cluster: p.point.Cluster, Blobs: p.unnoted})
+	if err == nil {
+		p.unnoted, p.noted = nil, time.Now()
+	}
+	return err
+}

@@ -1,0 +1,101 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+)
+
+// errDense says that no content was read, and that the file has to be uploaded with zeros.
+var errDense = errors.New("holes cannot be kept")
+
+func hasHoles(e *archive.Entry) bool {
+	data := int64(0)
+	for i := range e.Content {
+		data += e.Content[i].Size
+	}
+	return data < e.Size
+}
+
+// place has create make a file under another name, and then moves it.
+func (d *Destination) place(ctx context.Context, name string, replace bool, create func(partial string) error) error {
+	partial := offsite.Partial(name)
+	if !d.empty {
+		_ = d.Client.Remove(ctx, partial) // mostly there is none, and else create fails
+	}
+	err := create(partial)
+	if err == nil {
+		err = d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: replace})
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
+		defer cancel()
+		_ = d.Client.Remove(ctx, partial) // or the next restore does
+	}
+	return err
+}
+
+func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions) error {
+	return d.place(ctx, name, options.Overwrite, func(partial string) error {
+		options.Size = 0
+		if _, err := d.Client.Upload(ctx, partial, strings.NewReader(""), options); err != nil {
+			return err
+		}
+		entry, err := d.Client.Lstat(ctx, partial)
+		if err != nil {
+			return err
+		}
+		draft, err := d.Client.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // it is written in order
+		if err != nil {
+			return err
+		}
+		defer draft.Close()
+		if err = cmp.Or(draft.Grow(e.Size), draft.Merge(options.Attributes)); unsupported(err) {
+			return errDense
+		} else if err != nil {
+			return err
+		}
+		for piece, err := range content {
+			if err == nil {
+				_, err = draft.WriteAt(piece.Data, piece.At)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return draft.Merge(options.Attributes)
+	})
+}
+
+// unsupported tells whether the cluster's level, the key or the place allows no edit or hard link.
+func unsupported(err error) bool {
+	code := client.CodeOf(err)
+	return code == client.ErrConflict || code == client.ErrForbidden
+}
+
+// Link is part of offsite.Destination.
+func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, replace bool) error {
+	ctx, name := d.at(ctx, e)
+	to = path.Join(d.Path, to)
+	link := func(name string) error {
+		err := d.Client.Link(ctx, to, name, client.LinkOptions{})
+		if client.CodeOf(err) == client.ErrNotFound { // an implicit directory
+			err = cmp.Or(d.Client.MkdirAll(ctx, path.Dir(name)), d.Client.Link(ctx, to, name, client.LinkOptions{}))
+		}
+		if unsupported(err) {
+			d.Warn(name + " is a copy, and no hard link: " + err.Error())
+			return d.Client.Copy(ctx, to, name, client.Placing{})
+		}
+		return err
+	}
+	if replace {
+		return d.place(ctx, name, true, link)
+	}
+	return link(name)
+}

@@ -1,0 +1,173 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/fsm/internal/backups"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// ScheduleSnapshots has the leader take snapshots of a directory. The zero Schedule ends that.
+type ScheduleSnapshots struct {
+	Path dfs.Path
+	dfs.Schedule
+}
+
+func (c *ScheduleSnapshots) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Int(&c.Seconds)
+	x.Int(&c.Keep)
+	x.Int(&c.KeepDaily)
+}
+
+func (c *ScheduleSnapshots) apply(tx *transaction) (Result, error) {
+	dir, err := tx.tree.Directory(c.Path)
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{}, tx.backups.SetSchedule(dir.ID, c.Schedule, func(id uint64) bool {
+		_, exists := tx.tree.DirectoryByID(id)
+		return exists
+	})
+}
+
+// ReportOffsite notes that a run of an off-site copy has begun or, with a Point, is complete.
+type ReportOffsite struct {
+	Path    dfs.Path
+	Target  string
+	Seconds int64 // between two runs; 0 leaves that as it is
+	Point   string
+	Taken   int64 // of the point's snapshot, in Unix milliseconds
+	Forget  bool  // stop watching the copy instead
+}
+
+func (c *ReportOffsite) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	codec.Text(x, &c.Target, dfs.MaxTargetLength)
+	x.Int(&c.Seconds)
+	codec.Text(x, &c.Point, dfs.MaxNameLength)
+	x.Int(&c.Taken)
+	x.Bool(&c.Forget)
+}
+
+func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
+	row := backups.Copy{Dir: c.Path, Target: c.Target, Seconds: c.Seconds, Point: c.Point, Taken: c.Taken}
+	if c.Forget {
+		return Result{}, tx.backups.Forget(row)
+	}
+	if text := c.Target + " " + c.Point + " "; !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+		return Result{}, dfs.Errorf(dfs.Invalid, "the target and the point of a report must be UTF-8 without control characters")
+	}
+	return Result{}, tx.backups.Report(row, tx.clock)
+}
+
+func (c *AddKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
+
+func (c *ChangeGrants) tailLevel() uint64 {
+	return max(levelOfGrants(c.Given), levelOfGrants(c.Revoked))
+}
+
+func levelOfGrants(grants []dfs.Grant) uint64 {
+	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Right == dfs.RightBackup }) {
+		return GrantsLevel
+	}
+	return MinLevel
+}
+
+// demandSchedule leaves a schedule to those above the directory, as demandQuota does.
+func (v View) demandSchedule(path dfs.Path) error {
+	if !path.IsRoot() && v.May(dfs.RightOwn, path.Parent()) {
+		return nil
+	}
+	if err := v.Demand(dfs.RightRead, path); err != nil {
+		return err
+	}
+	return dfs.Errorf(dfs.Forbidden, "key %s may not change the snapshot schedule of %s; that needs own on a directory above it, or admin", v.Key(), path)
+}
+
+// demandSnapshot lets a key with the grant backup take and delete its own snapshots only.
+func (v View) demandSnapshot(path dfs.Path, name string) error {
+	if dfs.IsOffsiteSnapshot(name, v.Key()) && v.May(dfs.RightBackup, path) {
+		return nil
+	}
+	return v.Demand(dfs.RightWrite, path)
+}
+
+// mayLockOffsite tells whether a path is the lock of the caller's off-site runs. No file can have
+// that path, so the lock keeps nobody from a file.
+func (v View) mayLockOffsite(path dfs.Path) bool {
+	return strings.HasPrefix(path.Name(), dfs.OffsitePrefix) && path.Parent().Name() == dfs.SnapshotDir && v.May(dfs.RightBackup, path.Parent().Parent())
+}
+
+// ScheduledDirectory is a directory with a snapshot schedule.
+type ScheduledDirectory struct {
+	Inode uint64
+	Path  dfs.Path
+	dfs.Schedule
+}
+
+// Schedules returns the directories of the namespace that have one. Those in the trash pause.
+func (s *State) Schedules() (all []ScheduledDirectory) {
+	for _, row := range s.backups.Schedules() {
+		text, reachable := s.tree.PathOf(row.Dir)
+		if path, err := dfs.ParsePath(text + "/"); reachable && err == nil {
+			all = append(all, ScheduledDirectory{row.Dir, path, row.Schedule})
+		}
+	}
+	return all
+}
+
+// SnapshotNames returns those of the directory with an inode, the oldest first.
+func (s *State) SnapshotNames(dir uint64) (names []string) {
+	for _, snapshot := range s.tree.Snapshots(dir) {
+		names = append(names, snapshot.Name)
+	}
+	return names
+}
+
+// OffsiteCopy is an off-site copy whose lag is watched.
+type OffsiteCopy struct {
+	Dir    dfs.Path
+	Target string
+	Every  time.Duration // 0 when its runs follow no schedule
+	Point  string        // the last complete restore point; "" before the first
+	Taken  time.Time     // when its snapshot was taken, or else when the first run began
+}
+
+// OffsiteCopies returns them by directory and target.
+func (s *State) OffsiteCopies() (all []OffsiteCopy) {
+	for _, c := range s.backups.Copies() {
+		all = append(all, OffsiteCopy{c.Dir, c.Target, time.Duration(c.Seconds) * time.Second, c.Point, time.UnixMilli(c.Taken).UTC()})
+	}
+	return all
+}
+
+// Schedule returns that of a directory, the zero Schedule for none.
+func (v View) Schedule(path dfs.Path) (dfs.Schedule, error) {
+	if err := v.Demand(dfs.RightRead, path); err != nil {
+		return dfs.Schedule{}, err
+	}
+	dir, err := v.state.tree.Directory(path)
+	if err != nil {
+		return dfs.Schedule{}, err
+	}
+	return v.state.backups.ScheduleOf(dir.ID), nil
+}
+
+// Quotas calls found with the quotas at and below a directory, by inode. It looks at limit quotas
+// of the cluster, from the inode from on, and returns where to go on: 0 at the end.
+func (v View) Quotas(path dfs.Path, from uint64, limit int, found func(inode uint64, quota dfs.Quota)) (next uint64, err error) {
+	if err := v.Demand(dfs.RightRead, path); err != nil {
+		return 0, err
+	}
+	top, err := v.state.tree.Directory(path)
+	if err != nil {
+		return 0, err
+	}
+	return v.state.tree.QuotasWithin(top, from, limit, found), nil
+}

@@ -1,0 +1,48 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+)
+
+// lateOffsite is how many intervals an off-site copy may lag.
+const lateOffsite = 2
+
+// Offsite is an off-site copy of a directory.
+type Offsite struct {
+	Dir      string  `json:"dir"`
+	Target   string  `json:"target"`
+	Interval float64 `json:"interval_seconds"` // 0: its runs follow no schedule, so it is never late
+	Point    string  `json:"point,omitempty"`  // the last complete restore point
+	Lag      float64 `json:"lag_seconds"`      // since that point's snapshot, or else since the first run began
+}
+
+// Progress says how far the copy is behind.
+func (c Offsite) Progress() string {
+	if c.Point == "" {
+		return "no restore point after " + Span(c.Lag)
+	}
+	return Span(c.Lag) + " behind"
+}
+
+func (j *judge) offsite() {
+	for _, c := range j.Offsite {
+		if c.Interval > 0 && c.Lag > lateOffsite*c.Interval {
+			subject := shellWord(c.Dir) + " " + shellWord(c.Target)
+			j.add(OffsiteLate, AtRisk, subject, fmt.Sprintf("The off-site copy of %s to %s is late: %s.", c.Dir, c.Target, c.Progress()),
+				fmt.Sprintf("Check that its `dfs offsite run` is running, and read its log. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
+		}
+	}
+}
+
+// shellWord quotes a user's text for a command that an operator may paste. Backticks, which end a
+// command in advice, are written as escapes.
+func shellWord(text string) string {
+	plain := func(r rune) bool {
+		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/:._-", r)
+	}
+	if strings.TrimLeftFunc(text, plain) == "" {
+		return text
+	}
+	return "'" + strings.NewReplacer("'", `'\''`, "`", `'$'\x60''`).Replace(text) + "'"
+}

@@ -1,0 +1,37 @@
+package dfs
+
+import "strings"
+
+// Limits of snapshot schedules and off-site copies.
+const (
+	MaxInterval     = 366 * 24 * 60 * 60 // seconds between two snapshots or runs
+	MaxKept         = 1000               // snapshots that a schedule keeps
+	MaxTargetLength = 1024               // bytes in the name of an off-site target
+)
+
+// Schedule says how often the leader takes a snapshot of a directory, and how many it keeps.
+type Schedule struct {
+	Seconds   int64 `json:"every_seconds,omitempty"`
+	Keep      int64 `json:"keep,omitempty"`       // the newest
+	KeepDaily int64 `json:"keep_daily,omitempty"` // also the first of so many days
+}
+
+// Check refuses a schedule that cannot be followed.
+func (s Schedule) Check() error {
+	switch {
+	case s.Seconds < 1 || s.Seconds > MaxInterval:
+		return Errorf(Invalid, "the interval of a schedule must be between a second and a year")
+	case s.Keep < 1 || s.KeepDaily < 0 || s.Keep > MaxKept || s.KeepDaily > MaxKept-s.Keep:
+		return Errorf(Invalid, "a schedule keeps 1 to %d snapshots, the daily ones included", MaxKept)
+	}
+	return nil
+}
+
+// OffsitePrefix begins the names of the snapshots and locks of off-site runs. The name of such a
+// snapshot ends with "@" and the runner's key.
+const OffsitePrefix = "offsite-"
+
+// IsOffsiteSnapshot tells whether a snapshot's name is one that the grant backup gives a key.
+func IsOffsiteSnapshot(name string, key KeyID) bool {
+	return strings.HasPrefix(name, OffsitePrefix) && strings.HasSuffix(name, "@"+string(key))
+}

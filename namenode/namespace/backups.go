@@ -1,0 +1,53 @@
+package namespace
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/calls"
+)
+
+func scheduleCommand(p *parser, r *protocol.ScheduleRequest) fsm.Command {
+	return &fsm.ScheduleSnapshots{Path: p.path(r.Path), Schedule: r.Schedule}
+}
+
+func reportOffsiteCommand(p *parser, r *protocol.OffsiteRequest) fsm.Command {
+	return &fsm.ReportOffsite{
+		Path: p.path(r.Path), Target: p.text("the target", r.Target, dfs.MaxTargetLength), Seconds: r.Seconds,
+		Point: p.text("the point", r.Point, dfs.MaxNameLength), Taken: r.Taken, Forget: r.Forget,
+	}
+}
+
+// getSettings returns what no listing of a directory shows, and an off-site copy needs.
+func (n *Namespace) getSettings(c *calls.Call) (calls.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	from, err := strconv.ParseUint(cmp.Or(c.Query.Get(protocol.QueryCursor), "0"), 10, 64)
+	if err != nil {
+		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "the cursor is not one that an earlier response gave")
+	}
+	if err := c.Account.Take(c.Context(), shortPage); err != nil {
+		return calls.Reply{}, err
+	}
+	reply := protocol.SettingsReply{Time: time.Now().UTC(), Quotas: []protocol.DirectoryQuota{}}
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		reply.ClusterID, reply.Generation = s.ClusterID(), s.Generation()
+		if reply.Schedule, err = v.Schedule(path); err != nil {
+			return err
+		}
+		next, err := v.Quotas(path, from, protocol.DefaultListLimit, func(inode uint64, quota dfs.Quota) {
+			reply.Quotas = append(reply.Quotas, protocol.DirectoryQuota{Inode: inode, Quota: quota})
+		})
+		if next != 0 {
+			reply.Cursor = strconv.FormatUint(next, 10)
+		}
+		return err
+	})
+	return calls.OK(reply), err
+}
