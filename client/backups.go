@@ -54,6 +54,18 @@ func (c *Client) Settings(ctx context.Context, dir string) (Settings, error) {
 	return Settings{}, outcome(dfs.Errorf(dfs.Internal, "the list of the quotas in %s does not end", dir))
 }
 
+// AliasKeys returns the S3 keys, from the directory on, of the next few hundred files whose names
+// begin with "~s3~" and come after a name; see Bucket. It also works in a snapshot.
+func (c *Client) AliasKeys(ctx context.Context, dir, after string) (map[string]string, error) {
+	var page protocol.AliasesReply
+	err := c.about(ctx, protocol.ListAliases, dir, namenodes.FollowLast, &page, url.Values{protocol.QueryCursor: {after}})
+	keys := make(map[string]string)
+	for _, alias := range page.Aliases {
+		keys[alias.Name] = alias.Key
+	}
+	return keys, err
+}
+
 // OffsiteReport tells the leader of a run of an off-site copy, so that it can watch the lag.
 type OffsiteReport struct {
 	Target string        // names the copy, together with the directory

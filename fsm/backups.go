@@ -171,3 +171,11 @@ func (v View) Quotas(path dfs.Path, from uint64, limit int, found func(inode uin
 	}
 	return v.state.tree.QuotasWithin(top, from, limit, found), nil
 }
+
+// Aliases is tree.Tree.Aliases.
+func (v View) Aliases(path dfs.Path, after string, fn func(name, rest string) bool) error {
+	if err := v.Demand(dfs.RightRead, path); err != nil {
+		return err
+	}
+	return v.state.tree.Aliases(path, after, fn)
+}

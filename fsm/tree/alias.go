@@ -19,7 +19,7 @@ import (
 const (
 	// aliasMark begins every alias. It is not reserved: a listing finds all names with it in the
 	// keyIndex, and so steps over any number of them at once.
-	aliasMark = "~s3~"
+	aliasMark = dfs.AliasPrefix
 	// maxEscaped is how many bytes of a rest an alias shows. A hash and a number may follow.
 	maxEscaped = 200
 )
@@ -66,6 +66,19 @@ func (n *Inode) rest() string {
 		return rest[1:]
 	}
 	return n.Name
+}
+
+// Aliases calls fn with the files of a directory, also in a snapshot, whose names begin like an alias
+// and come after a name, until it returns false. The rest of one that is no alias is its name.
+func (t *Tree) Aliases(path dfs.Path, after string, fn func(name, rest string) bool) error {
+	dir, err := t.ResolveDirectory(path)
+	if err == nil {
+		const before = "~s3}\xff" // all aliases
+		t.List(dir, max(after, before), func(n Ref) bool {
+			return strings.HasPrefix(n.Name, aliasMark) && (n.Directory || fn(n.Name, n.rest()))
+		})
+	}
+	return err
 }
 
 // fileOf returns the file that has a rest in a directory, or nil.

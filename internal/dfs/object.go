@@ -233,3 +233,6 @@ func (c BucketConfig) Check() error {
 	}
 	return nil
 }
+
+// AliasPrefix begins the name of a file whose S3 key cannot be a path.
+const AliasPrefix = "~s3~"

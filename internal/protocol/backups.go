@@ -37,3 +37,14 @@ type DirectoryQuota struct {
 	Inode uint64 `json:"inode"`
 	dfs.Quota
 }
+
+// AliasesReply answers GET /aliases.
+type AliasesReply struct {
+	Aliases []Alias `json:"aliases"`
+}
+
+// Alias is a file with its S3 key, as seen from its directory.
+type Alias struct {
+	Name string `json:"name"`
+	Key  string `json:"key"`
+}

@@ -47,7 +47,7 @@ var sent = []any{
 	protocol.EmptyTrashRequest{}, protocol.LeaseRequest{}, protocol.Token{}, protocol.LocksReply{}, protocol.PinRequest{},
 	protocol.Pinned{}, protocol.EventPage{},
 	protocol.WriteRequest{}, protocol.WriteReply{}, protocol.LinkRequest{}, protocol.AssembleRequest{},
-	protocol.ScheduleRequest{}, protocol.OffsiteRequest{}, protocol.SettingsReply{},
+	protocol.ScheduleRequest{}, protocol.OffsiteRequest{}, protocol.SettingsReply{}, protocol.AliasesReply{},
 	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
 	protocol.PolicyRequest{}, protocol.PolicyReply{}, protocol.StripeRequest{},
@@ -63,6 +63,9 @@ func fill(t *testing.T, v reflect.Value) {
 		return
 	case *dfs.Attributes:
 		*at = "x\x00x\x00"
+		return
+	case *dfs.EditOp:
+		*at = dfs.OpGrow
 		return
 	case *dfs.Path:
 		path, err := dfs.ParsePath("/a/b")

@@ -65,6 +65,7 @@ var (
 	SetSchedule    = Route{post, "/snapshots/schedule", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	ReportOffsite  = Route{post, "/offsite", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	GetSettings    = Route{get, "/settings", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "quotas", MaxListLimit}, Parameters{QueryPath, QueryCursor, QueryConsistency}, 0}
+	ListAliases    = Route{get, "/aliases", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "aliases", MaxListLimit}, GetSettings.Query, 0}
 	Restore        = Route{post, "/trash/restore", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	EmptyTrash     = Route{post, "/trash/empty", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	TakeLease      = Route{post, "/leases", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
@@ -223,7 +224,7 @@ func Routes() []Route {
 		GetLevel, GetBucket, SetBucket, GetObject, UpdateObject, DeleteObject, ListObjects, BatchPutObject, BatchObject, BatchObjects,
 		GetPolicy, SetPolicy, FindStripe,
 		GetStatus, GetHistory, MemberStatus,
-		SetSchedule, ReportOffsite, GetSettings,
+		SetSchedule, ReportOffsite, GetSettings, ListAliases,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
 		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,

@@ -51,3 +51,20 @@ func (n *Namespace) getSettings(c *calls.Call) (calls.Reply, error) {
 	})
 	return calls.OK(reply), err
 }
+
+// listAliases returns a page, which is empty at the end.
+func (n *Namespace) listAliases(c *calls.Call) (calls.Reply, error) {
+	const pageBytes = 64 << 10
+	path, err := c.Path()
+	if err = cmp.Or(err, c.Account.Take(c.Context(), shortPage)); err != nil {
+		return calls.Reply{}, err
+	}
+	reply, size := protocol.AliasesReply{Aliases: []protocol.Alias{}}, 0
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		return v.Aliases(path, c.Query.Get(protocol.QueryCursor), func(name, key string) bool {
+			reply.Aliases, size = append(reply.Aliases, protocol.Alias{Name: name, Key: key}), size+len(name)+len(key)
+			return size < pageBytes && len(reply.Aliases) < protocol.DefaultListLimit
+		})
+	})
+	return calls.OK(reply), err
+}

@@ -77,6 +77,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.SetSchedule, Serve: change(n, scheduleCommand, nil)},
 		{Route: protocol.ReportOffsite, Serve: change(n, reportOffsiteCommand, nil)},
 		{Route: protocol.GetSettings, Serve: n.getSettings},
+		{Route: protocol.ListAliases, Serve: n.listAliases},
 		{Route: protocol.Restore, Serve: change(n, restoreCommand, nil)},
 		{Route: protocol.EmptyTrash, Serve: change(n, emptyTrashCommand, nil)},
 		{Route: protocol.TakeLease, Serve: change(n, takeLeaseCommand, tokenReply)},

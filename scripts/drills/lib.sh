@@ -458,7 +458,7 @@ start_minio() {
 }
 
 # boto PROGRAM runs Python with a client `s3` for the AWS_ variables.
-boto() { /usr/bin/python3 -c "import boto3, os; s3 = boto3.client('s3', endpoint_url=os.environ['AWS_ENDPOINT_URL'])"$'\n'"$1"; }
+boto() { /usr/bin/python3 -c "import boto3, hashlib, os; s3 = boto3.client('s3', endpoint_url=os.environ['AWS_ENDPOINT_URL'])"$'\n'"$1"; }
 
 # --- what there is
 

@@ -106,7 +106,7 @@ func (a *app) addClientVerbs(root *cobra.Command) {
 			root.AddCommand(command)
 		}
 	}
-	add("Move data", verb.OwnChecks(files.Moving(a.Run)...)...)
+	add("Move data", append(verb.OwnChecks(files.Moving(a.Run)...), sites.Import(a.Run))...)
 	add("Inspect", verb.OwnChecks(files.Looking(a.Run)...)...)
 	add("Change", verb.OwnChecks(files.Changing(a.Run)...)...)
 	add("Protect", append(verb.OwnChecks(files.Protecting(a.Run)...), sites.Offsite(a.Run))...)

@@ -48,6 +48,15 @@ func (w *Workers) Go(size int64, work func() error) error {
 	return nil
 }
 
+// drain waits for the work that was started.
+func (w *Workers) drain() error {
+	if err := w.budget.Acquire(w.ctx, fileBudget); err != nil {
+		return context.Cause(w.ctx)
+	}
+	w.budget.Release(fileBudget)
+	return nil
+}
+
 // Wait ends the work if the caller has failed, waits for it, and returns the first error.
 func (w *Workers) Wait(failure error) error {
 	w.group.Go(func() error { return failure })

@@ -107,7 +107,7 @@ type restore struct {
 	above        []*task          // the directories above the entry that comes next
 	linked       map[uint64]*task // by inode
 	dirs         map[int][]*task  // by depth
-	aliases      []func() error   // wait for the directories, which may take their keys' names
+	aliases      []func() error   // come last, or one could take the name of a directory
 
 	mu sync.Mutex // guards Restored
 	Restored
@@ -184,10 +184,8 @@ func (r *restore) writeAll(ctx context.Context, point *archive.Point, pages iter
 			}
 		}
 	}
-	for _, dirs := range r.dirs {
-		for _, dir := range dirs {
-			dir.succeeded()
-		}
+	if err := r.workers.drain(); err != nil {
+		return err
 	}
 	for _, start := range r.aliases {
 		if err := start(); err != nil {

@@ -167,7 +167,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/cluster/tokens/redeem": admins + users + "nothing datanode",
 		"/files /stat /list /mkdir /rename /replication /nodes/unreachable":             admins + users,
 		"/uploads/{id} /uploads/{id}/chunks /uploads/{id}/commit /uploads/{id}/holders": admins + users,
-		"/snapshots/schedule /offsite /settings":                                        admins + users,
+		"/snapshots/schedule /offsite /settings /aliases":                               admins + users,
 		"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":        admins + users,
 		"/trash /trash/restore /trash/empty /tree /usage /events /events/page":          admins + users,
 		"/leases /leases/renew /leases/end /locks /pins /pins/remove":                   admins + users,

@@ -112,8 +112,14 @@ func (s *sites) picture(dir string) string {
 		}
 		fmt.Fprintln(&text, e.Name, e.Type, e.Size, e.Holes, e.Links, e.MTime, e.Replication, e.ChunkSize, e.Implicit, attributes, rules, usage.Quota, sum.Sum(nil))
 	}
+	for o, err := range s.near.Bucket(dir+"/bucket").List(s.Context(), client.ListObjectsOptions{}) {
+		s.must(err)
+		fmt.Fprintln(&text, o.Key)
+	}
 	return text.String()
 }
+
+var oddKeys = []string{"a", "b//c", "../up", "d/", ".multipart/x", "~s3~plain", "line\nfeed +%2F", strings.Repeat("long", 100)}
 
 func (s *sites) makeTree() {
 	ctx := s.Context()
@@ -123,6 +129,10 @@ func (s *sites) makeTree() {
 	_, err := s.near.Upload(ctx, "/data/bucket/a/ü b", strings.NewReader("object"), options)
 	s.must(err)
 	s.must(s.near.MkdirWith(ctx, "/data/bucket/a/marker", client.MkdirOptions{Attributes: s.attributes("etag", "d41d")}))
+	for _, key := range oddKeys {
+		_, err := s.near.Bucket("/data/bucket").Put(ctx, key, strings.NewReader(key), client.PutObjectOptions{UploadOptions: client.UploadOptions{Implicit: true}})
+		s.must(err)
+	}
 	s.must(s.near.Symlink(ctx, "../outside", "/data/link", client.SymlinkOptions{}))
 	s.must(s.near.Truncate(ctx, "/data/sub/large", 2_000_000))
 	_, err = s.near.Splice(ctx, "/data/sub/large", 1000, 5, strings.NewReader("patch"))
@@ -151,21 +161,21 @@ func TestOffsite(t *testing.T) {
 			return s.dfs(code, words, append([]string{"offsite", "--encryption-key", keyFile}, args...)...)
 		}
 		t.Setenv("DFS_KEY", runner)
-		offsite(0, "5 files", "run", "/data", target)
+		offsite(0, "13 files", "run", "/data", target)
 		offsite(0, "; 0 B of data sent", "run", "/data", target+"/")
 		offsite(1, "object lock", "run", "/data", target, "--lock-for", "1d")
 		offsite(0, "0 damaged", "verify", target, "--read-data")
 		s.dfs(1, "give --encryption-key", "offsite", "ls", target)
 		var listed struct{ Points []struct{ Files, Bytes int } }
 		s.must(json.Unmarshal([]byte(offsite(0, `"id"`, "ls", target, "--json")), &listed))
-		if len(listed.Points) != 2 || listed.Points[1].Files != 5 || listed.Points[1].Bytes != 4_000_006 {
+		if len(listed.Points) != 2 || listed.Points[1].Files != 13 || listed.Points[1].Bytes != 4_000_006+len(strings.Join(oddKeys, "")) {
 			t.Errorf("%s: %+v", target, listed)
 		}
 
 		t.Setenv("DFS_KEY", s.secret)
 		to := fmt.Sprint("/restored/", i)
-		offsite(0, "5 files restored", "restore", target, "dfs:"+to)
-		offsite(0, "5 already there", "restore", target, "dfs:"+to)
+		offsite(0, "13 files restored", "restore", target, "dfs:"+to)
+		offsite(0, "13 already there", "restore", target, "dfs:"+to)
 		s.must(s.near.Truncate(t.Context(), to+"/sub/large", 5))
 		offsite(1, `"sub/large" is not restored`, "restore", target, "dfs:"+to)
 		offsite(0, "0 failed", "restore", target, "dfs:"+to, "--force")

@@ -171,13 +171,15 @@ and the owner if you are root.`,
 	command.Flags().StringVar(&options.Point, "point", "", "the point whose `ID` begins like this (default: the newest)")
 	command.Flags().StringVar(&options.Path, "path", "", "restore only this `PATH`, relative to the archived directory")
 	command.Flags().BoolVar(&options.Force, "force", false, "replace files that are in the way")
+	var replication *int
+	addReplicationFlag(command, &replication, "in a cluster, give all files `N` replicas (default: what they had)")
 	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, args []string) error {
 		if options.Path = path.Clean(strings.TrimLeft(options.Path, "/")); options.Path == "." {
 			options.Path = ""
 		} else if _, err := dfs.ParsePath(options.Path); err != nil {
 			return arguments.Errorf("--path: %s", err)
 		}
-		to, done, err := destination(r, args[0])
+		to, done, err := destination(r, args[0], replication)
 		if err != nil {
 			return err
 		}
@@ -198,7 +200,7 @@ and the owner if you are root.`,
 	return command
 }
 
-func destination(r *verb.Run, text string) (to offsite.Destination, done func(), err error) {
+func destination(r *verb.Run, text string, replication *int) (to offsite.Destination, done func(), err error) {
 	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
 		local := &offsite.Local{Path: text, Warn: warner(r)}
 		return local, local.Close, nil
@@ -214,7 +216,7 @@ func destination(r *verb.Run, text string) (to offsite.Destination, done func(),
 	if err != nil {
 		return nil, nil, err
 	}
-	return &site.Destination{Client: c, Path: dir.String(), Warn: warner(r)}, c.Close, nil
+	return &site.Destination{Client: c, Path: dir.String(), Replication: replication, Warn: warner(r)}, c.Close, nil
 }
 
 func pruneCommand(r *verb.Run) *cobra.Command {

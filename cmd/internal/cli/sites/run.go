@@ -37,6 +37,7 @@ It needs the grant backup:DIR, and in TARGET only the rights to read and to add.
 	flags.DurationVar(&runner.Every, "every", 0, "keep running, and begin a run in each interval; beyond two, 'dfs status' finds the copy late")
 	flags.DurationVar(&runner.Options.LockFor, "lock-for", 0, "put all that a point uses under S3 object lock in compliance mode, for at least this long")
 	flags.Var((*arguments.Bandwidth)(&reach.bandwidth), "bwlimit", "average `RATE` per second to the target, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
+	addReplicationFlag(command, &reach.replication, "in a dfs:// target, keep `N` replicas (default: its cluster's)")
 	addMaxDelete(command, &runner.Options.MaxDelete)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		dir, err := arguments.RemotePath(args[0])

@@ -1,9 +1,11 @@
 package sites
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -54,6 +56,7 @@ func parsePlace(text string) (p place, err error) {
 type targetFlags struct {
 	keyFile        string
 	allowLinkLocal bool
+	replication    *int  // in a cluster; nil for the default
 	bandwidth      int64 // bytes a second; 0 for no limit
 }
 
@@ -66,6 +69,14 @@ func addTargetFlags(command *cobra.Command) *targetFlags {
 
 func addLinkLocalFlag(command *cobra.Command, allow *bool) {
 	command.Flags().BoolVar(allow, "allow-link-local", false, "for S3, use the role of the machine or container, from its metadata service")
+}
+
+func addReplicationFlag(command *cobra.Command, replication **int, usage string) {
+	command.Flags().Func("replication", usage, func(text string) error {
+		n, err := strconv.Atoi(text)
+		*replication = &n
+		return cmp.Or(err, dfs.CheckReplication(n))
+	})
 }
 
 // opened is a target. It must be closed.
@@ -101,7 +112,7 @@ func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *op
 		if o.cluster, err = loggedIn(r, o.host); err != nil {
 			return nil, err
 		}
-		store := target.Cluster{Client: o.cluster, Dir: o.path, Throttle: throttle}
+		store := target.Cluster{Client: o.cluster, Dir: o.path, Replication: f.replication, Throttle: throttle}
 		o.Store, o.create = store, store.Create
 	default:
 		store := target.Local{Dir: o.path, Throttle: throttle}

@@ -80,8 +80,8 @@ func (e *Entry) check() error {
 		return fmt.Errorf("the type %.40q is unknown", e.Type)
 	case (slash || e.Path == "") != (e.Type == Directory) || linked != (e.Type == Symlink):
 		return errors.New("the path or the attributes do not fit the type")
-	case len(e.Path) > dfs.MaxPathLength:
-		return errors.New("the path is too long")
+	case len(e.Path) > dfs.MaxPathLength || e.Key != nil && len(*e.Key) > dfs.MaxPathLength:
+		return errors.New("the path or the key is too long")
 	case e.Size < 0 || e.Size > maxFileSize || e.ChunkSize < 0 || e.ChunkSize > dfs.MaxChunkSize || e.Type != File && len(e.Content) > 0:
 		return errors.New("the size is not possible")
 	}

@@ -9,6 +9,7 @@ import (
 	"math"
 	"path"
 	"strings"
+	"sync"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
@@ -18,9 +19,10 @@ import (
 
 // Destination is an offsite.Destination in a cluster.
 type Destination struct {
-	Client *client.Client
-	Path   string
-	Warn   func(message string)
+	Client      *client.Client
+	Path        string
+	Replication *int // of all files; nil for their own
+	Warn        func(message string)
 
 	empty bool
 }
@@ -75,6 +77,9 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 // Find is part of offsite.Destination.
 func (d *Destination) Find(ctx context.Context, e *archive.Entry) (*offsite.Existing, error) {
 	ctx, name := d.at(ctx, e)
+	if bucket, key, ok := d.object(e); ok {
+		return findObject(ctx, bucket, key)
+	}
 	there, err := d.Client.Lstat(ctx, name)
 	if client.CodeOf(err) == client.ErrNotFound {
 		return nil, nil
@@ -107,43 +112,83 @@ func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsi
 		return d.Client.Symlink(ctx, target, name, client.SymlinkOptions{Overwrite: replace, Attributes: attributes})
 	}
 	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Overwrite: replace, Attributes: attributes, Implicit: e.Path != ""}
-	if e.Replication != 0 && e.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
-		options.Replication = &e.Replication
+	if options.Replication = d.Replication; d.Replication == nil && e.Replication != 0 && e.Replication != dfs.DefaultReplication {
+		options.Replication = &e.Replication // the default makes do with fewer DataNodes
 	}
-	if hasHoles(e) {
+	if hasHoles(e) && e.Key == nil {
 		if err := d.writeSparse(ctx, name, e, content, options); err != errDense {
 			return err
 		}
 		d.Warn("the holes of " + name + " are filled with zeros: they need feature level 6 and the grant write")
 	}
-	return d.upload(ctx, name, e, content, options)
-}
-
-func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions) error {
-	w, err := d.Client.Create(ctx, name, options)
-	if err != nil {
+	r, w := io.Pipe()
+	var filler sync.WaitGroup
+	var unreadable error // which the upload would only tell in other words
+	filler.Go(func() {
+		unreadable = writeDense(w, e, content)
+		_ = w.CloseWithError(unreadable) // never fails
+	})
+	if bucket, key, ok := d.object(e); ok {
+		_, err = bucket.Put(ctx, key, r, client.PutObjectOptions{UploadOptions: options})
+	} else {
+		_, err = d.Client.Upload(ctx, name, r, options)
+	}
+	_ = r.Close() // never fails
+	if filler.Wait(); unreadable == io.ErrClosedPipe {
 		return err
 	}
-	defer w.Abort()
+	return cmp.Or(unreadable, err)
+}
+
+// object returns the key of an alias, from a directory on that exists.
+func (d *Destination) object(e *archive.Entry) (_ client.Bucket, key string, ok bool) {
+	switch {
+	case e.Key == nil:
+		return client.Bucket{}, "", false
+	case strings.HasPrefix(*e.Key, dfs.MultipartDir+"/") || *e.Key == dfs.MultipartDir: // only at the top of a bucket is that no name
+		return d.Client.Bucket(path.Join(d.Path, e.Parent())), *e.Key, true
+	case e.Parent()+*e.Key == "":
+		return d.Client.Bucket(path.Dir(d.Path)), path.Base(d.Path) + "/", d.Path != "/"
+	}
+	return d.Client.Bucket(d.Path), e.Parent() + *e.Key, true
+}
+
+// findObject is Find for an alias, whose name may have changed.
+func findObject(ctx context.Context, bucket client.Bucket, key string) (*offsite.Existing, error) {
+	there, err := bucket.Stat(ctx, key, "")
+	if client.CodeOf(err) == client.ErrNoSuchKey {
+		return nil, nil
+	}
+	return &offsite.Existing{Type: archive.File, Size: there.Size, MTime: there.MTime, Open: func() (offsite.ReaderAtCloser, error) {
+		file, _, err := bucket.Open(ctx, key, "")
+		if err == nil && file == nil {
+			err = dfs.Errorf(dfs.IsDirectory, "it has become a directory")
+		}
+		return file, err
+	}}, err
+}
+
+// writeDense fills the holes with zeros.
+func writeDense(w io.Writer, e *archive.Entry, content offsite.Content) error {
 	end := int64(0)
-	fill := func(to int64) (err error) { // a hole, with zeros
+	fill := func(to int64) (err error) {
 		if to > end {
 			_, err = io.CopyN(w, zeros{}, to-end)
 		}
 		return err
 	}
 	for piece, err := range content {
-		if err = cmp.Or(err, fill(piece.At)); err == nil {
+		if err == nil {
+			err = fill(piece.At)
+		}
+		if err == nil {
 			_, err = w.Write(piece.Data)
 		}
 		if end = piece.At + int64(len(piece.Data)); err != nil {
 			return err
 		}
 	}
-	if err := fill(e.Size); err != nil {
-		return err
-	}
-	return w.Close()
+	return fill(e.Size)
 }
 
 type zeros struct{}
@@ -187,7 +232,7 @@ func (d *Destination) describe(ctx context.Context, there client.Entry, dir *arc
 	all := attributesOf(dir)
 	// Lifecycle rules name their directory. Those that did not hold must not begin to by chance.
 	if rules := dfs.LifecycleOf(dir.Inode, all[dfs.AttrLifecycle]); rules != nil {
-		text, err := json.Marshal(dfs.Lifecycle{Inode: there.Inode, Rules: rules})
+		text, err := json.Marshal(dfs.NewLifecycle(there.Inode, rules))
 		if all[dfs.AttrLifecycle] = string(text); err != nil {
 			return err
 		}

@@ -76,7 +76,7 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 // unsupported tells whether the cluster's level, the key or the place allows no edit or hard link.
 func unsupported(err error) bool {
 	code := client.CodeOf(err)
-	return code == client.ErrConflict || code == client.ErrForbidden
+	return code == client.ErrConflict || code == client.ErrForbidden || code == client.ErrCrossDevice
 }
 
 // Link is part of offsite.Destination.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
@@ -40,10 +41,14 @@ func (s *snapshot) Walk(ctx context.Context) iter.Seq2[*archive.Entry, error] {
 		if !yield(s.entry(s.top)) {
 			return
 		}
+		var known aliases
 		for e, err := range s.client.Walk(ctx, s.path, client.WalkOptions{}) {
 			var entry *archive.Entry
 			if err == nil {
 				entry, err = s.entry(e)
+			}
+			if err == nil {
+				err = s.addKey(ctx, entry, &known)
 			}
 			if !yield(entry, err) || err != nil {
 				return
@@ -64,6 +69,43 @@ func (s *snapshot) entry(e client.Entry) (*archive.Entry, error) {
 		}
 	}
 	return entry, nil
+}
+
+// aliases is the page of a directory's aliases that a walk has come to.
+type aliases struct {
+	dir, last string
+	keys      map[string]string
+}
+
+// addKey gives an alias the S3 key that no listing of files shows.
+func (s *snapshot) addKey(ctx context.Context, e *archive.Entry, known *aliases) (err error) {
+	dir := e.Parent()
+	name := e.Path[len(dir):]
+	if e.Type != archive.File || !strings.HasPrefix(name, dfs.AliasPrefix) {
+		return nil
+	}
+	if known.dir != dir {
+		*known = aliases{dir: dir}
+	}
+	for last := ""; known.last < name; known.last = last {
+		if known.keys, err = s.client.AliasKeys(ctx, s.path+"/"+dir, known.last); err != nil {
+			return err
+		}
+		for name := range known.keys {
+			last = max(last, name)
+		}
+		if last <= known.last {
+			break
+		}
+	}
+	key, listed := known.keys[name]
+	if !listed {
+		return dfs.Errorf(dfs.Conflict, "the S3 key of %.200q is unknown; was the snapshot replaced?", e.Path)
+	}
+	if key != name {
+		e.Key = &key
+	}
+	return nil
 }
 
 // packed converts attributes, which are valid and come in order.

@@ -13,9 +13,10 @@ import (
 
 // Cluster is an archive.Store in a directory of a cluster. A runner needs the grants read and add.
 type Cluster struct {
-	Client   *client.Client
-	Dir      string
-	Throttle Throttle // may be nil
+	Client      *client.Client
+	Dir         string
+	Replication *int     // nil for the default
+	Throttle    Throttle // may be nil
 }
 
 func (c Cluster) failed(err error) error {
@@ -90,7 +91,7 @@ func (c Cluster) Get(ctx context.Context, o archive.Object, offset, length int64
 // Put is part of archive.Store.
 func (c Cluster) Put(ctx context.Context, o archive.Object, data []byte, _ time.Time) error {
 	ctx, name := c.inside(ctx, o.Path())
-	_, err := c.Client.Upload(ctx, name, bytes.NewReader(data), client.UploadOptions{Size: o.Size, Throttle: c.Throttle})
+	_, err := c.Client.Upload(ctx, name, bytes.NewReader(data), client.UploadOptions{Size: o.Size, Replication: c.Replication, Throttle: c.Throttle})
 	return c.failed(err)
 }
 

@@ -1,0 +1,87 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/s3import"
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// Import returns the subcommand that copies buckets from another store.
+func Import(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "import s3://[BUCKET[/PREFIX]] DIR",
+		Short: "Copy buckets from another S3 store",
+		Long: `Copy objects with their keys, metadata, tags, times and ETags, and a bucket's CORS and lifecycle
+rules. DIR becomes the bucket or the prefix. Without one, each bucket becomes a directory in DIR.
+AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY name the source.
+
+Objects with the same size, ETag and time are skipped, so running it again resumes and catches
+up. Others are replaced, even if they are newer here. Nothing is deleted.`,
+		Example: `  dfs import s3:// /s3 --versions
+  dfs import s3:// /s3 --versions --verify
+  dfs import s3://photos/2030 /photos --dry-run`,
+		Args: cobra.ExactArgs(2),
+	}
+	var options s3import.Options
+	flags := command.Flags()
+	flags.BoolVar(&options.Versions, "versions", false, "also bring versioning, noncurrent versions, delete markers, retention and legal holds")
+	flags.BoolVar(&options.Verify, "verify", false, "change nothing; compare content, metadata and tags, and exit 1 if any differ")
+	flags.BoolVarP(&options.DryRun, "dry-run", "n", false, "print what would be copied")
+	addReplicationFlag(command, &options.Replication, "keep `N` replicas (default: the cluster's)")
+	addLinkLocalFlag(command, &options.Source.AllowLinkLocal)
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		rest, isS3 := strings.CutPrefix(args[0], "s3://")
+		if options.Bucket, options.Prefix, _ = strings.Cut(rest, "/"); !isS3 || strings.ContainsAny(options.Bucket, ":@?#") || options.Bucket == "" && rest != "" {
+			return arguments.Errorf("the source is s3://, s3://BUCKET or s3://BUCKET/PREFIX; its endpoint and key go into the AWS_ variables")
+		}
+		if options.Prefix != "" && !strings.HasSuffix(options.Prefix, "/") {
+			options.Prefix += "/"
+		}
+		dir, err := arguments.RemotePath(args[1])
+		if err != nil {
+			return err
+		}
+		if options.Verify && options.DryRun {
+			return arguments.Errorf("--verify changes nothing, so it takes no --dry-run")
+		}
+		options.Dir, options.Failed, options.Warn = dir.String(), r.Complain, warner(r)
+		options.Planned = func(url string, size int64) { // the run fails by itself when its output does
+			_ = r.Show(map[string]any{"action": "copy", "url": url, "size": size}, "copy %s", display.Quoted(url))
+		}
+		progress, stop := showProgress(r, "%d objects seen, %s read")
+		options.Progress = progress
+		result, err := s3import.Import(ctx, c, options)
+		if stop(); err != nil {
+			return err
+		}
+		return showImport(r, &options, result)
+	})
+	return command
+}
+
+func showImport(r *verb.Run, options *s3import.Options, result s3import.Result) (err error) {
+	for _, what := range result.LeftBehind {
+		options.Warn("left behind at " + what)
+	}
+	switch {
+	case options.Verify:
+		err = r.Show(result, "%d objects are equal, %d differ", result.Equal, result.Failed)
+	case options.DryRun:
+		err = r.Show(result, "%d objects would be copied (%s), %d are already there", result.Copied, health.Size(result.Bytes), result.Equal)
+	default:
+		err = r.Show(result, "%d objects copied (%s), %d already there, %d failed", result.Copied, health.Size(result.Bytes), result.Equal, result.Failed)
+	}
+	if result.Failed > 0 {
+		return cmp.Or(err, verb.ErrReported)
+	}
+	return err
+}

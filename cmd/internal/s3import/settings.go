@@ -1,0 +1,236 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+)
+
+// settings are those of a bucket at the source.
+type settings struct {
+	versioning string
+	locked     bool
+	retention  client.DefaultRetention
+	attributes map[string]string
+	lifecycle  []dfs.LifecycleRule
+}
+
+func (b *bucket) leave(format string, args ...any) {
+	text := "s3://" + b.name + ": " + fmt.Sprintf(format, args...)
+	b.count(func(r *Result) { r.LeftBehind = append(r.LeftBehind, text) })
+}
+
+// readSettings also makes sure that there is something to import, before anything is made here.
+func (b *bucket) readSettings(ctx context.Context, created string) (*settings, error) {
+	s := &settings{attributes: make(map[string]string)}
+	if created != "" {
+		s.attributes[attrCreated] = created
+	}
+	for _, reader := range []struct {
+		what     string
+		needed   bool
+		ofBucket bool // and of no prefix
+		read     func(context.Context, *settings) error
+	}{
+		{"versioning", b.Versions, false, b.readVersioning}, {"object lock", b.Versions, false, b.readLock},
+		{"tags", false, true, b.readTags}, {"CORS rules", false, true, b.readCORS}, {"lifecycle rules", false, true, b.readLifecycle},
+		{"policy", false, true, b.readPolicy}, {"notifications", false, true, b.readNotifications},
+	} {
+		if reader.ofBucket && b.Prefix != "" {
+			continue
+		}
+		err := reader.read(ctx, s)
+		switch code := s3client.Code(err); {
+		case err == nil, code == "NotImplemented", code == "MethodNotAllowed", code == "ObjectLockConfigurationNotFoundError":
+		case strings.HasPrefix(code, "NoSuch") && code != "NoSuchBucket":
+		case code == "AccessDenied" && !reader.needed:
+			b.leave("its %s, if any, which the key may not read", reader.what)
+		default:
+			return nil, sourceError(fmt.Sprintf("the settings of s3://%s cannot be read", b.name), err)
+		}
+	}
+	if s.versioning != "" && !b.Versions {
+		b.leave("versioning, noncurrent versions and object locks; --versions brings them")
+	}
+	for _, err := range b.list(ctx, b.Versions && s.versioning != "") {
+		return s, sourceError("s3://"+b.name+" cannot be listed", err)
+	}
+	if b.Prefix != "" {
+		return nil, dfs.Errorf(dfs.NotFound, "s3://%s has no key that begins with %q", b.name, b.Prefix)
+	}
+	return s, nil
+}
+
+func (b *bucket) readVersioning(ctx context.Context, s *settings) error {
+	found, err := b.s3.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &b.name})
+	if err == nil {
+		s.versioning = string(found.Status)
+	}
+	return err
+}
+
+func (b *bucket) readLock(ctx context.Context, s *settings) error {
+	if s.versioning == "" {
+		return nil
+	}
+	found, err := b.s3.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &b.name})
+	if err != nil || found.ObjectLockConfiguration == nil {
+		return err
+	}
+	s.locked = found.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled
+	if rule := found.ObjectLockConfiguration.Rule; rule != nil && rule.DefaultRetention != nil {
+		r := rule.DefaultRetention
+		s.retention = client.DefaultRetention{Mode: string(r.Mode), Days: int(aws.ToInt32(r.Days)), Years: int(aws.ToInt32(r.Years))}
+	}
+	return nil
+}
+
+func (b *bucket) readTags(ctx context.Context, s *settings) error {
+	found, err := b.s3.GetBucketTagging(ctx, &s3.GetBucketTaggingInput{Bucket: &b.name})
+	if err == nil && len(found.TagSet) > 0 {
+		s.attributes[attrTags] = encodeTags(found.TagSet)
+	}
+	return err
+}
+
+func (b *bucket) readCORS(ctx context.Context, s *settings) error {
+	found, err := b.s3.GetBucketCors(ctx, &s3.GetBucketCorsInput{Bucket: &b.name})
+	if err != nil || len(found.CORSRules) == 0 {
+		return err
+	}
+	type rule struct {
+		ID                                                        *string
+		AllowedOrigin, AllowedMethod, AllowedHeader, ExposeHeader []string
+		MaxAgeSeconds                                             *int32
+	}
+	var document struct {
+		XMLName  xml.Name `xml:"CORSConfiguration"`
+		CORSRule []rule
+	}
+	for _, r := range found.CORSRules {
+		document.CORSRule = append(document.CORSRule, rule{r.ID, r.AllowedOrigins, r.AllowedMethods, r.AllowedHeaders, r.ExposeHeaders, r.MaxAgeSeconds})
+	}
+	text, err := xml.Marshal(document)
+	s.attributes[dfs.AttrCORS] = string(text)
+	return err
+}
+
+func (b *bucket) readLifecycle(ctx context.Context, s *settings) error {
+	found, err := b.s3.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &b.name})
+	if err != nil {
+		return err
+	}
+	for _, r := range found.Rules {
+		rule, ok := lifecycleRule(r)
+		if transitions := len(r.Transitions)+len(r.NoncurrentVersionTransitions) > 0; !ok {
+			b.leave("the lifecycle rule %.80q, which expires nothing that a rule here can", rule.ID)
+			continue
+		} else if transitions {
+			b.leave("the transitions of the lifecycle rule %.80q", rule.ID)
+		}
+		s.lifecycle = append(s.lifecycle, rule)
+	}
+	return nil
+}
+
+// lifecycleRule is not ok unless the rule has an action, and deletes no more than at the source.
+func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
+	filter := cmp.Or(r.Filter, new(types.LifecycleRuleFilter))
+	and, expiration := cmp.Or(filter.And, new(types.LifecycleRuleAndOperator)), cmp.Or(r.Expiration, new(types.LifecycleExpiration))
+	noncurrent, abort := cmp.Or(r.NoncurrentVersionExpiration, new(types.NoncurrentVersionExpiration)), cmp.Or(r.AbortIncompleteMultipartUpload, new(types.AbortIncompleteMultipartUpload))
+	tags, fits := and.Tags, true
+	if filter.Tag != nil {
+		tags = append(slices.Clip(tags), *filter.Tag)
+	}
+	number := func(n *int32) uint16 {
+		fits = fits && aws.ToInt32(n) >= 0 && aws.ToInt32(n) <= math.MaxUint16
+		return uint16(aws.ToInt32(n))
+	}
+	//lint:ignore SA1019 sources still have rules in the older form
+	older := aws.ToString(r.Prefix)
+	rule = dfs.LifecycleRule{
+		ID: aws.ToString(r.ID), Disabled: r.Status != types.ExpirationStatusEnabled, Prefix: cmp.Or(aws.ToString(filter.Prefix), aws.ToString(and.Prefix), older),
+		Tags: encodeTags(tags), SizeBelow: aws.ToInt64(cmp.Or(filter.ObjectSizeLessThan, and.ObjectSizeLessThan)),
+		Days: number(expiration.Days), UploadDays: number(abort.DaysAfterInitiation), ExpiredObjectDeleteMarker: aws.ToBool(expiration.ExpiredObjectDeleteMarker),
+		NoncurrentDays: number(noncurrent.NoncurrentDays), NewerNoncurrentVersions: number(noncurrent.NewerNoncurrentVersions),
+	}
+	if above := cmp.Or(filter.ObjectSizeGreaterThan, and.ObjectSizeGreaterThan); above != nil {
+		rule.MinSize = min(*above, math.MaxInt64-1) + 1
+	}
+	if expiration.Date != nil {
+		rule.Date = expiration.Date.Unix()
+	}
+	return rule, fits && (max(rule.Days, rule.UploadDays, rule.NoncurrentDays) > 0 || rule.Date > 0 || rule.ExpiredObjectDeleteMarker)
+}
+
+func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
+	_, err := b.s3.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &b.name})
+	if err == nil {
+		b.leave("its bucket policy; review it, and put it through the gateway")
+	}
+	return err
+}
+
+func (b *bucket) readNotifications(ctx context.Context, _ *settings) error {
+	found, err := b.s3.GetBucketNotificationConfiguration(ctx, &s3.GetBucketNotificationConfigurationInput{Bucket: &b.name})
+	if err == nil && len(found.QueueConfigurations)+len(found.TopicConfigurations)+len(found.LambdaFunctionConfigurations) > 0 {
+		b.leave("its notifications")
+	}
+	return err
+}
+
+// prepare makes the directory. Its default retention waits for finish, or versions without a lock
+// would get one.
+func (b *bucket) prepare(ctx context.Context, s *settings, versioned bool) error {
+	if err := b.cluster.MkdirAll(ctx, b.dir); err != nil || !versioned {
+		return err
+	}
+	config, err := b.to.Config(ctx)
+	if err == nil && config.Versioning != client.VersioningEnabled {
+		err = b.to.SetVersioning(ctx, true)
+	}
+	if err == nil && s.locked && !config.ObjectLock {
+		err = b.to.SetObjectLock(ctx, client.DefaultRetention{})
+	}
+	return err
+}
+
+func (b *bucket) finish(ctx context.Context, s *settings, versioned bool) error {
+	dir, err := b.cluster.Stat(ctx, b.dir)
+	if err != nil {
+		return err
+	}
+	if len(s.lifecycle) > 0 {
+		text, err := json.Marshal(dfs.NewLifecycle(dir.Inode, s.lifecycle))
+		if s.attributes[dfs.AttrLifecycle] = string(text); err != nil {
+			return err
+		}
+	}
+	set, err := client.NewAttributes(s.attributes)
+	if err == nil && len(s.attributes) > 0 {
+		err = b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Set: set, Inode: dir.Inode})
+	}
+	if err != nil || !versioned || b.Prefix != "" {
+		return err
+	}
+	if s.versioning == client.VersioningSuspended {
+		return b.to.SetVersioning(ctx, false)
+	}
+	if s.retention.Mode != "" {
+		return b.to.SetObjectLock(ctx, s.retention)
+	}
+	return nil
+}
