@@ -81,6 +81,12 @@ func (b Bucket) configure(ctx context.Context, config dfs.BucketConfig) error {
 
 // byKey tells whether the cluster takes requests by key. It is false with an error.
 func (b Bucket) byKey(ctx context.Context) (bool, error) {
-	reached, err := b.c.names.Reached(ctx, namenodes.ObjectsLevel)
+	return b.c.HasLevel(ctx, namenodes.ObjectsLevel)
+}
+
+// HasLevel tells whether the cluster has reached a feature level, which must be 6 or above. It is
+// false with an error. Once it was true, it asks nobody.
+func (c *Client) HasLevel(ctx context.Context, level uint64) (bool, error) {
+	reached, err := c.names.Reached(ctx, level)
 	return reached, outcome(err)
 }

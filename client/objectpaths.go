@@ -134,7 +134,7 @@ func (b Bucket) deletePath(ctx context.Context, ref protocol.ObjectRef, options 
 	for range maxRetries {
 		var e Entry
 		if e, err = b.c.Lstat(ctx, name); isMissing(err) {
-			return cmp.Or(b.checkBucket(ctx), outcome(dfs.Errorf(dfs.NotFound, "%w", err)))
+			return cmp.Or(b.checkBucket(ctx), outcome(dfs.Errorf(dfs.NoSuchKey, "%w", err)))
 		} else if err != nil || e.IsDir() != strings.HasSuffix(ref.Key, "/") {
 			return err
 		}

@@ -254,7 +254,7 @@ type DeletedObject struct {
 
 // Delete deletes an object for good or, in a versioned bucket, adds a delete marker. With a VersionID
 // it destroys that version or marker, and the one before it takes its place. What is not there is no
-// error, though ErrNotFound below feature level 6. Errors: ErrRetained.
+// error; below feature level 6 it is ErrNoSuchKey, like what the caller may not see. Errors: ErrRetained.
 func (b Bucket) Delete(ctx context.Context, key string, options DeleteObjectOptions) (DeletedObject, error) {
 	ref, byKey, err := b.ref(ctx, key, options.VersionID)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"sync"
@@ -241,8 +240,8 @@ func (g *Gate) Note(r *Record) {
 // ETag returns that of a file, in quotes. One that did not come through S3 has no MD5; the "-1"
 // tells tools not to take its ETag for one.
 func ETag(e client.Entry) string {
-	if tag, ok := e.Attributes.Get("etag"); ok {
+	if tag, ok := e.Attributes.Get(dfs.AttrETag); ok {
 		return `"` + tag + `"`
 	}
-	return fmt.Sprintf(`"%032x-1"`, e.Version)
+	return `"` + dfs.Attributes("").ETag(e.Version) + `"`
 }

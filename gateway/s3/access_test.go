@@ -23,7 +23,7 @@ import (
 
 const (
 	someTags  = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
-	someRules = "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter><Expiration><Days>2</Days></Expiration></Rule></LifecycleConfiguration>"
+	someRules = "<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter><Expiration><Days>2</Days></Expiration></Rule></LifecycleConfiguration>"
 	someCORS  = "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"
 )
 
@@ -155,8 +155,9 @@ func TestLifecycleDocuments(t *testing.T) {
 	b.want("404 NoSuchLifecycleConfiguration", "GET", "/box?lifecycle", nil)
 	b.want("200", "PUT", "/box?lifecycle", []byte(someRules))
 	for old, test := range map[string][2]string{
-		"<Prefix>tmp/</Prefix>": {"<Tag><Key>a</Key></Tag>", "501 NotImplemented"}, "<Days>2</Days>": {"<Date>2030-01-01</Date>", "501 NotImplemented"},
-		"2": {"0", "400 InvalidArgument"}, "Enabled": {"On", "400 InvalidArgument"}, ">2<": {">-1<", "400 MalformedXML"},
+		"<Prefix>tmp/</Prefix>": {"<Owner>a</Owner>", "501 NotImplemented"}, "<Days>2</Days>": {"<Date>2030-01-01T01:00:00Z</Date>", "400 InvalidArgument"},
+		"</Rule>": {"<Transition/></Rule>", "501 NotImplemented"}, "</Filter>": {"<And><Prefix>b</Prefix></And></Filter>", "400 MalformedXML"},
+		"2": {"0", "400 InvalidArgument"}, "Enabled": {"On", "400 MalformedXML"}, ">2<": {">-1<", "400 MalformedXML"},
 	} {
 		b.want(test[1], "PUT", "/box?lifecycle", []byte(strings.Replace(someRules, old, test[0], 1)))
 	}
@@ -164,12 +165,11 @@ func TestLifecycleDocuments(t *testing.T) {
 		t.Error(a)
 	}
 	bucket, err := b.Operator.Stat(t.Context(), "/s3/box")
-	if rules := dfs.LifecycleOf(bucket.Inode, attribute(bucket, dfs.AttrLifecycle)); err != nil || !slices.Equal(rules, []dfs.LifecycleRule{{Prefix: "tmp/", Days: 2}}) {
+	if rules := dfs.LifecycleOf(bucket.Inode, attribute(bucket, dfs.AttrLifecycle)); err != nil || !slices.Equal(rules, []dfs.LifecycleRule{{ID: "old", Prefix: "tmp/", Days: 2}}) {
 		t.Errorf("the leader finds %+v, %v", rules, err)
 	}
 	b.want("204", "DELETE", "/box?lifecycle", nil)
 	b.want("404 NoSuchLifecycleConfiguration", "GET", "/box?lifecycle", nil)
-	b.want("501 NotImplemented", "PUT", "/box?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
 	b.want("501 NotImplemented", "PUT", "/box/k", nil, "X-Amz-Server-Side-Encryption", "AES256")
 }
 
@@ -197,6 +197,7 @@ func TestRequestIDReachesBothAuditLogs(t *testing.T) {
 
 func FuzzLifecycle(f *testing.F) {
 	f.Add([]byte(someRules))
+	f.Add([]byte(versionRules))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		rules, err := parseLifecycle(text)
 		if err != nil {

@@ -78,9 +78,6 @@ func (c *call) newBucketTags() (string, error) {
 }
 
 func (c *call) createBucket() error {
-	if strings.EqualFold(c.header.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true") {
-		return notImplemented("Object lock")
-	}
 	tags, err := c.newBucketTags()
 	if err := cmp.Or(err, c.checkOwnership()); err != nil {
 		return err
@@ -98,6 +95,9 @@ func (c *call) createBucket() error {
 	case client.ErrNotFound:
 		return dfs.Errorf(dfs.Forbidden, "key %s may not make this bucket; it needs the grant write:%s", c.owner(), c.dir)
 	}
+	if err == nil {
+		err = c.lockNewBucket()
+	}
 	c.set("Location", "/"+c.bucket)
 	c.set("x-amz-bucket-arn", "arn:aws:s3:::"+c.bucket)
 	return err
@@ -110,11 +110,17 @@ func (c *call) deleteBucket() error {
 		return err
 	}
 	notEmpty, empty := problem(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty.").with("BucketName", c.bucket), []string{c.dir}
-	for e, err := range c.walk("", "", false, 0) {
-		if err := cmp.Or(err, c.Account.Take(c.Context, int64(len(e.Path))+32)); err != nil {
-			return err
+	for _, err := range c.objects().List(c.Context, client.ListObjectsOptions{Versions: true, Page: 1}) {
+		return cmp.Or[error](c.denied(err), notEmpty)
+	}
+	for e, err := range c.user.Walk(c.Context, c.dir, client.WalkOptions{}) {
+		if strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {
+			continue
 		}
-		if !e.IsDir() || isObject(e) {
+		if err := cmp.Or(err, c.Account.Take(c.Context, int64(len(e.Path))+32)); err != nil {
+			return c.denied(err)
+		}
+		if !e.IsDir() {
 			return notEmpty
 		}
 		empty = append(empty, e.Path)
@@ -124,7 +130,7 @@ func (c *call) deleteBucket() error {
 	}
 	for _, dir := range slices.Backward(empty) {
 		e, err := c.user.Lstat(c.Context, dir)
-		if err == nil && (!e.IsDir() || dir != c.dir && isObject(e)) {
+		if err == nil && (!e.IsDir() || dir != c.dir && attribute(e, attrETag) != "") {
 			return notEmpty
 		} else if err == nil {
 			err = c.user.Delete(c.Context, dir, client.DeleteOptions{Permanent: true, If: client.Condition{Version: e.Version}})

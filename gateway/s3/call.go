@@ -199,7 +199,10 @@ func (c *call) explain(err error) error {
 	if c.Context.Err() != nil && c.BodyErr() != nil { // the end of the connection has also ended the calls
 		return incomplete(c.BodyErr())
 	}
-	if answer := refusal(err); answer.Is(errNoSuchKey) || answer.Is(errNoSuchUpload) {
+	if errors.Is(err, client.ErrNoSuchBucket) {
+		return errNoSuchBucket.with("BucketName", c.bucket)
+	}
+	if answer := refusal(err); answer.Is(errNoSuchKey) && !answer.bucketExists || answer.Is(errNoSuchUpload) {
 		_, lacking := c.statBucket(c.bucket)
 		return cmp.Or(lacking, err)
 	}

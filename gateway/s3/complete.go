@@ -96,22 +96,23 @@ func (c *call) completeUpload() error {
 		if gateway.Status(err) != http.StatusServiceUnavailable {
 			made, _ = c.stat(c.key, "") // else the first error stands
 		}
-		if made.Path == "" || attribute(made, attrUpload) != c.query.Get("uploadId") || unquote(gateway.ETag(made)) != q.etag() {
+		if made.Path == "" || attribute(made.Entry, attrUpload) != c.query.Get("uploadId") || unquote(gateway.ETag(made.Entry)) != q.etag() {
 			return err
 		}
 	}
 	c.tellEncryption()
-	w, sum := newDocument("CompleteMultipartUploadResult", 512), checksumOf(made)
+	c.tellNewVersion(made.VersionID)
+	w, sum := newDocument("CompleteMultipartUploadResult", 512), checksumOf(made.Entry)
 	w.text("Location", c.location())
 	w.text("Bucket", c.bucket)
 	w.text("Key", c.key)
-	w.text("ETag", gateway.ETag(made))
+	w.text("ETag", gateway.ETag(made.Entry))
 	w.checksum(sum)
 	w.optional("ChecksumType", sum.kind())
 	return c.reply(w, "CompleteMultipartUploadResult")
 }
 
-func (c *call) complete(q *completion) (out client.Entry, _ error) {
+func (c *call) complete(q *completion) (out client.Object, _ error) {
 	u, err := c.upload()
 	if err != nil {
 		return out, err
@@ -119,7 +120,11 @@ func (c *call) complete(q *completion) (out client.Entry, _ error) {
 	if q.kind != "" && q.kind != u.kind() {
 		return out, invalidRequest("The upload was created using the " + cmp.Or(u.kind(), "null") + " checksum mode. The complete request must use the same checksum mode.")
 	}
-	to, err := c.prepare(c.key)
+	lock, err := parseLock(func(name string) string { return attribute(u.Entry, name) })
+	if err != nil {
+		return out, err
+	}
+	to, err := c.prepare(lock)
 	if err != nil {
 		return out, err
 	}
@@ -135,13 +140,14 @@ func (c *call) complete(q *completion) (out client.Entry, _ error) {
 	if err := c.reserve(math.MaxInt64, largest.File.Entry().ChunkSize); err != nil {
 		return out, err
 	}
-	to.Consume, to.Buffers = u.Path, 1
-	if _, err := c.user.Compose(c.Context, to.path, parts, to.UploadOptions); err != nil {
+	to.Consume = u.Path
+	made, err := c.compose(to, parts)
+	if err != nil {
 		_, ended := c.upload()
-		return out, cmp.Or(ended, to.verdict(c.denied(err)))
+		return out, cmp.Or(ended, c.verdict(to, c.denied(err)))
 	}
 	_ = c.user.Remove(c.Context, c.uploads()) // it stays while it holds others
-	return client.Entry{Attributes: to.Attributes}, nil
+	return client.Object{Entry: client.Entry{Attributes: to.Attributes}, VersionID: made.VersionID}, nil
 }
 
 // openParts makes sure that the parts are those that the request names.

@@ -1,6 +1,8 @@
 package s3
 
 import (
+	"cmp"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -75,36 +77,46 @@ func (c *call) writeConditions() (match string, absent bool, _ error) {
 	return match, absent, nil
 }
 
-// deleteConditions are what an object must be like to be deleted. The zero value allows any.
-type deleteConditions struct {
-	etag     string
-	modified time.Time
-	size     *int64
+// oneETag returns the ETag that the NameNodes are to compare for a header like If-Match. Of several it
+// is the one that the version has now.
+func (c *call) oneETag(key, version, list string) (string, error) {
+	if strings.Contains(list, ",") {
+		o, err := c.stat(key, version)
+		if err != nil && !errors.Is(err, errNoSuchKey) {
+			return "", err
+		}
+		if etag := gateway.ETag(o.Entry); err == nil && matchesETag(list, etag) {
+			return unquote(etag), nil
+		}
+	}
+	return cmp.Or(unquote(strings.TrimPrefix(strings.TrimSpace(list), "W/")), list), nil
 }
 
-func parseDeleteConditions(etag, modified, size string) (out deleteConditions, err error) {
-	if out.etag = etag; modified != "" {
-		if out.modified, err = parseDate(modified); err != nil {
+// parseDeleteConditions returns what a version must be like to be deleted.
+func (c *call) parseDeleteConditions(key, version, etag, modified, size string) (out client.ObjectMatch, err error) {
+	if modified != "" {
+		if out.MTime, err = parseDate(modified); err != nil {
 			return out, invalidArgument("The time of a condition cannot be read.", "x-amz-if-match-last-modified-time", modified)
 		}
 	}
 	if size != "" {
 		bytes, err := strconv.ParseInt(size, 10, 64)
-		if out.size = &bytes; err != nil {
+		if out.Size = &bytes; err != nil {
 			return out, invalidArgument("The size of a condition cannot be read.", "x-amz-if-match-size", size)
 		}
 	}
-	return out, nil
+	out.ETag, err = c.oneETag(key, version, etag)
+	return out, err
 }
 
-func (d deleteConditions) check(e client.Entry) error {
-	switch {
-	case d.etag != "" && !matchesETag(d.etag, gateway.ETag(e)):
-		return preconditionFailed("If-Match")
-	case !d.modified.IsZero() && d.modified.Unix() != e.MTime.Unix():
+// failedCondition names the part of a refused condition that does not hold.
+func (c *call) failedCondition(key, version string, match client.ObjectMatch) error {
+	switch o, err := c.stat(key, version); {
+	case err != nil, match.ETag != "" && !matchesETag(match.ETag, gateway.ETag(o.Entry)):
+	case !match.MTime.IsZero() && match.MTime.Unix() != o.MTime.Unix():
 		return preconditionFailed("If-Match-Last-Mod-Time")
-	case d.size != nil && *d.size != e.Size:
+	case match.Size != nil && *match.Size != o.Size:
 		return preconditionFailed("If-Match-Size")
 	}
-	return nil
+	return preconditionFailed("If-Match")
 }

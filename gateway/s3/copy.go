@@ -5,9 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"net/http"
 	"net/url"
-	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -50,9 +48,14 @@ func (c *call) source(s copySource) (object, error) {
 	there := *c
 	there.bucket, there.dir = s.bucket, c.face.dirOf(s.bucket)
 	from, err := there.open(s.key, s.version)
-	if errors.Is(err, errNoSuchKey) {
+	switch {
+	case from.DeleteMarker && s.version != "":
+		err = invalidRequest("The source of a copy request may not specifically refer to a delete marker by version id.")
+	case errors.Is(err, errNoSuchKey):
+		err = errNoSuchKey // without the headers, which would be taken for those of the target
+	case errors.Is(err, client.ErrNotFound):
 		_, lacking := c.statBucket(s.bucket)
-		err = cmp.Or(lacking, err)
+		err = cmp.Or[error](lacking, errNoSuchKey)
 	}
 	if err != nil {
 		return from, err
@@ -84,10 +87,14 @@ func (c *call) reserve(size, chunkSize int64) (err error) {
 // share makes a file of a range of an object, whose chunks both then have.
 func (c *call) share(to commit, from object, offset, length int64) (client.UploadResult, error) {
 	var parts []client.Part
-	if to.Buffers = 1; length > 0 {
+	if length > 0 {
 		parts = append(parts, client.Part{File: from.file, Offset: offset, Length: length})
 	}
-	return c.user.Compose(c.Context, to.path, parts, to.UploadOptions)
+	made, err := c.compose(to, parts)
+	if err == nil {
+		c.set("x-amz-copy-source-version-id", from.VersionID)
+	}
+	return made, err
 }
 
 // copyRequest is what CopyObject asks for.
@@ -96,6 +103,7 @@ type copyRequest struct {
 	given                        metadata
 	replaceMetadata, replaceTags bool
 	algorithm                    digest.Algorithm // "" keeps the checksum
+	lock                         client.ObjectLock
 }
 
 // replaces reads x-amz-metadata-directive or x-amz-tagging-directive.
@@ -110,13 +118,14 @@ func (c *call) replaces(what string) (bool, error) {
 
 func (c *call) copyObject() error {
 	var q copyRequest
-	var errs [5]error
+	var errs [6]error
 	q.source, errs[0] = c.parseCopy()
 	q.given, errs[1] = c.newMetadata()
 	q.replaceMetadata, errs[2] = c.replaces("metadata")
 	q.replaceTags, errs[3] = c.replaces("tagging")
 	q.algorithm, errs[4] = c.algorithmIn("X-Amz-Checksum-Algorithm")
-	if err := cmp.Or(cmp.Or(errs[:]...), c.checkUnlocked()); err != nil {
+	q.lock, errs[5] = c.newLock()
+	if err := cmp.Or(errs[:]...); err != nil {
 		return err
 	}
 	var made client.Entry
@@ -144,16 +153,15 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 	if err := c.reserve(from.Size, from.ChunkSize); err != nil {
 		return out, err
 	}
-	to, err := c.prepare(c.key)
+	to, err := c.prepare(q.lock)
 	if err != nil {
 		return out, err
 	}
-	conditions := to
-	if path.Clean(to.path) == from.Path {
+	if q.source == (copySource{bucket: c.bucket, key: c.key}) || q.source == (copySource{c.bucket, c.key, nullVersion}) && from.VersionID == "" {
 		if !q.replaceMetadata && c.header.Get(encryptionHeader) == "" {
 			return out, invalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
-		to.If.Version = cmp.Or(to.If.Version, from.Version) // or it could undo a write
+		to.Match.Version = from.Version // or it could undo a write
 	}
 	m, sum := q.metadata(from.Entry), checksumOf(from.Entry)
 	if q.algorithm != "" && q.algorithm != sum.algorithm {
@@ -167,13 +175,9 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 	if to.Attributes, err = m.pack(); err != nil {
 		return out, err
 	}
-	var made client.UploadResult
-	if isMarker(c.key) {
-		err = c.mark(to, newContent(http.NoBody, from.Size, checksum{algorithm: sum.algorithm}), m)
-	} else {
-		made, err = c.share(to, from, 0, from.Size)
-	}
-	return client.Entry{Version: made.Version, Attributes: to.Attributes}, conditions.verdict(err)
+	made, err := c.share(to, from, 0, from.Size)
+	c.tellNewVersion(made.VersionID)
+	return client.Entry{Version: made.Version, Attributes: to.Attributes}, c.verdict(to, err)
 }
 
 // metadata returns that of the copy, but for its checksum.

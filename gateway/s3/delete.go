@@ -16,30 +16,38 @@ import (
 
 const maxDeletes = 1000 // of one request
 
-// remove deletes an object for good, with the directories that were there only for it.
-func (c *call) remove(key, version string, conditions deleteConditions) error {
-	name, err := c.pathOf(key, version)
-	if err != nil {
-		return err
+// doomed is what DeleteObject, or an item of DeleteObjects, asks for.
+type doomed struct {
+	Key                          string
+	VersionID                    string `xml:"VersionId"`
+	ETag, LastModifiedTime, Size string
+	Other                        unknown `xml:",any"` // a condition that is overlooked would delete too much
+}
+
+func (c *call) remove(o doomed) (out client.DeletedObject, _ error) {
+	if err := cmp.Or(checkKeyText(o.Key), checkVersionID("versionId", o.VersionID)); err != nil {
+		return out, err
 	}
-	return retry(func() error {
-		e, err := c.user.Lstat(c.Context, name)
-		switch {
-		case missing(err):
-			return c.demandWrite(name) // S3 deletes with success what is not there, but this may only be hidden
-		case err != nil || e.IsDir() != isMarker(key):
-			return err
-		}
-		if err := conditions.check(e); err != nil {
-			return err
-		}
-		// A directory of another face goes only when it is empty.
-		err = c.user.Delete(c.Context, name, client.DeleteOptions{Permanent: true, Prune: isObject(e), If: client.Condition{Version: e.Version}})
-		if e.IsDir() && errors.Is(err, client.ErrNotEmpty) || missing(err) {
-			return nil
-		}
-		return err
-	})
+	match, err := c.parseDeleteConditions(o.Key, o.VersionID, o.ETag, o.LastModifiedTime, o.Size)
+	if err != nil {
+		return out, err
+	}
+	out, err = c.objects().Delete(c.Context, o.Key, client.DeleteObjectOptions{VersionID: o.VersionID, Match: match, BypassGovernance: c.bypassesGovernance()})
+	switch {
+	case errors.Is(err, client.ErrNoSuchKey): // S3 deletes with success what is not there, but this may only be hidden
+		return out, c.demandWrite(c.pathOf(o.Key))
+	case errors.Is(err, client.ErrConflict) && match != client.ObjectMatch{}:
+		return out, c.failedCondition(o.Key, o.VersionID, match)
+	case errors.Is(err, client.ErrIsSymlink):
+		return out, errNoSuchBucket.with("BucketName", c.bucket)
+	}
+	return out, c.denied(err)
+}
+
+// pathOf returns the path by which grants cover a key.
+func (c *call) pathOf(key string) string {
+	dir, _ := dfs.ParsePath(c.dir) // of a root and a name that were checked
+	return dfs.KeyPath(dir, key).String()
 }
 
 // demandWrite names the grant that is missing, where the NameNodes would only say that they find
@@ -62,12 +70,14 @@ func (c *call) demandWrite(name string) error {
 
 func (c *call) deleteObject() error {
 	get := c.header.Get
-	conditions, err := parseDeleteConditions(get("If-Match"), get("X-Amz-If-Match-Last-Modified-Time"), get("X-Amz-If-Match-Size"))
-	if err == nil {
-		err = c.remove(c.key, c.query.Get("versionId"), conditions)
-	}
+	deleted, err := c.remove(doomed{
+		Key: c.key, VersionID: c.query.Get("versionId"), ETag: get("If-Match"), LastModifiedTime: get("X-Amz-If-Match-Last-Modified-Time"), Size: get("X-Amz-If-Match-Size"),
+	})
 	if err != nil {
 		return err
+	}
+	if c.set(versionHeader, deleted.VersionID); deleted.DeleteMarker {
+		c.set(markerHeader, "true")
 	}
 	return c.noContent()
 }
@@ -76,12 +86,7 @@ func (c *call) deleteObject() error {
 type deletion struct {
 	XMLName xml.Name `xml:"Delete"`
 	Quiet   bool
-	Objects []struct {
-		Key                          string
-		VersionID                    string `xml:"VersionId"`
-		ETag, LastModifiedTime, Size string
-		Other                        unknown `xml:",any"` // a condition that is overlooked would delete too much
-	} `xml:"Object"`
+	Objects []doomed `xml:"Object"`
 }
 
 func (c *call) deleteObjects() error {
@@ -100,13 +105,10 @@ func (c *call) deleteObjects() error {
 	if _, err := c.statBucket(c.bucket); err != nil {
 		return err
 	}
-	failures := make([]error, len(list.Objects))
+	deleted, failures := make([]client.DeletedObject, len(list.Objects)), make([]error, len(list.Objects))
 	err := each(len(list.Objects), func(i int) error {
-		o := list.Objects[i]
-		conditions, err := parseDeleteConditions(o.ETag, o.LastModifiedTime, o.Size)
-		if err == nil {
-			err = c.remove(o.Key, o.VersionID, conditions)
-		}
+		var err error
+		deleted[i], err = c.remove(list.Objects[i])
 		if failures[i] = err; err != nil && gateway.Status(err) == http.StatusServiceUnavailable {
 			return err // each of the others would wait as long
 		}
@@ -130,6 +132,9 @@ func (c *call) deleteObjects() error {
 			answer := refusal(failures[i])
 			w.text("Code", answer.code)
 			w.text("Message", answer.message)
+		} else if deleted[i].DeleteMarker {
+			w.flag("DeleteMarker", true)
+			w.text("DeleteMarkerVersionId", deleted[i].VersionID)
 		}
 		w.end(element)
 	}

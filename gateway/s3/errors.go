@@ -17,6 +17,7 @@ type apiError struct {
 	code, message string
 	details       []field // elements of the XML
 	headers       []field
+	bucketExists  bool // that is known, so explain need not ask
 }
 
 type field struct{ name, value string }
@@ -102,7 +103,7 @@ func (e apiError) body(requestID string) []byte {
 var codes = map[dfs.Code]string{
 	dfs.Invalid: "InvalidArgument", dfs.Exists: "OperationAborted", dfs.Conflict: "OperationAborted", dfs.NotEmpty: "BucketNotEmpty",
 	dfs.IsDirectory: "ExistingObjectIsDirectory", dfs.NotDirectory: "ObjectParentIsFile", dfs.IsSymlink: "ObjectParentIsFile",
-	dfs.NoSpace: "InsufficientStorage", dfs.OverQuota: "QuotaExceeded",
+	dfs.NoSpace: "InsufficientStorage", dfs.OverQuota: "QuotaExceeded", dfs.CrossDevice: "InvalidBucketState",
 }
 
 // refusal puts any error into the words of S3.
@@ -112,8 +113,14 @@ func refusal(err error) apiError {
 	}
 	code, status := dfs.CodeOf(err), gateway.Status(err)
 	switch {
-	case code == dfs.NotFound:
+	case code == dfs.NotFound, code == dfs.NoSuchKey:
 		return errNoSuchKey
+	case code == dfs.NoSuchBucket:
+		return errNoSuchBucket
+	case code == dfs.NoSuchVersion:
+		return problem(http.StatusNotFound, "NoSuchVersion", "The specified version does not exist.")
+	case code == dfs.Retained:
+		return accessDenied("Access Denied because object protected by object lock: " + err.Error())
 	case code == dfs.Unauthenticated, code == dfs.Forbidden:
 		return accessDenied(err.Error())
 	case code == dfs.TooLarge:

@@ -1,70 +1,17 @@
 package s3
 
 import (
-	"cmp"
-	"iter"
 	"net/url"
-	"path"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
-
-// beyond is above every name, so a prefix with it is above all keys that have the prefix.
-var beyond = strings.Repeat(string(utf8.MaxRune), dfs.MaxNameLength/utf8.UTFMax+1)
 
 const (
 	listedBytes = 768       // of memory for an entry, besides its key
 	maxPageKeys = 512 << 10 // bytes of the keys of a page
 )
-
-// isObject leaves out links, and directories that nobody has put through S3.
-func isObject(e client.Entry) bool {
-	return e.Type == client.TypeFile || e.IsDir() && attribute(e, attrETag) != ""
-}
-
-// commonPrefix returns what a key is listed as when the delimiter follows the prefix, else "".
-func commonPrefix(key, prefix, delimiter string) string {
-	if at := strings.Index(key[len(prefix):], delimiter); delimiter != "" && at >= 0 {
-		return key[:len(prefix)+at+len(delimiter)]
-	}
-	return ""
-}
-
-// walk yields what lies in the bucket, but for uploads, with its key as the Name. It begins in the
-// directory of the prefix, which may be all that the caller can read.
-func (c *call) walk(prefix, after string, shallow bool, page int) iter.Seq2[client.Entry, error] {
-	return func(yield func(client.Entry, error) bool) {
-		dir, rest := path.Split(prefix)
-		from, within := strings.CutPrefix(after, dir)
-		if dir != "" && checkKey(dir) != nil || !within && after > dir {
-			return
-		}
-		if !within {
-			if from = ""; rest == "" { // the directory itself comes first
-				e, err := c.user.Lstat(c.Context, c.dir+"/"+dir)
-				if e.Name = dir; missing(err) || (err != nil || e.IsDir()) && !yield(e, err) {
-					return
-				}
-			}
-		}
-		for again := true; again; {
-			again = false
-			for e, err := range c.user.Walk(c.Context, c.dir+"/"+dir, client.WalkOptions{Prefix: rest, After: from, Shallow: shallow, Page: page}) {
-				if e.Name = dir + e.Name; strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {
-					from, again = dfs.MultipartDir+"/"+beyond, true
-					break
-				}
-				if dir != "" && missing(err) || !yield(e, c.denied(err)) {
-					return
-				}
-			}
-		}
-	}
-}
 
 // listing is what all listings by key ask for.
 type listing struct {
@@ -110,10 +57,11 @@ func (l listing) writePrefixes(w *xmlWriter, prefixes []string) {
 
 // page is one of a listing.
 type page struct {
-	objects  []client.Entry // with the key as the Name
-	prefixes []string
-	next     string // the last key or prefix, when more follow
-	bytes    int    // of all keys and prefixes
+	objects     []client.Object
+	prefixes    []string
+	next        string // the last key or prefix, when more follow
+	nextVersion string // of that key
+	bytes       int    // of all keys and prefixes
 }
 
 func (p *page) count() int { return len(p.objects) + len(p.prefixes) }
@@ -121,43 +69,33 @@ func (p *page) count() int { return len(p.objects) + len(p.prefixes) }
 // size is about that of the XML.
 func (p *page) size() int { return p.bytes + 340*len(p.objects) + 56*len(p.prefixes) + 256 }
 
-func (c *call) list(l listing, after string) (out page, _ error) {
-	last := after
-	if strings.HasPrefix(after, l.prefix) && commonPrefix(after, l.prefix, l.delimiter) != "" {
-		after = commonPrefix(after, l.prefix, l.delimiter) + beyond
-	}
-	for e, err := range c.walk(l.prefix, after, l.delimiter == "/", l.limit+1) {
+// list returns a page. The options say where it begins, and whether it has versions.
+func (c *call) list(l listing, options client.ListObjectsOptions) (out page, _ error) {
+	options.Prefix, options.Delimiter, options.Page = l.prefix, l.delimiter, l.limit+1
+	var last client.Object
+	for o, err := range c.objects().List(c.Context, options) {
 		if err != nil || l.limit == 0 {
-			return out, err
-		}
-		common := commonPrefix(e.Name, l.prefix, l.delimiter)
-		if common == "" && !isObject(e) || common != "" && common == last {
-			continue
+			return out, c.notFound(client.Object{}, "", c.denied(err))
 		}
 		if out.count() == l.limit || out.bytes > maxPageKeys {
-			out.next = last
+			out.next, out.nextVersion = last.Key, last.VersionID
 			break
 		}
-		last, out.bytes = cmp.Or(common, e.Name), out.bytes+len(e.Name)
-		if err := c.Account.Take(c.Context, listedBytes+4*int64(len(last))); err != nil {
+		last, out.bytes = o, out.bytes+len(o.Key)
+		if err := c.Account.Take(c.Context, listedBytes+4*int64(len(o.Key))); err != nil {
 			return out, err
 		}
-		if common != "" {
-			out.prefixes = append(out.prefixes, common)
+		if o.Prefix {
+			out.prefixes = append(out.prefixes, o.Key)
 		} else {
-			out.objects = append(out.objects, e)
+			out.objects = append(out.objects, o)
 		}
-	}
-	if out.count() == 0 { // the bucket may be missing, too
-		_, err := c.statBucket(c.bucket)
-		return out, err
 	}
 	return out, nil
 }
 
-// object writes what listings say of one, after its key. The owner may be "".
+// object writes what listings say of one, after its key and its time. The owner may be "".
 func (w *xmlWriter) object(e client.Entry, owner string) {
-	w.time("LastModified", modifiedAt(e))
 	w.text("ETag", gateway.ETag(e))
 	if sum := checksumOf(e); sum.value != "" {
 		w.text("ChecksumAlgorithm", string(sum.algorithm))
@@ -187,7 +125,7 @@ func (c *call) listObjects() error {
 			owner = ""
 		}
 	}
-	p, err := c.list(l, after)
+	p, err := c.list(l, client.ListObjectsOptions{After: after})
 	if err != nil {
 		return err
 	}
@@ -207,10 +145,11 @@ func (c *call) listObjects() error {
 	}
 	w.number("MaxKeys", int64(l.limit))
 	w.flag("IsTruncated", p.next != "")
-	for _, e := range p.objects {
+	for _, o := range p.objects {
 		w.begin("Contents")
-		w.text("Key", l.shown(e.Name))
-		w.object(e, owner)
+		w.text("Key", l.shown(o.Key))
+		w.time("LastModified", modifiedAt(o.Entry))
+		w.object(o.Entry, owner)
 		w.end("Contents")
 	}
 	l.writePrefixes(&w, p.prefixes)

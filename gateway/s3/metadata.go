@@ -17,7 +17,7 @@ import (
 // Names of attributes. When another face changes a file, the NameNodes drop attrETag and those
 // that begin with "content-" or "checksum-".
 const (
-	attrETag        = "etag" // without quotes
+	attrETag        = dfs.AttrETag // without quotes
 	attrType        = "content-type"
 	attrEncoding    = "content-encoding"
 	attrDisposition = "content-disposition"
@@ -25,7 +25,7 @@ const (
 	attrCache       = "cache-control"
 	attrExpires     = "expires"
 	attrRedirect    = "s3-redirect"
-	attrTags        = "s3-tags"                // like the query of a URL
+	attrTags        = dfs.AttrTags             // like the query of a URL
 	attrUser        = "x-amz-meta-"            // and a name
 	attrLongUser    = "s3-meta-"               // and the hash of a name that is too long for that; the value begins with name and colon
 	attrChecksum    = "checksum-"              // and an algorithm

@@ -31,7 +31,7 @@ func (u upload) kind() string { return attribute(u.Entry, attrKind) }
 
 // part says where one goes. It cannot bring back an upload that has ended.
 func (u upload) part(number int) commit {
-	return commit{fmt.Sprintf("%s/%05d", u.Path, number), client.UploadOptions{Overwrite: true, Anchor: 1}}
+	return commit{path: fmt.Sprintf("%s/%05d", u.Path, number), PutObjectOptions: client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true, Anchor: 1}}}
 }
 
 func (u upload) verdict(err error) error {
@@ -82,16 +82,22 @@ func (c *call) uploadChecksum() (digest.Algorithm, string, error) {
 }
 
 func (c *call) createUpload() error {
-	if isMarker(c.key) {
-		return errDirectoryWithData
-	}
 	m, bad := c.newMetadata()
+	lock, badLock := c.newLock()
 	algorithm, kind, worse := c.uploadChecksum()
-	if err := cmp.Or(checkKey(c.key), bad, c.checkUnlocked(), worse); err != nil {
+	if err := cmp.Or(bad, badLock, worse); err != nil {
 		return err
 	}
-	if err := c.demandWrite(c.uploads()); err != nil {
+	if err := c.demandWrite(c.pathOf(c.key)); err != nil {
 		return err
+	}
+	if lock != (client.ObjectLock{}) {
+		if err := c.demandLock(); err != nil {
+			return err
+		}
+		for _, name := range []string{modeHeader, untilHeader, holdHeader} {
+			m[name] = c.header.Get(name)
+		}
 	}
 	now := time.Now()
 	m[dfs.AttrUploadKey], m[attrCreated], m[attrAlgorithm], m[attrKind] = c.key, dfs.FormatTime(now), string(algorithm), kind
@@ -131,7 +137,7 @@ func (c *call) uploadPart() error {
 		return err
 	}
 	// All parts together must not have more chunks than a file may.
-	if err := c.receive(u.part(number), body, metadata{}, min(body.size/(dfs.MaxChunksPerFile/maxParts)+1, maxPartChunk)); err != nil {
+	if _, err := c.receive(u.part(number), body, metadata{}, min(body.size/(dfs.MaxChunksPerFile/maxParts)+1, maxPartChunk)); err != nil {
 		return u.verdict(err)
 	}
 	c.set("ETag", body.etag())
@@ -266,7 +272,7 @@ func (c *call) listUploads() error {
 // firstUploads looks at all uploads, and keeps one more than the page takes, by key.
 func (c *call) firstUploads(l listing, marker listedUpload) (first []listedUpload, _ error) {
 	order := func(a, b listedUpload) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id)) }
-	marker.id = cmp.Or(marker.id, beyond)
+	marker.id = cmp.Or(marker.id, "\xff") // above every ID
 	for e, err := range c.user.List(c.Context, c.uploads()) {
 		if err != nil && !missing(err) {
 			return nil, err
@@ -275,7 +281,7 @@ func (c *call) firstUploads(l listing, marker listedUpload) (first []listedUploa
 		if u.key == "" || !strings.HasPrefix(u.key, l.prefix) {
 			continue
 		}
-		if common := commonPrefix(u.key, l.prefix, l.delimiter); common != "" {
+		if common := dfs.CommonPrefix(u.key, l.prefix, l.delimiter); common != "" {
 			u = listedUpload{key: common}
 		}
 		if at, there := slices.BinarySearchFunc(first, u, order); !there && order(u, marker) > 0 {

@@ -142,16 +142,15 @@ func TestKeyAndKeyWithSlashAreTwo(t *testing.T) {
 		b.want("404 NoSuchKey", "PUT", other+"?tagging", []byte(someTags))
 		b.want("404 NoSuchKey", "GET", other+"?attributes", nil, "X-Amz-Object-Attributes", "ETag")
 		b.want("404 NoSuchKey", "PUT", "/box/copy", nil, "X-Amz-Copy-Source", other)
-		if a := b.Do(t.Context(), "PUT", other, nil); a.Status != http.StatusConflict {
-			t.Errorf("PUT %s: %s", other, a)
-		}
+		b.want("200", "PUT", other, []byte("other"))
+		b.holds(other, []byte("other"))
+		b.holds(there, nil)
 		b.want("204", "DELETE", other, nil)
 		b.want("200", "HEAD", there, nil)
 	}
 	if keys := b.keys("/box"); !slices.Equal(keys, []string{"dir/", "file"}) {
 		t.Errorf("%q", keys)
 	}
-	b.want("400 DirectoryObjectContainsData", "PUT", "/box/full/", []byte("x"))
 
 	b.want("200", "PUT", "/box/dir/child", nil)
 	b.want("204", "DELETE", "/box/dir/", nil)
@@ -167,32 +166,45 @@ func TestKeyAndKeyWithSlashAreTwo(t *testing.T) {
 func TestFileBesideDirectory(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
-	for _, test := range []struct{ first, second, want string }{
-		{"/box/a", "/box/a/b", "409 ObjectParentIsFile"}, {"/box/c/d", "/box/c", "409 ExistingObjectIsDirectory"},
-	} {
-		b.want("200", "PUT", test.first, []byte("first"))
-		b.want(test.want, "PUT", test.second, nil)
-		b.want(test.want, "PUT", test.second, random(100<<10))
-		b.want(test.want, "PUT", test.second, nil, "X-Amz-Copy-Source", test.first)
-		upload := b.begin(test.second)
-		b.want(test.want, "POST", upload, gateways.Completion(b.part(upload, 1, random(10))))
-		b.holds(test.first, []byte("first"))
+	for i, pair := range [][2]string{{"a", "a/b"}, {"c/d", "c"}, {"e", "e/f"}, {"g", "g/h"}} {
+		first, second, content := "/box/"+pair[0], "/box/"+pair[1], random(100<<(10*(i%2)))
+		b.want("200", "PUT", first, []byte("first"))
+		switch i {
+		case 2:
+			content = []byte("first")
+			b.want("200", "PUT", second, nil, "X-Amz-Copy-Source", first)
+		case 3:
+			upload := b.begin(second)
+			b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, content)))
+		default:
+			b.want("200", "PUT", second, content)
+		}
+		b.holds(first, []byte("first"))
+		b.holds(second, content)
+	}
+	if keys := b.keys("/box"); !slices.Equal(keys, []string{"a", "a/b", "c", "c/d", "e", "e/f", "g", "g/h"}) {
+		t.Errorf("%q", keys)
 	}
 }
 
 // In seaweedfs/seaweedfs#2792 two slashes gave 500.
-func TestNamesThatCannotBe(t *testing.T) {
+func TestKeysThatAreNoPaths(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
 	check(t, b.Operator.MkdirAll(t.Context(), "/s3/other"))
 	for _, key := range []string{
-		"a//b", "/a", "a/./b", "../other/x", "a/..", "a%2F%2Fb", "%2E%2E/other/x", "a%00b", "%FF", ".multipart/x", ".snapshot/x",
-		strings.Repeat("n", 256), strings.Repeat("ab/", 400) + "x", strings.Repeat("a/", 255) + "x", strings.Repeat("a/", 300) + "x",
+		"a//b", "/a", "a/./b", "../other/x", "a/..", "a%2F%2Fb", "%2E%2E/other/x", "a%00b", ".multipart/x", ".snapshot/x", "a/",
+		strings.Repeat("n", 1024), strings.Repeat("a/", 255) + "x", strings.Repeat("a/", 511) + "x",
 	} {
-		if a := b.Do(t.Context(), "PUT", "/box/"+key, []byte("x")); a.Status != http.StatusBadRequest || a.Field("Message") == "" {
-			t.Errorf("%.40s: %s", key, a)
+		b.want("200", "PUT", "/box/"+key, []byte(key))
+		b.holds("/box/"+key, []byte(key))
+		if listed := b.keys("/box?encoding-type=url"); len(listed) != 1 {
+			t.Errorf("with %.40s there are %.40q", key, listed)
 		}
+		b.want("204", "DELETE", "/box/"+key, nil)
 	}
+	b.want("400 InvalidURI", "PUT", "/box/%FF", []byte("x"))
+	b.want("400 KeyTooLongError", "PUT", "/box/"+strings.Repeat("n", 1025), []byte("x"))
 	for _, bucket := range []string{"UPPER", "ab", "under_score", "..", strings.Repeat("b", 64)} {
 		if a := b.Do(t.Context(), "PUT", "/"+bucket, nil); a.Status != http.StatusBadRequest {
 			t.Errorf("bucket %s: %s", bucket, a)
@@ -203,7 +215,7 @@ func TestNamesThatCannotBe(t *testing.T) {
 	b.want("404 NoSuchBucket", "PUT", "/gone/a/", nil)
 	b.want("404 NoSuchBucket", "POST", "/gone/a?uploads", nil)
 	if usage, err := b.Operator.Usage(t.Context(), "/s3"); err != nil || usage.Files != 0 || usage.Directories != 2 {
-		t.Errorf("what was refused has left something: %+v, %v", usage, err)
+		t.Errorf("what was refused or deleted has left something: %+v, %v", usage, err)
 	}
 }
 

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"mime"
 	"net/http"
@@ -14,46 +13,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 )
-
-// stat finds an object. A directory is one under its key with a slash, unless it is there only for
-// what lies in it.
-func (c *call) stat(key, version string) (out client.Entry, _ error) {
-	name, err := c.pathOf(key, version)
-	if err != nil {
-		return out, err
-	}
-	out, err = c.user.Stat(c.Context, name)
-	if missing(err) || err == nil && (out.IsDir() != isMarker(key) || out.Implicit) {
-		err = errNoSuchKey
-	}
-	return out, err
-}
-
-// object is one that is open until the end of the request.
-type object struct {
-	client.Entry
-	file *client.File // nil for a directory
-}
-
-func (c *call) open(key, version string) (out object, err error) {
-	if isMarker(key) {
-		out.Entry, err = c.stat(key, version)
-		return out, err
-	}
-	name, err := c.pathOf(key, version)
-	if err != nil {
-		return out, err
-	}
-	file, err := c.user.Open(c.Context, name)
-	if missing(err) || errors.Is(err, client.ErrIsDirectory) {
-		err = errNoSuchKey
-	}
-	if err != nil {
-		return out, err
-	}
-	c.Defer(func() { _ = file.Close() }) // only read from
-	return object{file.Entry(), file}, nil
-}
 
 func typeOf(e client.Entry) string {
 	switch {
@@ -74,7 +33,7 @@ func (c *call) getObject() error {
 	if err != nil {
 		return err
 	}
-	s, err := c.describe(o.Entry, want)
+	s, err := c.describe(o.Object, want)
 	if err != nil {
 		return err
 	}
@@ -131,7 +90,8 @@ func (c *call) parseRead() (want read, err error) {
 }
 
 // describe judges the conditions of a read, sets the headers of its response, and returns the bytes to send.
-func (c *call) describe(e client.Entry, want read) (s span, err error) {
+func (c *call) describe(o client.Object, want read) (s span, err error) {
+	e := o.Entry
 	if err := c.checkRead(e, ""); err != nil {
 		return s, err
 	}
@@ -148,6 +108,8 @@ func (c *call) describe(e client.Entry, want read) (s span, err error) {
 		return s, err
 	}
 	c.tellMetadata(e)
+	c.tellLock(o.Lock)
+	c.set(versionHeader, o.VersionID)
 	c.tellEncryption()
 	c.set("Accept-Ranges", "bytes")
 	c.set("Content-Length", strconv.FormatInt(s.length, 10))
@@ -200,13 +162,15 @@ func (c *call) getObjectAttributes() error {
 	if err := cmp.Or(bad, worse); err != nil {
 		return err
 	}
-	e, err := c.stat(c.key, c.query.Get("versionId"))
+	o, err := c.stat(c.key, c.query.Get("versionId"))
 	if err != nil {
 		return err
 	}
+	e := o.Entry
 	if err := c.checkRead(e, ""); err != nil {
 		return err
 	}
+	c.set(versionHeader, o.VersionID)
 	w := newDocument("GetObjectAttributesResponse", 256)
 	if slices.Contains(wanted, "ETag") {
 		w.text("ETag", unquote(gateway.ETag(e)))

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/client"
 )
 
 // Bounds of tags, as at Amazon.
@@ -111,11 +113,12 @@ func (c *call) replyTags(text string) error {
 }
 
 func (c *call) getObjectTagging() error {
-	e, err := c.stat(c.key, c.query.Get("versionId"))
+	o, err := c.stat(c.key, c.query.Get("versionId"))
 	if err != nil {
 		return err
 	}
-	return c.replyTags(attribute(e, attrTags))
+	c.set(versionHeader, o.VersionID)
+	return c.replyTags(attribute(o.Entry, attrTags))
 }
 
 func (c *call) putObjectTagging() error {
@@ -134,13 +137,11 @@ func (c *call) deleteObjectTagging() error {
 }
 
 func (c *call) tagObject(tags string) error {
-	return retry(func() error {
-		e, err := c.stat(c.key, c.query.Get("versionId"))
-		if err != nil {
-			return err
-		}
-		return c.annotate(e, attrTags, tags)
-	})
+	set, err := metadata{attrTags: tags}.pack()
+	if err != nil {
+		return err
+	}
+	return c.update(client.ObjectChange{Set: set, Remove: []string{attrTags}})
 }
 
 func (c *call) getBucketTagging() error {

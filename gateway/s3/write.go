@@ -5,57 +5,56 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"maps"
-	"net/http"
-	"slices"
 	"strconv"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-var errDirectoryWithData = problem(http.StatusBadRequest, "DirectoryObjectContainsData", "Directory object contains data payload.")
-
-// commit is how an object is to appear.
+// commit is how an object, or a part of a multipart upload, is to appear.
 type commit struct {
-	path string
-	client.UploadOptions
+	key  string // of an object
+	path string // of a part
+	client.PutObjectOptions
 }
 
 // prepare turns the conditions of a write into those that the NameNodes judge with the commit.
-func (c *call) prepare(key string) (out commit, err error) {
+func (c *call) prepare(lock client.ObjectLock) (out commit, err error) {
 	match, absent, err := c.writeConditions()
 	if err != nil {
 		return out, err
 	}
-	out.UploadOptions = client.UploadOptions{Overwrite: !absent, Implicit: true, Anchor: anchor(key)}
-	if out.path, err = c.pathOf(key, ""); err != nil || match == "" && !absent {
-		return out, err
+	out.key, out.Overwrite, out.Lock = c.key, !absent, lock
+	out.Match.ETag, err = c.oneETag(c.key, "", match)
+	return out, err
+}
+
+// put stores new content.
+func (c *call) put(to commit, content io.Reader) (client.UploadResult, error) {
+	if to.key == "" {
+		return c.user.Upload(c.Context, to.path, content, to.UploadOptions)
 	}
-	e, err := c.stat(key, "")
-	switch {
-	case absent && errors.Is(err, errNoSuchKey):
-		return out, nil
-	case err != nil:
-		return out, err
-	case absent:
-		return out, preconditionFailed("If-None-Match")
-	case !matchesETag(match, gateway.ETag(e)):
-		return out, preconditionFailed("If-Match")
+	return c.objects().Put(c.Context, to.key, content, to.PutObjectOptions)
+}
+
+// compose stores what other files have.
+func (c *call) compose(to commit, parts []client.Part) (client.UploadResult, error) {
+	if to.Buffers = 1; to.key == "" {
+		return c.user.Compose(c.Context, to.path, parts, to.UploadOptions)
 	}
-	out.If.Version = e.Version
-	return out, nil
+	return c.objects().Compose(c.Context, to.key, parts, to.PutObjectOptions)
 }
 
 // verdict names the condition that a commit has failed by.
-func (t *commit) verdict(err error) error {
+func (c *call) verdict(to commit, err error) error {
 	switch {
-	case !t.Overwrite && errors.Is(err, client.ErrExists):
+	case !to.Overwrite && errors.Is(err, client.ErrExists):
 		return preconditionFailed("If-None-Match")
-	case t.If.Version != 0 && errors.Is(err, client.ErrConflict):
+	case to.Match.ETag != "" && errors.Is(err, client.ErrConflict):
 		return preconditionFailed("If-Match")
+	case to.Lock != client.ObjectLock{}:
+		return c.explainLock(err)
 	}
 	return err
 }
@@ -74,22 +73,20 @@ func (c *call) putObject() error {
 
 // store makes the object of PutObject or PostObject, and describes it in the headers of the response.
 func (c *call) store(body *content) error {
-	m, err := c.newMetadata()
-	if err := cmp.Or(err, c.checkUnlocked()); err != nil {
+	m, bad := c.newMetadata()
+	lock, worse := c.newLock()
+	if err := cmp.Or(bad, worse); err != nil {
 		return err
 	}
-	to, err := c.prepare(c.key)
+	to, err := c.prepare(lock)
 	if err != nil {
 		return err
 	}
-	if isMarker(c.key) {
-		err = c.mark(to, body, m)
-	} else {
-		err = c.receive(to, body, m, 0)
-	}
+	made, err := c.receive(to, body, m, 0)
 	if err != nil {
 		return c.denied(err)
 	}
+	c.tellNewVersion(made.VersionID)
 	c.set("ETag", body.etag())
 	c.set("x-amz-object-size", strconv.FormatInt(body.count, 10))
 	c.tellChecksum(body.checksum)
@@ -100,14 +97,14 @@ func (c *call) store(body *content) error {
 var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // receive stores the body of the request, in chunks of least bytes or more.
-func (c *call) receive(to commit, body *content, m metadata, least int64) error {
+func (c *call) receive(to commit, body *content, m metadata, least int64) (made client.UploadResult, _ error) {
 	bound := body.size
 	if sent := c.Request.ContentLength; bound < 0 && sent <= dfs.BlockSize {
 		bound = sent // of a form
 	}
 	allowance, err := c.Allowance(bound, least)
 	if err != nil {
-		return err
+		return made, err
 	}
 	c.Stream()
 	allowance.Shape(&to.UploadOptions)
@@ -117,43 +114,15 @@ func (c *call) receive(to commit, body *content, m metadata, least int64) error 
 		defer smallBodies.Put(whole)
 		whole.Reset()
 		if _, err := whole.ReadFrom(body); err != nil {
-			return err
+			return made, err
 		}
 		if to.Attributes, err = body.describe(m); err != nil {
-			return err
+			return made, err
 		}
 		source, to.Size = whole, body.count
 	} else {
 		to.Size, to.Describe = body.size, func() (client.Attributes, error) { return body.describe(m) }
 	}
-	_, err = c.user.Upload(c.Context, to.path, source, to.UploadOptions)
-	return to.verdict(err)
-}
-
-// mark makes a directory an object.
-func (c *call) mark(to commit, body *content, m metadata) error {
-	if body.size > 0 {
-		return errDirectoryWithData
-	}
-	if n, err := io.Copy(io.Discard, io.LimitReader(body, 1)); err != nil || n > 0 {
-		return cmp.Or[error](err, errDirectoryWithData)
-	}
-	attributes, err := body.describe(m)
-	if err == nil {
-		err = c.user.MkdirWith(c.Context, to.path, client.MkdirOptions{Parents: true, Anchor: to.Anchor, Attributes: attributes})
-	}
-	if errors.Is(err, client.ErrExists) {
-		err = dfs.Errorf(dfs.NotDirectory, "%w", err)
-	}
-	if err != nil {
-		return err
-	}
-	e, err := c.user.Stat(c.Context, to.path)
-	if missing(err) || e.Attributes == attributes {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	earlier := append(slices.Collect(maps.Keys(metadataOf(e))), checksumOf(e).attribute())
-	return c.user.SetAttributes(c.Context, e.Path, client.AttributeChange{Set: attributes, Remove: earlier, Inode: e.Inode})
+	made, err = c.put(to, source)
+	return made, c.verdict(to, err)
 }

@@ -3,6 +3,7 @@ package s3
 import (
 	"bytes"
 	"encoding/xml"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -102,6 +103,9 @@ func decodeXML(text []byte, into any) error {
 
 // unknown, as a field with the tag `xml:",any"`, collects the elements that a struct has no field for.
 type unknown []struct{ XMLName xml.Name }
+
+// first names the first of them, for a message.
+func (u unknown) first() string { return fmt.Sprintf("%.40s", u[0].XMLName.Local) }
 
 // replyXML answers with a document, whose root gets the namespace of S3.
 func (c *call) replyXML(document any) error {

@@ -10,7 +10,7 @@ func ofFaces() []Mutant {
 			cut{"any-checksum-will-do", "c.checksum.value != got", "false"},
 		),
 		in("gateway/s3/write.go", "gateway/s3", "TestConditionsAreJudgedAtTheCommit", "/box/match",
-			cut{"if-match-only-at-the-start", "\tout.If.Version = e.Version\n", ""},
+			cut{"if-match-is-dropped", "out.Match.ETag, err = c.oneETag", "_, err = c.oneETag"},
 		),
 		in("gateway/s3/call.go", "gateway/s3", "TestNobodyGetsPastTheGrants", "something has changed",
 			cut{"gateway-lends-its-key", "\tc.Admit(c.user)\n", "\tc.user = c.face.gate.Own\n"},
