@@ -86,6 +86,14 @@ s3-tests: ## ceph/s3-tests from the checkout S3_TESTS, or those of its tests tha
 s3-clients: ## mc, OpenTofu and pgBackRest at their real work, those that are installed; as root
 	DFS_FAULTS=$(FAULT_TIME) DFS_S3_CLIENTS=1 $(GO) test -vet=off -count=1 -timeout 30m -v -run RealClients ./test/faces
 
+.PHONY: mount-suites mount-programs
+mount-suites: ## pjdfstest and fsx on mounts, from the checkouts PJDFSTEST and FSX; needs root
+	test -n "$(PJDFSTEST)$(FSX)"
+	DFS_FAULTS=$(FAULT_TIME) DFS_PJDFSTEST=$(abspath $(PJDFSTEST)) DFS_FSX=$(abspath $(FSX)) $(GO) test -vet=off -count=1 -timeout 1h -v -run 'Pjdfstest|Fsx' ./test/faces
+
+mount-programs: ## git, go, SQLite and PostgreSQL on mounts, while nodes are killed; needs root
+	DFS_FAULTS=$(FAULT_TIME) DFS_PROGRAMS=1 $(GO) test -vet=off -count=1 -parallel 1 -timeout 1h -v -run TestProgram ./test/faces
+
 BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -parallel 3 -timeout 30m -v
 
 browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also takes screenshots, with cwebp

@@ -55,7 +55,7 @@ const (
 // Weight estimates the memory that the state takes, in bytes, in the same time
 // whatever its size.
 func (s *State) Weight() int64 {
-	return s.tree.NameBytes() + s.tree.RareBytes() + int64(s.store.Open.Sealed)*8 +
+	return s.open.Bytes() + s.tree.NameBytes() + s.tree.RareBytes() + int64(s.store.Open.Sealed)*8 +
 		int64(s.tree.Len())*inodeWeight +
 		int64(s.store.Chunks.Len())*chunkWeight +
 		int64(s.requests.Len())*requestWeight +
@@ -74,6 +74,8 @@ func Grows(command Command) bool {
 	case *UpdateObject:
 		return c.Set != ""
 	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore, *Write, *Link, *SetBucket:
+		return true
+	case *MakeNode, *LinkName, *ChangeNode:
 		return true
 	}
 	return false

@@ -24,7 +24,7 @@ func checkInvariants(s *State) error {
 	if err := s.codec().validate(func() {}); err != nil {
 		return err // the rest could go round in circles
 	}
-	return errors.Join(checkSums(s), checkTotals(s), checkDirs(s), checkExtents(s), checkRefs(s), checkLinks(s), checkPools(s), checkHeld(s), checkGarbage(s), checkOrphans(s), checkLost(s), checkNodes(s), checkNames(s), checkRequests(s))
+	return errors.Join(checkSums(s), checkTotals(s), checkDirs(s), checkMounts(s), checkExtents(s), checkRefs(s), checkLinks(s), checkPools(s), checkHeld(s), checkGarbage(s), checkOrphans(s), checkLost(s), checkNodes(s), checkNames(s), checkRequests(s))
 }
 
 // checkDirs compares the tree's index of directories, and its sums, with the inodes.
@@ -105,8 +105,8 @@ func checkExtents(s *State) error {
 	var faults []error
 	s.tree.Scan(func(n *tree.Inode) bool {
 		dir, ok := s.tree.DirectoryByID(n.Parent)
-		if ok && s.bounded() && n.Parent != tree.Root && dir.Below != dir.Below.Or(n.Below.Under(n.Name)) {
-			faults = append(faults, fmt.Errorf("directory %d reaches %v, and inode %d in it %v", n.Parent, dir.Below, n.ID, n.Below.Under(n.Name)))
+		if ok && s.bounded() && n.Parent != tree.Root && dir.Below != dir.Below.Or(n.Depth().Under(n.Name)) {
+			faults = append(faults, fmt.Errorf("directory %d reaches %v, and inode %d in it %v", n.Parent, dir.Below, n.ID, n.Depth().Under(n.Name)))
 		}
 		return true
 	})

@@ -91,6 +91,13 @@ var kinds = [...]kind{
 	68: of[DropStripe](7),
 	69: of[ScheduleSnapshots](6),
 	70: of[ReportOffsite](6),
+	71: of[MakeNode](6),
+	72: of[RemoveName](6),
+	73: of[MoveName](6),
+	74: of[ChangeNode](6),
+	75: of[KeepOpen](6),
+	76: of[LockFile](6),
+	77: of[LinkName](6),
 }
 
 // kind is what all commands of a number have in common.

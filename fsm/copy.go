@@ -58,8 +58,16 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	if source.Directory {
 		return c.begin(tx, source)
 	}
+	original := *source.Inode
+	if !original.Symlink {
+		attributes, err := tx.inherit(original.Attributes(), at.Old)
+		if err != nil {
+			return Result{}, err
+		}
+		original.SetAttributes(attributes)
+	}
 	tx.emitParents(c.To.Parent(), len(at.Missing))
-	made := tx.tree.CloneTo(source.Inode, at, tx.clock)
+	made := tx.tree.CloneTo(&original, at, tx.clock)
 	tx.emitArrival(c.To, made, at.Old)
 	return Result{ID: made.Version()}, nil
 }

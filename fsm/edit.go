@@ -101,7 +101,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	w.Into(&w.file, false)
 	w.file.MTime = tx.clock
 	w.file.SetAttributes(attributes)
-	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckRewrite(old, &w.file)); err != nil {
+	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckRewrite(old, &w.file), tx.checkUnlinked(old, &w.file)); err != nil {
 		return Result{}, err
 	}
 	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })

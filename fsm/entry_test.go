@@ -95,7 +95,7 @@ func everyCommand(t testing.TB) []Command {
 		&ScheduleSnapshots{path(t, "/a"), dfs.Schedule{Seconds: 3600, Keep: 24, KeepDaily: 7}},
 		&ReportOffsite{path(t, "/a"), "s3://b/ü", 3600, "p", 1 << 40, true},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
-	}, slices.Concat(editCommands(t), namespaceCommands(t), anchoredCommands(t))...)
+	}, slices.Concat(editCommands(t), mountCommands(t), namespaceCommands(t), anchoredCommands(t))...)
 }
 
 func namespaceCommands(t testing.TB) []Command {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -76,6 +75,9 @@ func (tx *transaction) endLease(token uint64) bool {
 	l, ok := tx.leases.Delete(token)
 	for _, p := range orZero(l).Pins {
 		tx.tree.Unpin(p.Inode)
+	}
+	for _, inode := range tx.open.PinnedBy(token) {
+		tx.unpin(token, inode)
 	}
 	return ok
 }
@@ -162,11 +164,14 @@ func (tx *transaction) blindPins(inode uint64, path dfs.Path) {
 	if tx.tree.Pinned(inode) == nil {
 		return
 	}
-	for _, l := range tx.leases.Values() {
-		if l.PinOf(inode) < 0 {
-			continue
+	for _, p := range tx.open.PinsOf(inode) {
+		if l, _ := tx.leases.Get(p.Session); !tx.mayRead(l, path) {
+			p.Path = dfs.Path{}
+			tx.open.SetPin(p)
 		}
-		if v, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation}); err == nil && v.May(dfs.RightRead, path) {
+	}
+	for _, l := range tx.leases.Values() {
+		if l.PinOf(inode) < 0 || tx.mayRead(l, path) {
 			continue
 		}
 		blind := *l

@@ -22,6 +22,7 @@ import (
 //	5  anchors; directories that are pruned once they are empty; lifecycle rules
 //	6  stricter grants for copies, restores and renames; public grants cover no snapshots;
 //	   renames that move what they replace into the trash; commands by key, versions, object lock
+//	   ctime, times of directories, changes by directory inode, open files and file locks
 //	7  storage policies and stripes; it also waits for every DataNode
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
@@ -139,4 +140,5 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 // configureTree tells the tree which of its rules hold at the level.
 func (s *tables) configureTree() {
 	s.tree.Reserved, s.tree.CopiesDropLifecycle = s.level >= NamespaceLevel, s.level >= GrantsLevel
+	s.tree.KeepsCTime = s.level >= GrantsLevel
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/envelope"
 	"github.com/dfs-go/dfs-go/fsm/request"
+	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -24,6 +25,9 @@ type Machine struct {
 	onHalt func(error)
 	policy atomic.Pointer[access.Policy] // that of state
 	news   chan struct{}                 // guarded by mu
+
+	invalidations invalidations // guarded by mu
+	unlocks       chan struct{} // guarded by mu; nil while nobody waits
 }
 
 // New returns a machine in the state before the first entry. onHalt (may be
@@ -81,6 +85,7 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
 		outcomes[i].Result, outcomes[i].Err = m.execute(index, entries[i])
 	}
 	m.policy.Store(m.state.policy)
+	m.invalidations.publish(index)
 	if m.state.events.Last() != events {
 		close(m.news)
 		m.news = make(chan struct{})
@@ -149,8 +154,19 @@ func (m *Machine) apply(e *entry) (Result, error) {
 		return Result{}, err
 	}
 	m.tx = transaction{tables: &s.tables, acting: view.Rights, stamp: e.Stamp}
-	defer func() { m.tx = transaction{} }() // or it would keep a replaced state in memory
+	if s.level >= GrantsLevel {
+		s.tree.At(tree.Moment{Clock: s.clock, Changes: &m.invalidations.pending})
+	}
+	defer m.endTransaction()
 	return e.command.apply(&m.tx)
+}
+
+func (m *Machine) endTransaction() {
+	if m.tx.unlocked {
+		announce(&m.unlocks)
+	}
+	m.state.tree.At(tree.Moment{})
+	m.tx = transaction{} // or it would keep a replaced state in memory
 }
 
 // remember keeps the answer to a request. From level 2 on that takes little,
@@ -213,6 +229,7 @@ func (m *Machine) Replace(state *State) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state = state
+	m.invalidations.all, m.invalidations.forgotten = nil, state.applied
 	m.policy.Store(state.policy)
 }
 

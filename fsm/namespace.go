@@ -198,6 +198,7 @@ func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	tx.setAttributes(n, attributes)
+	tx.timeSet(n, c.Set)
 	tx.emitChange(event.Attributes, n, path)
 	return Result{}, nil
 }

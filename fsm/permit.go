@@ -82,6 +82,8 @@ func (v View) Permit(command Command) error {
 		return cmp.Or(v.demandRenewal(c.Session), v.Demand(dfs.RightRead, c.Path))
 	case *Unpin:
 		return v.demandRenewal(c.Session)
+	case refCommand:
+		return c.permit(v)
 	case *AddKey:
 		if v.Anywhere(dfs.RightOwn) {
 			return nil // which grants it can give, access.Keys judges

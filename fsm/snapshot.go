@@ -74,6 +74,13 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	if s.level >= PolicyLevel {
 		s.store.CodeStripes(x)
 	}
+	if s.level >= GrantsLevel {
+		s.tree.CodeTimes(x)
+		s.open.Code(x, func(session uint64) bool {
+			_, ok := s.leases.Get(session)
+			return ok
+		})
+	}
 }
 
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.

@@ -4,6 +4,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/internal/backups"
+	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
@@ -27,6 +28,7 @@ type tables struct {
 	tree     tree.Tree
 	store    storage.Ledger
 	leases   lease.Table
+	open     openfiles.Table
 	events   event.Feed
 	backups  backups.Table
 	requests request.Memory
@@ -50,7 +52,7 @@ func newState() *State {
 	s := &State{tables: tables{
 		position: position{level: MinLevel}, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
 		keys: access.NewKeys(), policy: new(access.Policy),
-		store: storage.NewLedger(),
+		store: storage.NewLedger(), open: openfiles.NewTable(),
 	}}
 	s.backups = backups.NewTable()
 	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()
@@ -65,6 +67,7 @@ func (s *State) copy() *State {
 	c.backups = s.backups.Copy()
 	c.store, c.Reader = s.store.Copy(), c.store.Reader()
 	c.leases, c.events = s.leases.Copy(), s.events.Copy()
+	c.open = s.open.Copy()
 	return &c
 }
 

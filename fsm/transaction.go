@@ -14,8 +14,9 @@ import (
 // change.
 type transaction struct {
 	*tables
-	acting access.Rights // of whoever has asked for the command
-	stamp  int64         // of its entry, in Unix milliseconds
+	acting   access.Rights // of whoever has asked for the command
+	stamp    int64         // of its entry, in Unix milliseconds
+	unlocked bool          // a lock of a file may have been released
 }
 
 // checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.

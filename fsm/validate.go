@@ -79,6 +79,9 @@ func (s snapshotCodec) repin() error {
 			counts[p.Inode]++
 		}
 	}
+	for p := range s.open.Pins {
+		counts[p.Inode]++
+	}
 	s.tree.Scan(func(n *tree.Inode) bool {
 		if !n.Directory {
 			for range counts[n.ID] {

@@ -54,7 +54,7 @@ func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 	}
 	found, path, err := v.state.tree.Find(t.Path, t.Inode)
 	if err == nil && path.IsZero() {
-		path, _ = v.state.leases.PinnedAt(v.Key(), t.Inode)
+		path = v.state.pinnedAt(v.Key(), t.Inode)
 	}
 	if err == nil && (path.IsZero() || !v.May(right, path)) {
 		err = tree.ReplacedMeanwhile(t.Path)

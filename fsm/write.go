@@ -150,6 +150,9 @@ func (tx *transaction) draft(d *destination, c payload) error {
 		return err
 	}
 	attributes, err := file.Attributes().Change(d.Attributes, file.Attributes().OfContent())
+	if err == nil && !d.inPlace {
+		attributes, err = tx.inherit(attributes, d.Old)
+	}
 	if err != nil {
 		return err
 	}

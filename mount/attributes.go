@@ -3,30 +3,48 @@
 package mount
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"hash/crc32"
-	"maps"
+	"io/fs"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Attributes that name the owner, in decimal.
-const attrUID, attrGID = "uid", "gid"
+const modeBits = 0o7777
 
-// keptModes returns the mode bits that the mount stores and shows. Files get no set-ID bits,
-// because a write would not clear them.
-func keptModes(directory bool) uint32 {
-	if directory {
-		return 0o7777
+// nodeTypes are the types of stat(2) that dfs.AttrNode can give a file.
+var nodeTypes = map[fs.FileMode]uint32{
+	fs.ModeNamedPipe: syscall.S_IFIFO, fs.ModeSocket: syscall.S_IFSOCK, fs.ModeDevice: syscall.S_IFBLK, fs.ModeDevice | fs.ModeCharDevice: syscall.S_IFCHR,
+}
+
+// specialOf returns the zero Node for all but FIFOs, sockets and devices.
+func specialOf(entry client.Entry) dfs.Node {
+	if text, _ := entry.Attributes.Get(dfs.AttrNode); text != "" && entry.Type == client.TypeFile && entry.Size == 0 {
+		if special, ok := dfs.ParseNode(text); ok {
+			return special
+		}
 	}
-	return 0o1777
+	return dfs.Node{}
+}
+
+func typeOf(entry client.Entry) uint32 {
+	switch entry.Type {
+	case client.TypeDirectory:
+		return syscall.S_IFDIR
+	case client.TypeSymlink:
+		return syscall.S_IFLNK
+	}
+	return cmp.Or(nodeTypes[specialOf(entry).Type], syscall.S_IFREG)
 }
 
 // snapshotOf returns the beginning of a path that names a snapshot or the directory of them, or "".
@@ -54,154 +72,268 @@ func number(entry client.Entry, name string, base int, otherwise uint32) uint32 
 	return otherwise
 }
 
-// attrOf is what stat shows. The caller holds fs.mu.
-func (fs *fileSystem) attrOf(n *node) fuse.Attr {
-	entry := n.entry
+// attrOf is what stat shows.
+func (fs *fileSystem) attrOf(info client.Inode) fuse.Attr {
+	entry, special := info.Entry, specialOf(info.Entry)
 	attr := fuse.Attr{
 		Ino:     inodeOf(entry),
 		Size:    uint64(entry.Size),
-		Blocks:  uint64(entry.Size+511) / 512,
+		Blocks:  uint64(entry.Size-entry.Holes+511) / 512,
 		Blksize: maxRequest,
-		Mode:    typeOf(entry) | number(entry, dfs.AttrMode, 8, uint32(entry.Mode().Perm()))&keptModes(entry.IsDir()),
-		Owner:   fuse.Owner{Uid: number(entry, attrUID, 10, fs.owner.Uid), Gid: number(entry, attrGID, 10, fs.owner.Gid)},
+		Mode:    typeOf(entry) | number(entry, dfs.AttrMode, 8, uint32(entry.Mode().Perm()))&modeBits,
+		Owner:   fuse.Owner{Uid: number(entry, dfs.AttrUID, 10, fs.owner.Uid), Gid: number(entry, dfs.AttrGID, 10, fs.owner.Gid)},
+		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
+		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
+	}
+	switch {
+	case info.Deleted:
+		attr.Nlink = 0
+	case entry.IsDir() && info.Subdirectories >= 0:
+		attr.Nlink = uint32(2 + info.Subdirectories)
 	}
 	if entry.Type == client.TypeSymlink {
 		attr.Size = uint64(len(entry.Target()))
 	}
-	if !n.deleted {
-		attr.Nlink = 1 // of a directory, it tells find that subdirectories are not counted
+	atime := entry.MTime
+	if text, ok := entry.Attributes.Get(dfs.AttrATime); ok {
+		if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
+			atime = at
+		}
 	}
-	attr.SetTimes(&entry.MTime, &entry.MTime, &entry.MTime)
+	attr.SetTimes(&atime, &entry.MTime, &info.CTime)
 	return attr
 }
 
-// firstAttributes are those of something new. What need not be said takes no memory of NameNodes.
-func (fs *fileSystem) firstAttributes(owner fuse.Owner, mode, usual uint32) map[string]string {
-	all := make(map[string]string)
-	if mode &= keptModes(false); mode != usual { // mkdir(2) passes no set-ID bits either
-		all[dfs.AttrMode] = strconv.FormatUint(uint64(mode), 8)
+func (fs *fileSystem) attrIn(v view) fuse.Attr {
+	attr := fs.attrOf(v.Inode)
+	attr.Ino = cmp.Or(v.ino, attr.Ino)
+	return attr
+}
+
+func decimal(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
+
+func octal(mode uint32) string { return strconv.FormatUint(uint64(mode&modeBits), 8) }
+
+// firstAttributes are those of something new in the directory dir. A mode that is the default takes
+// no memory of NameNodes.
+func firstAttributes(owner fuse.Owner, what newNode, dir fuse.Attr) map[string]string {
+	kind, mode := what.mode&syscall.S_IFMT, what.mode&modeBits
+	if dir.Mode&syscall.S_ISGID != 0 {
+		if owner.Gid = dir.Gid; kind == syscall.S_IFDIR {
+			mode |= syscall.S_ISGID
+		}
 	}
-	if owner != fs.owner {
-		all[attrUID], all[attrGID] = strconv.FormatUint(uint64(owner.Uid), 10), strconv.FormatUint(uint64(owner.Gid), 10)
+	all := map[string]string{dfs.AttrUID: decimal(owner.Uid), dfs.AttrGID: decimal(owner.Gid)}
+	if kind != syscall.S_IFLNK && (kind == syscall.S_IFDIR && mode != 0o755 || kind != syscall.S_IFDIR && mode != 0o644) {
+		all[dfs.AttrMode] = octal(mode)
+	}
+	for special, bits := range nodeTypes {
+		if bits == kind {
+			all[dfs.AttrNode] = dfs.Node{Type: special, Major: unix.Major(uint64(what.device)), Minor: unix.Minor(uint64(what.device))}.String()
+		}
 	}
 	return all
 }
 
-// GetAttr implements fuse.RawFileSystem. Only a directory is asked for: the node of a file is one
-// version, and whoever comes by its name has looked it up.
-func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
-	n := fs.node(in.NodeId)
-	if fs.entry(n).IsDir() {
-		if err := fs.at(n, "", func(path string) error { return fs.restat(n, path) }); err != nil && err != syscall.ESTALE {
-			return fs.status(err)
+// catchUp returns the view of a node after its draft has followed the newest version, unless the
+// draft is busy, and after the kernel has dropped outdated pages. With the new size and the old last
+// page, it would read zeros. The caller has no turn.
+func (fs *fileSystem) catchUp(n *node) view {
+	v := fs.nodes.view(n)
+	if v.behind {
+		if f := fs.nodes.fileOf(n); f.tryTake() {
+			if f.draft != nil {
+				_ = fs.follow(f) // its next use is told
+			}
+			f.give()
+			v = fs.nodes.view(n)
 		}
 	}
-	fs.tell(n, out)
+	fs.dropPagesOf(n, v)
+	return v
+}
+
+// tellEntry describes a node whose name is valid for so long.
+func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut) {
+	v := fs.catchUp(n)
+	out.NodeId, out.Attr = n.id, fs.attrIn(v)
+	out.SetEntryTimeout(max(0, valid))
+	out.SetAttrTimeout(v.valid)
+}
+
+// GetAttr implements fuse.RawFileSystem. What the cluster does not find any more stays as it was.
+func (fs *fileSystem) GetAttr(interrupted <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
+	n := fs.nodes.get(in.NodeId)
+	if fs.nodes.due(n, 0) {
+		status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+			defer fs.holdPaths()()
+			return fs.restat(ctx, n)
+		})
+		if !status.Ok() && status != fuse.Status(syscall.ESTALE) {
+			return status
+		}
+	}
+	v := fs.catchUp(n)
+	out.Attr = fs.attrIn(v)
+	out.SetTimeout(v.valid)
 	return fuse.OK
 }
 
-func (fs *fileSystem) restat(dir *node, path string) error {
-	asked := time.Now()
-	entry, err := fs.c.Lstat(fs.ctx, path)
-	if err != nil && !missing(err) {
-		return err
+// restat asks the cluster for a node, and says ESTALE if it does not find it. A root that was deleted
+// gives way to the directory that has its path now. The caller holds the paths.
+func (fs *fileSystem) restat(ctx context.Context, n *node) error {
+	at, asked := fs.nodes.placeOf(n), time.Now()
+	info, err := fs.cluster.stat(ctx, at)
+	if fs.shared && n.id == rootID && errors.Is(err, client.ErrConflict) {
+		info, err = fs.c.Inodes().Stat(ctx, client.Ref{Name: at.path})
 	}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if entry.IsDir() && (dir.parent == nil || !dir.outdatedBy(entry)) {
-		dir.refresh(entry, asked)
-	} else {
-		dir.detach()
+	switch {
+	case err == nil && fs.nodes.refresh(n, info, asked):
+		return nil
+	case err == nil || missing(err) || errors.Is(err, client.ErrConflict) || err == syscall.ESTALE:
+		if n.id != rootID {
+			fs.nodes.notFound(n)
+		}
+		return fs.nodes.failed(n, syscall.ESTALE)
 	}
-	return nil
+	return err
 }
 
-func (fs *fileSystem) tell(n *node, out *fuse.AttrOut) {
-	fs.locked(func() { out.Attr = fs.attrOf(n) })
-	out.SetTimeout(fs.config.AttrTimeout)
+// SetAttr implements fuse.RawFileSystem. If the size differs from the one that it knows, the kernel
+// drops its pages by itself.
+func (fs *fileSystem) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+	f, request := fs.nodes.fileOf(fs.nodes.get(in.NodeId)), *in
+	defer func() {
+		v := fs.nodes.view(f.node)
+		out.Attr = fs.attrIn(v)
+		out.SetTimeout(v.valid)
+	}()
+	if fs.setAttrQueued(in) {
+		return fuse.OK
+	}
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		if err := fs.drain(ctx, f.node); err != nil { // or they would change the time of their directory again
+			return err
+		}
+		return fs.inTurn(ctx, f, func() error { return fs.setAttr(ctx, f, &request) })
+	})
 }
 
-// SetAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
-	n := fs.node(in.NodeId)
-	defer fs.tell(n, out)
+func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) error {
+	set := changesOf(in)
 	size, resized := in.GetSize()
-	if id, open := in.GetFh(); resized && open {
-		return fs.use(id, func(h *handle) error {
-			h.wrote = true
-			h.emptied = h.emptied && size == 0
-			return fs.truncate(n, int64(size))
-		})
+	if resized {
+		if err := fs.mayWrite(ctx, fs.nodes.info(f.node).Path); err != nil {
+			return err
+		}
+		if in.Valid&fuse.FATTR_MTIME_NOW != 0 { // the truncation sets it
+			delete(set, dfs.AttrMTime)
+		}
 	}
-	n.using.Lock()
-	defer n.using.Unlock()
-	if !resized {
-		return fs.status(fs.setAttributes(n, changesOf(in, fs.entry(n).IsDir())))
+	attr := fs.attrOf(fs.nodes.info(f.node))
+	if mode, ok := in.GetMode(); ok {
+		attr.Mode = attr.Mode&^modeBits | mode&modeBits
 	}
-	if err := fs.mayWrite(fs.entry(n).Path); err != nil {
-		return fs.status(err)
+	// An empty request is chown(-1, -1), or comes before a write that drops set-ID bits.
+	empty := in.Valid&^(fuse.FATTR_FH|fuse.FATTR_LOCKOWNER|fuse.FATTR_CTIME) == 0
+	if plain := withoutSetID(attr.Mode); plain != attr.Mode && (empty || in.Valid&fuse.FATTR_KILL_SUIDGID != 0) {
+		set[dfs.AttrMode] = octal(plain)
 	}
-	return fs.status(fs.resize(n, int64(size)))
+	if resized {
+		var err error
+		if id, open := in.GetFh(); !open {
+			err = fs.resize(ctx, f, int64(size))
+		} else if h := fs.handles.get(id); h != nil {
+			h.wrote, h.emptied = true, h.emptied && size == 0
+			err = fs.truncate(f, int64(size))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(set) == 0 && (resized || !fs.shared) {
+		return nil
+	}
+	if f.made && f.failure == nil && f.draft.Changed() { // as tar and cp do it; nobody else has seen the content yet
+		if _, err := client.NewAttributes(set); err != nil {
+			return err
+		}
+		fs.nodes.deferAttributes(f.node, set)
+		return nil
+	}
+	return fs.setAttributes(ctx, f, set)
 }
 
-func changesOf(in *fuse.SetAttrIn, directory bool) map[string]string {
+func changesOf(in *fuse.SetAttrIn) map[string]string {
 	set := make(map[string]string)
 	if mode, ok := in.GetMode(); ok {
-		set[dfs.AttrMode] = strconv.FormatUint(uint64(mode&keptModes(directory)), 8)
+		set[dfs.AttrMode] = octal(mode)
 	}
 	if uid, ok := in.GetUID(); ok {
-		set[attrUID] = strconv.FormatUint(uint64(uid), 10)
+		set[dfs.AttrUID] = decimal(uid)
 	}
 	if gid, ok := in.GetGID(); ok {
-		set[attrGID] = strconv.FormatUint(uint64(gid), 10)
+		set[dfs.AttrGID] = decimal(gid)
 	}
 	if mtime, ok := in.GetMTime(); ok {
 		set[dfs.AttrMTime] = dfs.FormatTime(mtime)
 	}
+	if atime, ok := in.GetATime(); ok {
+		set[dfs.AttrATime] = dfs.FormatTime(atime)
+	}
 	return set
 }
 
-// setAttributes changes some at once, whatever else is not committed. The caller holds n.using.
-func (fs *fileSystem) setAttributes(n *node, set map[string]string, remove ...string) error {
-	checked, err := client.NewAttributes(set)
-	if err != nil || len(set)+len(remove) == 0 {
-		return err
+// withoutSetID returns a mode as a write or a chown leaves it. Without the right to execute, the
+// set-group-ID bit gives nothing and stays.
+func withoutSetID(mode uint32) uint32 {
+	switch {
+	case mode&syscall.S_IFMT == syscall.S_IFDIR:
+		return mode
+	case mode&syscall.S_IXGRP != 0:
+		return mode &^ (syscall.S_ISUID | syscall.S_ISGID)
 	}
-	if err := fs.store(n, client.AttributeChange{Set: checked, Remove: remove}); err != nil {
-		return err
-	}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	all := maps.Collect(n.entry.Attributes.All())
-	for _, name := range remove {
-		delete(all, name)
-	}
-	maps.Copy(all, set)
-	if changed, err := client.NewAttributes(all); err == nil { // else the next lookup brings them
-		n.entry.Attributes = changed
-	}
-	if mtime, err := time.Parse(time.RFC3339Nano, set[dfs.AttrMTime]); err == nil {
-		n.entry.MTime = mtime
-	}
-	n.touch()
-	return nil
+	return mode &^ syscall.S_ISUID
 }
 
-func (fs *fileSystem) store(n *node, change client.AttributeChange) error {
-	fs.moving.RLock()
-	defer fs.moving.RUnlock()
-	var deleted bool
-	if fs.locked(func() { deleted = n.deleted }); deleted {
+// dropSetID is for who has the turn, as is setAttributes.
+func (fs *fileSystem) dropSetID(ctx context.Context, f *file) error {
+	mode := number(fs.nodes.info(f.node).Entry, dfs.AttrMode, 8, 0)
+	if withoutSetID(mode) == mode {
 		return nil
 	}
-	entry := fs.entry(n)
-	if snapshotOf(entry.Path) != "" {
+	defer fs.dropAttributes(f.node.id)
+	return fs.setAttributes(ctx, f, map[string]string{dfs.AttrMode: octal(withoutSetID(mode))})
+}
+
+// setAttributes changes some at once, whatever else is not committed.
+func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
+	defer fs.holdPaths()()
+	n := f.node
+	at, info, asked := fs.nodes.placeOf(n), fs.nodes.info(n), time.Now()
+	if at.inSnapshot() {
 		return syscall.EROFS
 	}
-	change.Inode = entry.Inode
-	err := fs.c.SetAttributes(fs.ctx, entry.Path, change)
+	if _, moves := set[dfs.AttrMTime]; moves && set[dfs.AttrATime] == "" {
+		if _, stored := info.Attributes.Get(dfs.AttrATime); !stored { // or it would follow
+			set[dfs.AttrATime] = dfs.FormatTime(info.MTime)
+		}
+	}
+	checked, err := client.NewAttributes(set)
+	if err != nil {
+		return err
+	}
+	var outcome client.Touched
+	if !info.Deleted || fs.shared && f.draft != nil { // else only this mount knows it still
+		outcome, err = fs.cluster.setAttributes(ctx, at, checked, remove)
+	}
 	if errors.Is(err, client.ErrTooLarge) {
 		return syscall.ENOSPC // as setxattr(2) says it
 	}
-	return err
+	if err != nil {
+		return fs.nodes.failed(n, err)
+	}
+	fs.nodes.attributesSet(n, set, remove)
+	fs.nodes.touched(outcome, asked)
+	return nil
 }

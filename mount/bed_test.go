@@ -26,14 +26,15 @@ import (
 // bed is a cluster, with a test that uses it.
 type bed struct {
 	*gateways.Bed
-	t *testing.T
+	t      *testing.T
+	byPath bool // its mounts act as below level 6
 }
 
 func newBed(t *testing.T, nameNodes int) bed {
 	t.Helper()
 	needFUSE(t)
 	t.Parallel()
-	return bed{gateways.New(t, inproc.Config{NameNodes: nameNodes, DataNodes: 2}), t}
+	return bed{gateways.New(t, inproc.Config{NameNodes: nameNodes, DataNodes: 2}), t, false}
 }
 
 // needFUSE tries the system call itself, so that no fault of the package passes for a lack of rights.
@@ -56,7 +57,7 @@ func needFUSE(t *testing.T) {
 func (b bed) run(name string, test func(b bed, root string)) {
 	b.t.Run(name, func(t *testing.T) {
 		must(t, b.Operator.Mkdir(t.Context(), name))
-		test(bed{b.Bed, t}, "/"+name)
+		test(bed{b.Bed, t, b.byPath}, "/"+name)
 	})
 }
 
@@ -76,9 +77,10 @@ func (b bed) mount(root string, change ...func(*setup)) string {
 func (b bed) mountUntil(ctx context.Context, root string, change ...func(*setup)) (string, <-chan struct{}) {
 	b.t.Helper()
 	s := setup{
-		mount.Config{Dir: b.t.TempDir(), Root: root, AttrTimeout: time.Hour, Logger: b.Logger("mount")},
+		mount.Config{Dir: b.t.TempDir(), Root: root, AttrTimeout: time.Hour, CommitInterval: -1, Logger: b.Logger("mount")},
 		client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
 	}
+	s.SetByPath(b.byPath)
 	for _, f := range change {
 		f(&s)
 	}

@@ -13,13 +13,27 @@ type Config struct {
 	ReadOnly    bool          // refuse all changes
 	NoExec      bool          // refuse to run programs
 	AllowOther  bool          // let other local users in, as far as modes allow
-	AttrTimeout time.Duration // for which the kernel believes what it was told of a name
+	AttrTimeout time.Duration // how long the changes of others may stay unseen
 	SpoolDir    string        // where changes wait that are not written in order; "" means os.TempDir
 	SpoolSize   int64         // bytes in there at most; 0 means DefaultSpoolSize
 	Logger      hclog.Logger  // is told why a program got an error; nil logs nothing
 
-	round time.Duration // of the keeper; 0 means defaultRound
+	// CommitInterval is how long changes of a file that stays open wait for their commit; 0 means
+	// DefaultCommitInterval, and a negative one until close or fsync.
+	CommitInterval time.Duration
+	// Writeback lets close return before a small new file is stored, in directories that this mount has
+	// just made. See docs/connect/mount.md for what is given up.
+	Writeback bool
+
+	round      time.Duration   // of the background tasks; 0 means defaultRound
+	sessionTTL time.Duration   // 0 means defaultSessionTTL
+	maxNodes   int             // 0 means defaultMaxNodes
+	byPath     bool            // act as below level 6 at any level
+	counted    func(nodes int) // unless nil, is told in each round
 }
 
 // DefaultSpoolSize is in bytes.
 const DefaultSpoolSize = 8 << 30
+
+// DefaultCommitInterval is that of a Config that names none.
+const DefaultCommitInterval = 5 * time.Second

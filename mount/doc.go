@@ -1,19 +1,27 @@
 // Package mount shows a directory of a cluster as a local one, through FUSE. It works on Linux.
 // docs/connect/mount.md says what programs can rely on.
 //
-// The kernel knows files and directories as nodes. The node of a file is one version of it,
-// with the changes that were made through this mount. When somebody else commits, the name gets
-// another node, and whoever has the old one open keeps it. So the kernel's cache of a node is
-// never wrong, and no reader mixes two versions. An open node has one client.Draft, which
-// close and fsync commit on the condition that the file still has that version.
+// The kernel knows files and directories as nodes. A node is an inode of the cluster. An open node
+// has one client.Draft, whose changed bytes close, fsync, unlocking and a timer merge into the file.
+// When somebody else has written to it, the kernel's pages are dropped before it learns the new size.
 //
-// Start reading at node.go (the table of nodes), open.go (close-to-open) and data.go (reading,
-// writing, committing). names.go and listing.go are directories, attributes.go the rest of what
-// the kernel asks, keeper.go the session that pins open files, and serve.go mounts and unmounts.
+// Below feature level 6 the cluster knows only paths and whole versions. The node of a file is then
+// one version of it, a commit fails if there is a newer one, and the kernel keeps the locks.
 //
-// Locks are taken in this order: node.using (never two) or listing.mu, fileSystem.moving,
-// fileSystem.mu. The last is never held during a call.
+// fileSystem answers the kernel, and these parts own the state:
 //
-// Interrupts of the kernel are not heeded: a Go program gets signals all the time, and what was
-// sent to the cluster cannot be called back. The client's timeout bounds each call.
+//   - nodeTable (table.go, node.go): nodes, their names and attributes, and whether those are current
+//   - file (file.go): the draft and the locks of a node, which one request at a time uses
+//   - session (session.go): the lease, and the files that it pins
+//   - queue (writeback.go): new files that are not stored yet
+//   - registry (registry.go): open files and listings by their handles
+//   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
+//
+// Start reading at node.go, open.go (close-to-open) and data.go (reading, writing, committing).
+// background.go does what no request asks for, and interrupt.go ends waits for signals.
+//
+// Locks are taken in this order: the turn of a file (two only by the ID of their nodes) or
+// listing.mu, fileSystem.moving, session.calls, and then the mutex of one part, which is never held
+// during a request to the cluster. Nobody holds a turn while the kernel is told to drop pages: it
+// waits for the reads of those pages.
 package mount

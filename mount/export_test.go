@@ -1,6 +1,25 @@
 package mount
 
-import "time"
+import (
+	"math"
+	"sync/atomic"
+	"time"
+)
 
-// SetRound changes how often the session is renewed, and open files are looked after.
+// SetRound changes how often open files are looked after.
 func (c *Config) SetRound(round time.Duration) { c.round = round }
+
+// SetSessionTTL changes how long the session lasts without a renewal.
+func (c *Config) SetSessionTTL(ttl time.Duration) { c.sessionTTL = ttl }
+
+// SetMaxNodes changes how many nodes the kernel may keep. The result says how many it had in the
+// last round.
+func (c *Config) SetMaxNodes(count int) func() int {
+	var known atomic.Int64
+	known.Store(math.MaxInt32)
+	c.maxNodes, c.counted = count, func(nodes int) { known.Store(int64(nodes)) }
+	return func() int { return int(known.Load()) }
+}
+
+// SetByPath has the mount act as it does below level 6.
+func (c *Config) SetByPath(byPath bool) { c.byPath = byPath }

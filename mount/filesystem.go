@@ -3,10 +3,13 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -19,7 +22,7 @@ import (
 // maxStreams is how many files at once are read ahead, and how many are sent while they are written.
 const maxStreams = 8
 
-// fileSystem answers the kernel.
+// fileSystem answers the kernel. Its parts own the state that changes.
 type fileSystem struct {
 	fuse.RawFileSystem // says ENOSYS, for which the kernel has its own ways
 
@@ -28,31 +31,35 @@ type fileSystem struct {
 	config  Config
 	log     hclog.Logger
 	owner   fuse.Owner // of all that names none
+	shared  bool       // the cluster was at level 6 or above when it was mounted
 	scratch *client.Scratch
-	mounted mounted
 
+	// These are set before the first request.
+	kernel       *fuse.Server
+	mounted      mounted
 	mapsUncached bool // the kernel can map a file whose reads it does not cache
 
-	// moving keeps paths true while they are used: a rename holds it for writing.
-	moving sync.RWMutex
+	cluster  namespace
+	nodes    *nodeTable
+	session  *session
+	handles  registry[handle]
+	listings registry[listing]
+	retries  retries
+	queue    queue
+	rights   atomic.Pointer[rights] // of the key, when it was asked last
+	running  sync.WaitGroup         // work that no request waits for
 
-	mu       sync.Mutex // guards what follows, and most of each node
-	lastID   uint64     // of nodes, handles and listings
-	nodes    map[uint64]*node
-	handles  map[uint64]*handle
-	listings map[uint64]*listing
-	retries  map[uint32]*retry // by thread
-	session  client.Lease      // zero while there is none
-	rights   rights            // of the key, when it was asked last
+	// moving keeps paths true while they are used, below level 6: a rename holds it for writing.
+	moving sync.RWMutex
 }
 
 // newFileSystem asks the cluster until ctx ends. The result works until life ends.
 func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (*fileSystem, error) {
-	root, err := c.Stat(ctx, config.Root)
+	entry, err := c.Stat(ctx, config.Root)
 	if err != nil {
 		return nil, err
 	}
-	if !root.IsDir() {
+	if !entry.IsDir() {
 		return nil, dfs.Errorf(dfs.NotDirectory, "%s is not a directory, and only a directory can be mounted", config.Root)
 	}
 	fs := &fileSystem{
@@ -63,14 +70,52 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		log:           config.Logger,
 		owner:         fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
 		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, maxStreams),
-		lastID:        fuse.FUSE_ROOT_ID,
-		nodes:         map[uint64]*node{fuse.FUSE_ROOT_ID: {id: fuse.FUSE_ROOT_ID, name: root.Path, entry: root, lookups: 1}},
-		handles:       make(map[uint64]*handle),
-		listings:      make(map[uint64]*listing),
-		retries:       make(map[uint32]*retry),
 	}
-	fs.renew(ctx)
+	root, err := c.Inodes().Stat(ctx, client.Ref{Name: entry.Path})
+	if config.byPath {
+		err = dfs.Errorf(dfs.Conflict, "paths were asked for")
+	}
+	ttl := defaultSessionTTL
+	switch client.CodeOf(err) {
+	case "":
+		fs.shared, fs.cluster = true, byInode{c}
+	case client.ErrConflict, client.ErrNotFound, client.ErrInvalid:
+		fs.log.Warn("the cluster is below feature level 6, so this mount shares no locks or open files with others; mount again after the upgrade is finalized")
+		root, ttl, fs.cluster = plainInode(entry), pathSessionTTL, byPath{c, life}
+	default:
+		return nil, err
+	}
+	fs.config.Writeback = config.Writeback && fs.shared
+	host, _ := os.Hostname() // it is only for people
+	fs.nodes = newNodeTable(root, fs.shared, config.AttrTimeout)
+	fs.session = newSession(c, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%.64s:%.200s", host, config.Dir))
+	fs.session.renew(ctx)
 	return fs, nil
+}
+
+// holdPaths keeps renames through this mount from changing paths, until the result is called.
+func (fs *fileSystem) holdPaths() (release func()) {
+	if fs.shared {
+		return func() {}
+	}
+	fs.moving.RLock()
+	return fs.moving.RUnlock
+}
+
+// close frees what the kernel has left, when nothing else runs any more. It commits nothing: no
+// program has said that those changes are complete.
+func (fs *fileSystem) close() {
+	fs.running.Wait()
+	fs.retries.expire(0)
+	for _, l := range fs.listings.drain() {
+		l.end()
+	}
+	for _, h := range fs.handles.drain() {
+		if h.draft != nil {
+			fs.exit(h.file)
+		}
+	}
+	fs.session.close(fs.ctx)
 }
 
 // status is what a program is told of an error. Where that says too little, the log has the rest.

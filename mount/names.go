@@ -4,8 +4,9 @@ package mount
 
 import (
 	"cmp"
+	"context"
 	"errors"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
@@ -15,257 +16,312 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 )
 
-const (
-	attrNone    = "dfs-none" // an attribute that nothing has
-	removeTries = 4          // with a condition, before a file that changes all the time goes without
-)
+// attrNone is an attribute that nothing has.
+const attrNone = "dfs-none"
 
-// add has something made under a name, and returns its node. The mode is stored unless it is the
-// usual one.
-func (fs *fileSystem) add(in *fuse.InHeader, name string, mode, usual uint32, out *fuse.EntryOut, do func(string, client.Attributes) error) (n *node, err error) {
-	attributes, err := client.NewAttributes(fs.firstAttributes(in.Owner, mode, usual))
+// Lookup implements fuse.RawFileSystem. That a name is missing is never cached.
+func (fs *fileSystem) Lookup(interrupted <-chan struct{}, in *fuse.InHeader, text string, out *fuse.EntryOut) fuse.Status {
+	at, retrying := name{fs.nodes.get(in.NodeId), text}, fs.retries.looksUp(in.Pid, text)
+	if !retrying {
+		if n, valid := fs.nodes.cached(at); n != nil {
+			fs.tellEntry(n, valid, out)
+			return fuse.OK
+		}
+		if fs.config.Writeback && fs.nodes.knownMissing(at) {
+			return fuse.ENOENT
+		}
+	}
+	return fs.serve(interrupted, in, func(ctx context.Context) (err error) {
+		var n *node
+		var asked time.Time
+		release := fs.holdPaths()
+		if retrying {
+			n, asked, err = fs.lookupToOpen(ctx, in.Pid, at)
+		} else {
+			n, asked, err = fs.lookup(ctx, at)
+		}
+		if release(); err != nil {
+			fs.retries.take(in.Pid).drop() // no open will follow
+			return err
+		}
+		fs.tellEntry(n, fs.config.AttrTimeout-time.Since(asked), out)
+		return nil
+	})
+}
+
+// lookup asks the cluster what a name stands for, and counts a lookup. The caller holds the paths.
+func (fs *fileSystem) lookup(ctx context.Context, at name) (_ *node, asked time.Time, _ error) {
+	p, err := fs.nodes.placeIn(at)
+	if err != nil {
+		return nil, asked, err
+	}
+	asked = time.Now()
+	info, err := fs.cluster.stat(ctx, p)
+	if err == nil {
+		return fs.nodes.learn(at, info, asked), asked, nil
+	}
+	if missing(err) {
+		fs.nodes.vanished(at, asked)
+	}
+	return nil, asked, fs.failedIn(ctx, at.dir, err)
+}
+
+// failedIn notes what an error of a request in a directory says of that directory.
+func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error {
+	if err = fs.nodes.failed(dir, err); err == syscall.ESTALE && dir.id == rootID {
+		_ = fs.restat(ctx, dir) // the kernel tries again, and is told then
+	}
+	return err
+}
+
+// Forget implements fuse.RawFileSystem.
+func (fs *fileSystem) Forget(id, lookups uint64) { fs.nodes.forget(id, lookups) }
+
+// writablePlace is placeIn for a name that is to change.
+func (fs *fileSystem) writablePlace(at name) (place, error) {
+	p, err := fs.nodes.placeIn(at)
+	if err == nil && p.inSnapshot() {
+		err = syscall.EROFS
+	}
+	return p, err
+}
+
+// newNode is what a program asks to be made.
+type newNode struct {
+	mode, device uint32
+	target       string
+	pinned       bool
+}
+
+// add has something made under a name, and tells the kernel of its node.
+func (fs *fileSystem) add(ctx context.Context, in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) (*node, error) {
+	at := name{fs.nodes.get(in.NodeId), text}
+	attributes, err := client.NewAttributes(firstAttributes(in.Owner, what, fs.attrOf(fs.nodes.info(at.dir))))
 	if err != nil {
 		return nil, err
 	}
-	dir := fs.node(in.NodeId)
-	err = fs.at(dir, name, func(path string) error {
-		if snapshotOf(path) != "" {
-			return syscall.EROFS
+	options := client.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
+	return fs.arrive(ctx, at, out, func(p place) (outcome client.Touched, err error) {
+		if !what.pinned {
+			return fs.cluster.create(ctx, p, options)
 		}
-		if err := do(path, attributes); err != nil {
+		err = fs.session.with(ctx, func(token uint64) (err error) {
+			options.Session = token
+			if outcome, err = fs.cluster.create(ctx, p, options); err == nil {
+				fs.session.note(token, outcome.Inode, true)
+			}
 			return err
+		})
+		if errors.Is(err, client.ErrTooLarge) { // the session is full
+			err = syscall.ENFILE
 		}
-		if n, err = fs.lookup(dir, name, path, out); err == nil {
-			fs.locked(n.touch)
-		}
-		return err
-	})
-	return n, err
-}
-
-func (fs *fileSystem) makeFile(in *fuse.InHeader, name string, mode uint32, out *fuse.EntryOut) (*node, error) {
-	return fs.add(in, name, mode, 0o644, out, func(path string, attributes client.Attributes) error {
-		// With the anchor, a directory that was moved meanwhile is not made anew.
-		_, err := fs.c.Upload(fs.ctx, path, strings.NewReader(""), client.UploadOptions{Anchor: 1, Attributes: attributes})
-		return err
+		return outcome, err
 	})
 }
 
-// Mknod implements fuse.RawFileSystem. A cluster has no pipes, sockets or devices.
-func (fs *fileSystem) Mknod(_ <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
-	if in.Mode&syscall.S_IFMT != syscall.S_IFREG {
+// arrive has do give a name to something, and tells the kernel of its node.
+func (fs *fileSystem) arrive(ctx context.Context, at name, out *fuse.EntryOut, do func(place) (client.Touched, error)) (*node, error) {
+	defer fs.holdPaths()()
+	p, err := fs.writablePlace(at)
+	if err != nil {
+		return nil, err
+	}
+	asked := time.Now()
+	outcome, err := do(p)
+	if err != nil {
+		return nil, fs.failedIn(ctx, at.dir, err)
+	}
+	fs.nodes.touched(outcome, asked, at.dir)
+	i := slices.IndexFunc(outcome.Inodes, func(info client.Inode) bool { return info.Inode == outcome.Inode })
+	if i < 0 { // somebody has removed it already
+		return nil, syscall.ENOENT
+	}
+	n := fs.nodes.learn(at, outcome.Inodes[i], asked)
+	fs.tellEntry(n, fs.config.AttrTimeout-time.Since(asked), out)
+	return n, nil
+}
+
+func (fs *fileSystem) serveAdd(interrupted <-chan struct{}, in *fuse.InHeader, name string, what newNode, out *fuse.EntryOut) fuse.Status {
+	return fs.serve(interrupted, in, func(ctx context.Context) error {
+		n, err := fs.add(ctx, in, name, what, out)
+		if err == nil && what.mode&syscall.S_IFMT == syscall.S_IFDIR {
+			fs.nodes.made(n)
+		}
+		return err
+	})
+}
+
+// Mknod implements fuse.RawFileSystem. The kernel does all that a FIFO, a socket or a device does.
+func (fs *fileSystem) Mknod(interrupted <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
+	if !fs.shared && in.Mode&syscall.S_IFMT != syscall.S_IFREG {
 		return fuse.EPERM
 	}
-	_, err := fs.makeFile(&in.InHeader, name, in.Mode, out)
-	return fs.status(err)
-}
-
-// Link implements fuse.RawFileSystem. A file has one name.
-func (fs *fileSystem) Link(<-chan struct{}, *fuse.LinkIn, string, *fuse.EntryOut) fuse.Status {
-	return fuse.EPERM
+	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: in.Mode, device: in.Rdev}, out)
 }
 
 // Mkdir implements fuse.RawFileSystem.
-func (fs *fileSystem) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	_, err := fs.add(&in.InHeader, name, in.Mode, 0o755, out, func(path string, attributes client.Attributes) error {
-		return fs.c.MkdirWith(fs.ctx, path, client.MkdirOptions{Attributes: attributes})
-	})
-	return fs.status(err)
+func (fs *fileSystem) Mkdir(interrupted <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
+	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: syscall.S_IFDIR | in.Mode}, out)
 }
 
 // Symlink implements fuse.RawFileSystem.
-func (fs *fileSystem) Symlink(_ <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
-	_, err := fs.add(in, name, 0o777, 0o777, out, func(path string, attributes client.Attributes) error {
-		if _, err := fs.c.Lstat(fs.ctx, strings.TrimSuffix(path, name)); err != nil { // or it would be made anew
-			return err
-		}
-		return fs.c.Symlink(fs.ctx, target, path, client.SymlinkOptions{Attributes: attributes})
-	})
-	return fs.status(err)
+func (fs *fileSystem) Symlink(interrupted <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
+	return fs.serveAdd(interrupted, in, name, newNode{mode: syscall.S_IFLNK | 0o777, target: target}, out)
 }
 
 // Readlink implements fuse.RawFileSystem.
 func (fs *fileSystem) Readlink(_ <-chan struct{}, in *fuse.InHeader) ([]byte, fuse.Status) {
-	return []byte(fs.entry(fs.node(in.NodeId)).Target()), fuse.OK
+	return []byte(fs.nodes.info(fs.nodes.get(in.NodeId)).Target()), fuse.OK
 }
 
-// displace has the name freed by do, and keeps its file for those who have it open.
-func (fs *fileSystem) displace(dir *node, name string, do func() error) error {
-	n := fs.child(dir, name)
-	if n == nil {
-		return do()
+// Link implements fuse.RawFileSystem. It commits first: programs publish a file by linking it.
+func (fs *fileSystem) Link(interrupted <-chan struct{}, in *fuse.LinkIn, text string, out *fuse.EntryOut) fuse.Status {
+	if !fs.shared {
+		return fuse.EPERM
 	}
-	n.using.Lock()
-	defer n.using.Unlock()
-	if n.draft != nil {
-		// If somebody has moved it away, it is not what gets deleted, and its changes must count.
-		file, err := fs.current(n)
-		if closeFile(file); err == nil {
-			err = fs.pin(n)
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		n := fs.nodes.get(in.Oldnodeid)
+		if err := cmp.Or(fs.drainAll(ctx), fs.settle(ctx, n)); err != nil {
+			return neverStale(err)
 		}
-		if err == syscall.ESTALE {
-			return do()
+		source := fs.nodes.placeOf(n)
+		if source.inSnapshot() {
+			return syscall.EXDEV
 		}
-		if err != nil {
-			return err
-		}
-	}
-	if err := do(); err != nil {
-		return err
-	}
-	deleted := n.draft == nil || !fs.survives(n)
-	fs.locked(func() { n.deleted = deleted })
-	return nil
-}
-
-// survives tells whether an open file has a name still, because somebody has moved it away at the
-// last moment. A pinned file can be read either way, but changed only while it has one; so this
-// asks for a change that is none.
-func (fs *fileSystem) survives(n *node) bool {
-	err := fs.store(n, client.AttributeChange{Remove: []string{attrNone}})
-	return err == nil || unanswered(err) // in doubt, its commit is to tell
-}
-
-// confirm says ESTALE when the path of a directory leads to another one now, in which the names mean
-// other files. The caller holds moving.
-func (fs *fileSystem) confirm(dir *node) error {
-	path, err := fs.pathIn(dir, "")
-	if err != nil || dir.id == fuse.FUSE_ROOT_ID {
-		return err
-	}
-	if err := fs.restat(dir, path); err != nil {
-		return err
-	}
-	_, err = fs.pathIn(dir, "")
-	return err
-}
-
-// remove does not use the trash: programs delete what they mean to be gone, temporary files above all.
-func (fs *fileSystem) remove(dir *node, name string, directory bool) error {
-	return fs.displace(dir, name, func() error {
-		return fs.at(dir, name, func(path string) error {
-			if snapshotOf(path) != "" {
-				return syscall.EROFS
-			}
-			var known client.Entry
-			if n := fs.child(dir, name); n != nil && !directory {
-				known = fs.entry(n)
-			}
-			err := fs.removeSeen(dir, path, known, directory, true)
-			for try := 1; try <= removeTries && errors.Is(err, client.ErrConflict); try++ {
-				err = fs.removeSeen(dir, path, client.Entry{}, directory, try < removeTries)
-			}
-			if err == nil {
-				fs.locked(func() {
-					delete(dir.children, name)
-					dir.changed = time.Now()
-				})
-			}
-			return err
+		_, err := fs.arrive(ctx, name{fs.nodes.get(in.NodeId), text}, out, func(to place) (client.Touched, error) {
+			outcome, err := fs.cluster.link(ctx, source, to)
+			return outcome, fs.nodes.failed(n, err)
 		})
+		return err
 	})
 }
 
-// removeSeen looks at the file unless it is known, then at its directory, and deletes that version:
-// in this order it cannot be one of a directory that has taken the place of dir.
-func (fs *fileSystem) removeSeen(dir *node, path string, seen client.Entry, directory, conditional bool) (err error) {
-	if seen.Version == 0 {
-		seen, err = fs.c.Lstat(fs.ctx, path)
+// neverStale is for a failed commit before a file gets a name. After ESTALE the kernel would try
+// again, with what is left of the file.
+func neverStale(err error) error {
+	if errors.Is(err, client.ErrConflict) || err == syscall.ESTALE {
+		return syscall.EIO
 	}
-	options := client.DeleteOptions{Permanent: true}
-	switch err := cmp.Or(fs.confirm(dir), err); { // the kernel may not know yet what has the name now
-	case err != nil:
-		return err
-	case directory && !seen.IsDir():
-		return syscall.ENOTDIR
-	case !directory && seen.IsDir():
-		return syscall.EISDIR
-	case conditional && !directory:
-		options.If.Version = seen.Version
-	}
-	return fs.c.Delete(fs.ctx, path, options)
+	return err
 }
 
-// Unlink implements fuse.RawFileSystem.
-func (fs *fileSystem) Unlink(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return fs.status(fs.remove(fs.node(in.NodeId), name, false))
-}
-
-// Rmdir implements fuse.RawFileSystem.
-func (fs *fileSystem) Rmdir(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return fs.status(fs.remove(fs.node(in.NodeId), name, true))
-}
-
-// Rename implements fuse.RawFileSystem.
-func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, name, newName string) fuse.Status {
-	if in.Flags&^unix.RENAME_NOREPLACE != 0 {
-		return fuse.EINVAL
+// displace has free take a name from what has it, and keeps that for those who have it open.
+func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Keep) (client.Touched, error)) error {
+	n := fs.nodes.child(at)
+	var keep client.Keep
+	var f *file
+	if n != nil && fs.nodes.info(n).Type == client.TypeFile {
+		f = fs.nodes.fileOf(n)
+		if err := f.take(ctx); err != nil {
+			return err
+		}
+		defer f.give()
 	}
-	dir, newDir := fs.node(in.NodeId), fs.node(in.Newdir)
-	status := fs.status(fs.settle(fs.child(dir, name)))
-	if status == fuse.Status(syscall.ESTALE) || status.Ok() && fs.lostAt(dir, name) {
-		return fuse.EIO // after ESTALE the kernel would try again, and move what is left of the file
-	} else if !status.Ok() {
-		return status
+	open := f != nil && f.draft != nil
+	if n != nil && (open || !fs.shared) {
+		keep = client.Keep{Session: fs.session.current(), Inode: fs.nodes.info(n).Inode}
 	}
-	return fs.status(fs.displace(newDir, newName, func() error {
-		return fs.move(dir, name, newDir, newName, client.Placing{Replace: in.Flags == 0})
-	}))
-}
-
-// settle commits a node, which may be nil, before it is renamed. Otherwise a program that renames
-// before it closes would put an empty file in the place of a good one.
-func (fs *fileSystem) settle(n *node) error {
-	if n == nil {
-		return nil
-	}
-	n.using.Lock()
-	defer n.using.Unlock()
-	if n.draft == nil {
-		return nil
-	}
-	return fs.commit(n)
-}
-
-// lostAt tells whether the file of a name is still open for somebody whose changes were dropped.
-func (fs *fileSystem) lostAt(dir *node, name string) bool {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	now := dir.children[name]
-	for _, h := range fs.handles {
-		if n := h.node; n.lost && n.parent == dir && n.name == name && (now == nil || now.entry.Inode == n.entry.Inode) {
-			return true
+	if open && !fs.shared {
+		if err := fs.pin(ctx, f); err != nil {
+			return err
 		}
 	}
-	return false
-}
-
-func (fs *fileSystem) move(dir *node, name string, newDir *node, newName string, how client.Placing) error {
-	fs.moving.Lock()
-	defer fs.moving.Unlock()
-	from, err := fs.pathIn(dir, name)
-	to, bad := fs.pathIn(newDir, newName)
-	if err := cmp.Or(err, bad); err != nil {
-		return err
-	}
-	if snapshotOf(from) != "" || snapshotOf(to) != "" {
-		return syscall.EROFS
-	}
-	if err = fs.confirm(dir); err == nil && newDir != dir {
-		err = fs.confirm(newDir)
+	outcome, err := free(keep)
+	if open && fs.shared && (outcome.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil) {
+		fs.session.note(keep.Session, keep.Inode, false)
 	}
 	if err != nil {
 		return err
 	}
-	if err := fs.c.RenameWith(client.InOneStep(fs.ctx), from, to, how); err != nil {
-		return err
+	if open && !fs.shared && fs.survives(ctx, n) {
+		outcome.Inode = 0
 	}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	delete(newDir.children, newName)
-	if n := dir.children[name]; n != nil {
-		n.attach(newDir, newName)
-	}
-	dir.changed, newDir.changed = time.Now(), time.Now()
+	fs.nodes.unnamed(at, n, outcome)
 	return nil
+}
+
+// survives tells, below level 6, whether an open file has a name still, because somebody has moved it
+// away. A pinned file can be read either way, but changed only while it has one; so this asks for a
+// change that is none.
+func (fs *fileSystem) survives(ctx context.Context, n *node) bool {
+	_, err := fs.cluster.setAttributes(ctx, fs.nodes.placeOf(n), client.Attributes{}, []string{attrNone})
+	return err == nil || unanswered(err) || ctx.Err() != nil // in doubt, its commit is to tell
+}
+
+// remove does not use the trash: programs delete what they mean to be gone, temporary files above all.
+func (fs *fileSystem) remove(interrupted <-chan struct{}, in *fuse.InHeader, text string, directory bool) fuse.Status {
+	at := name{fs.nodes.get(in.NodeId), text}
+	return fs.serve(interrupted, in, func(ctx context.Context) error {
+		if err := fs.drain(ctx, nil); err != nil {
+			return err
+		}
+		return fs.displace(ctx, at, func(keep client.Keep) (outcome client.Touched, err error) {
+			defer fs.holdPaths()()
+			p, err := fs.writablePlace(at)
+			asked := time.Now()
+			if err == nil {
+				outcome, err = fs.cluster.remove(ctx, p, directory, keep)
+			}
+			if err != nil {
+				return outcome, fs.failedAt(ctx, at, asked, err)
+			}
+			fs.nodes.touched(outcome, asked, at.dir)
+			return outcome, nil
+		})
+	})
+}
+
+// failedAt is failedIn for a change of a name, which may not be what the kernel takes it for.
+func (fs *fileSystem) failedAt(ctx context.Context, at name, asked time.Time, err error) error {
+	if errors.Is(err, client.ErrNotFound) {
+		fs.nodes.vanished(at, asked)
+	}
+	return fs.failedIn(ctx, at.dir, err)
+}
+
+// Unlink implements fuse.RawFileSystem.
+func (fs *fileSystem) Unlink(interrupted <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	return fs.remove(interrupted, in, name, false)
+}
+
+// Rmdir implements fuse.RawFileSystem.
+func (fs *fileSystem) Rmdir(interrupted <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	return fs.remove(interrupted, in, name, true)
+}
+
+// Rename implements fuse.RawFileSystem. It commits first. Otherwise a program that renames before it
+// closes would put an empty file in the place of a good one.
+func (fs *fileSystem) Rename(interrupted <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
+	if in.Flags&^unix.RENAME_NOREPLACE != 0 {
+		return fuse.EINVAL
+	}
+	from, to := name{fs.nodes.get(in.NodeId), oldName}, name{fs.nodes.get(in.Newdir), newName}
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		if err := cmp.Or(fs.drainAll(ctx), fs.settle(ctx, fs.nodes.child(from))); err != nil {
+			return neverStale(err)
+		}
+		if fs.nodes.lostAt(from) {
+			return syscall.EIO
+		}
+		return fs.displace(ctx, to, func(keep client.Keep) (client.Touched, error) { return fs.move(ctx, from, to, in.Flags == 0, keep) })
+	})
+}
+
+func (fs *fileSystem) move(ctx context.Context, from, to name, replace bool, keep client.Keep) (outcome client.Touched, err error) {
+	if !fs.shared {
+		fs.moving.Lock()
+		defer fs.moving.Unlock()
+	}
+	source, err := fs.writablePlace(from)
+	target, bad := fs.writablePlace(to)
+	asked := time.Now()
+	if err = cmp.Or(err, bad); err == nil {
+		outcome, err = fs.cluster.move(ctx, source, target, replace, keep)
+	}
+	if err != nil {
+		return outcome, fs.failedIn(ctx, to.dir, fs.failedAt(ctx, from, asked, err))
+	}
+	fs.nodes.touched(outcome, asked, from.dir, to.dir)
+	fs.nodes.moved(from, to, outcome)
+	return outcome, nil
 }

@@ -3,204 +3,160 @@
 package mount
 
 import (
+	"maps"
 	"path"
-	"sync"
-	"syscall"
+	"slices"
 	"time"
-
-	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// node is a directory, a link, or one version of a file, for as long as the kernel knows it.
+// node is an inode for as long as the kernel knows it. nodeTable.mu guards all but id, and the
+// methods here are for who holds it.
 type node struct {
-	id uint64
+	id       uint64
+	lookups  uint64 // that the kernel has not forgotten
+	names    []name // the one that was seen last comes first
+	lastName string // that it was given, also when it has lost it
+	children map[string]child
 
-	// Guarded by fileSystem.mu.
-	parent     *node // nil for the root, whose name is its path
-	name       string
-	children   map[string]*node
-	lookups    uint64       // that the kernel has not forgotten
-	entry      client.Entry // with the size and the time of changes that are not committed
-	known      time.Time    // an answer to an earlier question is older than entry
-	changed    time.Time    // of a directory: when this mount has last changed something in it
-	dirty      bool         // there are changes that are not committed
-	committing bool         // so a newer version may be its own
-	deleted    bool         // through this mount
-	lost       bool         // changes were dropped, so it is detached
+	info      client.Inode // with the size and the time of changes that are not committed
+	stamp     stamp        // of info
+	asked     time.Time    // info was true at some moment after this; zero when it is outdated
+	known     time.Time    // a response to an earlier request may be older than info
+	changedAt uint64       // the log index of the latest change that is known
+	changed   time.Time    // of a directory: when this mount has last changed a name in it
+	own       bool         // of a directory: this mount has made it, and children has all that it has put there
+	queued    bool         // the cluster does not have it yet
+	ino       uint64       // the st_ino that it was given then; else 0
+	missing   bool         // the cluster does not find it any more
 
-	using   sync.Mutex    // held during calls; guards what follows, and handle.wrote
-	draft   *client.Draft // nil unless it is open
-	opens   int
-	pinning uint64 // the session that the keeper has tried to pin it with
+	file  *file  // nil until it is needed
+	edits *edits // nil unless it is open
+	pages pages
+	lost  bool // changes were dropped, so it is left to those who have it open
 }
 
-// path is where the node was seen last. The caller holds fileSystem.mu, as for all that follow.
-func (n *node) path() string {
-	if n.parent == nil {
-		return n.name
-	}
-	return path.Join(n.parent.path(), n.name)
+// edits is what others need to know of the draft of an open node without waiting for its turn.
+type edits struct {
+	opened     time.Time
+	since      time.Time         // of the oldest change that is not committed; zero for none
+	appended   bool              // one of those is an append
+	committing bool              // so a newer version may be its own
+	deferred   map[string]string // attributes that go with the next commit
+	newer      *client.Inode     // that the draft has yet to follow
 }
 
-// attached tells whether the path of the node leads to it, as far as is known.
-func (n *node) attached() bool {
-	return n.parent == nil || n.parent.children[n.name] == n && n.parent.attached()
+// pages is what is known of the kernel's cache of a file.
+type pages struct {
+	cached            bool   // there may be some
+	outdated, dropped uint64 // how often they became wrong, and up to which of those times they were dropped
 }
 
-// detach frees the name for another node.
-func (n *node) detach() {
-	if n.parent != nil && n.parent.children[n.name] == n {
-		delete(n.parent.children, n.name)
-	}
-}
-
-func (n *node) attach(parent *node, name string) {
-	if n.detach(); parent.children == nil {
-		parent.children = make(map[string]*node)
-	}
-	n.parent, n.name, parent.children[name] = parent, name, n
-}
-
-// touch notes that this mount has changed the node just now.
-func (n *node) touch() {
-	if n.known = time.Now(); n.parent != nil {
-		n.parent.changed = n.known
+// outdate notes that the content has changed other than through the kernel's pages.
+func (p *pages) outdate() {
+	if p.cached || p.outdated > p.dropped {
+		p.outdated++
 	}
 }
 
-// outdatedBy tells whether somebody else has changed or replaced what the node stands for.
-func (n *node) outdatedBy(entry client.Entry) bool {
-	return entry.Inode != n.entry.Inode || !entry.IsDir() && entry.Version > n.entry.Version && !n.committing
+type name struct {
+	dir  *node
+	name string
 }
 
-// refresh takes the attributes of an entry that does not outdate the node.
-func (n *node) refresh(entry client.Entry, asked time.Time) {
-	switch {
-	case n.known.After(asked) || !entry.IsDir() && entry.Version != n.entry.Version:
-	case n.dirty:
-		n.entry.Attributes, n.known = entry.Attributes, asked
-	default:
-		n.entry, n.known = entry, asked
+type child struct {
+	*node
+	confirmed stamp // that the name leads to it
+}
+
+// stamp says up to which change something is current. The zero stamp is never current.
+type stamp struct{ epoch, index uint64 }
+
+func (n *node) dirty() bool { return n.edits != nil && !n.edits.since.IsZero() }
+
+// attach makes a name the first of the node.
+func (n *node) attach(at name, confirmed stamp) {
+	if old := at.dir.children[at.name].node; old != nil {
+		old.detach(at)
+	}
+	n.detach(at)
+	if n.info.Links < 2 {
+		n.detachAll()
+	}
+	if at.dir.children == nil {
+		at.dir.children = make(map[string]child)
+	}
+	at.dir.children[at.name] = child{n, confirmed}
+	n.names, n.lastName = slices.Insert(n.names, 0, at), at.name
+}
+
+func (n *node) detach(at name) {
+	n.free(at)
+	n.names = slices.DeleteFunc(n.names, func(other name) bool { return other == at })
+}
+
+func (n *node) free(at name) {
+	if at.dir.children[at.name].node == n {
+		delete(at.dir.children, at.name)
 	}
 }
 
-func (fs *fileSystem) locked(do func()) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	do()
-}
-
-func (fs *fileSystem) node(id uint64) *node {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	return fs.nodes[id]
-}
-
-// child returns nil unless the name has a node.
-func (fs *fileSystem) child(dir *node, name string) *node {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	return dir.children[name]
-}
-
-// entry returns what is known of a node, with the path that it has now.
-func (fs *fileSystem) entry(n *node) client.Entry {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	entry := n.entry
-	entry.Path = n.path()
-	return entry
-}
-
-// pathIn returns the path of a name in a directory, or for "" that of the node itself.
-func (fs *fileSystem) pathIn(n *node, name string) (string, error) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	whole := path.Join(n.path(), name)
-	switch {
-	case !n.attached():
-		return "", syscall.ESTALE // the kernel then looks the whole path up again
-	case len(name) > dfs.MaxNameLength || len(whole) > dfs.MaxPathLength:
-		return "", syscall.ENAMETOOLONG
+// freeNames lets other nodes have the names, and remembers them.
+func (n *node) freeNames() {
+	for _, at := range n.names {
+		at.dir.own = at.dir.own && at.dir.children[at.name].node != n
+		n.free(at)
 	}
-	return whole, nil
 }
 
-// at calls do with the result of pathIn, which no rename through this mount changes meanwhile.
-func (fs *fileSystem) at(n *node, name string, do func(path string) error) error {
-	fs.moving.RLock()
-	defer fs.moving.RUnlock()
-	path, err := fs.pathIn(n, name)
-	if err != nil {
-		return err
-	}
-	return do(path)
+func (n *node) detachAll() {
+	n.freeNames()
+	n.names = n.names[:0]
 }
 
-// learn takes what the cluster has said of a name, and tells the kernel of its node.
-func (fs *fileSystem) learn(dir *node, name string, entry client.Entry, asked time.Time, out *fuse.EntryOut) *node {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	n := dir.children[name]
-	if n == nil || n.outdatedBy(entry) && !n.known.After(asked) {
-		fs.lastID++
-		n = &node{id: fs.lastID, entry: entry}
-		fs.nodes[n.id] = n
-		n.attach(dir, name)
+// pathByNames follows the names up to the root. It also tells whether they still lead to the node,
+// as far as is known.
+func (n *node) pathByNames() (_ string, attached bool) {
+	if n.id == rootID {
+		return n.info.Path, true
 	}
-	n.refresh(entry, asked)
-	n.lookups++
-	valid := max(0, fs.config.AttrTimeout-time.Since(asked))
-	out.NodeId, out.Attr = n.id, fs.attrOf(n)
-	out.SetEntryTimeout(valid)
-	out.SetAttrTimeout(valid)
-	return n
+	if len(n.names) == 0 {
+		return n.info.Path, false
+	}
+	at := n.names[0]
+	above, attached := at.dir.pathByNames()
+	return path.Join(above, at.name), attached && at.dir.children[at.name].node == n
 }
 
-// lookup asks the cluster what a name stands for. The caller holds moving.
-func (fs *fileSystem) lookup(dir *node, name, path string, out *fuse.EntryOut) (*node, error) {
-	asked := time.Now()
-	entry, err := fs.c.Lstat(fs.ctx, path)
-	if err == nil {
-		return fs.learn(dir, name, entry, asked, out), nil
-	}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if n := dir.children[name]; n != nil && missing(err) && !n.known.After(asked) {
-		n.detach()
-	}
-	return nil, err
-}
-
-// Lookup implements fuse.RawFileSystem. That a name is missing is never cached.
-func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
-	dir := fs.node(in.NodeId)
-	var retrying bool
-	fs.locked(func() { retrying = fs.retries[in.Pid] != nil && fs.retries[in.Pid].name == name })
-	err := fs.at(dir, name, func(path string) error {
-		if retrying {
-			return fs.lookupToOpen(in.Pid, dir, name, path, out)
+// distrust has the cluster asked again for the names that lead to the node.
+func (n *node) distrust() {
+	for depth := 0; len(n.names) > 0 && depth <= dfs.MaxPathDepth; depth++ { // renames elsewhere can make a ring of old names
+		for _, at := range n.names {
+			if at.dir.children[at.name].node == n {
+				at.dir.children[at.name] = child{node: n}
+			}
 		}
-		_, err := fs.lookup(dir, name, path, out)
-		return err
-	})
-	if err != nil {
-		fs.takeRetry(in.Pid).drop() // no open will follow
+		n.expire()
+		n = n.names[0].dir
 	}
-	return fs.status(err)
 }
 
-// Forget implements fuse.RawFileSystem.
-func (fs *fileSystem) Forget(id, lookups uint64) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if n := fs.nodes[id]; n != nil && n.parent != nil {
-		if n.lookups -= lookups; n.lookups == 0 {
-			n.detach()
-			delete(fs.nodes, id)
-		}
+// expire has the cluster asked again for the attributes.
+func (n *node) expire() { n.stamp, n.asked = stamp{}, time.Time{} }
+
+// setAttributes makes a change to info that is in the cluster, or is going to be.
+func (n *node) setAttributes(set map[string]string, remove []string) {
+	all := maps.Collect(n.info.Attributes.All())
+	for _, name := range remove {
+		delete(all, name)
+	}
+	maps.Copy(all, set)
+	if changed, err := client.NewAttributes(all); err == nil { // else the cluster refuses them, too
+		n.info.Attributes = changed
+	}
+	if mtime, err := time.Parse(time.RFC3339Nano, set[dfs.AttrMTime]); err == nil {
+		n.info.MTime = mtime
 	}
 }

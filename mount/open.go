@@ -3,7 +3,10 @@
 package mount
 
 import (
+	"context"
 	"errors"
+	"maps"
+	"sync"
 	"syscall"
 	"time"
 
@@ -12,217 +15,307 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 )
 
-// uncachedSize is the size in bytes from which readers pass the kernel's cache by. Such files are
-// mostly read once; that is faster without a copy, which would also push all others out.
-const uncachedSize = 256 << 20
-
-// handle is a file that a program has opened.
-type handle struct {
-	node    *node
-	opener  uint32 // the thread
-	wrote   bool   // something through it is not committed
-	emptied bool   // and that is only its O_TRUNC
-}
+const (
+	// uncachedSize is the size in bytes from which readers pass the kernel's cache by. Such files are
+	// mostly read once; that is faster without a copy, which would also push all others out.
+	uncachedSize = 256 << 20
+	retryTime    = time.Second // after which the kernel is taken to have given a retry up
+	openTries    = 16          // for a name that leads to another file each time it is asked for
+)
 
 // retry is an open that was refused with ESTALE because its node was outdated. The kernel then
 // looks the name up and opens again, but only once. So that lookup opens the file, and the second
-// open takes it without asking: otherwise a file that changes often could not be opened.
+// open takes it without asking: otherwise a file that is replaced often could not be opened.
 type retry struct {
-	name  string
-	node  *node        // that the second open may take
-	file  *client.File // nil until the lookup
-	since time.Time
+	name   string
+	node   *node        // that the second open may take
+	opened *client.File // nil until the lookup
+	since  time.Time
 }
 
 // drop may be called on nil.
 func (r *retry) drop() {
 	if r != nil {
-		closeFile(r.file)
+		closeFile(r.opened)
 	}
 }
 
-func closeFile(file *client.File) {
-	if file != nil {
-		_ = file.Close() // only read from
-	}
+// retries are those under way, by thread. The zero value has none.
+type retries struct {
+	mu       sync.Mutex
+	byThread map[uint32]*retry
 }
 
-// takeRetry returns nil unless the thread is between two tries.
-func (fs *fileSystem) takeRetry(thread uint32) *retry {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	r := fs.retries[thread]
-	delete(fs.retries, thread)
+// take returns nil unless the thread is between two tries.
+func (s *retries) take(thread uint32) *retry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.byThread[thread]
+	delete(s.byThread, thread)
 	return r
 }
 
-func (fs *fileSystem) expectRetry(thread uint32, r *retry) {
+func (s *retries) expect(thread uint32, r *retry) {
 	if thread != 0 { // which stands for all threads that have no number in this namespace
-		fs.locked(func() { r.since, r, fs.retries[thread] = time.Now(), fs.retries[thread], r })
+		s.mu.Lock()
+		if s.byThread == nil {
+			s.byThread = make(map[uint32]*retry)
+		}
+		r.since, r, s.byThread[thread] = time.Now(), s.byThread[thread], r
+		s.mu.Unlock()
 	}
 	r.drop()
 }
 
-// lookupToOpen is the lookup of a retry. The caller holds moving.
-func (fs *fileSystem) lookupToOpen(thread uint32, dir *node, name, path string, out *fuse.EntryOut) error {
-	const tries = 16 // for a name that is a file and something else by turns
-	for range tries {
-		asked := time.Now()
-		file, err := fs.c.Open(fs.ctx, path)
-		if err == nil && file.Entry().Path == path { // else a link was followed
-			fs.expectRetry(thread, &retry{name: name, node: fs.learn(dir, name, file.Entry(), asked, out), file: file})
-			return nil
+// looksUp tells whether a lookup is that of a retry.
+func (s *retries) looksUp(thread uint32, name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byThread[thread] != nil && s.byThread[thread].name == name
+}
+
+// expire forgets those that are older than age.
+func (s *retries) expire(age time.Duration) {
+	var old []*retry
+	s.mu.Lock()
+	maps.DeleteFunc(s.byThread, func(_ uint32, r *retry) bool {
+		over := time.Since(r.since) >= age
+		if over {
+			old = append(old, r)
 		}
-		if closeFile(file); unanswered(err) {
-			return err
-		}
-		n, err := fs.lookup(dir, name, path, out)
-		if err != nil || out.Mode&syscall.S_IFMT != syscall.S_IFREG {
-			return err
-		}
-		fs.Forget(n.id, 1)
+		return over
+	})
+	s.mu.Unlock()
+	for _, r := range old {
+		r.drop()
 	}
-	return syscall.ESTALE
+}
+
+// openPath opens what is at a path for as long as the mount lasts, but waits only until ctx ends.
+// It returns neither a file nor an error when something else is there, or nothing.
+func (fs *fileSystem) openPath(ctx context.Context, path string) (*client.File, error) {
+	life, cancel := context.WithCancel(context.WithoutCancel(fs.ctx))
+	stop := context.AfterFunc(ctx, cancel)
+	opened, err := fs.c.Open(life, path)
+	if !stop() && err == nil {
+		closeFile(opened)
+		return nil, ctx.Err()
+	}
+	switch {
+	case err == nil && opened.Entry().Path == path: // else a link was followed
+		return opened, nil
+	case err == nil || missing(err) || errors.Is(err, client.ErrIsDirectory) || errors.Is(err, client.ErrInvalid):
+		closeFile(opened)
+		return nil, nil
+	}
+	return nil, err
+}
+
+// lookupToOpen is the lookup of a retry.
+func (fs *fileSystem) lookupToOpen(ctx context.Context, thread uint32, at name) (*node, time.Time, error) {
+	for range openTries {
+		n, asked, err := fs.lookup(ctx, at)
+		if err != nil {
+			return nil, asked, err
+		}
+		info := fs.nodes.info(n)
+		if typeOf(info.Entry) != syscall.S_IFREG {
+			return n, asked, nil
+		}
+		opened, err := fs.openPath(ctx, info.Path)
+		if opened != nil && !fs.nodes.matches(n, opened.Entry()) { // it was replaced again; this one will do
+			fs.nodes.forget(n.id, 1)
+			n = fs.nodes.learn(at, plainInode(opened.Entry()), time.Now())
+		}
+		if opened != nil {
+			fs.retries.expect(thread, &retry{name: at.name, node: n, opened: opened})
+			return n, asked, nil
+		}
+		if fs.nodes.forget(n.id, 1); err != nil {
+			return nil, asked, err
+		}
+	}
+	return nil, time.Time{}, syscall.ESTALE
 }
 
 // Open implements fuse.RawFileSystem. It always asks the cluster: that is close-to-open.
-func (fs *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	n := fs.node(in.NodeId)
-	if writes(in.Flags) {
-		if err := fs.mayWrite(fs.entry(n).Path); err != nil {
-			return fs.status(err)
+func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		f := fs.nodes.fileOf(fs.nodes.get(in.NodeId))
+		if writes(in.Flags) {
+			if err := fs.mayWrite(ctx, fs.nodes.info(f.node).Path); err != nil {
+				return err
+			}
 		}
-	}
-	r := fs.takeRetry(in.Pid)
-	second := r != nil && r.node == n && time.Since(r.since) < retryTime
-	n.using.Lock()
-	defer n.using.Unlock()
-	if second && (r.file != nil || n.opens > 0) { // without a lookup it comes through /proc/PID/fd
-		return fs.status(fs.open(n, r.file, in.Pid, in.Flags, out))
-	}
-	r.drop()
-	file, err := fs.current(n)
-	if errors.Is(err, syscall.ESTALE) {
-		r = &retry{node: n}
-		fs.locked(func() { r.name = n.name })
-		fs.expectRetry(in.Pid, r)
-	}
-	if err != nil {
-		return fs.status(err)
-	}
-	return fs.status(fs.open(n, file, in.Pid, in.Flags, out))
+		if err := f.take(ctx); err != nil {
+			return err
+		}
+		opened, err := fs.openAgain(ctx, f, in.Pid)
+		if err == nil {
+			err = fs.open(ctx, f, opened, opening{in.Pid, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
+		}
+		f.give()
+		if err == syscall.ESTALE {
+			fs.retries.expect(in.Pid, &retry{node: f.node, name: fs.nodes.lastName(f.node)})
+		}
+		if err == nil && in.Flags&syscall.O_TRUNC == 0 { // with it the kernel drops the pages itself, and would hold their writes back
+			fs.dropPages(f.node)
+		}
+		return err
+	})
 }
 
 func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != 0 }
 
-// current opens the file of a node, or says ESTALE when the name stands for something else now.
-func (fs *fileSystem) current(n *node) (file *client.File, err error) {
-	err = fs.at(n, "", func(path string) (err error) {
-		file, err = fs.c.Open(fs.ctx, path)
-		if err != nil && !missing(err) && !errors.Is(err, client.ErrIsDirectory) && !errors.Is(err, client.ErrInvalid) {
-			return err
-		}
-		fs.mu.Lock()
-		defer fs.mu.Unlock()
-		if err != nil || n.outdatedBy(file.Entry()) {
-			n.detach()
-			return syscall.ESTALE
-		}
-		return nil
-	})
-	if err != nil {
-		closeFile(file)
-		return nil, err
+// openAgain is current, unless a retry has opened the file already. The result may then be nil.
+func (fs *fileSystem) openAgain(ctx context.Context, f *file, thread uint32) (*client.File, error) {
+	r := fs.retries.take(thread)
+	second := r != nil && r.node == f.node && time.Since(r.since) < retryTime
+	if second && (r.opened != nil || f.opens > 0) { // without a lookup it comes through /proc/PID/fd
+		return r.opened, nil
 	}
-	return file, nil
+	r.drop()
+	return fs.current(ctx, f.node)
 }
 
-// open makes a handle. The caller holds n.using.
-func (fs *fileSystem) open(n *node, file *client.File, thread, flags uint32, out *fuse.OpenOut) (err error) {
-	if err := fs.enter(n, file); err != nil {
+// current opens the file of a node, or says ESTALE when its path leads to something else now.
+func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File, err error) {
+	defer fs.holdPaths()()
+	if at := fs.nodes.placeOf(n); at.attached {
+		if opened, err = fs.openPath(ctx, at.path); err != nil {
+			return nil, err
+		}
+	}
+	if opened == nil || !fs.nodes.matches(n, opened.Entry()) {
+		closeFile(opened)
+		return nil, fs.nodes.failed(n, syscall.ESTALE)
+	}
+	return opened, nil
+}
+
+// opening is how a program opens a file.
+type opening struct {
+	thread, flags uint32
+	dropsSetID    bool // its O_TRUNC does
+}
+
+// open makes a handle. It takes over opened, which may be nil. The caller has the turn.
+func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, how opening, out *fuse.OpenOut) (err error) {
+	if err := fs.enter(ctx, f, opened); err != nil {
 		return err
 	}
-	h := &handle{node: n, opener: thread}
-	if writes(flags) {
-		err = fs.pin(n) // so that the commit finds it wherever others move it
+	h := &handle{file: f, opener: how.thread}
+	if writes(how.flags) {
+		err = fs.pin(ctx, f) // so that the commit finds it wherever others move it
 	}
-	if err == nil && flags&syscall.O_TRUNC != 0 {
-		err = fs.truncate(n, 0)
+	if err == nil && how.dropsSetID {
+		err = fs.dropSetID(ctx, f)
+	}
+	if err == nil && how.flags&syscall.O_TRUNC != 0 {
+		err = fs.truncate(f, 0)
 		h.wrote, h.emptied = true, true
 	}
 	if err != nil {
-		fs.exit(n)
+		fs.exit(f)
 		return err
 	}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	fs.lastID++
-	fs.handles[fs.lastID], out.Fh, out.OpenFlags = h, fs.lastID, fuse.FOPEN_KEEP_CACHE
-	if fs.mapsUncached && !writes(flags) && n.entry.Size >= uncachedSize {
+	if writes(how.flags) {
+		// The kernel would put an append at the end that it knows, and split it at a page.
+		h.direct = fs.shared && how.flags&syscall.O_APPEND != 0
+	} else {
+		h.direct = fs.mapsUncached && f.draft.Size() >= uncachedSize
+	}
+	if out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE; h.direct {
 		out.OpenFlags |= fuse.FOPEN_DIRECT_IO
 	}
 	return nil
 }
 
-// enter gives the node a draft until exit. It takes over file, which may be nil. The caller holds
-// n.using.
-func (fs *fileSystem) enter(n *node, file *client.File) (err error) {
-	entry := fs.entry(n)
-	if file != nil && (n.opens > 0 || file.Entry().Version != entry.Version) {
-		closeFile(file)
-		file = nil
+// pin keeps the file of an open node, if that can be done. Without a pin it is only lost sooner
+// when it is moved or deleted, so the only errors are that the cluster does not respond, and that
+// the file is gone already.
+func (fs *fileSystem) pin(ctx context.Context, f *file) (err error) {
+	defer fs.holdPaths()()
+	at, token := fs.nodes.placeOf(f.node), fs.session.current()
+	if _, held := fs.session.state(at.Inode); held || !at.attached || at.inSnapshot() {
+		return nil
 	}
-	if n.opens == 0 {
-		if n.draft, err = fs.c.Edit(fs.ctx, entry, file, fs.scratch); err != nil {
-			closeFile(file)
-			return err
-		}
+	if !fs.shared {
+		_ = f.draft.Moved(at.path) // then the pin fails
+		err = f.draft.Pin(client.Lease{Token: token})
+	} else if all, failure := fs.session.pin(ctx, at.Ref); failure != nil {
+		err = failure
+	} else if !all { // the file is gone, or the session is full
+		_, err = fs.cluster.stat(ctx, at)
+		return fs.nodes.failed(f.node, err)
 	}
-	n.opens++
-	return nil
-}
-
-func (fs *fileSystem) exit(n *node) {
-	if n.opens--; n.opens > 0 {
-		return
+	if err != nil && !unanswered(err) && ctx.Err() == nil {
+		fs.log.Debug("an open file is not pinned", "error", err)
+		return nil
 	}
-	if n.draft.Changed() { // the kernel has cached what no version has
-		fs.locked(n.detach)
-	}
-	n.draft.Close()
-	n.draft, n.pinning = nil, 0
+	return err
 }
 
 // Create implements fuse.RawFileSystem. The file appears at once, empty, so that O_EXCL holds
 // among all clients.
-func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
-	fs.takeRetry(in.Pid).drop()
-	n, err := fs.makeFile(&in.InHeader, name, in.Mode, &out.EntryOut)
-	if errors.Is(err, client.ErrExists) && in.Flags&syscall.O_EXCL == 0 { // somebody else was faster
-		fs.expectRetry(in.Pid, &retry{name: name})
-		err = syscall.ESTALE
+func (fs *fileSystem) Create(interrupted <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
+	fs.retries.take(in.Pid).drop()
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		err := fs.create(ctx, in, name, out)
+		if errors.Is(err, client.ErrExists) && in.Flags&syscall.O_EXCL == 0 { // somebody else was faster
+			fs.retries.expect(in.Pid, &retry{name: name})
+			return syscall.ESTALE
+		}
+		return err
+	})
+}
+
+// Tmpfile implements fuse.RawFileSystem.
+func (fs *fileSystem) Tmpfile(interrupted <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
+	if !fs.shared || fs.session.current() == 0 {
+		return fuse.ENOTSUP
 	}
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return fs.create(ctx, in, "", out) })
+}
+
+func (fs *fileSystem) create(ctx context.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
+	if done, err := fs.enqueue(ctx, in, name, out); done {
+		return err
+	}
+	n, err := fs.add(ctx, &in.InHeader, name, newNode{mode: syscall.S_IFREG | in.Mode, pinned: fs.shared}, &out.EntryOut)
 	if err != nil {
-		return fs.status(err)
+		return err
 	}
-	n.using.Lock()
-	defer n.using.Unlock()
-	flags := in.Flags
+	f, flags := fs.nodes.fileOf(n), in.Flags
 	if out.Size == 0 { // else somebody has written to it already
 		flags &^= syscall.O_TRUNC
 	}
-	if err = fs.open(n, nil, in.Pid, flags, &out.OpenOut); err != nil {
-		fs.Forget(n.id, 1) // the kernel will not hear of it
+	if err = f.take(ctx); err == nil {
+		err = fs.open(ctx, f, nil, opening{thread: in.Pid, flags: flags}, &out.OpenOut)
+		f.made = err == nil && fs.shared && out.Size == 0
+		f.give()
 	}
-	return fs.status(err)
+	if err != nil {
+		fs.nodes.forget(n.id, 1) // the kernel will not hear of it
+	}
+	return err
 }
 
 // Release implements fuse.RawFileSystem. What is left to commit was written through a mapping
 // after the close, and nobody can be told of a failure.
 func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
-	_ = fs.use(in.Fh, func(h *handle) error { // has logged it
-		defer fs.exit(h.node)
-		fs.locked(func() { delete(fs.handles, in.Fh) })
-		return fs.flush(h)
-	})
+	h := fs.handles.get(in.Fh)
+	if h == nil || h.take(fs.ctx) != nil {
+		return
+	}
+	defer h.give()
+	if fs.handles.remove(in.Fh); h.draft == nil {
+		fs.releaseQueued(h.file)
+		return
+	}
+	defer fs.exit(h.file)
+	h.wrote = h.wrote || h.opens == 1
+	if err := errors.Join(fs.flush(h), fs.unlockAll(h.file, func(_ lockHolder, through *handle) bool { return through == h })); err != nil {
+		fs.log.Warn("a file was closed with an error", "path", fs.nodes.info(h.node).Path, "error", err)
+	}
 }

@@ -52,7 +52,7 @@ func TestPosixCases(t *testing.T) {
 // other test may run meanwhile. Its thousands of calls are faster without TLS.
 func TestPosix(t *testing.T) {
 	needFUSE(t)
-	b := bed{gateways.New(t, inproc.Config{Open: true, DataNodes: 2}), t}
+	b := bed{gateways.New(t, inproc.Config{Open: true, DataNodes: 2}), t, false}
 	page, err := os.ReadFile("../docs/connect/mount.md")
 	must(t, err)
 	want := make(map[string]string)
@@ -108,7 +108,7 @@ func attributes(b bed, root string) {
 	must(b.t, os.Symlink("f", dir+"/l"), os.Lchown(dir+"/l", 5, 6), os.Mkdir(dir+"/d", 0o700), syscall.Chmod(dir, 0o3711))
 	other := b.mount(root)
 	st := b.stat(other + "/f")
-	if st.Mode != syscall.S_IFREG|0o751 || st.Uid != 12 || st.Gid != 34 || st.Mtim.Nano() != then.UnixNano() || st.Ino != b.stat(dir+"/f").Ino {
+	if st.Mode != syscall.S_IFREG|0o4751 || st.Uid != 12 || st.Gid != 34 || st.Mtim.Nano() != then.UnixNano() || st.Ino != b.stat(dir+"/f").Ino {
 		b.t.Errorf("another mount shows %+v", st)
 	}
 	if l, d, top := b.stat(other+"/l"), b.stat(other+"/d"), b.stat(other); l.Uid != 5 || l.Size != 1 || d.Mode&0o777 != 0o700 || top.Mode&0o7777 != 0o3711 {
@@ -166,8 +166,10 @@ func names(b bed, root string) {
 	b.refused("exchange", rename(unix.RENAME_EXCHANGE), syscall.EINVAL)
 	b.refused("over a full directory", syscall.Rename(dir+"/empty", dir+"/d"), syscall.ENOTEMPTY)
 	b.refused("rmdir", syscall.Rmdir(dir+"/d"), syscall.ENOTEMPTY)
-	b.refused("link", os.Link(dir+"/a", dir+"/c"), syscall.EPERM)
-	b.refused("mkfifo", syscall.Mkfifo(dir+"/c", 0o644), syscall.EPERM)
+	if b.byPath {
+		b.refused("link", os.Link(dir+"/a", dir+"/c"), syscall.EPERM)
+		b.refused("mkfifo", syscall.Mkfifo(dir+"/c", 0o644), syscall.EPERM)
+	}
 	b.refused("a long name", writeFile(dir+"/"+strings.Repeat("x", 256), ""), syscall.ENAMETOOLONG)
 	b.refused("no UTF-8", writeFile(dir+"/\xff", ""), syscall.EINVAL)
 	must(b.t, b.Operator.Remove(b.t.Context(), root+"/was"))

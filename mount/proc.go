@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"slices"
@@ -46,3 +47,34 @@ func (m mounted) heldBy(thread uint32, inode uint64) bool {
 		return flags&syscall.O_ACCMODE != syscall.O_RDONLY && strings.HasPrefix(rest, fmt.Sprintf("mnt_id:\t%s\nino:\t%d\n", m.id, inode))
 	})
 }
+
+// askedToEnd tells whether a thread has a signal pending that asks a program to end. The kernel
+// turns every signal that kills without a core dump into SIGKILL.
+func askedToEnd(thread uint32) bool {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread)) // without it nothing is known to be pending
+	mask := func(name string) uint64 {
+		_, rest, _ := strings.Cut(string(status), "\n"+name+":\t")
+		digits, _, _ := strings.Cut(rest, "\n")
+		bits, _ := strconv.ParseUint(digits, 16, 64)
+		return bits
+	}
+	const ending = 1<<(syscall.SIGHUP-1) | 1<<(syscall.SIGINT-1) | 1<<(syscall.SIGQUIT-1) | 1<<(syscall.SIGABRT-1) | 1<<(syscall.SIGKILL-1) | 1<<(syscall.SIGTERM-1)
+	return (mask("SigPnd")|mask("ShdPnd"))&^mask("SigBlk")&ending != 0
+}
+
+// dying tells whether a thread was killed by a signal, and is closing its files.
+func dying(thread uint32) bool {
+	const flagsField, signaled = 6, 0x400 // counted from the state on; PF_SIGNALED
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/stat", thread))
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if len(fields) <= exitCodeField {
+		return false
+	}
+	flags, _ := strconv.ParseUint(fields[flagsField], 10, 32)
+	code, _ := strconv.ParseUint(fields[exitCodeField], 10, 32)
+	// The other threads of a process that exits are signaled too, but their code names no signal.
+	return flags&signaled != 0 && syscall.WaitStatus(code).Signaled()
+}
+
+// exitCodeField is the place of exit_code in /proc/PID/stat, counted from the state on.
+const exitCodeField = 49

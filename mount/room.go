@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"context"
 	"path"
 	"slices"
 	"syscall"
@@ -22,16 +23,20 @@ const (
 
 // StatFs implements fuse.RawFileSystem. Used is what lies below the root, and free what both its
 // quota and the DataNodes have room for.
-func (fs *fileSystem) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+func (fs *fileSystem) StatFs(interrupted <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+	return fs.serve(interrupted, in, func(ctx context.Context) error { return fs.statFs(ctx, out) })
+}
+
+func (fs *fileSystem) statFs(ctx context.Context, out *fuse.StatfsOut) error {
 	var usage client.Usage
 	bytes, files := int64(unknownBytes), int64(unknownFiles)
-	if root := fs.entry(fs.node(fuse.FUSE_ROOT_ID)).Path; snapshotOf(root) == "" { // which would have to be walked
+	if root := fs.nodes.info(fs.nodes.root).Path; snapshotOf(root) == "" { // which would have to be walked
 		var err error
-		if usage, err = fs.c.Usage(fs.ctx, root); err != nil {
-			return fs.status(err)
+		if usage, err = fs.c.Usage(ctx, root); err != nil {
+			return err
 		}
 	}
-	if nodes, err := admin.New(fs.c).Nodes(fs.ctx); err == nil { // it needs the grant metrics
+	if nodes, err := admin.New(fs.c).Nodes(ctx); err == nil { // it needs the grant metrics
 		bytes = admin.UsableRoom(nodes)
 	}
 	if usage.Quota.Bytes > 0 {
@@ -49,7 +54,7 @@ func (fs *fileSystem) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.Stat
 		Blocks: free + uint64(usage.Bytes+blockSize-1)/blockSize, Bfree: free, Bavail: free,
 		Files: freeFiles + uint64(usage.Files), Ffree: freeFiles,
 	}
-	return fuse.OK
+	return nil
 }
 
 // rights are those of a key. Its grants name paths of the cluster, while it sees root as "/".
@@ -65,23 +70,23 @@ func (r rights) allowWrite(name string) bool {
 
 // mayWrite refuses at the open what the cluster would refuse at the close, where a shell does not
 // look. It asks only when the grants that it knows do not suffice.
-func (fs *fileSystem) mayWrite(name string) error {
+func (fs *fileSystem) mayWrite(ctx context.Context, name string) error {
 	if snapshotOf(name) != "" {
 		return syscall.EROFS
 	}
-	var known rights
-	if fs.locked(func() { known = fs.rights }); known.allowWrite(name) {
+	if known := fs.rights.Load(); known != nil && known.allowWrite(name) {
 		return nil
 	}
-	who, err := admin.New(fs.c).Whoami(fs.ctx, admin.Current)
-	if known = (rights{grants: []dfs.Grant{{Right: dfs.RightAdmin, Path: dfs.Root}}}); who.Key != nil {
+	who, err := admin.New(fs.c).Whoami(ctx, admin.Current)
+	known := rights{grants: []dfs.Grant{{Right: dfs.RightAdmin, Path: dfs.Root}}}
+	if who.Key != nil {
 		known.root = who.Key.Root
 		known.grants, err = dfs.ParseGrants(who.Key.Grants)
 	}
 	if err != nil {
 		return err
 	}
-	if fs.locked(func() { fs.rights = known }); !known.allowWrite(name) {
+	if fs.rights.Store(&known); !known.allowWrite(name) {
 		return syscall.EACCES
 	}
 	return nil

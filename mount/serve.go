@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -41,19 +42,21 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		return err
 	}
 	defer fs.close()
-	server, err := fuse.NewServer(fs, config.Dir, config.options())
+	server, err := fuse.NewServer(fs, config.Dir, config.options(fs.shared && fs.session.current() != 0))
 	if err != nil {
 		const needs = "that needs /dev/fuse; a user other than root also needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
 		return dfs.Errorf(dfs.Unavailable, "%s cannot be mounted (%s); %s", config.Dir, strings.TrimSpace(err.Error()), needs)
 	}
+	fs.kernel = server
 	fs.mounted, _ = mountedAt(config.Dir)
 	fs.mapsUncached = server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
 	var running sync.WaitGroup
-	defer running.Wait()
-	running.Go(func() { fs.keep(life) })
+	fs.background()
+	var lost error
 	running.Go(func() {
 		defer end()
 		server.Serve()
+		lost = fs.drainAll(life)
 	})
 	if err = server.WaitMount(); err != nil {
 		err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
@@ -62,17 +65,19 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		ready()
 		select {
 		case <-life.Done():
-			return nil
 		case <-ctx.Done():
 		}
 	}
-	fs.leave()
-	return err
+	if life.Err() == nil {
+		fs.leave()
+	}
+	running.Wait()
+	return cmp.Or(err, lost)
 }
 
 // leave unmounts, unless somebody else has: then what is at the directory is not this mount.
 func (fs *fileSystem) leave() {
-	if m, _ := mountedAt(fs.config.Dir); m != fs.mounted || Unmount(fs.config.Dir, false) == nil {
+	if m, _ := mountedAt(fs.config.Dir); m != fs.mounted || unmount(fs.config.Dir, false) == nil {
 		return
 	}
 	fs.log.Info("the mount is in use, and is unmounted when its last file or directory is closed")
@@ -84,6 +89,7 @@ func (fs *fileSystem) leave() {
 // prepare fills in defaults, and refuses directories that will not do.
 func (c *Config) prepare() (err error) {
 	c.Root, c.SpoolSize, c.round = cmp.Or(c.Root, "/"), cmp.Or(c.SpoolSize, DefaultSpoolSize), cmp.Or(c.round, defaultRound)
+	c.CommitInterval, c.maxNodes = cmp.Or(c.CommitInterval, DefaultCommitInterval), cmp.Or(c.maxNodes, defaultMaxNodes)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}
@@ -109,7 +115,8 @@ func (c *Config) prepare() (err error) {
 	return nil
 }
 
-func (c *Config) options() *fuse.MountOptions {
+// options leave locks to the kernel unless the cluster can keep them.
+func (c *Config) options(locks bool) *fuse.MountOptions {
 	options := []string{"default_permissions"}
 	if c.ReadOnly {
 		options = append(options, "ro")
@@ -121,10 +128,12 @@ func (c *Config) options() *fuse.MountOptions {
 		Name: typeName, FsName: typeName + ":" + c.Root, Options: options, AllowOther: c.AllowOther, DirectMount: true,
 		MaxWrite: maxRequest, MaxBackground: 64, MaxInflightRequestBytes: maxInFlight,
 		SyncRead:                 true, // reads come in order, so the client sees when to fetch ahead
-		ExplicitDataCacheControl: true, // a node changes only through the kernel
+		ExplicitDataCacheControl: true, // the mount says when pages are outdated
+		EnableLocks:              locks,
+		EnableSymlinkCaching:     true, // the target of a link never changes
 		DisableSplice:            true, // nothing is read from a descriptor
 		// With the first, O_TRUNC comes with the open, and is committed with what is written. The
-		// second spares a request before each write; it is safe as no file has set-ID bits.
+		// second spares a request before each write; the mount then drops set-ID bits itself.
 		ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP,
 		Logger:            c.Logger.Named("fuse").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
 	}
@@ -142,6 +151,16 @@ func Unmount(dir string, lazy bool) error {
 	if _, ok := mountedAt(dir); !ok {
 		return dfs.Errorf(dfs.NotFound, "no cluster is mounted at %s; `findmnt -t fuse.dfs` lists the mounts", dir)
 	}
+	if !lazy { // wait for what --writeback has queued; a dead mount has nothing
+		_, err := unix.Getxattr(dir, drainAttribute, nil)
+		if slices.Contains([]error{syscall.EIO, syscall.EDQUOT, syscall.ENOSPC, syscall.EINTR}, err) {
+			return dfs.Errorf(dfs.Unavailable, "files that were written to %s with --writeback are not stored (%w); the log of the mount names them. It is still mounted", dir, err)
+		}
+	}
+	return unmount(dir, lazy)
+}
+
+func unmount(dir string, lazy bool) error {
 	flags, option := unix.UMOUNT_NOFOLLOW, "-u"
 	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.
 	if _, err := unix.Getxattr(dir, "security.alive", nil); lazy || errors.Is(err, syscall.ENOTCONN) {

@@ -20,13 +20,24 @@ import (
 func TestTwoMounts(t *testing.T) {
 	b := newBed(t, 1)
 	b.run("close-to-open", closeToOpen)
-	b.run("two-writers", twoWriters)
 	b.run("outdated-names", outdatedNames)
-	b.run("swapped-directory", swappedDirectory)
 	b.run("rename-after-loss", renameAfterLoss)
 	b.run("hot", hotFile)
 	b.run("create-against-rename", createAgainstRename)
 	b.run("long-reader", longReader)
+}
+
+// TestBelowLevel6 is the mount of a cluster whose upgrade is not finalized.
+func TestBelowLevel6(t *testing.T) {
+	b := newBed(t, 1)
+	b.byPath = true
+	for name, test := range map[string]func(bed, string){
+		"close-to-open": closeToOpen, "two-writers": twoWriters, "outdated-names": outdatedNames, "swapped-directory": swappedDirectory,
+		"rename-after-loss": renameAfterLoss, "long-reader": longReader, "attributes": attributes, "names": names, "unlink": unlinkWhileOpen,
+		"rename": renameWhileWriting, "redirect": redirect, "snapshot": snapshot, "hot": hotFile,
+	} {
+		b.run(name, test)
+	}
 }
 
 func closeToOpen(b bed, root string) {
@@ -40,7 +51,7 @@ func closeToOpen(b bed, root string) {
 	reader, before := b.open(two, os.O_RDONLY), b.stat(two)
 	must(b.t, writeFile(one, "in place"))
 	b.shows(two, "in place")
-	b.holds(reader, "short")
+	b.holds(reader, map[bool]string{true: "short", false: "in place"}[b.byPath])
 	if b.stat(two).Ino != before.Ino {
 		b.t.Error("the inode has changed with the content")
 	}
@@ -114,19 +125,27 @@ func renameAfterLoss(b bed, root string) {
 	b.put(root+"/good", "good")
 	for _, name := range []string{"/unsynced", "/synced"} {
 		f := b.open(dir+name, os.O_CREATE|os.O_WRONLY)
-		_, err := b.Operator.Append(b.t.Context(), root+name, strings.NewReader("theirs"), client.UploadOptions{})
+		var err error
+		loss, told := syscall.ESTALE, syscall.EIO
+		if b.byPath {
+			_, err = b.Operator.Append(b.t.Context(), root+name, strings.NewReader("theirs"), client.UploadOptions{})
+		} else {
+			err, loss = b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 5}), syscall.EDQUOT
+		}
 		if must(b.t, err, write(f, "ours")); name == "/synced" {
-			b.refused("fsync", f.Sync(), syscall.ESTALE)
+			b.refused("fsync", f.Sync(), loss)
+		} else if !b.byPath {
+			told = loss
 		}
-		for range 2 {
-			b.refused("rename of "+name, os.Rename(f.Name(), dir+"/good"), syscall.EIO)
-		}
+		b.refused("rename of "+name, os.Rename(f.Name(), dir+"/good"), told)
+		b.refused("another rename of "+name, os.Rename(f.Name(), dir+"/good"), syscall.EIO)
 		b.stored(root+"/good", "good")
 	}
 }
 
 // hotFile is read while it changes all the time. Each open works, and gets one whole version that is
-// no older than the last that was acknowledged.
+// no older than the last that was acknowledged. From level 6 on, a reader follows what is written in
+// place, so only a rename gives it whole versions.
 func hotFile(b bed, root string) {
 	const versions = 40
 	content := func(i int64) string { return strings.Repeat(fmt.Sprintf("%4d", i), 100+int(i%7)*1500) }
@@ -150,7 +169,7 @@ func hotFile(b bed, root string) {
 		})
 	}
 	for i := int64(1); i <= versions; i++ {
-		if i%2 == 0 {
+		if i%2 == 0 && b.byPath {
 			must(b.t, writeFile(writer, content(i)))
 		} else {
 			must(b.t, writeFile(writer+".new", content(i)), os.Rename(writer+".new", writer))

@@ -45,7 +45,10 @@ func fullQuota(b bed, root string) {
 func fullSpool(b bed, root string) {
 	b.put(root+"/f", "old")
 	f := b.open(b.mount(root, func(s *setup) { s.SpoolSize = 128 << 10 })+"/f", os.O_WRONLY)
-	_, err := f.WriteAt(make([]byte, 1<<20), 1<<20)
+	var err error
+	for offset := int64(8 << 20); offset > 0 && err == nil; offset -= 1 << 20 { // what ascends needs no spool
+		_, err = f.WriteAt(make([]byte, 1<<20), offset)
+	}
 	b.refused("write", err, syscall.ENOSPC)
 	b.refused("close", f.Close(), syscall.ENOSPC)
 	b.shows(f.Name(), "old")

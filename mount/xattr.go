@@ -3,6 +3,8 @@
 package mount
 
 import (
+	"cmp"
+	"context"
 	"encoding/base64"
 	"strings"
 	"syscall"
@@ -43,8 +45,11 @@ func fill(dest, data []byte) (uint32, fuse.Status) {
 }
 
 // GetXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
-	text, ok := fs.entry(fs.node(in.NodeId)).Attributes.Get(name)
+func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
+	if name == drainAttribute && in.NodeId == rootID {
+		return 0, cmp.Or(fs.serve(interrupted, in, fs.drainAll), fuse.ENOATTR)
+	}
+	text, ok := fs.nodes.info(fs.nodes.get(in.NodeId)).Attributes.Get(name)
 	if !ok || !strings.HasPrefix(name, userPrefix) {
 		return 0, fuse.ENOATTR
 	}
@@ -54,7 +59,7 @@ func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string
 // ListXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
 	var names []byte
-	for name := range fs.entry(fs.node(in.NodeId)).Attributes.All() {
+	for name := range fs.nodes.info(fs.nodes.get(in.NodeId)).Attributes.All() {
 		if strings.HasPrefix(name, userPrefix) {
 			names = append(append(names, name...), 0)
 		}
@@ -63,26 +68,33 @@ func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byt
 }
 
 // SetXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) SetXAttr(_ <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
-	return fs.changeXAttr(in.NodeId, name, in.Flags, map[string]string{name: encodeValue(data)})
+func (fs *fileSystem) SetXAttr(interrupted <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		return fs.changeXAttr(ctx, in.NodeId, name, in.Flags, map[string]string{name: encodeValue(data)})
+	})
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return fs.changeXAttr(in.NodeId, name, unix.XATTR_REPLACE, nil, name)
+func (fs *fileSystem) RemoveXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	return fs.serve(interrupted, in, func(ctx context.Context) error {
+		return fs.changeXAttr(ctx, in.NodeId, name, unix.XATTR_REPLACE, nil, name)
+	})
 }
 
-func (fs *fileSystem) changeXAttr(id uint64, name string, flags uint32, set map[string]string, remove ...string) fuse.Status {
-	n := fs.node(id)
-	n.using.Lock()
-	defer n.using.Unlock()
-	switch _, there := fs.entry(n).Attributes.Get(name); {
-	case !strings.HasPrefix(name, userPrefix):
-		return fuse.ENOTSUP
-	case there && flags&unix.XATTR_CREATE != 0:
-		return fuse.Status(syscall.EEXIST)
-	case !there && flags&unix.XATTR_REPLACE != 0:
-		return fuse.ENOATTR
+func (fs *fileSystem) changeXAttr(ctx context.Context, id uint64, name string, flags uint32, set map[string]string, remove ...string) error {
+	if !strings.HasPrefix(name, userPrefix) {
+		return syscall.ENOTSUP
 	}
-	return fs.status(fs.setAttributes(n, set, remove...))
+	f := fs.nodes.fileOf(fs.nodes.get(id))
+	if err := f.take(ctx); err != nil {
+		return err
+	}
+	defer f.give()
+	switch _, there := fs.nodes.info(f.node).Attributes.Get(name); {
+	case there && flags&unix.XATTR_CREATE != 0:
+		return syscall.EEXIST
+	case !there && flags&unix.XATTR_REPLACE != 0:
+		return syscall.ENODATA
+	}
+	return fs.setAttributes(ctx, f, set, remove...)
 }

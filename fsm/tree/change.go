@@ -111,6 +111,7 @@ func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
 		return parent
 	}
 	below, inside := t.extentOf(at.Missing), dfs.Usage{Directories: int64(len(at.Missing))}
+	t.namesChanged(parent)
 	t.widen(parent, below)
 	t.accounts.charge(&t.index, parent, inside)
 	for _, name := range at.Missing {

@@ -65,6 +65,9 @@ func (t *Tree) duplicate(n *Inode) *Inode {
 	if o := c.getObject(); o != (object{rest: o.rest}) { // a copy is no version, and has no lock
 		c.setObject(object{rest: o.rest})
 	}
+	if t.moment.Clock != 0 && !c.Directory {
+		c.setCTime(t.moment.Clock)
+	}
 	if c.Directory && t.CopiesDropLifecycle && c.Attributes().HasSettings() {
 		c.SetAttributes(c.Attributes().Without(dfs.AttrLifecycle))
 	}

@@ -148,7 +148,7 @@ func (ix *index) noteMeasured(all []reach) {
 // reach already, in a state from before that was looked at, may be moved as long as it
 // does not get farther.
 func (ix *index) checkExtent(n *Inode, from, to dfs.Path) error {
-	below := n.Below
+	below := n.Depth()
 	if !ix.measured || below.fits(to) || bringsNearer(from.String(), to.String()) {
 		return nil
 	}

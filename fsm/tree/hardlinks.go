@@ -123,6 +123,7 @@ func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
 	record := *file
 	record.Parent, record.Name = at.deepest, strings.Clone(at.name)
 	t.insert(&record)
+	t.namesChanged(record.Parent)
 	t.widen(record.Parent, Extent{}.Under(record.Name))
 	t.countLinks(record.ID)
 	return nil
@@ -146,6 +147,7 @@ func (t *Tree) countLinks(id uint64) {
 	if len(all) > 0 {
 		changed := *all[0]
 		changed.setLinks(len(all) > 1, links)
+		t.stampChange(all[0], &changed)
 		t.updateAll(all, &changed)
 	}
 }

@@ -13,6 +13,7 @@ import (
 type index struct {
 	inodes    ordered.Set[*Inode]         // by parent and name: a listing is a range
 	dirs      ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
+	subdirs   ordered.Map[uint64, int]    // how many each directory has
 	byKey     keyIndex
 	keys      *sync.Pool // inodes to search with
 	nameBytes int64      // of all inodes
@@ -28,9 +29,10 @@ func newIndex() index {
 			}
 			return a.Name < b.Name
 		}),
-		dirs:  ordered.NewMap[uint64, *Inode](),
-		byKey: newKeyIndex(),
-		keys:  &sync.Pool{New: func() any { return new(Inode) }},
+		subdirs: ordered.NewMap[uint64, int](),
+		dirs:    ordered.NewMap[uint64, *Inode](),
+		byKey:   newKeyIndex(),
+		keys:    &sync.Pool{New: func() any { return new(Inode) }},
 	}
 	ix.dirs.Set(Root, &Inode{ID: Root, Directory: true})
 	return ix
@@ -38,6 +40,7 @@ func newIndex() index {
 
 func (ix index) copy() index {
 	ix.inodes, ix.dirs, ix.byKey = ix.inodes.Copy(), ix.dirs.Copy(), ix.byKey.copy()
+	ix.subdirs = ix.subdirs.Copy()
 	return ix
 }
 
@@ -136,6 +139,7 @@ func (ix *index) climb(dir uint64, visit func(dir uint64)) {
 func (ix *index) Put(n *Inode) {
 	if _, there := ix.inodes.Set(n); !there {
 		ix.nameBytes += int64(len(n.Name))
+		ix.countSubdirectory(n, 1)
 	}
 	ix.byKey.add(n)
 	if n.Directory {
@@ -153,6 +157,7 @@ func (ix *index) add(n *Inode) {
 func (ix *index) drop(n *Inode) {
 	ix.inodes.Delete(n)
 	ix.byKey.drop(n)
+	ix.countSubdirectory(n, -1)
 	ix.nameBytes -= int64(len(n.Name))
 	ix.rareBytes -= n.rareBytes()
 }
@@ -166,6 +171,7 @@ func (ix *index) load(n *Inode) (twice bool) {
 	if _, twice = ix.inodes.Load(n); twice {
 		return true
 	}
+	ix.countSubdirectory(n, 1)
 	ix.nameBytes += int64(len(n.Name))
 	ix.rareBytes += n.rareBytes()
 	ix.byKey.add(n)

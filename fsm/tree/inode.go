@@ -18,7 +18,7 @@ type Inode struct {
 	rare        *rare          // nil for most; never changed, so copies share it
 	ChunkSize   int32          // bytes
 	born        Epoch          // in which it became what it is, where it is
-	Below       Extent         // of a directory, once the tree is measured
+	Below       Extent         // of a directory, once the tree is measured; a file keeps its CTime here
 	Replication uint8
 	Directory   bool
 	Symlink     bool

@@ -42,6 +42,7 @@ func (t *Tree) remove(n *Inode) {
 	t.index.drop(n)
 	t.links.remove(n)
 	t.fragments.remove(n)
+	t.note(n.ID, n.Parent)
 }
 
 func (t *Tree) move(n *Inode, parent uint64, name string) {
@@ -76,6 +77,7 @@ func (t *Tree) unlink(n *Inode) {
 		t.history.drop(s)
 	}
 	t.dropDirectory(n.ID)
+	t.times.Delete(n.ID)
 	t.accounts.forget(n.ID)
 	t.buckets.Delete(n.ID)
 }

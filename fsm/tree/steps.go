@@ -29,6 +29,9 @@ func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
 	if !how.exact {
 		next = t.makeVersions(at, next, &how)
 	}
+	if at.Old != nil {
+		t.leaving(at.Old)
+	}
 	switch {
 	case at.Old == nil:
 	case how.TrashAs.IsZero():
@@ -41,13 +44,14 @@ func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
 	}
 	parent := t.MakeParents(at, how.Now, how.Implicit)
 	name := strings.Clone(at.name) // so that its path need not stay in memory
-	if next.ID == 0 {
+	t.namesChanged(parent)
+	if next = t.arriving(next); next.ID == 0 {
 		next.Parent, next.Name = parent, name
 		t.Add(next)
 		return
 	}
 	t.move(next, parent, name)
-	t.widen(parent, next.Below.Under(name))
+	t.widen(parent, next.Depth().Under(name))
 	if next.Parent == Trash {
 		t.trash.forget(next.Name)
 		t.countLinks(next.ID)
@@ -59,6 +63,7 @@ func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
 // caller to release afterwards, with DiscardContent.
 func (t *Tree) Modify(old, changed *Inode) {
 	changed.ID, changed.Parent, changed.Name = old.ID, old.Parent, old.Name
+	t.stampChange(old, changed)
 	if old.Linked() { // and so in no versioned bucket
 		t.updateAll(t.links.of(old.ID), changed)
 		return

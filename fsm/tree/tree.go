@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/fsm/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -37,6 +38,7 @@ type Tree struct {
 	// CopiesDropLifecycle leaves dfs.AttrLifecycle out of copies of directories. IDs are counted
 	// up, so a rule could be written beforehand for the ID that a copy will get.
 	CopiesDropLifecycle bool
+	KeepsCTime          bool // files may have one
 	refs                References
 
 	index
@@ -49,6 +51,8 @@ type Tree struct {
 	links     linkTable
 	fragments fragmentTable
 	buckets   bucketTable
+	times     dirTimes
+	moment    Moment
 }
 
 // New returns a tree with an empty root.
@@ -58,16 +62,18 @@ func New(refs References) Tree {
 		index: newIndex(), history: newHistory(), accounts: newAccounts(),
 		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(),
 		links: newLinkTable(), fragments: newFragmentTable(), buckets: newBucketTable(),
+		times: dirTimes{ordered.NewMap[uint64, DirTimes]()},
 	}
 }
 
 // Copy returns a tree that later changes of t do not reach.
 func (t *Tree) Copy(refs References) Tree {
 	return Tree{
-		NextID: t.NextID, Reserved: t.Reserved, CopiesDropLifecycle: t.CopiesDropLifecycle, refs: refs,
+		NextID: t.NextID, Reserved: t.Reserved, CopiesDropLifecycle: t.CopiesDropLifecycle, KeepsCTime: t.KeepsCTime, refs: refs,
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
 		links: t.links.copy(), fragments: t.fragments.copy(), buckets: t.buckets.copy(),
+		times: dirTimes{t.times.Copy()},
 	}
 }
 
@@ -79,7 +85,7 @@ func (t *Tree) NewID() uint64 {
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
 func (t *Tree) RareBytes() int64 {
-	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes()
+	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len())*recordBytes/4
 }
 
 // Lookup finds the inode at path, to change it. A file in the middle of the path is

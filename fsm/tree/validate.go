@@ -46,7 +46,7 @@ func (t *Tree) validateInode(n *Inode) error {
 	if n.born > t.history.epoch || max(n.Version(), n.Layout()) >= t.NextID || n.ID <= Discarded || n.ID >= t.NextID {
 		return fmt.Errorf("inode %d is not within the counter", n.ID)
 	}
-	if n.Below != (Extent{}) && (!n.Directory || !t.measured) {
+	if n.Below != (Extent{}) && (!n.Directory && !t.KeepsCTime || !t.measured) {
 		return fmt.Errorf("inode %d has something below it that it cannot have", n.ID)
 	}
 	if n.Directory && len(n.Chunks()) > 0 {

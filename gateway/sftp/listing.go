@@ -88,6 +88,21 @@ func (i fileInfo) ModTime() time.Time {
 	return time.Unix(min(max(i.FileInfo.ModTime().Unix(), 0), math.MaxUint32), 0)
 }
 
+// Uid implements sftp.FileInfoUidGid. What has no owner shows as root's.
+func (i fileInfo) Uid() uint32 { return i.id(dfs.AttrUID) }
+
+// Gid implements sftp.FileInfoUidGid.
+func (i fileInfo) Gid() uint32 { return i.id(dfs.AttrGID) }
+
+func (i fileInfo) id(attribute string) uint32 {
+	entry, _ := i.Sys().(client.Entry)
+	text, _ := entry.Attributes.Get(attribute)
+	if id, err := strconv.ParseUint(text, 10, 32); err == nil {
+		return uint32(id)
+	}
+	return 0
+}
+
 // single is how the library wants to be told of one entry.
 type single client.Entry
 

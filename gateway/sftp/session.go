@@ -6,7 +6,9 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"path"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -387,8 +389,7 @@ func (s *session) symlink(ctx context.Context, target, name string) error {
 	return s.user.Symlink(ctx, target, full, client.SymlinkOptions{})
 }
 
-// setstat keeps size, permissions and the time of the last change. It takes an owner and forgets
-// it, so that cp -p and rsync -a do not fail.
+// setstat keeps size, owner, permissions and the time of the last change.
 func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
 	given, values := decodeAttributes(r.Flags, r.Attrs)
 	if values == nil {
@@ -397,6 +398,13 @@ func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
 	set := make(map[string]string)
 	if given.Permissions {
 		set[dfs.AttrMode] = formatMode(values.Mode)
+	}
+	if given.UidGid {
+		for name, id := range map[string]uint32{dfs.AttrUID: values.UID, dfs.AttrGID: values.GID} {
+			if id != math.MaxUint32 { // which leaves it as it is
+				set[name] = strconv.FormatUint(uint64(id), 10)
+			}
+		}
 	}
 	if given.Acmodtime {
 		set[dfs.AttrMTime] = dfs.FormatTime(values.ModTime())

@@ -341,7 +341,12 @@ func TestNamespace(t *testing.T) {
 	s.fails(c.Link("/dir/b", "/hard"), nil)
 	s.must(c.Remove("/hard"))
 	s.fails(c.Symlink("b", "/no/link"), fs.ErrNotExist)
-	s.must(errors.Join(c.Symlink("dir/b", "/link"), c.Chmod("/link", fs.ModeSetgid|fs.ModeSticky|0o751), c.Chown("/link", 1, 1)))
+	s.must(errors.Join(c.Symlink("dir/b", "/link"), c.Chmod("/link", fs.ModeSetgid|fs.ModeSticky|0o751), c.Chown("/link", 1, 2)))
+	owned, err := c.Stat("/dir/b")
+	s.must(err)
+	if owner := owned.Sys().(*sftp.FileStat); owner.UID != 1 || owner.GID != 2 {
+		t.Errorf("the file belongs to %d:%d", owner.UID, owner.GID)
+	}
 	target, _ := c.ReadLink("/link")
 	reached, _ := c.RealPath("dir/../link")
 	link, _ := c.Lstat("/link")

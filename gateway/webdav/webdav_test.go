@@ -406,3 +406,13 @@ func TestLongListing(t *testing.T) {
 		t.Fatalf("%d entries; want %d", len(listing.Hrefs), 1+count)
 	}
 }
+
+func TestPutKeepsTheTimeOfTheClient(t *testing.T) {
+	s := newSite(t)
+	for _, bad := range []string{"yesterday", "-1", "999999999999"} {
+		s.want(400, "PUT", "/f", "x", "X-OC-Mtime", bad)
+	}
+	s.want(404, "GET", "/f", "")
+	s.want(201, "PUT", "/f", "x", "X-OC-Mtime", "1000000000.5")
+	s.contains(s.want(207, "PROPFIND", "/f", "", "Depth", "0").body, "09 Sep 2001 01:46:40")
+}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
@@ -15,6 +16,9 @@ import (
 )
 
 const maxFile = dfs.MaxChunksPerFile * dfs.MaxChunkSize // bytes
+
+// mtimeHeader is how the clients of ownCloud and Nextcloud, and rclone, give a PUT its time.
+const mtimeHeader = "X-OC-Mtime"
 
 func (c *call) put() error {
 	switch {
@@ -33,7 +37,7 @@ func (c *call) put() error {
 	}
 	// Not by its inode: the commit would follow a file that is pinned to wherever it is moved meanwhile.
 	options := client.UploadOptions{Size: size, Overwrite: c.exists || c.header("If-None-Match") == "", Anchor: 1, If: c.condition}
-	if options.Attributes, err = lasting(c.entry.Attributes); err != nil {
+	if options.Attributes, err = lasting(c.entry.Attributes, c.header(mtimeHeader)); err != nil {
 		return err
 	}
 	if c.exists && c.entry.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
@@ -52,12 +56,16 @@ func (c *call) put() error {
 		return c.verdict(err)
 	}
 	c.Header().Set("ETag", gateway.ETag(client.Entry{Version: result.Version}))
+	if c.header(mtimeHeader) != "" {
+		c.Header().Set(mtimeHeader, "accepted")
+	}
 	c.placed(c.resource)
 	return nil
 }
 
-// lasting returns the attributes that a file keeps when it gets another content.
-func lasting(attributes client.Attributes) (client.Attributes, error) {
+// lasting returns the attributes that a file keeps when it gets another content, with the
+// time of mtimeHeader unless that is "".
+func lasting(attributes client.Attributes, mtime string) (client.Attributes, error) {
 	all := maps.Collect(attributes.All())
 	packed, err := dfs.NewAttributes(all)
 	if err != nil {
@@ -65,6 +73,15 @@ func lasting(attributes client.Attributes) (client.Attributes, error) {
 	}
 	for _, name := range packed.OfContent() {
 		delete(all, name)
+	}
+	if mtime != "" {
+		const lastSecond = 253402300799        // of the year 9999
+		whole, _, _ := strings.Cut(mtime, ".") // some clients send a fraction
+		seconds, err := strconv.ParseInt(whole, 10, 64)
+		if err != nil || seconds < 0 || seconds > lastSecond {
+			return client.Attributes{}, dfs.Errorf(dfs.Invalid, "%s is a time in seconds since 1970, not %.40q", mtimeHeader, mtime)
+		}
+		all[dfs.AttrMTime] = dfs.FormatTime(time.Unix(seconds, 0))
 	}
 	return client.NewAttributes(all)
 }

@@ -136,6 +136,8 @@ const (
 	QueryPath        = "path"
 	QueryRecursive   = "recursive"
 	QueryInode       = "inode"
+	QueryDir         = "dir" // the inode of a directory
+	QueryWait        = "wait_ms"
 	QueryPrefix      = "prefix"
 	QueryDelimiter   = "delimiter"
 	QuerySince       = "since"

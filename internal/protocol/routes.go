@@ -87,6 +87,17 @@ var (
 	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
 	Events     = Route{get, "/events", nameNode, Read, LeaderOnly, ClientClass, noBody, rawAnswer, Parameters{QueryPath, QuerySince}, 0}
 	NextEvents = Route{get, "/events/page", nameNode, Read, LeaderOnly, ClientClass, noBody, Answer{8 << 20, "events", MaxEvents}, Events.Query, 0}
+	// These serve mounts. They name things by the inode of a directory.
+	GetInode      = Route{get, "/inodes", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryDir, QueryPath, QueryInode, QueryConsistency}, 0}
+	ListInodes    = Route{get, "/inodes/list", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "inodes", MaxListLimit}, Parameters{QueryDir, QueryPath, QueryCursor, QueryConsistency}, 0}
+	Invalidations = Route{get, "/inodes/changes", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "changes", MaxInvalidations}, Parameters{QueryDir, QuerySince, QueryWait}, 0}
+	MakeNode      = Route{post, "/inodes/make", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
+	LinkName      = Route{post, "/inodes/link", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
+	RemoveName    = Route{post, "/inodes/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
+	MoveName      = Route{post, "/inodes/move", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, 0}
+	ChangeNode    = Route{post, "/inodes/attributes", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
+	KeepOpen      = Route{post, "/inodes/open", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, 0}
+	LockFile      = Route{post, "/inodes/lock", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
 	// ReportUnreachable is a client's word that it cannot reach DataNodes.
 	ReportUnreachable = Route{post, "/nodes/unreachable", nameNode, Read, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
 	ListKept          = Route{get, "/cluster/kept", nameNode, Admin, Linearizable, ClientClass, noBody, Answer{32 << 20, "chunks", MaxKept}, Parameters{QueryCursor, QueryLimit, QueryConsistency}, 0}
@@ -223,6 +234,7 @@ func Routes() []Route {
 		Link, WriteFile, Assemble,
 		GetLevel, GetBucket, SetBucket, GetObject, UpdateObject, DeleteObject, ListObjects, BatchPutObject, BatchObject, BatchObjects,
 		GetPolicy, SetPolicy, FindStripe,
+		GetInode, ListInodes, Invalidations, MakeNode, LinkName, RemoveName, MoveName, ChangeNode, KeepOpen, LockFile,
 		GetStatus, GetHistory, MemberStatus,
 		SetSchedule, ReportOffsite, GetSettings, ListAliases,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,

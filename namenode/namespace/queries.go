@@ -165,6 +165,9 @@ func (n *Namespace) listLocks(c *calls.Call) (calls.Reply, error) {
 				found = append(found, l)
 			}
 		}
+		for _, held := range v.FileLocks(path, protocol.MaxListLimit-len(found)) {
+			found = append(found, asLease(&held))
+		}
 		return nil
 	})
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {

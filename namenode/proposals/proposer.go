@@ -71,6 +71,14 @@ func (p *Proposer) ReadIndex(ctx context.Context) error { return p.config.Group.
 // News is that of the Machine.
 func (p *Proposer) News() <-chan struct{} { return p.config.Machine.News() }
 
+// Invalidations is that of the state machine.
+func (p *Proposer) Invalidations(since uint64) ([]fsm.Invalidation, uint64, <-chan struct{}, error) {
+	return p.config.Machine.Invalidations(since)
+}
+
+// Unlocks is that of the state machine.
+func (p *Proposer) Unlocks() <-chan struct{} { return p.config.Machine.Unlocks() }
+
 // Room returns nil while there is room for more log: see Group.
 func (p *Proposer) Room() error { return p.config.Group.Room() }
 

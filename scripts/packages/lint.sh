@@ -16,7 +16,7 @@ sbom "$dfs" | jq -e 'any(.components[]; .purl | startswith("pkg:golang/github.co
 
 if can "the lint of scripts" shellcheck; then
   step shellcheck
-  shellcheck -x --exclude SC2031 scripts/release/*.sh scripts/packages/*.sh packaging/debian/{postinst,prerm,postrm}
+  shellcheck -x --exclude SC2031 scripts/release/*.sh scripts/packages/*.sh packaging/debian/{postinst,prerm,postrm} packaging/mount.dfs
 fi
 
 if can "the lint of the package" lintian; then

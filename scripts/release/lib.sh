@@ -40,6 +40,8 @@ deb() (
   trap 'rm -rf "$root"' EXIT
   doc=$root/usr/share/doc/dfs-go
   install -D "$dist/dfs-linux-$arch" "$root/usr/bin/dfs"
+  install -D packaging/mount.dfs "$root/sbin/mount.dfs"
+  install -D -m 644 packaging/mount.dfs.8 "$root/usr/share/man/man8/mount.dfs.8"
   install -D -m 644 -t "$root/lib/systemd/system" packaging/systemd/*.service
   install -D -m 644 -t "$root/etc/dfs" packaging/etc/*.yaml
   install -D -m 644 packaging/debian/lintian-overrides "$root/usr/share/lintian/overrides/dfs-go"
@@ -54,13 +56,13 @@ deb() (
   "$dfs" completion bash | install -D -m 644 /dev/stdin "$root/usr/share/bash-completion/completions/dfs"
   "$dfs" completion zsh | install -D -m 644 /dev/stdin "$root/usr/share/zsh/vendor-completions/_dfs"
   "$dfs" completion fish | install -D -m 644 /dev/stdin "$root/usr/share/fish/vendor_completions.d/dfs.fish"
-  gzip -9n "$root"/usr/share/man/man1/* "$doc"/*.md "$doc/changelog"
+  gzip -9n "$root"/usr/share/man/man[18]/* "$doc"/*.md "$doc/changelog"
 
   local size # in KiB, and not by du, which depends on the file system
   size=$(find "$root" -type f -printf '%s\n' | awk '{ sum += int(($1 + 1023) / 1024) } END { print sum }')
   install -D -t "$root/DEBIAN" packaging/debian/{postinst,prerm,postrm}
   sed "s/@VERSION@/$version/; s/@ARCH@/$arch/; s/@SIZE@/$size/" packaging/debian/control >"$root/DEBIAN/control"
-  (cd "$root" && printf '/%s\n' etc/dfs/* >DEBIAN/conffiles && find lib usr -type f | sort | xargs md5sum >DEBIAN/md5sums)
+  (cd "$root" && printf '/%s\n' etc/dfs/* >DEBIAN/conffiles && find lib sbin usr -type f | sort | xargs md5sum >DEBIAN/md5sums)
   chmod 755 "$root"
   find "$root" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
   dpkg-deb --root-owner-group -Zgzip -z"${COMPRESSION:-9}" --build "$root" "$dist/dfs-go_${version}_$arch.deb" >/dev/null

@@ -82,9 +82,9 @@ func (a *app) mount(all []string) *cobra.Command {
 		Long: `Mount the cluster, or one directory of it, at the local directory DIR. The command returns when
 the mount is ready, and serves it in the background until 'dfs umount DIR' or SIGTERM.
 
-Other clients see a program's writes, all at once, when it closes or syncs the file. If another
-client has changed the file in the meantime, that fails with ESTALE. Without a quorum of
-NameNodes, system calls wait for --timeout and then fail with EIO. See docs/connect/mount.md.`,
+Other clients see a program's writes when it closes, syncs or unlocks the file, and otherwise after
+--commit-interval. Appends, flock and fcntl locks work among mounts. Without a quorum of NameNodes,
+system calls wait for --timeout and then fail with EIO. See docs/connect/mount.md.`,
 		Example: `  dfs mount /mnt/dfs
   dfs mount --root /photos --read-only ~/photos`,
 		Args: cobra.ExactArgs(1),
@@ -97,6 +97,8 @@ NameNodes, system calls wait for --timeout and then fail with EIO. See docs/conn
 	f.BoolVar(&m.NoExec, "noexec", false, "refuse to run programs")
 	f.BoolVar(&m.AllowOther, "allow-other", false, "give other local users access, with your key and subject to file modes")
 	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
+	f.DurationVar(&m.CommitInterval, "commit-interval", mount.DefaultCommitInterval, "commit writes to a file that stays open after this time; 0s waits for close or fsync")
+	f.BoolVar(&m.Writeback, "writeback", false, "store small files in new directories after their close; for unpacking and building")
 	f.Var(&m.cacheSize, "cache-size", "memory for caching blocks that were read, in addition to the kernel's cache (default none)")
 	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that buffers non-sequential writes (default $TMPDIR or /tmp)")
 	verb.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
@@ -107,6 +109,10 @@ NameNodes, system calls wait for --timeout and then fail with EIO. See docs/conn
 		if _, err := arguments.RemotePath(m.Root); err != nil || m.AttrTimeout < 0 {
 			return cmp.Or(err, arguments.Errorf("--attr-timeout cannot be negative; 0s turns the cache off"))
 		}
+		if m.CommitInterval < 0 {
+			return arguments.Errorf("--commit-interval cannot be negative; 0s turns the timer off")
+		}
+		m.CommitInterval = cmp.Or(m.CommitInterval, -1)
 		if m.foreground && m.logFile != "" {
 			return arguments.Errorf("with --foreground the log goes to standard error; leave out --log-file")
 		}

@@ -118,6 +118,7 @@ func TestBounds(t *testing.T) {
 		protocol.Fsck: new(protocol.FsckReply), protocol.ListKept: new(protocol.KeptReply),
 		protocol.FindHolders: new(protocol.Holders), protocol.ListKeys: new(protocol.KeysReply),
 		protocol.ListTree: new(protocol.Listing), protocol.ListTrash: new(protocol.TrashReply),
+		protocol.ListInodes: new(protocol.Inodes), protocol.Invalidations: new(protocol.InvalidationPage),
 		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage),
 		protocol.ListObjects: new(protocol.ObjectPage),
 	}

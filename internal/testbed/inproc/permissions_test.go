@@ -170,6 +170,8 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/snapshots/schedule /offsite /settings /aliases":                               admins + users,
 		"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":        admins + users,
 		"/trash /trash/restore /trash/empty /tree /usage /events /events/page":          admins + users,
+		"/inodes /inodes/list /inodes/changes /inodes/make /inodes/link /inodes/remove": admins + users,
+		"/inodes/move /inodes/attributes /inodes/open /inodes/lock":                     admins + users,
 		"/leases /leases/renew /leases/end /locks /pins /pins/remove":                   admins + users,
 		"/write /link": admins + users,
 		"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":       admins + "own",

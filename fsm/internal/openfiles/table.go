@@ -1,0 +1,171 @@
+package openfiles
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds of pins and locks together.
+const (
+	MaxOfSession = 1 << 15
+	MaxOfKey     = 2 * MaxOfSession
+	Max          = 4 * MaxOfKey
+)
+
+// recordBytes is about what a pin or a lock takes in memory.
+const recordBytes = 160
+
+// Pin is a file that a session has open.
+type Pin struct {
+	Inode, Session uint64
+	Path           dfs.Path // where it was opened; grants are judged by that once it is deleted. Zero when it may not be read then
+}
+
+type pinKey struct{ session, inode uint64 }
+
+// Table is all pins and locks.
+type Table struct {
+	pins      ordered.Set[Pin] // by inode and session
+	bySession ordered.Set[pinKey]
+	locks     ordered.Set[lock]
+	counts    ordered.Map[uint64, int] // of pins and locks, by session
+	pathBytes int64
+}
+
+// NewTable returns an empty Table.
+func NewTable() Table {
+	return Table{
+		pins: ordered.NewSet(func(a, b Pin) bool {
+			return cmp.Or(cmp.Compare(a.Inode, b.Inode), cmp.Compare(a.Session, b.Session)) < 0
+		}),
+		bySession: ordered.NewSet(func(a, b pinKey) bool {
+			return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.inode, b.inode)) < 0
+		}),
+		locks:  ordered.NewSet(lock.before),
+		counts: ordered.NewMap[uint64, int](),
+	}
+}
+
+// Copy returns a Table that later changes of t do not reach, in O(1).
+func (t *Table) Copy() Table {
+	return Table{t.pins.Copy(), t.bySession.Copy(), t.locks.Copy(), t.counts.Copy(), t.pathBytes}
+}
+
+// Len returns how many pins and locks there are.
+func (t *Table) Len() int { return t.pins.Len() + t.locks.Len() }
+
+// Bytes estimates the memory that the table takes.
+func (t *Table) Bytes() int64 { return int64(t.Len())*recordBytes + t.pathBytes }
+
+// Count returns how many pins and locks a session has.
+func (t *Table) Count(session uint64) int {
+	count, _ := t.counts.Get(session)
+	return count
+}
+
+func (t *Table) count(session uint64, by int) {
+	if count := t.Count(session) + by; count == 0 {
+		t.counts.Delete(session)
+	} else {
+		t.counts.Set(session, count)
+	}
+}
+
+// Pinned tells whether a session has pinned a file.
+func (t *Table) Pinned(session, inode uint64) bool {
+	_, ok := t.bySession.Get(pinKey{session, inode})
+	return ok
+}
+
+// SetPin adds a pin, or changes its Path, and tells whether it is new.
+func (t *Table) SetPin(p Pin) (added bool) {
+	old, replaced := t.pins.Set(p)
+	if t.pathBytes += int64(len(p.Path.String()) - len(old.Path.String())); !replaced {
+		t.bySession.Set(pinKey{p.Session, p.Inode})
+		t.count(p.Session, 1)
+	}
+	return !replaced
+}
+
+// Unpin removes a pin with its locks, and tells whether it was there.
+func (t *Table) Unpin(session, inode uint64) bool {
+	p, ok := t.pins.Delete(Pin{Inode: inode, Session: session})
+	if !ok {
+		return false
+	}
+	t.pathBytes -= int64(len(p.Path.String()))
+	t.bySession.Delete(pinKey{session, inode})
+	t.count(session, -1)
+	for _, l := range t.LocksOf(inode) {
+		if l.Session == session {
+			t.remove(lock{inode, l})
+		}
+	}
+	return true
+}
+
+// PinsOf returns the pins of a file.
+func (t *Table) PinsOf(inode uint64) (all []Pin) {
+	t.pins.Ascend(Pin{Inode: inode}, func(p Pin) bool {
+		if p.Inode == inode {
+			all = append(all, p)
+		}
+		return p.Inode == inode
+	})
+	return all
+}
+
+// PinnedBy returns the files that a session has pinned.
+func (t *Table) PinnedBy(session uint64) (inodes []uint64) {
+	t.bySession.Ascend(pinKey{session: session}, func(k pinKey) bool {
+		if k.session == session {
+			inodes = append(inodes, k.inode)
+		}
+		return k.session == session
+	})
+	return inodes
+}
+
+// Pins calls fn with every pin, until it returns false.
+func (t *Table) Pins(fn func(Pin) bool) { t.pins.Scan(fn) }
+
+// Code writes the table into a snapshot, or reads it into a new Table. live tells whether a session
+// exists.
+func (t *Table) Code(x *document.Coder, live func(session uint64) bool) {
+	document.Records(x, "open_files", func(yield func(*Pin) bool) {
+		t.pins.Scan(func(p Pin) bool { return yield(&p) })
+	}, (*Pin).code, func(p *Pin) error {
+		if !live(p.Session) {
+			return errors.New("its session is not there")
+		}
+		if !t.SetPin(*p) {
+			return document.ErrTwice
+		}
+		return nil
+	})
+	document.Records(x, "file_locks", func(yield func(*lock) bool) {
+		t.locks.Scan(func(l lock) bool { return yield(&l) })
+	}, (*lock).code, func(l *lock) error {
+		if l.Check() != nil || l.Kind == dfs.LockNone || !t.Pinned(l.Session, l.inode) {
+			return errors.New("nobody can hold it")
+		}
+		if _, twice := t.locks.Get(*l); twice {
+			return document.ErrTwice
+		}
+		t.add(*l)
+		return nil
+	})
+}
+
+func (p *Pin) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "inode", &p.Inode, math.MaxUint64)
+		document.Number(x, "session", &p.Session, math.MaxUint64)
+		document.Path(x, "path", &p.Path)
+	}
+}

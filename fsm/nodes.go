@@ -1,0 +1,442 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The commands of a mount name a directory by its inode. Each finds the path that the directory
+// has at that moment, and is then authorized and applied like the command for that path.
+
+// refCommand is a command that names things by dfs.Ref.
+type refCommand interface{ permit(View) error }
+
+func codeRef(r *dfs.Ref, x *codec.Coder) {
+	x.Uint(&r.Dir)
+	codec.Text(x, &r.Name, dfs.MaxNameLength)
+	x.Uint(&r.Inode)
+}
+
+// staleRef names no path: the caller may not be allowed to know where the inode is now.
+func staleRef(inode uint64) error {
+	return dfs.Errorf(dfs.Conflict, "inode %d was replaced, moved or deleted meanwhile; look its name up again", inode)
+}
+
+// locate returns the path that a Ref stands for. Its Name may be a relative path.
+func (s *tables) locate(by access.Rights, ref dfs.Ref) (dfs.Path, error) {
+	text, there := s.tree.PathOf(ref.Dir)
+	dir, err := dfs.ParsePath(cmp.Or(text, "/"))
+	if !there || err != nil {
+		return dfs.Path{}, staleRef(ref.Dir)
+	}
+	if ref.Dir != tree.Root && !by.May(dfs.RightRead, dir) && !by.May(dfs.RightAdd, dir) {
+		if _, onTheWay := by.Ways(dir); !onTheWay {
+			return dfs.Path{}, staleRef(ref.Dir)
+		}
+	}
+	if ref.Name == "" {
+		return dir, nil
+	}
+	return dfs.ParsePath(text + "/" + ref.Name)
+}
+
+// locateName is locate for a name that is to change.
+func (s *tables) locateName(by access.Rights, ref dfs.Ref) (dfs.Path, error) {
+	if err := dfs.CheckName(ref.Name); err != nil {
+		return dfs.Path{}, err
+	}
+	return s.locate(by, ref)
+}
+
+// found is what a Ref leads to.
+type found struct {
+	tree.Ref
+	path    dfs.Path // of a deleted file: where the caller has pinned it
+	deleted bool
+}
+
+// findRef finds an inode on which the caller has a right: by its name, or else by a pin of the
+// caller's key.
+func (s *tables) findRef(by access.Rights, right dfs.Right, ref dfs.Ref) (f found, err error) {
+	if f.path, err = s.locate(by, ref); err == nil {
+		if err = by.Demand(right, f.path); err == nil {
+			f.Ref, err = s.tree.Resolve(f.path)
+		}
+	}
+	if ref.Inode == 0 || err == nil && f.ID == ref.Inode {
+		return f, err
+	}
+	if opened := s.pinnedAt(by.Key(), ref.Inode); !opened.IsZero() {
+		n, path, missing := s.tree.Find(opened, ref.Inode)
+		if f = (found{n, cmp.Or(path, opened), path.IsZero()}); missing == nil && by.May(dfs.RightRead, f.path) {
+			return f, by.Demand(right, f.path)
+		}
+	}
+	if dfs.CodeOf(err) == dfs.Forbidden {
+		return found{}, err
+	}
+	return found{}, staleRef(ref.Inode)
+}
+
+// findLive is findRef for what is in no snapshot.
+func (s *tables) findLive(by access.Rights, right dfs.Right, ref dfs.Ref) (found, error) {
+	f, err := s.findRef(by, right, ref)
+	if err == nil && f.InSnapshot() {
+		return found{}, dfs.Errorf(dfs.Invalid, "%s is in a snapshot, where nothing can be changed, pinned or locked", f.path)
+	}
+	return f, err
+}
+
+// MakeNode makes an empty file, a directory or, with a Target, a symbolic link, under a name that
+// is free. The result has its ID. A Session pins the file; with one, the Name may be "", for a file
+// that is deleted from the start.
+type MakeNode struct {
+	At          dfs.Ref
+	Directory   bool
+	Target      string
+	Attributes  dfs.Attributes
+	Session     uint64
+	Replication int // of a file; 0 for the default
+}
+
+func (c *MakeNode) code(x *codec.Coder) {
+	codeRef(&c.At, x)
+	x.Bool(&c.Directory)
+	codec.Text(x, &c.Target, dfs.MaxPathLength)
+	x.Attributes(&c.Attributes)
+	x.Uint(&c.Session)
+	codec.UpTo(x, &c.Replication, dfs.MaxReplication)
+}
+
+// unnamedFile stands for the name of a file that never had one, when grants are judged.
+const unnamedFile = "(unnamed)"
+
+func (c *MakeNode) byPath(s *tables, by access.Rights) (Command, dfs.Path, error) {
+	at := c.At
+	if at.Name == "" && c.Session != 0 {
+		at.Name = unnamedFile
+	}
+	path, err := s.locateName(by, at)
+	switch {
+	case err != nil:
+		return nil, path, err
+	case c.Directory && c.Target != "", c.Session != 0 && (c.Directory || c.Target != ""):
+		return nil, path, dfs.Errorf(dfs.Invalid, "only a symbolic link has a target, and only a file can be pinned")
+	case c.Directory:
+		return &Mkdir{Path: path, Terms: &MkdirTerms{Attributes: c.Attributes}}, path, nil
+	case c.Target != "":
+		return &Symlink{Path: path, To: c.Target, Attributes: c.Attributes}, path, nil
+	}
+	return &PutFile{Path: path, Replication: cmp.Or(c.Replication, dfs.DefaultReplication), ChunkSize: dfs.DefaultChunkSize, Terms: &dfs.Terms{Attributes: c.Attributes}}, path, nil
+}
+
+func (c *MakeNode) permit(v View) error {
+	command, path, err := c.byPath(&v.state.tables, v.Rights)
+	if err != nil {
+		return err
+	}
+	if c.At.Name == "" {
+		return v.Demand(dfs.RightWrite, path)
+	}
+	return v.Permit(command)
+}
+
+func (c *MakeNode) apply(tx *transaction) (Result, error) {
+	command, path, err := c.byPath(tx.tables, tx.acting)
+	if err == nil && c.Session != 0 {
+		err = tx.admitOpen(c.Session, 1)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	var made *tree.Inode
+	if c.At.Name == "" {
+		d := destination{Place: tx.tree.PlaceIn(c.At.Dir, ""), Terms: dfs.Terms{Attributes: c.Attributes}}
+		if err := tx.draft(&d, payload{replication: cmp.Or(c.Replication, dfs.DefaultReplication), chunkSize: dfs.DefaultChunkSize}); err != nil {
+			return Result{}, err
+		}
+		made = d.file
+		tx.tree.AddUnlinked(made)
+	} else {
+		if _, err := command.apply(tx); err != nil {
+			return Result{}, err
+		}
+		made = tx.tree.Child(c.At.Dir, c.At.Name)
+	}
+	if c.Session != 0 && tx.acting.May(dfs.RightRead, path) {
+		tx.pin(c.Session, made, path)
+	}
+	return Result{ID: made.ID}, nil
+}
+
+// LinkName is Link by Ref.
+type LinkName struct{ Source, To dfs.Ref }
+
+func (c *LinkName) code(x *codec.Coder) {
+	codeRef(&c.Source, x)
+	codeRef(&c.To, x)
+}
+
+func (c *LinkName) byPath(s *tables, by access.Rights) (*Link, error) {
+	source, err := s.findLive(by, dfs.RightWrite, c.Source)
+	to, bad := s.locateName(by, c.To)
+	if err := cmp.Or(err, bad); err != nil {
+		return nil, err
+	}
+	return &Link{Source: Target{source.path, source.ID}, To: to}, nil
+}
+
+func (c *LinkName) permit(v View) error {
+	command, err := c.byPath(&v.state.tables, v.Rights)
+	if err != nil {
+		return err
+	}
+	return v.Permit(command)
+}
+
+func (c *LinkName) apply(tx *transaction) (Result, error) {
+	command, err := c.byPath(tx.tables, tx.acting)
+	if err != nil {
+		return Result{}, err
+	}
+	return command.apply(tx)
+}
+
+// Keeping has a session pin a file in the step in which it loses its name. Nothing is pinned if
+// another file has the name, or the session is over or full.
+type Keeping struct{ Session, Inode uint64 }
+
+func (k *Keeping) code(x *codec.Coder) {
+	x.Uint(&k.Session)
+	x.Uint(&k.Inode)
+}
+
+// around calls free, which takes the name path from old, or fails and changes nothing.
+func (k Keeping) around(tx *transaction, old *tree.Inode, path dfs.Path, free func() error) (Result, error) {
+	if old == nil {
+		return Result{}, free()
+	}
+	pins := old.ID == k.Inode && !old.Directory && !tx.open.Pinned(k.Session, k.Inode) && tx.acting.May(dfs.RightRead, path) && tx.admitOpen(k.Session, 1) == nil
+	if pins {
+		tx.pin(k.Session, old, path)
+	}
+	err := free()
+	if err != nil && pins {
+		tx.unpin(k.Session, k.Inode)
+	}
+	return Result{ID: old.ID}, err
+}
+
+// RemoveName is unlink(2) or, with Directory, rmdir(2). The result has the ID of what had the name.
+type RemoveName struct {
+	At        dfs.Ref
+	Directory bool
+	Keep      Keeping
+}
+
+func (c *RemoveName) code(x *codec.Coder) {
+	codeRef(&c.At, x)
+	x.Bool(&c.Directory)
+	c.Keep.code(x)
+}
+
+func (c *RemoveName) permit(v View) error {
+	path, err := v.state.locateName(v.Rights, c.At)
+	if err != nil {
+		return err
+	}
+	return v.Permit(&Delete{Path: path})
+}
+
+func (c *RemoveName) apply(tx *transaction) (Result, error) {
+	path, old, err := tx.named(c.At)
+	switch {
+	case err != nil:
+		return Result{}, err
+	case old == nil:
+	case c.Directory && !old.Directory:
+		return Result{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory", path)
+	case !c.Directory && old.Directory:
+		return Result{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory", path)
+	}
+	return c.Keep.around(tx, old, path, func() error {
+		_, err := (&Delete{Path: path}).apply(tx)
+		return err
+	})
+}
+
+// named returns the path of a name, and what has it or nil.
+func (tx *transaction) named(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
+	path, err := tx.locateName(tx.acting, ref)
+	if err != nil {
+		return path, nil, err
+	}
+	n := tx.tree.Child(ref.Dir, ref.Name)
+	if ref.Inode != 0 && (n == nil || n.ID != ref.Inode) {
+		return path, nil, staleRef(ref.Inode)
+	}
+	return path, n, nil
+}
+
+// MoveName is rename(2). The result has the ID of what was replaced, or 0.
+type MoveName struct {
+	From, To dfs.Ref
+	Replace  bool
+	Keep     Keeping // what is replaced
+}
+
+func (c *MoveName) code(x *codec.Coder) {
+	codeRef(&c.From, x)
+	codeRef(&c.To, x)
+	x.Bool(&c.Replace)
+	c.Keep.code(x)
+}
+
+func (c *MoveName) permit(v View) error {
+	from, err := v.state.locateName(v.Rights, c.From)
+	to, bad := v.state.locateName(v.Rights, c.To)
+	if err := cmp.Or(err, bad); err != nil {
+		return err
+	}
+	return v.Permit(&Rename{From: from, To: to})
+}
+
+func (c *MoveName) apply(tx *transaction) (Result, error) {
+	from, _, err := tx.named(c.From)
+	to, old, bad := tx.named(c.To)
+	if err := cmp.Or(err, bad); err != nil {
+		return Result{}, err
+	}
+	if n := tx.tree.Child(c.From.Dir, c.From.Name); c.Replace && n != nil && old != nil && n.ID == old.ID { // nothing loses its name
+		return Result{}, nil
+	}
+	return c.Keep.around(tx, old, to, func() error { return tx.rename(from, to, dfs.Placing{Replace: c.Replace}, false) })
+}
+
+// ChangeNode is SetAttributes by Ref, also of a file that is deleted and pinned. It always
+// advances the ctime.
+type ChangeNode struct {
+	At     dfs.Ref
+	Set    dfs.Attributes
+	Remove []string
+}
+
+func (c *ChangeNode) code(x *codec.Coder) {
+	codeRef(&c.At, x)
+	x.Attributes(&c.Set)
+	x.Names(&c.Remove, dfs.MaxAttributes)
+}
+
+func (c *ChangeNode) permit(v View) error {
+	f, err := v.state.findLive(v.Rights, dfs.RightWrite, c.At)
+	if err != nil || f.deleted {
+		return err
+	}
+	return v.Permit(&SetAttributes{Target: Target{Path: f.path}, Set: c.Set, Remove: c.Remove})
+}
+
+func (c *ChangeNode) apply(tx *transaction) (Result, error) {
+	f, err := tx.findLive(tx.acting, dfs.RightWrite, c.At)
+	if err != nil {
+		return Result{}, err
+	}
+	if f.deleted && f.Parent != tree.Unlinked { // the trash keeps what was deleted as it was
+		return Result{}, staleRef(f.ID)
+	}
+	changed := *f.Inode
+	attributes, err := changed.Attributes().Change(c.Set, c.Remove)
+	if err := cmp.Or(err, tx.checkPolicy(c.Set), checkAttributes(f.Inode, attributes, f.path.String())); err != nil {
+		return Result{}, err
+	}
+	changed.Implicit = false
+	changed.SetAttributes(attributes)
+	tx.tree.Modify(f.Inode, &changed)
+	tx.timeSet(f.Inode, c.Set)
+	if !f.deleted {
+		tx.emitChange(event.Attributes, f.Inode, f.path)
+	}
+	return Result{ID: f.ID}, nil
+}
+
+// timeSet is told which attributes a command has set.
+func (tx *transaction) timeSet(n *tree.Inode, set dfs.Attributes) {
+	if _, ok := set.Get(dfs.AttrMTime); ok {
+		tx.tree.TimeWasSet(n)
+	}
+}
+
+// inherit returns the attributes of a file that takes the name of old, which may be nil.
+func (tx *transaction) inherit(own dfs.Attributes, old *tree.Inode) (dfs.Attributes, error) {
+	if tx.level < GrantsLevel || old == nil || old.Directory || old.Symlink || old.Attributes() == "" {
+		return own, nil
+	}
+	return own.Inheriting(old.Attributes())
+}
+
+// Inode is an Entry with what else stat(2) shows.
+type Inode struct {
+	Entry
+	Changed        int64 // clock
+	Modified       int64 // clock; of a directory whose names have changed since the time of its Entry, else 0
+	Subdirectories int   // -1 when it is not known
+	Deleted        bool
+}
+
+// Locate returns the path that a Ref stands for.
+func (v View) Locate(ref dfs.Ref) (dfs.Path, error) { return v.state.locate(v.Rights, ref) }
+
+// Inode returns what a Ref leads to. As with Stat, a directory on the way to a grant can be seen.
+func (v View) Inode(ref dfs.Ref) (Inode, error) {
+	f, err := v.state.findRef(v.Rights, dfs.RightRead, ref)
+	if err == nil {
+		n := v.state.inodeOf(f.Entry(f.path.String()), f.Inode, !f.InSnapshot())
+		n.Deleted = f.deleted
+		return n, nil
+	}
+	if path, bad := v.Locate(ref); bad == nil && ref.Inode == 0 {
+		if entry, hidden := v.Stat(path); hidden == nil {
+			return v.state.inodeOf(entry, nil, false), nil
+		}
+	}
+	return Inode{}, err
+}
+
+// InodesIn completes the entries that List has returned for dir.
+func (v View) InodesIn(dir dfs.Path, entries []Entry) []Inode {
+	parent, err := v.state.tree.Directory(dir)
+	all := make([]Inode, len(entries))
+	for i, entry := range entries {
+		var n *tree.Inode
+		if err == nil && v.May(dfs.RightRead, dir) {
+			n = v.state.tree.Child(parent.ID, entry.Name)
+		}
+		all[i] = v.state.inodeOf(entry, n, n != nil)
+	}
+	return all
+}
+
+// inodeOf completes an entry by its record n, if that is live: in no snapshot, and the caller's
+// to read.
+func (s *tables) inodeOf(entry Entry, n *tree.Inode, live bool) Inode {
+	whole := Inode{Entry: entry, Changed: entry.MTime.UnixMilli(), Subdirectories: -1}
+	switch {
+	case !live:
+	case n.Directory:
+		times := s.tree.TimesOf(n.ID)
+		whole.Changed, whole.Modified, whole.Subdirectories = max(n.MTime, times.Changed), times.Modified, s.tree.Subdirectories(n.ID)
+	default:
+		whole.Changed = n.CTime()
+	}
+	return whole
+}
+
+// RefOf returns a Ref for a path.
+func RefOf(path dfs.Path) dfs.Ref {
+	return dfs.Ref{Dir: tree.Root, Name: strings.TrimPrefix(path.String(), "/")}
+}

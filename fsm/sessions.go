@@ -1,0 +1,227 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// ownSession refuses a token that is no session of the caller.
+func (tx *transaction) ownSession(session uint64) error {
+	if l, ok := tx.leases.Get(session); !ok || l.Key != tx.acting.Key() || !l.Path.IsZero() || !l.Source.IsZero() {
+		return lease.Gone(session)
+	}
+	return nil
+}
+
+// admitOpen tells whether a session may have more pins and locks.
+func (tx *transaction) admitOpen(session uint64, more int) error {
+	if err := tx.ownSession(session); err != nil || more <= 0 {
+		return err
+	}
+	ofKey := 0
+	if tenant := tx.tenant(tx.acting.Key()); tenant != "" && tx.open.Len()+more > openfiles.MaxOfKey {
+		for _, l := range tx.leases.Scan {
+			if tx.tenant(l.Key) == tenant {
+				ofKey += tx.open.Count(l.Token)
+			}
+		}
+	}
+	if tx.open.Count(session)+more > openfiles.MaxOfSession || ofKey+more > openfiles.MaxOfKey || tx.open.Len()+more > openfiles.Max {
+		return dfs.Errorf(dfs.TooLarge, "a session can have %d open files and locks, a key %d, and all together %d; close some", openfiles.MaxOfSession, openfiles.MaxOfKey, openfiles.Max)
+	}
+	return nil
+}
+
+func (tx *transaction) pin(session uint64, file *tree.Inode, path dfs.Path) {
+	if tx.open.SetPin(openfiles.Pin{Inode: file.ID, Session: session, Path: path}) {
+		tx.tree.Pin(file)
+	}
+}
+
+func (tx *transaction) unpin(session, inode uint64) {
+	if tx.open.Unpin(session, inode) {
+		tx.tree.Unpin(inode)
+		tx.unlocked = true
+	}
+}
+
+// pinnedAt returns where a session of the key has opened a file; the zero Path if none has.
+func (s *tables) pinnedAt(key dfs.KeyID, inode uint64) dfs.Path {
+	for _, p := range s.open.PinsOf(inode) {
+		if l, _ := s.leases.Get(p.Session); l.Key == key && !p.Path.IsZero() {
+			return p.Path
+		}
+	}
+	path, _ := s.leases.PinnedAt(key, inode)
+	return path
+}
+
+// checkUnlinked keeps a deleted file, which counts for no directory, from growing beyond what the
+// quotas leave free where it was opened.
+func (tx *transaction) checkUnlinked(old, changed *tree.Inode) error {
+	if old.Parent != tree.Unlinked || changed.Size <= old.Size {
+		return nil
+	}
+	dir := cmp.Or(tx.pinnedAt(tx.acting.Key(), old.ID), dfs.Root)
+	for ; ; dir = dir.Parent() { // the root is always there
+		if n, err := tx.tree.Directory(dir); err == nil {
+			return tx.tree.CheckRoom(tx.tree.PlaceIn(n.ID, ""), changed, nil)
+		}
+	}
+}
+
+// mayRead tells whether the key of a session may read at a path.
+func (tx *transaction) mayRead(l *lease.Lease, path dfs.Path) bool {
+	v, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation})
+	return err == nil && v.May(dfs.RightRead, path)
+}
+
+// findFile finds a regular file that is in no snapshot.
+func (s *tables) findFile(by access.Rights, right dfs.Right, ref dfs.Ref) (found, error) {
+	f, err := s.findLive(by, right, ref)
+	if err != nil {
+		return f, err
+	}
+	return f, f.CheckFile(f.path)
+}
+
+// KeepOpen renews a session, unpins some files, which ends its locks on them, and then pins others.
+// A session pins a file once, however often it asks. Files that cannot be found are left out: the
+// Count of the result says how many of Pin are pinned.
+type KeepOpen struct {
+	Session uint64
+	Unpin   []uint64
+	Pin     []dfs.Ref
+}
+
+func (c *KeepOpen) code(x *codec.Coder) {
+	x.Uint(&c.Session)
+	codec.ListUpTo(x, &c.Unpin, dfs.MaxPinsPerRequest, func(inode *uint64, x *codec.Coder) { x.Uint(inode) })
+	codec.ListUpTo(x, &c.Pin, dfs.MaxPinsPerRequest, codeRef)
+}
+
+func (c *KeepOpen) permit(v View) error { return v.demandRenewal(c.Session) }
+
+func (c *KeepOpen) apply(tx *transaction) (result Result, err error) {
+	if err := tx.ownSession(c.Session); err != nil {
+		return Result{}, err
+	}
+	if err := tx.renewLease(c.Session, nil); err != nil {
+		return Result{}, err
+	}
+	for _, inode := range c.Unpin {
+		tx.unpin(c.Session, inode)
+	}
+	for _, ref := range c.Pin {
+		f, err := tx.findFile(tx.acting, dfs.RightRead, ref)
+		if err == nil && (tx.open.Pinned(c.Session, f.ID) || tx.admitOpen(c.Session, 1) == nil) {
+			tx.pin(c.Session, f.Inode, f.path)
+			result.Count++
+		}
+	}
+	return result, nil
+}
+
+// LockFile sets or removes a lock of fcntl(2) or flock(2), and pins the file. Errors: dfs.Locked,
+// dfs.Conflict when the session is over.
+type LockFile struct {
+	At   dfs.Ref
+	Lock dfs.FileLock
+}
+
+func (c *LockFile) code(x *codec.Coder) {
+	codeRef(&c.At, x)
+	x.Uint(&c.Lock.Session)
+	x.Uint64(&c.Lock.Owner)
+	codec.Text(x, &c.Lock.Kind, len(dfs.LockExclusive))
+	x.Int(&c.Lock.Start)
+	x.Int(&c.Lock.End)
+	x.Bool(&c.Lock.Flock)
+	x.Uint32(&c.Lock.PID)
+}
+
+func (c *LockFile) permit(v View) error { return v.demandRenewal(c.Lock.Session) }
+
+func rightFor(kind dfs.LockKind) dfs.Right {
+	if kind == dfs.LockExclusive {
+		return dfs.RightWrite
+	}
+	return dfs.RightRead
+}
+
+func (c *LockFile) apply(tx *transaction) (Result, error) {
+	session := c.Lock.Session
+	if err := cmp.Or(c.Lock.Check(), tx.ownSession(session)); err != nil {
+		return Result{}, err
+	}
+	var f found
+	inode, pins := c.At.Inode, 0
+	if c.Lock.Kind != dfs.LockNone || inode == 0 { // to unlock needs no grant
+		var err error
+		if f, err = tx.findFile(tx.acting, rightFor(c.Lock.Kind), c.At); err != nil {
+			return Result{}, err
+		}
+		inode = f.ID
+	}
+	if tx.open.Conflict(inode, &c.Lock) != nil {
+		return Result{}, dfs.Errorf(dfs.Locked, "%s is locked; wait, or see who holds it with 'dfs lock ls'", f.path)
+	}
+	if c.Lock.Kind != dfs.LockNone && !tx.open.Pinned(session, inode) {
+		pins = 1
+	}
+	plan := tx.open.PlanLock(inode, c.Lock)
+	if plan.Total > openfiles.MaxLocksOfFile {
+		return Result{}, dfs.Errorf(dfs.TooLarge, "a file can have %d locks; release some", openfiles.MaxLocksOfFile)
+	}
+	if err := tx.admitOpen(session, pins+plan.Growth); err != nil {
+		return Result{}, err
+	}
+	if pins > 0 {
+		tx.pin(session, f.Inode, f.path)
+	}
+	tx.open.Apply(plan)
+	tx.unlocked = tx.unlocked || c.Lock.Kind != dfs.LockExclusive
+	return Result{ID: inode}, nil
+}
+
+// ConflictingLock returns a lock that is in the way of wanted, or nil.
+func (v View) ConflictingLock(ref dfs.Ref, wanted *dfs.FileLock) (*dfs.FileLock, error) {
+	f, err := v.state.findFile(v.Rights, dfs.RightRead, ref)
+	if err != nil {
+		return nil, err
+	}
+	return v.state.open.Conflict(f.ID, wanted), nil
+}
+
+// HeldFileLock is a lock of a mount, with the session that holds it.
+type HeldFileLock struct {
+	dfs.FileLock
+	Path   dfs.Path
+	Holder *lease.Lease
+}
+
+// FileLocks returns at most limit locks of files that the caller may read, at or below a path.
+func (v View) FileLocks(top dfs.Path, limit int) (all []HeldFileLock) {
+	var last uint64
+	var path dfs.Path
+	for inode, l := range v.state.open.Locks {
+		if inode != last {
+			last = inode
+			_, path, _ = v.state.tree.Find(dfs.Root, inode) // it is pinned; zero if it is deleted
+		}
+		if !path.IsZero() && path.Within(top) && v.May(dfs.RightRead, path) {
+			if len(all) >= limit {
+				break
+			}
+			holder, _ := v.state.leases.Get(l.Session)
+			all = append(all, HeldFileLock{l, path, holder})
+		}
+	}
+	return all
+}

@@ -1,0 +1,186 @@
+//go:build linux
+
+package mount
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	defaultRound    = 250 * time.Millisecond
+	defaultMaxNodes = 1 << 17
+	appendInterval  = 750 * time.Millisecond // with a round, a second
+	restRounds      = 40                     // after which the memory of a file that nobody reads is freed
+	maxTending      = 64                     // files that are committed or refreshed at once
+	// maxPinnedReaders leaves half of a session's pins to writers and to what is deleted, below level 6.
+	maxPinnedReaders = 512
+	minPoll          = 100 * time.Millisecond // of the cluster's changes
+)
+
+// background starts what no request of the kernel asks for. Each task has a goroutine, so that none
+// waits for another, and ends with the mount.
+func (fs *fileSystem) background() {
+	fs.every(func(int) {
+		if fs.session.renewalDue() {
+			fs.session.renew(fs.ctx)
+		}
+	})
+	fs.every(func(int) {
+		fs.retries.expire(retryTime)
+		fs.pinReaders()
+		fs.session.unpinIdle(fs.ctx)
+	})
+	slots := make(chan struct{}, maxTending)
+	fs.every(func(round int) { fs.tend(slots, round%restRounds == 0) })
+	fs.every(func(int) { fs.prune() })
+	if fs.config.Writeback {
+		fs.every(func(int) { fs.unqueueOld() })
+	}
+	if fs.shared && fs.config.AttrTimeout >= 3*minPoll {
+		fs.running.Go(fs.watch)
+	}
+}
+
+func (fs *fileSystem) every(task func(round int)) {
+	fs.running.Go(func() {
+		ticker := time.NewTicker(fs.config.round)
+		defer ticker.Stop()
+		for round := 1; ; round++ {
+			select {
+			case <-fs.ctx.Done():
+				return
+			case <-ticker.C:
+				task(round)
+			}
+		}
+	})
+}
+
+// watch takes in what changes below the root. A response confirms the moment of its request, so three
+// polls fit into the timeout. While that fails, attributes expire and the cluster is asked for each.
+func (fs *fileSystem) watch() {
+	var top, since uint64
+	for fs.ctx.Err() == nil {
+		if root := fs.nodes.info(fs.nodes.root).Inode; root != top {
+			top, since = root, 0
+		}
+		asked := time.Now()
+		changes, next, err := fs.c.Inodes().Changes(fs.ctx, top, since, fs.config.AttrTimeout/3)
+		if err != nil {
+			fs.log.Debug("the changes of the cluster are not known, so nothing is cached for long", "error", err)
+			pause := time.Second
+			if !unanswered(err) { // the key may not read the root, or that is gone
+				pause, since = 10*time.Second, 0
+			}
+			select {
+			case <-fs.ctx.Done():
+			case <-time.After(pause):
+			}
+			continue
+		}
+		since = next
+		for _, id := range fs.nodes.invalidate(changes, asked) {
+			fs.dropAttributes(id)
+		}
+	}
+}
+
+// pinReaders pins the files that stay open. To pin each at its open would cost an entry in the log
+// of the cluster.
+func (fs *fileSystem) pinReaders() {
+	open, token := fs.nodes.openNodes(), fs.session.current()
+	var refs []client.Ref
+	for _, n := range open {
+		at := fs.nodes.placeOf(n)
+		asked, _ := fs.session.state(at.Inode)
+		if age, _, _ := fs.nodes.ages(n); asked || age < fs.config.round || at.inSnapshot() {
+			continue
+		}
+		if fs.shared {
+			// Its use ends after the request, so that no unpinning overtakes that.
+			if fs.session.use(fs.ctx, at.Inode) == nil {
+				defer fs.session.done(at.Inode)
+				refs = append(refs, at.Ref)
+			}
+		} else if f := fs.nodes.fileOf(n); len(open) <= maxPinnedReaders && f.tryTake() {
+			if f.draft != nil && f.pinning != token && fs.pin(fs.ctx, f) == nil {
+				f.pinning = token
+			}
+			f.give()
+		}
+	}
+	for batch := range slices.Chunk(refs, dfs.MaxPinsPerRequest) {
+		if _, err := fs.session.pin(fs.ctx, batch...); err != nil {
+			fs.log.Debug("open files are not pinned", "error", err)
+			return
+		}
+	}
+}
+
+// tend commits the open files whose changes have waited long enough, and has the others follow what
+// other machines write.
+func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
+	for _, n := range fs.nodes.openNodes() {
+		f := fs.nodes.fileOf(n)
+		if f.tryTake() {
+			if f.draft != nil {
+				if _ = fs.follow(f); rest { // it notices lost locks; its next use is told
+					f.draft.Rest()
+				}
+			}
+			f.give()
+		}
+		commits, refreshes := fs.commitDue(n), fs.nodes.due(n, fs.config.round)
+		if !commits && !refreshes && fs.nodes.view(n).outdated == 0 || !f.tending.CompareAndSwap(false, true) {
+			continue
+		}
+		slots <- struct{}{}
+		fs.running.Go(func() {
+			defer func() { <-slots }()
+			defer f.tending.Store(false)
+			if commits {
+				if err := fs.settle(fs.ctx, n); err != nil {
+					fs.log.Warn("changes of an open file were dropped", "path", fs.nodes.info(n).Path, "error", err)
+				}
+			} else if refreshes {
+				_ = fs.restat(fs.ctx, n) // the next round tries again
+			}
+			fs.catchUp(n)
+		})
+	}
+}
+
+func (fs *fileSystem) commitDue(n *node) bool {
+	_, waited, appends := fs.nodes.ages(n)
+	interval := fs.config.CommitInterval
+	return fs.shared && waited > 0 && (appends && waited >= appendInterval || interval > 0 && waited >= interval-fs.config.round)
+}
+
+// prune bounds the memory of the mount. The kernel forgets nodes by itself only when it lacks memory.
+func (fs *fileSystem) prune() {
+	const perNotice = 1024
+	prunes := fs.kernel.KernelSettings().SupportsNotify(fuse.NOTIFY_PRUNE)
+	picked, count := fs.nodes.surplus(fs.config.maxNodes)
+	if fs.config.counted != nil {
+		fs.config.counted(count)
+	}
+	for batch := range slices.Chunk(picked, perNotice) {
+		var ids []uint64
+		for _, s := range batch {
+			if prunes {
+				ids = append(ids, s.id)
+			} else if !s.directory { // which may be somebody's working directory, or have a mount on it
+				_ = fs.kernel.EntryNotify(s.dir, s.name) // it may be forgotten already
+			}
+		}
+		if len(ids) > 0 {
+			_ = fs.kernel.PruneNotify(ids) // likewise
+		}
+	}
+}

@@ -1,0 +1,137 @@
+//go:build linux
+
+package mount
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"path"
+	"strings"
+	"syscall"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+const (
+	removeTries = 4   // with a condition, before a file that changes all the time goes without
+	pathPage    = 256 // entries
+)
+
+// byPath is the namespace below level 6. It asks before a change whether a directory is still the
+// one that the program means; one that is swapped between the two is not noticed.
+type byPath struct {
+	c    *client.Client
+	life context.Context // of listings
+}
+
+func plainInode(entry client.Entry) client.Inode {
+	return client.Inode{Entry: entry, CTime: entry.MTime, Subdirectories: -1}
+}
+
+func (s byPath) stat(ctx context.Context, at place) (client.Inode, error) {
+	if !at.attached {
+		return client.Inode{}, syscall.ESTALE
+	}
+	entry, err := s.c.Lstat(ctx, at.path)
+	return plainInode(entry), err
+}
+
+func (s byPath) list(dir place) pager {
+	p := new(pathPager)
+	p.pull, p.end = iter.Pull2(s.c.List(s.life, dir.path))
+	return p
+}
+
+type pathPager struct {
+	pull func() (client.Entry, error, bool)
+	end  func()
+}
+
+func (p *pathPager) next(context.Context) (page client.InodePage, _ error) {
+	for len(page.Inodes) < pathPage {
+		entry, err, ok := p.pull()
+		if err != nil || !ok {
+			return page, err
+		}
+		page.Inodes = append(page.Inodes, plainInode(entry))
+	}
+	page.More = true
+	return page, nil
+}
+
+func (p *pathPager) stop() { p.end() }
+
+// confirm says ESTALE when the path of a directory leads to another one now, in which the names
+// mean other files.
+func (s byPath) confirm(ctx context.Context, at place) error {
+	if at.root {
+		return nil
+	}
+	dir, err := s.c.Lstat(ctx, path.Dir(at.path))
+	if missing(err) || err == nil && dir.Inode != at.Dir {
+		return syscall.ESTALE
+	}
+	return err
+}
+
+func (s byPath) create(ctx context.Context, at place, what client.MakeOptions) (_ client.Touched, err error) {
+	switch {
+	case what.Directory:
+		err = s.c.MkdirWith(ctx, at.path, client.MkdirOptions{Attributes: what.Attributes})
+	case what.Target != "":
+		if err = s.confirm(ctx, at); err == nil { // or the directory would be made again
+			err = s.c.Symlink(ctx, what.Target, at.path, client.SymlinkOptions{Attributes: what.Attributes})
+		}
+	default: // the anchor does the same
+		_, err = s.c.Upload(ctx, at.path, strings.NewReader(""), client.UploadOptions{Anchor: 1, Attributes: what.Attributes})
+	}
+	if err != nil {
+		return client.Touched{}, err
+	}
+	made, err := s.stat(ctx, at)
+	return client.Touched{Inode: made.Inode, Inodes: []client.Inode{made}}, err
+}
+
+func (s byPath) link(context.Context, place, place) (client.Touched, error) {
+	return client.Touched{}, syscall.EPERM
+}
+
+// remove looks at the file, then at its directory, and deletes that version: in this order it cannot
+// be one of a directory that has taken the place of the one that is meant.
+func (s byPath) remove(ctx context.Context, at place, directory bool, _ client.Keep) (client.Touched, error) {
+	for try := 0; ; try++ {
+		seen, err := s.c.Lstat(ctx, at.path)
+		options := client.DeleteOptions{Permanent: true}
+		switch err := cmp.Or(s.confirm(ctx, at), err); { // the kernel may not know yet what has the name now
+		case err != nil:
+			return client.Touched{}, err
+		case directory && !seen.IsDir():
+			return client.Touched{}, syscall.ENOTDIR
+		case !directory && seen.IsDir():
+			return client.Touched{}, syscall.EISDIR
+		case !directory && try < removeTries:
+			options.If.Version = seen.Version
+		}
+		if err := s.c.Delete(ctx, at.path, options); !errors.Is(err, client.ErrConflict) || options.If.Version == 0 {
+			return client.Touched{Inode: seen.Inode}, err
+		}
+	}
+}
+
+// move takes the word of keep for what is replaced.
+func (s byPath) move(ctx context.Context, from, to place, replace bool, keep client.Keep) (client.Touched, error) {
+	err := s.confirm(ctx, from)
+	if err == nil && to.Dir != from.Dir {
+		err = s.confirm(ctx, to)
+	}
+	if err == nil {
+		err = s.c.RenameWith(client.InOneStep(ctx), from.path, to.path, client.Placing{Replace: replace})
+	}
+	return client.Touched{Inode: keep.Inode}, err
+}
+
+func (s byPath) setAttributes(ctx context.Context, at place, set client.Attributes, remove []string) (client.Touched, error) {
+	return client.Touched{}, s.c.SetAttributes(ctx, at.path, client.AttributeChange{Set: set, Remove: remove, Inode: at.Inode})
+}

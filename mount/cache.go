@@ -1,0 +1,153 @@
+//go:build linux
+
+package mount
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+// maxRecent is how many changes a stream remembers at least, for responses that they overtake.
+const maxRecent = 8192
+
+// stream is how far the cluster's invalidations have been taken in.
+type stream struct {
+	epoch     uint64    // rises when everything is invalidated; 0 before the first response
+	floor     uint64    // what is older than this log index may have changed unnoticed
+	confirmed time.Time // every change before it has been taken in
+	// The latest changes by inode, also of inodes that have no node yet.
+	recent, earlier map[uint64]uint64
+}
+
+func (s *stream) stamp(index uint64) stamp {
+	if index < s.floor {
+		return stamp{}
+	}
+	return stamp{s.epoch, index}
+}
+
+func (s *stream) changedAt(inode uint64) uint64 { return max(s.recent[inode], s.earlier[inode]) }
+
+func (s *stream) note(change client.Invalidation) {
+	if s.recent == nil || len(s.recent) >= maxRecent {
+		for _, index := range s.earlier {
+			s.floor = max(s.floor, index)
+		}
+		s.recent, s.earlier = make(map[uint64]uint64), s.recent
+	}
+	s.recent[change.Inode] = change.Index
+}
+
+// follows tells whether every change of a node after a stamp has been or will be reported.
+func (s *stream) follows(n *node, since stamp) bool {
+	return since.epoch != 0 && since.epoch == s.epoch && since.index >= n.changedAt
+}
+
+// invalidate takes in all changes before a time. It returns the nodes to which they are news.
+func (t *nodeTable) invalidate(changes []client.Invalidation, before time.Time) (ids []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, change := range changes {
+		if change.Inode == 0 {
+			t.stream.epoch++
+			t.stream.floor = max(t.stream.floor, change.Index)
+			continue
+		}
+		t.stream.note(change)
+		if n := t.byInode[change.Inode]; n != nil {
+			if n.changedAt = max(n.changedAt, change.Index); n.info.Index < change.Index {
+				ids = append(ids, n.id)
+			}
+		}
+	}
+	t.stream.confirmed = before
+	return ids
+}
+
+// validFor returns how much longer the attributes of a node may be shown. The caller holds mu.
+func (t *nodeTable) validFor(n *node) time.Duration {
+	since := n.asked
+	switch {
+	case n.info.Index < n.changedAt || since.IsZero():
+		return 0
+	case t.stream.follows(n, n.stamp):
+		since = laterOf(since, t.stream.confirmed)
+	}
+	return max(0, t.timeout-time.Since(since))
+}
+
+// due tells whether the cluster should be asked for a node that must be current for a while yet.
+func (t *nodeTable) due(n *node, ahead time.Duration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.shared { // the node of a file is one version, and whoever comes by its name has looked it up
+		return n.info.IsDir()
+	}
+	return !n.lost && !n.missing && !n.queued && (!n.info.Deleted || n.edits != nil) && t.validFor(n) <= ahead
+}
+
+// cached counts a lookup of the node of a name, and returns it with the time for which the name
+// may be believed. It returns nil unless both name and attributes are current.
+func (t *nodeTable) cached(at name) (*node, time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := at.dir.children[at.name]
+	if c.node != nil && c.queued {
+		c.lookups++
+		return c.node, t.timeout
+	}
+	left := t.timeout - time.Since(t.stream.confirmed)
+	if c.node == nil || left <= 0 || !t.stream.follows(c.node, c.confirmed) || t.validFor(c.node) == 0 {
+		return nil, 0
+	}
+	if c.lookups++; len(c.names) > 1 {
+		c.attach(at, c.confirmed)
+	}
+	return c.node, left
+}
+
+// view is what the kernel is told of a node.
+type view struct {
+	client.Inode
+	ino      uint64 // unless 0, its st_ino
+	valid    time.Duration
+	outdated uint64 // unless 0, the kernel's pages must be dropped first; for pagesDropped
+	behind   bool   // its draft has yet to follow a newer version
+}
+
+func (t *nodeTable) view(n *node) view {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	v := view{Inode: n.info, ino: n.ino, valid: t.validFor(n), behind: n.edits != nil && n.edits.newer != nil}
+	if !t.shared && !n.info.IsDir() || n.missing || n.queued {
+		v.valid = t.timeout
+	}
+	if v.behind {
+		v.valid = 0
+	}
+	if n.pages.outdated > n.pages.dropped {
+		v.outdated = n.pages.outdated
+	}
+	return v
+}
+
+// caching notes that the kernel is getting pages of a node.
+func (t *nodeTable) caching(n *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.pages.cached = true
+}
+
+// droppingPages comes before the kernel is told to, and pagesDropped after.
+func (t *nodeTable) droppingPages(n *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.pages.cached = false
+}
+
+func (t *nodeTable) pagesDropped(n *node, outdated uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.pages.dropped = max(n.pages.dropped, outdated)
+}

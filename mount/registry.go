@@ -1,0 +1,47 @@
+//go:build linux
+
+package mount
+
+import "sync"
+
+// registry holds what the kernel refers to by a handle. The zero value is empty.
+type registry[T any] struct {
+	mu   sync.Mutex
+	last uint64
+	all  map[uint64]*T
+}
+
+func (r *registry[T]) add(item *T) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.all == nil {
+		r.all = make(map[uint64]*T)
+	}
+	r.last++
+	r.all[r.last] = item
+	return r.last
+}
+
+// get returns nil for a handle that is not known.
+func (r *registry[T]) get(id uint64) *T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.all[id]
+}
+
+func (r *registry[T]) remove(id uint64) *T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	item := r.all[id]
+	delete(r.all, id)
+	return item
+}
+
+// drain removes and returns all.
+func (r *registry[T]) drain() map[uint64]*T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := r.all
+	r.all = nil
+	return all
+}

@@ -1,0 +1,233 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	defaultSessionTTL = 30 * time.Second // for which the locks of a mount that has died stay
+	// pathSessionTTL is that below level 6, where a session only pins files.
+	pathSessionTTL = 2 * time.Minute
+	renewalsPerTTL = 6
+	pinLinger      = time.Second // so that a file which is opened again and again is pinned once
+	farewell       = 2 * time.Second
+)
+
+// session is the lease of the mount, and the files that it pins. Without one, as for a key that may
+// open none, files are only lost sooner when they are moved or deleted.
+type session struct {
+	c     *client.Client
+	log   hclog.Logger
+	ttl   time.Duration
+	label string
+
+	calls chan struct{} // held while the lease is renewed or replaced
+
+	mu      sync.Mutex
+	token   uint64 // 0 while there is none
+	renewed time.Time
+	pins    map[uint64]*pin // by inode
+}
+
+// pin is a file that is open, or was until lately.
+type pin struct {
+	users   int
+	asked   uint64        // the session that may have pinned it
+	held    uint64        // the session that has
+	idle    time.Time     // since when it has no users
+	leaving chan struct{} // not nil while it is being unpinned; closed then
+}
+
+func newSession(c *client.Client, log hclog.Logger, ttl time.Duration, label string) *session {
+	return &session{c: c, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
+}
+
+// current returns the token, or 0.
+func (s *session) current() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.token
+}
+
+func (s *session) renewalDue() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.renewed) >= s.ttl/renewalsPerTTL
+}
+
+// renew keeps the lease or takes another, and returns its token.
+func (s *session) renew(ctx context.Context) uint64 {
+	select {
+	case s.calls <- struct{}{}:
+		defer func() { <-s.calls }()
+	case <-ctx.Done():
+		return s.current()
+	}
+	token, began := s.current(), time.Now()
+	if token != 0 {
+		err := s.c.Renew(ctx, token)
+		if errors.Is(err, client.ErrConflict) {
+			s.log.Warn("the session has ended: its locks, and open files that were deleted, are lost", "error", err)
+			token = 0
+			s.set(0, began)
+		} else if unanswered(err) {
+			return token
+		}
+	}
+	if token == 0 {
+		lease, err := s.c.Inodes().NewSession(ctx, s.ttl, s.label)
+		if token = lease.Token; err != nil {
+			s.log.Debug("there is no session, so open files are not pinned", "error", err)
+		}
+	}
+	s.set(token, began)
+	return token
+}
+
+func (s *session) set(token uint64, renewed time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.token, s.renewed = token, renewed
+}
+
+// with calls do with the token, and again with that of the next session if this one was over.
+func (s *session) with(ctx context.Context, do func(token uint64) error) error {
+	token := s.current()
+	err := do(token)
+	if token != 0 && errors.Is(err, client.ErrConflict) {
+		if next := s.renew(ctx); next != token {
+			return do(next)
+		}
+	}
+	return err
+}
+
+// use keeps the pin of a file, if it has or gets one, until done.
+func (s *session) use(ctx context.Context, inode uint64) error {
+	for {
+		s.mu.Lock()
+		p := s.pinOf(inode)
+		leaving := p.leaving
+		if leaving == nil {
+			p.users++
+		}
+		s.mu.Unlock()
+		if leaving == nil {
+			return nil
+		}
+		select {
+		case <-leaving:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (s *session) pinOf(inode uint64) *pin {
+	if s.pins[inode] == nil {
+		s.pins[inode] = &pin{idle: time.Now()}
+	}
+	return s.pins[inode]
+}
+
+func (s *session) done(inode uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.pins[inode]
+	if p.users, p.idle = p.users-1, time.Now(); p.users == 0 && p.asked == 0 {
+		delete(s.pins, inode)
+	}
+}
+
+// note says that a request has asked a session to pin a file, and whether it is known to have.
+func (s *session) note(token, inode uint64, held bool) {
+	if token == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.pinOf(inode)
+	if p.asked = max(p.asked, token); held {
+		p.held = token
+	}
+}
+
+// state tells whether the session has been asked to pin a file, and whether it is known to have.
+// Both are true when there is no session.
+func (s *session) state(inode uint64) (asked, held bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.pins[inode]
+	return s.token == 0 || p != nil && p.asked == s.token, s.token == 0 || p != nil && p.held == s.token
+}
+
+// pin pins at most dfs.MaxPinsPerRequest files that are in use, and tells whether it has found all.
+func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err error) {
+	err = s.with(ctx, func(token uint64) error {
+		if token == 0 {
+			return nil
+		}
+		count, err := s.c.Inodes().KeepOpen(ctx, token, nil, refs)
+		all = err == nil && count == len(refs)
+		for _, ref := range refs {
+			s.note(token, ref.Inode, all)
+		}
+		return err
+	})
+	return all, err
+}
+
+// unpinIdle lets go of the files that nobody has used for a while.
+func (s *session) unpinIdle(ctx context.Context) {
+	for more := true; more; {
+		token, inodes, leaving := s.pickIdle()
+		var err error
+		if len(inodes) > 0 {
+			_, err = s.c.Inodes().KeepOpen(ctx, token, inodes, nil)
+		}
+		s.mu.Lock()
+		for _, inode := range inodes {
+			if s.pins[inode].leaving, s.pins[inode].held = nil, 0; err == nil {
+				delete(s.pins, inode)
+			}
+		}
+		s.mu.Unlock()
+		close(leaving)
+		more = err == nil && len(inodes) == dfs.MaxPinsPerRequest
+	}
+}
+
+func (s *session) pickIdle() (token uint64, inodes []uint64, leaving chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	leaving = make(chan struct{})
+	for inode, p := range s.pins {
+		switch {
+		case p.users > 0 || time.Since(p.idle) < pinLinger:
+		case p.asked != s.token || s.token == 0: // it has ended with its session
+			delete(s.pins, inode)
+		case len(inodes) < dfs.MaxPinsPerRequest:
+			p.leaving, inodes = leaving, append(inodes, inode)
+		}
+	}
+	return s.token, inodes, leaving
+}
+
+// close ends the lease, with all its pins and locks.
+func (s *session) close(ctx context.Context) {
+	if token := s.current(); token != 0 {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
+		defer cancel()
+		_ = s.c.Release(ctx, token) // else it expires
+	}
+}

@@ -1,0 +1,331 @@
+//go:build linux
+
+package mount
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"path"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// With Config.Writeback, a new file in a directory that this mount has just made is kept in memory
+// while it is small and written in order. After its close it is uploaded with its attributes in one
+// step, together with others. Any other use of it uploads it first, and makes it a file like all.
+const (
+	maxQueuedSize = 1 << 20     // bytes of a file
+	maxQueued     = 128         // files
+	maxQueuedOpen = time.Second // after which a file that stays open is uploaded
+	// ownFor is how long after its last change a directory that this mount has made is taken to hold
+	// nothing from elsewhere.
+	ownFor = 5 * time.Second
+	// drainAttribute is an extended attribute of the root whose reader waits for the queue.
+	drainAttribute = "security.dfs-drain"
+)
+
+// queued is a file that the cluster does not have yet. The turn of the file guards data and handle.
+type queued struct {
+	at     name
+	since  time.Time
+	data   []byte
+	handle *handle // nil after the close
+}
+
+// queue holds the files that wait for their upload. The zero value is empty.
+type queue struct {
+	mu      sync.Mutex
+	files   map[*file]*queued
+	failure error // the first since the last report
+}
+
+// get returns nil for a file that is not queued.
+func (q *queue) get(f *file) *queued {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.files[f]
+}
+
+func (q *queue) all() map[*file]*queued {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return maps.Clone(q.files)
+}
+
+// oldest returns the file that has waited longest if the queue is full, else nil.
+func (q *queue) oldest() (oldest *file) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.files) < maxQueued {
+		return nil
+	}
+	for f, item := range q.files {
+		if oldest == nil || item.since.Before(q.files[oldest].since) {
+			oldest = f
+		}
+	}
+	return oldest
+}
+
+func (q *queue) add(f *file, item *queued) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.files == nil {
+		q.files = make(map[*file]*queued)
+	}
+	q.files[f] = item
+}
+
+func (q *queue) remove(f *file, failure error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(q.files, f)
+	q.failure = cmp.Or(q.failure, failure)
+}
+
+// report returns why a file was lost, once.
+func (q *queue) report() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	failure := q.failure
+	q.failure = nil
+	return neverStale(failure)
+}
+
+// enqueue makes and opens a file without the cluster, if that may be done.
+func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text string, out *fuse.CreateOut) (done bool, _ error) {
+	at := name{fs.nodes.get(in.NodeId), text}
+	// A file that nobody may read is a placeholder, which tar later recognizes by its inode.
+	plain := text != "" && in.Flags&(syscall.O_APPEND|syscall.O_DSYNC) == 0 && in.Mode&syscall.S_IRUSR != 0 && in.Mode&^0o777&modeBits == 0
+	if !fs.config.Writeback || !plain || !fs.nodes.knownMissing(at) || dfs.CheckName(text) != nil || text == dfs.SnapshotDir {
+		return false, nil
+	}
+	p, err := fs.writablePlace(at)
+	if err != nil {
+		return true, err
+	}
+	attributes, err := client.NewAttributes(firstAttributes(in.Owner, newNode{mode: syscall.S_IFREG | in.Mode}, fs.attrOf(fs.nodes.info(at.dir))))
+	if err != nil {
+		return true, err
+	}
+	if f := fs.queue.oldest(); f != nil {
+		if err := fs.unqueue(ctx, f); err != nil {
+			return true, err
+		}
+	}
+	n := fs.nodes.addQueued(at, client.Entry{
+		Name: text, Path: p.path, Type: client.TypeFile, MTime: time.Now(), Attributes: attributes,
+		Replication: dfs.DefaultReplication, ChunkSize: dfs.DefaultChunkSize,
+	})
+	h := &handle{file: fs.nodes.fileOf(n), opener: in.Pid}
+	fs.queue.add(h.file, &queued{at: at, since: time.Now(), handle: h})
+	fs.tellEntry(n, fs.config.AttrTimeout, &out.EntryOut)
+	out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE
+	return true, nil
+}
+
+// ifQueued calls do with the turn of a queued file, and returns what that says; false if the file is
+// not queued, or is being uploaded.
+func (fs *fileSystem) ifQueued(id uint64, do func(*file, *queued) bool) bool {
+	if !fs.config.Writeback {
+		return false
+	}
+	f := fs.nodes.queuedFile(id)
+	if f == nil || !f.tryTake() {
+		return false
+	}
+	defer f.give()
+	item := fs.queue.get(f)
+	return item != nil && do(f, item)
+}
+
+func (fs *fileSystem) writeQueued(in *fuse.WriteIn, data []byte) bool {
+	return fs.ifQueued(in.NodeId, func(f *file, item *queued) bool {
+		if in.Offset != uint64(len(item.data)) || len(item.data)+len(data) > maxQueuedSize {
+			return false
+		}
+		item.data = append(item.data, data...)
+		fs.nodes.editQueued(f.node, int64(len(item.data)), map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
+		return true
+	})
+}
+
+func (fs *fileSystem) setAttrQueued(in *fuse.SetAttrIn) bool {
+	return fs.ifQueued(in.NodeId, func(f *file, item *queued) bool {
+		set := changesOf(in)
+		mode, _ := in.GetMode()
+		if _, err := client.NewAttributes(set); err != nil || in.Valid&fuse.FATTR_SIZE != 0 || mode&(syscall.S_ISUID|syscall.S_ISGID) != 0 {
+			return false
+		}
+		fs.nodes.editQueued(f.node, int64(len(item.data)), set)
+		return true
+	})
+}
+
+// releaseQueued begins the upload of a file that is closed. The caller has the turn.
+func (fs *fileSystem) releaseQueued(f *file) {
+	if item := fs.queue.get(f); item != nil {
+		item.handle = nil
+		fs.running.Go(func() { _ = fs.unqueue(fs.ctx, f) }) // it fails only when the mount has ended
+	}
+}
+
+// unqueue uploads a file, if it is queued. A failure of that is left for report.
+func (fs *fileSystem) unqueue(ctx context.Context, f *file) error {
+	err := fs.inTurn(ctx, f, func() error {
+		item := fs.queue.get(f)
+		if item == nil {
+			return nil
+		}
+		err := fs.upload(f, item)
+		if err != nil {
+			fs.log.Error("a file that was written with --writeback is lost", "path", fs.nodes.info(f.node).Path, "error", err)
+			fs.nodes.dropQueued(f.node)
+		}
+		if h := item.handle; h != nil {
+			if h.wrote = true; err != nil {
+				f.failure = aboutContent(err)
+			} else if f.failure = fs.enter(fs.ctx, f, nil); f.failure == nil {
+				f.failure = fs.pin(fs.ctx, f)
+			}
+		}
+		fs.queue.remove(f, aboutContent(err))
+		fs.nodes.forget(f.node.id, 1)
+		return nil
+	})
+	if err != nil {
+		return ctx.Err()
+	}
+	return nil
+}
+
+func (fs *fileSystem) upload(f *file, item *queued) error {
+	at, attributes := item.at, fs.nodes.info(f.node).Attributes
+	var result client.UploadResult
+	send := func() (err error) {
+		options := client.UploadOptions{Size: int64(len(item.data)), Anchor: 1, Attributes: attributes}
+		result, err = fs.c.Upload(fs.ctx, path.Join(fs.nodes.info(at.dir).Path, at.name), bytes.NewReader(item.data), options)
+		return err
+	}
+	err := send()
+	if missing(err) && fs.restat(fs.ctx, at.dir) == nil { // the directory was moved
+		err = send()
+	}
+	if errors.Is(err, client.ErrExists) || errors.Is(err, client.ErrIsDirectory) {
+		const suffix = len(".conflict-12345678")
+		at.name = strings.ToValidUTF8(at.name[:min(len(at.name), dfs.MaxNameLength-suffix)], "") + ".conflict-" + rand.Text()[:8]
+		fs.log.Warn("somebody else has taken the name of a file that was written with --writeback", "path", fs.nodes.info(f.node).Path, "kept_as", at.name)
+		err = send()
+	}
+	if err == nil {
+		fs.nodes.uploaded(f.node, at, result)
+	}
+	return err
+}
+
+// drain uploads the queued files in a directory; for nil, all.
+func (fs *fileSystem) drain(ctx context.Context, dir *node) error {
+	for f, item := range fs.queue.all() {
+		if dir == nil || item.at.dir == dir {
+			if err := fs.unqueue(ctx, f); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// drainAll is drain that also tells whether a file was lost since it was called last.
+func (fs *fileSystem) drainAll(ctx context.Context) error {
+	if err := fs.drain(ctx, nil); err != nil {
+		return err
+	}
+	return fs.queue.report()
+}
+
+// unqueueOld uploads the files that stay open.
+func (fs *fileSystem) unqueueOld() {
+	for f, item := range fs.queue.all() {
+		if time.Since(item.since) >= maxQueuedOpen && fs.unqueue(fs.ctx, f) != nil {
+			return
+		}
+	}
+}
+
+// provisionalInode marks the st_ino of a queued file. Its node keeps that.
+const provisionalInode = 1 << 62
+
+// made notes that this mount has just made a directory.
+func (t *nodeTable) made(dir *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	dir.own, dir.changed = true, time.Now()
+}
+
+// knownMissing tells whether nothing has a name, unless somebody else has made it.
+func (t *nodeTable) knownMissing(at name) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at.dir.own = at.dir.own && time.Since(at.dir.changed) < ownFor
+	return at.dir.own && at.dir.children[at.name].node == nil && len(at.name) <= dfs.MaxNameLength && at.name != dfs.SnapshotDir
+}
+
+// addQueued makes the node of a queued file. It counts one lookup for the kernel, and one for the queue.
+func (t *nodeTable) addQueued(at name, entry client.Entry) *node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastID++
+	n := &node{id: t.lastID, lookups: 2, info: plainInode(entry), queued: true, ino: provisionalInode | t.lastID}
+	t.byID[n.id], n.pages.cached, at.dir.changed = n, true, time.Now()
+	n.attach(at, stamp{})
+	return n
+}
+
+// queuedFile returns nil unless a node is queued.
+func (t *nodeTable) queuedFile(id uint64) *file {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.byID[id]; n != nil && n.queued {
+		return n.file
+	}
+	return nil
+}
+
+func (t *nodeTable) editQueued(n *node, size int64, set map[string]string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.info.Size, n.info.CTime = size, time.Now()
+	n.setAttributes(set, nil)
+}
+
+// uploaded gives the node of a queued file its inode, which for a new file is its version.
+func (t *nodeTable) uploaded(n *node, at name, result client.UploadResult) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	version := result.Version
+	n.info.Replication = result.Replication
+	n.info.Inode, n.info.Version, n.info.Path = version, version, path.Join(at.dir.info.Path, at.name)
+	n.queued, n.changedAt, t.byInode[version] = false, t.stream.changedAt(version), n
+	if at.dir.children[at.name].node != n {
+		at.dir.own = false
+	}
+	n.attach(at, stamp{})
+}
+
+func (t *nodeTable) dropQueued(n *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.queued = false
+	t.abandon(n)
+}

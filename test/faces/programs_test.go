@@ -1,0 +1,184 @@
+//go:build linux
+
+package faces
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+// These take minutes. 'make mount-suites' and 'make mount-programs' run them.
+
+// given returns an environment variable, and skips the test without it.
+func given(t *testing.T, variable string) string {
+	if os.Getenv(variable) == "" {
+		t.Skipf("%s is not set", variable)
+	}
+	return os.Getenv(variable)
+}
+
+// openMount is a mount that other users can reach.
+func (s *site) openMount(flags ...string) *mount {
+	m := s.mount(append(flags, "--allow-other")...)
+	check(s.t, os.Chmod(filepath.Dir(m.dir), 0o755))
+	return m
+}
+
+// TestPjdfstest builds the checkout in a copy, and wants 99 % of its tests to pass.
+func TestPjdfstest(t *testing.T) {
+	checkout, build := given(t, "DFS_PJDFSTEST"), t.TempDir()
+	need(t, "prove", "autoreconf", "cc")
+	_, err := bash(t, build, `cp -r "$1"/. . && { [[ -x pjdfstest ]] || { autoreconf -if && ./configure && make pjdfstest; }; }`, checkout)
+	check(t, err)
+	m := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3}).openMount()
+	output, _ := bash(t, m.dir, `prove -j 8 -r "$1/tests"`, build) // it fails with any test
+	_, summary, _ := strings.Cut(output, "Test Summary Report")
+	total := regexp.MustCompile(`Files=\d+, Tests=(\d+)`).FindStringSubmatch(output)
+	if total == nil {
+		t.Fatal(output)
+	}
+	all, _ := strconv.Atoi(total[1])
+	failed := 0
+	for _, count := range regexp.MustCompile(`Failed: (\d+)\)`).FindAllStringSubmatch(summary, -1) {
+		n, _ := strconv.Atoi(count[1])
+		failed += n
+	}
+	if t.Logf("%d of %d pass%s", all-failed, all, summary); failed*100 > all || strings.Contains(summary, "Parse errors") {
+		t.Fail()
+	}
+}
+
+// TestFsx runs fsx on two mounts at once, and reads each file through the other mount.
+func TestFsx(t *testing.T) {
+	source, build := given(t, "DFS_FSX"), t.TempDir()
+	_, err := bash(t, build, `if [[ -x $1 && -f $1 ]]; then cp "$1" fsx; else cc -w -O2 -include stdint.h -include time.h -o fsx "$(find "$1" -name fsx.c | head -n 1)"; fi`, source)
+	check(t, err)
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3})
+	mounts, operations := []*mount{site.mount("--commit-interval", "100ms"), site.mount()}, strconv.Itoa(faults.Count(t, "DFS_FSX_OPERATIONS", 20000))
+	var workers []func() error
+	for i, m := range mounts {
+		workers = append(workers, func() error {
+			_, err := bash(t, build, `./fsx -q -S "$4" -N "$3" -l 9000000 -P . "$1/f$4"; cmp "$1/f$4" "$2/f$4"`, m.dir, mounts[1-i].dir, operations, strconv.Itoa(i+1))
+			return err
+		})
+	}
+	site.whileKilling(0, nil, workers...)
+}
+
+// ticks is the progress of programs that report none.
+func ticks() int64 { return time.Now().Unix() / 2 }
+
+func TestProgramGitAndGo(t *testing.T) {
+	given(t, "DFS_PROGRAMS")
+	need(t, "git", "go")
+	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 4})
+	project, err := filepath.Abs("../..")
+	one, two := site.mount("--writeback"), site.mount()
+	check(t, err)
+	site.whileKilling(4, ticks, func() error {
+		_, err := bash(t, one.dir, `git clone -q --depth 1 "file://$1" clone && cd clone && go build -buildvcs=false -o ../dfs ./cmd/client && sync ..`, project)
+		return err
+	})
+	changed, err := bash(t, two.dir, `./dfs version >/dev/null && cd clone && git fsck --no-progress && git status --porcelain`)
+	if check(t, err); changed != "" {
+		t.Errorf("the other mount sees %s", changed)
+	}
+}
+
+func TestProgramSQLite(t *testing.T) {
+	given(t, "DFS_PROGRAMS")
+	need(t, "sqlite3")
+	const rows = 60
+	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 4})
+	mounts := []*mount{site.mount(), site.mount()}
+	query := func(m *mount, sql string) (string, error) {
+		return bash(t, m.dir, `sqlite3 -cmd '.timeout 120000' db "$1"`, sql)
+	}
+	_, err := query(mounts[0], "create table t (id integer primary key, filler blob)")
+	check(t, err)
+	var acknowledged atomic.Int64
+	var workers []func() error
+	for i, m := range mounts {
+		workers = append(workers, func() error {
+			for row := range rows {
+				if _, err := query(m, fmt.Sprintf("insert into t values (%d, randomblob(3000))", 2*row+i)); err != nil {
+					return err
+				}
+				acknowledged.Add(1)
+			}
+			return nil
+		})
+	}
+	site.whileKilling(4, acknowledged.Load, workers...)
+	got, err := query(mounts[1], "pragma integrity_check; select count(*) from t")
+	if check(t, err); got != fmt.Sprintf("ok\n%d\n", acknowledged.Load()) {
+		t.Errorf("%d rows were acknowledged, and the database says %q", acknowledged.Load(), got)
+	}
+}
+
+// TestProgramPostgreSQL runs pgbench while nodes are killed, then kills the mount under it.
+func TestProgramPostgreSQL(t *testing.T) {
+	given(t, "DFS_PROGRAMS")
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/pgbench")
+	if len(found) == 0 {
+		t.Skip("PostgreSQL is not installed")
+	}
+	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 4})
+	m, sockets, bin := site.openMount(), t.TempDir(), filepath.Dir(found[0])
+	const asNobody = `setpriv --reuid nobody --regid nogroup --clear-groups `
+	pg := func(command string) (string, error) {
+		return bash(t, sockets, `export PGHOST=$PWD PGDATABASE=postgres PGDATA=$1/pg; `+asNobody+`"$2"/`+command, m.dir, bin)
+	}
+	start := func() *exec.Cmd {
+		server := exec.CommandContext(t.Context(), "bash", "-c", `exec `+asNobody+`"$0/postgres" -D "$1/pg" -k "$2" -h '' -c restart_after_crash=off 2>>"$2/log"`, bin, m.dir, sockets)
+		server.Dir, server.Cancel = sockets, func() error { return server.Process.Signal(os.Interrupt) }
+		check(t, server.Start())
+		site.WaitUntil("PostgreSQL is ready", func() bool { _, err := pg("pg_isready"); return err == nil })
+		return server
+	}
+	_, err := bash(t, m.dir, `install -d -o nobody -m 700 pg; chmod 777 "$1"`, sockets)
+	_, other := pg("initdb --data-checksums")
+	check(t, errors.Join(err, other))
+	server := start()
+	_, err = pg("pgbench -i -q")
+	check(t, err)
+	site.whileKilling(2, ticks, func() error { _, err := pg("pgbench -c 2 -T 15"); return err })
+
+	count := func() int {
+		text, _ := pg("psql -Atc 'select count(*) from pgbench_history'")
+		n, _ := strconv.Atoi(strings.TrimSpace(text))
+		return n
+	}
+	before, ended := count(), make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = pg("pgbench -n -c 2 -T 600") // it ends with the server
+	}()
+	acknowledged := 0
+	site.WaitUntil("more is committed", func() bool { acknowledged = count(); return acknowledged > before+20 })
+	m.kill()
+	<-ended
+	_ = server.Process.Signal(os.Interrupt) // it has ended, or is about to
+	_ = server.Wait()
+	m.start()
+	server = start()
+	const balanced = `select (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history)`
+	verdict, err := pg("psql -Atc '" + balanced + "'")
+	if check(t, err); verdict != "t\n" || count() < acknowledged {
+		t.Errorf("after the recovery the balances agree: %q, with %d of %d transactions", verdict, count(), acknowledged)
+	}
+	_, err = pg("pg_ctl stop -m fast")
+	_, other = pg("pg_checksums --check")
+	check(t, errors.Join(err, server.Wait(), other))
+}
