@@ -481,3 +481,16 @@ func TestAdoptionGoesByTheLayout(t *testing.T) {
 		t.Error("the plain copy has outlived its lease")
 	}
 }
+
+func TestFileThatIsBeingPurgedIsNotCompacted(t *testing.T) {
+	r := editRig(t)
+	r.must(&PutFile{Path: r.path("/d/f"), Replication: 2, ChunkSize: testChunkSize})
+	for i := range int64(30) {
+		r.must(r.edit("/d/f", 100, dfs.Edit{Op: dfs.OpPut, Offset: 2 * i, Length: 1}))
+	}
+	inode := r.stat("/d/f").Inode
+	r.must(&Delete{Path: r.path("/d"), Recursive: true})
+	r.must(&Purge{Limit: 2})
+	r.refused(dfs.NotFound, &Compact{Inode: inode})
+	r.m = restored(t, r.m)
+}

@@ -143,10 +143,13 @@ func (t *Tree) Fragmented(id uint64) *Inode {
 	if !ok {
 		return nil
 	}
+	if _, root := t.whereabouts(n.Parent); root == Discarded && !n.Linked() { // Purge may have cut its list short
+		return nil
+	}
 	return t.links.first(n)
 }
 
-// AllFragmented calls fn with each file that Fragmented finds, until it returns false.
+// AllFragmented calls fn with each such file, until it returns false.
 func (t *Tree) AllFragmented(fn func(*Inode) bool) { document.Values(t.fragments.byID.Scan)(fn) }
 
 // contentRecord is what a record says of edits and links.

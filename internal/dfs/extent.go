@@ -47,7 +47,12 @@ const (
 var editOps = []string{"put", "append", "clone", "punch", "resize", "grow"}
 
 // MarshalText returns the word of the HTTP API.
-func (op EditOp) MarshalText() ([]byte, error) { return []byte(editOps[op]), nil }
+func (op EditOp) MarshalText() ([]byte, error) {
+	if int(op) >= len(editOps) {
+		return nil, Errorf(Invalid, "%d is not an edit", op)
+	}
+	return []byte(editOps[op]), nil
+}
 
 // UnmarshalText reads the word of the HTTP API.
 func (op *EditOp) UnmarshalText(text []byte) error {

@@ -44,6 +44,12 @@ func (d *compactor) round() {
 	if began.Before(d.next) || d.Permitted(new(fsm.Compact)) != nil {
 		return
 	}
+	some := false
+	d.Read(func(s *fsm.State) { s.AllFragmented(func(fsm.Entry) bool { some = true; return false }) })
+	if !some {
+		d.seen = nil
+		return
+	}
 	frozen, seen := d.Freeze(), make(map[uint64]*fileSighting, len(d.seen))
 	spared, waited := d.spared(frozen), time.Duration(0)
 	for e := range frozen.AllFragmented {
