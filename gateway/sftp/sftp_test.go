@@ -367,7 +367,7 @@ func TestNamespace(t *testing.T) {
 		s.must(err)
 		trashed = append(trashed, item.Path)
 	}
-	if !slices.Equal(trashed, []string{"/dir/b"}) {
+	if !slices.Equal(trashed, []string{"/hard", "/dir/b"}) {
 		t.Fatalf("the trash has %q", trashed)
 	}
 }

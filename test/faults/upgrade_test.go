@@ -59,6 +59,7 @@ func TestUpgrade(t *testing.T) {
 		r.level(previousLevel)
 		r.finalize()
 		r.phase("after", "", nil)
+		r.oldClientsMeetExtents()
 		r.refuseTheOld()
 		if t.Failed() {
 			return
