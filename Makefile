@@ -113,6 +113,10 @@ faults-long: ## everything of 'make faults' for longer, about 35 minutes on two 
 	DFS_FAULT_KILLS=$(FAULT_LONG_KILLS) DFS_FAULT_NAMES=100000 \
 	$(GO) test -count=1 -p 1 -parallel 6 -timeout 4h -v ./internal/testbed/faults ./test/faults
 
+.PHONY: faults-extents
+faults-extents: ## scattered writes beyond the bound of a file's extents, which compaction has to keep up with
+	DFS_LONG=1 $(GO) test -count=1 -v -run '^TestWritesOutrunCompaction$$' ./internal/testbed/inproc
+
 powercut: ## FAULT_ROUNDS power cuts of a whole cluster; needs root
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FAULT_ROUNDS) $(GO) test -count=1 -timeout 3h -v -run '^TestPowerCut$$' ./test/faults
 

@@ -1,9 +1,11 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -34,8 +36,7 @@ func CheckAssembly(r *protocol.AssembleRequest) error {
 }
 
 // Assemble stores a new chunk that is made of ranges of others, as a request says that
-// CheckAssembly has passed. Each range is verified against the checksum in the request. It takes
-// about twice the chunk's size in memory.
+// CheckAssembly has passed. Each range is verified against the checksum in the request.
 func (u *Upkeep) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chunkstore.Info, error) {
 	writer, err := u.store.Create(r.ID, r.Size) // first, so that a full disk costs no transfer
 	if err != nil {
@@ -45,11 +46,8 @@ func (u *Upkeep) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chu
 	data := make([]byte, r.Size)
 	fetches, ctx := errgroup.WithContext(ctx)
 	fetches.SetLimit(rangesAtATime)
-	for _, c := range r.Ranges {
-		fetches.Go(func() error {
-			e := c.Extent
-			return u.orders.fetcher.fetchRange(ctx, piece.New(c, e.Skip, e.Skip+e.Length), data[e.Offset:e.Offset+e.Length])
-		})
+	for _, s := range spansOf(r.Ranges) {
+		fetches.Go(func() error { return u.orders.fetcher.fetchSpan(ctx, s, data) })
 	}
 	if err := fetches.Wait(); err != nil {
 		return chunkstore.Info{}, err
@@ -60,20 +58,41 @@ func (u *Upkeep) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chu
 	return writer.Commit(dfs.ChecksumOf(data))
 }
 
-// fetchRange fills into with the wanted bytes of a piece, from the first replica that is good.
-func (f *fetcher) fetchRange(ctx context.Context, p piece.Piece, into []byte) error {
-	blocks := into
-	if p.Length() != int64(len(into)) {
-		blocks = make([]byte, p.Length())
+// span is blocks of a chunk that follow each other, and the ranges that lie in them.
+type span struct {
+	piece.Piece
+	ranges []*protocol.Extent
+}
+
+// spansOf joins ranges whose blocks touch, so that no block is fetched twice.
+func spansOf(ranges []protocol.LocatedChunk) (spans []span) {
+	for _, c := range slices.SortedFunc(slices.Values(ranges), func(a, b protocol.LocatedChunk) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Extent.Skip, b.Extent.Skip))
+	}) {
+		p := piece.New(c, c.Extent.Skip, c.Extent.Skip+c.Extent.Length)
+		if n := len(spans) - 1; n >= 0 && spans[n].ID == c.ID && spans[n].Size == c.Size && spans[n].End >= p.Start {
+			last := &spans[n]
+			last.Piece, last.ranges = piece.New(last.LocatedChunk, last.From, max(last.To, p.To)), append(last.ranges, c.Extent)
+		} else {
+			spans = append(spans, span{p, []*protocol.Extent{c.Extent}})
+		}
 	}
+	return spans
+}
+
+// fetchSpan puts the ranges of a span into the new chunk, from the first replica that is good.
+func (f *fetcher) fetchSpan(ctx context.Context, s span, into []byte) error {
+	blocks := make([]byte, s.Length())
 	err := dfs.Errorf(dfs.Unavailable, "no DataNode is known to hold it")
-	for _, source := range p.Locations {
-		if err = f.fetchBlocks(ctx, source, p, blocks); err == nil {
-			copy(into, p.Wanted(blocks))
+	for _, source := range s.Locations {
+		if err = f.fetchBlocks(ctx, source, s.Piece, blocks); err == nil {
+			for _, e := range s.ranges {
+				copy(into[e.Offset:e.Offset+e.Length], blocks[e.Skip-s.Start:])
+			}
 			return nil
 		}
 	}
-	return dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read: %w", p.ID, err)
+	return dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read: %w", s.ID, err)
 }
 
 func (f *fetcher) fetchBlocks(ctx context.Context, source protocol.Target, p piece.Piece, blocks []byte) error {

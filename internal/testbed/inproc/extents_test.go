@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -213,4 +214,51 @@ func TestTreesKeepHolesAndHardLinks(t *testing.T) {
 	}
 	must(t, os.WriteFile(source+"/a", []byte("longer"), 0o644), os.Remove(source+"/c"), os.Link(source+"/a", source+"/c"))
 	mirror(3, "c", "d/b")
+}
+
+// A replica that is damaged must not find its way into the chunk that replaces it.
+func TestCompactionVerifiesItsSources(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	_, c := inproc.Run(t, 1, 2, func(config *inproc.Config) { config.Dir = dir }, inproc.OnNameNodes(func(config *namenode.Config) { config.CompactIdle = time.Second }))
+	content := inproc.Content(128<<10, 1)
+	_, err := c.Upload(t.Context(), "/f", bytes.NewReader(content), client.UploadOptions{ChunkSize: 64 << 10})
+	must(t, err)
+	for i, node := range []string{"dn1", "dn2"} { // whichever assembles has a bad replica of its own
+		path, at := inSegment(t, filepath.Join(dir, node), content[i*64<<10:(i+1)*64<<10])
+		inproc.Flip(t, path, at+100)
+	}
+	d := editShared(t, c, "/f")
+	for _, offset := range []int{1000, 70_000} {
+		_, err = d.WriteAt(content[offset:offset+10], int64(offset))
+		must(t, err, d.Merge(client.Attributes{}))
+	}
+	inproc.WaitUntil(t, "the file is compacted", func() bool {
+		now, err := c.Layout(t.Context(), "/f")
+		return err == nil && !now.Mapped
+	})
+	inproc.Expect(t, c, "/f", content)
+}
+
+// Scattered writes into a hole leave more extents than a file may have, unless compaction keeps up.
+func TestWritesOutrunCompaction(t *testing.T) {
+	if os.Getenv("DFS_LONG") == "" {
+		t.Skip("it takes a minute; 'make faults-extents' runs it")
+	}
+	_, c := inproc.Run(t, 1, 2)
+	inproc.Put(t, c, "/f", nil)
+	const writes, stride = dfs.MaxExtents * 5 / 4, 16
+	d := editShared(t, c, "/f")
+	for i := range int64(writes) {
+		_, err := d.WriteAt([]byte{byte(i) | 1}, i*stride)
+		must(t, err)
+	}
+	must(t, d.Merge(client.Attributes{}))
+	got := make([]byte, 2)
+	for i := int64(0); i < writes-1; i += 9973 {
+		if _, err := d.ReadAt(got, i*stride); err != nil || got[0] != byte(i)|1 || got[1] != 0 {
+			t.Fatalf("write %d reads %v, %v", i, got, err)
+		}
+	}
+	must(t, c.Delete(t.Context(), "/f", client.DeleteOptions{Permanent: true}))
 }
