@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -67,14 +68,17 @@ func (c *Client) Grow(ctx context.Context, name string, size int64) error {
 // resize makes an edit, or else a Splice of so many bytes at its offset. That keeps a file of whole
 // chunks one, works in any cluster, and says what is wrong.
 func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length int64) error {
-	if path, file, err := c.names.Find(ctx, name); err == nil && edit.Offset >= 0 && (file.Window != nil || edit.Offset > file.Size) {
-		request := protocol.WriteRequest{FileRef: protocol.FileRef{Path: path.String(), Inode: file.Inode}, Edits: []dfs.Edit{edit}}
-		err := c.names.Call(ctx, protocol.WriteFile, leader.Call{Body: request})
-		if code := dfs.CodeOf(err); file.Window != nil || code != dfs.Conflict && code != dfs.NotFound {
-			return outcome(err)
+	inPlace, err := c.names.Reached(ctx, namenodes.ExtentsLevel)
+	if err != nil {
+		return outcome(err)
+	}
+	if inPlace && edit.Offset >= 0 {
+		if path, file, err := c.names.Find(ctx, name); err == nil && (file.Window != nil || edit.Offset > file.Size) {
+			request := protocol.WriteRequest{FileRef: protocol.FileRef{Path: path.String(), Inode: file.Inode}, Edits: []dfs.Edit{edit}}
+			return outcome(c.names.Call(ctx, protocol.WriteFile, leader.Call{Body: request}))
 		}
 	}
-	_, err := c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))
+	_, err = c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))
 	return err
 }
 

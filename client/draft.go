@@ -83,7 +83,7 @@ func (c *Client) EditShared(ctx context.Context, entry Entry, opened *File, scra
 func (d *Draft) uploadOptions() upload.Options {
 	var options UploadOptions
 	options.editing(d.entry)
-	return upload.Options{Late: true, Overwrite: true, ChunkSize: d.buffer.chunkSize, Replication: options.Replication}
+	return upload.Options{Late: true, Overwrite: true, ChunkSize: d.buffer.chunkSize, Replication: options.Replication, Editing: true}
 }
 
 // Size returns how many bytes the draft has. Appends may end up behind those of others.

@@ -144,7 +144,9 @@ func (c *Write) checkPayload(tx *transaction, w *editing) (err error) {
 		if w.upload, err = tx.store.Open.Get(c.Upload); err != nil {
 			return err
 		}
-		err = cmp.Or(tx.store.CheckCommit(c.Upload, w.upload, c.Position, c.Chunks), w.admit(w.upload.Replication, w.upload.ChunkSize))
+		// A replication that was raised since the upload began is left to repair, as for the file's other chunks.
+		err = tx.store.CheckCommit(c.Upload, w.upload, c.Position, c.Chunks)
+		w.file.ChunkSize = max(w.file.ChunkSize, int32(w.upload.ChunkSize))
 		if c.Position > 0 {
 			earlier = w.upload.Sealed
 		}
@@ -177,15 +179,6 @@ func (tx *transaction) checkReserved(pool dfs.UploadID, stored *StoredChunk, fil
 	return tx.store.CheckStored(stored, int(file.Replication), int64(file.ChunkSize))
 }
 
-// admit makes sure that chunks of another upload or file can become part of the file.
-func (w *editing) admit(replication int, chunkSize int64) error {
-	if dfs.MinReplicas(replication) < dfs.MinReplicas(int(w.file.Replication)) {
-		return dfs.Errorf(dfs.Conflict, "%s has replication %d; write to it with the same", w.path, w.file.Replication)
-	}
-	w.file.ChunkSize = max(w.file.ChunkSize, int32(chunkSize))
-	return nil
-}
-
 func (c *Write) checkSource(tx *transaction, w *editing) error {
 	if c.Source == nil {
 		return nil
@@ -194,8 +187,14 @@ func (c *Write) checkSource(tx *transaction, w *editing) error {
 	if err != nil {
 		return err
 	}
-	w.source = found.Inode
-	return cmp.Or(found.CheckFile(c.Source.Path), w.admit(int(found.Replication), int64(found.ChunkSize)))
+	if err := found.CheckFile(c.Source.Path); err != nil {
+		return err
+	}
+	if dfs.MinReplicas(int(found.Replication)) < dfs.MinReplicas(int(w.file.Replication)) {
+		return dfs.Errorf(dfs.Conflict, "%s has fewer replicas than %s needs; copy its bytes", c.Source.Path, w.path)
+	}
+	w.source, w.file.ChunkSize = found.Inode, max(w.file.ChunkSize, found.ChunkSize)
+	return nil
 }
 
 func (w *editing) edit(edits []dfs.Edit) error {

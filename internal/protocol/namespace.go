@@ -52,6 +52,7 @@ type CreateRequest struct {
 	Overwrite   bool         `json:"overwrite,omitempty" dfs:"nullable"`
 	Exclude     []dfs.NodeID `json:"exclude,omitempty" dfs:"nullable,max=1024"` // DataNodes the caller could not reach
 	Terms       *dfs.Terms   `json:"terms,omitempty"`
+	Editing     bool         `json:"editing,omitempty"` // it is for a file that exists, so no policy changes the default replication
 }
 
 // Target is a DataNode that a chunk should be written to or can be read from.

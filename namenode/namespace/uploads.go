@@ -29,7 +29,7 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	if request.Replication == nil {
+	if request.Replication == nil && !request.Editing {
 		command.Replication = n.defaultReplication(command.Path, command.Terms)
 	}
 	result, err, known := n.State.Remembered(c.Asked(), command)

@@ -67,6 +67,9 @@ func (n *Namespace) write(c *calls.Call) (calls.Reply, error) {
 		}
 		return err
 	})
+	if e := reply.Entry; e != nil && slices.ContainsFunc(command.Chunks, func(s fsm.StoredChunk) bool { return len(s.Nodes) < e.Replication }) {
+		n.unsettle() // the file's replication may have been raised meanwhile
+	}
 	return calls.OK(reply), nil
 }
 

@@ -32,7 +32,8 @@ type Options struct {
 	Append     bool             // the commit chooses the offset
 	Object     *dfs.ObjectTerms // the path is then that of the bucket
 
-	Write *Write // nil for a file of its own
+	Editing bool   // the chunks are for a file that exists, and no policy is to change their replication
+	Write   *Write // nil for a file of its own
 }
 
 // Throttle blocks until so many bytes may be sent. It may be nil.

@@ -33,7 +33,7 @@ type Staging struct {
 // Stage begins without a condition. The commit brings those: the file may move until then.
 // Of the options, only the chunk size and the replication count. The caller must call Commit or Abort.
 func (up *Uploader) Stage(ctx context.Context, path dfs.Path, file Options) (*Staging, error) {
-	options := Options{Late: true, Overwrite: true, Buffers: stagingBuffers, ChunkSize: file.ChunkSize, Replication: file.Replication}
+	options := Options{Late: true, Overwrite: true, Buffers: stagingBuffers, ChunkSize: file.ChunkSize, Replication: file.Replication, Editing: true}
 	u := up.newUpload(path, options)
 	if err := u.begin(ctx, options, false); err != nil {
 		return nil, NotStored(ctx, path, err)

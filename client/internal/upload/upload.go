@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -165,6 +166,12 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 	}
 	if options.ChunkSize != 0 {
 		request.ChunkSize = &options.ChunkSize
+	}
+	if options.Editing {
+		var err error
+		if request.Editing, err = u.by.Names.Reached(ctx, namenodes.ExtentsLevel); err != nil { // older NameNodes would refuse the field
+			return err
+		}
 	}
 	var allocation protocol.Allocation
 	if err := u.by.Names.Call(ctx, protocol.CreateFile, leader.Call{Body: request, Out: &allocation}); err != nil {

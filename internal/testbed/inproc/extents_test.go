@@ -262,3 +262,30 @@ func TestWritesOutrunCompaction(t *testing.T) {
 	}
 	must(t, c.Delete(t.Context(), "/f", client.DeleteOptions{Permanent: true}))
 }
+
+func TestEditsGoByTheReplicationOfTheirFile(t *testing.T) {
+	t.Parallel()
+	_, c := inproc.Run(t, 1, 3)
+	inproc.Put(t, c, "/usual", nil)
+	must(t, c.MkdirAll(t.Context(), "/d"))
+	_, err := c.SetPolicy(t.Context(), "/d", client.PolicyChange{Set: map[string]string{client.SettingRedundancy: "1"}, AllowWeaker: true})
+	must(t, err, c.Rename(t.Context(), "/usual", "/d/usual"))
+	inproc.Put(t, c, "/d/single", nil)
+	usual, single := editShared(t, c, "/d/usual"), editShared(t, c, "/d/single")
+	must(t, c.SetReplication(t.Context(), "/d/single", 3)) // while it is open
+	var content []byte
+	for _, size := range []int{10, 100_000} {
+		data := inproc.Content(size, 1)
+		content = append(content, data...)
+		for _, d := range []*client.Draft{usual, single} {
+			_, err := d.Append(data)
+			must(t, err, d.Merge(client.Attributes{}))
+		}
+		layout, err := c.Layout(t.Context(), "/d/usual")
+		if must(t, err); len(layout.Chunks[len(layout.Chunks)-1].Locations) < 2 {
+			t.Errorf("an append to a file with replication 3 was acknowledged as %+v", layout.Chunks)
+		}
+	}
+	inproc.Expect(t, c, "/d/single", content)
+	waitFsck(t, c, "the raised replication is reached", healthy)
+}
