@@ -151,6 +151,10 @@ bench-cluster: ## a cluster beside the raw disk, nginx and etcd; BENCH=quick in 
 bench-curves: ## how speed changes with concurrency and sizes, as plots in docs/performance; BENCH=quick in minutes
 	scripts/bench.sh curves $(BENCH)
 
+.PHONY: bench-coding
+bench-coding: ## erasure coding beside replicas, the library and the disk; CODING_MIB=1024 in each of three files
+	DFS_CODING_MIB=$(or $(CODING_MIB),1024) $(GO) test -count=1 -timeout 2h -v -run '^TestCodingFigures$$' ./test/scale
+
 SCALE_FILES ?= 10000000
 SCALE_FIRST ?= 1000000
 SCALE_FILL ?= 24h

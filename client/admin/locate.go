@@ -23,6 +23,9 @@ type Chunk struct {
 	Files     []Use     `json:"files"`                // at most 100
 	MoreFiles int       `json:"more_files,omitempty"` // that use it and are not listed
 	Replicas  []Replica `json:"replicas"`             // by DataNode
+
+	Code   string   `json:"code,omitempty"`   // of the stripe that it is a shard of, like 4+2
+	Parity []string `json:"parity,omitempty"` // the IDs of that stripe's parity chunks
 }
 
 // Use is the place of a chunk in a file.
@@ -153,6 +156,10 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, sil
 	chunks := make([]Chunk, len(page))
 	for i := range page {
 		chunks[i] = chunkOf(&page[i], nodes)
+		chunks[i].Code = page[i].Code
+		for _, parity := range page[i].Parity {
+			chunks[i].Parity = append(chunks[i].Parity, parity.ID.String())
+		}
 	}
 	return chunks
 }

@@ -107,6 +107,15 @@ type ReplicatedChunk struct {
 	Uses     []Use        `json:"files"`                // asked by path: that file alone
 	MoreUses int          `json:"more_files,omitempty"` // that are not listed
 	Replicas []Replica    `json:"replicas"`
+
+	Code   string        `json:"code,omitempty"`   // of the stripe that it is a shard of, like 4+2
+	Parity []ParityChunk `json:"parity,omitempty"` // of that stripe
+}
+
+// ParityChunk is a parity chunk and who holds it.
+type ParityChunk struct {
+	ID       dfs.ChunkID `json:"id"`
+	Replicas []Replica   `json:"replicas"`
 }
 
 // Use is the place of a chunk in a file.

@@ -136,3 +136,26 @@ func TestProgressIsNoted(t *testing.T) {
 		}
 	})
 }
+
+func TestPoliciesWaitForEveryDataNode(t *testing.T) {
+	const before = fsm.PolicyLevel - 1
+	current, old := protocol.UpgradeMember{ID: "dn1", MaxLevel: fsm.PolicyLevel}, protocol.UpgradeMember{ID: "dn2", Version: "0.5.0", MaxLevel: 5}
+	down, healed := protocol.UpgradeMember{ID: "dn3", Problem: "it is down"}, protocol.UpgradeMember{ID: "dn4", Problem: "it is down"}
+	nodes := []fsm.Node{{ID: "dn3", Liveness: fsm.Down}, {ID: "dn4", Liveness: fsm.Down, Healed: true}}
+	for _, c := range []struct {
+		level, next uint64
+		answers     []protocol.UpgradeMember
+		obstacle    string
+	}{
+		{1, fsm.PolicyLevel, nil, ""},
+		{before, fsm.PolicyLevel, []protocol.UpgradeMember{current, healed}, ""},
+		{before - 1, before, []protocol.UpgradeMember{current, old}, ""},
+		{before, before, []protocol.UpgradeMember{current, old}, "DataNode dn2 runs version 0.5.0: upgrade it"},
+		{before, before, []protocol.UpgradeMember{down}, "DataNode dn3 could not be asked (it is down): start it, or remove it with 'dfs admin forget dn3'"},
+		{fsm.PolicyLevel, fsm.PolicyLevel, []protocol.UpgradeMember{down}, ""},
+	} {
+		if next, obstacle := WithDataNodes(c.level, fsm.PolicyLevel, nodes, c.answers); next != c.next || obstacle != c.obstacle {
+			t.Errorf("%+v: level %d, %q", c, next, obstacle)
+		}
+	}
+}

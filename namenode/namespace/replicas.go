@@ -172,12 +172,23 @@ func (p *replicaPage) findUses() {
 }
 
 func (p *replicaPage) describe(c *fsm.Chunk, uses ...protocol.Use) protocol.ReplicatedChunk {
-	shown := protocol.ReplicatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Uses: append([]protocol.Use{}, uses...), Replicas: []protocol.Replica{}}
-	for i, num := range slices.Concat(c.Replicas, c.Damaged) {
-		if node, known := p.locate.nodes[num]; known {
-			shown.Replicas = append(shown.Replicas, protocol.Replica{Node: node.ID, Rack: node.Rack, NodeState: duties.StateOf(&node), Damaged: i >= len(c.Replicas)})
+	shown := protocol.ReplicatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Uses: append([]protocol.Use{}, uses...), Replicas: p.replicasOf(c)}
+	if stripe := p.state.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
+		shown.Code = stripe.Code().String()
+		for _, parity := range p.state.ShardsOf(stripe)[len(stripe.Data):] {
+			shown.Parity = append(shown.Parity, protocol.ParityChunk{ID: parity.ID, Replicas: p.replicasOf(&parity)})
 		}
 	}
-	slices.SortStableFunc(shown.Replicas, func(a, b protocol.Replica) int { return cmp.Compare(a.Node, b.Node) })
 	return shown
+}
+
+func (p *replicaPage) replicasOf(c *fsm.Chunk) []protocol.Replica {
+	replicas := []protocol.Replica{}
+	for i, num := range slices.Concat(c.Replicas, c.Damaged) {
+		if node, known := p.locate.nodes[num]; known {
+			replicas = append(replicas, protocol.Replica{Node: node.ID, Rack: node.Rack, NodeState: duties.StateOf(&node), Damaged: i >= len(c.Replicas)})
+		}
+	}
+	slices.SortStableFunc(replicas, func(a, b protocol.Replica) int { return cmp.Compare(a.Node, b.Node) })
+	return replicas
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
@@ -141,6 +142,35 @@ func TestFsyncIsJudgedByItsTime(t *testing.T) {
 		e := &exam{Exam: Exam{ReadFile: func(string) ([]byte, error) { return []byte(c.rotational + "\n"), nil }}}
 		if e.honesty("/data", &mount{kind: "xfs"}, c.took); e.found[0].Result != c.want {
 			t.Errorf("%+v: %+v", c, e.found)
+		}
+	}
+}
+
+func TestEncryptionFollowsTheDevicesDown(t *testing.T) {
+	const luks = "CRYPT-LUKS2-0123-data"
+	for name, c := range map[string]struct {
+		files map[string]string // below the device
+		want  string
+	}{
+		"no block device":     {nil, "cannot tell"},
+		"a plain disk":        {map[string]string{"dev": ""}, "is not encrypted"},
+		"LUKS":                {map[string]string{"dev": "", "dm/uuid": luks}, "is encrypted"},
+		"dm-integrity":        {map[string]string{"dev": "", "dm/uuid": "CRYPT-INTEGRITY-data", "slaves/sda/dev": ""}, "is not encrypted"},
+		"a loop device":       {map[string]string{"dev": "", "loop/backing_file": "/a"}, "cannot tell"},
+		"LVM on LUKS":         {map[string]string{"dev": "", "dm/uuid": "LVM-1", "slaves/dm-0/dev": "", "slaves/dm-0/dm/uuid": luks}, "is encrypted"},
+		"RAID, half on LUKS":  {map[string]string{"dev": "", "slaves/dm-0/dev": "", "slaves/dm-0/dm/uuid": luks, "slaves/sdb/dev": ""}, "is not encrypted"},
+		"a partition of that": {map[string]string{"dev": "", "partition": "1", "../dev": "", "../slaves/dm-0/dev": "", "../slaves/dm-0/dm/uuid": luks}, "is encrypted"},
+	} {
+		system := make(fstest.MapFS)
+		for file, content := range c.files {
+			system[filepath.Join("sys/dev/block/8:1", file)] = &fstest.MapFile{Data: []byte(content)}
+		}
+		e := &exam{Exam: Exam{
+			ReadFile: func(name string) ([]byte, error) { return system.ReadFile(filepath.Clean(name[1:])) },
+			ReadDir:  func(name string) ([]os.DirEntry, error) { return system.ReadDir(filepath.Clean(name[1:])) },
+		}}
+		if e.encryption("/data", "8:1"); len(e.found) != 1 || e.found[0].Result != OK || !strings.Contains(e.found[0].Message, c.want) {
+			t.Errorf("%s: %+v", name, e.found)
 		}
 	}
 }

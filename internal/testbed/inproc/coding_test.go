@@ -151,6 +151,8 @@ func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
 
 	more := inproc.Content(2*codedChunk, 9)
 	k.must(k.c.TakeSnapshot(ctx, "/c", "s"))
+	k.must(k.c.Copy(ctx, "/c/b", "/c/copy", client.Placing{}))
+	k.files["/c/copy"] = k.files["/c/b"]
 	_, err := k.c.Append(ctx, "/c/a", bytes.NewReader(more), client.UploadOptions{Size: int64(len(more))})
 	k.must(err)
 	k.files["/c/.snapshot/s/a"], k.files["/c/a"] = k.files["/c/a"], slices.Concat(k.files["/c/a"], more)
@@ -166,7 +168,7 @@ func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
 		inproc.Flip(t, path, 70_000)
 	}
 	k.readAll(k.c)
-	_, err = admin.New(k.c).ScrubNodes(ctx, "dn1")
+	_, err = admin.New(k.c).ScrubPath(ctx, "/")
 	k.must(err)
 	inproc.WaitUntil(t, "the damaged shards are rebuilt", func() bool {
 		quarantined, _ := filepath.Glob(filepath.Join(k.dir, "dn1", "quarantine", "*")) // the pattern is good
@@ -179,7 +181,7 @@ func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
 	k.must(k.StartDataNode(ctx, "dn2"))
 
 	k.must(k.c.DeleteSnapshot(ctx, "/c", "s"))
-	for _, path := range []string{"/c/a", "/c/b"} {
+	for _, path := range []string{"/c/a", "/c/b", "/c/copy"} {
 		k.must(k.c.Delete(ctx, path, client.DeleteOptions{Permanent: true}))
 	}
 	inproc.WaitUntil(t, "only two replicas of the last file are left", func() bool {

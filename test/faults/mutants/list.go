@@ -42,6 +42,7 @@ func All() []Mutant {
 		ofBatches(),
 		ofNamespace(),
 		ofFaces(),
+		ofCoding(),
 	)
 }
 

@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -74,8 +75,11 @@ func printChunk(run *verb.Run, chunk admin.Chunk) error {
 	switch {
 	case chunk.MoreFiles > 0:
 		lines = append(lines, fmt.Sprintf("  and in %d more files", chunk.MoreFiles))
-	case len(chunk.Files) == 0:
+	case len(chunk.Files) == 0 && chunk.Code == "":
 		lines = append(lines, "  in no file: it belongs to an open upload, or is waiting to be deleted")
+	}
+	if chunk.Code != "" {
+		lines = append(lines, fmt.Sprintf("  a shard of a %s stripe with the parity %s", chunk.Code, strings.Join(chunk.Parity, ", ")))
 	}
 	if len(chunk.Replicas) == 0 {
 		return run.PrintLines(append(lines, "  no DataNode holds it"))

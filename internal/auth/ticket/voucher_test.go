@@ -1,0 +1,41 @@
+package ticket_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+func TestAVoucherIsForOneChunkAtOneDataNode(t *testing.T) {
+	at := func(epoch uint64) *ticket.Mint {
+		return ticket.NewMint([][32]byte{{1}}, epoch, map[dfs.NodeID]dfs.Fingerprint{"dn1": "k1", "dn2": "k2"}, true)
+	}
+	shown := func(targets []protocol.Target) string {
+		r := httptest.NewRequest(http.MethodGet, "/chunks/7", nil)
+		ticket.Sign(r, targets[0].Ticket, nil)
+		if _, err := (ticket.Ring{Keys: at(5).Keys("dn1"), Epoch: 5}).Check(r, ticket.Read, 7); err != nil {
+			t.Fatal(err)
+		}
+		return ticket.Voucher(r.Header)
+	}
+	dn1 := []protocol.Target{{ID: "dn1"}}
+	voucher, plain := shown(at(5).Decoders(dn1, 7)), shown(at(5).Targets(dn1, ticket.Scope{Operation: ticket.Read, Chunk: 7}))
+	for _, c := range []struct {
+		voucher string
+		epoch   uint64
+		node    dfs.NodeID
+		chunk   dfs.ChunkID
+		valid   bool
+	}{
+		{voucher, 5, "dn1", 7, true}, {voucher, 6, "dn1", 7, true}, {voucher, 7, "dn1", 7, false},
+		{voucher, 5, "dn2", 7, false}, {voucher, 5, "dn1", 8, false}, {plain, 5, "dn1", 7, false}, {"", 5, "dn1", 7, false},
+	} {
+		if err := at(c.epoch).CheckVoucher(c.voucher, c.node, c.chunk); (err == nil) != c.valid {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
