@@ -48,6 +48,9 @@ type Config struct {
 	// cluster. The client then follows changes of the file, and keeps working when the secret
 	// is rotated. It is ignored for a key, which a rotation does not affect.
 	SecretFile string
+	// Relayed says that the program serves users elsewhere, as a gateway does. Policies then take
+	// the address and the encryption of its connections for unknown, not for those of the user.
+	Relayed bool
 
 	// Remembered, when set, returns the base URLs of further NameNodes, such as the members that an
 	// earlier run has seen. They are tried when those of NameNodes do not respond, and one that has
@@ -100,7 +103,7 @@ func newClient(config Config) (*Client, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
 	var told sync.Once
-	names, err := leader.New(leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", Party: party, Logger: config.Logger, Notice: func(reason string) {
+	names, err := leader.New(leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", Party: party, Relayed: config.Relayed, Logger: config.Logger, Notice: func(reason string) {
 		told.Do(func() {
 			config.Notice(fmt.Sprintf("no NameNode responds yet (%s); trying for %gs, see --timeout", reason, timeout.Seconds()))
 		})

@@ -27,6 +27,7 @@ const (
 	ErrIsSymlink       Code = "is_symlink"      // a link is in the way that could not be followed
 	ErrLocked          Code = "locked"          // wait for whoever holds the lock
 	ErrOverQuota       Code = "over_quota"      // delete something, empty the trash, or ask for more
+	ErrACLsDisabled    Code = "acls_disabled"   // use a policy, or change the ownership of the bucket
 	ErrTooLate         Code = "too_late"        // those events are forgotten; watch from now, and list
 	ErrCrossDevice     Code = "cross_device"    // that cannot be one step there; see InOneStep
 	ErrRetained        Code = "retained"        // object lock protects it

@@ -136,7 +136,7 @@ func (d *Dashboard) connect(c *call) error {
 	own, known := d.clients.Get(hash)
 	if !known {
 		var err error
-		own, err = client.New(client.Config{NameNodes: d.host.Members(), Credential: c.key, Parallelism: transferChunks, Timeout: retryTimeout})
+		own, err = client.New(client.Config{NameNodes: d.host.Members(), Credential: c.key, Relayed: true, Parallelism: transferChunks, Timeout: retryTimeout})
 		if err != nil {
 			return err
 		}

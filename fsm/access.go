@@ -109,6 +109,7 @@ func (c *RemoveKey) code(x *codec.Coder) { x.KeyID(&c.ID) }
 
 func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	defer tx.endLeasesOfRemovedKeys()
+	defer tx.disownBuckets()
 	return Result{}, tx.keys.Remove(c.ID)
 }
 

@@ -73,7 +73,7 @@ func (c *ChangeGrants) tailLevel() uint64 {
 }
 
 func levelOfGrants(grants []dfs.Grant) uint64 {
-	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Right == dfs.RightBackup }) {
+	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Right >= dfs.RightBackup }) {
 		return GrantsLevel
 	}
 	return MinLevel

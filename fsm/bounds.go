@@ -71,6 +71,8 @@ func Grows(command Command) bool {
 	switch c := command.(type) {
 	case *Commit:
 		return c.Terms != nil
+	case *CreateBucket:
+		return true
 	case *UpdateObject:
 		return c.Set != ""
 	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore, *Write, *Link, *SetBucket:

@@ -98,6 +98,14 @@ var kinds = [...]kind{
 	75: of[KeepOpen](6),
 	76: of[LockFile](6),
 	77: of[LinkName](6),
+	78: of[CreateBucket](6),
+	79: of[SetBucketAccess](6),
+	80: of[ImportKey](6),
+	81: of[RemoveCredential](6),
+	82: of[ResealText](6),
+	83: of[SetWebhook](6),
+	84: of[RemoveWebhook](6),
+	85: of[AcknowledgeEvents](6),
 }
 
 // kind is what all commands of a number have in common.

@@ -17,6 +17,8 @@
 //     conditions, and the events (transaction.go). What each command does is in namespace.go,
 //     write.go, edit.go, link.go, compact.go, upload.go, pool.go, copy.go, trash.go,
 //     objects.go, leases.go, access.go, node.go and member.go.
+//     Policies and ACLs: policies.go and policypermit.go ask, bucketaccess.go, objectacl.go and
+//     credentials.go change; notify.go queues events for webhooks.
 //   - snapshotCodec writes, reads and validates files.json and nodes.json (snapshot.go,
 //     validate.go). Package document has their syntax, and package snapshot their frame.
 //

@@ -106,6 +106,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	}
 	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })
 	tx.emitChange(event.Modify, &w.file, path)
+	tx.notifyCreated(path)
 	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
 }
 

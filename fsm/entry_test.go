@@ -95,7 +95,7 @@ func everyCommand(t testing.TB) []Command {
 		&ScheduleSnapshots{path(t, "/a"), dfs.Schedule{Seconds: 3600, Keep: 24, KeepDaily: 7}},
 		&ReportOffsite{path(t, "/a"), "s3://b/ü", 3600, "p", 1 << 40, true},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
-	}, slices.Concat(editCommands(t), mountCommands(t), namespaceCommands(t), anchoredCommands(t))...)
+	}, slices.Concat(editCommands(t), mountCommands(t), namespaceCommands(t), anchoredCommands(t), accessCommands(t))...)
 }
 
 func namespaceCommands(t testing.TB) []Command {
@@ -160,7 +160,7 @@ func TestUnknownEntriesHalt(t *testing.T) {
 	unknownCommand = append(unknownCommand, 0, 0, 1, 2, 3)
 	for name, entry := range map[string][]byte{
 		"command": unknownCommand,
-		"format":  {envelope.KeyedFormat + 1, 2, 3},
+		"format":  {envelope.ContextFormat + 1, 2, 3},
 		"level":   Encode(&RaiseLevel{Level: MaxLevel + 1, Needs: "9.8.7, please upgrade"}, "", epoch),
 		"command in a group": EncodeGroup([][]byte{
 			Encode(&Mkdir{Path: path(t, "/first")}, "", epoch), unknownCommand,

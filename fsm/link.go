@@ -47,6 +47,7 @@ func (c *Link) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	tx.emit(event.Event{Type: event.Create, Path: c.To})
+	tx.notifyCreated(c.To)
 	tx.emitLinks(event.Attributes, tx.tree.Child(dir.ID, c.To.Name()), c.To)
 	return Result{ID: file.ID}, nil
 }

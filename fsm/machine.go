@@ -153,11 +153,14 @@ func (m *Machine) apply(e *entry) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	m.tx = transaction{tables: &s.tables, acting: view.Rights, stamp: e.Stamp}
+	m.tx = transaction{tables: &s.tables, acting: view, stamp: e.Stamp}
 	if s.level >= GrantsLevel {
 		s.tree.At(tree.Moment{Clock: s.clock, Changes: &m.invalidations.pending})
 	}
 	defer m.endTransaction()
+	if err := m.tx.settleACLs(e.command); err != nil {
+		return Result{}, err
+	}
 	return e.command.apply(&m.tx)
 }
 

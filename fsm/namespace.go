@@ -101,7 +101,9 @@ func (tx *transaction) pruneLater(path dfs.Path, condition *dfs.Condition) error
 }
 
 func (c *Purge) apply(tx *transaction) (Result, error) {
-	tx.tree.Purge(c.Limit)
+	if tx.tree.Purge(c.Limit); !tx.tree.Purgeable() {
+		tx.forgetBuckets()
+	}
 	return Result{More: tx.tree.Purgeable()}, nil
 }
 
@@ -138,6 +140,8 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 		tx.emit(event.Event{Type: event.Delete, Path: to})
 	}
 	tx.emit(event.Event{Type: event.Rename, Path: from, To: to, Tree: n.Directory})
+	tx.notifyRemoved(from, n)
+	tx.notifyCreated(to)
 	return nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
@@ -29,16 +28,14 @@ func staleRef(inode uint64) error {
 }
 
 // locate returns the path that a Ref stands for. Its Name may be a relative path.
-func (s *tables) locate(by access.Rights, ref dfs.Ref) (dfs.Path, error) {
+func (s *tables) locate(by View, ref dfs.Ref) (dfs.Path, error) {
 	text, there := s.tree.PathOf(ref.Dir)
 	dir, err := dfs.ParsePath(cmp.Or(text, "/"))
 	if !there || err != nil {
 		return dfs.Path{}, staleRef(ref.Dir)
 	}
-	if ref.Dir != tree.Root && !by.May(dfs.RightRead, dir) && !by.May(dfs.RightAdd, dir) {
-		if _, onTheWay := by.Ways(dir); !onTheWay {
-			return dfs.Path{}, staleRef(ref.Dir)
-		}
+	if ref.Dir != tree.Root && !by.Rights.May(dfs.RightRead, dir) && !by.May(dfs.RightRead, dir) && !by.May(dfs.RightAdd, dir) && !by.shown(dir) {
+		return dfs.Path{}, staleRef(ref.Dir)
 	}
 	if ref.Name == "" {
 		return dir, nil
@@ -47,7 +44,7 @@ func (s *tables) locate(by access.Rights, ref dfs.Ref) (dfs.Path, error) {
 }
 
 // locateName is locate for a name that is to change.
-func (s *tables) locateName(by access.Rights, ref dfs.Ref) (dfs.Path, error) {
+func (s *tables) locateName(by View, ref dfs.Ref) (dfs.Path, error) {
 	if err := dfs.CheckName(ref.Name); err != nil {
 		return dfs.Path{}, err
 	}
@@ -63,7 +60,7 @@ type found struct {
 
 // findRef finds an inode on which the caller has a right: by its name, or else by a pin of the
 // caller's key.
-func (s *tables) findRef(by access.Rights, right dfs.Right, ref dfs.Ref) (f found, err error) {
+func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err error) {
 	if f.path, err = s.locate(by, ref); err == nil {
 		if err = by.Demand(right, f.path); err == nil {
 			f.Ref, err = s.tree.Resolve(f.path)
@@ -85,7 +82,7 @@ func (s *tables) findRef(by access.Rights, right dfs.Right, ref dfs.Ref) (f foun
 }
 
 // findLive is findRef for what is in no snapshot.
-func (s *tables) findLive(by access.Rights, right dfs.Right, ref dfs.Ref) (found, error) {
+func (s *tables) findLive(by View, right dfs.Right, ref dfs.Ref) (found, error) {
 	f, err := s.findRef(by, right, ref)
 	if err == nil && f.InSnapshot() {
 		return found{}, dfs.Errorf(dfs.Invalid, "%s is in a snapshot, where nothing can be changed, pinned or locked", f.path)
@@ -117,7 +114,7 @@ func (c *MakeNode) code(x *codec.Coder) {
 // unnamedFile stands for the name of a file that never had one, when grants are judged.
 const unnamedFile = "(unnamed)"
 
-func (c *MakeNode) byPath(s *tables, by access.Rights) (Command, dfs.Path, error) {
+func (c *MakeNode) byPath(s *tables, by View) (Command, dfs.Path, error) {
 	at := c.At
 	if at.Name == "" && c.Session != 0 {
 		at.Name = unnamedFile
@@ -137,7 +134,7 @@ func (c *MakeNode) byPath(s *tables, by access.Rights) (Command, dfs.Path, error
 }
 
 func (c *MakeNode) permit(v View) error {
-	command, path, err := c.byPath(&v.state.tables, v.Rights)
+	command, path, err := c.byPath(&v.state.tables, v)
 	if err != nil {
 		return err
 	}
@@ -183,7 +180,7 @@ func (c *LinkName) code(x *codec.Coder) {
 	codeRef(&c.To, x)
 }
 
-func (c *LinkName) byPath(s *tables, by access.Rights) (*Link, error) {
+func (c *LinkName) byPath(s *tables, by View) (*Link, error) {
 	source, err := s.findLive(by, dfs.RightWrite, c.Source)
 	to, bad := s.locateName(by, c.To)
 	if err := cmp.Or(err, bad); err != nil {
@@ -193,7 +190,7 @@ func (c *LinkName) byPath(s *tables, by access.Rights) (*Link, error) {
 }
 
 func (c *LinkName) permit(v View) error {
-	command, err := c.byPath(&v.state.tables, v.Rights)
+	command, err := c.byPath(&v.state.tables, v)
 	if err != nil {
 		return err
 	}
@@ -247,7 +244,7 @@ func (c *RemoveName) code(x *codec.Coder) {
 }
 
 func (c *RemoveName) permit(v View) error {
-	path, err := v.state.locateName(v.Rights, c.At)
+	path, err := v.state.locateName(v, c.At)
 	if err != nil {
 		return err
 	}
@@ -299,8 +296,8 @@ func (c *MoveName) code(x *codec.Coder) {
 }
 
 func (c *MoveName) permit(v View) error {
-	from, err := v.state.locateName(v.Rights, c.From)
-	to, bad := v.state.locateName(v.Rights, c.To)
+	from, err := v.state.locateName(v, c.From)
+	to, bad := v.state.locateName(v, c.To)
 	if err := cmp.Or(err, bad); err != nil {
 		return err
 	}
@@ -334,7 +331,7 @@ func (c *ChangeNode) code(x *codec.Coder) {
 }
 
 func (c *ChangeNode) permit(v View) error {
-	f, err := v.state.findLive(v.Rights, dfs.RightWrite, c.At)
+	f, err := v.state.findLive(v, dfs.RightWrite, c.At)
 	if err != nil || f.deleted {
 		return err
 	}
@@ -389,11 +386,11 @@ type Inode struct {
 }
 
 // Locate returns the path that a Ref stands for.
-func (v View) Locate(ref dfs.Ref) (dfs.Path, error) { return v.state.locate(v.Rights, ref) }
+func (v View) Locate(ref dfs.Ref) (dfs.Path, error) { return v.state.locate(v, ref) }
 
 // Inode returns what a Ref leads to. As with Stat, a directory on the way to a grant can be seen.
 func (v View) Inode(ref dfs.Ref) (Inode, error) {
-	f, err := v.state.findRef(v.Rights, dfs.RightRead, ref)
+	f, err := v.state.findRef(v, dfs.RightRead, ref)
 	if err == nil {
 		n := v.state.inodeOf(f.Entry(f.path.String()), f.Inode, !f.InSnapshot())
 		n.Deleted = f.deleted

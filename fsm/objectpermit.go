@@ -6,21 +6,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
-
-// demandObject authorizes everything that is asked for by key. The action is S3's name for it, and
-// n, which may be nil, the version that it is about.
-func (v View) demandObject(action string, right dfs.Right, bucket dfs.Path, key string, _ *tree.Inode) error {
-	path := dfs.KeyPath(bucket, key)
-	if err := v.Demand(right, path); err != nil || action != "s3:GetObjectVersion" && action != "s3:ListBucketVersions" {
-		return err
-	}
-	// What was deleted from a public bucket is public no longer: versions are as private as snapshots.
-	if private, err := path.Join(dfs.SnapshotDir); !v.Admin() && (err != nil || !v.May(right, private)) {
-		return dfs.Errorf(dfs.Forbidden, "the versions of objects are not public; this needs a key with %s:%s", right, path)
-	}
-	return nil
-}
 
 // forVersion returns the action for a request that may name a version.
 func forVersion(ref *ObjectRef, current, named string) string {
@@ -59,9 +46,15 @@ func (v View) permitObject(command Command) (handled bool, err error) {
 		terms := orZero(c.Terms)
 		key, _ := terms.Attributes.Get(dfs.AttrUploadKey)
 		_, exists := v.state.tree.Lookup(c.Path)
-		return v.state.level >= ObjectsLevel && exists != nil && isUploadDir(c.Path) && orZero(terms.Anchor) == 2 && !terms.Attributes.HasSettings() &&
-			v.mayUpload(c.Path.Parent().Parent(), key), nil
+		if v.state.level >= ObjectsLevel && isUploadDir(c.Path) && dfs.CheckKey(key) == nil {
+			// Its later steps do not repeat the headers that a policy may ask for.
+			err = v.demandObject(iam.PutObject, dfs.RightWrite, c.Path.Parent().Parent(), key, nil)
+			return err != nil || exists != nil && orZero(terms.Anchor) == 2 && !terms.Attributes.HasSettings(), err
+		}
 	case *Delete:
+		if err := v.demandUploadAction("s3:AbortMultipartUpload", c.Path); err != nil {
+			return true, err
+		}
 		return isUploadDir(c.Path) && !orZero(c.Terms).Trash && v.ownsMultipart(c.Path), nil
 	}
 	return false, nil
@@ -100,16 +93,17 @@ func (v View) permitUpdate(c *UpdateObject) (err error) {
 	demand := func(action string, right dfs.Right) {
 		err = cmp.Or(err, v.demandObject(action, right, c.Bucket, c.Key, n))
 	}
-	switch others := len(c.Remove) > 1 || len(c.Remove) == 1 && c.Remove[0] != dfs.AttrTags || c.Set.Without(dfs.AttrTags) != ""; {
-	case others:
-		demand("s3:PutObject", dfs.RightWrite)
-		if c.Set.HasSettings() {
-			err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
+	actions := attributeActionsOf(false, c.Set, c.Remove)
+	if actions == nil && c.Retention == nil && c.Hold == nil {
+		actions = []string{iam.DeleteObjectTagging}
+	}
+	for _, action := range actions {
+		if action != "" {
+			demand(forVersion(&c.ObjectRef, action, iam.Versioned(action)), dfs.RightWrite)
+			continue
 		}
-	case c.Set != "":
-		demand(forVersion(&c.ObjectRef, "s3:PutObjectTagging", "s3:PutObjectVersionTagging"), dfs.RightWrite)
-	case len(c.Remove) > 0 || c.Retention == nil && c.Hold == nil:
-		demand(forVersion(&c.ObjectRef, "s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"), dfs.RightWrite)
+		demand(iam.PutObject, dfs.RightWrite)
+		err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)), v.demandSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set))
 	}
 	if c.Retention != nil {
 		demand("s3:PutObjectRetention", dfs.RightWrite)
@@ -152,7 +146,8 @@ func (v View) permitWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) (hand
 		demand("s3:PutObjectLegalHold", dfs.RightWrite)
 	}
 	if t.Attributes.HasSettings() {
-		err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(path, t.Object.Key)))
+		at := dfs.KeyPath(path, t.Object.Key)
+		err = cmp.Or(err, v.Demand(dfs.RightWrite, at), v.demandSettings(at, t.Attributes))
 	}
 	if slot.Blocker != nil { // its path changes
 		err = cmp.Or(err, v.demandObject("s3:PutObject", dfs.RightWrite, path, v.state.tree.KeyOf(slot.Top, slot.Blocker), slot.Blocker))

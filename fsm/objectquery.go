@@ -89,12 +89,6 @@ func (v View) Objects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*Ob
 	return v.state.ListObjects(bucket, q, fn)
 }
 
-// demandListing needs the directory of the prefix, which also holds the names that begin alike.
-func (v View) demandListing(action string, bucket dfs.Path, q ObjectQuery) error {
-	_, rest := dfs.SplitKey(bucket, q.Prefix)
-	return v.demandObject(action, dfs.RightRead, bucket, q.Prefix[:len(q.Prefix)-len(rest)], nil)
-}
-
 // ListObjects lists a page of a bucket: see tree.Tree.ListObjects. The objects have no Path.
 func (s *State) ListObjects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*ObjectCursor, error) {
 	return s.tree.ListObjects(bucket, q, func(o tree.Object) bool { return fn(objectOf(o)) })
@@ -103,11 +97,11 @@ func (s *State) ListObjects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool
 // Bucket returns the settings and the path of the versioned bucket that a path is or would lie in;
 // zero values if there is none. Whoever may see the path, or add there, may know them.
 func (v View) Bucket(path dfs.Path) (dfs.BucketConfig, dfs.Path, error) {
-	if _, onTheWay := v.Ways(path); !onTheWay && !v.May(dfs.RightAdd, path) {
+	if !v.shown(path) && !v.May(dfs.RightAdd, path) {
 		if err := v.demandObject("s3:GetBucketVersioning", dfs.RightRead, path, "", nil); err != nil {
 			return dfs.BucketConfig{}, dfs.Path{}, err
 		}
 	}
 	config, bucket := v.state.tree.BucketAround(path)
-	return config, bucket, nil
+	return config, bucket, v.demandOperation(path)
 }

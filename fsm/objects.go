@@ -142,6 +142,7 @@ func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 	}
 	tx.setAttributes(dir, attributes)
 	tx.emit(event.Event{Type: event.Attributes, Path: d.slot.Dir})
+	tx.notifyPut(d.slot.Dir, "", d.file)
 	if d.consumed != nil {
 		tx.remove(d.consumed, d.Consume, false)
 	}
@@ -203,7 +204,8 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 
 // objectRemoved ends a deletion by key. It deletes the implicit directories that are empty now, and
 // gives their names back to the files that had to leave them.
-func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, _ Result) {
+func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Result) {
+	tx.notifyDeleted(slot.Dir, slot.Rest, result.Version, result.Marker && c.Version == 0)
 	if slot.Missing() > 0 {
 		return
 	}
@@ -284,7 +286,7 @@ func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.
 	tx.clearSlot(slot)
 	tx.emitParents(slot.Dir, slot.Missing())
 	tx.tree.Promote(heir, at, tx.clock)
-	tx.emitFile(path, at.Old)
+	tx.emitContent(path, at.Old)
 	return nil
 }
 

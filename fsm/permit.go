@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // Permit refuses a command that the caller may not ask for. A command that is not listed
@@ -22,7 +23,7 @@ func (v View) Permit(command Command) error {
 	case *Mkdir:
 		attributes := orZero(c.Terms).Attributes
 		if _, deletes := attributes.Get(dfs.AttrLifecycle); deletes && v.state.level >= FacesLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
-			return v.Demand(dfs.RightWrite, c.Path)
+			return cmp.Or(v.Demand(dfs.RightWrite, c.Path), v.demandSettings(c.Path, attributes))
 		}
 		return v.Demand(dfs.RightAdd, c.Path)
 	case *BeginUpload:
@@ -41,7 +42,7 @@ func (v View) Permit(command Command) error {
 	case *SetReplication:
 		return v.Demand(dfs.RightWrite, c.Path)
 	case *Rename:
-		return cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To), v.demandMove(c))
+		return cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To), v.demandMove(c), v.demandTransfer(nil, c.From, c.To, dfs.RightWrite))
 	case *RenameWithTrash:
 		return v.Permit(&Rename{From: c.From, To: c.To})
 	case *Adopt:
@@ -52,8 +53,11 @@ func (v View) Permit(command Command) error {
 	case *Link:
 		return v.demandLink(c)
 	case *SetAttributes:
-		_, _, err := v.find(dfs.RightWrite, c.Target)
-		return err
+		return v.demandAttributes(c)
+	case *CreateBucket:
+		return v.demandCreateBucket(c)
+	case *SetBucketAccess:
+		return v.demandSetting(c)
 	case *Symlink:
 		return v.demandFile(c.Path, c.Overwrite)
 	case *Copy:
@@ -69,7 +73,7 @@ func (v View) Permit(command Command) error {
 	case *SetQuota:
 		return v.demandQuota(c.Path)
 	case *Restore:
-		return cmp.Or(v.demandTrash(c.ID), v.Demand(dfs.RightAdd, c.To), v.demandRestore(c))
+		return cmp.Or(v.demandTrash(c.ID), v.Demand(dfs.RightAdd, c.To), v.demandRestore(c), v.demandUntrash(c))
 	case *EmptyTrash:
 		return v.demandTrash(c.IDs...)
 	case *TakeLease:
@@ -104,7 +108,7 @@ func (v View) demandFile(path dfs.Path, overwrite bool) error {
 		return err
 	}
 	if n, err := v.state.tree.Lookup(path); err == nil && !n.Directory {
-		return v.Demand(dfs.RightWrite, path)
+		return v.demandAction(iam.PutObject, dfs.RightWrite, path)
 	}
 	return nil
 }
@@ -142,6 +146,9 @@ func (v View) demandUpload(id dfs.UploadID, terms *dfs.Terms) error {
 func (v View) demandWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) error {
 	t := orZero(terms)
 	err := v.demandFile(path, overwrite || t.Append)
+	if err == nil && t.Append && !v.Rights.May(dfs.RightWrite, path) && v.isFile(path) { // a policy allows only whole objects
+		err = v.Demand(dfs.RightWrite, path)
+	}
 	if err == nil && t.Inode != 0 {
 		_, _, err = v.find(dfs.RightWrite, Target{path, t.Inode})
 	}
@@ -153,7 +160,7 @@ func (v View) demandWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) error
 
 // demandRemoval also keeps a user from getting rid of a quota along with its directory.
 func (v View) demandRemoval(path dfs.Path) error {
-	if err := v.Demand(dfs.RightWrite, path); err != nil {
+	if err := v.demandDelete(path); err != nil {
 		return err
 	}
 	if dir, err := v.state.tree.Directory(path); err == nil {
@@ -207,7 +214,7 @@ func (v View) demandQuota(path dfs.Path) error {
 }
 
 func (v View) demandCopy(c *Copy) error {
-	err := cmp.Or(v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To))
+	err := cmp.Or(v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd))
 	if _, missing := v.state.tree.Lookup(c.To); missing == nil && c.Replaces() {
 		err = cmp.Or(err, v.demandRemoval(c.To))
 	}

@@ -206,6 +206,9 @@ func (d *driver) keyID() dfs.KeyID { return dfs.KeyID(fmt.Sprintf("k%d", d.rng.I
 
 // access makes a command that says who may do what.
 func (d *driver) access(s *State) Command {
+	if s.level >= GrantsLevel && d.chance(2) {
+		return d.bucketAccess(s)
+	}
 	id, secret := d.keyID(), access.Sealed{Text: "x", By: s.policy.InUse()}
 	node, name := dfs.NodeID(fmt.Sprint("dn", d.rng.IntN(2))), dfs.Fingerprint(fmt.Sprint(d.rng.IntN(4)))
 	given := []dfs.Grant{{Right: dfs.Right(1 + d.rng.IntN(int(dfs.RightOwn))), Path: d.path(2)}}

@@ -50,6 +50,7 @@ func (s *State) Renew(r Renewal) {
 		s.policy = s.policy.Advance(s.generation) // beyond all tickets of the lost history
 	}
 	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)} // every watcher is too late
+	s.outbox.Sequence += counterJump                                                       // receivers have seen those of the lost history
 	s.members.Renew(r.Member)
 }
 

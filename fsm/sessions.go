@@ -78,12 +78,12 @@ func (tx *transaction) checkUnlinked(old, changed *tree.Inode) error {
 
 // mayRead tells whether the key of a session may read at a path.
 func (tx *transaction) mayRead(l *lease.Lease, path dfs.Path) bool {
-	v, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation})
-	return err == nil && v.May(dfs.RightRead, path)
+	rights, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation})
+	return err == nil && View{rights, tx.acting.state}.May(dfs.RightRead, path)
 }
 
 // findFile finds a regular file that is in no snapshot.
-func (s *tables) findFile(by access.Rights, right dfs.Right, ref dfs.Ref) (found, error) {
+func (s *tables) findFile(by View, right dfs.Right, ref dfs.Ref) (found, error) {
 	f, err := s.findLive(by, right, ref)
 	if err != nil {
 		return f, err
@@ -192,7 +192,7 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 
 // ConflictingLock returns a lock that is in the way of wanted, or nil.
 func (v View) ConflictingLock(ref dfs.Ref, wanted *dfs.FileLock) (*dfs.FileLock, error) {
-	f, err := v.state.findFile(v.Rights, dfs.RightRead, ref)
+	f, err := v.state.findFile(v, dfs.RightRead, ref)
 	if err != nil {
 		return nil, err
 	}

@@ -95,6 +95,7 @@ func (s snapshotCodec) codeNodes(x *document.Coder) {
 		}
 		if s.level >= GrantsLevel {
 			document.SomeBool(x, "servers", &s.store.Nodes.Servers)
+			s.outbox.CodeHeader(x)
 		}
 	}
 	if x.Reads() && h != s.header() {
@@ -108,6 +109,9 @@ func (s snapshotCodec) codeNodes(x *document.Coder) {
 	}
 	if s.level >= GrantsLevel {
 		s.policy.CodeTokens(x)
+		s.keys.CodeCredentials(x)
+		s.buckets.Code(x)
+		s.outbox.Code(x)
 	}
 	s.store.CodeReplicas(x, s.now())
 }

@@ -4,7 +4,9 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/internal/backups"
+	"github.com/dfs-go/dfs-go/fsm/internal/buckets"
 	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
+	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/roster"
@@ -35,6 +37,8 @@ type tables struct {
 	members  *roster.Roster
 	keys     *access.Keys
 	policy   *access.Policy
+	buckets  buckets.Table
+	outbox   outbox.Table
 }
 
 // position says whose state this is, and how far it has come.
@@ -51,7 +55,7 @@ type position struct {
 func newState() *State {
 	s := &State{tables: tables{
 		position: position{level: MinLevel}, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
-		keys: access.NewKeys(), policy: new(access.Policy),
+		keys: access.NewKeys(), policy: new(access.Policy), buckets: buckets.NewTable(),
 		store: storage.NewLedger(), open: openfiles.NewTable(),
 	}}
 	s.backups = backups.NewTable()
@@ -68,6 +72,7 @@ func (s *State) copy() *State {
 	c.store, c.Reader = s.store.Copy(), c.store.Reader()
 	c.leases, c.events = s.leases.Copy(), s.events.Copy()
 	c.open = s.open.Copy()
+	c.buckets, c.outbox = s.buckets.Copy(), s.outbox.Copy()
 	return &c
 }
 

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -14,9 +13,9 @@ import (
 // change.
 type transaction struct {
 	*tables
-	acting   access.Rights // of whoever has asked for the command
-	stamp    int64         // of its entry, in Unix milliseconds
-	unlocked bool          // a lock of a file may have been released
+	acting   View  // of whoever has asked for the command
+	stamp    int64 // of its entry, in Unix milliseconds
+	unlocked bool  // a lock of a file may have been released
 }
 
 // checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.
@@ -51,6 +50,12 @@ func (tx *transaction) emit(e event.Event) {
 
 // emitFile tells of a file that has taken the place of old, which may be nil.
 func (tx *transaction) emitFile(path dfs.Path, old *tree.Inode) {
+	tx.emitContent(path, old)
+	tx.notifyCreated(path)
+}
+
+// emitContent is emitFile for what S3 does not call a new object.
+func (tx *transaction) emitContent(path dfs.Path, old *tree.Inode) {
 	kind := event.Create
 	if old != nil {
 		kind = event.Modify
@@ -108,4 +113,8 @@ func (tx *transaction) supersession(path dfs.Path, trash bool) tree.Supersession
 func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
 	tx.tree.Supersede(n.Place(), nil, tx.supersession(path, trash))
 	tx.emit(event.Event{Type: event.Delete, Path: path})
+	tx.notifyRemoved(path, n)
+	if n.Directory && !trash {
+		tx.buckets.Delete(n.ID)
+	}
 }

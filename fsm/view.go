@@ -108,7 +108,7 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 
 // Keys is State.ListKeys.
 func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	if err := v.demandRead(path); err != nil {
+	if err := v.DemandListing(path, prefix, shallow); err != nil {
 		return err
 	}
 	return v.state.ListKeys(path, prefix, after, shallow, fn)
@@ -118,10 +118,10 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 func (v View) Stat(path dfs.Path) (Entry, error) {
 	hidden := v.demandRead(path)
 	entry, err := v.state.Stat(path)
-	if hidden == nil {
+	if hidden == nil || !v.decided(v.Rights.May(dfs.RightRead, path)) && v.listed(path) {
 		return entry, err
 	}
-	if _, onTheWay := v.Ways(path); onTheWay && entry.Directory {
+	if entry.Directory && v.shown(path) && v.demandOperation(path) == nil {
 		entry.Attributes = ""
 		return entry, nil
 	}
@@ -133,10 +133,13 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 	if v.May(dfs.RightRead, path) {
 		return v.state.List(path, after, limit)
 	}
+	names, onTheWay := v.Ways(path)
+	if !onTheWay || v.Rights.May(dfs.RightRead, path) { // what a policy hides must not look empty
+		return nil, false, v.Demand(dfs.RightRead, path)
+	}
 	if _, err := v.Stat(path); err != nil {
 		return nil, false, err
 	}
-	names, _ := v.Ways(path)
 	for _, name := range names {
 		below, err := path.Join(name)
 		if err != nil {

@@ -55,11 +55,14 @@ type Gate struct {
 
 	users   *lru.Cache[[sha256.Size]byte, User] // by the hash of the key
 	keys    *lru.Cache[string, revealed]        // by name
+	signers *lru.Cache[string, signers]         // by access key ID
 	lookups singleflight.Group
 	strange *semaphore.Weighted // lookups of keys that are not known yet
 
 	unknownNames *rate.Limiter
 	fingerprints atomic.Pointer[[]string] // of the cluster's secrets, the current one first
+	onBehalf     atomic.Bool              // see OnBehalf
+	levelAsked   atomic.Pointer[time.Time]
 	health       healthCheck
 
 	connections *admission.Connections
@@ -80,7 +83,7 @@ type Gate struct {
 
 // Open asks the cluster whether it is secured. The caller must call Close.
 func Open(ctx context.Context, config Config) (*Gate, error) {
-	config.Client.Notice = nil
+	config.Client.Notice, config.Client.Relayed = nil, true
 	g := &Gate{
 		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
 		strange: semaphore.NewWeighted(maxLookups), wide: semaphore.NewWeighted(wideBytes), auditStrangers: rate.NewLimiter(10, 500), unknownNames: rate.NewLimiter(10, maxUsers),
@@ -90,6 +93,7 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	// They fail only for a size below 1.
 	g.users, _ = lru.NewWithEvict(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
 	g.keys, _ = lru.New[string, revealed](maxUsers)
+	g.signers, _ = lru.New[string, signers](maxSigners)
 	g.register()
 	if err := g.open(ctx); err != nil {
 		g.Close()

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxUsers   = 256 // that keep their connections
-	maxLookups = 64  // of unknown keys, at once
+	maxUsers   = 256  // that keep their connections
+	maxSigners = 4096 // access key IDs whose secrets are cached
+	maxLookups = 64   // of unknown keys, at once
 	// revealedFor is how long a renewed key may not work yet. The earlier one stops at once, since
 	// each call shows it to the NameNodes.
 	revealedFor = time.Second
@@ -98,11 +99,11 @@ func (g *Gate) reveal(name string, known bool) (string, error) {
 		return "", dfs.Errorf(dfs.NotFound, "%w", err)
 	}
 	if !known {
-		// Each goes into the audit log of a NameNode, under the name of the gateway.
-		if !g.unknownNames.Allow() || !g.strange.TryAcquire(1) {
-			return "", dfs.Errorf(dfs.OverLimit, "this gateway is asked for too many keys that it does not know yet; try again")
+		done, err := g.admitLookup()
+		if err != nil {
+			return "", err
 		}
-		defer g.strange.Release(1)
+		defer done()
 	}
 	text, err := admin.New(g.Own.Client).RevealKey(g.ctx, name)
 	if errors.Is(err, client.ErrForbidden) {
@@ -112,4 +113,13 @@ func (g *Gate) reveal(name string, known bool) (string, error) {
 		err = g.learnFingerprints()
 	}
 	return text, err
+}
+
+// admitLookup bounds the lookups of unknown names: each goes into the audit log of a NameNode, under
+// the name of the gateway.
+func (g *Gate) admitLookup() (done func(), _ error) {
+	if !g.unknownNames.Allow() || !g.strange.TryAcquire(1) {
+		return nil, dfs.Errorf(dfs.OverLimit, "this gateway is asked for too many keys that it does not know yet; try again")
+	}
+	return func() { g.strange.Release(1) }, nil
 }

@@ -77,6 +77,7 @@ func (s *Status) Judge() {
 		j.dataNodes()
 		j.room()
 		j.repair()
+		j.webhooks()
 		j.clocks()
 		j.backups()
 		j.offsite()

@@ -38,6 +38,7 @@ type Status struct {
 	Totals    Totals     `json:"totals"`
 	Chunks    Chunks     `json:"chunks"`
 	Queues    []Queue    `json:"queues"`
+	Webhooks  []Webhook  `json:"webhooks,omitempty"`
 	NameNodes []NameNode `json:"namenodes"`
 	DataNodes []DataNode `json:"datanodes"`
 	Offsite   []Offsite  `json:"offsite,omitempty"`

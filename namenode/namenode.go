@@ -21,6 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/inspection"
+	"github.com/dfs-go/dfs-go/namenode/internal/webhooks"
 	"github.com/dfs-go/dfs-go/namenode/members"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 	"github.com/dfs-go/dfs-go/namenode/namespace"
@@ -40,6 +41,7 @@ type NameNode struct {
 	namespace *namespace.Namespace // likewise
 	nodes     *nodetable.Table     // likewise
 	members   *members.Members     // likewise
+	webhooks  *webhooks.Webhooks   // likewise
 	security  *security.Security   // likewise
 	overview  *overview.Overview   // likewise
 	surveys   chan struct{}        // one for the caller of fsck being served
@@ -153,6 +155,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	n.background.Go(func() { n.progress.run(n.ctx) })
 	n.background.Go(func() { n.proposals.Recollect(n.ctx) })
 	n.background.Go(func() { n.security.Run(n.ctx) })
+	n.background.Go(func() { n.webhooks.Run(n.ctx) })
 	n.background.Go(func() { n.overview.Run(n.ctx) })
 	if auditLog != nil {
 		n.background.Go(func() { auditLog.Run(n.ctx) })
@@ -171,6 +174,7 @@ func (n *NameNode) openHandlers() {
 		Guard: n.guard, State: n.proposals, Peers: n.peers, Members: n.memberTargets, Leads: n.leads, WaitApplied: n.waitApplied,
 		Epoch: n.config.Epoch, Logger: n.logger,
 	})
+	n.webhooks = webhooks.New(webhooks.Config{State: n.proposals, Keyring: n.guard.Keyring, Leads: n.leads, AllowLinkLocal: n.config.AllowLinkLocal, Logger: n.logger})
 	n.namespace = namespace.New(namespace.Config{
 		State: n.proposals, Duties: n.leading, Holds: n.statChunks, UploadLife: n.config.Config.UploadLife, TrashExpiry: n.config.TrashExpiry, Surveys: n.surveys, Logger: n.logger,
 	})

@@ -14,9 +14,10 @@ type Key struct {
 	// Grants are like "read:/pub", "add:/backups", "write:/home/alice", "own:/team",
 	// "metrics" and "admin". They add up.
 	Grants []string `json:"grants"`
-	Root   string   `json:"root"`            // the directory that its holder sees as /
-	Maker  string   `json:"maker,omitempty"` // the key that has made it, unless that was an admin
-	Lost   bool     `json:"lost,omitempty"`  // the secret of the cluster was lost: it has to be renewed
+	Root   string   `json:"root"`             // the directory that its holder sees as /
+	Maker  string   `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
+	Lost   bool     `json:"lost,omitempty"`   // the secret of the cluster was lost: it has to be renewed
+	Policy bool     `json:"policy,omitempty"` // it has one: see KeyPolicy
 }
 
 // Anonymous is the ID of the key whose grants everybody has.

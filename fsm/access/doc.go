@@ -2,6 +2,8 @@
 //
 //   - keys.go: the keys of users, and who may change them
 //   - rights.go: what follows from the grants of a key
+//   - evaluate.go: the one decision over grants, policies and ACLs
+//   - credentials.go: the S3 credentials and the policies of keys
 //   - policy.go: the secrets of the cluster, the keys of DataNodes, the epoch of tickets
 //   - snapshot.go: all of it in nodes.json
 //

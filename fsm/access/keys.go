@@ -23,6 +23,7 @@ type Key struct {
 	Maker      dfs.KeyID   // the owner who made it: it can do no more than that one, and ends with it
 	Root       dfs.Path    // the directory that its holder sees as /
 	Grants     []dfs.Grant // never changed, only replaced
+	Policy     KeyPolicy   // from level 6 on
 }
 
 // Sealed is the secret of a key as a secret of the cluster has encrypted it.
@@ -32,13 +33,19 @@ type Sealed struct {
 }
 
 // Keys is all keys.
-type Keys struct{ byID ordered.Map[dfs.KeyID, *Key] }
+type Keys struct {
+	byID        ordered.Map[dfs.KeyID, *Key]
+	credentials ordered.Map[string, *Credential]
+	policyBytes int // of both
+}
 
 // NewKeys returns Keys without any.
-func NewKeys() *Keys { return &Keys{ordered.NewMap[dfs.KeyID, *Key]()} }
+func NewKeys() *Keys {
+	return &Keys{byID: ordered.NewMap[dfs.KeyID, *Key](), credentials: ordered.NewMap[string, *Credential]()}
+}
 
 // Copy returns keys that later changes of k do not reach.
-func (k *Keys) Copy() *Keys { return &Keys{k.byID.Copy()} }
+func (k *Keys) Copy() *Keys { return &Keys{k.byID.Copy(), k.credentials.Copy(), k.policyBytes} }
 
 // Get returns a key, which must not be changed; nil when there is none.
 func (k *Keys) Get(id dfs.KeyID) *Key {
@@ -80,12 +87,15 @@ func (k *Keys) Reseal(id dfs.KeyID, generation uint64, secret Sealed) error {
 
 // Remove ends a key, and those that it has made.
 func (k *Keys) Remove(id dfs.KeyID) error {
-	if _, ok := k.byID.Delete(id); !ok {
+	key, ok := k.byID.Delete(id)
+	if !ok {
 		return noKey(id)
 	}
-	for _, made := range k.madeBy(id) {
+	removed := k.madeBy(id)
+	for _, made := range removed {
 		k.byID.Delete(made.ID)
 	}
+	k.forget(append(removed, key))
 	return nil
 }
 

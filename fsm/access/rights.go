@@ -5,13 +5,16 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // Caller is the key for which something is asked, with the generation of the secret that
 // was shown. The zero Caller is the cluster itself or its operator, and may do everything.
 type Caller struct {
 	Key        dfs.KeyID
-	Generation uint64
+	Generation uint64      // of the credential, if there is one
+	Credential string      // the S3 credential that was shown in the place of the key; from level 6 on
+	Context    iam.Context // likewise
 }
 
 // Rights is what a caller may do in one state. The zero Rights allows nothing.
@@ -20,6 +23,8 @@ type Rights struct {
 	admin              bool
 	own, maker, public *Key // each may be nil
 	privateSnapshots   bool // see WithPrivateSnapshots
+	session            KeyPolicy
+	context            iam.Context
 }
 
 // RightsOf finds the rights of a caller. Errors: dfs.Unauthenticated when the key was
@@ -28,14 +33,21 @@ func (k *Keys) RightsOf(by Caller) (Rights, error) {
 	if by == (Caller{}) {
 		return Rights{admin: true}, nil
 	}
-	r := Rights{id: by.Key, public: k.Get(dfs.Anonymous)}
+	r := Rights{id: by.Key, public: k.Get(dfs.Anonymous), context: by.Context}
 	if by.Key == dfs.Anonymous {
 		return r, nil
 	}
-	if r.own = k.Get(by.Key); r.own == nil || r.own.Generation != by.Generation {
+	if r.own = k.Get(by.Key); r.own == nil || r.own.Generation != by.Generation && by.Credential == "" {
 		return Rights{}, Unknown(by.Key)
 	}
-	r.admin, r.maker = r.own.has(dfs.RightAdmin, dfs.Root), k.Get(r.own.Maker)
+	if by.Credential != "" {
+		c := k.Credential(by.Credential)
+		if c == nil || c.Key != by.Key || c.Generation != by.Generation {
+			return Rights{}, dfs.Errorf(dfs.Unauthenticated, "the S3 credential %.128s was removed or replaced", by.Credential)
+		}
+		r.session = c.Session
+	}
+	r.admin, r.maker = r.own.has(dfs.RightAdmin, dfs.Root) && r.session.Policy == nil, k.Get(r.own.Maker)
 	return r, nil
 }
 
@@ -61,7 +73,7 @@ func (r Rights) Key() dfs.KeyID { return r.id }
 // Admin tells whether the caller may do everything.
 func (r Rights) Admin() bool { return r.admin }
 
-// May tells whether the caller has a right at a path.
+// May tells whether grants give the caller a right at a path. Allows also asks the policies.
 func (r Rights) May(right dfs.Right, path dfs.Path) bool {
 	return r.admin || r.published(right, path) || r.own.has(right, path) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, path))
 }
@@ -89,6 +101,9 @@ func entersSnapshot(dir, path dfs.Path) bool {
 
 // Anywhere tells whether the caller has a right at any path.
 func (r Rights) Anywhere(right dfs.Right) bool {
+	if r.session.Policy != nil && right > dfs.RightWrite { // it can allow only actions of S3
+		return false
+	}
 	there := func(g dfs.Grant) bool { return r.May(right, g.Path) }
 	return r.admin || slices.ContainsFunc(r.own.grants(), there) || slices.ContainsFunc(r.public.grants(), there)
 }

@@ -59,13 +59,14 @@ type keyRecord struct {
 	Key
 	root    string
 	granted []string
+	policy  policyRecord
 }
 
 // Code writes the section of the keys, or reads it into Keys that are new.
 func (k *Keys) Code(x *document.Coder) {
 	var records []keyRecord
 	for _, key := range k.All() {
-		records = append(records, keyRecord{*key, key.Root.String(), dfs.FormatGrants(key.Grants)})
+		records = append(records, keyRecord{*key, key.Root.String(), dfs.FormatGrants(key.Grants), key.Policy.record()})
 	}
 	section(x, "keys", &records, maxKeys+1, func(r *keyRecord) { // and dfs.Anonymous
 		document.Text(x, "id", &r.ID)
@@ -79,6 +80,7 @@ func (k *Keys) Code(x *document.Coder) {
 				document.Text(x, "grant", grant)
 			}
 		})
+		r.policy.code(x)
 	})
 	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ {
 		if err := k.take(records[i]); err != nil {
@@ -98,6 +100,10 @@ func (k *Keys) take(r keyRecord) (err error) {
 	if key.Grants, err = dfs.ParseGrants(r.granted); err != nil {
 		return err
 	}
+	if key.Policy, err = ParseKeyPolicy(r.policy.text, r.policy.root); err != nil {
+		return err
+	}
+	k.policyBytes += key.Policy.bytes()
 	if _, twice := k.byID.Set(key.ID, &key); twice {
 		return document.ErrTwice
 	}

@@ -7,15 +7,17 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // The first byte of an entry: of one command, of a group of such entries, or of one
 // command with the digest of what was asked, or with that and the key that has asked.
 const (
-	PlainFormat = 1
-	GroupFormat = 2
-	AskedFormat = 3 // from level 2 on
-	KeyedFormat = 4 // from level 3 on
+	PlainFormat   = 1
+	GroupFormat   = 2
+	AskedFormat   = 3 // from level 2 on
+	KeyedFormat   = 4 // from level 3 on
+	ContextFormat = 5 // from level 6 on: KeyedFormat with a credential and a context
 )
 
 // ErrUnknown means that the log was written by a newer version: going
@@ -44,10 +46,14 @@ func (h *Head) code(x *codec.Coder, format byte) {
 		if x.Uint64(&h.Digest); h.Digest == 0 {
 			x.Fail()
 		}
-	case KeyedFormat:
+	case KeyedFormat, ContextFormat:
 		x.Uint64(&h.Digest)
 		x.KeyID(&h.Caller.Key)
 		x.Uint(&h.Caller.Generation)
+	}
+	if format == ContextFormat {
+		codec.Text(x, &h.Caller.Credential, dfs.MaxAccessKeyID)
+		codec.Text(x, &h.Caller.Context, iam.MaxContext)
 	}
 }
 
@@ -55,7 +61,9 @@ func (h *Head) code(x *codec.Coder, format byte) {
 // are to be written next.
 func (h *Head) Begin() *codec.Coder {
 	format := byte(PlainFormat)
-	if h.Caller != (access.Caller{}) {
+	if h.Caller.Credential != "" || h.Caller.Context != "" {
+		format = ContextFormat
+	} else if h.Caller != (access.Caller{}) {
 		format = KeyedFormat
 	} else if h.Digest != 0 {
 		format = AskedFormat
@@ -92,5 +100,5 @@ func NumberOf(data []byte) (number uint64, ok bool) {
 
 // isSingle tells whether an entry of a format asks for one command.
 func isSingle(format byte) bool {
-	return format == PlainFormat || format == AskedFormat || format == KeyedFormat
+	return format == PlainFormat || format == AskedFormat || format == KeyedFormat || format == ContextFormat
 }

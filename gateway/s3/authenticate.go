@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const maxSkew = 15 * time.Minute // between the clock that signs and ours
@@ -85,18 +83,6 @@ func (c *call) checkChunked() error {
 		return invalidRequest("Signed chunks need Signature Version 4 in the Authorization header.")
 	}
 	return nil
-}
-
-// lookUp returns what secretsOf does, with the errors of S3.
-func (c *call) lookUp(accessKey string) (identity, []string, error) {
-	if c.header.Get("X-Amz-Security-Token") != "" || c.query.Get("X-Amz-Security-Token") != "" {
-		return identity{}, nil, problem(http.StatusBadRequest, "InvalidToken", "The provided token is malformed or otherwise invalid.")
-	}
-	who, secrets, err := c.face.secretsOf(accessKey)
-	if dfs.CodeOf(err) == dfs.NotFound {
-		err = problem(http.StatusForbidden, "InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.").with("AWSAccessKeyId", accessKey)
-	}
-	return who, secrets, err
 }
 
 // mismatch shows what was to be signed, which is how authors of clients find their mistake.

@@ -3,7 +3,6 @@ package s3
 import (
 	"cmp"
 	"encoding/xml"
-	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -79,19 +78,16 @@ func (c *call) newBucketTags() (string, error) {
 
 func (c *call) createBucket() error {
 	tags, err := c.newBucketTags()
-	if err := cmp.Or(err, c.checkOwnership()); err != nil {
+	if err != nil {
 		return err
 	}
 	attributes, err := metadata{attrTags: tags, attrCreated: dfs.FormatTime(time.Now())}.pack()
 	if err != nil {
 		return err
 	}
-	if err = c.user.MkdirWith(c.Context, c.dir, client.MkdirOptions{Attributes: attributes}); errors.Is(err, client.ErrNotFound) { // the first bucket
-		err = c.user.MkdirWith(c.Context, c.dir, client.MkdirOptions{Attributes: attributes, Parents: true})
-	}
-	switch client.CodeOf(err) {
+	switch err = c.makeBucket(attributes); client.CodeOf(err) {
 	case client.ErrExists:
-		return problem(http.StatusConflict, "BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded and you already own it.").with("BucketName", c.bucket)
+		return c.bucketExists()
 	case client.ErrNotFound:
 		return dfs.Errorf(dfs.Forbidden, "key %s may not make this bucket; it needs the grant write:%s", c.owner(), c.dir)
 	}
@@ -113,8 +109,10 @@ func (c *call) deleteBucket() error {
 	for _, err := range c.objects().List(c.Context, client.ListObjectsOptions{Versions: true, Page: 1}) {
 		return cmp.Or[error](c.denied(err), notEmpty)
 	}
+	uploads := false
 	for e, err := range c.user.Walk(c.Context, c.dir, client.WalkOptions{}) {
 		if strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {
+			uploads = true
 			continue
 		}
 		if err := cmp.Or(err, c.Account.Take(c.Context, int64(len(e.Path))+32)); err != nil {
@@ -125,8 +123,10 @@ func (c *call) deleteBucket() error {
 		}
 		empty = append(empty, e.Path)
 	}
-	if err := c.user.RemoveAll(c.Context, c.dir+"/"+dfs.MultipartDir); err != nil && !missing(err) {
-		return err
+	if uploads { // else a caller who may delete only buckets would be refused
+		if err := c.user.RemoveAll(c.Context, c.dir+"/"+dfs.MultipartDir); err != nil && !missing(err) {
+			return err
+		}
 	}
 	for _, dir := range slices.Backward(empty) {
 		e, err := c.user.Lstat(c.Context, dir)

@@ -76,7 +76,7 @@ func (c *call) serve() (err error) {
 		return err
 	}
 	c.Admit(c.user)
-	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner"); err != nil {
+	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner", c.bucket); err != nil {
 		return err
 	}
 	return c.explain(c.op.handle(c))
@@ -178,14 +178,6 @@ func (c *call) checkFeatures() error {
 				return err
 			}
 		}
-	}
-	return nil
-}
-
-// checkOwner judges a header that says whose a bucket must be.
-func (c *call) checkOwner(header string) error {
-	if expected := c.header.Get(header); expected != "" && expected != c.owner() {
-		return errAccessDenied
 	}
 	return nil
 }

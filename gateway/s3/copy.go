@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // copySource is what x-amz-copy-source names.
@@ -40,7 +41,10 @@ func (c *call) parseCopy() (copySource, error) {
 	if err == nil && c.Request.ContentLength > 0 {
 		err = invalidRequest("The request included a body. Requests of this type must not include a non-empty body.")
 	}
-	return s, cmp.Or(err, c.checkOwner("X-Amz-Source-Expected-Bucket-Owner"))
+	if err != nil {
+		return s, err
+	}
+	return s, c.checkOwner("X-Amz-Source-Expected-Bucket-Owner", s.bucket)
 }
 
 // source opens what a copy is made from, if it meets the conditions.
@@ -186,6 +190,7 @@ func (q *copyRequest) metadata(from client.Entry) metadata {
 	if q.replaceMetadata {
 		m = maps.Clone(q.given)
 	}
+	m[iam.AttrACL] = q.given[iam.AttrACL]
 	m[attrRedirect], m[attrTags] = q.given[attrRedirect], attribute(from, attrTags)
 	if q.replaceTags {
 		m[attrTags] = q.given[attrTags]

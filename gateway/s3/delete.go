@@ -51,8 +51,11 @@ func (c *call) pathOf(key string) string {
 }
 
 // demandWrite names the grant that is missing, where the NameNodes would only say that they find
-// nothing. It protects nothing.
+// nothing. It protects nothing. From level 6 on they refuse by themselves, and not by grants alone.
 func (c *call) demandWrite(name string) error {
+	if reached, err := c.face.gate.OnBehalf(); reached || err != nil {
+		return err
+	}
 	if _, err := c.statBucket(c.bucket); err != nil || c.face.gate.Keyless() {
 		return err
 	}

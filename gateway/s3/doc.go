@@ -7,7 +7,8 @@
 //   - server.go, call.go: the request and its bounds
 //   - operations.go: which operation it is
 //   - authenticate.go, sigv4.go, sigv2.go, form.go, formpolicy.go: who has signed it
-//   - identity.go: from an access key to its secrets, and to a client
+//   - identity.go: from an access key to the key on whose behalf the calls are made
+//   - access.go, acl.go, notify.go: policies, ownership, ACLs and notifications, which the NameNodes enforce
 //   - content.go, chunks.go, checksum.go, xml.go: its body, which is verified before anything is stored
 //   - the handlers; those of objects are in read.go, write.go, delete.go, copy.go, multipart.go and complete.go
 //   - errors.go: Amazon's errors. Clients and test suites compare their messages, too

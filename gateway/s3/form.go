@@ -183,15 +183,11 @@ func (c *call) verifyFormV4() error {
 	case c.face.gate.Keyless():
 		return nil
 	}
-	who, secrets, err := c.lookUp(s.accessKey)
-	if err != nil {
+	signed, err := c.identify(s.accessKey, func(secret string) bool { return signs(c.face.signingKey(secret, s.scope), policy, signature) })
+	if err != nil || signed {
 		return err
 	}
-	if !slices.ContainsFunc(secrets, func(secret string) bool { return signs(c.face.signingKey(secret, s.scope), policy, signature) }) {
-		return mismatch(s.accessKey, policy, signature)
-	}
-	c.identity = who
-	return nil
+	return mismatch(s.accessKey, policy, signature)
 }
 
 func (c *call) postObject() error {
@@ -205,7 +201,9 @@ func (c *call) postObject() error {
 		if err != nil {
 			return err
 		}
-		c.header.Set("X-Amz-Tagging", tags)
+		if err := c.requestTags(tags); err != nil {
+			return err
+		}
 	}
 	promised, err := c.promised()
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // Names of attributes. When another face changes a file, the NameNodes drop attrETag and those
@@ -90,6 +91,9 @@ func (c *call) newMetadata() (metadata, error) {
 	}
 	tags, err := parseTagHeader(c.header.Get("X-Amz-Tagging"))
 	if m[attrTags] = tags; err == nil {
+		err = c.addACL(m)
+	}
+	if err == nil {
 		_, err = m.pack() // before the body comes
 	}
 	return m, err
@@ -115,7 +119,7 @@ func (c *call) tellMetadata(e client.Entry) {
 
 // isGiven tells whether newMetadata can have made an attribute.
 func isGiven(name string) bool {
-	return name == attrTags || strings.HasPrefix(name, attrUser) || strings.HasPrefix(name, attrLongUser) || headers[name] != ""
+	return name == attrTags || name == iam.AttrACL || strings.HasPrefix(name, attrUser) || strings.HasPrefix(name, attrLongUser) || headers[name] != ""
 }
 
 // metadataOf returns what was given for an object.

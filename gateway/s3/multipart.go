@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // maxPartChunk bounds the memory of a part on its way, in bytes, and so an object to 2 TiB.
@@ -163,7 +164,8 @@ func (c *call) abortUpload() error {
 }
 
 // upload writes what both listings say of one.
-func (w *xmlWriter) upload(u upload, owner string) {
+func (w *xmlWriter) upload(u upload, bucketOwner string) {
+	owner := ownerIn(attribute(u.Entry, iam.AttrACL), bucketOwner)
 	w.text("UploadId", u.Name)
 	w.account("Initiator", owner)
 	w.account("Owner", owner)
@@ -182,10 +184,14 @@ func (c *call) listParts() error {
 	if err != nil {
 		return err
 	}
+	_, owner, err := c.aclOf(u.Entry)
+	if err != nil {
+		return err
+	}
 	w := newDocument("ListPartsResult", 1<<10)
 	w.text("Bucket", c.bucket)
 	w.text("Key", c.key)
-	w.upload(u, c.owner())
+	w.upload(u, owner)
 	w.number("PartNumberMarker", int64(after))
 	w.number("MaxParts", int64(limit))
 	last, truncated := 0, false
@@ -253,6 +259,10 @@ func (c *call) listUploads() error {
 	w.text("NextUploadIdMarker", next.id)
 	w.number("MaxUploads", int64(l.limit))
 	w.flag("IsTruncated", truncated)
+	owner, err := c.bucketOwner(c.bucket)
+	if err != nil {
+		return err
+	}
 	var prefixes []string
 	for _, u := range first {
 		if u.id == "" {
@@ -261,7 +271,7 @@ func (c *call) listUploads() error {
 		}
 		w.begin("Upload")
 		w.text("Key", l.shown(u.key))
-		w.upload(u.upload, c.owner())
+		w.upload(u.upload, owner)
 		w.time("Initiated", createdAt(u.upload.Entry))
 		w.end("Upload")
 	}

@@ -21,6 +21,8 @@ type Config struct {
 	// DisksEncrypted is the operator's statement that all disks of the cluster are encrypted.
 	// Only then are requests for server-side encryption with AES256 accepted.
 	DisksEncrypted bool
+	// ACLs gives new buckets the ownership ObjectWriter, so that the ACLs of objects count.
+	ACLs bool
 }
 
 // Face is a gateway.Face.
@@ -54,7 +56,11 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 	c.values = c.firstValues[:0]
 	c.set("X-Amz-Request-Id", x.ID)
 	c.set("X-Amz-Id-2", x.ID)
-	return c.serve()
+	err := c.serve()
+	if c.identity.accessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
+		f.gate.ForgetSigner(c.identity.accessKey)
+	}
+	return err
 }
 
 // Refuse implements gateway.Face.

@@ -61,19 +61,15 @@ func (c *call) verifyQueryV2() error {
 
 // verifyV2 sets the identity if the signature is that of one of the texts.
 func (c *call) verifyV2(accessKey, signature string, texts ...string) error {
-	who, secrets, err := c.lookUp(accessKey)
-	if err != nil {
-		return err
-	}
-	for _, text := range texts {
-		for _, secret := range secrets {
+	signed, err := c.identify(accessKey, func(secret string) bool {
+		return slices.ContainsFunc(texts, func(text string) bool {
 			mac := hmac.New(sha1.New, []byte(secret))
 			mac.Write([]byte(text))
-			if hmac.Equal([]byte(signature), base64.StdEncoding.AppendEncode(nil, mac.Sum(nil))) {
-				c.identity = who
-				return nil
-			}
-		}
+			return hmac.Equal([]byte(signature), base64.StdEncoding.AppendEncode(nil, mac.Sum(nil)))
+		})
+	})
+	if err != nil || signed {
+		return err
 	}
 	return mismatch(accessKey, texts[0], signature)
 }

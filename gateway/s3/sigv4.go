@@ -205,22 +205,24 @@ func (s *signatureV4) checkLifetime(expires string) error {
 // verifyV4 sets the identity if the request is signed with one of the hashes of its payload, and
 // returns the signing key.
 func (c *call) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) {
-	who, secrets, err := c.lookUp(s.accessKey)
-	if err := cmp.Or(err, checkAllSigned(c.Request.Header, s.headers)); err != nil {
-		return nil, err
-	}
 	// Some clients sign the path as they have escaped it. Both forms name the same key.
-	paths := []string{escapePath(cmp.Or(c.Request.URL.Path, "/")), c.Request.URL.EscapedPath()}
-	for _, path := range slices.Compact(paths) {
-		for _, hash := range hashes {
-			toSign := s.stringToSign(c.canonicalRequest(make([]byte, 0, 1<<10), path, s.headers, hash))
-			for _, secret := range secrets {
-				if key = c.face.signingKey(secret, s.scope); signs(key, toSign, s.value) {
-					c.identity = who
-					return key, nil
-				}
+	paths := slices.Compact([]string{escapePath(cmp.Or(c.Request.URL.Path, "/")), c.Request.URL.EscapedPath()})
+	unsigned := checkAllSigned(c.Request.Header, s.headers)
+	texts := make([]string, 0, 4) // each is made when it is first needed
+	signed, err := c.identify(s.accessKey, func(secret string) bool {
+		key = c.face.signingKey(secret, s.scope)
+		for i := 0; unsigned == nil && i < len(paths)*len(hashes); i++ {
+			if i == len(texts) {
+				texts = append(texts, s.stringToSign(c.canonicalRequest(make([]byte, 0, 1<<10), paths[i/len(hashes)], s.headers, hashes[i%len(hashes)])))
+			}
+			if signs(key, texts[i], s.value) {
+				return true
 			}
 		}
+		return false
+	})
+	if err := cmp.Or(err, unsigned); err != nil || signed {
+		return key, err
 	}
 	canonical := c.canonicalRequest(nil, paths[0], s.headers, hashes[0])
 	return nil, mismatch(s.accessKey, s.stringToSign(canonical), s.value).with("CanonicalRequest", string(canonical)).with("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))

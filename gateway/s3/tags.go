@@ -123,6 +123,9 @@ func (c *call) getObjectTagging() error {
 
 func (c *call) putObjectTagging() error {
 	tags, err := c.readTags(maxObjectTags)
+	if err == nil {
+		err = c.requestTags(tags)
+	}
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ const (
 	IsSymlink        Code = "is_symlink"         // NameNodes follow no link; read it, and ask for where it leads
 	Locked           Code = "locked"             // wait for whoever holds the lock
 	OverQuota        Code = "over_quota"         // delete something, empty the trash, or ask for more
+	ACLsDisabled     Code = "acls_disabled"      // use a policy, or change the ownership of the bucket
 	TooLate          Code = "too_late"           // those events are forgotten; list the directory, and watch from now
 	CrossDevice      Code = "cross_device"       // that cannot be one step there; copy or delete file by file
 	Retained         Code = "retained"           // object lock protects it; wait for its retention to end, or lift its hold

@@ -14,16 +14,17 @@ const (
 	RightMetrics Right = 5 // read the metrics of the daemons
 	RightAdmin   Right = 6 // everything, as whoever has the secret of the cluster
 	RightBackup  Right = 7 // read, and keep off-site copies: their snapshots, lock and reports; from level 6 on
+	RightBuckets Right = 8 // create buckets directly in the path, and own those; from level 6 on
 )
 
 // rightNames are the rights as people write them.
 var rightNames = [...]string{
 	RightRead: "read", RightAdd: "add", RightWrite: "write", RightOwn: "own", RightMetrics: "metrics", RightAdmin: "admin",
-	RightBackup: "backup",
+	RightBackup: "backup", RightBuckets: "buckets",
 }
 
 // LastRight is the highest of the rights.
-const LastRight = RightBackup
+const LastRight = RightBuckets
 
 // String returns the word for the right.
 func (r Right) String() string {
@@ -34,7 +35,9 @@ func (r Right) String() string {
 }
 
 // OnPaths tells whether the right is one on paths, not on the whole cluster.
-func (r Right) OnPaths() bool { return r >= RightRead && r <= RightOwn || r == RightBackup }
+func (r Right) OnPaths() bool {
+	return r >= RightRead && r <= RightOwn || r == RightBackup || r == RightBuckets
+}
 
 // includes tells whether who has r may do what other allows.
 func (r Right) includes(other Right) bool {
@@ -69,7 +72,7 @@ func (g Grant) Includes(other Grant) bool {
 }
 
 // ParseGrant accepts "read:/path", "add:/path", "write:/path", "own:/path", "backup:/path",
-// "metrics" and "admin".
+// "buckets:/path", "metrics" and "admin".
 func ParseGrant(text string) (Grant, error) {
 	name, path, hasPath := strings.Cut(text, ":")
 	for i, known := range rightNames {
@@ -89,7 +92,7 @@ func ParseGrant(text string) (Grant, error) {
 		below, err := ParsePath(path)
 		return Grant{right, below}, err
 	}
-	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, metrics or admin", text)
+	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, buckets:/path, metrics or admin", text)
 }
 
 // ParseGrants is ParseGrant for each text.

@@ -86,7 +86,7 @@ func (a Attributes) ETag(version uint64) string {
 // directory that stood for its key.
 func (a Attributes) OfObject() (names []string) {
 	for name := range a.All() {
-		given := name == AttrTags || name == "cache-control" || name == "expires" || name == "s3-redirect"
+		given := name == AttrTags || name == "cache-control" || name == "expires" || name == "s3-redirect" || name == "s3-acl"
 		if given || boundToContent(name) || strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, "s3-meta-") {
 			names = append(names, name)
 		}

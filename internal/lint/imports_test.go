@@ -36,7 +36,7 @@ var importRules = []importRule{
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
-		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/envelope", "fsm/event", "fsm/fleet", "fsm/internal/backups", "fsm/internal/openfiles", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/snapshot", "fsm/storage", "fsm/tree", "fsm/upload"},
+		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/envelope", "fsm/event", "fsm/fleet", "fsm/internal/backups", "fsm/internal/buckets", "fsm/internal/outbox", "internal/iam", "fsm/internal/openfiles", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/snapshot", "fsm/storage", "fsm/tree", "fsm/upload"},
 		nor:     []string{"net/...", "os/...", "math/rand/...", "crypto/rand", "log/...", "github.com/hashicorp/..."},
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},
@@ -54,7 +54,7 @@ var importRules = []importRule{
 		instead: "a table answers what it knows alone: a step that changes several belongs to fsm/storage",
 	},
 	{
-		of: []string{"fsm/envelope", "fsm/snapshot"}, only: []string{"internal/dfs", "internal/codec", "fsm/access", "fsm/document"}, stdlib: true,
+		of: []string{"fsm/envelope", "fsm/snapshot"}, only: []string{"internal/dfs", "internal/codec", "internal/iam", "fsm/access", "fsm/document"}, stdlib: true,
 		instead: "a frame does not know what is in it: let fsm write and read that",
 	},
 	{

@@ -18,8 +18,9 @@ type Key struct {
 // ListedKey is a key as GET /keys shows it.
 type ListedKey struct {
 	Key
-	Maker dfs.KeyID `json:"maker,omitempty"` // the key that has made it, unless that was an admin
-	Lost  bool      `json:"lost,omitempty"`  // sealed by a secret that is gone: it has to be renewed
+	Maker  dfs.KeyID `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
+	Lost   bool      `json:"lost,omitempty"`   // sealed by a secret that is gone: it has to be renewed
+	Policy bool      `json:"policy,omitempty"` // it has one
 }
 
 // KeysReply answers GET /keys with those that the caller may change.

@@ -50,6 +50,7 @@ var statuses = []struct {
 	{dfs.NoSuchBucket, http.StatusNotFound},
 	{dfs.NoSuchKey, http.StatusNotFound},
 	{dfs.NoSuchVersion, http.StatusNotFound},
+	{dfs.ACLsDisabled, http.StatusBadRequest},
 	{dfs.TooLate, http.StatusGone},
 	{dfs.Unavailable, http.StatusServiceUnavailable},
 	{dfs.Unreachable, http.StatusServiceUnavailable},

@@ -13,7 +13,7 @@ const headerRange = "Range"
 // that begin like ours none is known here: a later version may send them.
 var ofRequests = [...]string{
 	HeaderRequestID, HeaderRequestAge, HeaderClusterID, HeaderNodeID, HeaderChecksum, HeaderPipeline, HeaderWantBlocks, headerRange,
-	HeaderGrant, HeaderDigest, HeaderAuthorization,
+	HeaderGrant, HeaderDigest, HeaderAuthorization, HeaderOnBehalf,
 }
 
 // CheckHeader refuses a header with two values, of which one reader would take the first
@@ -21,7 +21,7 @@ var ofRequests = [...]string{
 // is the same as none.
 func CheckHeader(header http.Header) error {
 	for _, name := range ofRequests {
-		credentials := name == HeaderGrant || name == HeaderDigest || name == HeaderAuthorization
+		credentials := name == HeaderGrant || name == HeaderDigest || name == HeaderAuthorization || name == HeaderOnBehalf
 		switch values := header[name]; {
 		case len(values) > 1 && (credentials || slices.Min(values) != slices.Max(values)):
 			return dfs.Errorf(dfs.Invalid, "the header %s is there %d times; send it once", name, len(values))

@@ -36,6 +36,7 @@ var allCodes = map[dfs.Code]int{
 	dfs.NoSuchBucket:     404,
 	dfs.NoSuchKey:        404,
 	dfs.NoSuchVersion:    404,
+	dfs.ACLsDisabled:     400,
 	dfs.TooLate:          410,
 	dfs.Locked:           423,
 	dfs.OverQuota:        507,

@@ -239,6 +239,7 @@ func Routes() []Route {
 		SetSchedule, ReportOffsite, GetSettings, ListAliases,
 		GetLeader, Heartbeat, Announce, DrainNode, UndrainNode, ForgetNode, DropKept, JoinCluster,
 		RemoveMember, TransferLead, Readdress, GetUpgrade, Finalize, TakeSnapshot, BackupCluster,
+		CreateBucket, GetBucketAccess, SetBucketAccess, ImportKey, GetKeyPolicy, ListCredentials, RemoveCredential, GetSigners, ListWebhooks, SetWebhook, RemoveWebhook,
 		Whoami, ListKeys, RevealKey, AddKey, RenewKey, RemoveKey, ChangeGrants,
 		Enroll, AllowNode, RevokeNode, GetSecurity, Require, MemberSecurity, UseSecret, DropSecret, NodeMetrics, NodeHealth,
 		AddToken, ListTokens, RevokeToken, RedeemToken, CheckStop,

@@ -32,6 +32,17 @@ type Caller struct {
 	Root    dfs.Path            // that completes the paths of a key; the zero Path for none
 	Mode    dfs.Mode            // of this NameNode
 	Tickets *ticket.Mint
+
+	Delegated bool      // a gateway calls on behalf of By
+	Gateway   dfs.KeyID // its key; "" for the operator
+}
+
+// Claimant is the key to which preallocated chunks are handed out. The users of a gateway share them.
+func (c *Caller) Claimant() dfs.KeyID {
+	if c.Delegated {
+		return c.Gateway
+	}
+	return c.By.Key
 }
 
 // IsStranger tells whether the caller has shown no credentials where they are required.

@@ -266,6 +266,9 @@ func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
 	if err := protocol.CheckHeader(c.Header); err != nil {
 		return err
 	}
+	if c.Delegated { // a batch and its retry must have the same digest
+		c.URL.RawQuery = strings.TrimSuffix(strings.TrimSuffix(c.URL.RawQuery, protocol.OnBehalfMark), "&")
+	}
 	if c.Query, err = route.ParseQuery(c.URL.RawQuery); err != nil {
 		return err
 	}

@@ -95,6 +95,11 @@ func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller
 			return badCertificate, err
 		}
 	}
+	if r.Header[protocol.HeaderOnBehalf] != nil {
+		if err := g.delegate(r, route, caller); err != nil {
+			return noPermission, err // not badKey: the users of a gateway share its address
+		}
+	}
 	return g.authorize(r, route, caller)
 }
 
@@ -113,12 +118,20 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.
 	if free {
 		return "", nil // without a look at the state, which may be what stands still
 	}
-	var view fsm.View
-	g.Machine.Read(func(s *fsm.State) { view, err = s.As(caller.By) })
+	permitted := false
+	g.Machine.Read(func(s *fsm.State) {
+		if s.NeedsContext() && caller.By.Key != "" && !caller.Delegated {
+			caller.By.Context = contextOf(r)
+		}
+		var view fsm.View
+		if view, err = s.As(caller.By); err == nil {
+			permitted = permits(route.Permission, caller, view)
+		}
+	})
 	switch {
 	case err != nil:
 		return badKey, err
-	case permits(route.Permission, caller, view.Rights):
+	case permitted:
 		return "", nil
 	case route.Rule != protocol.AnyNode && (caller.By.Generation > 0 || route.Permission == protocol.Read) && g.Behind():
 		return "", calls.NotLeader() // which may know of a grant
@@ -130,7 +143,7 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.
 }
 
 // permits says who has which permission. One that is not listed here nobody has.
-func permits(needed protocol.Permission, caller *calls.Caller, rights access.Rights) bool {
+func permits(needed protocol.Permission, caller *calls.Caller, rights fsm.View) bool {
 	role, user := caller.Peer.Role, caller.By.Key != dfs.Anonymous
 	switch needed {
 	case protocol.Known:

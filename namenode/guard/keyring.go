@@ -154,3 +154,24 @@ func (k *Keyring) newMint() *ticket.Mint {
 	}
 	return ticket.NewMint(roots, k.Policy.Epoch, enrolled, k.Party.Mode == dfs.ModeSecured)
 }
+
+// SealText is Seal for any text. The label says whose it is, and must be the same for OpenText.
+func (k *Keyring) SealText(label, text string) (access.Sealed, error) {
+	sealed, err := k.Issuer.Secrets[0].SealText(label, text)
+	return access.Sealed{Text: sealed, By: k.Party.Believed[0]}, err
+}
+
+// OpenText undoes SealText. What no secret has sealed is returned as it is. Errors: dfs.Corrupt.
+func (k *Keyring) OpenText(label string, sealed access.Sealed) (string, error) {
+	if sealed.By == "" {
+		return sealed.Text, nil
+	}
+	sealer, ok := k.Secret(sealed.By)
+	if !ok {
+		return "", dfs.Errorf(dfs.Corrupt, "the secret that sealed %s is gone", label)
+	}
+	return sealer.OpenText(label, sealed.Text)
+}
+
+// WebhookLabel is the label of a webhook's token.
+func WebhookLabel(name string) string { return "webhook " + name }

@@ -46,7 +46,7 @@ func (n *Namespace) watch(c *calls.Call) (w *watcher, resumed bool, err error) {
 func (w *watcher) unread() (events []event.Event, err error) {
 	err = w.n.State.ReadAs(w.call.By, func(v fsm.View, s *fsm.State) (err error) {
 		events, err = s.Events().Since(w.index, event.Max)
-		return cmp.Or(v.Demand(dfs.RightRead, w.dir), err)
+		return cmp.Or(v.DemandListing(w.dir, "", false), err)
 	})
 	return events, err
 }

@@ -46,7 +46,7 @@ func (n *Namespace) handOut(c *calls.Call, command *fsm.BeginUpload) (answer cal
 		Path: command.Path.String(), Replication: command.Replication, ChunkSize: command.ChunkSize,
 		Allocated: []fsm.Allocation{{ID: id, Targets: targets}},
 	}, nodes)
-	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.Tickets.Claim(c.By.Key, pool, id)
+	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.Tickets.Claim(c.Claimant(), pool, id)
 	allocation.ExpiresIn = max(1, int64(l.Stock.Life().Seconds()))
 	return calls.Created(allocation), true, nil
 }
@@ -84,7 +84,7 @@ func (n *Namespace) reserve(c *calls.Call, l *duties.Duties, locate locator, rep
 	if n.State.Read(func(s *fsm.State) { r.Pool, r.ID, ok = l.Stock.TakeAhead(s, plan[0]) }); !ok {
 		return r, frame.ErrAlone
 	}
-	r.Replication, r.Claim = replication, c.Tickets.Claim(c.By.Key, r.Pool, r.ID)
+	r.Replication, r.Claim = replication, c.Tickets.Claim(c.Claimant(), r.Pool, r.ID)
 	r.Targets = c.Tickets.Targets(locate.targets(r.ID, plan[0]), ticket.Scope{Operation: ticket.Write, Chunk: r.ID, MaxSize: dfs.BlockSize})
 	return r, nil
 }
@@ -217,7 +217,7 @@ func (n *Namespace) answered(f *smallFile) (known bool) {
 		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Terms)
 	}
 	if c, request := f.call, f.asked; request.Chunk != nil {
-		f.foreign = c.Tickets.CheckClaim(request.Claim, c.By.Key, request.Pool, request.Chunk.ID)
+		f.foreign = c.Tickets.CheckClaim(request.Claim, c.Claimant(), request.Pool, request.Chunk.ID)
 	}
 	f.Command, f.Request = f.command, f.call.Asked()
 	f.Result, f.Err, known = n.State.Remembered(f.Request, f.command)

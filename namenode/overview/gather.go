@@ -84,6 +84,13 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 			lag := max(0, s.Time.Sub(c.Taken).Seconds())
 			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag})
 		}
+		for _, w := range state.Webhooks() {
+			shown := health.Webhook{Name: w.Name, Queued: int64(len(w.Events)), Dropped: int64(w.Dropped)}
+			if shown.Queued > 0 {
+				shown.Oldest = time.UnixMilli(w.Events[0].Time).UTC()
+			}
+			s.Webhooks = append(s.Webhooks, shown)
+		}
 	})
 	if held.Bytes <= 0 {
 		return dfs.DefaultReplication

@@ -40,7 +40,7 @@ func (s *Security) listKeys(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
 		return e.Object(protocol.KeysReply{Keys: []protocol.ListedKey{}}, "keys", len(keys), func(i int) any {
 			_, usable := k.Secret(keys[i].Secret.By)
-			return protocol.ListedKey{Key: shown(keys[i]), Maker: keys[i].Maker, Lost: !usable && keys[i].ID != dfs.Anonymous}
+			return protocol.ListedKey{Key: shown(keys[i]), Maker: keys[i].Maker, Lost: !usable && keys[i].ID != dfs.Anonymous, Policy: keys[i].Policy.Policy != nil}
 		})
 	}}), err
 }

@@ -170,5 +170,6 @@ func (s *Security) reseal(ctx context.Context) error {
 			return err
 		})
 	}
+	s.resealTexts(ctx, k, &tasks)
 	return tasks.Wait()
 }

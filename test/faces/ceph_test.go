@@ -32,10 +32,10 @@ func TestSuiteOfCeph(t *testing.T) {
 	}
 	s := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
 	check(t, s.Client().MkdirAll(t.Context(), "/s3"))
-	g := s.gateway("gateway", "--disks-encrypted")
+	g := s.gateway("gateway", "--disks-encrypted", "--s3-acls")
 	config := "[DEFAULT]\nhost = 127.0.0.1\nport = " + g.s3 + "\nis_secure = False\nssl_verify = False\n[fixtures]\nbucket prefix = dfs-{random}-\n"
 	for name, sections := range map[string][]string{"main": {"s3 main", "iam root"}, "alt": {"s3 alt", "iam alt root"}, "tenant": {"s3 tenant", "iam"}} {
-		made, err := admin.New(s.Client()).AddKey(t.Context(), admin.Key{ID: name, Grants: []string{"write:/s3"}})
+		made, err := admin.New(s.Client()).AddKey(t.Context(), admin.Key{ID: name, Grants: []string{"buckets:/s3"}})
 		check(t, err)
 		for _, section := range sections {
 			config += fmt.Sprintf("[%s]\ndisplay_name = %[2]s\nuser_id = %[2]s\nemail = %[2]s@dfs.invalid\ntenant = %[2]s\napi_name = us-east-1\naccess_key = %[2]s\nsecret_key = %s\n", section, name, made.Key)

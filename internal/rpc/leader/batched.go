@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/batch"
@@ -23,9 +25,27 @@ type Batched[Q, A any] interface {
 }
 
 type batched[Q, A any] struct {
-	*batch.Lane[Q, A]
+	*batch.Lane[item[Q], A]
 	caller *Caller
 	kind   *frame.Kind[Q, A]
+}
+
+// item is a question, and on whose behalf it is asked.
+type item[Q any] struct {
+	question Q
+	behalf   string
+}
+
+func itemOf[Q any](ctx context.Context, question Q) item[Q] {
+	return item[Q]{question, dfs.BehalfIn(ctx)}
+}
+
+func (b *batched[Q, A]) Carry(ctx context.Context, questions []Q) []frame.Outcome[A] {
+	items := make([]item[Q], len(questions))
+	for i := range questions {
+		items[i] = itemOf(ctx, questions[i])
+	}
+	return b.Lane.Carry(ctx, items)
 }
 
 // NewBatched returns the Batched for a kind of batch to NameNodes.
@@ -35,13 +55,13 @@ func NewBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) B
 
 func newBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *batched[Q, A] {
 	b := &batched[Q, A]{caller: c, kind: kind}
-	b.Lane = batch.NewLane(crew, b.send)
+	b.Lane = batch.NewLane(crew, b.sendAll)
 	return b
 }
 
 func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (A, error) {
 	begun, leader := time.Now(), b.caller.known.lastLeader()
-	answer, first := b.Ask(ctx, question)
+	answer, first := b.Ask(ctx, itemOf(ctx, question))
 	if settled(first) {
 		return answer, first
 	}
@@ -60,7 +80,7 @@ func (b *batched[Q, A]) Do(ctx context.Context, question Q, alone func() Call) (
 func settled(outcome error) bool {
 	switch dfs.CodeOf(outcome) {
 	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict,
-		dfs.CrossDevice, dfs.Retained, dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
+		dfs.ACLsDisabled, dfs.CrossDevice, dfs.Retained, dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
 		return true
 	}
 	return false
@@ -86,13 +106,47 @@ type lostBatch struct{ failure }
 
 func (l *lostBatch) Error() string { return l.reason() }
 
-func (b *batched[Q, A]) send(ctx context.Context, questions []Q) (outcomes []frame.Outcome[A]) {
+// sendAll makes one request for each user, all at once: a NameNode judges a batch as one caller's.
+func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Outcome[A] {
+	of := func(behalf string) []Q {
+		questions := make([]Q, 0, len(items))
+		for i := range items {
+			if items[i].behalf == behalf {
+				questions = append(questions, items[i].question)
+			}
+		}
+		return questions
+	}
+	if questions := of(items[0].behalf); len(questions) == len(items) {
+		return b.send(ctx, items[0].behalf, questions)
+	}
+	outcomes := frame.Failed[A](len(items), frame.ErrAlone)
+	var sending sync.WaitGroup
+	for first := range items {
+		behalf := items[first].behalf
+		if slices.ContainsFunc(items[:first], func(earlier item[Q]) bool { return earlier.behalf == behalf }) {
+			continue
+		}
+		sending.Go(func() {
+			some := b.send(ctx, behalf, of(behalf))
+			for i := first; i < len(items) && len(some) > 0; i++ {
+				if items[i].behalf == behalf {
+					outcomes[i], some = some[0], some[1:]
+				}
+			}
+		})
+	}
+	sending.Wait()
+	return outcomes
+}
+
+func (b *batched[Q, A]) send(ctx context.Context, behalf string, questions []Q) (outcomes []frame.Outcome[A]) {
 	c, route := b.caller, b.kind.Route
 	leader := c.known.lastLeader()
 	if leader == "" {
 		return frame.Failed[A](len(questions), frame.ErrAlone)
 	}
-	t := &task{route: route, body: b.kind.Encode(questions), timeout: c.timeoutOf(route), setting: c.setting}
+	t := &task{route: route, body: b.kind.Encode(questions), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed}
 	answered := false
 	t.read = func(body io.Reader, length int64) (err error) {
 		answered = true
@@ -106,6 +160,8 @@ func (b *batched[Q, A]) send(ctx context.Context, questions []Q) (outcomes []fra
 		c.leads(ctx, leader)
 		return outcomes
 	case dfs.CodeOf(v.err) == dfs.OverLimit: // no reason to give up batches
+	case v.spoken && !v.maybe && behalf != "": // nor is one user's refusal
+		return frame.Failed[A](len(questions), frame.ErrAlone)
 	case (v.spoken || v.stranger) && !v.maybe:
 		return nil
 	}

@@ -48,6 +48,8 @@ type Config struct {
 	// Notice, when set, is told why when a call of Do has waited for 2 s; at most
 	// once in each call, from several goroutines at once. It must not block.
 	Notice func(reason string)
+	// Relayed says that the calls are those of users elsewhere.
+	Relayed bool
 }
 
 // Call is what goes with a route. The zero Call is a call without arguments.
@@ -77,6 +79,7 @@ type Caller struct {
 	tryTimeout time.Duration
 	setting    string
 	notice     func(reason string)
+	relayed    bool
 }
 
 // New makes a Caller. It does not call anybody yet. Errors: dfs.Invalid.
@@ -106,6 +109,7 @@ func New(config Config) (*Caller, error) {
 		tryTimeout: config.TryTimeout,
 		setting:    config.Setting,
 		notice:     config.Notice,
+		relayed:    config.Relayed,
 	}, nil
 }
 

@@ -34,7 +34,7 @@ func (c Changes) Do(ctx context.Context, route protocol.Route, call Call) error 
 		return err
 	}
 	leader := caller.known.lastLeader()
-	response, err := c.lane.Submit(ctx, frame.Change{RequestID: t.requestID, Method: route.Method, Target: t.target, Body: t.body})()
+	response, err := c.lane.Submit(ctx, itemOf(ctx, frame.Change{RequestID: t.requestID, Method: route.Method, Target: t.target, Body: t.body}))()
 	switch {
 	case !settled(err):
 		return c.lane.retry(ctx, t, leader, err)

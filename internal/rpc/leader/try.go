@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"reflect"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -193,6 +194,8 @@ type task struct {
 	timeout    time.Duration // of one try
 	setting    string        // where the address comes from
 	stale      bool
+	behalf     string // for whom it is made; "" for the caller itself
+	relayed    bool
 	impatience int // tries that ended because nobody answered in time
 
 	failures []failure // the last one of each endpoint
@@ -250,6 +253,9 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (
 			t.requestID = dfs.RequestIDIn(ctx)
 		}
 	}
+	if t.relayed = c.relayed; route != protocol.GetLeader && route != protocol.GetLevel { // the caller asks those for itself
+		t.behalf = dfs.BehalfIn(ctx)
+	}
 	t.setting = cmp.Or(call.Setting, c.setting)
 	t.timeout = call.TryTimeout
 	if t.timeout <= 0 {
@@ -278,9 +284,20 @@ func (t *task) patience() time.Duration {
 
 // begin makes the request of one try.
 func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*peer.Exchange, error) {
-	x, err := peers.Begin(ctx, peer.Call{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: t.target, Patience: t.patience()})
+	target := t.target
+	if t.behalf != "" && strings.Contains(target, "?") {
+		target += "&" + protocol.OnBehalfMark
+	} else if t.behalf != "" {
+		target = cmp.Or(target, t.route.Pattern) + "?" + protocol.OnBehalfMark
+	}
+	x, err := peers.Begin(ctx, peer.Call{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Patience: t.patience()})
 	if err != nil {
 		return nil, err
+	}
+	if t.behalf != "" {
+		x.Header.Set(protocol.HeaderOnBehalf, t.behalf)
+	} else if t.relayed {
+		x.Header.Set(protocol.HeaderRelayed, "1")
 	}
 	if t.route.Is(protocol.Framed) {
 		x.SetBytes(frame.ContentType, t.body)

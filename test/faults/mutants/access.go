@@ -47,7 +47,7 @@ func ofPermissions() []Mutant {
 			cut{"made-up-request-without-digest", "!c.Mode.HasSecret()", "true"},
 		),
 		in("namenode/namespace/putfile.go", "internal/testbed/inproc", "TestWhatBelongsToAnotherKey", `want "forbidden"`,
-			cut{"claim-unchecked", "request.Claim, c.By.Key,", `request.Claim, "",`},
+			cut{"claim-unchecked", "request.Claim, c.Claimant(),", `request.Claim, "",`},
 		),
 		in("namenode/namespace/putfile.go", "internal/testbed/inproc", "TestWhatBelongsToAnotherKey", `want "invalid"`,
 			cut{"refused-claim-forgotten", "return nil // for Apply to refuse", "return f.foreign // for Apply to refuse"},

@@ -25,6 +25,7 @@ const grantsHelp = `Grants add up, and apply to everything below their path:
   write:PATH   read, create, replace, move and delete
   own:PATH     write, and create keys with read, add or write below
   backup:PATH  read, and the snapshots, lock and reports of 'dfs offsite run'
+  buckets:PATH create S3 buckets directly in PATH, and use those
   metrics      metrics, and the list of DataNodes
   admin        everything`
 
@@ -44,7 +45,7 @@ func adminKey(run *verb.Run) *cobra.Command {
 			}
 			return printKeys(run, keys...)
 		}),
-	}, keyShow(run), keyRenew(run), keyRemove(run))
+	}, keyShow(run), keyRenew(run), keyRemove(run), keyImport(run), keyPolicy(run))
 }
 
 func keyShow(run *verb.Run) *cobra.Command {
@@ -89,13 +90,20 @@ func printForS3(ctx context.Context, run *verb.Run, c *admin.Client, name string
 
 func printKeys(run *verb.Run, keys ...admin.Key) error {
 	var notes []string
+	withPolicy := 0
 	t := display.NewTable(run.Stdout)
 	t.Row("KEY", "GRANTS", "ROOT", "MADE BY")
 	for _, k := range keys {
 		t.Row(k.ID, strings.Join(k.Grants, " "), k.Root, k.Maker)
+		if k.Policy {
+			withPolicy++
+		}
 		if k.Lost {
 			notes = append(notes, fmt.Sprintf("%s does not work since the secret was lost: dfs admin key renew %[1]s", k.ID))
 		}
+	}
+	if withPolicy > 0 {
+		notes = append(notes, fmt.Sprintf("keys that also have a policy: %d; 'dfs admin key policy NAME' shows one", withPolicy))
 	}
 	return cmp.Or(t.Flush(), run.PrintLines(notes))
 }
@@ -111,7 +119,7 @@ func checkKey(args []string) error {
 
 // checkSeparate refuses a list of grants in one argument, which would be read as one odd path.
 func checkSeparate(grants []string) error {
-	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own):/|,(admin|metrics)$`).MatchString); i >= 0 {
+	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own|backup|buckets):/|,(admin|metrics)$`).MatchString); i >= 0 {
 		return arguments.Errorf("%q looks like several grants: give each one separately", grants[i])
 	}
 	return nil

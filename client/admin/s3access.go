@@ -1,0 +1,161 @@
+package admin
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Everything here needs feature level 6.
+
+// KeyImport changes what S3 attaches to a key, in one step.
+type KeyImport struct {
+	ID     string
+	Create bool     // the key, if there is none,
+	Grants []string // with these
+	// Buckets is the directory of the buckets that the policies name; "" means /s3.
+	Buckets     string
+	Policy      *string            // unless nil, it replaces that of the key; "" removes it
+	Credentials []SecretCredential // at most 4; each replaces the one with its ID
+}
+
+// SecretCredential is an access key pair that stands for a key in S3, and nowhere else.
+type SecretCredential struct {
+	ID, Secret    string
+	SessionPolicy string    // unless "", it must allow a request too
+	Expires       time.Time // zero for never
+}
+
+// ImportKey can be repeated. Errors: client.ErrInvalid; client.ErrNotFound without Create;
+// client.ErrExists for a credential of another key.
+func (c *Client) ImportKey(ctx context.Context, key KeyImport) (Change, error) {
+	request := protocol.ImportRequest{ID: dfs.KeyID(key.ID), Create: key.Create, Grants: key.Grants, Buckets: key.Buckets, Policy: key.Policy}
+	for _, given := range key.Credentials {
+		request.Credentials = append(request.Credentials, protocol.ImportedCredential{ID: given.ID, Secret: given.Secret, Session: given.SessionPolicy, Expires: given.Expires})
+	}
+	return c.change(ctx, protocol.ImportKey, request)
+}
+
+// KeyPolicy returns the policy of a key, "" for none, and the directory of the buckets that it names.
+func (c *Client) KeyPolicy(ctx context.Context, id string) (policy, buckets string, err error) {
+	var reply protocol.KeyPolicyReply
+	err = c.call(ctx, protocol.GetKeyPolicy, leader.Call{Args: []string{id}, Out: &reply})
+	return reply.Policy, reply.Buckets, err
+}
+
+// Credential is an access key pair without its secret.
+type Credential struct {
+	ID            string    `json:"id"`
+	Key           string    `json:"key"`
+	SessionPolicy bool      `json:"session_policy,omitempty"`
+	Expires       time.Time `json:"expires,omitzero"`
+	Lost          bool      `json:"lost,omitempty"` // the secret of the cluster was lost: it has to be imported again
+}
+
+// Credentials returns all by ID.
+func (c *Client) Credentials(ctx context.Context) ([]Credential, error) {
+	var reply struct {
+		Credentials []Credential `json:"credentials"`
+	}
+	err := c.call(ctx, protocol.ListCredentials, leader.Call{Out: &reply})
+	return reply.Credentials, err
+}
+
+// RemoveCredential ends one at once. Errors: client.ErrNotFound.
+func (c *Client) RemoveCredential(ctx context.Context, id string) (Change, error) {
+	return c.change(ctx, protocol.RemoveCredential, protocol.NameRequest{Name: id})
+}
+
+// Signer is a secret that may have signed an S3 request.
+type Signer struct {
+	Secret   string `json:"secret"`
+	Key      string `json:"key"`
+	OnBehalf string `json:"on_behalf"` // names the key to the NameNodes, for the gateway
+}
+
+// Signers returns the secrets of an access key ID, which is that of a credential or the name of a
+// key. The caller must hold that key, or be able to change it. Errors: client.ErrNotFound.
+func (c *Client) Signers(ctx context.Context, accessKeyID string) ([]Signer, error) {
+	var reply struct {
+		Signers []Signer `json:"signers"`
+	}
+	err := c.call(ctx, protocol.GetSigners, leader.Call{Query: url.Values{protocol.QueryAccessKey: {accessKeyID}}, Out: &reply})
+	return reply.Signers, err
+}
+
+// Webhook is where buckets may send their events.
+type Webhook struct {
+	Name    string `json:"name"`
+	ARN     string `json:"arn"` // by which the rules of a bucket name it
+	URL     string `json:"url"`
+	Queued  int    `json:"queued"`            // events that it has not accepted yet
+	Dropped uint64 `json:"dropped"`           // from a full queue, since it was added
+	Problem string `json:"problem,omitempty"` // why the last delivery failed
+}
+
+// Webhooks returns all by name.
+func (c *Client) Webhooks(ctx context.Context) ([]Webhook, error) {
+	var reply struct {
+		Webhooks []Webhook `json:"webhooks"`
+	}
+	err := c.call(ctx, protocol.ListWebhooks, leader.Call{Out: &reply})
+	return reply.Webhooks, err
+}
+
+// AddWebhook adds one, or changes one that exists and keeps its queue. The token may be "".
+func (c *Client) AddWebhook(ctx context.Context, name, url, token string) (added Webhook, err error) {
+	err = c.call(ctx, protocol.SetWebhook, leader.Call{Body: protocol.WebhookRequest{Name: name, URL: url, Token: token}, Out: &added})
+	return added, err
+}
+
+// RemoveWebhook ends one with its queue. Errors: client.ErrNotFound.
+func (c *Client) RemoveWebhook(ctx context.Context, name string) error {
+	return c.call(ctx, protocol.RemoveWebhook, leader.Call{Body: protocol.NameRequest{Name: name}})
+}
+
+// CreateBucket makes a directory, and its missing parents, that has the caller as its owner. The
+// ownership and the ACL are settings as in SetBucketAccess. Errors: client.ErrExists.
+func (c *Client) CreateBucket(ctx context.Context, path string, attributes map[string]string, ownership, acl string) error {
+	packed, err := dfs.NewAttributes(attributes)
+	if err != nil {
+		return c.session.Outcome(err)
+	}
+	return c.call(ctx, protocol.CreateBucket, leader.Call{Body: protocol.CreateBucketRequest{Path: path, Attributes: packed, Ownership: ownership, ACL: acl}})
+}
+
+// BucketAccess is one access setting of a bucket, with what every reader needs to understand it.
+type BucketAccess struct {
+	Owner     string `json:"owner"` // the key that made the bucket; "" for none
+	Ownership string `json:"ownership"`
+	Value     string `json:"value"` // "" when it is not set
+}
+
+// BucketAccess returns a setting of a directory; with "", only owner and ownership.
+func (c *Client) BucketAccess(ctx context.Context, path, setting string) (access BucketAccess, err error) {
+	query := url.Values{protocol.QueryPath: {path}}
+	if setting != "" {
+		query.Set(protocol.QuerySetting, setting)
+	}
+	err = c.call(ctx, protocol.GetBucketAccess, leader.Call{Query: query, Out: &access})
+	return access, err
+}
+
+// SetBucketAccess replaces the setting "policy", "acl", "ownership", "public-access-block" or
+// "notifications" of a directory; the value "" removes it. docs/http-api.md has their forms.
+func (c *Client) SetBucketAccess(ctx context.Context, path, setting, value string) error {
+	return c.call(ctx, protocol.SetBucketAccess, leader.Call{Body: protocol.BucketAccessRequest{Path: path, Setting: setting, Value: value}})
+}
+
+// ServesOnBehalf tells whether the cluster is at the feature level of everything here.
+func (c *Client) ServesOnBehalf(ctx context.Context) (bool, error) {
+	var reply protocol.LevelReply
+	err := c.call(ctx, protocol.GetLevel, leader.Call{Out: &reply})
+	if dfs.CodeOf(err) == dfs.NotFound { // a NameNode before 0.6.0
+		err = nil
+	}
+	return reply.Level >= 6, err
+}

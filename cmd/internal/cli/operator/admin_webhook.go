@@ -1,0 +1,86 @@
+package operator
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+)
+
+const maxTokenFile = 8 << 10 // bytes
+
+func adminWebhook(run *verb.Run) *cobra.Command {
+	return verb.Family("webhook", "Add, list and remove the targets of S3 notifications", webhookAdd(run), &cobra.Command{
+		Use:     "ls",
+		Short:   "List the webhooks with their queues",
+		Example: "  dfs admin webhook ls",
+		Args:    cobra.NoArgs,
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			all, err := c.Webhooks(ctx)
+			if err != nil {
+				return err
+			}
+			if run.JSON {
+				return run.PrintJSON(map[string][]admin.Webhook{"webhooks": all})
+			}
+			var notes []string
+			t := display.NewTable(run.Stdout)
+			t.Row("WEBHOOK", "ARN", "URL", "QUEUED", "DROPPED")
+			for _, w := range all {
+				if t.Row(w.Name, w.ARN, w.URL, strconv.Itoa(w.Queued), strconv.FormatUint(w.Dropped, 10)); w.Problem != "" {
+					notes = append(notes, "the last delivery to "+w.Name+" failed: "+w.Problem)
+				}
+			}
+			return cmp.Or(t.Flush(), run.PrintLines(notes))
+		}),
+	}, &cobra.Command{
+		Use:     "rm NAME",
+		Short:   "Remove a webhook and its queued events",
+		Example: "  dfs admin webhook rm thumbnails",
+		Args:    cobra.ExactArgs(1),
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			return printChange(run, admin.Change{}, c.RemoveWebhook(ctx, args[0]), "webhook %s is removed", args[0])
+		}),
+	})
+}
+
+func webhookAdd(run *verb.Run) *cobra.Command {
+	var tokenFile string
+	command := &cobra.Command{
+		Use:   "add NAME URL",
+		Short: "Add a webhook, and print the ARN by which buckets name it",
+		Long: `Add a webhook, and print the ARN for PutBucketNotificationConfiguration. The leader
+posts each event to URL, in order and at least once, until it responds with 2xx.
+Adding a name again changes its URL and token, and keeps its queue.`,
+		Example: "  dfs admin webhook add thumbnails https://hooks.example.com/s3 --token-file token.txt",
+		Args:    cobra.ExactArgs(2),
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) (err error) {
+			var token []byte
+			if tokenFile != "" {
+				if token, err = readInput(ctx, run, tokenFile, maxTokenFile); err != nil {
+					return err
+				}
+				if token = bytes.TrimSpace(token); len(token) == 0 {
+					return arguments.Errorf("the file of --token-file is empty")
+				}
+			}
+			added, err := c.AddWebhook(ctx, args[0], args[1], string(token))
+			if err != nil {
+				return err
+			}
+			if run.JSON {
+				return run.PrintJSON(added)
+			}
+			return run.Say("%s", added.ARN)
+		}),
+	}
+	command.Flags().StringVar(&tokenFile, "token-file", "", "`FILE` with a token that is sent as 'Authorization: Bearer TOKEN'; - for standard input")
+	return command
+}

@@ -1,0 +1,138 @@
+package keyimport
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+const secret = "s3cr3t/+Key"
+
+func TestPairs(t *testing.T) {
+	users, _, err := Read([]byte("\ufeff# pairs\r\napp " + secret + "\r\n\r\n  AKIA1\t" + secret + " app\r\nann@example " + secret + " ann"))
+	if got := fmt.Sprint(len(users), err); got != "2 <nil>" || users[0].Key != "app" || users[0].Credentials[1].ID != "AKIA1" || users[0].Credentials[0].Secret != secret || users[1].Key != "ann" {
+		t.Fatalf("%+v, %v", users, err)
+	}
+	for text, cause := range map[string]string{
+		"": "neither", secret: "line 1", "a short": "8 to 256", "\n" + secret + " swapped-columns": "line 2", "a@b " + secret: "third column",
+		"anonymous " + secret: "third column", "a " + secret + "\na " + secret: "same", "PK\x03\x04cut": "damaged",
+	} {
+		if _, _, err := Read([]byte(text)); dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
+			t.Errorf("%q: %v; want %q", text, err, cause)
+		}
+	}
+}
+
+func archive(t testing.TB, files map[string]string) []byte {
+	var data bytes.Buffer
+	w := zip.NewWriter(&data)
+	for _, name := range []string{"policies", "users", "groups", "svcaccts", "user_mappings", "group_mappings", "stsuser_mappings"} {
+		if files[name] == "-" {
+			continue
+		}
+		file, err := w.CreateHeader(&zip.FileHeader{Name: "iam-assets/" + name + ".json"})
+		if err == nil {
+			_, err = file.Write([]byte(strings.ReplaceAll(cmp.Or(files[name], "{}"), "SECRET", secret)))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return data.Bytes()
+}
+
+var sample = map[string]string{
+	"policies": `{
+		"consoleAdmin":{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:*"]},{"Effect":"Allow","Action":["kms:*"]},{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::*"]}]},
+		"home":{"Version":"2012-10-17","Statement":[{"Sid":"","Effect":"Allow","Action":["s3:GetObject","s3:ListenNotification"],"Resource":["arn:aws:s3:::home/${aws:username}/*"],"Condition":{}}]},
+		"nodelete":{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["s3:DeleteObject"],"Resource":["arn:aws:s3:::*"]}]},
+		"office":{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["s3:*"],"Resource":["arn:aws:s3:::*"],"Condition":{"DateGreaterThan":{"aws:CurrentTime":["2030-01-01T00:00:00Z"]}}}]}}`,
+	"users": `{"ann@example.com":{"secretKey":"SECRET","status":"enabled"},"boss":{"secretKey":"SECRET","status":"enabled"},"gone":{"secretKey":"SECRET","status":"disabled"},
+		"temp":{"secretKey":"SECRET","status":"enabled"},"x+y":{"secretKey":"SECRET","status":"enabled"},"x_y":{"secretKey":"SECRET","status":"enabled"}}`,
+	"groups":         `{"careful":{"version":1,"status":"enabled","members":["boss"]},"off":{"version":1,"status":"disabled","members":["ann@example.com"]}}`,
+	"user_mappings":  `{"ann@example.com":{"version":1,"policy":"home,deleted"},"boss":{"version":1,"policy":"consoleAdmin"},"temp":{"version":1,"policy":"consoleAdmin,office"}}`,
+	"group_mappings": `{"careful":{"version":1,"policy":"nodelete"},"off":{"version":1,"policy":"consoleAdmin"}}`,
+	"svcaccts": `{
+		"FULL":{"parent":"boss","accessKey":"FULL","secretKey":"SECRET","groups":null,"sessionPolicy":null,"status":"on","expiration":"1970-01-01T00:00:00Z"},
+		"NARROW":{"parent":"boss","secretKey":"SECRET","status":"on","expiration":"2031-01-01T00:00:00Z","sessionPolicy":{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:ServerInfo"]}]}},
+		"OFF":{"parent":"boss","secretKey":"SECRET","status":"off"},"ROOTS":{"parent":"minioadmin","secretKey":"SECRET","status":"on"},"TEMPS":{"parent":"temp","secretKey":"SECRET","status":"on"}}`,
+}
+
+func TestMinIO(t *testing.T) {
+	users, skipped, err := Read(archive(t, sample))
+	if err != nil || len(users) != 3 {
+		t.Fatalf("%+v, %v", users, err)
+	}
+	var left []string
+	for _, s := range skipped {
+		if left = append(left, fmt.Sprint(s.Name, " ", s.Fault)); strings.Contains(s.Reason, secret) {
+			t.Errorf("%s has the secret", s.Reason)
+		}
+	}
+	if want := []string{"gone false", "temp true", "x+y true", "OFF false", "ROOTS true", "TEMPS true"}; !slices.Equal(left, want) {
+		t.Errorf("skipped %q; want %q", left, want)
+	}
+	may := func(text, key, action, resource string) bool {
+		p, err := iam.ParseKeyPolicy(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := &iam.Request{Principal: key, Action: action, Resource: resource}
+		return p.Allows(r) && !p.Denies(r)
+	}
+	ann, boss := users[0], users[1]
+	if ann.Key != "ann_example.com" || ann.Credentials[0].ID != "ann@example.com" || ann.Credentials[0].Secret != secret ||
+		!may(*ann.Policy, ann.Key, iam.GetObjectVersion, "home/ann@example.com/f") || may(*ann.Policy, ann.Key, iam.GetObject, "home/ann_example.com/f") {
+		t.Errorf("ann: %s, %s", ann.Key, *ann.Policy)
+	}
+	if !may(*boss.Policy, "boss", iam.PutObject, "b/f") || may(*boss.Policy, "boss", "s3:DeleteObjectVersion", "b/f") {
+		t.Errorf("boss: %s", *boss.Policy)
+	}
+	if all := boss.Credentials; len(all) != 3 || all[1].SessionPolicy != "" || !all[1].Expires.IsZero() || all[2].Expires.Year() != 2031 || may(all[2].SessionPolicy, "boss", iam.GetObject, "b/f") {
+		t.Errorf("the credentials of boss: %+v", all)
+	}
+	if users[2].Key != "x_y" || *users[2].Policy != "" {
+		t.Errorf("%+v", users[2])
+	}
+	for _, files := range []map[string]string{{"groups": "-"}, {"users": `{"a":{"secretKey":SECRET}}`}} {
+		if _, _, err := Read(archive(t, files)); dfs.CodeOf(err) != dfs.Invalid || strings.Contains(err.Error(), secret) {
+			t.Errorf("%v: %v", files, err)
+		}
+	}
+}
+
+// FuzzRead holds that the cluster accepts whatever is read.
+func FuzzRead(f *testing.F) {
+	f.Add("a "+secret+" b\n", sample["policies"], sample["users"])
+	f.Fuzz(func(t *testing.T, pairs, policies, users string) {
+		files := map[string]string{"policies": policies, "users": users, "user_mappings": sample["user_mappings"], "svcaccts": sample["svcaccts"]}
+		for _, input := range [][]byte{[]byte(pairs), archive(t, files)} {
+			all, _, err := Read(input)
+			if err != nil && dfs.CodeOf(err) != dfs.Invalid {
+				t.Fatal(err)
+			}
+			for _, user := range all {
+				_, err := dfs.ParseKeyID(user.Key)
+				if user.Policy != nil && *user.Policy != "" && err == nil {
+					_, err = iam.ParseKeyPolicy(*user.Policy)
+				}
+				for _, c := range user.Credentials {
+					err = cmp.Or(err, dfs.CheckAccessKeyID(c.ID), dfs.CheckSecretAccessKey(c.Secret))
+				}
+				if err != nil {
+					t.Fatalf("%+v: %v", user, err)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,184 @@
+package access
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+const (
+	maxCredentials = 16384
+	maxPolicyBytes = 32 << 20 // of all keys and credentials together
+)
+
+// Credential is an access key pair of S3 that stands for a key. It opens nothing but S3, because
+// its secret was chosen elsewhere and may be weak.
+type Credential struct {
+	ID         string // the access key ID
+	Key        dfs.KeyID
+	Generation uint64 // log index of the entry that brought its secret
+	Secret     Sealed
+	Session    KeyPolicy // if there is one, it must allow a request too
+	Expires    int64     // Unix milliseconds; 0 for never. The NameNode that admits a request looks.
+}
+
+// ParseKeyPolicy takes "" for none. Errors: dfs.Invalid.
+func ParseKeyPolicy(text string, root dfs.Path) (KeyPolicy, error) {
+	if text == "" {
+		return KeyPolicy{}, nil
+	}
+	if root.IsZero() {
+		return KeyPolicy{}, dfs.Errorf(dfs.Invalid, "a policy of a key needs the directory of the buckets")
+	}
+	policy, err := iam.ParseKeyPolicy(text)
+	return KeyPolicy{policy, root}, err
+}
+
+func (p KeyPolicy) bytes() int { return len(p.Policy.String()) }
+
+// Credential returns one, which must not be changed; nil when there is none.
+func (k *Keys) Credential(id string) *Credential {
+	c, _ := k.credentials.Get(id)
+	return c
+}
+
+// Credentials returns all by ID. They must not be changed.
+func (k *Keys) Credentials() []*Credential { return k.credentials.Values() }
+
+// HasPolicies tells whether any key or credential has a policy.
+func (k *Keys) HasPolicies() bool { return k.policyBytes > 0 }
+
+// CheckAttach tells why Attach would fail for a key, which need not exist yet. Errors: dfs.Invalid,
+// dfs.Exists, dfs.OverLimit.
+func (k *Keys) CheckAttach(id dfs.KeyID, policy *KeyPolicy, credentials []Credential) error {
+	if id == dfs.Anonymous {
+		return dfs.Errorf(dfs.Invalid, "%s can have no policy and no credentials; publish with a bucket policy or a grant", id)
+	}
+	count, bytes := k.credentials.Len(), k.policyBytes
+	if policy != nil {
+		if bytes += policy.bytes(); k.Get(id) != nil {
+			bytes -= k.Get(id).Policy.bytes()
+		}
+	}
+	for _, c := range credentials {
+		old := k.Credential(c.ID)
+		if err := dfs.CheckAccessKeyID(c.ID); err != nil {
+			return err
+		}
+		switch bytes += c.Session.bytes(); {
+		case old == nil:
+			count++
+		case old.Key != id:
+			return dfs.Errorf(dfs.Exists, "the access key ID %s stands for key %s; remove it first with 'dfs admin credential rm'", c.ID, old.Key)
+		}
+	}
+	if count > maxCredentials || bytes > max(maxPolicyBytes, k.policyBytes) {
+		return dfs.Errorf(dfs.OverLimit, "a cluster has at most %d S3 credentials, and %d bytes of policies on keys: remove some", maxCredentials, maxPolicyBytes)
+	}
+	return nil
+}
+
+// Attach replaces the policy of a key, unless it is nil, and gives the key credentials. CheckAttach
+// has passed. Errors: dfs.NotFound.
+func (k *Keys) Attach(id dfs.KeyID, policy *KeyPolicy, credentials []Credential) error {
+	old := k.Get(id)
+	if old == nil {
+		return noKey(id)
+	}
+	if policy != nil {
+		key := *old
+		key.Policy = *policy
+		k.policyBytes += policy.bytes() - old.Policy.bytes()
+		k.byID.Set(id, &key)
+	}
+	for _, c := range credentials {
+		c.Key = id
+		k.setCredential(&c)
+	}
+	return nil
+}
+
+func (k *Keys) setCredential(c *Credential) (replaced bool) {
+	old, replaced := k.credentials.Set(c.ID, c)
+	if k.policyBytes += c.Session.bytes(); replaced {
+		k.policyBytes -= old.Session.bytes()
+	}
+	return replaced
+}
+
+// ResealCredential keeps the secret of a credential under another seal, unless it has changed.
+func (k *Keys) ResealCredential(id, sealed string, secret Sealed) {
+	if old := k.Credential(id); old != nil && old.Secret.Text == sealed {
+		c := *old
+		c.Secret = secret
+		k.setCredential(&c)
+	}
+}
+
+// RemoveCredential ends a credential. Errors: dfs.NotFound.
+func (k *Keys) RemoveCredential(id string) error {
+	old, found := k.credentials.Delete(id)
+	if !found {
+		return dfs.Errorf(dfs.NotFound, "there is no S3 credential %.128q; 'dfs admin credential ls' lists them", id)
+	}
+	k.policyBytes -= old.Session.bytes()
+	return nil
+}
+
+// forget takes away what was attached to keys that are removed.
+func (k *Keys) forget(removed []*Key) {
+	for _, key := range removed {
+		k.policyBytes -= key.Policy.bytes()
+	}
+	for _, c := range slices.DeleteFunc(k.Credentials(), func(c *Credential) bool { return k.Get(c.Key) != nil }) {
+		k.credentials.Delete(c.ID)
+		k.policyBytes -= c.Session.bytes()
+	}
+}
+
+// policyRecord is a KeyPolicy in a snapshot.
+type policyRecord struct {
+	text string
+	root dfs.Path
+}
+
+func (p KeyPolicy) record() policyRecord { return policyRecord{p.Policy.String(), p.Root} }
+
+func (r *policyRecord) code(x *document.Coder) {
+	document.SomeText(x, "policy", &r.text)
+	document.Path(x, "buckets", &r.root)
+}
+
+// CodeCredentials writes the section of the credentials, or reads it after that of the keys.
+func (k *Keys) CodeCredentials(x *document.Coder) {
+	type record struct {
+		Credential
+		session policyRecord
+	}
+	document.Records(x, "credentials", func(yield func(*record) bool) {
+		k.credentials.Scan(func(_ string, c *Credential) bool { return yield(&record{*c, c.Session.record()}) })
+	}, func(r *record, x *document.Coder) {
+		for x.Fields() {
+			document.Text(x, "id", &r.ID)
+			document.Text(x, "key", &r.Key)
+			document.Number(x, "generation", &r.Generation, math.MaxUint64)
+			document.Text(x, "sealed", &r.Secret.Text)
+			document.Text(x, "sealed_by", &r.Secret.By)
+			document.SomeInt(x, "expires_ms", &r.Expires)
+			r.session.code(x)
+		}
+	}, func(r *record) (err error) {
+		if k.Get(r.Key) == nil {
+			return noKey(r.Key)
+		}
+		r.Session, err = ParseKeyPolicy(r.session.text, r.session.root)
+		if err = cmp.Or(err, dfs.CheckAccessKeyID(r.ID)); err == nil && k.setCredential(new(r.Credential)) {
+			err = document.ErrTwice
+		}
+		return err
+	})
+}

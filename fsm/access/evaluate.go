@@ -1,0 +1,274 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// Request is one action on one resource, with what the namespace says about that.
+type Request struct {
+	Action string // of S3
+	// A grant of Right at Path allows the action.
+	Right dfs.Right
+	Path  dfs.Path
+	// GrantsOnly says that policies and ACLs can deny the request, and not allow it.
+	GrantsOnly bool
+	// Versions says that no grant to dfs.Anonymous counts: what is deleted from a public directory
+	// is public no longer.
+	Versions bool
+
+	// Name is the resource: the path of a bucket, and behind a slash the key of an object or the
+	// prefix of a listing. It is not cleaned, and lies in no snapshot.
+	Name      string
+	Below     bool // the request is also for all that begins with Name, which ends with a slash
+	Delimiter string
+	Object    *dfs.Attributes // nil when they are unknown
+
+	Above  []Scope       // the buckets that Name is or lies in
+	Inside []*iam.Bucket // those with a deny that a request for Below reaches besides
+}
+
+// Scope is a directory with an owner or settings.
+type Scope struct {
+	Dir    dfs.Path
+	Bucket *iam.Bucket
+}
+
+// KeyPolicy is a policy that is attached to a key or a credential. The zero KeyPolicy is none.
+type KeyPolicy struct {
+	Policy *iam.Policy
+	Root   dfs.Path // the directory of the buckets that it names
+}
+
+// Allows is the one decision. An explicit deny wins, except against admins. Otherwise any allow
+// suffices, as far as the key's maker and the session policy allow the request too.
+func (r Rights) Allows(q *Request) bool {
+	if r.admin {
+		return true
+	}
+	if r.Denies(q) || r.session.Policy != nil && !r.session.allows(q, r.ask(q, r.own)) {
+		return false
+	}
+	if q.Versions {
+		r.public = nil
+	}
+	if r.May(q.Right, q.Path) {
+		return true
+	}
+	if r.own == nil { // whoever changes something needs a key
+		return q.Right == dfs.RightRead && r.shares(q, nil)
+	}
+	return r.shares(q, r.own) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, q.Path) || r.shares(q, r.maker))
+}
+
+// Denies tells whether a policy denies a request. What is denied to a key is denied to the keys
+// that it has made.
+func (r Rights) Denies(q *Request) bool {
+	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.ask(q, r.own)))
+}
+
+// ask returns what all policies are asked about a request, without the resource. The key may be nil.
+func (r Rights) ask(q *Request, key *Key) iam.Request {
+	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter}
+	if key != nil {
+		asked.Principal = string(key.ID)
+	}
+	if q.Object != nil {
+		tags, _ := q.Object.Get(iam.AttrTags)
+		asked.Tags = &tags
+	}
+	return asked
+}
+
+// in fills in the resource for a bucket that has a name and lies at dir. Exact says that the action
+// means just that resource, and not something of the namespace that S3 has no word for.
+func (q *Request) in(asked *iam.Request, name, dir string) (exact bool) {
+	rest, inside := strings.CutPrefix(q.Name, strings.TrimSuffix(dir, "/")+"/")
+	switch asked.Resource = name; {
+	case iam.Lists(q.Action):
+		asked.Listing, asked.Prefix = inside, rest
+	case iam.OnBucket(q.Action):
+		return q.Name == dir
+	case inside:
+		asked.Resource, asked.Below = name+"/"+rest, q.Below
+		return rest != "" || q.Below
+	}
+	return inside
+}
+
+// whole is in for all of a bucket.
+func (q *Request) whole(asked *iam.Request, name string) {
+	if asked.Resource = name; !iam.OnBucket(q.Action) {
+		asked.Resource, asked.Below = name+"/", true
+	}
+}
+
+// concerns leaves out the directories inside a bucket when the action makes or deletes a bucket.
+func (q *Request) concerns(dir string) bool {
+	return q.Action != iam.CreateBucket && q.Action != iam.DeleteBucket || strings.TrimSuffix(q.Name, "/") == dir
+}
+
+func (r Rights) denies(q *Request, key *Key) bool {
+	base := r.ask(q, key)
+	for _, s := range q.Above {
+		asked := base
+		if q.in(&asked, s.Bucket.Name, s.Dir.String()); q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&asked) {
+			return true
+		}
+	}
+	for _, b := range q.Inside {
+		asked := base
+		if q.whole(&asked, b.Name); b.Policy.Denies(&asked) {
+			return true
+		}
+	}
+	return key != nil && key.Policy.denies(q, base)
+}
+
+// shares tells whether a key, or nil for a caller without one, is allowed a request other than by
+// a grant on its path.
+func (r Rights) shares(q *Request, key *Key) bool {
+	if q.inSnapshot() {
+		return slices.ContainsFunc(q.Above, func(s Scope) bool { return q.Path.Within(s.Dir) && key.owns(s) })
+	}
+	base, block := r.ask(q, key), BlockOf(q.Above)
+	base.NoPublic = block.RestrictPublicBuckets
+	for _, s := range q.Above {
+		asked := base
+		exact := q.in(&asked, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
+		if key.owns(s) && (q.Name == s.Dir.String() && !iam.Lists(q.Action) || strings.HasPrefix(q.Name, s.Dir.String()+"/")) ||
+			exact && (s.Bucket.Policy.Allows(&asked) || !q.Below && s.Bucket.ACLAllows(asked.Principal, q.Action, q.attributes(), !block.IgnorePublicAcls)) {
+			return true
+		}
+	}
+	if key == nil || q.GrantsOnly {
+		return false
+	}
+	base.NoPublic = false
+	return q.Action == iam.CreateBucket && key.makesBucketsIn(q.Path.Parent()) || key.Policy.allows(q, base)
+}
+
+// inSnapshot tells whether policies and ACLs allow nothing: what is deleted from a bucket is
+// shared no longer.
+func (q *Request) inSnapshot() bool { return entersSnapshot(dfs.Root, q.Path) }
+
+func (q *Request) attributes() dfs.Attributes {
+	if q.Object == nil {
+		return ""
+	}
+	return *q.Object
+}
+
+// BlockOf adds up the public access blocks of buckets that lie in each other.
+func BlockOf(scopes []Scope) (all iam.Block) {
+	for _, s := range scopes {
+		b := s.Bucket.Block
+		all = iam.Block{
+			BlockPublicAcls: all.BlockPublicAcls || b.BlockPublicAcls, IgnorePublicAcls: all.IgnorePublicAcls || b.IgnorePublicAcls,
+			BlockPublicPolicy: all.BlockPublicPolicy || b.BlockPublicPolicy, RestrictPublicBuckets: all.RestrictPublicBuckets || b.RestrictPublicBuckets,
+		}
+	}
+	return all
+}
+
+// owns tells whether the key has made a bucket, and still has the grant with which it may. A key
+// that may only add gains nothing by making one.
+func (k *Key) owns(s Scope) bool {
+	return k != nil && s.Bucket.Owner == string(k.ID) && (k.has(dfs.RightWrite, s.Dir) || k.makesBucketsIn(s.Dir.Parent()))
+}
+
+func (k *Key) makesBucketsIn(dir dfs.Path) bool {
+	return slices.Contains(k.grants(), dfs.Grant{Right: dfs.RightBuckets, Path: dir})
+}
+
+// bucketOf returns the name and the path of the bucket that a resource is or lies in.
+func (p KeyPolicy) bucketOf(resource string) (name, dir string) {
+	above := strings.TrimSuffix(p.Root.String(), "/") + "/"
+	rest, inside := strings.CutPrefix(resource, above)
+	if name, _, _ = strings.Cut(rest, "/"); !inside {
+		return "", ""
+	}
+	return name, above + name
+}
+
+func (p KeyPolicy) allows(q *Request, asked iam.Request) bool {
+	if p.Policy == nil {
+		return false
+	}
+	name, dir := p.bucketOf(q.Name)
+	return name != "" && q.in(&asked, name, dir) && p.Policy.Allows(&asked)
+}
+
+func (p KeyPolicy) denies(q *Request, asked iam.Request) bool {
+	if p.Policy == nil {
+		return false
+	}
+	if name, dir := p.bucketOf(q.Name); name != "" {
+		q.in(&asked, name, dir)
+		return q.concerns(dir) && p.Policy.Denies(&asked)
+	}
+	if q.Action == iam.ListBucket && q.Name == strings.TrimSuffix(p.Root.String(), "/")+"/" {
+		all := asked
+		if all.Action, all.Below = iam.ListAllMyBuckets, true; p.Policy.Denies(&all) {
+			return true
+		}
+	}
+	asked.Below = true
+	return q.Below && strings.HasPrefix(p.Root.String()+"/", q.Name) && p.Policy.Denies(&asked)
+}
+
+// HasPolicy tells whether a policy of the key, its maker or its session takes part in decisions.
+func (r Rights) HasPolicy() bool {
+	return r.session.Policy != nil || r.own != nil && r.own.Policy.Policy != nil || r.maker != nil && r.maker.Policy.Policy != nil
+}
+
+// AboveBuckets tells whether the buckets that a policy of the key or its maker names lie below dir.
+func (r Rights) AboveBuckets(dir dfs.Path) bool {
+	above := func(p KeyPolicy) bool { return p.Policy != nil && p.Root.Within(dir) }
+	return above(r.session) || r.own != nil && above(r.own.Policy) || r.maker != nil && above(r.maker.Policy)
+}
+
+// Context returns what is known of the caller's request.
+func (r Rights) Context() iam.Context { return r.context }
+
+// BucketRoots returns the directories in which the caller may have buckets without a grant on them.
+func (r Rights) BucketRoots() (dirs []dfs.Path) {
+	for _, g := range r.own.grants() {
+		if g.Right == dfs.RightBuckets {
+			dirs = append(dirs, g.Path)
+		}
+	}
+	if r.own != nil && r.own.Policy.Policy != nil {
+		dirs = append(dirs, r.own.Policy.Root)
+	}
+	return dirs
+}
+
+// KnowsBucket tells whether the caller may know that the directory at the end of scopes, or else
+// at dir, exists: a policy allows it something there, or lets it list all buckets.
+func (r Rights) KnowsBucket(dir dfs.Path, scopes []Scope) bool {
+	asked := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
+	if r.own != nil && r.own.Policy.knows(dir, asked) {
+		return r.session.Policy == nil || r.session.knows(dir, asked)
+	}
+	if len(scopes) == 0 || scopes[len(scopes)-1].Dir != dir {
+		return false
+	}
+	s := scopes[len(scopes)-1]
+	asked.Action, asked.Resource, asked.NoPublic = "", s.Bucket.Name, BlockOf(scopes).RestrictPublicBuckets
+	return r.own.owns(s) || s.Bucket.Policy.Mentions(&asked) || r.own != nil && slices.ContainsFunc(s.Bucket.ACL.Grants, func(g iam.Grant) bool { return g.Grantee == asked.Principal })
+}
+
+func (p KeyPolicy) knows(dir dfs.Path, asked iam.Request) bool {
+	if p.Policy == nil || dir.IsRoot() || dir.Parent() != p.Root {
+		return false
+	}
+	if asked.Resource = dir.Name(); p.Policy.Allows(&asked) && !p.Policy.Denies(&asked) {
+		return true
+	}
+	asked.Action = ""
+	return p.Policy.Mentions(&asked)
+}

@@ -1,0 +1,219 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// The owner and the access settings of a bucket: the commands that change them, and their query.
+
+// CreateBucket makes a directory, and its missing parents, that remembers the caller as its owner.
+type CreateBucket struct {
+	Path       dfs.Path
+	Attributes dfs.Attributes
+	Ownership  string // an iam.SettingOwnership
+	ACL        string // an iam.SettingACL
+}
+
+func (c *CreateBucket) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Attributes(&c.Attributes)
+	codec.Text(x, &c.Ownership, dfs.MaxNameLength)
+	codec.Text(x, &c.ACL, iam.MaxSetting)
+}
+
+func (c *CreateBucket) apply(tx *transaction) (Result, error) {
+	if _, err := tx.tree.Lookup(c.Path); err == nil {
+		return Result{}, dfs.Errorf(dfs.Exists, "%s exists", c.Path)
+	}
+	b := &iam.Bucket{Name: strings.Clone(c.Path.Name()), Owner: string(tx.acting.Key())}
+	err := cmp.Or(tx.configure(b, c.Path, iam.SettingOwnership, c.Ownership), tx.configure(b, c.Path, iam.SettingACL, c.ACL), tx.buckets.Admit(nil, b))
+	if err != nil {
+		return Result{}, err
+	}
+	if _, err := (&Mkdir{Path: c.Path, Parents: true, Terms: &MkdirTerms{Attributes: c.Attributes}}).apply(tx); err != nil {
+		return Result{}, err
+	}
+	dir, err := tx.tree.Directory(c.Path)
+	if err == nil {
+		tx.buckets.Set(dir.ID, b)
+	}
+	return Result{}, err
+}
+
+func (v View) demandCreateBucket(c *CreateBucket) error {
+	if c.Attributes.HasSettings() {
+		return dfs.Errorf(dfs.Invalid, "a bucket gets its lifecycle and CORS rules after it is created")
+	}
+	if inner := v.request(iam.PutObject, dfs.RightAdd, c.Path, ""); len(inner.Above) > 0 && inner.Above[0].Dir != c.Path && v.Denies(inner) {
+		return v.refusal(inner)
+	}
+	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
+	if err := v.demand(q); err != nil || c.ACL == "" {
+		return err
+	}
+	q.Action, q.Right = "s3:PutBucketAcl", dfs.RightOwn
+	q.Above = append(q.Above, access.Scope{Dir: c.Path, Bucket: &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key())}})
+	return v.demand(q)
+}
+
+// SetBucketAccess replaces one access setting of a directory; "" removes it.
+type SetBucketAccess struct {
+	Path    dfs.Path
+	Setting iam.Setting
+	Value   string
+}
+
+func (c *SetBucketAccess) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	codec.Text(x, &c.Setting, dfs.MaxNameLength)
+	codec.Text(x, &c.Value, iam.MaxSetting)
+}
+
+func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
+	dir, err := tx.tree.Directory(c.Path)
+	if err != nil {
+		return Result{}, err
+	}
+	if c.Path.IsRoot() {
+		return Result{}, dfs.Errorf(dfs.Invalid, "the root is no bucket")
+	}
+	old := tx.buckets.Get(dir.ID)
+	b := orZero(old)
+	if b.Policy == nil || c.Setting == iam.SettingPolicy {
+		b.Name = dir.Name
+	}
+	if err := cmp.Or(tx.configure(&b, c.Path, c.Setting, c.Value), tx.buckets.Admit(old, &b)); err != nil {
+		return Result{}, err
+	}
+	if b.Owner == "" && b.Bytes() == 0 {
+		tx.buckets.Delete(dir.ID)
+		return Result{}, nil
+	}
+	tx.buckets.Set(dir.ID, &b)
+	tx.setAttributes(dir, dir.Attributes()) // so that it is not pruned with its last object
+	return Result{}, nil
+}
+
+// configure changes a setting of b, which is in no table, and checks it against the rest of the state.
+func (tx *transaction) configure(b *iam.Bucket, path dfs.Path, setting iam.Setting, value string) error {
+	if err := b.Set(setting, value); err != nil {
+		return err
+	}
+	block := access.BlockOf(tx.scopesOf(path))
+	switch setting {
+	case iam.SettingPolicy:
+		if block.BlockPublicPolicy && b.Policy.Public() {
+			return dfs.Errorf(dfs.Forbidden, "the policy is public, which the public access block of %s forbids", path)
+		}
+	case iam.SettingACL:
+		if err := tx.checkACL(b.ACL, block, path); err != nil {
+			return err
+		}
+		if b.Ownership == "" && value != "" { // it is shown as OwnerEnforced, which would not be true any more
+			return b.Set(iam.SettingOwnership, iam.NoOwnership)
+		}
+	case iam.SettingNotifications:
+		for _, rule := range b.Rules {
+			if tx.outbox.Get(rule.Webhook()) == nil {
+				return dfs.Errorf(dfs.Invalid, "there is no webhook %.80q; an admin adds it with 'dfs admin webhook add'", rule.Webhook())
+			}
+		}
+	}
+	if b.Ownership == iam.OwnerEnforced && !b.ACL.OnlyFor(b.Owner) {
+		return dfs.Errorf(dfs.ACLsDisabled, "%s cannot have both the ownership %s and an ACL for others", path, iam.OwnerEnforced)
+	}
+	return nil
+}
+
+func (s *tables) checkACL(acl iam.ACL, block iam.Block, path dfs.Path) error {
+	if block.BlockPublicAcls && acl.Public() {
+		return dfs.Errorf(dfs.Forbidden, "the ACL is public, which a public access block forbids at %s", path)
+	}
+	for _, g := range acl.Grants {
+		if g.Grantee != iam.AllUsers && g.Grantee != iam.AuthenticatedUsers && (s.keys.Get(dfs.KeyID(g.Grantee)) == nil || g.Grantee == string(dfs.Anonymous)) {
+			return dfs.Errorf(dfs.Invalid, "the ACL names %s, which is no key", g.Grantee)
+		}
+	}
+	return nil
+}
+
+// settingOf returns a setting of the directory at a path; "" when either is missing.
+func (v View) settingOf(path dfs.Path, setting iam.Setting) string {
+	if dir, err := v.state.tree.Directory(path); err == nil && v.state.buckets.Get(dir.ID) != nil {
+		return v.state.buckets.Get(dir.ID).Get(setting)
+	}
+	return ""
+}
+
+// demandSetting lets every writer remove what is not set: frameworks make buckets private at each start.
+func (v View) demandSetting(c *SetBucketAccess) error {
+	_, action := c.Setting.Actions()
+	right := dfs.RightOwn
+	if c.Value == "" && c.Setting == iam.SettingPolicy {
+		action = "s3:DeleteBucketPolicy"
+	}
+	if c.Value == "" && v.settingOf(c.Path, c.Setting) == "" {
+		right = dfs.RightWrite
+	}
+	return v.demand(v.request(action, right, c.Path, ""))
+}
+
+// BucketAccess returns the owner and the ownership of a bucket, and a setting unless that is "".
+// That a setting is not set, everybody may know who sees the bucket and is not denied it.
+func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership, value string, _ error) {
+	action, _ := setting.Actions()
+	if action == "" && setting != "" {
+		return "", "", "", dfs.Errorf(dfs.Invalid, "%.40q is no setting of a bucket", setting)
+	}
+	q := v.request(action, dfs.RightRead, path, "")
+	if setting == iam.SettingPolicy || setting == iam.SettingNotifications || v.Key() == dfs.Anonymous {
+		q.Right = dfs.RightOwn
+	}
+	if value = v.settingOf(path, setting); value != "" || setting != "" && v.Denies(q) {
+		if err := v.demand(q); err != nil {
+			return "", "", "", err
+		}
+	} else if _, err := v.Stat(path); err != nil {
+		return "", "", "", err
+	}
+	dir, err := v.state.tree.Directory(path)
+	if err != nil {
+		return "", "", "", err
+	}
+	b := orZero(v.state.buckets.Get(dir.ID))
+	return b.Owner, b.Ownership, value, nil
+}
+
+// forgetBuckets drops the settings of directories that are gone for good.
+func (tx *transaction) forgetBuckets() {
+	var gone []uint64
+	for id := range tx.buckets.All {
+		if dir, _ := tx.tree.DirectoryByID(id); dir == nil {
+			gone = append(gone, id)
+		}
+	}
+	for _, id := range gone {
+		tx.buckets.Delete(id)
+	}
+}
+
+// disownBuckets keeps a later key of the same name from getting the buckets of one that was removed.
+func (tx *transaction) disownBuckets() {
+	var orphans []uint64
+	for id, b := range tx.buckets.All {
+		if b.Owner != "" && tx.keys.Get(dfs.KeyID(b.Owner)) == nil {
+			orphans = append(orphans, id)
+		}
+	}
+	for _, id := range orphans {
+		b := *tx.buckets.Get(id)
+		b.Owner = ""
+		tx.buckets.Set(id, &b)
+	}
+}

@@ -1,0 +1,137 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// The commands for what S3 attaches to keys. They are for admins: a policy can allow anything.
+
+const (
+	maxSealedText = 8 << 10 // bytes of the secret of a credential or the token of a webhook, sealed
+	// MaxImportedCredentials is how many one ImportKey may bring.
+	MaxImportedCredentials = 4
+)
+
+func codeSealedText(s *access.Sealed, x *codec.Coder) {
+	codec.Text(x, &s.Text, maxSealedText)
+	x.Fingerprint(&s.By)
+}
+
+// ImportKey changes what is attached to a key, and can make the key, all in one step.
+type ImportKey struct {
+	ID      dfs.KeyID
+	Secret  *access.Sealed // makes the key if there is none,
+	Grants  []dfs.Grant    // with these
+	Buckets dfs.Path       // the directory of the buckets that the policies name
+	Policy  *string        // replaces that of the key; "" removes it
+	Add     []ImportedCredential
+}
+
+// ImportedCredential is an access.Credential in the log.
+type ImportedCredential struct {
+	ID      string
+	Secret  access.Sealed
+	Session string // a policy, or ""
+	Expires int64
+}
+
+func (c *ImportKey) code(x *codec.Coder) {
+	x.KeyID(&c.ID)
+	codec.Optional(x, &c.Secret, func(x *codec.Coder, s *access.Sealed) { codeSealed(s, x) })
+	x.Grants(&c.Grants)
+	x.Path(&c.Buckets)
+	codec.Optional(x, &c.Policy, func(x *codec.Coder, text *string) { codec.Text(x, text, iam.MaxKeyPolicy) })
+	codec.List(x, &c.Add, func(c *ImportedCredential, x *codec.Coder) {
+		codec.Text(x, &c.ID, dfs.MaxAccessKeyID)
+		codeSealedText(&c.Secret, x)
+		codec.Text(x, &c.Session, iam.MaxKeyPolicy)
+		x.Int(&c.Expires)
+	})
+}
+
+func (c *ImportKey) apply(tx *transaction) (Result, error) {
+	if len(c.Add) > MaxImportedCredentials {
+		return Result{}, dfs.Errorf(dfs.Invalid, "one request brings at most %d credentials", MaxImportedCredentials)
+	}
+	var policy *access.KeyPolicy
+	if c.Policy != nil {
+		parsed, err := access.ParseKeyPolicy(*c.Policy, c.Buckets)
+		if policy = &parsed; err != nil {
+			return Result{}, err
+		}
+	}
+	credentials := make([]access.Credential, len(c.Add))
+	for i, given := range c.Add {
+		session, err := access.ParseKeyPolicy(given.Session, c.Buckets)
+		if err := cmp.Or(err, tx.checkSealed(given.Secret)); err != nil {
+			return Result{}, err
+		}
+		credentials[i] = access.Credential{ID: given.ID, Generation: tx.applied, Secret: given.Secret, Session: session, Expires: given.Expires}
+		if old := tx.keys.Credential(given.ID); old != nil && old.Secret == given.Secret {
+			credentials[i].Generation = old.Generation
+		}
+	}
+	if err := tx.keys.CheckAttach(c.ID, policy, credentials); err != nil {
+		return Result{}, err
+	}
+	if c.Secret != nil && tx.keys.Get(c.ID) == nil {
+		if _, err := (&AddKey{ID: c.ID, Secret: *c.Secret, Root: dfs.Root, Grants: c.Grants}).apply(tx); err != nil {
+			return Result{}, err
+		}
+	}
+	return Result{}, tx.keys.Attach(c.ID, policy, credentials)
+}
+
+// RemoveCredential ends an S3 credential.
+type RemoveCredential struct{ ID string }
+
+func (c *RemoveCredential) code(x *codec.Coder) { codec.Text(x, &c.ID, dfs.MaxAccessKeyID) }
+
+func (c *RemoveCredential) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.keys.RemoveCredential(c.ID)
+}
+
+// ResealText is ResealKey for the secret of a credential or the token of a webhook. It does nothing
+// when that is not Old any more.
+type ResealText struct {
+	Webhook bool
+	Name    string
+	Old     string
+	New     access.Sealed
+}
+
+func (c *ResealText) code(x *codec.Coder) {
+	x.Bool(&c.Webhook)
+	codec.Text(x, &c.Name, dfs.MaxAccessKeyID)
+	codec.Text(x, &c.Old, maxSealedText)
+	codeSealedText(&c.New, x)
+}
+
+func (c *ResealText) apply(tx *transaction) (Result, error) {
+	if err := tx.checkSealed(c.New); err != nil {
+		return Result{}, err
+	}
+	if !c.Webhook {
+		tx.keys.ResealCredential(c.Name, c.Old, c.New)
+	} else if w := tx.outbox.Get(c.Name); w != nil && w.Token.Text == c.Old {
+		w.Token = c.New
+	}
+	return Result{}, nil
+}
+
+// Credential returns an S3 credential, which must not be changed; nil when there is none.
+func (s *State) Credential(id string) *access.Credential { return s.keys.Credential(id) }
+
+// Credentials returns all by ID. They must not be changed.
+func (s *State) Credentials() []*access.Credential { return s.keys.Credentials() }
+
+// NeedsContext tells whether anything looks at the context of a caller. Until then it would only
+// lengthen the log. Below GrantsLevel nothing does.
+func (s *State) NeedsContext() bool {
+	return s.buckets.Policies > 0 || s.buckets.Open > 0 || s.buckets.Notifying > 0 || s.keys.HasPolicies()
+}

@@ -1,0 +1,146 @@
+package buckets
+
+import (
+	"math"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// Bounds of a Table.
+const (
+	maxBuckets = 1 << 16
+	maxBytes   = 64 << 20 // of all settings
+)
+
+// Table has the buckets, and counts those of each kind, so that a request need not look for a kind
+// of which there is none.
+type Table struct {
+	Count
+	all     ordered.Map[uint64, *iam.Bucket]
+	denying ordered.Map[uint64, *iam.Bucket]
+	bytes   int
+}
+
+// Count says how many buckets have something.
+type Count struct {
+	Policies   int
+	Open       int // see iam.Bucket.Open
+	ObjectACLs int
+	Notifying  int
+}
+
+// NewTable returns a Table without buckets.
+func NewTable() Table {
+	return Table{all: ordered.NewMap[uint64, *iam.Bucket](), denying: ordered.NewMap[uint64, *iam.Bucket]()}
+}
+
+// Copy returns a Table that later changes of t do not reach.
+func (t *Table) Copy() Table { return Table{t.Count, t.all.Copy(), t.denying.Copy(), t.bytes} }
+
+// Len returns how many buckets there are.
+func (t *Table) Len() int { return t.all.Len() }
+
+// Get returns a bucket, which must not be changed, or nil.
+func (t *Table) Get(dir uint64) *iam.Bucket {
+	b, _ := t.all.Get(dir)
+	return b
+}
+
+// All yields the buckets by ID. The Table must not change meanwhile.
+func (t *Table) All(yield func(uint64, *iam.Bucket) bool) { t.all.Scan(yield) }
+
+// Denying is All for those whose policy has a deny.
+func (t *Table) Denying(yield func(uint64, *iam.Bucket) bool) { t.denying.Scan(yield) }
+
+// Denies tells whether there is any such.
+func (t *Table) Denies() bool { return t.denying.Len() > 0 }
+
+// Admit tells whether there is room for a bucket in the place of old, which may be nil. Errors:
+// dfs.OverLimit.
+func (t *Table) Admit(old, b *iam.Bucket) error {
+	growth := b.Bytes()
+	if old != nil {
+		growth -= old.Bytes()
+	}
+	if old == nil && t.Len() >= maxBuckets || growth > 0 && t.bytes+growth > maxBytes {
+		return dfs.Errorf(dfs.OverLimit, "a cluster has at most %d buckets, with %d bytes of policies and other settings: delete some", maxBuckets, maxBytes)
+	}
+	return nil
+}
+
+// Set gives a directory its settings, which must not be changed after that.
+func (t *Table) Set(dir uint64, b *iam.Bucket) {
+	t.Delete(dir)
+	t.all.Set(dir, b)
+	if t.count(b, 1); b.Policy.HasDeny() {
+		t.denying.Set(dir, b)
+	}
+}
+
+// Delete forgets a directory.
+func (t *Table) Delete(dir uint64) {
+	if old, found := t.all.Delete(dir); found {
+		t.count(old, -1)
+		t.denying.Delete(dir)
+	}
+}
+
+func (t *Table) count(b *iam.Bucket, sign int) {
+	add := func(counter *int, has bool) {
+		if has {
+			*counter += sign
+		}
+	}
+	add(&t.Policies, b.Policy != nil)
+	add(&t.Open, b.Open())
+	add(&t.ObjectACLs, b.ObjectACLs())
+	add(&t.Notifying, len(b.Rules) > 0)
+	t.bytes += sign * b.Bytes()
+}
+
+type record struct {
+	dir         uint64
+	name, owner string
+	settings    [len(iam.Settings)]string
+}
+
+// Code writes the section of a snapshot, or reads it into a Table that is new.
+func (t *Table) Code(x *document.Coder) {
+	document.Records(x, "bucket_access", func(yield func(*record) bool) {
+		t.all.Scan(func(dir uint64, b *iam.Bucket) bool {
+			r := record{dir: dir, name: b.Name, owner: b.Owner}
+			for i, setting := range iam.Settings {
+				r.settings[i] = b.Get(setting)
+			}
+			return yield(&r)
+		})
+	}, (*record).code, t.take)
+}
+
+func (r *record) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "directory", &r.dir, math.MaxUint64)
+		document.Text(x, "name", &r.name)
+		document.SomeText(x, "owner", &r.owner)
+		for i, setting := range iam.Settings {
+			document.SomeText(x, string(setting), &r.settings[i])
+		}
+	}
+}
+
+func (t *Table) take(r *record) error {
+	if t.Get(r.dir) != nil {
+		return document.ErrTwice
+	}
+	b := &iam.Bucket{Name: r.name, Owner: r.owner}
+	for i, setting := range iam.Settings {
+		if err := b.Set(setting, r.settings[i]); err != nil {
+			return err
+		}
+	}
+	t.Set(r.dir, b)
+	return nil
+}

@@ -1,0 +1,210 @@
+package outbox
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds. Beyond those of one webhook, its oldest events are dropped.
+const (
+	maxWebhooks = 32
+	MaxEvents   = 100_000
+	maxBytes    = 16 << 20 // of their texts
+)
+
+// Event is one notification.
+type Event struct {
+	Sequence  uint64 // rises with each event of the cluster
+	Time      int64  // Unix milliseconds
+	Name      string // like "ObjectCreated:Put"
+	Rule      string // its ID
+	Bucket    string
+	Owner     string // of the bucket
+	Key       string
+	Size      int64
+	ETag      string
+	VersionID string
+	Principal string // the key that has caused it
+	Address   string // from which; "" when unknown
+}
+
+func (e *Event) bytes() int {
+	return len(e.Rule) + len(e.Bucket) + len(e.Owner) + len(e.Key) + len(e.ETag) + len(e.VersionID) + len(e.Principal) + len(e.Address)
+}
+
+// Webhook is where events go.
+type Webhook struct {
+	Name, URL string
+	Token     access.Sealed // not sealed when By is "": the cluster had no secret
+	Dropped   uint64        // events, since it was added
+	Events    []Event       // the oldest first; only appended to, so copies share them
+	bytes     int
+}
+
+// Table has the webhooks, by name.
+type Table struct {
+	Sequence uint64 // of the last event
+	webhooks []Webhook
+}
+
+// Copy returns a Table that later changes of t do not reach.
+func (t *Table) Copy() Table { return Table{t.Sequence, t.All()} }
+
+// All returns the webhooks. Their events never change, and must not be changed.
+func (t *Table) All() []Webhook {
+	all := slices.Clone(t.webhooks)
+	for i := range all {
+		all[i].Events = slices.Clip(all[i].Events)
+	}
+	return all
+}
+
+// Get returns a webhook, or nil. It is good until the Table changes.
+func (t *Table) Get(name string) *Webhook {
+	for i := range t.webhooks {
+		if t.webhooks[i].Name == name {
+			return &t.webhooks[i]
+		}
+	}
+	return nil
+}
+
+// Set adds a webhook. One that exists gets the URL and the token, keeps its events, and counts
+// the dropped ones from 0. Errors: dfs.OverLimit.
+func (t *Table) Set(name, url string, token access.Sealed) error {
+	if w := t.Get(name); w != nil {
+		w.URL, w.Token, w.Dropped = url, token, 0
+		return nil
+	}
+	if len(t.webhooks) >= maxWebhooks {
+		return dfs.Errorf(dfs.OverLimit, "a cluster has at most %d webhooks: remove one", maxWebhooks)
+	}
+	at := 0
+	for at < len(t.webhooks) && t.webhooks[at].Name < name {
+		at++
+	}
+	t.webhooks = slices.Insert(t.webhooks, at, Webhook{Name: name, URL: url, Token: token})
+	return nil
+}
+
+// Remove ends a webhook with its events. Errors: dfs.NotFound.
+func (t *Table) Remove(name string) error {
+	if t.Get(name) == nil {
+		return dfs.Errorf(dfs.NotFound, "there is no webhook %s; 'dfs admin webhook ls' lists them", name)
+	}
+	t.webhooks = slices.DeleteFunc(t.webhooks, func(w Webhook) bool { return w.Name == name })
+	return nil
+}
+
+// Add gives an event its sequence number, and queues it if there is such a webhook.
+func (t *Table) Add(name string, e Event) {
+	if w := t.Get(name); w != nil {
+		t.Sequence++
+		e.Sequence = t.Sequence
+		w.push(e)
+	}
+}
+
+func (w *Webhook) push(e Event) {
+	w.Events, w.bytes = append(w.Events, e), w.bytes+e.bytes()
+	for len(w.Events) > MaxEvents || w.bytes > maxBytes {
+		w.pop()
+		w.Dropped++
+	}
+}
+
+func (w *Webhook) pop() {
+	if w.bytes -= w.Events[0].bytes(); len(w.Events) > 1 {
+		w.Events = w.Events[1:]
+	} else {
+		w.Events = nil // or the array of a long outage would stay
+	}
+}
+
+// Acknowledge removes the events of a webhook up to a sequence number.
+func (t *Table) Acknowledge(name string, through uint64) {
+	for w := t.Get(name); w != nil && len(w.Events) > 0 && w.Events[0].Sequence <= through; {
+		w.pop()
+	}
+}
+
+// CodeHeader writes the field that the table has in the header of a snapshot, or reads it.
+func (t *Table) CodeHeader(x *document.Coder) {
+	document.SomeNumber(x, "last_notification", &t.Sequence, math.MaxUint64)
+}
+
+// Code does the same for its sections.
+func (t *Table) Code(x *document.Coder) {
+	document.Records(x, "webhooks", func(yield func(*Webhook) bool) {
+		for i := range t.webhooks {
+			if !yield(&t.webhooks[i]) {
+				return
+			}
+		}
+	}, (*Webhook).code, func(w *Webhook) error {
+		if t.Get(w.Name) != nil {
+			return document.ErrTwice
+		}
+		err := t.Set(w.Name, w.URL, w.Token)
+		if err == nil {
+			t.Get(w.Name).Dropped = w.Dropped
+		}
+		return err
+	})
+	document.Records(x, "outbox", t.queued, (*queued).code, func(q *queued) error {
+		w := t.Get(q.webhook)
+		if w == nil || q.Sequence > t.Sequence || len(w.Events) > 0 && q.Sequence <= w.Events[len(w.Events)-1].Sequence {
+			return errors.New("it has no webhook, or is out of order")
+		}
+		w.push(q.Event)
+		return nil
+	})
+}
+
+func (w *Webhook) code(x *document.Coder) {
+	for x.Fields() {
+		document.Text(x, "name", &w.Name)
+		document.Text(x, "url", &w.URL)
+		document.SomeText(x, "token", &w.Token.Text)
+		document.SomeText(x, "sealed_by", &w.Token.By)
+		document.SomeNumber(x, "dropped", &w.Dropped, math.MaxUint64)
+	}
+}
+
+type queued struct {
+	webhook string
+	Event
+}
+
+func (t *Table) queued(yield func(*queued) bool) {
+	for _, w := range t.webhooks {
+		for _, e := range w.Events {
+			if !yield(&queued{w.Name, e}) {
+				return
+			}
+		}
+	}
+}
+
+func (q *queued) code(x *document.Coder) {
+	for x.Fields() {
+		document.Text(x, "webhook", &q.webhook)
+		document.Number(x, "sequence", &q.Sequence, math.MaxUint64)
+		document.Int(x, "time_ms", &q.Time)
+		document.Text(x, "event", &q.Name)
+		document.SomeText(x, "rule", &q.Rule)
+		document.Text(x, "bucket", &q.Bucket)
+		document.SomeText(x, "owner", &q.Owner)
+		document.Text(x, "key", &q.Key)
+		document.SomeInt(x, "size", &q.Size)
+		document.SomeText(x, "etag", &q.ETag)
+		document.SomeText(x, "version_id", &q.VersionID)
+		document.SomeText(x, "principal", &q.Principal)
+		document.SomeText(x, "address", &q.Address)
+	}
+}

@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// Webhook is a target of notifications, with those that it has not acknowledged.
+type Webhook = outbox.Webhook
+
+// Notification is an event of a bucket on its way to a Webhook.
+type Notification = outbox.Event
+
+// Webhooks returns all by name.
+func (s *State) Webhooks() []Webhook { return s.outbox.All() }
+
+// SetWebhook adds a webhook, or gives one another URL and token.
+type SetWebhook struct {
+	Name  string
+	URL   string
+	Token access.Sealed // the zero value for none
+}
+
+func (c *SetWebhook) code(x *codec.Coder) {
+	codec.Text(x, &c.Name, dfs.MaxNodeIDLength)
+	codec.Text(x, &c.URL, dfs.MaxPathLength)
+	codeSealedText(&c.Token, x)
+}
+
+func (c *SetWebhook) apply(tx *transaction) (Result, error) {
+	if c.Token.By != "" {
+		if err := tx.checkSealed(c.Token); err != nil {
+			return Result{}, err
+		}
+	}
+	return Result{}, tx.outbox.Set(c.Name, c.URL, c.Token)
+}
+
+// RemoveWebhook ends a webhook with its events. Rules that name it match nothing until it is back.
+type RemoveWebhook struct{ Name string }
+
+func (c *RemoveWebhook) code(x *codec.Coder) { codec.Text(x, &c.Name, dfs.MaxNodeIDLength) }
+
+func (c *RemoveWebhook) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.outbox.Remove(c.Name)
+}
+
+// AcknowledgeEvents takes the events that a webhook has accepted out of its queue.
+type AcknowledgeEvents struct {
+	Name    string
+	Through uint64 // sequence number
+}
+
+func (c *AcknowledgeEvents) code(x *codec.Coder) {
+	codec.Text(x, &c.Name, dfs.MaxNodeIDLength)
+	x.Uint(&c.Through)
+}
+
+func (c *AcknowledgeEvents) apply(tx *transaction) (Result, error) {
+	tx.outbox.Acknowledge(c.Name, c.Through)
+	return Result{}, nil
+}
+
+// creations are the events of the S3 operations that are no plain put.
+var creations = map[string]string{"PostObject": iam.ObjectPosted, "CopyObject": iam.ObjectCopied, "CompleteMultipartUpload": iam.ObjectCompleted}
+
+// notifyCreated tells of the file that has just come to a path, or got new content.
+func (tx *transaction) notifyCreated(path dfs.Path) {
+	if tx.buckets.Notifying == 0 || path.IsZero() {
+		return
+	}
+	if n, err := tx.tree.File(path); err == nil {
+		tx.notifyPut(path.Parent(), tx.tree.KeyOf(n.Parent, n), n)
+	}
+}
+
+// notifyPut tells of a record that is the object with a key in dir.
+func (tx *transaction) notifyPut(dir dfs.Path, key string, n *tree.Inode) {
+	if tx.buckets.Notifying == 0 {
+		return
+	}
+	e := Notification{Name: cmp.Or(creations[tx.acting.Context().Get(iam.Operation)], iam.ObjectPut), Size: n.Size, ETag: n.Attributes().ETag(n.Version())}
+	if e.ETag = strings.Clone(e.ETag); len(e.ETag) > dfs.MaxETagLength { // any writer can set the attribute
+		e.ETag = ""
+	}
+	if tx.tree.Versioned(n.Parent) {
+		e.VersionID = n.VersionID().String()
+	}
+	tx.notify(dir, key, e)
+}
+
+// notifyRemoved tells of a record that has just left a path.
+func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
+	if tx.buckets.Notifying == 0 || n.Directory || n.Symlink {
+		return
+	}
+	key, result := tx.tree.KeyOf(n.Parent, n), Result{}
+	if slot, err := tx.tree.Locate(path.Parent(), key); err == nil {
+		if latest := tx.tree.Latest(&slot); latest != nil && latest.IsDeleteMarker() {
+			result = Result{Marker: true, Version: latest.VersionID()}
+		}
+	}
+	tx.notifyDeleted(path.Parent(), key, result.Version, result.Marker)
+}
+
+func (tx *transaction) notifyDeleted(dir dfs.Path, key string, version dfs.VersionID, marked bool) {
+	if tx.buckets.Notifying == 0 {
+		return
+	}
+	e := Notification{Name: iam.ObjectDeleted, VersionID: version.String()}
+	if marked {
+		e.Name = iam.DeleteMarkerCreated
+	}
+	tx.notify(dir, key, e)
+}
+
+// notify queues an event about a key in dir for each rule that wants it, of each bucket above.
+func (tx *transaction) notify(dir dfs.Path, key string, e Notification) {
+	if isUploadDir(dir) {
+		return
+	}
+	name := strings.TrimSuffix(dir.String(), "/") + "/" + key
+	e.Time, e.Principal, e.Address = tx.clock, string(tx.acting.Key()), strings.Clone(tx.acting.Context().Get(iam.Address))
+	for _, s := range tx.scopesOf(dfs.KeyPath(dir, key)) {
+		e.Bucket, e.Owner = strings.Clone(s.Dir.Name()), s.Bucket.Owner
+		key, inside := strings.CutPrefix(name, s.Dir.String()+"/")
+		for _, rule := range s.Bucket.Rules {
+			if e.Key, e.Rule = key, rule.ID; inside && key != "" && rule.Matches(e.Name, key) {
+				tx.outbox.Add(rule.Webhook(), e)
+			}
+		}
+	}
+}

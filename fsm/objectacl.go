@@ -1,0 +1,119 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// The ACL of an object is the attribute iam.AttrACL, so it belongs to the version and follows it.
+// What a caller sends under that name is a wish: settleACLs checks it and fills in the owner.
+
+// settleACLs rewrites the attributes that a command brings.
+func (tx *transaction) settleACLs(command Command) error {
+	if tx.level < GrantsLevel {
+		return nil
+	}
+	switch c := command.(type) {
+	case *PutFile:
+		return tx.settleWrite(c.Path, c.Terms)
+	case *BeginUpload:
+		return tx.settleWrite(c.Path, c.Terms)
+	case *Commit:
+		if u, err := tx.store.Open.Get(c.Upload); err == nil && !u.Late.IsZero() {
+			return tx.settleWrite(u.Late, c.Terms)
+		}
+	case *Mkdir:
+		if c.Terms != nil && isUploadDir(c.Path) {
+			return tx.settleACL(&c.Terms.Attributes, c.Path, nil)
+		}
+	case *SetAttributes:
+		return tx.settleEdit(&c.Set, c.Target)
+	case *Write:
+		return tx.settleEdit(&c.Attributes, c.Target)
+	case *MakeNode:
+		if _, wished := c.Attributes.Get(iam.AttrACL); wished {
+			dir, err := tx.locate(tx.acting, dfs.Ref{Dir: c.At.Dir})
+			return cmp.Or(err, tx.settleACL(&c.Attributes, cmp.Or(dir, dfs.Root), nil))
+		}
+	case *ChangeNode:
+		if _, wished := c.Set.Get(iam.AttrACL); wished {
+			if f, err := tx.findLive(tx.acting, dfs.RightWrite, c.At); err == nil {
+				return tx.settleACL(&c.Set, f.path, f.Inode)
+			}
+		}
+	case *UpdateObject:
+		if _, wished := c.Set.Get(iam.AttrACL); wished {
+			if slot, err := tx.tree.Locate(c.Bucket, c.Key); err == nil && tx.tree.Version(&slot, c.Version) != nil {
+				return tx.settleACL(&c.Set, slot.Dir, tx.tree.Version(&slot, c.Version))
+			}
+		}
+	}
+	return nil
+}
+
+func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
+	if _, wished := attributes.Get(iam.AttrACL); wished {
+		if n, path, err := tx.tree.Changeable(t.Path, t.Inode); err == nil {
+			return tx.settleACL(attributes, path, n)
+		}
+	}
+	return nil
+}
+
+func (tx *transaction) settleWrite(path dfs.Path, terms *dfs.Terms) error {
+	if terms == nil {
+		return nil
+	}
+	_, wished := terms.Attributes.Get(iam.AttrACL)
+	switch {
+	case !wished && (tx.buckets.ObjectACLs == 0 || terms.Object == nil):
+		return nil // a file that comes another way is the bucket owner's
+	case terms.Object != nil:
+		path, _ = dfs.SplitKey(path, terms.Object.Key)
+	}
+	return tx.settleACL(&terms.Attributes, path, nil)
+}
+
+// settleACL is for an object at or in path. Old is the record that keeps its owner; nil for a new one.
+func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old *tree.Inode) error {
+	text, wished := attributes.Get(iam.AttrACL)
+	if !wished && tx.buckets.ObjectACLs == 0 {
+		return nil
+	}
+	*attributes = attributes.Without(iam.AttrACL)
+	acl, err := iam.ParseACL(text)
+	scopes, bucket, writer := tx.scopesOf(path), new(iam.Bucket), string(tx.acting.Key())
+	if len(scopes) > 0 {
+		bucket = scopes[len(scopes)-1].Bucket
+	}
+	block := access.BlockOf(scopes)
+	switch {
+	case bucket.ObjectACLs(), block.BlockPublicAcls && acl.Public():
+	case err == nil && acl.OnlyFor(bucket.Owner, writer), old == nil && bucket.Ownership != iam.OwnerEnforced:
+		return nil // it is not kept, so turning ACLs on later publishes nothing
+	default:
+		return cmp.Or(err, dfs.Errorf(dfs.ACLsDisabled, "the objects of this bucket have no ACLs; use a policy, or give it the ownership %s", iam.ObjectWriter))
+	}
+	if err := cmp.Or(err, tx.checkACL(acl, block, path)); err != nil {
+		return err
+	}
+	if acl.Owner = writer; old != nil {
+		text, _ := old.Attributes().Get(iam.AttrACL)
+		before, _ := iam.ParseACL(text) // what is no ACL has no owner
+		acl.Owner = before.Owner
+	} else if writer == bucket.Owner || bucket.Ownership == iam.OwnerPreferred && acl.Canned == iam.BucketOwnerFullControl {
+		acl.Owner = ""
+	}
+	if old == nil && acl.Owner == "" && acl.Canned == iam.Private {
+		return nil // which is what no attribute says
+	}
+	settled, err := dfs.NewAttributes(map[string]string{iam.AttrACL: acl.String()})
+	if err == nil {
+		*attributes, err = attributes.Change(settled, nil)
+	}
+	return err
+}

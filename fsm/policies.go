@@ -1,0 +1,280 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// What a View is asked in the terms of grants becomes here an action on a resource, for
+// access.Rights.Allows. So a policy binds every way in. Where no policy can take part, grants
+// answer alone, without a look at the tree.
+
+// decided tells whether the answer of the grants is final.
+func (v View) decided(granted bool) bool {
+	if v.Admin() || v.HasPolicy() {
+		return v.Admin()
+	}
+	return granted && !v.state.buckets.Denies() || !granted && v.state.buckets.Len() == 0 && len(v.BucketRoots()) == 0
+}
+
+// May tells whether the caller has a right at a path. To read is to get a file or to list a
+// directory, and to add is to put. All else needs a grant or the ownership of the bucket, and that
+// neither putting nor getting is denied.
+func (v View) May(right dfs.Right, path dfs.Path) bool {
+	granted := v.Rights.May(right, path)
+	if right > dfs.RightWrite || v.decided(granted) {
+		return granted
+	}
+	return v.refused(right, path) == nil
+}
+
+// Demand refuses what May does not allow. It tells nothing of what the caller may not see.
+func (v View) Demand(right dfs.Right, path dfs.Path) error {
+	if granted := v.Rights.May(right, path); granted && (right > dfs.RightWrite || v.decided(true)) {
+		return nil
+	} else if right > dfs.RightWrite || v.decided(granted) {
+		return v.Rights.Demand(right, path)
+	}
+	if q := v.refused(right, path); q != nil {
+		return v.refusal(q)
+	}
+	return nil
+}
+
+// refused returns the request of a right that is not allowed, or nil.
+func (v View) refused(right dfs.Right, path dfs.Path) *access.Request {
+	n := v.at(path)
+	q := v.requestAt(iam.PutObject, right, path, n)
+	switch {
+	case right == dfs.RightRead && path.Name() == dfs.MultipartDir && v.operation() == "ListMultipartUploads":
+		q = v.request(iam.ListUploads, right, path.Parent(), "/")
+	case right == dfs.RightRead && n != nil && n.Directory && bucketReads[v.operation()] != "":
+		q = v.request(bucketReads[v.operation()], right, path, "")
+	case right == dfs.RightRead && n != nil && n.Directory:
+		q.Action, q.Delimiter = iam.ListBucket, "/"
+	case right == dfs.RightRead:
+		q.Action = iam.GetObject
+	case right == dfs.RightWrite:
+		if q.Action, q.GrantsOnly = iam.GetObject, true; v.Denies(q) {
+			return q
+		}
+		q.Action = iam.PutObject
+	}
+	if v.Allows(q) {
+		return nil
+	}
+	return q
+}
+
+// at returns what is at a path, or nil.
+func (v View) at(path dfs.Path) *tree.Inode {
+	found, _ := v.state.tree.Resolve(path)
+	return found.Inode
+}
+
+// request asks about the resource that has suffix behind a path. What lies in a snapshot is judged
+// as its original.
+func (v View) request(action string, right dfs.Right, path dfs.Path, suffix string) *access.Request {
+	original := originalOf(path)
+	return &access.Request{Action: action, Right: right, Path: path, Name: strings.TrimSuffix(original.String(), "/") + suffix, Above: v.state.scopesOf(original)}
+}
+
+// requestAt asks about the object that n, which may be nil, is at a path. A directory is the key
+// that ends with a slash.
+func (v View) requestAt(action string, right dfs.Right, path dfs.Path, n *tree.Inode) *access.Request {
+	q := v.request(action, right, path, "")
+	switch q.Object = attributesOf(n); {
+	case n == nil:
+	case n.Directory:
+		q.Name += "/"
+	case v.state.tree.KeyOf(n.Parent, n) != n.Name: // it stands under an alias
+		q.Name = q.Name[:strings.LastIndexByte(q.Name, '/')+1] + v.state.tree.KeyOf(n.Parent, n)
+	}
+	return q
+}
+
+func attributesOf(n *tree.Inode) *dfs.Attributes {
+	if n == nil {
+		return new(dfs.Attributes)
+	}
+	return new(n.Attributes())
+}
+
+// requestTree asks about n, which may be nil, and all that lies in it.
+func (v View) requestTree(action string, right dfs.Right, path dfs.Path, n *tree.Inode) *access.Request {
+	q := v.requestAt(action, right, path, n)
+	if n != nil && n.Directory {
+		q.Below, q.Object, q.Inside = true, nil, v.state.denyingBelow(originalOf(path))
+	}
+	return q
+}
+
+func originalOf(path dfs.Path) dfs.Path {
+	if !strings.Contains(path.String(), "/"+dfs.SnapshotDir) {
+		return path
+	}
+	names := path.Names()
+	if at := slices.Index(names, dfs.SnapshotDir); at >= 0 {
+		names = slices.Delete(names, at, min(at+2, len(names)))
+	}
+	original, _ := dfs.ParsePath("/" + strings.Join(names, "/")) // it is shorter
+	return original
+}
+
+// scopesOf returns the directories with settings on the way to a path, from the top.
+func (s *tables) scopesOf(path dfs.Path) (scopes []access.Scope) {
+	if s.buckets.Len() == 0 {
+		return nil
+	}
+	text, dir, end := path.String(), uint64(tree.Root), 0
+	for name := range strings.SplitSeq(text[1:], "/") {
+		n := s.tree.Child(dir, name)
+		if n == nil || !n.Directory {
+			break
+		}
+		dir, end = n.ID, end+1+len(name)
+		if b := s.buckets.Get(dir); b != nil {
+			at := path
+			for len(at.String()) > end {
+				at = at.Parent()
+			}
+			scopes = append(scopes, access.Scope{Dir: at, Bucket: b})
+		}
+	}
+	return scopes
+}
+
+// denyingBelow returns the buckets below a directory whose policies have a deny.
+func (s *tables) denyingBelow(dir dfs.Path) (found []*iam.Bucket) {
+	above := strings.TrimSuffix(dir.String(), "/") + "/"
+	for id, b := range s.buckets.Denying {
+		if path, there := s.tree.PathOf(id); there && strings.HasPrefix(path, above) {
+			found = append(found, b)
+		}
+	}
+	return found
+}
+
+func (v View) demand(q *access.Request) error {
+	if v.Allows(q) {
+		return nil
+	}
+	return v.refusal(q)
+}
+
+// refusal says that a request is forbidden to a caller who may know of its bucket, and to others
+// that there is nothing.
+func (v View) refusal(q *access.Request) error {
+	err := v.Rights.Demand(q.Right, q.Path)
+	switch {
+	case v.Key() == dfs.Anonymous:
+		return cmp.Or(err, dfs.Errorf(dfs.Unauthenticated, "a policy denies %s on %s to callers without a key; log in with 'dfs login'", q.Action, q.Path))
+	case err == nil:
+		return dfs.Errorf(dfs.Forbidden, "a policy denies %s on %s to key %s, or may deny it below", cmp.Or(q.Action, "this"), q.Path, v.Key())
+	case dfs.CodeOf(err) != dfs.NotFound || !v.knowsOf(q):
+		return err
+	}
+	return dfs.Errorf(dfs.Forbidden, "key %s may not do this: neither a grant %s:%s nor a policy allows %s there", v.Key(), q.Right, q.Path, cmp.Or(q.Action, "it"))
+}
+
+// knowsOf tells whether a refusal may say that it is one.
+func (v View) knowsOf(q *access.Request) bool {
+	if q.Right == dfs.RightRead && v.at(q.Path) == nil && v.Allows(v.request(iam.ListBucket, dfs.RightRead, q.Path, "")) {
+		return false // it is not there, as the caller can see
+	}
+	for _, root := range v.BucketRoots() {
+		if names := q.Path.Names(); q.Path != root && q.Path.Within(root) {
+			bucket, _ := root.Join(names[len(root.Names())]) // it is a part of a path
+			return q.Action == iam.CreateBucket || v.at(bucket) != nil || !v.Allows(v.request(iam.CreateBucket, dfs.RightAdd, bucket, ""))
+		}
+	}
+	return slices.ContainsFunc(q.Above, func(s access.Scope) bool { return v.sees(s.Dir) })
+}
+
+// sees tells whether the caller may know of a bucket other than by a grant.
+func (v View) sees(dir dfs.Path) bool {
+	q := v.request(iam.ListBucket, dfs.RightRead, dir, "/")
+	return v.KnowsBucket(dir, q.Above) || len(q.Above) > 0 && v.Allows(q)
+}
+
+// listed tells whether the caller could find the entry of a path in a listing. A deny of reading
+// then keeps nobody from looking before a write, as file systems do. S3 has no such look.
+func (v View) listed(path dfs.Path) bool {
+	dir := v.at(path.Parent())
+	return v.operation() == "" && path.Name() != dfs.SnapshotDir && dir != nil && dir.Directory && v.May(dfs.RightRead, path.Parent())
+}
+
+// Anywhere tells whether the caller has a right at any path. A caller without a key may read what
+// a bucket publishes.
+func (v View) Anywhere(right dfs.Right) bool {
+	return v.Rights.Anywhere(right) || right == dfs.RightRead && v.state.buckets.Open > 0 ||
+		right <= dfs.RightWrite && len(v.BucketRoots()) > 0
+}
+
+// Ways returns the names in dir that lead to a grant of the caller or to a bucket that it may know
+// of, in order, and whether dir itself lies on the way to one.
+func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
+	names, onTheWay = v.Rights.Ways(dir)
+	roots := v.BucketRoots()
+	for _, root := range roots {
+		if root != dir && root.Within(dir) {
+			names, onTheWay = append(names, root.Names()[len(dir.Names())]), true
+		}
+	}
+	if slices.Contains(roots, dir) && v.at(dir) != nil {
+		onTheWay = true
+		v.state.tree.Children(v.at(dir).ID, "", func(child *tree.Inode) bool {
+			if bucket, err := dir.Join(child.Name); err == nil && child.Directory && v.KnowsBucket(bucket, v.state.scopesOf(bucket)) {
+				names = append(names, child.Name)
+			}
+			return true
+		})
+	}
+	slices.Sort(names)
+	return slices.Compact(names), onTheWay
+}
+
+// shown tells whether the caller may know of a directory that it may not read.
+func (v View) shown(dir dfs.Path) bool {
+	_, onTheWay := v.Ways(dir)
+	return onTheWay || !v.decided(false) && v.KnowsBucket(dir, v.state.scopesOf(dir))
+}
+
+// DemandListing is Demand for a listing of all that lies below a directory and begins with prefix.
+// When shallow, it ends at the next slash.
+func (v View) DemandListing(dir dfs.Path, prefix string, shallow bool) error {
+	if v.decided(v.Rights.May(dfs.RightRead, dir)) {
+		return v.demandRead(dir)
+	}
+	if isUploadDir(dir) {
+		return cmp.Or(v.demandRead(dir), v.demandUploadAction("s3:ListMultipartUploadParts", dir))
+	}
+	q := v.request(iam.ListBucket, dfs.RightRead, dir, "/"+prefix)
+	if shallow {
+		q.Delimiter = "/"
+	}
+	if !shallow || strings.Contains(prefix, "/") {
+		return cmp.Or(v.demand(q), v.demandBelow(q, dir))
+	}
+	return v.demand(q)
+}
+
+// demandBelow refuses to list a directory when a policy denies that on a bucket further down.
+func (v View) demandBelow(q *access.Request, dir dfs.Path) error {
+	below := *q
+	original := originalOf(dir)
+	below.Below, below.Inside = true, v.state.denyingBelow(original)
+	if v.AboveBuckets(original) {
+		below.Name = strings.TrimSuffix(original.String(), "/") + "/"
+	}
+	if v.Denies(&below) {
+		return v.refusal(&below)
+	}
+	return nil
+}

@@ -1,0 +1,244 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// The actions of commands and queries that are more than their right says.
+
+// demandAction is Demand where the right stands for one action, on what is at a path and in it.
+func (v View) demandAction(action string, right dfs.Right, path dfs.Path) error {
+	if v.decided(v.Rights.May(right, path)) {
+		return v.Rights.Demand(right, path)
+	}
+	return v.demand(v.requestTree(action, right, path, v.at(path)))
+}
+
+func (v View) isFile(path dfs.Path) bool {
+	n, err := v.state.tree.Lookup(path)
+	return err == nil && !n.Directory
+}
+
+// demandDelete is Demand for taking away what is at a path.
+func (v View) demandDelete(path dfs.Path) error {
+	granted := v.Rights.May(dfs.RightWrite, path)
+	if v.decided(granted) {
+		return v.Rights.Demand(dfs.RightWrite, path)
+	}
+	n := v.at(path)
+	if n == nil && granted {
+		return nil // a rename replaces nothing
+	}
+	if n == nil || !n.Directory {
+		return v.demand(v.requestAt(iam.DeleteObject, dfs.RightWrite, path, n))
+	}
+	buckets := v.requestTree(iam.DeleteBucket, dfs.RightWrite, path, n)
+	if v.Denies(buckets) {
+		return v.refusal(buckets)
+	}
+	if v.state.buckets.Get(n.ID) != nil || slices.Contains(v.BucketRoots(), path.Parent()) {
+		inside, _ := v.state.tree.Usage(n)
+		if err := v.demand(v.request(iam.DeleteBucket, dfs.RightWrite, path, "")); err != nil || inside.Files+inside.Directories == 0 {
+			return err
+		}
+	}
+	return v.demand(v.requestTree(iam.DeleteObject, dfs.RightWrite, path, n))
+}
+
+// demandTransfer keeps n, or for nil what is at from, from leaving the reach of a deny, and from bringing
+// something to where that is denied. Right is what grants must give at the target.
+func (v View) demandTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Right) error {
+	if v.decided(v.Rights.May(dfs.RightRead, from)) && v.decided(v.Rights.May(right, to)) {
+		return nil
+	}
+	n = cmp.Or(n, v.at(from))
+	arrival := v.requestTree(iam.PutObject, right, to, n)
+	if n != nil && !n.Directory {
+		arrival = v.requestAt(iam.PutObject, right, to, v.at(to))
+	}
+	return cmp.Or(v.demand(v.requestTree(iam.GetObject, dfs.RightRead, from, n)), v.demand(arrival))
+}
+
+// demandUntrash is demandTransfer for what is restored.
+func (v View) demandUntrash(c *Restore) error {
+	item, n := v.state.tree.InTrash(c.ID)
+	switch {
+	case item == nil || v.decided(true) && item.Path == c.To:
+		return nil
+	case item.Path == c.To:
+		return v.demand(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n))
+	}
+	return v.demandTransfer(n, item.Path, c.To, dfs.RightAdd)
+}
+
+// attributeActions change an attribute of a directory or of a file. An attribute of the wrong kind
+// of record means nothing there.
+var attributeActions = map[bool]map[string]string{
+	true: {
+		dfs.AttrLifecycle: "s3:PutLifecycleConfiguration", dfs.AttrCORS: "s3:PutBucketCORS", iam.AttrTags: "s3:PutBucketTagging",
+		"s3-encryption": "s3:PutEncryptionConfiguration",
+	},
+	false: {iam.AttrTags: iam.PutObjectTagging, iam.AttrACL: iam.PutObjectACL},
+}
+
+// attributeActionsOf returns the actions of a change of attributes, each once. "" stands for the
+// attributes that have none.
+func attributeActionsOf(directory bool, set dfs.Attributes, remove []string) (actions []string) {
+	for name := range set.All() {
+		actions = append(actions, attributeActions[directory][name])
+	}
+	for _, name := range remove {
+		action := attributeActions[directory][name]
+		if action == iam.PutObjectTagging {
+			action = iam.DeleteObjectTagging
+		}
+		if _, replaced := set.Get(name); !replaced {
+			actions = append(actions, action)
+		}
+	}
+	slices.Sort(actions)
+	return slices.Compact(actions)
+}
+
+// demandAttributes asks for the action of each attribute that has one, and for the rest as for any edit.
+func (v View) demandAttributes(c *SetAttributes) error {
+	_, _, edit := v.find(dfs.RightWrite, c.Target)
+	if v.decided(edit == nil) {
+		return edit
+	}
+	n, path, err := v.state.tree.Changeable(c.Path, c.Inode)
+	if err != nil {
+		return edit
+	}
+	actions := attributeActionsOf(n.Directory, c.Set, c.Remove)
+	for _, action := range actions {
+		q := v.requestAt(action, dfs.RightWrite, path, n)
+		if q.Name = strings.TrimSuffix(q.Name, "/"); action != "" && !v.Allows(q) {
+			return cmp.Or(edit, v.refusal(q))
+		}
+	}
+	if actions == nil || actions[0] == "" || path != c.Path {
+		return edit
+	}
+	return nil
+}
+
+// demandSettings is for attributes that come with a directory.
+func (v View) demandSettings(path dfs.Path, attributes dfs.Attributes) error {
+	if v.decided(true) {
+		return nil
+	}
+	for name := range attributes.All() {
+		if action := attributeActions[true][name]; action != "" && name != iam.AttrTags {
+			if q := v.request(action, dfs.RightWrite, path, ""); v.Denies(q) {
+				return v.refusal(q)
+			}
+		}
+	}
+	return nil
+}
+
+// What the S3 operations that read only attributes ask for, in place of getting or listing.
+var (
+	objectReads = map[string]string{
+		"GetObjectTagging": "s3:GetObjectTagging", "GetObjectAcl": "s3:GetObjectAcl",
+		"GetObjectRetention": "s3:GetObjectRetention", "GetObjectLegalHold": "s3:GetObjectLegalHold",
+	}
+	bucketReads = map[string]string{
+		"GetBucketTagging": "s3:GetBucketTagging", "GetBucketCors": "s3:GetBucketCORS", "GetBucketLocation": "s3:GetBucketLocation",
+		"GetBucketLifecycleConfiguration": "s3:GetLifecycleConfiguration", "GetBucketEncryption": "s3:GetEncryptionConfiguration",
+		"GetBucketVersioning": "s3:GetBucketVersioning", "GetObjectLockConfiguration": "s3:GetBucketObjectLockConfiguration",
+	}
+)
+
+func (v View) operation() string { return v.Context().Get(iam.Operation) }
+
+// demandOperation refuses an S3 operation on a bucket that a policy denies, also to a caller whom the
+// bucket is shown for another reason.
+func (v View) demandOperation(bucket dfs.Path) error {
+	if v.decided(true) {
+		return nil
+	}
+	if action := bucketReads[v.operation()]; action != "" {
+		if q := v.request(action, dfs.RightRead, bucket, ""); v.Denies(q) {
+			return v.refusal(q)
+		}
+	}
+	return nil
+}
+
+// demandUploadAction refuses what a policy denies about the multipart upload that has a directory.
+func (v View) demandUploadAction(action string, dir dfs.Path) error {
+	if !isUploadDir(dir) || v.decided(true) {
+		return nil
+	}
+	if bucket, key := v.state.uploadOf(dir); key != "" {
+		if q := v.objectRequest(action, dfs.RightRead, bucket, key, nil); v.Denies(q) {
+			return v.refusal(q)
+		}
+	}
+	return nil
+}
+
+// demandObject authorizes everything that is asked for by key. The action is S3's name for it, and
+// n, which may be nil, the version that it is about.
+func (v View) demandObject(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) error {
+	if action != iam.GetObjectVersion && v.decided(true) && v.Rights.May(right, dfs.KeyPath(bucket, key)) {
+		return nil
+	}
+	q := v.objectRequest(action, right, bucket, key, n)
+	if read := objectReads[v.operation()]; read != "" && action == iam.GetObject {
+		q.Action = read
+	} else if read != "" && action == iam.GetObjectVersion {
+		q.Action = iam.Versioned(read)
+	}
+	if v.Allows(q) {
+		return nil
+	}
+	if q.Action == iam.GetObject && (n == nil || n.IsDeleteMarker()) && v.Allows(v.objectRequest(iam.ListBucket, right, bucket, key, nil)) && !v.Denies(q) {
+		return (&ObjectRef{Bucket: bucket, Key: key}).missing() // as a listing would show
+	}
+	return v.objectRefusal(q, bucket)
+}
+
+func (v View) objectRequest(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) *access.Request {
+	path := dfs.KeyPath(bucket, key)
+	q := v.request(action, right, path, "")
+	if q.Name = strings.TrimSuffix(originalOf(bucket).String(), "/"); key != "" || iam.Lists(action) {
+		q.Name += "/" + key
+	}
+	q.Object, q.Versions = attributesOf(n), action == iam.GetObjectVersion || action == iam.ListBucketVersions
+	return q
+}
+
+// objectRefusal tells a caller who could make a bucket that it is missing.
+func (v View) objectRefusal(q *access.Request, bucket dfs.Path) error {
+	if _, err := v.state.tree.Bucket(bucket); err != nil && v.Allows(v.request(iam.CreateBucket, dfs.RightWrite, bucket, "")) {
+		return err
+	}
+	if q.Versions && v.Rights.May(q.Right, q.Path) && !v.Denies(q) {
+		return dfs.Errorf(dfs.Forbidden, "the versions of objects are not public; this needs a key with %s:%s", q.Right, q.Path)
+	}
+	return v.refusal(q)
+}
+
+// demandListing needs a grant on the directory of the prefix, which also holds the names that begin alike.
+func (v View) demandListing(action string, bucket dfs.Path, query tree.ObjectQuery) error {
+	dir, _ := dfs.SplitKey(bucket, query.Prefix)
+	if action == iam.ListBucket && v.decided(true) && v.Rights.May(dfs.RightRead, dir) {
+		return nil
+	}
+	q := v.objectRequest(action, dfs.RightRead, bucket, query.Prefix, nil)
+	q.Path, q.Delimiter, q.Above = dir, query.Delimiter, v.state.scopesOf(originalOf(dir))
+	if !v.Allows(q) {
+		return v.objectRefusal(q, bucket)
+	}
+	return v.demandBelow(q, dir)
+}

@@ -1,0 +1,139 @@
+package gateway
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// From feature level 6 on, the gateway makes the requests of S3 with its own credential, on behalf
+// of the key that has signed. The NameNodes check that key each time, so a secret that is cached here
+// outlives no removal. Below that level each key has a client of its own: see users.go.
+
+// signersFor is how long the secrets of an access key ID are used while signatures match.
+const signersFor = time.Minute
+
+// Signer is who has signed a request of S3. The zero Signer is nobody.
+type Signer struct {
+	Key    string // its name
+	secret string
+	behalf string // a protocol.Behalf without a context; "" below level 6
+	login  string // below level 6, the text of the key
+}
+
+type signers struct {
+	all []Signer
+	at  time.Time
+}
+
+// OnBehalf tells whether the cluster is at feature level 6. Errors: those of any call.
+func (g *Gate) OnBehalf() (bool, error) {
+	if asked := g.levelAsked.Load(); g.onBehalf.Load() || asked != nil && time.Since(*asked) < revealedFor {
+		return g.onBehalf.Load(), nil
+	}
+	_, err, _ := g.lookups.Do("", func() (any, error) {
+		reached, err := admin.New(g.Own.Client).ServesOnBehalf(g.ctx)
+		if err == nil {
+			g.onBehalf.Store(reached)
+			g.levelAsked.Store(new(time.Now()))
+		}
+		return nil, err
+	})
+	return g.onBehalf.Load(), err
+}
+
+// FindSigner returns the one whose secret signs accepts, of those that an access key ID has.
+// Errors: dfs.NotFound when it has none, and those of any call.
+func (g *Gate) FindSigner(accessKey string, signs func(secret string) bool) (_ Signer, found bool, _ error) {
+	for _, age := range []time.Duration{signersFor, revealedFor} { // a key may have been renewed
+		all, err := g.signersOf(accessKey, age)
+		if err != nil {
+			return Signer{}, false, err
+		}
+		for _, signer := range all {
+			if signs(signer.secret) {
+				return signer, true, nil
+			}
+		}
+	}
+	return Signer{}, false, nil
+}
+
+// ForgetSigner is for an access key ID that the NameNodes have refused.
+func (g *Gate) ForgetSigner(accessKey string) { g.signers.Remove(accessKey) }
+
+func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, error) {
+	last, known := g.signers.Get(accessKey)
+	if known && time.Since(last.at) < maxAge {
+		return last.all, nil
+	}
+	if err := dfs.CheckAccessKeyID(accessKey); err != nil {
+		return nil, dfs.Errorf(dfs.NotFound, "%w", err)
+	}
+	if onBehalf, err := g.OnBehalf(); err != nil {
+		return nil, err
+	} else if !onBehalf {
+		return g.formsOf(accessKey)
+	}
+	accessKey = strings.Clone(accessKey)
+	all, err, _ := g.lookups.Do("/"+accessKey, func() (any, error) {
+		all, err := g.askSigners(accessKey, known)
+		if err == nil {
+			g.signers.Add(accessKey, signers{all, time.Now()})
+		} else if dfs.CodeOf(err) == dfs.NotFound {
+			g.signers.Remove(accessKey)
+		}
+		return all, err
+	})
+	return all.([]Signer), err
+}
+
+func (g *Gate) askSigners(accessKey string, known bool) (all []Signer, _ error) {
+	if !known {
+		done, err := g.admitLookup()
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+	}
+	found, err := admin.New(g.Own.Client).Signers(g.ctx, accessKey)
+	for _, s := range found {
+		all = append(all, Signer{Key: s.Key, secret: s.Secret, behalf: s.OnBehalf})
+	}
+	return all, err
+}
+
+// formsOf is signersOf below level 6.
+func (g *Gate) formsOf(name string) (all []Signer, _ error) {
+	text, err := g.KeyOf(name)
+	for form := 0; err == nil && form < g.KeyForms(); form++ {
+		all = append(all, Signer{Key: name, secret: g.KeyForm(text, form), login: g.KeyForm(text, 0)}) // an old form trusts an old CA
+	}
+	return all, err
+}
+
+var nobody = protocol.Behalf{Key: dfs.Anonymous}.String()
+
+// ActFor returns the user for a signer, and the context that each of its calls must have: with any
+// other they may have the rights of the gateway. Facts are what policies may ask of the request, as
+// an iam.Context.
+func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context.Context, User, error) {
+	switch {
+	case signer.behalf != "":
+		return dfs.OnBehalf(ctx, signer.behalf+facts), User{g.Own.Client, signer.Key}, nil
+	case signer.login != "":
+		user, err := g.Login(ctx, signer.login)
+		return ctx, user, err
+	case g.mode != dfs.ModeSecured:
+		return ctx, g.Anonymous, nil
+	}
+	onBehalf, err := g.OnBehalf()
+	if !onBehalf {
+		return ctx, g.Anonymous, err
+	}
+	return dfs.OnBehalf(ctx, nobody+facts), User{Client: g.Own.Client}, nil
+}

@@ -1,0 +1,37 @@
+package health
+
+import (
+	"fmt"
+	"time"
+)
+
+// The causes about webhooks.
+const (
+	WebhookBehind  Cause = "webhook_behind"
+	WebhookDropped Cause = "webhook_dropped"
+)
+
+// webhookDelay is how long an event may wait before that is worth a word.
+const webhookDelay = time.Minute
+
+// Webhook is a target of the notifications of buckets.
+type Webhook struct {
+	Name    string    `json:"name"`
+	Queued  int64     `json:"queued"`          // events
+	Oldest  time.Time `json:"oldest,omitzero"` // of those
+	Dropped int64     `json:"dropped"`         // from a full queue
+}
+
+// webhooks are no reason to call the cluster at risk: no file is.
+func (j *judge) webhooks() {
+	for _, w := range j.Webhooks {
+		if age := j.Time.Sub(w.Oldest); w.Queued > 0 && age > webhookDelay {
+			j.add(WebhookBehind, Healthy, w.Name, fmt.Sprintf("Webhook %s has %s waiting, the oldest for %s.", w.Name, counted(w.Queued, "event", "events"), Span(age.Seconds())),
+				"`dfs admin webhook ls` shows why deliveries fail.")
+		}
+		if w.Dropped > 0 {
+			j.add(WebhookDropped, Healthy, w.Name, fmt.Sprintf("Webhook %s has missed %s, because its queue was full.", w.Name, counted(w.Dropped, "event", "events")),
+				"Have the receiver list its buckets. Adding the webhook again with `dfs admin webhook add` resets the count.")
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package dfs
+
+import (
+	"context"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// MaxAccessKeyID bounds the ID of an S3 credential, in bytes.
+const MaxAccessKeyID = 128
+
+// CheckAccessKeyID accepts what every form of S3's signatures can carry.
+func CheckAccessKeyID(id string) error {
+	odd := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(",/:=", r) }
+	if id == "" || len(id) > MaxAccessKeyID || strings.ContainsFunc(id, odd) {
+		// It is not repeated: the columns may be swapped.
+		return Errorf(Invalid, "an access key ID is 1 to %d characters of ASCII, without spaces and without , / : =", MaxAccessKeyID)
+	}
+	return nil
+}
+
+type behalfKey struct{}
+
+// OnBehalf returns a context whose requests to NameNodes are judged as those of somebody else. The
+// text is that of a protocol.Behalf.
+func OnBehalf(ctx context.Context, text string) context.Context {
+	return context.WithValue(ctx, behalfKey{}, text)
+}
+
+// BehalfIn returns what OnBehalf was given, or "".
+func BehalfIn(ctx context.Context) string {
+	text, _ := ctx.Value(behalfKey{}).(string)
+	return text
+}
+
+// CheckSecretAccessKey accepts the secret of an S3 credential. MinIO's shortest has 8 bytes.
+func CheckSecretAccessKey(secret string) error {
+	if len(secret) < 8 || len(secret) > 256 || !utf8.ValidString(secret) || strings.ContainsFunc(secret, unicode.IsControl) {
+		return Errorf(Invalid, "a secret access key is 8 to 256 bytes of UTF-8 without control characters")
+	}
+	return nil
+}

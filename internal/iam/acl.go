@@ -1,0 +1,159 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Attributes of objects that policies look at.
+const (
+	AttrACL  = "s3-acl"     // as ACL.String writes it; the state machine fills in the owner
+	AttrTags = dfs.AttrTags // in the form of a URL's query
+)
+
+// The permissions of an ACL.
+const (
+	Read        = "READ"
+	Write       = "WRITE"
+	ReadACL     = "READ_ACP"
+	WriteACL    = "WRITE_ACP"
+	FullControl = "FULL_CONTROL"
+)
+
+// The grantees that are no keys.
+const (
+	AllUsers           = "*"
+	AuthenticatedUsers = "+" // every key
+)
+
+// The canned ACLs that mean something to the rules.
+const (
+	Private                = "private"
+	BucketOwnerFullControl = "bucket-owner-full-control"
+)
+
+// MaxGrants is how many an ACL may have, as at Amazon.
+const MaxGrants = 100
+
+// Grant gives a permission to a key or a group.
+type Grant struct{ Permission, Grantee string }
+
+// canned has what each canned ACL gives besides FullControl to the owner. The grantee "" is the
+// owner of the bucket.
+var canned = map[string][]Grant{
+	Private:                nil,
+	"public-read":          {{Read, AllUsers}},
+	"public-read-write":    {{Read, AllUsers}, {Write, AllUsers}},
+	"authenticated-read":   {{Read, AuthenticatedUsers}},
+	"bucket-owner-read":    {{Read, ""}},
+	BucketOwnerFullControl: {{FullControl, ""}},
+}
+
+// ACL is that of a bucket or an object: canned, or else a list of grants.
+type ACL struct {
+	Owner  string // of an object; "" for that of the bucket
+	Canned string
+	Grants []Grant
+}
+
+// String writes "OWNER:CANNED" or "OWNER:PERMISSION=GRANTEE,...".
+func (a ACL) String() string {
+	pairs := make([]string, len(a.Grants))
+	for i, g := range a.Grants {
+		pairs[i] = g.Permission + "=" + g.Grantee
+	}
+	return a.Owner + ":" + a.Canned + strings.Join(pairs, ",")
+}
+
+// ParseACL reads what String writes, and takes "" for Private. Errors: dfs.Invalid.
+func ParseACL(text string) (ACL, error) {
+	if text == "" {
+		return ACL{Canned: Private}, nil
+	}
+	owner, rest, ok := strings.Cut(text, ":")
+	if !ok || owner != "" && !IsKey(owner) {
+		return ACL{}, dfs.Errorf(dfs.Invalid, "%.80q is no ACL", text)
+	}
+	if IsCanned(rest) || rest == "" {
+		return ACL{Owner: owner, Canned: rest}, nil
+	}
+	a := ACL{Owner: owner}
+	for pair := range strings.SplitSeq(rest, ",") {
+		permission, grantee, _ := strings.Cut(pair, "=")
+		g := Grant{permission, grantee}
+		if !slices.Contains([]string{Read, Write, ReadACL, WriteACL, FullControl}, permission) || !g.toGroup() && !IsKey(grantee) {
+			return ACL{}, dfs.Errorf(dfs.Invalid, "%.200q is neither a canned ACL nor a permission for a key", pair)
+		}
+		if a.Grants = append(a.Grants, g); len(a.Grants) > MaxGrants {
+			return ACL{}, dfs.Errorf(dfs.Invalid, "an ACL has at most %d grants", MaxGrants)
+		}
+	}
+	return a, nil
+}
+
+// IsCanned tells whether there is a canned ACL of a name.
+func IsCanned(name string) bool {
+	_, known := canned[name]
+	return known
+}
+
+// IsKey tells whether name can be that of a key.
+func IsKey(name string) bool {
+	_, err := dfs.ParseKeyID(name)
+	return err == nil
+}
+
+func (g Grant) toGroup() bool { return g.Grantee == AllUsers || g.Grantee == AuthenticatedUsers }
+
+// Expand returns the grants, those of a canned ACL too.
+func (a ACL) Expand(bucketOwner string) []Grant {
+	if a.Canned == "" {
+		return a.Grants
+	}
+	owner := Grant{FullControl, a.Owner}
+	if a.Owner == "" {
+		owner.Grantee = bucketOwner
+	}
+	switch given := canned[a.Canned]; {
+	case len(given) == 0 || given[0].toGroup():
+		return append(slices.Clone(given), owner)
+	case owner.Grantee != bucketOwner:
+		return []Grant{owner, {given[0].Permission, bucketOwner}}
+	}
+	return []Grant{owner}
+}
+
+// Public tells whether the ACL gives something to a group.
+func (a ACL) Public() bool { return slices.ContainsFunc(a.Expand(""), Grant.toGroup) }
+
+// OnlyFor tells whether the ACL gives nothing to anybody but some keys and the owners.
+func (a ACL) OnlyFor(keys ...string) bool {
+	return !a.Public() && !slices.ContainsFunc(a.Grants, func(g Grant) bool { return !slices.Contains(keys, g.Grantee) })
+}
+
+// The permission that an action needs in the ACL of the bucket, or in that of the object.
+var (
+	bucketPermissions = map[string]string{
+		ListBucket: Read, ListBucketVersions: Read, ListUploads: Read,
+		PutObject: Write, DeleteObject: Write, "s3:AbortMultipartUpload": Write, "s3:ListMultipartUploadParts": Write,
+		"s3:GetBucketAcl": ReadACL, "s3:PutBucketAcl": WriteACL,
+	}
+	objectPermissions = map[string]string{
+		GetObject: Read, GetObjectVersion: Read, "s3:GetObjectAttributes": Read, "s3:GetObjectVersionAttributes": Read,
+		"s3:GetObjectAcl": ReadACL, "s3:GetObjectVersionAcl": ReadACL, PutObjectACL: WriteACL, "s3:PutObjectVersionAcl": WriteACL,
+	}
+)
+
+// gives leaves out what a canned ACL gives to the owner of the bucket, whose rights end with
+// those of its key.
+func (a ACL) gives(principal, permission string, groups bool) bool {
+	if principal != "" && principal == a.Owner && (permission == ReadACL || permission == WriteACL) {
+		return true
+	}
+	return permission != "" && slices.ContainsFunc(a.Expand(""), func(g Grant) bool {
+		return (g.Permission == permission || g.Permission == FullControl) &&
+			(groups && g.Grantee == AllUsers || principal != "" && (g.Grantee == principal || groups && g.Grantee == AuthenticatedUsers))
+	})
+}

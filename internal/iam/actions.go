@@ -1,0 +1,112 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+)
+
+// The actions that the state machine names itself.
+const (
+	GetObject           = "s3:GetObject"
+	GetObjectVersion    = "s3:GetObjectVersion"
+	PutObject           = "s3:PutObject"
+	DeleteObject        = "s3:DeleteObject"
+	PutObjectTagging    = "s3:PutObjectTagging"
+	DeleteObjectTagging = "s3:DeleteObjectTagging"
+	PutObjectACL        = "s3:PutObjectAcl"
+	ListBucket          = "s3:ListBucket"
+	ListBucketVersions  = "s3:ListBucketVersions"
+	ListUploads         = "s3:ListBucketMultipartUploads"
+	ListAllMyBuckets    = "s3:ListAllMyBuckets"
+	CreateBucket        = "s3:CreateBucket"
+	DeleteBucket        = "s3:DeleteBucket"
+)
+
+// A policy may name all of these, also those for which there is no operation here.
+const (
+	objectActions = `AbortMultipartUpload BypassGovernanceRetention DeleteObject DeleteObjectTagging DeleteObjectVersion DeleteObjectVersionTagging
+		GetObject GetObjectAcl GetObjectAttributes GetObjectLegalHold GetObjectRetention GetObjectTagging GetObjectTorrent GetObjectVersion
+		GetObjectVersionAcl GetObjectVersionAttributes GetObjectVersionForReplication GetObjectVersionTagging GetObjectVersionTorrent
+		ListMultipartUploadParts ObjectOwnerOverrideToBucketOwner PutObject PutObjectAcl PutObjectLegalHold PutObjectRetention PutObjectTagging
+		PutObjectVersionAcl PutObjectVersionTagging ReplicateDelete ReplicateObject ReplicateTags RestoreObject`
+	bucketActions = `CreateBucket DeleteBucket DeleteBucketPolicy DeleteBucketWebsite GetAccelerateConfiguration GetAnalyticsConfiguration
+		GetBucketAcl GetBucketCORS GetBucketLocation GetBucketLogging GetBucketNotification GetBucketObjectLockConfiguration
+		GetBucketOwnershipControls GetBucketPolicy GetBucketPolicyStatus GetBucketPublicAccessBlock GetBucketRequestPayment GetBucketTagging
+		GetBucketVersioning GetBucketWebsite GetEncryptionConfiguration GetInventoryConfiguration GetLifecycleConfiguration
+		GetMetricsConfiguration GetReplicationConfiguration ListAllMyBuckets ListBucket ListBucketMultipartUploads ListBucketVersions
+		ListenBucketNotification PutAccelerateConfiguration PutAnalyticsConfiguration PutBucketAcl PutBucketCORS PutBucketLogging
+		PutBucketNotification PutBucketObjectLockConfiguration PutBucketOwnershipControls PutBucketPolicy PutBucketPublicAccessBlock
+		PutBucketRequestPayment PutBucketTagging PutBucketVersioning PutBucketWebsite PutEncryptionConfiguration PutInventoryConfiguration
+		PutLifecycleConfiguration PutMetricsConfiguration PutReplicationConfiguration`
+)
+
+// actions has the names by number. Number 0 stands for what has no name in S3, and is matched
+// only by "*" and "s3:*".
+var actions = func() []string {
+	all := []string{"s3:"}
+	for _, name := range strings.Fields(objectActions + " " + bucketActions) {
+		all = append(all, "s3:"+name)
+	}
+	return all
+}()
+
+var actionNumbers = func() map[string]int {
+	numbers := make(map[string]int)
+	for i, name := range actions {
+		numbers[name] = i
+	}
+	return numbers
+}()
+
+var lowerActions = strings.Fields(foldASCII(strings.Join(actions, " ")))
+
+var firstBucketAction = slices.Index(actions, CreateBucket)
+
+// OnBucket tells whether the resource of an action is a bucket, not an object.
+func OnBucket(action string) bool { return actionNumbers[action] >= firstBucketAction }
+
+// Lists tells whether an action has a prefix and a delimiter.
+func Lists(action string) bool {
+	return action == ListBucket || action == ListBucketVersions || action == ListUploads
+}
+
+// KnownAction tells whether a pattern matches an action.
+func KnownAction(pattern string) bool { return actionsLike(pattern) != actionSet{} }
+
+// actionSet has a bit for each number.
+type actionSet [2]uint64
+
+func (s *actionSet) add(number int)     { s[number/64] |= 1 << (number % 64) }
+func (s actionSet) has(number int) bool { return s[number/64]&(1<<(number%64)) != 0 }
+
+func actionsLike(pattern string) (set actionSet) {
+	pattern = foldASCII(pattern)
+	for i, name := range lowerActions {
+		if like(pattern, name) && pattern != "s3:" {
+			set.add(i)
+		}
+	}
+	return set
+}
+
+// withVersions adds to each action its form for a version. Otherwise whoever may not read or
+// delete an object could name its current version instead.
+func (s actionSet) withVersions() actionSet {
+	for i, name := range actions {
+		if versioned, ok := actionNumbers[Versioned(name)]; ok && s.has(i) {
+			s.add(versioned)
+		}
+	}
+	return s
+}
+
+// Versioned returns the form that an action has when a request names versions.
+func Versioned(action string) string {
+	if action == ListBucket {
+		return ListBucketVersions
+	}
+	if versioned := strings.Replace(action, "Object", "ObjectVersion", 1); actionNumbers[versioned] != 0 {
+		return versioned
+	}
+	return action
+}

@@ -1,0 +1,159 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Setting names one setting of a bucket. Each is a text, and "" when it is not set. The names lie
+// in the log.
+type Setting string
+
+// The settings.
+const (
+	SettingPolicy        Setting = "policy"              // a policy document
+	SettingACL           Setting = "acl"                 // as ACL.String writes it, without an owner
+	SettingOwnership     Setting = "ownership"           // one of the ownerships
+	SettingBlock         Setting = "public-access-block" // as Block.String writes it
+	SettingNotifications Setting = "notifications"       // a list of Rule, in JSON
+)
+
+// Settings are all of them, in the order of a snapshot.
+var Settings = [...]Setting{SettingPolicy, SettingACL, SettingOwnership, SettingBlock, SettingNotifications}
+
+// MaxSetting bounds a setting, in bytes.
+const MaxSetting = 64 << 10
+
+// The ownerships. With none set, ACLs that come with objects are ignored.
+const (
+	OwnerEnforced  = "BucketOwnerEnforced"  // ACLs are refused
+	OwnerPreferred = "BucketOwnerPreferred" // as ObjectWriter, but BucketOwnerFullControl gives the object away
+	ObjectWriter   = "ObjectWriter"         // objects have ACLs, and belong to who wrote them
+	NoOwnership    = "None"                 // the setting was deleted
+)
+
+// Actions returns those that read and that change a setting; "" for what is no setting.
+func (s Setting) Actions() (get, put string) {
+	name := map[Setting]string{
+		SettingPolicy: "BucketPolicy", SettingACL: "BucketAcl", SettingOwnership: "BucketOwnershipControls",
+		SettingBlock: "BucketPublicAccessBlock", SettingNotifications: "BucketNotification",
+	}[s]
+	if name == "" {
+		return "", ""
+	}
+	return "s3:Get" + name, "s3:Put" + name
+}
+
+// Block is a public access block.
+type Block struct {
+	BlockPublicAcls       bool // no public ACL can be set
+	IgnorePublicAcls      bool // those that are set give nothing to the public
+	BlockPublicPolicy     bool // likewise for the policy
+	RestrictPublicBuckets bool
+}
+
+func (b *Block) flags() [4]*bool {
+	return [4]*bool{&b.BlockPublicAcls, &b.IgnorePublicAcls, &b.BlockPublicPolicy, &b.RestrictPublicBuckets}
+}
+
+// String writes 0 or 1 for each field.
+func (b Block) String() string {
+	text := []byte("0000")
+	for i, flag := range b.flags() {
+		if *flag {
+			text[i] = '1'
+		}
+	}
+	return string(text)
+}
+
+// ParseBlock reads what String writes, or "". Errors: dfs.Invalid.
+func ParseBlock(text string) (b Block, _ error) {
+	if text != "" && (len(text) != 4 || strings.Trim(text, "01") != "") {
+		return b, dfs.Errorf(dfs.Invalid, "a public access block is four digits 0 or 1, not %.20q", text)
+	}
+	for i := range len(text) {
+		*b.flags()[i] = text[i] == '1'
+	}
+	return b, nil
+}
+
+// Bucket is the owner and the settings of a directory. It is not changed once it is in a table.
+type Bucket struct {
+	Name  string // that the resources of its policy have; it stays when the directory is renamed
+	Owner string // the key that made it; "" for none
+
+	Policy    *Policy
+	ACL       ACL
+	Ownership string
+	Block     Block
+	Rules     []Rule
+
+	texts [len(Settings)]string
+}
+
+// Get returns a setting as it was given.
+func (b *Bucket) Get(setting Setting) string {
+	if i := slices.Index(Settings[:], setting); i >= 0 {
+		return b.texts[i]
+	}
+	return ""
+}
+
+// Bytes is the length of all settings.
+func (b *Bucket) Bytes() (n int) {
+	for _, text := range b.texts {
+		n += len(text)
+	}
+	return n
+}
+
+// Set parses a setting. After an error b must not be used. Errors: dfs.Invalid.
+func (b *Bucket) Set(setting Setting, text string) (err error) {
+	switch setting {
+	case SettingPolicy:
+		if b.Policy = nil; text != "" {
+			b.Policy, err = ParseBucketPolicy(text, b.Name)
+		}
+	case SettingACL:
+		if b.ACL, err = ParseACL(text); err == nil && b.ACL.Owner != "" {
+			err = dfs.Errorf(dfs.Invalid, "the ACL of a bucket cannot change its owner")
+		}
+	case SettingOwnership:
+		if b.Ownership = text; !slices.Contains([]string{"", OwnerEnforced, OwnerPreferred, ObjectWriter, NoOwnership}, text) {
+			err = dfs.Errorf(dfs.Invalid, "%.40q is none of %s, %s and %s", text, OwnerEnforced, OwnerPreferred, ObjectWriter)
+		}
+	case SettingBlock:
+		b.Block, err = ParseBlock(text)
+	case SettingNotifications:
+		b.Rules, err = ParseRules(text)
+	default:
+		return dfs.Errorf(dfs.Invalid, "%.40q is no setting of a bucket", setting)
+	}
+	b.texts[slices.Index(Settings[:], setting)] = text
+	return err
+}
+
+// ObjectACLs tells whether the objects of the bucket have ACLs.
+func (b *Bucket) ObjectACLs() bool {
+	return b.Ownership == OwnerPreferred || b.Ownership == ObjectWriter
+}
+
+// Open tells whether the bucket may allow something to a caller without a key.
+func (b *Bucket) Open() bool { return b.Policy.AllowsStrangers() || b.ACL.Public() || b.ObjectACLs() }
+
+// ACLAllows tells whether the ACL of the bucket, or that among the attributes of an object, allows
+// an action. Groups says whether grants to groups count.
+func (b *Bucket) ACLAllows(principal, action string, object dfs.Attributes, groups bool) bool {
+	if b.ACL.gives(principal, bucketPermissions[action], groups) {
+		return true
+	}
+	text, ok := object.Get(AttrACL)
+	if !ok || !b.ObjectACLs() {
+		return false
+	}
+	acl, err := ParseACL(text)
+	return err == nil && acl.gives(principal, objectPermissions[action], groups)
+}

@@ -1,0 +1,324 @@
+package iam
+
+import (
+	"encoding/json"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds of policy documents, in bytes. That of a key may be several of MinIO's in one.
+const (
+	MaxBucketPolicy = 20 << 10
+	MaxKeyPolicy    = 64 << 10
+
+	maxDepth = 8 // of their JSON
+)
+
+func malformed(format string, args ...any) error {
+	return dfs.Errorf(dfs.Invalid, "the policy cannot be used: "+format, args...)
+}
+
+// ParseBucketPolicy reads the policy of a bucket. Each statement names principals, and resources
+// that can lie in the bucket. Errors: dfs.Invalid.
+func ParseBucketPolicy(text, bucket string) (*Policy, error) {
+	p, err := parsePolicy(text, MaxBucketPolicy, true)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range p.statements {
+		for _, resource := range s.resources {
+			if pattern, _ := expand(resource, "*"); !like(pattern, bucket) && !mayBegin(pattern, bucket+"/") {
+				return nil, malformed("the resource %.200q is not in the bucket %s", resource, bucket)
+			}
+		}
+	}
+	return p, nil
+}
+
+// IsPublicPolicy is Policy.Public for the text that a bucket has, whatever it is called by now.
+func IsPublicPolicy(text string) bool {
+	p, _ := parsePolicy(text, MaxBucketPolicy, true) // "" is none
+	return p.Public()
+}
+
+// ParseKeyPolicy reads a policy that is attached to a key, and so names no principal. Errors:
+// dfs.Invalid.
+func ParseKeyPolicy(text string) (*Policy, error) { return parsePolicy(text, MaxKeyPolicy, false) }
+
+func parsePolicy(text string, limit int, principals bool) (*Policy, error) {
+	if len(text) > limit {
+		return nil, malformed("it has %d bytes, and may have %d", len(text), limit)
+	}
+	document, err := readDocument(text)
+	if err != nil {
+		return nil, err
+	}
+	p := &Policy{text: text}
+	for _, field := range document {
+		switch field.name {
+		case "Version":
+			if field.value != "2012-10-17" && field.value != "2008-10-17" {
+				return nil, malformed("its Version must be 2012-10-17")
+			}
+		case "Id", "ID":
+		case "Statement":
+			for _, value := range listOf(field.value) {
+				s, err := parseStatement(value, principals)
+				if err != nil {
+					return nil, err
+				}
+				p.statements = append(p.statements, s)
+			}
+		default:
+			return nil, malformed("%.60q is no element of a policy", field.name)
+		}
+	}
+	if len(p.statements) == 0 {
+		return nil, malformed("it has no Statement")
+	}
+	return p, nil
+}
+
+func parseStatement(value any, principals bool) (s statement, err error) {
+	fields, _ := value.(object)
+	var seen []string
+	for _, field := range fields {
+		name, not := strings.CutPrefix(field.name, "Not")
+		if slices.Contains(seen, name) {
+			return s, malformed("a statement has both %s and Not%[1]s", name)
+		}
+		switch seen = append(seen, name); field.name {
+		case "Sid":
+		case "Effect":
+			if s.deny = field.value == "Deny"; !s.deny && field.value != "Allow" {
+				err = malformed("an Effect must be Allow or Deny")
+			}
+		case "Principal", "NotPrincipal":
+			s.notPrincipal = not
+			s.principals, err = parsePrincipals(field.value)
+		case "Action", "NotAction":
+			s.actions, err = parseActions(field, not)
+		case "Resource", "NotResource":
+			s.notResource = not
+			s.resources, err = parseResources(field)
+		case "Condition":
+			s.conditions, err = parseConditions(field.value)
+		default:
+			err = malformed("%.60q is no element of a statement", field.name)
+		}
+		if err != nil {
+			return s, err
+		}
+	}
+	for _, name := range []string{"Effect", "Action", "Resource"} {
+		if !slices.Contains(seen, name) {
+			return s, malformed("a statement has no %s", name)
+		}
+	}
+	switch {
+	case principals && s.principals == nil:
+		return s, malformed("a statement has no Principal")
+	case !principals && s.principals != nil:
+		return s, malformed("the policy of a key names no Principal")
+	case s.notPrincipal && !s.deny:
+		return s, malformed("NotPrincipal needs the Effect Deny")
+	case !principals:
+		s.principals = []string{everybody}
+	}
+	if s.deny {
+		s.actions = s.actions.withVersions()
+	}
+	return s, nil
+}
+
+func parsePrincipals(value any) (names []string, _ error) {
+	if value == everybody {
+		return []string{everybody}, nil
+	}
+	kinds, _ := value.(object)
+	for _, kind := range kinds {
+		given, err := kind.strings()
+		if err != nil {
+			return nil, err
+		}
+		if kind.name != "AWS" && kind.name != "CanonicalUser" {
+			return nil, malformed("principals of the kind %.60q are not supported", kind.name)
+		}
+		for _, principal := range given {
+			name := keyIn(principal)
+			if _, err := dfs.ParseKeyID(name); name == string(dfs.Anonymous) || err != nil && principal != everybody {
+				return nil, malformed(`the principal %.200q is none of "*", KEY, arn:aws:iam:::user/KEY and arn:aws:iam::KEY:root`, principal)
+			}
+			names = append(names, name)
+		}
+	}
+	if names == nil {
+		return nil, malformed(`a Principal is "*" or like {"AWS": ["KEY"]}`)
+	}
+	return names, nil
+}
+
+// keyIn returns the name of the key that a principal stands for.
+func keyIn(principal string) string {
+	rest, ok := strings.CutPrefix(principal, "arn:aws:iam::")
+	account, resource, _ := strings.Cut(rest, ":")
+	switch {
+	case ok && resource == "root":
+		return account
+	case ok && strings.HasPrefix(resource, "user/"):
+		return resource[len("user/"):]
+	}
+	return principal
+}
+
+func parseActions(field field, not bool) (set actionSet, _ error) {
+	patterns, err := field.strings()
+	for _, pattern := range patterns {
+		matched := actionsLike(pattern)
+		if matched == (actionSet{}) {
+			return set, malformed("%.60q is no action of S3", pattern)
+		}
+		set[0], set[1] = set[0]|matched[0], set[1]|matched[1]
+	}
+	if not {
+		set[0], set[1] = ^set[0], ^set[1]
+	}
+	return set, err
+}
+
+func parseResources(field field) ([]string, error) {
+	patterns, err := field.strings()
+	for i := 0; i < len(patterns) && err == nil; i++ {
+		pattern, ok := strings.CutPrefix(patterns[i], "arn:aws:s3:::")
+		if pattern == "" || !ok && pattern != "*" {
+			return nil, malformed("the resource %.200q is not like arn:aws:s3:::BUCKET/KEY", patterns[i])
+		}
+		patterns[i], err = checkVariables(pattern)
+	}
+	return patterns, err
+}
+
+// checkVariables leaves one spelling of the one variable that there is.
+func checkVariables(pattern string) (string, error) {
+	pattern = strings.ReplaceAll(pattern, "${aws:userid}", username)
+	if strings.Count(pattern, "${") != strings.Count(pattern, username) {
+		return "", malformed("%.200q has a variable other than %s", pattern, username)
+	}
+	return pattern, nil
+}
+
+func parseConditions(value any) (all []condition, _ error) {
+	byOperator, ok := value.(object)
+	if !ok {
+		return nil, malformed("a Condition must be an object")
+	}
+	for _, operator := range byOperator {
+		byKey, _ := operator.value.(object)
+		if len(byKey) == 0 {
+			return nil, malformed("the condition %.60q compares nothing", operator.name)
+		}
+		for _, key := range byKey {
+			values, err := key.strings()
+			if err != nil {
+				return nil, err
+			}
+			c, err := parseCondition(operator.name, key.name, values)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, c)
+		}
+	}
+	return all, nil
+}
+
+// object is one of JSON, in order. A value is an object, a list, a string, or nil; numbers, true
+// and false are strings.
+type (
+	object []field
+	list   []any
+	field  struct {
+		name  string
+		value any
+	}
+)
+
+// listOf takes a single value for a list of one.
+func listOf(value any) list {
+	if values, ok := value.(list); ok {
+		return values
+	}
+	return list{value}
+}
+
+func (f field) strings() (texts []string, _ error) {
+	values := listOf(f.value)
+	for _, value := range values {
+		if text, ok := value.(string); ok {
+			texts = append(texts, text)
+		}
+	}
+	if len(texts) == 0 || len(texts) < len(values) {
+		return nil, malformed("%.60q must be a string, or a list of one or more", f.name)
+	}
+	return texts, nil
+}
+
+// readDocument refuses a name that an object has twice: one of the two would be lost.
+func readDocument(text string) (object, error) {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	value, err := readValue(d, maxDepth)
+	if dfs.CodeOf(err) == dfs.Invalid {
+		return nil, err
+	}
+	document, ok := value.(object)
+	if _, end := d.Token(); err != nil || end != io.EOF || !ok || !utf8.ValidString(text) {
+		return nil, malformed("it is not one JSON object in UTF-8") // the decoder's words may change with Go's version
+	}
+	return document, nil
+}
+
+func readValue(d *json.Decoder, depth int) (any, error) {
+	token, err := d.Token()
+	switch token := token.(type) {
+	case bool:
+		return strconv.FormatBool(token), nil
+	case json.Number:
+		return string(token), nil
+	case json.Delim:
+		if depth == 0 {
+			return nil, malformed("it is nested too deeply")
+		}
+		return readCollection(d, token == '{', depth-1)
+	}
+	return token, err
+}
+
+func readCollection(d *json.Decoder, named bool, depth int) (any, error) {
+	var values list
+	for d.More() {
+		value, err := readValue(d, depth)
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, value)
+	}
+	if _, err := d.Token(); err != nil || !named {
+		return values, err
+	}
+	fields, seen := object{}, make(map[string]bool)
+	for ; len(values) > 1; values = values[2:] {
+		name, _ := values[0].(string)
+		if seen[name] {
+			return nil, malformed("an object has %.60q twice", name)
+		}
+		fields, seen[name] = append(fields, field{name, values[1]}), true
+	}
+	return fields, nil
+}

@@ -1,0 +1,186 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Policy is a parsed policy document. It never changes. The nil Policy has no statements.
+type Policy struct {
+	text       string
+	statements []statement
+}
+
+type statement struct {
+	deny         bool
+	principals   []string // names of keys, or everybody
+	notPrincipal bool
+	actions      actionSet
+	resources    []string // patterns of BUCKET or BUCKET/KEY
+	notResource  bool
+	conditions   []condition
+}
+
+const (
+	everybody = "*"
+	username  = "${aws:username}"
+)
+
+// Request is what a policy is asked.
+type Request struct {
+	Principal string // the name of a key; "" for a caller without one
+	Action    string
+	Resource  string // BUCKET or BUCKET/KEY
+	// Below makes the request one for all resources that begin with Resource. It is allowed only
+	// if all of them are, and denied if one may be.
+	Below   bool
+	Context Context
+
+	Listing           bool // Prefix and Delimiter are known
+	Prefix, Delimiter string
+	Tags              *string // of the object; nil when they are unknown
+
+	NoPublic bool // statements that allow something to the public do not count
+}
+
+// String returns the document as it was given.
+func (p *Policy) String() string {
+	if p == nil {
+		return ""
+	}
+	return p.text
+}
+
+func (p *Policy) any(match func(*statement) bool) bool {
+	if p != nil {
+		for i := range p.statements {
+			if match(&p.statements[i]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// HasDeny tells whether the policy can deny anything.
+func (p *Policy) HasDeny() bool { return p.any(func(s *statement) bool { return s.deny }) }
+
+// Public tells whether the policy allows something to everybody, from anywhere.
+func (p *Policy) Public() bool { return p.any((*statement).public) }
+
+// AllowsStrangers tells whether the policy may allow something to a caller without a key.
+func (p *Policy) AllowsStrangers() bool {
+	return p.any(func(s *statement) bool { return !s.deny && s.names("") })
+}
+
+func (s *statement) public() bool {
+	return !s.deny && s.names("") && !slices.ContainsFunc(s.conditions, condition.narrows)
+}
+
+// Denies tells whether a statement denies the request, or might if more were known of it.
+func (p *Policy) Denies(r *Request) bool {
+	action := actionNumbers[r.Action]
+	return p.any(func(s *statement) bool {
+		return s.deny && s.actions.has(action) && s.names(r.Principal) && s.reaches(r, false) && s.holds(r, true)
+	})
+}
+
+// Allows tells whether a statement allows the request, whatever is unknown of it.
+func (p *Policy) Allows(r *Request) bool {
+	action := actionNumbers[r.Action]
+	return p.any(func(s *statement) bool {
+		return !s.deny && s.actions.has(action) && s.names(r.Principal) && s.reaches(r, true) && s.holds(r, false) && !(r.NoPublic && s.public())
+	})
+}
+
+// Mentions tells whether the policy may allow the principal anything in the bucket that is the
+// resource of the request.
+func (p *Policy) Mentions(r *Request) bool {
+	inside := *r
+	inside.Resource, inside.Below = r.Resource+"/", true
+	return p.any(func(s *statement) bool {
+		return !s.deny && s.names(r.Principal) && (s.reaches(r, false) || s.reaches(&inside, false)) && s.holds(r, true) && !(r.NoPublic && s.public())
+	})
+}
+
+func (s *statement) names(principal string) bool {
+	return (slices.Contains(s.principals, everybody) || slices.Contains(s.principals, principal)) != s.notPrincipal
+}
+
+// reaches tells whether the statement is about all resources of the request, or else about some.
+func (s *statement) reaches(r *Request, all bool) bool {
+	return s.notResource != slices.ContainsFunc(s.resources, func(pattern string) bool {
+		pattern, ok := expand(pattern, r.Principal)
+		switch {
+		case !ok:
+			return false
+		case !r.Below:
+			return like(pattern, r.Resource)
+		case all != s.notResource:
+			return strings.HasSuffix(pattern, "*") && like(pattern, r.Resource)
+		}
+		return mayBegin(pattern, r.Resource)
+	})
+}
+
+func (s *statement) holds(r *Request, ifUnknown bool) bool {
+	for _, c := range s.conditions {
+		holds, known := c.test(r)
+		if c.judgedEarlier(r) {
+			holds = !s.deny
+		}
+		if known && !holds || !known && !ifUnknown {
+			return false
+		}
+	}
+	return true
+}
+
+// expand fills in the variable. A name of a key holds no wildcard. A caller without a key has no
+// name, and so matches nothing that needs one.
+func expand(pattern, principal string) (string, bool) {
+	if !strings.Contains(pattern, username) {
+		return pattern, true
+	}
+	return strings.ReplaceAll(pattern, username, principal), principal != ""
+}
+
+// like matches text against a pattern, in which * is any text and ? any character.
+func like(pattern, text string) bool {
+	var afterStar, retry string
+	starred := false
+	for text != "" {
+		_, size := utf8.DecodeRuneInString(text)
+		switch {
+		case pattern == "*":
+			return true
+		case strings.HasPrefix(pattern, "*"):
+			pattern = pattern[1:]
+			afterStar, retry, starred = pattern, text, true
+		case strings.HasPrefix(pattern, "?"):
+			pattern, text = pattern[1:], text[size:]
+		case strings.HasPrefix(pattern, text[:size]):
+			pattern, text = pattern[size:], text[size:]
+		case starred:
+			_, size = utf8.DecodeRuneInString(retry)
+			retry = retry[size:]
+			pattern, text = afterStar, retry
+		default:
+			return false
+		}
+	}
+	return strings.Trim(pattern, "*") == ""
+}
+
+// mayBegin tells whether some text that begins with prefix matches a pattern.
+func mayBegin(pattern, prefix string) bool {
+	for _, got := range prefix {
+		want, size := utf8.DecodeRuneInString(pattern)
+		if want == '*' || size == 0 || want != '?' && want != got {
+			return want == '*'
+		}
+		pattern = pattern[size:]
+	}
+	return true
+}

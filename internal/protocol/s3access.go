@@ -1,0 +1,169 @@
+package protocol
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The routes for access to buckets, S3 credentials and webhooks.
+var (
+	CreateBucket    = Route{post, "/buckets/create", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
+	GetBucketAccess = Route{get, "/buckets/access", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QuerySetting, QueryConsistency}, 0}
+	SetBucketAccess = Route{post, "/buckets/access", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
+
+	ImportKey        = Route{post, "/keys/import", nameNode, Admin, LeaderOnly, WaitingClass, batchBody, usualAnswer, noQuery, Slow}
+	GetKeyPolicy     = Route{get, "/keys/{id}/policy", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
+	ListCredentials  = Route{get, "/credentials", nameNode, Admin, Linearizable, ClientClass, noBody, Answer{8 << 20, "credentials", 1 << 16}, staleQuery, 0}
+	RemoveCredential = Route{post, "/credentials/remove", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
+	GetSigners       = Route{get, "/credentials/signers", nameNode, Known, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryAccessKey, QueryConsistency}, 0}
+
+	ListWebhooks  = Route{get, "/webhooks", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
+	SetWebhook    = Route{post, "/webhooks", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
+	RemoveWebhook = Route{post, "/webhooks/remove", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
+)
+
+// Their query parameters.
+const (
+	QuerySetting   = "setting"
+	QueryAccessKey = "access_key"
+)
+
+const (
+	// HeaderOnBehalf has a request judged as that of another key. It is the text of a Behalf.
+	HeaderOnBehalf = "X-Dfs-On-Behalf"
+	// OnBehalfMark must end the query of such a request. A NameNode of an earlier version then refuses
+	// it; it would ignore the header, and serve the request with the rights of the gateway.
+	OnBehalfMark = "on_behalf=true"
+	// HeaderRelayed is "1" when the connection is not that of the user, so that its address says nothing.
+	HeaderRelayed = "X-Dfs-Relayed"
+)
+
+// Behalf is for whom a gateway makes a request.
+type Behalf struct {
+	Key        dfs.KeyID
+	Generation uint64 // of the credential if there is one, else of the key
+	Credential string // the access key ID
+	Context    string // an iam.Context
+}
+
+// String writes the fields with commas between them, so a Context can be appended.
+func (b Behalf) String() string {
+	return string(b.Key) + "," + strconv.FormatUint(b.Generation, 10) + "," + b.Credential + "," + b.Context
+}
+
+// ParseBehalf reads what String writes. Errors: dfs.Invalid.
+func ParseBehalf(text string) (b Behalf, err error) {
+	key, rest, _ := strings.Cut(text, ",")
+	generation, rest, _ := strings.Cut(rest, ",")
+	var whole bool
+	b.Credential, b.Context, whole = strings.Cut(rest, ",")
+	if b.Key, err = dfs.ParseKeyID(key); err == nil {
+		b.Generation, err = strconv.ParseUint(generation, 10, 64)
+	}
+	if err != nil || !whole || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return Behalf{}, dfs.Errorf(dfs.Invalid, "the header %s must be KEY,GENERATION,CREDENTIAL,CONTEXT in ASCII", HeaderOnBehalf)
+	}
+	return b, nil
+}
+
+// CreateBucketRequest is the body of POST /buckets/create.
+type CreateBucketRequest struct {
+	Path       string         `json:"path" dfs:"required"`
+	Attributes dfs.Attributes `json:"attributes,omitempty"`
+	Ownership  string         `json:"ownership,omitempty"`
+	ACL        string         `json:"acl,omitempty"`
+}
+
+// BucketAccessRequest is the body of POST /buckets/access.
+type BucketAccessRequest struct {
+	Path    string `json:"path" dfs:"required"`
+	Setting string `json:"setting" dfs:"required"`
+	Value   string `json:"value,omitempty"` // "" removes the setting
+}
+
+// BucketAccessReply answers GET /buckets/access.
+type BucketAccessReply struct {
+	Owner     string `json:"owner,omitempty"`
+	Ownership string `json:"ownership,omitempty"`
+	Value     string `json:"value,omitempty"`
+}
+
+// ImportRequest is the body of POST /keys/import.
+type ImportRequest struct {
+	ID          dfs.KeyID            `json:"id" dfs:"required"`
+	Create      bool                 `json:"create,omitempty"`              // the key, if there is none,
+	Grants      []string             `json:"grants,omitempty" dfs:"max=64"` // with these
+	Buckets     string               `json:"buckets,omitempty"`             // the directory of those that the policies name
+	Policy      *string              `json:"policy,omitempty"`              // replaces that of the key; "" removes it
+	Credentials []ImportedCredential `json:"credentials,omitempty" dfs:"max=4"`
+}
+
+// ImportedCredential is an access key pair of S3.
+type ImportedCredential struct {
+	ID      string    `json:"id" dfs:"required"`
+	Secret  string    `json:"secret" dfs:"required"`
+	Session string    `json:"session_policy,omitempty"`
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+// KeyPolicyReply answers GET /keys/{id}/policy.
+type KeyPolicyReply struct {
+	Policy  string `json:"policy"`
+	Buckets string `json:"buckets"`
+}
+
+// Credential is one of S3 without its secret.
+type Credential struct {
+	ID      string    `json:"id"`
+	Key     dfs.KeyID `json:"key"`
+	Session bool      `json:"session_policy,omitempty"`
+	Expires time.Time `json:"expires,omitzero"`
+	Lost    bool      `json:"lost,omitempty"` // sealed by a secret that is gone: it has to be imported again
+}
+
+// CredentialsReply answers GET /credentials.
+type CredentialsReply struct {
+	Credentials []Credential `json:"credentials"`
+}
+
+// NameRequest is the body of POST /credentials/remove and POST /webhooks/remove.
+type NameRequest struct {
+	Name string `json:"name" dfs:"required"`
+}
+
+// S3Signer is a secret that may have signed for an access key ID.
+type S3Signer struct {
+	Secret string    `json:"secret"`
+	Key    dfs.KeyID `json:"key"`
+	Behalf string    `json:"on_behalf"` // a Behalf without a Context
+}
+
+// SignersReply answers GET /credentials/signers.
+type SignersReply struct {
+	Signers []S3Signer `json:"signers" dfs:"max=256"`
+}
+
+// WebhookRequest is the body of POST /webhooks.
+type WebhookRequest struct {
+	Name  string `json:"name" dfs:"required"`
+	URL   string `json:"url" dfs:"required"`
+	Token string `json:"token,omitempty"`
+}
+
+// Webhook is one without its token.
+type Webhook struct {
+	Name    string `json:"name"`
+	ARN     string `json:"arn"`
+	URL     string `json:"url"`
+	Queued  int    `json:"queued"`
+	Dropped uint64 `json:"dropped"`
+	Problem string `json:"problem,omitempty"` // why the last delivery failed
+}
+
+// WebhooksReply answers GET /webhooks.
+type WebhooksReply struct {
+	Webhooks []Webhook `json:"webhooks"`
+}

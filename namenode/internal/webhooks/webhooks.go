@@ -1,0 +1,134 @@
+package webhooks
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/guard"
+)
+
+const (
+	maxURL   = 2 << 10 // bytes
+	maxToken = 4 << 10
+)
+
+// State is the replicated state.
+type State interface {
+	Read(look func(*fsm.State))
+	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
+}
+
+// Config is a NameNode, as far as its webhooks need it.
+type Config struct {
+	State          State
+	Keyring        func() *guard.Keyring
+	Leads          func() bool
+	AllowLinkLocal bool
+	Logger         hclog.Logger
+}
+
+// Webhooks is safe for concurrent use.
+type Webhooks struct {
+	Config
+	client *http.Client
+
+	busy     sync.Map // the names that a goroutine delivers to
+	problems sync.Map // by name, why the last delivery failed
+}
+
+// New returns Webhooks; Run delivers.
+func New(config Config) *Webhooks {
+	dialer := new(net.Dialer)
+	if !config.AllowLinkLocal {
+		dialer.Control = peer.RefuseLinkLocal
+	}
+	return &Webhooks{Config: config, client: &http.Client{
+		// No proxy: it would dial what the dialer refuses.
+		Transport:     &http.Transport{DialContext: dialer.DialContext, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponse, DisableCompression: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout:       deliveryTimeout,
+	}}
+}
+
+// Endpoints says which requests are answered here.
+func (w *Webhooks) Endpoints() []calls.Endpoint {
+	return []calls.Endpoint{{Route: protocol.ListWebhooks, Serve: w.list}, {Route: protocol.SetWebhook, Serve: w.set}, {Route: protocol.RemoveWebhook, Serve: w.remove}}
+}
+
+func (w *Webhooks) all() (all []fsm.Webhook) {
+	w.State.Read(func(s *fsm.State) { all = s.Webhooks() })
+	return all
+}
+
+func (w *Webhooks) list(*calls.Call) (calls.Reply, error) {
+	reply := protocol.WebhooksReply{Webhooks: []protocol.Webhook{}}
+	for _, hook := range w.all() {
+		shown := protocol.Webhook{Name: hook.Name, ARN: iam.WebhookARN(hook.Name), URL: hook.URL, Queued: len(hook.Events), Dropped: hook.Dropped}
+		if problem, failed := w.problems.Load(hook.Name); failed && shown.Queued > 0 {
+			shown.Problem = problem.(string)
+		}
+		reply.Webhooks = append(reply.Webhooks, shown)
+	}
+	return calls.OK(reply), nil
+}
+
+// parseName also takes MinIO's name for a webhook that has none.
+func parseName(c *calls.Call, name string) error {
+	if _, err := dfs.ParseNodeID(name); err != nil && name != "_" {
+		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a webhook: use 1 to %d letters, digits, '.', '_' or '-'", name, dfs.MaxNodeIDLength)
+	}
+	c.Subject = name
+	return nil
+}
+
+func (w *Webhooks) set(c *calls.Call) (calls.Reply, error) {
+	var request protocol.WebhookRequest
+	if err := c.Decode(&request); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := parseName(c, request.Name); err != nil {
+		return calls.Reply{}, err
+	}
+	to, err := url.Parse(request.URL)
+	switch {
+	case c.Mode.HasSecret() && c.By.Key == "" && c.Peer.Role == "": // a stranger must not leave one behind for later
+		return calls.Reply{}, dfs.Errorf(dfs.Unauthenticated, "this needs credentials, also while the cluster is open: set DFS_SECRET_FILE")
+	case err != nil || len(request.URL) > maxURL || to.Scheme != "http" && to.Scheme != "https" || to.Hostname() == "" || to.User != nil:
+		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "the URL of a webhook is like https://host/path, of at most %d bytes and without a password; give a token in its place", maxURL)
+	case len(request.Token) > maxToken || strings.ContainsFunc(request.Token, func(r rune) bool { return r < ' ' || r > '~' }):
+		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "the token of a webhook is one line of ASCII, of at most %d bytes", maxToken)
+	}
+	command := &fsm.SetWebhook{Name: request.Name, URL: request.URL, Token: access.Sealed{Text: request.Token}}
+	if k := w.Keyring(); request.Token != "" && k.Policy.InUse() != "" {
+		if command.Token, err = k.SealText(guard.WebhookLabel(request.Name), request.Token); err != nil {
+			return calls.Reply{}, err
+		}
+	}
+	_, err = w.State.Propose(c.Context(), command, c.Asked())
+	return calls.OK(protocol.Webhook{Name: request.Name, ARN: iam.WebhookARN(request.Name), URL: request.URL}), err
+}
+
+func (w *Webhooks) remove(c *calls.Call) (calls.Reply, error) {
+	var request protocol.NameRequest
+	if err := c.Decode(&request); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := parseName(c, request.Name); err != nil {
+		return calls.Reply{}, err
+	}
+	_, err := w.State.Propose(c.Context(), &fsm.RemoveWebhook{Name: request.Name}, c.Asked())
+	return calls.OK(protocol.Empty{}), err
+}
