@@ -163,5 +163,13 @@ SCALE_MEMORY ?= 6GiB
 bench-scale: ## a cluster at SCALE_FIRST and at SCALE_FILES files, or what SCALE_FILL allows for each; needs four times SCALE_MEMORY
 	DFS_SCALE_FILES="$(SCALE_FIRST) $(SCALE_FILES)" DFS_SCALE_FILL=$(SCALE_FILL) DFS_SCALE_MEMORY=$(SCALE_MEMORY) $(GO) test -count=1 -timeout 0 -v ./test/scale
 
+.PHONY: bench-offsite drill-import
+bench-offsite: ## off-site copies and imports beside rclone and restic; needs minio. MIB=2048 of large files, FILES="100000 1000000" small ones
+	$(GO) build -o bin/ ./cmd/dfs
+	scripts/bench-offsite.sh bin/dfs $(or $(MIB),2048) $(or $(FILES),100000 1000000)
+
+drill-import: ## the drill move-in, with OBJECTS=100000; needs minio
+	DFS_IMPORT_OBJECTS=$(or $(OBJECTS),100000) scripts/drills/run.sh move-in
+
 clean:
 	rm -rf bin run dist

@@ -111,6 +111,8 @@ func (c *call) tellMetadata(e client.Entry) {
 			c.expose(name)
 		case name == attrTags:
 			c.set("x-amz-tagging-count", strconv.Itoa(len(decodeTags(value))))
+		case name == dfs.AttrMTime: // says that the writer has chosen Last-Modified
+			c.set(dfs.HeaderMTime, value)
 		case headers[name] != "":
 			c.set(headers[name], value)
 		}

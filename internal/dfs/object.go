@@ -236,3 +236,6 @@ func (c BucketConfig) Check() error {
 
 // AliasPrefix begins the name of a file whose S3 key cannot be a path.
 const AliasPrefix = "~s3~"
+
+// HeaderMTime is how the S3 gateway shows AttrMTime.
+const HeaderMTime = "x-dfs-mtime"

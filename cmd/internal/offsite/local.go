@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -128,6 +129,10 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 
 // Write is part of Destination.
 func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, replace bool) error {
+	if node, special := e.Attributes.Node(); special && e.Size == 0 {
+		l.Warn(fmt.Sprintf("%.300q is left out: a special file (%s) is restored only into a cluster", e.Path, node))
+		return nil
+	}
 	return l.place(e, replace, func(partial string) error {
 		if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
 			if err := l.root.Symlink(target, partial); err != nil {
@@ -210,12 +215,38 @@ func (l *Local) describe(name string, e *archive.Entry) error {
 	if err != nil {
 		return fmt.Errorf("set the time: %w", err)
 	}
+	uid, gid := ownerID(e, dfs.AttrUID), ownerID(e, dfs.AttrGID)
+	if os.Geteuid() == 0 && max(uid, gid) >= 0 {
+		if err := l.root.Lchown(name, uid, gid); err != nil { // as on NFS, or in a container
+			l.Warn(fmt.Sprintf("the owner of %.300q is not restored: %s", e.Path, errors.Unwrap(err)))
+		}
+	}
 	mode, stored := e.Attributes.Mode()
 	if !stored || e.Type == archive.Symlink {
 		return nil
 	}
-	if e.Type == archive.File {
-		mode &^= fs.ModeSetuid | fs.ModeSetgid
+	if e.Type == archive.File && mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 { // as with cp -p, a program must not run as somebody else
+		info, err := l.root.Lstat(name)
+		if err != nil {
+			return err
+		}
+		owner := info.Sys().(*syscall.Stat_t)
+		if int(owner.Uid) != uid {
+			mode &^= fs.ModeSetuid
+		}
+		if int(owner.Gid) != gid {
+			mode &^= fs.ModeSetgid
+		}
 	}
 	return l.root.Chmod(name, mode)
+}
+
+// ownerID returns -1 for none.
+func ownerID(e *archive.Entry, attribute string) int {
+	text, _ := e.Attributes.Get(attribute)
+	id, err := strconv.ParseUint(text, 10, 32)
+	if err != nil {
+		return -1
+	}
+	return int(id)
 }

@@ -81,6 +81,13 @@ func (p *pruner) choose(ctx context.Context) error {
 		if listed.Damage != nil {
 			return stopped(listed.Damage)
 		}
+		if dater, ok := p.archive.Store.(archive.Dater); ok {
+			if backdated, err := dater.Backdated(ctx, listed.Object); err != nil {
+				return err
+			} else if backdated {
+				listed.Stored = time.Time{}
+			}
+		}
 		p.points, p.newest = append(p.points, &candidate{Listed: listed}), listed.Name
 	}
 	slices.SortStableFunc(p.points, func(a, b *candidate) int { return a.Stored.Compare(b.Stored) })

@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func TestDamageToEveryKindOfObject(t *testing.T) {
@@ -152,6 +154,29 @@ func TestRestoreOfAPath(t *testing.T) {
 	expectPicture(t, pictureOf(t, dir+"/new/file"), picture{"": all["d1-x0"]})
 	_, err := r.restore(dir+"/none", RestoreOptions{Path: "d1-y"})
 	expectError(t, err, `has no "d1-y"`)
+}
+
+func TestLocalOwnersAndSpecialFiles(t *testing.T) {
+	r := newRig(t)
+	me := os.Geteuid()
+	for name, attributes := range map[string]map[string]string{
+		"mine": {"mode": "4755", "uid": fmt.Sprint(me)}, "theirs": {"mode": "4755", "uid": "12345"}, "nobody's": {"mode": "6755"}, "disk": {dfs.AttrNode: "block 8 0"},
+	} {
+		r.set(name, node{Entry: archive.Entry{Type: archive.File, Inode: r.id(), MTime: epoch, Attributes: must(dfs.NewAttributes(attributes))}})
+	}
+	r.run()
+	dir := t.TempDir()
+	must(r.restore(dir, RestoreOptions{}))
+	for name, setuid := range map[string]bool{"mine": true, "theirs": me == 0, "nobody's": false} {
+		info := must(os.Stat(filepath.Join(dir, name)))
+		owner := int(info.Sys().(*syscall.Stat_t).Uid)
+		if (info.Mode() == 0o755|os.ModeSetuid) != setuid || (info.Mode() == 0o755) == setuid || (owner == 12345) != (name == "theirs" && me == 0) {
+			t.Errorf("%s has mode %s and owner %d", name, info.Mode(), owner)
+		}
+	}
+	if len(must(os.ReadDir(dir))) != 3 {
+		t.Error("a device was restored")
+	}
 }
 
 // plant stores a point of pages, as whoever can write to the target could.

@@ -119,7 +119,7 @@ func (b *bucket) partSizes(ctx context.Context, v s3client.Version) (string, err
 func lockOf(mode types.ObjectLockMode, until *time.Time, hold types.ObjectLockLegalHoldStatus) client.ObjectLock {
 	lock := client.ObjectLock{Hold: hold == types.ObjectLockLegalHoldStatusOn}
 	if mode != "" && aws.ToTime(until).After(time.Now()) {
-		lock.Mode, lock.Until = string(mode), until.Truncate(time.Millisecond).UTC()
+		lock.Mode, lock.Until = strings.ToLower(string(mode)), until.Truncate(time.Millisecond).UTC()
 	}
 	return lock
 }

@@ -77,7 +77,7 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 func (b *bucket) readVersioning(ctx context.Context, s *settings) error {
 	found, err := b.s3.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &b.name})
 	if err == nil {
-		s.versioning = string(found.Status)
+		s.versioning = strings.ToLower(string(found.Status))
 	}
 	return err
 }
@@ -93,7 +93,7 @@ func (b *bucket) readLock(ctx context.Context, s *settings) error {
 	s.locked = found.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled
 	if rule := found.ObjectLockConfiguration.Rule; rule != nil && rule.DefaultRetention != nil {
 		r := rule.DefaultRetention
-		s.retention = client.DefaultRetention{Mode: string(r.Mode), Days: int(aws.ToInt32(r.Days)), Years: int(aws.ToInt32(r.Years))}
+		s.retention = client.DefaultRetention{Mode: strings.ToLower(string(r.Mode)), Days: int(aws.ToInt32(r.Days)), Years: int(aws.ToInt32(r.Years))}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package opstest
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/s3import"
@@ -109,6 +111,64 @@ func TestImport(t *testing.T) {
 	s.must(s.near.SetAttributes(ctx, "/s3/bucket/"+keys[0], client.AttributeChange{Remove: []string{"s3-tags"}}))
 	s.dfs(1, "its content differs", "import", "s3://", "/s3", "--verify")
 	s.dfs(1, `s3-tags is "a=b&c=d+e" at the source`, "import", "s3://", "/s3", "--verify")
+	s.importVersions()
+}
+
+func (s *sites) importVersions() {
+	ctx, source := s.Context(), s.far.Operator.Bucket("/s3/versioned")
+	s.must(s.far.Operator.MkdirAll(ctx, "/s3/versioned"))
+	s.must(source.SetVersioning(ctx, true))
+	s.must(source.SetObjectLock(ctx, client.DefaultRetention{}))
+	until := time.Now().Add(time.Hour).Truncate(time.Second)
+	write := func(text string, lock client.ObjectLock) {
+		for _, key := range oddKeys {
+			var err error
+			if text == "" {
+				_, err = source.Delete(ctx, key, client.DeleteObjectOptions{})
+			} else {
+				_, err = source.Put(ctx, key, strings.NewReader(text), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true, Implicit: true}, Lock: lock})
+			}
+			s.must(err)
+			time.Sleep(2 * time.Millisecond) // only their times order a version and a marker
+		}
+	}
+	history := func(bucket client.Bucket) string {
+		var text strings.Builder
+		for o, err := range bucket.List(ctx, client.ListObjectsOptions{Versions: true}) {
+			if s.must(err); !o.DeleteMarker {
+				o, err = bucket.Stat(ctx, o.Key, o.VersionID)
+				s.must(err)
+			}
+			fmt.Fprintln(&text, o.Key, o.DeleteMarker, o.Size, o.Lock)
+		}
+		config, err := bucket.Config(ctx)
+		s.must(err)
+		return fmt.Sprint(text.String(), config.Versioning, config.DefaultRetention)
+	}
+	expect := func(copied int) {
+		s.Helper()
+		if result := s.importing(0, "", "s3://versioned", "/versioned", "--versions"); result.Copied != int64(copied*len(oddKeys)) {
+			s.Errorf("%+v", result)
+		}
+		if got, want := history(s.near.Bucket("/versioned")), history(source); got != want {
+			s.Fatalf("the history is\n%s\nand not\n%s", got, want)
+		}
+	}
+	write("1", client.ObjectLock{})
+	write("22", client.ObjectLock{Mode: client.Compliance, Until: until})
+	write("", client.ObjectLock{})
+	write("333", client.ObjectLock{})
+	s.must(source.SetObjectLock(ctx, client.DefaultRetention{Mode: client.Governance, Days: 1}))
+	s.dfs(0, "--versions brings them", "import", "s3://versioned", "/current")
+	expect(4)
+	expect(0)
+
+	_, err := source.Update(ctx, oddKeys[0], client.ObjectChange{Hold: new(true), Retention: &client.Retention{Mode: client.Governance, Until: until}})
+	s.must(err)
+	s.dfs(1, "legal hold is missing", "import", "s3://versioned", "/versioned", "--versions", "--verify")
+	write("", client.ObjectLock{})
+	expect(1)
+	s.dfs(0, " 0 differ", "import", "s3://versioned", "/versioned", "--versions", "--verify")
 }
 
 type replaced struct {

@@ -199,6 +199,16 @@ func TestOffsite(t *testing.T) {
 	prune[2] = "s3://vault/a"
 	s.dfs(0, "deleted 1 points", prune...)
 
+	s.dfs(0, "restore point", "offsite", "run", "/data", "s3://vault/a", "--encryption-key", keyFile)
+	for e, err := range s.far.Operator.List(t.Context(), "/s3/vault/a/points") {
+		s.must(err)
+		s.must(s.far.Operator.SetAttributes(t.Context(), e.Path, client.AttributeChange{Set: s.attributes("mtime", "2001-01-01T00:00:00Z")}))
+	}
+	for _, prune[2] = range []string{"s3://vault/a", "dfs://far/s3/vault/a"} {
+		s.dfs(0, "has the attribute mtime", prune...)
+	}
+	s.dfs(0, "2 points stay", prune...)
+
 	// A dead runner shows, and its successor removes what it has left.
 	sum := sha256.Sum256([]byte(local))
 	s.must(s.near.TakeSnapshot(t.Context(), "/data", fmt.Sprintf("offsite-%x-dead@runner", sum[:6])))
@@ -219,6 +229,7 @@ func TestOffsite(t *testing.T) {
 
 	t.Setenv("DFS_KEY", s.secret)
 	t.Run("renames during a run", func(t *testing.T) { (&sites{T: t, near: s.near}).renameDuringRuns() })
+	t.Run("object lock", func(t *testing.T) { (&sites{T: t, far: s.far, farS3: s.farS3}).lockObjects() })
 	t.Run("failing listings", func(t *testing.T) { (&sites{T: t}).failListings() })
 	s.dfs(2, "needs --every and --keep", "snapshot", "schedule", "/data", "--every", "1s")
 	s.dfs(0, "", "snapshot", "schedule", "/data", "--every", "1s", "--keep", "1")
@@ -255,6 +266,31 @@ func (s *sites) renameDuringRuns() {
 			s.Errorf("%v, %v", names, err)
 		}
 	}
+}
+
+// Neither a later version nor a delete marker hides an object, and a prune leaves what is locked.
+func (s *sites) lockObjects() {
+	ctx, bucket := s.Context(), s.far.Operator.Bucket("/s3/locked")
+	s.must(s.far.Operator.MkdirAll(ctx, "/s3/locked"))
+	s.must(bucket.SetVersioning(ctx, true))
+	s.must(bucket.SetObjectLock(ctx, client.DefaultRetention{}))
+	s.farKey("locker", "write:/s3/locked")
+	for _, lockFor := range []string{"1h", "30d", "1d"} {
+		s.dfs(0, "restore point", "offsite", "run", "/data", "s3://locked", "--lock-for", lockFor)
+	}
+	for o, err := range bucket.List(ctx, client.ListObjectsOptions{}) {
+		s.must(err)
+		if o, err = bucket.Stat(ctx, o.Key, ""); strings.HasPrefix(o.Key, "pa") && (o.Lock.Mode != client.Compliance || time.Until(o.Lock.Until) < 29*24*time.Hour) {
+			s.Errorf("%s has the lock %+v: %v", o.Key, o.Lock, err)
+		}
+		_, err = bucket.Put(ctx, o.Key, strings.NewReader("ransom"), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
+		s.must(err)
+		_, err = bucket.Delete(ctx, o.Key, client.DeleteObjectOptions{})
+		s.must(err)
+	}
+	s.dfs(0, "3 points, 1 pages and 1 packs checked: 0 damaged", "offsite", "verify", "s3://locked", "--read-data")
+	s.dfs(0, "3 points stay, 2 objects are still locked", "offsite", "prune", "s3://locked", "--keep-within", "0", "--keep-monthly", "0")
+	s.dfs(0, "0 failed", "offsite", "restore", "s3://locked", s.TempDir())
 }
 
 // No broken listing passes for an empty or a complete one.

@@ -48,3 +48,9 @@ type Locker interface {
 	// Extend makes sure that an object is locked until a time at least.
 	Extend(ctx context.Context, o Object, until time.Time) error
 }
+
+// Dater is a Store whose listings may show a time that the writer has chosen.
+type Dater interface {
+	// Backdated tells whether that of an object is one.
+	Backdated(ctx context.Context, o Object) (bool, error)
+}

@@ -42,7 +42,7 @@ func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool
 	if d.Path, err = d.Client.RealPath(ctx, d.Path); err != nil {
 		return false, err
 	}
-	if err := d.Client.MkdirAll(ctx, d.Path); err != nil {
+	if err := d.mkdir(ctx, d.Path, top); err != nil {
 		return false, err
 	}
 	for _, err := range d.Client.List(ctx, d.Path) {
@@ -71,7 +71,18 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 	if dir.Implicit {
 		return nil
 	}
-	return d.Client.MkdirWith(ctx, name, client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))})
+	return d.mkdir(ctx, name, dir)
+}
+
+// mkdir brings the storage policy at once, since it says how the files are written.
+func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry) (err error) {
+	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))}
+	if policy, ok := dir.Attributes.Get(dfs.AttrStorage); ok {
+		if options.Attributes, err = client.NewAttributes(map[string]string{dfs.AttrStorage: policy}); err != nil {
+			return err
+		}
+	}
+	return d.Client.MkdirWith(ctx, name, options)
 }
 
 // Find is part of offsite.Destination.

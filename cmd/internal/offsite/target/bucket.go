@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -188,6 +189,17 @@ func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 		return b.failed("deleted", o.Path(), err)
 	}
 	return nil
+}
+
+// Backdated is part of archive.Dater. It is for a bucket of another cluster, in which a key that
+// may add can choose the time.
+func (b *Bucket) Backdated(ctx context.Context, o archive.Object) (bool, error) {
+	head, err := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o)})
+	if err != nil {
+		return false, b.failed("read", o.Path(), err)
+	}
+	response, ok := middleware.GetRawResponse(head.ResultMetadata).(*smithyhttp.Response)
+	return ok && response.Header.Get(dfs.HeaderMTime) != "", nil
 }
 
 // CheckLock is part of archive.Locker.
