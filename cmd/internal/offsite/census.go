@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"hash/maphash"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -24,29 +25,28 @@ func marksOf(e *archive.Entry) marks {
 	return m
 }
 
-// census is the marks of the files of a tree.
+// census is the marks of the files of a tree. Lists take a quarter of the memory of maps.
 type census struct {
-	paths, inodes map[uint64]struct{}
-	chunks        map[dfs.ChunkID]struct{}
-}
-
-func newCensus() *census {
-	return &census{make(map[uint64]struct{}), make(map[uint64]struct{}), make(map[dfs.ChunkID]struct{})}
+	paths, inodes []uint64
+	chunks        []dfs.ChunkID
 }
 
 func (c *census) add(m marks) {
-	c.paths[m.path], c.inodes[m.inode] = struct{}{}, struct{}{}
+	c.paths, c.inodes = append(c.paths, m.path), append(c.inodes, m.inode)
 	if m.chunk != 0 {
-		c.chunks[m.chunk] = struct{}{}
+		c.chunks = append(c.chunks, m.chunk)
 	}
 }
 
 // vanished counts the files of an earlier tree that this one lacks.
 func (c *census) vanished(earlier []marks) (count int64) {
+	slices.Sort(c.paths)
+	slices.Sort(c.inodes)
+	slices.Sort(c.chunks)
 	for _, m := range earlier {
-		_, path := c.paths[m.path]
-		_, inode := c.inodes[m.inode]
-		if _, chunk := c.chunks[m.chunk]; !path && !inode && !chunk {
+		_, path := slices.BinarySearch(c.paths, m.path)
+		_, inode := slices.BinarySearch(c.inodes, m.inode)
+		if _, chunk := slices.BinarySearch(c.chunks, m.chunk); !path && !inode && !chunk {
 			count++
 		}
 	}

@@ -14,8 +14,8 @@ type Extent struct {
 	From, Size int32
 }
 
-// index knows which extents the files consist of, and which blobs hold them. It has a million
-// files in under 200 MiB, without a pointer. It is safe for concurrent use.
+// index knows which extents the files consist of, and which blobs hold them. Its rows are
+// small and have no pointers, since there are some for every file. It is safe for concurrent use.
 type index struct {
 	mu      sync.Mutex
 	files   map[uint64]fileRow // by version

@@ -177,7 +177,7 @@ func (p *pruner) vanished(ctx context.Context, before, after *archive.Point) (in
 	}
 	earlier, errBefore := only(before, after)
 	later, errAfter := only(after, before)
-	present := newCensus()
+	var present census
 	for _, m := range later {
 		present.add(m)
 	}

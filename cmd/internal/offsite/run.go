@@ -249,7 +249,7 @@ func (r *run) survey(ctx context.Context) error {
 		return nil
 	}
 	var mu sync.Mutex // guards present
-	present := newCensus()
+	var present census
 	note := func(m marks, extents []Extent) {
 		r.index.markLive(extents)
 		mu.Lock()

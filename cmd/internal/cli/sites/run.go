@@ -3,6 +3,7 @@ package sites
 import (
 	"cmp"
 	"context"
+	"os"
 	"runtime/debug"
 	"time"
 
@@ -17,7 +18,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const retryAfter = time.Minute // a failed run, at first
+const (
+	retryAfter = time.Minute // a failed run, at first
+	gcPercent  = 30
+)
 
 func runCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
@@ -50,6 +54,9 @@ It needs the grant backup:DIR, and in TARGET only the rights to read and to add.
 		}
 		defer to.close()
 		runner.Client, runner.Target, runner.Options.Warn = c, to.String(), warner(r)
+		if os.Getenv("GOGC") == "" { // the heap is mostly an index without pointers, which is cheap to collect
+			defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
+		}
 		if runner.Every == 0 {
 			return runOnce(ctx, r, runner, dir, to)
 		}
