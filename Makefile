@@ -173,3 +173,7 @@ drill-import: ## the drill move-in, with OBJECTS=100000; needs minio
 
 clean:
 	rm -rf bin run dist
+
+.PHONY: bench-reduction
+bench-reduction: ## compression and dedup beside restic, on source, database dumps and releases
+	scripts/bench-reduction.sh

@@ -118,6 +118,7 @@ type Chunk struct {
 	ID        string     `json:"id"`
 	Size      int64      `json:"size"`
 	CRC32C    string     `json:"crc32c"`
+	SHA256    string     `json:"sha256,omitempty"` // of a chunk that deduplicated files may share
 	Locations []Location `json:"locations"`
 	Extent    Extent     `json:"extent,omitzero"` // in a Layout that is Mapped
 }
@@ -153,6 +154,9 @@ func layoutOf(file protocol.File) Layout {
 		layout.Chunks[i] = Chunk{ID: chunk.ID.String(), Size: chunk.Size, CRC32C: chunk.CRC32C.String()}
 		if chunk.Extent != nil {
 			layout.Chunks[i].Extent = Extent(*chunk.Extent)
+		}
+		if !chunk.SHA256.IsZero() {
+			layout.Chunks[i].SHA256 = chunk.SHA256.String()
 		}
 		if chunk.Locations != nil {
 			layout.Chunks[i].Locations = make([]Location, len(chunk.Locations))

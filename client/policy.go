@@ -21,6 +21,11 @@ const (
 	SettingRedundancy = "redundancy"
 	// SettingEncodeAfter is for how long a file must be unchanged before it is coded, like "24h".
 	SettingEncodeAfter = "encode-after"
+	// SettingCompression is "zstd" or "off". It holds for what is written afterwards.
+	SettingCompression = "compression"
+	// SettingDedup is "on" or "off". Files that are written afterwards share equal chunks with those
+	// below the same directory.
+	SettingDedup = "dedup"
 )
 
 // Policy is how the files at and below a path are to be stored, and how they are. Sizes are bytes,
@@ -39,6 +44,12 @@ type Policy struct {
 	Coded   int64           `json:"coded_bytes"`
 	Stored  int64           `json:"stored_bytes"` // on disks, with replicas and parity
 	Waiting []PolicyWaiting `json:"waiting"`
+
+	// Bytes that files have beyond Bytes, for one replica.
+	SavedByCompression int64 `json:"saved_by_compression"`
+	SavedByDedup       int64 `json:"saved_by_dedup"`
+	// NoMatches says that dedup is on, and finds nothing for this key, which may not read all of the directory.
+	NoMatches bool `json:"no_matches,omitempty"`
 }
 
 // PolicySetting is one setting as it holds at a path.

@@ -95,6 +95,9 @@ type UploadResult struct {
 	Resumed int64  `json:"resumed,omitempty"` // bytes that the Journal has spared
 
 	VersionID string `json:"version_id,omitempty"` // of an object that Bucket has stored in a versioned bucket
+	// Sent is how many bytes went to DataNodes, counting one replica. Compression and dedup keep
+	// it below Size.
+	Sent int64 `json:"sent"`
 }
 
 // Upload stores what r gives, to its end, as the file path. The file appears

@@ -55,6 +55,9 @@ func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
 		}
 		data, errs := s.store.ReadTogether(admitted, frame.MaxChunk)
 		for i := range outcomes {
+			if admitted[i].IsDecompressed() {
+				errs[i] = chunkstore.ErrAlone
+			}
 			outcomes[i].Answer, outcomes[i].Err = data[i], cmp.Or(outcomes[i].Err, errs[i])
 			s.metrics.sent.Add(float64(len(data[i])))
 		}

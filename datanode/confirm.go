@@ -69,6 +69,7 @@ func (s *server) verifyChunk(w http.ResponseWriter, r *http.Request) error {
 	if err := s.store.Ready(); err != nil {
 		return err
 	}
+	id = id.Stored()
 	if _, held := s.store.Stat(id); !held {
 		return dfs.Errorf(dfs.NotFound, "chunk %s is not on this DataNode", id)
 	}

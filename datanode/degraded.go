@@ -2,6 +2,7 @@ package datanode
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -81,7 +82,7 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 		return err
 	}
 	defer place.release()
-	layout, err := s.layouts.find(r.Context(), id, ticket.Voucher(r.Header))
+	layout, err := s.layouts.find(r.Context(), id.Stored(), ticket.Voucher(r.Header))
 	if err != nil {
 		return err
 	}
@@ -95,7 +96,11 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 	if err := account.Take(r.Context(), session.Memory()); err != nil {
 		return err
 	}
-	index := stripe.Index(layout, id)
+	index := stripe.Index(layout, id.Stored())
+	if id.IsDecompressed() {
+		s.metrics.degradedReads.Inc()
+		return s.sendDecompressed(w, r, place, &shardReader{ctx: r.Context(), session: session, index: index, size: layout.Shards[index].Size}, layout.Shards[index].ChunkInfo)
+	}
 	blocks, err := session.Blocks(r.Context())
 	if err != nil {
 		return err
@@ -128,4 +133,34 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 		}
 	}
 	return nil
+}
+
+// shardReader reads a data chunk of a stripe, and keeps the blocks that it has decoded last.
+type shardReader struct {
+	ctx     context.Context
+	session *stripe.Session
+	index   int
+	size    int64
+
+	at   int64
+	data []byte
+}
+
+// ReadAt implements io.ReaderAt.
+func (r *shardReader) ReadAt(p []byte, offset int64) (n int, err error) {
+	for n < len(p) {
+		at := offset + int64(n)
+		if at >= r.size {
+			return n, io.EOF
+		}
+		if at < r.at || at >= r.at+int64(len(r.data)) {
+			r.at = at
+			end := min(r.size, (offset+int64(len(p)))/dfs.BlockSize*dfs.BlockSize+dfs.BlockSize)
+			if r.data, err = r.session.Read(r.ctx, r.index, at, end); err != nil {
+				return n, err
+			}
+		}
+		n += copy(p[n:], r.data[at-r.at:])
+	}
+	return n, nil
 }

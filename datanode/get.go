@@ -13,8 +13,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -30,6 +32,13 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if id.IsDecompressed() {
+		account := s.budget.Open(admission.Address(r.RemoteAddr))
+		defer account.Close()
+		if err := account.Take(r.Context(), compressed.Memory); err != nil {
+			return err
+		}
+	}
 	control := http.NewResponseController(w)
 	place, err := s.reads.take(w, r, func() {
 		_ = control.SetWriteDeadline(time.Now()) // fails only when the connection is closed
@@ -37,7 +46,7 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	chunk, err := s.store.OpenChunk(id)
+	chunk, err := s.store.OpenChunk(id.Stored())
 	if dfs.CodeOf(err) == dfs.NotFound && s.mayDecode(r) {
 		place.release()
 		return s.getDecoded(w, r, id)
@@ -47,6 +56,9 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer chunk.Close() // only read from
+	if id.IsDecompressed() {
+		return s.sendDecompressed(w, r, place, watchedChunk{s, chunk}, protocol.ChunkInfo(chunk.Info))
+	}
 	part, ok := wantedPart(w, r, protocol.ChunkInfo(chunk.Info))
 	if !ok {
 		return nil

@@ -128,6 +128,7 @@ func (s *server) endpoints() []endpoint {
 		{protocol.BatchRead, s.getChunks},
 		{protocol.DeleteChunk, refuseDelete},
 		{protocol.StatChunks, s.statChunks},
+		{protocol.ChunkContents, s.chunkContents},
 		{protocol.VerifyChunk, s.verifyChunk},
 		{protocol.Assemble, s.assemble},
 		{protocol.Identity, s.identity},

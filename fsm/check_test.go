@@ -157,8 +157,11 @@ func checkRefs(s *State) error {
 		for _, sealed := range u.Sealed {
 			refs[sealed]++
 			if c, ok := s.store.Chunks.Get(sealed); ok {
-				size += int64(c.Size)
+				size += int64(c.Length())
 			}
+		}
+		for _, claimed := range u.Claimed {
+			refs[claimed]++
 		}
 		if size != u.Size {
 			faults = append(faults, fmt.Errorf("upload %s says it has %d bytes; its chunks have %d", id, u.Size, size))
@@ -231,7 +234,7 @@ func checkGarbage(s *State) error {
 		return true
 	})
 	s.store.Open.Uploads.Scan(func(_ dfs.UploadID, u *upload.Upload) bool {
-		for _, id := range u.Sealed {
+		for _, id := range slices.Concat(u.Sealed, u.Claimed) {
 			used[id] = true
 		}
 		for _, a := range u.Allocated {

@@ -106,6 +106,8 @@ var kinds = [...]kind{
 	83: of[SetWebhook](6),
 	84: of[RemoveWebhook](6),
 	85: of[AcknowledgeEvents](6),
+	86: of[RecordContents](7),
+	87: of[ClaimChunk](7),
 }
 
 // kind is what all commands of a number have in common.

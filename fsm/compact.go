@@ -83,7 +83,7 @@ func (c *Compact) check(tx *transaction, file *tree.Inode) error {
 	switch {
 	case c.Pool == 0 && size == 0:
 		return nil
-	case c.Pool == 0 || size != c.Chunk.Size || len(c.Moves) > MaxMoves:
+	case c.Pool == 0 || size != c.Chunk.Size || size != tx.store.Length(&c.Chunk) || len(c.Moves) > MaxMoves:
 		return dfs.Errorf(dfs.Invalid, "a compaction needs a chunk as long as its ranges, of which it has at most %d", MaxMoves)
 	}
 	return tx.checkReserved(c.Pool, &c.Chunk, file)

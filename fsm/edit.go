@@ -67,7 +67,7 @@ func (v View) demandEdit(c *Write) error {
 // chunkSize is a tree.ChunkSizes.
 func (s *tables) chunkSize(id dfs.ChunkID) int32 {
 	c, _ := s.store.Chunks.Get(id)
-	return c.Size
+	return c.Length()
 }
 
 // editing is a Write that is being judged.
@@ -164,8 +164,8 @@ func (c *Write) checkPayload(tx *transaction, w *editing) (err error) {
 	}
 	fresh := make(map[dfs.ChunkID]int32, len(c.Chunks))
 	for _, stored := range c.Chunks {
-		fresh[stored.ID] = int32(stored.Size)
-		add(stored.ID, int32(stored.Size))
+		fresh[stored.ID] = int32(tx.store.Length(&stored))
+		add(stored.ID, fresh[stored.ID])
 	}
 	w.sizes = func(id dfs.ChunkID) int32 { return cmp.Or(fresh[id], tx.chunkSize(id)) }
 	return err

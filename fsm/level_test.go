@@ -48,7 +48,7 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if put, ok := c.(*PutFile); numberOf(c) > numberOf(&Unpin{}) || ok && orZero(put.Terms).Object != nil {
 			want = 6
 		}
-		if strings.HasSuffix(reflect.TypeOf(c).String(), "Stripe") {
+		if name := reflect.TypeOf(c).String(); strings.HasSuffix(name, "Stripe") || name == "*fsm.RecordContents" || name == "*fsm.ClaimChunk" {
 			want = 7
 		}
 		if got := LevelOf(c); got != want {

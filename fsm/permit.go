@@ -32,6 +32,9 @@ func (v View) Permit(command Command) error {
 		return v.demandWrite(c.Path, c.Overwrite, c.Terms)
 	case *AddChunks:
 		return v.demandUpload(c.Upload, nil)
+	case *ClaimChunk:
+		_, err := v.ScopeOf(c.Upload)
+		return err
 	case *Commit:
 		return v.demandUpload(c.Upload, c.Terms)
 	case *AbortUpload:

@@ -7,7 +7,7 @@ import (
 
 // ownPolicy returns the storage policy of a directory itself. Before PolicyLevel the name of the
 // attribute was the user's, so there may be a value that is no policy.
-func (s *State) ownPolicy(dir *tree.Inode) dfs.StoragePolicy {
+func (s *tables) ownPolicy(dir *tree.Inode) dfs.StoragePolicy {
 	policy, err := dir.Attributes().StoragePolicy()
 	if err != nil || s.level < PolicyLevel {
 		return nil
@@ -17,7 +17,7 @@ func (s *State) ownPolicy(dir *tree.Inode) dfs.StoragePolicy {
 
 // Policies calls fn with the storage policy of each directory on the way to a path, from the root on,
 // and with how many names of the path lead to that directory. The path need not exist.
-func (s *State) Policies(path dfs.Path, fn func(depth int, own dfs.StoragePolicy)) {
+func (s *tables) Policies(path dfs.Path, fn func(depth int, own dfs.StoragePolicy)) {
 	dir, _ := s.tree.DirectoryByID(tree.Root)
 	names := path.Names()
 	for depth := 0; dir != nil && dir.Directory; depth++ {

@@ -30,7 +30,7 @@ func (c *PutFile) apply(tx *transaction) (Result, error) {
 		if err := c.checkChunk(tx, d.Old.Version()); err != nil {
 			return Result{}, err
 		}
-		made.size, made.chunks = c.Chunk.Size, 1
+		made.size, made.chunks = tx.store.Length(&c.Chunk), 1
 	}
 	if err := tx.draft(&d, made); err != nil {
 		return Result{}, err

@@ -43,6 +43,8 @@ type Upload struct {
 	Touched     int64 // clock, milliseconds
 	Stored      bool  // some DataNode holds a chunk of it
 	Allocated   []Allocation
+	Claimed     []dfs.ChunkID // not to be changed
+	Target      dfs.Path      // whose storage policy holds; zero when its directory was deleted
 }
 
 // ClusterID returns the cluster's ID, "" before it is minted.
@@ -174,6 +176,7 @@ func (s *State) uploadView(id dfs.UploadID, u *upload.Upload) Upload {
 	if dir, ok := s.tree.PathOf(u.Parent); ok {
 		view.Path = dir + "/" + u.Name
 	}
+	view.Claimed, view.Target = u.Claimed, s.targetOf(u)
 	view.Allocated = make([]Allocation, len(u.Allocated))
 	copy(view.Allocated, u.Allocated)
 	return view

@@ -198,6 +198,7 @@ func (d *driver) namespace(s *State) Command {
 	}
 	if s.level >= PolicyLevel {
 		all = append(all, d.stripes(s)...)
+		all = append(all, d.reductions(s)...)
 	}
 	return all[d.rng.IntN(len(all))]
 }

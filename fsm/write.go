@@ -108,18 +108,18 @@ func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, 
 	}
 	made := payload{0, c.Position + len(c.Chunks), u.Replication, u.ChunkSize}
 	for i := range c.Chunks {
-		made.size += c.Chunks[i].Size
+		made.size += tx.store.Length(&c.Chunks[i])
 	}
 	if c.Position > 0 {
 		made.size += u.Size
-		err = d.checkRepeats(u)
+		err = tx.checkRepeats(&d, u)
 	}
 	return d, cmp.Or(err, tx.draft(&d, made))
 }
 
 // checkRepeats refuses a file that would have adopted one chunk twice: readers take that for
-// a sign of a NameNode that lies.
-func (d *destination) checkRepeats(u *upload.Upload) error {
+// a sign of a NameNode that lies. One with a digest may repeat: see setContent.
+func (tx *transaction) checkRepeats(d *destination, u *upload.Upload) error {
 	if u.Late.IsZero() {
 		return nil
 	}
@@ -127,10 +127,34 @@ func (d *destination) checkRepeats(u *upload.Upload) error {
 	if d.inPlace && d.Append {
 		all = slices.Concat(d.Old.Chunks(), all)
 	}
-	if slices.Sort(all); len(slices.Compact(all)) < len(all) {
+	shareable := func(id dfs.ChunkID) bool {
+		c, _ := tx.store.Chunks.Get(id)
+		return !c.Content().Digest.IsZero()
+	}
+	if repeats(slices.DeleteFunc(all, shareable)) {
 		return dfs.Errorf(dfs.Invalid, "%s would have one chunk in two places; upload the repeated bytes anew", d.path)
 	}
 	return nil
+}
+
+// repeats reorders ids.
+func repeats(ids []dfs.ChunkID) bool {
+	slices.Sort(ids)
+	return len(slices.Compact(ids)) < len(ids)
+}
+
+// setContent gives a file whole chunks. If one of them repeats, it gets an extent map, of which
+// clients before 0.6.0 are shown a plain copy.
+func (tx *transaction) setContent(file *tree.Inode, ids []dfs.ChunkID) {
+	if len(ids) < 2 || tx.level < PolicyLevel || !repeats(slices.Clone(ids)) {
+		file.SetChunks(ids)
+		return
+	}
+	e := tree.Edit(new(tree.Inode), tx.chunkSize)
+	for _, id := range ids {
+		e.Put(dfs.Extent{Offset: e.Size(), Chunk: id, Length: tx.chunkSize(id)})
+	}
+	e.Into(file, false)
 }
 
 // draft makes d.file, and refuses what breaks a limit or a quota.
@@ -191,6 +215,9 @@ func (tx *transaction) mayGoOn(u *upload.Upload) error {
 		return nil // the commit will tell, or has other terms
 	}
 	stored := int64(max(0, len(u.Allocated)-u.Promised-upload.FewestPromised) / 2)
+	if u.Dedup { // its chunks may be small
+		stored /= 16
+	}
 	return tx.draft(&d, payload{stored * u.ChunkSize, 0, u.Replication, u.ChunkSize})
 }
 
@@ -202,7 +229,7 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	}
 	file := d.file
 	if tx.store.HandOver(sealed); !tx.extends(d) {
-		file.SetChunks(slices.Concat(file.Chunks(), sealed))
+		tx.setContent(file, slices.Concat(file.Chunks(), sealed))
 	}
 	if d.inPlace {
 		tx.blindPins(file.ID, path)

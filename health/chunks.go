@@ -58,6 +58,9 @@ func (j *judge) repair() {
 	if c.RecodeLacks > 0 {
 		j.add(RecodeStuck, AtRisk, "", "Coded files must be re-encoded, and the cluster lacks "+Size(c.RecodeLacks)+" of free space for that.", another)
 	}
+	if c.IndexFull {
+		j.add(DedupIndexFull, Healthy, "", "The dedup index is full, so some uploads are stored whole.", "Free it with `dfs policy set DIR --dedup off` where `dfs policy show DIR` reports small savings.")
+	}
 	if c.KeptAside > 0 {
 		j.add(KeptAside, Healthy, "", counted(c.KeptAside, "chunk is", "chunks are")+" retained after a restore or a recovery.", "`dfs admin kept` lists them. If they are not needed, delete them with `dfs admin kept --delete --yes-i-lose N`.")
 	}

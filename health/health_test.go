@@ -113,6 +113,7 @@ var cases = []struct {
 	{Partition, AtRisk, func(s *Status) { down(s, 0, 2); s.Chunks.UnderReplicated, s.Chunks.Partition = 9, true }, "dn1 and dn3 are down at once"},
 	{RepairStuck, AtRisk, func(s *Status) { down(s, 1); s.Chunks.UnderReplicated, s.Chunks.Stuck = 9, true }, "With dn2 down, 9 chunks lack"},
 	{RecodeStuck, AtRisk, func(s *Status) { s.Chunks.RecodeLacks = 1 << 30 }, "free space"},
+	{DedupIndexFull, Healthy, func(s *Status) { s.Chunks.IndexFull = true }, "dedup"},
 	{DrainStuck, AtRisk, func(s *Status) { s.Chunks.Draining, s.Chunks.Stuck = 9, true }, "undrain"},
 	{UnderReplicated, Repairing, func(s *Status) {
 		s.Chunks.UnderReplicated, s.Queues = 1, []Queue{{Name: RepairQueue, SecondsLeft: 180}}

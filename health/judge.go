@@ -56,6 +56,7 @@ const (
 	UnderReplicated  Cause = "under_replicated"
 	Misplaced        Cause = "misplaced"
 	RecodeStuck      Cause = "recode_stuck"
+	DedupIndexFull   Cause = "dedup_index_full"
 	KeptAside        Cause = "kept_aside"
 	ClusterFull      Cause = "cluster_full"
 	ClusterNearFull  Cause = "cluster_near_full"

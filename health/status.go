@@ -79,6 +79,9 @@ type Totals struct {
 
 	Coded         int64 `json:"coded_bytes"`     // of chunks that erasure codes protect
 	SavedByCoding int64 `json:"saved_by_coding"` // bytes on disks, against their replicas
+
+	SavedByCompression int64 `json:"saved_by_compression"` // bytes of one replica
+	SavedByDedup       int64 `json:"saved_by_dedup"`       // likewise
 }
 
 // Chunks counts those that are not as they should be, as the leader last found them.
@@ -96,6 +99,7 @@ type Chunks struct {
 	Partition       bool  `json:"partition"` // so many DataNodes are down that only single replicas are copied
 
 	RecodeLacks int64 `json:"recode_lacks_bytes,omitempty"` // of free space, to re-encode the stripes that do not fit the cluster or their policy
+	IndexFull   bool  `json:"dedup_index_full,omitempty"`   // new chunks are not found by later uploads
 }
 
 // Queue is work of the leader.

@@ -43,3 +43,12 @@ func (n *NameNode) assemble(ctx context.Context, node protocol.Target, request p
 	err = n.peers.Ask(ctx, peer.Call{Route: protocol.Assemble, To: node}, request, &info)
 	return info, err
 }
+
+const contentTimeout = 10 * time.Second // for one DataNode to read a chunk, or a batch of small ones
+
+func (n *NameNode) chunkContents(ctx context.Context, node fsm.Node, request protocol.ContentRequest) (reply protocol.ContentReply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, contentTimeout)
+	defer cancel()
+	err = n.peers.Ask(ctx, peer.Call{Route: protocol.ChunkContents, To: protocol.Target{ID: node.ID, URL: node.URL}}, request, &reply)
+	return reply, err
+}

@@ -176,7 +176,7 @@ func (n *NameNode) openHandlers() {
 	})
 	n.webhooks = webhooks.New(webhooks.Config{State: n.proposals, Keyring: n.guard.Keyring, Leads: n.leads, AllowLinkLocal: n.config.AllowLinkLocal, Logger: n.logger})
 	n.namespace = namespace.New(namespace.Config{
-		State: n.proposals, Duties: n.leading, Holds: n.statChunks, UploadLife: n.config.Config.UploadLife, TrashExpiry: n.config.TrashExpiry, Surveys: n.surveys, Logger: n.logger,
+		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Contents: n.chunkContents, UploadLife: n.config.Config.UploadLife, TrashExpiry: n.config.TrashExpiry, Surveys: n.surveys, Logger: n.logger,
 	})
 	n.nodes = nodetable.New(nodetable.Config{
 		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,

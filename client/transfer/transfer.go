@@ -115,7 +115,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 			}
 		}
 		result, err := c.Upload(ctx, target.path(j.to), file, options)
-		return result.Size - result.Resumed, err
+		return min(result.Sent, result.Size-result.Resumed), err // a chunk that was sent twice counts once
 	}
 	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
 		for try := 1; ; try++ {

@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"math"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -16,6 +17,9 @@ const MaxNodes = 1 << 16
 
 // FewReplicas is how many replicas a chunk holds in place.
 const FewReplicas = 6
+
+// StuckRefs is the reference count that neither rises nor falls: rather than wrap, it keeps its chunk for ever.
+const StuckRefs = math.MaxUint32
 
 // Chunk is a chunk that was allocated. It is unused when it has no reference
 // and its upload is over, and stays so: then it is garbage while a node holds
@@ -36,7 +40,48 @@ type Chunk struct {
 type rareChunk struct {
 	replicas []NodeNum // sorted; all of them when there are more than FewReplicas, else none
 	damaged  []NodeNum // sorted; had a replica that was found damaged, and no new one has taken its place
+	content  dfs.Content
 }
+
+func (c *Chunk) getRare() rareChunk {
+	if c.rare == nil {
+		return rareChunk{}
+	}
+	return *c.rare
+}
+
+func (c *Chunk) setRare(r rareChunk) {
+	if c.rare = nil; len(r.replicas)+len(r.damaged) > 0 || r.content.Length > 0 {
+		c.rare = new(r)
+	}
+}
+
+// Content is zero unless the chunk is compressed or has a digest. Size and Checksum are those of
+// the stored bytes.
+func (c *Chunk) Content() dfs.Content {
+	if c.rare == nil {
+		return dfs.Content{}
+	}
+	return c.rare.content
+}
+
+// SharedContent is Content without a copy, and nil for the zero one. It must not be changed.
+func (c *Chunk) SharedContent() *dfs.Content {
+	if c.rare == nil || c.rare.content.Length == 0 {
+		return nil
+	}
+	return &c.rare.content
+}
+
+// SetContent records what readers get of the chunk.
+func (c *Chunk) SetContent(content dfs.Content) {
+	r := c.getRare()
+	r.content = content
+	c.setRare(r)
+}
+
+// Length returns how many bytes readers get.
+func (c *Chunk) Length() int32 { return max(c.Size, c.Content().Length) }
 
 // inPlace tells whether few has the replicas.
 func (c *Chunk) inPlace() bool { return c.rare == nil || len(c.rare.replicas) == 0 }
@@ -100,28 +145,23 @@ func (c *Chunk) Damaged() []NodeNum {
 // SetReplicas makes the sorted nodes, all below MaxNodes, those that hold the
 // chunk. They must not be changed after that.
 func (c *Chunk) SetReplicas(nodes []NodeNum) {
-	damaged := c.Damaged()
-	c.few, c.rare = [FewReplicas]uint16{}, nil
-	if len(nodes) > FewReplicas {
-		c.rare = &rareChunk{replicas: nodes, damaged: damaged}
-		return
+	r := c.getRare()
+	c.few, r.replicas = [FewReplicas]uint16{}, nodes
+	if len(nodes) <= FewReplicas {
+		for i, num := range nodes {
+			c.few[i] = uint16(num)
+		}
+		r.replicas = nil
 	}
-	for i, num := range nodes {
-		c.few[i] = uint16(num)
-	}
-	c.SetDamaged(damaged)
+	c.setRare(r)
 }
 
 // SetDamaged makes the sorted nodes those with a damaged replica. They must not
 // be changed after that.
 func (c *Chunk) SetDamaged(nodes []NodeNum) {
-	var many []NodeNum
-	if c.rare != nil {
-		many = c.rare.replicas
-	}
-	if c.rare = nil; len(nodes)+len(many) > 0 {
-		c.rare = &rareChunk{replicas: many, damaged: nodes}
-	}
+	r := c.getRare()
+	r.damaged = nodes
+	c.setRare(r)
 }
 
 // AddReplica takes note that the node holds the chunk, and tells whether that

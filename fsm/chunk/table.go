@@ -173,7 +173,7 @@ func (t *Table) Retain(ids []dfs.ChunkID) {
 			}
 			p, current = t.own(number, p), number
 		}
-		if at, taken := p.find(slot); taken {
+		if at, taken := p.find(slot); taken && p.chunks[at].Refs < StuckRefs {
 			p.chunks[at].Refs++
 		}
 	}

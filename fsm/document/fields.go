@@ -226,6 +226,19 @@ func SomeHex[T ~uint32 | ~uint64](x *Coder, name string, v *T, digits int) {
 	}
 }
 
+// SHA256 is a digest. It is left out when it is zero.
+func SHA256(x *Coder, name string, v *dfs.SHA256) {
+	switch {
+	case !x.reads && !v.IsZero():
+		SomeText(x, name, new(v.String()))
+	case x.reads && x.at(name):
+		if err := v.UnmarshalText([]byte(x.string())); err != nil {
+			x.fail(err)
+		}
+		x.read()
+	}
+}
+
 // Path is a valid path. It is left out when it is the zero Path.
 func Path(x *Coder, name string, v *dfs.Path) {
 	if !x.reads {

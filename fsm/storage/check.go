@@ -50,9 +50,14 @@ func (l *Ledger) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, ch
 		return err
 	}
 	named := make(map[dfs.ChunkID]struct{}, len(chunks))
+	shared := newSharing(id, u, position)
 	for i := range chunks {
 		stored := &chunks[i]
-		if _, twice := named[stored.ID]; twice {
+		_, twice := named[stored.ID]
+		if shared.allows(l, stored, twice) {
+			continue
+		}
+		if twice {
 			return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", stored.ID)
 		}
 		named[stored.ID] = struct{}{}
@@ -80,7 +85,9 @@ func (l *Ledger) CheckStored(stored *Stored, replication int, chunkSize int64) e
 	if l.Nodes.Servers {
 		needed = 1 // the leader knows whether the write began with one DataNode
 	}
-	switch {
+	switch known, _ := l.Chunks.Get(stored.ID); {
+	case known.Content().Length > 0 && (int64(known.Size) != stored.Size || known.Checksum != stored.Checksum || int64(known.Length()) > chunkSize):
+		return dfs.Errorf(dfs.Invalid, "chunk %s is not the one that was examined, or holds more than %d bytes, the chunk size", stored.ID, chunkSize)
 	case stored.Size < 1 || stored.Size > chunkSize:
 		return dfs.Errorf(dfs.Invalid, "chunk %s has %d bytes; 1 to %d, the chunk size, are possible", stored.ID, stored.Size, chunkSize)
 	case len(stored.Nodes) < needed || len(stored.Nodes) > dfs.MaxReplication:

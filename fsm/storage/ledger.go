@@ -90,7 +90,7 @@ func newOrphanTree() ordered.Set[OrphanReplica] {
 func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
 	for _, id := range ids {
 		known, ok := l.Chunks.Get(id)
-		if !ok || known.Refs == 0 {
+		if !ok || known.Refs == 0 || known.Refs == chunk.StuckRefs {
 			continue
 		}
 		known.Refs--
@@ -120,7 +120,7 @@ func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 // have in held, which it reorders, and in the open uploads.
 func (l *Ledger) Miscounted(held []dfs.ChunkID) (wrong int64) {
 	for _, u := range l.Open.Uploads.Scan {
-		held = append(held, u.Sealed...)
+		held = append(append(held, u.Sealed...), u.Claimed...)
 	}
 	slices.Sort(held)
 	for id, c := range l.Chunks.Scan {

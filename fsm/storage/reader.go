@@ -43,11 +43,28 @@ type Chunk struct {
 	Replicas []chunk.NodeNum
 	Damaged  []chunk.NodeNum // where a replica was found damaged and no new one has taken its place
 	Parity   []chunk.NodeNum // of a file that is to be read: as Reader.ParityHolders returns them
+	Content  *dfs.Content    // nil unless it is compressed or has a digest; not to be changed
+}
+
+// Length returns how many bytes readers get. Size is how many are stored.
+func (c *Chunk) Length() int64 {
+	if c.Content == nil {
+		return c.Size
+	}
+	return int64(c.Content.Length)
+}
+
+// ToRead returns the ID, size and checksum that readers of its content go by.
+func (c *Chunk) ToRead() (dfs.ChunkID, int64, dfs.Checksum) {
+	if c.Length() == c.Size {
+		return c.ID, c.Size, c.Checksum
+	}
+	return c.ID.Decompressed(), c.Length(), c.Content.Checksum
 }
 
 // ChunkOf shows the chunk with a list of its replicas.
 func ChunkOf(id dfs.ChunkID, c *chunk.Chunk, replicas []chunk.NodeNum) Chunk {
-	return Chunk{id, int64(c.Size), c.Checksum, int(c.Refs), replicas, c.Damaged(), nil}
+	return Chunk{id, int64(c.Size), c.Checksum, int(c.Refs), replicas, c.Damaged(), nil, c.SharedContent()}
 }
 
 // Chunk returns what is known of a chunk.

@@ -86,11 +86,12 @@ type chunkRecord struct {
 	replicas []chunk.NodeNum
 	damaged  []chunk.NodeNum
 	since    uint64 // that it is garbage; 0 when it is none
+	content  dfs.Content
 }
 
 func (r *chunkRecord) of(l *Ledger, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord {
 	r.id, r.chunk, r.replicas, r.damaged, r.since = id, *c, c.AppendReplicas(r.replicas[:0]), c.Damaged(), 0
-	if c.Refs == 0 {
+	if r.content = c.Content(); c.Refs == 0 {
 		r.since, _ = l.Garbage.Get(id)
 	}
 	return r
@@ -106,6 +107,9 @@ func (r *chunkRecord) code(x *document.Coder) {
 		nodeNums(x, "replicas", &r.replicas)
 		nodeNums(x, "damaged", &r.damaged)
 		document.SomeNumber(x, "garbage_since", &r.since, math.MaxUint64)
+		document.SomeNumber(x, "length", &r.content.Length, dfs.MaxChunkSize)
+		document.SomeHex(x, "content_crc32c", &r.content.Checksum, checksumDigits)
+		document.SHA256(x, "sha256", &r.content.Digest)
 	}
 }
 
@@ -119,6 +123,7 @@ func (r *chunkRecord) take(l *Ledger) error {
 	}
 	r.chunk.SetReplicas(replicas)
 	r.chunk.SetDamaged(r.damaged)
+	r.chunk.SetContent(r.content)
 	if r.since > 0 {
 		l.Garbage.Load(r.id, r.since)
 	}

@@ -103,7 +103,7 @@ func (l *Ledger) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position i
 	l.Chunks.Retain(ids)
 	for _, adopted := range ids {
 		known, _ := l.Chunks.Get(adopted)
-		changed.Size += int64(known.Size)
+		changed.Size += int64(known.Length())
 	}
 	changed.Sealed, l.Open.Sealed = append(changed.Sealed, ids...), l.Open.Sealed+len(ids)
 	l.Open.Uploads.Set(id, changed)
@@ -112,11 +112,15 @@ func (l *Ledger) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position i
 // seal makes a stored chunk the next of the file.
 func (l *Ledger) seal(now Moment, u *upload.Upload, stored *Stored) {
 	sealed, _ := l.Chunks.Get(stored.ID) // it was checked
-	if sealed.Upload != 0 && sealed.ReplicaCount() == 0 {
+	if sealed.Upload != 0 && sealed.ReplicaCount() == 0 && len(stored.Nodes) > 0 {
 		u.Promised--
 		l.Open.Promised--
 	}
-	sealed.Size, sealed.Checksum, sealed.Refs = int32(stored.Size), stored.Checksum, 1
+	if len(stored.Nodes) > 0 {
+		sealed.Size, sealed.Checksum, sealed.Refs = int32(stored.Size), stored.Checksum, 1
+	} else if sealed.Refs < chunk.StuckRefs { // it is shared
+		sealed.Refs++
+	}
 	for _, num := range stored.Nodes {
 		if sealed.AddReplica(num) {
 			l.Unconfirmed.Set(Replica{num, stored.ID, now.Clock})
@@ -124,7 +128,7 @@ func (l *Ledger) seal(now Moment, u *upload.Upload, stored *Stored) {
 	}
 	l.Chunks.Set(stored.ID, sealed)
 	u.Sealed = append(u.Sealed, stored.ID)
-	u.Size += stored.Size
+	u.Size += int64(sealed.Length())
 	l.Open.Sealed++
 }
 
@@ -141,7 +145,7 @@ func (l *Ledger) HandOver(sealed []dfs.ChunkID) { l.Open.Sealed -= len(sealed) }
 // Finish ends an upload that has become a file.
 func (l *Ledger) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
 	l.Open.End(id, u)
-	if len(u.Allocated) > len(u.Sealed) || !u.Late.IsZero() {
+	if l.releaseClaims(now, u); len(u.Allocated) > len(u.Sealed) || !u.Late.IsZero() || u.Dedup {
 		l.settleAllocated(now, u)
 	}
 }
@@ -160,6 +164,7 @@ func (l *Ledger) Expire(now Moment, id dfs.UploadID, touched int64) {
 func (l *Ledger) GiveUp(now Moment, id dfs.UploadID, u *upload.Upload) {
 	ended := *u
 	l.unseal(now, &ended)
+	l.releaseClaims(now, u)
 	l.Open.End(id, u)
 	l.settleAllocated(now, &ended)
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/fleet"
@@ -31,7 +32,7 @@ func (l *Ledger) Recount() {
 			}
 		}
 		l.Open.Promised += u.Promised
-		l.Open.Sealed += len(u.Sealed)
+		l.Open.Sealed += len(u.Sealed) + len(u.Claimed)
 		return true
 	})
 	l.Open.Pools.Scan(func(_ dfs.UploadID, p *upload.Pool) bool {
@@ -75,6 +76,8 @@ func (l *Ledger) validateChunks() error {
 		switch {
 		case id >= l.NextChunk:
 			fault = fmt.Errorf("chunk %s is beyond the counter", id)
+		case c.Content() != dfs.Content{} && c.Content().Length < max(c.Size, 1):
+			fault = fmt.Errorf("chunk %s is longer than its content", id)
 		case !ascending(replicas):
 			fault = fmt.Errorf("the replicas of chunk %s are not in order", id)
 		case !ascending(c.Damaged()):
@@ -118,8 +121,8 @@ func (l *Ledger) validateUpload(id dfs.UploadID, u *upload.Upload) error {
 			return fmt.Errorf("upload %s refers to chunk %s, which is not its own", id, a.ID)
 		}
 	}
-	for _, sealed := range u.Sealed {
-		if c, ok := l.Chunks.Get(sealed); !ok || c.Upload != id && u.Late.IsZero() || c.Refs == 0 {
+	for _, sealed := range slices.Concat(u.Sealed, u.Claimed) {
+		if c, ok := l.Chunks.Get(sealed); !ok || c.Upload != id && u.Late.IsZero() && !u.Dedup || c.Refs == 0 {
 			return fmt.Errorf("upload %s refers to chunk %s, which is not its own", id, sealed)
 		}
 	}

@@ -54,6 +54,8 @@ func (r *record) code(x *document.Coder) {
 		document.Int(x, "touched_ms", &r.Touched)
 		document.List(x, "allocated", &r.Allocated, (*Allocation).code)
 		document.IDs(x, "sealed", &r.Sealed)
+		document.IDs(x, "claimed", &r.Claimed)
+		document.SomeBool(x, "dedup", &r.Dedup)
 		document.SomeNumber(x, "size", &r.Size, tree.MaxFileSize)
 		document.ID(x, "first", &r.pool.First)
 		document.SomeNumber(x, "reserved", &r.pool.Reserved, dfs.MaxChunksPerAllocation)

@@ -21,6 +21,8 @@ type Upload struct {
 	Key         dfs.KeyID     // that has begun it; "" for the operator
 	Late        dfs.Path      // that the commit resolves; then there is no parent and no base
 	Object      string        // its key, if Late is a bucket
+	Claimed     []dfs.ChunkID // chunks of other files that it holds, and that its commit may name
+	Dedup       bool          // it has claimed a chunk, or has one with a digest
 }
 
 // Allocation is a chunk that was allocated and where it should go.

@@ -225,6 +225,17 @@ func (x *Coder) Raw(v *[]byte) {
 	*v, x.buf = x.buf[:n], x.buf[n:]
 }
 
+// SHA256 is a digest; the zero one takes a single byte.
+func (x *Coder) SHA256(v *dfs.SHA256) {
+	var raw []byte
+	if !v.IsZero() {
+		raw = v[:]
+	}
+	if x.Raw(&raw); x.reads && len(raw) > 0 && (copy(v[:], raw) < len(raw) || len(raw) < len(v) || v.IsZero()) {
+		x.Fail()
+	}
+}
+
 // List is a list of what element writes and reads.
 func List[T any](x *Coder, v *[]T, element func(*T, *Coder)) {
 	n := x.Length(len(*v))

@@ -239,3 +239,11 @@ const AliasPrefix = "~s3~"
 
 // HeaderMTime is how the S3 gateway shows AttrMTime.
 const HeaderMTime = "x-dfs-mtime"
+
+// Target returns the path of a file that is written to path on these terms, which may be nil.
+func (t *Terms) Target(path Path) Path {
+	if t != nil && t.Object != nil {
+		return KeyPath(path, t.Object.Key)
+	}
+	return path
+}

@@ -15,6 +15,8 @@ const AttrStorage = "storage-policy"
 const (
 	SettingRedundancy  = "redundancy"
 	SettingEncodeAfter = "encode-after"
+	SettingCompression = "compression"
+	SettingDedup       = "dedup"
 )
 
 // setting is one thing that a policy can say.
@@ -35,6 +37,18 @@ var settings = []setting{
 		}
 		return after.String(), nil
 	}},
+	switched(SettingCompression, "zstd"),
+	switched(SettingDedup, "on"),
+}
+
+// switched returns a setting that is off, or has one other value.
+func switched(name, on string) setting {
+	return setting{name, "off", func(value string) (string, error) {
+		if value != on && value != "off" {
+			return "", Errorf(Invalid, "%s can be %s or off, not %.40q", name, on, value)
+		}
+		return value, nil
+	}}
 }
 
 // SettingNames returns the names of all settings, in the order in which they are shown.
@@ -124,3 +138,9 @@ func (p StoragePolicy) EncodeAfter() time.Duration {
 	after, _ := time.ParseDuration(p.Value(SettingEncodeAfter)) // it was checked
 	return after
 }
+
+// Compresses tells whether new chunks are to be compressed.
+func (p StoragePolicy) Compresses() bool { return p[SettingCompression] == "zstd" }
+
+// Dedup tells whether new files are to share the chunks that they have in common.
+func (p StoragePolicy) Dedup() bool { return p[SettingDedup] == "on" }

@@ -32,7 +32,7 @@ var importRules = []importRule{
 		instead: "a judgement is a pure function of the facts: let namenode/overview gather them",
 	},
 	{
-		of: []string{"internal/protocol"}, except: []string{"internal/protocol/frame", "internal/protocol/piece"}, only: []string{"health", "internal/dfs"}, stdlib: true,
+		of: []string{"internal/protocol"}, except: []string{"internal/protocol/frame", "internal/protocol/piece", "internal/protocol/compressed"}, only: []string{"health", "internal/dfs"}, stdlib: true,
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
@@ -133,7 +133,7 @@ var importRules = []importRule{
 		instead: "a metadata call knows nothing of the transfer that makes it: let the caller decide",
 	},
 	{
-		of: []string{"client/internal/datanodes"}, only: []string{"internal/protocol/piece", "internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"},
+		of: []string{"client/internal/datanodes"}, only: []string{"internal/protocol/compressed", "internal/protocol/piece", "internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"},
 		instead: "a call to a DataNode is one try: let upload or download decide what follows",
 	},
 	{
@@ -141,7 +141,7 @@ var importRules = []importRule{
 		instead: "reading knows nothing of writing, nor of the public types: let client join and translate",
 	},
 	{
-		of: []string{"client/internal/upload"}, only: []string{"client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "internal/protocol/piece", "client/internal/waiting", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol"},
+		of: []string{"client/internal/upload"}, only: []string{"client/internal/cutter", "internal/protocol/compressed", "client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "internal/protocol/piece", "client/internal/waiting", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol"},
 		instead: "writing knows nothing of reading files, nor of the public types: let client join and translate",
 	},
 	{
@@ -188,7 +188,7 @@ var importRules = []importRule{
 	},
 	{
 		of: []string{"namenode/duties"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		only:    []string{"fsm", "fsm/lease", "internal/dfs", "internal/protocol", "namenode/internal/compaction", "namenode/internal/striping", "namenode/placement", "namenode/reclaim", "namenode/repair"},
+		only:    []string{"namenode/internal/dedup", "fsm", "fsm/lease", "internal/dfs", "internal/protocol", "namenode/internal/compaction", "namenode/internal/striping", "namenode/placement", "namenode/reclaim", "namenode/repair"},
 		instead: "a duty sees the group through the interfaces in duties.go, so that one process may lead several groups: let namenode hand it what it needs",
 	},
 	{

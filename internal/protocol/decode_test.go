@@ -277,6 +277,9 @@ func TestTags(t *testing.T) {
 }
 
 func checkTags(t *testing.T, of reflect.Type, seen map[reflect.Type]bool) {
+	if of == reflect.TypeFor[dfs.SHA256]() { // it is sent as text
+		return
+	}
 	switch of.Kind() {
 	case reflect.Pointer, reflect.Slice:
 		checkTags(t, of.Elem(), seen)

@@ -6,8 +6,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// HeaderExtents, with any value, says that the caller of GET /files understands extents. It is a
-// header because NameNodes before 0.6.0 refuse a parameter that they do not know.
+// HeaderExtents, with any value, says that the caller of GET /files understands extents, and that
+// the caller of PUT /files follows storage policies. It is a header because
+// NameNodes before 0.6.0 refuse a parameter that they do not know.
 const HeaderExtents = "X-Dfs-Extents"
 
 // QueryOffset is where the part of a file begins that GET /files describes, with QueryLimit.

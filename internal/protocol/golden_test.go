@@ -50,6 +50,7 @@ var sent = []any{
 	protocol.ScheduleRequest{}, protocol.OffsiteRequest{}, protocol.SettingsReply{}, protocol.AliasesReply{},
 	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
+	protocol.ExamineRequest{}, protocol.ClaimRequest{}, protocol.ClaimReply{}, protocol.ContentRequest{}, protocol.ContentReply{}, dfs.Content{},
 	protocol.PolicyRequest{}, protocol.PolicyReply{}, protocol.StripeRequest{},
 	health.Status{}, health.History{},
 }
@@ -60,6 +61,9 @@ func fill(t *testing.T, v reflect.Value) {
 	switch at := v.Addr().Interface().(type) {
 	case *time.Time:
 		*at = time.Date(2030, 1, 2, 3, 4, 5, 678e6, time.UTC)
+		return
+	case *dfs.SHA256:
+		at[0] = 7
 		return
 	case *dfs.Attributes:
 		*at = "x\x00x\x00"

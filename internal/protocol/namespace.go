@@ -84,6 +84,7 @@ type Allocation struct {
 	ExpiresIn   int64            `json:"expires_in"`
 	Chunks      []AllocatedChunk `json:"chunks"`
 	Claim       string           `json:"claim,omitempty"` // with a Pool, for the holder of a key; goes into PUT /files, too
+	Reduction   *Reduction       `json:"reduction,omitempty"`
 }
 
 // PutRequest is the body of PUT /files: a whole file at once. Its Chunk was
@@ -120,6 +121,7 @@ type CommittedChunk struct {
 	Size   int64        `json:"size" dfs:"required"`
 	CRC32C dfs.Checksum `json:"crc32c" dfs:"required"`
 	Nodes  []dfs.NodeID `json:"nodes" dfs:"required,max=64"`
+	Form   Form         `json:"form,omitempty"`
 }
 
 // CommitRequest is the body of POST /uploads/{id}/commit: the chunks of the
@@ -177,6 +179,7 @@ type LocatedChunk struct {
 	Size      int64        `json:"size"`
 	CRC32C    dfs.Checksum `json:"crc32c"`
 	Locations []Target     `json:"locations"`
+	SHA256    dfs.SHA256   `json:"sha256,omitzero"`  // of a chunk that files may share; not in batches
 	Extent    *Extent      `json:"extent,omitempty"` // in a File with a Window
 }
 

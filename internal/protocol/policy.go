@@ -24,6 +24,10 @@ type PolicyReply struct {
 	Coded   int64           `json:"coded_bytes"`
 	Stored  int64           `json:"stored_bytes"` // on disks, with replicas and parity
 	Waiting []PolicyWaiting `json:"waiting"`
+
+	SavedByCompression int64 `json:"saved_by_compression"` // for one replica
+	SavedByDedup       int64 `json:"saved_by_dedup"`
+	NoMatches          bool  `json:"no_matches,omitempty"` // dedup is on, and the caller may not read all of its directory
 }
 
 // PolicySetting is one setting as it holds at a path.

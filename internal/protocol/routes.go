@@ -46,6 +46,8 @@ var (
 	AddChunks      = Route{post, "/uploads/{id}/chunks", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Harmless}
 	CommitUpload   = Route{post, "/uploads/{id}/commit", nameNode, Write, LeaderOnly, ClientClass, commitBody, usualAnswer, noQuery, Slow}
 	FindHolders    = Route{post, "/uploads/{id}/holders", nameNode, Write, LeaderOnly, ClientClass, commitBody, Answer{256 << 20, "chunks", dfs.MaxChunksPerFile}, noQuery, Slow | Harmless}
+	ExamineChunk   = Route{post, "/uploads/{id}/examine", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow | Harmless}
+	ClaimChunk     = Route{post, "/uploads/{id}/claim", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow | Harmless}
 	AbortUpload    = Route{remove, "/uploads/{id}", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, noQuery, 0}
 	Stat           = Route{get, "/stat", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, inodeQuery, 0}
 	List           = Route{get, "/list", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "entries", MaxListLimit}, Parameters{QueryPath, QueryCursor, QueryLimit, QueryConsistency}, 0}
@@ -165,6 +167,8 @@ var (
 	StatChunks  = Route{post, "/chunks/stat", dataNode, Node, AnyNode, NodeClass, heartbeatBody, largeAnswer, noQuery, Proven}
 	// Assemble is for compaction. Like the other calls that only the leader makes for an admin, it needs a ticket to inspect.
 	Assemble = Route{post, "/assemble", dataNode, Admin, AnyNode, NodeClass, heartbeatBody, smallAnswer, noQuery, Harmless | Proven}
+	// ChunkContents has a node decompress and hash chunks that are about to be committed.
+	ChunkContents = Route{post, "/chunks/content", dataNode, Node, AnyNode, NodeClass, smallBody, usualAnswer, noQuery, Proven}
 	// VerifyChunk tells a node that its replica looked bad to a reader. The node
 	// reads it again in its own time and believes only what it finds itself.
 	VerifyChunk = Route{post, "/chunks/{id}/verify", dataNode, Read, AnyNode, ClientClass, noBody, smallAnswer, noQuery, Proven}
@@ -227,7 +231,7 @@ func relayed(r Route) Route {
 // Routes returns every route.
 func Routes() []Route {
 	return []Route{
-		CreateFile, PutFile, GetFile, DeleteFile, AddChunks, CommitUpload, FindHolders, AbortUpload, Stat,
+		CreateFile, PutFile, GetFile, DeleteFile, AddChunks, CommitUpload, FindHolders, ExamineChunk, ClaimChunk, AbortUpload, Stat,
 		List, Mkdir, Rename, SetReplication, ListNodes, ReportUnreachable, ListKept, Fsck,
 		Delete, Copy, SetAttributes, Symlink, SetQuota, AddSnapshot, RemoveSnapshot, Restore, EmptyTrash,
 		TakeLease, RenewLease, EndLease, Pin, Unpin, ListTree, GetUsage, ListTrash, ListLocks, Events, NextEvents,
@@ -245,7 +249,7 @@ func Routes() []Route {
 		AddToken, ListTokens, RevokeToken, RedeemToken, CheckStop,
 		ListReplicas, GetLogLevel, SetLogLevel, About, RecentLog, Profile, BeginScrub, GetScrub, StopScrubs, FindPlaces,
 		NodeGetLogLevel, NodeSetLogLevel, NodeAbout, NodeRecentLog, NodeProfile, NodeBeginScrub, NodeGetScrub, NodeStopScrubs, NodeFindPlaces,
-		PutChunk, GetChunk, DeleteChunk, StatChunks, VerifyChunk,
+		PutChunk, GetChunk, DeleteChunk, StatChunks, ChunkContents, VerifyChunk,
 		BatchIDs, BatchPut, BatchGet, BatchStat, BatchList, BatchTree, BatchChange, BatchChunks, BatchRead,
 		Health, Ready, Metrics, Identity, Reach, Bundle,
 	}

@@ -105,8 +105,9 @@ func (a *assembler) locate(ranges []dfs.Extent, self fsm.NodeNum, at addressBook
 				if decoders := s.ParityHolders(r.Chunk); len(decoders) > 0 { // they reconstruct it when its one replica fails
 					c.Replicas = slices.DeleteFunc(append(c.Replicas, decoders...), func(num fsm.NodeNum) bool { return rank(num) == int(fsm.Down) })
 				}
+				id, size, sum := c.ToRead()
 				located = append(located, protocol.LocatedChunk{
-					ID: r.Chunk, Size: c.Size, CRC32C: c.Checksum, Locations: at.of(c.Replicas[:min(len(c.Replicas), maxSources)]),
+					ID: cmp.Or(id, r.Chunk), Size: size, CRC32C: sum, Locations: at.of(c.Replicas[:min(len(c.Replicas), maxSources)]),
 					Extent: &protocol.Extent{Offset: offset, Length: int64(r.Length), Skip: int64(r.Skip)},
 				})
 			}

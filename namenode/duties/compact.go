@@ -67,7 +67,7 @@ func (d *compactor) round() {
 		file.Extents = frozen.Fragments(e.Inode)
 		windows := compaction.Plan(file, func(id dfs.ChunkID) compaction.Chunk {
 			c, _ := frozen.Chunk(id)
-			return compaction.Chunk{Size: c.Size, Refs: c.Refs, Lost: len(c.Replicas) == 0}
+			return compaction.Chunk{Size: c.Length(), Reduced: c.Content != nil, Refs: c.Refs, Lost: len(c.Replicas) == 0}
 		})
 		working := time.Now()
 		d.compact(&e, known, file.Idle, windows[:min(len(windows), compactPerRound)])

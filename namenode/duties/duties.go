@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/dedup"
 )
 
 // Reader shows the replicated state.
@@ -80,6 +81,8 @@ type Duties struct {
 	Flights  *Flights
 	Repair   *Repair
 	Stripes  *Stripes
+	Digests  *dedup.Index
+	Tally    dedup.Tally
 	Services *Services
 	uploads  *uploads
 	healed   *healed
@@ -101,6 +104,7 @@ func New(ctx context.Context, o Options) *Duties {
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
+	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)
 	d.Stripes = newStripes(g, o.Config, d.Repair)
 	d.Services = &Services{
 		group: g, config: o.Config, turn: make(turn, 1), surveys: o.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
@@ -124,6 +128,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	}
 	tasks.Go(d.Reports.collect)
 	tasks.Go(d.Stock.keep)
+	tasks.Go(func() error { return d.Digests.Run(d.ctx) })
 	every(d.config.HeartbeatInterval/4, d.Liveness.judge)
 	every(min(d.config.UploadExpiry/10, expiryTick), func() { d.uploads.expire(d.config.UploadExpiry, d.Stock.has) })
 	every(leaseInterval, (&leases{group: d.group}).round)

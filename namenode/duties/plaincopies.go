@@ -117,7 +117,7 @@ func (p *PlainCopies) work() error {
 func (p *PlainCopies) complete(file *fsm.File) error {
 	sizes := make(map[dfs.ChunkID]int64, len(file.Contents))
 	for _, c := range file.Contents {
-		sizes[c.ID] = c.Size
+		sizes[c.ID] = c.Length()
 	}
 	parts := compaction.Plain(compaction.File{Size: file.Size, ChunkSize: file.ChunkSize, Extents: file.Extents}, func(id dfs.ChunkID) int64 { return sizes[id] })
 	step := fsm.Flatten{

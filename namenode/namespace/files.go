@@ -363,7 +363,7 @@ func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.
 		if err == nil {
 			file, err = n.fileUpTo(&item.Call, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
 		}
-		if item.Err = err; len(file.Contents) < file.Chunks || file.Extents != nil || len(file.Attributes) > batchAttributes {
+		if item.Err = err; len(file.Contents) < file.Chunks || file.Extents != nil || hasDigests(&file) || len(file.Attributes) > batchAttributes {
 			item.Err = frame.ErrAlone
 		}
 		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)

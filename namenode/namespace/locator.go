@@ -85,7 +85,11 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 		decoders := slices.DeleteFunc(slices.Compact(placement.ByLot(c.Parity, lot)), func(num fsm.NodeNum) bool { return slices.Contains(c.Replicas, num) })
 		locations = append(locations, tickets.Decoders(l.replicas(decoders), c.ID)...)
 	}
-	return protocol.LocatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Locations: locations, Extent: extentOf(file, i)}
+	located := protocol.LocatedChunk{Locations: locations, Extent: extentOf(file, i)}
+	if located.ID, located.Size, located.CRC32C = c.ToRead(); c.Content != nil {
+		located.SHA256 = c.Content.Digest
+	}
+	return located
 }
 
 // targets returns where a chunk should be written, in pipeline order.

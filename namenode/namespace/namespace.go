@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,6 +24,8 @@ type Config struct {
 	// Holds asks a DataNode which of at most MaxChunksPerReport chunks it holds. It ends
 	// by itself, in bounded time.
 	Holds func(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
+	// Contents has a DataNode read chunks. It ends in bounded time.
+	Contents func(context.Context, fsm.Node, protocol.ContentRequest) (protocol.ContentReply, error)
 
 	UploadLife  func(stored bool) time.Duration // without a sign of life
 	Surveys     chan struct{}                   // one place for whoever has all chunks looked at
@@ -58,6 +61,8 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.DeleteFile, Serve: n.deleteFile},
 		{Route: protocol.AddChunks, Serve: n.addChunks},
 		{Route: protocol.CommitUpload, Serve: n.commitUpload},
+		{Route: protocol.ExamineChunk, Serve: n.examineChunk},
+		{Route: protocol.ClaimChunk, Serve: n.claimChunk},
 		{Route: protocol.FindHolders, Serve: n.findHolders},
 		{Route: protocol.AbortUpload, Serve: n.abortUpload},
 		{Route: protocol.Stat, Serve: n.stat},

@@ -85,6 +85,12 @@ func policyReply(c *calls.Call, l *duties.Duties, state *fsm.State, path dfs.Pat
 		DataNodes: account.DataNodes, Spare: max(0, account.DataNodes-account.InUse.Width()),
 		Bytes: account.Bytes, Coded: account.Coded, Stored: account.Stored, Waiting: account.Waiting,
 	}
+	saved := state.SavingsAt(path)
+	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup
+	if scope, ok := state.ScopeAt(path); ok {
+		view, err := state.As(c.By)
+		reply.NoMatches = err != nil || view.DemandScope(scope) != nil
+	}
 	for _, name := range dfs.SettingNames() {
 		setting := protocol.PolicySetting{Name: name, Value: policy.Value(name), Default: sources[name] == ""}
 		if !setting.Default {

@@ -43,7 +43,7 @@ func (n *Namespace) handOut(c *calls.Call, command *fsm.BeginUpload) (answer cal
 		return calls.Reply{}, err != nil, err
 	}
 	allocation := n.describe(c, &fsm.Upload{
-		Path: command.Path.String(), Replication: command.Replication, ChunkSize: command.ChunkSize,
+		Path: command.Path.String(), Target: command.Terms.Target(command.Path), Replication: command.Replication, ChunkSize: command.ChunkSize,
 		Allocated: []fsm.Allocation{{ID: id, Targets: targets}},
 	}, nodes)
 	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.Tickets.Claim(c.Claimant(), pool, id)
@@ -194,6 +194,9 @@ func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 				f.command.Chunk = stored
 			}
 		}
+	}
+	n.examineSmall(ctx, open, nodes)
+	for _, f := range open {
 		if f.Err == nil {
 			ready = append(ready, &f.Proposal)
 		}

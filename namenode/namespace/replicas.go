@@ -122,7 +122,7 @@ func (p *replicaPage) addFile(text, key string, behind int) error {
 				break
 			}
 		}
-		use.Offset += file.Contents[i].Size
+		use.Offset += file.Contents[i].Length()
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (p *replicaPage) addChunks(list string) error {
 		if err != nil {
 			return err
 		}
-		if chunk, known := p.state.Chunk(id); known {
+		if chunk, known := p.state.Chunk(id.Stored()); known {
 			p.Chunks = append(p.Chunks, p.describe(&chunk))
 		}
 	}
@@ -165,7 +165,7 @@ func (p *replicaPage) findUses() {
 			default:
 				c.Uses, p.bytes = append(c.Uses, protocol.Use{Path: file.Path, Offset: offset, Replication: file.Replication}), p.bytes+len(file.Path)
 			}
-			offset += file.Contents[i].Size
+			offset += file.Contents[i].Length()
 		}
 		return len(wanted) > 0
 	})

@@ -167,6 +167,9 @@ func (n *Namespace) describe(c *calls.Call, upload *fsm.Upload, nodes []fsm.Node
 		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)), ExpiresIn: max(1, int64(n.UploadLife(upload.Stored).Seconds())),
 		Chunks: make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
 	}
+	if !upload.Target.IsZero() {
+		answer.Reduction = n.reductionAt(c, upload.Target)
+	}
 	for _, a := range upload.Allocated {
 		targets := c.Tickets.Targets(locate.targets(a.ID, a.Targets), ticket.Scope{Operation: ticket.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
 		answer.Chunks = append(answer.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
@@ -312,7 +315,10 @@ func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, asked *protocol.Commi
 		}
 	}
 	result, err := n.State.Propose(ctx, last, request)
-	if len(asked.Adopt) > 0 || slices.ContainsFunc(stored, func(s fsm.StoredChunk) bool { return len(s.Nodes) < upload.Replication }) {
+	if err == nil {
+		n.index(result.Path)
+	}
+	if len(asked.Adopt) > 0 || slices.ContainsFunc(stored, lacksReplicas(upload.Replication)) {
 		n.unsettle()
 	}
 	return result, err

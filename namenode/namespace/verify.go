@@ -20,7 +20,7 @@ func (n *Namespace) committing(c *calls.Call, id dfs.UploadID, chunks []protocol
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
 		if err == nil {
-			err = checkNamed(&upload, chunks)
+			err = checkNamed(&upload, chunks, n.recorded)
 		}
 		nodes = make(map[dfs.NodeID]fsm.Node)
 		for i := 0; i < len(chunks) && err == nil; i++ {
@@ -36,33 +36,58 @@ func (n *Namespace) committing(c *calls.Call, id dfs.UploadID, chunks []protocol
 // client's word is not enough: what is acknowledged must be there. Nodes that do
 // not confirm are left out.
 func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk) ([]fsm.StoredChunk, error) {
+	stored, fresh, at := splitShared(chunks)
+	if err := n.checkForms(fresh); err != nil {
+		return nil, err
+	}
 	needed := func(int) int { return dfs.MinReplicas(replication) }
-	inventory := n.askNodes(ctx, nodes, chunks, needed)
-	stored := make([]fsm.StoredChunk, len(chunks))
-	for i := range chunks {
+	inventory := n.askNodes(ctx, nodes, fresh, needed)
+	for i := range fresh {
 		var err error
-		if stored[i], err = inventory.confirm(&chunks[i], replication); err != nil {
+		if stored[at[i]], err = inventory.confirm(&fresh[i], replication); err != nil {
 			return nil, err
 		}
 	}
-	if short := slices.IndexFunc(stored, func(c fsm.StoredChunk) bool { return len(c.Nodes) < replication }); short >= 0 {
+	if short := slices.IndexFunc(stored, lacksReplicas(replication)); short >= 0 {
 		n.lookForSlow(chunks[short])
 	}
 	return stored, nil
 }
 
+// splitShared returns the chunks without DataNodes, which is how a commit names those that were
+// claimed or come once more; and the others, with their positions.
+func splitShared(chunks []protocol.CommittedChunk) (stored []fsm.StoredChunk, fresh []protocol.CommittedChunk, at []int) {
+	stored, seen := make([]fsm.StoredChunk, len(chunks)), make(map[dfs.ChunkID]bool, len(chunks))
+	for i, chunk := range chunks {
+		if stored[i].ID = chunk.ID; chunk.Form != protocol.FormClaimed && !seen[chunk.ID] {
+			seen[chunk.ID], fresh, at = true, append(fresh, chunk), append(at, i)
+		}
+	}
+	return stored, fresh, at
+}
+
+func lacksReplicas(replication int) func(fsm.StoredChunk) bool {
+	return func(c fsm.StoredChunk) bool { return len(c.Nodes) > 0 && len(c.Nodes) < replication }
+}
+
 // checkNamed finds what is wrong with a commit without asking anyone.
-func checkNamed(upload *fsm.Upload, chunks []protocol.CommittedChunk) error {
+func checkNamed(upload *fsm.Upload, chunks []protocol.CommittedChunk, content func(dfs.ChunkID) dfs.Content) error {
+	claimed := slices.Sorted(slices.Values(upload.Claimed))
 	ours := make(map[dfs.ChunkID]bool, len(upload.Allocated)) // true once named
 	for _, a := range upload.Allocated {
 		ours[a.ID] = false
 	}
 	for i := range chunks {
 		chunk := &chunks[i]
+		if _, found := slices.BinarySearch(claimed, chunk.ID); found != (chunk.Form == protocol.FormClaimed) {
+			return dfs.Errorf(dfs.Invalid, "chunk %s must have the form %q if upload %s has claimed it, and only then", chunk.ID, protocol.FormClaimed, upload.ID)
+		} else if found {
+			continue
+		}
 		switch twice, known := ours[chunk.ID]; {
 		case !known:
 			return dfs.Errorf(dfs.Invalid, "chunk %s is not one of upload %s", chunk.ID, upload.ID)
-		case twice:
+		case twice && content(chunk.ID).Digest.IsZero():
 			return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", chunk.ID)
 		}
 		if err := checkChunk(chunk, upload.ChunkSize); err != nil {

@@ -88,6 +88,9 @@ func (n *Namespace) proposeWrite(c *calls.Call, command *fsm.Write, request *pro
 	if short || command.Source != nil {
 		n.unsettle()
 	}
+	if err == nil && request.Upload != 0 {
+		n.index(command.Path.String())
+	}
 	return result, err
 }
 
@@ -112,7 +115,7 @@ func (n *Namespace) attachUpload(c *calls.Call, command *fsm.Write, chunks []pro
 		}
 	}
 	command.Position, command.Chunks = last.Position, last.Chunks
-	return slices.ContainsFunc(stored, func(s fsm.StoredChunk) bool { return len(s.Nodes) < upload.Replication }), nil
+	return slices.ContainsFunc(stored, lacksReplicas(upload.Replication)), nil
 }
 
 // attachReserved verifies the chunk of a pool and gives it to the command. As in put, one that is
@@ -127,6 +130,9 @@ func (n *Namespace) attachReserved(c *calls.Call, command *fsm.Write, request *p
 	}
 	if c.Tickets.CheckClaim(request.Claim, c.By.Key, request.Pool, chunk.ID) != nil {
 		return false, nil
+	}
+	if chunk.Form != "" {
+		return false, dfs.Errorf(dfs.Invalid, "the chunk of a pool can be written to a file only as it is, not as %.40q", chunk.Form)
 	}
 	err = cmp.Or(checkChunk(chunk, dfs.MaxChunkSize), n.State.Confirmed(c.Context(), func() error { return n.lookUp(nodes, chunk.Nodes) }))
 	if err == nil {

@@ -112,6 +112,9 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 		s.Margin = new(r.Margin)
 	}
 	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingRoom()
+	saved := d.Tally.Savings(o.State)
+	s.Totals.SavedByCompression, s.Totals.SavedByDedup = saved.Compression, saved.Dedup
+	_, s.Chunks.IndexFull = d.Digests.Size()
 	o.State.Read(func(state *fsm.State) {
 		for i := range s.DataNodes {
 			node, _ := state.Node(dfs.NodeID(s.DataNodes[i].ID))

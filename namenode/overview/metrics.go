@@ -88,6 +88,8 @@ func clusterGauges() []gauge[*health.Status] {
 				}
 			}},
 		one(describe("dfs_cluster_coded_bytes", "Bytes of chunks that erasure codes protect."), func(s *health.Status) int64 { return s.Totals.Coded }),
+		one(describe("dfs_cluster_compression_saved_bytes", "Bytes of one replica that compression saves."), func(s *health.Status) int64 { return s.Totals.SavedByCompression }),
+		one(describe("dfs_cluster_dedup_saved_bytes", "Bytes of one replica that deduplicated files share."), func(s *health.Status) int64 { return s.Totals.SavedByDedup }),
 		one(describe("dfs_cluster_level", "Feature level of the cluster."), func(s *health.Status) int64 { return int64(s.Level) }),
 		one(describe("dfs_cluster_stored_bytes", "Bytes of all files, the trash included, without replicas."), func(s *health.Status) int64 { return s.Totals.Bytes }),
 		one(describe("dfs_cluster_capacity_bytes", "Size of the disks of all DataNodes that are not down."), func(s *health.Status) int64 { return s.Capacity.Raw }),

@@ -163,6 +163,9 @@ func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Ta
 // verified bytes. It fails with a MismatchError when the node sends something
 // else than the namespace says it should.
 func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
+	if p.ID.IsDecompressed() && p.Whole() {
+		return d.getCompressed(ctx, target, p.LocatedChunk, buffer)
+	}
 	if p.Size <= frame.MaxChunk {
 		if err := d.getSmall(ctx, target, p, buffer); !errors.Is(err, frame.ErrAlone) {
 			return err

@@ -23,8 +23,8 @@ type allocated struct {
 	replacement bool // of one that too few DataNodes took
 }
 
-// allocator hands out allocated chunks and asks for more in batches. Only the
-// goroutine that cuts the stream uses it.
+// allocator hands out allocated chunks and asks for more in batches. The upload's
+// admitting guards it.
 type allocator struct {
 	u          *Upload
 	queue      []protocol.AllocatedChunk

@@ -20,9 +20,13 @@ func (u *Upload) Cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChun
 	defer buffers.Release()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(u.by.Parallelism)
+	read := func(ctx context.Context, buffer *[]byte) (int, error) { return u.readChunk(ctx, r, buffer) }
+	if u.reduction.Dedup {
+		read = (&contentCutter{source: r, limit: int(u.chunkSize), left: u.size}).read
+	}
 	var err error
 	for err == nil {
-		sent, err = u.cutOne(ctx, r, buffers, group, sent)
+		sent, err = u.cutOne(ctx, read, buffers, group, sent)
 	}
 	if failed := group.Wait(); failed != nil {
 		return nil, failed // the first failure; err is only what followed from it
@@ -39,12 +43,12 @@ func (u *Upload) Cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChun
 
 // cutOne reads the next chunk and has it sent. It returns io.EOF when there is
 // no more.
-func (u *Upload) cutOne(ctx context.Context, r io.Reader, buffers *memory.Buffers, group *errgroup.Group, sent []*protocol.CommittedChunk) ([]*protocol.CommittedChunk, error) {
+func (u *Upload) cutOne(ctx context.Context, read func(context.Context, *[]byte) (int, error), buffers *memory.Buffers, group *errgroup.Group, sent []*protocol.CommittedChunk) ([]*protocol.CommittedChunk, error) {
 	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return sent, err
 	}
-	n, readErr := u.readChunk(ctx, r, buffer)
+	n, readErr := read(ctx, buffer)
 	if ctx.Err() != nil {
 		return sent, ctx.Err() // the buffer is lost: a Read may still be using it
 	}
@@ -61,15 +65,12 @@ func (u *Upload) cutOne(ctx context.Context, r io.Reader, buffers *memory.Buffer
 	position := len(sent)
 	if safe := u.journal.safe(position, (*buffer)[:n]); safe != nil {
 		buffers.Put(buffer)
-		if u.resumed += safe.Size; u.progress != nil {
-			u.progress(safe.Size)
+		if u.resumed += int64(n); u.progress != nil {
+			u.progress(int64(n))
 		}
 		return append(sent, safe), readErr
 	}
-	if err := u.throttle.wait(ctx, n); err != nil {
-		return sent, err
-	}
-	next, err := u.allocator.next(ctx)
+	next, err := u.prepare(ctx, n)
 	if err != nil {
 		return sent, err
 	}

@@ -6,5 +6,5 @@
 // rescue.go (the commit, and what is done when replicas are gone by then). small.go and stock.go
 // are the shorter way of small files, journal.go lets an upload resume, and parts.go and
 // staging.go are for files that are put together of others and of drafts. write.go ends an
-// upload with edits of a file.
+// upload with edits of a file, and reduce.go compresses and deduplicates.
 package upload

@@ -119,7 +119,7 @@ func (j *journal) begin(u *Upload) {
 
 // note may be called by several goroutines: each line is one write.
 func (j *journal) note(position int, chunk *protocol.CommittedChunk, data []byte) {
-	if j != nil {
+	if j != nil && chunk.Form != protocol.FormClaimed {
 		j.write(journalLine{position, chunk, sha256Of(data)})
 	}
 }
@@ -139,7 +139,7 @@ func (j *journal) safe(position int, data []byte) *protocol.CommittedChunk {
 	if j == nil {
 		return nil
 	}
-	if line, ok := j.known[position]; ok && line.Chunk.Size == int64(len(data)) && bytes.Equal(line.SHA256, sha256Of(data)) {
+	if line, ok := j.known[position]; ok && bytes.Equal(line.SHA256, sha256Of(data)) {
 		return line.Chunk
 	}
 	return nil

@@ -61,6 +61,7 @@ func (u *Upload) rescue(ctx context.Context, until time.Time, chunks []protocol.
 	var short []int
 	for i := range chunks {
 		switch count := len(holders[i]); {
+		case chunks[i].Form == protocol.FormClaimed: // other files keep it
 		case count == 0:
 			return 0, dfs.Errorf(dfs.Unavailable, "chunk %s is held by none of %s at the moment", chunks[i].ID, chunks[i].Nodes)
 		case count < u.minReplicas:
@@ -133,6 +134,10 @@ func (u *Upload) resend(ctx context.Context, chunk *protocol.CommittedChunk, hol
 	}
 	stored, err := u.store(ctx, allocated{AllocatedChunk: fresh[0]}, data)
 	if err != nil {
+		return err
+	}
+	stored.Form = chunk.Form
+	if _, err := u.examine(ctx, stored); err != nil {
 		return err
 	}
 	*chunk = stored

@@ -17,9 +17,33 @@ const (
 	firstReplacePace = 200 * time.Millisecond
 )
 
-// send stores data and says so.
+// admit waits until so many bytes may be sent, and returns a chunk for them.
+func (u *Upload) admit(ctx context.Context, bytes int) (allocated, error) {
+	u.admitting.Lock()
+	defer u.admitting.Unlock()
+	if err := u.throttle.wait(ctx, bytes); err != nil {
+		return allocated{}, err
+	}
+	return u.allocator.next(ctx)
+}
+
+// prepare is admit, unless it is not known yet whether the bytes are going to be sent.
+func (u *Upload) prepare(ctx context.Context, bytes int) (allocated, error) {
+	if u.reduction.Dedup {
+		return allocated{}, nil
+	}
+	return u.admit(ctx, bytes)
+}
+
+// send stores data in what prepare has returned, and says so.
 func (u *Upload) send(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, error) {
-	stored, err := u.store(ctx, chunk, data)
+	var stored protocol.CommittedChunk
+	var err error
+	if u.reduction.Dedup {
+		stored, err = u.deduplicate(ctx, data)
+	} else {
+		stored, _, err = u.storeContent(ctx, chunk, data)
+	}
 	if err == nil && u.progress != nil {
 		u.progress(int64(len(data)))
 	}
@@ -59,6 +83,7 @@ func (u *Upload) store(ctx context.Context, chunk allocated, data []byte) (proto
 func (u *Upload) storeOnce(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, datanodes.Failures) {
 	sum := dfs.ChecksumOf(data)
 	nodes, failures := u.place(ctx, chunk, data, sum)
+	u.sent.Add(int64(len(data)))
 	if len(nodes) < u.minReplicas && ctx.Err() == nil {
 		u.by.Log.Warn("a chunk found too few DataNodes", "chunk", chunk.ID, "nodes", nodes, "failures", failures)
 	}

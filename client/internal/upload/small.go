@@ -48,8 +48,8 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 	}
 	options.Size, options.Throttle = int64(len(data)), nil
 	u, stock := up.newUpload(path, options), up.stockFor(options)
-	if len(data) > 0 && !u.fromStock(stock) {
-		if err := u.begin(ctx, options, true); err != nil {
+	if len(data) > 0 {
+		if err := u.beginSmall(ctx, options, stock); err != nil {
 			return Result{}, false, NotStored(ctx, path, err)
 		}
 	}
@@ -70,6 +70,30 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 	return result, true, err
 }
 
+// beginSmall gets a chunk of a pool, or an upload where the storage policy needs one.
+func (u *Upload) beginSmall(ctx context.Context, options Options, stock *stock) error {
+	u.reduction = u.by.policies.at(u.terms.Target(u.path))
+	if !u.needsUpload() {
+		if u.fromStock(stock) {
+			return nil
+		}
+		if err := u.begin(ctx, options, true); err != nil || u.id != 0 || !u.needsUpload() {
+			return err
+		}
+	}
+	return u.begin(ctx, options, false)
+}
+
+// needsUpload tells whether a small file cannot be reduced as a chunk of a pool. A small write is
+// reduced only if it begins its file: the others are stored as they are, and fast.
+func (u *Upload) needsUpload() bool {
+	if u.write == nil {
+		return u.reduction.Dedup
+	}
+	begins := slices.ContainsFunc(u.write.Request.Edits, func(e dfs.Edit) bool { return e.Op == dfs.OpPut && e.Offset == 0 })
+	return begins && (u.reduction.Compress || u.reduction.Dedup)
+}
+
 // put sends the chunk, if there is one, and makes the file. Again says that
 // nothing came of it, nor ever will, and that another way may do.
 func (u *Upload) put(ctx context.Context, data []byte, options Options) (result Result, again bool, err error) {
@@ -87,8 +111,12 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 	}
 	var chunks []protocol.CommittedChunk
 	if len(data) > 0 {
-		stored, failures := u.storeOnce(ctx, allocated{AllocatedChunk: u.allocator.queue[0]}, data)
-		if len(stored.Nodes) < u.minReplicas {
+		encoded, form := data, protocol.Form("")
+		if u.write == nil {
+			encoded, form = u.encode(data)
+		}
+		stored, failures := u.storeOnce(ctx, allocated{AllocatedChunk: u.allocator.queue[0]}, encoded)
+		if stored.Form = form; len(stored.Nodes) < u.minReplicas {
 			return Result{}, ctx.Err() == nil, NotStored(ctx, u.path, u.tooFewNodes(stored.Nodes, failures))
 		}
 		request.Chunk, chunks = &stored, []protocol.CommittedChunk{stored}

@@ -60,7 +60,7 @@ func (s *Staging) Buffer() (*[]byte, error) {
 
 // Send takes over one of the buffers, which is full.
 func (s *Staging) Send(buffer *[]byte) error {
-	next, err := s.u.allocator.next(s.ctx)
+	next, err := s.u.prepare(s.ctx, len(*buffer))
 	if err != nil {
 		return cmp.Or(context.Cause(s.ctx), err)
 	}
@@ -93,6 +93,9 @@ func (s *Staging) Read(i int64) ([]byte, error) {
 		}
 		s.last, s.lastData = nil, slices.Grow(s.lastData[:0], int(chunk.Size))[:chunk.Size]
 		if err := s.u.fetchBack(s.ctx, chunk, holders[0], s.lastData); err != nil {
+			return nil, err
+		}
+		if s.lastData, err = s.u.decode(s.lastData); err != nil {
 			return nil, err
 		}
 		s.last = chunk

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -50,10 +52,10 @@ func (u *Upload) RunWith(ctx context.Context, send func(context.Context) ([]prot
 }
 
 func (u *Upload) result(reply protocol.CommitReply, chunks []protocol.CommittedChunk) Result {
-	result := Result{Path: reply.Path, Size: reply.Size, Version: reply.Version, VersionID: reply.VersionID.String(), Resumed: u.resumed, Chunks: len(chunks), Replication: u.replication}
+	result := Result{Path: reply.Path, Size: reply.Size, Version: reply.Version, VersionID: reply.VersionID.String(), Resumed: u.resumed, Sent: u.sent.Load(), Chunks: len(chunks), Replication: u.replication}
 	for _, chunk := range chunks {
 		replicas := len(chunk.Nodes)
-		if replicas >= u.replication {
+		if replicas >= u.replication || chunk.Form == protocol.FormClaimed {
 			continue
 		}
 		if result.UnderReplicated == 0 || replicas < result.LeastReplicas {
@@ -111,10 +113,15 @@ type Upload struct {
 	write       *Write   // may be nil
 	journal     *journal // may be nil
 	resumed     int64    // bytes
+	size        int64    // that was announced; negative when unknown
+	reduction   protocol.Reduction
+	repeats     repeats
+	admitting   sync.Mutex
+	sent        atomic.Int64 // bytes, counting one replica
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
-	u := &Upload{by: up, path: path, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(up.Penalty), terms: options.terms(), write: options.Write}
+	u := &Upload{by: up, path: path, size: options.Size, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(up.Penalty), terms: options.terms(), write: options.Write}
 	if u.buffers = up.Parallelism + 1; options.Buffers > 0 { // one is being filled
 		u.buffers = min(u.buffers, options.Buffers)
 	}
@@ -187,6 +194,10 @@ func (u *Upload) take(allocation *protocol.Allocation, options Options, single b
 		return dfs.Errorf(dfs.Internal, "the NameNode returned an invalid upload: ID %s, chunk size %d", allocation.UploadID, allocation.ChunkSize)
 	}
 	u.id, u.pool, u.base, u.claim = allocation.UploadID, allocation.Pool, allocation.Base, allocation.Claim
+	if u.reduction = (protocol.Reduction{}); allocation.Reduction != nil {
+		u.reduction = *allocation.Reduction
+	}
+	u.by.policies.learn(u.terms.Target(u.path), allocation.Reduction)
 	u.chunkSize, u.buffer = allocation.ChunkSize, allocation.ChunkSize
 	u.replication, u.minReplicas = allocation.Replication, max(1, allocation.MinReplicas)
 	u.lifetime = time.Duration(min(max(0, allocation.ExpiresIn), maxExpiry)) * time.Second

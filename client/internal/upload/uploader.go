@@ -38,7 +38,8 @@ type Uploader struct {
 	FanOut      int           // bytes of a chunk at most that is sent to all its targets at once
 	RescueAfter time.Duration // that a commit is refused before it is looked why
 
-	stocks [dfs.MaxReplication + 1]stock // by replication; 0 for the default
+	stocks   [dfs.MaxReplication + 1]stock // by replication; 0 for the default
+	policies policies
 }
 
 // New makes an Uploader.
@@ -63,6 +64,7 @@ type Result struct {
 	Version         uint64
 	Resumed         int64 // bytes that the journal has spared
 	VersionID       string
+	Sent            int64 // bytes, counting one replica
 }
 
 // Store stores what r gives, to its end, as a file. It takes one of the turns for a file that

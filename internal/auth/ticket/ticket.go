@@ -33,7 +33,7 @@ func OperationOf(route *protocol.Route) Operation {
 		return Write
 	case route.Permission == protocol.Admin:
 		return Inspect
-	case *route == protocol.StatChunks:
+	case *route == protocol.StatChunks, *route == protocol.ChunkContents:
 		return Stat
 	case route.Server == "":
 		return Probe
@@ -61,6 +61,9 @@ func (s Scope) appendHead(text []byte, epoch uint64) []byte {
 
 // ticketSecret is the part of a ticket that only its holder and the DataNode know.
 func ticketSecret(key []byte, head string, chunk dfs.ChunkID) tag {
+	if len(head) > 0 && Operation(head[0]) == Read { // in either form
+		chunk = chunk.Stored()
+	}
 	return mac(key, nil, "ticket", head, chunk.String())
 }
 

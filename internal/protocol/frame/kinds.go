@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/codec"
@@ -103,7 +104,7 @@ func (f *File) code(x *codec.Coder) {
 	x.Uint(&f.Base)
 	codec.Text(x, &f.Claim, maxWord)
 	codec.Optional(x, &f.Chunk, func(x *codec.Coder, c *protocol.CommittedChunk) {
-		x.ChunkID(&c.ID)
+		codeIDAndForm(c, x)
 		x.Int(&c.Size)
 		x.Uint32((*uint32)(&c.CRC32C))
 		codec.ListUpTo(x, &c.Nodes, dfs.MaxReplication, func(id *dfs.NodeID, x *codec.Coder) { x.NodeID(id) })
@@ -292,4 +293,15 @@ func codeEdited(e *protocol.Edited, x *codec.Coder) {
 	x.Uint(&e.ContentVersion)
 	x.Int(&e.Holes)
 	codec.UpTo(x, &e.Links, dfs.MaxLinks)
+}
+
+// codeIDAndForm keeps the form in the two highest bits of the ID, which no allocated ID has. Only
+// a NameNode that knows of forms makes a client use one.
+func codeIDAndForm(c *protocol.CommittedChunk, x *codec.Coder) {
+	const shift = 62
+	forms := [...]protocol.Form{"", protocol.FormPlain, protocol.FormCompressed, protocol.FormClaimed}
+	both := c.ID | dfs.ChunkID(max(0, slices.Index(forms[:], c.Form)))<<shift
+	if x.ChunkID(&both); x.Reads() {
+		c.ID, c.Form = both&(1<<shift-1), forms[both>>shift]
+	}
 }

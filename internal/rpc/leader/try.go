@@ -304,7 +304,7 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	} else if t.body != nil {
 		x.SetJSON(t.body)
 	}
-	if t.route == protocol.GetFile {
+	if t.route == protocol.GetFile || t.route == protocol.PutFile || t.route == frame.Put.Route {
 		x.Header.Set(protocol.HeaderExtents, "1")
 	}
 	if t.requestID != "" {

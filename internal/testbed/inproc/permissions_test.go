@@ -168,6 +168,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/files /stat /list /mkdir /rename /replication /nodes/unreachable":             admins + users,
 		"/uploads/{id} /uploads/{id}/chunks /uploads/{id}/commit /uploads/{id}/holders": admins + users,
 		"/snapshots/schedule /offsite /settings /aliases":                               admins + users,
+		"/uploads/{id}/examine /uploads/{id}/claim":                                     admins + users,
 		"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":        admins + users,
 		"/trash /trash/restore /trash/empty /tree /usage /events /events/page":          admins + users,
 		"/inodes /inodes/list /inodes/changes /inodes/make /inodes/link /inodes/remove": admins + users,
@@ -278,7 +279,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 	}
 	needs := map[protocol.Route]ticket.Operation{
 		protocol.PutChunk: ticket.Write, protocol.GetChunk: ticket.Read, protocol.VerifyChunk: ticket.Read, protocol.StatChunks: ticket.Stat,
-		protocol.BatchChunks: ticket.Write, protocol.BatchRead: ticket.Read,
+		protocol.BatchChunks: ticket.Write, protocol.BatchRead: ticket.Read, protocol.ChunkContents: ticket.Stat,
 		protocol.Identity: ticket.Probe, protocol.Reach: ticket.Probe, protocol.Metrics: ticket.Probe, protocol.Health: ticket.Probe, protocol.Ready: ticket.Probe,
 	}
 	for _, route := range []protocol.Route{

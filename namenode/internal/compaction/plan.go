@@ -24,9 +24,10 @@ type File struct {
 
 // Chunk is what is known of a chunk of the file.
 type Chunk struct {
-	Size int64
-	Refs int
-	Lost bool // it has no replica
+	Reduced bool // compressed or deduplicated, which a rewritten chunk is not
+	Size    int64
+	Refs    int
+	Lost    bool // it has no replica
 }
 
 // Urgent tells whether a file with so many extents nears their bound. Then nothing is spared.
@@ -70,7 +71,8 @@ func (p *planner) whole(e dfs.Extent) bool { return int64(e.Length) == p.uses[e.
 
 // settled tells whether an extent is left as it is in any case.
 func (p *planner) settled(e dfs.Extent) bool {
-	return p.whole(e) && 2*int64(e.Length) >= p.ChunkSize || p.uses[e.Chunk].Lost
+	u, length := p.uses[e.Chunk], int64(e.Length)
+	return p.whole(e) && 2*length >= p.ChunkSize || u.Lost || u.Reduced && 2*length >= u.Size && 32*length >= p.ChunkSize
 }
 
 // windows yields the runs of extents that lie within a chunk's size, between the settled ones.

@@ -41,6 +41,7 @@ func All() []Mutant {
 		ofLeaks(),
 		ofBatches(),
 		ofNamespace(),
+		ofReduction(),
 		ofFaces(),
 		ofCoding(),
 	)
@@ -124,7 +125,7 @@ func ofDurability() []Mutant {
 			Name: "commit-without-asking-datanodes",
 			Edits: []Edit{{
 				File: "namenode/namespace/verify.go",
-				Old:  "	inventory := n.askNodes(ctx, nodes, chunks, needed)\n",
+				Old:  "	inventory := n.askNodes(ctx, nodes, fresh, needed)\n",
 				New: `	_ = needed
 	inventory := &holdings{nodes: nodes, held: make(map[dfs.NodeID]Holding)}
 	for _, chunk := range chunks {

@@ -7,7 +7,7 @@ func ofProgress() []Mutant {
 		{
 			Name:     "log-waits-for-its-reader",
 			Edits:    []Edit{{File: "cmd/internal/daemon/console.go", Old: "\t\t*output = sink\n", New: ""}},
-			Scenario: "TestStalledLog", Symptom: `gave up waiting|no NameNode responded in time|/health|did not stop|has not ended`, Rounds: 1,
+			Scenario: "TestStalledLog", Symptom: `gave up waiting|no NameNode responded in time|no response within|/health|did not stop|has not ended`, Rounds: 1,
 		},
 		{
 			Name: "log-reader-takes-the-daemon-along",

@@ -24,26 +24,30 @@ const (
 )
 
 func policyCommand(r *verb.Run) *cobra.Command {
-	return verb.Family("policy", "Choose replicas or erasure coding for directories", policySetCommand(r), policyShowCommand(r), policyWaitCommand(r), policyRmCommand(r))
+	return verb.Family("policy", "Choose replicas, erasure coding, compression and dedup for directories", policySetCommand(r), policyShowCommand(r), policyWaitCommand(r), policyRmCommand(r))
 }
 
 func policySetCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set DIR",
 		Short: "Set the storage policy of a directory",
-		Long: `Set the storage policy of a directory, for old and new files. Settings that are not given
-stay, and each comes from the nearest directory that has it.
+		Long: `Set the storage policy of a directory. Redundancy holds for old and new files, compression
+and dedup for what is written afterwards. Settings that are not given stay, and each comes
+from the nearest directory that has it.
 
 With the erasure code K+M, files survive the loss of M DataNodes and take (K+M)/K times
 their size. M is a promise; K shrinks to fit the cluster. Files are written as M+1
 replicas and coded in the background. If this command is interrupted, run it again.`,
 		Example: `  dfs policy set /archive --redundancy 4+2
-  dfs policy set /s3/photos --redundancy 2+1 --allow-weaker --encode-after 1h`,
+  dfs policy set /s3/photos --redundancy 2+1 --allow-weaker --encode-after 1h
+  dfs policy set /backups --compression zstd --dedup on`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := command.Flags()
 	f.String(client.SettingRedundancy, "", "`N` replicas, or the erasure code K+M with K from 2 to 8 and M from 1 to 3")
 	f.Var(new(arguments.Duration), client.SettingEncodeAfter, "how long a file must be unchanged before it is coded (24h unless a directory says otherwise)")
+	f.String(client.SettingCompression, "", "`zstd` or off")
+	f.String(client.SettingDedup, "", "`on` or off: whether files below the directory share equal chunks")
 	weaker := f.Bool("allow-weaker", false, weakerHelp)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		change := client.PolicyChange{Set: make(map[string]string), AllowWeaker: *weaker}
@@ -180,6 +184,12 @@ func printPolicy(r *verb.Run, p client.Policy) error {
 	t.Row("in use", fmt.Sprintf("%s on %s; large files take %.3g times their size", form, dataNodes(p.DataNodes), p.Cost))
 	t.Row("survives", survival(p, coded))
 	t.Row("files", fmt.Sprintf("%s, of which %s coded; %s on disk", display.Size(p.Bytes), display.Size(p.Coded), display.Size(p.Stored)))
+	if saved := p.SavedByCompression + p.SavedByDedup; saved > 0 {
+		t.Row("reduced", fmt.Sprintf("from %s: compression saves %s, dedup %s", display.Size(p.Bytes+saved), display.Size(p.SavedByCompression), display.Size(p.SavedByDedup)))
+	}
+	if p.NoMatches {
+		t.Row("no matches", "uploads with this key are stored whole: dedup needs the grant read on the directory that has the setting")
+	}
 	for _, w := range p.Waiting {
 		t.Row(strings.ReplaceAll(w.State, "_", " "), display.Size(w.Bytes)+": "+w.Reason)
 	}

@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -87,13 +88,17 @@ func statOne(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, 
 
 func printChunks(r *verb.Run, file client.Layout) error {
 	t := display.NewTable(r.Stdout)
-	t.Row("CHUNK", "SIZE", "CRC32C", "DATANODES")
+	head := []any{"CHUNK", "SIZE", "CRC32C", "DATANODES", "SHA256"}
+	if !slices.ContainsFunc(file.Chunks, func(c client.Chunk) bool { return c.SHA256 != "" }) {
+		head = head[:4]
+	}
+	t.Row(head...)
 	for _, chunk := range file.Chunks {
 		var nodes []string
 		for _, target := range chunk.Locations {
 			nodes = append(nodes, string(target.ID))
 		}
-		t.Row(chunk.ID, chunk.Size, chunk.CRC32C, strings.Join(nodes, ","))
+		t.Row([]any{chunk.ID, chunk.Size, chunk.CRC32C, strings.Join(nodes, ","), chunk.SHA256}[:len(head)]...)
 	}
 	return t.Flush()
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -135,6 +136,9 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 		}
 		if result.UnderReplicated > 0 {
 			r.Notice(path.String() + " is " + shortfall(result))
+		}
+		if result.Sent+result.Resumed < result.Size {
+			r.Notice(fmt.Sprintf("%s: sent %s of %s", path, display.Size(result.Sent), display.Size(result.Size)))
 		}
 		if r.JSON {
 			return r.PrintJSON(result)

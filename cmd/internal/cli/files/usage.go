@@ -141,13 +141,13 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 		t := display.NewTable(r.Stdout)
 		t.Row("SIZE", "USED", "FREE", "USABLE", "COPIES", "FULLNESS", "PER DAY", "FULL")
 		t.Row(size(space.Raw), size(space.RawUsed), size(space.RawFree), size(space.UsableFree), space.Replication, space.Fullness, size(space.RawPerDay), full)
-		if err := t.Flush(); err != nil || status.Totals.Coded == 0 {
+		if err := t.Flush(); err != nil || status.Totals.Coded+status.Totals.SavedByCompression+status.Totals.SavedByDedup == 0 {
 			return err
 		}
 		fmt.Fprintln(r.Stdout)
 		t = display.NewTable(r.Stdout)
-		t.Row("LOGICAL", "CODED", "SAVED BY CODING")
-		t.Row(size(status.Totals.Bytes), size(status.Totals.Coded), size(max(0, status.Totals.SavedByCoding)))
+		t.Row("LOGICAL", "CODED", "SAVED BY CODING", "BY COMPRESSION", "BY DEDUP")
+		t.Row(size(status.Totals.Bytes), size(status.Totals.Coded), size(max(0, status.Totals.SavedByCoding)), size(status.Totals.SavedByCompression), size(status.Totals.SavedByDedup))
 		return t.Flush()
 	})
 	return command

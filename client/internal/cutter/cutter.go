@@ -1,0 +1,43 @@
+package cutter
+
+import "math"
+
+var gear = func() (table [256]uint64) {
+	var state uint64 // SplitMix64
+	for i := range table {
+		state += 0x9e3779b97f4a7c15
+		z := (state ^ state>>30) * 0xbf58476d1ce4e5b9
+		z = (z ^ z>>27) * 0x94d049bb133111eb
+		table[i] = z ^ z>>31
+	}
+	return table
+}()
+
+// Search looks for the end of one chunk.
+type Search struct {
+	below uint64 // a hash that ends the chunk
+	hash  uint64
+	next  int // of the bytes to look at
+}
+
+// New begins the search for a chunk of at most limit bytes. It has at least a sixteenth of that,
+// and about five sixteenths.
+func New(limit int) Search {
+	return Search{below: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16}
+}
+
+// End returns the length of the chunk that begins with data, or 0 if it does not end there. Each
+// call must bring the data of the last one, and more.
+func (s *Search) End(data []byte) int {
+	if s.next >= len(data) {
+		return 0
+	}
+	hash := s.hash
+	for i, b := range data[s.next:] {
+		if hash = hash<<1 + gear[b]; hash < s.below {
+			return s.next + i + 1
+		}
+	}
+	s.hash, s.next = hash, len(data)
+	return 0
+}

@@ -1,0 +1,159 @@
+package datanode
+
+import (
+	"crypto/sha256"
+	"hash"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
+)
+
+// chunkContents tells the leader what chunks hold. So a client's word counts neither for a digest
+// nor for what its compressor has made.
+func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
+	var request protocol.ContentRequest
+	account := s.budget.Open(admission.Address(r.RemoteAddr))
+	defer account.Close()
+	if err := s.decode(w, r, protocol.ChunkContents, &account, &request); err != nil {
+		return err
+	}
+	if len(request.IDs) > protocol.MaxContents {
+		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(request.IDs), protocol.MaxContents)
+	}
+	if err := account.Take(r.Context(), compressed.Memory); err != nil {
+		return err
+	}
+	place, err := s.reads.take(w, r, func() {})
+	if err != nil {
+		return err
+	}
+	defer place.release()
+	reply := protocol.ContentReply{Chunks: make([]protocol.ChunkContent, len(request.IDs))}
+	for i, id := range request.IDs {
+		if r.Context().Err() != nil {
+			return dfs.Errorf(dfs.Unavailable, "the request was canceled")
+		}
+		place.moves()
+		if reply.Chunks[i], err = s.examine(id, request.Digest); err != nil {
+			reply.Chunks[i] = protocol.ChunkContent{Error: new(protocol.BodyOf(err))}
+		}
+	}
+	protocol.WriteJSON(w, http.StatusOK, reply)
+	return nil
+}
+
+func (s *server) examine(id dfs.ChunkID, withDigest bool) (found protocol.ChunkContent, err error) {
+	chunk, err := s.store.OpenChunk(id.Stored())
+	if err != nil {
+		return found, err
+	}
+	defer chunk.Close() // only read from
+	var sum contentSum
+	if withDigest {
+		sum.digest = sha256.New()
+	}
+	source := watchedChunk{s, chunk}
+	if id.IsDecompressed() {
+		err = sum.addFrames(source, chunk.Size)
+	} else if _, err = io.CopyBuffer(&sum, io.NewSectionReader(source, 0, chunk.Size), make([]byte, min(chunk.Size, 2*dfs.BlockSize))); err == nil && sum.Checksum != chunk.CRC32C {
+		err = dfs.Errorf(dfs.Corrupt, "chunk %s is damaged on this DataNode", id)
+	}
+	if dfs.CodeOf(err) == dfs.Corrupt {
+		s.upkeep.Suspect(chunk.ID)
+	}
+	if withDigest {
+		sum.digest.Sum(sum.Digest[:0])
+	}
+	return protocol.ChunkContent{Stored: protocol.ChunkInfo(chunk.Info), Content: sum.Content}, err
+}
+
+// contentSum describes what is written to it.
+type contentSum struct {
+	dfs.Content
+	digest hash.Hash // may be nil
+}
+
+// Write implements io.Writer.
+func (c *contentSum) Write(p []byte) (int, error) {
+	c.Length, c.Checksum = c.Length+int32(len(p)), c.Checksum.Update(p)
+	if c.digest == nil {
+		return len(p), nil
+	}
+	return c.digest.Write(p)
+}
+
+func (c *contentSum) addFrames(source io.ReaderAt, size int64) error {
+	frames, err := compressed.NewReader(source, size)
+	for i := 0; err == nil && i < len(frames.Blocks); i++ {
+		var block []byte
+		if block, err = frames.Block(i); err == nil {
+			_, err = c.Write(block)
+		}
+	}
+	return err
+}
+
+// watchedChunk reads a chunk, and lets the store learn of a disk that fails or hangs.
+type watchedChunk struct {
+	s     *server
+	chunk *chunkstore.Chunk
+}
+
+// ReadAt implements io.ReaderAt.
+func (c watchedChunk) ReadAt(p []byte, offset int64) (int, error) {
+	done := c.s.store.Reading(c.chunk, readPatience)
+	n, err := c.chunk.ReadAt(p, offset)
+	done()
+	if c.s.store.ReadEnded(c.chunk, err); err != nil {
+		return n, dfs.Errorf(dfs.Internal, "chunk %s could not be read from the disk; read another replica%w", c.chunk.ID, dfs.Private(err, ""))
+	}
+	return n, nil
+}
+
+// sendDecompressed serves getChunk with the content of a compressed chunk, which source has as it
+// is stored. The caller has taken compressed.Memory.
+func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place *slot, source io.ReaderAt, stored protocol.ChunkInfo) (err error) {
+	defer func() {
+		if dfs.CodeOf(err) == dfs.Corrupt {
+			s.upkeep.Suspect(stored.ID)
+		}
+	}()
+	frames, err := compressed.NewReader(source, stored.Size)
+	if err != nil {
+		return err
+	}
+	part, ok := wantedPart(w, r, protocol.ChunkInfo{ID: stored.ID, Size: frames.Length, CRC32C: frames.Checksum})
+	if !ok {
+		return nil
+	}
+	control, pace, started := http.NewResponseController(w), paceOf(s.limits.BodyTimeout), time.Now()
+	for at, end := part.start, part.start+part.length; at < end; {
+		place.moves()
+		block, err := frames.Block(int(at / dfs.BlockSize))
+		if err != nil {
+			return err
+		}
+		if at == part.start { // until here a failure can be told
+			if writeHead(w, r, part, frames.Length, frames.Blocks); r.Method == http.MethodHead {
+				return nil
+			}
+		}
+		place.waits()
+		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
+			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
+		}
+		block = block[at%dfs.BlockSize:]
+		n, err := w.Write(block[:min(int64(len(block)), end-at)])
+		s.metrics.sent.Add(float64(n))
+		if at += int64(n); err != nil {
+			return sendError(stored.ID, at, err)
+		}
+	}
+	return nil
+}

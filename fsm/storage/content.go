@@ -1,0 +1,104 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Examined is a chunk of an upload or a pool, as it is stored and as DataNodes have read it.
+type Examined struct {
+	Upload   dfs.UploadID
+	ID       dfs.ChunkID
+	Size     int64
+	Checksum dfs.Checksum
+	Content  dfs.Content
+}
+
+// Code writes or reads the chunk as it stands in the log.
+func (e *Examined) Code(x *codec.Coder) {
+	x.UploadID(&e.Upload)
+	x.ChunkID(&e.ID)
+	x.Int(&e.Size)
+	x.Uint32((*uint32)(&e.Checksum))
+	length := int(e.Content.Length)
+	codec.UpTo(x, &length, dfs.MaxChunkSize)
+	x.Uint32((*uint32)(&e.Content.Checksum))
+	if x.Reads() {
+		e.Content.Length = int32(length)
+	}
+	x.SHA256(&e.Content.Digest)
+}
+
+// SetContent records what a chunk holds. It does nothing once that is settled: by an earlier
+// call, or because the chunk was sealed.
+func (l *Ledger) SetContent(e *Examined) {
+	c, ok := l.Chunks.Get(e.ID)
+	u, _ := l.Open.Uploads.Get(e.Upload)
+	if !ok || c.Upload != e.Upload || u == nil && !l.Open.PoolOpen(e.Upload) || c.Size != 0 || e.Size < 1 || e.Size > int64(e.Content.Length) {
+		return
+	}
+	c.Size, c.Checksum = int32(e.Size), e.Checksum
+	c.SetContent(e.Content)
+	l.Chunks.Set(e.ID, c)
+	if u != nil && !u.Dedup && !e.Content.Digest.IsZero() {
+		changed := *u
+		changed.Dedup = true
+		l.Open.Uploads.Set(e.Upload, &changed)
+	}
+}
+
+// Length returns how many bytes a chunk that is being committed adds to its file.
+func (l *Ledger) Length(stored *Stored) int64 {
+	if c, _ := l.Chunks.Get(stored.ID); c.Content().Length > 0 || len(stored.Nodes) == 0 {
+		return int64(c.Length())
+	}
+	return stored.Size
+}
+
+// Claim has an open upload hold a chunk that a file uses, until the upload ends.
+func (l *Ledger) Claim(now Moment, id dfs.UploadID, u *upload.Upload, claimed dfs.ChunkID) {
+	changed := touched(now, u)
+	changed.Claimed, changed.Dedup = append(changed.Claimed, claimed), true
+	l.Chunks.Retain([]dfs.ChunkID{claimed})
+	l.Open.Sealed++
+	l.Open.Uploads.Set(id, changed)
+}
+
+// releaseClaims is part of the end of an upload.
+func (l *Ledger) releaseClaims(now Moment, u *upload.Upload) {
+	l.Release(now, u.Claimed)
+	l.Open.Sealed -= len(u.Claimed)
+}
+
+// sharing judges the chunks of a commit that name no DataNode. Such a chunk was claimed, or it is
+// the upload's own, has a digest, and comes once more.
+type sharing struct {
+	id       dfs.UploadID
+	position int
+	claimed  []dfs.ChunkID // sorted
+}
+
+func newSharing(id dfs.UploadID, u *upload.Upload, position int) sharing {
+	return sharing{id, position, slices.Sorted(slices.Values(u.Claimed))}
+}
+
+// allows is told whether the same command has named the chunk before.
+func (s sharing) allows(l *Ledger, stored *Stored, again bool) bool {
+	if len(stored.Nodes) > 0 {
+		return false
+	}
+	if _, claimed := slices.BinarySearch(s.claimed, stored.ID); claimed {
+		return true
+	}
+	c, _ := l.Chunks.Get(stored.ID)
+	return c.Upload == s.id && !c.Content().Digest.IsZero() && (again || c.Refs > 0 && s.position > 0)
+}
+
+// ContentOf returns what readers get of a chunk that is compressed or has a digest, and zero for any other.
+func (r Reader) ContentOf(id dfs.ChunkID) dfs.Content {
+	c, _ := r.ledger.Chunks.Get(id)
+	return c.Content()
+}

@@ -1,0 +1,237 @@
+package dedup
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// MaxEntries bounds all scopes together: some 200 MB, for 5 TiB in chunks of the usual size.
+	MaxEntries = 1 << 22
+
+	buildPatience = 2 * time.Second // then a question is answered from what is there
+	// rebuildFactor is how many times as long as its last build took a scope waits for the next.
+	rebuildFactor = 20
+	maxAge        = 10 * time.Minute // after which a miss has the scope searched for files that were moved in
+	maxIdle       = time.Hour
+)
+
+// Reader shows the replicated state.
+type Reader interface {
+	Read(look func(*fsm.State))
+	Freeze() *fsm.State
+}
+
+// Entry is a chunk, and a file that had it.
+type Entry struct {
+	Chunk   dfs.ChunkID
+	Witness *fsm.Witness
+}
+
+// Index is safe for concurrent use. Run must be running.
+type Index struct {
+	state  Reader
+	limit  int
+	builds chan *scope
+
+	mu      sync.Mutex // never held while the state is read
+	scopes  map[uint64]*scope
+	entries int // in all scopes
+}
+
+type scope struct {
+	id      uint64
+	entries map[uint64]Entry // by the first bytes of the digest
+	built   chan struct{}    // closed when the walk is over
+	begun   time.Time
+	rested  time.Time // from when it may be built anew; zero during the walk
+	asked   time.Time
+	full    bool // some digest found no room
+}
+
+// New returns an empty index for at most limit digests.
+func New(state Reader, limit int) *Index {
+	return &Index{state: state, limit: limit, builds: make(chan *scope, 64), scopes: make(map[uint64]*scope)}
+}
+
+func keyOf(digest dfs.SHA256) uint64 { return binary.BigEndian.Uint64(digest[:]) }
+
+// Find returns an entry for the digest that check has passed. When check says NotFound the entry
+// is out of date, and the scope is searched again if that is cheap enough.
+func (ix *Index) Find(ctx context.Context, scopeID uint64, digest dfs.SHA256, check func(Entry) error) (Entry, bool) {
+	s := ix.current(scopeID, nil)
+	for try := 0; s != nil; try++ {
+		entry, found := ix.lookUp(ctx, s, digest)
+		stale := !found && time.Since(s.begun) > maxAge
+		if found {
+			err := check(entry)
+			if err == nil {
+				return entry, true
+			}
+			stale = dfs.CodeOf(err) == dfs.NotFound
+		}
+		if !stale || try > 0 {
+			break
+		}
+		s = ix.current(scopeID, s)
+	}
+	return Entry{}, false
+}
+
+// current returns the index of a scope; a new one if there is none, or only the stale one. It is
+// nil while too many wait to be built.
+func (ix *Index) current(id uint64, stale *scope) *scope {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	now, s := time.Now(), ix.scopes[id]
+	if s == nil || s == stale && !s.rested.IsZero() && !now.Before(s.rested) {
+		s = &scope{id: id, entries: make(map[uint64]Entry), built: make(chan struct{}), begun: now}
+		select {
+		case ix.builds <- s:
+		default:
+			return nil
+		}
+		ix.drop(id)
+		ix.scopes[id] = s
+	}
+	s.asked = now
+	return s
+}
+
+func (ix *Index) lookUp(ctx context.Context, s *scope, digest dfs.SHA256) (Entry, bool) {
+	patience := time.NewTimer(time.Until(s.begun.Add(buildPatience)))
+	defer patience.Stop()
+	select {
+	case <-s.built:
+	case <-patience.C:
+	case <-ctx.Done():
+	}
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	entry, found := s.entries[keyOf(digest)]
+	return entry, found
+}
+
+// Note takes in a file that has just been written.
+func (ix *Index) Note(path dfs.Path) {
+	ix.mu.Lock()
+	idle := len(ix.scopes) == 0
+	ix.mu.Unlock()
+	if idle {
+		return
+	}
+	var id uint64
+	var found []keyed
+	ix.state.Read(func(state *fsm.State) {
+		if file, scope, ok := state.WitnessAt(path); ok {
+			id, found = scope, entriesOf(state, file)
+		}
+	})
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	if s := ix.scopes[id]; s != nil {
+		ix.add(s, found)
+	}
+}
+
+type keyed struct {
+	key uint64
+	Entry
+}
+
+func entriesOf(state *fsm.State, file fsm.Witness) (found []keyed) {
+	state.Digests(file, func(digest dfs.SHA256, id dfs.ChunkID) { found = append(found, keyed{keyOf(digest), Entry{id, &file}}) })
+	return found
+}
+
+// add is called with mu held. The later witness wins, since old files are deleted first.
+func (ix *Index) add(s *scope, found []keyed) {
+	for _, f := range found {
+		_, known := s.entries[f.key]
+		if !known && ix.entries >= ix.limit {
+			s.full = true
+			continue
+		}
+		if s.entries[f.key] = f.Entry; !known {
+			ix.entries++
+		}
+	}
+}
+
+// drop is called with mu held.
+func (ix *Index) drop(id uint64) {
+	if s := ix.scopes[id]; s != nil {
+		ix.entries -= len(s.entries)
+		delete(ix.scopes, id)
+	}
+}
+
+// Size returns how many digests are indexed, and whether some found no room.
+func (ix *Index) Size() (entries int, full bool) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	for _, s := range ix.scopes {
+		full = full || s.full
+	}
+	return ix.entries, full
+}
+
+func (ix *Index) inUse() (ids []uint64) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	for id := range ix.scopes {
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// Run builds scopes and drops them until ctx ends.
+func (ix *Index) Run(ctx context.Context) error {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case s := <-ix.builds:
+			ix.build(ctx, s)
+		case <-ticker.C:
+			ix.dropUnused()
+		}
+	}
+}
+
+func (ix *Index) build(ctx context.Context, s *scope) {
+	defer close(s.built)
+	began, state := time.Now(), ix.state.Freeze()
+	state.WalkScope(s.id, func(file fsm.Witness) bool {
+		found := entriesOf(state, file)
+		ix.mu.Lock()
+		defer ix.mu.Unlock()
+		if ix.scopes[s.id] != s {
+			return false
+		}
+		ix.add(s, found)
+		return ctx.Err() == nil && !s.full
+	})
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	s.rested = time.Now().Add(rebuildFactor * time.Since(began))
+}
+
+func (ix *Index) dropUnused() {
+	for _, id := range ix.inUse() {
+		var scope uint64
+		ix.state.Read(func(state *fsm.State) { scope, _ = state.ScopeIn(id) })
+		ix.mu.Lock()
+		if s := ix.scopes[id]; s != nil && (scope != id || time.Since(s.asked) > maxIdle) {
+			ix.drop(id)
+		}
+		ix.mu.Unlock()
+	}
+}

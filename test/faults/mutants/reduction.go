@@ -1,0 +1,27 @@
+package mutants
+
+import "slices"
+
+// ofReduction are bugs of compression and dedup.
+func ofReduction() []Mutant {
+	return slices.Concat(
+		in("fsm/dedup.go", "fsm", "TestClaimRefusals", "ClaimChunk",
+			cut{"client-digest-believed", " || known.Content().Digest != c.Digest", ""},
+			cut{"claim-across-scopes", "own != scope.ID", "own+scope.ID == 0"},
+			cut{"claim-without-witness", " || !slices.Contains(witness.Chunks(), c.Chunk)", ""},
+		),
+		in("fsm/storage/content.go", "fsm", "TestAClaimOutlivesItsWitness", "references",
+			cut{"claim-holds-nothing", "l.Chunks.Retain([]dfs.ChunkID{claimed})", ""},
+		),
+		in("fsm/dedup.go", "internal/testbed/inproc", "TestDedupTellsAKeyOnlyWhatItMayRead", "was sent",
+			cut{"claim-without-read", "v.DemandScope(scope) != nil", "false"},
+		),
+		[]Mutant{{
+			Name: "match-by-crc", Package: "internal/testbed/inproc", Scenario: "TestDedupTakesNoChecksumForIdentity", Symptom: "was sent",
+			Edits: []Edit{
+				{File: "client/internal/upload/reduce.go", Old: "sha256.Sum256(data)", New: "sha256.Sum256([]byte(dfs.ChecksumOf(data).String()))"},
+				{File: "datanode/content.go", Old: "sum.digest.Sum(sum.Digest[:0])", New: "sum.Digest = sha256.Sum256([]byte(sum.Checksum.String()))"},
+			},
+		}},
+	)
+}
