@@ -58,6 +58,9 @@ type site struct {
 	key string
 }
 
+// policyVariable has flags of 'dfs policy set' for the root of every site.
+const policyVariable = "DFS_FAULT_POLICY"
+
 func newSite(t testing.TB, options faults.Options) *site {
 	faults.Duration(t)
 	s := &site{Bed: faults.New(t, options), t: t}
@@ -65,6 +68,11 @@ func newSite(t testing.TB, options faults.Options) *site {
 	check(t, err)
 	s.key = change.Key
 	check(t, os.WriteFile(s.Path("alice.key"), []byte(s.key+"\n"), 0o600))
+	if policy := strings.Fields(os.Getenv(policyVariable)); len(policy) > 0 {
+		if out, err := s.Command(append([]string{"policy", "set", "/"}, policy...)...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", policyVariable, err, out)
+		}
+	}
 	return s
 }
 

@@ -60,6 +60,7 @@ func TestUpgrade(t *testing.T) {
 		r.finalize()
 		r.phase("after", "", nil)
 		r.oldClientsMeetExtents()
+		r.oldClientsMeetReducedFiles()
 		r.refuseTheOld()
 		if t.Failed() {
 			return
