@@ -86,6 +86,18 @@ var (
 	UpdateObject   = Route{post, "/object", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, Short}
 	DeleteObject   = Route{post, "/object/delete", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
 	ListObjects    = Route{get, "/objects", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "objects", MaxListLimit}, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryVersions, QueryKey, QueryVersion, QueryLimit, QueryConsistency}, 0}
+	// These are for access to buckets, S3 credentials and webhooks.
+	CreateBucket     = Route{post, "/buckets/create", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
+	GetBucketAccess  = Route{get, "/buckets/access", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QuerySetting, QueryConsistency}, 0}
+	SetBucketAccess  = Route{post, "/buckets/access", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
+	ImportKey        = Route{post, "/keys/import", nameNode, Admin, LeaderOnly, WaitingClass, batchBody, usualAnswer, noQuery, Slow}
+	GetKeyPolicy     = Route{get, "/keys/{id}/policy", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
+	ListCredentials  = Route{get, "/credentials", nameNode, Admin, Linearizable, ClientClass, noBody, Answer{8 << 20, "credentials", 1 << 16}, staleQuery, 0}
+	RemoveCredential = Route{post, "/credentials/remove", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
+	GetSigners       = Route{get, "/credentials/signers", nameNode, Known, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryAccessKey, QueryConsistency}, 0}
+	ListWebhooks     = Route{get, "/webhooks", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
+	SetWebhook       = Route{post, "/webhooks", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
+	RemoveWebhook    = Route{post, "/webhooks/remove", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
 	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
 	Events     = Route{get, "/events", nameNode, Read, LeaderOnly, ClientClass, noBody, rawAnswer, Parameters{QueryPath, QuerySince}, 0}
 	NextEvents = Route{get, "/events/page", nameNode, Read, LeaderOnly, ClientClass, noBody, Answer{8 << 20, "events", MaxEvents}, Events.Query, 0}

@@ -8,24 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// The routes for access to buckets, S3 credentials and webhooks.
-var (
-	CreateBucket    = Route{post, "/buckets/create", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
-	GetBucketAccess = Route{get, "/buckets/access", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QuerySetting, QueryConsistency}, 0}
-	SetBucketAccess = Route{post, "/buckets/access", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
-
-	ImportKey        = Route{post, "/keys/import", nameNode, Admin, LeaderOnly, WaitingClass, batchBody, usualAnswer, noQuery, Slow}
-	GetKeyPolicy     = Route{get, "/keys/{id}/policy", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
-	ListCredentials  = Route{get, "/credentials", nameNode, Admin, Linearizable, ClientClass, noBody, Answer{8 << 20, "credentials", 1 << 16}, staleQuery, 0}
-	RemoveCredential = Route{post, "/credentials/remove", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow}
-	GetSigners       = Route{get, "/credentials/signers", nameNode, Known, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryAccessKey, QueryConsistency}, 0}
-
-	ListWebhooks  = Route{get, "/webhooks", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0}
-	SetWebhook    = Route{post, "/webhooks", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
-	RemoveWebhook = Route{post, "/webhooks/remove", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
-)
-
-// Their query parameters.
+// The query parameters of GetBucketAccess and GetSigners.
 const (
 	QuerySetting   = "setting"
 	QueryAccessKey = "access_key"
