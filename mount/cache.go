@@ -132,6 +132,15 @@ func (t *nodeTable) view(n *node) view {
 	return v
 }
 
+// takeResized tells, once, whether the kernel may know an outdated size. The caller has the turn.
+func (t *nodeTable) takeResized(n *node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	resized := n.pages.resized
+	n.pages.resized = false
+	return resized
+}
+
 // caching notes that the kernel is getting pages of a node.
 func (t *nodeTable) caching(n *node) {
 	t.mu.Lock()

@@ -128,6 +128,9 @@ func (fs *fileSystem) arrive(ctx context.Context, at name, out *fuse.EntryOut, d
 	}
 	asked := time.Now()
 	outcome, err := do(p)
+	if errors.Is(err, client.ErrExists) {
+		fs.nodes.setOwn(at.dir, false)
+	}
 	if err != nil {
 		return nil, fs.failedIn(ctx, at.dir, err)
 	}
@@ -145,7 +148,7 @@ func (fs *fileSystem) serveAdd(interrupted <-chan struct{}, in *fuse.InHeader, n
 	return fs.serve(interrupted, in, func(ctx context.Context) error {
 		n, err := fs.add(ctx, in, name, what, out)
 		if err == nil && what.mode&syscall.S_IFMT == syscall.S_IFDIR {
-			fs.nodes.made(n)
+			fs.nodes.setOwn(n, true)
 		}
 		return err
 	})

@@ -51,12 +51,13 @@ type edits struct {
 // pages is what is known of the kernel's cache of a file.
 type pages struct {
 	cached            bool   // there may be some
+	resized           bool   // the size that it knows may be wrong, whether it has pages or not
 	outdated, dropped uint64 // how often they became wrong, and up to which of those times they were dropped
 }
 
 // outdate notes that the content has changed other than through the kernel's pages.
 func (p *pages) outdate() {
-	if p.cached || p.outdated > p.dropped {
+	if p.resized = true; p.cached || p.outdated > p.dropped {
 		p.outdated++
 	}
 }

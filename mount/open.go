@@ -154,6 +154,9 @@ func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fu
 		if err == nil {
 			err = fs.open(ctx, f, opened, opening{in.Pid, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
 		}
+		if err == nil && fs.nodes.takeResized(f.node) {
+			fs.dropAttributes(f.node.id)
+		}
 		f.give()
 		if err == syscall.ESTALE {
 			fs.retries.expect(in.Pid, &retry{node: f.node, name: fs.nodes.lastName(f.node)})

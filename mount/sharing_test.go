@@ -48,6 +48,14 @@ func closeToOpen(b bed, root string) {
 		must(b.t, writeFile(one, text))
 		b.shows(two, text)
 	}
+	for i := range 4 { // of a file that the kernel knows, and has never read
+		name := fmt.Sprint("-", i)
+		b.put(root+"/f"+name, "")
+		b.stat(two + name)
+		_, err := b.Operator.Append(b.t.Context(), root+"/f"+name, strings.NewReader("grown"), client.UploadOptions{})
+		must(b.t, err)
+		b.shows(two+name, "grown")
+	}
 	reader, before := b.open(two, os.O_RDONLY), b.stat(two)
 	must(b.t, writeFile(one, "in place"))
 	b.shows(two, "in place")

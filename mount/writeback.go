@@ -266,11 +266,11 @@ func (fs *fileSystem) unqueueOld() {
 // provisionalInode marks the st_ino of a queued file. Its node keeps that.
 const provisionalInode = 1 << 62
 
-// made notes that this mount has just made a directory.
-func (t *nodeTable) made(dir *node) {
+// setOwn notes that this mount has just made a directory, or has met somebody else's name in it.
+func (t *nodeTable) setOwn(dir *node, own bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	dir.own, dir.changed = true, time.Now()
+	dir.own, dir.changed = own, time.Now()
 }
 
 // knownMissing tells whether nothing has a name, unless somebody else has made it.
