@@ -69,7 +69,7 @@ func TestFsx(t *testing.T) {
 	var workers []func() error
 	for i, m := range mounts {
 		workers = append(workers, func() error {
-			_, err := bash(t, build, `./fsx -q -S "$4" -N "$3" -l 9000000 -P . "$1/f$4"; cmp "$1/f$4" "$2/f$4"`, m.dir, mounts[1-i].dir, operations, strconv.Itoa(i+1))
+			_, err := bash(t, build, `cd "$1"; "$0/fsx" -q -S "$4" -N "$3" -l 9000000 -P "$0" "f$4"; cmp "f$4" "$2/f$4"`, m.dir, mounts[1-i].dir, operations, strconv.Itoa(i+1))
 			return err
 		})
 	}
@@ -144,7 +144,9 @@ func TestProgramPostgreSQL(t *testing.T) {
 		server := exec.CommandContext(t.Context(), "bash", "-c", `exec `+asNobody+`"$0/postgres" -D "$1/pg" -k "$2" -h '' -c restart_after_crash=off 2>>"$2/log"`, bin, m.dir, sockets)
 		server.Dir, server.Cancel = sockets, func() error { return server.Process.Signal(os.Interrupt) }
 		check(t, server.Start())
-		site.WaitUntil("PostgreSQL is ready", func() bool { _, err := pg("pg_isready"); return err == nil })
+		// After a crash it opens and syncs each of its files, which on a busy machine takes minutes.
+		_, err := bash(t, sockets, `until "$1/pg_isready" -q -h "$PWD"; do ((SECONDS < 900)) || { cat log; exit 1; }; sleep 1; done`, bin)
+		check(t, err)
 		return server
 	}
 	_, err := bash(t, m.dir, `install -d -o nobody -m 700 pg; chmod 777 "$1"`, sockets)
