@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"net"
 	"net/http"
+	"sync"
 )
 
 // corkable is a connection on which a short answer can go out in one write. net/http makes two of
@@ -34,6 +36,9 @@ func (l corkingListener) Accept() (net.Conn, error) {
 
 type connKey struct{}
 
+// shortBodies are buffers for what is sent in one piece.
+var shortBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // tellConns lets sendWhole find the connection of a request.
 func tellConns(server *http.Server) {
 	earlier := server.ConnContext
@@ -46,7 +51,11 @@ func tellConns(server *http.Server) {
 func (x *Exchange) sendWhole(status int, body []byte) error {
 	conn, plain := x.Context.Value(connKey{}).(*corkable)
 	if plain = plain && x.whole.Load(); plain { // else a reader may write "100 Continue"
-		conn.held = make([]byte, 0, len(body)+1<<10)
+		buffer := shortBodies.Get().(*bytes.Buffer)
+		defer shortBodies.Put(buffer)
+		buffer.Reset()
+		buffer.Grow(len(body) + 1<<10)
+		conn.held = buffer.AvailableBuffer()
 	}
 	x.WriteHeader(status)
 	_, err := x.Write(body)

@@ -274,8 +274,10 @@ func (x *Exchange) Reply(status int, contentType string, body []byte) {
 // cannot be read gets a refusal.
 func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
 	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
-		var whole bytes.Buffer
-		if err := file.WriteRange(&whole, offset, length, length); err != nil {
+		whole := shortBodies.Get().(*bytes.Buffer)
+		defer shortBodies.Put(whole)
+		whole.Reset()
+		if err := file.WriteRange(whole, offset, length, length); err != nil {
 			return replaced(err)
 		}
 		return x.sendWhole(status, whole.Bytes())

@@ -60,7 +60,7 @@ func (c *call) parseCompletion() (q completion, err error) {
 		return q, err
 	}
 	if value, count, counted := strings.Cut(q.checksum.value, "-"); q.checksum.algorithm != "" {
-		if _, err := strconv.Atoi(count); !q.checksum.algorithm.Valid(value) || counted && (err != nil || q.checksum.algorithm == digest.CRC64NVME) {
+		if _, err := strconv.ParseUint(count, 10, 16); !q.checksum.algorithm.Valid(value) || counted && (err != nil || q.checksum.algorithm == digest.CRC64NVME) {
 			return q, invalidHeader(q.checksum.header())
 		}
 	}
@@ -206,6 +206,8 @@ func (u upload) checkPart(e client.Entry, named namedPart) error {
 		}
 	}
 	switch {
+	case given.algorithm != "" && u.algorithm() != "" && given.algorithm != u.algorithm():
+		return problem(http.StatusBadRequest, "BadDigest", fmt.Sprintf("The %s you specified for part %d did not match what we received.", given.algorithm.Lower(), *named.PartNumber))
 	case unquote(*named.ETag) != unquote(gateway.ETag(e)), given.algorithm != "" && given != checksumOf(e):
 		return u.invalidPart(named)
 	case given.algorithm == "" && u.kind() == composite:

@@ -233,7 +233,7 @@ func (c *call) postObject() error {
 	case "200":
 		return nil
 	case "201":
-		w := xmlWriter(xmlHeader + "<PostResponse>")
+		w := newDocument("PostResponse", 256)
 		w.text("Location", c.location())
 		w.text("Bucket", c.bucket)
 		w.text("Key", c.key)
