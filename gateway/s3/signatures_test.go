@@ -99,6 +99,7 @@ func TestSignatureVersion2(t *testing.T) {
 	browser.want("200", "PUT", "/box/a%20b", []byte("x"), signed("PUT\n\ntext/plain\n"+date+"\nx-amz-meta-a:1\n/box/a%20b", "Content-Type", "text/plain", "X-Amz-Meta-A", "1")...)
 	browser.want("200", "GET", "/box?prefix=a", nil, signed("GET\n\n\n"+date+"\n/box/")...)
 	browser.want("200", "GET", "/box/a%20b?tagging", nil, signed("GET\n\n\n\nx-amz-date:"+date+"\n/box/a%20b?tagging", "X-Amz-Date", date)...)
+	browser.want("200", "GET", "/box/a%20b?tagging", nil, signed("GET\n\n\n"+date+"\n/box/a%20b?tagging?tagging")...)
 	date = time.Now().Add(-time.Hour).UTC().Format(http.TimeFormat)
 	browser.want("403 RequestTimeTooSkewed", "GET", "/box/", nil, signed("GET\n\n\n"+date+"\n/box/")...)
 

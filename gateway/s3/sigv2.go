@@ -74,7 +74,7 @@ func (c *call) verifyV2(accessKey, signature string, texts ...string) error {
 	return mismatch(accessKey, texts[0], signature)
 }
 
-// stringsToSignV2 returns the texts that stand for the request: a bucket may be written with a slash.
+// stringsToSignV2 returns the texts that clients sign for the request. Each names its subresource.
 func (c *call) stringsToSignV2(date string) []string {
 	head := c.Request.Method + "\n" + c.header.Get("Content-Md5") + "\n" + c.header.Get("Content-Type") + "\n" + date + "\n"
 	var amz []field
@@ -114,6 +114,11 @@ func (c *call) stringsToSignV2(date string) []string {
 	texts := []string{text.String() + query}
 	if c.resource() == onBucket && !strings.HasSuffix(path, "/") {
 		texts = append(texts, text.String()+"/"+query)
+	}
+	if c.op.sub != "" { // botocore 1.29, as in Debian 12, takes this into the path
+		texts = append(texts, text.String()+"?"+c.op.sub+query)
+	} else if c.query.Get("list-type") == "2" {
+		texts = append(texts, text.String()+"?list-type=2"+query)
 	}
 	return texts
 }
