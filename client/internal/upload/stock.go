@@ -15,6 +15,10 @@ const (
 	stockAfter = 4
 	// maxStock is enough for two full batches of files.
 	maxStock = 2 * frame.MaxItems
+	// A warm stock has warmChunks that last for warmLife, so that the first file after a pause
+	// finds one. A crowded leader takes a chunk back after 25 s.
+	warmChunks = 2
+	warmLife   = 20 * time.Second
 )
 
 // stock is chunks that the leader has handed out ahead, for small files of one replication.
@@ -22,6 +26,7 @@ const (
 type stock struct {
 	start func(func()) bool // runs a function in the background
 	fetch func(count int) []frame.Outcome[frame.Reserved]
+	warm  bool
 
 	mu        sync.Mutex // guards what follows
 	chunks    []stocked  // the oldest first
@@ -95,7 +100,13 @@ func (s *stock) note(now time.Time, well bool) {
 
 // refill asks for more when half the stock is gone. The caller holds mu.
 func (s *stock) refill(now time.Time) {
-	if count, drops := s.demand/2, s.drops; s.demand >= stockAfter && len(s.chunks) < count && !s.refilling {
+	count, drops := 0, s.drops
+	if s.demand >= stockAfter {
+		count = s.demand / 2
+	} else if s.warm && len(s.chunks) == 0 {
+		count = warmChunks
+	}
+	if len(s.chunks) < count && !s.refilling {
 		s.refilling = s.start(func() { s.add(s.fetch(count), now, drops) })
 	}
 }
@@ -106,11 +117,15 @@ func (s *stock) add(outcomes []frame.Outcome[frame.Reserved], asked time.Time, d
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refilling = false
-	for _, outcome := range outcomes {
+	for i, outcome := range outcomes {
 		if outcome.Err != nil || drops != s.drops {
 			s.demand /= 2
 			return
 		}
-		s.chunks = append(s.chunks, stocked{outcome.Answer, asked.Add(frame.ReservedLife)})
+		life := frame.ReservedLife
+		if s.warm && i >= len(outcomes)-warmChunks {
+			life = warmLife
+		}
+		s.chunks = append(s.chunks, stocked{outcome.Answer, asked.Add(life)})
 	}
 }

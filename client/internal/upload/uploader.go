@@ -28,6 +28,7 @@ type Config struct {
 	Parallelism int               // chunks in flight in each upload
 	Timeout     time.Duration     // of one metadata call with all its retries
 	Patience    time.Duration     // with a DataNode that is busy
+	Warm        bool              // keep chunks in stock through pauses, for a program that runs for long
 }
 
 // Uploader is what the uploads of one client share. It is safe for concurrent use; its fields
@@ -46,7 +47,7 @@ type Uploader struct {
 func New(config Config) *Uploader {
 	up := &Uploader{Config: config, Penalty: datanodes.DefaultPenalty, FanOut: fanOutLimit, RescueAfter: defaultRescueAfter}
 	for replication := range up.stocks {
-		up.stocks[replication] = stock{start: up.Start, fetch: func(count int) []frame.Outcome[frame.Reserved] {
+		up.stocks[replication] = stock{start: up.Start, warm: up.Warm, fetch: func(count int) []frame.Outcome[frame.Reserved] {
 			return up.Names.Reserve(replication, count)
 		}}
 	}
