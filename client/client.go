@@ -50,6 +50,7 @@ type Config struct {
 	SecretFile string
 	// Relayed says that the program serves users elsewhere, as a gateway does. Policies then take
 	// the address and the encryption of its connections for unknown, not for those of the user.
+	// Such a client also keeps chunk IDs for small files in stock through pauses.
 	Relayed bool
 
 	// Remembered, when set, returns the base URLs of further NameNodes, such as the members that an
@@ -119,7 +120,7 @@ func newClient(config Config) (*Client, error) {
 	c.data = datanodes.New(names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
 	c.uploads = upload.New(upload.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Start: c.crew.Start,
-		Parallelism: parallelism, Timeout: timeout, Patience: patience,
+		Parallelism: parallelism, Timeout: timeout, Patience: patience, Warm: config.Relayed,
 	})
 	c.downloads = download.New(download.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
