@@ -229,8 +229,12 @@ func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 	}
 	if slices.Contains(roots, dir) && v.at(dir) != nil {
 		onTheWay = true
+		knows := v.KnowsBucket
+		if v.operation() == "ListBuckets" { // as at Amazon; scripts take what is listed for their own
+			knows = v.HasBucket
+		}
 		v.state.tree.Children(v.at(dir).ID, "", func(child *tree.Inode) bool {
-			if bucket, err := dir.Join(child.Name); err == nil && child.Directory && v.KnowsBucket(bucket, v.state.scopesOf(bucket)) {
+			if bucket, err := dir.Join(child.Name); err == nil && child.Directory && knows(bucket, v.state.scopesOf(bucket)) {
 				names = append(names, child.Name)
 			}
 			return true

@@ -262,6 +262,12 @@ func (r Rights) KnowsBucket(dir dfs.Path, scopes []Scope) bool {
 	return r.own.owns(s) || s.Bucket.Policy.Mentions(&asked) || r.own != nil && slices.ContainsFunc(s.Bucket.ACL.Grants, func(g iam.Grant) bool { return g.Grantee == asked.Principal })
 }
 
+// HasBucket is KnowsBucket without the buckets that others have opened to the caller.
+func (r Rights) HasBucket(dir dfs.Path, scopes []Scope) bool {
+	last := len(scopes) - 1
+	return last >= 0 && scopes[last].Dir == dir && r.own.owns(scopes[last]) || r.KnowsBucket(dir, nil)
+}
+
 func (p KeyPolicy) knows(dir dfs.Path, asked iam.Request) bool {
 	if p.Policy == nil || dir.IsRoot() || dir.Parent() != p.Root {
 		return false

@@ -117,7 +117,7 @@ func (c *call) makeBucket(attributes client.Attributes) error {
 
 func withOwnership(err error) error {
 	if errors.Is(err, client.ErrACLsDisabled) {
-		return problem(http.StatusBadRequest, "InvalidBucketAclWithObjectOwnership", "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting.")
+		return problem(http.StatusBadRequest, "InvalidBucketAclWithObjectOwnership", "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting")
 	}
 	return err
 }

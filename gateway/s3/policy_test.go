@@ -108,6 +108,11 @@ func TestABucketIsPublishedAndTakenBack(t *testing.T) {
 	b.want("204", "PUT", "/box?policy", statements(`"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::box/*"`))
 	nobody.holds("/box/ignored", []byte("x"))
 	nobody.want("403 AccessDenied", "DELETE", "/box/ignored", nil)
+	neighbour := b.user("neighbour", "buckets:/s3")
+	neighbour.want("200", "PUT", "/own", nil)
+	if a := neighbour.want("200", "GET", "/", nil); a.Field("Name") != "own" {
+		t.Errorf("a bucket that is only published is listed: %s", a)
+	}
 	b.want("200", "PUT", "/box?publicAccessBlock", []byte("<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls><RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>"))
 	nobody.want("403 AccessDenied", "GET", "/box/public", nil)
 }

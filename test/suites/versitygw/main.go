@@ -10,7 +10,11 @@ import (
 )
 
 func main() {
-	run(nil,
+	config := suite.NewS3Conf(
+		suite.WithEndpoint(os.Getenv("AWS_ENDPOINT_URL")), suite.WithRegion("us-east-1"), suite.WithVersioningEnabled(),
+		suite.WithAccess(os.Getenv("AWS_ACCESS_KEY_ID")), suite.WithSecret(os.Getenv("AWS_SECRET_ACCESS_KEY")))
+	state := suite.NewTestState(context.Background(), config, false)
+	for _, group := range []func(*suite.TestState){
 		suite.TestAuthentication, suite.TestPresignedAuthentication, suite.TestRouter, suite.TestServer,
 		suite.TestCreateBucket, suite.TestHeadBucket, suite.TestListBuckets, suite.TestDeleteBucket, suite.TestGetBucketLocation,
 		suite.TestPutBucketTagging, suite.TestGetBucketTagging, suite.TestDeleteBucketTagging,
@@ -22,20 +26,10 @@ func main() {
 		suite.TestAbortMultipartUpload, suite.TestCompleteMultipartUpload,
 		suite.TestUnsignedStreaminPayloadTrailer, suite.TestSignedStreaminPayload, suite.TestSignedStreaminPayloadTrailer,
 		suite.TestNoAclMode, suite.TestNotImplementedActions,
-	)
-	run([]suite.Option{suite.WithVersioningEnabled()},
 		suite.TestVersioning, suite.TestPutObjectLockConfiguration, suite.TestGetObjectLockConfiguration,
 		suite.TestPutObjectRetention, suite.TestGetObjectRetention, suite.TestPutObjectLegalHold, suite.TestGetObjectLegalHold,
 		suite.TestGetBucketPolicy, suite.TestDeleteBucketPolicy,
-	)
-}
-
-func run(options []suite.Option, groups ...func(*suite.TestState)) {
-	config := suite.NewS3Conf(append(options,
-		suite.WithEndpoint(os.Getenv("AWS_ENDPOINT_URL")), suite.WithRegion("us-east-1"),
-		suite.WithAccess(os.Getenv("AWS_ACCESS_KEY_ID")), suite.WithSecret(os.Getenv("AWS_SECRET_ACCESS_KEY")))...)
-	state := suite.NewTestState(context.Background(), config, false)
-	for _, group := range groups {
+	} {
 		group(state)
 	}
 	state.Wait()
