@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,7 +11,7 @@ import (
 func TestPolicy(t *testing.T) {
 	s := newCluster(t, 1, 3)
 	s.ok("mkdir", "/a")
-	s.ok("upload", writeFile(t, "f", strings.Repeat("x", 100_000)), "/old")
+	s.ok("upload", writeFile(t, filepath.Join(t.TempDir(), "f"), strings.Repeat("x", 100_000)), "/old")
 	s.ok("cp", "/old", "/a/f")
 	s.misused("give a setting", "policy", "set", "/a")
 	s.misused("not a redundancy", "policy", "set", "/a", "--redundancy", "4+9")
