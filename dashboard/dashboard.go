@@ -114,12 +114,31 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"GET usage":              {d.calls, usage},
 		"POST quota":             {d.calls, setQuota},
 
-		"GET keys":         {d.calls, listKeys},
-		"POST keys":        {d.calls, addKey},
-		"POST keys/renew":  {d.calls, renewKey},
-		"POST keys/remove": {d.calls, removeKey},
-		"POST keys/grant":  {d.calls, grant},
-		"POST keys/revoke": {d.calls, revoke},
+		"GET storage":  {d.calls, storagePolicy},
+		"POST storage": {d.transfers, d.setStoragePolicy},
+
+		"GET buckets":              {d.calls, listBuckets},
+		"POST buckets":             {d.calls, createBucket},
+		"GET bucket":               {d.calls, bucketSettings},
+		"POST bucket/versioning":   {d.calls, setVersioning},
+		"POST bucket/lock":         {d.calls, setObjectLock},
+		"PUT bucket/policy":        {d.calls, setBucketPolicy},
+		"POST bucket/rules":        {d.calls, addRule},
+		"POST bucket/rules/remove": {d.calls, removeRule},
+		"GET objects":              {d.calls, listObjects},
+		"GET versions":             {d.calls, listVersions},
+		"POST versions/restore":    {d.transfers, restoreVersion},
+		"POST presign":             {d.calls, presign},
+
+		"GET credentials":         {d.calls, listCredentials},
+		"POST credentials/remove": {d.calls, removeCredential},
+		"POST keys/reveal":        {d.calls, revealKey},
+		"GET keys":                {d.calls, listKeys},
+		"POST keys":               {d.calls, addKey},
+		"POST keys/renew":         {d.calls, renewKey},
+		"POST keys/remove":        {d.calls, removeKey},
+		"POST keys/grant":         {d.calls, grant},
+		"POST keys/revoke":        {d.calls, revoke},
 	}
 	return d
 }

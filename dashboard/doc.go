@@ -1,12 +1,12 @@
 // Package dashboard is the page that every NameNode serves at "/": how the cluster is, and its
-// files, keys and quotas. Like a gateway it is a client that judges nobody: each call is made with
+// files, buckets, keys and policies. Like a gateway it is a client that judges nobody: each call is made with
 // the key of the viewer, and never with the rights of the NameNode that it runs in. See
 // docs/monitoring.md and decision 0032.
 //
 //   - dashboard.go: the table of routes, and the way of one request
 //   - viewer.go: who may ask, from which origin, and the client that acts for them
 //   - live.go: the session, and the stream of server-sent events
-//   - files.go, keys.go: calls of the library as JSON
+//   - files.go, buckets.go, objects.go, storage.go, keys.go: calls of the library as JSON
 //   - transfer.go: uploads, previews and downloads
 //   - static/: the page itself, as browsers take it; app.js is where it begins
 package dashboard

@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"errors"
 	"iter"
 	"path"
 	"strconv"
@@ -81,7 +80,15 @@ func (c *call) children(page int) iter.Seq2[client.Entry, error] {
 	return c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: page, GrantedOnly: true})
 }
 
-func list(c *call) (any, error) { return collect(c.children(pageSize+1), pageSize, nameOf, entryOf) }
+func list(c *call) (any, error) {
+	if !c.query.Has("directories") {
+		return collect(c.children(pageSize+1), pageSize, nameOf, entryOf)
+	}
+	return collect(c.children(0), usageNames, nameOf, func(e client.Entry) (entry, bool) {
+		row, _ := entryOf(e)
+		return row, e.IsDir()
+	})
+}
 
 // search finds the names below a directory that hold a text, in either case.
 func search(c *call) (any, error) {
@@ -194,7 +201,7 @@ func usage(c *call) (any, error) {
 		case err == nil:
 			used.Path = dir // not where links have led
 			answer.Rows = append(answer.Rows, used)
-		case errors.Is(err, client.ErrForbidden), errors.Is(err, client.ErrNotFound):
+		case refused(err):
 			answer.Rows = append(answer.Rows, map[string]string{"path": dir})
 		default:
 			return nil, err

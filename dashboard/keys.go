@@ -1,6 +1,9 @@
 package dashboard
 
 import (
+	"errors"
+
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 )
 
@@ -9,15 +12,19 @@ func listKeys(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	after := c.query.Get("after")
-	rest := func(yield func(admin.Key, error) bool) {
-		for _, key := range keys {
-			if key.ID > after && !yield(key, nil) {
+	return pageOf(keys, c.query.Get("after"), func(k admin.Key) string { return k.ID })
+}
+
+// pageOf returns a page of a list that is in the order of its names.
+func pageOf[T any](all []T, after string, name func(T) string) (page[T], error) {
+	items := func(yield func(T, error) bool) {
+		for _, item := range all {
+			if !yield(item, nil) {
 				return
 			}
 		}
 	}
-	return collect(rest, pageSize, func(k admin.Key) string { return k.ID }, func(k admin.Key) (admin.Key, bool) { return k, true })
+	return collect(behind(items, after, name), pageSize, name, func(item T) (T, bool) { return item, true })
 }
 
 func addKey(c *call) (any, error) {
@@ -32,4 +39,23 @@ func grant(c *call) (any, error) { return c.admin.Grant(c.ctx, c.query.Get("id")
 
 func revoke(c *call) (any, error) {
 	return c.admin.Revoke(c.ctx, c.query.Get("id"), false, c.query["grant"]...)
+}
+
+func revealKey(c *call) (any, error) {
+	id := c.query.Get("id")
+	text, err := c.admin.RevealKey(c.ctx, id)
+	return admin.Change{ID: id, Key: text}, err
+}
+
+// listCredentials returns a page of the imported access keys of S3.
+func listCredentials(c *call) (any, error) {
+	all, err := c.admin.Credentials(c.ctx)
+	if err != nil && !errors.Is(err, client.ErrConflict) { // below their feature level there are none
+		return nil, err
+	}
+	return pageOf(all, c.query.Get("after"), func(c admin.Credential) string { return c.ID })
+}
+
+func removeCredential(c *call) (any, error) {
+	return c.admin.RemoveCredential(c.ctx, c.query.Get("id"))
 }

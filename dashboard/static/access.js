@@ -2,13 +2,36 @@
 
 import { post } from './api.js';
 import { h, ask, badge, button, card, crumbs, fullness, icon, iconButton, link, name, note, sub, table } from './dom.js';
-import { count, exactSize, parseSize, size } from './format.js';
-import { Pages, has, say } from './state.js';
+import { count, exactSize, moment, parseSize, size } from './format.js';
+import { Pages, attempt, has, say } from './state.js';
 
 const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, metrics or admin' };
 const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
 
+async function showForS3(id) {
+  const { key } = await post('keys/reveal', { id });
+  await ask({
+    title: `S3 credentials of ${id}`, text: 'The secret access key is the key itself, with all its grants.', confirm: 'Done',
+    fields: [{ name: 'access', label: 'Access key ID', value: id, readonly: true }, { name: 'secret', label: 'Secret access key', value: key, rows: 4, readonly: true }],
+  });
+}
+
+// imported lists the access keys that 'dfs admin key import' has brought, if there are any.
+function imported() {
+  const pages = new Pages('credentials', {});
+  const remove = ({ id }) => ask({
+    title: 'Remove the access key?', text: [name(id), ' stops working at once.'], confirm: 'Remove', danger: true, act: () => post('credentials/remove', { id }),
+  }).then(done => done && pages.load());
+  return () => (pages.error || pages.value?.rows.length > 0 || pages.cursors.length > 1) && card('Imported access keys', null, pages.rows('There are no more.', rows => table([
+    ['Access key ID', c => [h('strong', name(c.id)), c.session_policy && sub('has a policy of its own'), c.lost && badge('bad', 'has to be imported again')], 'lead'],
+    ['Stands for', c => c.key],
+    ['Expires', c => moment(c.expires) || 'never'],
+    ['Actions', c => button('Remove', () => remove(c)), 'actions'],
+  ], rows, c => c.id)));
+}
+
 export function keys() {
+  const credentials = has('admin') && imported();
   const pages = new Pages('keys', {});
   const changed = async change => {
     if (!change) return;
@@ -16,7 +39,7 @@ export function keys() {
     pages.load();
     if (change.key) {
       await ask({
-        title: `The key of ${change.id}`, text: 'Give it to its user. The dashboard does not show it again.', confirm: 'Done',
+        title: `The key of ${change.id}`, text: `Give it to its user. In S3 it is the secret access key, and the access key ID is ${change.id}.`, confirm: 'Done',
         fields: [{ name: 'made', label: 'Key', value: change.key, rows: 4, readonly: true }],
       });
     }
@@ -33,16 +56,17 @@ export function keys() {
   const actions = ({ id }) => [
     button('Grant', change({ title: `Add grants to ${id}`, confirm: 'Grant', fields: [grantsField], act: ({ grants }) => post('keys/grant', { id, grant: lines(grants) }) })),
     id !== 'anonymous' && [
+      button('S3 credentials', () => attempt(() => showForS3(id))),
       button('Renew', change({ title: `Renew ${id}?`, text: 'Its holder gets a new key, and the old one stops working.', confirm: 'Renew', danger: true, act: () => post('keys/renew', { id }) })),
       button('Remove', change({ title: `Remove ${id}?`, text: 'It stops working, and so do the keys that it created.', confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }) })),
     ],
   ];
-  return () => card('Keys and their grants', button('New key', add, '.primary'), pages.rows('Your key may not manage any key.', rows => table([
+  return () => [card('Keys and their grants', button('New key', add, '.primary'), pages.rows('Your key may not manage any key.', rows => table([
     ['Name', k => [h('strong', k.id), k.id === 'anonymous' && sub('applies to everyone'), k.maker && sub(`created by ${k.maker}`), k.lost && badge('bad', 'has to be renewed')], 'lead'],
     ['Grants', k => k.grants?.length ? h('div.chips', k.grants.map(grant => chip(k, grant))) : 'none', 'wide'],
     ['Root', k => name(k.root || '/')],
     ['Actions', actions, 'actions'],
-  ], rows, k => k.id)));
+  ], rows, k => k.id))), credentials && credentials()];
 }
 
 export function quotas(query) {

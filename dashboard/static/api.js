@@ -26,14 +26,15 @@ function url(route, query) {
 }
 
 // request resolves to a response that is no refusal. Errors have a code and a sentence.
-export async function request(method, route, query = {}, signal) {
-  const response = await fetch(url(route, query), { method, headers: authorization(), signal }).catch(() => { throw gone(); });
+export async function request(method, route, query = {}, signal, body) {
+  const response = await fetch(url(route, query), { method, headers: authorization(), signal, body }).catch(() => { throw gone(); });
   if (response.ok) return response;
   throw await response.json().then(body => failure(body.error), gone);
 }
 
 export const get = async (route, query) => (await request('GET', route, query)).json();
 export const post = async (route, query) => (await request('POST', route, query)).json();
+export const put = async (route, query, text) => (await request('PUT', route, query, null, text)).json();
 
 export async function session() {
   const answer = await get('session');

@@ -8,6 +8,8 @@ import { state, learn, has, redraw, dismiss } from './state.js';
 import { overview, nodes, problems, events, states } from './cluster.js';
 import { charts } from './charts.js';
 import { files, file, trash, snapshots } from './files.js';
+import { buckets, bucket, object } from './buckets.js';
+import { storage } from './storage.js';
 import { keys, quotas } from './access.js';
 import { uploads } from './uploads.js';
 
@@ -23,8 +25,12 @@ const views = {
   files: { title: 'Files', open: files, listed: anybody, icon: 'directory' },
   file: { title: 'File', open: file, under: 'files' },
   snapshots: { title: 'Snapshots', open: snapshots, under: 'files' },
+  buckets: { title: 'Buckets', open: buckets, listed: anybody },
+  bucket: { title: 'Bucket', open: bucket, under: 'buckets' },
+  object: { title: 'Object', open: object, under: 'buckets' },
   trash: { title: 'Trash', open: trash, listed: anybody },
   quotas: { title: 'Quotas', open: quotas, listed: anybody },
+  storage: { title: 'Storage', open: storage, listed: anybody },
   keys: { title: 'Keys', open: keys, listed: () => Boolean(state.identity.key) && has('own') },
 };
 

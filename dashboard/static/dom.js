@@ -61,6 +61,8 @@ const icons = {
   trash: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13',
   keys: 'M8 12a4 4 0 1 0 0 8 4 4 0 0 0 0-8M11 13l9-9M17 7l3 3',
   quotas: 'M12 3a9 9 0 1 0 9 9h-9zM16 3.5a9 9 0 0 1 4.5 4.5H16z',
+  buckets: 'M4 6c0-3 16-3 16 0l-2 13c0 2-12 2-12 0zM4 6c0 3 16 3 16 0',
+  storage: 'M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5',
   download: 'M12 4v11M7 11l5 5 5-5M5 20h14',
   upload: 'M12 16V5M7 9l5-5 5 5M5 20h14',
   rename: 'M4 20l1-5L16 4l4 4L9 19zM14 6l4 4',
@@ -123,7 +125,7 @@ export function crumbs(view, path) {
 }
 
 // ask opens a dialog, which stays open and shows why when act fails. Fields are
-// {name, label, hint, ...attributes}. It resolves to what act returns, or to false.
+// {name, label, hint, options, ...attributes}. It resolves to what act returns, or to false.
 export function ask({ title, text, fields = [], confirm, danger, act }) {
   return new Promise(resolve => {
     const failure = h('p.failure', { role: 'alert' });
@@ -153,7 +155,9 @@ export function ask({ title, text, fields = [], confirm, danger, act }) {
   });
 }
 
-export function field({ label, hint, rows, ...attributes }) {
+export function field({ label, hint, rows, options, ...attributes }) {
   const common = { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', ...attributes };
-  return h('label.field', h('span', label), rows ? h('textarea', { rows, ...common }, attributes.value) : h('input', common), hint && sub(hint));
+  const control = options ? h('select', { name: attributes.name }, options.map(([value, text]) => h('option', { value, selected: value === attributes.value }, text)))
+    : rows ? h('textarea', { rows, ...common }, attributes.value) : h('input', common);
+  return h('label.field', h('span', label), control, hint && sub(hint));
 }

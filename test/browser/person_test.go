@@ -37,7 +37,8 @@ func TestAPersonAtThePage(t *testing.T) {
 		do   func()
 	}{
 		{"logs in", p.logsIn}, {"moves files", p.movesFiles}, {"tidies up", p.tidiesUp}, {"meets hostile names", p.meetsHostileNames},
-		{"makes a key and a quota", p.makesKeyAndQuota}, {"loses a DataNode", p.losesDataNode}, {"looks at every view", p.looksAround},
+		{"makes a key and a quota", p.makesKeyAndQuota}, {"protects a bucket", p.protectsBucket}, {"handles access keys", p.handlesAccessKeys},
+		{"sets a storage policy", p.setsStoragePolicy}, {"loses a DataNode", p.losesDataNode}, {"looks at every view", p.looksAround},
 		{"loses NameNodes", p.losesNameNodes},
 	} {
 		t.Log(step.name)
@@ -258,7 +259,7 @@ func (p *person) losesDataNode() {
 func (p *person) looksAround() {
 	for _, view := range []string{
 		"overview", "nodes", "charts", "events", "files?path=/projects/atlas", "file?path=/projects/atlas/README.md",
-		"snapshots?path=/projects/atlas", "trash", "quotas?path=/projects", "keys",
+		"snapshots?path=/projects/atlas", "buckets", "trash", "quotas?path=/projects", "keys",
 	} {
 		p.visit("#" + view)
 		name, _, _ := strings.Cut(view, "?")

@@ -1,0 +1,195 @@
+package dashboard
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"math"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	maxRules  = 100      // of a lifecycle, as in S3
+	maxPolicy = 20 << 10 // bytes, as in S3
+)
+
+var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+
+func (c *call) bucket() client.Bucket { return c.client.Bucket(c.path()) }
+
+// refused tells whether an error only says that the viewer may not know.
+func refused(err error) bool {
+	return errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrNotFound)
+}
+
+type bucketRow struct {
+	Name   string               `json:"name"`
+	Config *client.BucketConfig `json:"config"` // nil if the viewer may not know
+}
+
+// listBuckets returns a page of the buckets in a directory, which need not exist yet.
+func listBuckets(c *call) (any, error) {
+	buckets, err := collect(c.children(0), usageNames, nameOf, func(e client.Entry) (bucketRow, bool) {
+		name := strings.TrimSuffix(e.Name, "/")
+		return bucketRow{Name: name}, e.IsDir() && bucketName.MatchString(name)
+	})
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return nil, err
+	}
+	for i, row := range buckets.Rows {
+		if config, err := c.client.Bucket(path.Join(c.path(), row.Name)).Config(c.ctx); err == nil {
+			buckets.Rows[i].Config = &config
+		} else if !refused(err) {
+			return nil, err
+		}
+	}
+	return buckets, nil
+}
+
+func createBucket(c *call) (any, error) {
+	name := c.query.Get("name")
+	_, notIP := netip.ParseAddr(name)
+	if !bucketName.MatchString(name) || notIP == nil || strings.Contains(name, "..") || strings.Contains(name, ".-") || strings.Contains(name, "-.") {
+		return nil, dfs.Errorf(dfs.Invalid, "%.80q cannot be the name of a bucket: write it like a host name, with 3 to 63 lower-case letters, digits, dots and hyphens", name)
+	}
+	return nil, c.admin.CreateBucket(c.ctx, path.Join(c.path(), name), map[string]string{"s3-created": dfs.FormatTime(time.Now())}, "", "")
+}
+
+// bucketSettings returns all that the page of a bucket shows besides its objects.
+func bucketSettings(c *call) (any, error) {
+	var settings struct {
+		Config    client.BucketConfig `json:"config"`
+		Lifecycle []dfs.LifecycleRule `json:"lifecycle"`
+		Policy    string              `json:"policy"`
+		NoPolicy  string              `json:"no_policy,omitempty"` // why it is not shown
+	}
+	var err error
+	if _, settings.Lifecycle, err = c.lifecycle(); err != nil {
+		return nil, err
+	}
+	if settings.Config, err = c.bucket().Config(c.ctx); err != nil {
+		return nil, err
+	}
+	access, err := c.admin.BucketAccess(c.ctx, c.path(), "policy")
+	if settings.Policy = access.Value; refused(err) || errors.Is(err, client.ErrConflict) { // the latter below its feature level
+		settings.NoPolicy, err = dfs.MessageOf(err), nil
+	}
+	return settings, err
+}
+
+func setVersioning(c *call) (any, error) {
+	return nil, c.bucket().SetVersioning(c.ctx, c.query.Has("enabled"))
+}
+
+func setObjectLock(c *call) (any, error) {
+	days, err := c.days("days")
+	retention := client.DefaultRetention{Mode: c.query.Get("mode"), Days: int(days)}
+	if err == nil && (retention.Mode == "") != (days == 0) {
+		err = dfs.Errorf(dfs.Invalid, "a default retention needs both a mode and a number of days")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return nil, c.bucket().SetObjectLock(c.ctx, retention)
+}
+
+func (c *call) days(name string) (uint16, error) {
+	n, err := c.number(name)
+	if err == nil && n > math.MaxUint16 {
+		err = dfs.Errorf(dfs.Invalid, "%s must be %d at most", name, math.MaxUint16)
+	}
+	return uint16(n), err
+}
+
+// setBucketPolicy takes the policy as the body; an empty one removes it.
+func setBucketPolicy(c *call) (any, error) {
+	body, err := pace.Body(c.w, c.r, maxPolicy, nil, 0)
+	if err != nil {
+		return nil, err
+	}
+	policy, err := io.ReadAll(&body)
+	if err != nil {
+		return nil, err
+	}
+	c.unread = false
+	if err := body.Finish(c.w); err != nil {
+		return nil, err
+	}
+	return nil, c.admin.SetBucketAccess(c.ctx, c.path(), "policy", strings.TrimSpace(string(policy)))
+}
+
+func (c *call) lifecycle() (client.Entry, []dfs.LifecycleRule, error) {
+	bucket, err := c.client.Stat(c.ctx, c.path())
+	if err == nil && !bucket.IsDir() {
+		err = dfs.Errorf(dfs.NotDirectory, "%s is not a directory, so it is no bucket", bucket.Path)
+	}
+	text, _ := bucket.Attributes.Get(dfs.AttrLifecycle)
+	return bucket, dfs.LifecycleOf(bucket.Inode, text), err
+}
+
+// changeLifecycle changes one rule, and leaves the others as S3 has set them.
+func (c *call) changeLifecycle(change func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error)) error {
+	bucket, rules, err := c.lifecycle()
+	if err != nil {
+		return err
+	}
+	if rules, err = change(rules); err != nil {
+		return err
+	}
+	next := client.AttributeChange{Remove: []string{dfs.AttrLifecycle}, Inode: bucket.Inode}
+	if len(rules) > 0 {
+		text, err := json.Marshal(dfs.NewLifecycle(bucket.Inode, rules))
+		if err != nil {
+			return err
+		}
+		if next.Set, err = client.NewAttributes(map[string]string{dfs.AttrLifecycle: string(text)}); err != nil {
+			return err
+		}
+	}
+	return c.client.SetAttributes(c.ctx, bucket.Path, next)
+}
+
+func addRule(c *call) (any, error) {
+	days, badDays := c.days("days")
+	noncurrent, badNoncurrent := c.days("noncurrent_days")
+	uploads, badUploads := c.days("upload_days")
+	if err := cmp.Or(badDays, badNoncurrent, badUploads); err != nil {
+		return nil, err
+	}
+	rule := dfs.LifecycleRule{ID: c.query.Get("id"), Prefix: c.query.Get("prefix"), Days: days, NoncurrentDays: noncurrent, UploadDays: uploads}
+	return nil, c.changeLifecycle(func(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule, error) {
+		switch {
+		case rule.ID == "" || len(rule.ID) > 255 || max(days, noncurrent, uploads) == 0:
+			return nil, dfs.Errorf(dfs.Invalid, "a rule needs a name of up to 255 bytes, and 1 or more days for something")
+		case slices.ContainsFunc(rules, func(r dfs.LifecycleRule) bool { return r.ID == rule.ID }):
+			return nil, dfs.Errorf(dfs.Exists, "there is a rule %q already", rule.ID)
+		case len(rules) >= maxRules:
+			return nil, dfs.Errorf(dfs.TooLarge, "a bucket has at most %d rules", maxRules)
+		}
+		return append(rules, rule), nil
+	})
+}
+
+// removeRule takes the whole rule as JSON, since S3 lets rules go without IDs.
+func removeRule(c *call) (any, error) {
+	var rule dfs.LifecycleRule
+	if err := json.Unmarshal([]byte(c.query.Get("rule")), &rule); err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "the rule cannot be read: %w", err)
+	}
+	return nil, c.changeLifecycle(func(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule, error) {
+		i := slices.Index(rules, rule)
+		if i < 0 {
+			return nil, dfs.Errorf(dfs.Conflict, "somebody has changed or removed this rule meanwhile")
+		}
+		return slices.Delete(rules, i, i+1), nil
+	})
+}

@@ -1,0 +1,129 @@
+package dashboard
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/url"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const maxLinkSeconds = 7 * 24 * 60 * 60 // as in S3
+
+// object is a client.Object without its attributes, which may be long.
+type object struct {
+	Key          string            `json:"key"`
+	VersionID    string            `json:"version_id"`
+	Size         int64             `json:"size"`
+	MTime        time.Time         `json:"mtime"`
+	Latest       bool              `json:"latest"`
+	DeleteMarker bool              `json:"delete_marker"`
+	Prefix       bool              `json:"prefix"`
+	Lock         client.ObjectLock `json:"lock"`
+}
+
+func objectOf(o client.Object) object {
+	return object{o.Key, cmp.Or(o.VersionID, "null"), o.Size, o.MTime, o.Latest, o.DeleteMarker, o.Prefix, o.Lock}
+}
+
+// listObjects returns a page of what is directly below a prefix; with "deleted", also the keys
+// that have only earlier versions.
+func listObjects(c *call) (any, error) {
+	deleted := c.query.Has("deleted")
+	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), Delimiter: "/", After: c.query.Get("after"), Versions: deleted})
+	return collect(objects, searchNames, func(o client.Object) string { return o.Key }, func(o client.Object) (object, bool) {
+		return objectOf(o), !deleted || o.Latest || o.Prefix
+	})
+}
+
+// listVersions returns a page of the versions of a key, the newest first.
+func listVersions(c *call) (any, error) {
+	key := c.query.Get("key")
+	if err := dfs.CheckKey(key); err != nil {
+		return nil, err
+	}
+	options := client.ListObjectsOptions{Prefix: key, Versions: true, Page: pageSize + 1}
+	if options.AfterVersion = c.query.Get("after"); options.AfterVersion != "" {
+		options.After = key
+	}
+	versions := func(yield func(client.Object, error) bool) {
+		for o, err := range c.bucket().List(c.ctx, options) {
+			if err == nil && o.Key != key || !yield(o, err) { // longer keys come behind it
+				return
+			}
+		}
+	}
+	return collect(versions, pageSize, func(o client.Object) string { return objectOf(o).VersionID }, func(o client.Object) (object, bool) { return objectOf(o), true })
+}
+
+func restoreVersion(c *call) (any, error) {
+	key, version := c.query.Get("key"), c.query.Get("version")
+	o, err := c.bucket().Stat(c.ctx, key, version)
+	if err == nil && o.Chunks > maxChunks {
+		err = dfs.Errorf(dfs.TooLarge, "this version has more than %d chunks, too many for the dashboard; use 'dfs versions'", maxChunks)
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, err = c.bucket().Restore(c.ctx, key, version)
+	return nil, err
+}
+
+// presign returns a link that downloads an object with the viewer's rights. It calls no gateway.
+func presign(c *call) (any, error) {
+	key, version := c.query.Get("key"), c.query.Get("version")
+	seconds, err := c.number("seconds")
+	if err != nil || seconds < 1 || seconds > maxLinkSeconds {
+		return nil, dfs.Errorf(dfs.Invalid, "a link is valid for one second to seven days")
+	}
+	endpoint, err := dfs.ParseBaseURL(c.query.Get("endpoint"))
+	if err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "write the address of the S3 gateway like https://host:9100")
+	}
+	if _, err := c.bucket().Stat(c.ctx, key, version); err != nil { // a link that cannot work is refused now
+		return nil, err
+	}
+	link := presigned{endpoint: endpoint, region: cmp.Or(c.query.Get("region"), "us-east-1"), bucket: path.Base(c.path()), key: key, version: version}
+	accessKey := string(dfs.Anonymous) // without a secret, a gateway takes any
+	if own, err := credential.ParseKey(c.key); err == nil {
+		accessKey = string(own.ID)
+	}
+	return map[string]string{"url": link.sign(accessKey, c.key, time.Now().UTC(), seconds)}, nil
+}
+
+// presigned is a GET of S3.
+type presigned struct{ endpoint, region, bucket, key, version string }
+
+// sign returns its URL with Signature Version 4 in the query.
+func (p presigned) sign(accessKey, secret string, now time.Time, seconds int64) string {
+	scheme, host, _ := strings.Cut(strings.ToLower(p.endpoint), "://")
+	host = strings.TrimSuffix(host, map[string]string{"http": ":80", "https": ":443"}[scheme]) // as browsers send it
+	escape := func(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
+	target := "/" + escape(p.bucket) + "/" + strings.ReplaceAll(escape(p.key), "%2F", "/")
+	stamp, scope := now.Format("20060102T150405Z"), []string{now.Format("20060102"), p.region, "s3", "aws4_request"}
+	parameters := url.Values{
+		"X-Amz-Algorithm": {"AWS4-HMAC-SHA256"}, "X-Amz-Credential": {accessKey + "/" + strings.Join(scope, "/")},
+		"X-Amz-Date": {stamp}, "X-Amz-Expires": {strconv.FormatInt(seconds, 10)}, "X-Amz-SignedHeaders": {"host"},
+	}
+	if p.version != "" {
+		parameters.Set("versionId", p.version)
+	}
+	query := strings.ReplaceAll(parameters.Encode(), "+", "%20")
+	request := sha256.Sum256(fmt.Appendf(nil, "GET\n%s\n%s\nhost:%s\n\nhost\nUNSIGNED-PAYLOAD", target, query, host))
+	signature := []byte("AWS4" + secret)
+	for _, text := range append(scope, fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", stamp, strings.Join(scope, "/"), request)) {
+		mac := hmac.New(sha256.New, signature)
+		mac.Write([]byte(text))
+		signature = mac.Sum(nil)
+	}
+	return scheme + "://" + host + target + "?" + query + "&X-Amz-Signature=" + hex.EncodeToString(signature)
+}

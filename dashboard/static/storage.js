@@ -1,0 +1,47 @@
+// The view of a directory's storage policy, and of what it saves.
+
+import { get, post } from './api.js';
+import { h, ask, badge, button, card, crumbs, facts, icon, join, link, name, note, sentence, sub, table } from './dom.js';
+import { plural, size } from './format.js';
+import { Loaded, Pages, say } from './state.js';
+
+const hints = { redundancy: 'Replicas, like 3, or an erasure code, like 4+2', 'encode-after': 'How long a file must be unchanged before it is coded, like 24h' };
+const tones = { converting: 'busy', not_due: 'plain', blocked: 'bad' };
+
+export function storage(query) {
+  const path = query.get('path') || '/';
+  const policy = new Loaded(() => get('storage', { path }));
+  const below = new Pages('list', { path, directories: true });
+  const saved = done => { if (done) { say('The policy is set.'); policy.load(); } };
+  const edit = ({ settings }) => ask({
+    title: 'Set the storage policy', text: ['Of ', name(path), ' and all below it. The cluster converts the files in the background.'], confirm: 'Set it',
+    fields: settings.map(s => ({ name: s.name, label: s.name, value: s.value, required: true, hint: hints[s.name] })),
+    act: values => {
+      const set = settings.filter(s => values[s.name] !== s.value).map(s => `${s.name}=${values[s.name]}`);
+      return set.length ? post('storage', { path, set }) : false;
+    },
+  }).then(saved);
+  const inherit = () => ask({
+    title: 'Inherit the storage policy?', text: [name(path), ' loses its own settings.'], confirm: 'Inherit', act: () => post('storage', { path, inherit: true }),
+  }).then(saved);
+  const source = s => s.default ? 'default' : s.source === policy.value.path ? 'set here' : ['from ', name(s.source ?? 'above')];
+  policy.load();
+  return () => [
+    h('div.toolbar', crumbs('storage', path)),
+    policy.show(p => [
+      card('Policy', [p.settings.some(s => s.source === p.path) && button('Inherit', inherit), button('Set the policy', () => edit(p), '.primary')], facts([
+        ...p.settings.map(s => [s.name, [h('span.figure', s.value), sub(source(s))]]),
+        [`in use on ${plural(p.datanodes, 'DataNode')}`, [h('span.figure', p.in_use), sub(`a large file takes ${+p.cost.toFixed(2)} times its size`)]],
+      ])),
+      card('Savings', null, facts([
+        ['Files', p.bytes], ['Erasure-coded', p.coded_bytes], ['On disks', p.stored_bytes], ['Saved', Math.max(0, p.bytes * p.replication - p.stored_bytes)],
+      ].map(([term, bytes]) => [term, h('span.figure', size(bytes))])), note(`Saved is against ${plural(p.replication, 'plain replica')}.`)),
+      p.waiting?.length > 0 && card('Not in that form yet', null, table([
+        ['Why', w => sentence(w.reason), 'lead'], ['State', w => badge(tones[w.state], w.state.replace('_', ' '))], ['Size', w => size(w.bytes), 'number'],
+      ], p.waiting, w => w.cause)),
+    ]),
+    card('Directories in it', null, below.rows('There is none.', rows => table([
+      ['Name', e => h('a.entry', { href: link('storage', { path: join(path, e.name) }), 'data-type': 'directory' }, icon('directory'), name(e.name)), 'lead'],
+    ], rows, e => e.name))),
+  ];
+}

@@ -1,0 +1,30 @@
+package dashboard
+
+import (
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// maxPolicyFiles bounds a directory whose policy is set here: each of its files may get a request.
+const maxPolicyFiles = 100_000
+
+func storagePolicy(c *call) (any, error) { return c.client.Policy(c.ctx, c.path()) }
+
+// setStoragePolicy takes each setting as NAME=VALUE. It goes on to the end, also when the viewer leaves.
+func (d *Dashboard) setStoragePolicy(c *call) (any, error) {
+	change := client.PolicyChange{Set: make(map[string]string), Inherit: c.query.Has("inherit")}
+	for _, setting := range c.query["set"] {
+		name, value, _ := strings.Cut(setting, "=")
+		change.Set[name] = strings.TrimSpace(value)
+	}
+	used, err := c.client.Usage(c.ctx, c.path())
+	if err == nil && used.Files > maxPolicyFiles {
+		err = dfs.Errorf(dfs.TooLarge, "%s has more than %d files; use 'dfs policy set'", used.Path, maxPolicyFiles)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.client.SetPolicy(d.ctx, c.path(), change)
+}
