@@ -70,8 +70,8 @@ umount m4
 step "three machines"
 for machine in m2 m3; do start $machine 'dfs server --join TOKEN --dir ~/dfs'; done
 await healthy 3
-login=(curl -fsS --cacert "$AWS_CA_BUNDLE" -o /dev/null)
-"${login[@]}" https://10.99.0.2:8000/ && "${login[@]}" -H "Authorization: Bearer $AWS_SECRET_ACCESS_KEY" https://10.99.0.2:8000/status || fail "no dashboard"
+dashboard() { curl -fsS --cacert "$AWS_CA_BUNDLE" -H "Authorization: Bearer $AWS_SECRET_ACCESS_KEY" "https://10.99.0.2:8000/$1"; }
+[[ $(dashboard "") == *app.js* && $(dashboard "ui/api/list?path=/s3/data") == *'"name":"file"'* ]] || fail "the dashboard does not show the file"
 mounted=""
 if [[ -c /dev/fuse ]]; then
   mkdir mnt && mounted=mnt
