@@ -121,6 +121,21 @@ func TestCodedFilesSurviveTwoOfSix(t *testing.T) {
 		t.Fatalf("%d bytes are on disks: %+v", onDisk, policy)
 	}
 
+	// What dfs admin upgrade-check asks.
+	for _, test := range []struct {
+		stopping, down []string
+		safe           bool
+	}{
+		{[]string{"dn1", "dn2"}, nil, true},
+		{[]string{"dn1"}, []string{"dn2"}, true},
+		{[]string{"dn1", "dn2", "dn3"}, nil, false},
+		{[]string{"dn1"}, []string{"dn2", "dn3"}, false},
+	} {
+		if lost, err := admin.New(k.c).UnreadableWithout(t.Context(), test.stopping, test.down); err != nil || (lost == 0) != test.safe {
+			t.Errorf("%+v: %d chunks would be unreadable, %v", test, lost, err)
+		}
+	}
+
 	// Readers with a key get other people's shards only as the bytes that they have asked for.
 	reader := inproc.ClientWith(t, k.Cluster, inproc.NewKey(t, k.c, "reader", "read:/c"))
 	k.must(k.Stop("dn1"))
