@@ -18,7 +18,7 @@ RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upk
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
 .PHONY: race race-quick race-compile browser browser-scale
-.PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-start bench-cluster bench-curves drills release packages clean
+.PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-start bench-listing bench-cluster bench-curves drills release packages clean
 
 # Checks need no data for debuggers, which takes a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -gcflags=github.com/dfs-go/...=-dwarf=false -ldflags=-w
@@ -143,6 +143,9 @@ bench: ## micro-benchmarks; compare two runs with benchstat
 
 bench-start: ## how soon a DataNode's store serves after a crash; FILES=1000000 chunk files of 4 KiB each; COLD=1 (as root) drops caches
 	TMPDIR=$${TMPDIR:-/var/tmp} DFS_BENCH_CHUNK_FILES=$(or $(FILES),1000000) DFS_BENCH_COLD=$(COLD) $(GO) test -run '^$$' -bench StartAfterCrash -benchtime 1x -timeout 1h ./datanode/chunkstore
+
+bench-listing: ## a page of a bucket with a hundred thousand and with a million keys, aliases or delete markers
+	$(GO) test -run '^$$' -bench ObjectPage -timeout 30m ./fsm
 
 bench-cluster: ## a cluster beside the raw disk, nginx and etcd; BENCH=quick in minutes; see docs/performance.md
 	(cd scripts/reference && $(GO) test -timeout 10m .)

@@ -34,6 +34,7 @@ type Draft struct {
 	shared  bool   // see EditShared
 	foreign bool   // see Foreign
 	session uint64 // see Fence
+	writer  uint64 // makes all its commits one version in a versioned bucket; drawn by the first
 
 	// The content is the committed file, cut off or lengthened to cut and lengthened to end, with
 	// the buffer over it. While appending, it is the committed file and then the buffer.

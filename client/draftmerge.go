@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"io"
+	"math/rand/v2"
 
 	"github.com/dfs-go/dfs-go/client/internal/spool"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
@@ -31,7 +32,10 @@ func (d *Draft) Merge(attributes Attributes) error {
 }
 
 func (d *Draft) writeRequest(edits []dfs.Edit) protocol.WriteRequest {
-	return protocol.WriteRequest{FileRef: d.ref(), Session: d.session, Base: d.entry.Version, Edits: edits}
+	if d.writer == 0 {
+		d.writer = rand.Uint64() // nobody else can guess it: the generator is ChaCha8, seeded by the system
+	}
+	return protocol.WriteRequest{FileRef: d.ref(), Session: d.session, Base: d.entry.Version, Writer: d.writer, Edits: edits}
 }
 
 func (d *Draft) ref() protocol.FileRef {

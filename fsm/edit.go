@@ -24,6 +24,7 @@ type Write struct {
 	Target
 	Session    uint64 // unless 0, a lease that the caller must still hold
 	Base       uint64
+	Writer     uint64 // see tree.Tree.SetWriter
 	If         dfs.Condition
 	Attributes dfs.Attributes
 	Source     *Target // of edits that clone
@@ -38,6 +39,7 @@ func (c *Write) code(x *codec.Coder) {
 	c.Target.code(x)
 	x.Uint(&c.Session)
 	x.Uint(&c.Base)
+	x.Uint(&c.Writer)
 	x.Condition(&c.If)
 	x.Attributes(&c.Attributes)
 	codec.Optional(x, &c.Source, func(x *codec.Coder, t *Target) { t.code(x) })
@@ -101,6 +103,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	w.Into(&w.file, false)
 	w.file.MTime = tx.clock
 	w.file.SetAttributes(attributes)
+	tx.tree.SetWriter(&w.file, c.Writer)
 	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckRewrite(old, &w.file), tx.checkUnlinked(old, &w.file)); err != nil {
 		return Result{}, err
 	}

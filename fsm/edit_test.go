@@ -18,7 +18,7 @@ func editCommands(t testing.TB) []Command {
 	a, b := Target{path(t, "/d/e"), 3}, path(t, "/ü b")
 	return []Command{
 		&Write{
-			Target: a, Session: 4, Base: 5, If: dfs.Condition{Version: 6}, Attributes: attributes(t, "mode", "640"), Source: &Target{b, 7},
+			Target: a, Session: 4, Base: 5, Writer: 11, If: dfs.Condition{Version: 6}, Attributes: attributes(t, "mode", "640"), Source: &Target{b, 7},
 			Edits: []dfs.Edit{{Op: dfs.OpClone, Offset: math.MaxInt64, Length: 1, From: -2}, {Op: dfs.OpGrow}}, Upload: 8, Position: 9, Chunks: stored(10),
 		},
 		&Compact{Inode: 3, Moves: []dfs.Extent{{Offset: 1, Chunk: 2, Skip: 3, Length: dfs.MaxChunkSize}, {Offset: 1 << 40, Length: 1}}, Pool: 4, Chunk: stored(5)[0]},
@@ -30,7 +30,7 @@ func editCommands(t testing.TB) []Command {
 // edits makes commands that change files in place, for the random sequence.
 func (d *driver) edits(s *State, from, to dfs.Path, pinned, session uint64) []Command {
 	e, _ := s.Stat(from)
-	write := &Write{Target: Target{from, sometimes(d, 4, pinned)}, Session: sometimes(d, 4, session), Source: &Target{Path: d.existing(s)}}
+	write := &Write{Target: Target{from, sometimes(d, 4, pinned)}, Session: sometimes(d, 4, session), Writer: d.rng.Uint64N(3), Source: &Target{Path: d.existing(s)}}
 	for range d.rng.IntN(3) {
 		write.Edits = append(write.Edits, dfs.Edit{Op: dfs.EditOp(d.rng.IntN(6)), Offset: d.rng.Int64N(40), Length: d.rng.Int64N(9), From: d.rng.Int64N(3)})
 	}

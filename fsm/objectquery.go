@@ -56,7 +56,7 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 	if err != nil {
 		return Object{}, err
 	}
-	if n == nil {
+	if n == nil || ref.Version == 0 && n.IsSpecial() {
 		return Object{}, ref.missing()
 	}
 	o := objectOf(tree.Object{Key: ref.Key, Record: n, VersionID: versionOf(&slot, n), Latest: n == latest})

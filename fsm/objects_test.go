@@ -243,6 +243,46 @@ func TestVersionsCountAndGoWithTheirBucket(t *testing.T) {
 	}
 }
 
+func TestEditsOfOneOpenFileAreOneVersionUnlessLocked(t *testing.T) {
+	r := objectRig(t)
+	r.mkdir("/b")
+	r.must(&SetBucket{r.path("/b"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	r.write("/b/f", 0)
+	grow := func(writer uint64, size int64) {
+		r.must(&Write{Target: Target{Path: r.path("/b/f")}, Writer: writer, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: size}}})
+		r.m = restored(t, r.m)
+	}
+	for i, writer := range []uint64{7, 7, 8, 7, 0, 0, 7} {
+		grow(writer, int64(1+i))
+	}
+	r.must(&SetBucket{r.path("/b"), dfs.BucketConfig{ObjectLock: true}})
+	r.must(&UpdateObject{ObjectRef: ObjectRef{Bucket: r.path("/b"), Key: "f"}, Hold: new(true)})
+	grow(7, 8)
+	var sizes []int64
+	for _, o := range r.versions("/b") {
+		sizes = append(sizes, o.Size)
+	}
+	if !slices.Equal(sizes, []int64{8, 7, 6, 5, 4, 3, 2}) {
+		t.Errorf("the versions have the sizes %d", sizes)
+	}
+}
+
+func TestHardLinksStayOutOfVersionedBuckets(t *testing.T) {
+	r := objectRig(t)
+	enable := func(dir string) Command {
+		return &SetBucket{r.path(dir), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}}
+	}
+	r.write("/b/f", 1)
+	r.write("/linked/d/f", 1)
+	r.must(r.link("/linked/d/f", "/g"))
+	r.refused(dfs.Invalid, enable("/linked"))
+	r.must(enable("/b"))
+	r.refused(dfs.CrossDevice, r.link("/b/f", "/h"))
+	r.refused(dfs.CrossDevice, r.link("/g", "/b/g"))
+	r.refused(dfs.CrossDevice, &Rename{From: r.path("/g"), To: r.path("/b/g")})
+	r.must(&Copy{From: r.path("/g"), To: r.path("/b/g")})
+}
+
 func TestAListingSurvivesTheDeletionOfItsCursor(t *testing.T) {
 	r := objectRig(t)
 	r.mkdir("/b")

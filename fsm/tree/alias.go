@@ -253,6 +253,7 @@ func (t *Tree) Unalias(dir uint64, name string) string {
 // rename changes the name of a file and not its key, so it makes no version.
 func (t *Tree) rename(n *Inode, name string) {
 	t.move(n, n.Parent, strings.Clone(name))
+	t.namesChanged(n.Parent)
 	t.widen(n.Parent, Extent{}.Under(name))
 }
 

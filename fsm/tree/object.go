@@ -19,6 +19,8 @@ type object struct {
 	suspended  bool   // it was written while versioning was suspended
 	lock       dfs.ObjectLock
 	noncurrent *noncurrent // of a record below Versions
+	writer     uint64      // that has made this version by an edit in place; see SetWriter
+	nextWriter uint64      // only in a record on its way to Modify
 }
 
 // noncurrent says whose version a record is.
@@ -50,14 +52,23 @@ func (n *Inode) objectBytes() int64 {
 	case o == nil:
 		return 0
 	case o.noncurrent == nil:
-		return int64(96 + len(o.rest))
+		return int64(112 + len(o.rest))
 	default:
-		return int64(176 + len(o.rest) + len(o.noncurrent.key) + 8*len(o.noncurrent.payers))
+		return int64(192 + len(o.rest) + len(o.noncurrent.key) + 8*len(o.noncurrent.payers))
 	}
 }
 
 // isObject tells whether n, which may be nil, is a file. Only files have versions.
 func (n *Inode) isObject() bool { return n != nil && !n.Directory && !n.Symlink }
+
+// IsSpecial tells whether n is a FIFO, a socket or a device. Only listings of versions show those.
+func (n *Inode) IsSpecial() bool {
+	if n.Size > 0 || !n.isObject() {
+		return false
+	}
+	_, special := n.Attributes().Node()
+	return special
+}
 
 // asNoncurrent returns nil unless n is a noncurrent version or a delete marker.
 func (n *Inode) asNoncurrent() *noncurrent {
@@ -182,6 +193,7 @@ func (f *objectFields) code(x *document.Coder) {
 	document.SomeText(x, "rest", &f.rest)
 	document.SomeNumber(x, "serial", &f.serial, math.MaxUint64)
 	document.SomeBool(x, "suspended", &f.suspended)
+	document.SomeHex(x, "writer", &f.writer, document.IDDigits)
 	document.SomeText(x, "retention", &f.lock.Mode)
 	document.SomeInt(x, "retain_until_ms", &f.lock.Until)
 	document.SomeBool(x, "legal_hold", &f.lock.Hold)

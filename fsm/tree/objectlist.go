@@ -33,7 +33,7 @@ type ObjectQuery struct {
 const (
 	// aboveUTF8 sorts behind every character.
 	aboveUTF8 = "\xff"
-	// maxSkipped is how many directories and links, which are no objects, one page steps over.
+	// maxSkipped is how many directories, links and special files, which are no objects, one page steps over.
 	maxSkipped = 4096
 )
 
@@ -135,7 +135,7 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 	}
 	common := dfs.CommonPrefix(key, l.q.Prefix, l.q.Delimiter)
 	switch {
-	case n.Symlink, common == "" && n.Directory && !l.t.standsForKey(n, l.bucket, l.above+key):
+	case n.Symlink, n.IsSpecial() && (!l.q.Versions || l.bucket == nil), common == "" && n.Directory && !l.t.standsForKey(n, l.bucket, l.above+key):
 		if l.skipped++; l.skipped > maxSkipped && common == "" {
 			l.next = &ObjectCursor{key, math.MaxUint64}
 		}

@@ -12,7 +12,7 @@ import (
 //
 //   - A key has a current file exactly when its newest version is no delete marker.
 //   - A key has at most one null version, and no other version ID ever changes its bytes.
-//   - Only DestroyVersion, and a new null version for the old one, end a version.
+//   - Only DestroyVersion ends a version; but a new null version ends the old one, and see amends.
 
 // keeps tells whether n, which may be nil, becomes a noncurrent version when it is superseded.
 func (t *Tree) keeps(n *Inode) bool {
@@ -91,9 +91,27 @@ func (t *Tree) displace(b *bucket, alias *Inode, now int64) {
 	t.Discard(alias)
 }
 
+// SetWriter says who edits a file, which is in no tree, in place. The writer is a random number that
+// only one open file knows; 0 is nobody. Its edits replace the version that it made last, unless
+// that is locked, so a file that is synced a thousand times leaves one version.
+func (t *Tree) SetWriter(file *Inode, writer uint64) {
+	if o := file.getObject(); writer != 0 && t.Versioned(file.Parent) {
+		o.nextWriter = writer
+		file.setObject(o)
+	}
+}
+
+// amends tells whether new content ends the version old. File systems also create a file before they
+// write to it, and that is no version of its own.
+func amends(old, changed *Inode) bool {
+	_, put := old.Attributes().Get(dfs.AttrETag)
+	o := old.getObject()
+	return o.lock == dfs.ObjectLock{} && (old.Size == 0 && !put || o.writer != 0 && o.writer == changed.getObject().nextWriter)
+}
+
 // CheckRewrite is CheckChange for new content, which may leave the old behind as a version.
 func (t *Tree) CheckRewrite(old, changed *Inode) error {
-	if t.accounts.quotas.Len() > 0 && t.keeps(old) {
+	if t.accounts.quotas.Len() > 0 && t.keeps(old) && !amends(old, changed) {
 		return t.CheckRoom(old.Place(), changed, nil)
 	}
 	return t.CheckChange(old, changed)
@@ -105,11 +123,10 @@ func (t *Tree) versionContent(old, changed *Inode) {
 	if b == nil || !old.isObject() {
 		return
 	}
-	// File systems create a file before they write to it. That is no version of its own.
-	if _, put := old.Attributes().Get(dfs.AttrETag); put || old.Size > 0 || old.Lock() != (dfs.ObjectLock{}) {
+	if !amends(old, changed) {
 		t.archive(b, old, changed.MTime)
 	}
-	o := object{rest: old.getObject().rest}
+	o := object{rest: old.getObject().rest, writer: changed.getObject().nextWriter}
 	t.stamp(b, t.KeyOf(b.dir, old), &o, dfs.ObjectLock{}, changed.MTime)
 	changed.setObject(o)
 }
@@ -140,6 +157,7 @@ func (t *Tree) archive(b *bucket, n *Inode, now int64) (kept bool) {
 	} else {
 		version = t.duplicateVersion(n)
 	}
+	o.writer = 0
 	o.noncurrent = &noncurrent{bucket: b.dir, key: t.KeyOf(b.dir, n), since: now, payers: t.quotasWithin(b.dir, n.Parent)}
 	t.addNoncurrent(version, o)
 	return true

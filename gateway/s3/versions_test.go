@@ -5,6 +5,10 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -168,4 +172,67 @@ func TestAKeyForOnePrefixUploadsInParts(t *testing.T) {
 	team.want("204", "DELETE", given, nil)
 	team.want("403 AccessDenied", "POST", "/box/other?uploads", nil)
 	team.want("404 NoSuchUpload", "DELETE", b.begin("/box/other"), nil)
+}
+
+// A NameNode of 0.5.0 knows no GET /level, and is asked by path.
+func TestEarlierClustersAreServedByPath(t *testing.T) {
+	t.Parallel()
+	cluster, c := inproc.Run(t, 1, 2, func(config *inproc.Config) { config.Open = true })
+	target, err := url.Parse(cluster.URLs()[0])
+	check(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	earlier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/level" || strings.Contains(r.URL.Path, "object") {
+			r.URL.Path = "/no-such-route"
+		}
+		r.Header["X-Forwarded-For"] = nil // an open cluster refuses what was forwarded
+		proxy.ServeHTTP(w, r)
+	}))
+	defer earlier.Close()
+	old, err := client.New(client.Config{NameNodes: []string{earlier.URL}})
+	check(t, err)
+	defer old.Close()
+	if reached, err := old.HasLevel(t.Context(), 6); reached || err != nil {
+		t.Fatal(reached, err)
+	}
+	script := func(c *client.Client, dir string) (said []string) {
+		ctx, b := t.Context(), c.Bucket(dir)
+		note := func(err error) { said = append(said, string(client.CodeOf(err))) }
+		put := func(key, content, match string, overwrite bool) {
+			attributes, _ := client.NewAttributes(map[string]string{attrETag: key + content})
+			_, err := b.Put(ctx, key, strings.NewReader(content), client.PutObjectOptions{
+				UploadOptions: client.UploadOptions{Overwrite: overwrite, Attributes: attributes}, Match: client.ObjectMatch{ETag: match},
+			})
+			note(err)
+		}
+		_, err := b.Stat(ctx, "a/b", "")
+		note(err)
+		check(t, c.Mkdir(ctx, dir))
+		put("a/b", "1", "*", true)
+		put("a/b", "1", "", false)
+		put("a/b", "2", "", false)
+		put("a/b", "2", "other", true)
+		put("a/b", "2", "a/b1", true)
+		put("a/", "", "", true)
+		put("c/d/e", "3", "", true)
+		put("f-g", "4", "", true)
+		_, err = b.Update(ctx, "a/b", client.ObjectChange{Remove: []string{"none"}})
+		note(err)
+		_, err = b.Delete(ctx, "c/d/e", client.DeleteObjectOptions{})
+		note(err)
+		for _, options := range []client.ListObjectsOptions{{}, {Delimiter: "/"}, {Prefix: "a/"}, {Delimiter: "-", After: "a/"}} {
+			for o, err := range b.List(ctx, options) {
+				note(err)
+				said = append(said, o.Key, attribute(o.Entry, attrETag))
+			}
+		}
+		return said
+	}
+	if got, want := script(old, "/old"), script(c, "/new"); !slices.Equal(got, want) || !slices.Contains(want, "a/b2") {
+		t.Errorf("by path %q, and by key %q", got, want)
+	}
+	if err := old.Bucket("/old").SetVersioning(t.Context(), true); !errors.Is(err, client.ErrConflict) {
+		t.Errorf("versioning: %v", err)
+	}
 }

@@ -53,6 +53,7 @@ type WriteRequest struct {
 	FileRef
 	Session    uint64         `json:"session,omitempty"` // a lease that the caller must still hold
 	Base       uint64         `json:"base,omitempty"`    // the content version that the caller knows
+	Writer     uint64         `json:"writer,omitempty"`  // random, for one open file: in a versioned bucket it replaces its own last version
 	If         dfs.Condition  `json:"if,omitzero"`
 	Attributes dfs.Attributes `json:"attributes,omitempty"`
 	Source     *FileRef       `json:"source,omitempty"` // of a clone

@@ -21,6 +21,7 @@ type Config struct {
 
 	UploadExpiry  time.Duration // without a sign of life
 	TrashExpiry   time.Duration // before what is in the trash is deleted for good
+	MaxRetention  time.Duration // that object lock may be asked for
 	ReclaimGrace  time.Duration // before what was deleted is taken from DataNodes; AtOnce for none
 	DeleteTimeout time.Duration // then a deletion is ordered anew
 
@@ -78,6 +79,7 @@ func (c *Config) SetDefaults() {
 	set(&c.ForgetDrained, time.Minute)
 	set(&c.UploadExpiry, time.Hour)
 	set(&c.TrashExpiry, 24*time.Hour)
+	set(&c.MaxRetention, dfs.MaxRetentionDays*24*time.Hour)
 	set(&c.ReclaimGrace, time.Minute)
 	set(&c.DeleteTimeout, 30*time.Second)
 	set(&c.RepairInterval, 250*time.Millisecond)
@@ -121,6 +123,9 @@ func (c *Config) Faults() (faults []error) {
 	}
 	if c.ForgetAfter < 0 && c.ForgetAfter != Never {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "a DataNode cannot be forgotten before it is down: choose a time above 0, not %s", c.ForgetAfter))
+	}
+	if c.MaxRetention < 0 {
+		faults = append(faults, dfs.Errorf(dfs.Invalid, "the longest retention cannot be %s: choose a time above 0", c.MaxRetention))
 	}
 	if c.TrashExpiry < 0 {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "the trash cannot be kept for %s: choose a time above 0", c.TrashExpiry))

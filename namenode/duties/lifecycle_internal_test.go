@@ -3,6 +3,7 @@ package duties
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,5 +77,61 @@ func TestLifecycle(t *testing.T) {
 		if trashed != 3*lifecycleBatch {
 			t.Errorf("%d files are in the trash", trashed)
 		}
+	})
+}
+
+func TestLifecycleOfVersions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		g, bucket := newFakeGroup(t), must(dfs.ParsePath("/b"))
+		g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})
+		g.apply(&fsm.Mkdir{Path: bucket})
+		g.apply(&fsm.SetBucket{Path: bucket, BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true}})
+		put := func(key, tags string, lock dfs.ObjectLock) {
+			terms := &dfs.Terms{Attributes: must(dfs.NewAttributes(map[string]string{dfs.AttrTags: tags})), Object: &dfs.ObjectTerms{Key: key, Lock: lock}}
+			g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: terms})
+		}
+		rules := must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(bucket)).Inode, []dfs.LifecycleRule{
+			{Prefix: "many", NoncurrentDays: 1, NewerNoncurrentVersions: 2}, {Prefix: "lock/", NoncurrentDays: 1, ExpiredObjectDeleteMarker: true},
+			{Tags: "a=1&b=2", Days: 1}, {Prefix: "dated", Date: time.Now().Add(3 * day).Unix()}, {MinSize: 1, Days: 1},
+		})))
+		g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: bucket}, Set: must(dfs.NewAttributes(map[string]string{dfs.AttrLifecycle: string(rules)}))})
+		until := time.Now().Add(3 * day).UnixMilli()
+		for key, lock := range map[string]dfs.ObjectLock{
+			"lock/none": {}, "lock/hold": {Hold: true},
+			"lock/compliance": {Retention: dfs.Retention{Mode: dfs.Compliance, Until: until}}, "lock/governance": {Retention: dfs.Retention{Mode: dfs.Governance, Until: until}},
+		} {
+			put(key, "", lock)
+			g.apply(&fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: bucket, Key: key}})
+		}
+		for range lifecycleBatch + 9 {
+			put("many", "", dfs.ObjectLock{})
+		}
+		for key, tags := range map[string]string{"tagged": "a=1&b=2&c=3", "half": "a=1", "dated": ""} {
+			put(key, tags, dfs.ObjectLock{})
+		}
+		duty, timely := &lifecycle{group: g.group()}, false
+		duty.timely = func() bool { return timely }
+		after := func(d time.Duration, want string) {
+			t.Helper()
+			for time.Sleep(d); duty.clock().Before(time.Now()); { // the clock of the state goes by its entries
+				g.apply(&fsm.Purge{})
+			}
+			duty.round()
+			duty.round() // for the markers that the first has left alone
+			var got []string
+			must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
+				got = append(got, o.Name+map[bool]string{true: "-"}[o.Marker])
+				return true
+			}))
+			if strings.Join(got, " ") != want {
+				t.Errorf("%q; want %s", got, want)
+			}
+		}
+		const retained, rest = "lock/compliance- lock/compliance lock/governance- lock/governance ", "lock/hold- lock/hold many many many tagged- tagged"
+		after(2*day, "dated half "+retained+rest)
+		after(2*day, "dated- dated half "+retained+rest)
+		timely = true
+		after(0, "dated- dated half "+rest)
 	})
 }

@@ -27,10 +27,11 @@ type Config struct {
 	// Contents has a DataNode read chunks. It ends in bounded time.
 	Contents func(context.Context, fsm.Node, protocol.ContentRequest) (protocol.ContentReply, error)
 
-	UploadLife  func(stored bool) time.Duration // without a sign of life
-	Surveys     chan struct{}                   // one place for whoever has all chunks looked at
-	Logger      hclog.Logger
-	TrashExpiry time.Duration
+	UploadLife   func(stored bool) time.Duration // without a sign of life
+	Surveys      chan struct{}                   // one place for whoever has all chunks looked at
+	Logger       hclog.Logger
+	TrashExpiry  time.Duration
+	MaxRetention time.Duration // 0 for what the state machine allows
 }
 
 // Namespace answers the calls for files, directories, and the chunks in them.
@@ -95,7 +96,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.Unpin, Serve: change(n, unpinCommand, nil)},
 		{Route: protocol.GetLevel, Serve: n.getLevel},
 		{Route: protocol.GetBucket, Serve: n.getBucket},
-		{Route: protocol.SetBucket, Serve: change(n, setBucketCommand, nil)},
+		{Route: protocol.SetBucket, Serve: change(n, n.setBucketCommand, nil)},
 		{Route: protocol.GetObject, Serve: n.getObject},
 		{Route: protocol.UpdateObject, Serve: change(n, n.updateObjectCommand, objectReply[protocol.UpdateObjectRequest])},
 		{Route: protocol.DeleteObject, Serve: change(n, n.deleteObjectCommand, objectReply[protocol.DeleteObjectRequest])},

@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -35,8 +36,24 @@ func (n *Namespace) getBucket(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(reply), err
 }
 
-func setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command {
-	p.err = r.Check()
+// checkRetention applies the operator's bound: nobody can free the space that a retention takes.
+func (n *Namespace) checkRetention(r dfs.Retention) error {
+	if n.MaxRetention > 0 && r.Until > time.Now().Add(n.MaxRetention).UnixMilli() {
+		return dfs.Errorf(dfs.Invalid, "a retention may last %s at most in this cluster; see -max-retention", n.MaxRetention)
+	}
+	return nil
+}
+
+// checkLock is checkRetention for terms, which may be nil.
+func (n *Namespace) checkLock(terms *dfs.Terms) error {
+	if terms == nil || terms.Object == nil {
+		return nil
+	}
+	return n.checkRetention(terms.Object.Lock.Retention)
+}
+
+func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command {
+	p.err = cmp.Or(r.Check(), n.checkRetention(r.Default.From(time.Now().UnixMilli())))
 	return &fsm.SetBucket{Path: p.path(r.Path), BucketConfig: r.BucketConfig}
 }
 
@@ -61,7 +78,7 @@ func (n *Namespace) deleteObjectCommand(p *parser, r *protocol.DeleteObjectReque
 
 func (n *Namespace) updateObjectCommand(p *parser, r *protocol.UpdateObjectRequest) fsm.Command {
 	if r.Retention != nil {
-		p.err = r.Retention.Check()
+		p.err = cmp.Or(r.Retention.Check(), n.checkRetention(*r.Retention))
 	}
 	return &fsm.UpdateObject{
 		ObjectRef: p.object(r.ObjectRef), Set: r.Set, Remove: p.names("the name of an attribute", r.Remove),

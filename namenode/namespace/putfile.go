@@ -216,6 +216,9 @@ func (n *Namespace) answered(f *smallFile) (known bool) {
 	if f.command, f.Err = putCommand(f.call, f.asked); f.Err != nil {
 		return true
 	}
+	if f.Err = n.checkLock(f.asked.Terms); f.Err != nil {
+		return true
+	}
 	if f.asked.Replication == nil {
 		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Terms)
 	}

@@ -26,7 +26,7 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	command, err := beginCommand(c, &request)
-	if err != nil {
+	if err := cmp.Or(err, n.checkLock(request.Terms)); err != nil {
 		return calls.Reply{}, err
 	}
 	if request.Replication == nil && !request.Editing {
@@ -295,7 +295,7 @@ func (n *Namespace) committed(c *calls.Call, result fsm.Result) calls.Reply {
 func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, asked *protocol.CommitRequest) (fsm.Result, error) {
 	ctx, request, chunks := c.Context(), c.Asked(), asked.Chunks
 	upload, nodes, err := n.committing(c, id, chunks)
-	if err != nil {
+	if err := cmp.Or(err, n.checkLock(asked.Terms)); err != nil {
 		return fsm.Result{}, err
 	}
 	if chunks == nil && len(upload.Allocated) > 0 {

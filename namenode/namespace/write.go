@@ -21,7 +21,7 @@ func linkCommand(p *parser, r *protocol.LinkRequest) fsm.Command {
 func writeCommand(c *calls.Call, r *protocol.WriteRequest) (*fsm.Write, error) {
 	p := parser{call: c}
 	command := &fsm.Write{
-		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, If: r.If, Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
+		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, Writer: r.Writer, If: r.If, Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
 	}
 	if r.Source != nil {
 		command.Source = new(p.target(*r.Source))

@@ -94,6 +94,7 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "time without a heartbeat after which a DataNode gets no new chunks")
 	f.DurationVar(&config.DownAfter, "down-after", config.DownAfter, "time without a heartbeat after which a DataNode counts as down")
 	f.DurationVar(&config.UploadExpiry, "upload-expiry", config.UploadExpiry, "how long an upload is kept without a keepalive")
+	f.DurationVar(&config.MaxRetention, "max-retention", config.MaxRetention, "longest retention that object lock may be asked for")
 	f.DurationVar(&config.TrashExpiry, "trash-expiry", config.TrashExpiry, "how long items in the trash can be restored")
 	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files are kept for open readers; 0 deletes them immediately")
 	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long an excess replica is kept, with no DataNode joining or leaving, before it is removed")

@@ -80,12 +80,22 @@ func samples() map[string]sample {
 	terms := &dfs.Terms{If: dfs.Condition{Version: 1, Tokens: []uint64{2}, Unlocked: true}, Inode: 3, Append: true, Attributes: rich.Attributes, Consume: dfs.Root}
 	edited, second := rich, []byte{2}
 	edited.Edited = protocol.Edited{ContentVersion: 6, Holes: 3, Links: 2}
+	object := protocol.Object{
+		Entry: rich, ObjectReply: protocol.ObjectReply{VersionID: 8}, Latest: true, Lock: dfs.ObjectLock{Retention: dfs.Retention{Mode: dfs.Compliance, Until: 9}, Hold: true},
+		Content: &protocol.File{MTime: at, Chunks: []protocol.LocatedChunk{{ID: 300, Size: 4, Locations: targets}}},
+	}
 	return map[string]sample{
 		"level-6/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Limit: 16}, protocol.Listing{Entries: []protocol.Entry{edited}}),
 		"level-6/stat":   sampleOf(&frame.Stat, "/a/b", edited),
 		"level-6/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{edited}}),
 		"level-6/get":    sampleOf(&frame.Get, "/a/b", protocol.File{MTime: at, Version: 7, Edited: edited.Edited, Chunks: []protocol.LocatedChunk{}}),
 		"level-6/change": sampleOf(&frame.Changes, frame.Change{RequestID: "request", Method: "POST", Target: "/mkdir", Body: []byte(`{"path":"/a"}`)}, []byte(`{"path":"/a"}`)),
+		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{PutRequest: protocol.PutRequest{Path: "/a", Terms: &dfs.Terms{Object: &dfs.ObjectTerms{
+			Key: "b//c", Match: dfs.ObjectMatch{ETag: "e", Size: new(int64(4))}, Lock: object.Lock,
+		}}}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7, VersionID: 8}}),
+		"level-6/object": sampleOf(&frame.Object, frame.WantedObject{ObjectRef: protocol.ObjectRef{Path: "/a", Key: "b", VersionID: 8}, Content: true}, object),
+		"level-6/objects": sampleOf(&frame.Objects, frame.ObjectQuery{Path: "/a", Prefix: "b", Delimiter: "/", Versions: true, AfterKey: "b", AfterVersion: 1, Limit: 2},
+			protocol.ObjectPage{Objects: []protocol.Object{object, {Entry: protocol.Entry{Name: "b/"}, Prefix: true}}, NextKey: "b/", NextVersion: 8}),
 		"level-5/tree":   sampleOf(frame.Tree.Of(first), frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
 		"level-4/stat":   sampleOf(frame.Stat.Of(second), "/a/b", rich),
 		"level-4/list":   sampleOf(frame.List.Of(second), frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{rich}}),
