@@ -143,6 +143,9 @@ type contentCutter struct {
 
 // read is Upload.readChunk.
 func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
+	if len(c.carried) > len(*buffer) { // it was read into a buffer that had grown
+		*buffer = make([]byte, c.limit)
+	}
 	search, n, end := cutter.New(c.limit), copy(*buffer, c.carried), 0
 	for {
 		if !c.crowded() {
