@@ -117,6 +117,20 @@ func samples() map[string]sample {
 	}
 }
 
+// After a restore, chunk IDs begin at the time in milliseconds, shifted by 22 bits.
+func TestAPutKeepsItsFormAndAHighChunkID(t *testing.T) {
+	for _, form := range []protocol.Form{"", protocol.FormPlain, protocol.FormCompressed} {
+		want := &protocol.CommittedChunk{ID: 1893553445678 << 22, Size: 4, CRC32C: 9, Nodes: []dfs.NodeID{"dn1"}, Form: form}
+		got, err := frame.Put.Decode(frame.Put.Encode([]frame.File{{PutRequest: protocol.PutRequest{Path: "/a", Chunk: want}}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(got[0].Chunk, want) {
+			t.Errorf("%+v became %+v", want, got[0].Chunk)
+		}
+	}
+}
+
 // The bytes in testdata never change: another layout needs another version of the frame.
 func TestFrames(t *testing.T) {
 	for name, s := range samples() {

@@ -104,8 +104,8 @@ func (f *File) code(x *codec.Coder) {
 	x.Uint(&f.Base)
 	codec.Text(x, &f.Claim, maxWord)
 	codec.Optional(x, &f.Chunk, func(x *codec.Coder, c *protocol.CommittedChunk) {
-		codeIDAndForm(c, x)
-		x.Int(&c.Size)
+		x.ChunkID(&c.ID)
+		codeSizeAndForm(c, x)
 		x.Uint32((*uint32)(&c.CRC32C))
 		codec.ListUpTo(x, &c.Nodes, dfs.MaxReplication, func(id *dfs.NodeID, x *codec.Coder) { x.NodeID(id) })
 		if x.Reads() && c.ID == 0 { // it would spoil a question to a DataNode that others share
@@ -295,13 +295,17 @@ func codeEdited(e *protocol.Edited, x *codec.Coder) {
 	codec.UpTo(x, &e.Links, dfs.MaxLinks)
 }
 
-// codeIDAndForm keeps the form in the two highest bits of the ID, which no allocated ID has. Only
-// a NameNode that knows of forms makes a client use one.
-func codeIDAndForm(c *protocol.CommittedChunk, x *codec.Coder) {
-	const shift = 62
+// codeSizeAndForm keeps the form above the 32 bits that a size can have. The ID has no room for it:
+// after a restore it needs 63. Only a NameNode that knows of forms makes a client use one.
+func codeSizeAndForm(c *protocol.CommittedChunk, x *codec.Coder) {
+	const shift = 32
 	forms := [...]protocol.Form{"", protocol.FormPlain, protocol.FormCompressed, protocol.FormClaimed}
-	both := c.ID | dfs.ChunkID(max(0, slices.Index(forms[:], c.Form)))<<shift
-	if x.ChunkID(&both); x.Reads() {
-		c.ID, c.Form = both&(1<<shift-1), forms[both>>shift]
+	both := c.Size | int64(max(0, slices.Index(forms[:], c.Form)))<<shift
+	if x.Int(&both); !x.Reads() {
+		return
+	}
+	c.Size = both
+	if form := both >> shift; 0 < form && form < int64(len(forms)) {
+		c.Size, c.Form = both&(1<<shift-1), forms[form]
 	}
 }
