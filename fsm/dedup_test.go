@@ -81,6 +81,14 @@ func TestAClaimOutlivesItsWitness(t *testing.T) {
 	r.refs(0)
 }
 
+func TestARestoreEndsClaims(t *testing.T) {
+	r := newDedupRig(t)
+	r.must(r.claim(r.begin("/s/g", 0)))
+	r.refs(2)
+	r.renewed(3)
+	r.refs(1)
+}
+
 func TestClaimRefusals(t *testing.T) {
 	r := newDedupRig(t)
 	u := r.begin("/s/g", 2)

@@ -25,6 +25,7 @@ func (l *Ledger) Renew(now Moment, jump func(counter uint64) uint64) {
 func (l *Ledger) closeUploads(now Moment) (lost []chunk.Range) {
 	for _, u := range l.Open.Uploads.Scan {
 		l.unseal(now, new(*u)) // it may have adopted chunks of others
+		l.releaseClaims(now, u)
 	}
 	ids := l.closeStripes()
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
