@@ -52,6 +52,11 @@ var sent = []any{
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
 	protocol.ExamineRequest{}, protocol.ClaimRequest{}, protocol.ClaimReply{}, protocol.ContentRequest{}, protocol.ContentReply{}, dfs.Content{},
 	protocol.PolicyRequest{}, protocol.PolicyReply{}, protocol.StripeRequest{},
+	protocol.Inodes{}, protocol.MakeNodeRequest{}, protocol.LinkNameRequest{}, protocol.RemoveNameRequest{}, protocol.MoveNameRequest{}, protocol.ChangeNodeRequest{},
+	protocol.KeepOpenRequest{}, protocol.KeepOpenReply{}, protocol.LockFileRequest{}, protocol.InvalidationPage{},
+	protocol.CreateBucketRequest{}, protocol.BucketAccessRequest{}, protocol.BucketAccessReply{}, protocol.ImportRequest{}, protocol.KeyPolicyReply{}, protocol.CredentialsReply{},
+	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{},
+	protocol.TokenRequest{}, protocol.TokensReply{}, protocol.RevokeTokenRequest{}, protocol.RedeemRequest{}, protocol.RedeemReply{}, protocol.StopCheckReply{},
 	health.Status{}, health.History{},
 }
 

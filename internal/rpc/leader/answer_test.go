@@ -120,7 +120,8 @@ func TestBounds(t *testing.T) {
 		protocol.ListTree: new(protocol.Listing), protocol.ListTrash: new(protocol.TrashReply),
 		protocol.ListInodes: new(protocol.Inodes), protocol.Invalidations: new(protocol.InvalidationPage),
 		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage),
-		protocol.ListObjects: new(protocol.ObjectPage),
+		protocol.ListObjects: new(protocol.ObjectPage), protocol.ListCredentials: new(protocol.CredentialsReply),
+		protocol.GetSettings: new(protocol.SettingsReply), protocol.ListAliases: new(protocol.AliasesReply),
 	}
 	for _, route := range protocol.Routes() {
 		if out := outs[route]; (out != nil) != (route.Answer.List != "") {
