@@ -104,7 +104,7 @@ var (
 	// These serve mounts. They name things by the inode of a directory.
 	GetInode      = Route{get, "/inodes", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryDir, QueryPath, QueryInode, QueryConsistency}, 0}
 	ListInodes    = Route{get, "/inodes/list", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "inodes", MaxListLimit}, Parameters{QueryDir, QueryPath, QueryCursor, QueryConsistency}, 0}
-	Invalidations = Route{get, "/inodes/changes", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "changes", MaxInvalidations}, Parameters{QueryDir, QuerySince, QueryWait}, 0}
+	Invalidations = Route{get, "/inodes/changes", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "changes", MaxInvalidations}, Parameters{QueryDir, QuerySince, QueryWait, QueryConsistency}, 0}
 	MakeNode      = Route{post, "/inodes/make", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
 	LinkName      = Route{post, "/inodes/link", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
 	RemoveName    = Route{post, "/inodes/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0}
