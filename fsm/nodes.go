@@ -138,8 +138,8 @@ func (c *MakeNode) permit(v View) error {
 	if err != nil {
 		return err
 	}
-	if c.At.Name == "" {
-		return v.Demand(dfs.RightWrite, path)
+	if c.At.Name == "" { // only a reader can pin it, and without a pin nothing would ever end it
+		return cmp.Or(v.Demand(dfs.RightWrite, path), v.Demand(dfs.RightRead, path))
 	}
 	return v.Permit(command)
 }

@@ -57,8 +57,8 @@ func (tx *transaction) settleACLs(command Command) error {
 
 func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 	if _, wished := attributes.Get(iam.AttrACL); wished {
-		if n, path, err := tx.tree.Changeable(t.Path, t.Inode); err == nil {
-			return tx.settleACL(attributes, path, n)
+		if n, path, err := tx.present(t); err == nil { // also a deleted file, which may get a name again
+			return tx.settleACL(attributes, cmp.Or(path, t.Path), n)
 		}
 	}
 	return nil

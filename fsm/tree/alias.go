@@ -268,7 +268,10 @@ func (t *Tree) withObject(n *Inode, change func(*object)) *Inode {
 		return n
 	}
 	changed := *n
-	changed.setObject(o)
-	t.Modify(n, &changed)
+	if changed.setObject(o); n.Linked() { // its other names keep their keys
+		t.Update(n, &changed)
+	} else {
+		t.Modify(n, &changed)
+	}
 	return t.Child(n.Parent, n.Name)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A file with hard links has one record for each name. They are equal but for parent and name,
+// A file with hard links has one record for each name. They are equal but for parent, name and key,
 // and together hold its chunks once. None of them lies directly below Discarded or Unlinked: only
 // the last record of an inode goes there, and that one is not linked any more.
 
@@ -100,7 +100,7 @@ func (t *Tree) PathTo(n *Inode) dfs.Path {
 // AddLink gives a file another name, at a place that is free and has its parents. A file that is
 // deleted and pinned gets its first. Errors: dfs.TooLarge, dfs.OverQuota.
 func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
-	if file.Parent == Unlinked {
+	if file.Parent == Unlinked || file.Parent == Discarded { // there, from the trash, until Purge sees its pin
 		err := t.CheckRoom(at, file, file)
 		if err == nil {
 			t.Supersede(at, file, Supersession{Now: now})
@@ -157,6 +157,9 @@ func (t *Tree) updateAll(records []*Inode, changed *Inode) {
 	for _, old := range records {
 		next := *changed
 		next.Parent, next.Name = old.Parent, old.Name
+		if o := old.getObject(); old.Linked() && o != next.getObject() { // each name has its own key
+			next.setObject(o)
+		}
 		t.Update(old, &next)
 	}
 }
