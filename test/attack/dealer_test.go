@@ -68,6 +68,12 @@ var byOperators = map[protocol.Route][]string{
 	protocol.RevokeToken: {`{"id":"nobody"}`, `{"id":""}`, `{"id":7}`, `{}`, `{`},
 	protocol.RedeemToken: {`{"secret":7}`, `{"secret":null}`, `{}`, `[]`, `{`},
 
+	protocol.ImportKey:        {`{"id":"nobody"}`, `{"id":"no body","create":true}`, `{"id":"nobody","credentials":[{}]}`, `{}`, `[`},
+	protocol.RemoveCredential: {`{"name":"nobody"}`, `{"name":""}`, `{"name":7}`, `{}`, `{`},
+	protocol.SetWebhook:       {`{"name":"a","url":"no URL"}`, `{"name":"a"}`, `{"url":7}`, `{}`, `[`},
+	protocol.RemoveWebhook:    {`{"name":"nobody"}`, `{"name":""}`, `{"name":[]}`, `{}`, `{`},
+	protocol.Assemble:         {`{"id":"0000000000000001","size":0}`, `{"id":"0000000000000001","size":1,"ranges":[{}]}`, `{"size":1}`, `{}`, `[`},
+
 	protocol.DropKept: {`{"lose":-5}`, `{"lose":99999999}`, `{}`, `{"lose":"x"}`, `[`},
 }
 
@@ -170,6 +176,11 @@ func (d *dealer) chunks(most int) []string {
 func (d *dealer) body(route protocol.Route) any {
 	if body := d.change(route); body != nil {
 		return body
+	}
+	for _, of := range []func(protocol.Route) any{d.objectBody, d.editBody, d.storageBody} {
+		if body := of(route); body != nil {
+			return body
+		}
 	}
 	switch route {
 	case protocol.CreateFile:
