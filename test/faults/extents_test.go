@@ -6,17 +6,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/dfs-go/dfs-go/client"
 )
 
 // oldClientsMeetExtents has a client of the release before read and edit files that are
-// fragmented, sparse and linked, while compaction may be at work on them. It runs only with DFS_LONG.
+// fragmented, sparse and linked, while compaction may be at work on them.
 func (r *rollout) oldClientsMeetExtents() {
-	if os.Getenv("DFS_LONG") == "" {
-		return
-	}
 	t, c := r.t, r.b.Client()
 	must := func(errs ...error) {
 		if t.Helper(); errors.Join(errs...) != nil {
