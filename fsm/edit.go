@@ -180,6 +180,10 @@ func (tx *transaction) checkReserved(pool dfs.UploadID, stored *StoredChunk, fil
 	if !ok || known.Upload != pool || !tx.store.Open.PoolOpen(pool) {
 		return dfs.Errorf(dfs.Conflict, "chunk %s is not reserved any more: a file has it, or the reservation has expired; send its bytes again", stored.ID)
 	}
+	// The leader has checked the replication that the writer named, which may not be the file's.
+	if needed := dfs.MinReplicas(int(file.Replication)); tx.store.Nodes.Servers && tx.store.Nodes.ByID.Len() > 1 && len(stored.Nodes) < needed {
+		return dfs.Errorf(dfs.Invalid, "chunk %s is stored on %d DataNodes; replication %d needs at least %d", stored.ID, len(stored.Nodes), file.Replication, needed)
+	}
 	return tx.store.CheckStored(stored, int(file.Replication), int64(file.ChunkSize))
 }
 

@@ -70,3 +70,20 @@ func TestOnlyServersTakeASingleReplica(t *testing.T) {
 		t.Errorf("the file has replication %d", r.file("/f").Replication)
 	}
 }
+
+func TestOnlyOneServerEditsWithASingleReplica(t *testing.T) {
+	r := serversRig(t)
+	r.nodes(1)
+	r.must(new(MarkServers))
+	r.must(&PutFile{Path: r.path("/f"), Replication: 3, ChunkSize: testChunkSize})
+	write := func(nodes ...NodeNum) *Write {
+		c := r.edit("/f", 10, dfs.Edit{Op: dfs.OpAppend, Length: 10})
+		c.Chunks[0].Nodes = nodes
+		return c
+	}
+	r.must(write(1))
+	r.must(registration(2))
+	r.must(registration(3))
+	r.refused(dfs.Invalid, write(1))
+	r.must(write(1, 2))
+}

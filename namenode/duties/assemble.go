@@ -39,7 +39,13 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int) (pool dfs.Upl
 	for _, r := range ranges {
 		stored.Size += int64(r.Length)
 	}
-	plan, err := a.flights.Place(placement.Request{Chunks: 1, ChunkSize: stored.Size, Replication: replication}, true)
+	request := placement.Request{Chunks: 1, ChunkSize: stored.Size, Replication: replication}
+	a.Read(func(s *fsm.State) {
+		if s.Solitary() {
+			request.Replication = 1
+		}
+	})
+	plan, err := a.flights.Place(request, true)
 	if err != nil {
 		return 0, stored, err
 	}

@@ -289,3 +289,22 @@ func TestEditsGoByTheReplicationOfTheirFile(t *testing.T) {
 	inproc.Expect(t, c, "/d/single", content)
 	waitFsck(t, c, "the raised replication is reached", healthy)
 }
+
+func TestOneServerCompacts(t *testing.T) {
+	t.Parallel()
+	_, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(config *namenode.Config) { config.Server, config.CompactIdle = true, time.Second }))
+	inproc.WaitUntil(t, "the cluster is one of servers", func() bool {
+		status, err := admin.New(c).Status(t.Context())
+		return err == nil && status.Servers
+	})
+	content := inproc.Content(100_000, 1)
+	inproc.Put(t, c, "/f", content)
+	d := editShared(t, c, "/f")
+	_, err := d.WriteAt(content[1000:1010], 1000)
+	must(t, err, d.Merge(client.Attributes{}))
+	inproc.WaitUntil(t, "the file is compacted", func() bool {
+		now, err := c.Layout(t.Context(), "/f")
+		return err == nil && !now.Mapped
+	})
+	inproc.Expect(t, c, "/f", content)
+}

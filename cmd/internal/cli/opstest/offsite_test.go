@@ -229,6 +229,7 @@ func TestOffsite(t *testing.T) {
 
 	t.Setenv("DFS_KEY", s.secret)
 	t.Run("renames during a run", func(t *testing.T) { (&sites{T: t, near: s.near}).renameDuringRuns() })
+	t.Run("compressed and deduplicated", func(t *testing.T) { (&sites{T: t, near: s.near}).copyReduced() })
 	t.Run("object lock", func(t *testing.T) { (&sites{T: t, far: s.far, farS3: s.farS3}).lockObjects() })
 	t.Run("failing listings", func(t *testing.T) { (&sites{T: t}).failListings() })
 	s.dfs(2, "needs --every and --keep", "snapshot", "schedule", "/data", "--every", "1s")
@@ -265,6 +266,36 @@ func (s *sites) renameDuringRuns() {
 		if names, err := os.ReadDir(to); err != nil || len(names) != 1 {
 			s.Errorf("%v, %v", names, err)
 		}
+	}
+}
+
+// A chunk that is compressed, or comes several times, is sent once and restored in all its places.
+func (s *sites) copyReduced() {
+	const chunkSize = 128 << 10
+	ctx, target := s.Context(), s.TempDir()
+	s.must(s.near.MkdirAll(ctx, "/reduced/bucket"))
+	_, err := s.near.SetPolicy(ctx, "/reduced", client.PolicyChange{Set: map[string]string{dfs.SettingCompression: "zstd", dfs.SettingDedup: "on"}})
+	s.must(err)
+	text := strings.Repeat("0123456789abcdef", 1<<17) + "end"
+	for name, content := range map[string]string{"a": text, "b": text, "edited": text, "small": text[:5000]} {
+		_, err := s.near.Upload(ctx, "/reduced/"+name, strings.NewReader(content), client.UploadOptions{ChunkSize: chunkSize})
+		s.must(err)
+	}
+	_, err = s.near.Splice(ctx, "/reduced/edited", 1001, 5, strings.NewReader("patch"))
+	s.must(err)
+	file, err := s.near.Open(ctx, "/reduced/a")
+	s.must(err)
+	defer file.Close()
+	layout := file.Layout()
+	if id, _ := dfs.ParseChunkID(layout.Chunks[0].ID); !id.IsDecompressed() || !layout.Mapped {
+		s.Fatalf("the file is not compressed, or repeats no chunk: %+v", layout)
+	}
+	s.dfs(0, "4 files", "offsite", "run", "/reduced", target)
+	s.dfs(0, "; 0 B of data sent", "offsite", "run", "/reduced", target)
+	s.dfs(0, "0 damaged", "offsite", "verify", target, "--read-data")
+	s.dfs(0, "4 files restored", "offsite", "restore", target, "dfs:/expanded")
+	if got, want := s.picture("/expanded"), s.picture("/reduced"); got != want {
+		s.Errorf("there came\n%sand not\n%s", got, want)
 	}
 }
 
