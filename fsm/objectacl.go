@@ -37,7 +37,10 @@ func (tx *transaction) settleACLs(command Command) error {
 	case *MakeNode:
 		if _, wished := c.Attributes.Get(iam.AttrACL); wished {
 			dir, err := tx.locate(tx.acting, dfs.Ref{Dir: c.At.Dir})
-			return cmp.Or(err, tx.settleACL(&c.Attributes, cmp.Or(dir, dfs.Root), nil))
+			if err := cmp.Or(err, tx.settleACL(&c.Attributes, cmp.Or(dir, dfs.Root), nil)); err != nil {
+				return err
+			}
+			return tx.demandSharing(c.Attributes, dir, c.At.Name, nil)
 		}
 	case *ChangeNode:
 		if _, wished := c.Set.Get(iam.AttrACL); wished {
@@ -58,7 +61,15 @@ func (tx *transaction) settleACLs(command Command) error {
 func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 	if _, wished := attributes.Get(iam.AttrACL); wished {
 		if n, path, err := tx.present(t); err == nil { // also a deleted file, which may get a name again
-			return tx.settleACL(attributes, cmp.Or(path, t.Path), n)
+			key := t.Path.Name()
+			if !path.IsZero() {
+				key = tx.tree.KeyOf(n.Parent, n)
+			}
+			path = cmp.Or(path, t.Path)
+			if err := tx.settleACL(attributes, path, n); err != nil {
+				return err
+			}
+			return tx.demandSharing(*attributes, path.Parent(), key, n)
 		}
 	}
 	return nil
@@ -69,13 +80,31 @@ func (tx *transaction) settleWrite(path dfs.Path, terms *dfs.Terms) error {
 		return nil
 	}
 	_, wished := terms.Attributes.Get(iam.AttrACL)
+	bucket, key := path.Parent(), path.Name()
 	switch {
 	case !wished && (tx.buckets.ObjectACLs == 0 || terms.Object == nil):
 		return nil // a file that comes another way is the bucket owner's
 	case terms.Object != nil:
-		path, _ = dfs.SplitKey(path, terms.Object.Key)
+		bucket, key = path, terms.Object.Key
+		path, _ = dfs.SplitKey(bucket, key)
 	}
-	return tx.settleACL(&terms.Attributes, path, nil)
+	if err := tx.settleACL(&terms.Attributes, path, nil); err != nil {
+		return err
+	}
+	return tx.demandSharing(terms.Attributes, bucket, key, nil)
+}
+
+// demandSharing refuses an ACL for others that comes with content, where a policy denies setting one.
+// The record n is nil for a new object.
+func (tx *transaction) demandSharing(settled dfs.Attributes, bucket dfs.Path, key string, n *tree.Inode) error {
+	text, _ := settled.Get(iam.AttrACL)
+	if acl, err := iam.ParseACL(text); err != nil || acl.OnlyFor(string(tx.acting.Key())) {
+		return err
+	}
+	if q := tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n); tx.acting.Denies(q) {
+		return tx.acting.refusal(q)
+	}
+	return nil
 }
 
 // settleACL is for an object at or in path. Old is the record that keeps its owner; nil for a new one.

@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -85,7 +87,19 @@ func (v View) demandBypass(ref *ObjectRef, release Release, n *tree.Inode) error
 	if !release.Bypass || n == nil || n.Lock().Mode != dfs.Governance {
 		return nil
 	}
-	return v.demandObject("s3:BypassGovernanceRetention", dfs.RightOwn, ref.Bucket, ref.Key, n)
+	return v.demandRelease("s3:BypassGovernanceRetention", ref, n)
+}
+
+// demandRelease is for weakening the lock of n. A bucket inside the one with object lock can deny
+// that and not allow it: any writer can create one at a deleted key, and be its owner.
+func (v View) demandRelease(action string, ref *ObjectRef, n *tree.Inode) error {
+	q := v.objectRequest(action, dfs.RightOwn, ref.Bucket, ref.Key, n)
+	if v.Denies(q) {
+		return v.refusal(q)
+	}
+	_, locked := v.state.tree.BucketAround(q.Path)
+	q.Above = slices.DeleteFunc(q.Above, func(s access.Scope) bool { return !locked.Within(s.Dir) })
+	return v.demand(q)
 }
 
 func (v View) permitUpdate(c *UpdateObject) (err error) {
@@ -111,7 +125,7 @@ func (v View) permitUpdate(c *UpdateObject) (err error) {
 	}
 	if c.Hold != nil {
 		if demand("s3:PutObjectLegalHold", dfs.RightWrite); !*c.Hold && n != nil && n.Lock().Hold {
-			demand("s3:PutObjectLegalHold", dfs.RightOwn)
+			err = cmp.Or(err, v.demandRelease("s3:PutObjectLegalHold", &c.ObjectRef, n))
 		}
 	}
 	return err

@@ -278,6 +278,47 @@ func TestObjectACLsCountOnlyWhereTheyWereAskedFor(t *testing.T) {
 	r.reads(stranger, dfs.Unauthenticated, "after")
 }
 
+func TestAnUploadSetsNoACLThatIsDenied(t *testing.T) {
+	r := policyRig(t)
+	writer, public := r.key("writer", "write:/s3"), attributes(t, iam.AttrACL, ":public-read")
+	r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
+	r.must(r.setting(iam.SettingPolicy, policy("Deny * s3:PutObjectAcl b/secret/*")))
+	r.as(writer, dfs.Forbidden, r.putWith("/s3/b", "secret/g", iam.AttrACL, ":public-read"))
+	r.as(writer, dfs.Forbidden, &Write{Target: Target{Path: r.path("/s3/b/secret/f")}, Attributes: public})
+	r.as(writer, "", r.putWith("/s3/b", "secret/g"))
+	r.as(writer, "", r.putWith("/s3/b", "open/g", iam.AttrACL, ":public-read"))
+}
+
+func TestABucketInsideReleasesNoLock(t *testing.T) {
+	r := policyRig(t)
+	ann, writer, b := r.key("ann", "buckets:/s3"), r.key("writer", "write:/s3/locked"), r.path("/s3/locked")
+	r.must(&Delete{Path: b}) // it came with the key
+	r.as(ann, "", &CreateBucket{Path: b})
+	r.as(ann, "", &SetBucket{b, dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true, Default: dfs.DefaultRetention{Mode: dfs.Governance, Days: 1}}})
+	r.as(writer, "", r.putWith("/s3/locked", "f"))
+	ref := ObjectRef{b, "f", r.versions("/s3/locked")[0].VersionID}
+	r.as(ann, "", &UpdateObject{ObjectRef: ref, Hold: new(true)})
+	r.as(writer, "", &Delete{Path: r.path("/s3/locked/f")})
+	r.as(writer, "", &CreateBucket{Path: r.path("/s3/locked/f")})
+	for _, c := range []Command{&UpdateObject{ObjectRef: ref, Hold: new(false)}, &DeleteObject{ObjectRef: ref, Release: Release{Bypass: true}}} {
+		r.as(writer, dfs.Forbidden, c)
+		r.as(ann, "", c)
+	}
+}
+
+func TestVersionsThatAreDeniedDoNotGoWithTheirBucket(t *testing.T) {
+	r := policyRig(t)
+	writer, b := r.key("writer", "write:/s3"), r.path("/s3/b")
+	r.must(&SetBucket{b, dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	r.must(r.setting(iam.SettingPolicy, policy("Deny * s3:DeleteObjectVersion b/*")))
+	r.as(writer, "", &Delete{Path: r.path("/s3/b/open/f")})
+	r.as(writer, "", &Delete{Path: r.path("/s3/b/open")})
+	r.as(writer, dfs.Forbidden, &Delete{Path: b, Recursive: true})
+	r.as(writer, dfs.Forbidden, &Delete{Path: r.path("/s3"), Recursive: true})
+	r.must(r.setting(iam.SettingPolicy, ""))
+	r.as(writer, "", &Delete{Path: b, Recursive: true})
+}
+
 func TestASessionPolicyOnlyTakesAway(t *testing.T) {
 	r := policyRig(t)
 	r.key("boss", "admin")

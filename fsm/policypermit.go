@@ -43,6 +43,11 @@ func (v View) demandDelete(path dfs.Path) error {
 	if v.Denies(buckets) {
 		return v.refusal(buckets)
 	}
+	if v.state.tree.HoldsVersions(n) { // they go with their bucket
+		if err := v.demand(v.requestTree("s3:DeleteObjectVersion", dfs.RightWrite, path, n)); err != nil {
+			return err
+		}
+	}
 	if v.state.buckets.Get(n.ID) != nil || slices.Contains(v.BucketRoots(), path.Parent()) {
 		inside, _ := v.state.tree.Usage(n)
 		if err := v.demand(v.request(iam.DeleteBucket, dfs.RightWrite, path, "")); err != nil || inside.Files+inside.Directories == 0 {

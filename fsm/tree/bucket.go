@@ -208,13 +208,18 @@ func (t *Tree) CheckDeparture(n *Inode, path dfs.Path) error {
 	if t.buckets.get(n.ID) == nil && t.Versioned(n.ID) && t.firstChild(n.ID) != nil {
 		return fileByFile(path)
 	}
-	locked := t.findBucket(n, func(b *bucket) bool {
-		return b.ObjectLock && (t.accounts.below.of(b.dir).Files > 0 || t.byKey.anyVersion(b.dir) != nil)
-	})
+	locked := t.findBucket(n, func(b *bucket) bool { return b.ObjectLock && t.hasVersions(b) })
 	if locked != nil {
 		return dfs.Errorf(dfs.Retained, "%s is or holds a bucket with object lock that is not empty; delete all its versions first, see 'dfs versions --help'", path)
 	}
 	return nil
+}
+
+// HoldsVersions tells whether a directory is or holds a versioned bucket that is not empty.
+func (t *Tree) HoldsVersions(dir *Inode) bool { return t.findBucket(dir, t.hasVersions) != nil }
+
+func (t *Tree) hasVersions(b *bucket) bool {
+	return t.accounts.below.of(b.dir).Files > 0 || t.byKey.anyVersion(b.dir) != nil
 }
 
 // checkArrival is CheckDeparture for the place that n is moved or copied to.
