@@ -12,7 +12,7 @@ import (
 )
 
 // checkStop counts the chunks that could not be read if some DataNodes were stopped. It does not
-// rely on a DataNode that is suspect.
+// rely on another DataNode that is suspect; one that is to be stopped may still be serving.
 func (n *Namespace) checkStop(c *calls.Call) (calls.Reply, error) {
 	ids := func(name string) []string {
 		return strings.FieldsFunc(c.Query.Get(name), func(r rune) bool { return r == ',' })
@@ -35,7 +35,8 @@ func (n *Namespace) checkStop(c *calls.Call) (calls.Reply, error) {
 	missingWithout := func(ids []string) int64 {
 		view := repair.ViewOf(state)
 		for i := range view.Nodes {
-			if node := &view.Nodes[i]; node.Liveness == fsm.Suspect || slices.Contains(ids, string(node.ID)) {
+			node := &view.Nodes[i]
+			if id := string(node.ID); slices.Contains(ids, id) || node.Liveness == fsm.Suspect && !slices.Contains(stopping, id) {
 				node.Liveness = fsm.Down
 			}
 		}
