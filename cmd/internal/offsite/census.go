@@ -11,30 +11,38 @@ import (
 var pathSeed = maphash.MakeSeed()
 
 // marks tell whether a file is still there. One is enough: its path, its inode, which a rename
-// keeps, or its first chunk, which a copy shares.
+// keeps, or its content, which a copy shares.
 type marks struct {
 	path, inode uint64
-	chunk       dfs.ChunkID // 0 for a file without data
+	content     uint64 // 0 for a file without data
 }
 
 func marksOf(e *archive.Entry) marks {
-	m := marks{path: maphash.String(pathSeed, e.Path), inode: e.Inode}
-	if len(e.Content) > 0 {
-		m.chunk = e.Content[0].Chunk
+	content := contentMark(e.Size, e.Content, func(r archive.Range) dfs.ChunkID { return r.Chunk })
+	return marks{path: maphash.String(pathSeed, e.Path), inode: e.Inode, content: content}
+}
+
+// contentMark hashes the size and all chunks of a file: with deduplication, different files share
+// some. It does not depend on how many parts a chunk is cut into.
+func contentMark[Part any](size int64, parts []Part, chunkOf func(Part) dfs.ChunkID) (mark uint64) {
+	var last dfs.ChunkID
+	for _, part := range parts {
+		if id := chunkOf(part); id != last {
+			mark, last = maphash.Comparable(pathSeed, [3]uint64{mark, uint64(id), uint64(size)}), id
+		}
 	}
-	return m
+	return mark
 }
 
 // census is the marks of the files of a tree. Lists take a quarter of the memory of maps.
 type census struct {
-	paths, inodes []uint64
-	chunks        []dfs.ChunkID
+	paths, inodes, contents []uint64
 }
 
 func (c *census) add(m marks) {
 	c.paths, c.inodes = append(c.paths, m.path), append(c.inodes, m.inode)
-	if m.chunk != 0 {
-		c.chunks = append(c.chunks, m.chunk)
+	if m.content != 0 {
+		c.contents = append(c.contents, m.content)
 	}
 }
 
@@ -42,11 +50,11 @@ func (c *census) add(m marks) {
 func (c *census) vanished(earlier []marks) (count int64) {
 	slices.Sort(c.paths)
 	slices.Sort(c.inodes)
-	slices.Sort(c.chunks)
+	slices.Sort(c.contents)
 	for _, m := range earlier {
 		_, path := slices.BinarySearch(c.paths, m.path)
 		_, inode := slices.BinarySearch(c.inodes, m.inode)
-		if _, chunk := slices.BinarySearch(c.chunks, m.chunk); !path && !inode && !chunk {
+		if _, content := slices.BinarySearch(c.contents, m.content); !path && !inode && !content {
 			count++
 		}
 	}

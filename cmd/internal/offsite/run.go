@@ -265,9 +265,7 @@ func (r *run) survey(ctx context.Context) error {
 		}
 		return workers.Go(0, func() error {
 			return r.open(ctx, e, func(_ File, extents []Extent) error {
-				if len(extents) > 0 {
-					m.chunk = extents[0].Chunk
-				}
+				m.content = contentMark(e.Size, extents, func(x Extent) dfs.ChunkID { return x.Chunk })
 				note(m, extents)
 				return nil
 			})

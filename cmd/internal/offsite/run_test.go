@@ -190,6 +190,17 @@ func TestDeletionCheck(t *testing.T) {
 	r.run()
 }
 
+func TestAFileThatSharesOnlySomeChunksHidesNoDeletion(t *testing.T) {
+	r := newRig(t)
+	r.write("f", 60_000)
+	r.run()
+	r.copy("f", "f.locked")
+	r.patch("f.locked")
+	delete(r.nodes, "f")
+	_, err := r.try()
+	expectError(t, err, "1 of 1 files have vanished")
+}
+
 func TestAnArchiveHasOneOriginAndOneKey(t *testing.T) {
 	r := newRig(t)
 	r.archive.Key = must(archive.ParseKey("\ufeff# a comment\r\n" + testKey + "\r\n"))
