@@ -71,7 +71,7 @@ func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *S
 // EditShared is Edit for a file that others write to as well, in a cluster at feature level 6. The
 // draft reads what they have committed once it learns of it, and Merge commits just the bytes that
 // it has changed. It also merges by itself: when appends alternate with other changes or are read,
-// and when it has about 4,000 separate changes.
+// when it has about 4,000 separate changes, and when its only change is a Truncate to its size.
 func (c *Client) EditShared(ctx context.Context, entry Entry, opened *File, scratch *Scratch) (*Draft, error) {
 	d, err := c.Edit(ctx, entry, opened, scratch)
 	if err == nil {
@@ -224,14 +224,19 @@ func (d *Draft) write(p []byte, offset int64) (int, error) {
 
 // Truncate cuts the draft off, or lengthens it with zeros.
 func (d *Draft) Truncate(size int64) error {
-	if err := d.check(size, 0); err != nil || size == d.Size() {
+	// Unless it is cut already, a shared draft does not know the size: others may have appended.
+	if err := d.check(size, 0); err != nil || size == d.Size() && (!d.shared || d.cut != uncut) {
 		return err
 	}
+	atOnce := size == d.Size() && !d.changed // so that it does not cut off what others write later
 	if err := d.change(false); err != nil {
 		return err
 	}
 	d.cut, d.end = min(d.cut, size), size
 	d.buffer.truncate(size)
+	if atOnce {
+		return d.Merge(Attributes{})
+	}
 	return nil
 }
 

@@ -159,6 +159,22 @@ func TestSharedDraftsMerge(t *testing.T) {
 	wantStored(t, c, "f", []byte("0aabbb6789AAB"))
 }
 
+func TestTruncateToTheSizeLastSeen(t *testing.T) {
+	c, scratch := draftCluster(t), client.NewScratch(t.TempDir(), 1<<20, 1)
+	_, err := c.Upload(t.Context(), "f", bytes.NewReader(nil), client.UploadOptions{})
+	succeeds(t, err)
+	a, b := sharedDraft(t, c, "f", scratch), sharedDraft(t, c, "f", scratch)
+	add := func(text string) {
+		_, err := b.Append([]byte(text))
+		succeeds(t, errors.Join(err, b.Merge(client.Attributes{})))
+	}
+	add("before")
+	succeeds(t, a.Truncate(0))
+	add("after")
+	succeeds(t, a.Merge(client.Attributes{}))
+	wantStored(t, c, "f", []byte("after"))
+}
+
 func TestDeletedFileIsWrittenAndLinked(t *testing.T) {
 	c := draftCluster(t)
 	session, err := c.NewSession(t.Context(), time.Hour)
