@@ -115,14 +115,15 @@ func newFragmentTable() fragmentTable { return fragmentTable{ordered.NewMap[uint
 
 func (ft fragmentTable) copy() fragmentTable { return fragmentTable{ft.byID.Copy()} }
 
-// fewChunks is how many short chunks a plain file may have before it counts as fragmented.
+// fewChunks is how many short chunks a plain file may have before it counts as fragmented, beyond
+// four for each chunk size of bytes: deduplication cuts a little over three.
 const fewChunks = 16
 
 func (n *Inode) fragmented() bool {
 	if n.rare == nil || n.Directory || n.Parent == Discarded || n.Parent == Staged {
 		return false
 	}
-	return n.Mapped() || int64(len(n.rare.chunks)) > fewChunks+2*n.Size/max(1, int64(n.ChunkSize))
+	return n.Mapped() || int64(len(n.rare.chunks)) > fewChunks+4*n.Size/max(1, int64(n.ChunkSize))
 }
 
 func (ft fragmentTable) add(n *Inode) {

@@ -141,6 +141,18 @@ func TestCompactionComesToAnEndAndKeepsHoles(t *testing.T) {
 	}
 }
 
+func TestDeduplicatedChunksAreKept(t *testing.T) {
+	f := newFile()
+	for range 3 * crowded {
+		f.write(f.Size, chunkSize/16) // the shortest that is cut
+	}
+	f.write(f.Size, 100)
+	f.Idle = true
+	if windows := Plan(f.File, func(id dfs.ChunkID) Chunk { return Chunk{Reduced: true, Size: f.sizes[id], Refs: 1} }); len(windows) > 0 {
+		t.Errorf("%d windows are planned", len(windows))
+	}
+}
+
 func TestNothingIsSparedNearTheBound(t *testing.T) {
 	f := newFile()
 	for i := range int64(dfs.MaxExtents) {
