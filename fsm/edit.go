@@ -56,7 +56,10 @@ func (c *Write) code(x *codec.Coder) {
 }
 
 func (v View) demandEdit(c *Write) error {
-	_, _, err := v.find(dfs.RightWrite, c.Target)
+	found, path, err := v.find(dfs.RightWrite, c.Target)
+	if err == nil {
+		err = v.demandUndenied(path, found.Inode, c.Attributes)
+	}
 	if err == nil && c.Source != nil {
 		_, _, err = v.find(dfs.RightRead, *c.Source)
 	}

@@ -319,6 +319,20 @@ func TestVersionsThatAreDeniedDoNotGoWithTheirBucket(t *testing.T) {
 	r.as(writer, "", &Delete{Path: b, Recursive: true})
 }
 
+func TestAWriteSetsNoAttributeThatIsDenied(t *testing.T) {
+	r := policyRig(t)
+	writer := r.key("writer", "write:/s3")
+	write := func(pairs ...string) Command {
+		return &Write{Target: Target{Path: r.path("/s3/b/open/f")}, Attributes: attributes(t, pairs...)}
+	}
+	r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
+	r.as(writer, "", write(iam.AttrTags, "a=b", iam.AttrACL, ":private"))
+	r.must(r.setting(iam.SettingPolicy, policy("Deny * s3:PutObjectAcl b/*", "Deny * s3:PutObjectTagging b/*")))
+	r.as(writer, dfs.Forbidden, write(iam.AttrACL, ":public-read"))
+	r.as(writer, dfs.Forbidden, write(iam.AttrTags, "a=c"))
+	r.as(writer, "", write("k", "v"))
+}
+
 func TestASessionPolicyOnlyTakesAway(t *testing.T) {
 	r := policyRig(t)
 	r.key("boss", "admin")

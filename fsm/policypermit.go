@@ -135,6 +135,21 @@ func (v View) demandAttributes(c *SetAttributes) error {
 	return nil
 }
 
+// demandUndenied is for attributes that come with an edit of a file.
+func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) error {
+	if v.decided(true) {
+		return nil
+	}
+	for _, action := range attributeActionsOf(n.Directory, set, nil) {
+		if action != "" {
+			if q := v.requestAt(action, dfs.RightWrite, path, n); v.Denies(q) {
+				return v.refusal(q)
+			}
+		}
+	}
+	return nil
+}
+
 // demandSettings is for attributes that come with a directory.
 func (v View) demandSettings(path dfs.Path, attributes dfs.Attributes) error {
 	if v.decided(true) {
