@@ -118,9 +118,9 @@ type Chunk struct {
 	ID        string     `json:"id"`
 	Size      int64      `json:"size"`
 	CRC32C    string     `json:"crc32c"`
-	SHA256    string     `json:"sha256,omitempty"` // of a chunk that deduplicated files may share
 	Locations []Location `json:"locations"`
-	Extent    Extent     `json:"extent,omitzero"` // in a Layout that is Mapped
+	SHA256    string     `json:"sha256,omitempty"` // of a chunk that deduplicated files may share
+	Extent    Extent     `json:"extent,omitzero"`  // in a Layout that is Mapped
 }
 
 // Location is a DataNode that holds a chunk.

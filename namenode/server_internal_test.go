@@ -23,7 +23,8 @@ func TestClasses(t *testing.T) {
 		"POST /cluster/readdress": protocol.WaitingClass, "GET /cluster/upgrade": protocol.WaitingClass, "POST /cluster/upgrade": protocol.WaitingClass,
 		"GET /cluster/kept": protocol.ClientClass, "GET /nodes": protocol.ClientClass, "GET /whoami": protocol.ClientClass, "GET /keys": protocol.ClientClass,
 		"POST /cluster/enroll": protocol.ProbeClass, "GET /cluster/security/member": protocol.NodeClass, "GET /keys/{id}/secret": protocol.ClientClass,
-		"GET /status/member": protocol.NodeClass,
+		"GET /status/member": protocol.NodeClass, "POST /stripes": protocol.NodeClass,
+		"POST /cluster/tokens": protocol.ProbeClass, "POST /cluster/tokens/revoke": protocol.ProbeClass,
 	}
 	for _, name := range []string{
 		"GET /status", "GET /events/cluster",
@@ -32,7 +33,16 @@ func TestClasses(t *testing.T) {
 	} {
 		want[name] = protocol.WaitingClass
 	}
-	want["GET /replicas"] = protocol.WaitingClass
+	for _, name := range []string{
+		"GET /replicas", "GET /policy", "POST /policy", "GET /cluster/stop-check", "POST /cluster/tokens/redeem", "POST /keys/import", "POST /credentials/remove",
+	} {
+		want[name] = protocol.WaitingClass
+	}
+	for _, name := range []string{
+		"GET /level", "GET /cluster/tokens", "GET /keys/{id}/policy", "GET /credentials", "GET /credentials/signers", "GET /webhooks", "POST /webhooks", "POST /webhooks/remove",
+	} {
+		want[name] = protocol.ClientClass
+	}
 	for _, prefix := range []string{" ", " /nodes/{id}"} {
 		for _, name := range []string{"GET /debug/log-level", "POST /debug/log-level", "GET /debug/about", "GET /debug/log", "GET /debug/pprof/{name}"} {
 			want[strings.Replace(name, " ", prefix, 1)] = protocol.WaitingClass

@@ -160,7 +160,8 @@ func TestFinalizeByHand(t *testing.T) {
 	nn3.earlier.Store(false)
 	register(t, leader, "dn1")
 	status := leader.upgrade()
-	if status.Level != 1 || status.Next != fsm.MaxLevel || status.Obstacle != "" || status.FinalizeIn != -1 || len(status.Members) != 3 || len(status.DataNodes) != 1 {
+	const next = fsm.PolicyLevel - 1 // dn1 does not say that it supports more
+	if status.Level != 1 || status.Next != next || status.Obstacle != "" || status.FinalizeIn != -1 || len(status.Members) != 3 || len(status.DataNodes) != 1 {
 		t.Fatalf("when all are upgraded: %+v", status)
 	}
 	for _, m := range status.Members {
@@ -169,12 +170,11 @@ func TestFinalizeByHand(t *testing.T) {
 		}
 	}
 	leader.must(http.MethodPost, "/cluster/upgrade", protocol.Empty{}, &status)
-	if status.Level != fsm.MaxLevel || status.Next != fsm.MaxLevel {
+	if status.Level != next || status.Next != next {
 		t.Errorf("after it was finalized: %+v", status)
 	}
-	leader.must(http.MethodPost, "/cluster/upgrade", nil, &status) // again: nothing to do
-	if status.Level != fsm.MaxLevel {
-		t.Errorf("after it was finalized again: %+v", status)
+	if code, failure = leader.call(http.MethodPost, "/cluster/upgrade", nil, nil); code != http.StatusPreconditionFailed || !strings.Contains(failure.Message, "DataNode dn1") {
+		t.Errorf("with an earlier DataNode: %d %s", code, failure.Message)
 	}
 }
 

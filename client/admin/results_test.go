@@ -2,6 +2,8 @@ package admin_test
 
 import (
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -27,12 +29,23 @@ func TestResultsAreThoseOfTheProtocol(t *testing.T) {
 	}
 }
 
+// translated are the fields that the library does not pass on as they are: the content version
+// becomes the Version, a Window becomes Mapped, and GrownFrom is for drafts.
+var translated = []string{"ContentVersion", "Window", "Mapped", "GrownFrom"}
+
+func fieldsOf(of reflect.Type) []reflect.StructField {
+	return slices.DeleteFunc(reflect.VisibleFields(of), func(f reflect.StructField) bool { return f.Anonymous || slices.Contains(translated, f.Name) })
+}
+
 // compare goes through two types in step. Texts are plain strings in a result,
 // whatever type they have inside.
 func compare(t *testing.T, result, answer reflect.Type) {
 	t.Helper()
 	if result.Kind() == reflect.Slice && answer.Kind() == reflect.Slice {
 		result, answer = result.Elem(), answer.Elem()
+	}
+	if answer.Kind() == reflect.Pointer && result.Kind() == reflect.Struct {
+		answer = answer.Elem()
 	}
 	if result == reflect.TypeFor[client.Attributes]() {
 		result = result.Field(0).Type
@@ -43,13 +56,15 @@ func compare(t *testing.T, result, answer reflect.Type) {
 		}
 		return
 	}
-	if result.NumField() != answer.NumField() {
-		t.Errorf("%s has %d fields, %s has %d", result, result.NumField(), answer, answer.NumField())
+	results, answers := fieldsOf(result), fieldsOf(answer)
+	if len(results) != len(answers) {
+		t.Errorf("%s has %d fields, %s has %d", result, len(results), answer, len(answers))
 		return
 	}
-	for i := range result.NumField() {
-		got, want := result.Field(i), answer.Field(i)
-		if got.Name != want.Name || got.Tag.Get("json") != want.Tag.Get("json") {
+	tag := strings.NewReplacer("omitzero", "omitempty").Replace // either leaves out what is not there
+	for i, got := range results {
+		want := answers[i]
+		if got.Name != want.Name || tag(got.Tag.Get("json")) != tag(want.Tag.Get("json")) {
 			t.Errorf("%s.%s is %q, not %q as %s.%s", result, got.Name, got.Tag.Get("json"), want.Tag.Get("json"), answer, want.Name)
 		}
 		compare(t, got.Type, want.Type)

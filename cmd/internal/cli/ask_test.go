@@ -63,8 +63,8 @@ func TestExitCodesForCron(t *testing.T) {
 	s.waitFor(0, nil, "nodes")
 	s.waitFor(0, nil, "nodes", "--stale")
 	s.waitFor(0, []string{"healthy"}, "fsck")
-	s.waitFor(0, []string{"at feature level 6, the highest", "nn3  namenode  " + dfs.Version}, "admin", "upgrade", "status")
-	s.waitFor(0, []string{"at feature level 6, the highest"}, "admin", "upgrade", "finalize")
+	s.waitFor(0, []string{"at feature level 7, the highest", "nn3  namenode  " + dfs.Version}, "admin", "upgrade", "status")
+	s.waitFor(0, []string{"at feature level 7, the highest"}, "admin", "upgrade", "finalize")
 	var upgrade admin.Upgrade
 	decode(t, s.run("--json", "admin", "upgrade", "status"), &upgrade)
 	if upgrade.Level != 6 || len(upgrade.Members) != 3 || len(upgrade.DataNodes) != 3 {

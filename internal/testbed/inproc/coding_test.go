@@ -224,7 +224,7 @@ func TestPolicies(t *testing.T) {
 	k.put("/c/own/f", 10)
 	k.put("/c/own-not/f", 10)
 	if policy := k.set("/c/own", redundancy("3", false)); policy.InUse != "3" ||
-		fmt.Sprint(policy.Settings) != "[{redundancy 3 /c/own false} {encode-after 0s /c false}]" {
+		fmt.Sprint(policy.Settings) != "[{redundancy 3 /c/own false} {encode-after 0s /c false} {compression off  true} {dedup off  true}]" {
 		t.Errorf("%+v", policy)
 	}
 	reader := inproc.ClientWith(t, k.Cluster, inproc.NewKey(t, k.c, "reader", "read:/c/own", "add:/c"))
