@@ -69,6 +69,9 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return n, localError(w.local, err)
 }
 
+// IsPartialFile tells whether it is a regular file that takes its place when it is complete.
+func (w *Writer) IsPartialFile() bool { return w.partial }
+
 // CanSkip tells whether the file is a new regular one that is not being resumed.
 func (w *Writer) CanSkip() bool { return w.partial && w.trailer == nil }
 

@@ -24,9 +24,13 @@ func Sleep(ctx context.Context, d time.Duration) error {
 // call that blocks (a terminal, a pipe) to end by itself. That takes a goroutine, which is
 // spared when ctx cannot end or the stream cannot block.
 func Interruptibly(ctx context.Context, stream any, move func() (int, error)) (int, error) {
-	switch stream.(type) {
+	switch s := stream.(type) {
 	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder, interface{ prompt() }:
 		return move()
+	case interface{ IsPartialFile() bool }: // a write that is left behind would keep it locked against the next try
+		if s.IsPartialFile() {
+			return move()
+		}
 	}
 	if ctx.Done() == nil {
 		return move()
