@@ -25,7 +25,8 @@ const (
 // Neither starts a goroutine, and both are safe for concurrent use.
 var (
 	sharedEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
-		return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithWindowSize(dfs.BlockSize))
+		return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithWindowSize(dfs.BlockSize),
+			zstd.WithAllLitEntropyCompression(true)) // or text without repeats, like hex and base64, stays as it is
 	})
 	sharedDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
 		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(dfs.BlockSize), zstd.WithDecodeAllCapLimit(true))

@@ -48,6 +48,7 @@ func TestRoundTrip(t *testing.T) {
 		"short":                {text(200), true},
 		"one block":            {text(dfs.BlockSize), true},
 		"a byte more":          {text(dfs.BlockSize + 1), true},
+		"hex without repeats":  {hex.AppendEncode(nil, noise(2500)), true},
 		"random":               {noise(1 << 20), false},
 		"text after noise":     {slices.Concat(noise(5*dfs.BlockSize), text(1<<20)), true},
 		"saves only a little":  {slices.Concat(text(dfs.BlockSize), noise(1<<20)), false},
