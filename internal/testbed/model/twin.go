@@ -144,9 +144,7 @@ func (t *Twin) writes(ctx context.Context) []operation {
 	}
 	return []operation{
 		{"put " + remote, func() error { return second(c.Upload(ctx, remote, bytes.NewReader(data), options)) },
-			func() error {
-				return withParents(local, func() error { return replace(local, func() error { return write(os.O_CREATE, 0) }) })
-			}},
+			func() error { return withParents(local, func() error { return write(os.O_CREATE|os.O_TRUNC, 0) }) }}, // the mode stays
 		{"append " + remote, func() error { return second(c.Append(ctx, remote, bytes.NewReader(data), options)) },
 			func() error { return withParents(local, func() error { return write(os.O_CREATE|os.O_APPEND, 0) }) }},
 		{"write into " + remote, func() error { return second(c.Splice(ctx, remote, size, int64(len(data)), bytes.NewReader(data))) }, func() error { return write(0, size) }},
@@ -196,14 +194,6 @@ func (t *Twin) restore(ctx context.Context, to string) error {
 }
 
 func second[T any](_ T, err error) error { return err }
-
-// replace unlinks a file, if there is one, and has it made anew.
-func replace(name string, create func() error) error {
-	if err := syscall.Unlink(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return create()
-}
 
 // place brings something that exists to a path that is free.
 func place(from, to string, bring func(from, to string) error) error {
