@@ -23,8 +23,8 @@ func (c *Client) Bucket(dir string) Bucket { return Bucket{c, dir} }
 
 // The states of versioning. A bucket that was never versioned has "".
 const (
-	VersioningEnabled   = dfs.VersioningEnabled
-	VersioningSuspended = dfs.VersioningSuspended
+	VersioningEnabled   = "enabled"
+	VersioningSuspended = "suspended"
 )
 
 // DefaultRetention is what a new version gets unless it brings its own: a Mode, and Days or Years.

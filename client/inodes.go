@@ -203,9 +203,9 @@ type FileLock struct {
 
 // Kinds of a FileLock, and the End of one that covers the file however it grows.
 const (
-	LockShared    = string(dfs.LockShared)    // needs the grant read
-	LockExclusive = string(dfs.LockExclusive) // needs the grant write
-	LockNone      = string(dfs.LockNone)      // unlocks
+	LockShared    = "shared"    // needs the grant read
+	LockExclusive = "exclusive" // needs the grant write
+	LockNone      = "none"      // unlocks
 	LockToEnd     = math.MaxInt64
 )
 

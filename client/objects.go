@@ -17,8 +17,8 @@ import (
 
 // The modes of a retention.
 const (
-	Governance = dfs.Governance // whoever has the right own can bypass it
-	Compliance = dfs.Compliance // nobody can
+	Governance = "governance" // whoever has the right own can bypass it
+	Compliance = "compliance" // nobody can
 )
 
 // Retention keeps a version from being deleted until a time. The zero value is none.

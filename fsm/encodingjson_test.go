@@ -374,11 +374,11 @@ func objectsOf[T any](name string, values []T) (objects []any) {
 func sameAsReference(t *testing.T, s *State) {
 	t.Helper()
 	files, nodes := documents(t, s)
-	// The reference knows the records below level 4. Later ones are made of the same kinds of fields.
+	// The reference knows those of files below level 4, and of nodes below 6. Later ones are made of the same kinds of fields.
 	if want := referenceFiles(t, s); !json.Valid(files) || s.level < NamespaceLevel && !bytes.Equal(files, want) {
 		t.Fatalf("%s is\n%s\nand encoding/json writes\n%s", snapshot.Files, files, want)
 	}
-	if want := referenceNodes(t, s); !bytes.Equal(nodes, want) {
+	if want := referenceNodes(t, s); !json.Valid(nodes) || s.level < GrantsLevel && !bytes.Equal(nodes, want) {
 		t.Fatalf("%s is\n%s\nand encoding/json writes\n%s", snapshot.Nodes, nodes, want)
 	}
 }

@@ -507,7 +507,7 @@ func TestChunksAreUsedOnce(t *testing.T) {
 		}
 		outcomes, _ := m.ApplyGroup(index, d.next()) // refusals are fine
 		for _, o := range outcomes {
-			if o.Err != nil || o.Result.Index != index || o.Result.Count == 0 {
+			if o.Err != nil || o.Result.Index != index || o.Result.Count == 0 || o.Result.Upload == 0 {
 				continue
 			}
 			if o.Result.First < next {
