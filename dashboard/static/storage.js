@@ -34,8 +34,10 @@ export function storage(query) {
         [`in use on ${plural(p.datanodes, 'DataNode')}`, [h('span.figure', p.in_use), sub(`a large file takes ${+p.cost.toFixed(2)} times its size`)]],
       ])),
       card('Savings', null, facts([
-        ['Files', p.bytes], ['Erasure-coded', p.coded_bytes], ['On disks', p.stored_bytes], ['Saved', Math.max(0, p.bytes * p.replication - p.stored_bytes)],
-      ].map(([term, bytes]) => [term, h('span.figure', size(bytes))])), note(`Saved is against ${plural(p.replication, 'plain replica')}.`)),
+        ['Files', p.bytes + p.saved_by_compression + p.saved_by_dedup], ['Erasure-coded', p.coded_bytes], ['On disks', p.stored_bytes],
+        ['Saved by coding', p.coded_bytes && Math.max(0, p.bytes * p.replication - p.stored_bytes)],
+        ['Saved by compression', p.saved_by_compression * p.replication], ['Saved by dedup', p.saved_by_dedup * p.replication],
+      ].map(([term, bytes]) => [term, h('span.figure', size(bytes))])), note(`Savings are bytes on disks, against ${plural(p.replication, 'plain replica')}.`)),
       p.waiting?.length > 0 && card('Not in that form yet', null, table([
         ['Why', w => sentence(w.reason), 'lead'], ['State', w => badge(tones[w.state], w.state.replace('_', ' '))], ['Size', w => size(w.bytes), 'number'],
       ], p.waiting, w => w.cause)),

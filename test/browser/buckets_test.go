@@ -106,6 +106,7 @@ func (p *person) setsStoragePolicy() {
 	p.answer("Set it", "redundancy", "2+2")
 	p.done("policy is set")
 	p.waitFor("dd", "2+2set here")
+	p.waitFor(".facts div", "Saved by dedup0")
 	p.inspect("storage")
 	p.click("main", "Inherit")
 	p.answer("Inherit")

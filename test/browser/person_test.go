@@ -229,6 +229,7 @@ func (p *person) makesKeyAndQuota() {
 }
 
 func (p *person) losesDataNode() {
+	p.visit("#overview")
 	layout, err := p.cluster.Layout(p.t.Context(), "/projects/atlas/survey.tar")
 	p.must(err)
 	victim := layout.Chunks[0].Locations[0].ID
