@@ -98,7 +98,8 @@ func (l *CallLog) judge(route *protocol.Route, traced bool, err error) (hclog.Le
 		return hclog.Debug, "request served"
 	case dfs.Internal, dfs.Corrupt:
 		return hclog.Error, "request failed with an internal error"
-	case dfs.NotLeader, dfs.NotFound, dfs.Exists, dfs.NotEmpty, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict, dfs.Locked:
+	case dfs.NotLeader, dfs.NotFound, dfs.Exists, dfs.NotEmpty, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict, dfs.Locked,
+		dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
 		// These are answers: gateways get them all day, and go on.
 	default:
 		if traced && l.warnings.Allow() {

@@ -37,6 +37,7 @@ func TestLevelsOfCalls(t *testing.T) {
 		{protocol.GetLeader, "t1", "", "[DEBUG]"},
 		{protocol.BatchStat, "t1", "", "[TRACE]"},
 		{protocol.Stat, "t1", dfs.NotFound, "[DEBUG]"},
+		{protocol.Stat, "t1", dfs.NoSuchKey, "[DEBUG]"},
 		{protocol.Stat, "t1", dfs.Forbidden, "[WARN]"},
 		{protocol.Stat, "t1", dfs.Unavailable, "[WARN]"},
 		{protocol.Stat, "", dfs.Unavailable, "[DEBUG]"},
