@@ -74,10 +74,10 @@ func readForm(body io.Reader, contentType string) (*form, error) {
 		switch left -= len(name) + len(value); {
 		case err != nil:
 			return nil, formError(err)
-		case left < 0:
-			return nil, errLongForm
 		case !isToken(name):
 			return nil, errMalformedForm
+		case left < 0:
+			return nil, errLongForm
 		case twice && !strings.HasPrefix(name, attrUser):
 			return nil, invalidArgument("A form may have a field only once.", name, "")
 		case twice:
