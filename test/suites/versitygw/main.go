@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"os"
+	"sync"
 
 	suite "github.com/versity/versitygw/tests/integration"
 )
@@ -14,6 +15,14 @@ func main() {
 		suite.WithEndpoint(os.Getenv("AWS_ENDPOINT_URL")), suite.WithRegion("us-east-1"), suite.WithVersioningEnabled(),
 		suite.WithAccess(os.Getenv("AWS_ACCESS_KEY_ID")), suite.WithSecret(os.Getenv("AWS_SECRET_ACCESS_KEY")))
 	state := suite.NewTestState(context.Background(), config, false)
+	// These mostly sleep until a retention ends, so they run beside the others.
+	var sleepers sync.WaitGroup
+	for _, group := range []func(*suite.TestState){
+		suite.TestVersioning, suite.TestPutObjectLockConfiguration, suite.TestGetObjectLockConfiguration,
+		suite.TestPutObjectRetention, suite.TestGetObjectRetention, suite.TestPutObjectLegalHold, suite.TestGetObjectLegalHold,
+	} {
+		sleepers.Go(func() { group(state) })
+	}
 	for _, group := range []func(*suite.TestState){
 		suite.TestAuthentication, suite.TestPresignedAuthentication, suite.TestRouter, suite.TestServer,
 		suite.TestCreateBucket, suite.TestHeadBucket, suite.TestListBuckets, suite.TestDeleteBucket, suite.TestGetBucketLocation,
@@ -26,11 +35,10 @@ func main() {
 		suite.TestAbortMultipartUpload, suite.TestCompleteMultipartUpload,
 		suite.TestUnsignedStreaminPayloadTrailer, suite.TestSignedStreaminPayload, suite.TestSignedStreaminPayloadTrailer,
 		suite.TestNoAclMode, suite.TestNotImplementedActions,
-		suite.TestVersioning, suite.TestPutObjectLockConfiguration, suite.TestGetObjectLockConfiguration,
-		suite.TestPutObjectRetention, suite.TestGetObjectRetention, suite.TestPutObjectLegalHold, suite.TestGetObjectLegalHold,
 		suite.TestGetBucketPolicy, suite.TestDeleteBucketPolicy,
 	} {
 		group(state)
 	}
-	state.Wait()
+	sleepers.Wait()
+	state.Wait() // runs the cases that need the gateway to themselves
 }
