@@ -428,7 +428,7 @@ start_cluster() {
 }
 
 # earlier_version [REVISION] has the hosts begin with an earlier version. It is built once,
-# into bin/, without optimizing.
+# into bin/, without optimizing, unless the fault tests have left it there.
 earlier_version() {
   local revision=${1:-960a9d9} # the last commit of 0.4.0
   installed=$root/bin/dfs-$revision

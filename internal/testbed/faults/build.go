@@ -69,10 +69,8 @@ func Main(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "testbed: what an earlier run has left could not be swept:", err)
 	}
 	code := m.Run()
-	for _, dir := range []string{product.dir, earlier.dir} {
-		if err := os.RemoveAll(dir); err != nil {
-			fmt.Fprintln(os.Stderr, "testbed:", err)
-		}
+	if err := os.RemoveAll(product.dir); err != nil {
+		fmt.Fprintln(os.Stderr, "testbed:", err)
 	}
 	return code
 }
