@@ -26,7 +26,7 @@ fi
 
 if can "the lint of the units" systemd-analyze; then
   step "systemd-analyze security"
-  for unit in packaging/systemd/dfs{,-namenode,-datanode,-gateway}.service; do
+  for unit in packaging/systemd/dfs{,-namenode,-datanode,-gateway,-offsite@}.service; do
     said=$(systemd-analyze security --offline=true --threshold=20 "$unit" 2>&1) || fail "$said"
     echo "${said##*$'\n'}"
   done
