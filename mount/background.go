@@ -168,7 +168,7 @@ func (fs *fileSystem) prune() {
 	prunes := fs.kernel.KernelSettings().SupportsNotify(fuse.NOTIFY_PRUNE)
 	picked, count := fs.nodes.surplus(fs.config.maxNodes)
 	if fs.config.counted != nil {
-		fs.config.counted(count)
+		fs.config.counted.Store(int64(count))
 	}
 	for batch := range slices.Chunk(picked, perNotice) {
 		var ids []uint64

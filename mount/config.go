@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,11 +26,11 @@ type Config struct {
 	// just made. See docs/connect/mount.md for what is given up.
 	Writeback bool
 
-	round      time.Duration   // of the background tasks; 0 means defaultRound
-	sessionTTL time.Duration   // 0 means defaultSessionTTL
-	maxNodes   int             // 0 means defaultMaxNodes
-	byPath     bool            // act as below level 6 at any level
-	counted    func(nodes int) // unless nil, is told in each round
+	round      time.Duration // of the background tasks; 0 means defaultRound
+	sessionTTL time.Duration // 0 means defaultSessionTTL
+	maxNodes   int           // 0 means defaultMaxNodes
+	byPath     bool          // act as below level 6 at any level
+	counted    *atomic.Int64 // unless nil, gets the number of nodes in each round
 }
 
 // DefaultSpoolSize is in bytes.

@@ -17,7 +17,7 @@ func (c *Config) SetSessionTTL(ttl time.Duration) { c.sessionTTL = ttl }
 func (c *Config) SetMaxNodes(count int) func() int {
 	var known atomic.Int64
 	known.Store(math.MaxInt32)
-	c.maxNodes, c.counted = count, func(nodes int) { known.Store(int64(nodes)) }
+	c.maxNodes, c.counted = count, &known
 	return func() int { return int(known.Load()) }
 }
 

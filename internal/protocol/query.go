@@ -44,7 +44,8 @@ func (r *Route) ParseQuery(raw string) (Query, error) {
 	if len(raw) > maxQuery {
 		return nil, dfs.Errorf(dfs.TooLarge, "the query is %d bytes long; at most %d are possible", len(raw), maxQuery)
 	}
-	query := make(Query, 0, r.Query.count())
+	known := r.QueryNames()
+	query := make(Query, 0, len(known))
 	for pair := range strings.SplitSeq(raw, "&") {
 		if pair == "" {
 			continue
@@ -59,8 +60,8 @@ func (r *Route) ParseQuery(raw string) (Query, error) {
 		case slices.ContainsFunc(query, func(other parameter) bool { return other.name == p.name }):
 			return nil, dfs.Errorf(dfs.Invalid, "the query has %s twice", p.name)
 		case p.value == "" && slices.Contains(mayBeEmpty, p.name):
-		case !r.Query.has(p.name):
-			return nil, dfs.Errorf(dfs.Invalid, "the query has %.40q, which %s %s does not know; it knows %s", p.name, r.Method, r.Pattern, r.Query)
+		case !slices.Contains(known, p.name):
+			return nil, dfs.Errorf(dfs.Invalid, "the query has %.40q, which %s %s does not know; it knows %s", p.name, r.Method, r.Pattern, listNames(known))
 		case p.value == "":
 			return nil, dfs.Errorf(dfs.Invalid, "the query has no value for %s; leave it out, or say one", p.name)
 		}
@@ -95,12 +96,21 @@ func (p Parameters) count() int {
 	return len(p)
 }
 
-func (p Parameters) has(name string) bool { return name != "" && slices.Contains(p[:], name) }
+// QueryNames returns the names that the query of a call may have. The caller must not change them.
+func (r *Route) QueryNames() []string {
+	names := slices.Clip(r.Query[:r.Query.count()])
+	if *r == ListObjects { // it has more than fit into Parameters
+		return append(names, QueryKey, QueryVersion)
+	}
+	return names
+}
 
 // String lists the names.
-func (p Parameters) String() string {
-	if p.count() == 0 {
+func (p Parameters) String() string { return listNames(p[:p.count()]) }
+
+func listNames(names []string) string {
+	if len(names) == 0 {
 		return "no parameters"
 	}
-	return strings.Join(p[:p.count()], ", ")
+	return strings.Join(names, ", ")
 }

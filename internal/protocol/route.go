@@ -66,8 +66,8 @@ type Answer struct {
 }
 
 // Parameters is the names that the query of a call may have; those
-// at the end are "".
-type Parameters [8]string
+// at the end are "". Its length is part of the released API; see Route.QueryNames.
+type Parameters [6]string
 
 // Traits is what else is to be known of a route.
 type Traits uint8

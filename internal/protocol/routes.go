@@ -85,7 +85,7 @@ var (
 	GetObject      = Route{get, "/object", nameNode, Read, Linearizable, ClientClass, noBody, largeAnswer, Parameters{QueryPath, QueryKey, QueryVersion, QueryContent, QueryConsistency}, 0}
 	UpdateObject   = Route{post, "/object", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, Short}
 	DeleteObject   = Route{post, "/object/delete", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short}
-	ListObjects    = Route{get, "/objects", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "objects", MaxListLimit}, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryVersions, QueryKey, QueryVersion, QueryLimit, QueryConsistency}, 0}
+	ListObjects    = Route{get, "/objects", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "objects", MaxListLimit}, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryVersions, QueryLimit, QueryConsistency}, 0}
 	// These are for access to buckets, S3 credentials and webhooks.
 	CreateBucket     = Route{post, "/buckets/create", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0}
 	GetBucketAccess  = Route{get, "/buckets/access", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QuerySetting, QueryConsistency}, 0}

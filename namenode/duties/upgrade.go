@@ -24,9 +24,9 @@ const (
 type Upgrade struct {
 	*group
 	members   Members
-	dataNodes func(context.Context) []protocol.UpgradeMember
-	after     time.Duration // Config.FinalizeAfter
-	asked     time.Time     // when the members were asked last
+	dataNodes *func(context.Context) []protocol.UpgradeMember // a pointer, so that the type stays comparable
+	after     time.Duration                                   // Config.FinalizeAfter
+	asked     time.Time                                       // when the members were asked last
 
 	mu    sync.Mutex
 	since time.Time // all members have supported a higher level since then; zero when they do not
@@ -35,7 +35,7 @@ type Upgrade struct {
 // NewUpgrade returns the duty alone: the level of a new group is raised before the
 // others begin.
 func NewUpgrade(ctx context.Context, o Options) *Upgrade {
-	return &Upgrade{group: newGroup(ctx, &o), members: o.Members, dataNodes: o.AskDataNodes, after: o.Config.FinalizeAfter}
+	return &Upgrade{group: newGroup(ctx, &o), members: o.Members, dataNodes: &o.AskDataNodes, after: o.Config.FinalizeAfter}
 }
 
 // Run performs the duty until the leadership ends.
@@ -132,10 +132,10 @@ func (u *Upgrade) Raise(ctx context.Context) error {
 // supported asks the members and, if they are ready for a level that needs them, the DataNodes.
 func (u *Upgrade) supported(ctx context.Context, level uint64) (next uint64, obstacle string) {
 	next, obstacle = Supported(level, u.members.AskMembers(ctx))
-	if obstacle != "" || u.dataNodes == nil {
+	if obstacle != "" || *u.dataNodes == nil {
 		return next, obstacle
 	}
-	return WithDataNodes(level, next, u.nodes(), u.dataNodes(ctx))
+	return WithDataNodes(level, next, u.nodes(), (*u.dataNodes)(ctx))
 }
 
 // WithDataNodes lowers the level that all members support to what the DataNodes allow. Those that

@@ -370,7 +370,7 @@ func (d *dealer) damage(text []byte, once int) []byte {
 
 // parameters are what the query of a route may have.
 func parameters(route protocol.Route) []string {
-	return slices.DeleteFunc(route.Query[:], func(name string) bool { return name == "" })
+	return slices.Clone(route.QueryNames())
 }
 
 // value is one for a parameter of a query, and seldom a wrong one.

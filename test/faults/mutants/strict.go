@@ -37,7 +37,7 @@ func ofStrict() []Mutant {
 		one("parameters-there-twice", "internal/protocol/query.go",
 			"case slices.ContainsFunc(query, func(other parameter) bool { return other.name == p.name }):", "case false:", namenode, "TestBadInput", `path_twice_in_a_query`),
 		one("unknown-parameters", "internal/protocol/query.go",
-			"case !r.Query.has(p.name):", "case false:", namenode, "TestBadInput", `unknown_parameter`),
+			"case !slices.Contains(known, p.name):", "case false:", namenode, "TestBadInput", `unknown_parameter`),
 		one("headers-there-twice", "internal/protocol/header.go",
 			"case len(values) > 1 &&", "case len(values) > 9 &&", namenode, "TestStrictHeaders", `X-Dfs-Request-Id`),
 		one("control-characters-told", "internal/protocol/error.go",
