@@ -20,7 +20,7 @@ type Key struct {
 
 // NewKey returns the text of a new key file.
 func NewKey() (string, error) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		return "", err
 	}
