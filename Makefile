@@ -12,7 +12,7 @@ FAULT_MUTANTS ?= all
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
-SLOW_PACKAGES = ./namenode ./internal/testbed/inproc ./datanode ./cluster ./cmd/internal/cli
+SLOW_PACKAGES = ./namenode ./internal/testbed/inproc ./datanode ./cluster ./cmd/internal/cli ./mount ./fsm
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/serve/bundle ./internal/rpc/transport ./internal/rpc/leader ./cmd/internal/daemon/logsink ./internal/rpc/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents

@@ -67,7 +67,7 @@ func TestExitCodesForCron(t *testing.T) {
 	s.waitFor(0, []string{"at feature level 7, the highest"}, "admin", "upgrade", "finalize")
 	var upgrade admin.Upgrade
 	decode(t, s.run("--json", "admin", "upgrade", "status"), &upgrade)
-	if upgrade.Level != 6 || len(upgrade.Members) != 3 || len(upgrade.DataNodes) != 3 {
+	if upgrade.Level != 7 || len(upgrade.Members) != 3 || len(upgrade.DataNodes) != 3 {
 		t.Errorf("%+v", upgrade)
 	}
 
