@@ -306,6 +306,15 @@ func (fs *fileSystem) dropSetID(ctx context.Context, f *file) error {
 	return fs.setAttributes(ctx, f, map[string]string{dfs.AttrMode: octal(withoutSetID(mode))})
 }
 
+// keepATime adds the atime to a change of the mtime, which it would otherwise follow.
+func keepATime(set map[string]string, info client.Inode) {
+	if _, moves := set[dfs.AttrMTime]; moves && set[dfs.AttrATime] == "" {
+		if _, stored := info.Attributes.Get(dfs.AttrATime); !stored {
+			set[dfs.AttrATime] = dfs.FormatTime(info.MTime)
+		}
+	}
+}
+
 // setAttributes changes some at once, whatever else is not committed.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
 	defer fs.holdPaths()()
@@ -314,11 +323,7 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 	if at.inSnapshot() {
 		return syscall.EROFS
 	}
-	if _, moves := set[dfs.AttrMTime]; moves && set[dfs.AttrATime] == "" {
-		if _, stored := info.Attributes.Get(dfs.AttrATime); !stored { // or it would follow
-			set[dfs.AttrATime] = dfs.FormatTime(info.MTime)
-		}
-	}
+	keepATime(set, info)
 	checked, err := client.NewAttributes(set)
 	if err != nil {
 		return err

@@ -46,9 +46,10 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, _ []byt
 	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		l := &loan{file: h.file}
 		kept, err := fs.seize(ctx, h.file, func() error { return fs.read(l, offset, size) })
-		if err == nil {
+		if err == nil && len(l.data) > 0 {
 			result = l
-		} else if kept {
+		} else if kept { // go-fuse does not call Done of an empty result
+			result = fuse.ReadResultData(nil)
 			l.Done()
 		}
 		return err
@@ -264,7 +265,7 @@ func (fs *fileSystem) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.
 	if h == nil {
 		return fuse.EBADF
 	}
-	if fs.ifQueued(in.NodeId, func(*file, *queued) bool { return true }) {
+	if h.idle() || fs.ifQueued(in.NodeId, func(*file, *queued) bool { return true }) {
 		return fuse.OK
 	}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {

@@ -13,15 +13,15 @@
 //   - nodeTable (table.go, node.go): nodes, their names and attributes, and whether those are current
 //   - file (file.go): the draft and the locks of a node, which one request at a time uses
 //   - session (session.go): the lease, and the files that it pins
-//   - queue (writeback.go): new files that are not stored yet
+//   - queue (queue.go, writeback.go): new files that are not stored yet
 //   - registry (registry.go): open files and listings by their handles
 //   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
 //
 // Start reading at node.go, open.go (close-to-open) and data.go (reading, writing, committing).
 // background.go does what no request asks for, and interrupt.go ends waits for signals.
 //
-// Locks are taken in this order: the turn of a file (two only by the ID of their nodes) or
-// listing.mu, fileSystem.moving, session.calls, and then the mutex of one part, which is never held
-// during a request to the cluster. Nobody holds a turn while the kernel is told to drop pages: it
-// waits for the reads of those pages.
+// Locks are taken in this order: the turn of a file (two only by the ID of their nodes, so a
+// directory before its queued files) or listing.mu, fileSystem.moving, session.calls, and then the
+// mutex of one part, which is never held during a request to the cluster. Nobody holds a turn while
+// the kernel is told to drop pages: it waits for the reads of those pages.
 package mount

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/batch/stack"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -37,6 +38,15 @@ type handle struct {
 	direct  bool   // the kernel caches nothing of it
 	wrote   bool   // something through it is not committed
 	emptied bool   // and that is only its O_TRUNC
+}
+
+// idle tells whether a close is known to have nothing to commit or unlock. It does not wait.
+func (h *handle) idle() bool {
+	if !h.tryTake() {
+		return false
+	}
+	defer h.give()
+	return !h.wrote && len(h.holders) == 0
 }
 
 func (f *file) take(ctx context.Context) error {
@@ -74,6 +84,7 @@ func (fs *fileSystem) seize(ctx context.Context, f *file, do func() error) (kept
 	}
 	done, left := make(chan error), make(chan struct{})
 	fs.running.Go(func() {
+		stack.Grow()
 		err := do()
 		select {
 		case done <- err:

@@ -28,7 +28,7 @@ type node struct {
 	changedAt uint64       // the log index of the latest change that is known
 	changed   time.Time    // of a directory: when this mount has last changed a name in it
 	own       bool         // of a directory: this mount has made it, and children has all that it has put there
-	queued    bool         // the cluster does not have it yet
+	queued    bool         // the cluster does not have it yet; of a directory: its attributes
 	ino       uint64       // the st_ino that it was given then; else 0
 	missing   bool         // the cluster does not find it any more
 

@@ -44,8 +44,10 @@ func TestMetadata(t *testing.T) {
 	b.run("set-id", setID)
 	b.run("links", hardLinks)
 	b.run("holes", holes)
+	b.run("end-of-file", readsAtTheEnd)
 	b.run("pruning", pruning)
 	b.run("writeback", writeback)
+	b.run("unpacking", unpacking)
 }
 
 func writeAt(f *os.File, text string, offset int64) error {
@@ -429,4 +431,52 @@ func writeback(b bed, root string) {
 	must(b.t, os.Mkdir(dir+"/full", 0o755), b.Operator.SetQuota(ctx, root+"/full", client.Quota{Bytes: 2}))
 	closed := writeFile(dir+"/full/f", "too much")
 	b.refused("the loss", errors.Join(closed, b.open(dir, os.O_RDONLY).Sync()), syscall.EDQUOT)
+}
+
+// readsAtTheEnd uses the descriptors whose reads reach the mount even where the file has no bytes.
+func readsAtTheEnd(b bed, root string) {
+	const size = 1 << 30 // which readers do not cache
+	name := b.mount(root) + "/f"
+	must(b.t, writeFile(name, ""), os.Truncate(name, size))
+	for _, flags := range []int{os.O_RDONLY, os.O_RDWR | os.O_APPEND, os.O_RDWR | syscall.O_DIRECT} {
+		f := b.open(name, flags)
+		for _, offset := range []int64{size, size + 4096, size - 512} {
+			if n, err := f.ReadAt(make([]byte, 4096), offset); int64(n) != max(0, size-offset) || err != io.EOF {
+				b.t.Errorf("with the flags %#x, at %d: %d bytes, %v", flags, offset, n, err)
+			}
+		}
+		must(b.t, f.Close())
+	}
+}
+
+// unpacking does what tar does, with more files than the queue of --writeback holds.
+func unpacking(b bed, root string) {
+	const dirs, files = 12, 15
+	dir, other, then := b.mount(root, func(s *setup) { s.Writeback = true }), b.mount(root), time.Unix(1e9, 0)
+	described := func(name string, untouched bool) {
+		if st := b.stat(name); st.Mode&0o777 != 0o750 || st.Uid != 7 || (st.Mtim.Sec == then.Unix()) != untouched {
+			b.t.Errorf("%s has the mode %o, the owner %d and the time %d", name, st.Mode, st.Uid, st.Mtim.Sec)
+		}
+	}
+	for i := range dirs {
+		sub := fmt.Sprint(dir, "/", i)
+		must(b.t, os.Mkdir(sub, 0o700))
+		for j := range files {
+			must(b.t, writeFile(fmt.Sprint(sub, "/", j), fmt.Sprint(i, j)))
+		}
+		must(b.t, os.Chtimes(sub, then, then), os.Chown(sub, 7, 7), os.Chmod(sub, 0o750))
+		described(sub, true)
+	}
+	must(b.t, writeFile(fmt.Sprint(dir, "/", dirs-1, "/later"), ""), b.open(dir, os.O_RDONLY).Sync())
+	for i := range dirs {
+		described(fmt.Sprint(other, "/", i), i < dirs-1)
+		for j := range files {
+			b.stored(fmt.Sprint(root, "/", i, "/", j), fmt.Sprint(i, j))
+		}
+	}
+	must(b.t, os.Mkdir(dir+"/last", 0o755), writeFile(dir+"/last/f", "alone"))
+	b.WaitUntil("a file is stored without a full batch", func() bool {
+		_, err := b.Operator.Stat(b.t.Context(), root+"/last/f")
+		return err == nil
+	})
 }

@@ -145,6 +145,10 @@ func (t *nodeTable) take(n *node, info client.Inode, asked time.Time) {
 	if older || !info.IsDir() && (info.Version < n.info.Version || !t.shared && info.Version != n.info.Version) {
 		return
 	}
+	if n.queued {
+		n.info.Path = info.Path
+		return
+	}
 	own := n.info
 	n.info, n.stamp, n.asked, n.known, n.missing = info, t.stampOf(info), asked, asked, false
 	if t.shared {

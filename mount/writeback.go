@@ -4,14 +4,12 @@ package mount
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"maps"
 	"path"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -24,7 +22,9 @@ import (
 // With Config.Writeback, a new file in a directory that this mount has just made is kept in memory
 // while it is small and written in order. After its close it is uploaded with its attributes in one
 // step, together with others. Any other use of it uploads it first, and makes it a file like all.
+// New attributes of such a directory wait too, and are stored after the files in it.
 const (
+	queueBatch    = 32          // files that are sent together, unless a round ends first
 	maxQueuedSize = 1 << 20     // bytes of a file
 	maxQueued     = 128         // files
 	maxQueuedOpen = time.Second // after which a file that stays open is uploaded
@@ -34,74 +34,6 @@ const (
 	// drainAttribute is an extended attribute of the root whose reader waits for the queue.
 	drainAttribute = "security.dfs-drain"
 )
-
-// queued is a file that the cluster does not have yet. The turn of the file guards data and handle.
-type queued struct {
-	at     name
-	since  time.Time
-	data   []byte
-	handle *handle // nil after the close
-}
-
-// queue holds the files that wait for their upload. The zero value is empty.
-type queue struct {
-	mu      sync.Mutex
-	files   map[*file]*queued
-	failure error // the first since the last report
-}
-
-// get returns nil for a file that is not queued.
-func (q *queue) get(f *file) *queued {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.files[f]
-}
-
-func (q *queue) all() map[*file]*queued {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return maps.Clone(q.files)
-}
-
-// oldest returns the file that has waited longest if the queue is full, else nil.
-func (q *queue) oldest() (oldest *file) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.files) < maxQueued {
-		return nil
-	}
-	for f, item := range q.files {
-		if oldest == nil || item.since.Before(q.files[oldest].since) {
-			oldest = f
-		}
-	}
-	return oldest
-}
-
-func (q *queue) add(f *file, item *queued) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.files == nil {
-		q.files = make(map[*file]*queued)
-	}
-	q.files[f] = item
-}
-
-func (q *queue) remove(f *file, failure error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	delete(q.files, f)
-	q.failure = cmp.Or(q.failure, failure)
-}
-
-// report returns why a file was lost, once.
-func (q *queue) report() error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	failure := q.failure
-	q.failure = nil
-	return neverStale(failure)
-}
 
 // enqueue makes and opens a file without the cluster, if that may be done.
 func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text string, out *fuse.CreateOut) (done bool, _ error) {
@@ -162,21 +94,50 @@ func (fs *fileSystem) writeQueued(in *fuse.WriteIn, data []byte) bool {
 }
 
 func (fs *fileSystem) setAttrQueued(in *fuse.SetAttrIn) bool {
+	if !fs.config.Writeback {
+		return false
+	}
+	set := changesOf(in)
+	mode, _ := in.GetMode()
+	if _, err := client.NewAttributes(set); err != nil || in.Valid&fuse.FATTR_SIZE != 0 || mode&(syscall.S_ISUID|syscall.S_ISGID) != 0 {
+		return false
+	}
+	fs.enqueueDirectory(fs.nodes.fileOf(fs.nodes.get(in.NodeId)))
 	return fs.ifQueued(in.NodeId, func(f *file, item *queued) bool {
-		set := changesOf(in)
-		mode, _ := in.GetMode()
-		if _, err := client.NewAttributes(set); err != nil || in.Valid&fuse.FATTR_SIZE != 0 || mode&(syscall.S_ISUID|syscall.S_ISGID) != 0 {
-			return false
+		info := fs.nodes.info(f.node)
+		if item.attributes != nil {
+			keepATime(set, info)
+			maps.Copy(item.attributes, set)
 		}
-		fs.nodes.editQueued(f.node, int64(len(item.data)), set)
+		fs.nodes.editQueued(f.node, info.Size, set)
 		return true
 	})
 }
 
-// releaseQueued begins the upload of a file that is closed. The caller has the turn.
+// enqueueDirectory has new attributes of a node wait, if it is a directory that this mount has just made.
+func (fs *fileSystem) enqueueDirectory(f *file) {
+	if !f.tryTake() {
+		return
+	}
+	defer f.give()
+	if fs.queue.oldest() == nil && fs.nodes.queueDirectory(f.node) {
+		fs.queue.add(f, &queued{since: time.Now(), attributes: make(map[string]string)})
+		fs.queue.complete(f) // a full batch waits for the next file, since more attributes follow
+	}
+}
+
+// releaseQueued puts a file that is closed into the next batch. The caller has the turn.
 func (fs *fileSystem) releaseQueued(f *file) {
 	if item := fs.queue.get(f); item != nil {
-		item.handle = nil
+		if item.handle = nil; fs.queue.complete(f) {
+			fs.sendBatch()
+		}
+	}
+}
+
+// sendBatch begins to store all that is complete.
+func (fs *fileSystem) sendBatch() {
+	for _, f := range fs.queue.takeBatch() {
 		fs.running.Go(func() { _ = fs.unqueue(fs.ctx, f) }) // it fails only when the mount has ended
 	}
 }
@@ -188,19 +149,11 @@ func (fs *fileSystem) unqueue(ctx context.Context, f *file) error {
 		if item == nil {
 			return nil
 		}
-		err := fs.upload(f, item)
-		if err != nil {
-			fs.log.Error("a file that was written with --writeback is lost", "path", fs.nodes.info(f.node).Path, "error", err)
-			fs.nodes.dropQueued(f.node)
+		store := fs.storeFile
+		if item.attributes != nil {
+			store = fs.storeDirectory
 		}
-		if h := item.handle; h != nil {
-			if h.wrote = true; err != nil {
-				f.failure = aboutContent(err)
-			} else if f.failure = fs.enter(fs.ctx, f, nil); f.failure == nil {
-				f.failure = fs.pin(fs.ctx, f)
-			}
-		}
-		fs.queue.remove(f, aboutContent(err))
+		fs.queue.remove(f, aboutContent(store(f, item)))
 		fs.nodes.forget(f.node.id, 1)
 		return nil
 	})
@@ -208,6 +161,34 @@ func (fs *fileSystem) unqueue(ctx context.Context, f *file) error {
 		return ctx.Err()
 	}
 	return nil
+}
+
+func (fs *fileSystem) storeDirectory(f *file, item *queued) error {
+	defer fs.nodes.unqueueDirectory(f.node)
+	err := fs.drain(fs.ctx, f.node) // or they would change its time again
+	if err == nil {
+		err = fs.setAttributes(fs.ctx, f, item.attributes)
+	}
+	if err != nil {
+		fs.log.Error("attributes that were set with --writeback are lost", "path", fs.nodes.info(f.node).Path, "error", err)
+	}
+	return err
+}
+
+func (fs *fileSystem) storeFile(f *file, item *queued) error {
+	err := fs.upload(f, item)
+	if err != nil {
+		fs.log.Error("a file that was written with --writeback is lost", "path", fs.nodes.info(f.node).Path, "error", err)
+		fs.nodes.dropQueued(f.node)
+	}
+	if h := item.handle; h != nil {
+		if h.wrote = true; err != nil {
+			f.failure = aboutContent(err)
+		} else if f.failure = fs.enter(fs.ctx, f, nil); f.failure == nil {
+			f.failure = fs.pin(fs.ctx, f)
+		}
+	}
+	return err
 }
 
 func (fs *fileSystem) upload(f *file, item *queued) error {
@@ -238,6 +219,9 @@ func (fs *fileSystem) upload(f *file, item *queued) error {
 func (fs *fileSystem) drain(ctx context.Context, dir *node) error {
 	for f, item := range fs.queue.all() {
 		if dir == nil || item.at.dir == dir {
+			if fs.queue.inBatch(f) { // one by one they would each take a commit
+				fs.sendBatch()
+			}
 			if err := fs.unqueue(ctx, f); err != nil {
 				return err
 			}
@@ -254,8 +238,9 @@ func (fs *fileSystem) drainAll(ctx context.Context) error {
 	return fs.queue.report()
 }
 
-// unqueueOld uploads the files that stay open.
+// unqueueOld sends a batch that has not filled, and uploads the files that stay open.
 func (fs *fileSystem) unqueueOld() {
+	fs.sendBatch()
 	for f, item := range fs.queue.all() {
 		if time.Since(item.since) >= maxQueuedOpen && fs.unqueue(fs.ctx, f) != nil {
 			return
@@ -290,6 +275,26 @@ func (t *nodeTable) addQueued(at name, entry client.Entry) *node {
 	t.byID[n.id], n.pages.cached, at.dir.changed = n, true, time.Now()
 	n.attach(at, stamp{})
 	return n
+}
+
+// queueDirectory tells whether a node is a new directory of this mount that was not queued. It is
+// then, and counts a lookup for the queue.
+func (t *nodeTable) queueDirectory(n *node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n.queued || !n.own || time.Since(n.changed) >= ownFor {
+		return false
+	}
+	n.queued = true
+	n.lookups++
+	return true
+}
+
+func (t *nodeTable) unqueueDirectory(n *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.queued = false
+	n.expire()
 }
 
 // queuedFile returns nil unless a node is queued.

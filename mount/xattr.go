@@ -49,8 +49,11 @@ func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, n
 	if name == drainAttribute && in.NodeId == rootID {
 		return 0, cmp.Or(fs.serve(interrupted, in, fs.drainAll), fuse.ENOATTR)
 	}
+	if !strings.HasPrefix(name, userPrefix) { // ls then stops asking each file for its ACL and label
+		return 0, fuse.ENOTSUP
+	}
 	text, ok := fs.nodes.info(fs.nodes.get(in.NodeId)).Attributes.Get(name)
-	if !ok || !strings.HasPrefix(name, userPrefix) {
+	if !ok {
 		return 0, fuse.ENOATTR
 	}
 	return fill(dest, decodeValue(text))
