@@ -87,7 +87,7 @@ s3-clients: ## mc, OpenTofu and pgBackRest at their real work, those that are in
 	DFS_FAULTS=$(FAULT_TIME) DFS_S3_CLIENTS=1 $(GO) test -vet=off -count=1 -timeout 30m -v -run RealClients ./test/faces
 
 .PHONY: mount-suites mount-programs
-mount-suites: ## pjdfstest and fsx on mounts, from the checkouts PJDFSTEST and FSX; needs root
+mount-suites: ## pjdfstest and fsx on mounts, from the checkouts PJDFSTEST and FSX, in which they are built; needs root
 	test -n "$(PJDFSTEST)$(FSX)"
 	DFS_FAULTS=$(FAULT_TIME) DFS_PJDFSTEST=$(abspath $(PJDFSTEST)) DFS_FSX=$(abspath $(FSX)) $(GO) test -vet=off -count=1 -timeout 1h -v -run 'Pjdfstest|Fsx' ./test/faces
 
@@ -153,6 +153,12 @@ bench-cluster: ## a cluster beside the raw disk, nginx and etcd; BENCH=quick in 
 
 bench-curves: ## how speed changes with concurrency and sizes, as plots in docs/performance; BENCH=quick in minutes
 	scripts/bench.sh curves $(BENCH)
+
+.PHONY: bench-peers
+bench-peers: ## S3 and the mount beside those of minio, weed, garage and MooseFS that are installed; RUNS=3; ONLY=s3 or mount; needs root
+	$(GO) build -o bin/ ./cmd/dfs
+	TMPDIR=$${TMPDIR:-/var/tmp} DFS_FAULTS=1s DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -run '^$$' -bench 'Peers/$(ONLY)' -benchtime 1x -timeout 2h \
+	-exec "unshare -n sh -c 'ip link set lo up && exec \"\$$@\"' -" ./test/faces
 
 .PHONY: bench-coding
 bench-coding: ## erasure coding beside replicas, the library and the disk; CODING_MIB=1024 in each of three files

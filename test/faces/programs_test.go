@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
@@ -35,12 +36,19 @@ func (s *site) openMount(flags ...string) *mount {
 	return m
 }
 
-// TestPjdfstest builds the checkout in a copy, and wants 99 % of its tests to pass.
+// built finds a program in the checkout that a variable names.
+func built(t *testing.T, variable, program string) string {
+	found, err := bash(t, "/", `find "$1" -type f -executable -name "$2" -print -quit`, given(t, variable), program)
+	if check(t, err); found == "" {
+		t.Fatalf("%s has no program %s; build it there first", os.Getenv(variable), program)
+	}
+	return strings.TrimSpace(found)
+}
+
+// TestPjdfstest wants 99 % of its tests to pass.
 func TestPjdfstest(t *testing.T) {
-	checkout, build := given(t, "DFS_PJDFSTEST"), t.TempDir()
-	need(t, "prove", "autoreconf", "cc")
-	_, err := bash(t, build, `cp -r "$1"/. . && { [[ -x pjdfstest ]] || { autoreconf -if && ./configure && make pjdfstest; }; }`, checkout)
-	check(t, err)
+	build := filepath.Dir(built(t, "DFS_PJDFSTEST", "pjdfstest"))
+	need(t, "prove")
 	m := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3}).openMount()
 	output, _ := bash(t, m.dir, `prove -j 8 -r "$1/tests"`, build) // it fails with any test
 	_, summary, _ := strings.Cut(output, "Test Summary Report")
@@ -59,21 +67,43 @@ func TestPjdfstest(t *testing.T) {
 	}
 }
 
-// TestFsx runs fsx on two mounts at once, and reads each file through the other mount.
+// TestFsx runs fsx on one mount, and across two: there it often opens its file again, through a
+// symbolic link that points to each mount by turns.
 func TestFsx(t *testing.T) {
-	source, build := given(t, "DFS_FSX"), t.TempDir()
-	_, err := bash(t, build, `if [[ -x $1 && -f $1 ]]; then cp "$1" fsx; else cc -w -O2 -include stdint.h -include time.h -o fsx "$(find "$1" -name fsx.c | head -n 1)"; fi`, source)
-	check(t, err)
+	fsx, work := built(t, "DFS_FSX", "fsx"), t.TempDir()
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3})
 	mounts, operations := []*mount{site.mount("--commit-interval", "100ms"), site.mount()}, strconv.Itoa(faults.Count(t, "DFS_FSX_OPERATIONS", 20000))
-	var workers []func() error
-	for i, m := range mounts {
-		workers = append(workers, func() error {
-			_, err := bash(t, build, `cd "$1"; "$0/fsx" -q -S "$4" -N "$3" -l 9000000 -P "$0" "f$4"; cmp "f$4" "$2/f$4"`, m.dir, mounts[1-i].dir, operations, strconv.Itoa(i+1))
+	sizeFlag := "-l"
+	if usage, _ := bash(t, work, `"$1"`, fsx); strings.Contains(usage, "-F flen") { // Apple's line of fsx
+		sizeFlag = "-F"
+	}
+	point := func(name string, m *mount) error {
+		return errors.Join(os.Symlink(m.dir+"/"+name, work+"/next"), os.Rename(work+"/next", work+"/"+name))
+	}
+	seed := strconv.Itoa(1 + faults.Random(t).IntN(1<<30))
+	run := func(name string, flags ...string) error {
+		_, err := bash(t, work, `"${@:4}" "$1"; cmp "$2/$1" "$3/$1"`,
+			append([]string{name, mounts[0].dir, mounts[1].dir, fsx, "-q", "-S", seed, "-N", operations, sizeFlag, "9000000"}, flags...)...)
+		return err
+	}
+	check(t, errors.Join(point("one", mounts[0]), point("two", mounts[0])))
+	var ended atomic.Bool
+	site.whileKilling(0, nil,
+		func() error { return run("one") },
+		func() error { defer ended.Store(true); return run("two", "-c", "5") },
+		func() (err error) {
+			for i := 0; err == nil && !ended.Load(); i++ {
+				time.Sleep(5 * time.Millisecond)
+				err = point("two", mounts[i%2])
+			}
 			return err
 		})
+	metrics, err := admin.New(site.Client()).Metrics(t.Context(), site.URL(site.Leader()))
+	compacted := regexp.MustCompile(`(?m)^dfs_namenode_compacted_bytes_total [1-9].*`).FindString(metrics)
+	if check(t, err); compacted == "" {
+		t.Error("nothing was compacted meanwhile")
 	}
-	site.whileKilling(0, nil, workers...)
+	t.Log(compacted)
 }
 
 // ticks is the progress of programs that report none.

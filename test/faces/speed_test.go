@@ -39,7 +39,6 @@ type meter struct {
 	b       *testing.B
 	gateway *gateway
 	s3      *gateways.S3
-	weed    *gateways.S3 // nil without SeaweedFS
 	runs    int
 }
 
@@ -72,6 +71,8 @@ type turn struct {
 	rate func() float64
 }
 
+func median(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
+
 // compare prints the median of each turn, and of the first one's ratio to each other one.
 func (m *meter) compare(title, unit string, between func(), turns ...turn) {
 	rates := make([][]float64, len(turns))
@@ -81,7 +82,6 @@ func (m *meter) compare(title, unit string, between func(), turns ...turn) {
 			between()
 		}
 	}
-	median := func(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
 	line := fmt.Sprintf("| %s | %.0f %s |", title, median(rates[0]), unit)
 	for i := 1; i < len(turns); i++ {
 		ratios := make([]float64, m.runs)
@@ -143,61 +143,29 @@ func (m *meter) dfs(args ...string) error {
 	return nil
 }
 
-// startWeed starts SeaweedFS with its S3, if $WEED names its binary. It keeps one copy, and does not fsync.
-func (m *meter) startWeed() {
-	if os.Getenv("WEED") == "" {
-		return
-	}
-	port := freePort(m.b)
-	cmd := exec.CommandContext(m.b.Context(), os.Getenv("WEED"), "-logtostderr", "server", "-dir", m.b.TempDir(), "-ip", "127.0.0.1", "-ip.bind", "127.0.0.1", "-s3", "-s3.port", port,
-		"-master.port", freePort(m.b), "-volume.port", freePort(m.b), "-filer.port", freePort(m.b), "-volume.max", "100", "-master.volumeSizeLimitMB", "1024")
-	cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY=secret")
-	log, err := os.Create(m.Path("weed.log"))
-	check(m.b, err)
-	defer log.Close()
-	cmd.Stderr = log
-	check(m.b, cmd.Start())
-	m.b.Cleanup(func() { _ = cmd.Wait() }) // it is killed
-	m.weed = gateways.NewS3("http://127.0.0.1:"+port, "alice", "secret")
-	m.WaitUntil("SeaweedFS stores", func() bool {
-		m.weed.Do(m.b.Context(), "PUT", "/box", nil)
-		return put(m.weed, noise(mib))(m.b.Context(), 0) == nil
-	})
-}
-
-// throughS3 returns the turn of our gateway, the reference, and that of SeaweedFS.
-func (m *meter) throughS3(rate func(*gateways.S3) float64, reference turn) []turn {
-	turns := []turn{{"S3", func() float64 { return rate(m.s3) }}, reference}
-	if m.weed != nil {
-		turns = append(turns, turn{"SeaweedFS", func() float64 { return rate(m.weed) }})
-	}
-	return turns
-}
-
 func (m *meter) large() {
 	const size, clients, count = 64, 4, 8
 	data, file := noise(size*mib), m.Path("source")
 	check(m.b, os.WriteFile(file, data, 0o600))
-	m.startWeed()
 	rate := func(do func(context.Context, int) error) float64 { return size * m.together(clients, count, do) }
-	m.compare("S3 PUT of 64 MiB, 4 clients", "MiB/s", syscall.Sync, m.throughS3(func(c *gateways.S3) float64 { return rate(put(c, data)) },
+	m.compare("S3 PUT of 64 MiB, 4 clients", "MiB/s", syscall.Sync, turn{"S3", func() float64 { return rate(put(m.s3, data)) }},
 		turn{"`dfs upload`", func() float64 {
 			return rate(func(_ context.Context, i int) error {
 				return m.dfs("upload", "--overwrite", file, fmt.Sprint("/plain/", i))
 			})
-		}})...)
-	m.compare("S3 GET of 64 MiB, 4 clients", "MiB/s", func() {}, m.throughS3(func(c *gateways.S3) float64 { return rate(get(c, len(data))) },
+		}})
+	m.compare("S3 GET of 64 MiB, 4 clients", "MiB/s", func() {}, turn{"S3", func() float64 { return rate(get(m.s3, len(data))) }},
 		turn{"`dfs cat`", func() float64 {
 			return rate(func(_ context.Context, i int) error { return m.dfs("cat", fmt.Sprint("/plain/", i)) })
-		}})...)
+		}})
 }
 
 // replay returns how many requests some connections get answered in a second. They are signed
 // before, and sent without net/http: this machine's processors are also those of the cluster.
-func (m *meter) replay(c *gateways.S3, clients, first, count int, method string, body []byte) float64 {
+func (m *meter) replay(c *gateways.S3, bucket string, clients, first, count int, method string, body []byte) float64 {
 	requests := make([]bytes.Buffer, count)
 	for i := range requests {
-		r, err := c.Request(m.b.Context(), method, fmt.Sprint("/box/", first+i), body)
+		r, err := c.Request(m.b.Context(), method, fmt.Sprint("/", bucket, "/", first+i), body)
 		check(m.b, err)
 		check(m.b, r.Write(&requests[i]))
 	}
@@ -218,7 +186,7 @@ func (m *meter) replay(c *gateways.S3, clients, first, count int, method string,
 		if err != nil {
 			return err
 		}
-		if _, err = io.Copy(io.Discard, response.Body); err != nil || c == m.weed { // which fails a few, soon after its start
+		if _, err = io.Copy(io.Discard, response.Body); err != nil {
 			return err
 		}
 		return expect(gateways.Answer{Status: response.StatusCode})
@@ -227,8 +195,15 @@ func (m *meter) replay(c *gateways.S3, clients, first, count int, method string,
 
 func (m *meter) small() {
 	const clients, count = 16, 5000
-	data, first := noise(4<<10), make(map[*gateways.S3]int)
-	m.startWeed()
+	check(m.b, expect(m.s3.Do(m.b.Context(), "PUT", "/versioned", nil)))
+	check(m.b, expect(m.s3.Do(m.b.Context(), "PUT", "/versioned?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))))
+	puts := func(bucket string) turn {
+		data, first := noise(4<<10), -count
+		return turn{"the bucket " + bucket, func() float64 {
+			first += count // new objects each time, as the reference makes
+			return m.replay(m.s3, bucket, clients, first, count, "PUT", data)
+		}}
+	}
 	native := func(row int) turn { // put, get
 		return turn{"`dfs bench small`", func() float64 {
 			var rows [2]struct {
@@ -239,13 +214,9 @@ func (m *meter) small() {
 			return rows[row].Rate
 		}}
 	}
-	m.compare("S3 PUT of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *gateways.S3) float64 {
-		defer func() { first[c] += count }() // new objects each time, as the reference makes
-		return m.replay(c, clients, first[c], count, "PUT", data)
-	}, native(0))...)
-	m.compare("S3 GET of 4 KiB, 16 clients", "a second", func() {}, m.throughS3(func(c *gateways.S3) float64 {
-		return m.replay(c, clients, 0, count, "GET", nil)
-	}, native(1))...)
+	m.compare("S3 PUT of 4 KiB, 16 clients", "a second", func() {}, puts("box"), native(0), puts("versioned"))
+	m.compare("S3 GET of 4 KiB, 16 clients", "a second", func() {},
+		turn{"S3", func() float64 { return m.replay(m.s3, "box", clients, 0, count, "GET", nil) }}, native(1))
 }
 
 func (m *meter) mount() {
@@ -270,6 +241,14 @@ func (m *meter) memory() {
 	m.together(64, 64, put(m.s3, data))
 	m.together(64, 128, func(ctx context.Context, i int) error { return get(m.s3, len(data))(ctx, 1+i%64) })
 	fmt.Printf("| memory of a gateway, 64 clients with PUT and GET of 32 MiB | %.0f MiB |\n", m.gateway.peakMiB())
+}
+
+// walk has a mount stat all files of a bucket.
+func (m *meter) walk(files int) {
+	mounted, began := m.site.mount(), time.Now()
+	_, err := bash(m.b, mounted.dir, `test "$(find s3/box -type f -size 0 -printf . | wc -c)" = "$1"`, strconv.Itoa(files))
+	check(m.b, err)
+	fmt.Printf("| mount: stat of %d files | %.0f a second | %.0f MiB |\n", files, float64(files)/time.Since(began).Seconds(), mounted.peakMiB())
 }
 
 // key returns one of the keys of a large bucket: in 1,000 directories, with every printable byte.
@@ -318,4 +297,5 @@ func (m *meter) list() {
 	}
 	fmt.Printf("| S3 listing of %d keys | %.0f keys a second | %.0f with this client's reading of the XML | gateway: %.0f MiB |\n",
 		len(keys), float64(len(keys))/waited.Seconds(), float64(len(keys))/took.Seconds(), m.gateway.peakMiB())
+	m.walk(len(keys))
 }
