@@ -23,5 +23,5 @@
 // Locks are taken in this order: the turn of a file (two only by the ID of their nodes, so a
 // directory before its queued files) or listing.mu, fileSystem.moving, session.calls, and then the
 // mutex of one part, which is never held during a request to the cluster. Nobody holds a turn while
-// the kernel is told to drop pages: it waits for the reads of those pages.
+// the kernel is told to drop pages of a file in use: it waits for the reads of those pages.
 package mount

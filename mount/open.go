@@ -155,7 +155,7 @@ func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fu
 			err = fs.open(ctx, f, opened, opening{in.Pid, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
 		}
 		if err == nil && fs.nodes.takeResized(f.node) {
-			fs.dropAttributes(f.node.id)
+			fs.tellSize(f)
 		}
 		f.give()
 		if err == syscall.ESTALE {
@@ -166,6 +166,19 @@ func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fu
 		}
 		return err
 	})
+}
+
+// tellSize has the kernel ask for the size of a file that was just opened. A mapping never asks, and
+// the kernel ignores a response that an invalidation overtakes. So the size is also raised at once,
+// in the only way there is: by caching a last byte, which is dropped again. That needs a file which
+// nobody else has open: with the caller's turn, no request can then see that byte or hold its page.
+func (fs *fileSystem) tellSize(f *file) {
+	id, last := f.node.id, f.draft.Size()-1
+	if f.opens == 1 && last >= 0 && fs.kernel.InodeNotify(id, last, 1).Ok() { // a pipe may still hold the old page
+		_ = fs.kernel.InodeNotifyStoreCache(id, last, []byte{0}) // else the size comes with the attributes
+		_ = fs.kernel.InodeNotify(id, last, 1)                   // it has just worked, and the open keeps the node
+	}
+	fs.dropAttributes(id)
 }
 
 func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != 0 }
