@@ -107,7 +107,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	w.file.MTime = tx.clock
 	w.file.SetAttributes(attributes)
 	tx.tree.SetWriter(&w.file, c.Writer)
-	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckRewrite(old, &w.file), tx.checkUnlinked(old, &w.file)); err != nil {
+	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckRewrite(old, &w.file), tx.checkUnlinked(old, &w.file, path)); err != nil {
 		return Result{}, err
 	}
 	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })

@@ -71,7 +71,7 @@ func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err er
 	}
 	if opened := s.pinnedAt(by.Key(), ref.Inode); !opened.IsZero() {
 		n, path, missing := s.tree.Find(opened, ref.Inode)
-		if f = (found{n, cmp.Or(path, opened), path.IsZero()}); missing == nil && by.May(dfs.RightRead, f.path) {
+		if f = (found{n, cmp.Or(path, opened), path.IsZero()}); missing == nil && by.May(dfs.RightRead, f.path) && (!path.IsZero() || by.mayInTrash(right, n.Inode)) {
 			return f, by.Demand(right, f.path)
 		}
 	}

@@ -62,10 +62,28 @@ func (s *tables) pinnedAt(key dfs.KeyID, inode uint64) dfs.Path {
 	return path
 }
 
+// mayInTrash tells whether the trash lets the caller use a right on a file that is deleted and pinned.
+// A restore brings changes back to where the file was deleted, which need not be where it was opened.
+func (v View) mayInTrash(right dfs.Right, file *tree.Inode) bool {
+	if right == dfs.RightRead || v.state.level < ExtentsLevel {
+		return true
+	}
+	trashed := false
+	for _, record := range v.state.tree.Records(file) {
+		if from := v.state.tree.TrashedFrom(record); !from.IsZero() {
+			if trashed = true; v.May(right, from) {
+				return true
+			}
+		}
+	}
+	return !trashed
+}
+
 // checkUnlinked keeps a deleted file, which counts for no directory, from growing beyond what the
 // quotas leave free where it was opened.
-func (tx *transaction) checkUnlinked(old, changed *tree.Inode) error {
-	if old.Parent != tree.Unlinked || changed.Size <= old.Size {
+func (tx *transaction) checkUnlinked(old, changed *tree.Inode, path dfs.Path) error {
+	grows := changed.Size > old.Size || changed.Size-changed.Holes() > old.Size-old.Holes()
+	if !grows || !path.IsZero() || !tx.tree.Uncounted(old) {
 		return nil
 	}
 	dir := cmp.Or(tx.pinnedAt(tx.acting.Key(), old.ID), dfs.Root)

@@ -53,7 +53,7 @@ func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 		return tree.Ref{}, t.Path, err
 	}
 	found, path, err := v.state.tree.Find(t.Path, t.Inode)
-	if err == nil && path.IsZero() {
+	if err == nil && path.IsZero() && v.mayInTrash(right, found.Inode) {
 		path = v.state.pinnedAt(v.Key(), t.Inode)
 	}
 	if err == nil && (path.IsZero() || !v.May(right, path)) {

@@ -76,6 +76,23 @@ func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 // InTrash returns what is in the trash under an ID; nil and nil for nothing.
 func (t *Tree) InTrash(id string) (*Trashed, *Inode) { return t.trash.get(id), t.Child(Trash, id) }
 
+// TrashedFrom returns the path that a record had when it, or a directory above it, went into the
+// trash; the zero Path if it is not there.
+func (t *Tree) TrashedFrom(n *Inode) dfs.Path {
+	below := ""
+	for ok := true; ok; n, ok = t.DirectoryByID(n.Parent) {
+		if n.Parent == Trash {
+			top := t.trash.get(n.Name).Path
+			if path, err := dfs.ParsePath(top.String() + below); err == nil {
+				return path
+			}
+			return top // no path is as long
+		}
+		below = "/" + n.Name + below
+	}
+	return dfs.Path{}
+}
+
 // DiscardTrashed deletes for good what is in the trash under an ID, if anything.
 func (t *Tree) DiscardTrashed(id string) {
 	if n := t.Child(Trash, id); n != nil {

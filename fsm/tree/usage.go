@@ -136,18 +136,27 @@ func (a *accounts) charge(live *index, dir uint64, by dfs.Usage) {
 // payers calls visit with the directories for which n counts, and the totals that it is in.
 func (a *accounts) payers(live *index, trash *trashBin, n *Inode, visit func(in totals, dir uint64)) {
 	if v := n.asNoncurrent(); v != nil {
-		live.climb(v.bucket, func(dir uint64) { visit(a.below, dir) })
+		a.payersIn(live, trash, v.bucket, visit)
 		for _, dir := range v.payers {
 			visit(a.trashed, dir)
 		}
 		return
 	}
 	if n.Parent != Trash {
-		live.climb(n.Parent, func(dir uint64) { visit(a.below, dir) })
+		a.payersIn(live, trash, n.Parent, visit)
 		return
 	}
 	for _, dir := range trash.get(n.Name).payers {
 		visit(a.trashed, dir)
+	}
+}
+
+// payersIn is payers for what lies in a directory. Open and linked files change in the trash, too.
+func (a *accounts) payersIn(live *index, trash *trashBin, dir uint64, visit func(in totals, dir uint64)) {
+	for n, ok := live.dirs.Get(dir); ok; n, ok = live.dirs.Get(n.Parent) {
+		if visit(a.below, n.ID); n.Parent == Trash {
+			a.payers(live, trash, n, visit)
+		}
 	}
 }
 
@@ -163,7 +172,7 @@ func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *I
 			a.payers(live, trash, gone, func(_ totals, dir uint64) { credit[dir] = credit[dir].Plus(a.weigh(gone).Negated()) })
 		}
 	}
-	live.climb(at.deepest, func(dir uint64) {
+	a.payersIn(live, trash, at.deepest, func(_ totals, dir uint64) {
 		if refusal == nil {
 			refusal = a.checkQuota(live, dir, a.weigh(n).Plus(credit[dir]))
 		}
@@ -212,7 +221,7 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 			a.below.add(dir.Parent, a.below.of(dir.ID))
 		}
 	}
-	for _, root := range []uint64{Versions, Trash} { // a bucket in the trash weighs its versions
+	for _, root := range []uint64{Trash, Versions} { // or the versions of a bucket in the trash would count twice
 		live.Children(root, "", func(n *Inode) bool {
 			a.add(live, trash, n)
 			return true
@@ -223,6 +232,14 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 // Usage returns what a file takes or what lies in a directory, and what of the trash counts
 // for that directory.
 func (t *Tree) Usage(n *Inode) (live, trash dfs.Usage) { return t.accounts.usage(n) }
+
+// Uncounted tells whether a file is deleted for good under all its names, so that no quota counts it.
+func (t *Tree) Uncounted(file *Inode) bool {
+	return !slices.ContainsFunc(t.Records(file), func(n *Inode) bool {
+		_, root := t.whereabouts(n.Parent)
+		return root != Unlinked && root != Discarded
+	})
+}
 
 // Held returns what all files take, those in the trash included.
 func (t *Tree) Held() dfs.Usage { return t.accounts.used(Root) }
