@@ -54,12 +54,16 @@ func (v View) demandCreateBucket(c *CreateBucket) error {
 		return v.refusal(inner)
 	}
 	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
-	if err := v.demand(q); err != nil || c.ACL == "" {
-		return err
+	err := v.demand(q)
+	b := &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key()), Ownership: c.Ownership}
+	q.Right, q.Above = dfs.RightOwn, append(q.Above, access.Scope{Dir: c.Path, Bucket: b})
+	if _, q.Action = iam.SettingACL.Actions(); c.ACL != "" {
+		err = cmp.Or(err, v.demand(q))
 	}
-	q.Action, q.Right = "s3:PutBucketAcl", dfs.RightOwn
-	q.Above = append(q.Above, access.Scope{Dir: c.Path, Bucket: &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key())}})
-	return v.demand(q)
+	if _, q.Action = iam.SettingOwnership.Actions(); b.ObjectACLs() { // they let each writer publish
+		err = cmp.Or(err, v.demand(q))
+	}
+	return err
 }
 
 // SetBucketAccess replaces one access setting of a directory; "" removes it.

@@ -58,6 +58,9 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	if source.Directory {
 		return c.begin(tx, source)
 	}
+	if err := cmp.Or(tx.checkDisplaced(at, source.Inode, c.To.String()), tx.acting.demandTagsOf(source.Inode, c.To)); err != nil {
+		return Result{}, err
+	}
 	original := *source.Inode
 	if !original.Symlink {
 		attributes, err := tx.inherit(original.Attributes(), at.Old)
@@ -98,7 +101,7 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		return Result{ID: job, More: true}, nil
 	}
 	at, err := tx.placeFor(top, c.From, c.To, &c.Placing, false)
-	if err != nil {
+	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To)); err != nil {
 		return Result{}, err
 	}
 	if err := tx.reveal(top, dfs.Root, c.To, at); err != nil {

@@ -29,7 +29,7 @@ func (v View) demandLink(c *Link) error {
 }
 
 func (c *Link) apply(tx *transaction) (Result, error) {
-	file, _, err := tx.present(c.Source)
+	file, from, err := tx.present(c.Source)
 	switch {
 	case err != nil:
 		return Result{}, err
@@ -40,7 +40,7 @@ func (c *Link) apply(tx *transaction) (Result, error) {
 	}
 	dir, err := tx.tree.Directory(c.To.Parent())
 	at, taken := tx.tree.PlaceFor(file, c.To, new(dfs.Placing))
-	if err := cmp.Or(err, taken); err != nil {
+	if err := cmp.Or(err, taken, tx.checkLinked(file, from, c.To)); err != nil {
 		return Result{}, err
 	}
 	if err := tx.tree.AddLink(file, at, tx.clock); err != nil {

@@ -78,12 +78,18 @@ func (c *Delete) apply(tx *transaction) (Result, error) {
 	}
 	tx.remove(n, c.Path, terms.Trash)
 	for path := c.Path.Parent(); terms.Prune && tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
-		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.tree.Prunable(n) || tx.checkLocks(&terms.If, path, false) != nil {
+		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.prunable(n, path) || tx.checkLocks(&terms.If, path, false) != nil {
 			break
 		}
 		tx.remove(n, path, false)
 	}
 	return Result{}, nil
+}
+
+// prunable tells whether a directory goes with the last thing in it. A bucket with an owner or access
+// settings does not, nor one that the caller may not delete.
+func (tx *transaction) prunable(dir *tree.Inode, path dfs.Path) bool {
+	return tx.tree.Prunable(dir) && tx.buckets.Get(dir.ID) == nil && tx.acting.demandImplicit(path) == nil
 }
 
 // pruneLater makes a directory implicit, so that it goes with the last thing in it.
@@ -131,6 +137,9 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 	}
 	at, err := tx.placeFor(n, from, to, &how, trash)
 	if err != nil || at.Old != nil && at.Old.ID == n.ID { // as rename(2), it leaves two links to one file alone
+		return err
+	}
+	if err := tx.checkMoved(n, from, to); err != nil {
 		return err
 	}
 	if err := tx.tree.MoveWith(n, from, to, at, tx.supersession(to, trash)); err != nil {

@@ -28,7 +28,7 @@ func (v View) permitObject(command Command) (handled bool, err error) {
 	case *DeleteObject:
 		n := v.versionOf(&c.ObjectRef)
 		err = v.demandObject(forVersion(&c.ObjectRef, "s3:DeleteObject", "s3:DeleteObjectVersion"), dfs.RightWrite, c.Bucket, c.Key, n)
-		return true, cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n))
+		return true, cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n), v.demandFolder(c.Bucket, c.Key, ""))
 	case *UpdateObject:
 		return true, v.permitUpdate(c)
 	case *BeginUpload:
@@ -50,7 +50,8 @@ func (v View) permitObject(command Command) (handled bool, err error) {
 		_, exists := v.state.tree.Lookup(c.Path)
 		if v.state.level >= ObjectsLevel && isUploadDir(c.Path) && dfs.CheckKey(key) == nil {
 			// Its later steps do not repeat the headers that a policy may ask for.
-			err = v.demandObject(iam.PutObject, dfs.RightWrite, c.Path.Parent().Parent(), key, nil)
+			bucket := c.Path.Parent().Parent()
+			err = cmp.Or(v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.demandTags(terms.Attributes, bucket, key))
 			return err != nil || exists != nil && orZero(terms.Anchor) == 2 && !terms.Attributes.HasSettings(), err
 		}
 	case *Delete:
@@ -91,7 +92,7 @@ func (v View) demandBypass(ref *ObjectRef, release Release, n *tree.Inode) error
 }
 
 // demandRelease is for weakening the lock of n. A bucket inside the one with object lock can deny
-// that and not allow it: any writer can create one at a deleted key, and be its owner.
+// that and not allow it: its owner may be another.
 func (v View) demandRelease(action string, ref *ObjectRef, n *tree.Inode) error {
 	q := v.objectRequest(action, dfs.RightOwn, ref.Bucket, ref.Key, n)
 	if v.Denies(q) {
@@ -117,7 +118,10 @@ func (v View) permitUpdate(c *UpdateObject) (err error) {
 			continue
 		}
 		demand(iam.PutObject, dfs.RightWrite)
-		err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)), v.demandSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set))
+		err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
+	}
+	if n != nil && n.Directory {
+		err = cmp.Or(err, v.demandSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set, c.Remove...))
 	}
 	if c.Retention != nil {
 		demand("s3:PutObjectRetention", dfs.RightWrite)
@@ -159,6 +163,7 @@ func (v View) permitWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) (hand
 	if t.Object.Lock.Hold {
 		demand("s3:PutObjectLegalHold", dfs.RightWrite)
 	}
+	err = cmp.Or(err, v.demandTags(t.Attributes, path, t.Object.Key), v.demandFolder(path, t.Object.Key, t.Attributes))
 	if t.Attributes.HasSettings() {
 		at := dfs.KeyPath(path, t.Object.Key)
 		err = cmp.Or(err, v.Demand(dfs.RightWrite, at), v.demandSettings(at, t.Attributes))

@@ -210,7 +210,7 @@ func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Re
 		return
 	}
 	dir, _ := tx.tree.Directory(slot.Dir) // nil if deleteDirectory has removed it
-	for path := slot.Dir; dir != nil && path != c.Bucket && tx.tree.Prunable(dir); path = path.Parent() {
+	for path := slot.Dir; dir != nil && path != c.Bucket && tx.prunable(dir, path); path = path.Parent() {
 		tx.removeDirectory(dir, path)
 		dir, _ = tx.tree.DirectoryByID(dir.Parent)
 	}

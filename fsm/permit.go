@@ -22,6 +22,11 @@ func (v View) Permit(command Command) error {
 	switch c := command.(type) {
 	case *Mkdir:
 		attributes := orZero(c.Terms).Attributes
+		if _, object := attributes.Get(dfs.AttrETag); object {
+			if err := v.demandTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
+				return err
+			}
+		}
 		if _, deletes := attributes.Get(dfs.AttrLifecycle); deletes && v.state.level >= FacesLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
 			return cmp.Or(v.Demand(dfs.RightWrite, c.Path), v.demandSettings(c.Path, attributes))
 		}
@@ -41,6 +46,9 @@ func (v View) Permit(command Command) error {
 		_, err := v.ownUpload(c.Upload)
 		return err
 	case *Delete:
+		if orZero(c.Terms).Prune {
+			return cmp.Or(v.demandRemoval(c.Path), v.demandImplicit(c.Path))
+		}
 		return v.demandRemoval(c.Path)
 	case *SetReplication:
 		return v.Demand(dfs.RightWrite, c.Path)
@@ -153,7 +161,10 @@ func (v View) demandWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) error
 		err = v.Demand(dfs.RightWrite, path)
 	}
 	if err == nil && t.Inode != 0 {
-		_, _, err = v.find(dfs.RightWrite, Target{path, t.Inode})
+		_, path, err = v.find(dfs.RightWrite, Target{path, t.Inode})
+	}
+	if err == nil {
+		err = v.demandTagsAt(t.Attributes, path)
 	}
 	if err == nil && !t.Consume.IsZero() {
 		err = v.demandRemoval(t.Consume)

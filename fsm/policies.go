@@ -168,6 +168,14 @@ func (v View) demand(q *access.Request) error {
 	return v.refusal(q)
 }
 
+// undenied is demand for a request that needs no allow of its own.
+func (v View) undenied(q *access.Request) error {
+	if v.Denies(q) {
+		return v.refusal(q)
+	}
+	return nil
+}
+
 // refusal says that a request is forbidden to a caller who may know of its bucket, and to others
 // that there is nothing.
 func (v View) refusal(q *access.Request) error {

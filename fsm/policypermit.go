@@ -129,6 +129,11 @@ func (v View) demandAttributes(c *SetAttributes) error {
 			return cmp.Or(edit, v.refusal(q))
 		}
 	}
+	if n.Directory {
+		if err := v.demandSettings(path, c.Set, c.Remove...); err != nil {
+			return cmp.Or(edit, err)
+		}
+	}
 	if actions == nil || actions[0] == "" || path != c.Path {
 		return edit
 	}
@@ -150,19 +155,78 @@ func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) e
 	return nil
 }
 
-// demandSettings is for attributes that come with a directory.
-func (v View) demandSettings(path dfs.Path, attributes dfs.Attributes) error {
+// demandSettings refuses to set or remove attributes of a directory where a policy denies that.
+func (v View) demandSettings(path dfs.Path, set dfs.Attributes, remove ...string) (err error) {
 	if v.decided(true) {
 		return nil
 	}
-	for name := range attributes.All() {
-		if action := attributeActions[true][name]; action != "" && name != iam.AttrTags {
-			if q := v.request(action, dfs.RightWrite, path, ""); v.Denies(q) {
-				return v.refusal(q)
+	dir := v.at(path)
+	for _, action := range attributeActionsOf(true, set, remove) {
+		switch action {
+		case "":
+		case attributeActions[true][dfs.AttrLifecycle]: // the rules also reach the buckets below
+			err = cmp.Or(err, v.undenied(v.requestTree(action, dfs.RightWrite, path, dir)))
+		case attributeActions[true][iam.AttrTags]:
+			if dir == nil || v.state.buckets.Get(dir.ID) == nil && !v.AboveBuckets(path.Parent()) {
+				continue // those of a new bucket, or of an object
 			}
+			fallthrough
+		default:
+			err = cmp.Or(err, v.undenied(v.request(action, dfs.RightWrite, path, "")))
 		}
 	}
+	return err
+}
+
+// demandImplicit is for a command that may make the directory at path implicit: it loses its
+// attributes, and goes with the last thing in it.
+func (v View) demandImplicit(path dfs.Path) error {
+	if v.decided(true) {
+		return nil
+	}
+	dir := v.at(path)
+	if dir == nil || !dir.Directory {
+		return nil
+	}
+	return cmp.Or(v.undenied(v.request(iam.DeleteBucket, dfs.RightWrite, path, "")), v.demandSettings(path, dir.Attributes()))
+}
+
+// demandFolder is for a write or a delete of a key that ends in a slash. Seen from the directory
+// above, that is also the key of a bucket.
+func (v View) demandFolder(bucket dfs.Path, key string, set dfs.Attributes) error {
+	if v.decided(true) {
+		return nil
+	}
+	if dir, rest := dfs.SplitKey(bucket, key); rest == "" {
+		return cmp.Or(v.demandImplicit(dir), v.demandSettings(dir, set))
+	}
 	return nil
+}
+
+// demandTags refuses tags that come with an object, where a policy denies setting them.
+func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string) error {
+	if v.decided(true) {
+		return nil
+	}
+	tags, _ := attributes.Get(iam.AttrTags)
+	if tags == "" {
+		return nil
+	}
+	q := v.objectRequest(iam.PutObjectTagging, dfs.RightAdd, bucket, key, v.versionOf(&ObjectRef{Bucket: bucket, Key: key}))
+	q.NewTags = tags
+	return v.undenied(q)
+}
+
+// demandTagsAt is demandTags by path. A file that replaces an alias takes over its key.
+func (v View) demandTagsAt(attributes dfs.Attributes, path dfs.Path) error {
+	if v.decided(true) {
+		return nil
+	}
+	key := path.Name()
+	if old := v.at(path); old != nil && !old.Directory {
+		key = v.state.tree.KeyOf(old.Parent, old)
+	}
+	return v.demandTags(attributes, path.Parent(), key)
 }
 
 // What the S3 operations that read only attributes ask for, in place of getting or listing.

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -31,6 +33,9 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 	}
 	at, err := tx.tree.PlaceFor(n, c.To, new(dfs.Placing))
 	if err != nil {
+		return Result{}, err
+	}
+	if err := cmp.Or(tx.checkDisplaced(at, n, c.To.String()), tx.checkMoved(n, item.Path, c.To)); err != nil {
 		return Result{}, err
 	}
 	var governed []uint64

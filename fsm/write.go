@@ -183,7 +183,7 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	file.SetAttributes(attributes)
 	file.MTime, file.Size, file.ChunkSize = tx.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
 	d.file = file
-	return cmp.Or(tx.tree.CheckRoom(d.Place, file, d.consumed), tx.checkPart(d))
+	return cmp.Or(tx.checkDisplaced(d.Place, file, d.path), tx.tree.CheckRoom(d.Place, file, d.consumed), tx.checkPart(d))
 }
 
 // extends tells whether the content goes behind that of a file, as extents.

@@ -26,6 +26,7 @@ type Request struct {
 	Below     bool // the request is also for all that begins with Name, which ends with a slash
 	Delimiter string
 	Object    *dfs.Attributes // nil when they are unknown
+	NewTags   string          // that the object is to get; "" leaves that to the caller's context
 
 	Above  []Scope       // the buckets that Name is or lies in
 	Inside []*iam.Bucket // those with a deny that a request for Below reaches besides
@@ -72,7 +73,7 @@ func (r Rights) Denies(q *Request) bool {
 
 // ask returns what all policies are asked about a request, without the resource. The key may be nil.
 func (r Rights) ask(q *Request, key *Key) iam.Request {
-	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter}
+	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags}
 	if key != nil {
 		asked.Principal = string(key.ID)
 	}
@@ -175,9 +176,13 @@ func BlockOf(scopes []Scope) (all iam.Block) {
 }
 
 // owns tells whether the key has made a bucket, and still has the grant with which it may. A key
-// that may only add gains nothing by making one.
+// that may only add gains nothing by making one. Write counts only directly in dfs.BucketsDir, or
+// every writer could publish and lock a part of any directory.
 func (k *Key) owns(s Scope) bool {
-	return k != nil && s.Bucket.Owner == string(k.ID) && (k.has(dfs.RightWrite, s.Dir) || k.makesBucketsIn(s.Dir.Parent()))
+	if k == nil || s.Bucket.Owner != string(k.ID) {
+		return false
+	}
+	return s.Dir.Parent().String() == dfs.BucketsDir && k.has(dfs.RightWrite, s.Dir) || k.makesBucketsIn(s.Dir.Parent())
 }
 
 func (k *Key) makesBucketsIn(dir dfs.Path) bool {

@@ -218,6 +218,11 @@ func (t *Tree) CheckDeparture(n *Inode, path dfs.Path) error {
 // HoldsVersions tells whether a directory is or holds a versioned bucket that is not empty.
 func (t *Tree) HoldsVersions(dir *Inode) bool { return t.findBucket(dir, t.hasVersions) != nil }
 
+// HoldsObjectLock tells whether a directory is or holds a bucket with object lock.
+func (t *Tree) HoldsObjectLock(dir *Inode) bool {
+	return t.findBucket(dir, func(b *bucket) bool { return b.ObjectLock }) != nil
+}
+
 func (t *Tree) hasVersions(b *bucket) bool {
 	return t.accounts.below.of(b.dir).Files > 0 || t.byKey.anyVersion(b.dir) != nil
 }

@@ -68,17 +68,26 @@ func (t *Tree) duplicate(n *Inode) *Inode {
 	if t.moment.Clock != 0 && !c.Directory {
 		c.setCTime(t.moment.Clock)
 	}
-	if c.Directory && t.CopiesDropLifecycle && c.Attributes().HasSettings() {
+	if c.Directory && t.StripsCopies && c.Attributes().HasSettings() {
 		c.SetAttributes(c.Attributes().Without(dfs.AttrLifecycle))
 	}
 	t.refs.Retain(c.Chunks())
 	return &c
 }
 
+// duplicatePrivate is duplicate for a copy, which as in S3 does not have the ACL of its original.
+func (t *Tree) duplicatePrivate(n *Inode) *Inode {
+	c := t.duplicate(n)
+	if _, has := c.Attributes().Get(dfs.AttrACL); has && t.StripsCopies {
+		c.SetAttributes(c.Attributes().Without(dfs.AttrACL))
+	}
+	return c
+}
+
 // Clone adds a copy of a file or of an empty directory at a place that is free. It has the
 // chunks, the time and the attributes of the original.
 func (t *Tree) Clone(n *Inode, parent uint64, name string) *Inode {
-	c := t.duplicate(n)
+	c := t.duplicatePrivate(n)
 	c.Parent, c.Name = parent, name
 	t.Add(c)
 	return c
@@ -86,7 +95,7 @@ func (t *Tree) Clone(n *Inode, parent uint64, name string) *Inode {
 
 // CloneTo is Clone for a place that may be taken, or lack parents.
 func (t *Tree) CloneTo(n *Inode, at Place, now int64) *Inode {
-	c := t.duplicate(n)
+	c := t.duplicatePrivate(n)
 	t.Supersede(at, c, Supersession{Now: now})
 	return c
 }

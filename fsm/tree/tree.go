@@ -35,11 +35,12 @@ type References interface {
 type Tree struct {
 	NextID   uint64 // see NewID
 	Reserved bool   // nothing new may be called dfs.SnapshotDir
-	// CopiesDropLifecycle leaves dfs.AttrLifecycle out of copies of directories. IDs are counted
-	// up, so a rule could be written beforehand for the ID that a copy will get.
-	CopiesDropLifecycle bool
-	KeepsCTime          bool // files may have one
-	refs                References
+	// StripsCopies leaves dfs.AttrLifecycle out of copies of directories. IDs are counted
+	// up, so a rule could be written beforehand for the ID that a copy will get. It also leaves
+	// dfs.AttrACL out of all copies.
+	StripsCopies bool
+	KeepsCTime   bool // files may have one
+	refs         References
 
 	index
 	history  history
@@ -69,7 +70,7 @@ func New(refs References) Tree {
 // Copy returns a tree that later changes of t do not reach.
 func (t *Tree) Copy(refs References) Tree {
 	return Tree{
-		NextID: t.NextID, Reserved: t.Reserved, CopiesDropLifecycle: t.CopiesDropLifecycle, KeepsCTime: t.KeepsCTime, refs: refs,
+		NextID: t.NextID, Reserved: t.Reserved, StripsCopies: t.StripsCopies, KeepsCTime: t.KeepsCTime, refs: refs,
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
 		links: t.links.copy(), fragments: t.fragments.copy(), buckets: t.buckets.copy(),

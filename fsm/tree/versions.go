@@ -58,6 +58,27 @@ func (t *Tree) makeVersions(at Place, next *Inode, how *Supersession) *Inode {
 	return t.withObject(next, func(changed *object) { *changed = o })
 }
 
+// Displaced returns what a file would replace although its place is free, or nil: an alias with the
+// same key or, while versioning is suspended, the noncurrent null version. Rest is that key, as seen
+// from the directory.
+func (t *Tree) Displaced(at Place, file *Inode) (n *Inode, rest string) {
+	if at.Old != nil || at.name == "" || !file.isObject() {
+		return nil, ""
+	}
+	rest = at.name
+	if own := t.restAt(at, file); own != "" {
+		rest = own[1:]
+	} else if twin := t.fileIn(at, rest); twin != nil {
+		return twin, rest
+	}
+	if b := t.bucketAt(at); b != nil && b.Versioning == dfs.VersioningSuspended {
+		if null := t.byKey.nulls.first(b.dir, t.keyAt(b, at.deepest, at.Missing, rest), math.MaxUint64); null != nil && !null.IsDeleteMarker() {
+			return null, rest
+		}
+	}
+	return nil, ""
+}
+
 // fileIn is fileOf for the directory of a place.
 func (t *Tree) fileIn(at Place, rest string) *Inode {
 	if len(at.Missing) > 0 || t.byKey.marked.Len() == 0 {

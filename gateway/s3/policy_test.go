@@ -277,3 +277,18 @@ func TestEventsOutliveALeaderAndAReceiver(t *testing.T) {
 		t.Errorf("delivered %q; want %q; redirected: %t", keys, want, redirected.Load())
 	}
 }
+
+func TestTagsOfAnUploadAreHeldToThePolicy(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, inproc.Config{})
+	b.want("200", "PUT", "/box/old", nil, "X-Amz-Tagging", "class=public")
+	const deny = `"Effect":"Deny","Principal":"*","Action":"s3:PutObjectTagging","Resource":"arn:aws:s3:::box/*","Condition":`
+	b.want("204", "PUT", "/box?policy", statements(deny+`{"StringNotEquals":{"s3:RequestObjectTag/class":"plain"}}`, deny+`{"Null":{"s3:x-amz-acl":"true"}}`))
+	tagged := func(tags string) []string { return []string{"X-Amz-Tagging", tags, "X-Amz-Acl", "private"} }
+	b.want("403 AccessDenied", "PUT", "/box/k", random(100<<10), tagged("class=public")...)
+	b.want("403 AccessDenied", "POST", "/box/k?uploads", nil, tagged("class=public")...)
+	b.want("403 AccessDenied", "PUT", "/box/k", nil, "X-Amz-Copy-Source", "/box/old", "X-Amz-Acl", "private")
+	b.want("200", "PUT", "/box/k", nil)
+	upload := b.begin("/box/k", tagged("class=plain")...)
+	b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, []byte("x"))))
+}

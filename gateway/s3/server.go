@@ -36,7 +36,7 @@ type Face struct {
 
 // New returns the face. Errors: dfs.Invalid.
 func New(gate *gateway.Gate, config Config) (*Face, error) {
-	root, err := dfs.ParsePath(cmp.Or(config.Root, "/s3"))
+	root, err := dfs.ParsePath(cmp.Or(config.Root, dfs.BucketsDir))
 	if err != nil {
 		return nil, err
 	}

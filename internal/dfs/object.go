@@ -18,7 +18,11 @@ const (
 const (
 	AttrETag = "etag"    // without quotes
 	AttrTags = "s3-tags" // like the query of a URL
+	AttrACL  = "s3-acl"  // see iam.ACL
 )
+
+// BucketsDir is the directory of the buckets, unless a gateway is told another.
+const BucketsDir = "/s3"
 
 // CheckKey tells whether key can name an object.
 func CheckKey(key string) error {
@@ -86,7 +90,7 @@ func (a Attributes) ETag(version uint64) string {
 // directory that stood for its key.
 func (a Attributes) OfObject() (names []string) {
 	for name := range a.All() {
-		given := name == AttrTags || name == "cache-control" || name == "expires" || name == "s3-redirect" || name == "s3-acl"
+		given := name == AttrTags || name == "cache-control" || name == "expires" || name == "s3-redirect" || name == AttrACL
 		if given || boundToContent(name) || strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, "s3-meta-") {
 			names = append(names, name)
 		}

@@ -9,7 +9,7 @@ import (
 
 // Attributes of objects that policies look at.
 const (
-	AttrACL  = "s3-acl"     // as ACL.String writes it; the state machine fills in the owner
+	AttrACL  = dfs.AttrACL  // as ACL.String writes it; the state machine fills in the owner
 	AttrTags = dfs.AttrTags // in the form of a URL's query
 )
 

@@ -96,6 +96,10 @@ func (c condition) fact(r *Request) (value string, present, known bool) {
 		}
 		return value, present, r.Tags != nil
 	case "s3:requestobjecttag/":
+		if r.NewTags != "" {
+			value, present = lookUp(r.NewTags, c.tag)
+			return value, present, true
+		}
 		value, present = lookUp(r.Context.Get("x-amz-tagging"), c.tag)
 	default:
 		_, header, _ := strings.Cut(c.key, ":")
@@ -107,8 +111,8 @@ func (c condition) fact(r *Request) (value string, present, known bool) {
 // judgedEarlier tells whether the condition is about a header that only the beginning of a multipart
 // upload has, and the request a later step of one.
 func (c condition) judgedEarlier(r *Request) bool {
-	ofBeginning := strings.HasPrefix(c.key, "s3:x-amz-") && c.key != "s3:x-amz-copy-source" || c.key == "s3:requestobjecttag/"
-	return ofBeginning && r.Action == PutObject &&
+	ofBeginning := strings.HasPrefix(c.key, "s3:x-amz-") && c.key != "s3:x-amz-copy-source" || c.key == "s3:requestobjecttag/" && r.NewTags == ""
+	return ofBeginning && (r.Action == PutObject || r.Action == PutObjectTagging) &&
 		slices.Contains([]string{"UploadPart", "UploadPartCopy", "CompleteMultipartUpload", "AbortMultipartUpload", "ListParts"}, r.Context.Get(Operation))
 }
 

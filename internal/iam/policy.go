@@ -40,6 +40,7 @@ type Request struct {
 	Listing           bool // Prefix and Delimiter are known
 	Prefix, Delimiter string
 	Tags              *string // of the object; nil when they are unknown
+	NewTags           string  // that it is to get; "" leaves that to the Context
 
 	NoPublic bool // statements that allow something to the public do not count
 }

@@ -25,7 +25,7 @@ func (s *Security) importKey(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	k := s.Guard.Keyring()
-	buckets, badBuckets := dfs.ParsePath(cmp.Or(request.Buckets, "/s3"))
+	buckets, badBuckets := dfs.ParsePath(cmp.Or(request.Buckets, dfs.BucketsDir))
 	grants, badGrant := dfs.ParseGrants(request.Grants)
 	sealed, err := k.Seal(request.ID, credential.NewKeySecret())
 	if err := cmp.Or(badBuckets, badGrant, err, checkKeyPolicy(request.Policy)); err != nil {

@@ -93,7 +93,7 @@ func (g *gatewayCommand) single(name, protocol, usual string, address *string, f
 }
 
 func (g *gatewayCommand) s3Flags(f *pflag.FlagSet, prefix string) {
-	f.StringVar(&g.faces.s3Config.Root, prefix+"root", "/s3", "`DIRECTORY` of the cluster that holds the buckets")
+	f.StringVar(&g.faces.s3Config.Root, prefix+"root", dfs.BucketsDir, "`DIRECTORY` of the cluster that holds the buckets")
 	f.StringVar(&g.faces.s3Config.Region, prefix+"region", "us-east-1", "`REGION` that requests are signed for")
 	f.BoolVar(&g.faces.s3Config.ACLs, prefix+"acls", false, "give new buckets the ownership ObjectWriter, so that the ACLs of their objects count")
 	f.StringVar(&g.faces.s3Config.Domain, prefix+"domain", "", "also serve requests to BUCKET.`DOMAIN`")

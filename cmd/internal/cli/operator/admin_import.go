@@ -65,7 +65,7 @@ func readInput(ctx context.Context, run *verb.Run, name string, limit int) ([]by
 }
 
 func bucketsFlag(command *cobra.Command, dir *string) {
-	command.Flags().StringVar(dir, "buckets", "/s3", "`DIRECTORY` of the buckets that policies name, as the gateway serves it")
+	command.Flags().StringVar(dir, "buckets", dfs.BucketsDir, "`DIRECTORY` of the buckets that policies name, as the gateway serves it")
 }
 
 // keyImporter is one run of 'dfs admin key import'.

@@ -1,0 +1,142 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// What arrives at a path by a move, a link, a copy or a restore brings nothing that the caller could
+// not set there. The files of a tree are not looked at, and a file with several names can be changed
+// under another, so both count as having any tags and any ACL.
+
+// checkDisplaced keeps a caller who may only add from replacing an object that is not at the path.
+func (tx *transaction) checkDisplaced(at tree.Place, file *tree.Inode, path string) error {
+	old, rest := tx.tree.Displaced(at, file)
+	if old == nil {
+		return nil
+	}
+	return tx.acting.demandObject(iam.PutObject, dfs.RightWrite, dfs.Root, path[1:strings.LastIndexByte(path, '/')+1]+rest, old)
+}
+
+// checkMoved judges n, which is renamed or restored.
+func (tx *transaction) checkMoved(n *tree.Inode, from, to dfs.Path) error {
+	switch {
+	case tx.level < GrantsLevel || from == to:
+		return nil
+	case n.Linked():
+		return tx.checkAnyAttributes(n, to)
+	case n.Directory:
+		return cmp.Or(tx.acting.demandBucketsOf(n, from, to), tx.acting.demandRulesOf(n, to), tx.checkAnyAttributes(n, to))
+	}
+	return tx.checkOwnAttributes(n, to)
+}
+
+// checkLinked judges both names of a file; from is the zero Path for one that has none.
+func (tx *transaction) checkLinked(n *tree.Inode, from, to dfs.Path) error {
+	if from.IsZero() {
+		return tx.checkOwnAttributes(n, to)
+	}
+	return cmp.Or(tx.checkAnyAttributes(n, from), tx.checkAnyAttributes(n, to))
+}
+
+// checkOwnAttributes judges the tags and the ACL of a file as if they were set at path.
+func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
+	refusal := tx.acting.demandTagsOf(n, path)
+	text, _ := n.Attributes().Get(iam.AttrACL)
+	switch acl, err := iam.ParseACL(text); {
+	case err != nil: // it allows nothing
+		return refusal
+	case acl.Public() && access.BlockOf(tx.scopesOf(path)).BlockPublicAcls:
+		return dfs.Errorf(dfs.Forbidden, "the file has a public ACL, which a public access block forbids at %s; copy it, since a copy has no ACL", path)
+	}
+	return cmp.Or(refusal, tx.demandSharing(n.Attributes(), path.Parent(), path.Name(), nil))
+}
+
+// checkAnyAttributes is checkOwnAttributes for a tree, or a file with several names.
+func (tx *transaction) checkAnyAttributes(n *tree.Inode, path dfs.Path) error {
+	if err := tx.acting.demandAny(iam.PutObjectTagging, n, path); err != nil || tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
+		return err
+	}
+	scopes := tx.scopesOf(path)
+	if !slices.ContainsFunc(scopes, func(s access.Scope) bool { return s.Bucket.ObjectACLs() }) {
+		return nil
+	}
+	if block := access.BlockOf(scopes); block.BlockPublicAcls && !block.IgnorePublicAcls {
+		return dfs.Errorf(dfs.Forbidden, "a directory or a hard link could bring a public ACL to %s, where a public access block forbids that; copy it, or set IgnorePublicAcls too", path)
+	}
+	return tx.acting.demandAny(iam.PutObjectACL, n, path)
+}
+
+func (s *tables) holdsFiles(n *tree.Inode) bool {
+	inside, _ := s.tree.Usage(n)
+	return !n.Directory || inside.Files > 0
+}
+
+// demandAny refuses an action that a policy may deny on a file of n, were n at path.
+func (v View) demandAny(action string, n *tree.Inode, path dfs.Path) error {
+	if v.decided(true) || !v.state.holdsFiles(n) {
+		return nil
+	}
+	return v.undenied(v.requestTree(action, dfs.RightAdd, path, n))
+}
+
+// demandTagsOf is demandTags for a file or a tree that comes to a path.
+func (v View) demandTagsOf(n *tree.Inode, to dfs.Path) error {
+	if n.Directory {
+		return v.demandAny(iam.PutObjectTagging, n, to)
+	}
+	return v.demandTagsAt(n.Attributes(), to)
+}
+
+// demandRulesOf keeps a tree from bringing lifecycle rules to where a policy denies setting any.
+func (v View) demandRulesOf(top *tree.Inode, to dfs.Path) error {
+	refusal := v.demandSettings(to, "", dfs.AttrLifecycle)
+	hasRules := func(dir *tree.Inode) bool {
+		_, has := dir.Attributes().Get(dfs.AttrLifecycle)
+		return has
+	}
+	if refusal == nil || hasRules(top) {
+		return refusal
+	}
+	if found, known := v.state.tree.SearchBelow(top, maxRestoreSearch, hasRules); found || !known {
+		return refusal
+	}
+	return nil
+}
+
+// demandBucketsOf keeps a tree from bringing access settings or object lock into a directory that the
+// caller does not own.
+func (v View) demandBucketsOf(top *tree.Inode, from, to dfs.Path) error {
+	if from.Parent() == to.Parent() || v.May(dfs.RightOwn, to) || !v.state.holdsAccessSettings(top) && !v.state.tree.HoldsObjectLock(top) {
+		return nil
+	}
+	return dfs.Errorf(dfs.Forbidden, "key %s may not do this: %s is or holds a bucket with access settings or object lock; copy it, or ask for the grant own:%s", v.Key(), from, to)
+}
+
+// holdsAccessSettings goes through the names below top or through all buckets, whichever are fewer.
+func (s *tables) holdsAccessSettings(top *tree.Inode) bool {
+	configured := func(dir *tree.Inode) bool {
+		b := s.buckets.Get(dir.ID)
+		return b != nil && b.Bytes() > 0
+	}
+	if configured(top) {
+		return true
+	}
+	if found, known := s.tree.SearchBelow(top, s.buckets.Len(), configured); known {
+		return found
+	}
+	for id, b := range s.buckets.All {
+		for dir, _ := s.tree.DirectoryByID(id); dir != nil && b.Bytes() > 0; dir, _ = s.tree.DirectoryByID(dir.Parent) {
+			if dir.ID == top.ID {
+				return true
+			}
+		}
+	}
+	return false
+}
