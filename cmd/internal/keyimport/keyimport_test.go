@@ -111,6 +111,30 @@ func TestMinIO(t *testing.T) {
 	}
 }
 
+func TestAllObjectsOfABucketStandForTheBucket(t *testing.T) {
+	users, _, err := Read(archive(t, map[string]string{
+		"users": `{"app":{"secretKey":"SECRET"}}`, "user_mappings": `{"app":{"policy":"p"}}`,
+		"policies": `{"p":{"Statement":[
+			{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::photos/*","arn:aws:s3:::team-*/*","arn:aws:s3:::home/app/*","arn:aws:s3:::*-logs/*"]},
+			{"Effect":"Deny","Action":["s3:ListBucket"],"Resource":"arn:aws:s3:::*-secret/*"}]}}`,
+	}))
+	if err != nil || len(users) != 1 {
+		t.Fatal(users, err)
+	}
+	p, err := iam.ParseKeyPolicy(*users[0].Policy)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for bucket, want := range map[string]bool{"photos": true, "team-a": true, "team-secret": false, "home": false} {
+		if r := (&iam.Request{Principal: "app", Action: iam.ListBucket, Resource: bucket}); (p.Allows(r) && !p.Denies(r)) != want {
+			t.Errorf("it may list %s: %t", bucket, !want)
+		}
+	}
+	if p.Allows(&iam.Request{Principal: "app", Action: iam.GetObject, Resource: "other/old-logs"}) {
+		t.Error("it may read an object that is named like one of its buckets")
+	}
+}
+
 // FuzzRead holds that the cluster accepts whatever is read.
 func FuzzRead(f *testing.F) {
 	f.Add("a "+secret+" b\n", sample["policies"], sample["users"])

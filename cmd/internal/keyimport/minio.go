@@ -217,6 +217,11 @@ func translate(policy json.RawMessage, user string) (kept []statement, _ error) 
 				s[element] = actionsHere(s[element])
 			}
 		}
+		for element, restricts := range map[string]bool{"Resource": s["Effect"] == "Deny", "NotResource": s["Effect"] != "Deny"} {
+			if s[element] != nil {
+				s[element] = withBuckets(listOf(s[element]), restricts)
+			}
+		}
 		if excepted, ok := s["NotAction"].([]string); ok && len(excepted) == 0 && s["Action"] == nil {
 			delete(s, "NotAction")
 			s["Action"] = "*"
@@ -228,14 +233,31 @@ func translate(policy json.RawMessage, user string) (kept []statement, _ error) 
 	return kept, nil
 }
 
+func listOf(element any) []any {
+	if list, ok := element.([]any); ok {
+		return list
+	}
+	return []any{element}
+}
+
+// withBuckets adds BUCKET for each BUCKET/*, which at MinIO also stands for the bucket itself. With a
+// wildcard inside, BUCKET could match objects of other buckets, so it is added only where it restricts.
+func withBuckets(resources []any, restricts bool) []any {
+	for _, resource := range resources {
+		text, _ := resource.(string)
+		bucket, key, _ := strings.Cut(text, "/")
+		exact := !strings.ContainsAny(strings.TrimRight(bucket, "*"), "*?")
+		if key == "*" && (exact || restricts) && !slices.Contains(resources, any(bucket)) {
+			resources = append(resources, bucket)
+		}
+	}
+	return resources
+}
+
 // actionsHere leaves out the actions for which there is no operation here, like admin:*. Where
 // MinIO asks for the same action with and without a version, it adds Amazon's for the version.
 func actionsHere(element any) (actions []string) {
-	list, ok := element.([]any)
-	if !ok {
-		list = []any{element}
-	}
-	for _, value := range list {
+	for _, value := range listOf(element) {
 		if action, _ := value.(string); iam.KnownAction(action) {
 			actions = append(actions, action, iam.Versioned(action))
 		}
