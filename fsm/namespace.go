@@ -147,10 +147,11 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 	}
 	if at.Old != nil && (at.Old.Directory || n.Directory) {
 		tx.emit(event.Event{Type: event.Delete, Path: to})
+		tx.notifyRemoved(to, at.Old)
 	}
 	tx.emit(event.Event{Type: event.Rename, Path: from, To: to, Tree: n.Directory})
 	tx.notifyRemoved(from, n)
-	tx.notifyCreated(to)
+	tx.notifyArrived(to, n)
 	return nil
 }
 

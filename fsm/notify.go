@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
@@ -96,9 +97,40 @@ func (tx *transaction) notifyPut(dir dfs.Path, key string, n *tree.Inode) {
 	tx.notify(dir, key, e)
 }
 
-// notifyRemoved tells of a record that has just left a path.
+// notifyBelow calls tell for the entries of a directory that comes to or leaves a path in a bucket
+// with rules. A command is bounded, so there are no events for a tree beyond maxAnnounced names.
+func (tx *transaction) notifyBelow(path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
+	hasRules := func(s access.Scope) bool { return len(s.Bucket.Rules) > 0 }
+	if tx.buckets.Notifying == 0 || isUploadDir(path) || !slices.ContainsFunc(tx.scopesOf(path.Parent()), hasRules) {
+		return
+	}
+	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > maxAnnounced {
+		return
+	}
+	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
+		if below, err := path.Join(child.Name); err == nil { // else no path leads there
+			tell(below, child)
+		}
+		return true
+	})
+}
+
+// notifyArrived is notifyCreated for a file or a tree.
+func (tx *transaction) notifyArrived(path dfs.Path, n *tree.Inode) {
+	if n.Directory {
+		tx.notifyBelow(path, n, tx.notifyArrived)
+	} else {
+		tx.notifyCreated(path)
+	}
+}
+
+// notifyRemoved tells of a file or a tree that has just left a path.
 func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
-	if tx.buckets.Notifying == 0 || n.Directory || n.Symlink {
+	if tx.buckets.Notifying == 0 || n.Symlink {
+		return
+	}
+	if n.Directory {
+		tx.notifyBelow(path, n, tx.notifyRemoved)
 		return
 	}
 	key, result := tx.tree.KeyOf(n.Parent, n), Result{}
@@ -132,7 +164,8 @@ func (tx *transaction) notify(dir dfs.Path, key string, e Notification) {
 		e.Bucket, e.Owner = strings.Clone(s.Dir.Name()), s.Bucket.Owner
 		key, inside := strings.CutPrefix(name, s.Dir.String()+"/")
 		for _, rule := range s.Bucket.Rules {
-			if e.Key, e.Rule = key, rule.ID; inside && key != "" && rule.Matches(e.Name, key) {
+			if inside && key != "" && rule.Matches(e.Name, key) {
+				e.Key, e.Rule = strings.Clone(key), rule.ID // the outbox counts only the key, not the whole path
 				tx.outbox.Add(rule.Webhook(), e)
 			}
 		}

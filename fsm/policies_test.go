@@ -384,6 +384,31 @@ func TestEveryWayInNotifies(t *testing.T) {
 	}
 }
 
+func TestTreesNotifyOfTheirFiles(t *testing.T) {
+	r := policyRig(t)
+	r.must(r.empty("/s3/b/open/d/g", false))
+	for i := range maxAnnounced + 1 {
+		r.must(r.empty(fmt.Sprint("/s3/b/large/", i), false))
+	}
+	r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+	r.must(r.setting(iam.SettingNotifications, someRule))
+	for _, c := range []Command{
+		&Rename{r.path("/s3/b/open"), r.path("/s3/b/secret"), &dfs.Placing{ReplaceAll: true}}, r.toTrash("/s3/b/secret/d"),
+		&Copy{From: r.path("/t1/f"), To: r.path("/s3/b/secret"), Placing: dfs.Placing{ReplaceAll: true}},
+		&Delete{Path: r.path("/s3/b/large"), Recursive: true}, r.move("/s3/b", "/s3/c"),
+	} {
+		r.must(c)
+	}
+	var got []string
+	for _, e := range r.m.Freeze().Webhooks()[0].Events {
+		got = append(got, e.Name[strings.Index(e.Name, ":")+1:]+" "+e.Key)
+	}
+	want := []string{"Delete secret/f", "Delete open/d/g", "Delete open/f", "Put secret/d/g", "Put secret/f", "Delete secret/d/g", "Delete secret/f", "Put secret"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%d events, %q; want %q", len(got), got[:min(len(got), 12)], want)
+	}
+}
+
 func TestAFullOutboxDropsTheOldest(t *testing.T) {
 	var table outbox.Table
 	if err := table.Set("hook", "http://hook", access.Sealed{}); err != nil {

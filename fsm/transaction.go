@@ -81,6 +81,7 @@ func (tx *transaction) makeParents(at tree.Place, dir dfs.Path, implicit bool) u
 func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
 	if old != nil && (old.Directory || n.Directory) {
 		tx.emit(event.Event{Type: event.Delete, Path: path})
+		tx.notifyRemoved(path, old)
 		old = nil
 	}
 	if !n.Directory {

@@ -267,7 +267,12 @@ func TestEventsOutliveALeaderAndAReceiver(t *testing.T) {
 	if check(t, err); !slices.ContainsFunc(status.Webhooks, func(w health.Webhook) bool { return w.Queued >= 3 }) {
 		t.Errorf("the status has %+v", status.Webhooks)
 	}
-	check(t, b.Stop(inproc.LeaderID(t, b.Operator)))
+	leader, stopped := inproc.LeaderID(t, b.Operator), make(chan error, 1)
+	go func() { stopped <- b.Stop(leader) }()
+	for len(stopped) == 0 {
+		put()
+	}
+	check(t, <-stopped)
 	put()
 	down.Store(false)
 	b.WaitUntil("all is delivered", func() bool { return webhook(ctx).Queued == 0 })
