@@ -24,6 +24,7 @@ type fellow struct {
 	incarnation uint64
 	version     string
 	skew        time.Duration
+	stepped     time.Duration // clockSteps when the skew was measured
 }
 
 // Peers are the NameNodes of the group, this one included, as only it knows them.
@@ -45,6 +46,7 @@ type NameNodes struct {
 	*Prober
 	ctx   context.Context // ends with the leadership
 	peers Peers
+	began time.Time
 
 	mu    sync.Mutex
 	known map[dfs.NodeID]fellow // guarded by mu
@@ -52,7 +54,7 @@ type NameNodes struct {
 
 // NewNameNodes returns those of a leadership that lasts until ctx ends.
 func NewNameNodes(ctx context.Context, p *Prober, peers Peers) *NameNodes {
-	return &NameNodes{Prober: p, ctx: ctx, peers: peers, known: make(map[dfs.NodeID]fellow)}
+	return &NameNodes{Prober: p, ctx: ctx, peers: peers, began: time.Now(), known: make(map[dfs.NodeID]fellow)}
 }
 
 // LookAround dials the other NameNodes, and has them dial this one: a leader
@@ -94,12 +96,13 @@ func (f *NameNodes) dial(id dfs.NodeID) fellow {
 	var record fsm.Member
 	f.Read(func(s *fsm.State) { record, _ = s.Member(id) })
 	want := probe.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.ClusterID(), Instance: record.Instance}
+	stepped := f.clockSteps()
 	answer, problem := f.Dial(f.ctx, Subject{URL: url, Want: want})
 	if problem != "" {
 		return fellow{problem: (&Sightings{leader: f.ID, own: problem}).Problem(url)}
 	}
 	f.noteClock(id, f.of(id).skew, answer.Skew)
-	return fellow{reached: true, problem: clockProblem(answer.Skew, f.ID), incarnation: answer.Incarnation, version: answer.Version, skew: answer.Skew}
+	return fellow{reached: true, problem: clockProblem(answer.Skew, f.ID), incarnation: answer.Incarnation, version: answer.Version, skew: answer.Skew, stepped: stepped}
 }
 
 // of returns what was last seen of a NameNode.
@@ -121,13 +124,19 @@ func (f *NameNodes) AddSkews(skews map[dfs.NodeID]time.Duration) {
 // maxTimelySkew is how far a clock may be from the leader's and still confirm it.
 const maxTimelySkew = time.Minute
 
+// clockSteps returns how far the wall clock was stepped during this leadership.
+func (f *NameNodes) clockSteps() time.Duration {
+	now := time.Now()
+	return now.Round(0).Sub(f.began) - now.Sub(f.began)
+}
+
 // ClockConfirmed tells whether a majority of the NameNodes, this one included, had about the same
-// time when they were last reached.
+// time when they were last reached, and this clock has not jumped since.
 func (f *NameNodes) ClockConfirmed() bool {
 	members, err := f.peers.Members()
-	agreeing := 0
+	agreeing, stepped := 0, f.clockSteps()
 	for _, m := range members {
-		if seen := f.of(m.ID); m.ID == f.ID || seen.reached && seen.skew.Abs() < maxTimelySkew {
+		if seen := f.of(m.ID); m.ID == f.ID || seen.reached && max(seen.skew.Abs(), (stepped-seen.stepped).Abs()) < maxTimelySkew {
 			agreeing++
 		}
 	}

@@ -1,0 +1,28 @@
+package contacts
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cluster"
+)
+
+type threePeers struct{ Peers }
+
+func (threePeers) Members() ([]cluster.Member, error) {
+	return []cluster.Member{{ID: "nn1"}, {ID: "nn2"}, {ID: "nn3"}}, nil
+}
+
+func TestAMajorityConfirmsTheClock(t *testing.T) {
+	f := NewNameNodes(t.Context(), newFakeNet(t).prober(), threePeers{})
+	for seen, want := range map[fellow]bool{
+		{}:                                   false,
+		{reached: true, skew: time.Second}:   true,
+		{reached: true, skew: -time.Hour}:    false,
+		{reached: true, stepped: -time.Hour}: false, // the leader's clock has jumped since
+	} {
+		if f.known["nn2"] = seen; f.ClockConfirmed() != want {
+			t.Errorf("confirmed by %+v: %t", seen, !want)
+		}
+	}
+}
