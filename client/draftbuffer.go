@@ -30,7 +30,7 @@ func (b *writeBuffer) staged() int64 {
 	if b.staging == nil {
 		return 0
 	}
-	return int64(len(b.staging.Chunks)) * b.chunkSize
+	return b.staging.Size()
 }
 
 func (b *writeBuffer) write(p []byte, offset int64) error {
@@ -68,12 +68,21 @@ func (b *writeBuffer) writeSome(p []byte, offset int64) (int, error) {
 	if b.tail = append(b.tail, p...); int64(len(b.tail)) < b.chunkSize {
 		return len(p), nil
 	}
-	full := b.buffer
-	b.tail, b.buffer = nil, nil
-	if err := b.staging.Send(full); err != nil {
-		return 0, err
+	return len(p), b.sendChunk()
+}
+
+// sendChunk makes a chunk of the beginning of the tail, which is full.
+func (b *writeBuffer) sendChunk() error {
+	full, end := b.buffer, b.staging.Boundary(b.tail)
+	if b.tail, b.buffer = b.tail[end:], nil; len(b.tail) > 0 { // it must leave the buffer before that is given away
+		if err := b.growTail(); err != nil {
+			return err
+		}
 	}
-	return len(p), b.growTail()
+	if err := b.staging.Send(full, end); err != nil {
+		return err
+	}
+	return b.growTail()
 }
 
 func (b *writeBuffer) stage() (err error) {
@@ -108,11 +117,11 @@ func (b *writeBuffer) read(p []byte, c spool.Change) (int, error) {
 	case inTail >= 0:
 		return copy(p, b.tail[inTail:]), nil
 	}
-	data, err := b.staging.Read(c.At / b.chunkSize)
+	data, err := b.staging.Read(c.At)
 	if err != nil {
 		return 0, err
 	}
-	return copy(p, data[c.At%b.chunkSize:]), nil
+	return copy(p, data), nil
 }
 
 // truncate drops what lies at and behind an offset.

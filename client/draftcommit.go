@@ -85,12 +85,18 @@ func (w *draftComposer) compose(ctx context.Context) error {
 			continue
 		}
 		// The staged chunks that lie wholly within the change.
-		for i := (c.At + b.chunkSize - 1) / b.chunkSize; (i+1)*b.chunkSize <= min(b.staged(), c.From(c.End).At); i++ {
-			from := c.Offset + i*b.chunkSize - c.At
+		for _, chunk := range b.staging.Behind(c.At) {
+			from, to := c.Offset+chunk.From-c.At, c.Offset+chunk.To-c.At
+			if to > c.End {
+				break
+			}
+			if from < c.Offset {
+				continue
+			}
 			if err := w.fill(ctx, from); err != nil {
 				return err
 			}
-			w.sent, w.done = append(w.sent, *b.staging.Chunks[i]), from+b.chunkSize
+			w.sent, w.done = append(w.sent, *chunk.CommittedChunk), to
 		}
 	}
 	return w.fill(ctx, w.d.Size())

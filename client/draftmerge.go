@@ -58,7 +58,7 @@ func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err e
 				return nil, err
 			}
 			for _, chunk := range b.staging.Chunks {
-				chunks = append(chunks, *chunk)
+				chunks = append(chunks, *chunk.CommittedChunk)
 			}
 			u.Expect(rest.size)
 			last, err := u.Cut(ctx, rest)

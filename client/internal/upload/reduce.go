@@ -26,16 +26,16 @@ func (u *Upload) encode(data []byte) ([]byte, protocol.Form) {
 	return data, protocol.FormPlain
 }
 
-// decode undoes encode for a chunk that holds as many bytes as the upload's chunks can.
-func (u *Upload) decode(stored []byte) ([]byte, error) {
-	if int64(len(stored)) == u.chunkSize {
+// decode undoes encode for a chunk that holds length bytes.
+func decode(stored []byte, length int64) ([]byte, error) {
+	if int64(len(stored)) == length {
 		return stored, nil
 	}
 	frames, err := compressed.NewReader(bytes.NewReader(stored), int64(len(stored)))
 	if err != nil {
 		return nil, err
 	}
-	data := make([]byte, u.chunkSize)
+	data := make([]byte, length)
 	return data, frames.Fill(data)
 }
 
@@ -172,10 +172,13 @@ func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
 	return end, c.ended
 }
 
+// maxContentCuts is how many chunks of an upload of unknown size are cut by content.
+const maxContentCuts = dfs.MaxChunksPerFile / 2
+
 // crowded tells whether chunks must be full from now on, lest the file have too many.
 func (c *contentCutter) crowded() bool {
 	if c.left < 0 {
-		return c.chunks >= dfs.MaxChunksPerFile/2
+		return c.chunks >= maxContentCuts
 	}
 	return c.chunks+1+chunksOf(c.left, int64(c.limit)) > dfs.MaxChunksPerFile
 }

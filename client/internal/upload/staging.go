@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client/internal/cutter"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -15,10 +16,16 @@ import (
 // stagingBuffers is how many chunks of a staging are in memory.
 const stagingBuffers = 4
 
-// Staging is an upload that stays open. Its chunks have one size and follow each other. They are
+// Staged is a chunk of a Staging, and which of the staged bytes it holds.
+type Staged struct {
+	*protocol.CommittedChunk // is filled in when it is sent
+	From, To                 int64
+}
+
+// Staging is an upload that stays open. Its chunks follow each other. They are
 // sent in the background, and can be read back before they are committed.
 type Staging struct {
-	Chunks []*protocol.CommittedChunk // each is filled in when it is sent; the caller may cut them off
+	Chunks []Staged // the caller may cut them off
 
 	u              *Upload
 	ctx            context.Context // ends with the first failure, which is its cause
@@ -58,17 +65,40 @@ func (s *Staging) Buffer() (*[]byte, error) {
 	return buffer, nil
 }
 
-// Send takes over one of the buffers, which is full.
-func (s *Staging) Send(buffer *[]byte) error {
-	next, err := s.u.prepare(s.ctx, len(*buffer))
+// Size returns how many bytes the chunks hold.
+func (s *Staging) Size() int64 {
+	if len(s.Chunks) == 0 {
+		return 0
+	}
+	return s.Chunks[len(s.Chunks)-1].To
+}
+
+// Behind returns the chunks that end behind an offset.
+func (s *Staging) Behind(offset int64) []Staged {
+	i, _ := slices.BinarySearchFunc(s.Chunks, offset+1, func(c Staged, to int64) int { return cmp.Compare(c.To, to) })
+	return s.Chunks[i:]
+}
+
+// Boundary returns where Cut would end the chunk that a full buffer begins with.
+func (s *Staging) Boundary(full []byte) int {
+	if !s.u.reduction.Dedup || len(s.Chunks) >= maxContentCuts {
+		return len(full)
+	}
+	search := cutter.New(len(full))
+	return cmp.Or(search.End(full), len(full))
+}
+
+// Send takes over one of the buffers, and makes a chunk of its first n bytes.
+func (s *Staging) Send(buffer *[]byte, n int) error {
+	next, err := s.u.prepare(s.ctx, n)
 	if err != nil {
 		return cmp.Or(context.Cause(s.ctx), err)
 	}
 	chunk := new(protocol.CommittedChunk)
-	s.Chunks = append(s.Chunks, chunk)
+	s.Chunks = append(s.Chunks, Staged{chunk, s.Size(), s.Size() + int64(n)})
 	s.sending.Go(func() {
 		defer s.buffers.Put(buffer)
-		if *chunk, err = s.u.send(s.ctx, next, *buffer); err != nil {
+		if *chunk, err = s.u.send(s.ctx, next, (*buffer)[:n]); err != nil {
 			s.fail(err)
 		}
 	})
@@ -81,12 +111,13 @@ func (s *Staging) Wait() error {
 	return context.Cause(s.ctx)
 }
 
-// Read returns a chunk, in memory that the next call uses again.
-func (s *Staging) Read(i int64) ([]byte, error) {
+// Read returns the bytes from an offset to the end of their chunk, in memory that the next call uses again.
+func (s *Staging) Read(offset int64) ([]byte, error) {
 	if err := s.Wait(); err != nil {
 		return nil, err
 	}
-	if chunk := s.Chunks[i]; s.last != chunk {
+	staged := s.Behind(offset)[0]
+	if chunk := staged.CommittedChunk; s.last != chunk {
 		holders, err := s.u.askHolders(s.ctx, time.Now().Add(s.u.by.Timeout), []protocol.CommittedChunk{*chunk})
 		if err != nil {
 			return nil, err
@@ -95,12 +126,12 @@ func (s *Staging) Read(i int64) ([]byte, error) {
 		if err := s.u.fetchBack(s.ctx, chunk, holders[0], s.lastData); err != nil {
 			return nil, err
 		}
-		if s.lastData, err = s.u.decode(s.lastData); err != nil {
+		if s.lastData, err = decode(s.lastData, staged.To-staged.From); err != nil {
 			return nil, err
 		}
 		s.last = chunk
 	}
-	return s.lastData, nil
+	return s.lastData[offset-staged.From:], nil
 }
 
 // Commit ends the staging on the terms of the options. The file consists of the chunks that
