@@ -147,7 +147,7 @@ func (f *NameNodes) ClockConfirmed() bool {
 func (f *NameNodes) Joined(id dfs.NodeID, answer probe.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.known[id] = fellow{reached: true, incarnation: answer.Incarnation, version: answer.Version, skew: answer.Skew}
+	f.known[id] = fellow{reached: true, incarnation: answer.Incarnation, version: answer.Version, skew: answer.Skew, stepped: f.clockSteps()}
 }
 
 // handOverIfUnreachable hands the leadership to a NameNode that is reached when
