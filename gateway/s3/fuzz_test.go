@@ -136,3 +136,32 @@ func FuzzFormPolicy(f *testing.F) {
 		}
 	})
 }
+
+// FuzzHeaders: what the parsers of headers and queries accept, they read again as it is written back.
+func FuzzHeaders(f *testing.F) {
+	for _, seed := range []string{"a=b&c=%20", "/box/a%3Fb?versionId=null", "bytes=1-5"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if query, err := parseQuery(text); err == nil {
+			if again, err := parseQuery(query.Encode()); err != nil || again.Encode() != query.Encode() {
+				t.Errorf("the query %v, then %v, %v", query, again, err)
+			}
+		}
+		if tags, err := parseTagHeader(text); err == nil {
+			if again, err := parseTagHeader(tags); err != nil || again != tags {
+				t.Errorf("the tags %q, then %q, %v", tags, again, err)
+			}
+		}
+		if s, err := parseCopySource(text); err == nil {
+			if again, err := parseCopySource(url.QueryEscape(s.bucket+"/"+s.key) + "?versionId=" + url.QueryEscape(s.version)); err != nil || again != s {
+				t.Errorf("the source %q, then %q, %v", s, again, err)
+			}
+		}
+		if s, err := parseCopyRange(text, 10); err == nil {
+			if again, err := parseCopyRange(fmt.Sprintf("bytes=%d-%d", s.offset, s.offset+s.length-1), 10); err != nil || again.length != s.length || s.offset+s.length > 10 {
+				t.Errorf("the range %v, then %v, %v", s, again, err)
+			}
+		}
+	})
+}

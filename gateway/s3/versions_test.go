@@ -236,3 +236,34 @@ func TestEarlierClustersAreServedByPath(t *testing.T) {
 		t.Errorf("versioning: %v", err)
 	}
 }
+
+// Until seaweedfs/seaweedfs PR 10589, a PUT that failed revived a deleted key.
+func TestAFailedWriteRevivesNoKey(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, inproc.Config{})
+	b.want("200", "PUT", "/box?versioning", []byte(enabled))
+	b.version("/box/source", []byte("x"))
+	b.version("/box/k", []byte("old"))
+	for _, status := range []string{"Enabled", "Suspended"} {
+		b.want("200", "PUT", "/box?versioning", []byte(strings.Replace(enabled, "Enabled", status, 1)))
+		b.want("204", "DELETE", "/box/k", nil)
+		before := b.history("/box")
+		for _, size := range []int{100, 100 << 10} {
+			r, err := b.Request(t.Context(), "PUT", "/box/k", random(size))
+			if check(t, err); cutOff(t, r, 50) != http.StatusBadRequest {
+				t.Errorf("a short body of %d bytes is not refused", size)
+			}
+			b.want("400 BadDigest", "PUT", "/box/k", random(size), "Content-MD5", sum("md5", nil))
+			b.want("404 NoSuchKey", "PUT", "/box/k", random(size), "If-Match", "*")
+			b.want("400 InvalidRequest", "PUT", "/box/k", random(size), holdHeader, "ON")
+		}
+		b.want("404 NoSuchKey", "PUT", "/box/k", nil, "X-Amz-Copy-Source", "/box/source", "If-Match", "*")
+		upload := b.begin("/box/k")
+		b.want("404 NoSuchKey", "POST", upload, gateways.Completion(b.part(upload, 1, []byte("x"))), "If-Match", "*")
+		b.want("204", "DELETE", upload, nil)
+		b.want("404 NoSuchKey", "GET", "/box/k", nil)
+		if after := b.history("/box"); !slices.Equal(after, before) || len(b.keys("/box")) != 1 {
+			t.Errorf("%s: %q has become %q", status, before, after)
+		}
+	}
+}

@@ -3,6 +3,7 @@
 package faces
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -56,6 +57,9 @@ type site struct {
 	*faults.Bed
 	t   testing.TB
 	key string
+
+	binary string   // of the gateways and mounts; "" for that of the bed
+	env    []string // added to theirs
 }
 
 // policyVariable has flags of 'dfs policy set' for the root of every site.
@@ -91,6 +95,7 @@ func (p *process) start() {
 	check(t, err)
 	defer log.Close()
 	p.cmd = p.site.Command(p.args...)
+	p.cmd.Path, p.cmd.Env = cmp.Or(p.site.binary, p.cmd.Path), append(p.cmd.Env, p.site.env...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	check(t, p.cmd.Start())
 	p.site.WaitUntil(p.name+" is ready", p.ready)
