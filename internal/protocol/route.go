@@ -154,6 +154,7 @@ const (
 	QueryChunks      = "chunks"  // IDs, comma separated
 	QuerySeconds     = "seconds" // of a profile, like debug: as 'go tool pprof' sends them
 	QueryDebug       = "debug"
+	QueryGC          = "gc"
 	QueryAtLeast     = "at_least" // a log index that the answer must not be behind
 	QueryLeader      = "leader"   // true: only the leader answers, after it has made sure that it leads
 )

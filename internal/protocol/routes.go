@@ -213,7 +213,7 @@ var (
 	SetLogLevel  = Route{post, "/debug/log-level", everyone, Admin, AnyNode, WaitingClass, smallBody, smallAnswer, noQuery, Harmless | Proven}
 	About        = Route{get, "/debug/about", everyone, Admin, AnyNode, WaitingClass, noBody, usualAnswer, noQuery, Proven}
 	RecentLog    = Route{get, "/debug/log", everyone, Admin, AnyNode, WaitingClass, noBody, Answer{Bytes: 2 << 20}, noQuery, 0}
-	Profile      = Route{get, "/debug/pprof/{name}", everyone, Admin, AnyNode, WaitingClass, noBody, Answer{Bytes: 4 << 20}, Parameters{QuerySeconds, QueryDebug}, Private}
+	Profile      = Route{get, "/debug/pprof/{name}", everyone, Admin, AnyNode, WaitingClass, noBody, Answer{Bytes: 4 << 20}, Parameters{QuerySeconds, QueryDebug, QueryGC}, Private}
 	BeginScrub   = Route{post, "/scrubs", dataNode, Admin, AnyNode, WaitingClass, scrubBody, usualAnswer, noQuery, Harmless | Proven}
 	GetScrub     = Route{get, "/scrubs/{name}", dataNode, Admin, AnyNode, WaitingClass, noBody, usualAnswer, noQuery, Proven}
 	StopScrubs   = Route{remove, "/scrubs", dataNode, Admin, AnyNode, WaitingClass, noBody, smallAnswer, noQuery, Harmless | Proven}

@@ -3,6 +3,7 @@ package inspect
 import (
 	"bytes"
 	"context"
+	"runtime"
 	"runtime/pprof"
 	"strconv"
 	"time"
@@ -21,6 +22,7 @@ const (
 type Profile struct {
 	name string
 	text bool
+	gc   bool          // collect garbage first, so that it shows the live heap of now
 	Time time.Duration // that it takes; 0 for all but that of the processor
 }
 
@@ -28,6 +30,11 @@ type Profile struct {
 // dfs.NotFound, dfs.Invalid.
 func ParseProfile(name string, query protocol.Query) (Profile, error) {
 	p, seconds, debug := Profile{name: name}, query.Get(protocol.QuerySeconds), query.Get(protocol.QueryDebug)
+	if gc := query.Get(protocol.QueryGC); gc != "" {
+		if p.gc = true; gc != "1" || name != "heap" {
+			return p, dfs.Errorf(dfs.Invalid, "only the profile heap takes gc, and only as gc=1")
+		}
+	}
 	switch name {
 	case "goroutine", "heap", "allocs", "threadcreate":
 		// With debug=2 the runtime prints the arguments of functions, and some of those are keys.
@@ -68,6 +75,9 @@ func (i *Inspector) Profile(ctx context.Context, p Profile) ([]byte, error) {
 	}
 	if p.name == cpuProfile {
 		return watchProcessor(ctx, p.Time)
+	}
+	if p.gc {
+		runtime.GC()
 	}
 	var content bytes.Buffer
 	debug := 0

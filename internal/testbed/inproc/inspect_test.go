@@ -43,6 +43,8 @@ func TestWhoGetsProfiles(t *testing.T) {
 			}
 			far.expect(t, refusal, http.MethodGet, daemon+"/debug/pprof/heap", "")
 			near.expect(t, dfs.NotFound, http.MethodGet, daemon+"/debug/pprof/cmdline", "")
+			near.expect(t, "", http.MethodGet, daemon+"/debug/pprof/heap?gc=1", "")
+			near.expect(t, dfs.Invalid, http.MethodGet, daemon+"/debug/pprof/goroutine?gc=1", "")
 			for _, wrong := range []string{"goroutine?debug=2", "heap?seconds=1", "profile?seconds=31", "profile?seconds=0"} {
 				near.expect(t, dfs.Invalid, http.MethodGet, daemon+"/debug/pprof/"+wrong, "")
 			}
