@@ -34,10 +34,11 @@ type Witness struct {
 // ClaimChunk has an upload hold a chunk with a digest, so that its commit can name the chunk. The
 // witness holds a reference, so garbage is never revived.
 type ClaimChunk struct {
-	Upload  dfs.UploadID
-	Chunk   dfs.ChunkID
-	Digest  dfs.SHA256
-	Witness Witness
+	Upload   dfs.UploadID
+	Chunk    dfs.ChunkID
+	Digest   dfs.SHA256
+	Witness  Witness
+	Position int64 // of the chunk in the witness; see tree.Inode.Positions
 }
 
 func (c *ClaimChunk) code(x *codec.Coder) {
@@ -46,6 +47,7 @@ func (c *ClaimChunk) code(x *codec.Coder) {
 	x.SHA256(&c.Digest)
 	x.Uint(&c.Witness.Parent)
 	codec.Text(x, &c.Witness.Name, dfs.MaxNameLength)
+	x.Int(&c.Position)
 }
 
 func (c *ClaimChunk) apply(tx *transaction) (Result, error) {
@@ -74,7 +76,7 @@ const maxSharers = 1 << 30
 func (s *tables) checkClaim(c *ClaimChunk, u *upload.Upload) error {
 	witness := s.tree.Child(c.Witness.Parent, c.Witness.Name)
 	scope, scoped := s.scopeOf(u)
-	if own, _ := s.ScopeIn(c.Witness.Parent); !scoped || own != scope.ID || witness == nil || witness.Directory || !slices.Contains(witness.Chunks(), c.Chunk) {
+	if own, _ := s.ScopeIn(c.Witness.Parent); !scoped || own != scope.ID || witness == nil || witness.Directory || c.Chunk == 0 || witness.ChunkAt(c.Position) != c.Chunk {
 		return dfs.Errorf(dfs.NotFound, "no file in the upload's deduplicated directory is known to have chunk %s", c.Chunk)
 	}
 	known, _ := s.store.Chunks.Get(c.Chunk)
@@ -180,22 +182,27 @@ func (v View) DemandScope(scope Scope) error {
 	return v.demand(v.requestTree(iam.GetObject, dfs.RightRead, scope.Path, v.at(scope.Path)))
 }
 
-// Digests calls fn with each chunk of a file that has a digest.
-func (s *State) Digests(file Witness, fn func(dfs.SHA256, dfs.ChunkID)) {
-	if n := s.tree.Child(file.Parent, file.Name); n != nil {
-		s.digestsOf(n, fn)
+// Digests calls fn with the digest and the position of each chunk of a file that has a digest.
+func (s *State) Digests(file Witness, fn func(dfs.SHA256, int64)) {
+	n := s.tree.Child(file.Parent, file.Name)
+	if n == nil || n.Directory {
+		return
+	}
+	for position, id := range n.Positions {
+		if digest := s.ContentOf(id).Digest; !digest.IsZero() {
+			fn(digest, position)
+		}
 	}
 }
 
-func (s *State) digestsOf(n *tree.Inode, fn func(dfs.SHA256, dfs.ChunkID)) {
-	if n.Directory {
-		return
-	}
-	for _, id := range n.Chunks() {
-		if c, _ := s.store.Chunks.Get(id); !c.Content().Digest.IsZero() {
-			fn(c.Content().Digest, id)
+// ChunkWith returns the chunk at a position of a file if it has the digest, else 0.
+func (s *State) ChunkWith(digest dfs.SHA256, file Witness, position int64) dfs.ChunkID {
+	if n := s.tree.Child(file.Parent, file.Name); n != nil && !n.Directory {
+		if id := n.ChunkAt(position); s.ContentOf(id).Digest == digest {
+			return id
 		}
 	}
+	return 0
 }
 
 // WitnessAt returns the file at a path as a witness, and the ID of its scope.

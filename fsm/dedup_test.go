@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+	"slices"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/storage"
@@ -47,7 +49,7 @@ func newDedupRig(t *testing.T) dedupRig {
 }
 
 func (r dedupRig) claim(u open) *ClaimChunk {
-	return &ClaimChunk{u.id, r.chunk, dfs.SHA256{1}, r.witness}
+	return &ClaimChunk{u.id, r.chunk, dfs.SHA256{1}, r.witness, 0}
 }
 
 func (r dedupRig) refs(want int) {
@@ -79,6 +81,28 @@ func TestAClaimOutlivesItsWitness(t *testing.T) {
 	r.refs(2)
 	r.destroy("/s/g")
 	r.refs(0)
+}
+
+func TestAClaimNamesAPositionInItsWitness(t *testing.T) {
+	r := newDedupRig(t)
+	for repeats, name := range []string{"plain", "mapped"} {
+		u := r.begin("/s/"+name, 1)
+		r.must(r.claim(u))
+		r.must(&Commit{Upload: u.id, Chunks: append(stored(u.chunks[0]), slices.Repeat([]StoredChunk{{ID: r.chunk}}, 1+repeats)...), Final: true})
+		claim, found := r.claim(r.begin("/s/next-"+name, 0)), 0
+		claim.Witness.Name = name
+		r.m.Freeze().Digests(claim.Witness, func(_ dfs.SHA256, position int64) {
+			claim.Position = position
+			r.must(claim)
+			found++
+		})
+		if found != 1+repeats {
+			t.Errorf("%s has the digest %d times", name, found)
+		}
+		for _, claim.Position = range []int64{-1, 0, claim.Position + sharedLength, math.MaxInt64} {
+			r.refused(dfs.NotFound, claim)
+		}
+	}
 }
 
 func TestARestoreEndsClaims(t *testing.T) {

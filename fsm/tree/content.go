@@ -70,6 +70,35 @@ func (n *Inode) Extents(from int64, sizes ChunkSizes, fn func(dfs.Extent) bool) 
 	}
 }
 
+// Positions yields the chunks of a file, each with a position for ChunkAt: its index in a plain
+// list, or its offset in an extent map.
+func (n *Inode) Positions(yield func(int64, dfs.ChunkID) bool) {
+	if n.Mapped() {
+		n.rare.extents.Scan(func(e dfs.Extent) bool { return yield(e.Offset, e.Chunk) })
+		return
+	}
+	for i, id := range n.Chunks() {
+		if !yield(int64(i), id) {
+			return
+		}
+	}
+}
+
+// ChunkAt returns the first chunk of a file from a position on, or 0, in O(log n).
+func (n *Inode) ChunkAt(position int64) (id dfs.ChunkID) {
+	switch {
+	case position < 0 || position >= n.Size:
+	case n.Mapped():
+		n.rare.extents.Ascend(dfs.Extent{Offset: position + 1}, func(e dfs.Extent) bool {
+			id = e.Chunk
+			return false
+		})
+	case position < int64(n.ChunkCount()):
+		id = n.Chunks()[position]
+	}
+	return id
+}
+
 // PlainList returns the content as whole chunks, each once, if it is that.
 func (n *Inode) PlainList(sizes ChunkSizes) ([]dfs.ChunkID, bool) {
 	if !n.Mapped() {

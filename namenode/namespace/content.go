@@ -268,10 +268,11 @@ func (n *Namespace) claimChunk(c *calls.Call) (calls.Reply, error) {
 	command := &fsm.ClaimChunk{Upload: id, Digest: request.Digest}
 	var chunk protocol.CommittedChunk
 	_, found := l.Digests.Find(c.Context(), scope.ID, request.Digest, func(e dedup.Entry) (err error) {
-		command.Chunk, command.Witness = e.Chunk, *e.Witness
+		command.Witness, command.Position = *e.Witness, e.Position
 		n.State.Read(func(s *fsm.State) {
+			command.Chunk = s.ChunkWith(command.Digest, command.Witness, command.Position)
 			if err = s.CheckClaim(command); err == nil {
-				chunk, err = claimable(s, e.Chunk, s.UploadReplication(id))
+				chunk, err = claimable(s, command.Chunk, s.UploadReplication(id))
 			}
 		})
 		return err

@@ -3,6 +3,7 @@ package dedup
 import (
 	"context"
 	"encoding/binary"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -11,8 +12,14 @@ import (
 )
 
 const (
-	// MaxEntries bounds all scopes together: some 200 MB, for 5 TiB in chunks of the usual size.
+	// MaxEntries bounds all scopes together: 5 TiB in chunks of the usual size. An entry takes at most
+	// 64 bytes, and its witness 24.
 	MaxEntries = 1 << 22
+	// worthReturning is how many dropped entries justify a garbage collection.
+	worthReturning = 1 << 18
+	// returnDelay lets the request that has switched dedup off finish: it counts all chunks, which
+	// takes memory too.
+	returnDelay = 10 * time.Second
 
 	buildPatience = 2 * time.Second // then a question is answered from what is there
 	// rebuildFactor is how many times as long as its last build took a scope waits for the next.
@@ -27,10 +34,10 @@ type Reader interface {
 	Freeze() *fsm.State
 }
 
-// Entry is a chunk, and a file that had it.
+// Entry is where a file had a chunk.
 type Entry struct {
-	Chunk   dfs.ChunkID
-	Witness *fsm.Witness
+	Position int64
+	Witness  *fsm.Witness
 }
 
 // Index is safe for concurrent use. Run must be running.
@@ -145,7 +152,7 @@ type keyed struct {
 }
 
 func entriesOf(state *fsm.State, file fsm.Witness) (found []keyed) {
-	state.Digests(file, func(digest dfs.SHA256, id dfs.ChunkID) { found = append(found, keyed{keyOf(digest), Entry{id, &file}}) })
+	state.Digests(file, func(digest dfs.SHA256, at int64) { found = append(found, keyed{keyOf(digest), Entry{at, &file}}) })
 	return found
 }
 
@@ -194,6 +201,7 @@ func (ix *Index) inUse() (ids []uint64) {
 func (ix *Index) Run(ctx context.Context) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
+	var giveBack <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -201,7 +209,11 @@ func (ix *Index) Run(ctx context.Context) error {
 		case s := <-ix.builds:
 			ix.build(ctx, s)
 		case <-ticker.C:
-			ix.dropUnused()
+			if ix.dropUnused() >= worthReturning {
+				giveBack = time.After(returnDelay)
+			}
+		case <-giveBack:
+			debug.FreeOSMemory() // an idle process would keep it for minutes
 		}
 	}
 }
@@ -224,14 +236,17 @@ func (ix *Index) build(ctx context.Context, s *scope) {
 	s.rested = time.Now().Add(rebuildFactor * time.Since(began))
 }
 
-func (ix *Index) dropUnused() {
+// dropUnused returns how many entries it has dropped.
+func (ix *Index) dropUnused() (dropped int) {
 	for _, id := range ix.inUse() {
 		var scope uint64
 		ix.state.Read(func(state *fsm.State) { scope, _ = state.ScopeIn(id) })
 		ix.mu.Lock()
 		if s := ix.scopes[id]; s != nil && (scope != id || time.Since(s.asked) > maxIdle) {
+			dropped += len(s.entries)
 			ix.drop(id)
 		}
 		ix.mu.Unlock()
 	}
+	return dropped
 }

@@ -12,14 +12,14 @@ func TestTheIndexIsBoundedAndGivesItsMemoryBack(t *testing.T) {
 	s := ix.current(1, nil)
 	ix.build(t.Context(), <-ix.builds)
 	for i := range byte(5) {
-		ix.add(s, []keyed{{keyOf(dfs.SHA256{i}), Entry{Chunk: dfs.ChunkID(i)}}})
+		ix.add(s, []keyed{{keyOf(dfs.SHA256{i}), Entry{Position: int64(i)}}})
 	}
 	if entries, full := ix.Size(); entries != 3 || !full {
 		t.Fatalf("%d entries, full: %t", entries, full)
 	}
 	for i := range byte(5) {
 		entry, found := ix.Find(t.Context(), 1, dfs.SHA256{i}, func(Entry) error { return nil })
-		if found != (i < 3) || found && entry.Chunk != dfs.ChunkID(i) {
+		if found != (i < 3) || found && entry.Position != int64(i) {
 			t.Errorf("digest %d: %v, %t", i, entry, found)
 		}
 	}

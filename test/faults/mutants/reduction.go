@@ -8,7 +8,7 @@ func ofReduction() []Mutant {
 		in("fsm/dedup.go", "fsm", "TestClaimRefusals", "ClaimChunk",
 			cut{"client-digest-believed", " || known.Content().Digest != c.Digest", ""},
 			cut{"claim-across-scopes", "own != scope.ID", "own+scope.ID == 0"},
-			cut{"claim-without-witness", " || !slices.Contains(witness.Chunks(), c.Chunk)", ""},
+			cut{"claim-without-witness", " || witness.ChunkAt(c.Position) != c.Chunk", ""},
 		),
 		in("fsm/storage/content.go", "fsm", "TestAClaimOutlivesItsWitness", "references",
 			cut{"claim-holds-nothing", "l.Chunks.Retain([]dfs.ChunkID{claimed})", ""},
