@@ -186,3 +186,7 @@ clean:
 .PHONY: bench-reduction
 bench-reduction: ## compression and dedup beside restic, on source, database dumps and releases
 	scripts/bench-reduction.sh
+
+.PHONY: bench-dedup-index
+bench-dedup-index: ## the leader's memory and failover with CHUNKS=1048576 deduplicated chunks, with and without their index
+	DFS_DEDUP_CHUNKS=$(or $(CHUNKS),1048576) $(GO) test -count=1 -timeout 1h -v -run '^TestDedupIndexFigures$$' ./test/scale

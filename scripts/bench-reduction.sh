@@ -50,6 +50,7 @@ series() {
   dfs mkdir "$dir"
   dfs policy set "$dir" "${flags[@]}" >/dev/null
   restic -q init --no-cache -r "$work/restic$dir"
+  find "$@" -type f -exec cat {} + >/dev/null # or only the first of the two would read from the disk
   began=$(now)
   for source; do
     last=$(now)
