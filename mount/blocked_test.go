@@ -1,0 +1,41 @@
+//go:build linux
+
+package mount_test
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// The kernel holds the lock of a page while it is read, and an invalidation waits for that lock. A
+// mount that invalidates under a lock of its own hangs.
+func TestInvalidationDuringABlockedRead(t *testing.T) {
+	b, content := newBed(t, 1), random(1<<20)
+	b.put("/f", content)
+	dir, other := b.mount("/"), b.mount("/")
+	f := b.open(dir+"/f", os.O_RDONLY)
+	must(t, b.Stop("dn1"), b.Stop("dn2"))
+	thread, read, got := make(chan int), make(chan error, 1), make([]byte, 4096)
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		thread <- syscall.Gettid()
+		_, err := f.ReadAt(got, 0)
+		read <- err
+	}()
+	call := fmt.Sprintf("/proc/self/task/%d/syscall", <-thread)
+	b.WaitUntil("the read waits in the kernel", func() bool {
+		text, err := os.ReadFile(call)
+		must(t, err)
+		return strings.HasPrefix(string(text), fmt.Sprint(syscall.SYS_PREAD64, " "))
+	})
+	must(t, os.Truncate(other+"/f", 600_000), os.Mkdir(dir+"/meanwhile", 0o755))
+	must(t, b.StartDataNode(t.Context(), "dn1"), b.StartDataNode(t.Context(), "dn2"))
+	b.same("the blocked read", got, <-read, content[:len(got)])
+	b.WaitUntil("the change is seen", func() bool { return b.stat(dir+"/f").Size == 600_000 })
+	b.holds(f, content[:600_000])
+}
