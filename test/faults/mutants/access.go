@@ -121,7 +121,7 @@ func ofCredentials() []Mutant {
 		),
 		in("fsm/permit.go", "fsm", "TestWhatGrantsAllow", `want "forbidden"`,
 			cut{"add-replaces", "err != nil || !overwrite", "true"},
-			cut{"add-deletes", "*Delete:\n\t\treturn v.demandRemoval(", "*Delete:\n\t\treturn v.Demand(dfs.RightAdd, "},
+			cut{"add-deletes", "}\n\t\treturn v.demandRemoval(", "}\n\t\treturn v.Demand(dfs.RightAdd, "},
 		),
 		in("fsm/permit.go", "fsm", "TestRefusalsTellNothing", "differ",
 			cut{"rename-out-of-grant", "c.From), v.demandRemoval(c.To)", "c.From)"},
