@@ -51,7 +51,7 @@ func (e Entry) usage() dfs.Usage {
 	if e.IsDir() {
 		return dfs.Usage{Directories: 1}
 	}
-	return dfs.Usage{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1}
+	return dfs.Usage{Bytes: e.Size, Raw: (e.Size - e.Holes) * int64(e.Replication), Files: 1}
 }
 
 // SetQuota bounds a directory; the zero Quota frees it. That needs the grant own on a directory

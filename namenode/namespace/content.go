@@ -301,6 +301,9 @@ func claimable(s *fsm.State, id dfs.ChunkID, replication int) (protocol.Committe
 		}
 	}
 	chunk.Nodes = chunk.Nodes[:min(len(chunk.Nodes), dfs.MaxReplication)]
+	if s.Solitary() {
+		replication = 1
+	}
 	if len(chunk.Nodes) < dfs.MinReplicas(replication) && !inWholeStripe(s, id, replication) {
 		return chunk, dfs.Errorf(dfs.Unavailable, "chunk %s lacks replicas", id)
 	}

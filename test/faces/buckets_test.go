@@ -57,6 +57,7 @@ func TestBucketsOfAnEarlierRelease(t *testing.T) {
 		_, err := admin.New(s.Client()).Finalize(t.Context())
 		return err == nil
 	})
+	s.setPolicy()
 	current := s.gateway("gateway").caller()
 	if page, err := wantS3(t, current, "200", "GET", "/box", "").Listing(); err != nil || !slices.Equal(page.Keys, keys) {
 		t.Fatalf("the keys are %q, %v", page.Keys, err)

@@ -72,12 +72,18 @@ func newSite(t testing.TB, options faults.Options) *site {
 	check(t, err)
 	s.key = change.Key
 	check(t, os.WriteFile(s.Path("alice.key"), []byte(s.key+"\n"), 0o600))
-	if policy := strings.Fields(os.Getenv(policyVariable)); len(policy) > 0 {
-		if out, err := s.Command(append([]string{"policy", "set", "/"}, policy...)...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", policyVariable, err, out)
-		}
+	if options.Binary == "" { // an earlier release has no policies
+		s.setPolicy()
 	}
 	return s
+}
+
+func (s *site) setPolicy() {
+	if policy := strings.Fields(os.Getenv(policyVariable)); len(policy) > 0 {
+		if out, err := s.Command(append([]string{"policy", "set", "/"}, policy...)...).CombinedOutput(); err != nil {
+			s.t.Fatalf("%s: %v: %s", policyVariable, err, out)
+		}
+	}
 }
 
 // process is a gateway or a mount. Its log lies in the directory of the bed.

@@ -152,6 +152,7 @@ func TestServersGrowAndShrink(t *testing.T) {
 	early.expect(0, "small", "head -c 5000000 /dev/zero | dfs put -q - /s3/data/large && echo small | dfs put -q - /small && dfs cat /small")
 	early.expect(1, "one machine", "dfs status")
 	early.expect(1, "0 of 1 voting NameNodes would remain, and a majority is 1; 3 chunks could not be read", "dfs admin upgrade-check")
+	early.expect(0, `"saved_by_dedup": 288894`, "dfs mkdir /d && dfs policy set /d --dedup on && seq 50000 | dfs put -q - /d/a && seq 50000 | dfs put -q - /d/b && dfs --json policy show /d")
 
 	others := []*machine{newMachine(t), newMachine(t), newMachine(t)}
 	for _, m := range others { // all at once, for two vacancies

@@ -70,7 +70,7 @@ longer. Copies count in full. The trash and data that only snapshots hold do not
 // sum of what they cover.
 func usageOf(ctx context.Context, c *client.Client, e client.Entry) (client.Usage, error) {
 	if !e.IsDir() {
-		return client.Usage{Path: e.Path, Amount: client.Amount{Bytes: e.Size, Raw: e.Size * int64(e.Replication), Files: 1}}, nil
+		return client.Usage{Path: e.Path, Amount: client.Amount{Bytes: e.Size, Raw: (e.Size - e.Holes) * int64(e.Replication), Files: 1}}, nil
 	}
 	if usage, err := c.Usage(ctx, e.Path); !dfs.Hidden(err) {
 		return usage, err
