@@ -110,7 +110,7 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 					return err
 				}
 			}
-			if h.wrote, h.emptied = true, false; mapped || !h.direct {
+			if h.wrote, h.emptied, h.mapped = true, false, h.mapped || mapped; mapped || !h.direct {
 				fs.nodes.caching(h.node)
 			}
 			if appends {
@@ -290,7 +290,7 @@ func (fs *fileSystem) closesAgain(h *handle, thread uint32) bool {
 
 // flush leaves the changes of others alone: that a reader closes does not make them complete.
 func (fs *fileSystem) flush(h *handle) error {
-	if !h.wrote {
+	if !h.commits() {
 		return nil
 	}
 	err := fs.commit(h.file)
@@ -339,6 +339,24 @@ func (fs *fileSystem) settle(ctx context.Context, n *node) error {
 	})
 }
 
+// commitMapped is for the end of the mount. When a mapping was its last user, the kernel sends the
+// pages, and may drop the release that would commit them.
+func (fs *fileSystem) commitMapped() (err error) {
+	for _, n := range fs.nodes.openNodes() {
+		f := fs.nodes.fileOf(n)
+		if _, dirty, _ := fs.nodes.ages(n); dirty == 0 {
+			continue
+		}
+		err = errors.Join(err, fs.inTurn(fs.ctx, f, func() error {
+			if !f.mapped {
+				return nil
+			}
+			return fs.commit(f)
+		}))
+	}
+	return err
+}
+
 // commit makes the changes of a file durable and visible.
 func (fs *fileSystem) commit(f *file) error {
 	if err := fs.follow(f); err != nil {
@@ -356,7 +374,7 @@ func (fs *fileSystem) commit(f *file) error {
 	default: // the draft has committed its content by itself
 		_, err = fs.cluster.setAttributes(fs.ctx, fs.nodes.placeOf(f.node), attributes, nil)
 	}
-	if f.made = false; err != nil {
+	if f.made, f.mapped = false, false; err != nil {
 		return fs.fail(f, err)
 	}
 	fs.nodes.endCommit(f.node, fs.stateOf(f))

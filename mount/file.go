@@ -23,6 +23,7 @@ type file struct {
 	draft   *client.Draft // nil unless it is open
 	opens   int
 	made    bool  // by the open that it has now, and nothing was committed since
+	mapped  bool  // a write through a mapping is not committed
 	failure error // why its changes were dropped
 
 	holders   map[lockHolder]*handle // that may have locks, and through what they have asked last
@@ -34,11 +35,15 @@ type file struct {
 // handle is a file that a program has opened.
 type handle struct {
 	*file
-	opener  uint32 // the thread
-	direct  bool   // the kernel caches nothing of it
-	wrote   bool   // something through it is not committed
-	emptied bool   // and that is only its O_TRUNC
+	opener   uint32 // the thread
+	writable bool
+	direct   bool // the kernel caches nothing of it
+	wrote    bool // something through it is not committed
+	emptied  bool // and that is only its O_TRUNC
 }
+
+// commits tells whether its close does. The kernel writes mapped pages through any writable handle.
+func (h *handle) commits() bool { return h.wrote || h.writable && h.mapped }
 
 // idle tells whether a close is known to have nothing to commit or unlock. It does not wait.
 func (h *handle) idle() bool {
@@ -46,7 +51,7 @@ func (h *handle) idle() bool {
 		return false
 	}
 	defer h.give()
-	return !h.wrote && len(h.holders) == 0
+	return !h.commits() && len(h.holders) == 0
 }
 
 func (f *file) take(ctx context.Context) error {
@@ -158,7 +163,7 @@ func (fs *fileSystem) exit(f *file) {
 	fs.nodes.endEdits(f.node)
 	f.draft.Close()
 	fs.session.done(fs.nodes.info(f.node).Inode)
-	f.draft, f.made, f.holders, f.fence, f.pinning = nil, false, nil, 0, 0
+	f.draft, f.made, f.mapped, f.holders, f.fence, f.pinning = nil, false, false, nil, 0, 0
 }
 
 // follow makes the draft ready for use: it tells it where the file is, and of the newest version

@@ -85,7 +85,10 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		if wanted.Kind == client.LockNone {
-			return fs.inTurn(ctx, h.file, func() error { return fs.unlock(h.file, wanted) })
+			if err := fs.inTurn(ctx, h.file, func() error { return fs.unlock(h.file, wanted) }); err != nil {
+				return err
+			}
+			return fs.queue.report()
 		}
 		if err := cmp.Or(fs.drainAll(ctx), fs.inTurn(ctx, h.file, func() error { return fs.prepareLock(h.file, wanted) })); err != nil {
 			return err
@@ -174,7 +177,7 @@ func (fs *fileSystem) unlock(f *file, l client.FileLock) error {
 	if f.holders[holder] == nil {
 		return nil
 	}
-	lost := cmp.Or(fs.commit(f), fs.drainAll(fs.ctx))
+	lost := cmp.Or(fs.commit(f), fs.drain(fs.ctx, nil)) // a lost file is not reported here: after a last close nobody listens
 	l.Session = f.fence
 	_, err := fs.c.Inodes().Lock(fs.ctx, fs.nodes.placeOf(f.node).Ref, l, 0)
 	over := errors.Is(err, client.ErrConflict)

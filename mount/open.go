@@ -220,7 +220,7 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 	if err := fs.enter(ctx, f, opened); err != nil {
 		return err
 	}
-	h := &handle{file: f, opener: how.thread}
+	h := &handle{file: f, opener: how.thread, writable: writes(how.flags)}
 	if writes(how.flags) {
 		err = fs.pin(ctx, f) // so that the commit finds it wherever others move it
 	}

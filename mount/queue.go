@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 )
 
 // queued is a file that the cluster does not have yet, or attributes of a directory. The turn of
@@ -22,6 +24,8 @@ type queued struct {
 
 // queue holds what Config.Writeback has yet to store. The zero value is empty.
 type queue struct {
+	locating singleflight.Group // by the node of a directory
+
 	mu      sync.Mutex
 	files   map[*file]*queued
 	batch   []*file // that are complete, and wait for more to be sent with

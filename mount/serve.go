@@ -56,7 +56,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	running.Go(func() {
 		defer end()
 		server.Serve()
-		lost = fs.drainAll(life)
+		lost = errors.Join(fs.commitMapped(), fs.drainAll(life))
 	})
 	if err = server.WaitMount(); err != nil {
 		err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
@@ -153,7 +153,7 @@ func Unmount(dir string, lazy bool) error {
 	}
 	if !lazy { // wait for what --writeback has queued; a dead mount has nothing
 		_, err := unix.Getxattr(dir, drainAttribute, nil)
-		if slices.Contains([]error{syscall.EIO, syscall.EDQUOT, syscall.ENOSPC, syscall.EINTR}, err) {
+		if slices.Contains(drainErrors, err) {
 			return dfs.Errorf(dfs.Unavailable, "files that were written to %s with --writeback are not stored (%w); the log of the mount names them. It is still mounted", dir, err)
 		}
 	}

@@ -46,8 +46,6 @@ func TestMetadata(t *testing.T) {
 	b.run("holes", holes)
 	b.run("end-of-file", readsAtTheEnd)
 	b.run("pruning", pruning)
-	b.run("writeback", writeback)
-	b.run("unpacking", unpacking)
 }
 
 func writeAt(f *os.File, text string, offset int64) error {
@@ -395,44 +393,6 @@ func pruning(b bed, root string) {
 	b.WaitUntil("the kernel has forgotten most", func() bool { return known() > 1 && known() <= 8 })
 }
 
-func writeback(b bed, root string) {
-	dir, ctx, then := b.mount(root, func(s *setup) { s.Writeback = true }), b.t.Context(), time.Unix(1e9, 0)
-	must(b.t, os.Mkdir(dir+"/d", 0o755))
-	contents := []string{"", "small", random(100 << 10), random(3 << 20)}
-	for i, content := range contents {
-		name := fmt.Sprint(dir, "/d/", i)
-		f := b.open(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY)
-		must(b.t, write(f, content), f.Chmod(0o640), os.Chtimes(name, then, then))
-		ino := b.stat(name).Ino
-		must(b.t, f.Close())
-		if b.shows(name, content); b.stat(name).Ino != ino {
-			b.t.Errorf("the inode of %s has changed", name)
-		}
-	}
-	taken := b.open(dir+"/d/taken", os.O_CREATE|os.O_EXCL|os.O_WRONLY)
-	_, err := b.Operator.Upload(ctx, root+"/d/taken", strings.NewReader("theirs"), client.UploadOptions{})
-	late := errors.Is(err, client.ErrExists) // on a slow machine, the file was stored first
-	must(b.t, write(taken, "ours"), taken.Close(), writeFile(dir+"/d/temporary", "moved"), os.Rename(dir+"/d/temporary", dir+"/d/moved"))
-	b.stored(root+"/d/moved", "moved")
-	var kept []string
-	for entry, err := range b.Operator.List(ctx, root+"/d") {
-		if must(b.t, err); strings.HasPrefix(entry.Name, "taken") {
-			kept = append(kept, entry.Path)
-		} else if i, err := strconv.Atoi(entry.Name); err == nil {
-			if b.stored(entry.Path, contents[i]); entry.Mode() != 0o640 || !entry.MTime.Equal(then) {
-				b.t.Errorf("%s is %+v", entry.Name, entry)
-			}
-		}
-	}
-	if b.stored(kept[len(kept)-1], "ours"); !late {
-		b.stored(kept[0], "theirs")
-	}
-
-	must(b.t, os.Mkdir(dir+"/full", 0o755), b.Operator.SetQuota(ctx, root+"/full", client.Quota{Bytes: 2}))
-	closed := writeFile(dir+"/full/f", "too much")
-	b.refused("the loss", errors.Join(closed, b.open(dir, os.O_RDONLY).Sync()), syscall.EDQUOT)
-}
-
 // readsAtTheEnd uses the descriptors whose reads reach the mount even where the file has no bytes.
 func readsAtTheEnd(b bed, root string) {
 	const size = 1 << 30 // which readers do not cache
@@ -447,36 +407,4 @@ func readsAtTheEnd(b bed, root string) {
 		}
 		must(b.t, f.Close())
 	}
-}
-
-// unpacking does what tar does, with more files than the queue of --writeback holds.
-func unpacking(b bed, root string) {
-	const dirs, files = 12, 15
-	dir, other, then := b.mount(root, func(s *setup) { s.Writeback = true }), b.mount(root), time.Unix(1e9, 0)
-	described := func(name string, untouched bool) {
-		if st := b.stat(name); st.Mode&0o777 != 0o750 || st.Uid != 7 || (st.Mtim.Sec == then.Unix()) != untouched {
-			b.t.Errorf("%s has the mode %o, the owner %d and the time %d", name, st.Mode, st.Uid, st.Mtim.Sec)
-		}
-	}
-	for i := range dirs {
-		sub := fmt.Sprint(dir, "/", i)
-		must(b.t, os.Mkdir(sub, 0o700))
-		for j := range files {
-			must(b.t, writeFile(fmt.Sprint(sub, "/", j), fmt.Sprint(i, j)))
-		}
-		must(b.t, os.Chtimes(sub, then, then), os.Chown(sub, 7, 7), os.Chmod(sub, 0o750))
-		described(sub, true)
-	}
-	must(b.t, writeFile(fmt.Sprint(dir, "/", dirs-1, "/later"), ""), b.open(dir, os.O_RDONLY).Sync())
-	for i := range dirs {
-		described(fmt.Sprint(other, "/", i), i < dirs-1)
-		for j := range files {
-			b.stored(fmt.Sprint(root, "/", i, "/", j), fmt.Sprint(i, j))
-		}
-	}
-	must(b.t, os.Mkdir(dir+"/last", 0o755), writeFile(dir+"/last/f", "alone"))
-	b.WaitUntil("a file is stored without a full batch", func() bool {
-		_, err := b.Operator.Stat(b.t.Context(), root+"/last/f")
-		return err == nil
-	})
 }

@@ -146,7 +146,7 @@ func (t *nodeTable) take(n *node, info client.Inode, asked time.Time) {
 		return
 	}
 	if n.queued {
-		n.info.Path = info.Path
+		n.info.Path, n.info.Index, n.known = info.Path, max(n.info.Index, info.Index), time.Now()
 		return
 	}
 	own := n.info
@@ -235,7 +235,7 @@ func (t *nodeTable) touched(outcome client.Touched, asked time.Time, dirs ...*no
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range dirs {
-		dir.changed = time.Now()
+		dir.own, dir.changed = dir.stillOwn(), time.Now()
 		dir.expire()
 	}
 	for _, info := range outcome.Inodes {

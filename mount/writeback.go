@@ -9,6 +9,7 @@ import (
 	"errors"
 	"maps"
 	"path"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -35,6 +36,9 @@ const (
 	drainAttribute = "security.dfs-drain"
 )
 
+// drainErrors are those with which drainAttribute tells of a lost file. Others come from the kernel.
+var drainErrors = []error{syscall.EIO, syscall.EDQUOT, syscall.ENOSPC, syscall.EINTR}
+
 // enqueue makes and opens a file without the cluster, if that may be done.
 func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text string, out *fuse.CreateOut) (done bool, _ error) {
 	at := name{fs.nodes.get(in.NodeId), text}
@@ -60,7 +64,7 @@ func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text strin
 		Name: text, Path: p.path, Type: client.TypeFile, MTime: time.Now(), Attributes: attributes,
 		Replication: dfs.DefaultReplication, ChunkSize: dfs.DefaultChunkSize,
 	})
-	h := &handle{file: fs.nodes.fileOf(n), opener: in.Pid}
+	h := &handle{file: fs.nodes.fileOf(n), opener: in.Pid, writable: writes(in.Flags)}
 	fs.queue.add(h.file, &queued{at: at, since: time.Now(), handle: h})
 	fs.tellEntry(n, fs.config.AttrTimeout, &out.EntryOut)
 	out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE
@@ -176,6 +180,7 @@ func (fs *fileSystem) storeDirectory(f *file, item *queued) error {
 }
 
 func (fs *fileSystem) storeFile(f *file, item *queued) error {
+	defer fs.nodes.forget(item.at.dir.id, 1)
 	err := fs.upload(f, item)
 	if err != nil {
 		fs.log.Error("a file that was written with --writeback is lost", "path", fs.nodes.info(f.node).Path, "error", err)
@@ -184,10 +189,24 @@ func (fs *fileSystem) storeFile(f *file, item *queued) error {
 	if h := item.handle; h != nil {
 		if h.wrote = true; err != nil {
 			f.failure = aboutContent(err)
-		} else if f.failure = fs.enter(fs.ctx, f, nil); f.failure == nil {
-			f.failure = fs.pin(fs.ctx, f)
+		} else if unusable := fs.enterPinned(f); unusable != nil {
+			_ = fs.fail(f, unusable) // the file is stored; the next use of the handle is told
 		}
 	}
+	return err
+}
+
+func (fs *fileSystem) enterPinned(f *file) error {
+	if err := fs.enter(fs.ctx, f, nil); err != nil {
+		return err
+	}
+	return fs.pin(fs.ctx, f)
+}
+
+// locate brings the path of a directory up to date, once for all its files in a batch. After a
+// rename above it, another directory may have the old one.
+func (fs *fileSystem) locate(dir *node) error {
+	_, err, _ := fs.queue.locating.Do(strconv.FormatUint(dir.id, 10), func() (any, error) { return nil, fs.restat(fs.ctx, dir) })
 	return err
 }
 
@@ -195,12 +214,15 @@ func (fs *fileSystem) upload(f *file, item *queued) error {
 	at, attributes := item.at, fs.nodes.info(f.node).Attributes
 	var result client.UploadResult
 	send := func() (err error) {
+		if err := fs.locate(at.dir); err != nil {
+			return err
+		}
 		options := client.UploadOptions{Size: int64(len(item.data)), Anchor: 1, Attributes: attributes}
 		result, err = fs.c.Upload(fs.ctx, path.Join(fs.nodes.info(at.dir).Path, at.name), bytes.NewReader(item.data), options)
 		return err
 	}
 	err := send()
-	if missing(err) && fs.restat(fs.ctx, at.dir) == nil { // the directory was moved
+	if missing(err) { // the directory was moved meanwhile
 		err = send()
 	}
 	if errors.Is(err, client.ErrExists) || errors.Is(err, client.ErrIsDirectory) {
@@ -258,21 +280,24 @@ func (t *nodeTable) setOwn(dir *node, own bool) {
 	dir.own, dir.changed = own, time.Now()
 }
 
+func (n *node) stillOwn() bool { return n.own && time.Since(n.changed) < ownFor }
+
 // knownMissing tells whether nothing has a name, unless somebody else has made it.
 func (t *nodeTable) knownMissing(at name) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at.dir.own = at.dir.own && time.Since(at.dir.changed) < ownFor
-	return at.dir.own && at.dir.children[at.name].node == nil && len(at.name) <= dfs.MaxNameLength && at.name != dfs.SnapshotDir
+	return at.dir.stillOwn() && at.dir.children[at.name].node == nil && len(at.name) <= dfs.MaxNameLength && at.name != dfs.SnapshotDir
 }
 
-// addQueued makes the node of a queued file. It counts one lookup for the kernel, and one for the queue.
+// addQueued makes the node of a queued file. It counts one lookup for the kernel, and for the
+// queue one of the file and one of its directory.
 func (t *nodeTable) addQueued(at name, entry client.Entry) *node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lastID++
 	n := &node{id: t.lastID, lookups: 2, info: plainInode(entry), queued: true, ino: provisionalInode | t.lastID}
 	t.byID[n.id], n.pages.cached, at.dir.changed = n, true, time.Now()
+	at.dir.lookups++
 	n.attach(at, stamp{})
 	return n
 }
@@ -282,7 +307,7 @@ func (t *nodeTable) addQueued(at name, entry client.Entry) *node {
 func (t *nodeTable) queueDirectory(n *node) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n.queued || !n.own || time.Since(n.changed) >= ownFor {
+	if n.queued || !n.stillOwn() {
 		return false
 	}
 	n.queued = true

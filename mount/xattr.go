@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"slices"
 	"strings"
 	"syscall"
 	"unicode/utf8"
@@ -47,7 +48,11 @@ func fill(dest, data []byte) (uint32, fuse.Status) {
 // GetXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	if name == drainAttribute && in.NodeId == rootID {
-		return 0, cmp.Or(fs.serve(interrupted, in, fs.drainAll), fuse.ENOATTR)
+		status := fs.serve(interrupted, in, fs.drainAll)
+		if !status.Ok() && !slices.Contains(drainErrors, error(syscall.Errno(status))) {
+			status = fuse.EIO
+		}
+		return 0, cmp.Or(status, fuse.ENOATTR)
 	}
 	if !strings.HasPrefix(name, userPrefix) { // ls then stops asking each file for its ACL and label
 		return 0, fuse.ENOTSUP

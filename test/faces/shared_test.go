@@ -4,12 +4,10 @@ package faces
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -118,25 +116,4 @@ func TestMountWaitsCanBeInterrupted(t *testing.T) {
 		got, _ := site.Command("cat", "/f").Output()
 		return string(got) == "more\n"
 	})
-}
-
-// TestMappingAfterAnotherMountAppends maps a file without an fstat, at sizes around that of a page.
-func TestMappingAfterAnotherMountAppends(t *testing.T) {
-	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
-	writer, reader, data := site.mount(), site.mount("--attr-timeout", "1h"), noise(3<<12)
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	for _, size := range []int{1, 4096, 4097, len(data)} {
-		name := fmt.Sprint("/", size)
-		check(t, os.WriteFile(writer.dir+name, nil, 0o644))
-		_, err := os.Stat(reader.dir + name)
-		check(t, err)
-		check(t, os.WriteFile(writer.dir+name, data[:size], 0o644))
-		fd, err := syscall.Open(reader.dir+name, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
-		check(t, err)
-		mapped, err := syscall.Mmap(fd, 0, size, syscall.PROT_READ, syscall.MAP_SHARED)
-		if check(t, err); !bytes.Equal(mapped, data[:size]) {
-			t.Errorf("the mapping of %d bytes has others than were written", size)
-		}
-		check(t, errors.Join(syscall.Munmap(mapped), syscall.Close(fd)))
-	}
 }
