@@ -168,7 +168,7 @@ func (c *Flatten) check(tx *transaction, plain *tree.Inode) error {
 	named := make(map[dfs.ChunkID]bool, len(c.Parts))
 	for i := range c.Parts {
 		p := &c.Parts[i]
-		if known, _ := tx.store.Chunks.Get(p.Chunk.ID); named[p.Chunk.ID] || p.Pool == 0 && known.Refs == 0 {
+		if named[p.Chunk.ID] || p.Pool == 0 && !tx.store.Committed(p.Chunk.ID) {
 			return dfs.Errorf(dfs.Conflict, "chunk %s is named twice, or in no file any more", p.Chunk.ID)
 		}
 		if named[p.Chunk.ID] = true; p.Pool != 0 {

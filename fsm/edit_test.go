@@ -494,3 +494,14 @@ func TestFileThatIsBeingPurgedIsNotCompacted(t *testing.T) {
 	r.refused(dfs.NotFound, &Compact{Inode: inode})
 	r.m = restored(t, r.m)
 }
+
+func TestAPlainCopyTakesNoChunkOfAnOpenUpload(t *testing.T) {
+	r := newStripeRig(t).rig
+	u := r.begin("/open", 1)
+	r.must(&Commit{Upload: u.id, Chunks: stored(u.chunks[0])})
+	flatten := &Flatten{Layout: 2, Replication: 1, ChunkSize: testChunkSize, Seconds: 9, Parts: []PlainPart{{Chunk: StoredChunk{ID: u.chunks[0]}}}}
+	r.refused(dfs.Conflict, flatten)
+	r.must(u.commit())
+	r.must(flatten)
+	r.renewed(3)
+}

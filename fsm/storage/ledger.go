@@ -86,6 +86,14 @@ func newOrphanTree() ordered.Set[OrphanReplica] {
 	})
 }
 
+// Committed tells whether a chunk is in use and its upload has ended. Until then nothing else may
+// refer to it: the upload can seal it again with another size, and Renew drops it.
+func (l *Ledger) Committed(id dfs.ChunkID) bool {
+	c, _ := l.Chunks.Get(id)
+	_, uploading := l.Open.Uploads.Get(c.Upload)
+	return c.Refs > 0 && !uploading
+}
+
 // Release takes one reference from each chunk of a file that is gone.
 func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
 	for _, id := range ids {

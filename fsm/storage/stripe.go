@@ -114,9 +114,8 @@ func (l *Ledger) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, err
 	sizes := make([]int64, len(data))
 	for i, id := range data {
 		c, _ := l.Chunks.Get(id)
-		_, uploading := l.Open.Uploads.Get(c.Upload) // it could be sealed again, with another size
 		switch sizes[i] = int64(c.Size); {
-		case c.Refs == 0 || uploading:
+		case !l.Committed(id):
 			return 0, dfs.Errorf(dfs.Conflict, "chunk %s belongs to no file", id)
 		case !dfs.Codable(sizes[i]):
 			return 0, dfs.Errorf(dfs.Invalid, "chunk %s cannot be coded: it has %d bytes", id, c.Size)
