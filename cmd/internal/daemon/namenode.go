@@ -144,6 +144,8 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 		return config, f.settings.Locate(err)
 	}
 	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // as in cluster.DefaultTiming
+	// Raft sends a message per commit timeout even when idle. It stays short, since a change of keys waits for it.
+	timing.CommitTimeout = max(timing.CommitTimeout, min(timing.HeartbeatTimeout/8, 250*time.Millisecond))
 	config.ID = dfs.NodeID(id)
 	config.Timing = timing
 	config.NoBalance = !*balance

@@ -191,7 +191,7 @@ Next:
 		for _, m := range renewed.Removed {
 			fmt.Fprintf(&b, "       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
 		}
-		b.WriteString("     A machine that runs 'dfs server' needs neither command: it joins again by itself.\n")
+		b.WriteString("     With 'dfs server', move its directory meta away and start it: it joins again by itself.\n")
 	}
 	b.WriteString("In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:\ncheck 'dfs admin key ls' and 'dfs admin secure status'.\n")
 	_, err := io.WriteString(*c.Stdout, b.String())
