@@ -408,3 +408,22 @@ func BenchmarkObjectPage(b *testing.B) {
 		r.m = New(nil) // to check its invariants would take longer than all this
 	}
 }
+
+func TestTrashingAnEmptyVersionExceedsNoQuota(t *testing.T) {
+	r := objectRig(t)
+	bucket := r.path("/b")
+	r.mkdir("/b")
+	r.must(&SetBucket{bucket, dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	first := r.must(r.putKey("/b", "k", "x")).Version
+	r.must(r.putKey("/b", "k", "y"))
+	r.must(&SetQuota{bucket, dfs.Quota{Files: 1}})
+	r.must(&DeleteObject{ObjectRef: ObjectRef{bucket, "k", first}, Trash: true})
+	r.m = restored(t, r.m)
+	r.check()
+
+	restore := &Restore{To: r.path("/b/back")}
+	r.m.Freeze().TrashAfter("", func(item *Trashed) bool { restore.ID = item.ID; return false })
+	r.refused(dfs.OverQuota, restore)
+	r.must(&SetQuota{bucket, dfs.Quota{Files: 2}})
+	r.must(restore)
+}

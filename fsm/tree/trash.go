@@ -64,8 +64,10 @@ func (b *trashBin) validate(live *index) error {
 // MoveToTrash takes n, which is at path, out of the namespace and keeps it. Move brings it back.
 func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	item := &Trashed{ID: fmt.Sprintf("%016x", t.NewID()), Path: path, Key: key, Deleted: now}
-	item.payers = t.accounts.trashPayers(&t.index, n.Parent)
-	if v := n.asNoncurrent(); v != nil {
+	switch v := n.asNoncurrent(); {
+	case v == nil:
+		item.payers = t.accounts.trashPayers(&t.index, n.Parent)
+	case n.Size > 0: // no quota counts an empty version, and deleting it must not exceed one
 		item.payers = slices.Concat(v.payers, t.accounts.trashPayers(&t.index, v.bucket))
 	}
 	t.trash.add(item)

@@ -18,6 +18,7 @@ func (a *app) config() *cobra.Command {
 environment. It reads secret files, certificates and the identity of each directory,
 so run it as the user of the daemons. It changes nothing and can run beside them.
 
+It reads the file as separate daemons do, not as 'dfs server' does.
 It does not contact the cluster or find ports that are in use: 'dfs doctor' does.
 The exit code is 2 if a daemon would not start.`,
 		Example: "  dfs config check /etc/dfs/namenode.yaml",
