@@ -48,6 +48,9 @@ func TestNoCommandDestroysALockedVersion(t *testing.T) {
 	r.must(r.putKey("/a/b", "anchor", "x"))
 	tried, checked := make(map[number]bool), 0
 	for step := 0; step < *stepsFlag || len(tried) < len(numbers) && step < 10**stepsFlag; step++ {
+		if step == *stepsFlag/2 { // the driver may never get there by itself
+			r.must(&RaiseLevel{Level: MaxLevel, Needs: FirstVersionOf(MaxLevel)})
+		}
 		before, command := r.m.Freeze(), d.command()
 		if d.chance(4) {
 			command = d.object(before)
