@@ -538,6 +538,39 @@ func TestInterruptedCompaction(t *testing.T) {
 	}
 }
 
+func TestRemovalLastsAfterACancelledCompaction(t *testing.T) {
+	dir := t.TempDir()
+	s := openPackedIn(t, nil, 0, 10_000, dir)
+	for id := range dfs.ChunkID(20) {
+		mustPutBytes(t, s, id+1, 1000)
+	}
+	remove := func(ids ...dfs.ChunkID) {
+		for _, id := range ids {
+			if err := s.Remove(id); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	remove(1, 2, 3, 4, 5, 6)
+	before, _ := s.entry(7)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	s.volumes[0].segments.Compact(ctx) // it ends after its first step
+	if after, err := s.entry(7); err != nil || after.Place == before.Place {
+		t.Fatalf("the chunk has not moved: %v", err)
+	}
+	remove(7)
+	shutdown(t, s)
+	s = openPackedIn(t, nil, 0, 10_000, dir)
+	if _, held := s.Stat(7); held {
+		t.Error("the removed chunk is back")
+	}
+	for id := dfs.ChunkID(8); id <= 20; id++ {
+		checkBytes(t, s, id, 1000)
+	}
+	checkCounts(t, s)
+}
+
 // Chunks are removed, read and put while their segments are compacted.
 func TestCompactionUnderLoad(t *testing.T) {
 	dir := t.TempDir()

@@ -199,15 +199,21 @@ func (g *Segments) compact(ctx context.Context, seg *segment) error {
 		}
 		return err
 	}
+	var moved []*Removal // in order
+	defer func() { g.markMoved(seg, moved) }()
 	for rest := records; len(rest) > 0; {
 		began, n, size := time.Now(), 0, int64(0)
 		for n < len(rest) && size < compactStep {
 			size += rest[n].length()
 			n++
 		}
-		copied, err := g.moveRecords(seg.number, rest[:n])
-		if err != nil {
+		some, err := g.moveRecords(seg.number, rest[:n])
+		if moved = append(moved, some...); err != nil {
 			return err
+		}
+		copied := int64(0)
+		for _, r := range some {
+			copied += r.length()
 		}
 		rest = rest[n:]
 		if !pause(ctx, time.Until(began.Add(time.Duration(float64(copied)/compactRate*float64(time.Second))))) {
@@ -225,6 +231,24 @@ func (g *Segments) compact(ctx context.Context, seg *segment) error {
 		g.unlink(seg)
 		return nil
 	})
+}
+
+// markMoved marks the old records of moved chunks as removed if their segment is still there.
+// Otherwise the next start would bring back those that are removed in their new place.
+func (g *Segments) markMoved(seg *segment, moved []*Removal) {
+	if len(moved) == 0 || g.lookup(seg.number) == nil || !g.disk.Answers() {
+		return
+	}
+	err := g.disk.Within(disk.LoadTimeout, "mark moved records", func() (err error) {
+		g.mark(seg.number, moved)
+		for _, r := range moved {
+			err = cmp.Or(err, r.Err)
+		}
+		return err
+	})
+	if err != nil {
+		g.disk.Log.Warn("the old records of moved chunks stay until the next start", "segment", seg.segmentName, "error", err)
+	}
 }
 
 func (g *Segments) isEmpty(seg *segment) bool {
@@ -255,37 +279,39 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// moveRecords copies those of some records that are held, and returns when all
-// of them are durable in their new place, with how many bytes they have.
-func (g *Segments) moveRecords(segment uint32, records []Record) (copied int64, err error) {
+// moveRecords copies those of some records that are held. It returns the old places of those that
+// are durable in a new one, also with an error.
+func (g *Segments) moveRecords(segment uint32, records []Record) (moved []*Removal, err error) {
 	var writes []*Write
 	var last *disk.Task
 	for _, r := range records {
-		w, err := g.owner.Move(segment, r)
-		if err != nil {
-			return copied, err
+		var w *Write
+		if w, err = g.owner.Move(segment, r); err != nil {
+			break
 		}
 		if w == nil {
 			continue
 		}
-		writes = append(writes, w)
-		copied += r.length()
-		if last, err = g.Write(w); err != nil {
+		var task *disk.Task
+		if task, err = g.Write(w); err != nil {
 			w.Done()
-			return copied, err
+			break
 		}
+		writes, last = append(writes, w), task
 	}
 	if last != nil { // they end in order
 		if err := last.Wait(disk.WriteTimeout); err != nil {
-			return copied, err
+			return nil, err
 		}
 	}
 	for _, w := range writes {
-		if w.Err != nil && dfs.CodeOf(w.Err) != dfs.NotFound { // removed meanwhile
-			return copied, w.Err
+		if w.Err == nil {
+			moved = append(moved, &Removal{Place: w.From, Size: uint32(len(w.Data))})
+		} else if dfs.CodeOf(w.Err) != dfs.NotFound { // removed meanwhile
+			err = cmp.Or(err, w.Err)
 		}
 	}
-	return copied, nil
+	return moved, err
 }
 
 // isPassing tells whether err says nothing of the segment: it can be compacted
