@@ -207,6 +207,12 @@ func (s *State) PlainCopies() (all []PlainCopy) {
 	return all
 }
 
+// HasPlainCopy tells whether a layout has a plain copy, complete or not.
+func (s *State) HasPlainCopy(layout uint64) bool {
+	plain, _ := s.tree.PlainCopy(layout)
+	return plain != nil
+}
+
 // PlainChunks returns the chunks of the plain copy of a layout, if it has all size bytes.
 func (s *State) PlainChunks(layout uint64, size int64) (chunks []Chunk, complete bool) {
 	plain, _ := s.tree.PlainCopy(layout)
@@ -236,6 +242,14 @@ func (s *State) Fragments(inode uint64) (extents []dfs.Extent) {
 		})
 	}
 	return extents
+}
+
+// FragmentedLayout returns the layout of a file that AllFragmented would name, else 0.
+func (s *State) FragmentedLayout(inode uint64) uint64 {
+	if n := s.tree.Fragmented(inode); n != nil {
+		return n.Layout()
+	}
+	return 0
 }
 
 // CouldBePlain tells whether a Compact without a chunk would give a file a plain list.

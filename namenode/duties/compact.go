@@ -2,6 +2,7 @@ package duties
 
 import (
 	"cmp"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -61,7 +62,7 @@ func (d *compactor) round() {
 			continue
 		}
 		file := compaction.File{Size: e.Size, ChunkSize: e.ChunkSize, Idle: began.Sub(known.changed) >= d.idleAfter}
-		if spared(&e) && !file.Urgent(e.Chunks) {
+		if spared(&e) && !isUrgent(&e) {
 			continue
 		}
 		file.Extents = frozen.Fragments(e.Inode)
@@ -92,6 +93,10 @@ func (d *compactor) spared(s *fsm.State) func(*fsm.Entry) bool {
 	}
 }
 
+func isUrgent(e *fsm.Entry) bool {
+	return (&compaction.File{Size: e.Size, ChunkSize: e.ChunkSize}).Urgent(e.Chunks)
+}
+
 func layoutOf(e *fsm.Entry) uint64 { return cmp.Or(e.Layout, e.Version) }
 
 // compact rewrites the windows of a file, or notes when to look again if there is none.
@@ -120,7 +125,7 @@ func (d *compactor) compact(e *fsm.Entry, known *fileSighting, idle bool, window
 			return err
 		})
 	}
-	if err := work.Wait(); err != nil && dfs.CodeOf(err) != dfs.NotFound && d.ctx.Err() == nil {
+	if err := work.Wait(); err != nil && !errors.Is(err, errCopied) && dfs.CodeOf(err) != dfs.NotFound && d.ctx.Err() == nil {
 		known.failed = time.Now()
 		d.logger.Warn("a file could not be compacted; it will be tried again", "inode", e.Inode, "error", err)
 	}
@@ -131,8 +136,15 @@ func (d *compactor) rewrite(e *fsm.Entry, window []dfs.Extent) (err error) {
 	if command.Pool, command.Chunk, err = d.assemble(window, e.Replication); err != nil {
 		return err
 	}
-	if _, err = d.Propose(d.ctx, command, fsm.Asked{}); err == nil && d.compacted != nil {
-		d.compacted(command.Chunk.Size)
+	commit := func() error {
+		_, err := d.Propose(d.ctx, command, fsm.Asked{})
+		if err == nil && d.compacted != nil {
+			d.compacted(command.Chunk.Size)
+		}
+		return err
 	}
-	return err
+	if isUrgent(e) {
+		return commit()
+	}
+	return d.plain.unlessCopied(e.Inode, commit) // a client may have come since the plan was made
 }

@@ -130,7 +130,10 @@ func (o *told) all() (down []dfs.NodeID, deleting int) {
 	return slices.Clone(o.down), o.deleting
 }
 
-func lead(t *testing.T, change func(*Config)) *leader {
+func lead(t *testing.T, change func(*Config)) *leader { return leadWith(t, change, nil) }
+
+// leadWith also runs the duties that need an Assembler.
+func leadWith(t *testing.T, change func(*Config), assemble Assembler) *leader {
 	config := DefaultConfig()
 	if change != nil {
 		change(&config)
@@ -144,6 +147,7 @@ func lead(t *testing.T, change func(*Config)) *leader {
 		Down:      l.noteDown,
 		Forgotten: func(fsm.NodeNum) {},
 		Deleting:  l.noteDeleting,
+		Assemble:  assemble,
 	})
 	l.Run(tasks)
 	t.Cleanup(func() {

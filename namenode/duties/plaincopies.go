@@ -2,6 +2,7 @@ package duties
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -33,6 +34,10 @@ type PlainCopies struct {
 	*assembler
 	queue chan *plainJob
 
+	// layouts is held shared while a compaction commits, and exclusively from reading a file to
+	// queueing its job. It is taken before mu.
+	layouts sync.RWMutex
+
 	mu   sync.Mutex
 	jobs map[uint64]*plainJob // by layout; guarded by mu
 }
@@ -48,10 +53,42 @@ func newPlainCopies(a *assembler) *PlainCopies {
 	return &PlainCopies{assembler: a, queue: make(chan *plainJob, plainQueue), jobs: make(map[uint64]*plainJob)}
 }
 
-// Chunks returns those of the plain copy of a file, which has all its extents. Errors:
-// dfs.OverLimit while the copy is being made, dfs.NoSpace, dfs.TooLarge, dfs.Unavailable.
-func (p *PlainCopies) Chunks(ctx context.Context, file *fsm.File) (chunks []fsm.Chunk, err error) {
-	if job := p.enter(file); job != nil {
+// File returns the file that read gives, with the chunks of its plain copy in place of extents.
+// Errors: those of read, dfs.OverLimit while the copy is being made, dfs.NoSpace, dfs.TooLarge,
+// dfs.Unavailable.
+func (p *PlainCopies) File(ctx context.Context, read func() (fsm.File, error)) (fsm.File, error) {
+	p.layouts.Lock()
+	file, err := read()
+	if err != nil || file.Extents == nil {
+		p.layouts.Unlock()
+		return file, err
+	}
+	job := p.enter(&file)
+	p.layouts.Unlock()
+	file.Contents, err = p.await(ctx, job, &file)
+	file.Extents = nil
+	return file, err
+}
+
+// unlessCopied runs commit, which changes the layout of a file, if that layout has no plain copy
+// and is getting none: an edit that is based on the copy would end in a conflict.
+func (p *PlainCopies) unlessCopied(inode uint64, commit func() error) error {
+	p.layouts.RLock()
+	defer p.layouts.RUnlock()
+	var layout uint64
+	p.Read(func(s *fsm.State) { layout = s.FragmentedLayout(inode) })
+	copied := p.underWay(layout) // first, since a job ends after its copy is in the state
+	if p.Read(func(s *fsm.State) { copied = copied || s.HasPlainCopy(layout) }); copied {
+		return errCopied
+	}
+	return commit()
+}
+
+var errCopied = errors.New("the file has a plain copy")
+
+// await returns the chunks of the copy of a file. The job may be nil.
+func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) (chunks []fsm.Chunk, err error) {
+	if job != nil {
 		select {
 		case <-job.done:
 			err = job.err

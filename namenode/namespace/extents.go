@@ -36,16 +36,13 @@ func partOf(c *calls.Call) (part, error) {
 
 func knowsExtents(c *calls.Call) bool { return c.Header.Get(protocol.HeaderExtents) != "" }
 
-// withoutExtents gives a file the chunks of its plain copy, which the leader makes if there is none.
-func (n *Namespace) withoutExtents(c *calls.Call, file *fsm.File) (err error) {
+// withoutExtents reads a file as its plain copy, which the leader makes if there is none.
+func (n *Namespace) withoutExtents(c *calls.Call, read func() (fsm.File, error)) (fsm.File, error) {
 	l := n.Duties()
 	if l == nil {
-		return calls.NotLeader()
+		return fsm.File{}, calls.NotLeader()
 	}
-	if file.Contents, err = l.PlainCopies.Chunks(c.Context(), file); err == nil {
-		file.Extents = nil
-	}
-	return err
+	return l.PlainCopies.File(c.Context(), read)
 }
 
 // extentOf returns which part of a file's i-th chunk is meant, nil if the file has no extents.

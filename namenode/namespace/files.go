@@ -396,15 +396,18 @@ func (n *Namespace) getLargeFile(c *calls.Call, target fsm.Target, wanted part, 
 	if err := c.Account.Take(c.Context(), int64(chunks)*bytesPerChunk); err != nil {
 		return calls.Reply{}, err
 	}
-	var file fsm.File
 	var nodes []fsm.Node
-	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		file, err = v.FilePart(target, wanted.offset, wanted.limit)
-		nodes = s.Nodes()
-		return err
-	})
+	read := func() (file fsm.File, err error) {
+		err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+			file, err = v.FilePart(target, wanted.offset, wanted.limit)
+			nodes = s.Nodes()
+			return err
+		})
+		return file, err
+	}
+	file, err := read()
 	if err == nil && file.Extents != nil && !knowsExtents(c) {
-		err = n.withoutExtents(c, &file)
+		file, err = n.withoutExtents(c, read)
 	}
 	if err != nil {
 		return calls.Reply{}, err
