@@ -341,6 +341,7 @@ func appendUntilKilled(t *testing.T, dir string) {
 		case next%23 == 0:
 			err = s.DeleteRange(first, next-15)
 		case next%31 == 0:
+			fmt.Println(last - 1) // the kill may come between deleting and storing
 			err = errors.Join(s.DeleteRange(last, last), s.StoreLog(&raft.Log{Index: last, Data: []byte{byte(last)}}))
 		}
 		if err == nil {
