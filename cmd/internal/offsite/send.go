@@ -80,11 +80,11 @@ func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, exten
 		if claim == 0 {
 			return piece{}, nil
 		}
-		data := make([]byte, x.Size)
-		if _, err := io.ReadFull(io.NewSectionReader(file, x.At, int64(x.Size)), data); err != nil {
+		frame, err := archive.Compress(x.Chunk, int64(x.From), io.NewSectionReader(file, x.At, int64(x.Size)), int(x.Size))
+		if err != nil {
 			return piece{}, dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Path, err)
 		}
-		return piece{claim, archive.Compress(x.Chunk, int64(x.From), data)}, nil
+		return piece{claim, frame}, nil
 	}) {
 		if err == nil && piece.claim != 0 {
 			err = p.add(ctx, piece.claim, piece.frame)

@@ -3,6 +3,9 @@ package archive
 import (
 	"context"
 	"crypto/sha256"
+	"io"
+	"math/bits"
+	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -13,11 +16,28 @@ type Frame struct {
 	data []byte
 }
 
-// Compress makes a frame of bytes that a chunk has from an offset on.
-func Compress(chunk dfs.ChunkID, from int64, data []byte) Frame {
-	frame := encoder().EncodeAll(data, make([]byte, 0, encoder().MaxEncodedSize(len(data))))
-	return Frame{Blob{Chunk: chunk, From: from, Bytes: int64(len(data)), SHA256: sha256.Sum256(data), Length: int64(len(frame))}, frame}
+// Compress makes a frame of the size bytes that a chunk has from an offset on, which r gives.
+func Compress(chunk dfs.ChunkID, from int64, r io.Reader, size int) (Frame, error) {
+	data := takeBuffer(size)
+	if _, err := io.ReadFull(r, data); err != nil {
+		return Frame{}, err
+	}
+	defer returnBuffer(data)
+	frame := encoder().EncodeAll(data, takeBuffer(encoder().MaxEncodedSize(size))[:0])
+	return Frame{Blob{Chunk: chunk, From: from, Bytes: int64(size), SHA256: sha256.Sum256(data), Length: int64(len(frame))}, frame}, nil
 }
+
+// buffers has a pool for each bit length of a capacity, so that a small file holds no large buffer.
+var buffers [bits.UintSize]sync.Pool // of *[]byte
+
+func takeBuffer(size int) []byte {
+	if b, ok := buffers[bits.Len(uint(size))].Get().(*[]byte); ok && cap(*b) >= size {
+		return (*b)[:size]
+	}
+	return make([]byte, size)
+}
+
+func returnBuffer(b []byte) { buffers[bits.Len(uint(cap(b)))].Put(&b) }
 
 // Pack is one that is being filled, by one goroutine at a time.
 type Pack struct {
@@ -31,8 +51,9 @@ func (a *Archive) NewPack(capacity int) (*Pack, error) {
 	return &Pack{builder: b}, err
 }
 
-// Add appends a frame.
+// Add appends a frame, which must not be used again.
 func (p *Pack) Add(f Frame) error {
+	defer returnBuffer(f.data)
 	f.blob.Offset = p.builder.size
 	p.blobs = append(p.blobs, f.blob)
 	return p.builder.write(f.data)
