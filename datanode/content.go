@@ -61,8 +61,8 @@ func (s *server) examine(id dfs.ChunkID, withDigest bool) (found protocol.ChunkC
 	source := watchedChunk{s, chunk}
 	if id.IsDecompressed() {
 		err = sum.addFrames(source, chunk.Size)
-	} else if _, err = io.CopyBuffer(&sum, io.NewSectionReader(source, 0, chunk.Size), make([]byte, min(chunk.Size, 2*dfs.BlockSize))); err == nil && sum.Checksum != chunk.CRC32C {
-		err = dfs.Errorf(dfs.Corrupt, "chunk %s is damaged on this DataNode", id)
+	} else {
+		err = sum.addStored(source, protocol.ChunkInfo(chunk.Info))
 	}
 	if dfs.CodeOf(err) == dfs.Corrupt {
 		s.upkeep.Suspect(chunk.ID)
@@ -86,6 +86,15 @@ func (c *contentSum) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	return c.digest.Write(p)
+}
+
+// addStored adds a chunk as it is stored to an empty sum, and verifies it.
+func (c *contentSum) addStored(source io.ReaderAt, stored protocol.ChunkInfo) error {
+	_, err := io.CopyBuffer(c, io.NewSectionReader(source, 0, stored.Size), make([]byte, min(stored.Size, 2*dfs.BlockSize)))
+	if err == nil && c.Checksum != stored.CRC32C {
+		return dfs.Errorf(dfs.Corrupt, "chunk %s is damaged on this DataNode", stored.ID)
+	}
+	return err
 }
 
 func (c *contentSum) addFrames(source io.ReaderAt, size int64) error {
@@ -125,6 +134,9 @@ func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place 
 		}
 	}()
 	frames, err := compressed.NewReader(source, stored.Size)
+	if dfs.CodeOf(err) == dfs.Corrupt && new(contentSum).addStored(source, stored) == nil {
+		return dfs.Errorf(dfs.Invalid, "chunk %s is intact, but not compressed: ask for it by that ID", stored.ID)
+	}
 	if err != nil {
 		return err
 	}

@@ -171,6 +171,8 @@ func FuzzRequest(f *testing.F) {
 	add(0, "/chunks/"+one, "", "Range: bytes=-3")
 	add(0, "/chunks/"+one, "", "Range: bytes=9-", protocol.HeaderNodeID+": dn1")
 	add(0, "/chunks/"+four, "")
+	add(0, "/chunks/"+dfs.ChunkID(1).Decompressed().String(), "")
+	add(2, "/chunks/"+dfs.ChunkID(4).Decompressed().String(), "data", protocol.HeaderChecksum+": "+sum)
 	add(1, "/chunks/"+one, "")
 	add(2, "/chunks/"+four, "data", protocol.HeaderChecksum+": "+sum)
 	add(2, "/chunks/"+four, "data", protocol.HeaderChecksum+": "+sum, protocol.HeaderPipeline+": dn2,dn3")
