@@ -491,13 +491,14 @@ func TestPackedChunkIsBroughtBack(t *testing.T) {
 	}
 }
 
-// A segment that could not be unlinked after it was compacted, or not compacted
-// to its end, leaves records twice.
+// A segment that could be neither unlinked nor marked after it was compacted leaves
+// records twice, as a crash does.
 func TestInterruptedCompaction(t *testing.T) {
 	dir := t.TempDir()
-	var fails atomic.Bool
+	var fails, failed atomic.Bool
 	s := openPackedIn(t, func(op disk.Op, path string) error {
-		if fails.Load() && op == disk.OpRemove {
+		if fails.Load() && (op == disk.OpRemove || failed.Load() && op == disk.OpOpen) {
+			failed.Store(true)
 			return syscall.EPERM
 		}
 		return nil
@@ -539,8 +540,24 @@ func TestInterruptedCompaction(t *testing.T) {
 }
 
 func TestRemovalLastsAfterACancelledCompaction(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // it ends after its first step
+	checkRemovalLasts(ctx, t, nil)
+}
+
+func TestRemovalLastsInASegmentThatCannotBeUnlinked(t *testing.T) {
+	checkRemovalLasts(t.Context(), t, func(op disk.Op, path string) error {
+		if op == disk.OpRemove && strings.HasSuffix(path, segmentSuffix) {
+			return syscall.EPERM
+		}
+		return nil
+	})
+}
+
+// checkRemovalLasts removes chunks before and after a compaction that ctx or hook keeps from finishing.
+func checkRemovalLasts(ctx context.Context, t *testing.T, hook disk.Hook) {
 	dir := t.TempDir()
-	s := openPackedIn(t, nil, 0, 10_000, dir)
+	s := openPackedIn(t, hook, 0, 10_000, dir)
 	for id := range dfs.ChunkID(20) {
 		mustPutBytes(t, s, id+1, 1000)
 	}
@@ -553,17 +570,17 @@ func TestRemovalLastsAfterACancelledCompaction(t *testing.T) {
 	}
 	remove(1, 2, 3, 4, 5, 6)
 	before, _ := s.entry(7)
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	s.volumes[0].segments.Compact(ctx) // it ends after its first step
+	s.volumes[0].segments.Compact(ctx)
 	if after, err := s.entry(7); err != nil || after.Place == before.Place {
 		t.Fatalf("the chunk has not moved: %v", err)
 	}
 	remove(7)
 	shutdown(t, s)
 	s = openPackedIn(t, nil, 0, 10_000, dir)
-	if _, held := s.Stat(7); held {
-		t.Error("the removed chunk is back")
+	for id := dfs.ChunkID(1); id <= 7; id++ {
+		if _, held := s.Stat(id); held {
+			t.Errorf("the removed chunk %s is back", id)
+		}
 	}
 	for id := dfs.ChunkID(8); id <= 20; id++ {
 		checkBytes(t, s, id, 1000)

@@ -204,7 +204,8 @@ func (g *Segments) Close() error {
 	return err
 }
 
-// unlink removes a segment in which nothing is worth keeping.
+// unlink removes a segment in which nothing is worth keeping. If its file cannot be
+// removed, it is set aside with its index, which says what has been removed from it.
 func (g *Segments) unlink(seg *segment) {
 	g.mu.Lock()
 	delete(g.known, seg.number)
@@ -214,15 +215,22 @@ func (g *Segments) unlink(seg *segment) {
 	if idle != nil {
 		_ = idle.Close() // nothing in it matters
 	}
-	g.discard(g.path(seg.segmentName))
+	if !g.discard(g.path(seg.segmentName)) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.known[seg.number], seg.gone, seg.failed = seg, false, true
+		return
+	}
 	g.discard(g.index(seg.segmentName)) // the next start removes one that is alone
 }
 
-// discard removes a file that nobody needs.
-func (g *Segments) discard(path string) {
+// discard removes a file that nobody needs, and tells whether it is gone.
+func (g *Segments) discard(path string) bool {
 	if err := g.disk.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		g.disk.Log.Warn("a file that is not needed stays until the next start", "path", path, "error", err)
+		return false
 	}
+	return true
 }
 
 // readRecord reads the record of a chunk into b, which has its length without
