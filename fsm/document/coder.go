@@ -149,7 +149,9 @@ func (x *Coder) Header() bool {
 		if !x.reads || x.left() {
 			return false
 		}
-		x.nextKey()
+		if x.nextKey(); x.done {
+			x.failf("it ends within its header")
+		}
 	}
 	x.begun, x.taken = true, x.taken && !x.reads
 	return x.err == nil
