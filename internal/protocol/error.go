@@ -101,15 +101,19 @@ const (
 // Err turns a body back into the error it was made of. Whoever said it may be
 // anybody: of his words only so many are passed on, on one line.
 func (b ErrorBody) Err() error {
-	message, cut := b.Message, ""
+	const ellipsis = " ..." // does not count, so that a relayed message is not cut again
+	message, cut := strings.CutSuffix(dfs.Printable(b.Message), ellipsis)
 	if len(message) > maxShownMessage {
-		message, cut = strings.ToValidUTF8(message[:maxShownMessage], ""), " ..."
+		message, cut = strings.ToValidUTF8(message[:maxShownMessage], ""), true
+	}
+	if cut {
+		message += ellipsis
 	}
 	code := b.Code
 	if len(code) > maxCodeLength || dfs.Printable(string(code)) != string(code) {
 		code = dfs.Internal
 	}
-	return &dfs.Error{Code: code, Message: dfs.Printable(message) + cut}
+	return &dfs.Error{Code: code, Message: message}
 }
 
 // WriteError answers a request with err. Headers that the failure needs

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"reflect"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -134,6 +135,9 @@ func FuzzReadError(f *testing.F) {
 	f.Add(503, []byte(`{"error":{"code":"not_leader","message":""}}`))
 	f.Add(500, []byte(`{"error":{"code":"made_up","message":"x"}}`))
 	f.Add(502, []byte("<html>Bad Gateway</html>"))
+	for _, unit := range []string{"\xbb", `\n`, "y"} {
+		f.Add(404, []byte(`{"error":{"code":"d","message":"he`+strings.Repeat(unit, 2000)+`"}}`))
+	}
 	f.Add(418, []byte(`{"error":null}`))
 	f.Add(0, []byte{})
 	f.Fuzz(func(t *testing.T, status int, body []byte) {
