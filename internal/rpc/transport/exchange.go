@@ -167,6 +167,9 @@ func (x *exchange) readHead() (*head, error) {
 			return head, nil
 		}
 		// It only says that it is at work; the budget bounds how often.
+		if _, err := head.framing(x.request.Method); err != nil {
+			return nil, err
+		}
 	}
 }
 

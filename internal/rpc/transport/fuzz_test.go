@@ -42,6 +42,8 @@ func FuzzAnswer(f *testing.F) {
 		"HTTP/1.1 206 Partial Content\nx: 1\nX: 2\nContent-Length: 1\n\nh",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3;e=1\r\nllo\r\n0\r\nX: y\r\n\r\n",
 		"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 404 Not Found\r\nConnection: keep-alive\r\nContent-Length: 0\r\n\r\n",
+		"HTTP/1.1 100 Continue\r\nContent-Length: x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n",
+		"HTTP/1.1 100 Continue\r\nTransfer-Encoding: x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n",
 		"HTTP/1.1 204 \r\nConnection: close\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n0\r\n\nX: y\r\n\r\n",
 		"HTTP/1.0 200 OK\r\n\r\nuntil the end",
