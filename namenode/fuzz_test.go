@@ -125,8 +125,18 @@ func (n *fuzzedNode) serve(route protocol.Route, id, query string, header http.H
 		request.Header = http.Header{}
 	}
 	w := httptest.NewRecorder()
-	n.handler.ServeHTTP(w, request)
+	n.handler.ServeHTTP(leavingCaller{w}, request)
 	return w
+}
+
+// leavingCaller hangs up after the first page of an event stream, which has no end of its own.
+type leavingCaller struct{ *httptest.ResponseRecorder }
+
+func (c leavingCaller) FlushError() error {
+	if c.Header().Get("Content-Type") == "text/event-stream" {
+		return io.ErrClosedPipe
+	}
+	return nil
 }
 
 // fuzzedRoutes are those that change neither the group nor leave the process. New ones
@@ -199,6 +209,11 @@ func FuzzRequest(f *testing.F) {
 	add(protocol.UndrainNode, "", "", `{"id":"dn4"}`)
 	add(protocol.Fsck, "", "", "")
 	add(protocol.GetLeader, "", "", "")
+	add(protocol.NextEvents, "", "path=/g&since=0", "")
+	for _, route := range routes {
+		add(route, first, "", "")
+		add(route, first, "path=/g", `{"path":"/g"}`)
+	}
 	n := newFuzzedNode(f)
 	f.Fuzz(func(t *testing.T, index byte, id, query, requestID string, body []byte) {
 		n.keepUp(t)
@@ -249,8 +264,16 @@ func checkAnswer(t *testing.T, route protocol.Route, query string, w *httptest.R
 			t.Fatalf("what the state machine cannot read was put into the log: %s", reply.Error.Message)
 		}
 		return
+	case route == protocol.Events:
+		if text := w.Body.String(); !strings.HasPrefix(text, "id: ") || !strings.HasSuffix(text, "\n\n") {
+			t.Fatalf("the event stream begins with %q", text)
+		}
+	case route == protocol.RecentLog:
+		if kind := w.Header().Get("Content-Type"); kind != protocol.PlainText {
+			t.Fatalf("the log is sent as %s", kind)
+		}
 	case !json.Valid(w.Body.Bytes()):
-		t.Fatalf("%d %s", w.Code, w.Body)
+		t.Fatalf("%s: %d %s", route.Pattern, w.Code, w.Body)
 	}
 	switch route {
 	case protocol.List:
