@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"strings"
 	"testing"
 )
 
@@ -44,6 +45,7 @@ func FuzzAnswer(f *testing.F) {
 		"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 404 Not Found\r\nConnection: keep-alive\r\nContent-Length: 0\r\n\r\n",
 		"HTTP/1.1 100 Continue\r\nContent-Length: x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n",
 		"HTTP/1.1 100 Continue\r\nTransfer-Encoding: x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n",
+		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2;e=" + strings.Repeat("1", 100) + "\r\nhe\r\n0\r\n\r\n",
 		"HTTP/1.1 204 \r\nConnection: close\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n0\r\n\nX: y\r\n\r\n",
 		"HTTP/1.0 200 OK\r\n\r\nuntil the end",
@@ -62,7 +64,7 @@ func FuzzAnswer(f *testing.F) {
 		}
 		transport := New(Config{MaxHead: 1 << 10})
 		source := bytes.NewReader(input)
-		x := &exchange{t: transport, c: c, request: request, reader: bufio.NewReaderSize(source, 64), whole: true}
+		x := &exchange{t: transport, c: c, request: request, reader: bufio.NewReaderSize(source, bufferFor(input)), whole: true}
 		head, err := x.readHead()
 		if err == nil {
 			err = x.begin(head)
@@ -88,6 +90,19 @@ func FuzzAnswer(f *testing.F) {
 			t.Fatalf("%q: the connection is kept with %d bytes and %v", input, rest, err)
 		}
 	})
+}
+
+// bufferFor returns a small size, so that lines of the head span several reads. The line that begins
+// a chunk must fit into the buffer, so a long one gets the real size.
+func bufferFor(input []byte) int {
+	const small = 64
+	_, rest, _ := bytes.Cut(bytes.ToLower(input), []byte("chunked"))
+	for line := range bytes.Lines(rest) {
+		if len(line) >= small {
+			return readBuffer
+		}
+	}
+	return small
 }
 
 // reference is what net/http makes of the input, and how many bytes it leaves.
