@@ -18,6 +18,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -204,6 +205,7 @@ func FuzzRequest(f *testing.F) {
 	add(protocol.Heartbeat, "", "", `{"id":"dn7","capacity":1,"chunks":[null]}`)
 	add(protocol.Heartbeat, "", "", `{"id":"dn8","url":"http://`+strings.Repeat("h", 249)+`","capacity":1}`)
 	add(protocol.Mkdir, "", "", `{"path":"`+strings.Repeat("d/", 200)+strings.Repeat(strings.Repeat("n", 230)+"/", 15)+strings.Repeat("n", 231)+`"}`)
+	add(protocol.Mkdir, "", "", `{"path":"`+strings.Repeat("/missing", 100)+`"}`)
 	add(protocol.ListNodes, "", "", "")
 	add(protocol.DrainNode, "", "", `{"id":"dn4"}`)
 	add(protocol.UndrainNode, "", "", `{"id":"dn4"}`)
@@ -230,7 +232,7 @@ func FuzzRequest(f *testing.F) {
 			decodeAnswer(t, &httptest.ResponseRecorder{Body: bytes.NewBuffer(w.Body.Bytes())}, &handedOut)
 		}
 		if again := route.Mutates() && route.Permission == protocol.Write && w.Code < 500 && handedOut.Pool == 0; again {
-			if w2 := n.serve(route, id, query, header, body); w2.Code != w.Code || w2.Body.String() != w.Body.String() {
+			if w2 := n.serve(route, id, query, header, body); !sameAnswer(w, w2) {
 				t.Fatalf("first %d %s\nthen %d %s", w.Code, w.Body, w2.Code, w2.Body)
 			}
 		}
@@ -244,6 +246,19 @@ func FuzzRequest(f *testing.F) {
 			}
 		}
 	})
+}
+
+// sameAnswer compares the answers to a request and to its retry. Of a long error message
+// the state keeps only the beginning and the end.
+func sameAnswer(first, retry *httptest.ResponseRecorder) bool {
+	if first.Code != retry.Code {
+		return false
+	}
+	whole, kept := first.Body.String(), strings.Split(retry.Body.String(), " ... ")
+	if first.Code >= 400 && len(whole) > request.MaxSentence {
+		return strings.HasPrefix(whole, kept[0]) && strings.HasSuffix(whole, kept[len(kept)-1])
+	}
+	return whole == retry.Body.String()
 }
 
 func checkAnswer(t *testing.T, route protocol.Route, query string, w *httptest.ResponseRecorder) {
