@@ -35,7 +35,7 @@ func ofBatches() []Mutant {
 			cut{"change-is-another-request", "RawQuery: query}", "RawQuery: query + \"&\"}"},
 			cut{"change-of-any-route", "e.Is(protocol.Short)", "e.Mutates()"},
 		),
-		in("internal/rpc/leader/changes.go", "internal/testbed/inproc", "TestChangesHappenOnce", "mkdir /",
+		in("internal/rpc/leader/changes.go", "internal/testbed/inproc", "TestChangesHappenOnce", "(mkdir|rename|remove) /lost-",
 			cut{"retry-of-change-is-new", "RequestID: t.requestID,", "RequestID: t.requestID + \"x\","},
 		),
 		in("datanode/enrolment/enrolment.go", "internal/testbed/inproc", "TestEachItemIsJudged", `want "unauthenticated"`,
