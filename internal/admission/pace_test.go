@@ -84,15 +84,16 @@ func TestSlowBodiesAreGivenUp(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name string
+		pace admission.Pace // the other limit is far off, yet the deadline is renewed
 		send func(net.Conn)
 	}{
-		{"silent", func(net.Conn) {}},
-		{"trickling", func(conn net.Conn) { trickle(conn, 10*time.Millisecond) }},
+		{"silent", admission.Pace{Idle: hurry.Idle, Grace: time.Hour, Rate: hurry.Rate}, func(net.Conn) {}},
+		{"trickling", admission.Pace{Idle: 10 * hurry.Grace, Grace: hurry.Grace, Rate: hurry.Rate}, func(conn net.Conn) { trickle(conn, 10*time.Millisecond) }},
 	} {
 		for _, header := range []string{"Content-Length: 67108864", "Content-Length: 1000000000000", "Transfer-Encoding: chunked"} {
 			t.Run(test.name+" "+header, func(t *testing.T) {
 				results := make(chan error, 1)
-				conn := serve(t, readBody(hurry, 1<<40, results))
+				conn := serve(t, readBody(test.pace, 1<<40, results))
 				fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: x\r\n%s\r\n\r\n", header)
 				sent := make(chan struct{})
 				go func() {
