@@ -37,7 +37,7 @@ func ofIdentity() []Mutant {
 				Old:  "if c.LastIndex < said.Index {",
 				New:  "if c.LastIndex < said.Index && leads != 0 {",
 			}},
-			Scenario: "TestOldMetaDir", Symptom: `came back without|acknowledged and is gone|acknowledged as deleted and is there|may only hold|differ at index`, Rounds: 12,
+			Scenario: "TestFollowerRefusesAShortLog", Package: "cluster/seat", Symptom: `with 9 of 10 acknowledged entries`,
 		},
 		{
 			Name: "old-connections-stay",
