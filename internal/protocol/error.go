@@ -102,7 +102,9 @@ const (
 // anybody: of his words only so many are passed on, on one line.
 func (b ErrorBody) Err() error {
 	const ellipsis = " ..." // does not count, so that a relayed message is not cut again
-	message, cut := strings.CutSuffix(dfs.Printable(b.Message), ellipsis)
+	// Escaping never shortens, so the rest would be cut anyway.
+	beginning := b.Message[:min(len(b.Message), 2*maxShownMessage)]
+	message, cut := strings.CutSuffix(dfs.Printable(beginning), ellipsis)
 	if len(message) > maxShownMessage {
 		message, cut = strings.ToValidUTF8(message[:maxShownMessage], ""), true
 	}
