@@ -358,18 +358,11 @@ func TestSeatsOfFormerMembersAreForgotten(t *testing.T) {
 
 // A follower sees no acknowledgements itself, so it goes by what the state says of a member.
 func TestFollowerRefusesAShortLog(t *testing.T) {
-	known := member.Known{Instance: "a", Incarnation: member.Incarnation{Count: 1, Nonce: 1}, Term: 2, Index: 10}
-	for last, want := range map[uint64]wire.Status{9: wire.StatusForgetful, 10: wire.StatusOK} {
-		table := New(Config{
-			Address: func(dfs.NodeID) string { return "nn2:7000" },
-			Known:   func(dfs.NodeID) (member.Known, bool) { return known, true },
-			TermLed: func() uint64 { return 0 },
-			HangUp:  func(dfs.NodeID, uint64) {},
-		})
-		restarted := process(2, 2)
-		restarted.Instance, restarted.Term, restarted.LastIndex = known.Instance, known.Term, last
-		if got, reason := table.Admit(t.Context(), Claim{Info: restarted, There: true}); got != want {
-			t.Errorf("with %d of 10 acknowledged entries: %v %q, want %v", last, got, reason, want)
-		}
-	}
+	k := newSeatKit()
+	k.TermLed = func() uint64 { return 0 }
+	k.says(member.Known{Instance: "i2", Incarnation: member.Incarnation{Count: 5, Nonce: 0xa}, Term: 7, Index: 100})
+	short := process(6, 0xb)
+	short.LastIndex--
+	k.found(t, short, wire.StatusForgetful)
+	k.found(t, process(6, 0xb), wire.StatusOK)
 }

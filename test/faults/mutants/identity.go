@@ -37,7 +37,7 @@ func ofIdentity() []Mutant {
 				Old:  "if c.LastIndex < said.Index {",
 				New:  "if c.LastIndex < said.Index && leads != 0 {",
 			}},
-			Scenario: "TestFollowerRefusesAShortLog", Package: "cluster/seat", Symptom: `with 9 of 10 acknowledged entries`,
+			Scenario: "TestFollowerRefusesAShortLog", Package: "cluster/seat", Symptom: `nonce b: status 0 instead of 6`,
 		},
 		{
 			Name: "old-connections-stay",
