@@ -255,7 +255,7 @@ func sameAnswer(first, retry *httptest.ResponseRecorder) bool {
 		return false
 	}
 	whole, kept := first.Body.String(), strings.Split(retry.Body.String(), " ... ")
-	if first.Code >= 400 && len(whole) > request.MaxSentence {
+	if first.Code >= 400 && len(whole) > request.MaxSentence && len(kept) > 1 {
 		return strings.HasPrefix(whole, kept[0]) && strings.HasSuffix(whole, kept[len(kept)-1])
 	}
 	return whole == retry.Body.String()
