@@ -258,7 +258,7 @@ func TestRoutesAreAll(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := regexp.MustCompile(`(?m)^\s+([A-Z]\w+) += (Route\{|relayed\()`).FindAllSubmatch(source, -1)
+	rows := regexp.MustCompile(`(?m)^\s+([A-Z]\w+) += (add\(|Route\{|relayed\()`).FindAllSubmatch(source, -1)
 	known := make(map[protocol.Route]bool)
 	for _, route := range protocol.Routes() {
 		known[route] = true
