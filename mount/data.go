@@ -54,7 +54,12 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, _ []byt
 		}
 		return err
 	})
-	return result, status
+	if !status.Ok() {
+		// go-fuse replaces the status with that of a result. The kernel would take
+		// the empty one for the end of the file.
+		return nil, status
+	}
+	return result, fuse.OK
 }
 
 func (fs *fileSystem) read(l *loan, offset int64, size int) (err error) {
