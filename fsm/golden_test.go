@@ -182,6 +182,10 @@ func goldenState(t *testing.T, level uint64) *State {
 		return r.m.Freeze()
 	case 7:
 		return stripesRig(t).m.Freeze()
+	case 8:
+		r := stripesRig(t)
+		r.must(&RaiseLevel{Level: 8, Needs: FirstVersionOf(8)})
+		return r.m.Freeze()
 	}
 	t.Fatalf("say what a state of level %d has", level)
 	return nil

@@ -24,9 +24,10 @@ import (
 //	   renames that move what they replace into the trash; commands by key, versions, object lock
 //	   ctime, times of directories, changes by directory inode, open files and file locks
 //	7  storage policies and stripes; it also waits for every DataNode
+//	8  every change that 0.7.0 makes to the state machine
 const (
 	MinLevel uint64 = 1 // the lowest that this version can work at
-	MaxLevel uint64 = 7 // the highest
+	MaxLevel uint64 = 8 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -45,6 +46,8 @@ func FirstVersionOf(level uint64) string {
 		return "0.5.0"
 	case 6, 7:
 		return "0.6.0"
+	case 8:
+		return "0.7.0"
 	}
 	return ""
 }
