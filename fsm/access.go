@@ -41,6 +41,15 @@ func (c *AddKey) code(x *codec.Coder) {
 	x.Grants(&c.Grants)
 }
 
+func (c *AddKey) permit(v View) error {
+	if v.Anywhere(dfs.RightOwn) {
+		return nil // access.Keys checks which grants it can give
+	}
+	return v.demandAdmin()
+}
+
+func (c *AddKey) grows() bool { return true }
+
 func (c *AddKey) apply(tx *transaction) (Result, error) {
 	key := access.Key{ID: c.ID, Generation: tx.applied, Secret: c.Secret, Root: c.Root, Grants: c.Grants}
 	if !tx.acting.Admin() {
@@ -70,6 +79,8 @@ func (c *RenewKey) code(x *codec.Coder) {
 	x.KeyID(&c.ID)
 	codeSealed(&c.Secret, x)
 }
+
+func (c *RenewKey) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
 
 func (c *RenewKey) apply(tx *transaction) (Result, error) {
 	if err := tx.checkSealed(c.Secret); err != nil {
@@ -107,6 +118,8 @@ type RemoveKey struct{ ID dfs.KeyID }
 
 func (c *RemoveKey) code(x *codec.Coder) { x.KeyID(&c.ID) }
 
+func (c *RemoveKey) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
+
 func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	defer tx.endLeasesOfRemovedKeys()
 	defer tx.disownBuckets()
@@ -124,6 +137,8 @@ func (c *ChangeGrants) code(x *codec.Coder) {
 	x.Grants(&c.Revoked)
 	x.Grants(&c.Given)
 }
+
+func (c *ChangeGrants) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
 
 func (c *ChangeGrants) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.Change(c.ID, c.Revoked, c.Given)

@@ -80,7 +80,7 @@ func (s *tables) holdsFiles(n *tree.Inode) bool {
 
 // demandAny refuses an action that a policy may deny on a file of n, were n at path.
 func (v View) demandAny(action string, n *tree.Inode, path dfs.Path) error {
-	if v.decided(true) || !v.state.holdsFiles(n) {
+	if !v.state.holdsFiles(n) {
 		return nil
 	}
 	return v.undenied(v.requestTree(action, dfs.RightAdd, path, n))

@@ -25,6 +25,17 @@ func (c *ScheduleSnapshots) code(x *codec.Coder) {
 	x.Int(&c.KeepDaily)
 }
 
+// permit leaves a schedule to those above the directory, as demandQuota does.
+func (c *ScheduleSnapshots) permit(v View) error {
+	if !c.Path.IsRoot() && v.May(dfs.RightOwn, c.Path.Parent()) {
+		return nil
+	}
+	if err := v.Demand(dfs.RightRead, c.Path); err != nil {
+		return err
+	}
+	return dfs.Errorf(dfs.Forbidden, "key %s may not change the snapshot schedule of %s; that needs own on a directory above it, or admin", v.Key(), c.Path)
+}
+
 func (c *ScheduleSnapshots) apply(tx *transaction) (Result, error) {
 	dir, err := tx.tree.Directory(c.Path)
 	if err != nil {
@@ -55,6 +66,8 @@ func (c *ReportOffsite) code(x *codec.Coder) {
 	x.Bool(&c.Forget)
 }
 
+func (c *ReportOffsite) permit(v View) error { return v.Demand(dfs.RightBackup, c.Path) }
+
 func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
 	row := backups.Copy{Dir: c.Path, Target: c.Target, Seconds: c.Seconds, Point: c.Point, Taken: c.Taken}
 	if c.Forget {
@@ -77,17 +90,6 @@ func levelOfGrants(grants []dfs.Grant) uint64 {
 		return GrantsLevel
 	}
 	return MinLevel
-}
-
-// demandSchedule leaves a schedule to those above the directory, as demandQuota does.
-func (v View) demandSchedule(path dfs.Path) error {
-	if !path.IsRoot() && v.May(dfs.RightOwn, path.Parent()) {
-		return nil
-	}
-	if err := v.Demand(dfs.RightRead, path); err != nil {
-		return err
-	}
-	return dfs.Errorf(dfs.Forbidden, "key %s may not change the snapshot schedule of %s; that needs own on a directory above it, or admin", v.Key(), path)
 }
 
 // demandSnapshot lets a key with the grant backup take and delete its own snapshots only.

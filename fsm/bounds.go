@@ -68,17 +68,6 @@ func (s *State) Weight() int64 {
 // Grows tells whether a command makes the namespace larger, and so may be refused
 // where there is no memory for that.
 func Grows(command Command) bool {
-	switch c := command.(type) {
-	case *Commit:
-		return c.Terms != nil
-	case *CreateBucket:
-		return true
-	case *UpdateObject:
-		return c.Set != ""
-	case *Mkdir, *BeginUpload, *AddChunks, *PutFile, *AddKey, *Adopt, *SetAttributes, *Symlink, *Copy, *TakeSnapshot, *Restore, *Write, *Link, *SetBucket:
-		return true
-	case *MakeNode, *LinkName, *ChangeNode:
-		return true
-	}
-	return false
+	c, ok := command.(interface{ grows() bool })
+	return ok && c.grows()
 }

@@ -27,6 +27,8 @@ func (c *CreateBucket) code(x *codec.Coder) {
 	codec.Text(x, &c.ACL, iam.MaxSetting)
 }
 
+func (c *CreateBucket) grows() bool { return true }
+
 func (c *CreateBucket) apply(tx *transaction) (Result, error) {
 	if _, err := tx.tree.Lookup(c.Path); err == nil {
 		return Result{}, dfs.Errorf(dfs.Exists, "%s exists", c.Path)
@@ -46,7 +48,7 @@ func (c *CreateBucket) apply(tx *transaction) (Result, error) {
 	return Result{}, err
 }
 
-func (v View) demandCreateBucket(c *CreateBucket) error {
+func (c *CreateBucket) permit(v View) error {
 	if c.Attributes.HasSettings() {
 		return dfs.Errorf(dfs.Invalid, "a bucket gets its lifecycle and CORS rules after it is created")
 	}
@@ -77,6 +79,19 @@ func (c *SetBucketAccess) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	codec.Text(x, &c.Setting, dfs.MaxNameLength)
 	codec.Text(x, &c.Value, iam.MaxSetting)
+}
+
+// permit lets every writer remove what is not set: frameworks make buckets private at each start.
+func (c *SetBucketAccess) permit(v View) error {
+	_, action := c.Setting.Actions()
+	right := dfs.RightOwn
+	if c.Value == "" && c.Setting == iam.SettingPolicy {
+		action = "s3:DeleteBucketPolicy"
+	}
+	if c.Value == "" && v.settingOf(c.Path, c.Setting) == "" {
+		right = dfs.RightWrite
+	}
+	return v.demand(v.request(action, right, c.Path, ""))
 }
 
 func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
@@ -153,19 +168,6 @@ func (v View) settingOf(path dfs.Path, setting iam.Setting) string {
 		return v.state.buckets.Get(dir.ID).Get(setting)
 	}
 	return ""
-}
-
-// demandSetting lets every writer remove what is not set: frameworks make buckets private at each start.
-func (v View) demandSetting(c *SetBucketAccess) error {
-	_, action := c.Setting.Actions()
-	right := dfs.RightOwn
-	if c.Value == "" && c.Setting == iam.SettingPolicy {
-		action = "s3:DeleteBucketPolicy"
-	}
-	if c.Value == "" && v.settingOf(c.Path, c.Setting) == "" {
-		right = dfs.RightWrite
-	}
-	return v.demand(v.request(action, right, c.Path, ""))
 }
 
 // BucketAccess returns the owner and the ownership of a bucket, and a setting unless that is "".

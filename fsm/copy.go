@@ -35,6 +35,19 @@ func (c *Copy) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Limit, maxCopyStep)
 }
 
+func (c *Copy) permit(v View) error {
+	err := cmp.Or(v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd))
+	if _, missing := v.state.tree.Lookup(c.To); missing == nil && c.Replaces() {
+		err = cmp.Or(err, v.demandRemoval(c.To))
+	}
+	if c.Job != 0 {
+		err = cmp.Or(err, v.ownLease(c.Job))
+	}
+	return err
+}
+
+func (c *Copy) grows() bool { return true }
+
 func (c *Copy) apply(tx *transaction) (Result, error) {
 	if c.Job != 0 {
 		return c.step(tx, c.Job)

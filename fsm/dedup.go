@@ -50,6 +50,11 @@ func (c *ClaimChunk) code(x *codec.Coder) {
 	x.Int(&c.Position)
 }
 
+func (c *ClaimChunk) permit(v View) error {
+	_, err := v.ScopeOf(c.Upload)
+	return err
+}
+
 func (c *ClaimChunk) apply(tx *transaction) (Result, error) {
 	u, err := tx.store.Open.Get(c.Upload)
 	if err == nil {

@@ -55,7 +55,7 @@ func (c *Write) code(x *codec.Coder) {
 	codec.List(x, &c.Chunks, (*StoredChunk).Code)
 }
 
-func (v View) demandEdit(c *Write) error {
+func (c *Write) permit(v View) error {
 	found, path, err := v.find(dfs.RightWrite, c.Target)
 	if err == nil {
 		err = v.demandUndenied(path, found.Inode, c.Attributes)
@@ -85,6 +85,10 @@ type editing struct {
 	source  *tree.Inode
 	sizes   tree.ChunkSizes // also of the chunks that are not sealed yet
 }
+
+func (c *Write) grows() bool { return true }
+
+func (c *Write) settleACL(tx *transaction) error { return tx.settleEdit(&c.Attributes, c.Target) }
 
 func (c *Write) apply(tx *transaction) (Result, error) {
 	old, path, err := tx.present(c.Target)

@@ -23,6 +23,8 @@ func (c *TakeLease) code(x *codec.Coder) {
 	x.Small(&c.Seconds)
 }
 
+func (c *TakeLease) permit(v View) error { return v.demandLease(c.Path) }
+
 func (c *TakeLease) apply(tx *transaction) (Result, error) {
 	l := &lease.Lease{Key: tx.acting.Key(), Seconds: c.Seconds, Lock: c.Lock}
 	if err := tx.leases.Admit(l, tx.tenant); err != nil {
@@ -37,6 +39,8 @@ func (c *TakeLease) apply(tx *transaction) (Result, error) {
 type RenewLease struct{ Token uint64 }
 
 func (c *RenewLease) code(x *codec.Coder) { x.Uint(&c.Token) }
+
+func (c *RenewLease) permit(v View) error { return v.demandRenewal(c.Token) }
 
 func (c *RenewLease) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.renewLease(c.Token, nil)
@@ -62,6 +66,8 @@ func (tx *transaction) renewLease(token uint64, change func(*lease.Lease) error)
 type EndLease struct{ Token uint64 }
 
 func (c *EndLease) code(x *codec.Coder) { x.Uint(&c.Token) }
+
+func (c *EndLease) permit(v View) error { return v.ownLease(c.Token) }
 
 func (c *EndLease) apply(tx *transaction) (Result, error) {
 	if !tx.endLease(c.Token) {
@@ -109,6 +115,10 @@ func (c *Pin) code(x *codec.Coder) {
 	x.Path(&c.Path)
 }
 
+func (c *Pin) permit(v View) error {
+	return cmp.Or(v.demandRenewal(c.Session), v.Demand(dfs.RightRead, c.Path))
+}
+
 func (c *Pin) apply(tx *transaction) (Result, error) {
 	file, err := tx.tree.File(c.Path)
 	if err != nil {
@@ -131,6 +141,8 @@ func (c *Unpin) code(x *codec.Coder) {
 	x.Uint(&c.Session)
 	x.Uint(&c.Inode)
 }
+
+func (c *Unpin) permit(v View) error { return v.demandRenewal(c.Session) }
 
 func (c *Unpin) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.renewLease(c.Session, func(l *lease.Lease) error {

@@ -19,14 +19,16 @@ func (c *Link) code(x *codec.Coder) {
 	x.Path(&c.To)
 }
 
-// demandLink asks for write on both names: through the new one, a reader could change the file.
-func (v View) demandLink(c *Link) error {
+// permit asks for write on both names: through the new one, a reader could change the file.
+func (c *Link) permit(v View) error {
 	if err := v.Demand(dfs.RightWrite, c.To); err != nil {
 		return err
 	}
 	_, _, err := v.find(dfs.RightWrite, c.Source)
 	return err
 }
+
+func (c *Link) grows() bool { return true }
 
 func (c *Link) apply(tx *transaction) (Result, error) {
 	file, from, err := tx.present(c.Source)

@@ -158,8 +158,10 @@ func (m *Machine) apply(e *entry) (Result, error) {
 		s.tree.At(tree.Moment{Clock: s.clock, Changes: &m.invalidations.pending})
 	}
 	defer m.endTransaction()
-	if err := m.tx.settleACLs(e.command); err != nil {
-		return Result{}, err
+	if c, ok := e.command.(aclCommand); ok && s.level >= GrantsLevel {
+		if err := c.settleACL(&m.tx); err != nil {
+			return Result{}, err
+		}
 	}
 	return e.command.apply(&m.tx)
 }

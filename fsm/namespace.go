@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"math"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -24,6 +25,32 @@ func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
 	x.Condition(&t.If)
 	x.Attributes(&t.Attributes)
 	codec.Tail(x, FacesLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
+}
+
+func (c *Mkdir) permit(v View) error {
+	if begins, err := v.demandMultipart(c); begins || err != nil {
+		return err
+	}
+	attributes := orZero(c.Terms).Attributes
+	if _, object := attributes.Get(dfs.AttrETag); object {
+		if err := v.demandTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
+			return err
+		}
+	}
+	_, expires := attributes.Get(dfs.AttrLifecycle)
+	if expires && v.state.level >= FacesLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
+		return cmp.Or(v.Demand(dfs.RightWrite, c.Path), v.demandSettings(c.Path, attributes))
+	}
+	return v.Demand(dfs.RightAdd, c.Path)
+}
+
+func (c *Mkdir) grows() bool { return true }
+
+func (c *Mkdir) settleACL(tx *transaction) error {
+	if c.Terms != nil && isUploadDir(c.Path) {
+		return tx.settleACL(&c.Terms.Attributes, c.Path, nil)
+	}
+	return nil
 }
 
 func (c *Mkdir) apply(tx *transaction) (Result, error) {
@@ -62,6 +89,18 @@ func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
 	x.Condition(&t.If)
 	x.Bool(&t.Trash)
 	x.Bool(&t.Prune)
+}
+
+func (c *Delete) permit(v View) error {
+	terms := orZero(c.Terms)
+	err := v.demandUploadAction("s3:AbortMultipartUpload", c.Path)
+	if err != nil || !terms.Trash && v.ownsMultipart(c.Path) {
+		return err
+	}
+	if terms.Prune {
+		return cmp.Or(v.demandRemoval(c.Path), v.demandImplicit(c.Path))
+	}
+	return v.demandRemoval(c.Path)
 }
 
 func (c *Delete) apply(tx *transaction) (Result, error) {
@@ -113,9 +152,19 @@ func (c *Purge) apply(tx *transaction) (Result, error) {
 	return Result{More: tx.tree.Purgeable()}, nil
 }
 
+func (c *Rename) permit(v View) error {
+	err := cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To))
+	if dir, missing := v.state.tree.Directory(c.From); missing == nil && v.state.level >= GrantsLevel {
+		err = cmp.Or(err, v.demandQuotas(dir, c.To)) // it brings none to where the caller could set none
+	}
+	return cmp.Or(err, v.demandTransfer(nil, c.From, c.To, dfs.RightWrite))
+}
+
 func (c *Rename) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.rename(c.From, c.To, orZero(c.Terms), false)
 }
+
+func (c *RenameWithTrash) permit(v View) error { return v.Permit(&Rename{From: c.From, To: c.To}) }
 
 func (c *RenameWithTrash) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.rename(c.From, c.To, c.Placing, true)
@@ -168,6 +217,8 @@ func (tx *transaction) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placi
 	return at, cmp.Or(err, tx.checkLocks(&how.If, to, true))
 }
 
+func (c *SetReplication) permit(v View) error { return v.Demand(dfs.RightWrite, c.Path) }
+
 func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if err := dfs.CheckReplication(c.Replication); err != nil {
 		return Result{}, err
@@ -202,6 +253,36 @@ func (c *SetAttributes) code(x *codec.Coder) {
 	x.Names(&c.Remove, dfs.MaxAttributes)
 }
 
+// permit asks for the action of each attribute that has one, and for the rest as for any edit.
+func (c *SetAttributes) permit(v View) error {
+	_, _, edit := v.find(dfs.RightWrite, c.Target)
+	n, path, err := v.state.tree.Changeable(c.Path, c.Inode)
+	if err != nil {
+		return edit
+	}
+	actions := attributeActionsOf(n.Directory, c.Set, c.Remove)
+	for _, action := range actions {
+		q := v.requestAt(action, dfs.RightWrite, path, n)
+		q.Name = strings.TrimSuffix(q.Name, "/")
+		if action != "" && !v.Allows(q) {
+			return cmp.Or(edit, v.refusal(q))
+		}
+	}
+	if n.Directory {
+		if err := v.demandSettings(path, c.Set, c.Remove...); err != nil {
+			return cmp.Or(edit, err)
+		}
+	}
+	if actions == nil || actions[0] == "" || path != c.Path {
+		return edit
+	}
+	return nil
+}
+
+func (c *SetAttributes) grows() bool { return true }
+
+func (c *SetAttributes) settleACL(tx *transaction) error { return tx.settleEdit(&c.Set, c.Target) }
+
 func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 	n, path, err := tx.tree.Changeable(c.Path, c.Inode)
 	if err != nil {
@@ -232,6 +313,10 @@ func (c *Symlink) code(x *codec.Coder) {
 	x.Bool(&c.Overwrite)
 	x.Attributes(&c.Attributes)
 }
+
+func (c *Symlink) permit(v View) error { return v.demandFile(c.Path, c.Overwrite) }
+
+func (c *Symlink) grows() bool { return true }
 
 func (c *Symlink) apply(tx *transaction) (Result, error) {
 	if c.To == "" || c.Path.IsRoot() {
@@ -270,6 +355,8 @@ func (c *SetQuota) code(x *codec.Coder) {
 	x.Int(&c.Files)
 }
 
+func (c *SetQuota) permit(v View) error { return v.demandQuota(c.Path) }
+
 func (c *SetQuota) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.tree.SetQuota(c.Path, c.Quota)
 }
@@ -285,6 +372,10 @@ func (c *TakeSnapshot) code(x *codec.Coder) {
 	codec.Text(x, &c.Name, dfs.MaxNameLength)
 }
 
+func (c *TakeSnapshot) permit(v View) error { return v.demandSnapshot(c.Path, c.Name) }
+
+func (c *TakeSnapshot) grows() bool { return true }
+
 func (c *TakeSnapshot) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.tree.TakeSnapshot(c.Path, c.Name, tx.clock)
 }
@@ -293,6 +384,8 @@ func (c *TakeSnapshot) apply(tx *transaction) (Result, error) {
 type DeleteSnapshot TakeSnapshot
 
 func (c *DeleteSnapshot) code(x *codec.Coder) { (*TakeSnapshot)(c).code(x) }
+
+func (c *DeleteSnapshot) permit(v View) error { return v.demandSnapshot(c.Path, c.Name) }
 
 func (c *DeleteSnapshot) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.tree.DeleteSnapshot(c.Path, c.Name)

@@ -8,13 +8,11 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // The commands of a mount name a directory by its inode. Each finds the path that the directory
 // has at that moment, and is then authorized and applied like the command for that path.
-
-// refCommand is a command that names things by dfs.Ref.
-type refCommand interface{ permit(View) error }
 
 func codeRef(r *dfs.Ref, x *codec.Coder) {
 	x.Uint(&r.Dir)
@@ -144,6 +142,19 @@ func (c *MakeNode) permit(v View) error {
 	return v.Permit(command)
 }
 
+func (c *MakeNode) grows() bool { return true }
+
+func (c *MakeNode) settleACL(tx *transaction) error {
+	if _, wished := c.Attributes.Get(iam.AttrACL); !wished {
+		return nil
+	}
+	dir, err := tx.locate(tx.acting, dfs.Ref{Dir: c.At.Dir})
+	if err := cmp.Or(err, tx.settleACL(&c.Attributes, cmp.Or(dir, dfs.Root), nil)); err != nil {
+		return err
+	}
+	return tx.demandSharing(c.Attributes, dir, c.At.Name, nil)
+}
+
 func (c *MakeNode) apply(tx *transaction) (Result, error) {
 	command, path, err := c.byPath(tx.tables, tx.acting)
 	if err == nil && c.Session != 0 {
@@ -196,6 +207,8 @@ func (c *LinkName) permit(v View) error {
 	}
 	return v.Permit(command)
 }
+
+func (c *LinkName) grows() bool { return true }
 
 func (c *LinkName) apply(tx *transaction) (Result, error) {
 	command, err := c.byPath(tx.tables, tx.acting)
@@ -336,6 +349,17 @@ func (c *ChangeNode) permit(v View) error {
 		return err
 	}
 	return v.Permit(&SetAttributes{Target: Target{Path: f.path}, Set: c.Set, Remove: c.Remove})
+}
+
+func (c *ChangeNode) grows() bool { return true }
+
+func (c *ChangeNode) settleACL(tx *transaction) error {
+	if _, wished := c.Set.Get(iam.AttrACL); wished {
+		if f, err := tx.findLive(tx.acting, dfs.RightWrite, c.At); err == nil {
+			return tx.settleACL(&c.Set, f.path, f.Inode)
+		}
+	}
+	return nil
 }
 
 func (c *ChangeNode) apply(tx *transaction) (Result, error) {

@@ -69,9 +69,6 @@ func (c *AcknowledgeEvents) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// creations are the events of the S3 operations that are no plain put.
-var creations = map[string]string{"PostObject": iam.ObjectPosted, "CopyObject": iam.ObjectCopied, "CompleteMultipartUpload": iam.ObjectCompleted}
-
 // notifyCreated tells of the file that has just come to a path, or got new content.
 func (tx *transaction) notifyCreated(path dfs.Path) {
 	if tx.buckets.Notifying == 0 || path.IsZero() {
@@ -87,7 +84,7 @@ func (tx *transaction) notifyPut(dir dfs.Path, key string, n *tree.Inode) {
 	if tx.buckets.Notifying == 0 {
 		return
 	}
-	e := Notification{Name: cmp.Or(creations[tx.acting.Context().Get(iam.Operation)], iam.ObjectPut), Size: n.Size, ETag: n.Attributes().ETag(n.Version())}
+	e := Notification{Name: cmp.Or(tx.acting.operation().Event, iam.ObjectPut), Size: n.Size, ETag: n.Attributes().ETag(n.Version())}
 	if e.ETag = strings.Clone(e.ETag); len(e.ETag) > dfs.MaxETagLength { // any writer can set the attribute
 		e.ETag = ""
 	}

@@ -10,53 +10,11 @@ import (
 )
 
 // The ACL of an object is the attribute iam.AttrACL, so it belongs to the version and follows it.
-// What a caller sends under that name is a wish: settleACLs checks it and fills in the owner.
+// What a caller sends under that name is a wish: settleACL checks it and fills in the owner.
 
-// settleACLs rewrites the attributes that a command brings.
-func (tx *transaction) settleACLs(command Command) error {
-	if tx.level < GrantsLevel {
-		return nil
-	}
-	switch c := command.(type) {
-	case *PutFile:
-		return tx.settleWrite(c.Path, c.Terms)
-	case *BeginUpload:
-		return tx.settleWrite(c.Path, c.Terms)
-	case *Commit:
-		if u, err := tx.store.Open.Get(c.Upload); err == nil && !u.Late.IsZero() {
-			return tx.settleWrite(u.Late, c.Terms)
-		}
-	case *Mkdir:
-		if c.Terms != nil && isUploadDir(c.Path) {
-			return tx.settleACL(&c.Terms.Attributes, c.Path, nil)
-		}
-	case *SetAttributes:
-		return tx.settleEdit(&c.Set, c.Target)
-	case *Write:
-		return tx.settleEdit(&c.Attributes, c.Target)
-	case *MakeNode:
-		if _, wished := c.Attributes.Get(iam.AttrACL); wished {
-			dir, err := tx.locate(tx.acting, dfs.Ref{Dir: c.At.Dir})
-			if err := cmp.Or(err, tx.settleACL(&c.Attributes, cmp.Or(dir, dfs.Root), nil)); err != nil {
-				return err
-			}
-			return tx.demandSharing(c.Attributes, dir, c.At.Name, nil)
-		}
-	case *ChangeNode:
-		if _, wished := c.Set.Get(iam.AttrACL); wished {
-			if f, err := tx.findLive(tx.acting, dfs.RightWrite, c.At); err == nil {
-				return tx.settleACL(&c.Set, f.path, f.Inode)
-			}
-		}
-	case *UpdateObject:
-		if _, wished := c.Set.Get(iam.AttrACL); wished {
-			if slot, err := tx.tree.Locate(c.Bucket, c.Key); err == nil && tx.tree.Version(&slot, c.Version) != nil {
-				return tx.settleACL(&c.Set, slot.Dir, tx.tree.Version(&slot, c.Version))
-			}
-		}
-	}
-	return nil
-}
+// aclCommand is a command that brings attributes. From level 6 on, settleACL rewrites them between
+// permit and apply.
+type aclCommand interface{ settleACL(*transaction) error }
 
 func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 	if _, wished := attributes.Get(iam.AttrACL); wished {
@@ -101,10 +59,7 @@ func (tx *transaction) demandSharing(settled dfs.Attributes, bucket dfs.Path, ke
 	if acl, err := iam.ParseACL(text); err != nil || acl.OnlyFor(string(tx.acting.Key())) {
 		return err
 	}
-	if q := tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n); tx.acting.Denies(q) {
-		return tx.acting.refusal(q)
-	}
-	return nil
+	return tx.acting.undenied(tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n))
 }
 
 // settleACL is for an object at or in path. Old is the record that keeps its owner; nil for a new one.

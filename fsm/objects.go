@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // ObjectsLevel is the level from which commands name files by bucket and key, and buckets can have
@@ -66,6 +67,19 @@ func (c *SetBucket) code(x *codec.Coder) {
 	x.Path(&c.Path)
 	x.BucketConfig(&c.BucketConfig)
 }
+
+func (c *SetBucket) permit(v View) error {
+	if c.ObjectLock {
+		return v.demandObject("s3:PutBucketObjectLockConfiguration", dfs.RightOwn, c.Path, "", nil)
+	}
+	right := dfs.RightOwn
+	if c.Versioning == dfs.VersioningEnabled { // it takes nothing away
+		right = dfs.RightWrite
+	}
+	return v.demandObject("s3:PutBucketVersioning", right, c.Path, "", nil)
+}
+
+func (c *SetBucket) grows() bool { return true }
 
 func (c *SetBucket) apply(tx *transaction) (Result, error) {
 	dir, err := tx.tree.Bucket(c.Path)
@@ -166,6 +180,12 @@ func (c *DeleteObject) code(x *codec.Coder) {
 	c.Release.code(x)
 	x.Bool(&c.Trash)
 	x.Bool(&c.Expired)
+}
+
+func (c *DeleteObject) permit(v View) error {
+	n := v.versionOf(&c.ObjectRef)
+	err := v.demandObject(c.action(iam.DeleteObject), dfs.RightWrite, c.Bucket, c.Key, n)
+	return cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n), v.demandFolder(c.Bucket, c.Key, ""))
 }
 
 func (c *DeleteObject) apply(tx *transaction) (Result, error) {
@@ -307,6 +327,50 @@ func (c *UpdateObject) code(x *codec.Coder) {
 	codec.Optional(x, &c.Retention, (*codec.Coder).Retention)
 	codec.Optional(x, &c.Hold, (*codec.Coder).Bool)
 	c.Release.code(x)
+}
+
+func (c *UpdateObject) permit(v View) (err error) {
+	n := v.versionOf(&c.ObjectRef)
+	demand := func(action string, right dfs.Right) {
+		err = cmp.Or(err, v.demandObject(action, right, c.Bucket, c.Key, n))
+	}
+	actions := attributeActionsOf(false, c.Set, c.Remove)
+	if actions == nil && c.Retention == nil && c.Hold == nil {
+		actions = []string{iam.DeleteObjectTagging}
+	}
+	for _, action := range actions {
+		if action != "" {
+			demand(c.action(action), dfs.RightWrite)
+			continue
+		}
+		demand(iam.PutObject, dfs.RightWrite)
+		err = cmp.Or(err, v.Demand(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
+	}
+	if n != nil && n.Directory {
+		err = cmp.Or(err, v.demandSettings(dfs.KeyPath(c.Bucket, c.Key), c.Set, c.Remove...))
+	}
+	if c.Retention != nil {
+		demand("s3:PutObjectRetention", dfs.RightWrite)
+		err = cmp.Or(err, v.demandBypass(&c.ObjectRef, c.Release, n))
+	}
+	if c.Hold != nil {
+		demand("s3:PutObjectLegalHold", dfs.RightWrite)
+		if !*c.Hold && n != nil && n.Lock().Hold {
+			err = cmp.Or(err, v.demandRelease("s3:PutObjectLegalHold", &c.ObjectRef, n))
+		}
+	}
+	return err
+}
+
+func (c *UpdateObject) grows() bool { return c.Set != "" }
+
+func (c *UpdateObject) settleACL(tx *transaction) error {
+	if _, wished := c.Set.Get(iam.AttrACL); wished {
+		if slot, err := tx.tree.Locate(c.Bucket, c.Key); err == nil && tx.tree.Version(&slot, c.Version) != nil {
+			return tx.settleACL(&c.Set, slot.Dir, tx.tree.Version(&slot, c.Version))
+		}
+	}
+	return nil
 }
 
 func (c *UpdateObject) apply(tx *transaction) (Result, error) {

@@ -10,105 +10,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// Permit refuses a command that the caller may not ask for. A command that is not listed
-// here is for admins alone.
+// userCommand is a command that others than admins may ask for. Its permit stands beside its apply,
+// and changes nothing. This file has the rules that several commands share.
+type userCommand interface{ permit(View) error }
+
+// Permit refuses a command that the caller may not ask for.
 func (v View) Permit(command Command) error {
+	if c, ok := command.(userCommand); ok && !v.Admin() {
+		return c.permit(v)
+	}
+	return v.demandAdmin()
+}
+
+func (v View) demandAdmin() error {
 	if v.Admin() {
 		return nil
-	}
-	if handled, err := v.permitObject(command); handled {
-		return err
-	}
-	switch c := command.(type) {
-	case *Mkdir:
-		attributes := orZero(c.Terms).Attributes
-		if _, object := attributes.Get(dfs.AttrETag); object {
-			if err := v.demandTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
-				return err
-			}
-		}
-		if _, deletes := attributes.Get(dfs.AttrLifecycle); deletes && v.state.level >= FacesLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
-			return cmp.Or(v.Demand(dfs.RightWrite, c.Path), v.demandSettings(c.Path, attributes))
-		}
-		return v.Demand(dfs.RightAdd, c.Path)
-	case *BeginUpload:
-		return v.demandWrite(c.Path, c.Overwrite, c.Terms)
-	case *PutFile:
-		return v.demandWrite(c.Path, c.Overwrite, c.Terms)
-	case *AddChunks:
-		return v.demandUpload(c.Upload, nil)
-	case *ClaimChunk:
-		_, err := v.ScopeOf(c.Upload)
-		return err
-	case *Commit:
-		return v.demandUpload(c.Upload, c.Terms)
-	case *AbortUpload:
-		_, err := v.ownUpload(c.Upload)
-		return err
-	case *Delete:
-		if orZero(c.Terms).Prune {
-			return cmp.Or(v.demandRemoval(c.Path), v.demandImplicit(c.Path))
-		}
-		return v.demandRemoval(c.Path)
-	case *SetReplication:
-		return v.Demand(dfs.RightWrite, c.Path)
-	case *Rename:
-		return cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To), v.demandMove(c), v.demandTransfer(nil, c.From, c.To, dfs.RightWrite))
-	case *RenameWithTrash:
-		return v.Permit(&Rename{From: c.From, To: c.To})
-	case *Adopt:
-		_, _, err := v.findReadable(c.Source)
-		return cmp.Or(v.demandUpload(c.Upload, nil), err)
-	case *Write:
-		return v.demandEdit(c)
-	case *Link:
-		return v.demandLink(c)
-	case *SetAttributes:
-		return v.demandAttributes(c)
-	case *CreateBucket:
-		return v.demandCreateBucket(c)
-	case *SetBucketAccess:
-		return v.demandSetting(c)
-	case *Symlink:
-		return v.demandFile(c.Path, c.Overwrite)
-	case *Copy:
-		return v.demandCopy(c)
-	case *TakeSnapshot:
-		return v.demandSnapshot(c.Path, c.Name)
-	case *DeleteSnapshot:
-		return v.demandSnapshot(c.Path, c.Name)
-	case *ScheduleSnapshots:
-		return v.demandSchedule(c.Path)
-	case *ReportOffsite:
-		return v.Demand(dfs.RightBackup, c.Path)
-	case *SetQuota:
-		return v.demandQuota(c.Path)
-	case *Restore:
-		return cmp.Or(v.demandTrash(c.ID), v.Demand(dfs.RightAdd, c.To), v.demandRestore(c), v.demandUntrash(c))
-	case *EmptyTrash:
-		return v.demandTrash(c.IDs...)
-	case *TakeLease:
-		return v.demandLease(c.Path)
-	case *RenewLease:
-		return v.demandRenewal(c.Token)
-	case *EndLease:
-		return v.ownLease(c.Token)
-	case *Pin:
-		return cmp.Or(v.demandRenewal(c.Session), v.Demand(dfs.RightRead, c.Path))
-	case *Unpin:
-		return v.demandRenewal(c.Session)
-	case refCommand:
-		return c.permit(v)
-	case *AddKey:
-		if v.Anywhere(dfs.RightOwn) {
-			return nil // which grants it can give, access.Keys judges
-		}
-	case *RenewKey:
-		return v.state.keys.DemandKey(v.Rights, c.ID)
-	case *RemoveKey:
-		return v.state.keys.DemandKey(v.Rights, c.ID)
-	case *ChangeGrants:
-		return v.state.keys.DemandKey(v.Rights, c.ID)
 	}
 	return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant admin", v.Key())
 }
@@ -119,7 +35,7 @@ func (v View) demandFile(path dfs.Path, overwrite bool) error {
 		return err
 	}
 	if n, err := v.state.tree.Lookup(path); err == nil && !n.Directory {
-		return v.demandAction(iam.PutObject, dfs.RightWrite, path)
+		return v.demand(v.requestAt(iam.PutObject, dfs.RightWrite, path, n))
 	}
 	return nil
 }
@@ -141,7 +57,7 @@ func (v View) demandUpload(id dfs.UploadID, terms *dfs.Terms) error {
 		return err
 	}
 	if !u.Late.IsZero() {
-		return v.demandWrite(u.Late, u.Overwrite, terms)
+		return v.demandWrite(u.Late, u.Overwrite, termsOf(u, terms))
 	}
 	dir, there := v.state.tree.PathOf(u.Parent)
 	if !there {
@@ -156,6 +72,12 @@ func (v View) demandUpload(id dfs.UploadID, terms *dfs.Terms) error {
 // demandWrite is demandFile with what the terms, which may be nil, touch besides.
 func (v View) demandWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) error {
 	t := orZero(terms)
+	switch {
+	case t.Object != nil:
+		return v.demandObjectWrite(path, overwrite, terms)
+	case t.Inode == 0 && t.Consume.IsZero() && v.ownsMultipart(path.Parent()):
+		return nil
+	}
 	err := v.demandFile(path, overwrite || t.Append)
 	if err == nil && t.Append && !v.Rights.May(dfs.RightWrite, path) && v.isFile(path) { // a policy allows only whole objects
 		err = v.Demand(dfs.RightWrite, path)
@@ -194,30 +116,6 @@ func (v View) demandQuotas(dir *tree.Inode, path dfs.Path) error {
 	return nil
 }
 
-// demandMove keeps a rename from bringing a quota to where the caller could set none.
-func (v View) demandMove(c *Rename) error {
-	if v.state.level < GrantsLevel {
-		return nil
-	}
-	if dir, err := v.state.tree.Directory(c.From); err == nil {
-		return v.demandQuotas(dir, c.To)
-	}
-	return nil
-}
-
-// demandRestore keeps a directory from the trash from bringing quotas or snapshots to where the
-// caller could make none.
-func (v View) demandRestore(c *Restore) error {
-	item, dir := v.state.tree.InTrash(c.ID)
-	if v.state.level < GrantsLevel || item == nil || !dir.Directory || c.To == item.Path {
-		return nil
-	}
-	if inside, _ := v.state.tree.Usage(dir); inside.Snapshots > 0 && !v.May(dfs.RightWrite, c.To) {
-		return dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this directory has snapshots; restore it where the key may write, and copy it from there", v.Key(), c.To)
-	}
-	return v.demandQuotas(dir, c.To)
-}
-
 // demandQuota leaves a quota to those above the directory: its own users are whom it bounds.
 func (v View) demandQuota(path dfs.Path) error {
 	if !path.IsRoot() && v.May(dfs.RightOwn, path.Parent()) {
@@ -225,17 +123,6 @@ func (v View) demandQuota(path dfs.Path) error {
 	}
 	return cmp.Or(v.Demand(dfs.RightRead, path),
 		dfs.Errorf(dfs.Forbidden, "key %s may not change the quota of %s, or take it away with the directory; that needs own on a directory above it, or admin", v.Key(), path))
-}
-
-func (v View) demandCopy(c *Copy) error {
-	err := cmp.Or(v.Demand(dfs.RightRead, c.From), v.Demand(dfs.RightAdd, c.To), v.demandTransfer(nil, c.From, c.To, dfs.RightAdd))
-	if _, missing := v.state.tree.Lookup(c.To); missing == nil && c.Replaces() {
-		err = cmp.Or(err, v.demandRemoval(c.To))
-	}
-	if c.Job != 0 {
-		err = cmp.Or(err, v.ownLease(c.Job))
-	}
-	return err
 }
 
 // OwnsTrashed tells whether the caller has deleted something, and still may write where it was.

@@ -12,64 +12,67 @@ import (
 )
 
 // What a View is asked in the terms of grants becomes here an action on a resource, for
-// access.Rights.Allows. So a policy binds every way in. Where no policy can take part, grants
-// answer alone, without a look at the tree.
+// access.Rights.Allows. So a policy binds every way in.
 
-// decided tells whether the answer of the grants is final.
-func (v View) decided(granted bool) bool {
-	if v.Admin() || v.HasPolicy() {
-		return v.Admin()
+// need is a request that must be allowed or, with denyOnly, must not be denied.
+type need struct {
+	*access.Request
+	denyOnly bool
+}
+
+// refused returns the first of the needs that is not met, or nil. A grant of right at path must meet
+// them all: where no policy can deny anything, it answers alone, and needs is not called.
+func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.Path) []need) *access.Request {
+	mayDeny := v.HasPolicy() || v.state.buckets.Denies()
+	if v.Admin() || !mayDeny && v.Rights.May(right, path) {
+		return nil
 	}
-	return granted && !v.state.buckets.Denies() || !granted && v.state.buckets.Len() == 0 && len(v.BucketRoots()) == 0
+	for _, n := range needs(right, path) {
+		if n.denyOnly && v.Denies(n.Request) || !n.denyOnly && !v.Allows(n.Request) {
+			return n.Request
+		}
+	}
+	return nil
 }
 
 // May tells whether the caller has a right at a path. To read is to get a file or to list a
 // directory, and to add is to put. All else needs a grant or the ownership of the bucket, and that
 // neither putting nor getting is denied.
 func (v View) May(right dfs.Right, path dfs.Path) bool {
-	granted := v.Rights.May(right, path)
-	if right > dfs.RightWrite || v.decided(granted) {
-		return granted
+	if right > dfs.RightWrite {
+		return v.Rights.May(right, path)
 	}
-	return v.refused(right, path) == nil
+	return v.refused(right, path, v.needsOf) == nil
 }
 
 // Demand refuses what May does not allow. It tells nothing of what the caller may not see.
 func (v View) Demand(right dfs.Right, path dfs.Path) error {
-	if granted := v.Rights.May(right, path); granted && (right > dfs.RightWrite || v.decided(true)) {
-		return nil
-	} else if right > dfs.RightWrite || v.decided(granted) {
+	if right > dfs.RightWrite {
 		return v.Rights.Demand(right, path)
 	}
-	if q := v.refused(right, path); q != nil {
-		return v.refusal(q)
-	}
-	return nil
+	return v.refusal(v.refused(right, path, v.needsOf))
 }
 
-// refused returns the request of a right that is not allowed, or nil.
-func (v View) refused(right dfs.Right, path dfs.Path) *access.Request {
+// needsOf returns what a right at a path stands for.
+func (v View) needsOf(right dfs.Right, path dfs.Path) []need {
 	n := v.at(path)
 	q := v.requestAt(iam.PutObject, right, path, n)
+	isDir := n != nil && n.Directory
 	switch {
-	case right == dfs.RightRead && path.Name() == dfs.MultipartDir && v.operation() == "ListMultipartUploads":
-		q = v.request(iam.ListUploads, right, path.Parent(), "/")
-	case right == dfs.RightRead && n != nil && n.Directory && bucketReads[v.operation()] != "":
-		q = v.request(bucketReads[v.operation()], right, path, "")
-	case right == dfs.RightRead && n != nil && n.Directory:
-		q.Action, q.Delimiter = iam.ListBucket, "/"
-	case right == dfs.RightRead:
-		q.Action = iam.GetObject
 	case right == dfs.RightWrite:
-		if q.Action, q.GrantsOnly = iam.GetObject, true; v.Denies(q) {
-			return q
-		}
-		q.Action = iam.PutObject
+		q.GrantsOnly = true
+		return []need{{Request: v.requestAt(iam.GetObject, right, path, n), denyOnly: true}, {Request: q}}
+	case right != dfs.RightRead:
+	case path.Name() == dfs.MultipartDir && v.operation().ListsUploads:
+		q = v.request(iam.ListUploads, right, path.Parent(), "/")
+	case isDir && v.operation().BucketRead != "":
+		q = v.request(v.operation().BucketRead, right, path, "")
+	case isDir:
+		q.Action, q.Delimiter = iam.ListBucket, "/"
+	default:
+		q.Action = iam.GetObject
 	}
-	if v.Allows(q) {
-		return nil
-	}
-	return q
+	return []need{{Request: q}}
 }
 
 // at returns what is at a path, or nil.
@@ -177,8 +180,11 @@ func (v View) undenied(q *access.Request) error {
 }
 
 // refusal says that a request is forbidden to a caller who may know of its bucket, and to others
-// that there is nothing.
+// that there is nothing. It is nil for nil.
 func (v View) refusal(q *access.Request) error {
+	if q == nil {
+		return nil
+	}
 	err := v.Rights.Demand(q.Right, q.Path)
 	switch {
 	case v.Key() == dfs.Anonymous:
@@ -215,7 +221,7 @@ func (v View) sees(dir dfs.Path) bool {
 // then keeps nobody from looking before a write, as file systems do. S3 has no such look.
 func (v View) listed(path dfs.Path) bool {
 	dir := v.at(path.Parent())
-	return v.operation() == "" && path.Name() != dfs.SnapshotDir && dir != nil && dir.Directory && v.May(dfs.RightRead, path.Parent())
+	return v.Context().Get(iam.Operation) == "" && path.Name() != dfs.SnapshotDir && dir != nil && dir.Directory && v.May(dfs.RightRead, path.Parent())
 }
 
 // Anywhere tells whether the caller has a right at any path. A caller without a key may read what
@@ -238,7 +244,7 @@ func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 	if slices.Contains(roots, dir) && v.at(dir) != nil {
 		onTheWay = true
 		knows := v.KnowsBucket
-		if v.operation() == "ListBuckets" { // as at Amazon; scripts take what is listed for their own
+		if v.operation().ListsBuckets { // as at Amazon; scripts take what is listed for their own
 			knows = v.HasBucket
 		}
 		v.state.tree.Children(v.at(dir).ID, "", func(child *tree.Inode) bool {
@@ -255,38 +261,33 @@ func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 // shown tells whether the caller may know of a directory that it may not read.
 func (v View) shown(dir dfs.Path) bool {
 	_, onTheWay := v.Ways(dir)
-	return onTheWay || !v.decided(false) && v.KnowsBucket(dir, v.state.scopesOf(dir))
+	return onTheWay || v.KnowsBucket(dir, v.state.scopesOf(dir))
 }
 
 // DemandListing is Demand for a listing of all that lies below a directory and begins with prefix.
 // When shallow, it ends at the next slash.
 func (v View) DemandListing(dir dfs.Path, prefix string, shallow bool) error {
-	if v.decided(v.Rights.May(dfs.RightRead, dir)) {
-		return v.demandRead(dir)
-	}
 	if isUploadDir(dir) {
 		return cmp.Or(v.demandRead(dir), v.demandUploadAction("s3:ListMultipartUploadParts", dir))
 	}
-	q := v.request(iam.ListBucket, dfs.RightRead, dir, "/"+prefix)
-	if shallow {
-		q.Delimiter = "/"
-	}
-	if !shallow || strings.Contains(prefix, "/") {
-		return cmp.Or(v.demand(q), v.demandBelow(q, dir))
-	}
-	return v.demand(q)
+	return v.refusal(v.refused(dfs.RightRead, dir, func(right dfs.Right, dir dfs.Path) []need {
+		q := v.request(iam.ListBucket, right, dir, "/"+prefix)
+		if shallow {
+			q.Delimiter = "/"
+		}
+		if shallow && !strings.Contains(prefix, "/") {
+			return []need{{Request: q}}
+		}
+		return []need{{Request: q}, {Request: v.requestBelow(*q), denyOnly: true}}
+	}))
 }
 
-// demandBelow refuses to list a directory when a policy denies that on a bucket further down.
-func (v View) demandBelow(q *access.Request, dir dfs.Path) error {
-	below := *q
-	original := originalOf(dir)
-	below.Below, below.Inside = true, v.state.denyingBelow(original)
+// requestBelow extends the listing of a directory to the buckets further down.
+func (v View) requestBelow(q access.Request) *access.Request {
+	original := originalOf(q.Path)
+	q.Below, q.Inside = true, v.state.denyingBelow(original)
 	if v.AboveBuckets(original) {
-		below.Name = strings.TrimSuffix(original.String(), "/") + "/"
+		q.Name = strings.TrimSuffix(original.String(), "/") + "/"
 	}
-	if v.Denies(&below) {
-		return v.refusal(&below)
-	}
-	return nil
+	return &q
 }

@@ -13,14 +13,6 @@ import (
 
 // The actions of commands and queries that are more than their right says.
 
-// demandAction is Demand where the right stands for one action, on what is at a path and in it.
-func (v View) demandAction(action string, right dfs.Right, path dfs.Path) error {
-	if v.decided(v.Rights.May(right, path)) {
-		return v.Rights.Demand(right, path)
-	}
-	return v.demand(v.requestTree(action, right, path, v.at(path)))
-}
-
 func (v View) isFile(path dfs.Path) bool {
 	n, err := v.state.tree.Lookup(path)
 	return err == nil && !n.Directory
@@ -28,59 +20,38 @@ func (v View) isFile(path dfs.Path) bool {
 
 // demandDelete is Demand for taking away what is at a path.
 func (v View) demandDelete(path dfs.Path) error {
-	granted := v.Rights.May(dfs.RightWrite, path)
-	if v.decided(granted) {
-		return v.Rights.Demand(dfs.RightWrite, path)
-	}
+	return v.refusal(v.refused(dfs.RightWrite, path, v.needsOfDelete))
+}
+
+func (v View) needsOfDelete(right dfs.Right, path dfs.Path) (needs []need) {
 	n := v.at(path)
-	if n == nil && granted {
+	if n == nil && v.Rights.May(right, path) {
 		return nil // a rename replaces nothing
 	}
-	if n == nil || !n.Directory {
-		return v.demand(v.requestAt(iam.DeleteObject, dfs.RightWrite, path, n))
-	}
-	buckets := v.requestTree(iam.DeleteBucket, dfs.RightWrite, path, n)
-	if v.Denies(buckets) {
-		return v.refusal(buckets)
-	}
-	if v.state.tree.HoldsVersions(n) { // they go with their bucket
-		if err := v.demand(v.requestTree("s3:DeleteObjectVersion", dfs.RightWrite, path, n)); err != nil {
-			return err
+	if n != nil && n.Directory {
+		needs = append(needs, need{Request: v.requestTree(iam.DeleteBucket, right, path, n), denyOnly: true})
+		if v.state.tree.HoldsVersions(n) { // they go with their bucket
+			needs = append(needs, need{Request: v.requestTree("s3:DeleteObjectVersion", right, path, n)})
+		}
+		if v.state.buckets.Get(n.ID) != nil || slices.Contains(v.BucketRoots(), path.Parent()) {
+			needs = append(needs, need{Request: v.request(iam.DeleteBucket, right, path, "")})
+			if inside, _ := v.state.tree.Usage(n); inside.Files+inside.Directories == 0 {
+				return needs
+			}
 		}
 	}
-	if v.state.buckets.Get(n.ID) != nil || slices.Contains(v.BucketRoots(), path.Parent()) {
-		inside, _ := v.state.tree.Usage(n)
-		if err := v.demand(v.request(iam.DeleteBucket, dfs.RightWrite, path, "")); err != nil || inside.Files+inside.Directories == 0 {
-			return err
-		}
-	}
-	return v.demand(v.requestTree(iam.DeleteObject, dfs.RightWrite, path, n))
+	return append(needs, need{Request: v.requestTree(iam.DeleteObject, right, path, n)})
 }
 
 // demandTransfer keeps n, or for nil what is at from, from leaving the reach of a deny, and from bringing
 // something to where that is denied. Right is what grants must give at the target.
 func (v View) demandTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Right) error {
-	if v.decided(v.Rights.May(dfs.RightRead, from)) && v.decided(v.Rights.May(right, to)) {
-		return nil
-	}
 	n = cmp.Or(n, v.at(from))
 	arrival := v.requestTree(iam.PutObject, right, to, n)
 	if n != nil && !n.Directory {
 		arrival = v.requestAt(iam.PutObject, right, to, v.at(to))
 	}
 	return cmp.Or(v.demand(v.requestTree(iam.GetObject, dfs.RightRead, from, n)), v.demand(arrival))
-}
-
-// demandUntrash is demandTransfer for what is restored.
-func (v View) demandUntrash(c *Restore) error {
-	item, n := v.state.tree.InTrash(c.ID)
-	switch {
-	case item == nil || v.decided(true) && item.Path == c.To:
-		return nil
-	case item.Path == c.To:
-		return v.demand(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n))
-	}
-	return v.demandTransfer(n, item.Path, c.To, dfs.RightAdd)
 }
 
 // attributeActions change an attribute of a directory or of a file. An attribute of the wrong kind
@@ -112,39 +83,8 @@ func attributeActionsOf(directory bool, set dfs.Attributes, remove []string) (ac
 	return slices.Compact(actions)
 }
 
-// demandAttributes asks for the action of each attribute that has one, and for the rest as for any edit.
-func (v View) demandAttributes(c *SetAttributes) error {
-	_, _, edit := v.find(dfs.RightWrite, c.Target)
-	if v.decided(edit == nil) {
-		return edit
-	}
-	n, path, err := v.state.tree.Changeable(c.Path, c.Inode)
-	if err != nil {
-		return edit
-	}
-	actions := attributeActionsOf(n.Directory, c.Set, c.Remove)
-	for _, action := range actions {
-		q := v.requestAt(action, dfs.RightWrite, path, n)
-		if q.Name = strings.TrimSuffix(q.Name, "/"); action != "" && !v.Allows(q) {
-			return cmp.Or(edit, v.refusal(q))
-		}
-	}
-	if n.Directory {
-		if err := v.demandSettings(path, c.Set, c.Remove...); err != nil {
-			return cmp.Or(edit, err)
-		}
-	}
-	if actions == nil || actions[0] == "" || path != c.Path {
-		return edit
-	}
-	return nil
-}
-
 // demandUndenied is for attributes that come with an edit of a file.
 func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) error {
-	if v.decided(true) {
-		return nil
-	}
 	for _, action := range attributeActionsOf(n.Directory, set, nil) {
 		if action != "" {
 			if q := v.requestAt(action, dfs.RightWrite, path, n); v.Denies(q) {
@@ -157,9 +97,6 @@ func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) e
 
 // demandSettings refuses to set or remove attributes of a directory where a policy denies that.
 func (v View) demandSettings(path dfs.Path, set dfs.Attributes, remove ...string) (err error) {
-	if v.decided(true) {
-		return nil
-	}
 	dir := v.at(path)
 	for _, action := range attributeActionsOf(true, set, remove) {
 		switch action {
@@ -181,9 +118,6 @@ func (v View) demandSettings(path dfs.Path, set dfs.Attributes, remove ...string
 // demandImplicit is for a command that may make the directory at path implicit: it loses its
 // attributes, and goes with the last thing in it.
 func (v View) demandImplicit(path dfs.Path) error {
-	if v.decided(true) {
-		return nil
-	}
 	dir := v.at(path)
 	if dir == nil || !dir.Directory {
 		return nil
@@ -194,9 +128,6 @@ func (v View) demandImplicit(path dfs.Path) error {
 // demandFolder is for a write or a delete of a key that ends in a slash. Seen from the directory
 // above, that is also the key of a bucket.
 func (v View) demandFolder(bucket dfs.Path, key string, set dfs.Attributes) error {
-	if v.decided(true) {
-		return nil
-	}
 	if dir, rest := dfs.SplitKey(bucket, key); rest == "" {
 		return cmp.Or(v.demandImplicit(dir), v.demandSettings(dir, set))
 	}
@@ -205,9 +136,6 @@ func (v View) demandFolder(bucket dfs.Path, key string, set dfs.Attributes) erro
 
 // demandTags refuses tags that come with an object, where a policy denies setting them.
 func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string) error {
-	if v.decided(true) {
-		return nil
-	}
 	tags, _ := attributes.Get(iam.AttrTags)
 	if tags == "" {
 		return nil
@@ -219,7 +147,7 @@ func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string)
 
 // demandTagsAt is demandTags by path. A file that replaces an alias takes over its key.
 func (v View) demandTagsAt(attributes dfs.Attributes, path dfs.Path) error {
-	if v.decided(true) {
+	if _, tagged := attributes.Get(iam.AttrTags); !tagged {
 		return nil
 	}
 	key := path.Name()
@@ -229,44 +157,13 @@ func (v View) demandTagsAt(attributes dfs.Attributes, path dfs.Path) error {
 	return v.demandTags(attributes, path.Parent(), key)
 }
 
-// What the S3 operations that read only attributes ask for, in place of getting or listing.
-var (
-	objectReads = map[string]string{
-		"GetObjectTagging": "s3:GetObjectTagging", "GetObjectAcl": "s3:GetObjectAcl",
-		"GetObjectRetention": "s3:GetObjectRetention", "GetObjectLegalHold": "s3:GetObjectLegalHold",
-	}
-	bucketReads = map[string]string{
-		"GetBucketTagging": "s3:GetBucketTagging", "GetBucketCors": "s3:GetBucketCORS", "GetBucketLocation": "s3:GetBucketLocation",
-		"GetBucketLifecycleConfiguration": "s3:GetLifecycleConfiguration", "GetBucketEncryption": "s3:GetEncryptionConfiguration",
-		"GetBucketVersioning": "s3:GetBucketVersioning", "GetObjectLockConfiguration": "s3:GetBucketObjectLockConfiguration",
-	}
-)
-
-func (v View) operation() string { return v.Context().Get(iam.Operation) }
+func (v View) operation() iam.Meaning { return v.Context().Meaning() }
 
 // demandOperation refuses an S3 operation on a bucket that a policy denies, also to a caller whom the
 // bucket is shown for another reason.
 func (v View) demandOperation(bucket dfs.Path) error {
-	if v.decided(true) {
-		return nil
-	}
-	if action := bucketReads[v.operation()]; action != "" {
-		if q := v.request(action, dfs.RightRead, bucket, ""); v.Denies(q) {
-			return v.refusal(q)
-		}
-	}
-	return nil
-}
-
-// demandUploadAction refuses what a policy denies about the multipart upload that has a directory.
-func (v View) demandUploadAction(action string, dir dfs.Path) error {
-	if !isUploadDir(dir) || v.decided(true) {
-		return nil
-	}
-	if bucket, key := v.state.uploadOf(dir); key != "" {
-		if q := v.objectRequest(action, dfs.RightRead, bucket, key, nil); v.Denies(q) {
-			return v.refusal(q)
-		}
+	if action := v.operation().BucketRead; action != "" {
+		return v.undenied(v.request(action, dfs.RightRead, bucket, ""))
 	}
 	return nil
 }
@@ -274,11 +171,8 @@ func (v View) demandUploadAction(action string, dir dfs.Path) error {
 // demandObject authorizes everything that is asked for by key. The action is S3's name for it, and
 // n, which may be nil, the version that it is about.
 func (v View) demandObject(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) error {
-	if action != iam.GetObjectVersion && v.decided(true) && v.Rights.May(right, dfs.KeyPath(bucket, key)) {
-		return nil
-	}
 	q := v.objectRequest(action, right, bucket, key, n)
-	if read := objectReads[v.operation()]; read != "" && action == iam.GetObject {
+	if read := v.operation().ObjectRead; read != "" && action == iam.GetObject {
 		q.Action = read
 	} else if read != "" && action == iam.GetObjectVersion {
 		q.Action = iam.Versioned(read)
@@ -316,13 +210,10 @@ func (v View) objectRefusal(q *access.Request, bucket dfs.Path) error {
 // demandListing needs a grant on the directory of the prefix, which also holds the names that begin alike.
 func (v View) demandListing(action string, bucket dfs.Path, query tree.ObjectQuery) error {
 	dir, _ := dfs.SplitKey(bucket, query.Prefix)
-	if action == iam.ListBucket && v.decided(true) && v.Rights.May(dfs.RightRead, dir) {
-		return nil
-	}
 	q := v.objectRequest(action, dfs.RightRead, bucket, query.Prefix, nil)
 	q.Path, q.Delimiter, q.Above = dir, query.Delimiter, v.state.scopesOf(originalOf(dir))
 	if !v.Allows(q) {
 		return v.objectRefusal(q, bucket)
 	}
-	return v.demandBelow(q, dir)
+	return v.undenied(v.requestBelow(*q))
 }

@@ -16,6 +16,12 @@ func (c *ReserveChunks) apply(tx *transaction) (Result, error) {
 	return Result{Upload: id, First: first, Count: c.Count}, nil
 }
 
+func (c *PutFile) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Terms) }
+
+func (c *PutFile) grows() bool { return true }
+
+func (c *PutFile) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Terms) }
+
 // A small file is an upload that begins and ends in one step.
 func (c *PutFile) apply(tx *transaction) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {

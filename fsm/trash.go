@@ -6,6 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // MaxEmpty is how many things one EmptyTrash may name.
@@ -25,6 +26,26 @@ func (c *Restore) code(x *codec.Coder) {
 	codec.Text(x, &c.ID, dfs.MaxNameLength)
 	x.Path(&c.To)
 }
+
+// permit also keeps a directory from bringing quotas or snapshots to where the caller could make none.
+func (c *Restore) permit(v View) error {
+	item, n := v.state.tree.InTrash(c.ID)
+	err := cmp.Or(v.demandTrash(c.ID), v.Demand(dfs.RightAdd, c.To))
+	switch {
+	case err != nil || item == nil:
+		return err
+	case item.Path == c.To:
+		return v.demand(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n))
+	case n.Directory && v.state.level >= GrantsLevel:
+		if inside, _ := v.state.tree.Usage(n); inside.Snapshots > 0 && !v.May(dfs.RightWrite, c.To) {
+			return dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this directory has snapshots; restore it where the key may write, and copy it from there", v.Key(), c.To)
+		}
+		err = v.demandQuotas(n, c.To)
+	}
+	return cmp.Or(err, v.demandTransfer(n, item.Path, c.To, dfs.RightAdd))
+}
+
+func (c *Restore) grows() bool { return true }
 
 func (c *Restore) apply(tx *transaction) (Result, error) {
 	item, n := tx.tree.InTrash(c.ID)
@@ -86,6 +107,8 @@ func (tx *transaction) reveal(n *tree.Inode, from, to dfs.Path, at tree.Place) e
 type EmptyTrash struct{ IDs []string }
 
 func (c *EmptyTrash) code(x *codec.Coder) { x.Names(&c.IDs, MaxEmpty) }
+
+func (c *EmptyTrash) permit(v View) error { return v.demandTrash(c.IDs...) }
 
 func (c *EmptyTrash) apply(tx *transaction) (Result, error) {
 	for _, id := range c.IDs {

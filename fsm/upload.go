@@ -9,6 +9,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+func (c *BeginUpload) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Terms) }
+
+func (c *BeginUpload) grows() bool { return true }
+
+func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Terms) }
+
 func (c *BeginUpload) apply(tx *transaction) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
@@ -48,6 +54,10 @@ func checkFile(path dfs.Path, replication int, chunkSize int64) error {
 	return dfs.CheckChunkSize(chunkSize)
 }
 
+func (c *AddChunks) permit(v View) error { return v.demandUpload(c.Upload, nil) }
+
+func (c *AddChunks) grows() bool { return true }
+
 func (c *AddChunks) apply(tx *transaction) (Result, error) {
 	u, err := tx.store.Open.Get(c.Upload)
 	if err != nil {
@@ -61,6 +71,17 @@ func (c *AddChunks) apply(tx *transaction) (Result, error) {
 	}
 	first := tx.store.Extend(tx.now(), c.Upload, u, c.Targets)
 	return Result{Upload: c.Upload, First: first, Count: len(c.Targets)}, nil
+}
+
+func (c *Commit) permit(v View) error { return v.demandUpload(c.Upload, c.Terms) }
+
+func (c *Commit) grows() bool { return c.Terms != nil }
+
+func (c *Commit) settleACL(tx *transaction) error {
+	if u, err := tx.store.Open.Get(c.Upload); err == nil && !u.Late.IsZero() {
+		return tx.settleWrite(u.Late, c.Terms)
+	}
+	return nil
 }
 
 func (c *Commit) apply(tx *transaction) (Result, error) {
@@ -107,6 +128,11 @@ func (tx *transaction) checkPlace(u *upload.Upload) error {
 		return dfs.Errorf(dfs.Exists, "%s/%s was created by someone else meanwhile", dir, u.Name)
 	}
 	return dfs.Errorf(dfs.Conflict, "%s/%s was changed by someone else during the upload; look at it, then upload again", dir, u.Name)
+}
+
+func (c *AbortUpload) permit(v View) error {
+	_, err := v.ownUpload(c.Upload)
+	return err
 }
 
 func (c *AbortUpload) apply(tx *transaction) (Result, error) {

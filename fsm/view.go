@@ -118,7 +118,7 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 func (v View) Stat(path dfs.Path) (Entry, error) {
 	hidden := v.demandRead(path)
 	entry, err := v.state.Stat(path)
-	if hidden == nil || !v.decided(v.Rights.May(dfs.RightRead, path)) && v.listed(path) {
+	if hidden == nil || v.listed(path) {
 		return entry, err
 	}
 	if entry.Directory && v.shown(path) && v.demandOperation(path) == nil {

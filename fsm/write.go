@@ -288,6 +288,13 @@ func (c *Adopt) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Count, MaxAdopt)
 }
 
+func (c *Adopt) permit(v View) error {
+	_, _, err := v.findReadable(c.Source)
+	return cmp.Or(v.demandUpload(c.Upload, nil), err)
+}
+
+func (c *Adopt) grows() bool { return true }
+
 func (c *Adopt) apply(tx *transaction) (Result, error) {
 	u, err := tx.store.Open.Get(c.Upload)
 	if err != nil {

@@ -1,6 +1,9 @@
 package mutants
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // cut is a check that is taken out.
 type cut struct{ name, old, new string }
@@ -121,10 +124,12 @@ func ofCredentials() []Mutant {
 		),
 		in("fsm/permit.go", "fsm", "TestWhatGrantsAllow", `want "forbidden"`,
 			cut{"add-replaces", "err != nil || !overwrite", "true"},
-			cut{"add-deletes", "}\n\t\treturn v.demandRemoval(", "}\n\t\treturn v.Demand(dfs.RightAdd, "},
 		),
-		in("fsm/permit.go", "fsm", "TestRefusalsTellNothing", "differ",
-			cut{"rename-out-of-grant", "c.From), v.demandRemoval(c.To)", "c.From)"},
+		in("fsm/namespace.go", "fsm", "TestWhatGrantsAllow", `want "forbidden"`,
+			cut{"add-deletes", "}\n\treturn v.demandRemoval(", "}\n\treturn v.Demand(dfs.RightAdd, "},
+		),
+		in("fsm/namespace.go", "fsm", "TestRefusalsTellNothing", "differ",
+			cut{"rename-out-of-grant", "func (c *Rename) permit(v View) error {", "func (c *Rename) permit(v View) error {\n\tc = &Rename{From: c.From, To: c.From}"},
 		),
 		in("fsm/access/rights.go", "fsm", "TestUploadFollowsItsKey", `want "unauthenticated"`,
 			cut{"renewed-key-goes-on", " || r.own.Generation != by.Generation", ""},

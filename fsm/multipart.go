@@ -1,0 +1,100 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// A multipart upload is the directory BUCKET/.multipart/ID, with its key as an attribute and a file
+// for each part. Rights on that key count for it.
+
+// isUploadDir tells whether a path is where the directory of a multipart upload would be.
+func isUploadDir(path dfs.Path) bool { return path.Parent().Name() == dfs.MultipartDir }
+
+// uploadOf returns the bucket and the key of the multipart upload that has a directory; "" if there
+// is none.
+func (s *tables) uploadOf(dir dfs.Path) (bucket dfs.Path, key string) {
+	if !isUploadDir(dir) {
+		return dfs.Path{}, ""
+	}
+	if n, err := s.tree.Directory(dir); err == nil && s.level >= ObjectsLevel && s.tree.QuotaOf(n) == (dfs.Quota{}) {
+		key, _ = n.Attributes().Get(dfs.AttrUploadKey)
+	}
+	return dir.Parent().Parent(), key
+}
+
+// ownsMultipart tells whether dir is a multipart upload to a key that the caller may write.
+func (v View) ownsMultipart(dir dfs.Path) bool {
+	bucket, key := v.state.uploadOf(dir)
+	return key != "" && dfs.CheckKey(key) == nil && v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil) == nil
+}
+
+// demandMultipart authorizes a Mkdir for the key that it names, if any: the later steps of an upload do
+// not repeat the headers that a policy may ask for. If it only begins an upload, it needs no more.
+func (v View) demandMultipart(c *Mkdir) (begins bool, _ error) {
+	terms := orZero(c.Terms)
+	key, _ := terms.Attributes.Get(dfs.AttrUploadKey)
+	if v.state.level < ObjectsLevel || !isUploadDir(c.Path) || dfs.CheckKey(key) != nil {
+		return false, nil
+	}
+	bucket := c.Path.Parent().Parent()
+	_, missing := v.state.tree.Lookup(c.Path)
+	begins = missing != nil && orZero(terms.Anchor) == 2 && !terms.Attributes.HasSettings()
+	return begins, cmp.Or(v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.demandTags(terms.Attributes, bucket, key))
+}
+
+// demandUploadAction refuses what a policy denies about the multipart upload that has a directory.
+func (v View) demandUploadAction(action string, dir dfs.Path) error {
+	if bucket, key := v.state.uploadOf(dir); key != "" {
+		return v.undenied(v.objectRequest(action, dfs.RightRead, bucket, key, nil))
+	}
+	return nil
+}
+
+// demandRead is Demand for reading, and also shows callers their own multipart uploads.
+func (v View) demandRead(path dfs.Path) error {
+	err := v.Demand(dfs.RightRead, path)
+	if err != nil && (v.ownsMultipart(path) || v.ownsMultipart(path.Parent())) {
+		return nil
+	}
+	return err
+}
+
+// maxUploadsWeighed is how many multipart uploads checkPart looks at. Beyond, all count.
+const maxUploadsWeighed = 1024
+
+// checkPart keeps a caller whose grant and quota are on a prefix from storing more than that in
+// multipart uploads, which lie outside it.
+func (tx *transaction) checkPart(d *destination) error {
+	if tx.level < ObjectsLevel || d.Object != nil || !strings.Contains(d.path, dfs.MultipartDir) {
+		return nil
+	}
+	path, err := dfs.ParsePath(d.path)
+	if err != nil || !isUploadDir(path.Parent()) || tx.acting.May(dfs.RightAdd, path) {
+		return nil
+	}
+	bucket, key := tx.uploadOf(path.Parent())
+	slot, err := tx.tree.Locate(bucket, key)
+	uploads, missing := tx.tree.Directory(path.Parent().Parent())
+	if err := cmp.Or(err, missing); err != nil {
+		return err
+	}
+	return tx.tree.CheckRoomWithin(&slot, func() dfs.Usage {
+		sum, _ := tx.tree.Usage(uploads)
+		left := maxUploadsWeighed
+		tx.tree.Children(uploads.ID, "", func(other *tree.Inode) bool {
+			if key, _ := other.Attributes().Get(dfs.AttrUploadKey); !tx.acting.May(dfs.RightWrite, dfs.KeyPath(bucket, key)) {
+				foreign, _ := tx.tree.Usage(other)
+				sum = sum.Plus(foreign.Negated())
+			}
+			left--
+			return left > 0
+		})
+		part, _ := tx.tree.Usage(d.file)
+		return dfs.Usage{Bytes: sum.Bytes + part.Bytes, Raw: sum.Raw + part.Raw}
+	})
+}
