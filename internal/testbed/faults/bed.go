@@ -37,6 +37,10 @@ const (
 
 // Options say what a bed consists of.
 type Options struct {
+	// Servers are s1, s2, ... of a secured cluster of 'dfs server'. Of the other options, only
+	// Network, Binary and Patience apply to them.
+	Servers []Server
+
 	NameNodes, DataNodes         int // nn1, nn2, ... and dn1, dn2, ...
 	Network                      Network
 	NameNodeDisk, DataNodeDisk   Disk     // of each node; the zero Disk is a plain directory
@@ -70,6 +74,8 @@ type Bed struct {
 	started time.Time
 	secret  credential.Secret
 	leaks   *leak.Watch
+	ended   bool   // endProcesses has run
+	bundles []byte // the CA certificates that GatewayClient has seen
 }
 
 // node is one machine of the bed.
@@ -79,12 +85,13 @@ type node struct {
 	address string // IP
 	flags   []string
 	env     []string // in addition to that of the test
-	dir     string   // -meta-dir or -data-dir
+	dir     string   // -meta-dir, -data-dir, or --dir of a server
 	disk    *disk    // nil when dir is a plain directory
 	more    []place  // the other data directories
 	netns   string   // "" on loopback
 	cgroup  string   // directory; "" without a quota
 	log     *logPipe // nil when it logs into a file
+	server  *Server  // nil for a separate daemon
 	running *process
 	mode    dfs.Mode // of its next start
 }
@@ -93,7 +100,12 @@ func (n *node) isDataNode() bool { return strings.HasPrefix(n.id, "dn") }
 
 func (n *node) url() string { return fmt.Sprintf("http://%s:%d", n.address, httpPort) }
 
-func (n *node) raftAddress() string { return fmt.Sprintf("%s:%d", n.address, raftPort) }
+func (n *node) raftAddress() string {
+	if n.isServer() {
+		return fmt.Sprintf("%s:%d", n.address, serverRaftPort)
+	}
+	return fmt.Sprintf("%s:%d", n.address, raftPort)
+}
 
 // New starts a cluster and waits until it is ready. The test's end takes it down.
 // The test is skipped when this machine cannot do what the options ask for.
@@ -102,7 +114,8 @@ func New(t testing.TB, options Options) *Bed {
 	require(t, options)
 	b := &Bed{t: t, options: options, binary: product.path(t), stake: claim(t), started: time.Now()}
 	b.makeDir()
-	b.writeSecret()
+	b.leaks = leak.NewWatch(t)
+	b.writeSecret(credential.NewSecret())
 	b.addNodes()
 	b.layNetwork()
 	for _, n := range b.nodes {
@@ -114,13 +127,20 @@ func New(t testing.TB, options Options) *Bed {
 	}
 	t.Cleanup(b.endProcesses)
 	b.StartAll()
-	b.WaitReady()
+	b.startServers()
+	if len(b.nodes) > 0 {
+		b.WaitReady()
+	}
 	return b
 }
 
 func require(t testing.TB, options Options) {
 	t.Helper()
-	for _, d := range []Disk{options.NameNodeDisk, options.DataNodeDisk} {
+	disks := []Disk{options.NameNodeDisk, options.DataNodeDisk}
+	for _, server := range options.Servers {
+		disks = append(append(disks, server.SystemDisk), server.DataDisks...)
+	}
+	for _, d := range disks {
 		if d.Kind != Plain {
 			requireMounts(t)
 		}
@@ -200,6 +220,9 @@ func (n *node) command(binary string) []string {
 	}
 	line := append([]string{binary}, n.flags...)
 	line = append(line, flag, strings.Join(n.dirs(), ","))
+	if n.isServer() {
+		line = append([]string{binary}, n.serverArguments()...)
+	}
 	if n.netns != "" {
 		// Not 'ip netns exec': that makes a mount namespace, too, which would keep
 		// the disks of others mounted.
@@ -232,16 +255,16 @@ func (b *Bed) some(ids []string) []*node {
 	return nodes
 }
 
-// NameNodes returns the IDs of all NameNodes, running or not.
-func (b *Bed) NameNodes() []string { return b.ids(false) }
+// NameNodes returns the IDs of all NameNodes and of the servers that have one, running or not.
+func (b *Bed) NameNodes() []string { return b.ids((*node).hasNameNode) }
 
-// DataNodes returns the IDs of all DataNodes, running or not.
-func (b *Bed) DataNodes() []string { return b.ids(true) }
+// DataNodes returns the IDs of all DataNodes and servers, running or not.
+func (b *Bed) DataNodes() []string { return b.ids((*node).hasDataNode) }
 
-func (b *Bed) ids(dataNodes bool) []string {
+func (b *Bed) ids(wanted func(*node) bool) []string {
 	var ids []string
 	for _, n := range b.nodes {
-		if n.isDataNode() == dataNodes {
+		if wanted(n) {
 			ids = append(ids, n.id)
 		}
 	}
@@ -259,7 +282,7 @@ func (b *Bed) URL(id string) string { return b.node(id).url() }
 // RaftAddress returns where the Raft port of a NameNode is.
 func (b *Bed) RaftAddress(id string) string { return b.node(id).raftAddress() }
 
-// Dir returns the meta-dir or data-dir of a node.
+// Dir returns the meta-dir or data-dir of a node, or the --dir of a server.
 func (b *Bed) Dir(id string) string { return b.node(id).dir }
 
 // Path returns the name of a file in the bed's own directory, which stays when

@@ -61,10 +61,16 @@ func (b *Bed) WaitReady() {
 		if n.running == nil {
 			continue
 		}
-		running[n.id] = n.isDataNode()
+		running[n.id] = n.hasDataNode()
 		b.WaitUntil(n.id+" is ready", func() bool {
 			if n.running.hasEnded() {
 				b.t.Fatalf("%s has ended by itself: %v", n.id, n.running.err)
+			}
+			if n.isServer() && !n.servesGateways() {
+				return false
+			}
+			if n.isServer() && !n.hasNameNode() {
+				return true
 			}
 			response, err := probe.Get(n.url() + protocol.Ready.Pattern)
 			if err != nil {

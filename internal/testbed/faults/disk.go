@@ -52,6 +52,11 @@ func (b *Bed) addDisk(n *node, name string) (dir string, added *disk) {
 	if n.isDataNode() {
 		wanted = b.options.DataNodeDisk
 	}
+	return b.mountDisk(n, name, wanted)
+}
+
+func (b *Bed) mountDisk(n *node, name string, wanted Disk) (dir string, added *disk) {
+	b.t.Helper()
 	if wanted.Kind == Plain {
 		return filepath.Join(b.dir, name), nil
 	}
@@ -165,9 +170,13 @@ func removeWhenEmpty(s *stake) {
 func (b *Bed) PowerCut(ids ...string) {
 	b.t.Helper()
 	nodes := b.some(ids)
+	var disks []*disk
 	for _, n := range nodes {
-		if n.disk == nil || n.disk.Kind != Ext4 {
-			b.t.Fatalf("%s has no disk that power can be cut from", n.id)
+		for _, p := range append([]place{{n.dir, n.disk}}, n.more...) {
+			if p.disk == nil || p.disk.Kind != Ext4 {
+				b.t.Fatalf("%s is on no disk that power can be cut from", p.dir)
+			}
+			disks = append(disks, p.disk)
 		}
 	}
 	for _, n := range nodes {
@@ -175,19 +184,19 @@ func (b *Bed) PowerCut(ids ...string) {
 			_ = n.running.cmd.Process.Signal(syscall.SIGSTOP) // fails when it has ended
 		}
 	}
-	for _, n := range nodes {
-		if err := control(n.disk.point, fsShutdown, shutdownNoLogFlush); err != nil {
-			b.t.Fatalf("cut the power of %s: %v", n.id, err)
+	for _, d := range disks {
+		if err := control(d.point, fsShutdown, shutdownNoLogFlush); err != nil {
+			b.t.Fatalf("cut the power of %s: %v", d.point, err)
 		}
 	}
 	if err := kill(nodes); err != nil {
 		b.t.Fatal(err)
 	}
-	for _, n := range nodes {
-		if err := n.disk.unmount(); err != nil {
+	for _, d := range disks {
+		if err := d.unmount(); err != nil {
 			b.t.Fatal(err)
 		}
-		if err := n.disk.mount(); err != nil {
+		if err := d.mount(); err != nil {
 			b.t.Fatalf("after the power cut: %v", err)
 		}
 	}
@@ -227,18 +236,25 @@ func control(dir string, request uint, argument int) error {
 	return unix.IoctlSetPointerInt(int(f.Fd()), request, argument)
 }
 
-// Fill takes all the space that is free on the disk of a node. It returns what
-// gives the space back.
+// Fill takes all the space that is free on the disk of a node, or on the last data disk
+// of a server. It returns what gives the space back.
 func (b *Bed) Fill(id string) (empty func()) {
 	b.t.Helper()
-	d := b.node(id).disk
+	n := b.node(id)
+	d := n.disk
+	if n.isServer() {
+		d = n.dataDisk()
+	}
 	if d == nil {
 		b.t.Fatalf("%s has no disk of its own that could be filled", id)
 	}
 	path := filepath.Join(d.point, "filler")
-	file, err := os.Create(path)
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		b.t.Fatal(err)
+	}
+	if d.Kind == Ext4 { // allocated blocks take no memory in the image
+		_ = unix.Fallocate(int(file.Fd()), 0, 0, d.Size) // it takes what there is, and then fails
 	}
 	block := make([]byte, 64<<10)
 	for err == nil {

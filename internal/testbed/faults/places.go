@@ -29,7 +29,13 @@ func (b *Bed) addPlaces(n *node) {
 }
 
 func (n *node) dirs() []string {
-	dirs := []string{n.dir}
+	var dirs []string
+	switch {
+	case !n.isServer():
+		dirs = []string{n.dir}
+	case len(n.more) == 0:
+		dirs = []string{filepath.Join(n.dir, "data")}
+	}
 	for _, p := range n.more {
 		dirs = append(dirs, p.dir)
 	}
@@ -43,11 +49,7 @@ func (b *Bed) Dirs(id string) []string { return b.node(id).dirs() }
 // when the node is to go on.
 func (b *Bed) lastDisk(id string) *disk {
 	b.t.Helper()
-	n := b.node(id)
-	d := n.disk
-	if len(n.more) > 0 {
-		d = n.more[len(n.more)-1].disk
-	}
+	d := b.node(id).dataDisk()
 	if d == nil || d.Kind != Ext4 {
 		b.t.Fatalf("the last data directory of %s is on no disk that can be harmed", id)
 	}

@@ -233,6 +233,10 @@ func (b *Bed) signal(n *node, signal syscall.Signal) {
 // endProcesses is the clean-up: it kills what runs, looks for signs of trouble
 // in the logs, and shows their ends when the test has failed.
 func (b *Bed) endProcesses() {
+	if b.ended {
+		return
+	}
+	b.ended = true
 	b.searchProcesses()
 	if err := kill(slices.Concat(b.nodes, b.strays)); err != nil {
 		b.t.Error(err)

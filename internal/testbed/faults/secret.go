@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,12 +20,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/leak"
 )
 
-func (b *Bed) writeSecret() {
-	b.secret = credential.NewSecret()
-	b.leaks = leak.NewWatch(b.t)
+func (b *Bed) writeSecret(secret credential.Secret) {
+	b.secret = secret
 	b.leaks.Mark(b.secret.Text(), b.secret.Join().Text())
 	err := errors.Join(os.WriteFile(b.Path("secret"), []byte(b.secret.Text()), 0o600), os.WriteFile(b.Path("join"), []byte(b.secret.Join().Text()), 0o600))
 	if err != nil {
@@ -42,7 +41,12 @@ func (b *Bed) RotateSecret(between func()) {
 		if err := os.WriteFile(b.Path("secret"), []byte(lines), 0o600); err != nil {
 			b.t.Fatal(err)
 		}
-		for _, id := range b.NameNodes() {
+		for _, id := range b.Servers() {
+			if err := writeSynced(filepath.Join(b.Dir(id), "secret"), lines); err != nil {
+				b.t.Fatal(err)
+			}
+		}
+		for _, id := range b.ids(func(n *node) bool { return !n.isDataNode() }) {
 			b.Signal(id, syscall.SIGHUP)
 		}
 		between()
@@ -54,6 +58,17 @@ func (b *Bed) RotateSecret(between func()) {
 	}
 	b.secret = next
 	reload(next.Text() + "\n")
+}
+
+// writeSynced replaces a file atomically, and so that it survives a power cut.
+func writeSynced(path, content string) error {
+	if err := os.WriteFile(path+".new", []byte(content), 0o600); err != nil {
+		return err
+	}
+	if err := os.Rename(path+".new", path); err != nil {
+		return err
+	}
+	return run("sync", path, filepath.Dir(path))
 }
 
 func (b *Bed) firstMode() dfs.Mode {
@@ -74,6 +89,9 @@ func (b *Bed) SetMode(id string, mode dfs.Mode) { b.node(id).mode = mode }
 func (b *Bed) UseCredentials() { b.options.Open = false }
 
 func (b *Bed) accessFlags(n *node) (flags []string) {
+	if n.isServer() {
+		return nil // its directory has the secret
+	}
 	if n.mode.HasSecret() {
 		flags = []string{"-secret-file", b.Path("secret")}
 		if n.isDataNode() {
@@ -167,7 +185,7 @@ func (b *Bed) searchFiles() {
 	b.leaks.Files(b.Path("*.log"))
 	for _, n := range b.everybody() {
 		if !n.isDataNode() && n.disk == nil {
-			b.leaks.Files(n.dir)
+			b.leaks.Files(n.metaDir())
 		}
 	}
 }

@@ -69,7 +69,7 @@ func (b *Bed) compareStates(ids []string) bool {
 	for _, document := range StateDocuments() {
 		var first []byte
 		for i, id := range ids {
-			data, err := os.ReadFile(filepath.Join(b.Dir(id), document))
+			data, err := os.ReadFile(filepath.Join(b.MetaDir(id), document))
 			if err != nil {
 				return false
 			}

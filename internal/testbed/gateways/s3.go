@@ -37,6 +37,12 @@ func NewS3(url, name, key string) *S3 {
 	}
 }
 
+// Over makes s send its requests with an HTTP client, such as one that trusts a certain CA.
+func (s *S3) Over(client *http.Client) *S3 {
+	s.http = client
+	return s
+}
+
 // Close closes idle connections.
 func (s *S3) Close() { s.http.CloseIdleConnections() }
 
