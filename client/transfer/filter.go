@@ -53,6 +53,7 @@ type matcher struct {
 	rules   []*rule
 	selects bool // see Filter
 	pruned  bool // the pattern * has excluded a directory
+	earlier *earlierFilter
 }
 
 type rule struct {
@@ -83,6 +84,7 @@ func newMatcher(f Filter) (*matcher, error) {
 			return nil, err
 		}
 	}
+	m.earlier = newEarlierFilter(m.rules)
 	var useless error
 	for i, r := range m.rules {
 		if !r.Include {
@@ -137,6 +139,13 @@ func (r *rule) selectsFile(key string) bool {
 }
 
 func (m *matcher) excludes(key string, isDir bool) bool {
+	excluded := m.decide(key, isDir)
+	m.earlier.compare(key, isDir, excluded)
+	return excluded
+}
+
+// decide tells whether the rules leave out an entry.
+func (m *matcher) decide(key string, isDir bool) bool {
 	var first, exclude *rule
 	for _, r := range m.rules {
 		r.mistaken = r.mistaken || r.corrected != nil && r.corrected.matches(key, isDir)
