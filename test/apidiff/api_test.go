@@ -11,24 +11,11 @@ import (
 	"testing"
 )
 
-var release = flag.String("release", "d605056", "the commit to compare with")
+var release = flag.String("release", "649bd596", "the commit to compare with")
 
 // moved lists the internal packages that have another path than in the release, as far as
 // the exported API mentions their types. The types are compared at the new path.
-var moved = map[string]string{
-	"internal/audit":      "internal/auth/audit",
-	"internal/credential": "internal/auth/credential",
-	"internal/frame":      "internal/protocol/frame",
-	"internal/inspect":    "internal/diag/inspect",
-	"internal/leader":     "internal/rpc/leader",
-	"internal/owner":      "internal/localfs/owner",
-	"internal/peer":       "internal/rpc/peer",
-	"internal/pulse":      "internal/diag/watchdog",
-	"internal/reach":      "internal/rpc/probe",
-	"internal/session":    "internal/rpc/session",
-	"internal/stall":      "internal/rpc/stall",
-	"internal/ticket":     "internal/auth/ticket",
-}
+var moved = map[string]string{}
 
 // perRelease lists the constants that describe the release, so that their values change.
 var perRelease = []string{"fsm: MaxLevel"}

@@ -96,6 +96,18 @@ func (c *cluster) writeFiles(dir string, level uint64) {
 	c.dfs("ln", "-s", "sub/large", dir+"/link")
 	c.dfs("attr", "set", dir+"/small", "color", "green")
 	c.dfs("quota", "set", dir, "--files", "4321")
+	if level < fsm.PolicyLevel {
+		return
+	}
+	c.dfs("cp", dir+"/sub/large", dir+"/sub/sparse")
+	c.dfs("truncate", "+1000000", dir+"/sub/sparse")
+	c.dfs("ln", dir+"/sub/sparse", dir+"/sub/hard")
+	c.dfs("mkdir", dir+"/bucket")
+	c.dfs("policy", "set", dir+"/bucket", "--compression", "zstd", "--dedup", "on")
+	c.dfs("versions", "enable", dir+"/bucket")
+	for _, content := range []string{lines(4000), lines(4000), lines(3000)} {
+		c.pipe(content, "upload", "-f", "--replication", "1", "-", dir+"/bucket/object")
+	}
 }
 
 // TestData opens what each release wrote, at the level of that release and again after an upgrade.
@@ -122,6 +134,12 @@ func TestData(t *testing.T) {
 				c.wantFile(half+"/deleted", "deleted")
 			}
 		}
+		if level >= fsm.PolicyLevel {
+			for _, half := range halves {
+				c.dfs("versions", "restore", half+"/bucket/object")
+				c.wantFile(half+"/bucket/object", lines(4000))
+			}
+		}
 	})
 }
 
@@ -146,6 +164,12 @@ func (c *cluster) check(written, now uint64) {
 			c.wantFile(half+"/link", files["sub/large"])
 			c.wantOutput("green", "attr", "get", half+"/small", "color")
 			c.wantOutput("4321", "quota", "show", "--json", half)
+		}
+		if written >= fsm.PolicyLevel {
+			names = "after bucket empty hollow link small sub"
+			c.wantFile(half+"/sub/hard", files["sub/large"]+strings.Repeat("\x00", 1000000))
+			c.wantFile(half+"/bucket/object", lines(3000))
+			c.wantOutput("zstd", "policy", "show", half+"/bucket")
 		}
 		if got := strings.Join(strings.Fields(strings.ReplaceAll(c.dfs("ls", half), "/", "")), " "); got != names {
 			c.t.Errorf("%s holds %q; want %q", half, got, names)

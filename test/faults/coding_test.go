@@ -153,11 +153,11 @@ func TestCrashesWhileCoding(t *testing.T) {
 	b.readWithoutTwo()
 }
 
-// TestTheLastReleaseAndCodedFiles: its clients read and write them, and its DataNodes are refused.
-func TestTheLastReleaseAndCodedFiles(t *testing.T) {
+// TestAReleaseWithoutStripes: its clients read and write them, and its DataNodes are refused.
+func TestAReleaseWithoutStripes(t *testing.T) {
 	faults.Duration(t)
 	t.Parallel()
-	old := faults.Earlier(t, previousRelease)
+	old := faults.Earlier(t, beforeExtents)
 	b := newCodedBed(t, faults.Disk{})
 	run := func(input []byte, args ...string) []byte {
 		t.Helper()

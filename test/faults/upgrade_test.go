@@ -18,10 +18,13 @@ import (
 )
 
 // previousRelease is the commit of what was released before.
-const previousRelease = "d605056"
+const previousRelease = "649bd596"
+
+// beforeExtents is the commit of 0.5.0, whose clients know no extents, stripes or compression.
+const beforeExtents = "d605056"
 
 // previousLevel is the highest level of that release.
-const previousLevel = fsm.FacesLevel
+const previousLevel = fsm.PolicyLevel
 
 // rollout is a cluster whose processes are replaced by those of another version,
 // under a load whose calls are checked.
@@ -59,8 +62,10 @@ func TestUpgrade(t *testing.T) {
 		r.level(previousLevel)
 		r.finalize()
 		r.phase("after", "", nil)
-		r.oldClientsMeetExtents()
-		r.oldClientsMeetReducedFiles()
+		earlier := *r
+		earlier.old = faults.Earlier(t, beforeExtents)
+		earlier.oldClientsMeetExtents()
+		earlier.oldClientsMeetReducedFiles()
 		r.refuseTheOld()
 		if t.Failed() {
 			return
