@@ -55,10 +55,11 @@ vulnerabilities: ## govulncheck; skipped with a message where VULNDB cannot be r
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -db $(VULNDB) ./...; \
 	else echo "SKIPPED: $(VULNDB) cannot be reached, so nothing was checked for known vulnerabilities"; fi
 
-compat: ## the Go API, subcommands, flags and stored data of earlier releases; needs the git history
+compat: ## the Go API, subcommands, flags, scripts and stored data of earlier releases; needs the git history
 	cd test/apidiff && $(GO) test -vet=off -count=1 .
 	$(GO) build -o bin/ ./cmd/dfs
-	$(GO) test -vet=off -count=1 ./test/compat -binary $(CURDIR)/bin/dfs
+	$(GO) test -vet=off -count=1 -parallel 8 ./test/compat -binary $(CURDIR)/bin/dfs
+	$(GO) test -vet=off -count=1 -parallel 4 -run ReleasedScripts ./cmd/internal/cli -released-scripts
 
 compat-record: ## add the commit RELEASE to test/compat/testdata
 	test -n "$(RELEASE)"

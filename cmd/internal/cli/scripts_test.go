@@ -88,6 +88,10 @@ func (s searched) Run(name string, f func(testscript.T)) {
 // TestScripts runs docs/cli.md and testdata/scripts, each with a cluster of its own.
 func TestScripts(t *testing.T) {
 	files, _ := scripts(t)
+	runScripts(t, files)
+}
+
+func runScripts(t *testing.T, files []string) {
 	bin := t.TempDir()
 	self, err := os.Executable()
 	if err := errors.Join(err, os.Symlink(self, filepath.Join(bin, "dfs"))); err != nil {
