@@ -44,6 +44,9 @@ type Config struct {
 	CompactIdle time.Duration // without a write, after which a fragmented file is compacted in full
 	RecodeAfter time.Duration // down, before stripes are re-encoded for the other DataNodes
 
+	LifecycleInterval time.Duration // between two passes of the lifecycle rules
+	LifecycleDay      time.Duration // the length of a day in those rules; only tests change it
+
 	FinalizeAfter time.Duration // for which all NameNodes must have supported a higher level before it is raised; ByHand for never
 
 	// Deprecated: RefillPause has no effect; repair plans whenever a copy is reported.
@@ -96,6 +99,8 @@ func (c *Config) SetDefaults() {
 	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})
 	set(&c.BalanceSlack, 4*dfs.DefaultChunkSize)
 	set(&c.CompactIdle, 10*time.Minute)
+	set(&c.LifecycleInterval, 10*time.Minute)
+	set(&c.LifecycleDay, 24*time.Hour)
 	set(&c.RecodeAfter, time.Hour)
 	set(&c.FinalizeAfter, 24*time.Hour)
 }

@@ -133,7 +133,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(min(d.config.UploadExpiry/10, expiryTick), func() { d.uploads.expire(d.config.UploadExpiry, d.Stock.has) })
 	every(leaseInterval, (&leases{group: d.group}).round)
 	every(trashInterval, (&trash{group: d.group, keep: d.config.TrashExpiry}).round)
-	every(lifecycleInterval, (&lifecycle{group: d.group}).round)
+	every(d.config.LifecycleInterval, (&lifecycle{group: d.group, day: d.config.LifecycleDay}).round)
 	every(scheduleInterval, (&schedules{group: d.group}).round)
 	every(purgeInterval, d.purge)
 	every(flightRefresh, d.Flights.refresh)

@@ -10,16 +10,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const (
-	lifecycleInterval = 10 * time.Minute
-	lifecycleBatch    = 128 // versions or uploads that are looked at, and perhaps deleted, at once
-)
+const lifecycleBatch = 128 // versions or uploads that are looked at, and perhaps deleted, at once
 
 // lifecycle deletes what the dfs.Lifecycle of a directory lets expire, by ordinary commands that
 // bypass no lock. What is destroyed goes into the trash, so a wrong rule can be undone for a while.
 type lifecycle struct {
 	*group
 	began time.Time
+	day   time.Duration // Config.LifecycleDay
 }
 
 func (d *lifecycle) round() { d.expire(d.believed(&d.began, time.Now())) }
@@ -30,7 +28,7 @@ func (d *lifecycle) expire(now time.Time) {
 		return
 	}
 	for _, dir := range frozen.DirectoriesWith(dfs.AttrLifecycle) {
-		pass := &expiryPass{dir: dir, now: now, timely: d.Timely()}
+		pass := &expiryPass{dir: dir, now: now, day: d.day, timely: d.Timely()}
 		d.inBatches(pass, pass.uploads)
 		d.inBatches(pass, pass.objects)
 	}
@@ -54,6 +52,7 @@ func (d *lifecycle) inBatches(pass *expiryPass, next func(*fsm.State) (more bool
 type expiryPass struct {
 	dir    dfs.Path
 	now    time.Time
+	day    time.Duration
 	timely bool
 
 	rules    []dfs.LifecycleRule
@@ -75,7 +74,7 @@ func (p *expiryPass) begin(s *fsm.State) bool {
 }
 
 func (p *expiryPass) older(since time.Time, days uint16) bool {
-	return days > 0 && p.now.Sub(since) > time.Duration(days)*24*time.Hour
+	return days > 0 && p.now.Sub(since) > time.Duration(days)*p.day
 }
 
 func (p *expiryPass) uploads(s *fsm.State) bool {

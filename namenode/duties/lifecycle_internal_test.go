@@ -57,7 +57,7 @@ func TestLifecycle(t *testing.T) {
 		pass(day + time.Hour)
 		put("/b/tmp/again")
 		upload("young", "up/2")
-		duty := &lifecycle{group: g.group()}
+		duty := &lifecycle{group: g.group(), day: 24 * time.Hour}
 		check := func(there bool, names ...string) {
 			t.Helper()
 			for _, name := range names {
@@ -110,7 +110,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 		for key, tags := range map[string]string{"tagged": "a=1&b=2&c=3", "half": "a=1", "dated": ""} {
 			put(key, tags, dfs.ObjectLock{})
 		}
-		duty, timely := &lifecycle{group: g.group()}, false
+		duty, timely := &lifecycle{group: g.group(), day: 24 * time.Hour}, false
 		duty.timely = func() bool { return timely }
 		after := func(d time.Duration, want string) {
 			t.Helper()

@@ -150,6 +150,9 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	config.Timing = timing
 	config.NoBalance = !*balance
 	config.Logger = c.logger(id, f.logLevel, f.logFormat)
+	if err := setDay(&config); err != nil {
+		return config, err
+	}
 	return config, setClock(&config)
 }
 
@@ -223,5 +226,25 @@ func setClock(config *namenode.Config) error {
 	}
 	config.Now = func() time.Time { return time.Now().Add(offset) }
 	config.Logger.Warn("THE CLOCK IS SHIFTED, which is for tests only", "variable", clockVariable, "offset", offset)
+	return nil
+}
+
+// dayVariable shortens the periods that have no flag, so that tests of real processes see
+// lifecycle rules expire objects, and idle files being compacted.
+const dayVariable = "DFS_TEST_DAY"
+
+func setDay(config *namenode.Config) error {
+	text := os.Getenv(dayVariable)
+	if text == "" {
+		return nil
+	}
+	day, err := time.ParseDuration(text)
+	if err != nil || day < time.Second {
+		return arguments.Errorf("%s is %q and should be a duration of at least 1s; it is for tests only, so unset it", dayVariable, text)
+	}
+	config.LifecycleDay = day
+	config.LifecycleInterval = day / 4
+	config.CompactIdle = day / 4
+	config.Logger.Warn("LIFECYCLE RULES EXPIRE OBJECTS EARLY, which is for tests only", "variable", dayVariable, "day", day)
 	return nil
 }
