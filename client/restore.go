@@ -53,7 +53,7 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 		return nil, err
 	}
 	var steps []RestoreStep
-	if old.Attributes != now.Attributes {
+	if restorable(old.Attributes) != restorable(now.Attributes) {
 		steps = append(steps, RestoreStep{Path: now.Path, before: now.Attributes, after: old.Attributes})
 	}
 	index := make(map[string]int) // a file and a directory of one name are two differences, and one step
@@ -61,6 +61,9 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 	for d, err := range c.diff(ctx, snapshot, now.Path) {
 		if err != nil {
 			return nil, err
+		}
+		if d.onlyInRules() {
+			continue
 		}
 		if !strings.HasPrefix(d.Key, subtree) {
 			at := path.Join(now.Path, d.Key)
@@ -113,7 +116,7 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 }
 
 // RestoreSnapshot returns a directory to its state in one of its snapshots. What was created or
-// changed since moves to the trash, and the rest is left alone.
+// changed since moves to the trash, and the rest is left alone. Buckets keep their present settings.
 //
 // It takes the steps of PlanRestore one by one, and other clients see each. When a step fails or
 // ctx ends, it rolls back the earlier steps. If that fails too, the error says so, and calling it
@@ -214,22 +217,36 @@ func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) er
 	if err != nil {
 		return err
 	}
-	if d, err := c.compare(ctx, original, copied); err != nil || d.Type != "" || original.Type != copied.Type {
+	if d, err := c.compare(ctx, original, copied); err != nil || d.Type != "" && !(difference{d, original, copied}).onlyInRules() || original.Type != copied.Type {
 		return cmp.Or(err, changed)
 	}
 	if !copied.IsDir() {
 		return c.Delete(ctx, copied.Path, DeleteOptions{Permanent: true, If: Condition{Version: copied.Version}})
 	}
-	for _, err := range c.Diff(ctx, source, copied.Path) {
-		return cmp.Or(err, changed)
+	for d, err := range c.diff(ctx, source, copied.Path) {
+		if err != nil || !d.onlyInRules() {
+			return cmp.Or(err, changed)
+		}
 	}
 	return c.RemoveAll(ctx, copied.Path)
 }
 
 func (c *Client) replaceAttributes(ctx context.Context, name string, with Attributes) error {
 	now, err := c.Lstat(ctx, name)
-	if err != nil || now.Attributes == with {
+	with = restorable(with)
+	if err != nil || restorable(now.Attributes) == with {
 		return err
 	}
-	return c.SetAttributes(ctx, name, AttributeChange{Set: with, Remove: slices.Collect(maps.Keys(maps.Collect(now.Attributes.All())))})
+	return c.SetAttributes(ctx, name, AttributeChange{Set: with, Remove: slices.Collect(maps.Keys(maps.Collect(restorable(now.Attributes).All())))})
+}
+
+// restorable leaves out the attributes that configure a bucket. Like its policy, they stay as they are:
+// a lifecycle rule that was removed would delete again.
+func restorable(a Attributes) Attributes {
+	return Attributes{a.packed.Without(dfs.AttrLifecycle).Without(dfs.AttrCORS).Without("s3-encryption")}
+}
+
+// onlyInRules tells whether two directories differ in nothing that is restorable.
+func (d difference) onlyInRules() bool {
+	return d.Type == EventAttributes && d.now.IsDir() && restorable(d.old.Attributes) == restorable(d.now.Attributes)
 }

@@ -21,7 +21,13 @@ func (tx *transaction) checkDisplaced(at tree.Place, file *tree.Inode, path stri
 	if old == nil {
 		return nil
 	}
-	return tx.acting.demandObject(iam.PutObject, dfs.RightWrite, dfs.Root, path[1:strings.LastIndexByte(path, '/')+1]+rest, old)
+	key := path[1:strings.LastIndexByte(path, '/')+1] + rest
+	err := tx.acting.demandObject(iam.PutObject, dfs.RightWrite, dfs.Root, key, old)
+	becomesPlainFile := !old.IsNoncurrent() && !tx.tree.Versioned(old.Parent) // which no deny of its key covers
+	if becomesPlainFile && tx.level >= originsLevel {
+		err = cmp.Or(err, tx.acting.undenied(tx.acting.objectRequest(iam.GetObject, dfs.RightRead, dfs.Root, key, old)))
+	}
+	return err
 }
 
 // checkMoved judges n, which is renamed or restored.

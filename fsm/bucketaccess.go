@@ -196,11 +196,12 @@ func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership
 	return b.Owner, b.Ownership, value, nil
 }
 
-// forgetBuckets drops the settings of directories that are gone for good.
+// forgetBuckets drops the settings of directories that are gone for good, also from snapshots and the trash.
 func (tx *transaction) forgetBuckets() {
+	tx.tree.ForgetBuckets()
 	var gone []uint64
 	for id := range tx.buckets.All {
-		if dir, _ := tx.tree.DirectoryByID(id); dir == nil {
+		if !tx.tree.Remembers(id) {
 			gone = append(gone, id)
 		}
 	}

@@ -114,11 +114,15 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		return Result{ID: job, More: true}, nil
 	}
 	at, err := tx.placeFor(top, c.From, c.To, &c.Placing, false)
-	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To)); err != nil {
+	buckets, refusal := tx.revivals(c, job)
+	if err := cmp.Or(err, tx.acting.demandTagsOf(top, c.To), refusal); err != nil {
 		return Result{}, err
 	}
 	if err := tx.reveal(top, dfs.Root, c.To, at); err != nil {
 		return Result{}, err
+	}
+	for _, b := range buckets {
+		tx.revive(b)
 	}
 	if tx.mayOnlyAdd(c.To) {
 		tx.dropSettings(top.ID) // below it, a copy has no lifecycle rules, and no bucket for CORS rules

@@ -143,5 +143,6 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 // configureTree tells the tree which of its rules hold at the level.
 func (s *tables) configureTree() {
 	s.tree.Reserved, s.tree.StripsCopies = s.level >= NamespaceLevel, s.level >= GrantsLevel
+	s.tree.KeepsOrigins = s.level >= originsLevel
 	s.tree.KeepsCTime = s.level >= GrantsLevel
 }

@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -62,6 +64,71 @@ func (v View) demandRead(path dfs.Path) error {
 		return nil
 	}
 	return err
+}
+
+// multipartOn returns the bucket whose dfs.MultipartDir a path is or lies in, and the directory of the
+// upload, which may be in a snapshot. Each is zero if there is none.
+func multipartOn(path dfs.Path) (bucket, dir dfs.Path) {
+	for ; strings.Contains(path.String(), "/"+dfs.MultipartDir); path = path.Parent() {
+		switch original := originalOf(path); {
+		case isUploadDir(original):
+			return original.Parent().Parent(), path
+		case original.Name() == dfs.MultipartDir:
+			return original.Parent(), dfs.Path{}
+		}
+	}
+	return dfs.Path{}, dfs.Path{}
+}
+
+// forAnyKey turns a request into one for all objects of a bucket.
+func forAnyKey(q access.Request, bucket dfs.Path) *access.Request {
+	q.Name = strings.TrimSuffix(bucket.String(), "/") + "/"
+	q.Below = true
+	q.Object = nil
+	return &q
+}
+
+// forUploadedKey returns, for a request to read or write parts, the same for the key that they are uploaded to; else
+// nil. Parts whose key is not known are read as those of any key.
+func (v View) forUploadedKey(q *access.Request) *access.Request {
+	reads := q.Action == iam.GetObject || q.Action == iam.GetObjectVersion
+	bucket, dir := multipartOn(q.Path)
+	if v.state.level < originsLevel || bucket.IsZero() || !reads && q.Action != iam.PutObject {
+		return nil
+	}
+	object := forAnyKey(*q, bucket)
+	attributes := new(dfs.Attributes)
+	if !dir.IsZero() {
+		attributes = attributesOf(v.at(dir))
+	}
+	key, known := attributes.Get(dfs.AttrUploadKey)
+	switch {
+	case known:
+		object.Name += key
+		object.Below = false
+		object.Object = attributes
+		object.Above = slices.Concat(q.Above, v.state.scopesOf(dfs.KeyPath(bucket, key)))
+		object.GrantsOnly = q.GrantsOnly || v.Key() == dfs.Anonymous // what is unfinished is not published
+	case reads:
+		object.Inside = v.state.denyingBelow(bucket)
+	default:
+		return nil
+	}
+	return object
+}
+
+// mayReadParts tells whether the caller gets the content of the multipart upload in dir by its rights on the key.
+// To write the key suffices only for a gateway that completes the upload. One that is no admin cannot
+// vouch for that, and its requests have no context: then the upload must be the caller's own.
+func (v View) mayReadParts(dir dfs.Path) bool {
+	if owns := v.ownsMultipart(dir); !owns || v.state.level < originsLevel || v.operation().Event == iam.ObjectCompleted {
+		return owns
+	}
+	bucket, key := v.state.uploadOf(dir)
+	q := v.objectRequest(iam.GetObject, dfs.RightRead, bucket, key, v.at(dir))
+	initiator, known := q.Object.Get(dfs.AttrInitiator) // gateways up to 0.6.0 name none
+	own := initiator == string(v.Key()) || !known && !v.Denies(q)
+	return v.Allows(q) || own && v.Context() == ""
 }
 
 // maxUploadsWeighed is how many multipart uploads checkPart looks at. Beyond, all count.

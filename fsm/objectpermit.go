@@ -85,7 +85,7 @@ func (v View) findReadable(t Target) (tree.Ref, dfs.Path, error) {
 			return tree.Present(n), t.Path, nil
 		}
 	}
-	if v.Demand(dfs.RightRead, t.Path) != nil && v.demandRead(t.Path) == nil {
+	if v.Demand(dfs.RightRead, t.Path) != nil && (v.ownsMultipart(t.Path) || v.mayReadParts(t.Path.Parent())) {
 		part, err := v.state.tree.Lookup(t.Path)
 		if err == nil && t.Inode != 0 && part.ID != t.Inode {
 			err = tree.ReplacedMeanwhile(t.Path)

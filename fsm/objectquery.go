@@ -77,6 +77,11 @@ func (s *State) Content(o *Object) (File, error) {
 	return s.fileView(o.record, path)
 }
 
+// Arrival returns since when an object of this state has had its key, in the bucket with an inode.
+func (s *State) Arrival(bucket uint64, o *Object) time.Time {
+	return time.UnixMilli(s.tree.Arrival(bucket, o.record))
+}
+
 // Objects is State.ListObjects.
 func (v View) Objects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*ObjectCursor, error) {
 	action := "s3:ListBucket"

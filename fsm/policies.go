@@ -85,7 +85,7 @@ func (v View) at(path dfs.Path) *tree.Inode {
 // as its original.
 func (v View) request(action string, right dfs.Right, path dfs.Path, suffix string) *access.Request {
 	original := originalOf(path)
-	return &access.Request{Action: action, Right: right, Path: path, Name: strings.TrimSuffix(original.String(), "/") + suffix, Above: v.state.scopesOf(original)}
+	return &access.Request{Action: action, Right: right, Path: path, Name: strings.TrimSuffix(original.String(), "/") + suffix, Above: v.state.scopesAt(path)}
 }
 
 // requestAt asks about the object that n, which may be nil, is at a path. A directory is the key
@@ -113,7 +113,7 @@ func attributesOf(n *tree.Inode) *dfs.Attributes {
 func (v View) requestTree(action string, right dfs.Right, path dfs.Path, n *tree.Inode) *access.Request {
 	q := v.requestAt(action, right, path, n)
 	if n != nil && n.Directory {
-		q.Below, q.Object, q.Inside = true, nil, v.state.denyingBelow(originalOf(path))
+		q.Below, q.Object, q.Inside = true, nil, v.state.denyingBelow(path)
 	}
 	return q
 }
@@ -153,15 +153,16 @@ func (s *tables) scopesOf(path dfs.Path) (scopes []access.Scope) {
 	return scopes
 }
 
-// denyingBelow returns the buckets below a directory whose policies have a deny.
-func (s *tables) denyingBelow(dir dfs.Path) (found []*iam.Bucket) {
-	above := strings.TrimSuffix(dir.String(), "/") + "/"
-	for id, b := range s.buckets.Denying {
-		if path, there := s.tree.PathOf(id); there && strings.HasPrefix(path, above) {
-			found = append(found, b)
-		}
-	}
-	return found
+// Allows is access.Rights.Allows, also for the object that a part of a multipart upload is to become.
+func (v View) Allows(q *access.Request) bool {
+	object := v.forUploadedKey(q)
+	return v.Rights.Allows(q) && (object == nil || v.Rights.Allows(object))
+}
+
+// Denies is access.Rights.Denies, likewise.
+func (v View) Denies(q *access.Request) bool {
+	object := v.forUploadedKey(q)
+	return v.Rights.Denies(q) || object != nil && v.Rights.Denies(object)
 }
 
 func (v View) demand(q *access.Request) error {
@@ -285,7 +286,7 @@ func (v View) DemandListing(dir dfs.Path, prefix string, shallow bool) error {
 // requestBelow extends the listing of a directory to the buckets further down.
 func (v View) requestBelow(q access.Request) *access.Request {
 	original := originalOf(q.Path)
-	q.Below, q.Inside = true, v.state.denyingBelow(original)
+	q.Below, q.Inside = true, v.state.denyingBelow(q.Path)
 	if v.AboveBuckets(original) {
 		q.Name = strings.TrimSuffix(original.String(), "/") + "/"
 	}

@@ -128,10 +128,15 @@ func (v View) demandImplicit(path dfs.Path) error {
 // demandFolder is for a write or a delete of a key that ends in a slash. Seen from the directory
 // above, that is also the key of a bucket.
 func (v View) demandFolder(bucket dfs.Path, key string, set dfs.Attributes) error {
-	if dir, rest := dfs.SplitKey(bucket, key); rest == "" {
-		return cmp.Or(v.demandImplicit(dir), v.demandSettings(dir, set))
+	dir, rest := dfs.SplitKey(bucket, key)
+	if rest != "" {
+		return nil
 	}
-	return nil
+	err := cmp.Or(v.demandImplicit(dir), v.demandSettings(dir, set))
+	if isUploadDir(dir) && v.state.level >= originsLevel { // its attributes say who may read the parts
+		err = cmp.Or(err, v.Demand(dfs.RightWrite, dir))
+	}
+	return err
 }
 
 // demandTags refuses tags that come with an object, where a policy denies setting them.

@@ -115,7 +115,8 @@ func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
 	tx.tree.Supersede(n.Place(), nil, tx.supersession(path, trash))
 	tx.emit(event.Event{Type: event.Delete, Path: path})
 	tx.notifyRemoved(path, n)
-	if n.Directory && !trash {
+	remembered := n.Directory && tx.level >= originsLevel && tx.tree.Remembers(n.ID)
+	if n.Directory && !trash && !remembered {
 		tx.buckets.Delete(n.ID)
 	}
 }

@@ -35,14 +35,14 @@ func (c *Restore) permit(v View) error {
 	case err != nil || item == nil:
 		return err
 	case item.Path == c.To:
-		return v.demand(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n))
+		return cmp.Or(v.demand(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n)), v.demandOrigin(item, n, c.To))
 	case n.Directory && v.state.level >= GrantsLevel:
 		if inside, _ := v.state.tree.Usage(n); inside.Snapshots > 0 && !v.May(dfs.RightWrite, c.To) {
 			return dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this directory has snapshots; restore it where the key may write, and copy it from there", v.Key(), c.To)
 		}
 		err = v.demandQuotas(n, c.To)
 	}
-	return cmp.Or(err, v.demandTransfer(n, item.Path, c.To, dfs.RightAdd))
+	return cmp.Or(err, v.demandTransfer(n, item.Path, c.To, dfs.RightAdd), v.demandOrigin(item, n, c.To))
 }
 
 func (c *Restore) grows() bool { return true }

@@ -162,7 +162,7 @@ func (t *remote) link(ctx context.Context, key string, it *item, overwrite bool)
 
 func (t *remote) stamped(it, old *item) bool {
 	for name, value := range it.stored.All() {
-		if has, _ := old.stored.Get(name); has != value {
+		if has, _ := old.stored.Get(name); has != value && name != dfs.AttrLifecycle {
 			return false
 		}
 	}

@@ -48,6 +48,7 @@ func (it *item) attributes(preserve bool) (client.Attributes, error) {
 	}
 	all := maps.Collect(it.stored.All())
 	delete(all, dfs.AttrTarget)
+	delete(all, dfs.AttrLifecycle) // a copy has none; from a snapshot, a removed rule would delete again
 	if all[dfs.AttrMTime] = dfs.FormatTime(it.mtime); !it.noMode {
 		all[dfs.AttrMode] = dfs.FormatMode(it.mode)
 	}

@@ -35,7 +35,7 @@ func (bt bucketTable) get(dir uint64) *bucket {
 // CodeBuckets is the section that files.json has from level 6 on.
 func (t *Tree) CodeBuckets(x *document.Coder) {
 	document.Records(x, "buckets", document.Values(t.buckets.Scan), (*bucket).code, func(b *bucket) error {
-		if _, there := t.dirs.Get(b.dir); !there || b.Versioning == "" {
+		if _, there := t.dirs.Get(b.dir); !there && !t.KeepsOrigins || b.Versioning == "" {
 			return fmt.Errorf("directory %d cannot be a versioned bucket", b.dir)
 		}
 		_, twice := t.buckets.Set(b.dir, b)

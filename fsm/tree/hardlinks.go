@@ -126,6 +126,7 @@ func (t *Tree) AddLink(file *Inode, at Place, now int64) error {
 	t.namesChanged(record.Parent)
 	t.widen(record.Parent, Extent{}.Under(record.Name))
 	t.countLinks(record.ID)
+	t.resetArrival(&record)
 	return nil
 }
 

@@ -70,6 +70,7 @@ func (t *Tree) unlink(n *Inode) {
 		return
 	}
 	t.refs.Release(n.Chunks())
+	t.arrivals.Delete(n.ID)
 	if !n.Directory {
 		return
 	}
@@ -79,5 +80,7 @@ func (t *Tree) unlink(n *Inode) {
 	t.dropDirectory(n.ID)
 	t.times.Delete(n.ID)
 	t.accounts.forget(n.ID)
-	t.buckets.Delete(n.ID)
+	if t.buckets.get(n.ID) != nil && !t.Remembers(n.ID) {
+		t.buckets.Delete(n.ID)
+	}
 }

@@ -123,6 +123,9 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 		t.trash.code(x)
 		t.copies.code(x)
 	}
+	if t.KeepsOrigins {
+		t.codeArrivals(x)
+	}
 }
 
 const maxEpoch = uint64(present - 1)
@@ -216,6 +219,7 @@ func (item *Trashed) code(x *document.Coder) {
 		document.SomeText(x, "key", &item.Key)
 		document.Int(x, "deleted_ms", &item.Deleted)
 		document.Numbers(x, "payers", &item.payers, math.MaxUint64)
+		document.SomeNumbers(x, "origin", &item.origin, math.MaxUint64)
 	}
 }
 

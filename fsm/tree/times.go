@@ -108,6 +108,7 @@ func (t *Tree) stampChange(old, changed *Inode) {
 	switch now := t.moment.Clock; {
 	case now == 0:
 	case !old.Directory:
+		t.keepArrival(old, changed)
 		changed.setCTime(now)
 	default:
 		times := t.TimesOf(old.ID)
@@ -144,6 +145,7 @@ func (t *Tree) arriving(n *Inode) *Inode {
 	t.leaving(n)
 	changed := *n
 	t.Modify(n, &changed)
+	t.resetArrival(n)
 	return t.Child(n.Parent, n.Name)
 }
 

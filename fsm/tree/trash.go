@@ -16,21 +16,25 @@ type Trashed struct {
 	Key     dfs.KeyID // that has deleted it; "" for the operator
 	Deleted int64     // clock
 	payers  []uint64  // the directories above it that had a quota then, and the root
+	origin  []uint64  // see Origin
 }
 
 func (item *Trashed) bytes() int64 {
-	return recordBytes + int64(len(item.Path.String())+8*len(item.payers))
+	return recordBytes + int64(len(item.Path.String())+8*len(item.payers)+8*len(item.origin))
 }
 
 // trashBin records the origin of each inode below the hidden root Trash.
 type trashBin struct {
-	items ordered.Map[string, *Trashed]
-	bytes int64 // of memory that the items take
+	items   ordered.Map[string, *Trashed]
+	origins ordered.Map[uint64, int] // how many items have a directory in their origin
+	bytes   int64                    // of memory that the items take
 }
 
-func newTrashBin() trashBin { return trashBin{items: ordered.NewMap[string, *Trashed]()} }
+func newTrashBin() trashBin {
+	return trashBin{items: ordered.NewMap[string, *Trashed](), origins: ordered.NewMap[uint64, int]()}
+}
 
-func (b trashBin) copy() trashBin { return trashBin{b.items.Copy(), b.bytes} }
+func (b trashBin) copy() trashBin { return trashBin{b.items.Copy(), b.origins.Copy(), b.bytes} }
 
 // get returns nil for an ID that is not in the trash.
 func (b *trashBin) get(id string) *Trashed {
@@ -39,14 +43,25 @@ func (b *trashBin) get(id string) *Trashed {
 }
 
 func (b *trashBin) add(item *Trashed) (twice bool) {
-	b.bytes += item.bytes()
+	b.count(item, 1)
 	_, twice = b.items.Set(item.ID, item)
 	return twice
 }
 
 func (b *trashBin) forget(id string) {
 	item, _ := b.items.Delete(id)
-	b.bytes -= item.bytes()
+	b.count(item, -1)
+}
+
+func (b *trashBin) count(item *Trashed, by int) {
+	b.bytes += int64(by) * item.bytes()
+	for _, dir := range item.origin {
+		if count, _ := b.origins.Get(dir); count+by == 0 {
+			b.origins.Delete(dir)
+		} else {
+			b.origins.Set(dir, count+by)
+		}
+	}
 }
 
 // label describes an inode in the trash for people.
@@ -69,6 +84,9 @@ func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 		item.payers = t.accounts.trashPayers(&t.index, n.Parent)
 	case n.Size > 0: // no quota counts an empty version, and deleting it must not exceed one
 		item.payers = slices.Concat(v.payers, t.accounts.trashPayers(&t.index, v.bucket))
+	}
+	if t.KeepsOrigins && key != "" { // only admins can restore the rest
+		item.origin = t.directoriesOn(path.Parent())
 	}
 	t.trash.add(item)
 	t.move(n, Trash, item.ID)

@@ -40,6 +40,8 @@ type Tree struct {
 	// dfs.AttrACL out of all copies.
 	StripsCopies bool
 	KeepsCTime   bool // files may have one
+	// KeepsOrigins has the tree note when things arrive, and from which directories they go into the trash.
+	KeepsOrigins bool
 	refs         References
 
 	index
@@ -53,6 +55,7 @@ type Tree struct {
 	fragments fragmentTable
 	buckets   bucketTable
 	times     dirTimes
+	arrivals  ordered.Map[uint64, int64] // see arrivals.go
 	moment    Moment
 }
 
@@ -63,7 +66,7 @@ func New(refs References) Tree {
 		index: newIndex(), history: newHistory(), accounts: newAccounts(),
 		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(),
 		links: newLinkTable(), fragments: newFragmentTable(), buckets: newBucketTable(),
-		times: dirTimes{ordered.NewMap[uint64, DirTimes]()},
+		times: dirTimes{ordered.NewMap[uint64, DirTimes]()}, arrivals: ordered.NewMap[uint64, int64](),
 	}
 }
 
@@ -74,7 +77,7 @@ func (t *Tree) Copy(refs References) Tree {
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
 		links: t.links.copy(), fragments: t.fragments.copy(), buckets: t.buckets.copy(),
-		times: dirTimes{t.times.Copy()},
+		times: dirTimes{t.times.Copy()}, arrivals: t.arrivals.Copy(), KeepsOrigins: t.KeepsOrigins,
 	}
 }
 
@@ -86,7 +89,7 @@ func (t *Tree) NewID() uint64 {
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
 func (t *Tree) RareBytes() int64 {
-	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len())*recordBytes/4
+	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len()+t.arrivals.Len())*recordBytes/4
 }
 
 // Lookup finds the inode at path, to change it. A file in the middle of the path is

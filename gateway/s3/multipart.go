@@ -102,6 +102,7 @@ func (c *call) createUpload() error {
 	}
 	now := time.Now()
 	m[dfs.AttrUploadKey], m[attrCreated], m[attrAlgorithm], m[attrKind] = c.key, dfs.FormatTime(now), string(algorithm), kind
+	m[dfs.AttrInitiator] = c.owner()
 	attributes, err := m.pack()
 	if err != nil {
 		return err

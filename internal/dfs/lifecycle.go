@@ -14,6 +14,8 @@ const (
 	MultipartDir = ".multipart"
 	// AttrUploadKey is the attribute of such a directory that says which key is uploaded.
 	AttrUploadKey = "s3-key"
+	// AttrInitiator is the attribute of such a directory that names the caller who began the upload.
+	AttrInitiator = "s3-initiator"
 )
 
 // Lifecycle says what the leader deletes in a directory, by age.
@@ -40,7 +42,7 @@ type LifecycleRule struct {
 	Disabled   bool   `json:"disabled,omitempty"`
 	Prefix     string `json:"prefix,omitempty"`
 	NoFilter   bool   `json:"no_filter,omitempty"`   // it was given in S3's older form, with the prefix outside a filter
-	Days       uint16 `json:"days,omitempty"`        // from its commit until a file expires
+	Days       uint16 `json:"days,omitempty"`        // from its arrival under its key until a file expires
 	UploadDays uint16 `json:"upload_days,omitempty"` // until a multipart upload is given up
 
 	// What follows extends a rule, from level 6 on.

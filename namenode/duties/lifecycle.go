@@ -40,12 +40,24 @@ func (d *lifecycle) inBatches(pass *expiryPass, next func(*fsm.State) (more bool
 		began := time.Now()
 		d.Read(func(s *fsm.State) { more = pass.begin(s) && next(s) })
 		var all sync.WaitGroup // so that they share entries of the log
-		for _, command := range pass.commands {
-			all.Go(func() { d.Try("a lifecycle rule", command) })
+		for _, e := range pass.due {
+			all.Go(func() {
+				if _, done := d.Try("a lifecycle rule", e.command); done {
+					d.logger.Info("a lifecycle rule has expired "+e.what, "bucket", pass.dir, "key", e.key, "version", e.version, "rule", e.rule.ID)
+				}
+			})
 		}
 		all.Wait()
 		d.rest(2 * time.Since(began))
 	}
+}
+
+// expiry is one deletion, and what the log says of it.
+type expiry struct {
+	command   fsm.Command
+	what, key string
+	version   dfs.VersionID
+	rule      *dfs.LifecycleRule
 }
 
 // expiryPass goes through one directory.
@@ -55,8 +67,9 @@ type expiryPass struct {
 	day    time.Duration
 	timely bool
 
-	rules    []dfs.LifecycleRule
-	commands []fsm.Command // of this batch
+	rules []dfs.LifecycleRule
+	inode uint64   // of dir
+	due   []expiry // of this batch
 
 	afterUpload string
 	after       fsm.ObjectCursor
@@ -69,7 +82,9 @@ type expiryPass struct {
 func (p *expiryPass) begin(s *fsm.State) bool {
 	entry, _ := s.Stat(p.dir) // one that is gone has no rules
 	text, _ := entry.Attributes.Get(dfs.AttrLifecycle)
-	p.rules, p.commands = dfs.LifecycleOf(entry.Inode, text), nil
+	p.rules = dfs.LifecycleOf(entry.Inode, text)
+	p.inode = entry.Inode
+	p.due = nil
 	return len(p.rules) > 0
 }
 
@@ -87,9 +102,10 @@ func (p *expiryPass) uploads(s *fsm.State) bool {
 		p.afterUpload = e.Name
 		key, isUpload := e.Attributes.Get(dfs.AttrUploadKey)
 		expired := func(r dfs.LifecycleRule) bool { return r.Covers(key, 0, "") && p.older(e.MTime, r.UploadDays) }
-		if path, err := dfs.ParsePath(e.Path); err == nil && isUpload && slices.ContainsFunc(p.rules, expired) {
+		rule := slices.IndexFunc(p.rules, expired)
+		if path, err := dfs.ParsePath(e.Path); err == nil && isUpload && rule >= 0 {
 			terms := &fsm.DeleteTerms{If: dfs.Condition{Version: e.Version}, Prune: true}
-			p.commands = append(p.commands, &fsm.Delete{Path: path, Recursive: true, Terms: terms})
+			p.due = append(p.due, expiry{&fsm.Delete{Path: path, Recursive: true, Terms: terms}, "a multipart upload", key, 0, &p.rules[rule]})
 		}
 	}
 	return more
@@ -111,18 +127,18 @@ func (p *expiryPass) objects(s *fsm.State) bool {
 	return true
 }
 
-// expires tells whether a rule covers a version and finds it due.
-func (p *expiryPass) expires(o *fsm.Object, due func(*dfs.LifecycleRule) bool) bool {
+// expiring returns the first rule that covers a version and finds it due, or nil.
+func (p *expiryPass) expiring(o *fsm.Object, due func(*dfs.LifecycleRule) bool) *dfs.LifecycleRule {
 	for i := range p.rules {
 		if due(&p.rules[i]) && p.rules[i].Covers(o.Name, o.Size, o.Attributes) {
-			return true
+			return &p.rules[i]
 		}
 	}
-	return false
+	return nil
 }
 
-func (p *expiryPass) aged(o *fsm.Object, r *dfs.LifecycleRule) bool {
-	return p.older(o.MTime, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
+func (p *expiryPass) aged(arrival time.Time, r *dfs.LifecycleRule) bool {
+	return p.older(arrival, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
 }
 
 func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
@@ -134,16 +150,17 @@ func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
 	case o.Latest && o.Marker:
 		p.marker = o
 	case o.Latest:
-		if !o.Directory && p.expires(o, func(r *dfs.LifecycleRule) bool { return p.aged(o, r) }) {
-			p.deleteCurrent(s, o)
+		arrival := s.Arrival(p.inode, o)
+		if rule := p.expiring(o, func(r *dfs.LifecycleRule) bool { return p.aged(arrival, r) }); rule != nil && !o.Directory {
+			p.deleteCurrent(s, o, rule)
 		}
 	default:
 		locked := o.Lock.Hold || o.Lock.Mode != "" && (!p.timely || o.Lock.Until > p.now.UnixMilli())
 		due := func(r *dfs.LifecycleRule) bool {
 			return p.older(o.Since, r.NoncurrentDays) && p.newer >= int(r.NewerNoncurrentVersions)
 		}
-		if !locked && p.expires(o, due) {
-			p.deleteVersion(o)
+		if rule := p.expiring(o, due); rule != nil && !locked {
+			p.deleteVersion(o, rule)
 		}
 		if !o.Marker {
 			p.newer++
@@ -153,23 +170,30 @@ func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
 
 // endKey deletes a marker that hides nothing.
 func (p *expiryPass) endKey() {
-	if m := p.marker; m != nil && p.expires(m, func(r *dfs.LifecycleRule) bool { return r.ExpiredObjectDeleteMarker || p.aged(m, r) }) {
-		p.deleteVersion(m)
+	if m := p.marker; m != nil {
+		if rule := p.expiring(m, func(r *dfs.LifecycleRule) bool { return r.ExpiredObjectDeleteMarker || p.aged(m.MTime, r) }); rule != nil {
+			p.deleteVersion(m, rule)
+		}
 	}
 	p.marker, p.newer = nil, 0
 }
 
-func (p *expiryPass) deleteCurrent(s *fsm.State, o *fsm.Object) {
-	if s.Level() >= fsm.ObjectsLevel {
-		p.commands = append(p.commands, &fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name}, Match: dfs.ObjectMatch{Version: o.Version}, Trash: true})
-	} else if path, err := dfs.ParsePath(strings.TrimSuffix(p.dir.String(), "/") + "/" + o.Name); err == nil {
-		p.commands = append(p.commands, &fsm.Delete{Path: path, Terms: &fsm.DeleteTerms{If: dfs.Condition{Version: o.Version}, Trash: true, Prune: true}})
+func (p *expiryPass) deleteCurrent(s *fsm.State, o *fsm.Object, rule *dfs.LifecycleRule) {
+	var command fsm.Command = &fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name}, Match: dfs.ObjectMatch{Version: o.Version}, Trash: true}
+	if s.Level() < fsm.ObjectsLevel {
+		path, err := dfs.ParsePath(strings.TrimSuffix(p.dir.String(), "/") + "/" + o.Name)
+		if err != nil {
+			return // no command of this level can name it
+		}
+		command = &fsm.Delete{Path: path, Terms: &fsm.DeleteTerms{If: dfs.Condition{Version: o.Version}, Trash: true, Prune: true}}
 	}
+	p.due = append(p.due, expiry{command, "an object", o.Name, o.VersionID, rule})
 }
 
-func (p *expiryPass) deleteVersion(o *fsm.Object) {
-	p.commands = append(p.commands, &fsm.DeleteObject{
+func (p *expiryPass) deleteVersion(o *fsm.Object, rule *dfs.LifecycleRule) {
+	command := &fsm.DeleteObject{
 		ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name, Version: o.VersionID}, Match: dfs.ObjectMatch{Version: o.Version},
 		Release: fsm.Release{Timely: p.timely}, Trash: true, Expired: true,
-	})
+	}
+	p.due = append(p.due, expiry{command, "a version", o.Name, o.VersionID, rule})
 }

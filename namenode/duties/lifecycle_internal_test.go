@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -133,5 +135,61 @@ func TestLifecycleOfVersions(t *testing.T) {
 		after(2*day, "dated- dated half "+retained+rest)
 		timely = true
 		after(0, "dated- dated half "+rest)
+	})
+}
+
+func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		g := newFakeGroup(t)
+		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+		at := func(text string) dfs.Path { return must(dfs.ParsePath(text)) }
+		set := func(path, name, value string) {
+			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: at(path)}, Set: must(dfs.NewAttributes(map[string]string{name: value}))})
+		}
+		var log strings.Builder
+		duty := &lifecycle{group: g.group()}
+		duty.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		after := func(d time.Duration) (left []string) {
+			for time.Sleep(d); duty.clock().Before(time.Now()); { // the clock of the state goes by its entries
+				g.apply(&fsm.Purge{})
+			}
+			duty.round()
+			_, _ = g.Freeze().ListObjects(at("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool { // missing at first
+				left = append(left, o.Name)
+				return true
+			})
+			return left
+		}
+		for _, name := range strings.Fields("/f /g /h /dir/deep/f /a/old /a/tagged /a/restored /a/d/f") {
+			g.apply(&fsm.PutFile{Path: at(name), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
+		}
+		g.apply(&fsm.Delete{Path: at("/a/restored"), Terms: &fsm.DeleteTerms{Trash: true}})
+		after(3 * day)
+
+		g.apply(&fsm.Rename{From: at("/a"), To: at("/b")}) // no key changes
+		set("/b", dfs.AttrLifecycle, string(must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(at("/b"))).Inode, []dfs.LifecycleRule{{ID: "two-days", Days: 2}})))))
+		for _, name := range []string{"/b/tagged", "/g", "/h"} {
+			set(name, dfs.AttrTags, "a=b")
+		}
+		g.apply(&fsm.Copy{From: at("/f"), To: at("/b/copied")})
+		g.apply(&fsm.Rename{From: at("/g"), To: at("/b/moved")})
+		g.apply(&fsm.Link{Source: fsm.Target{Path: at("/h")}, To: at("/b/linked")})
+		g.apply(&fsm.Rename{From: at("/dir"), To: at("/b/dir")})
+		g.apply(&fsm.Rename{From: at("/b/d"), To: at("/b/e")})
+		g.Freeze().TrashAfter("", func(item *fsm.Trashed) bool {
+			g.apply(&fsm.Restore{ID: item.ID, To: at("/b/restored")})
+			return false
+		})
+		if left, want := after(day), "copied dir/deep/f e/f linked moved restored"; strings.Join(left, " ") != want {
+			t.Errorf("a day after their arrival %q are left; want %s", left, want)
+		}
+		set("/b/moved", dfs.AttrTags, "a=c")
+		if left := after(day + time.Minute); left != nil {
+			t.Errorf("after two days %q are left", left)
+		}
+		if text := log.String(); strings.Count(text, "rule=two-days") != 8 || !strings.Contains(text, "bucket=/b key=dir/deep/f") {
+			t.Errorf("eight objects have expired, and the log says\n%s", text)
+		}
 	})
 }

@@ -1,0 +1,135 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// originsLevel is the level from which a bucket's rules follow its bytes: into the parts of multipart
+// uploads, and into snapshots and the trash after the bucket was renamed or deleted.
+const originsLevel uint64 = 8
+
+// scopesAt is scopesOf for any path. What lies in a snapshot is bound by the buckets that are at its
+// original path now, and by those in which it lay.
+func (s *tables) scopesAt(path dfs.Path) []access.Scope {
+	original := originalOf(path)
+	scopes := s.scopesOf(original)
+	if s.level < originsLevel || !s.buckets.Denies() {
+		return scopes
+	}
+	for ; path != original; path, original = path.Parent(), originalOf(path.Parent()) {
+		if dir, err := s.tree.ResolveDirectory(path); err == nil {
+			scopes = s.withFormerScope(scopes, original, dir.ID)
+		}
+	}
+	return scopes
+}
+
+// withFormerScope adds the bucket that was at a path, if it denies something and is not among the scopes.
+func (s *tables) withFormerScope(scopes []access.Scope, at dfs.Path, dir uint64) []access.Scope {
+	scope := access.Scope{Dir: at, Bucket: s.buckets.Get(dir)}
+	if scope.Bucket == nil || !scope.Bucket.Policy.HasDeny() || slices.Contains(scopes, scope) {
+		return scopes
+	}
+	return append(scopes, scope)
+}
+
+// denyingBelow returns the buckets below a directory whose policies have a deny; for a snapshot, in
+// both senses of scopesAt.
+func (s *tables) denyingBelow(dir dfs.Path) (found []*iam.Bucket) {
+	above := strings.TrimSuffix(originalOf(dir).String(), "/") + "/"
+	top, err := s.tree.ResolveDirectory(dir)
+	inSnapshot := err == nil && top.InSnapshot() && s.level >= originsLevel
+	for id, b := range s.buckets.Denying {
+		path, there := s.tree.PathOf(id)
+		below := there && strings.HasPrefix(path, above)
+		if !below && inSnapshot && id != top.ID {
+			_, below = s.tree.WayTo(top, id)
+		}
+		if below {
+			found = append(found, b)
+		}
+	}
+	return found
+}
+
+// demandOrigin keeps n, which is in the trash, from being restored out of the reach of a deny. Its old
+// path may mean something else by now, and in the trash it has lost the name that told its key.
+func (v View) demandOrigin(item *tree.Trashed, n *tree.Inode, to dfs.Path) error {
+	if v.state.level < originsLevel {
+		return nil
+	}
+	q := v.requestTree(iam.GetObject, dfs.RightRead, item.Path, n)
+	present := len(q.Above)
+	for dir := item.Path.Parent(); !dir.IsRoot(); dir = dir.Parent() {
+		if depth := len(dir.Names()); depth <= len(item.Origin()) {
+			q.Above = v.state.withFormerScope(q.Above, dir, item.Origin()[depth-1])
+		}
+	}
+	key := n.KeyUnder(item.Path.Name())
+	switch bucket, _ := multipartOn(item.Path); {
+	case !bucket.IsZero():
+		return v.undenied(forAnyKey(*q, bucket))
+	case key != item.Path.Name():
+		q.Name = strings.TrimSuffix(q.Name, item.Path.Name()) + key
+	case to == item.Path && len(q.Above) == present:
+		return nil
+	}
+	return v.undenied(q)
+}
+
+// revival is the settings of a bucket in a snapshot, for its copy.
+type revival struct {
+	original, copied uint64
+	access           *iam.Bucket // nil for one that sets versioning
+	versioning       dfs.BucketConfig
+}
+
+// revivals returns what the buckets get that a complete job copies from a snapshot back to their
+// own paths: the settings that they had last. Any other copy is a plain directory.
+func (tx *transaction) revivals(c *Copy, job uint64) (all []revival, err error) {
+	if tx.level < originsLevel || c.To != originalOf(c.From) {
+		return nil, nil
+	}
+	versioned := 0
+	for id, config := range tx.tree.VersionedBuckets {
+		versioned++
+		if copied := tx.tree.CopyOf(job, id); copied != 0 {
+			all = append(all, revival{original: id, copied: copied, versioning: config})
+		}
+	}
+	if versioned+len(all) > tree.MaxBuckets {
+		return nil, dfs.Errorf(dfs.TooLarge, "%s holds versioned buckets, and at most %d can be; delete some first", c.From, tree.MaxBuckets)
+	}
+	for id, b := range tx.buckets.All {
+		if copied := tx.tree.CopyOf(job, id); copied != 0 {
+			all = append(all, revival{original: id, copied: copied, access: b})
+			err = cmp.Or(err, tx.buckets.Admit(nil, b))
+		}
+	}
+	if len(all) > 0 && tx.mayOnlyAdd(c.To) {
+		return nil, dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this would restore the settings of a bucket; copy it to another path", tx.acting.Key(), c.To)
+	}
+	return all, err
+}
+
+// revive also drops the CORS rules of the snapshot, unless the original still has them.
+func (tx *transaction) revive(r revival) {
+	dir, _ := tx.tree.DirectoryByID(r.copied)
+	if r.access != nil {
+		tx.buckets.Set(dir.ID, r.access)
+	} else {
+		_ = tx.tree.SetBucket(dir, dfs.Root, r.versioning) // fails only if it nests with another versioned bucket
+	}
+	original, _ := tx.tree.DirectoryByID(r.original)
+	rules, _ := dir.Attributes().Get(dfs.AttrCORS)
+	if now, _ := attributesOf(original).Get(dfs.AttrCORS); now != rules {
+		tx.setAttributes(dir, dir.Attributes().Without(dfs.AttrCORS))
+	}
+}
