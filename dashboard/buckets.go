@@ -6,23 +6,17 @@ import (
 	"errors"
 	"io"
 	"math"
-	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-const (
-	maxRules  = 100      // of a lifecycle, as in S3
-	maxPolicy = 20 << 10 // bytes, as in S3
-)
-
-var bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+const maxPolicy = 20 << 10 // bytes, as in S3
 
 func (c *call) bucket() client.Bucket { return c.client.Bucket(c.path()) }
 
@@ -40,7 +34,7 @@ type bucketRow struct {
 func listBuckets(c *call) (any, error) {
 	buckets, err := collect(c.children(0), usageNames, nameOf, func(e client.Entry) (bucketRow, bool) {
 		name := strings.TrimSuffix(e.Name, "/")
-		return bucketRow{Name: name}, e.IsDir() && bucketName.MatchString(name)
+		return bucketRow{Name: name}, e.IsDir() && s3meta.IsBucketName(name)
 	})
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
@@ -57,11 +51,10 @@ func listBuckets(c *call) (any, error) {
 
 func createBucket(c *call) (any, error) {
 	name := c.query.Get("name")
-	_, notIP := netip.ParseAddr(name)
-	if !bucketName.MatchString(name) || notIP == nil || strings.Contains(name, "..") || strings.Contains(name, ".-") || strings.Contains(name, "-.") {
+	if !s3meta.IsNewBucketName(name) {
 		return nil, dfs.Errorf(dfs.Invalid, "%.80q cannot be the name of a bucket: write it like a host name, with 3 to 63 lower-case letters, digits, dots and hyphens", name)
 	}
-	return nil, c.admin.CreateBucket(c.ctx, path.Join(c.path(), name), map[string]string{"s3-created": dfs.FormatTime(time.Now())}, "", "")
+	return nil, c.admin.CreateBucket(c.ctx, path.Join(c.path(), name), map[string]string{s3meta.AttrCreated: dfs.FormatTime(time.Now())}, "", "")
 }
 
 // bucketSettings returns all that the page of a bucket shows besides its objects.
@@ -145,17 +138,11 @@ func (c *call) changeLifecycle(change func([]dfs.LifecycleRule) ([]dfs.Lifecycle
 	if rules, err = change(rules); err != nil {
 		return err
 	}
-	next := client.AttributeChange{Remove: []string{dfs.AttrLifecycle}, Inode: bucket.Inode}
-	if len(rules) > 0 {
-		text, err := json.Marshal(dfs.NewLifecycle(bucket.Inode, rules))
-		if err != nil {
-			return err
-		}
-		if next.Set, err = client.NewAttributes(map[string]string{dfs.AttrLifecycle: string(text)}); err != nil {
-			return err
-		}
+	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrLifecycle: s3meta.EncodeLifecycle(bucket.Inode, rules)}.Stored())
+	if err != nil {
+		return err
 	}
-	return c.client.SetAttributes(c.ctx, bucket.Path, next)
+	return c.client.SetAttributes(c.ctx, bucket.Path, client.AttributeChange{Set: set, Remove: []string{dfs.AttrLifecycle}, Inode: bucket.Inode})
 }
 
 func addRule(c *call) (any, error) {
@@ -168,12 +155,12 @@ func addRule(c *call) (any, error) {
 	rule := dfs.LifecycleRule{ID: c.query.Get("id"), Prefix: c.query.Get("prefix"), Days: days, NoncurrentDays: noncurrent, UploadDays: uploads}
 	return nil, c.changeLifecycle(func(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule, error) {
 		switch {
-		case rule.ID == "" || len(rule.ID) > 255 || max(days, noncurrent, uploads) == 0:
+		case rule.ID == "" || len(rule.ID) > s3meta.MaxRuleID || !s3meta.HasAction(rule):
 			return nil, dfs.Errorf(dfs.Invalid, "a rule needs a name of up to 255 bytes, and 1 or more days for something")
 		case slices.ContainsFunc(rules, func(r dfs.LifecycleRule) bool { return r.ID == rule.ID }):
 			return nil, dfs.Errorf(dfs.Exists, "there is a rule %q already", rule.ID)
-		case len(rules) >= maxRules:
-			return nil, dfs.Errorf(dfs.TooLarge, "a bucket has at most %d rules", maxRules)
+		case len(rules) >= s3meta.MaxRules:
+			return nil, dfs.Errorf(dfs.TooLarge, "a bucket has at most %d rules", s3meta.MaxRules)
 		}
 		return append(rules, rule), nil
 	})

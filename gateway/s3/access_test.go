@@ -210,13 +210,3 @@ func FuzzLifecycle(f *testing.F) {
 		}
 	})
 }
-
-func FuzzPartSizes(f *testing.F) {
-	f.Add("12x8388608 1x77", int64(12*8388608+77))
-	f.Fuzz(func(t *testing.T, text string, total int64) {
-		sizes := partSizes(text, total)
-		if written := formatSizes(sizes); len(sizes) > maxParts || written != "" && !slices.Equal(partSizes(written, total), sizes) {
-			t.Errorf("%v is written as %q", sizes, written)
-		}
-	})
-}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // groups are the grantees that a URI names.
@@ -67,7 +68,7 @@ func (c *call) headerACL() (acl iam.ACL, given bool, _ error) {
 
 // addACL adds what the headers wish for a new object. Only the NameNodes know whether its bucket has
 // ACLs, and so whether a wish is kept, ignored or refused: they also get one that makes no sense.
-func (c *call) addACL(m metadata) error {
+func (c *call) addACL(m s3meta.Metadata) error {
 	acl, given, bad := c.headerACL()
 	if !given || acl.Canned == iam.Private && bad == nil {
 		return nil
@@ -164,7 +165,7 @@ func (c *call) putObjectACL() error {
 		_, err := c.stat(c.key, c.query.Get("versionId"))
 		return err
 	}
-	set, err := metadata{iam.AttrACL: acl.String()}.pack()
+	set, err := client.NewAttributes(s3meta.Metadata{iam.AttrACL: acl.String()}.Stored())
 	if err != nil {
 		return err
 	}

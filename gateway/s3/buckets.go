@@ -11,6 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 const maxBuckets = 10000 // of a page
@@ -31,7 +32,7 @@ func (c *call) listBuckets() error {
 		if err != nil && !missing(err) {
 			return err
 		}
-		if !wanted || !e.IsDir() || !isBucketName(e.Name) || !strings.HasPrefix(e.Name, prefix) || e.Name <= after {
+		if !wanted || !e.IsDir() || !s3meta.IsBucketName(e.Name) || !strings.HasPrefix(e.Name, prefix) || e.Name <= after {
 			continue
 		}
 		if limit == 0 {
@@ -54,9 +55,9 @@ func (c *call) listBuckets() error {
 	return c.reply(w, "ListAllMyBucketsResult")
 }
 
-// newBucketTags checks the name and the body of CreateBucket, and returns the value of attrTags.
+// newBucketTags checks the name and the body of CreateBucket, and returns the value of dfs.AttrTags.
 func (c *call) newBucketTags() (string, error) {
-	if strings.Contains(c.bucket, "..") || strings.Contains(c.bucket, ".-") || strings.Contains(c.bucket, "-.") { // no host has such a name
+	if !s3meta.IsNewBucketName(c.bucket) {
 		return "", errInvalidBucketName.with("BucketName", c.bucket)
 	}
 	text, err := c.document(maxXML)
@@ -64,8 +65,8 @@ func (c *call) newBucketTags() (string, error) {
 		return "", err
 	}
 	var document struct {
-		Region string `xml:"LocationConstraint"`
-		Tags   []tag  `xml:"Tags>Tag"`
+		Region string       `xml:"LocationConstraint"`
+		Tags   []s3meta.Tag `xml:"Tags>Tag"`
 	}
 	if err := decodeXML(text, &document); err != nil {
 		return "", err
@@ -81,7 +82,7 @@ func (c *call) createBucket() error {
 	if err != nil {
 		return err
 	}
-	attributes, err := metadata{attrTags: tags, attrCreated: dfs.FormatTime(time.Now())}.pack()
+	attributes, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags, s3meta.AttrCreated: dfs.FormatTime(time.Now())}.Stored())
 	if err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func (c *call) deleteBucket() error {
 	}
 	for _, dir := range slices.Backward(empty) {
 		e, err := c.user.Lstat(c.Context, dir)
-		if err == nil && (!e.IsDir() || dir != c.dir && attribute(e, attrETag) != "") {
+		if err == nil && (!e.IsDir() || dir != c.dir && attribute(e, dfs.AttrETag) != "") {
 			return notEmpty
 		} else if err == nil {
 			err = c.user.Delete(c.Context, dir, client.DeleteOptions{Permanent: true, If: client.Condition{Version: e.Version}})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"path"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 const (
@@ -66,7 +66,7 @@ func (c *call) serve() (err error) {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	if c.op.on != onService && !isBucketName(c.bucket) {
+	if c.op.on != onService && !s3meta.IsBucketName(c.bucket) {
 		return errInvalidBucketName.with("BucketName", c.bucket)
 	}
 	if err := cmp.Or(checkKeyText(c.key), c.checkFeatures()); err != nil {
@@ -135,22 +135,6 @@ func parseQuery(raw string) (url.Values, error) {
 		}
 	}
 	return query, nil
-}
-
-func isBucketName(name string) bool {
-	if len(name) < 3 || len(name) > 63 {
-		return false
-	}
-	for i, b := range []byte(name) {
-		if inner := i > 0 && i < len(name)-1; (b < 'a' || b > 'z') && (b < '0' || b > '9') && (!inner || b != '.' && b != '-') {
-			return false
-		}
-	}
-	if strings.Count(name, ".") == 3 {
-		_, err := netip.ParseAddr(name)
-		return err != nil
-	}
-	return true
 }
 
 // checkKeyText refuses what S3 does not take for a key.

@@ -14,7 +14,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 const (
@@ -27,7 +29,7 @@ type completion struct {
 	Parts []namedPart `xml:"Part"`
 
 	size     int64 // -1 if it is not given
-	checksum checksum
+	checksum s3meta.Checksum
 	kind     string
 }
 
@@ -45,7 +47,7 @@ func (c *call) parseCompletion() (q completion, err error) {
 	if err != nil {
 		return q, err
 	}
-	if err := decodeXML(text, &q); err != nil || len(q.Parts) == 0 || len(q.Parts) > maxParts {
+	if err := decodeXML(text, &q); err != nil || len(q.Parts) == 0 || len(q.Parts) > s3meta.MaxParts {
 		return q, errMalformedXML
 	}
 	q.size = -1
@@ -59,9 +61,9 @@ func (c *call) parseCompletion() (q completion, err error) {
 	if q.checksum, err = c.checksumInHeader(); err != nil {
 		return q, err
 	}
-	if value, count, counted := strings.Cut(q.checksum.value, "-"); q.checksum.algorithm != "" {
-		if _, err := strconv.ParseUint(count, 10, 16); !q.checksum.algorithm.Valid(value) || counted && (err != nil || q.checksum.algorithm == digest.CRC64NVME) {
-			return q, invalidHeader(q.checksum.header())
+	if value, count, counted := strings.Cut(q.checksum.Value, "-"); q.checksum.Algorithm != "" {
+		if _, err := strconv.ParseUint(count, 10, 16); !q.checksum.Algorithm.Valid(value) || counted && (err != nil || q.checksum.Algorithm == digest.CRC64NVME) {
+			return q, invalidHeader(q.checksum.Header())
 		}
 	}
 	q.kind, err = c.checksumKind()
@@ -96,19 +98,19 @@ func (c *call) completeUpload() error {
 		if gateway.Status(err) != http.StatusServiceUnavailable {
 			made, _ = c.stat(c.key, "") // else the first error stands
 		}
-		if made.Path == "" || attribute(made.Entry, attrUpload) != c.query.Get("uploadId") || unquote(gateway.ETag(made.Entry)) != q.etag() {
+		if made.Path == "" || attribute(made.Entry, s3meta.AttrUpload) != c.query.Get("uploadId") || unquote(gateway.ETag(made.Entry)) != q.etag() {
 			return err
 		}
 	}
 	c.tellEncryption()
 	c.tellNewVersion(made.VersionID)
-	w, sum := newDocument("CompleteMultipartUploadResult", 512), checksumOf(made.Entry)
+	w, sum := newDocument("CompleteMultipartUploadResult", 512), s3meta.ChecksumOf(made.Attributes)
 	w.text("Location", c.location())
 	w.text("Bucket", c.bucket)
 	w.text("Key", c.key)
 	w.text("ETag", gateway.ETag(made.Entry))
 	w.checksum(sum)
-	w.optional("ChecksumType", sum.kind())
+	w.optional("ChecksumType", sum.Type())
 	return c.reply(w, "CompleteMultipartUploadResult")
 }
 
@@ -193,24 +195,24 @@ func (u upload) invalidPart(named namedPart) error {
 }
 
 func (u upload) checkPart(e client.Entry, named namedPart) error {
-	var given checksum
+	var given s3meta.Checksum
 	for _, element := range named.Checksums {
 		name, isChecksum := strings.CutPrefix(element.XMLName.Local, "Checksum")
 		algorithm, known := digest.Parse(name)
 		switch {
 		case !isChecksum || element.Value == "": // some clients send back all that ListParts has said
-		case !known || given.algorithm != "" || !algorithm.Valid(element.Value):
+		case !known || given.Algorithm != "" || !algorithm.Valid(element.Value):
 			return invalidArgument("Invalid Base64 or multiple checksums present in request", "Checksum", element.Value)
 		default:
-			given = checksum{algorithm, element.Value}
+			given = s3meta.Checksum{Algorithm: algorithm, Value: element.Value}
 		}
 	}
 	switch {
-	case given.algorithm != "" && u.algorithm() != "" && given.algorithm != u.algorithm():
-		return problem(http.StatusBadRequest, "BadDigest", fmt.Sprintf("The %s you specified for part %d did not match what we received.", given.algorithm.Lower(), *named.PartNumber))
-	case unquote(*named.ETag) != unquote(gateway.ETag(e)), given.algorithm != "" && given != checksumOf(e):
+	case given.Algorithm != "" && u.algorithm() != "" && given.Algorithm != u.algorithm():
+		return problem(http.StatusBadRequest, "BadDigest", fmt.Sprintf("The %s you specified for part %d did not match what we received.", given.Algorithm.Lower(), *named.PartNumber))
+	case unquote(*named.ETag) != unquote(gateway.ETag(e)), given.Algorithm != "" && given != s3meta.ChecksumOf(e.Attributes):
 		return u.invalidPart(named)
-	case given.algorithm == "" && u.kind() == composite:
+	case given.Algorithm == "" && u.kind() == s3meta.Composite:
 		return invalidRequest(fmt.Sprintf("The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.",
 			u.algorithm().Lower(), *named.PartNumber))
 	}
@@ -227,40 +229,42 @@ func (u upload) describe(q *completion, parts []client.Part) (out client.Attribu
 		return out, invalidRequest(fmt.Sprintf("The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", total, q.size))
 	}
 	sum, ofParts := u.combine(parts)
-	if given := q.checksum; given.algorithm != "" && (given.algorithm == sum.algorithm || u.algorithm() != "") &&
-		(given.algorithm != sum.algorithm || !strings.HasPrefix(sum.value+"-", given.value+"-")) {
-		return out, given.mismatch()
+	if given := q.checksum; given.Algorithm != "" && (given.Algorithm == sum.Algorithm || u.algorithm() != "") &&
+		(given.Algorithm != sum.Algorithm || !strings.HasPrefix(sum.Value+"-", given.Value+"-")) {
+		return out, badChecksum(given)
 	}
-	m := metadataOf(u.Entry)
-	m[attrETag], m[attrUpload], m[attrParts] = q.etag(), u.Name, formatSizes(sizes)
-	if text := strings.Join(ofParts, " "); u.algorithm() != "" && len(text) <= maxPartsText {
-		m[attrPartSums] = text
+	m := s3meta.Given(u.Attributes)
+	m[dfs.AttrETag] = q.etag()
+	m[s3meta.AttrUpload] = u.Name
+	m.SetPartSizes(sizes)
+	if u.algorithm() != "" {
+		m.SetPartChecksums(ofParts)
 	}
-	sum.addTo(m)
-	return m.pack()
+	m.SetChecksum(sum)
+	return client.NewAttributes(m.Stored())
 }
 
 // combine returns the checksum of the object, and those of its parts. An upload that has named no
 // algorithm gets one only if its parts happen to have the same CRC.
-func (u upload) combine(parts []client.Part) (sum checksum, values []string) {
-	sum = checksumOf(parts[0].File.Entry())
+func (u upload) combine(parts []client.Part) (sum s3meta.Checksum, values []string) {
+	sum = s3meta.ChecksumOf(parts[0].File.Entry().Attributes)
 	for _, part := range parts {
-		own := checksumOf(part.File.Entry())
-		if own.algorithm == "" || own.algorithm != sum.algorithm {
-			return checksum{}, nil
+		own := s3meta.ChecksumOf(part.File.Entry().Attributes)
+		if own.Algorithm == "" || own.Algorithm != sum.Algorithm {
+			return s3meta.Checksum{}, nil
 		}
-		values = append(values, own.value)
+		values = append(values, own.Value)
 	}
 	ok := true
-	if u.kind() == composite {
-		sum.value, ok = sum.algorithm.Composite(values)
+	if u.kind() == s3meta.Composite {
+		sum.Value, ok = sum.Algorithm.Composite(values)
 	} else {
 		for i := 1; i < len(parts) && ok; i++ {
-			sum.value, ok = sum.algorithm.Concat(sum.value, values[i], parts[i].Length)
+			sum.Value, ok = sum.Algorithm.Concat(sum.Value, values[i], parts[i].Length)
 		}
 	}
 	if !ok {
-		return checksum{}, nil
+		return s3meta.Checksum{}, nil
 	}
 	return sum, values
 }

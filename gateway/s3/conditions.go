@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 func unquote(etag string) string { return strings.Trim(etag, `"`) }
@@ -57,9 +58,9 @@ func (c *call) checkRead(e client.Entry, prefix string) error {
 		return preconditionFailed(prefix + failed)
 	}
 	answer := errNotModified.withHeader("ETag", gateway.ETag(e)).withHeader("Last-Modified", modifiedAt(e).UTC().Format(http.TimeFormat))
-	for _, name := range []string{attrCache, attrExpires} {
+	for _, name := range []string{s3meta.AttrCache, s3meta.AttrExpires} {
 		if value := attribute(e, name); value != "" {
-			answer = answer.withHeader(headers[name], value)
+			answer = answer.withHeader(s3meta.Headers[name], value)
 		}
 	}
 	return answer

@@ -15,8 +15,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 const maxPut = 5 << 30 // bytes of one request, as at Amazon
@@ -63,20 +64,20 @@ type content struct {
 
 	md5, sha256, sum    hash.Hash // the last two may be nil
 	wantMD5, wantSHA256 string
-	checksum            checksum // has its value after the end
+	checksum            s3meta.Checksum // has its value after the end
 }
 
 // newContent computes the MD5, and a checksum if one is promised.
-func newContent(r io.Reader, size int64, promised checksum) *content {
+func newContent(r io.Reader, size int64, promised s3meta.Checksum) *content {
 	c := &content{source: r, size: size, most: max(size, maxPut), md5: md5.New(), checksum: promised}
-	if promised.algorithm != "" {
-		c.sum = promised.algorithm.New()
+	if promised.Algorithm != "" {
+		c.sum = promised.Algorithm.New()
 	}
 	return c
 }
 
 // verified returns content that must also have the digests in the headers.
-func (c *call) verified(r io.Reader, size int64, promised checksum) (*content, error) {
+func (c *call) verified(r io.Reader, size int64, promised s3meta.Checksum) (*content, error) {
 	body := newContent(r, size, promised)
 	if values := c.header["Content-Md5"]; values != nil {
 		if body.wantMD5 = strings.Join(values, ","); !digest.Algorithm("MD5").Valid(body.wantMD5) {
@@ -91,7 +92,7 @@ func (c *call) verified(r io.Reader, size int64, promised checksum) (*content, e
 
 // content returns the body of PutObject or UploadPart, without the encoding aws-chunked. It gets a
 // checksum by the fallback, or else by CRC64NVME, if none is promised.
-func (c *call) content(promised checksum, fallback digest.Algorithm) (*content, error) {
+func (c *call) content(promised s3meta.Checksum, fallback digest.Algorithm) (*content, error) {
 	var source io.Reader = rawBody{c.Exchange}
 	var trailing *chunkReader
 	size := c.Request.ContentLength
@@ -110,7 +111,7 @@ func (c *call) content(promised checksum, fallback digest.Algorithm) (*content, 
 	if size > maxPut {
 		return nil, tooLarge(size, maxPut)
 	}
-	promised.algorithm = cmp.Or(promised.algorithm, fallback, digest.CRC64NVME)
+	promised.Algorithm = cmp.Or(promised.Algorithm, fallback, digest.CRC64NVME)
 	body, err := c.verified(source, size, promised)
 	if err == nil {
 		body.chunks = trailing
@@ -164,13 +165,13 @@ func (c *content) verify() error {
 		return nil
 	}
 	if c.chunks != nil {
-		if c.checksum.value = c.chunks.value; !c.checksum.algorithm.Valid(c.checksum.value) {
-			return invalidRequest("Value for " + c.checksum.header() + " trailing header is invalid.")
+		if c.checksum.Value = c.chunks.value; !c.checksum.Algorithm.Valid(c.checksum.Value) {
+			return invalidRequest("Value for " + c.checksum.Header() + " trailing header is invalid.")
 		}
 	}
 	got := digest.Encode(c.sum)
-	if c.checksum.value = cmp.Or(c.checksum.value, got); c.checksum.value != got {
-		return c.checksum.mismatch()
+	if c.checksum.Value = cmp.Or(c.checksum.Value, got); c.checksum.Value != got {
+		return badChecksum(c.checksum)
 	}
 	return nil
 }
@@ -178,8 +179,8 @@ func (c *content) verify() error {
 // etag and describe are asked after the end.
 func (c *content) etag() string { return `"` + hex.EncodeToString(c.md5.Sum(nil)) + `"` }
 
-func (c *content) describe(m metadata) (client.Attributes, error) {
-	m[attrETag] = strings.Trim(c.etag(), `"`)
-	c.checksum.addTo(m)
-	return m.pack()
+func (c *content) describe(m s3meta.Metadata) (client.Attributes, error) {
+	m[dfs.AttrETag] = strings.Trim(c.etag(), `"`)
+	m.SetChecksum(c.checksum)
+	return client.NewAttributes(m.Stored())
 }

@@ -12,8 +12,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 // copySource is what x-amz-copy-source names.
@@ -27,7 +29,7 @@ func parseCopySource(header string) (s copySource, _ error) {
 	switch s.version = version; {
 	case bad != nil || worse != nil:
 		return s, invalidArgument("Invalid copy source encoding", "x-amz-copy-source", header)
-	case !isBucketName(s.bucket):
+	case !s3meta.IsBucketName(s.bucket):
 		return s, invalidArgument("Invalid copy source bucket name", "x-amz-copy-source", header)
 	case s.key == "":
 		return s, invalidArgument("Invalid copy source object key", "x-amz-copy-source", header)
@@ -69,7 +71,7 @@ func (c *call) source(s copySource) (object, error) {
 
 // digestOf reads a range of an object for its MD5 and a checksum.
 func digestOf(o object, offset, length int64, algorithm digest.Algorithm) (out *content, err error) {
-	out = newContent(io.NewSectionReader(o.file, offset, length), length, checksum{algorithm: cmp.Or(algorithm, digest.CRC64NVME)})
+	out = newContent(io.NewSectionReader(o.file, offset, length), length, s3meta.Checksum{Algorithm: cmp.Or(algorithm, digest.CRC64NVME)})
 	for buffer := make([]byte, min(length+1, 1<<20)); err == nil; {
 		_, err = out.Read(buffer)
 	}
@@ -104,7 +106,7 @@ func (c *call) share(to commit, from object, offset, length int64) (client.Uploa
 // copyRequest is what CopyObject asks for.
 type copyRequest struct {
 	source                       copySource
-	given                        metadata
+	given                        s3meta.Metadata
 	replaceMetadata, replaceTags bool
 	algorithm                    digest.Algorithm // "" keeps the checksum
 	lock                         client.ObjectLock
@@ -141,11 +143,11 @@ func (c *call) copyObject() error {
 		return c.denied(err)
 	}
 	c.tellEncryption()
-	w, sum := newDocument("CopyObjectResult", 256), checksumOf(made)
+	w, sum := newDocument("CopyObjectResult", 256), s3meta.ChecksumOf(made.Attributes)
 	w.time("LastModified", time.Now())
 	w.text("ETag", gateway.ETag(made))
 	w.checksum(sum)
-	w.optional("ChecksumType", sum.kind())
+	w.optional("ChecksumType", sum.Type())
 	return c.reply(w, "CopyObjectResult")
 }
 
@@ -167,16 +169,16 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 		}
 		to.Match.Version = from.Version // or it could undo a write
 	}
-	m, sum := q.metadata(from.Entry), checksumOf(from.Entry)
-	if q.algorithm != "" && q.algorithm != sum.algorithm {
+	m, sum := q.metadata(from.Entry), s3meta.ChecksumOf(from.Attributes)
+	if q.algorithm != "" && q.algorithm != sum.Algorithm {
 		read, err := digestOf(from, 0, from.Size, q.algorithm)
 		if err != nil {
 			return out, err
 		}
-		sum, m[attrPartSums] = read.checksum, ""
+		sum, m[s3meta.AttrPartSums] = read.checksum, ""
 	}
-	sum.addTo(m)
-	if to.Attributes, err = m.pack(); err != nil {
+	m.SetChecksum(sum)
+	if to.Attributes, err = client.NewAttributes(m.Stored()); err != nil {
 		return out, err
 	}
 	made, err := c.share(to, from, 0, from.Size)
@@ -185,17 +187,17 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 }
 
 // metadata returns that of the copy, but for its checksum.
-func (q *copyRequest) metadata(from client.Entry) metadata {
-	m := metadataOf(from)
+func (q *copyRequest) metadata(from client.Entry) s3meta.Metadata {
+	m := s3meta.Given(from.Attributes)
 	if q.replaceMetadata {
 		m = maps.Clone(q.given)
 	}
 	m[iam.AttrACL] = q.given[iam.AttrACL]
-	m[attrRedirect], m[attrTags] = q.given[attrRedirect], attribute(from, attrTags)
+	m[s3meta.AttrRedirect], m[dfs.AttrTags] = q.given[s3meta.AttrRedirect], attribute(from, dfs.AttrTags)
 	if q.replaceTags {
-		m[attrTags] = q.given[attrTags]
+		m[dfs.AttrTags] = q.given[dfs.AttrTags]
 	}
-	for _, name := range []string{attrETag, attrParts, attrPartSums} {
+	for _, name := range []string{dfs.AttrETag, s3meta.AttrParts, s3meta.AttrPartSums} {
 		m[name] = attribute(from, name)
 	}
 	return m
@@ -231,7 +233,7 @@ func (c *call) uploadPartCopy() error {
 		return err
 	}
 	to := u.part(number)
-	if to.Attributes, err = read.describe(metadata{}); err != nil {
+	if to.Attributes, err = read.describe(s3meta.Metadata{}); err != nil {
 		return err
 	}
 	if _, err := c.share(to, from, s.offset, s.length); err != nil {

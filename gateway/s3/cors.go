@@ -1,12 +1,14 @@
 package s3
 
 import (
-	"encoding/xml"
 	"errors"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // Bounds of a bucket's CORS rules.
@@ -15,28 +17,12 @@ const (
 	maxCORSRules = 100
 )
 
-type corsConfiguration struct {
-	XMLName xml.Name   `xml:"CORSConfiguration"`
-	Rules   []corsRule `xml:"CORSRule"`
-	Other   unknown    `xml:",any"`
-}
-
-type corsRule struct {
-	ID            string   `xml:",omitempty"`
-	Headers       []string `xml:"AllowedHeader"`
-	Methods       []string `xml:"AllowedMethod"`
-	Origins       []string `xml:"AllowedOrigin"`
-	Exposed       []string `xml:"ExposeHeader"`
-	MaxAgeSeconds *int32
-	Other         unknown `xml:",any"`
-}
-
 var (
 	corsMethods = []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete}
 	errNoCORS   = problem(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
 )
 
-func (r corsRule) check() error {
+func checkCORSRule(r s3meta.CORSRule) error {
 	if len(r.Origins) == 0 || len(r.Methods) == 0 || len(r.Other) > 0 {
 		return errMalformedXML
 	}
@@ -64,7 +50,7 @@ func (r corsRule) check() error {
 }
 
 func (c *call) putBucketCors() error {
-	var document corsConfiguration
+	var document s3meta.CORS
 	if err := c.readXMLUpTo(maxCORS, &document); err != nil {
 		return err
 	}
@@ -72,46 +58,31 @@ func (c *call) putBucketCors() error {
 		return errMalformedXML
 	}
 	for _, rule := range document.Rules {
-		if err := rule.check(); err != nil {
+		if err := checkCORSRule(rule); err != nil {
 			return err
 		}
 	}
-	text, err := xml.Marshal(document)
-	if err != nil {
-		return err
-	}
-	return c.configure(attrCORS, string(text))
+	return c.configure(dfs.AttrCORS, s3meta.EncodeCORS(document.Rules))
 }
 
 func (c *call) getBucketCors() error {
-	text, err := c.setting(attrCORS, errNoCORS)
+	text, err := c.setting(dfs.AttrCORS, errNoCORS)
 	if err != nil {
 		return err
 	}
-	return c.replyXML(parseCORS(text))
+	return c.replyXML(s3meta.CORS{Rules: s3meta.DecodeCORS(text)})
 }
 
-func (c *call) deleteBucketCors() error { return c.unconfigure(attrCORS) }
-
-// parseCORS finds no rules in an attribute that another face has spoilt.
-func parseCORS(text string) corsConfiguration {
-	var stored struct {
-		Rules []corsRule `xml:"CORSRule"`
-	}
-	if xml.Unmarshal([]byte(text), &stored) != nil {
-		return corsConfiguration{}
-	}
-	return corsConfiguration{Rules: stored.Rules}
-}
+func (c *call) deleteBucketCors() error { return c.unconfigure(dfs.AttrCORS) }
 
 // corsRules looks with the gateway's own key, because a browser asks without one.
-func (c *call) corsRules() ([]corsRule, error) {
-	if !isBucketName(c.bucket) {
+func (c *call) corsRules() ([]s3meta.CORSRule, error) {
+	if !s3meta.IsBucketName(c.bucket) {
 		return nil, errInvalidBucketName.with("BucketName", c.bucket)
 	}
 	own := call{Exchange: c.Exchange, face: c.face, bucket: c.bucket, user: c.face.gate.Own}
-	text, err := own.setting(attrCORS, errNoCORS)
-	return parseCORS(text).Rules, err
+	text, err := own.setting(dfs.AttrCORS, errNoCORS)
+	return s3meta.DecodeCORS(text), err
 }
 
 // corsRequest is what a browser wants to do.
@@ -143,7 +114,7 @@ func matchesWildcard(pattern, text string) bool {
 }
 
 // grantOrigin gives the response the headers of the first rule that allows a request.
-func (c *call) grantOrigin(rules []corsRule, r corsRequest) bool {
+func (c *call) grantOrigin(rules []s3meta.CORSRule, r corsRequest) bool {
 	for _, rule := range rules {
 		at := slices.IndexFunc(rule.Origins, func(pattern string) bool { return matchesWildcard(pattern, r.origin) })
 		forbidden := func(name string) bool {

@@ -3,6 +3,8 @@ package s3
 import (
 	"encoding/xml"
 	"net/http"
+
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // DFS-Go leaves encryption at rest to the disks. Where the operator has stated that they are
@@ -72,14 +74,14 @@ func (c *call) putBucketEncryption() error {
 	if rule.KeyID != "" {
 		return invalidArgument("A KMSMasterKeyID needs the algorithm aws:kms.", "ApplyServerSideEncryptionByDefault", "")
 	}
-	return c.configure(attrEncryption, aes256)
+	return c.configure(s3meta.AttrEncryption, aes256)
 }
 
 func (c *call) getBucketEncryption() error {
 	if !c.face.config.DisksEncrypted {
 		return errNotImplemented.with("additionalMessage", errNotEncrypted.message)
 	}
-	_, err := c.setting(attrEncryption, problem(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "The server side encryption configuration was not found"))
+	_, err := c.setting(s3meta.AttrEncryption, problem(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "The server side encryption configuration was not found"))
 	if err != nil {
 		return err
 	}
@@ -90,5 +92,5 @@ func (c *call) deleteBucketEncryption() error {
 	if !c.face.config.DisksEncrypted {
 		return errNotImplemented.with("additionalMessage", errNotEncrypted.message)
 	}
-	return c.unconfigure(attrEncryption)
+	return c.unconfigure(s3meta.AttrEncryption)
 }

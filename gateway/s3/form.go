@@ -12,8 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 const (
@@ -78,7 +79,7 @@ func readForm(body io.Reader, contentType string) (*form, error) {
 			return nil, errMalformedForm
 		case left < 0:
 			return nil, errLongForm
-		case twice && !strings.HasPrefix(name, attrUser):
+		case twice && !strings.HasPrefix(name, s3meta.UserPrefix):
 			return nil, invalidArgument("A form may have a field only once.", name, "")
 		case twice:
 			f.fields[name] = earlier + "," + string(value)
@@ -131,7 +132,7 @@ func (c *call) authenticateForm() (err error) {
 		if name == "acl" {
 			name = "x-amz-acl"
 		}
-		if value != "" || strings.HasPrefix(name, attrUser) {
+		if value != "" || strings.HasPrefix(name, s3meta.UserPrefix) {
 			c.header.Set(name, value)
 		}
 	}
@@ -209,7 +210,7 @@ func (c *call) postObject() error {
 	if err != nil {
 		return err
 	}
-	promised.algorithm = cmp.Or(promised.algorithm, digest.CRC64NVME)
+	promised.Algorithm = cmp.Or(promised.Algorithm, digest.CRC64NVME)
 	body, err := c.verified(c.form.file, -1, promised)
 	if err != nil {
 		return err

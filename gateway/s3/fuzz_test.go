@@ -15,6 +15,8 @@ import (
 	"testing/iotest"
 	"time"
 	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // FuzzChunks: the result does not depend on how the bytes arrive, and what is encoded comes back.
@@ -101,7 +103,7 @@ func FuzzText(f *testing.F) {
 			t.Errorf("%+v, but encoding/xml reads %+v", ours, theirs)
 		}
 		if stored, err := parseTagHeader(text); err == nil {
-			if again, err := encodeTags(decodeTags(stored), maxObjectTags); err != nil || again != stored {
+			if again, err := encodeTags(s3meta.DecodeTags(stored), maxObjectTags); err != nil || again != stored {
 				t.Errorf("the tags %q, then %q, %v", stored, again, err)
 			}
 		}

@@ -3,7 +3,6 @@ package s3
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"encoding/xml"
 	"fmt"
 	"math"
@@ -12,14 +11,10 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// Bounds of a lifecycle, as at Amazon. Its rules must also fit into an attribute.
-const (
-	maxRules    = 1000
-	maxRuleID   = 255 // bytes
-	maxRetained = 100 // noncurrent versions
-)
+const maxRetained = 100 // noncurrent versions that a rule can keep, as at Amazon
 
 // lifecycleDocument is as much of S3's as the leader carries out. Anything else is refused: a
 // filter that is overlooked would delete too much.
@@ -42,9 +37,9 @@ type lifecycleRule struct {
 
 type lifecycleFilter struct {
 	Prefix []string
-	Tags   []tag  `xml:"Tag"`
-	Above  *int64 `xml:"ObjectSizeGreaterThan"`
-	Below  *int64 `xml:"ObjectSizeLessThan"`
+	Tags   []s3meta.Tag `xml:"Tag"`
+	Above  *int64       `xml:"ObjectSizeGreaterThan"`
+	Below  *int64       `xml:"ObjectSizeLessThan"`
 	And    *lifecycleFilter
 	Other  unknown `xml:",any"`
 }
@@ -72,8 +67,8 @@ func parseLifecycle(text []byte) (rules []dfs.LifecycleRule, err error) {
 	if err := decodeXML(text, &document); err != nil {
 		return nil, err
 	}
-	if len(document.Rules) == 0 || len(document.Rules) > maxRules || len(document.Other) > 0 {
-		return nil, errMalformedXML.with("additionalMessage", fmt.Sprintf("A lifecycle is 1 to %d rules.", maxRules))
+	if len(document.Rules) == 0 || len(document.Rules) > s3meta.MaxRules || len(document.Other) > 0 {
+		return nil, errMalformedXML.with("additionalMessage", fmt.Sprintf("A lifecycle is 1 to %d rules.", s3meta.MaxRules))
 	}
 	named := make(map[string]bool)
 	for i, r := range document.Rules {
@@ -87,8 +82,8 @@ func parseLifecycle(text []byte) (rules []dfs.LifecycleRule, err error) {
 		if rule.ID == "" {
 			rule.ID = fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, i, rule)))
 		}
-		if len(rule.ID) > maxRuleID || named[rule.ID] {
-			return nil, invalidArgument(fmt.Sprintf("Each rule needs an ID of its own, of at most %d characters.", maxRuleID), "ID", rule.ID[:min(len(rule.ID), maxRuleID)])
+		if len(rule.ID) > s3meta.MaxRuleID || named[rule.ID] {
+			return nil, invalidArgument(fmt.Sprintf("Each rule needs an ID of its own, of at most %d characters.", s3meta.MaxRuleID), "ID", rule.ID[:min(len(rule.ID), s3meta.MaxRuleID)])
 		}
 		rules, named[rule.ID] = append(rules, rule), true
 	}
@@ -139,7 +134,7 @@ func (r *lifecycleRule) readActions(rule *dfs.LifecycleRule) error {
 		return invalidArgument("The days of a lifecycle rule must be a positive integer.", "Days", "0")
 	case rule.NewerNoncurrentVersions > maxRetained:
 		return invalidArgument(fmt.Sprintf("A rule can keep %d noncurrent versions at most.", maxRetained), "NewerNoncurrentVersions", fmt.Sprint(rule.NewerNoncurrentVersions))
-	case max(rule.Days, rule.UploadDays, rule.NoncurrentDays) == 0 && rule.Date == 0 && !rule.ExpiredObjectDeleteMarker:
+	case !s3meta.HasAction(*rule):
 		return invalidRequest("At least one action needs to be specified in a rule.")
 	case (rule.UploadDays > 0 || rule.ExpiredObjectDeleteMarker) && (rule.Tags != "" || rule.MinSize > 0 || rule.SizeBelow > 0):
 		return invalidRequest("Multipart uploads and delete markers can be filtered only by prefix.")
@@ -175,7 +170,7 @@ func formatLifecycle(rules []dfs.LifecycleRule) (document lifecycleDocument) {
 
 // formatFilter puts several conditions into And.
 func formatFilter(rule dfs.LifecycleRule) *lifecycleFilter {
-	f := &lifecycleFilter{Tags: decodeTags(rule.Tags), Below: some(rule.SizeBelow)}
+	f := &lifecycleFilter{Tags: s3meta.DecodeTags(rule.Tags), Below: some(rule.SizeBelow)}
 	conditions := len(f.Tags)
 	if rule.MinSize > 0 {
 		f.Above, conditions = new(rule.MinSize-1), conditions+1
@@ -217,17 +212,12 @@ func (c *call) putBucketLifecycle() error {
 	if err != nil {
 		return err
 	}
-	lifecycle := dfs.NewLifecycle(bucket.Inode, rules)
-	if lifecycle.Rules6 != nil {
+	if dfs.NewLifecycle(bucket.Inode, rules).Rules6 != nil {
 		if reached, err := c.user.HasLevel(c.Context, 6); !reached {
 			return cmp.Or[error](err, problem(http.StatusNotImplemented, "NotImplemented", "A rule with more than a prefix and days needs feature level 6; see 'dfs admin upgrade status'."))
 		}
 	}
-	text, err := json.Marshal(lifecycle)
-	if err != nil {
-		return err
-	}
-	return c.denied(c.annotate(bucket, dfs.AttrLifecycle, string(text)))
+	return c.denied(c.annotate(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules)))
 }
 
 func (c *call) deleteBucketLifecycle() error { return c.unconfigure(dfs.AttrLifecycle) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 const (
@@ -97,9 +98,9 @@ func (c *call) list(l listing, options client.ListObjectsOptions) (out page, _ e
 // object writes what listings say of one, after its key and its time. The owner may be "".
 func (w *xmlWriter) object(e client.Entry, owner string) {
 	w.text("ETag", gateway.ETag(e))
-	if sum := checksumOf(e); sum.value != "" {
-		w.text("ChecksumAlgorithm", string(sum.algorithm))
-		w.text("ChecksumType", sum.kind())
+	if sum := s3meta.ChecksumOf(e.Attributes); sum.Value != "" {
+		w.text("ChecksumAlgorithm", string(sum.Algorithm))
+		w.text("ChecksumType", sum.Type())
 	}
 	w.number("Size", e.Size)
 	if owner != "" {

@@ -11,9 +11,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/gateway/s3/internal/digest"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 // maxPartChunk bounds the memory of a part on its way, in bytes, and so an object to 2 TiB.
@@ -24,11 +25,11 @@ const maxPartChunk = 16 << 20
 type upload struct{ client.Entry }
 
 func (u upload) algorithm() digest.Algorithm {
-	algorithm, _ := digest.Parse(attribute(u.Entry, attrAlgorithm)) // "" if it names none
+	algorithm, _ := digest.Parse(attribute(u.Entry, s3meta.AttrChecksumAlgorithm)) // "" if it names none
 	return algorithm
 }
 
-func (u upload) kind() string { return attribute(u.Entry, attrKind) }
+func (u upload) kind() string { return attribute(u.Entry, s3meta.AttrChecksumType) }
 
 // part says where one goes. It cannot bring back an upload that has ended.
 func (u upload) part(number int) commit {
@@ -59,7 +60,7 @@ func (c *call) upload() (upload, error) {
 func (c *call) partNumber() (int, error) {
 	text := c.query.Get("partNumber")
 	number, err := strconv.Atoi(text)
-	if err != nil || number < 1 || number > maxParts {
+	if err != nil || number < 1 || number > s3meta.MaxParts {
 		return 0, invalidArgument("Part number must be an integer between 1 and 10000, inclusive.", "partNumber", text)
 	}
 	return number, nil
@@ -74,12 +75,12 @@ func (c *call) uploadChecksum() (digest.Algorithm, string, error) {
 		return "", "", err
 	case algorithm == "":
 		return "", "", invalidRequest("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
-	case kind == fullObject && !algorithm.IsCRC(), kind == composite && algorithm == digest.CRC64NVME:
+	case kind == s3meta.FullObject && !algorithm.IsCRC(), kind == s3meta.Composite && algorithm == digest.CRC64NVME:
 		return "", "", invalidRequest("The " + kind + " checksum type cannot be used with the " + algorithm.Lower() + " checksum algorithm.")
 	case algorithm == digest.CRC64NVME:
-		return algorithm, fullObject, nil
+		return algorithm, s3meta.FullObject, nil
 	}
-	return algorithm, cmp.Or(kind, composite), nil
+	return algorithm, cmp.Or(kind, s3meta.Composite), nil
 }
 
 func (c *call) createUpload() error {
@@ -101,9 +102,9 @@ func (c *call) createUpload() error {
 		}
 	}
 	now := time.Now()
-	m[dfs.AttrUploadKey], m[attrCreated], m[attrAlgorithm], m[attrKind] = c.key, dfs.FormatTime(now), string(algorithm), kind
+	m[dfs.AttrUploadKey], m[s3meta.AttrCreated], m[s3meta.AttrChecksumAlgorithm], m[s3meta.AttrChecksumType] = c.key, dfs.FormatTime(now), string(algorithm), kind
 	m[dfs.AttrInitiator] = c.owner()
-	attributes, err := m.pack()
+	attributes, err := client.NewAttributes(m.Stored())
 	if err != nil {
 		return err
 	}
@@ -131,20 +132,20 @@ func (c *call) uploadPart() error {
 	if err != nil {
 		return err
 	}
-	if wanted := u.algorithm(); wanted != "" && wanted != promised.algorithm && (promised.algorithm != "" || u.kind() == composite) {
-		return invalidRequest(fmt.Sprintf("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", wanted, cmp.Or(promised.algorithm, "null")))
+	if wanted := u.algorithm(); wanted != "" && wanted != promised.Algorithm && (promised.Algorithm != "" || u.kind() == s3meta.Composite) {
+		return invalidRequest(fmt.Sprintf("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", wanted, cmp.Or(promised.Algorithm, "null")))
 	}
 	body, err := c.content(promised, u.algorithm())
 	if err != nil {
 		return err
 	}
 	// All parts together must not have more chunks than a file may.
-	if _, err := c.receive(u.part(number), body, metadata{}, min(body.size/(dfs.MaxChunksPerFile/maxParts)+1, maxPartChunk)); err != nil {
+	if _, err := c.receive(u.part(number), body, s3meta.Metadata{}, min(body.size/(dfs.MaxChunksPerFile/s3meta.MaxParts)+1, maxPartChunk)); err != nil {
 		return u.verdict(err)
 	}
 	c.set("ETag", body.etag())
-	if promised.algorithm != "" || u.algorithm() != "" {
-		c.set(body.checksum.header(), body.checksum.value)
+	if promised.Algorithm != "" || u.algorithm() != "" {
+		c.set(body.checksum.Header(), body.checksum.Value)
 	}
 	c.tellEncryption()
 	return nil
@@ -196,7 +197,7 @@ func (c *call) listParts() error {
 	w.number("PartNumberMarker", int64(after))
 	w.number("MaxParts", int64(limit))
 	last, truncated := 0, false
-	for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: fmt.Sprintf("%05d", min(after, maxParts))}) {
+	for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: fmt.Sprintf("%05d", min(after, s3meta.MaxParts))}) {
 		if err := cmp.Or(err, c.Account.Take(c.Context, listedBytes)); err != nil {
 			return u.verdict(err)
 		}
@@ -213,7 +214,7 @@ func (c *call) listParts() error {
 		w.text("ETag", gateway.ETag(e))
 		w.number("Size", e.Size)
 		if u.algorithm() != "" {
-			w.checksum(checksumOf(e))
+			w.checksum(s3meta.ChecksumOf(e.Attributes))
 		}
 		w.end("Part")
 		last, limit = number, limit-1

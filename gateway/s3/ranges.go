@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // span is the bytes of an object that a request asks for.
@@ -82,7 +83,7 @@ func parseCopyRange(text string, size int64) (span, error) {
 
 // spanOfPart takes an object that was not uploaded in parts for one part.
 func spanOfPart(e client.Entry, part int) (out span, _ error) {
-	sizes := partSizes(attribute(e, attrParts), e.Size)
+	sizes := s3meta.PartSizes(e.Attributes, e.Size)
 	if out.parts = len(sizes); sizes == nil {
 		sizes = []int64{e.Size}
 	}

@@ -3,25 +3,21 @@ package s3
 import (
 	"cmp"
 	"fmt"
-	"mime"
 	"net/http"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 func typeOf(e client.Entry) string {
-	switch {
-	case e.IsDir():
-		return cmp.Or(attribute(e, attrType), "application/x-directory")
-	case attribute(e, attrETag) == "": // from another face
-		return cmp.Or(attribute(e, attrType), mime.TypeByExtension(path.Ext(e.Path)), defaultType)
+	if e.IsDir() {
+		return cmp.Or(attribute(e, s3meta.AttrType), "application/x-directory")
 	}
-	return cmp.Or(attribute(e, attrType), defaultType)
+	return s3meta.ContentType(e.Path, e.Attributes)
 }
 
 func (c *call) getObject() error {
@@ -73,8 +69,8 @@ func (c *call) parseRead() (want read, err error) {
 		return want, invalidHeader("x-amz-checksum-mode")
 	}
 	for parameter, values := range c.query {
-		if name, ok := strings.CutPrefix(parameter, "response-"); ok && headers[name] != "" && name != attrRedirect {
-			want.overrides = append(want.overrides, field{headers[name], values[0]})
+		if name, ok := strings.CutPrefix(parameter, "response-"); ok && s3meta.Headers[name] != "" && name != s3meta.AttrRedirect {
+			want.overrides = append(want.overrides, field{s3meta.Headers[name], values[0]})
 		}
 	}
 	if len(want.overrides) > 0 && c.anonymous() {
@@ -134,11 +130,11 @@ func (c *call) describe(o client.Object, want read) (s span, err error) {
 
 // tellChecksumOf gives the checksum of what is sent, if there is one.
 func (c *call) tellChecksumOf(e client.Entry, part int, s span) {
-	if sums := partChecksums(e, s.parts); sums != nil {
-		c.set(sums[part-1].header(), sums[part-1].value)
-		c.set("x-amz-checksum-type", checksumOf(e).kind())
+	if sums := s3meta.PartChecksums(e.Attributes, s.parts); sums != nil {
+		c.set(sums[part-1].Header(), sums[part-1].Value)
+		c.set("x-amz-checksum-type", s3meta.ChecksumOf(e.Attributes).Type())
 	} else if s.length == e.Size {
-		c.tellChecksum(checksumOf(e))
+		c.tellChecksum(s3meta.ChecksumOf(e.Attributes))
 	}
 }
 
@@ -175,11 +171,11 @@ func (c *call) getObjectAttributes() error {
 	if slices.Contains(wanted, "ETag") {
 		w.text("ETag", unquote(gateway.ETag(e)))
 	}
-	if sum := checksumOf(e); slices.Contains(wanted, "Checksum") && sum.value != "" {
+	if sum := s3meta.ChecksumOf(e.Attributes); slices.Contains(wanted, "Checksum") && sum.Value != "" {
 		w.begin("Checksum")
-		value, _, _ := strings.Cut(sum.value, "-") // here S3 leaves the number of parts out
-		w.checksum(checksum{sum.algorithm, value})
-		w.text("ChecksumType", sum.kind())
+		value, _, _ := strings.Cut(sum.Value, "-") // here S3 leaves the number of parts out
+		w.checksum(s3meta.Checksum{Algorithm: sum.Algorithm, Value: value})
+		w.text("ChecksumType", sum.Type())
 		w.end("Checksum")
 	}
 	if slices.Contains(wanted, "ObjectParts") {
@@ -196,11 +192,11 @@ func (c *call) getObjectAttributes() error {
 }
 
 func (w *xmlWriter) objectParts(e client.Entry, after, limit int) {
-	sizes := partSizes(attribute(e, attrParts), e.Size)
+	sizes := s3meta.PartSizes(e.Attributes, e.Size)
 	if sizes == nil {
 		return
 	}
-	sums, end := partChecksums(e, len(sizes)), min(after+limit, len(sizes))
+	sums, end := s3meta.PartChecksums(e.Attributes, len(sizes)), min(after+limit, len(sizes))
 	w.begin("ObjectParts")
 	w.number("PartsCount", int64(len(sizes)))
 	w.number("PartNumberMarker", int64(after))

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"encoding/xml"
-	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -12,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // Bounds of tags, as at Amazon.
@@ -22,21 +23,19 @@ const (
 	maxTagValue   = 256
 )
 
-type tag struct{ Key, Value string }
-
 type tagging struct {
-	XMLName xml.Name `xml:"Tagging"`
-	Tags    []tag    `xml:"TagSet>Tag"`
+	XMLName xml.Name     `xml:"Tagging"`
+	Tags    []s3meta.Tag `xml:"TagSet>Tag"`
 }
 
 var tagText = regexp.MustCompile(`^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$`)
 
-func invalidTag(message string, t tag) apiError {
+func invalidTag(message string, t s3meta.Tag) apiError {
 	return problem(http.StatusBadRequest, "InvalidTag", message).with("TagKey", t.Key)
 }
 
-// encodeTags checks tags, and returns the value of attrTags.
-func encodeTags(tags []tag, limit int) (string, error) {
+// encodeTags checks tags, and returns the value of dfs.AttrTags.
+func encodeTags(tags []s3meta.Tag, limit int) (string, error) {
 	if len(tags) > limit {
 		what := "Object tags"
 		if limit == maxBucketTags {
@@ -44,28 +43,17 @@ func encodeTags(tags []tag, limit int) (string, error) {
 		}
 		return "", problem(http.StatusBadRequest, "BadRequest", what+" cannot be greater than "+strconv.Itoa(limit))
 	}
-	values := make(url.Values)
-	for _, t := range tags {
+	for i, t := range tags {
 		switch {
 		case t.Key == "" || utf8.RuneCountInString(t.Key) > maxTagKey || !tagText.MatchString(t.Key):
 			return "", invalidTag("The TagKey you have provided is invalid", t)
 		case utf8.RuneCountInString(t.Value) > maxTagValue || !tagText.MatchString(t.Value):
 			return "", invalidTag("The TagValue you have provided is invalid", t).with("TagValue", t.Value)
-		case values.Has(t.Key):
+		case slices.ContainsFunc(tags[:i], func(earlier s3meta.Tag) bool { return earlier.Key == t.Key }):
 			return "", invalidTag("Cannot provide multiple Tags with the same key", t)
 		}
-		values.Set(t.Key, t.Value)
 	}
-	return values.Encode(), nil
-}
-
-// decodeTags returns them by key.
-func decodeTags(text string) (tags []tag) {
-	values, _ := url.ParseQuery(text) // what another face has spoilt is left out
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		tags = append(tags, tag{key, values.Get(key)})
-	}
-	return tags
+	return s3meta.EncodeTags(tags), nil
 }
 
 // parseTagHeader is encodeTags for x-amz-tagging.
@@ -73,7 +61,7 @@ func parseTagHeader(text string) (string, error) {
 	if text == "" {
 		return "", nil
 	}
-	var tags []tag
+	var tags []s3meta.Tag
 	for pair := range strings.SplitSeq(text, "&") {
 		if pair == "" {
 			continue
@@ -81,10 +69,10 @@ func parseTagHeader(text string) (string, error) {
 		key, value, _ := strings.Cut(pair, "=")
 		key, bad := url.QueryUnescape(key)
 		value, worse := url.QueryUnescape(value)
-		if bad != nil || worse != nil || key == "" || slices.ContainsFunc(tags, func(t tag) bool { return t.Key == key }) {
+		if bad != nil || worse != nil || key == "" || slices.ContainsFunc(tags, func(t s3meta.Tag) bool { return t.Key == key }) {
 			return "", invalidArgument("The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.", "x-amz-tagging", text)
 		}
-		if tags = append(tags, tag{key, value}); len(tags) > maxObjectTags {
+		if tags = append(tags, s3meta.Tag{Key: key, Value: value}); len(tags) > maxObjectTags {
 			break
 		}
 	}
@@ -102,7 +90,7 @@ func (c *call) readTags(limit int) (string, error) {
 func (c *call) replyTags(text string) error {
 	w := newDocument("Tagging", 2*len(text))
 	w.begin("TagSet")
-	for _, t := range decodeTags(text) {
+	for _, t := range s3meta.DecodeTags(text) {
 		w.begin("Tag")
 		w.text("Key", t.Key)
 		w.text("Value", t.Value)
@@ -118,7 +106,7 @@ func (c *call) getObjectTagging() error {
 		return err
 	}
 	c.set(versionHeader, o.VersionID)
-	return c.replyTags(attribute(o.Entry, attrTags))
+	return c.replyTags(attribute(o.Entry, dfs.AttrTags))
 }
 
 func (c *call) putObjectTagging() error {
@@ -140,15 +128,15 @@ func (c *call) deleteObjectTagging() error {
 }
 
 func (c *call) tagObject(tags string) error {
-	set, err := metadata{attrTags: tags}.pack()
+	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags}.Stored())
 	if err != nil {
 		return err
 	}
-	return c.update(client.ObjectChange{Set: set, Remove: []string{attrTags}})
+	return c.update(client.ObjectChange{Set: set, Remove: []string{dfs.AttrTags}})
 }
 
 func (c *call) getBucketTagging() error {
-	text, err := c.setting(attrTags, problem(http.StatusNotFound, "NoSuchTagSet", "The TagSet does not exist."))
+	text, err := c.setting(dfs.AttrTags, problem(http.StatusNotFound, "NoSuchTagSet", "The TagSet does not exist."))
 	if err != nil {
 		return err
 	}
@@ -158,7 +146,7 @@ func (c *call) getBucketTagging() error {
 func (c *call) putBucketTagging() error {
 	tags, err := c.readTags(maxBucketTags)
 	if err == nil {
-		err = c.configure(attrTags, tags)
+		err = c.configure(dfs.AttrTags, tags)
 	}
 	if err != nil {
 		return err
@@ -166,4 +154,4 @@ func (c *call) putBucketTagging() error {
 	return c.noContent()
 }
 
-func (c *call) deleteBucketTagging() error { return c.unconfigure(attrTags) }
+func (c *call) deleteBucketTagging() error { return c.unconfigure(dfs.AttrTags) }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
@@ -200,7 +201,7 @@ func TestEarlierClustersAreServedByPath(t *testing.T) {
 		ctx, b := t.Context(), c.Bucket(dir)
 		note := func(err error) { said = append(said, string(client.CodeOf(err))) }
 		put := func(key, content, match string, overwrite bool) {
-			attributes, _ := client.NewAttributes(map[string]string{attrETag: key + content})
+			attributes, _ := client.NewAttributes(map[string]string{dfs.AttrETag: key + content})
 			_, err := b.Put(ctx, key, strings.NewReader(content), client.PutObjectOptions{
 				UploadOptions: client.UploadOptions{Overwrite: overwrite, Attributes: attributes}, Match: client.ObjectMatch{ETag: match},
 			})
@@ -224,7 +225,7 @@ func TestEarlierClustersAreServedByPath(t *testing.T) {
 		for _, options := range []client.ListObjectsOptions{{}, {Delimiter: "/"}, {Prefix: "a/"}, {Delimiter: "-", After: "a/"}} {
 			for o, err := range b.List(ctx, options) {
 				note(err)
-				said = append(said, o.Key, attribute(o.Entry, attrETag))
+				said = append(said, o.Key, attribute(o.Entry, dfs.AttrETag))
 			}
 		}
 		return said

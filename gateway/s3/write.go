@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // commit is how an object, or a part of a multipart upload, is to appear.
@@ -97,7 +98,7 @@ func (c *call) store(body *content) error {
 var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // receive stores the body of the request, in chunks of least bytes or more.
-func (c *call) receive(to commit, body *content, m metadata, least int64) (made client.UploadResult, _ error) {
+func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64) (made client.UploadResult, _ error) {
 	bound := body.size
 	if sent := c.Request.ContentLength; bound < 0 && sent <= dfs.BlockSize {
 		bound = sent // of a form

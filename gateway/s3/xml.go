@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // Bounds of a document in a request.
@@ -16,7 +18,7 @@ const (
 	maxXML      = 1 << 20 // bytes
 	maxListXML  = 4 << 20 // bytes of a list of parts or of keys
 	maxDepth    = 16
-	maxElements = 5 * maxParts
+	maxElements = 5 * s3meta.MaxParts
 )
 
 const (
@@ -32,7 +34,7 @@ func (c *call) document(limit int) ([]byte, error) {
 	if c.Request.ContentLength > int64(limit) {
 		return nil, tooLong
 	}
-	var promised checksum
+	var promised s3meta.Checksum
 	if c.op.name != "CompleteMultipartUpload" { // there it is that of the object
 		var err error
 		if promised, err = c.promised(); err != nil {
@@ -49,7 +51,7 @@ func (c *call) document(limit int) ([]byte, error) {
 		return nil, err
 	case len(text) > limit:
 		return nil, tooLong
-	case c.op.flags&needsDigest != 0 && len(text) > 0 && promised.algorithm == "" && body.wantMD5 == "":
+	case c.op.flags&needsDigest != 0 && len(text) > 0 && promised.Algorithm == "" && body.wantMD5 == "":
 		return nil, invalidRequest("Missing required header for this request: Content-MD5 OR x-amz-checksum-*")
 	}
 	return text, nil

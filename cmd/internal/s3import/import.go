@@ -212,7 +212,7 @@ func same(v s3client.Version, o client.Object) bool {
 	if v.DeleteMarker || o.DeleteMarker {
 		return v.DeleteMarker == o.DeleteMarker
 	}
-	etag, _ := o.Attributes.Get(attrETag)
+	etag, _ := o.Attributes.Get(dfs.AttrETag)
 	return o.Size == v.Size && etag == v.ETag && (o.MTime.Unix() == v.Modified.Unix() || o.IsDir()) // whose time follows its entries
 }
 

@@ -3,12 +3,9 @@ package s3import
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,97 +19,80 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// The attributes in which the S3 gateway keeps metadata. Headers go by their names.
 const (
-	attrETag     = "etag"
-	attrTags     = "s3-tags"
-	attrParts    = "content-parts"
-	attrCreated  = "s3-created"
-	attrUser     = "x-amz-meta-"
-	attrLongUser = "s3-meta-"
-
-	defaultType  = "binary/octet-stream"
-	maxParts     = 10_000
-	maxPartsText = 16 << 10
-	partsAtOnce  = 8
-	maxChanges   = 3 // of an object while it is copied
+	partsAtOnce = 8
+	maxChanges  = 3 // of an object while it is copied
 )
 
 // describe returns the attributes of an open version. Those that it lacks are empty.
-func (r *body) describe(ctx context.Context) (map[string]string, error) {
+func (r *body) describe(ctx context.Context) (s3meta.Metadata, error) {
 	o := r.response
-	all := map[string]string{
-		attrETag: r.version.ETag, "content-type": aws.ToString(o.ContentType), "content-encoding": aws.ToString(o.ContentEncoding),
-		"content-disposition": aws.ToString(o.ContentDisposition), "content-language": aws.ToString(o.ContentLanguage),
-		"cache-control": aws.ToString(o.CacheControl), "expires": aws.ToString(o.ExpiresString), "s3-redirect": aws.ToString(o.WebsiteRedirectLocation),
+	all := s3meta.Metadata{
+		dfs.AttrETag: r.version.ETag, s3meta.AttrType: aws.ToString(o.ContentType), s3meta.AttrEncoding: aws.ToString(o.ContentEncoding),
+		s3meta.AttrDisposition: aws.ToString(o.ContentDisposition), s3meta.AttrLanguage: aws.ToString(o.ContentLanguage),
+		s3meta.AttrCache: aws.ToString(o.CacheControl), s3meta.AttrExpires: aws.ToString(o.ExpiresString), s3meta.AttrRedirect: aws.ToString(o.WebsiteRedirectLocation),
 	}
-	if all["content-type"] == defaultType {
-		all["content-type"] = ""
+	if all[s3meta.AttrType] == s3meta.DefaultType {
+		all[s3meta.AttrType] = ""
 	}
 	for name, value := range o.Metadata {
-		if name = strings.ToLower(name); len(attrUser+name) <= dfs.MaxNameLength {
-			all[attrUser+name] = value
-		} else {
-			all[fmt.Sprintf("%s%x", attrLongUser, sha256.Sum256([]byte(name)))] = name + ":" + value
-		}
+		all.SetUser(name, value)
 	}
 	if aws.ToInt32(o.MissingMeta) > 0 {
 		r.warn("%.300q has metadata that S3 cannot send", r.url(r.version))
 	}
-	var err error
-	if all[attrTags] = ""; aws.ToInt32(o.TagCount) > 0 {
+	all[dfs.AttrTags] = ""
+	if aws.ToInt32(o.TagCount) > 0 {
 		tagging, err := r.s3.GetObjectTagging(ctx, &s3.GetObjectTaggingInput{Bucket: &r.name, Key: &r.version.Key, VersionId: optional(r.version.ID)})
 		if err != nil {
 			return nil, objectError(err)
 		}
-		all[attrTags] = encodeTags(tagging.TagSet)
+		all[dfs.AttrTags] = encodeTags(tagging.TagSet)
 	}
-	all[attrParts], err = r.partSizes(ctx, r.version)
+	sizes, err := r.partSizes(ctx, r.version)
+	all.SetPartSizes(sizes)
 	return all, err
 }
 
 func encodeTags(tags []types.Tag) string {
-	values := make(url.Values)
+	var all []s3meta.Tag
 	for _, tag := range tags {
-		values.Set(aws.ToString(tag.Key), aws.ToString(tag.Value))
+		all = append(all, s3meta.Tag{Key: aws.ToString(tag.Key), Value: aws.ToString(tag.Value)})
 	}
-	return values.Encode()
+	return s3meta.EncodeTags(all)
 }
 
-// partSizes writes runs, like "12x8388608 1x77". It returns "" where the source does not tell, and
-// the object then reads as one part.
-func (b *bucket) partSizes(ctx context.Context, v s3client.Version) (string, error) {
+// partSizes returns nil where the source does not tell them, and the object then reads as one part.
+func (b *bucket) partSizes(ctx context.Context, v s3client.Version) ([]int64, error) {
 	_, suffix, _ := strings.Cut(v.ETag, "-")
 	count, err := strconv.Atoi(suffix)
-	if err != nil || count < 1 || count > maxParts {
-		return "", nil
+	if err != nil || count < 1 || count > s3meta.MaxParts {
+		return nil, nil
 	}
 	numbers := make([]int32, count)
 	for i := range numbers {
 		numbers[i] = int32(i + 1)
 	}
-	var runs []string
-	var size, repeats, total int64
+	var sizes []int64
+	var total int64
 	for head, err := range archive.Ahead(partsAtOnce, numbers, func(n int32) (*s3.HeadObjectOutput, error) {
 		return b.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), IfMatch: ifMatch(v), PartNumber: &n})
 	}) {
 		if slices.Contains([]string{"NotImplemented", "BadRequest", "RequestedRangeNotSatisfiable"}, s3client.Code(err)) {
-			return "", nil
+			return nil, nil
 		} else if err != nil {
-			return "", objectError(err)
+			return nil, objectError(err)
 		}
-		if next := aws.ToInt64(head.ContentLength); next != size || repeats == 0 {
-			runs, size, repeats = append(runs, ""), next, 0
-		}
-		repeats, total = repeats+1, total+size
-		runs[len(runs)-1] = fmt.Sprintf("%dx%d", repeats, size)
+		sizes = append(sizes, aws.ToInt64(head.ContentLength))
+		total += aws.ToInt64(head.ContentLength)
 	}
-	if text := strings.Join(runs, " "); total == v.Size && len(text) <= maxPartsText {
-		return text, nil
+	if total == v.Size {
+		return sizes, nil
 	}
-	return "", nil
+	return nil, nil
 }
 
 // lockOf leaves out a retention that has ended.
@@ -172,9 +152,8 @@ func (b *bucket) copy(ctx context.Context, v s3client.Version) error {
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(all, func(name, value string) bool { return value == "" && !strings.HasPrefix(name, attrUser) })
 	all[dfs.AttrMTime] = dfs.FormatTime(v.Modified)
-	attributes, err := client.NewAttributes(all)
+	attributes, err := client.NewAttributes(all.Stored())
 	if err != nil {
 		return err
 	}
@@ -235,7 +214,7 @@ func (b *bucket) compare(ctx context.Context, v s3client.Version, there client.O
 	}
 	have := maps.Collect(there.Attributes.All())
 	for name := range have {
-		if _, known := want[name]; !known && (strings.HasPrefix(name, attrUser) || strings.HasPrefix(name, attrLongUser)) {
+		if _, known := want[name]; !known && s3meta.IsUser(name) {
 			return differs("only the copy has %.80s", name)
 		}
 	}

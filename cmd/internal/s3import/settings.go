@@ -3,8 +3,6 @@ package s3import
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"encoding/xml"
 	"fmt"
 	"math"
 	"slices"
@@ -17,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // settings are those of a bucket at the source.
@@ -24,7 +23,7 @@ type settings struct {
 	versioning string
 	locked     bool
 	retention  client.DefaultRetention
-	attributes map[string]string
+	attributes s3meta.Metadata
 	lifecycle  []dfs.LifecycleRule
 }
 
@@ -35,9 +34,9 @@ func (b *bucket) leave(format string, args ...any) {
 
 // readSettings also makes sure that there is something to import, before anything is made here.
 func (b *bucket) readSettings(ctx context.Context, created string) (*settings, error) {
-	s := &settings{attributes: make(map[string]string)}
+	s := &settings{attributes: make(s3meta.Metadata)}
 	if created != "" {
-		s.attributes[attrCreated] = created
+		s.attributes[s3meta.AttrCreated] = created
 	}
 	for _, reader := range []struct {
 		what     string
@@ -101,7 +100,7 @@ func (b *bucket) readLock(ctx context.Context, s *settings) error {
 func (b *bucket) readTags(ctx context.Context, s *settings) error {
 	found, err := b.s3.GetBucketTagging(ctx, &s3.GetBucketTaggingInput{Bucket: &b.name})
 	if err == nil && len(found.TagSet) > 0 {
-		s.attributes[attrTags] = encodeTags(found.TagSet)
+		s.attributes[dfs.AttrTags] = encodeTags(found.TagSet)
 	}
 	return err
 }
@@ -111,21 +110,12 @@ func (b *bucket) readCORS(ctx context.Context, s *settings) error {
 	if err != nil || len(found.CORSRules) == 0 {
 		return err
 	}
-	type rule struct {
-		ID                                                        *string
-		AllowedOrigin, AllowedMethod, AllowedHeader, ExposeHeader []string
-		MaxAgeSeconds                                             *int32
-	}
-	var document struct {
-		XMLName  xml.Name `xml:"CORSConfiguration"`
-		CORSRule []rule
-	}
+	var rules []s3meta.CORSRule
 	for _, r := range found.CORSRules {
-		document.CORSRule = append(document.CORSRule, rule{r.ID, r.AllowedOrigins, r.AllowedMethods, r.AllowedHeaders, r.ExposeHeaders, r.MaxAgeSeconds})
+		rules = append(rules, s3meta.CORSRule{ID: aws.ToString(r.ID), Origins: r.AllowedOrigins, Methods: r.AllowedMethods, Headers: r.AllowedHeaders, Exposed: r.ExposeHeaders, MaxAgeSeconds: r.MaxAgeSeconds})
 	}
-	text, err := xml.Marshal(document)
-	s.attributes[dfs.AttrCORS] = string(text)
-	return err
+	s.attributes[dfs.AttrCORS] = s3meta.EncodeCORS(rules)
+	return nil
 }
 
 func (b *bucket) readLifecycle(ctx context.Context, s *settings) error {
@@ -173,7 +163,7 @@ func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
 	if expiration.Date != nil {
 		rule.Date = expiration.Date.Unix()
 	}
-	return rule, fits && (max(rule.Days, rule.UploadDays, rule.NoncurrentDays) > 0 || rule.Date > 0 || rule.ExpiredObjectDeleteMarker)
+	return rule, fits && s3meta.HasAction(rule)
 }
 
 func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
@@ -213,13 +203,8 @@ func (b *bucket) finish(ctx context.Context, s *settings, versioned bool) error 
 	if err != nil {
 		return err
 	}
-	if len(s.lifecycle) > 0 {
-		text, err := json.Marshal(dfs.NewLifecycle(dir.Inode, s.lifecycle))
-		if s.attributes[dfs.AttrLifecycle] = string(text); err != nil {
-			return err
-		}
-	}
-	set, err := client.NewAttributes(s.attributes)
+	s.attributes[dfs.AttrLifecycle] = s3meta.EncodeLifecycle(dir.Inode, s.lifecycle)
+	set, err := client.NewAttributes(s.attributes.Stored())
 	if err == nil && len(s.attributes) > 0 {
 		err = b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Set: set, Inode: dir.Inode})
 	}

@@ -7,7 +7,7 @@ import "slices"
 func ofFaces() []Mutant {
 	return slices.Concat(
 		in("gateway/s3/content.go", "gateway/s3", "TestChecksums", "want 400 BadDigest",
-			cut{"any-checksum-will-do", "c.checksum.value != got", "false"},
+			cut{"any-checksum-will-do", "c.checksum.Value != got", "false"},
 		),
 		in("gateway/s3/write.go", "gateway/s3", "TestConditionsAreJudgedAtTheCommit", "/box/match",
 			cut{"if-match-is-dropped", "out.Match.ETag, err = c.oneETag", "_, err = c.oneETag"},

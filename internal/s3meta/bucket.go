@@ -1,0 +1,89 @@
+package s3meta
+
+import (
+	"encoding/json"
+	"encoding/xml"
+	"net/netip"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Attributes of buckets and multipart uploads, besides dfs.AttrCORS and dfs.AttrLifecycle.
+const (
+	AttrCreated           = "s3-created"            // of both; see dfs.FormatTime
+	AttrEncryption        = "s3-encryption"         // of a bucket
+	AttrChecksumAlgorithm = "s3-checksum-algorithm" // of an upload
+	AttrChecksumType      = "s3-checksum-type"      // of an upload
+)
+
+// IsBucketName tells whether a directory with this name is served as a bucket.
+func IsBucketName(name string) bool {
+	if len(name) < 3 || len(name) > 63 || strings.Trim(name, ".-") != name || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") != "" {
+		return false
+	}
+	if strings.Count(name, ".") == 3 {
+		_, err := netip.ParseAddr(name)
+		return err != nil
+	}
+	return true
+}
+
+// IsNewBucketName is stricter than IsBucketName: the name must also be valid in a host name.
+func IsNewBucketName(name string) bool {
+	return IsBucketName(name) && !strings.Contains(name, "..") && !strings.Contains(name, ".-") && !strings.Contains(name, "-.")
+}
+
+// Limits of a lifecycle, as at Amazon. Its rules must also fit into an attribute.
+const (
+	MaxRules  = 1000
+	MaxRuleID = 255 // bytes
+)
+
+// HasAction tells whether a lifecycle rule expires anything.
+func HasAction(r dfs.LifecycleRule) bool {
+	return max(r.Days, r.UploadDays, r.NoncurrentDays) > 0 || r.Date > 0 || r.ExpiredObjectDeleteMarker
+}
+
+// EncodeLifecycle returns the value of dfs.AttrLifecycle for the directory with this inode, or ""
+// for no rules.
+func EncodeLifecycle(inode uint64, rules []dfs.LifecycleRule) string {
+	if len(rules) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(dfs.NewLifecycle(inode, rules)) // strings and numbers cannot fail
+	return string(text)
+}
+
+// CORS is S3's document, which is also the value of dfs.AttrCORS.
+type CORS struct {
+	XMLName xml.Name   `xml:"CORSConfiguration"`
+	Rules   []CORSRule `xml:"CORSRule"`
+	Other   []xml.Name `xml:",any"` // unknown elements
+}
+
+// CORSRule says what web pages from some origins may do.
+type CORSRule struct {
+	ID            string   `xml:",omitempty"`
+	Headers       []string `xml:"AllowedHeader"`
+	Methods       []string `xml:"AllowedMethod"`
+	Origins       []string `xml:"AllowedOrigin"`
+	Exposed       []string `xml:"ExposeHeader"`
+	MaxAgeSeconds *int32
+	Other         []xml.Name `xml:",any"` // unknown elements
+}
+
+// EncodeCORS returns the value of dfs.AttrCORS.
+func EncodeCORS(rules []CORSRule) string {
+	text, _ := xml.Marshal(CORS{Rules: rules}) // strings and numbers cannot fail
+	return string(text)
+}
+
+// DecodeCORS undoes EncodeCORS.
+func DecodeCORS(text string) []CORSRule {
+	var stored CORS
+	if xml.Unmarshal([]byte(text), &stored) != nil {
+		return nil
+	}
+	return stored.Rules
+}
