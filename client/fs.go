@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"io/fs"
 	"path"
@@ -137,16 +138,46 @@ func (t *tree) Sub(name string) (fs.FS, error) {
 	return &tree{c: t.c, ctx: t.ctx, root: at}, nil
 }
 
-// lister is what fs.Glob needs of a file system that has no Glob itself.
-type lister interface {
-	fs.StatFS
-	fs.ReadDirFS
+// globTree is a tree for one call of fs.Glob, which ignores all errors. It keeps the first one
+// that says nothing about what exists.
+type globTree struct {
+	tree    *tree
+	failure error
 }
 
-// Glob implements fs.GlobFS. Only directories that a pattern leaves open are
-// listed.
+func (g *globTree) Open(name string) (fs.File, error) { return g.tree.Open(name) }
+
+func (g *globTree) Stat(name string) (fs.FileInfo, error) {
+	info, err := g.tree.Stat(name)
+	return info, g.keep(err)
+}
+
+func (g *globTree) ReadDir(name string) ([]fs.DirEntry, error) {
+	if g.failure != nil { // each further directory would wait for its own timeout
+		return nil, g.failure
+	}
+	entries, err := g.tree.ReadDir(name)
+	return entries, g.keep(err)
+}
+
+func (g *globTree) keep(err error) error {
+	code := CodeOf(err)
+	noMatch := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrInvalid) || code == ErrNotDirectory || code == ErrForbidden
+	if !noMatch && g.failure == nil {
+		g.failure = err
+	}
+	return err
+}
+
+// Glob implements fs.GlobFS. Only directories that a pattern leaves open are listed. Those that
+// the key may not read have no matches; if the cluster fails, so does Glob.
 func (t *tree) Glob(pattern string) ([]string, error) {
-	return fs.Glob(struct{ lister }{t}, pattern)
+	g := &globTree{tree: t}
+	matches, err := fs.Glob(g, pattern)
+	if g.failure != nil {
+		return nil, g.failure
+	}
+	return matches, err
 }
 
 // directory is an open one.
