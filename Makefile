@@ -79,6 +79,11 @@ faces: ## gateways and the mount, with other people's tools and suites, and FACE
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_ROUNDS=$(FACE_ROUNDS) $(GO) test -vet=off -count=1 -parallel 3 -timeout 1h -v ./test/faces
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -run Posix ./mount
 
+.PHONY: outages
+outages: export GOFLAGS := $(CHECK_FLAGS)
+outages: ## every protocol against every failure that a cluster cannot hide; needs root
+	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 7 -timeout 20m ./test/outage
+
 .PHONY: s3-tests s3-clients
 s3-tests: ## ceph/s3-tests from the checkout S3_TESTS, or those of its tests that the pytest expression ONLY selects; minutes
 	test -n "$(S3_TESTS)"
