@@ -94,3 +94,6 @@ func (c *Client) postOffsite(ctx context.Context, dir string, request protocol.O
 		return request
 	})
 }
+
+// ClusterID returns the ID of the cluster; "" until a NameNode has responded to any request.
+func (c *Client) ClusterID() string { return string(c.session.NameNodes.ClusterID()) }

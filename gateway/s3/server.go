@@ -56,6 +56,9 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 	c.values = c.firstValues[:0]
 	c.set("X-Amz-Request-Id", x.ID)
 	c.set("X-Amz-Id-2", x.ID)
+	if c.header[dfs.HeaderIdentity] != nil {
+		c.set(dfs.HeaderIdentity, f.gate.Own.ClusterID()+" "+f.root.String())
+	}
 	err := c.serve()
 	if c.identity.accessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
 		f.gate.ForgetSigner(c.identity.accessKey)

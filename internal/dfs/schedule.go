@@ -4,9 +4,10 @@ import "strings"
 
 // Limits of snapshot schedules and off-site copies.
 const (
-	MaxInterval     = 366 * 24 * 60 * 60 // seconds between two snapshots or runs
-	MaxKept         = 1000               // snapshots that a schedule keeps
-	MaxTargetLength = 1024               // bytes in the name of an off-site target
+	MaxInterval      = 366 * 24 * 60 * 60 // seconds between two snapshots or runs
+	MaxKept          = 1000               // snapshots that a schedule keeps
+	MaxTargetLength  = 1024               // bytes in the name of an off-site target
+	MaxProblemLength = 1024               // bytes in the report of a failed run
 )
 
 // Schedule says how often the leader takes a snapshot of a directory, and how many it keeps.
@@ -35,3 +36,7 @@ const OffsitePrefix = "offsite-"
 func IsOffsiteSnapshot(name string, key KeyID) bool {
 	return strings.HasPrefix(name, OffsitePrefix) && strings.HasSuffix(name, "@"+string(key))
 }
+
+// HeaderIdentity in a request asks an S3 gateway whose it is. In the response it has the cluster's
+// ID, a space, and the directory of the buckets.
+const HeaderIdentity = "X-Dfs-Identity"

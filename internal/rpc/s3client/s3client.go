@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
@@ -28,7 +26,6 @@ import (
 const (
 	responseTimeout = time.Minute     // for the first byte
 	stallTimeout    = 2 * time.Minute // without a byte in either direction
-	bulkAttempts    = 6
 	bulkConnections = 128
 	throttleStep    = 16 << 10 // bytes
 )
@@ -43,6 +40,8 @@ type Options struct {
 	Bulk bool
 	// Throttle, with Bulk, may block before so many bytes are sent.
 	Throttle func(ctx context.Context, bytes int64) error
+	// RetryDelay, with Bulk, is the first delay between two attempts; 0 for the usual one.
+	RetryDelay time.Duration
 }
 
 // New calls nobody yet. Settings count before the environment, and after the Options.
@@ -80,10 +79,7 @@ func (o Options) settings(ctx context.Context) []func(*config.LoadOptions) error
 		}
 	})
 	if o.Bulk {
-		all = append(all, config.WithRetryer(func() aws.Retryer {
-			// With a budget of retries, a few seconds of SlowDown would fail a run of hours.
-			return retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts, r.RateLimiter = bulkAttempts, ratelimit.None })
-		}))
+		all = append(all, config.WithRetryer(func() aws.Retryer { return newRetryer(o.RetryDelay) }))
 	}
 	if !o.AllowLinkLocal {
 		all = append(all, config.WithEC2IMDSClientEnableState(imds.ClientDisabled),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -22,10 +23,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
 
-const (
-	bodyAttempts = 4       // the SDK retries only until a response begins
-	maxObjects   = 1 << 24 // of one directory: 512 TiB of packs
-)
+const maxObjects = 1 << 24 // of one directory: 512 TiB of packs
 
 // withMD5 adds the checksum that every store knows. A bucket with object lock demands one.
 var withMD5 = s3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware)
@@ -127,26 +125,24 @@ func (b *Bucket) listVersions(ctx context.Context, dir string) (all []archive.Ob
 
 // Get is part of archive.Store.
 func (b *Bucket) Get(ctx context.Context, o archive.Object, offset, length int64) ([]byte, error) {
+	span := fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)
 	data := make([]byte, length)
-	for got, attempt := int64(0), 1; ; attempt++ {
-		span := fmt.Sprintf("%d-%d", offset+got, offset+length-1)
-		response, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o), Range: new("bytes=" + span)})
-		if code := s3client.Code(err); code == "NoSuchKey" || code == "NoSuchVersion" {
-			return nil, dfs.Errorf(dfs.NotFound, "there is no %s", o.Path())
-		} else if err != nil {
-			return nil, b.failed("read", o.Path(), err)
-		}
-		n, sent := 0, aws.ToString(response.ContentRange)
-		if strings.HasPrefix(sent, "bytes "+span+"/") || sent == "" && length-got == o.Size {
-			n, err = io.ReadFull(response.Body, data[got:])
-		} else {
-			err = fmt.Errorf("the store sent the range %.60q for %s", sent, span)
-		}
-		_ = response.Body.Close() // only read from
-		if got += int64(n); err == nil || attempt == bodyAttempts {
-			return data, b.failed("read", o.Path(), err)
-		}
+	response, err := s3client.Get(ctx, b.client, &s3.GetObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o), Range: &span})
+	if err == nil {
+		defer response.Body.Close() // only read from
+		_, err = io.ReadFull(response.Body, data)
 	}
+	if code := s3client.Code(err); code == "NoSuchKey" || code == "NoSuchVersion" {
+		return nil, dfs.Errorf(dfs.NotFound, "there is no %s", o.Path())
+	}
+	return data, b.failed("read", o.Path(), err)
+}
+
+// Locate returns the cluster that serves the bucket, and the archive's directory in it. The cluster
+// is "" for any other store.
+func (b *Bucket) Locate(ctx context.Context) (cluster, dir string, err error) {
+	identity, err := s3client.Identify(ctx, b.client, b.name)
+	return identity.Cluster, path.Join(identity.Buckets, b.name, b.prefix), b.failed("reached", "", err)
 }
 
 // Put is part of archive.Store.
@@ -161,7 +157,7 @@ func (b *Bucket) Put(ctx context.Context, o archive.Object, data []byte, lockUnt
 	// The signature covers Content-MD5, so hashing the body for it too would add nothing.
 	_, err := b.client.PutObject(ctx, request, withMD5, s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
 	switch code := s3client.Code(err); {
-	case code == "PreconditionFailed", code == "ConditionalRequestConflict":
+	case code == "PreconditionFailed":
 		return dfs.Errorf(dfs.Exists, "%s exists", o.Path())
 	case code == "NotImplemented" && request.IfNoneMatch != nil: // a name is new anyway, by its salt
 		b.noConditions.Store(true)

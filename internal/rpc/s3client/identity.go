@@ -1,0 +1,50 @@
+package s3client
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Identity says whose S3 gateway an endpoint is. It is zero for any other store, and for a gateway
+// before 0.7.0.
+type Identity struct {
+	Cluster string // its ID
+	Buckets string // the directory that holds them
+}
+
+// Identify asks the endpoint of a bucket, which may be "". It needs no permission: a gateway also
+// identifies itself in a refusal.
+func Identify(ctx context.Context, c *s3.Client, bucket string) (Identity, error) {
+	ask := s3.WithAPIOptions(smithyhttp.SetHeaderValue(dfs.HeaderIdentity, "?"))
+	if bucket == "" {
+		output, err := c.ListBuckets(ctx, &s3.ListBucketsInput{}, ask)
+		if err != nil {
+			return identifyRefusal(err)
+		}
+		return identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header), nil
+	}
+	output, err := c.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &bucket}, ask)
+	if err != nil {
+		return identifyRefusal(err)
+	}
+	return identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header), nil
+}
+
+func identifyRefusal(err error) (Identity, error) {
+	if Status(err) == 0 || isBusy(err) {
+		return Identity{}, err
+	}
+	return identityIn(responseOf(err).Header), nil
+}
+
+func identityIn(header http.Header) Identity {
+	cluster, buckets, _ := strings.Cut(header.Get(dfs.HeaderIdentity), " ")
+	return Identity{cluster, buckets}
+}
