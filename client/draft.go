@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/spool"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
@@ -25,6 +26,7 @@ const (
 type Draft struct {
 	c       *Client
 	ctx     context.Context
+	sending context.Context // for buffered changes. Unlike ctx it may be persistent: see package outage
 	scratch *Scratch
 	entry   Entry // as it was committed last
 	path    dfs.Path
@@ -35,6 +37,10 @@ type Draft struct {
 	foreign bool   // see Foreign
 	session uint64 // see Fence
 	writer  uint64 // makes all its commits one version in a versioned bucket; drawn by the first
+
+	reclaim  func(context.Context) uint64 // see OnFenced; may be nil
+	saving   bool                         // see BeginSave
+	finished bool                         // the cluster needs no FinishSave for the last commit
 
 	// The content is the committed file, cut off or lengthened to cut and lengthened to end, with
 	// the buffer over it. While appending, it is the committed file and then the buffer.
@@ -61,7 +67,7 @@ func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *S
 	if err != nil {
 		return nil, outcome(err)
 	}
-	d := &Draft{c: c, ctx: ctx, scratch: scratch, entry: entry, path: path, base: opened, cut: uncut, window: firstWindow}
+	d := &Draft{c: c, ctx: outage.Bounded(ctx), sending: ctx, scratch: scratch, entry: entry, path: path, base: opened, cut: uncut, window: firstWindow}
 	d.buffer = writeBuffer{c: c, scratch: scratch, chunkSize: entry.ChunkSize, spool: spool.New(scratch.disk), begin: func() (*upload.Staging, error) {
 		return c.uploads.Stage(ctx, d.path, d.uploadOptions())
 	}}
@@ -222,7 +228,8 @@ func (d *Draft) write(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-// Truncate cuts the draft off, or lengthens it with zeros.
+// Truncate cuts the draft off, or lengthens it with zeros. The commit also cuts off what others have
+// written until then; Resize does not.
 func (d *Draft) Truncate(size int64) error {
 	// Unless it is cut already, a shared draft does not know the size: others may have appended.
 	if err := d.check(size, 0); err != nil || size == d.Size() && (!d.shared || d.cut != uncut) {

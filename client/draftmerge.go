@@ -10,12 +10,16 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // Fence has every later Merge and Clone fail with ErrConflict unless a session still lasts. So a
 // writer that has lost its session, and with it its locks, changes nothing. 0 is no session.
 func (d *Draft) Fence(session uint64) { d.session = session }
+
+// OnFenced sets a function that is called when a fenced change meets a conflict. It may take the locks
+// again, and returns the session that has them. If that is a new one, the change is repeated.
+// It must call no method of the draft but Fence.
+func (d *Draft) OnFenced(reclaim func(context.Context) (session uint64)) { d.reclaim = reclaim }
 
 // Merge is Commit for a shared draft without its condition: what others have written to other bytes
 // stays, and on the same bytes the last commit wins. It sends only the bytes that were changed, and
@@ -28,14 +32,52 @@ func (d *Draft) Merge(attributes Attributes) error {
 	if d.failure != nil || !d.changed {
 		return d.failure
 	}
-	return d.fail(d.sendEdits(attributes, dfs.Condition{}))
+	allLocal := d.buffer.staged() == 0
+	err := d.sendEdits(attributes, dfs.Condition{})
+	if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
+		err = d.sendEdits(attributes, dfs.Condition{})
+	}
+	return d.fail(err)
 }
 
-func (d *Draft) writeRequest(edits []dfs.Edit) protocol.WriteRequest {
+// Resize merges a shared draft, and then sets the size of the file and some attributes at once. If that
+// fails, nothing is lost and nothing is left to commit.
+func (d *Draft) Resize(size int64, attributes Attributes) error {
+	if !d.shared {
+		return outcome(dfs.Errorf(dfs.Invalid, "only a shared draft of %s can be resized; use Truncate", d.path))
+	}
+	if err := d.check(size, 0); err != nil {
+		return err
+	}
+	if err := d.Merge(Attributes{}); err != nil {
+		return err
+	}
+	return d.editNow(dfs.Edit{Op: dfs.OpResize, Offset: size}, nil, attributes)
+}
+
+// editNow commits an edit without a payload. The draft has no changes.
+func (d *Draft) editNow(edit dfs.Edit, source *protocol.FileRef, attributes Attributes) error {
+	write, err := d.newWrite(d.ctx, []dfs.Edit{edit}, attributes)
+	if err != nil {
+		return outcome(err)
+	}
+	write.Request.Source = source
+	if err := d.c.uploads.SendWrite(d.ctx, write); err != nil {
+		return outcome(err)
+	}
+	d.written(&write.Reply)
+	return nil
+}
+
+func (d *Draft) newWrite(ctx context.Context, edits []dfs.Edit, attributes Attributes) (_ *upload.Write, err error) {
 	if d.writer == 0 {
 		d.writer = rand.Uint64() // nobody else can guess it: the generator is ChaCha8, seeded by the system
 	}
-	return protocol.WriteRequest{FileRef: d.ref(), Session: d.session, Base: d.entry.Version, Writer: d.writer, Edits: edits}
+	request := protocol.WriteRequest{FileRef: d.ref(), Session: d.session, Base: d.entry.Version, Writer: d.writer, Edits: edits, Attributes: attributes.packed}
+	if d.saving {
+		request.Unfinished, err = d.c.names.Reached(ctx, savesLevel)
+	}
+	return &upload.Write{Request: request, Reclaim: d.reclaim}, err
 }
 
 func (d *Draft) ref() protocol.FileRef {
@@ -46,14 +88,17 @@ func (d *Draft) ref() protocol.FileRef {
 func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err error) {
 	b := &d.buffer
 	edits, rest := d.edits()
-	write := &upload.Write{Request: d.writeRequest(edits)}
-	write.Request.Attributes, write.Request.If = attributes.packed, condition
+	write, err := d.newWrite(d.sending, edits, attributes)
+	if err != nil {
+		return err
+	}
+	write.Request.If = condition
 	options := d.uploadOptions()
 	options.Size, options.Write = rest.size, write
 	if b.staging == nil {
-		_, err = d.c.uploads.Store(d.ctx, d.path, rest, options, d.scratch.commits)
+		_, err = d.c.uploads.Store(d.sending, d.path, rest, options, d.scratch.commits)
 	} else {
-		_, err = b.staging.Commit(d.ctx, options, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
+		_, err = b.staging.Commit(d.sending, options, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
 			if err := b.staging.Wait(); err != nil {
 				return nil, err
 			}
@@ -76,6 +121,7 @@ func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err e
 func (d *Draft) written(reply *protocol.WriteReply) {
 	d.committed(reply.Version, reply.Size)
 	d.foreign = d.foreign || reply.Foreign
+	d.finished = !reply.AwaitsFinish
 	if e := reply.Entry; e != nil && (d.shared || e.Content() == reply.Version) {
 		d.entry, d.foreign = entryOf(*e), d.foreign || e.Content() != reply.Version
 	}
@@ -158,12 +204,8 @@ func (d *Draft) Clone(source *Draft, from, to, length int64) (int64, error) {
 	if err := d.check(to, length); err != nil || length == 0 {
 		return 0, err
 	}
-	request := d.writeRequest([]dfs.Edit{{Op: dfs.OpClone, Offset: to, Length: length, From: from}})
-	request.Source = new(source.ref())
-	var reply protocol.WriteReply
-	if err := d.c.names.Call(d.ctx, protocol.WriteFile, leader.Call{Body: request, Out: &reply}); err != nil {
-		return 0, outcome(err)
+	if err := d.editNow(dfs.Edit{Op: dfs.OpClone, Offset: to, Length: length, From: from}, new(source.ref()), Attributes{}); err != nil {
+		return 0, err
 	}
-	d.written(&reply)
 	return length, nil
 }

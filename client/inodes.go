@@ -139,6 +139,7 @@ type MakeOptions struct {
 	Target     string // makes it a symbolic link
 	Attributes Attributes
 	Session    uint64 // pins the file. With it the name may be "", for a file that is deleted from the start
+	Unfinished bool   // the file is about to be written: see Draft.FinishSave. Ignored below feature level 8
 }
 
 // Make makes something under a name that is free.
@@ -146,8 +147,15 @@ func (i Inodes) Make(ctx context.Context, at Ref, options MakeOptions) (Touched,
 	if _, err := NewAttributes(map[string]string{dfs.AttrTarget: options.Target}); err != nil {
 		return Touched{}, err
 	}
+	if options.Unfinished {
+		var err error
+		if options.Unfinished, err = i.c.names.Reached(ctx, savesLevel); err != nil {
+			return Touched{}, outcome(err)
+		}
+	}
 	return i.change(ctx, protocol.MakeNode, protocol.MakeNodeRequest{
 		At: dfs.Ref(at), Directory: options.Directory, Target: options.Target, Attributes: options.Attributes.packed, Session: options.Session,
+		Unfinished: options.Unfinished,
 	}, at.Name)
 }
 
@@ -226,6 +234,21 @@ func (i Inodes) Lock(ctx context.Context, at Ref, lock FileLock, wait time.Durat
 		err = dfs.Errorf(dfs.Locked, "inode %d is locked; wait, or see who holds it with 'dfs lock ls'", at.Inode)
 	}
 	return Touched{reply.Inode, inodesOf(&reply)}, outcome(err)
+}
+
+// reclaimLevel is the feature level from which the cluster remembers the locks of expired sessions.
+const reclaimLevel = 8
+
+// ReclaimLocks gives a session all locks that an expired one had on a file, and returns the file. It may be
+// repeated. Errors: ErrLocked if somebody has taken a conflicting lock since, or has written to a file
+// that was locked exclusively; ErrConflict below feature level 8.
+func (i Inodes) ReclaimLocks(ctx context.Context, at Ref, expired, session uint64) (Touched, error) {
+	if err := i.c.names.Needs(ctx, reclaimLevel, "reclaiming locks"); err != nil {
+		return Touched{}, outcome(err)
+	}
+	request := FileLock{Session: session, Kind: LockNone}.request(at)
+	request.Reclaim = expired
+	return i.change(ctx, protocol.LockFile, request)
 }
 
 // TestLock returns a lock that is in the way of one, or one of the kind LockNone.

@@ -108,6 +108,8 @@ var kinds = [...]kind{
 	85: of[AcknowledgeEvents](6),
 	86: of[RecordContents](7),
 	87: of[ClaimChunk](7),
+	88: of[FinishSave](8),
+	89: of[ReclaimLocks](8),
 }
 
 // kind is what all commands of a number have in common.

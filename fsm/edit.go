@@ -33,6 +33,8 @@ type Write struct {
 	Pool, Upload dfs.UploadID
 	Position     int
 	Chunks       []StoredChunk
+
+	Unfinished *Unfinished
 }
 
 func (c *Write) code(x *codec.Coder) {
@@ -53,6 +55,7 @@ func (c *Write) code(x *codec.Coder) {
 	x.UploadID(&c.Upload)
 	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
 	codec.List(x, &c.Chunks, (*StoredChunk).Code)
+	codeUnfinished(x, &c.Unfinished)
 }
 
 func (c *Write) permit(v View) error {
@@ -106,7 +109,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	if err := w.edit(c.Edits); err != nil {
 		return Result{}, err
 	}
-	attributes, err := old.Attributes().Change(c.Attributes, old.Attributes().OfContent())
+	attributes, err := old.Attributes().Change(c.Attributes, tx.outdatedAttributes(old))
 	w.Into(&w.file, false)
 	w.file.MTime = tx.clock
 	w.file.SetAttributes(attributes)
@@ -116,7 +119,11 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	}
 	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })
 	tx.emitChange(event.Modify, &w.file, path)
-	tx.notifyCreated(path)
+	if c.Unfinished == nil {
+		tx.notifyCreated(path)
+	} else {
+		tx.tree.ReleasePlaceholder(&w.file)
+	}
 	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
 }
 

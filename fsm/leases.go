@@ -98,6 +98,7 @@ func (c *ExpireLease) code(x *codec.Coder) {
 
 func (c *ExpireLease) apply(tx *transaction) (Result, error) {
 	if l, ok := tx.leases.Get(c.Token); ok && l.Renewals == c.Renewals {
+		tx.rememberLocks(c.Token)
 		tx.endLease(c.Token)
 	}
 	return Result{}, nil

@@ -51,6 +51,10 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if name := reflect.TypeOf(c).String(); strings.HasSuffix(name, "Stripe") || name == "*fsm.RecordContents" || name == "*fsm.ClaimChunk" {
 			want = 7
 		}
+		unfinished := reflect.ValueOf(c).Elem().FieldByName("Unfinished")
+		if numberOf(c) > numberOf(&ClaimChunk{}) || unfinished.IsValid() && !unfinished.IsNil() {
+			want = 8
+		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)
 		}

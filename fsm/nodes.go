@@ -98,6 +98,7 @@ type MakeNode struct {
 	Attributes  dfs.Attributes
 	Session     uint64
 	Replication int // of a file; 0 for the default
+	Unfinished  *Unfinished
 }
 
 func (c *MakeNode) code(x *codec.Coder) {
@@ -107,6 +108,7 @@ func (c *MakeNode) code(x *codec.Coder) {
 	x.Attributes(&c.Attributes)
 	x.Uint(&c.Session)
 	codec.UpTo(x, &c.Replication, dfs.MaxReplication)
+	codeUnfinished(x, &c.Unfinished)
 }
 
 // unnamedFile stands for the name of a file that never had one, when grants are judged.
@@ -172,7 +174,13 @@ func (c *MakeNode) apply(tx *transaction) (Result, error) {
 		made = d.file
 		tx.tree.AddUnlinked(made)
 	} else {
-		if _, err := command.apply(tx); err != nil {
+		put, regular := command.(*PutFile)
+		if regular && c.Unfinished != nil && tx.acting.May(dfs.RightWrite, path) { // else it cannot be finished
+			err = tx.makePlaceholder(put)
+		} else {
+			_, err = command.apply(tx)
+		}
+		if err != nil {
 			return Result{}, err
 		}
 		made = tx.tree.Child(c.At.Dir, c.At.Name)
@@ -370,14 +378,13 @@ func (c *ChangeNode) apply(tx *transaction) (Result, error) {
 	if f.deleted && f.Parent != tree.Unlinked { // the trash keeps what was deleted as it was
 		return Result{}, staleRef(f.ID)
 	}
-	changed := *f.Inode
-	attributes, err := changed.Attributes().Change(c.Set, c.Remove)
-	if err := cmp.Or(err, tx.checkPolicy(c.Set), checkAttributes(f.Inode, attributes, f.path.String())); err != nil {
+	attributes, err := f.Attributes().Change(c.Set, c.Remove)
+	if err := cmp.Or(err, tx.checkPolicy(c.Set)); err != nil {
 		return Result{}, err
 	}
-	changed.Implicit = false
-	changed.SetAttributes(attributes)
-	tx.tree.Modify(f.Inode, &changed)
+	if err := tx.changeAttributes(f.Inode, attributes, f.path); err != nil {
+		return Result{}, err
+	}
 	tx.timeSet(f.Inode, c.Set)
 	if !f.deleted {
 		tx.emitChange(event.Attributes, f.Inode, f.path)

@@ -16,9 +16,11 @@ import (
 func mountCommands(t testing.TB) []Command {
 	a, b, set := dfs.Ref{Dir: 1, Name: "ü b", Inode: 9}, dfs.Ref{Dir: 7, Name: "x"}, attributes(t, "mode", "640", "ü", "")
 	return []Command{
-		&MakeNode{a, true, "../x", set, 3, 2}, &LinkName{a, b}, &RemoveName{a, true, Keeping{3, 9}}, &MoveName{a, b, true, Keeping{3, 9}},
+		&MakeNode{a, true, "../x", set, 3, 2, nil}, &LinkName{a, b}, &RemoveName{a, true, Keeping{3, 9}}, &MoveName{a, b, true, Keeping{3, 9}},
 		&ChangeNode{a, set, []string{"x"}}, &KeepOpen{3, []uint64{4}, []dfs.Ref{a, b}},
 		&LockFile{a, dfs.FileLock{Session: 3, Owner: 1 << 63, Kind: dfs.LockExclusive, Start: 1, End: dfs.MaxOffset, Flock: true, PID: 5}},
+		&MakeNode{At: a, Session: 3, Unfinished: &Unfinished{}}, &Write{Target: Target{dfs.Root, 9}, Unfinished: &Unfinished{}},
+		&FinishSave{Target{dfs.Root, 9}}, &ReclaimLocks{a, 2, 3},
 	}
 }
 
@@ -39,6 +41,11 @@ func (d *driver) mount(s *State, session uint64) Command {
 		&MakeNode{At: to, Directory: d.chance(2)}, &MakeNode{At: to, Session: session}, &MakeNode{At: dfs.Ref{Dir: to.Dir}, Session: session},
 		&LinkName{from, to}, &RemoveName{from, d.chance(4), keep}, &MoveName{to, from, true, keep}, &MoveName{from, to, d.chance(2), keep},
 		&ChangeNode{At: from, Set: d.terms(s, dfs.Root).Attributes}, &KeepOpen{session, sometimes(d, 2, pinned[:1]), []dfs.Ref{from}}, &LockFile{from, lock},
+	}
+	if s.level >= savesLevel {
+		file := Target{Path: d.existing(s)}
+		all = append(all, &MakeNode{At: to, Unfinished: &Unfinished{}}, &FinishSave{file}, &ReclaimLocks{from, d.rng.Uint64N(s.tree.NextID), session},
+			&Write{Target: file, Writer: 7, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: start / 4}}, Unfinished: &Unfinished{}})
 	}
 	return all[d.rng.IntN(len(all))]
 }

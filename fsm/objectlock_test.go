@@ -110,6 +110,10 @@ func compareLocked(was, is Object, err error, command Command, now time.Time) er
 		bypassed = c.Bypass && c.Version == was.VersionID && was.Lock.Mode == dfs.Governance && !was.Lock.Hold
 	case *UpdateObject:
 		bypassed, lifted = c.Bypass && was.Lock.Mode == dfs.Governance, c.Hold != nil
+	case *ChangeNode: // TestChmodUnderDefaultRetention has the time limit
+		if _, put := was.Attributes.Get(dfs.AttrETag); !put && !was.Lock.Hold && was.Attributes.SameObject(is.Attributes) {
+			was.Attributes = is.Attributes
+		}
 	}
 	switch {
 	case err != nil && bypassed:

@@ -204,8 +204,67 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 		tx.pin(session, f.Inode, f.path)
 	}
 	tx.open.Apply(plan)
+	tx.open.Forfeit(inode, &c.Lock)
 	tx.unlocked = tx.unlocked || c.Lock.Kind != dfs.LockExclusive
 	return Result{ID: inode}, nil
+}
+
+// reclaimLevel is the level from which the locks of an expired session are remembered.
+const reclaimLevel uint64 = 8
+
+// rememberLocks comes before a session expires. One that is ended on purpose cannot reclaim anything.
+func (tx *transaction) rememberLocks(session uint64) {
+	if tx.level < reclaimLevel {
+		return
+	}
+	for _, inode := range tx.open.PinnedBy(session) {
+		tx.open.Expire(session, inode, tx.tree.Pinned(inode).Version())
+	}
+}
+
+// ReclaimLocks gives Session all locks that Expired had on a file, and pins the file. It needs the rights to take
+// them anew, and may be repeated. Errors: dfs.Locked if a conflicting lock was granted since, even one that
+// has ended, or if the file was written although it had been locked exclusively.
+type ReclaimLocks struct {
+	At               dfs.Ref
+	Expired, Session uint64
+}
+
+func (c *ReclaimLocks) code(x *codec.Coder) {
+	codeRef(&c.At, x)
+	x.Uint(&c.Expired)
+	x.Uint(&c.Session)
+}
+
+func (c *ReclaimLocks) permit(v View) error { return v.demandRenewal(c.Session) }
+
+func (c *ReclaimLocks) apply(tx *transaction) (Result, error) {
+	f, err := tx.findFile(tx.acting, dfs.RightRead, c.At)
+	if err != nil {
+		return Result{}, err
+	}
+	locks, version := tx.open.Expired(c.Expired, f.ID)
+	if err := tx.admitOpen(c.Session, 1+len(locks)); err != nil {
+		return Result{}, err
+	}
+	lost := len(locks) == 0 || len(tx.open.LocksOf(f.ID))+len(locks) > openfiles.MaxLocksOfFile
+	for i := range locks {
+		l := &locks[i]
+		l.Session = c.Session
+		if err := tx.acting.Demand(rightFor(l.Kind), f.path); err != nil {
+			return Result{}, err
+		}
+		overwritten := l.Kind == dfs.LockExclusive && version != f.Version()
+		lost = lost || overwritten || tx.open.Conflict(f.ID, l) != nil
+	}
+	if lost {
+		return Result{}, dfs.Errorf(dfs.Locked, "the locks of session %d on %s cannot be reclaimed: somebody else may have used the file since; open and lock it again", c.Expired, f.path)
+	}
+	tx.pin(c.Session, f.Inode, f.path)
+	for _, l := range locks {
+		tx.open.Apply(tx.open.PlanLock(f.ID, l))
+	}
+	return Result{ID: f.ID}, nil
 }
 
 // ConflictingLock returns a lock that is in the way of wanted, or nil.

@@ -81,6 +81,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 			return ok
 		})
 	}
+	if s.level >= reclaimLevel {
+		s.open.CodeExpired(x)
+	}
 }
 
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.

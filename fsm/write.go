@@ -18,11 +18,12 @@ import (
 type destination struct {
 	tree.Place
 	dfs.Terms
-	path     string // below level 2 it can be longer than a dfs.Path
-	inPlace  bool   // Old gets the content, and stays what it is
-	consumed *tree.Inode
-	file     *tree.Inode // from draft, without the new chunks
-	slot     tree.Slot   // of a write by key
+	path       string // below level 2 it can be longer than a dfs.Path
+	inPlace    bool   // Old gets the content, and stays what it is
+	unfinished bool   // see Unfinished
+	consumed   *tree.Inode
+	file       *tree.Inode // from draft, without the new chunks
+	slot       tree.Slot   // of a write by key
 }
 
 // payload is what an upload brings.
@@ -173,7 +174,7 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	if err := tx.checkLength(d, file, c); err != nil {
 		return err
 	}
-	attributes, err := file.Attributes().Change(d.Attributes, file.Attributes().OfContent())
+	attributes, err := file.Attributes().Change(d.Attributes, tx.outdatedAttributes(file))
 	if err == nil && !d.inPlace {
 		attributes, err = tx.inherit(attributes, d.Old)
 	}
@@ -239,7 +240,11 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.emitParents(path.Parent(), len(d.Missing))
 		tx.tree.Supersede(d.Place, file, tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock})
 	}
-	tx.emitFile(path, d.Old)
+	if d.unfinished {
+		tx.emitContent(path, d.Old)
+	} else {
+		tx.emitFile(path, d.Old)
+	}
 	tx.emitLinks(event.Modify, file, path)
 	if d.consumed != nil {
 		tx.remove(d.consumed, d.Consume, false)

@@ -244,8 +244,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) 
 		if id, open := in.GetFh(); !open {
 			err = fs.resize(ctx, f, int64(size))
 		} else if h := fs.handles.get(id); h != nil {
-			h.wrote, h.emptied = true, h.emptied && size == 0
-			err = fs.truncate(f, int64(size))
+			err = fs.truncateOpen(ctx, h, int64(size))
 		}
 		if err != nil {
 			return err

@@ -42,6 +42,9 @@ func (fs *fileSystem) background() {
 	if fs.config.Writeback {
 		fs.every(func(int) { fs.unqueueOld() })
 	}
+	if fs.shared && fs.config.CommitInterval > 0 {
+		fs.running.Go(fs.commitMappings)
+	}
 	if fs.shared && fs.config.AttrTimeout >= 3*minPoll {
 		fs.running.Go(fs.watch)
 	}
@@ -128,27 +131,31 @@ func (fs *fileSystem) pinReaders() {
 func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 	for _, n := range fs.nodes.openNodes() {
 		f := fs.nodes.fileOf(n)
+		reclaims := false
 		if f.tryTake() {
 			if f.draft != nil {
-				if _ = fs.follow(f); rest { // it notices lost locks; its next use is told
+				reclaims = fs.locksExpired(f)
+				_ = fs.follow(f) // its next use is told
+				if rest {
 					f.draft.Rest()
 				}
 			}
 			f.give()
 		}
 		commits, refreshes := fs.commitDue(n), fs.nodes.due(n, fs.config.round)
-		if !commits && !refreshes && fs.nodes.view(n).outdated == 0 || !f.tending.CompareAndSwap(false, true) {
+		if !commits && !reclaims && !refreshes && fs.nodes.view(n).outdated == 0 || !f.tending.CompareAndSwap(false, true) {
 			continue
 		}
 		slots <- struct{}{}
 		fs.running.Go(func() {
 			defer func() { <-slots }()
 			defer f.tending.Store(false)
-			if commits {
-				if err := fs.settle(fs.ctx, n); err != nil {
-					fs.log.Warn("changes of an open file were dropped", "path", fs.nodes.info(n).Path, "error", err)
-				}
-			} else if refreshes {
+			switch {
+			case commits:
+				_ = fs.inTurn(fs.ctx, f, func() error { return fs.commitIfOpen(f) }) // a loss is recorded
+			case reclaims:
+				_ = fs.inTurn(fs.ctx, f, func() error { return fs.restoreLocks(fs.ctx, f) }) // its next use is told
+			case refreshes:
 				_ = fs.restat(fs.ctx, n) // the next round tries again
 			}
 			fs.catchUp(n)

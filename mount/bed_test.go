@@ -136,6 +136,14 @@ func write(f *os.File, text string) error {
 
 func writeFile(name, text string) error { return os.WriteFile(name, []byte(text), 0o644) }
 
+func appendFile(name, text string) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(f, text), f.Close())
+}
+
 func random(size int) string {
 	data := make([]byte, size)
 	rand.Read(data)

@@ -9,14 +9,13 @@ import (
 	"io"
 	"math"
 	"sync"
+	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // buffers hold the bytes of reads and writes, which may outlast their requests.
@@ -30,11 +29,18 @@ func (fs *fileSystem) use(ctx context.Context, id uint64, do func(*handle) error
 		return syscall.EBADF
 	}
 	return fs.inTurn(ctx, h.file, func() error {
-		if err := fs.follow(h.file); err != nil {
+		if err := fs.usable(h); err != nil {
 			return err
 		}
 		return do(h)
 	})
+}
+
+func (fs *fileSystem) usable(h *handle) error {
+	if err := h.check(); err != nil {
+		return err
+	}
+	return fs.ready(h.file)
 }
 
 // Read implements fuse.RawFileSystem.
@@ -45,7 +51,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, _ []byt
 	}
 	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		l := &loan{file: h.file}
-		kept, err := fs.seize(ctx, h.file, func() error { return fs.read(l, offset, size) })
+		kept, err := fs.seize(ctx, h.file, func() error { return fs.read(h, l, offset, size) })
 		if err == nil && len(l.data) > 0 {
 			result = l
 		} else if kept { // go-fuse does not call Done of an empty result
@@ -62,20 +68,32 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, _ []byt
 	return result, fuse.OK
 }
 
-func (fs *fileSystem) read(l *loan, offset int64, size int) (err error) {
-	f := l.file
-	if err := fs.follow(f); err != nil {
+func (fs *fileSystem) read(h *handle, l *loan, offset int64, size int) error {
+	if err := fs.usable(h); err != nil {
 		return err
 	}
-	fs.nodes.caching(f.node) // also a direct handle can be mapped
-	if l.data, err = f.draft.Lend(offset, size); err == nil && l.data == nil {
-		l.buffer = buffers.Get().(*[maxRequest]byte)
-		if size, err = f.draft.ReadAt(l.buffer[:size], offset); err == io.EOF {
-			err = nil
-		}
-		l.data = l.buffer[:size]
+	fs.nodes.caching(h.node) // also a direct handle can be mapped
+	draft := h.draft
+	err := fs.edited(h.file, noEdit, l.fill(offset, size))
+	if h.draft != draft { // appends that had to be committed first were dropped; that is their writer's error
+		return fs.read(h, l, offset, size)
 	}
-	return fs.edited(f, noEdit, err)
+	return err
+}
+
+func (l *loan) fill(offset int64, size int) (err error) {
+	if l.data, err = l.file.draft.Lend(offset, size); err != nil || l.data != nil {
+		return err
+	}
+	if l.buffer == nil {
+		l.buffer = buffers.Get().(*[maxRequest]byte)
+	}
+	n, err := l.file.draft.ReadAt(l.buffer[:size], offset)
+	l.data = l.buffer[:n]
+	if err == io.EOF {
+		return nil
+	}
+	return err
 }
 
 // loan is bytes on their way to the kernel. If they are the draft's own, that spares a quarter of the
@@ -97,44 +115,88 @@ func (l *loan) Done() {
 	}
 }
 
+// pendingWrite is a copy of a request to write, which it may outlast.
+type pendingWrite struct {
+	buffer     *[maxRequest]byte
+	size       int
+	offset     int64
+	mapped     bool // the kernel writes back a page
+	appends    bool
+	dropsSetID bool
+	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
+	decided atomic.Bool
+}
+
 // Write implements fuse.RawFileSystem. Below level 6 the kernel has chosen the offset of an append.
 func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	if fs.writeQueued(in, data) {
 		return uint32(len(data)), fuse.OK
 	}
-	offset, dropsSetID := int64(in.Offset), in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0
-	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
-	appends := fs.shared && in.Flags&syscall.O_APPEND != 0 && !mapped
-	buffer := buffers.Get().(*[maxRequest]byte)
-	data = buffer[:copy(buffer[:], data)]
+	h := fs.handles.get(in.Fh)
+	if h == nil {
+		return 0, fuse.EBADF
+	}
+	w := &pendingWrite{
+		buffer:     buffers.Get().(*[maxRequest]byte),
+		offset:     int64(in.Offset),
+		mapped:     in.WriteFlags&fuse.WRITE_CACHE != 0,
+		dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
+	}
+	w.size = copy(w.buffer[:], data)
+	w.appends = fs.shared && in.Flags&syscall.O_APPEND != 0 && !w.mapped
+	// The kernel follows a synchronous write with an fsync only if it has gone through its cache.
+	commits := in.Flags&syscall.O_DSYNC != 0 && (h.direct || in.Flags&syscall.O_DIRECT != 0)
 	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		err := fs.use(ctx, in.Fh, func(h *handle) (err error) {
-			defer buffers.Put(buffer)
-			if dropsSetID {
-				if err := fs.dropSetID(fs.ctx, h.file); err != nil {
-					return err
-				}
-			}
-			if h.wrote, h.emptied, h.mapped = true, false, h.mapped || mapped; mapped || !h.direct {
-				fs.nodes.caching(h.node)
-			}
-			if appends {
-				_, err = h.draft.Append(data)
-				return fs.edited(h.file, appended, err)
-			}
-			_, err = h.draft.WriteAt(data, offset)
-			return fs.edited(h.file, wrote, err)
-		})
-		if err == errLeftRunning { // it counts as buffered: a second try would write it twice
-			return nil
+		if w.mapped {
+			return fs.writeMapped(ctx, h, w)
+		}
+		err := fs.inTurn(ctx, h.file, func() error { return fs.write(h, w) })
+		if err == errLeftRunning && w.decided.Swap(true) { // it is accepted: a second try would write it twice
+			err = nil
+		}
+		if err != nil || !commits {
+			return err
+		}
+		if err = fs.eventually(ctx, h.file, func() error { return fs.flush(h) }); err == errLeftRunning {
+			return syscall.EIO // programs repeat a write after EINTR
 		}
 		return err
 	})
 	// The kernel is about to move the end of the file over a page that lacks these bytes.
-	if h := fs.handles.get(in.Fh); appends && status.Ok() && h.direct {
+	if w.appends && status.Ok() && h.direct {
 		fs.dropPages(h.node)
 	}
-	return uint32(len(data)), status
+	return uint32(w.size), status
+}
+
+func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
+	defer buffers.Put(w.buffer)
+	if err := h.check(); err != nil {
+		return err
+	}
+	if err := fs.follow(h.file); err != nil {
+		return err
+	}
+	if w.dropsSetID {
+		if err := fs.dropSetID(fs.ctx, h.file); err != nil {
+			return err
+		}
+	}
+	if w.decided.Swap(true) {
+		return errLeftRunning
+	}
+	h.noteWrite()
+	h.mapped = h.mapped || w.mapped
+	h.kernelSize = max(h.kernelSize, w.offset+int64(w.size))
+	if w.mapped || !h.direct {
+		fs.nodes.caching(h.node)
+	}
+	if w.appends {
+		_, err = h.draft.Append(w.buffer[:w.size])
+		return fs.edited(h.file, appended, err)
+	}
+	_, err = h.draft.WriteAt(w.buffer[:w.size], w.offset)
+	return fs.edited(h.file, wrote, err)
 }
 
 // Fallocate implements fuse.RawFileSystem. It reserves nothing.
@@ -150,7 +212,8 @@ func (fs *fileSystem) Fallocate(interrupted <-chan struct{}, in *fuse.FallocateI
 			if !grows && mode&holes == 0 {
 				return nil
 			}
-			if h.wrote, h.emptied = true, false; mode&holes != 0 {
+			h.noteWrite()
+			if mode&holes != 0 {
 				err = h.draft.Punch(offset, length)
 			}
 			if grow := h.draft.Truncate; err == nil && grows {
@@ -159,7 +222,10 @@ func (fs *fileSystem) Fallocate(interrupted <-chan struct{}, in *fuse.FallocateI
 				}
 				err = grow(offset + length)
 			}
-			return fs.edited(h.file, wrote, err)
+			if err = fs.edited(h.file, wrote, err); err != nil || mode&holes == 0 {
+				return err
+			}
+			return fs.commit(h.file) // later, the hole would erase what others have written meanwhile
 		})
 	})
 }
@@ -220,7 +286,7 @@ func (fs *fileSystem) CopyFileRange(interrupted <-chan struct{}, in *fuse.CopyFi
 				}
 				defer second.give()
 			}
-			copied, err = fs.clone(source.file, target, from, to, length)
+			copied, err = fs.clone(ctx, source, target, from, to, length)
 			return err
 		})
 		if err == nil {
@@ -231,180 +297,25 @@ func (fs *fileSystem) CopyFileRange(interrupted <-chan struct{}, in *fuse.CopyFi
 	return written, status
 }
 
-func (fs *fileSystem) clone(source *file, target *handle, from, to, length int64) (int64, error) {
-	if source.draft == nil || target.draft == nil { // closed after an interrupt
-		return 0, syscall.EBADF
+func (fs *fileSystem) clone(ctx context.Context, source, target *handle, from, to, length int64) (int64, error) {
+	if err := cmp.Or(source.check(), target.check()); err != nil {
+		return 0, err
 	}
-	for _, f := range []*file{source, target.file} {
+	for _, f := range []*file{source.file, target.file} {
 		if err := fs.commit(f); err != nil {
 			return 0, err
 		}
 	}
+	if err := ctx.Err(); err != nil { // the caller was told that it has failed
+		return 0, err
+	}
+	target.noteSave()
 	copied, err := target.draft.Clone(source.draft, from, to, length)
 	if target.draft.Err() == nil && (errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrTooLarge)) {
 		err = syscall.EOPNOTSUPP
 	}
-	target.emptied = false
 	fs.nodes.rewritten(target.node)
 	return copied, fs.edited(target.file, noEdit, err)
-}
-
-// truncate is for who has the turn, as all that take a file here.
-func (fs *fileSystem) truncate(f *file, size int64) error {
-	if err := fs.follow(f); err != nil {
-		return err
-	}
-	err := f.draft.Truncate(size)
-	if err == nil && !f.draft.Changed() { // "> stamp" counts on a new time
-		if err := fs.edited(f, noEdit, nil); err != nil {
-			return err
-		}
-		return fs.setAttributes(fs.ctx, f, map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
-	}
-	return fs.edited(f, wrote, err)
-}
-
-// Flush implements fuse.RawFileSystem. The kernel sends it for each close of a descriptor.
-func (fs *fileSystem) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Status {
-	h, thread, closer := fs.handles.get(in.Fh), in.Pid, lockHolder{owner: in.LockOwner}
-	if h == nil {
-		return fuse.EBADF
-	}
-	if h.idle() || fs.ifQueued(in.NodeId, func(*file, *queued) bool { return true }) {
-		return fuse.OK
-	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		return fs.inTurn(ctx, h.file, func() (err error) {
-			if !fs.closesAgain(h, thread) {
-				err = fs.flush(h)
-			}
-			return cmp.Or(err, fs.unlockAll(h.file, func(holder lockHolder, _ *handle) bool { return holder == closer }))
-		})
-	})
-}
-
-// closesAgain recognizes a shell that opens, duplicates and closes for "> file". Others need not see
-// the file empty meanwhile, when it is certain that another close will follow.
-func (fs *fileSystem) closesAgain(h *handle, thread uint32) bool {
-	if !h.emptied || !h.draft.Changed() {
-		return false
-	}
-	inode := fs.attrIn(fs.nodes.view(h.node)).Ino
-	return fs.mounted.heldBy(thread, inode) || fs.mounted.heldBy(h.opener, inode)
-}
-
-// flush leaves the changes of others alone: that a reader closes does not make them complete.
-func (fs *fileSystem) flush(h *handle) error {
-	if !h.commits() {
-		return nil
-	}
-	err := fs.commit(h.file)
-	h.wrote, h.emptied = err != nil, false
-	return err
-}
-
-// Fsync implements fuse.RawFileSystem.
-func (fs *fileSystem) Fsync(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		return cmp.Or(fs.use(ctx, in.Fh, func(h *handle) error {
-			h.wrote = true
-			return fs.flush(h)
-		}), fs.drainAll(ctx))
-	})
-}
-
-// FsyncDir implements fuse.RawFileSystem. The kernel does not pass
-// syncfs(2) on to FUSE, so an fsync of the root stands in for it.
-func (fs *fileSystem) FsyncDir(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		err := fs.drainAll(ctx)
-		if in.NodeId != rootID || !fs.shared {
-			return err
-		}
-		for _, n := range fs.nodes.openNodes() {
-			if _, dirty, _ := fs.nodes.ages(n); dirty > 0 {
-				err = cmp.Or(err, fs.settle(ctx, n))
-			}
-		}
-		return err
-	})
-}
-
-// settle commits a node, which may be nil or closed. The caller does not have the turn.
-func (fs *fileSystem) settle(ctx context.Context, n *node) error {
-	if n == nil || !fs.nodes.isOpen(n) {
-		return nil
-	}
-	f := fs.nodes.fileOf(n)
-	return fs.inTurn(ctx, f, func() error {
-		if f.draft == nil {
-			return nil
-		}
-		return fs.commit(f)
-	})
-}
-
-// commitMapped is for the end of the mount. When a mapping was its last user, the kernel sends the
-// pages, and may drop the release that would commit them.
-func (fs *fileSystem) commitMapped() (err error) {
-	for _, n := range fs.nodes.openNodes() {
-		f := fs.nodes.fileOf(n)
-		if _, dirty, _ := fs.nodes.ages(n); dirty == 0 {
-			continue
-		}
-		err = errors.Join(err, fs.inTurn(fs.ctx, f, func() error {
-			if !f.mapped {
-				return nil
-			}
-			return fs.commit(f)
-		}))
-	}
-	return err
-}
-
-// commit makes the changes of a file durable and visible.
-func (fs *fileSystem) commit(f *file) error {
-	if err := fs.follow(f); err != nil {
-		return err
-	}
-	set := fs.nodes.beginCommit(f.node)
-	if set == nil {
-		return nil
-	}
-	attributes, err := client.NewAttributes(set)
-	switch {
-	case err != nil:
-	case f.draft.Changed():
-		err = f.draft.Merge(attributes)
-	default: // the draft has committed its content by itself
-		_, err = fs.cluster.setAttributes(fs.ctx, fs.nodes.placeOf(f.node), attributes, nil)
-	}
-	if f.made, f.mapped = false, false; err != nil {
-		return fs.fail(f, err)
-	}
-	fs.nodes.endCommit(f.node, fs.stateOf(f))
-	return nil
-}
-
-// resize is truncate(2), which has no close that would commit.
-func (fs *fileSystem) resize(ctx context.Context, f *file, size int64) error {
-	opened, err := fs.current(ctx, f.node)
-	if err == syscall.ESTALE && fs.shared { // a directory above it may have been moved
-		if err = fs.restat(ctx, f.node); err == nil {
-			opened, err = fs.current(ctx, f.node)
-		}
-	}
-	if err == nil {
-		err = fs.enter(ctx, f, opened)
-	}
-	if err != nil {
-		return err
-	}
-	defer fs.exit(f)
-	if err := fs.truncate(f, size); err != nil {
-		return err
-	}
-	return fs.commit(f)
 }
 
 // dropPages has the kernel forget the pages and the size of a node, if they are outdated. The caller

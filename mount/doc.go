@@ -14,11 +14,13 @@
 //   - file (file.go): the draft and the locks of a node, which one request at a time uses
 //   - session (session.go): the lease, and the files that it pins
 //   - queue (queue.go, writeback.go): new files that are not stored yet
+//   - losses (losses.go): write-back errors that are not reported yet
 //   - registry (registry.go): open files and listings by their handles
 //   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
 //
-// Start reading at node.go, open.go (close-to-open) and data.go (reading, writing, committing).
-// background.go does what no request asks for, and interrupt.go ends waits for signals.
+// Start reading at node.go, open.go (close-to-open), data.go (reading, writing) and commit.go.
+// background.go does what no request asks for, and interrupt.go ends waits for signals and timeouts.
+// Commits and unlocks have no timeout: they keep the turn of their file until the cluster responds.
 //
 // Locks are taken in this order: the turn of a file (two only by the ID of their nodes, so a
 // directory before its queued files) or listing.mu, fileSystem.moving, session.calls, and then the

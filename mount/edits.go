@@ -42,12 +42,14 @@ func (t *nodeTable) beginEdits(n *node) client.Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n.edits, t.open[n] = &edits{opened: time.Now()}, true
+	n.lookups++ // a commit may outlast the kernel's use of the node, and a later open must wait for it
 	entry := n.info.Entry
 	entry.Path, _ = t.pathOf(n)
 	return entry
 }
 
 func (t *nodeTable) endEdits(n *node) {
+	defer t.forget(n.id, 1)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n.dirty() { // the kernel has cached what no version has
@@ -129,10 +131,29 @@ func (t *nodeTable) deferAttributes(n *node, set map[string]string) {
 	defer t.mu.Unlock()
 	if n.edits.deferred == nil {
 		n.edits.deferred = make(map[string]string)
+		n.edits.deferredAt = time.Now()
+		n.edits.replaced = n.info.Attributes
 	}
 	maps.Copy(n.edits.deferred, set)
 	n.setAttributes(set, nil)
 	n.info.CTime = time.Now()
+}
+
+// dropOvertaken gives up the deferred attributes that somebody else has set since. The caller holds mu.
+func (e *edits) dropOvertaken(stored client.Attributes) {
+	maps.DeleteFunc(e.deferred, func(name, _ string) bool {
+		before, _ := e.replaced.Get(name)
+		now, set := stored.Get(name)
+		return set && now != before
+	})
+}
+
+// mayBeOvertaken tells whether attributes have been deferred for longer than another machine needs to set them.
+func (t *nodeTable) mayBeOvertaken(n *node) bool {
+	const fastestCommit = time.Millisecond
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return n.edits != nil && len(n.edits.deferred) > 0 && time.Since(n.edits.deferredAt) > fastestCommit
 }
 
 // attributesSet notes a change that the cluster has made.

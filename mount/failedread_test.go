@@ -14,7 +14,7 @@ func TestFailedReadIsAnError(t *testing.T) {
 	b := newBed(t, 1)
 	content := random(300 << 10)
 	b.put("/f", content)
-	dir := b.mount("/", func(s *setup) { s.client.Timeout = 2 * time.Second })
+	dir := b.mount("/", func(s *setup) { s.client.Patience = 100 * time.Millisecond })
 	f := b.open(dir+"/f", os.O_RDONLY)
 
 	must(t, b.Stop("dn1"), b.Stop("dn2"))

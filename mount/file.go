@@ -3,10 +3,14 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/batch/stack"
@@ -14,22 +18,26 @@ import (
 )
 
 // file is what a node has while it is used. One goroutine at a time has its turn, also during
-// requests to the cluster, and that guards all but the atomic fields, and those of its handles.
+// requests to the cluster, and waiters get it in the order of their arrival. The turn guards all fields
+// from draft on, and those of the handles that change.
 type file struct {
-	node    *node
-	turn    chan struct{}
-	tending atomic.Bool // a background task is at it
+	node       *node
+	turn       chan struct{}
+	tending    atomic.Bool   // a background task is at it
+	everMapped atomic.Bool   // the kernel has written back a mapped page since it was opened
+	fence      atomic.Uint64 // the session of its locks; 0 without any. It changes only in a turn
+	handles    handleSet
 
-	draft   *client.Draft // nil unless it is open
-	opens   int
-	made    bool  // by the open that it has now, and nothing was committed since
-	mapped  bool  // a write through a mapping is not committed
-	failure error // why its changes were dropped
+	draft      *client.Draft // nil unless it is open
+	opens      int
+	made       bool  // by the open that it has now, and nothing was committed since
+	mapped     bool  // a write through a mapping is not committed
+	unfinished bool  // it was made or changed since its last save was finished
+	kernelSize int64 // the kernel takes it to be at least this long
+	failure    error // why no handle can use it any more
 
-	holders   map[lockHolder]*handle // that may have locks, and through what they have asked last
-	exclusive map[lockHolder]bool    // what they have asked for last
-	fence     uint64                 // the session of those locks; 0 without any
-	pinning   uint64                 // below level 6: the session that a background task has tried to pin it with
+	holders map[lockHolder]*holding // that may have locks
+	pinning uint64                  // below level 6: the session that a background task has tried to pin it with
 }
 
 // handle is a file that a program has opened.
@@ -37,21 +45,80 @@ type handle struct {
 	*file
 	opener   uint32 // the thread
 	writable bool
+	mappable bool // it allows a shared mapping that can be written
 	direct   bool // the kernel caches nothing of it
-	wrote    bool // something through it is not committed
-	emptied  bool // and that is only its O_TRUNC
+
+	saving     bool      // it has made or changed the file
+	wrote      bool      // something through it is not committed
+	emptied    bool      // and that is only its O_TRUNC; below level 6
+	flushed    time.Time // when a descriptor of it was last closed
+	released   bool
+	dropped    error // why its own writes were dropped; every later use fails
+	unreported error // why those of another handle were; its next fsync fails
 }
 
-// commits tells whether its close does. The kernel writes mapped pages through any writable handle.
-func (h *handle) commits() bool { return h.wrote || h.writable && h.mapped }
+func (f *file) newHandle(thread, flags uint32) *handle {
+	h := &handle{file: f, opener: thread, writable: writes(flags), mappable: flags&syscall.O_ACCMODE == syscall.O_RDWR}
+	f.handles.add(h)
+	return h
+}
+
+// handleSet holds the handles of a file. It needs no turn.
+type handleSet struct {
+	mu   sync.Mutex
+	list []*handle // its elements are never overwritten
+}
+
+func (s *handleSet) add(h *handle) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = append(s.list, h)
+}
+
+func (s *handleSet) remove(h *handle) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = slices.DeleteFunc(slices.Clone(s.list), func(other *handle) bool { return other == h })
+}
+
+func (s *handleSet) all() []*handle {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list
+}
+
+func (s *handleSet) any(match func(*handle) bool) bool { return slices.ContainsFunc(s.all(), match) }
+
+// check returns why a handle cannot be used, or nil.
+func (h *handle) check() error {
+	if h.released { // while an interrupted request was waiting
+		return syscall.EBADF
+	}
+	return cmp.Or(h.failure, h.dropped)
+}
+
+// noteSave comes before each change through a handle, and noteWrite before one that is buffered.
+func (h *handle) noteSave() {
+	h.saving = true
+	h.unfinished = true
+}
+
+func (h *handle) noteWrite() {
+	h.noteSave()
+	h.wrote = true
+	h.emptied = false
+}
+
+// commits tells whether its close does. The kernel writes mapped pages through any mappable handle.
+func (h *handle) commits() bool { return h.wrote || h.mappable && h.mapped }
 
 // idle tells whether a close is known to have nothing to commit or unlock. It does not wait.
 func (h *handle) idle() bool {
 	if !h.tryTake() {
-		return false
+		return !h.writable && h.fence.Load() == 0
 	}
 	defer h.give()
-	return !h.commits() && len(h.holders) == 0
+	return !h.commits() && h.dropped == nil && len(h.holders) == 0
 }
 
 func (f *file) take(ctx context.Context) error {
@@ -117,6 +184,27 @@ func (fs *fileSystem) inTurn(ctx context.Context, f *file, do func() error) erro
 	return err
 }
 
+// eventually is inTurn for work that must be done even if ctx ends before its turn comes.
+func (fs *fileSystem) eventually(ctx context.Context, f *file, do func() error) error {
+	taken := f.tryTake()
+	done := make(chan error, 1)
+	fs.running.Go(func() {
+		stack.Grow()
+		if !taken && f.take(fs.ctx) != nil {
+			return // the mount has ended, and so has ctx
+		}
+		err := do()
+		f.give()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return errLeftRunning
+	}
+}
+
 // enter gives a file a draft until exit. It takes over opened, which may be nil. The caller has the
 // turn, as for all that follow.
 func (fs *fileSystem) enter(ctx context.Context, f *file, opened *client.File) (err error) {
@@ -138,12 +226,8 @@ func (fs *fileSystem) enter(ctx context.Context, f *file, opened *client.File) (
 	} else if opened != nil {
 		entry = opened.Entry() // its replication may be newer
 	}
-	edit := fs.c.Edit
-	if fs.shared && snapshotOf(entry.Path) == "" {
-		edit = fs.c.EditShared
-	}
 	if err = fs.session.use(ctx, entry.Inode); err == nil {
-		if f.draft, err = edit(fs.ctx, entry, opened, fs.scratch); err != nil {
+		if f.draft, err = fs.newDraft(f, entry, opened); err != nil {
 			fs.session.done(entry.Inode)
 		}
 	}
@@ -153,7 +237,25 @@ func (fs *fileSystem) enter(ctx context.Context, f *file, opened *client.File) (
 		return err
 	}
 	f.opens = 1
+	f.kernelSize = entry.Size
 	return nil
+}
+
+func (fs *fileSystem) newDraft(f *file, entry client.Entry, opened *client.File) (*client.Draft, error) {
+	if !fs.shared || snapshotOf(entry.Path) != "" {
+		return fs.c.Edit(fs.ctx, entry, opened, fs.scratch)
+	}
+	draft, err := fs.c.EditShared(fs.persistent(), entry, opened, fs.scratch)
+	if err != nil {
+		return nil, err
+	}
+	draft.BeginSave()
+	draft.Fence(f.fence.Load())
+	draft.OnFenced(func(ctx context.Context) uint64 {
+		_ = fs.reclaim(ctx, f, fs.session.renew(ctx)) // else the fence stays, and the change fails
+		return f.fence.Load()
+	})
+	return draft, nil
 }
 
 func (fs *fileSystem) exit(f *file) {
@@ -163,16 +265,21 @@ func (fs *fileSystem) exit(f *file) {
 	fs.nodes.endEdits(f.node)
 	f.draft.Close()
 	fs.session.done(fs.nodes.info(f.node).Inode)
-	f.draft, f.made, f.mapped, f.holders, f.fence, f.pinning = nil, false, false, nil, 0, 0
+	f.draft, f.made, f.mapped, f.holders, f.pinning = nil, false, false, nil, 0
+	f.fence.Store(0)
+	f.everMapped.Store(false)
 }
 
-// follow makes the draft ready for use: it tells it where the file is, and of the newest version
-// that is known. It fails once changes were dropped, or locks have been lost.
-func (fs *fileSystem) follow(f *file) error {
-	if f.failure == nil && f.fence != 0 && f.fence != fs.session.current() {
-		fs.log.Warn("the session has ended while a file was locked; it must be opened again", "path", fs.nodes.info(f.node).Path)
-		return fs.fail(f, syscall.EIO)
+// ready is follow after the locks of an expired session were reclaimed.
+func (fs *fileSystem) ready(f *file) error {
+	if err := fs.restoreLocks(fs.ctx, f); err != nil {
+		return err
 	}
+	return fs.follow(f)
+}
+
+// follow tells the draft where the file is, and of the newest version that is known. It does not ask the cluster.
+func (fs *fileSystem) follow(f *file) error {
 	if f.failure != nil {
 		return f.failure
 	}
@@ -205,18 +312,9 @@ func (fs *fileSystem) edited(f *file, what edit, err error) error {
 	if err != nil {
 		what = noEdit
 	}
+	f.kernelSize = min(f.kernelSize, f.draft.Size())
 	fs.nodes.noteDraft(f.node, fs.stateOf(f), what)
 	return aboutContent(err)
-}
-
-// fail makes an error that of all later uses of the file.
-func (fs *fileSystem) fail(f *file, err error) error {
-	if f.failure = aboutContent(err); f.fence != 0 && errors.Is(err, client.ErrConflict) {
-		fs.log.Warn("a write under a lock was refused", "error", err)
-		f.failure = syscall.EIO
-	}
-	fs.nodes.lose(f.node)
-	return f.failure
 }
 
 // aboutContent keeps an error of an open file from saying that its name is missing.

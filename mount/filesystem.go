@@ -17,6 +17,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 )
 
 // maxStreams is how many files at once are read ahead, and how many are sent while they are written.
@@ -46,6 +47,9 @@ type fileSystem struct {
 	listings registry[listing]
 	retries  retries
 	queue    queue
+	losses   losses
+	outages  outage.Monitor
+	parked   atomic.Int64           // writes of mapped pages that wait for their turn
 	rights   atomic.Pointer[rights] // of the key, when it was asked last
 	running  sync.WaitGroup         // work that no request waits for
 
@@ -92,6 +96,10 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	fs.session.renew(ctx)
 	return fs, nil
 }
+
+// persistent returns the context of requests that carry accepted writes or unlocks: they are repeated until
+// the cluster responds. Only work under seize or eventually may use it, so that the caller can time out.
+func (fs *fileSystem) persistent() context.Context { return outage.Persist(fs.ctx, &fs.outages) }
 
 // holdPaths keeps renames through this mount from changing paths, until the result is called.
 func (fs *fileSystem) holdPaths() (release func()) {

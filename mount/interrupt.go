@@ -4,11 +4,12 @@ package mount
 
 import (
 	"context"
-	"errors"
 	"syscall"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // The kernel reports every signal to a thread that waits for the mount, and a Go program gets them
@@ -19,13 +20,33 @@ const (
 	signalPoll = 100 * time.Millisecond
 )
 
+var errTimedOut = dfs.Errorf(dfs.Timeout, "the cluster has been unavailable for --timeout; accepted writes are kept, and committed when it is back")
+
 // serve answers a request of the kernel with the error of do. A queued file is uploaded first.
 func (fs *fileSystem) serve(interrupted <-chan struct{}, in *fuse.InHeader, do func(context.Context) error) fuse.Status {
+	return fs.status(fs.await(interrupted, in.Pid, func(ctx context.Context) error {
+		if fs.config.Writeback {
+			if f := fs.nodes.queuedFile(in.NodeId); f != nil {
+				if err := fs.unqueue(ctx, f); err != nil {
+					return err
+				}
+			}
+		}
+		return do(ctx)
+	}))
+}
+
+// await calls do with a context that ends when the thread gives up, or when it has waited through an outage
+// for the timeout. The thread is 0 if no program waits.
+func (fs *fileSystem) await(interrupted <-chan struct{}, thread uint32, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(fs.ctx)
 	defer cancel(nil)
-	thread := in.Pid
+	began := time.Now()
 	timer := time.AfterFunc(patience, func() {
 		for !givesUp(thread, interrupted) {
+			if fs.outages.TimedOut(began) {
+				cancel(errTimedOut)
+			}
 			select {
 			case <-ctx.Done():
 				return
@@ -35,19 +56,11 @@ func (fs *fileSystem) serve(interrupted <-chan struct{}, in *fuse.InHeader, do f
 		cancel(syscall.EINTR)
 	})
 	defer timer.Stop()
-	var err error
-	if fs.config.Writeback {
-		if f := fs.nodes.queuedFile(in.NodeId); f != nil {
-			err = fs.unqueue(ctx, f)
-		}
+	err := do(ctx)
+	if _, plain := err.(syscall.Errno); err != nil && !plain && ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
-	if err == nil {
-		err = do(ctx)
-	}
-	if _, plain := err.(syscall.Errno); err != nil && !plain && errors.Is(context.Cause(ctx), syscall.EINTR) {
-		return fuse.EINTR
-	}
-	return fs.status(err)
+	return err
 }
 
 func givesUp(thread uint32, interrupted <-chan struct{}) bool {

@@ -12,19 +12,48 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
 	lockPoll = 250 * time.Millisecond // how long a wait for a lock takes to notice a signal
-	// flockGrace is how long a flock that must not block waits all the same: the kernel reports the
-	// close that ends a flock after that close has returned.
-	flockGrace = 50 * time.Millisecond
+	// closeGrace is how long a request that must not block waits all the same. The kernel reports the
+	// close that ends a lock of flock or F_OFD_SETLK only after that close has returned.
+	closeGrace = 50 * time.Millisecond
 )
+
+var errLocksLost = dfs.Errorf(dfs.Conflict, "the locks of the file have ended with the session of the mount")
 
 // lockHolder is a process for fcntl(2), and an open file for flock(2) and for F_OFD_SETLK.
 type lockHolder struct {
 	owner uint64
 	flock bool
+}
+
+// holding is what a holder has on a file. It may have more: a request that timed out may have been granted.
+type holding struct {
+	through   *handle     // it has asked last
+	exclusive bool        // what it has asked for last
+	granted   []byteRange // disjoint; the program relies on these
+}
+
+type byteRange struct{ first, last int64 }
+
+// apply notes a lock or an unlock that the cluster has confirmed.
+func (h *holding) apply(l client.FileLock) {
+	var ranges []byteRange
+	for _, r := range h.granted {
+		if r.first < l.Start {
+			ranges = append(ranges, byteRange{r.first, min(r.last, l.Start-1)})
+		}
+		if r.last > l.End {
+			ranges = append(ranges, byteRange{max(r.first, l.End+1), r.last})
+		}
+	}
+	if l.Kind != client.LockNone {
+		ranges = append(ranges, byteRange{l.Start, l.End})
+	}
+	h.granted = ranges
 }
 
 var lockKinds = map[uint32]string{syscall.F_RDLCK: client.LockShared, syscall.F_WRLCK: client.LockExclusive, syscall.F_UNLCK: client.LockNone}
@@ -49,8 +78,15 @@ func (fs *fileSystem) GetLk(interrupted <-chan struct{}, in *fuse.LkIn, out *fus
 		if out.Lk = (fuse.FileLock{Typ: syscall.F_UNLCK}); at.inSnapshot() {
 			return nil
 		}
+		if err := fs.awaitCloses(ctx, fs.nodes.fileOf(fs.nodes.get(in.NodeId)), wanted); err != nil {
+			return err
+		}
 		wanted.Session = fs.session.current()
 		other, err := fs.c.Inodes().TestLock(ctx, at.Ref, wanted)
+		if other.Kind != client.LockNone && other.Session != wanted.Session {
+			time.Sleep(closeGrace)
+			other, err = fs.c.Inodes().TestLock(ctx, at.Ref, wanted)
+		}
 		if err != nil || other.Kind == client.LockNone {
 			return err
 		}
@@ -83,33 +119,84 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	if at := fs.nodes.placeOf(h.node); at.inSnapshot() { // nobody writes there
 		return fuse.OK
 	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		if wanted.Kind == client.LockNone {
-			if err := fs.inTurn(ctx, h.file, func() error { return fs.unlock(h.file, wanted) }); err != nil {
-				return err
+	if wanted.Kind == client.LockNone {
+		return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+			if h.fence.Load() != 0 && fs.mayBeMapped(h.file, make(mappings), in.Pid) {
+				if err := fs.collectMapped(ctx, h.file); err != nil {
+					return err
+				}
 			}
-			return fs.queue.report()
-		}
-		if err := cmp.Or(fs.drainAll(ctx), fs.inTurn(ctx, h.file, func() error { return fs.prepareLock(h.file, wanted) })); err != nil {
+			return fs.eventually(ctx, h.file, func() error { return cmp.Or(fs.unlock(h.file, wanted), h.dropped) })
+		})
+	}
+	wait := lockPoll
+	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		contended, err := fs.beforeLock(ctx, h, wanted, in.Pid)
+		if err != nil || blocks {
 			return err
 		}
-		var wait time.Duration
-		if blocks {
-			wait = lockPoll
-		} else if wanted.Flock {
-			wait = flockGrace
+		wait = closeGrace
+		if contended && !wanted.Flock { // databases probe the locks of their other processes all the time
+			wait = 0
 		}
-		for {
-			switch err := fs.lock(ctx, h, wanted, wait); {
-			case !errors.Is(err, client.ErrLocked):
-				return err
-			case !blocks:
-				return syscall.EAGAIN
-			case isClosed(interrupted):
-				return syscall.EINTR
-			}
-		}
+		return fs.awaitCloses(ctx, h.file, wanted)
 	})
+	if !status.Ok() {
+		return status
+	}
+	for { // each try has its own timeout
+		status = fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return fs.lock(ctx, h, wanted, wait) })
+		if status != fuse.EAGAIN || !blocks {
+			return status
+		}
+		if isClosed(interrupted) {
+			return fuse.EINTR
+		}
+	}
+}
+
+// beforeLock stores what a new lock must not overtake, and tells whether others on this mount have locks on the file.
+func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.FileLock, thread uint32) (contended bool, _ error) {
+	if err := fs.drain(ctx, nil); err != nil {
+		return false, err
+	}
+	if err := h.take(ctx); err != nil {
+		return false, err
+	}
+	holds := h.holders[holderOf(wanted)] != nil
+	contended = len(h.holders) > 1 || len(h.holders) == 1 && !holds
+	h.give()
+	mayDowngrade := holds && wanted.Kind == client.LockShared
+	if mayDowngrade && fs.mayBeMapped(h.file, make(mappings), thread) {
+		if err := fs.collectMapped(ctx, h.file); err != nil {
+			return false, err
+		}
+	}
+	return contended, fs.inTurn(ctx, h.file, func() error {
+		if err := h.check(); err != nil {
+			return err
+		}
+		return fs.prepareLock(h.file, wanted)
+	})
+}
+
+// awaitCloses waits until the locks are gone whose handles on this mount may just have had their last close.
+func (fs *fileSystem) awaitCloses(ctx context.Context, f *file, wanted client.FileLock) error {
+	asked := time.Now()
+	for {
+		if err := f.take(ctx); err != nil {
+			return err
+		}
+		closing := false
+		for holder, held := range f.holders {
+			closing = closing || holder != holderOf(wanted) && time.Since(held.through.flushed) < closeGrace
+		}
+		f.give()
+		if !closing || time.Since(asked) >= closeGrace {
+			return nil
+		}
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // prepareLock commits before an exclusive lock may become a shared one. As on Linux, a flock is
@@ -120,7 +207,7 @@ func (fs *fileSystem) prepareLock(f *file, wanted client.FileLock) error {
 	case f.holders[holder] == nil:
 	case wanted.Kind == client.LockShared:
 		return fs.commit(f)
-	case holder.flock && !f.exclusive[holder]:
+	case holder.flock && !f.holders[holder].exclusive:
 		return fs.unlock(f, holder.unlock())
 	}
 	return fs.follow(f)
@@ -134,10 +221,17 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLoc
 		if wanted.Session = token; token == 0 {
 			return syscall.ENOLCK
 		}
+		if fence := h.fence.Load(); fence != 0 && fence != token { // the new lock could conflict with its own expired ones
+			if err := fs.inTurn(ctx, h.file, func() error { return fs.usable(h) }); err != nil {
+				return err
+			}
+		}
 		outcome, err = fs.c.Inodes().Lock(ctx, at.Ref, wanted, wait)
 		return err
 	})
 	switch {
+	case errors.Is(err, client.ErrLocked):
+		return syscall.EAGAIN
 	case errors.Is(err, client.ErrTooLarge):
 		return syscall.ENOLCK
 	case err != nil && !unanswered(err) && ctx.Err() == nil:
@@ -149,55 +243,139 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLoc
 	if err == nil && len(outcome.Inodes) == 0 {
 		err = fs.restat(ctx, h.node)
 	}
-	noted := fs.inTurn(ctx, h.file, func() error {
+	granted := err == nil
+	var grown bool
+	noted := fs.eventually(ctx, h.file, func() error {
 		if h.draft == nil { // closed after an interrupt; the lock ends with the pin
 			return syscall.EBADF
 		}
-		failure := fs.follow(h.file) // first: it notices locks of an earlier session
-		h.hold(wanted)
+		failure := fs.restoreLocks(fs.persistent(), h.file)
+		h.hold(wanted, granted)
+		if h.released {
+			return fs.unlock(h.file, holderOf(wanted).unlock())
+		}
+		failure = cmp.Or(failure, fs.follow(h.file))
+		grown = h.sizeUntold()
 		return failure
 	})
 	fs.dropPages(h.node)
 	fs.dropAttributes(h.node.id)
-	return cmp.Or(err, noted)
+	if err = cmp.Or(err, noted); err != nil || !grown {
+		return err
+	}
+	return fs.raiseSize(ctx, h, wanted.PID)
 }
 
 // hold notes a lock. From now on the cluster refuses the file's commits once its session is over.
-func (h *handle) hold(l client.FileLock) {
+func (h *handle) hold(l client.FileLock, granted bool) {
 	if h.holders == nil {
-		h.holders, h.exclusive = make(map[lockHolder]*handle), make(map[lockHolder]bool)
+		h.holders = make(map[lockHolder]*holding)
 	}
-	h.holders[holderOf(l)], h.exclusive[holderOf(l)], h.fence = h, l.Kind == client.LockExclusive, l.Session
-	h.draft.Fence(l.Session)
+	held := cmp.Or(h.holders[holderOf(l)], new(holding))
+	held.through = h
+	held.exclusive = l.Kind == client.LockExclusive
+	if granted {
+		held.apply(l)
+	}
+	h.holders[holderOf(l)] = held
+	h.setFence(l.Session)
 }
 
-// unlock commits, and then releases a range, also if the commit has failed. The caller has the turn.
-func (fs *fileSystem) unlock(f *file, l client.FileLock) error {
-	holder := holderOf(l)
-	if f.holders[holder] == nil {
+func (f *file) setFence(session uint64) {
+	f.fence.Store(session)
+	f.draft.Fence(session)
+}
+
+// locksExpired tells whether the session of a file's locks is known to be over. The caller has the turn, as for all that follow.
+func (fs *fileSystem) locksExpired(f *file) bool {
+	fence := f.fence.Load()
+	return f.failure == nil && fence != 0 && fence != fs.session.current()
+}
+
+// restoreLocks reclaims the expired locks of a file. If the cluster refuses, the file fails for all its handles.
+func (fs *fileSystem) restoreLocks(ctx context.Context, f *file) error {
+	if !fs.locksExpired(f) {
 		return nil
 	}
-	lost := cmp.Or(fs.commit(f), fs.drain(fs.ctx, nil)) // a lost file is not reported here: after a last close nobody listens
-	l.Session = f.fence
-	_, err := fs.c.Inodes().Lock(fs.ctx, fs.nodes.placeOf(f.node).Ref, l, 0)
-	over := errors.Is(err, client.ErrConflict)
-	if over {
-		err = fs.fail(f, err)
+	if fs.session.current() == 0 { // the next is being opened
+		fs.session.renew(fs.persistent())
 	}
-	if over || err == nil && l.Start == 0 && l.End == client.LockToEnd {
-		delete(f.exclusive, holder)
-		if delete(f.holders, holder); len(f.holders) == 0 {
-			f.fence = 0
-			f.draft.Fence(0)
+	err := fs.session.with(ctx, func(token uint64) error { return fs.reclaim(ctx, f, token) })
+	if err == nil || unanswered(err) {
+		return err
+	}
+	fs.log.Warn("the locks of a file have ended with the session; it must be opened again", "path", fs.nodes.info(f.node).Path, "error", err)
+	return fs.fail(f, errLocksLost)
+}
+
+// reclaim moves the locks of a file to a session.
+func (fs *fileSystem) reclaim(ctx context.Context, f *file, session uint64) error {
+	if session == f.fence.Load() {
+		return nil
+	}
+	relied := false
+	for _, held := range f.holders {
+		relied = relied || len(held.granted) > 0
+	}
+	if !relied {
+		clear(f.holders)
+		f.setFence(0)
+		return nil
+	}
+	at, asked := fs.nodes.placeOf(f.node), time.Now()
+	outcome, err := fs.c.Inodes().ReclaimLocks(ctx, at.Ref, f.fence.Load(), session)
+	if err == nil || unanswered(err) {
+		fs.session.note(session, at.Inode, err == nil)
+	}
+	if err != nil {
+		return err
+	}
+	fs.nodes.touched(outcome, asked)
+	f.setFence(session)
+	return nil
+}
+
+// unlock commits, and then releases a range, also if the commit has failed. It outlasts an outage.
+func (fs *fileSystem) unlock(f *file, l client.FileLock) error {
+	held := f.holders[holderOf(l)]
+	if held == nil {
+		return nil
+	}
+	lost := cmp.Or(fs.commit(f), fs.drain(fs.ctx, nil))
+	if err := fs.sendUnlock(f, l); err != nil {
+		return cmp.Or(lost, err)
+	}
+	held.apply(l)
+	if l.Start == 0 && l.End == client.LockToEnd {
+		delete(f.holders, holderOf(l))
+	}
+	if len(f.holders) == 0 {
+		f.setFence(0)
+	}
+	return cmp.Or(lost, f.failure)
+}
+
+// sendUnlock returns nil once the range is free, also if that is because the locks are lost.
+func (fs *fileSystem) sendUnlock(f *file, l client.FileLock) error {
+	ctx := fs.persistent()
+	for l.Session != f.fence.Load() && len(f.holders) > 0 {
+		l.Session = f.fence.Load()
+		_, err := fs.c.Inodes().Lock(ctx, fs.nodes.placeOf(f.node).Ref, l, 0)
+		if !errors.Is(err, client.ErrConflict) {
+			return err
+		}
+		fs.session.renew(ctx)
+		if err := fs.restoreLocks(ctx, f); unanswered(err) {
+			return err
 		}
 	}
-	return cmp.Or(lost, err)
+	return nil
 }
 
 // unlockAll releases all locks of the holders that match.
 func (fs *fileSystem) unlockAll(f *file, match func(lockHolder, *handle) bool) (err error) {
-	for holder, through := range f.holders {
-		if match(holder, through) {
+	for holder, held := range f.holders {
+		if match(holder, held.through) {
 			err = cmp.Or(err, fs.unlock(f, holder.unlock()))
 		}
 	}

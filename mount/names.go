@@ -27,7 +27,7 @@ func (fs *fileSystem) Lookup(interrupted <-chan struct{}, in *fuse.InHeader, tex
 			fs.tellEntry(n, valid, out)
 			return fuse.OK
 		}
-		if fs.config.Writeback && fs.nodes.knownMissing(at) {
+		if fs.config.Writeback && fs.nodes.justMade(at.dir) && fs.nodes.knownMissing(at) {
 			return fuse.ENOENT
 		}
 	}
@@ -107,6 +107,7 @@ func (fs *fileSystem) add(ctx context.Context, in *fuse.InHeader, text string, w
 		}
 		err = fs.session.with(ctx, func(token uint64) (err error) {
 			options.Session = token
+			options.Unfinished = true
 			if outcome, err = fs.cluster.create(ctx, p, options); err == nil {
 				fs.session.note(token, outcome.Inode, true)
 			}
@@ -184,7 +185,7 @@ func (fs *fileSystem) Link(interrupted <-chan struct{}, in *fuse.LinkIn, text st
 	}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		n := fs.nodes.get(in.Oldnodeid)
-		if err := cmp.Or(fs.drainAll(ctx), fs.settle(ctx, n)); err != nil {
+		if err := fs.settle(ctx, n); err != nil {
 			return neverStale(err)
 		}
 		source := fs.nodes.placeOf(n)
@@ -300,7 +301,7 @@ func (fs *fileSystem) Rename(interrupted <-chan struct{}, in *fuse.RenameIn, old
 	}
 	from, to := name{fs.nodes.get(in.NodeId), oldName}, name{fs.nodes.get(in.Newdir), newName}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		if err := cmp.Or(fs.drainAll(ctx), fs.settle(ctx, fs.nodes.child(from))); err != nil {
+		if err := fs.settle(ctx, fs.nodes.child(from)); err != nil {
 			return neverStale(err)
 		}
 		if fs.nodes.lostAt(from) {

@@ -28,6 +28,7 @@ type node struct {
 	changedAt uint64       // the log index of the latest change that is known
 	changed   time.Time    // of a directory: when this mount has last changed a name in it
 	own       bool         // of a directory: this mount has made it, and children has all that it has put there
+	made      time.Time    // of a directory that is own
 	queued    bool         // the cluster does not have it yet; of a directory: its attributes
 	ino       uint64       // the st_ino that it was given then; else 0
 	missing   bool         // the cluster does not find it any more
@@ -45,6 +46,8 @@ type edits struct {
 	appended   bool              // one of those is an append
 	committing bool              // so a newer version may be its own
 	deferred   map[string]string // attributes that go with the next commit
+	deferredAt time.Time         // when the first of those was set
+	replaced   client.Attributes // what the cluster had then
 	newer      *client.Inode     // that the draft has yet to follow
 }
 

@@ -157,28 +157,37 @@ func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fu
 		if err == nil && fs.nodes.takeResized(f.node) {
 			fs.tellSize(f)
 		}
+		grown := f.sizeUntold()
 		f.give()
+		if err == nil {
+			err = fs.completeOpen(ctx, out.Fh, in.Flags, grown)
+		}
 		if err == syscall.ESTALE {
 			fs.retries.expect(in.Pid, &retry{node: f.node, name: fs.nodes.lastName(f.node)})
-		}
-		if err == nil && in.Flags&syscall.O_TRUNC == 0 { // with it the kernel drops the pages itself, and would hold their writes back
-			fs.dropPages(f.node)
 		}
 		return err
 	})
 }
 
-// tellSize has the kernel ask for the size of a file that was just opened. A mapping never asks, and
-// the kernel ignores a response that an invalidation overtakes. So the size is also raised at once,
-// in the only way there is: by caching a last byte, which is dropped again. That needs a file which
-// nobody else has open: with the caller's turn, no request can then see that byte or hold its page.
-func (fs *fileSystem) tellSize(f *file) {
-	id, last := f.node.id, f.draft.Size()-1
-	if f.opens == 1 && last >= 0 && fs.kernel.InodeNotify(id, last, 1).Ok() { // a pipe may still hold the old page
-		_ = fs.kernel.InodeNotifyStoreCache(id, last, []byte{0}) // else the size comes with the attributes
-		_ = fs.kernel.InodeNotify(id, last, 1)                   // it has just worked, and the open keeps the node
+// completeOpen truncates the file of a new handle, or brings the kernel up to date. The handle ends if that
+// fails. The caller has no turn.
+func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32, grown bool) (err error) {
+	h := fs.handles.get(id)
+	if flags&syscall.O_TRUNC != 0 { // the kernel drops the pages itself, and would hold their writes back
+		err = fs.inTurn(ctx, h.file, func() error {
+			h.emptied = !fs.shared
+			return fs.truncateOpen(ctx, h, 0)
+		})
+	} else {
+		fs.dropPages(h.node)
+		if grown && flags&syscall.O_ACCMODE != syscall.O_WRONLY {
+			err = fs.raiseSize(ctx, h, h.opener)
+		}
 	}
-	fs.dropAttributes(id)
+	if err != nil {
+		_ = fs.release(ctx, id, h) // it goes on after a timeout
+	}
+	return err
 }
 
 func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != 0 }
@@ -220,22 +229,19 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 	if err := fs.enter(ctx, f, opened); err != nil {
 		return err
 	}
-	h := &handle{file: f, opener: how.thread, writable: writes(how.flags)}
 	if writes(how.flags) {
 		err = fs.pin(ctx, f) // so that the commit finds it wherever others move it
 	}
 	if err == nil && how.dropsSetID {
 		err = fs.dropSetID(ctx, f)
 	}
-	if err == nil && how.flags&syscall.O_TRUNC != 0 {
-		err = fs.truncate(f, 0)
-		h.wrote, h.emptied = true, true
-	}
 	if err != nil {
 		fs.exit(f)
 		return err
 	}
-	if writes(how.flags) {
+	h := f.newHandle(how.thread, how.flags)
+	if h.writable {
+		f.draft.BeginSave()
 		// The kernel would put an append at the end that it knows, and split it at a page.
 		h.direct = fs.shared && how.flags&syscall.O_APPEND != 0
 	} else {
@@ -302,36 +308,18 @@ func (fs *fileSystem) create(ctx context.Context, in *fuse.CreateIn, name string
 	if err != nil {
 		return err
 	}
-	f, flags := fs.nodes.fileOf(n), in.Flags
-	if out.Size == 0 { // else somebody has written to it already
-		flags &^= syscall.O_TRUNC
-	}
+	f := fs.nodes.fileOf(n)
+	flags := in.Flags &^ syscall.O_TRUNC // whatever it holds already was written after this open
 	if err = f.take(ctx); err == nil {
 		err = fs.open(ctx, f, nil, opening{thread: in.Pid, flags: flags}, &out.OpenOut)
 		f.made = err == nil && fs.shared && out.Size == 0
+		if err == nil {
+			fs.handles.get(out.Fh).noteSave()
+		}
 		f.give()
 	}
 	if err != nil {
 		fs.nodes.forget(n.id, 1) // the kernel will not hear of it
 	}
 	return err
-}
-
-// Release implements fuse.RawFileSystem. What is left to commit was written through a mapping
-// after the close, and nobody can be told of a failure.
-func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
-	h := fs.handles.get(in.Fh)
-	if h == nil || h.take(fs.ctx) != nil {
-		return
-	}
-	defer h.give()
-	if fs.handles.remove(in.Fh); h.draft == nil {
-		fs.releaseQueued(h.file)
-		return
-	}
-	defer fs.exit(h.file)
-	h.wrote = h.wrote || h.opens == 1
-	if err := errors.Join(fs.flush(h), fs.unlockAll(h.file, func(_ lockHolder, through *handle) bool { return through == h })); err != nil {
-		fs.log.Warn("a file was closed with an error", "path", fs.nodes.info(h.node).Path, "error", err)
-	}
 }

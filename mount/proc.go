@@ -78,3 +78,9 @@ func dying(thread uint32) bool {
 
 // exitCodeField is the place of exit_code in /proc/PID/stat, counted from the state on.
 const exitCodeField = 49
+
+// programOf returns the name of the program that a thread runs, or "".
+func programOf(thread uint32) string {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", thread)) // without it the name is not known
+	return strings.TrimSpace(string(name))
+}

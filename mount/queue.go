@@ -3,7 +3,6 @@
 package mount
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -26,10 +25,9 @@ type queued struct {
 type queue struct {
 	locating singleflight.Group // by the node of a directory
 
-	mu      sync.Mutex
-	files   map[*file]*queued
-	batch   []*file // that are complete, and wait for more to be sent with
-	failure error   // the first since the last report
+	mu    sync.Mutex
+	files map[*file]*queued
+	batch []*file // that are complete, and wait for more to be sent with
 }
 
 // complete adds a file to the next batch, and tells whether that is full.
@@ -90,18 +88,8 @@ func (q *queue) add(f *file, item *queued) {
 	q.files[f] = item
 }
 
-func (q *queue) remove(f *file, failure error) {
+func (q *queue) remove(f *file) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	delete(q.files, f)
-	q.failure = cmp.Or(q.failure, failure)
-}
-
-// report returns why a file was lost, once.
-func (q *queue) report() error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	failure := q.failure
-	q.failure = nil
-	return neverStale(failure)
 }

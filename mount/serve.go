@@ -56,7 +56,9 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	running.Go(func() {
 		defer end()
 		server.Serve()
-		lost = errors.Join(fs.commitMapped(), fs.drainAll(life))
+		if lost = fs.await(nil, 0, fs.finish); lost == errTimedOut {
+			lost = dfs.Errorf(dfs.Unavailable, "%s was unmounted while the cluster was unavailable, so its last writes may be lost", config.Dir)
+		}
 	})
 	if err = server.WaitMount(); err != nil {
 		err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
@@ -132,7 +134,7 @@ func (c *Config) options(locks bool) *fuse.MountOptions {
 		EnableLocks:              locks,
 		EnableSymlinkCaching:     true, // the target of a link never changes
 		DisableSplice:            true, // nothing is read from a descriptor
-		// With the first, O_TRUNC comes with the open, and is committed with what is written. The
+		// With the first, O_TRUNC comes with the open. The
 		// second spares a request before each write; the mount then drops set-ID bits itself.
 		ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP,
 		Logger:            c.Logger.Named("fuse").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
@@ -151,10 +153,10 @@ func Unmount(dir string, lazy bool) error {
 	if _, ok := mountedAt(dir); !ok {
 		return dfs.Errorf(dfs.NotFound, "no cluster is mounted at %s; `findmnt -t fuse.dfs` lists the mounts", dir)
 	}
-	if !lazy { // wait for what --writeback has queued; a dead mount has nothing
+	if !lazy { // wait for all that was written; a dead mount has nothing
 		_, err := unix.Getxattr(dir, drainAttribute, nil)
 		if slices.Contains(drainErrors, err) {
-			return dfs.Errorf(dfs.Unavailable, "files that were written to %s with --writeback are not stored (%w); the log of the mount names them. It is still mounted", dir, err)
+			return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of the mount says why. It is still mounted; a loss is reported once, so repeat the command to unmount", dir, err)
 		}
 	}
 	return unmount(dir, lazy)

@@ -77,7 +77,7 @@ func (s *session) renew(ctx context.Context) uint64 {
 	if token != 0 {
 		err := s.c.Renew(ctx, token)
 		if errors.Is(err, client.ErrConflict) {
-			s.log.Warn("the session has ended: its locks, and open files that were deleted, are lost", "error", err)
+			s.log.Warn("the session has ended: its locks are reclaimed where possible, and open files that were deleted are lost", "error", err)
 			token = 0
 			s.set(0, began)
 		} else if unanswered(err) {

@@ -169,6 +169,7 @@ func (t *nodeTable) take(n *node, info client.Inode, asked time.Time) {
 		n.info.MTime, n.info.CTime = own.MTime, laterOf(own.CTime, info.CTime)
 	}
 	if len(n.edits.deferred) > 0 {
+		n.edits.dropOvertaken(info.Attributes)
 		n.setAttributes(n.edits.deferred, nil)
 	}
 }

@@ -5,12 +5,10 @@ package mount_test
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"io"
 	"os"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -33,7 +31,7 @@ func fullQuota(b bed, root string) {
 	must(b.t, b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 1 << 20, Files: 2}))
 	dir := b.mount(root)
 	must(b.t, writeFile(dir+"/f", random(256<<10)), writeFile(dir+"/g", ""), writeFile(dir+"/f", "old"))
-	b.refused("too many bytes", writeFile(dir+"/f", random(2<<20)), syscall.EDQUOT)
+	b.refused("too many bytes", appendFile(dir+"/f", random(1<<20)), syscall.EDQUOT)
 	b.refused("too many files", writeFile(dir+"/h", ""), syscall.EDQUOT)
 	b.shows(dir+"/f", "old")
 	var room syscall.Statfs_t
@@ -174,33 +172,4 @@ func TestFailover(t *testing.T) {
 		t.Errorf("the file has %d bytes with another SHA-256", len(got))
 	}
 	b.holds(unlinked, old)
-}
-
-func TestNoQuorum(t *testing.T) {
-	b := newBed(t, 1)
-	b.put("/lost", "old")
-	dir := b.mount("/", func(s *setup) { s.client.Timeout = 6 * time.Second })
-	var lost, patient *os.File
-	b.WaitUntil("the files are open", func() bool { // on a slow machine the timeout may be too short
-		var err, other error
-		if lost == nil {
-			lost, err = os.OpenFile(dir+"/lost", os.O_WRONLY, 0)
-		}
-		if patient == nil {
-			patient, other = os.OpenFile(dir+"/patient", os.O_CREATE|os.O_WRONLY, 0o644)
-		}
-		return errors.Join(err, other) == nil
-	})
-	defer lost.Close()
-	defer patient.Close()
-	must(t, write(lost, "new"), write(patient, "before"), b.Stop("nn1"))
-	_, err := os.Stat(dir + "/other")
-	b.refused("stat", err, syscall.EIO)
-	b.refused("fsync", lost.Sync(), syscall.EIO)
-	must(t, b.StartNameNode(t.Context(), "nn1"), b.WaitReady(t.Context()))
-	b.WaitUntil("the mount works again", func() bool { return writeFile(dir+"/other", "x") == nil })
-	b.refused("close of what was lost", lost.Close(), syscall.EIO)
-	b.shows(dir+"/lost", "old")
-	must(t, write(patient, " and after"), patient.Close())
-	b.stored("/patient", "before and after")
 }

@@ -4,6 +4,7 @@ package mount
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -32,7 +33,7 @@ const (
 	// ownFor is how long after its last change a directory that this mount has made is taken to hold
 	// nothing from elsewhere.
 	ownFor = 5 * time.Second
-	// drainAttribute is an extended attribute of the root whose reader waits for the queue.
+	// drainAttribute is an extended attribute of the root whose reader waits for all writes.
 	drainAttribute = "security.dfs-drain"
 )
 
@@ -64,7 +65,7 @@ func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text strin
 		Name: text, Path: p.path, Type: client.TypeFile, MTime: time.Now(), Attributes: attributes,
 		Replication: dfs.DefaultReplication, ChunkSize: dfs.DefaultChunkSize,
 	})
-	h := &handle{file: fs.nodes.fileOf(n), opener: in.Pid, writable: writes(in.Flags)}
+	h := fs.nodes.fileOf(n).newHandle(in.Pid, in.Flags)
 	fs.queue.add(h.file, &queued{at: at, since: time.Now(), handle: h})
 	fs.tellEntry(n, fs.config.AttrTimeout, &out.EntryOut)
 	out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE
@@ -146,7 +147,7 @@ func (fs *fileSystem) sendBatch() {
 	}
 }
 
-// unqueue uploads a file, if it is queued. A failure of that is left for report.
+// unqueue uploads a file, if it is queued. A failure of that is recorded for the directories above it.
 func (fs *fileSystem) unqueue(ctx context.Context, f *file) error {
 	err := fs.inTurn(ctx, f, func() error {
 		item := fs.queue.get(f)
@@ -157,7 +158,10 @@ func (fs *fileSystem) unqueue(ctx context.Context, f *file) error {
 		if item.attributes != nil {
 			store = fs.storeDirectory
 		}
-		fs.queue.remove(f, aboutContent(store(f, item)))
+		if err := store(f, item); err != nil {
+			fs.losses.record(aboutContent(err), true, fs.nodes.lineage(cmp.Or(item.at.dir, f.node))...)
+		}
+		fs.queue.remove(f)
 		fs.nodes.forget(f.node.id, 1)
 		return nil
 	})
@@ -171,7 +175,7 @@ func (fs *fileSystem) storeDirectory(f *file, item *queued) error {
 	defer fs.nodes.unqueueDirectory(f.node)
 	err := fs.drain(fs.ctx, f.node) // or they would change its time again
 	if err == nil {
-		err = fs.setAttributes(fs.ctx, f, item.attributes)
+		err = fs.setAttributes(fs.persistent(), f, item.attributes)
 	}
 	if err != nil {
 		fs.log.Error("attributes that were set with --writeback are lost", "path", fs.nodes.info(f.node).Path, "error", err)
@@ -200,13 +204,13 @@ func (fs *fileSystem) enterPinned(f *file) error {
 	if err := fs.enter(fs.ctx, f, nil); err != nil {
 		return err
 	}
-	return fs.pin(fs.ctx, f)
+	return fs.pin(fs.persistent(), f)
 }
 
 // locate brings the path of a directory up to date, once for all its files in a batch. After a
 // rename above it, another directory may have the old one.
 func (fs *fileSystem) locate(dir *node) error {
-	_, err, _ := fs.queue.locating.Do(strconv.FormatUint(dir.id, 10), func() (any, error) { return nil, fs.restat(fs.ctx, dir) })
+	_, err, _ := fs.queue.locating.Do(strconv.FormatUint(dir.id, 10), func() (any, error) { return nil, fs.restat(fs.persistent(), dir) })
 	return err
 }
 
@@ -218,7 +222,7 @@ func (fs *fileSystem) upload(f *file, item *queued) error {
 			return err
 		}
 		options := client.UploadOptions{Size: int64(len(item.data)), Anchor: 1, Attributes: attributes}
-		result, err = fs.c.Upload(fs.ctx, path.Join(fs.nodes.info(at.dir).Path, at.name), bytes.NewReader(item.data), options)
+		result, err = fs.c.Upload(fs.persistent(), path.Join(fs.nodes.info(at.dir).Path, at.name), bytes.NewReader(item.data), options)
 		return err
 	}
 	err := send()
@@ -252,14 +256,6 @@ func (fs *fileSystem) drain(ctx context.Context, dir *node) error {
 	return nil
 }
 
-// drainAll is drain that also tells whether a file was lost since it was called last.
-func (fs *fileSystem) drainAll(ctx context.Context) error {
-	if err := fs.drain(ctx, nil); err != nil {
-		return err
-	}
-	return fs.queue.report()
-}
-
 // unqueueOld sends a batch that has not filled, and uploads the files that stay open.
 func (fs *fileSystem) unqueueOld() {
 	fs.sendBatch()
@@ -278,6 +274,24 @@ func (t *nodeTable) setOwn(dir *node, own bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	dir.own, dir.changed = own, time.Now()
+	dir.made = dir.changed
+}
+
+// justMade tells whether a directory is so new that all names which others have added may still be unseen.
+func (t *nodeTable) justMade(dir *node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Since(dir.made) < min(t.timeout, ownFor)
+}
+
+// lineage returns the inodes of a directory and of those above it, without the root.
+func (t *nodeTable) lineage(dir *node) (inodes []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for ; len(dir.names) > 0 && len(inodes) < dfs.MaxPathDepth; dir = dir.names[0].dir {
+		inodes = append(inodes, dir.info.Inode)
+	}
+	return inodes
 }
 
 func (n *node) stillOwn() bool { return n.own && time.Since(n.changed) < ownFor }

@@ -48,7 +48,7 @@ func fill(dest, data []byte) (uint32, fuse.Status) {
 // GetXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	if name == drainAttribute && in.NodeId == rootID {
-		status := fs.serve(interrupted, in, fs.drainAll)
+		status := fs.serve(interrupted, in, func(ctx context.Context) error { return fs.syncAll(ctx, unmounter) })
 		if !status.Ok() && !slices.Contains(drainErrors, error(syscall.Errno(status))) {
 			status = fuse.EIO
 		}

@@ -129,7 +129,7 @@ var importRules = []importRule{
 		instead: "a piece judges an answer and calls nobody: let client/internal/datanodes ask",
 	},
 	{
-		of: []string{"client/internal/namenodes"}, only: []string{"internal/batch", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol", "internal/rpc/session"},
+		of: []string{"client/internal/namenodes"}, only: []string{"internal/outage", "internal/batch", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol", "internal/rpc/session"},
 		instead: "a metadata call knows nothing of the transfer that makes it: let the caller decide",
 	},
 	{
@@ -141,7 +141,7 @@ var importRules = []importRule{
 		instead: "reading knows nothing of writing, nor of the public types: let client join and translate",
 	},
 	{
-		of: []string{"client/internal/upload"}, only: []string{"client/internal/cutter", "internal/protocol/compressed", "client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "internal/protocol/piece", "client/internal/waiting", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol"},
+		of: []string{"client/internal/upload"}, only: []string{"internal/outage", "client/internal/cutter", "internal/protocol/compressed", "client/internal/datanodes", "client/internal/localfile", "client/internal/memory", "client/internal/namenodes", "internal/protocol/piece", "client/internal/waiting", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/protocol"},
 		instead: "writing knows nothing of reading files, nor of the public types: let client join and translate",
 	},
 	{

@@ -59,6 +59,10 @@ type WriteRequest struct {
 	Source     *FileRef       `json:"source,omitempty"` // of a clone
 	Edits      []dfs.Edit     `json:"edits" dfs:"required,max=8192"`
 
+	// These need feature level 8.
+	Unfinished bool `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
+	Finish     bool `json:"finish,omitempty"`     // the file is whole; the request has no edits
+
 	Upload      dfs.UploadID     `json:"upload,omitempty"`
 	Pool        dfs.UploadID     `json:"pool,omitempty"`
 	Claim       string           `json:"claim,omitempty"`
@@ -72,6 +76,8 @@ type WriteReply struct {
 	Version uint64 `json:"version"`
 	Foreign bool   `json:"foreign,omitempty"` // the file was not at the Base before
 	Entry   *Entry `json:"entry,omitempty"`   // as it is by now, if the caller can still find it
+
+	AwaitsFinish bool `json:"awaits_finish,omitempty"` // after an unfinished write: a Finish would have an effect
 }
 
 // LinkRequest is the body of POST /link.

@@ -28,7 +28,8 @@ type MakeNodeRequest struct {
 	Directory  bool           `json:"directory,omitempty"`
 	Target     string         `json:"target,omitempty"` // of a symbolic link
 	Attributes dfs.Attributes `json:"attributes,omitempty"`
-	Session    uint64         `json:"session,omitempty"` // pins the file; with it, the name may be left out
+	Session    uint64         `json:"session,omitempty"`    // pins the file; with it, the name may be left out
+	Unfinished bool           `json:"unfinished,omitempty"` // as in a WriteRequest
 }
 
 // LinkNameRequest is the body of POST /inodes/link.
@@ -83,6 +84,8 @@ type LockFileRequest struct {
 	Lock dfs.FileLock `json:"lock" dfs:"required"`
 	Test bool         `json:"test,omitempty"`    // only look for a conflict
 	Wait uint64       `json:"wait_ms,omitempty"` // for a conflict to end; a second at most
+	// Reclaim is an expired session, whose locks on the file go to the session of Lock. It needs feature level 8.
+	Reclaim uint64 `json:"reclaim,omitempty"`
 }
 
 // MaxInvalidations bounds an InvalidationPage.

@@ -153,6 +153,9 @@ func (n *Namespace) makeNode(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, p.err
 	}
 	command := &fsm.MakeNode{At: r.At, Directory: r.Directory, Target: r.Target, Attributes: r.Attributes, Session: r.Session}
+	if r.Unfinished {
+		command.Unfinished = new(fsm.Unfinished)
+	}
 	n.State.Read(func(s *fsm.State) {
 		if policy, _ := s.PolicyIn(r.At.Dir); policy != nil {
 			command.Replication = policy.Redundancy().Replication()
@@ -221,6 +224,9 @@ func (n *Namespace) lockFile(c *calls.Call) (calls.Reply, error) {
 	}
 	if err := cmp.Or(r.Lock.Check(), n.State.Reached(fsm.GrantsLevel), n.admitRefs(c, r.At)); err != nil {
 		return calls.Reply{}, err
+	}
+	if r.Reclaim != 0 {
+		return n.changeInodes(c, &fsm.ReclaimLocks{At: r.At, Expired: r.Reclaim, Session: r.Lock.Session}, r.At)
 	}
 	waiting, cancel := waitingFor(c, r.Wait)
 	defer cancel()

@@ -23,6 +23,12 @@ func writeCommand(c *calls.Call, r *protocol.WriteRequest) (*fsm.Write, error) {
 	command := &fsm.Write{
 		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, Writer: r.Writer, If: r.If, Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
 	}
+	if r.Unfinished {
+		command.Unfinished = new(fsm.Unfinished)
+	}
+	if r.Finish && (r.Unfinished || len(r.Edits) > 0 || r.Pool != 0 || r.Upload != 0 || r.Attributes != "") {
+		return nil, dfs.Errorf(dfs.Invalid, "a write that finishes a file changes nothing else; send the edits first")
+	}
 	if r.Source != nil {
 		command.Source = new(p.target(*r.Source))
 	}
@@ -41,6 +47,9 @@ func (n *Namespace) write(c *calls.Call) (calls.Reply, error) {
 	command, err := writeCommand(c, &request)
 	if err != nil {
 		return calls.Reply{}, err
+	}
+	if request.Finish {
+		return calls.OK(protocol.WriteReply{}), n.finishSave(c, &fsm.FinishSave{Target: command.Target})
 	}
 	if request.Upload != 0 { // a retry waits for the first try, whose parts it would undo
 		unlock, err := n.commits.lock(c.Context(), request.Upload)
@@ -61,6 +70,7 @@ func (n *Namespace) write(c *calls.Call) (calls.Reply, error) {
 	}
 	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
 	_ = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { // the write has happened, whatever became of the file since
+		reply.AwaitsFinish = request.Unfinished && v.AwaitsFinish(command.Target)
 		entry, err := v.Entry(command.Target)
 		if entry.Path = c.Shown(entry.Path); err == nil {
 			reply.Entry = new(entryOf(entry))
@@ -71,6 +81,22 @@ func (n *Namespace) write(c *calls.Call) (calls.Reply, error) {
 		n.unsettle() // the file's replication may have been raised meanwhile
 	}
 	return calls.OK(reply), nil
+}
+
+// finishSave spares the log entry where it would have no effect, as for most files.
+func (n *Namespace) finishSave(c *calls.Call, command *fsm.FinishSave) error {
+	if err := n.State.ReadIndex(c.Context()); err != nil {
+		return err
+	}
+	var awaited bool
+	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		awaited = v.AwaitsFinish(command.Target)
+		return v.Permit(command)
+	})
+	if err == nil && awaited {
+		_, err = n.State.Propose(c.Context(), command, c.Asked())
+	}
+	return err
 }
 
 func (n *Namespace) proposeWrite(c *calls.Call, command *fsm.Write, request *protocol.WriteRequest) (fsm.Result, error) {

@@ -63,3 +63,72 @@ func TestMappedWritesAreCommitted(t *testing.T) {
 	shows("after the last user of the mount", "two")
 	writer.start() // which the end of the test unmounts
 }
+
+func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	writer, reader := site.mount("--commit-interval", "0s"), site.mount("--commit-interval", "300ms")
+	check(t, os.WriteFile(writer.dir+"/f", []byte{0}, 0o644))
+	mapFile := func(m *mount) (int, []byte) {
+		fd, err := syscall.Open(m.dir+"/f", syscall.O_RDWR|syscall.O_CLOEXEC, 0)
+		check(t, err)
+		mapped, err := syscall.Mmap(fd, 0, 1, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+		check(t, err)
+		t.Cleanup(func() { check(t, errors.Join(syscall.Munmap(mapped), syscall.Close(fd))) })
+		return fd, mapped
+	}
+	shows := func(m *mount, want byte) bool {
+		got, err := os.ReadFile(m.dir + "/f")
+		check(t, err)
+		return got[0] == want
+	}
+	fd, mapped := mapFile(writer)
+	top, err := os.Open(writer.dir)
+	check(t, err)
+	defer top.Close()
+	for name, commit := range map[string]func() error{
+		"fsync":     func() error { return syscall.Fsync(fd) },
+		"unlock":    func() error { return syscall.Flock(fd, syscall.LOCK_UN) },
+		"downgrade": func() error { return syscall.Flock(fd, syscall.LOCK_SH) },
+		"link":      func() error { return os.Link(writer.dir+"/f", writer.dir+"/link") },
+		"rename": func() error {
+			return errors.Join(os.Rename(writer.dir+"/f", writer.dir+"/g"), os.Rename(writer.dir+"/g", writer.dir+"/f"))
+		},
+		"sync": top.Sync,
+	} {
+		check(t, syscall.Flock(fd, syscall.LOCK_EX))
+		mapped[0]++
+		check(t, commit())
+		if !shows(reader, mapped[0]) {
+			t.Errorf("%s has not committed the page", name)
+		}
+	}
+	_, timed := mapFile(reader)
+	timed[0] = 100
+	site.WaitUntil("the interval commits the page", func() bool { return shows(writer, 100) })
+}
+
+func TestWhatOthersSeeAfterAKill(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	doomed, other := site.mount("--commit-interval", "0s"), site.mount()
+	if _, err := bash(t, doomed.dir, `exec 3>writer; printf written >&3; kill -9 $$`); err == nil {
+		t.Fatal("the writer was not killed")
+	}
+	site.WaitUntil("the other mount has what the killed writer wrote", func() bool {
+		got, err := os.ReadFile(other.dir + "/writer")
+		return err == nil && string(got) == "written"
+	})
+	write := func(flags int, text string) {
+		f, err := os.OpenFile(doomed.dir+"/mount", os.O_CREATE|os.O_WRONLY|flags, 0o644)
+		check(t, err)
+		t.Cleanup(func() { _ = f.Close() }) // its mount is dead
+		_, err = f.WriteString(text)
+		check(t, err)
+	}
+	write(os.O_APPEND|os.O_SYNC, "committed")
+	write(0, "buffered")
+	doomed.kill()
+	if got, err := os.ReadFile(other.dir + "/mount"); string(got) != "committed" {
+		t.Errorf("the file holds %q: %v", got, err)
+	}
+	doomed.start() // which the end of the test unmounts
+}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -15,8 +16,8 @@ import (
 
 // ask makes a metadata call whose first try is in a batch.
 func ask[Q, A any](ctx context.Context, c *Caller, calls leader.Batched[Q, A], question Q, alone func() leader.Call) (A, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
-	defer cancel()
+	ctx, done := outage.WithTimeout(ctx, c.session.Timeout)
+	defer done()
 	return calls.Do(ctx, question, alone)
 }
 

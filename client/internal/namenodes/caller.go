@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -61,11 +62,11 @@ func New(s *session.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 
 // Call makes one metadata call.
 func (c *Caller) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	ctx, done := outage.WithTimeout(ctx, c.session.Timeout)
+	defer done()
 	if create, ok := call.Body.(protocol.CreateRequest); ok && create.NumChunks > 1 {
-		return c.session.Call(ctx, route, call) // the response may be too long for a batch
+		return c.session.NameNodes.Do(ctx, route, call) // the response may be too long for a batch
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
-	defer cancel()
 	return c.changes.Do(ctx, route, call)
 }
 

@@ -52,12 +52,16 @@ func (u *Upload) examine(ctx context.Context, chunk protocol.CommittedChunk) (co
 // storeContent stores data as a new chunk, in the form that the policy asks for.
 func (u *Upload) storeContent(ctx context.Context, next allocated, data []byte) (protocol.CommittedChunk, dfs.Content, error) {
 	stored, form := u.encode(data)
-	chunk, err := u.store(ctx, next, stored)
-	if err != nil {
-		return chunk, dfs.Content{}, err
-	}
-	chunk.Form = form
-	content, err := u.examine(ctx, chunk)
+	var chunk protocol.CommittedChunk
+	var content dfs.Content
+	err := u.retry(ctx, func() (err error) {
+		if chunk, err = u.store(ctx, next, stored); err != nil {
+			return err
+		}
+		chunk.Form = form
+		content, err = u.examine(ctx, chunk)
+		return err
+	})
 	if err == nil && content.Length > 0 && (int(content.Length) != len(data) || content.Checksum != dfs.ChecksumOf(data)) {
 		err = dfs.Errorf(dfs.Corrupt, "the DataNodes read other bytes from chunk %s than it was made of", chunk.ID)
 	}

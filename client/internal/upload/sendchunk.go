@@ -24,7 +24,12 @@ func (u *Upload) admit(ctx context.Context, bytes int) (allocated, error) {
 	if err := u.throttle.wait(ctx, bytes); err != nil {
 		return allocated{}, err
 	}
-	return u.allocator.next(ctx)
+	var chunk allocated
+	err := u.retry(ctx, func() (err error) {
+		chunk, err = u.allocator.next(ctx)
+		return err
+	})
+	return chunk, err
 }
 
 // prepare is admit, unless it is not known yet whether the bytes are going to be sent.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -136,7 +137,7 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 		return u.result(reply.CommitReply, chunks), false, nil
 	case code == dfs.UnknownOutcome:
 		return u.result(reply.CommitReply, chunks), false, err
-	case ctx.Err() == nil && time.Now().Before(until):
+	case ctx.Err() == nil && (time.Now().Before(until) || outage.Persistent(ctx)):
 		stale := code == dfs.Forbidden && u.claim != "" // the secret that made the claim may have been dropped
 		again = stale || slices.Contains(helped(), code)
 	}

@@ -28,6 +28,7 @@ type Staging struct {
 	Chunks []Staged // the caller may cut them off
 
 	u              *Upload
+	begin          func() error    // opens the upload, and keeps it alive
 	ctx            context.Context // ends with the first failure, which is its cause
 	fail           context.CancelCauseFunc
 	alive, sending sync.WaitGroup
@@ -41,19 +42,43 @@ type Staging struct {
 // Of the options, only the chunk size and the replication count. The caller must call Commit or Abort.
 func (up *Uploader) Stage(ctx context.Context, path dfs.Path, file Options) (*Staging, error) {
 	options := Options{Late: true, Overwrite: true, Buffers: stagingBuffers, ChunkSize: file.ChunkSize, Replication: file.Replication, Editing: true}
-	u := up.newUpload(path, options)
-	if err := u.begin(ctx, options, false); err != nil {
-		return nil, NotStored(ctx, path, err)
+	s := &Staging{u: up.newUpload(path, options)}
+	s.begin = func() error { return s.open(ctx, options) }
+	if err := s.begin(); err != nil {
+		return nil, err
 	}
-	u.buffer = u.chunkSize
-	s := &Staging{u: u, buffers: up.Buffers.Limit(stagingBuffers, u.chunkSize).Hoard(stagingBuffers)}
+	s.buffers = up.Buffers.Limit(stagingBuffers, s.u.chunkSize).Hoard(stagingBuffers)
+	return s, nil
+}
+
+func (s *Staging) open(ctx context.Context, options Options) error {
+	if err := s.u.begin(ctx, options, false); err != nil {
+		return NotStored(ctx, s.u.path, err)
+	}
+	s.u.buffer = s.u.chunkSize
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	s.alive.Go(func() {
-		if err := u.keepAlive(s.ctx, nil); err != nil {
+		if err := s.u.keepAlive(s.ctx, nil); err != nil {
 			s.fail(err)
 		}
 	})
-	return s, nil
+	return nil
+}
+
+// prepare returns the next chunk. An upload without chunks expires after a minute of silence; it is then replaced.
+func (s *Staging) prepare(bytes int) (allocated, error) {
+	next, err := s.u.prepare(s.ctx, bytes)
+	err = cmp.Or(context.Cause(s.ctx), err)
+	if len(s.Chunks) > 0 || dfs.CodeOf(err) != dfs.NotFound {
+		return next, err
+	}
+	s.fail(err)
+	s.sending.Wait()
+	s.alive.Wait()
+	if err := s.begin(); err != nil {
+		return allocated{}, err
+	}
+	return s.u.prepare(s.ctx, bytes)
 }
 
 // Buffer waits for memory that takes a whole chunk.
@@ -90,9 +115,9 @@ func (s *Staging) Boundary(full []byte) int {
 
 // Send takes over one of the buffers, and makes a chunk of its first n bytes.
 func (s *Staging) Send(buffer *[]byte, n int) error {
-	next, err := s.u.prepare(s.ctx, n)
+	next, err := s.prepare(n)
 	if err != nil {
-		return cmp.Or(context.Cause(s.ctx), err)
+		return err
 	}
 	chunk := new(protocol.CommittedChunk)
 	s.Chunks = append(s.Chunks, Staged{chunk, s.Size(), s.Size() + int64(n)})

@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
@@ -41,7 +42,11 @@ func (u *Upload) RunWith(ctx context.Context, send func(context.Context) ([]prot
 		u.giveUp(ctx, err)
 		return Result{}, NotStored(ctx, u.path, err)
 	}
-	reply, err := u.commit(ctx, chunks)
+	var reply protocol.CommitReply
+	err = u.retry(ctx, func() (err error) {
+		reply, err = u.commit(ctx, chunks)
+		return err
+	})
 	if dfs.CodeOf(err) == dfs.UnknownOutcome {
 		u.journal.keep()
 	} else if err != nil {
@@ -181,7 +186,10 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 		}
 	}
 	var allocation protocol.Allocation
-	if err := u.by.Names.Call(ctx, protocol.CreateFile, leader.Call{Body: request, Out: &allocation}); err != nil {
+	err := u.retry(ctx, func() error {
+		return u.by.Names.Call(ctx, protocol.CreateFile, leader.Call{Body: request, Out: &allocation})
+	})
+	if err != nil {
 		return err
 	}
 	return u.take(&allocation, options, single)
@@ -267,4 +275,9 @@ func (u *Upload) giveUp(ctx context.Context, why error) {
 	if passing := ctx.Err() != nil || waiting.Passes(why); !passing || !u.journal.keep() {
 		u.by.Names.Tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
 	}
+}
+
+// retry repeats a step through an outage, if ctx is persistent.
+func (u *Upload) retry(ctx context.Context, step func() error) error {
+	return outage.Retry(ctx, u.by.Timeout, step)
 }

@@ -3,6 +3,7 @@ package upload
 import (
 	"context"
 
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
@@ -11,6 +12,28 @@ import (
 type Write struct {
 	Request protocol.WriteRequest // without its chunks
 	Reply   protocol.WriteReply   // is set when the upload has succeeded
+	// Reclaim, unless nil, is called when a write with a session meets a conflict. If it returns another
+	// session, the write is repeated with that.
+	Reclaim func(context.Context) uint64
+}
+
+// SendWrite sends a write that has no payload.
+func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
+	return up.callWrite(ctx, w, w.Request)
+}
+
+func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest) error {
+	for {
+		err := up.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: &w.Reply, Patience: up.RescueAfter})
+		if dfs.CodeOf(err) != dfs.Conflict || request.Session == 0 || w.Reclaim == nil {
+			return err
+		}
+		w.Request.Session = w.Reclaim(ctx)
+		if w.Request.Session == request.Session {
+			return err
+		}
+		request.Session = w.Request.Session
+	}
 }
 
 // sendWrite ends the upload, or uses its chunk in stock, with the write.
@@ -19,7 +42,7 @@ func (u *Upload) sendWrite(ctx context.Context, chunks []protocol.CommittedChunk
 	if request.Upload, request.Chunks = u.id, chunks; u.id == 0 {
 		request.Pool, request.Claim, request.Replication = u.pool, u.claim, replication
 	}
-	err := u.by.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: reply, Patience: u.by.RescueAfter})
+	err := u.by.callWrite(ctx, u.write, request)
 	return protocol.CommitReply{Path: request.Path, Size: reply.Size, Version: reply.Version}, err
 }
 

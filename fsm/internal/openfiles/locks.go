@@ -28,6 +28,10 @@ func sameHolder(a, b *dfs.FileLock) bool {
 
 func overlap(a, b *dfs.FileLock) bool { return a.Start <= b.End && b.Start <= a.End }
 
+func conflict(a, b *dfs.FileLock) bool {
+	return a.Flock == b.Flock && !sameHolder(a, b) && overlap(a, b) && (a.Kind == dfs.LockExclusive || b.Kind == dfs.LockExclusive)
+}
+
 func (t *Table) add(l lock) {
 	t.locks.Set(l)
 	t.count(l.Session, 1)
@@ -60,7 +64,7 @@ func (t *Table) Conflict(inode uint64, wanted *dfs.FileLock) *dfs.FileLock {
 		return nil
 	}
 	for _, l := range t.LocksOf(inode) {
-		if l.Flock == wanted.Flock && !sameHolder(&l, wanted) && overlap(&l, wanted) && (l.Kind == dfs.LockExclusive || wanted.Kind == dfs.LockExclusive) {
+		if conflict(&l, wanted) {
 			return &l
 		}
 	}
@@ -117,13 +121,17 @@ func (t *Table) Apply(p Plan) {
 
 func (l *lock) code(x *document.Coder) {
 	for x.Fields() {
-		document.Number(x, "inode", &l.inode, math.MaxUint64)
-		document.Number(x, "session", &l.Session, math.MaxUint64)
-		document.Hex(x, "owner", &l.Owner, document.IDDigits)
-		document.Text(x, "kind", &l.Kind)
-		document.Int(x, "start", &l.Start)
-		document.Int(x, "end", &l.End)
-		document.SomeBool(x, "flock", &l.Flock)
-		document.SomeNumber(x, "pid", &l.PID, math.MaxUint32)
+		l.codeFields(x)
 	}
+}
+
+func (l *lock) codeFields(x *document.Coder) {
+	document.Number(x, "inode", &l.inode, math.MaxUint64)
+	document.Number(x, "session", &l.Session, math.MaxUint64)
+	document.Hex(x, "owner", &l.Owner, document.IDDigits)
+	document.Text(x, "kind", &l.Kind)
+	document.Int(x, "start", &l.Start)
+	document.Int(x, "end", &l.End)
+	document.SomeBool(x, "flock", &l.Flock)
+	document.SomeNumber(x, "pid", &l.PID, math.MaxUint32)
 }

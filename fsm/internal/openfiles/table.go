@@ -33,6 +33,7 @@ type Table struct {
 	pins      ordered.Set[Pin] // by inode and session
 	bySession ordered.Set[pinKey]
 	locks     ordered.Set[lock]
+	expired   ordered.Set[expiredLock]
 	counts    ordered.Map[uint64, int] // of pins and locks, by session
 	pathBytes int64
 }
@@ -46,21 +47,22 @@ func NewTable() Table {
 		bySession: ordered.NewSet(func(a, b pinKey) bool {
 			return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.inode, b.inode)) < 0
 		}),
-		locks:  ordered.NewSet(lock.before),
-		counts: ordered.NewMap[uint64, int](),
+		locks:   ordered.NewSet(lock.before),
+		expired: ordered.NewSet(func(a, b expiredLock) bool { return a.before(b.lock) }),
+		counts:  ordered.NewMap[uint64, int](),
 	}
 }
 
 // Copy returns a Table that later changes of t do not reach, in O(1).
 func (t *Table) Copy() Table {
-	return Table{t.pins.Copy(), t.bySession.Copy(), t.locks.Copy(), t.counts.Copy(), t.pathBytes}
+	return Table{t.pins.Copy(), t.bySession.Copy(), t.locks.Copy(), t.expired.Copy(), t.counts.Copy(), t.pathBytes}
 }
 
 // Len returns how many pins and locks there are.
 func (t *Table) Len() int { return t.pins.Len() + t.locks.Len() }
 
 // Bytes estimates the memory that the table takes.
-func (t *Table) Bytes() int64 { return int64(t.Len())*recordBytes + t.pathBytes }
+func (t *Table) Bytes() int64 { return int64(t.Len()+t.expired.Len())*recordBytes + t.pathBytes }
 
 // Count returns how many pins and locks a session has.
 func (t *Table) Count(session uint64) int {

@@ -1,0 +1,36 @@
+package client
+
+import (
+	"github.com/dfs-go/dfs-go/client/internal/upload"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// savesLevel is the feature level from which a commit can say that more will follow.
+const savesLevel = 8
+
+// BeginSave says that a program has opened the file of a shared draft for writing. In a versioned bucket
+// the commits that follow make one new version. From feature level 8 on, webhooks hear of them only
+// after FinishSave.
+func (d *Draft) BeginSave() {
+	d.writer = 0
+	d.saving = d.shared
+}
+
+// FinishSave merges the draft and says that the file is whole, also after MakeOptions.Unfinished.
+// Later commits belong to the next save.
+func (d *Draft) FinishSave() error {
+	if err := d.Merge(Attributes{}); err != nil {
+		return err
+	}
+	d.writer = 0
+	if !d.shared || d.finished {
+		return nil
+	}
+	supported, err := d.c.names.Reached(d.sending, savesLevel)
+	if supported {
+		err = d.c.uploads.SendWrite(d.sending, &upload.Write{Request: protocol.WriteRequest{FileRef: d.ref(), Edits: []dfs.Edit{}, Finish: true}})
+	}
+	d.finished = err == nil
+	return outcome(err)
+}

@@ -1,0 +1,134 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// S3 stores an object in one step. A file system saves a file in many: it makes or empties it, writes,
+// closes, and then sets owner and times. This file makes one object of those steps.
+
+// savesLevel is the level from which it does.
+const savesLevel uint64 = 8
+
+// Unfinished marks a command after which its file is still open for writing. Webhooks are not told, and
+// an empty file gets no default retention, so that its content can replace it. FinishSave makes up for both.
+type Unfinished struct{}
+
+func codeUnfinished(x *codec.Coder, u **Unfinished) {
+	codec.Tail(x, savesLevel, u, func(*codec.Coder, *Unfinished) {})
+}
+
+func (u *Unfinished) level() uint64 {
+	if u == nil {
+		return MinLevel
+	}
+	return savesLevel
+}
+
+func (c *Write) tailLevel() uint64    { return c.Unfinished.level() }
+func (c *MakeNode) tailLevel() uint64 { return c.Unfinished.level() }
+
+// makePlaceholder applies the PutFile of an Unfinished MakeNode.
+func (tx *transaction) makePlaceholder(c *PutFile) error {
+	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
+		return err
+	}
+	d, err := tx.destination(c.Path, false, c.Terms)
+	if err != nil {
+		return err
+	}
+	if err := tx.draft(&d, payload{replication: c.Replication, chunkSize: c.ChunkSize}); err != nil {
+		return err
+	}
+	d.unfinished = true
+	made := tx.publish(&d, nil)
+	tx.tree.ReleasePlaceholder(tx.tree.Child(made.Parent, c.Path.Name()))
+	return nil
+}
+
+// FinishSave says that a file is whole after Unfinished commands.
+type FinishSave struct{ Target }
+
+func (c *FinishSave) code(x *codec.Coder) { c.Target.code(x) }
+
+func (c *FinishSave) permit(v View) error { return v.Permit(&Write{Target: c.Target}) }
+
+func (c *FinishSave) apply(tx *transaction) (Result, error) {
+	file, path, err := tx.present(c.Target)
+	if err != nil || path.IsZero() {
+		return Result{}, err
+	}
+	if err := file.CheckFile(path); err != nil {
+		return Result{}, err
+	}
+	tx.tree.RetainPlaceholder(file, tx.clock)
+	tx.notifyCreated(path)
+	return Result{}, nil
+}
+
+// AwaitsFinish tells whether a FinishSave by the caller would have an effect.
+func (v View) AwaitsFinish(t Target) bool {
+	found, path, err := v.find(dfs.RightWrite, t)
+	if err != nil || path.IsZero() {
+		return false
+	}
+	hasRules := func(s access.Scope) bool { return len(s.Bucket.Rules) > 0 }
+	notifies := v.state.buckets.Notifying > 0 && slices.ContainsFunc(v.state.scopesOf(path), hasRules)
+	return notifies || found.Size == 0 && v.state.tree.RetainsByDefault(found.Inode)
+}
+
+// outdatedAttributes returns the names of those that a file loses when it is edited in place.
+func (tx *transaction) outdatedAttributes(file *tree.Inode) []string {
+	names := file.Attributes().OfContent()
+	if tx.level >= savesLevel {
+		names = append(names, file.Attributes().OfUpload()...)
+	}
+	return names
+}
+
+// saveGrace is how long after a mount has written a version its owner, mode and times still belong to that save.
+const saveGrace = time.Minute
+
+// changeAttributes is chmod, chown, utimes and setxattr for a mount. Default retention locks a file before
+// rsync has made those calls. So they change the locked version within saveGrace, and later make a new one.
+func (tx *transaction) changeAttributes(old *tree.Inode, next dfs.Attributes, path dfs.Path) error {
+	changed := *old
+	changed.Implicit = false
+	changed.SetAttributes(next)
+	if refusal := checkAttributes(old, next, path.String()); refusal != nil {
+		if tx.level < savesLevel || !tx.tree.RetainsByDefault(old) || !old.Attributes().SameObject(next) {
+			return refusal
+		}
+		partOfSave := old.WrittenInPlace() && !old.Lock().Hold && tx.clock-old.MTime <= saveGrace.Milliseconds()
+		if !partOfSave {
+			return tx.reversion(old, &changed, path)
+		}
+	}
+	tx.tree.Modify(old, &changed)
+	return nil
+}
+
+// reversion makes a new version with the content of old, and the attributes of changed.
+func (tx *transaction) reversion(old, changed *tree.Inode, path dfs.Path) error {
+	written, err := dfs.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.UnixMilli(old.MTime))})
+	attributes, tooLarge := written.Change(changed.Attributes(), nil)
+	if err := cmp.Or(err, tooLarge, tx.tree.CheckRewrite(old, changed)); err != nil {
+		return err
+	}
+	editor := tree.Edit(old, tx.chunkSize)
+	editor.Into(changed, false)
+	changed.SetAttributes(attributes)
+	changed.MTime = tx.clock
+	tx.tree.Rewrite(editor, changed)
+	tx.emitChange(event.Modify, changed, path)
+	tx.notifyCreated(path)
+	return nil
+}

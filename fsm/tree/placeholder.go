@@ -1,0 +1,32 @@
+package tree
+
+import "github.com/dfs-go/dfs-go/internal/dfs"
+
+// isPlaceholder tells whether n is an empty file that did not come through S3.
+func (n *Inode) isPlaceholder() bool {
+	_, put := n.Attributes().Get(dfs.AttrETag)
+	return n.isObject() && n.Size == 0 && !put
+}
+
+// WrittenInPlace tells whether a version was made as file systems do it, and not by an upload or a rename.
+func (n *Inode) WrittenInPlace() bool { return n.getObject().writer != 0 || n.isPlaceholder() }
+
+// RetainsByDefault tells whether new versions of a file get a retention from their bucket.
+func (t *Tree) RetainsByDefault(n *Inode) bool {
+	b := t.bucketAt(n.Place())
+	return b != nil && b.Default.Mode != ""
+}
+
+// ReleasePlaceholder takes the default retention from a version that the current command has made, if it is a placeholder.
+func (t *Tree) ReleasePlaceholder(n *Inode) {
+	if n.isPlaceholder() && t.RetainsByDefault(n) {
+		t.withObject(n, func(o *object) { o.lock = dfs.ObjectLock{} })
+	}
+}
+
+// RetainPlaceholder undoes ReleasePlaceholder.
+func (t *Tree) RetainPlaceholder(n *Inode, now int64) {
+	if n.isPlaceholder() && n.Lock().Mode == "" && t.RetainsByDefault(n) {
+		t.withObject(n, func(o *object) { o.lock.Retention = t.bucketAt(n.Place()).Default.From(now) })
+	}
+}

@@ -1,0 +1,56 @@
+package outage
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func TestOnlyCertainRefusalsAreRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		persistent := Persist(t.Context(), new(Monitor))
+		for _, test := range []struct {
+			ctx   context.Context
+			code  dfs.Code
+			tries int
+		}{
+			{persistent, dfs.Unavailable, 5},
+			{persistent, dfs.UnknownOutcome, 1},
+			{persistent, dfs.OverQuota, 1},
+			{Bounded(persistent), dfs.Unavailable, 1},
+		} {
+			tries := 0
+			err := Retry(test.ctx, time.Millisecond, func() error {
+				tries++
+				if tries == 5 {
+					return nil
+				}
+				return dfs.Errorf(test.code, "refused")
+			})
+			if tries != test.tries || (err == nil) != (tries == 5) {
+				t.Errorf("%s: %d tries, want %d: %v", test.code, tries, test.tries, err)
+			}
+		}
+	})
+}
+
+func TestEachWaiterGetsTheWholeTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Monitor
+		early := time.Now()
+		ctx, done := WithTimeout(Persist(t.Context(), &m), time.Minute)
+		time.Sleep(40 * time.Second)
+		late := time.Now()
+		time.Sleep(40 * time.Second)
+		if ctx.Err() != nil || !m.TimedOut(early) || m.TimedOut(late) {
+			t.Errorf("the operation has %v; timed out: early %t, late %t", ctx.Err(), m.TimedOut(early), m.TimedOut(late))
+		}
+		done()
+		if m.TimedOut(early) {
+			t.Error("a waiter times out though nothing is stalled")
+		}
+	})
+}

@@ -1,0 +1,247 @@
+//go:build linux
+
+package mount
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+// commit makes the changes of a file durable and visible. It outlasts an outage. The caller has the turn.
+func (fs *fileSystem) commit(f *file) error {
+	if err := fs.restoreLocks(fs.persistent(), f); err != nil {
+		return err
+	}
+	if fs.nodes.mayBeOvertaken(f.node) {
+		_ = fs.restat(fs.persistent(), f.node) // the commit reports a file that is gone
+	}
+	if err := fs.follow(f); err != nil {
+		return err
+	}
+	set := fs.nodes.beginCommit(f.node)
+	if set == nil {
+		return nil
+	}
+	attributes, err := client.NewAttributes(set)
+	switch {
+	case err != nil:
+	case f.draft.Changed():
+		err = f.draft.Merge(attributes)
+	default: // the draft has committed its content by itself
+		_, err = fs.cluster.setAttributes(fs.persistent(), fs.nodes.placeOf(f.node), attributes, nil)
+	}
+	f.made = false
+	if err != nil {
+		return fs.fail(f, err)
+	}
+	f.mapped = false
+	for _, h := range f.handles.all() {
+		h.wrote = false
+		h.emptied = false
+	}
+	fs.nodes.endCommit(f.node, fs.stateOf(f))
+	return nil
+}
+
+// commitIfOpen passes over a file that is closed or has failed.
+func (fs *fileSystem) commitIfOpen(f *file) error {
+	if f.draft == nil || f.failure != nil {
+		return nil
+	}
+	return fs.commit(f)
+}
+
+// Flush implements fuse.RawFileSystem. The kernel sends it for each close of a descriptor.
+func (fs *fileSystem) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Status {
+	h, thread, closer := fs.handles.get(in.Fh), in.Pid, lockHolder{owner: in.LockOwner}
+	if h == nil {
+		return fuse.EBADF
+	}
+	if h.idle() || fs.ifQueued(in.NodeId, func(*file, *queued) bool { return true }) {
+		return fuse.OK
+	}
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		return fs.eventually(ctx, h.file, func() (err error) {
+			if !fs.closesAgain(h, thread) {
+				err = fs.flush(h)
+			}
+			unlocked := fs.unlockAll(h.file, func(holder lockHolder, _ *handle) bool { return holder == closer })
+			h.flushed = time.Now()
+			return cmp.Or(err, unlocked)
+		})
+	})
+}
+
+// closesAgain recognizes a shell that opens, duplicates and closes for "> file". Others need not see
+// the file empty meanwhile, when it is certain that another close will follow.
+func (fs *fileSystem) closesAgain(h *handle, thread uint32) bool {
+	if !h.emptied || h.released || !h.draft.Changed() {
+		return false
+	}
+	inode := fs.attrIn(fs.nodes.view(h.node)).Ino
+	return fs.mounted.heldBy(thread, inode) || fs.mounted.heldBy(h.opener, inode)
+}
+
+// flush leaves the changes of others alone: that a reader closes does not make them complete.
+func (fs *fileSystem) flush(h *handle) error {
+	if !h.commits() {
+		return h.dropped
+	}
+	if err := h.check(); err != nil {
+		return err
+	}
+	return fs.commit(h.file)
+}
+
+// Release implements fuse.RawFileSystem. It follows the last close or munmap of a handle, which does not wait for it.
+func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
+	h := fs.handles.get(in.Fh)
+	if h == nil {
+		return
+	}
+	id := in.Fh
+	_ = fs.await(nil, 0, func(ctx context.Context) error { return fs.release(ctx, id, h) }) // it goes on after a timeout
+}
+
+// release ends a handle. What is left to commit was written through a mapping after the close.
+func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
+	return fs.eventually(ctx, h.file, func() error {
+		fs.handles.remove(id)
+		h.handles.remove(h)
+		h.released = true
+		if h.draft == nil {
+			fs.releaseQueued(h.file)
+			return nil
+		}
+		defer fs.exit(h.file)
+		var committed error
+		if h.commits() || h.opens == 1 {
+			committed = fs.commitIfOpen(h.file)
+		}
+		unlocked := fs.unlockAll(h.file, func(_ lockHolder, through *handle) bool { return through == h })
+		finished := fs.finishSave(h.file)
+		if err := errors.Join(committed, unlocked, finished); err != nil {
+			fs.log.Warn("a file was closed with an error", "path", fs.nodes.info(h.node).Path, "error", err)
+		}
+		return nil
+	})
+}
+
+// finishSave tells the cluster that a file is whole, once all handles that have changed it are gone.
+func (fs *fileSystem) finishSave(f *file) error {
+	stillSaving := f.handles.any(func(h *handle) bool { return h.saving && h.dropped == nil })
+	if !fs.shared || !f.unfinished || f.failure != nil || stillSaving {
+		return nil
+	}
+	f.unfinished = false
+	return fs.edited(f, noEdit, f.draft.FinishSave())
+}
+
+// Fsync implements fuse.RawFileSystem. As on Linux, each handle hears of a loss that happens while it is open,
+// and a later one if no fsync has reported it.
+func (fs *fileSystem) Fsync(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	h := fs.handles.get(in.Fh)
+	if h == nil {
+		return fuse.EBADF
+	}
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		kept, err := fs.seize(ctx, h.file, func() error {
+			if err := h.check(); err != nil {
+				return err
+			}
+			return fs.commit(h.file)
+		})
+		if kept {
+			err = cmp.Or(err, h.unreported, fs.takeLoss(h.node))
+			h.unreported = nil
+			h.give()
+		}
+		return cmp.Or(err, fs.drain(ctx, nil))
+	})
+}
+
+// FsyncDir implements fuse.RawFileSystem. The kernel does not pass
+// syncfs(2) on to FUSE, so an fsync of the root stands in for it.
+func (fs *fileSystem) FsyncDir(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		switch {
+		case in.NodeId != rootID:
+			return fs.settle(ctx, fs.nodes.get(in.NodeId))
+		case programOf(in.Pid) == "sync":
+			return fs.syncAll(ctx, syncCommand)
+		}
+		return fs.syncAll(ctx, rootFsync)
+	})
+}
+
+// syncAll stores all that was written, and reports what was lost since the audience has last asked.
+func (fs *fileSystem) syncAll(ctx context.Context, who audience) error {
+	err := fs.drain(ctx, nil)
+	for _, n := range fs.nodes.openNodes() {
+		f := fs.nodes.fileOf(n)
+		_, dirty, _ := fs.nodes.ages(n)
+		written := dirty > 0 || f.handles.any(func(h *handle) bool { return h.writable })
+		if fs.shared && written && ctx.Err() == nil {
+			err = cmp.Or(err, fs.collectMapped(ctx, f))
+			err = cmp.Or(err, fs.inTurn(ctx, f, func() error { return fs.commitIfOpen(f) }))
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return cmp.Or(fs.losses.report(who), err)
+}
+
+// settle stores the queue and a node, which may be nil or closed, and fails if the node has lost changes.
+// It comes before a node gets another name. The caller does not have the turn.
+func (fs *fileSystem) settle(ctx context.Context, n *node) error {
+	if err := fs.drain(ctx, nil); err != nil || n == nil {
+		return err
+	}
+	if !fs.nodes.isOpen(n) {
+		return fs.takeLoss(n)
+	}
+	f := fs.nodes.fileOf(n)
+	if err := fs.collectMapped(ctx, f); err != nil {
+		return err
+	}
+	err := fs.inTurn(ctx, f, func() error {
+		if f.failure != nil || f.handles.any(func(h *handle) bool { return h.dropped != nil }) {
+			return syscall.EIO
+		}
+		return fs.commitIfOpen(f)
+	})
+	if err != nil {
+		return err
+	}
+	return fs.takeLoss(n)
+}
+
+// finish is for the end of the mount, at which the kernel may drop the last releases. It waits for the commits
+// that are under way, and returns what no program was told.
+func (fs *fileSystem) finish(ctx context.Context) error {
+	err := fs.drain(ctx, nil)
+	for _, n := range fs.nodes.openNodes() {
+		f := fs.nodes.fileOf(n)
+		err = errors.Join(err, fs.inTurn(ctx, f, func() error {
+			if f.draft == nil || f.draft.Changed() && !f.mapped { // no program has said that those changes are complete
+				return nil
+			}
+			for _, h := range f.handles.all() {
+				h.saving = false
+			}
+			if err := fs.commitIfOpen(f); err != nil {
+				return err
+			}
+			return fs.finishSave(f)
+		}))
+	}
+	return errors.Join(err, fs.losses.unreported())
+}

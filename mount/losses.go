@@ -1,0 +1,125 @@
+//go:build linux
+
+package mount
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+	"syscall"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+// maxLosses bounds the inodes whose errors are kept. Each audience still hears of a loss beyond that.
+const maxLosses = 1 << 16
+
+// audience is a way to ask whether the mount has lost anything. None takes a report away from another.
+type audience int
+
+const (
+	rootFsync   audience = iota // fsync of the mount point, which a program may only mean for its names
+	syncCommand                 // the same, by sync(1)
+	unmounter                   // Unmount
+	audiences
+)
+
+// losses keeps write-back errors until they are reported, also after their files are closed. The zero value is empty.
+type losses struct {
+	mu      sync.Mutex
+	byInode map[uint64]error
+	pending [audiences]error // the first since each has asked
+	untold  error            // the first of a closed file since any has asked
+}
+
+func (l *losses) record(err error, closed bool, inodes ...uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err = neverStale(err)
+	if l.byInode == nil {
+		l.byInode = make(map[uint64]error)
+	}
+	for _, inode := range inodes {
+		if len(l.byInode) < maxLosses {
+			l.byInode[inode] = err
+		}
+	}
+	for who := range audiences {
+		l.pending[who] = cmp.Or(l.pending[who], err)
+	}
+	if closed {
+		l.untold = cmp.Or(l.untold, err)
+	}
+}
+
+// take returns the error of an inode, once.
+func (l *losses) take(inode uint64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.byInode[inode]
+	delete(l.byInode, inode)
+	return err
+}
+
+// report returns the first error of any file since the audience has last asked.
+func (l *losses) report(who audience) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.pending[who]
+	l.pending[who] = nil
+	l.untold = nil
+	return err
+}
+
+// unreported returns an error that no program can have seen.
+func (l *losses) unreported() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.untold
+}
+
+// takeLoss returns the unreported write-back error of a node, once.
+func (fs *fileSystem) takeLoss(n *node) error { return fs.losses.take(inodeOf(fs.nodes.info(n).Entry)) }
+
+// fail drops the uncommitted changes of a file, and returns what the caller is told. If the file or its locks
+// are gone, no handle can go on. Otherwise only those fail whose writes were dropped. The caller has the turn.
+func (fs *fileSystem) fail(f *file, cause error) error {
+	err := aboutContent(cause)
+	gone := client.CodeOf(err) == client.ErrConflict
+	if f.fence.Load() != 0 && errors.Is(cause, client.ErrConflict) || cause == errLocksLost {
+		err = syscall.EIO
+	}
+	if _, dirty, _ := fs.nodes.ages(f.node); dirty > 0 || f.draft != nil && f.draft.Changed() {
+		info := fs.nodes.info(f.node)
+		fs.log.Error("changes of a file were dropped", "path", info.Path, "error", cause)
+		fs.losses.record(err, len(f.handles.all()) == 0, info.Inode)
+	}
+	if gone || !fs.shared || f.draft == nil || fs.revert(f, err) != nil {
+		f.failure = err
+		fs.nodes.lose(f.node)
+	}
+	return err
+}
+
+// revert has a file go on from its last commit.
+func (fs *fileSystem) revert(f *file, why error) error {
+	draft, err := fs.newDraft(f, f.draft.Entry(), nil)
+	if err != nil {
+		return err
+	}
+	f.draft.Close()
+	f.draft = draft
+	for _, h := range f.handles.all() {
+		if h.commits() {
+			h.dropped = why
+		} else {
+			h.unreported = why
+		}
+	}
+	f.mapped = false
+	f.unfinished = false // what is left of the save is not whole
+	fs.nodes.rewritten(f.node)
+	fs.nodes.endCommit(f.node, fs.stateOf(f))
+	fs.dropAttributes(f.node.id)
+	return nil
+}

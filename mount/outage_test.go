@@ -1,0 +1,139 @@
+//go:build linux
+
+package mount_test
+
+import (
+	"errors"
+	"os"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/mount"
+)
+
+func impatient(s *setup) { s.client.Timeout = 2 * time.Second }
+
+// insist repeats a call of an impatient mount, whose timeout may be too short for a slow machine.
+func (b bed) insist(what string, call func() error) {
+	b.t.Helper()
+	b.WaitUntil(what+" works", func() bool { return call() == nil })
+}
+
+func (b bed) openInsisting(name string, flags int) (f *os.File) {
+	b.t.Helper()
+	b.insist("open", func() (err error) {
+		f, err = os.OpenFile(name, flags|os.O_CREATE, 0o644)
+		return err
+	})
+	b.t.Cleanup(func() { _ = f.Close() }) // a test that cares has closed it
+	return f
+}
+
+// timeOut makes calls at the same time, and wants EIO from each.
+func (b bed) timeOut(calls map[string]func() error) {
+	var waiting sync.WaitGroup
+	for what, call := range calls {
+		waiting.Go(func() { b.refused(what, call(), syscall.EIO) })
+	}
+	waiting.Wait()
+}
+
+func TestNoQuorumDropsNothing(t *testing.T) {
+	b := newBed(t, 1)
+	b.put("/cut", "kept")
+	dir, other := b.mount("/", impatient, writesBack), b.mount("/")
+	open := func(name string, flags int) *os.File { return b.openInsisting(dir+name, os.O_WRONLY|flags) }
+	synced, closed, log, cut := open("/synced", 0), open("/closed", 0), open("/log", os.O_APPEND), open("/cut", 0)
+	locked, top, large := open("/locked", 0), b.open(dir, os.O_RDONLY), random(200<<10)
+	open("/closed", 0) // so that the pin does not end, and the lock with it
+	b.insist("locking", func() error {
+		return errors.Join(flock(locked, syscall.LOCK_EX), lockRange(closed, unix.F_SETLK, unix.F_WRLCK, 0, 0))
+	})
+	must(t, write(synced, "before"), write(closed, large), b.Stop("nn1"), write(log, "once"))
+	b.timeOut(map[string]func() error{
+		"stat":      func() error { return syscall.Access(dir+"/other", 0) },
+		"fsync":     synced.Sync,
+		"close":     closed.Close,
+		"sync":      top.Sync,
+		"unlock":    func() error { return flock(locked, syscall.LOCK_UN) },
+		"ftruncate": func() error { return cut.Truncate(1) },
+		"umount":    func() error { return mount.Unmount(dir, false) },
+	})
+	must(t, b.StartNameNode(t.Context(), "nn1"), b.WaitReady(t.Context()))
+
+	must(t, flock(b.open(other+"/locked", os.O_RDWR), syscall.LOCK_EX))
+	must(t, lockRange(b.open(other+"/closed", os.O_RDWR), unix.F_SETLKW, unix.F_WRLCK, 0, 0))
+	b.shows(other+"/closed", large)
+	b.insist("write", func() error { return write(synced, " and after") })
+	b.insist("sync", top.Sync)
+	b.shows(other+"/synced", "before and after")
+	b.shows(other+"/log", "once")
+	b.shows(other+"/cut", "kept")
+}
+
+func TestNoDataNodesDropsNothing(t *testing.T) {
+	b := newBed(t, 1)
+	dir, other := b.mount("/", impatient, writesBack), b.mount("/")
+	contents := map[string]string{"/small": "line", "/medium": random(200 << 10), "/streamed": random(9 << 20)}
+	files := make(map[string]*os.File)
+	for name := range contents {
+		files[name] = b.openInsisting(dir+name, os.O_WRONLY)
+	}
+	journal := b.openInsisting(dir+"/journal", os.O_WRONLY|os.O_APPEND|os.O_SYNC)
+	must(t, b.Stop("dn1"), b.Stop("dn2"))
+	calls := map[string]func() error{"a synchronous append": func() error { return write(journal, "record") }}
+	for name, f := range files {
+		must(t, write(f, contents[name]))
+		calls["close of "+name] = f.Close
+	}
+	b.insist("mkdir", func() error { return os.MkdirAll(dir+"/d", 0o755) })
+	contents["/d/queued"] = "queued"
+	calls["sync of a queued file"] = func() error {
+		return errors.Join(writeFile(dir+"/d/queued", "queued"), b.open(dir+"/d", os.O_RDONLY).Sync())
+	}
+	b.timeOut(calls)
+	must(t, b.StartDataNode(t.Context(), "dn1"), b.StartDataNode(t.Context(), "dn2"), b.WaitReady(t.Context()))
+	b.insist("sync", b.open(dir, os.O_RDONLY).Sync)
+	for name, content := range contents {
+		b.shows(other+name, content)
+	}
+}
+
+// The first mount renews its session only when it is refused, as after a sleep.
+func TestLocksAfterAnExpiredSession(t *testing.T) {
+	b := newBed(t, 1)
+	other := b.mount("/")
+	dir := b.mount("/", func(s *setup) {
+		s.SetRound(time.Hour)
+		s.SetSessionTTL(3 * time.Second)
+	})
+	files := make(map[string]*os.File)
+	for _, name := range []string{"/dirty", "/idle", "/taken", "/written", "/unlocked"} {
+		b.put(name, "old")
+		files[name] = b.open(dir+name, os.O_RDWR)
+		must(t, lockRange(files[name], unix.F_SETLK, unix.F_WRLCK, 0, 10))
+	}
+	must(t, write(files["/dirty"], "new"), write(files["/taken"], "new"), write(files["/written"], "new"))
+	must(t, lockRange(files["/unlocked"], unix.F_SETLK, unix.F_UNLCK, 0, 10), write(files["/unlocked"], "new"))
+	b.WaitUntil("the session has expired", func() bool {
+		held, err := b.Operator.Locks(t.Context(), "/")
+		return err == nil && len(held) == 0
+	})
+	taker := b.open(other+"/taken", os.O_RDWR)
+	must(t, lockRange(taker, unix.F_SETLK, unix.F_RDLCK, 5, 1), taker.Close(), writeFile(other+"/written", "theirs"))
+	beside := b.open(other+"/idle", os.O_RDWR)
+	must(t, lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 10, 1))
+
+	must(t, files["/dirty"].Sync(), files["/unlocked"].Sync(), lockRange(files["/idle"], unix.F_SETLK, unix.F_UNLCK, 0, 5))
+	b.refused("a reclaimed range", lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 5, 1), syscall.EAGAIN)
+	must(t, lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 0, 5))
+	b.refused("fsync after another had the lock", files["/taken"].Sync(), syscall.EIO)
+	b.refused("fsync after another has written", files["/written"].Sync(), syscall.EIO)
+	for name, want := range map[string]string{"/dirty": "new", "/unlocked": "new", "/taken": "old", "/written": "theirs"} {
+		b.shows(other+name, want)
+	}
+}

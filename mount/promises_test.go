@@ -1,0 +1,279 @@
+//go:build linux
+
+package mount_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount"
+)
+
+// pair is two mounts of one directory of the cluster.
+type pair struct {
+	bed
+	root, one, two string
+}
+
+func (b bed) runPair(name string, test func(pair), first ...func(*setup)) {
+	b.run(name, func(b bed, root string) { test(pair{b, root, b.mount(root, first...), b.mount(root)}) })
+}
+
+// TestPromises has those of docs/connect/mount.md that TestSharing and TestTwoMounts lack. The promises about
+// mappings and killed processes are tested in test/faces.
+func TestPromises(t *testing.T) {
+	b := newBed(t, 1)
+	b.runPair("commit-points", commitPoints)
+	b.runPair("synchronous-writes", synchronousWrites)
+	b.runPair("no-overtaking", noOvertaking)
+	b.runPair("size-at-open", sizeAtOpen)
+	b.runPair("locks-end-at-close", locksEndAtClose)
+	b.runPair("exclusive-create", exclusiveCreate)
+	b.runPair("open-files-survive", openFilesSurvive)
+	b.runPair("whole-appends", wholeAppends)
+	b.runPair("versions", eachSaveIsAVersion)
+	b.runPair("retention", savesUnderRetention)
+	b.runPair("loss", lossIsReported)
+	b.runPair("queued-loss", queuedLossIsReported, writesBack)
+	b.runPair("foreign-name", foreignNameInOwnDirectory, writesBack, uncached)
+}
+
+func commitPoints(p pair) {
+	for name, commit := range map[string]func(*os.File) error{
+		"fsync":            (*os.File).Sync,
+		"fsync-of-another": func(f *os.File) error { return p.open(f.Name(), os.O_RDONLY).Sync() },
+		"close":            (*os.File).Close,
+		"unlock":           func(f *os.File) error { return flock(f, syscall.LOCK_UN) },
+		"downgrade":        func(f *os.File) error { return flock(f, syscall.LOCK_SH) },
+		"link":             func(f *os.File) error { return os.Link(f.Name(), f.Name()+"2") },
+		"rename": func(f *os.File) error {
+			return errors.Join(os.Rename(f.Name(), p.one+"/x"), os.Rename(p.two+"/x", p.two+"/rename"))
+		},
+		"sync": func(*os.File) error { return p.open(p.one, os.O_RDONLY).Sync() },
+	} {
+		f := p.open(p.one+"/"+name, os.O_CREATE|os.O_RDWR)
+		must(p.t, flock(f, syscall.LOCK_EX), write(f, "two "), write(f, "writes"))
+		p.shows(p.two+"/"+name, "")
+		must(p.t, commit(f))
+		p.shows(p.two+"/"+name, "two writes")
+	}
+}
+
+func synchronousWrites(p pair) {
+	for i, flags := range []int{0, os.O_APPEND, syscall.O_DIRECT} {
+		name := fmt.Sprint("/", i)
+		must(p.t, write(p.open(p.one+name, os.O_CREATE|os.O_WRONLY|syscall.O_DSYNC|flags), "a"))
+		p.shows(p.two+name, "a")
+		_, err := unix.Pwritev2(int(p.open(p.one+name, os.O_WRONLY|flags).Fd()), [][]byte{[]byte("b")}, 1, unix.RWF_SYNC)
+		must(p.t, err)
+		p.shows(p.two+name, "ab")
+	}
+}
+
+func noOvertaking(p pair) {
+	for i, test := range []struct {
+		change func(*os.File) error
+		want   string
+	}{
+		{func(f *os.File) error { return write(p.open(f.Name(), os.O_WRONLY|os.O_TRUNC), "A") }, "A.BB.B"},
+		{func(f *os.File) error { return f.Truncate(1) }, "o.BB.B"},
+		{func(f *os.File) error { return f.Truncate(5) }, "ooBB.B"},
+		{func(f *os.File) error { return errors.Join(write(f, "AAA"), f.Truncate(2)) }, "AABB.B"},
+		{func(f *os.File) error { return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_ZERO_RANGE, 1, 3) }, "o.BB.B"},
+	} {
+		name := fmt.Sprint("/", i)
+		p.put(p.root+name, "oooo")
+		first, later := p.open(p.one+name, os.O_WRONLY), p.open(p.two+name, os.O_WRONLY)
+		must(p.t, test.change(first), writeAt(later, "BB", 2), writeAt(later, "B", 5), later.Close(), first.Sync())
+		p.shows(p.two+name, strings.ReplaceAll(test.want, ".", "\x00"))
+	}
+	f := p.open(p.one+"/new", os.O_CREATE|os.O_WRONLY)
+	must(p.t, write(f, "x"), f.Chmod(0o666), f.Chown(7, 7), os.Chmod(p.two+"/new", 0o600), writeFile(p.two+"/done", "x"), f.Close())
+	if st := p.stat(p.mount(p.root) + "/new"); st.Mode&0o777 != 0o600 || st.Uid != 7 {
+		p.t.Errorf("the file has the mode %o and the owner %d", st.Mode, st.Uid)
+	}
+}
+
+// sizeAtOpen copies with calls that stop at the size which the kernel knows.
+func sizeAtOpen(p pair) {
+	content := "first"
+	p.put(p.root+"/log", content)
+	for i, flags := range []int{os.O_RDONLY, os.O_WRONLY | os.O_APPEND, os.O_RDWR} {
+		p.open(p.two+"/log", flags)
+		for _, more := range []string{"x", random(5000)} {
+			target := p.open(fmt.Sprint(p.two, "/copy", i, len(more)), os.O_CREATE|os.O_RDWR)
+			must(p.t, appendFile(p.one+"/log", more))
+			content += more
+			source, err := syscall.Open(p.two+"/log", syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
+			must(p.t, err)
+			_, err = unix.CopyFileRange(source, nil, int(target.Fd()), nil, 1<<20, 0)
+			must(p.t, err, syscall.Close(source))
+			p.holds(target, content)
+		}
+	}
+}
+
+func locksEndAtClose(p pair) {
+	p.put(p.root+"/f", "")
+	near, far := p.open(p.one+"/f", os.O_RDWR), p.open(p.two+"/f", os.O_RDWR)
+	for range 5 {
+		holder := p.open(p.one+"/f", os.O_RDWR)
+		found := unix.Flock_t{Type: unix.F_WRLCK}
+		must(p.t, lockRange(holder, unix.F_OFD_SETLK, unix.F_WRLCK, 0, 0), holder.Close(), unix.FcntlFlock(near.Fd(), unix.F_OFD_GETLK, &found))
+		if found.Type != unix.F_UNLCK {
+			p.t.Fatalf("after the close there is still %+v", found)
+		}
+	}
+	must(p.t, lockRange(far, unix.F_OFD_SETLK, unix.F_WRLCK, 0, 0))
+	reader := p.mount(p.root, func(s *setup) { s.client.Credential = p.Key("reader", "read:"+p.root) })
+	f := p.open(reader+"/f", os.O_RDONLY)
+	p.refused("an exclusive lock without the grant", flock(f, syscall.LOCK_EX), syscall.EACCES)
+	must(p.t, flock(f, syscall.LOCK_SH))
+}
+
+func exclusiveCreate(p pair) {
+	const names = 8
+	var won atomic.Int64
+	var creators sync.WaitGroup
+	for _, dir := range []string{p.one, p.two} {
+		creators.Go(func() {
+			for i := range names {
+				f, err := os.OpenFile(fmt.Sprint(dir, "/", i), os.O_CREATE|os.O_EXCL, 0o644)
+				if err != nil {
+					p.refused("the second create", err, syscall.EEXIST)
+				} else if f.Close() == nil {
+					won.Add(1)
+				}
+			}
+		})
+	}
+	creators.Wait()
+	for _, dir := range []string{p.one, p.two} {
+		if listed, err := os.ReadDir(dir); won.Load() != names || len(listed) != names {
+			p.t.Errorf("%d creates have succeeded, and %d files are listed: %v", won.Load(), len(listed), err)
+		}
+	}
+}
+
+func openFilesSurvive(p pair) {
+	must(p.t, os.Mkdir(p.two+"/d", 0o755))
+	dir, f := p.open(p.one+"/d", os.O_RDONLY), p.open(p.one+"/d/f", os.O_CREATE|os.O_RDWR)
+	must(p.t, os.Rename(p.two+"/d", p.two+"/e"), write(f, "moved"), f.Sync(), syscall.Mkdirat(int(dir.Fd()), "sub", 0o755))
+	p.shows(p.two+"/e/f", "moved")
+	p.stat(p.two + "/e/sub")
+	must(p.t, writeFile(p.two+"/g", "other"), os.Rename(p.two+"/g", p.two+"/e/f"), write(f, ", replaced"), f.Sync())
+	p.shows(p.one+"/e/f", "other")
+	deleted := p.open(p.one+"/e/f", os.O_RDWR)
+	must(p.t, os.Remove(p.two+"/e/f"), write(deleted, "O"), deleted.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
+	p.holds(f, "moved, replaced")
+	p.holds(deleted, "Other")
+}
+
+func wholeAppends(p pair) {
+	p.put(p.root+"/log", "")
+	first, second := random(512<<10), random(512<<10)
+	done := make(chan error)
+	go func() { done <- appendFile(p.one+"/log", first) }()
+	must(p.t, appendFile(p.two+"/log", second), <-done)
+	if got, err := os.ReadFile(p.one + "/log"); string(got) != first+second && string(got) != second+first {
+		p.t.Errorf("the %d bytes are not the two records: %v", len(got), err)
+	}
+}
+
+// wantVersions compares the sizes of the versions of a key, from the newest.
+func (p pair) wantVersions(key string, want ...int64) {
+	p.t.Helper()
+	var sizes []int64
+	for o, err := range p.Operator.Bucket(p.root).List(p.t.Context(), client.ListObjectsOptions{Prefix: key, Versions: true}) {
+		must(p.t, err)
+		if !o.DeleteMarker {
+			sizes = append(sizes, o.Size)
+		}
+	}
+	if !slices.Equal(sizes, want) {
+		p.t.Errorf("the versions of %s have the sizes %v, want %v", key, sizes, want)
+	}
+}
+
+func eachSaveIsAVersion(p pair) {
+	must(p.t, p.Operator.Bucket(p.root).SetVersioning(p.t.Context(), true), writeFile(p.two+"/f", "1"))
+	p.open(p.one+"/f", os.O_RDONLY)
+	must(p.t, writeFile(p.one+"/f", "22"), writeFile(p.one+"/f", "333"), appendFile(p.one+"/f", "4"), os.Truncate(p.one+"/f", 5))
+	f := p.open(p.one+"/f", os.O_WRONLY|os.O_TRUNC)
+	must(p.t, write(f, "666"), f.Sync(), write(f, "666"), f.Close())
+	p.wantVersions("f", 6, 5, 4, 3, 2, 1)
+}
+
+// savesUnderRetention makes the calls of rsync -a.
+func savesUnderRetention(p pair) {
+	bucket, then, temporary := p.Operator.Bucket(p.root), time.Unix(1e9, 0), p.one+"/.f.tmp"
+	must(p.t, bucket.SetVersioning(p.t.Context(), true), bucket.SetObjectLock(p.t.Context(), client.DefaultRetention{Mode: dfs.Compliance, Days: 1}))
+	must(p.t, writeFile(temporary, "1"), os.Chtimes(temporary, then, then), os.Chown(temporary, 7, 7), os.Chmod(temporary, 0o640), os.Rename(temporary, p.one+"/f"))
+	if st := p.stat(p.two + "/f"); st.Mode&0o777 != 0o640 || st.Uid != 7 || st.Mtim.Sec != then.Unix() {
+		p.t.Errorf("the file is %+v", st)
+	}
+	p.wantVersions(".f.tmp", 1)
+	must(p.t, os.Chmod(p.two+"/f", 0o600))
+	p.shows(p.one+"/f", "1")
+	must(p.t, writeFile(p.two+"/f", "22"), writeFile(p.one+"/empty", ""))
+	p.wantVersions("f", 2, 1, 1)
+	p.WaitUntil("the empty file is retained", func() bool {
+		o, err := bucket.Stat(p.t.Context(), "empty", "")
+		return err == nil && o.Lock.Mode == dfs.Compliance
+	})
+}
+
+func lossIsReported(p pair) {
+	for _, name := range []string{"/f", "/closed", "/unrelated"} {
+		p.put(p.root+name, "old")
+	}
+	writer, reader, closed := p.open(p.one+"/f", os.O_WRONLY), p.open(p.one+"/f", os.O_RDONLY), p.open(p.one+"/closed", os.O_WRONLY)
+	must(p.t, write(writer, "too much"), write(closed, "too much"), p.Operator.SetQuota(p.t.Context(), p.root, client.Quota{Bytes: 9}))
+	p.refused("fsync", writer.Sync(), syscall.EDQUOT)
+	p.refused("a later write", writeAt(writer, "x", 0), syscall.EDQUOT)
+	p.refused("fsync of a reader", reader.Sync(), syscall.EDQUOT)
+	p.holds(reader, "old")
+	p.shows(p.two+"/f", "old")
+	p.refused("close", closed.Close(), syscall.EDQUOT)
+	later := p.open(p.one+"/closed", os.O_RDONLY)
+	p.refused("fsync after a new open", later.Sync(), syscall.EDQUOT)
+	must(p.t, reader.Sync(), later.Sync(), p.open(p.one+"/unrelated", os.O_RDWR).Sync(), p.open(p.two, os.O_RDONLY).Sync())
+	p.wantLossOnce()
+}
+
+func (p pair) wantLossOnce() {
+	top := p.open(p.one, os.O_RDONLY)
+	p.refused("sync", top.Sync(), syscall.EDQUOT)
+	must(p.t, top.Sync())
+	p.refused("umount", mount.Unmount(p.one, false), syscall.EDQUOT)
+	if err := mount.Unmount(p.one, false); dfs.CodeOf(err) != dfs.Conflict {
+		p.t.Errorf("the second umount should only find the mount in use: %v", err)
+	}
+}
+
+func queuedLossIsReported(p pair) {
+	unrelated := p.open(p.one+"/unrelated", os.O_CREATE|os.O_RDWR)
+	must(p.t, os.MkdirAll(p.one+"/tree/full", 0o755), p.Operator.SetQuota(p.t.Context(), p.root+"/tree", client.Quota{Bytes: 2}))
+	must(p.t, writeFile(p.one+"/tree/full/f", "too much"))
+	must(p.t, unrelated.Sync(), flock(unrelated, syscall.LOCK_EX), flock(unrelated, syscall.LOCK_UN), os.Rename(unrelated.Name(), p.one+"/renamed"))
+	p.refused("publishing the tree", os.Rename(p.one+"/tree", p.one+"/done"), syscall.EDQUOT)
+	p.refused("the name on the other mount", syscall.Access(p.two+"/done", 0), syscall.ENOENT)
+	p.wantLossOnce()
+}
+
+func foreignNameInOwnDirectory(p pair) {
+	must(p.t, os.Mkdir(p.one+"/job", 0o755), writeFile(p.one+"/job/result", ""), writeFile(p.two+"/job/stop", "stop"))
+	p.shows(p.one+"/job/stop", "stop")
+}
