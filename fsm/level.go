@@ -142,6 +142,9 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 
 // configureTree tells the tree which of its rules hold at the level.
 func (s *tables) configureTree() {
+	if s.level >= sharingLevel {
+		s.tree.SharePages()
+	}
 	s.tree.Reserved, s.tree.StripsCopies = s.level >= NamespaceLevel, s.level >= GrantsLevel
 	s.tree.KeepsOrigins = s.level >= originsLevel
 	s.tree.KeepsCTime = s.level >= GrantsLevel

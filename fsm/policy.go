@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -40,6 +42,10 @@ func (s *State) PolicyAt(path dfs.Path) (policy dfs.StoragePolicy) {
 // PolicyIn returns the storage policy that holds in a directory. It is not known for one that is in
 // the trash or was deleted.
 func (s *State) PolicyIn(directory uint64) (policy dfs.StoragePolicy, known bool) {
+	return s.policyIn(directory)
+}
+
+func (s *tables) policyIn(directory uint64) (policy dfs.StoragePolicy, known bool) {
 	for dir, ok := s.tree.DirectoryByID(directory); ok; dir, ok = s.tree.DirectoryByID(dir.Parent) {
 		if policy = policy.Over(s.ownPolicy(dir)); dir.ID == tree.Root {
 			return policy, true
@@ -65,4 +71,61 @@ func (tx *transaction) checkPolicy(set dfs.Attributes) error {
 	}
 	_, err := set.StoragePolicy()
 	return err
+}
+
+// directoryRedundancy is the redundancy that holds in a directory.
+type directoryRedundancy struct {
+	dfs.Redundancy
+	known bool // a path leads to the directory
+	set   bool // a policy names it: it is not the default
+}
+
+// stronger prefers more parity, and then the cheaper code.
+func (r directoryRedundancy) stronger(other directoryRedundancy) bool {
+	if r.known != other.known {
+		return r.known
+	}
+	return cmp.Or(cmp.Compare(r.Parity, other.Parity), cmp.Compare(r.Data, other.Data)) > 0
+}
+
+// policyCache finds the redundancies of many files, while no directory changes.
+type policyCache struct {
+	*tables
+	byDirectory map[uint64]directoryRedundancy
+}
+
+const maxCachedPolicies = 1 << 16
+
+func newPolicyCache(s *tables) policyCache {
+	return policyCache{s, make(map[uint64]directoryRedundancy)}
+}
+
+func (c policyCache) in(directory uint64) directoryRedundancy {
+	r, cached := c.byDirectory[directory]
+	if cached {
+		return r
+	}
+	if len(c.byDirectory) == maxCachedPolicies {
+		clear(c.byDirectory)
+	}
+	policy, known := c.policyIn(directory)
+	r = directoryRedundancy{policy.Redundancy(), known, policy[dfs.SettingRedundancy] != ""}
+	c.byDirectory[directory] = r
+	return r
+}
+
+// home returns the directory whose policy holds for a record. Among hard links the strongest wins.
+func (c policyCache) home(n *tree.Inode, died tree.Epoch) uint64 {
+	home := c.tree.HomeOf(n)
+	switch {
+	case died != 0 && !c.in(home).known:
+		return c.tree.HomeOfPast(n)
+	case died == 0 && n.Linked():
+		for _, record := range c.tree.Records(n) {
+			if c.in(record.Parent).stronger(c.in(home)) {
+				home = record.Parent
+			}
+		}
+	}
+	return home
 }

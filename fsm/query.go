@@ -28,7 +28,8 @@ type File struct {
 	From, To  int64
 	GrownFrom uint64 // see tree.Inode.GrownFrom
 
-	Under uint64 // in a Walk: the directory for State.PolicyIn
+	Under uint64   // in a Walk: the directory for State.PolicyIn
+	Names []string // in a Walk: the paths that lead to it; for a noncurrent version, that of its key
 }
 
 // Member is a NameNode.

@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
@@ -11,6 +14,9 @@ import (
 // of a snapshot, a copy under way, a pin, the queue of Purge), and every upload that has sealed
 // it. Each of them counts once in Refs. Reclaim goes by Refs, repair by Walk, and Miscounted
 // compares the two.
+
+// sharingLevel is the level from which records share the pages of long chunk lists.
+const sharingLevel uint64 = 8
 
 // references is what the tree may do to the chunk table.
 type references struct {
@@ -24,38 +30,75 @@ func (r references) Release(ids []dfs.ChunkID) { r.store.Release(r.at.now(), ids
 // Miscounted counts the holders of all chunks from scratch, and returns of how many chunks the
 // state says another number. That is 0 unless there is a bug. Ask a frozen copy.
 func (s *State) Miscounted() (wrong int64) {
-	held := make([]dfs.ChunkID, 0, s.store.Chunks.Len())
-	for h := range s.tree.Holdings {
-		held = append(held, h.Chunks()...)
-	}
-	return s.store.Miscounted(held)
+	return s.store.MiscountedWith(s.tree.CountHolders())
 }
 
 // Walk calls fn with every file that somebody can read or get back, until fn returns false.
 // The file's Contents are reused for the next file. The time it takes grows with the
 // namespace: walk a frozen copy, so that Apply does not wait.
-func (s *State) Walk(fn func(*File) bool) {
+func (s *State) Walk(fn func(*File) bool) { s.walk(false, fn) }
+
+// WalkDistinct is Walk for those who ask what each chunk needs. It gives no Extents. Of a version or
+// a snapshot of a file it may leave out chunks that came with another one of the same replication,
+// so that its time grows with the stored metadata and not with versions times chunks.
+func (s *State) WalkDistinct(fn func(*File) bool) { s.walk(true, fn) }
+
+// lineage is what the versions and snapshots of one file have in common, if they demand the same.
+type lineage struct {
+	under       uint64
+	name        string
+	replication uint8
+}
+
+func (s *State) walk(distinct bool, fn func(*File) bool) {
 	var file File
 	var slab chunk.Slab
+	visited := make(tree.Visited[lineage])
+	policies := newPolicyCache(&s.tables)
+	add := func(x dfs.Extent) bool {
+		view := Chunk{ID: x.Chunk} // no replica: a reader finds none either
+		if c, ok := s.store.Chunks.Get(x.Chunk); ok {
+			view = storage.ChunkOf(x.Chunk, &c, slab.Replicas(&c))
+		}
+		file.Contents = append(file.Contents, view)
+		return true
+	}
 	s.tree.Holdings(func(h tree.Holding) bool {
 		if !h.Wanted || h.Symlink {
 			return true
 		}
-		file.Entry, file.Contents, file.Hidden = h.Entry(h.Path), file.Contents[:0], h.Path[0] != '/'
-		if file.Extents = nil; h.Mapped() {
+		file = File{
+			Entry: h.Entry(h.Path), Contents: file.Contents[:0], Hidden: h.Path[0] != '/',
+			Under: policies.home(h.Inode, h.Died), Names: s.tree.AppendNames(file.Names[:0], h),
+		}
+		if h.Mapped() && !distinct {
 			h.Extents(0, s.chunkSize, func(x dfs.Extent) bool {
 				file.Extents = append(file.Extents, x)
 				return true
 			})
 		}
-		file.Under = s.tree.HomeOf(h.Inode)
-		for _, id := range h.Chunks() {
-			view := Chunk{ID: id} // no replica: a reader finds none either
-			if c, ok := s.store.Chunks.Get(id); ok {
-				view = storage.ChunkOf(id, &c, slab.Replicas(&c))
+		switch {
+		case distinct && h.IsNoncurrent() && len(file.Names) > 0:
+			visited.Rest(h.Inode, lineage{file.Under, file.Names[0], h.Replication}, add)
+		case distinct && h.IsNoncurrent():
+			visited.Rest(h.Inode, lineage{file.Under, "", h.Replication}, add)
+		case distinct && h.Died != 0:
+			visited.Rest(h.Inode, lineage{file.Under, h.Name, h.Replication}, add)
+		default:
+			for _, id := range h.Chunks() {
+				add(dfs.Extent{Chunk: id})
 			}
-			file.Contents = append(file.Contents, view)
 		}
 		return fn(&file)
+	})
+}
+
+// Within tells whether a file of a Walk has a name at or below a path.
+func (f *File) Within(path dfs.Path) bool { return anyWithin(f.Names, path) }
+
+func anyWithin(names []string, path dfs.Path) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		rest, found := strings.CutPrefix(name, path.String())
+		return found && (path.IsRoot() || rest == "" || rest[0] == '/')
 	})
 }

@@ -48,27 +48,20 @@ func (s snapshotCodec) validateHeader() error {
 }
 
 func (s snapshotCodec) validateInodes(progress func()) error {
-	return s.tree.Validate(func(n *tree.Inode) error {
+	visited := make(tree.Visited[struct{}])
+	return s.tree.Validate(func(n *tree.Inode) (fault error) {
 		progress()
-		for _, id := range n.Chunks() {
-			if c, ok := s.store.Chunks.Get(id); !ok || c.Refs == 0 {
-				return fmt.Errorf("inode %d refers to chunk %s, which is not there", n.ID, id)
-			}
-		}
-		return s.validateExtents(n)
-	})
-}
-
-func (s snapshotCodec) validateExtents(n *tree.Inode) (fault error) {
-	if n.Mapped() {
-		n.Extents(0, s.chunkSize, func(x dfs.Extent) bool {
-			if x.Skip+x.Length > s.chunkSize(x.Chunk) {
+		visited.Rest(n, struct{}{}, func(x dfs.Extent) bool {
+			switch c, ok := s.store.Chunks.Get(x.Chunk); {
+			case !ok || c.Refs == 0:
+				fault = fmt.Errorf("inode %d refers to chunk %s, which is not there", n.ID, x.Chunk)
+			case x.Skip+x.Length > c.Length():
 				fault = fmt.Errorf("inode %d refers to more bytes than chunk %s has", n.ID, x.Chunk)
 			}
 			return fault == nil
 		})
-	}
-	return fault
+		return fault
+	})
 }
 
 // repin tells the tree of a snapshot which files are pinned.

@@ -126,13 +126,17 @@ func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 
 // Miscounted returns of how many chunks the ledger says another number of references than they
 // have in held, which it reorders, and in the open uploads.
-func (l *Ledger) Miscounted(held []dfs.ChunkID) (wrong int64) {
+func (l *Ledger) Miscounted(held []dfs.ChunkID) (wrong int64) { return l.MiscountedWith(held, nil) }
+
+// MiscountedWith is Miscounted with further references, by chunk. It empties them.
+func (l *Ledger) MiscountedWith(held []dfs.ChunkID, counted map[dfs.ChunkID]uint32) (wrong int64) {
 	for _, u := range l.Open.Uploads.Scan {
 		held = append(append(held, u.Sealed...), u.Claimed...)
 	}
 	slices.Sort(held)
 	for id, c := range l.Chunks.Scan {
-		holders := uint32(0)
+		holders := counted[id]
+		delete(counted, id)
 		for ; len(held) > 0 && held[0] <= id; held = held[1:] {
 			if held[0] == id {
 				holders++
@@ -144,5 +148,5 @@ func (l *Ledger) Miscounted(held []dfs.ChunkID) (wrong int64) {
 			wrong++
 		}
 	}
-	return wrong + int64(len(held))
+	return wrong + int64(len(held)+len(counted))
 }

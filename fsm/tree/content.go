@@ -16,10 +16,18 @@ import (
 // ChunkSizes returns how many bytes a chunk has, 0 for one that is not known.
 type ChunkSizes func(dfs.ChunkID) int32
 
+// extentList is extents by their ends: an ordered.Set, or the root page of a packed list.
+type extentList interface {
+	Len() int
+	Scan(visit func(dfs.Extent) bool)
+	Ascend(from dfs.Extent, visit func(dfs.Extent) bool)
+}
+
 // extentMap is extents that do not overlap. One that an inode has is never changed.
 type extentMap struct {
-	ordered.Set[dfs.Extent]       // by their ends
-	holes                   int64 // bytes of the file that they do not cover
+	extentList
+	holes int64 // bytes of the file that they do not cover
+	plain bool  // it stands for a packed plain list: its entries have only their chunks
 }
 
 // extentBytes is about what an extent and its place in a B-tree take.
@@ -30,11 +38,14 @@ func newExtentSet() ordered.Set[dfs.Extent] {
 }
 
 // Mapped tells whether the file has an extent map.
-func (n *Inode) Mapped() bool { return n.rare != nil && n.rare.extents != nil }
+func (n *Inode) Mapped() bool { return n.hasList() && !n.rare.extents.plain }
+
+// hasList tells whether the content is in an extentList.
+func (n *Inode) hasList() bool { return n.rare != nil && n.rare.extents != nil }
 
 // ChunkCount is the length of Chunks, in O(1).
 func (n *Inode) ChunkCount() int {
-	if n.Mapped() {
+	if n.hasList() {
 		return n.rare.extents.Len()
 	}
 	return len(n.Chunks())
@@ -93,7 +104,10 @@ func (n *Inode) ChunkAt(position int64) (id dfs.ChunkID) {
 			id = e.Chunk
 			return false
 		})
-	case position < int64(n.ChunkCount()):
+	case position >= int64(n.ChunkCount()):
+	case n.hasList():
+		id = n.rootPage().chunkAt(int(position))
+	default:
 		id = n.Chunks()[position]
 	}
 	return id
@@ -152,7 +166,7 @@ func (n *Inode) fragmented() bool {
 	if n.rare == nil || n.Directory || n.Parent == Discarded || n.Parent == Staged {
 		return false
 	}
-	return n.Mapped() || int64(len(n.rare.chunks)) > fewChunks+4*n.Size/max(1, int64(n.ChunkSize))
+	return n.Mapped() || int64(n.ChunkCount()) > fewChunks+4*n.Size/max(1, int64(n.ChunkSize))
 }
 
 func (ft fragmentTable) add(n *Inode) {
@@ -193,7 +207,7 @@ type contentRecord struct {
 
 func (r *contentRecord) of(n *Inode) {
 	m := n.getMore()
-	*r = contentRecord{n.Mapped(), r.extents[:0], m.layout, m.grownFrom, m.linked, m.links}
+	*r = contentRecord{n.Mapped() && n.rootPage() == nil, r.extents[:0], m.layout, m.grownFrom, m.linked, m.links}
 	if r.mapped {
 		r.extents = slices.AppendSeq(r.extents, n.rare.extents.Scan)
 	}
@@ -230,12 +244,13 @@ func (r *contentRecord) complete(n *Inode) error {
 	case !r.mapped:
 		return nil
 	}
-	m, end := &extentMap{newExtentSet(), n.Size}, int64(0)
+	set := newExtentSet()
+	m, end := &extentMap{extentList: set, holes: n.Size}, int64(0)
 	for _, e := range r.extents {
 		if e.Length == 0 || e.Offset < end || e.End() > n.Size {
 			return errors.New("its extents overlap, or lie beyond its end")
 		}
-		m.Load(e)
+		set.Load(e)
 		m.holes, end = m.holes-int64(e.Length), e.End()
 	}
 	n.setExtents(m)

@@ -58,7 +58,7 @@ func (j copyJobs) end(id uint64) *Snapshot {
 // duplicate returns a new inode, still in no directory, with the chunks, the time and the
 // attributes of n.
 func (t *Tree) duplicate(n *Inode) *Inode {
-	c := *n
+	c := *t.pages.packed(n)
 	c.ID, c.Below = 0, Extent{}
 	c.SetVersion(0)
 	c.setLinks(false, 0)
@@ -134,7 +134,7 @@ func (t *Tree) AdvanceCopy(job uint64, limit int) {
 			}
 			if level.after, limit = f.Name, limit-1; f.livedIn(c.epoch) {
 				found, done = append(found, f.Inode), !f.Directory
-				limit -= len(c.stack)/4 + int(f.rareBytes()/64)
+				limit -= len(c.stack)/4 + int(f.rareBytes()/64) + f.packedCount()/8
 			}
 			return done
 		})

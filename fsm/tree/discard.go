@@ -71,6 +71,7 @@ func (t *Tree) Purge(limit int) {
 		if n == nil {
 			for _, f := range t.history.sweep(&t.index, limit-work) {
 				t.DiscardContent(f.Inode)
+				t.pages.release(f.Inode)
 			}
 			return
 		}

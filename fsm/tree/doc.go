@@ -2,7 +2,7 @@
 // by their IDs, and nothing of uploads, nodes and levels. An inode in a tree is replaced and
 // never changed, so a tree is copied in O(1). A change that is refused changes nothing.
 //
-// A Tree has nine parts. Each changes only its own fields, and is handed the parts that it reads.
+// A Tree has these parts. Each changes only its own fields, and is handed the parts that it reads.
 //
 //   - index (index.go, extent.go): the present inodes, and how deep each directory reaches
 //   - history (history.go): snapshots of directories, and the inodes that only they still show
@@ -12,6 +12,7 @@
 //   - pinTable (pins.go): files that sessions have open
 //   - linkTable (hardlinks.go): the records of files that have several names
 //   - fragmentTable (content.go): files that compaction has to look at
+//   - pageTable (pages.go, pagerecords.go): the parts of chunk lists that records share
 //   - bucketTable (bucket.go): directories that are versioned
 //
 // Tree itself owns the ID counter and the chunk references, and keeps the parts consistent:

@@ -22,8 +22,8 @@ type Editor struct {
 // Edit begins with the content that a file has. Sizes must also know the chunks that are put.
 func Edit(file *Inode, sizes ChunkSizes) *Editor {
 	e := &Editor{old: file, sizes: sizes, size: file.Size, stored: file.Size - file.Holes(), lowest: math.MaxInt64}
-	if file.Mapped() {
-		e.extents = file.rare.extents.Copy()
+	if file.Mapped() && file.rootPage() == nil {
+		e.extents = file.rare.extents.extentList.(ordered.Set[dfs.Extent]).Copy()
 		return e
 	}
 	e.extents = newExtentSet()
@@ -122,7 +122,7 @@ const fewExtents = 64
 // finding out takes no longer than the edits did; or else if thorough.
 func (e *Editor) Into(file *Inode, thorough bool) {
 	file.Size = e.size
-	file.setExtents(&extentMap{e.extents, e.size - e.stored})
+	file.setExtents(&extentMap{extentList: e.extents, holes: e.size - e.stored})
 	if !thorough && e.extents.Len() > fewExtents+2*e.Work() {
 		return
 	}

@@ -155,6 +155,9 @@ func (t *Tree) countLinks(id uint64) {
 
 // updateAll makes each record what changed is, at its own place.
 func (t *Tree) updateAll(records []*Inode, changed *Inode) {
+	if len(records) > mostUnpackedLinks {
+		changed = t.pages.packed(changed)
+	}
 	for _, old := range records {
 		next := *changed
 		next.Parent, next.Name = old.Parent, old.Name

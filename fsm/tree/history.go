@@ -157,10 +157,12 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 
 // retire keeps an inode that leaves the tree, if a snapshot shows it. The caller then retains
 // its chunks.
-func (h *history) retire(live *index, n *Inode) (kept bool) {
+func (h *history) retire(live *index, pages *pageTable, n *Inode) (kept bool) {
 	if !h.shown(live, n.Parent, n.born, h.epoch, &h.searched) {
 		return false
 	}
+	n = pages.packed(n)
+	pages.retain(n)
 	h.addFormer(former{n, h.epoch})
 	h.lastDeath = h.epoch
 	return true

@@ -149,7 +149,7 @@ func (ix *index) Put(n *Inode) {
 
 func (ix *index) add(n *Inode) {
 	ix.Put(n)
-	ix.rareBytes += n.rareBytes()
+	ix.rareBytes += n.weight()
 }
 
 // drop frees the name of n. A directory is still found by its ID until dropDirectory, because
@@ -159,7 +159,7 @@ func (ix *index) drop(n *Inode) {
 	ix.byKey.drop(n)
 	ix.countSubdirectory(n, -1)
 	ix.nameBytes -= int64(len(n.Name))
-	ix.rareBytes -= n.rareBytes()
+	ix.rareBytes -= n.weight()
 }
 
 func (ix *index) dropDirectory(id uint64) { ix.dirs.Delete(id) }
@@ -173,7 +173,7 @@ func (ix *index) load(n *Inode) (twice bool) {
 	}
 	ix.countSubdirectory(n, 1)
 	ix.nameBytes += int64(len(n.Name))
-	ix.rareBytes += n.rareBytes()
+	ix.rareBytes += n.weight()
 	ix.byKey.add(n)
 	if n.Directory {
 		ix.dirs.Set(n.ID, n)

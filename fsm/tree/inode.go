@@ -66,10 +66,29 @@ func (n *Inode) rareBytes() int64 {
 		return 0
 	}
 	bytes := 48 + 8*len(n.rare.chunks) + len(n.rare.attributes)
-	if n.Mapped() {
+	if n.rootPage() != nil {
+		bytes += extentBytes // the pageTable counts the rest
+	} else if n.Mapped() {
 		bytes += recordBytes + extentBytes*n.ChunkCount()
 	}
 	return int64(bytes) + n.objectBytes()
+}
+
+// packedCount returns how many entries a packed list has, else 0.
+func (n *Inode) packedCount() int {
+	if n.rootPage() == nil {
+		return 0
+	}
+	return n.ChunkCount()
+}
+
+// weight is rareBytes for a present record. Scans go through the whole list of every named file, so
+// a packed entry counts as a byte: the bound of the namespace then also bounds their time.
+func (n *Inode) weight() int64 {
+	if n.IsNoncurrent() || n.Linked() {
+		return n.rareBytes()
+	}
+	return n.rareBytes() + int64(n.packedCount())
 }
 
 func (n *Inode) getRare() rare {
@@ -91,7 +110,7 @@ func (n *Inode) Chunks() []dfs.ChunkID {
 	if n.only[0] != 0 {
 		return n.only[:]
 	}
-	if n.Mapped() {
+	if n.hasList() {
 		return n.rare.extents.chunks()
 	}
 	return n.getRare().chunks

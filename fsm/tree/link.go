@@ -21,13 +21,16 @@ func (t *Tree) Update(old, changed *Inode) {
 		t.setRoot(changed)
 		return
 	}
+	t.pages.retain(old) // so that pages which stay are not dropped and added again
 	t.remove(old)
 	t.insert(changed)
+	t.pages.release(old)
 }
 
 func (t *Tree) insert(n *Inode) {
 	n.born = t.history.epoch
 	t.index.add(n)
+	t.pages.retain(n)
 	t.accounts.add(&t.index, &t.trash, n)
 	t.pins.follow(n)
 	t.links.add(n)
@@ -35,11 +38,12 @@ func (t *Tree) insert(n *Inode) {
 }
 
 func (t *Tree) remove(n *Inode) {
-	if t.history.retire(&t.index, n) {
+	if t.history.retire(&t.index, &t.pages, n) {
 		t.refs.Retain(n.Chunks())
 	}
 	t.accounts.remove(&t.index, &t.trash, n)
 	t.index.drop(n)
+	t.pages.release(n)
 	t.links.remove(n)
 	t.fragments.remove(n)
 	t.note(n.ID, n.Parent)

@@ -190,6 +190,7 @@ type Holding struct {
 	*Inode
 	Path   string // for people; it begins with a slash only when it leads to the file
 	Wanted bool   // somebody can still read the file, or will be able to
+	Died   Epoch  // 0 unless only snapshots show it
 }
 
 // Holdings calls fn with every file of the present and the past, until it returns false. The
@@ -208,10 +209,11 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 			prefix, root = t.whereabouts(dir)
 			kept = root == Discarded && t.history.shown(&t.index, dir, 0, t.history.epoch, new(int))
 		}
-		h := Holding{f.Inode, prefix + "/" + f.Name, true}
+		h := Holding{Inode: f.Inode, Path: prefix + "/" + f.Name, Wanted: true}
 		switch {
 		case f.died != present:
 			h.Path = "(snapshot) " + h.Path
+			h.Died = f.died
 		case f.Parent == Trash:
 			h.Path = t.trash.label(f.Inode)
 		case f.IsNoncurrent():
@@ -226,6 +228,27 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 	if t.Scan(func(n *Inode) bool { return visit(former{n, present}) }); going {
 		t.history.past.Scan(visit)
 	}
+}
+
+// AppendNames appends the paths that lead to a file; for a noncurrent version, that of its key.
+func (t *Tree) AppendNames(names []string, h Holding) []string {
+	add := func(dir uint64, name string) {
+		if above, reachable := t.PathOf(dir); reachable {
+			names = append(names, above+"/"+name)
+		}
+	}
+	switch {
+	case h.Died != 0:
+	case h.IsNoncurrent():
+		add(h.asNoncurrent().bucket, h.asNoncurrent().key)
+	case !h.Linked() && strings.HasPrefix(h.Path, "/"):
+		names = append(names, h.Path)
+	default:
+		for _, record := range t.Records(h.Inode) {
+			add(record.Parent, record.Name)
+		}
+	}
+	return names
 }
 
 // whereabouts describes a directory for people, and returns the root that it is below.

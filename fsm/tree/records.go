@@ -30,11 +30,17 @@ type record struct {
 	object     objectFields
 	rich       bool // it is of level 4 or above
 	content    contentRecord
+	page       uint32 // the root of a packed list
+	pages      *pageNumbers
 }
 
 func (r *record) of(n *Inode) *record {
 	r.Inode, r.ids, r.kind = n, nil, typeFile
-	if r.content.of(n); !n.Mapped() {
+	r.content.of(n)
+	r.page = 0
+	if root := n.rootPage(); root != nil {
+		r.page = r.pages.written[root.key]
+	} else if !n.Mapped() {
 		r.ids = n.Chunks()
 	}
 	if n.Directory {
@@ -67,6 +73,7 @@ func (r *record) code(x *document.Coder) {
 			document.SomeNumber(x, "born", &r.born, maxEpoch)
 			document.SomeNumber(x, "died", &r.died, maxEpoch)
 			r.content.code(x)
+			document.SomeNumber(x, "page", &r.page, math.MaxUint32)
 			r.object.code(x)
 		}
 	}
@@ -90,7 +97,11 @@ func (r *record) complete() error {
 	r.setRare(rare{attributes: r.attributes, version: r.version})
 	r.SetChunks(chunks)
 	r.Directory, r.Symlink = r.kind == typeDirectory, r.kind == typeSymlink
-	return cmp.Or(r.content.complete(r.Inode), r.object.complete(r.Inode))
+	err := cmp.Or(r.content.complete(r.Inode), r.object.complete(r.Inode))
+	if err != nil || r.page == 0 {
+		return err
+	}
+	return r.pages.attach(r.Inode, r.page)
 }
 
 // Code writes the inodes into a snapshot, or reads them into a new tree. measured says
@@ -99,14 +110,15 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 	if x.Reads() {
 		t.measured = measured
 	}
-	r := &record{rich: t.Reserved} // for one after the other
+	pages := t.pages.code(x)
+	r := &record{rich: t.Reserved, pages: pages} // for one after the other
 	x.Section("inodes", func() {
 		t.Scan(func(n *Inode) bool {
 			r.of(n).code(x)
 			return x.Good()
 		})
 	}, func() error {
-		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: r.rich}
+		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: r.rich, pages: pages}
 		if r.code(x); !x.Good() {
 			return nil // x has the fault
 		}
@@ -114,11 +126,12 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 			return err
 		}
 		t.links.add(r.Inode)
+		t.pages.retain(r.Inode)
 		t.fragments.add(r.Inode)
 		return once(t.load(r.Inode))
 	})
 	if t.Reserved {
-		t.history.code(x)
+		t.history.code(x, &t.pages, pages)
 		t.accounts.code(x)
 		t.trash.code(x)
 		t.copies.code(x)
@@ -159,8 +172,8 @@ func (h *history) codeHeader(x *document.Coder) {
 	document.SomeNumber(x, "swept_died", &h.swept.died, maxEpoch)
 }
 
-func (h *history) code(x *document.Coder) {
-	r := &record{rich: true} // for one after the other
+func (h *history) code(x *document.Coder, table *pageTable, pages *pageNumbers) {
+	r := &record{rich: true, pages: pages} // for one after the other
 	x.Section("past", func() {
 		h.past.Scan(func(f former) bool {
 			r.died = f.died
@@ -168,9 +181,13 @@ func (h *history) code(x *document.Coder) {
 			return x.Good()
 		})
 	}, func() error {
-		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: true}
+		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: true, pages: pages}
 		r.code(x)
-		return cmp.Or(r.complete(), once(h.addFormer(former{r.Inode, r.died})))
+		if err := r.complete(); err != nil {
+			return err
+		}
+		table.retain(r.Inode)
+		return once(h.addFormer(former{r.Inode, r.died}))
 	})
 	document.Records(x, "snapshots", func(yield func(*Snapshot) bool) {
 		h.snapshots.Scan(func(s Snapshot) bool { return yield(&s) })

@@ -53,6 +53,7 @@ type Tree struct {
 
 	links     linkTable
 	fragments fragmentTable
+	pages     pageTable
 	buckets   bucketTable
 	times     dirTimes
 	arrivals  ordered.Map[uint64, int64] // see arrivals.go
@@ -64,7 +65,7 @@ func New(refs References) Tree {
 	return Tree{
 		NextID: Discarded + 1, refs: refs,
 		index: newIndex(), history: newHistory(), accounts: newAccounts(),
-		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(),
+		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(), pages: newPageTable(),
 		links: newLinkTable(), fragments: newFragmentTable(), buckets: newBucketTable(),
 		times: dirTimes{ordered.NewMap[uint64, DirTimes]()}, arrivals: ordered.NewMap[uint64, int64](),
 	}
@@ -75,7 +76,7 @@ func (t *Tree) Copy(refs References) Tree {
 	return Tree{
 		NextID: t.NextID, Reserved: t.Reserved, StripsCopies: t.StripsCopies, KeepsCTime: t.KeepsCTime, refs: refs,
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
-		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(),
+		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(), pages: t.pages.copy(),
 		links: t.links.copy(), fragments: t.fragments.copy(), buckets: t.buckets.copy(),
 		times: dirTimes{t.times.Copy()}, arrivals: t.arrivals.Copy(), KeepsOrigins: t.KeepsOrigins,
 	}
@@ -89,7 +90,7 @@ func (t *Tree) NewID() uint64 {
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
 func (t *Tree) RareBytes() int64 {
-	return t.index.rareBytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len()+t.arrivals.Len())*recordBytes/4
+	return t.index.rareBytes + t.pages.bytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len()+t.arrivals.Len())*recordBytes/4
 }
 
 // Lookup finds the inode at path, to change it. A file in the middle of the path is

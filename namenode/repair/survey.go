@@ -53,7 +53,7 @@ type View struct {
 // ViewOf returns the view of a state that does not change any more.
 func ViewOf(s *fsm.State) View {
 	view := View{
-		Now: s.Clock(), Nodes: s.Nodes(), Files: func(yield func(*fsm.File) bool) { s.Walk(yield) },
+		Now: s.Clock(), Nodes: s.Nodes(), Files: func(yield func(*fsm.File) bool) { s.WalkDistinct(yield) },
 		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(),
 	}
 	if s.StripeCount() > 0 {

@@ -13,6 +13,8 @@ const (
 	crowded = 256
 	// fewAppends is how many short chunks are left alone although they fill a window.
 	fewAppends = 8
+	// tiny is the size in bytes below which appends are merged even if they are shared.
+	tiny = 4 << 10
 )
 
 // File is what a plan is made for.
@@ -119,7 +121,7 @@ func (p *planner) choose(window []dfs.Extent) []dfs.Extent {
 		return withHoles(window)
 	case urgent && s.seams > 0:
 	case s.shared:
-		return nil
+		return p.tinyAppends(window)
 	case s.dead > s.bytes, p.Idle && (s.seams > 0 || s.dead > 0):
 	case s.appended && s.seams >= fewAppends && 2*s.bytes >= p.ChunkSize && s.seams == len(window)-1: // it will be settled
 	case s.seams >= crowded:
@@ -137,6 +139,21 @@ func (p *planner) youngTier(window []dfs.Extent, bytes int64) []dfs.Extent {
 		window, bytes = window[1:], bytes-int64(window[0].Length)
 	}
 	return window
+}
+
+// tinyAppends returns the first long run of tiny whole chunks, or none. Without merging those, a
+// versioned log would be read a line at a time. The versions keep the old chunks, so nothing larger is merged.
+func (p *planner) tinyAppends(window []dfs.Extent) []dfs.Extent {
+	start := 0
+	for i, e := range window {
+		adjacent := i == start || window[i-1].End() == e.Offset
+		if !adjacent || !p.whole(e) || e.Length >= tiny {
+			start = i + 1
+		} else if i-start == crowded {
+			return window[start : i+1]
+		}
+	}
+	return nil
 }
 
 func withHoles(window []dfs.Extent) (ranges []dfs.Extent) {

@@ -192,3 +192,17 @@ func TestPlainCoversTheFileWithWholeChunks(t *testing.T) {
 		t.Errorf("the parts have %d of %d bytes, and keep %d chunks", done, f.Size, kept)
 	}
 }
+
+func TestAVersionedLogIsMergedAtLittleCost(t *testing.T) {
+	f := newFile()
+	f.shared = true
+	for i := range 20_000 {
+		f.write(f.Size, 80)
+		if i%50 == 0 {
+			f.compact(t)
+		}
+	}
+	if len(f.Extents) > 2*crowded || f.rewritten > f.Size {
+		t.Errorf("it has %d extents, and %d bytes were rewritten for %d", len(f.Extents), f.rewritten, f.Size)
+	}
+}

@@ -79,7 +79,7 @@ func newScanner(v *View) *scanner {
 }
 
 func (s *scanner) files() {
-	for file := range s.State.Walk {
+	for file := range s.State.WalkDistinct {
 		d := s.demandOf(file)
 		for i := range file.Contents {
 			switch c := &file.Contents[i]; {

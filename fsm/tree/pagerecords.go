@@ -1,0 +1,117 @@
+package tree
+
+import (
+	"errors"
+	"math"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// maxPageHeight is more than the longest list needs.
+const maxPageHeight = 8
+
+// pageNumbers numbers the pages of a snapshot of the state from 1 on, in the order of their section.
+type pageNumbers struct {
+	written map[string]uint32
+	read    []*page
+}
+
+type pageRecord struct {
+	page
+	numbers []uint32 // of its children
+}
+
+func (r *pageRecord) code(x *document.Coder) {
+	for x.Fields() {
+		document.IDs(x, "chunks", &r.chunks)
+		document.List(x, "extents", &r.extents, codeExtent)
+		document.SomeNumbers(x, "pages", &r.numbers, math.MaxUint32)
+	}
+}
+
+// code writes or reads the pages. Those that are read enter the table with their records.
+func (pt *pageTable) code(x *document.Coder) *pageNumbers {
+	numbers := &pageNumbers{written: make(map[string]uint32)}
+	if !pt.enabled {
+		return numbers
+	}
+	document.Records(x, "pages", func(yield func(*pageRecord) bool) {
+		pt.byKey.Scan(func(key string, row pageRow) bool {
+			r := pageRecord{page: *row.page}
+			for _, child := range row.children {
+				r.numbers = append(r.numbers, numbers.written[child.key])
+			}
+			numbers.written[key] = uint32(len(numbers.written) + 1)
+			return yield(&r)
+		})
+	}, (*pageRecord).code, numbers.take)
+	return numbers
+}
+
+func (pn *pageNumbers) find(number uint32) (*page, error) {
+	if number == 0 || int64(number) > int64(len(pn.read)) {
+		return nil, errors.New("it refers to a page that does not come before it")
+	}
+	return pn.read[number-1], nil
+}
+
+func (pn *pageNumbers) take(r *pageRecord) error {
+	entries := len(r.chunks) + len(r.extents) + len(r.numbers)
+	oneKind := entries == max(len(r.chunks), len(r.extents), len(r.numbers))
+	if entries == 0 || entries > maxPage || !oneKind {
+		return errors.New("it is empty or too long, or has entries of several kinds")
+	}
+	p := new(r.page)
+	for _, number := range r.numbers {
+		child, err := pn.find(number)
+		if err != nil {
+			return err
+		}
+		p.children = append(p.children, child)
+	}
+	p.seal()
+	if !p.inOrder() || p.height() > maxPageHeight || p.count > 2*dfs.MaxExtents {
+		return errors.New("its entries overlap, or are too many")
+	}
+	pn.read = append(pn.read, p)
+	return nil
+}
+
+// inOrder tells whether the entries of a page follow each other, given that those of its children do.
+func (p *page) inOrder() bool {
+	end := int64(0)
+	for _, e := range p.extents {
+		if e.Length == 0 || e.Offset < end {
+			return false
+		}
+		end = e.End()
+	}
+	for _, child := range p.children {
+		if child.plain() != p.plain() || child.start() < end {
+			return false
+		}
+		end = child.end
+	}
+	return true
+}
+
+func (p *page) start() int64 {
+	for e := range p.Scan {
+		return e.Offset
+	}
+	return 0
+}
+
+// attach gives a file that was read the packed list that its record names.
+func (pn *pageNumbers) attach(n *Inode, number uint32) error {
+	root, err := pn.find(number)
+	if err != nil {
+		return err
+	}
+	if n.Directory || n.Mapped() || n.ChunkCount() > 0 || root.end > n.Size {
+		return errors.New("it has a page that it cannot have")
+	}
+	n.setRootPage(root)
+	return nil
+}
