@@ -2,21 +2,24 @@ package s3import
 
 import (
 	"context"
-	"crypto/md5"
-	"encoding/hex"
-	"fmt"
-	"hash"
+	"errors"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
-
-const maxResumes = 4 // in a row that bring no byte
 
 var (
 	errVanished = differs("it was deleted meanwhile")
@@ -27,6 +30,9 @@ var (
 func objectError(err error) error {
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, s3client.ErrChanged) {
+		return errChanged
 	}
 	switch s3client.Code(err) {
 	case "NoSuchKey", "NoSuchVersion", "NotFound":
@@ -53,72 +59,73 @@ func ifMatch(v s3client.Version) *string {
 	return new(`"` + v.ETag + `"`)
 }
 
-// body is the content of one version, as it is stored: the SDK decodes no Content-Encoding. It
-// resumes a transfer that breaks off, and reaches its end only if all of it was right. It is
-// released by its end, or by that of its context.
-type body struct {
-	*bucket
-	ctx      context.Context
-	version  s3client.Version
-	response *s3.GetObjectOutput // the first
-	stream   io.ReadCloser
-	offset   int64
-	md5      hash.Hash // nil unless the ETag is one
+// checksumIn returns the checksum in the headers of a response, if any.
+func checksumIn(result middleware.Metadata) s3meta.Checksum {
+	header := awsmiddleware.GetRawResponse(result).(*smithyhttp.Response).Header
+	for _, name := range slices.Sorted(maps.Keys(header)) {
+		suffix, isChecksum := strings.CutPrefix(name, "X-Amz-Checksum-")
+		if algorithm, known := digest.Parse(suffix); isChecksum && known {
+			return s3meta.Checksum{Algorithm: algorithm, Value: header.Get(name)}
+		}
+	}
+	return s3meta.Checksum{}
 }
 
-func (b *bucket) open(ctx context.Context, v s3client.Version) (r *body, err error) {
-	r = &body{bucket: b, ctx: ctx, version: v}
-	if r.response, err = r.get(); err != nil {
+// body is the content of one version, as it is stored: the SDK decodes no Content-Encoding. It
+// reaches its end only if all of it was right. It is released by its end, or by that of its context.
+type body struct {
+	*bucket
+	version  s3client.Version
+	response *s3.GetObjectOutput
+	parts    parts
+	checksum s3meta.Checksum
+	expected []*expectation
+	offset   int64
+}
+
+func (b *bucket) open(ctx context.Context, v s3client.Version) (*body, error) {
+	parts, err := b.readParts(ctx, v)
+	if err != nil {
 		return nil, err
 	}
-	encrypted := r.response.ServerSideEncryption != "" || r.response.SSECustomerAlgorithm != nil
-	if sum, err := hex.DecodeString(v.ETag); err == nil && len(sum) == md5.Size && !encrypted {
-		r.md5 = md5.New()
+	request := &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), IfMatch: ifMatch(v), ChecksumMode: types.ChecksumModeEnabled}
+	response, err := s3client.Get(ctx, b.s3, request)
+	if err != nil {
+		return nil, objectError(err)
+	}
+	etag := strings.Trim(aws.ToString(response.ETag), `"`)
+	if etag != v.ETag || response.ContentLength != nil && *response.ContentLength != v.Size {
+		return nil, errChanged // from a store that ignores the condition
+	}
+	r := &body{bucket: b, version: v, response: response, parts: parts, checksum: checksumIn(response.ResultMetadata)}
+	encrypted := response.ServerSideEncryption != "" || response.SSECustomerAlgorithm != nil // then the ETag need not be an MD5
+	if e := expectETag(etag, parts.sizes); e != nil && !encrypted {
+		r.expected = append(r.expected, e)
+	}
+	if e := expectChecksum(r.checksum, strings.Contains(etag, "-"), parts.sizes); e != nil {
+		r.expected = append(r.expected, e)
 	}
 	return r, nil
 }
 
-func (r *body) get() (*s3.GetObjectOutput, error) {
-	v := r.version
-	request := &s3.GetObjectInput{Bucket: &r.name, Key: &v.Key, VersionId: optional(v.ID), IfMatch: ifMatch(v)}
-	if r.offset > 0 {
-		request.Range = new(fmt.Sprintf("bytes=%d-", r.offset))
+func (r *body) Read(p []byte) (int, error) {
+	n, err := r.response.Body.Read(p)
+	r.offset += int64(n)
+	r.Progress.Bytes.Add(int64(n))
+	for _, e := range r.expected {
+		e.write(p[:n])
 	}
-	response, err := r.s3.GetObject(r.ctx, request)
-	if err != nil {
-		return nil, objectError(err)
+	if r.offset > r.version.Size || err == io.EOF && r.offset < r.version.Size {
+		return 0, errChanged
 	}
-	r.stream = response.Body
-	if etag := strings.Trim(aws.ToString(response.ETag), `"`); etag != v.ETag || response.ContentLength != nil && *response.ContentLength != v.Size-r.offset {
-		return nil, errChanged // from a store that ignores the condition or the range
+	if err != io.EOF {
+		return n, objectError(err)
 	}
-	return response, nil
-}
-
-func (r *body) Read(p []byte) (n int, err error) {
-	for resumes := 0; ; resumes++ {
-		n, err = r.stream.Read(p)
-		if r.offset += int64(n); r.md5 != nil {
-			r.md5.Write(p[:n])
-		}
-		r.Progress.Bytes.Add(int64(n))
-		if r.offset > r.version.Size {
-			return 0, errChanged
-		}
-		if err == nil || n > 0 { // a failure comes again with the next call
-			return n, nil
-		}
-		_ = r.stream.Close() // only read from
-		switch {
-		case r.offset == r.version.Size && r.md5 != nil && !strings.EqualFold(hex.EncodeToString(r.md5.Sum(nil)), r.version.ETag):
-			return 0, dfs.Errorf(dfs.Corrupt, "the content that the source sent does not have the MD5 of its ETag")
-		case r.offset == r.version.Size:
-			return 0, io.EOF
-		case resumes == maxResumes:
-			return 0, sourceError("it cannot be read to its end", err)
-		}
-		if _, err := r.get(); err != nil {
-			return 0, err
+	_ = r.response.Body.Close() // only read from
+	for _, e := range r.expected {
+		if !e.met() {
+			return 0, dfs.Errorf(dfs.Corrupt, "the content that the source sent does not have %s", e.name)
 		}
 	}
+	return n, io.EOF
 }

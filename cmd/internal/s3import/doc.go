@@ -1,9 +1,13 @@
 // Package s3import copies the buckets of another S3 store into a cluster, and compares them.
 //
-// It keeps no state: what is there with the same size, ETag and time is not copied again. It
-// deletes nothing, and changes nothing at the source.
+// It keeps no list of objects: what is there with the same size, ETag and time is not copied
+// again. It deletes nothing, replaces nothing that was written here unless it is told to, and
+// changes nothing at the source.
 //
-//   - import.go: buckets, and which versions of a key are missing
-//   - object.go, body.go: one version, with the attributes that the S3 gateway would give it
-//   - settings.go: what belongs to a bucket
+//   - import.go: the buckets, and which failures stop a run
+//   - keys.go: which versions of a key are missing, and whether they may be written
+//   - object.go, body.go, integrity.go: one version, its attributes, and the check of its bytes
+//   - locks.go: retention and legal holds
+//   - settings.go, merge.go: a bucket's settings at the source, and here
+//   - verify.go: the comparison
 package s3import

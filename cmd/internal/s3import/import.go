@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -20,7 +21,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
 
-const maxBuckets = 1_000_000 // as Amazon has it
+const (
+	maxBuckets = 1_000_000 // as Amazon has it
+	// maxSourceFailures in a row mean that the source is failing, and not one of its objects.
+	maxSourceFailures = 100
+)
 
 // Options say what is imported. The functions are called by one goroutine at a time.
 type Options struct {
@@ -31,9 +36,10 @@ type Options struct {
 	Replication *int // nil for the default
 
 	Versions, Verify, DryRun bool
+	Overwrite                bool // also replace what was written here
 
 	Planned  func(url string, size int64) // with DryRun: is told what would be copied
-	Failed   func(err error)              // an object that is left out, or that differs
+	Failed   func(err error)              // an object or a bucket that is left out, or that differs
 	Warn     func(message string)
 	Progress *offsite.Progress
 }
@@ -59,12 +65,17 @@ type importer struct {
 // bucket is one whose objects are being imported.
 type bucket struct {
 	*importer
-	name, dir string
-	to        client.Bucket
-	locks     bool // are imported
+	name, dir        string
+	to               client.Bucket
+	before           client.BucketConfig // here, when the import began
+	versioned, locks bool                // versions and locks are imported
+
+	locksDenied, tagsProbed, checksumsMissing sync.Once
+	sourceFailures                            atomic.Int64 // in a row
+	unchecked                                 atomic.Int64 // versions that were copied without a digest
 }
 
-// Import goes on after an object that cannot be imported, and stops at any other error.
+// Import goes on after an object or a bucket that cannot be imported, and stops at any other error.
 func Import(ctx context.Context, cluster *client.Client, options Options) (Result, error) {
 	options.Source.Bulk = true
 	source, err := options.Source.New(ctx)
@@ -72,12 +83,35 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 		return Result{}, err
 	}
 	m := &importer{Options: options, s3: source, cluster: cluster, result: Result{LeftBehind: []string{}}}
+	if err := m.refuseItself(ctx); err != nil {
+		return m.result, err
+	}
 	if m.Bucket != "" {
 		err = m.importBucket(ctx, m.Bucket, m.Dir, "")
 	} else {
 		err = m.importAll(ctx)
 	}
 	return m.result, err
+}
+
+// refuseItself keeps files from being compared with themselves, which would pass for a good
+// migration. A server's env file points the AWS_ variables at its own cluster.
+func (m *importer) refuseItself(ctx context.Context) error {
+	source, err := s3client.Identify(ctx, m.s3, m.Bucket)
+	if err != nil || source.Cluster == "" {
+		return sourceError("the source does not respond", err)
+	}
+	to, err := m.cluster.RealPath(ctx, m.Dir)
+	if err != nil || source.Cluster != m.cluster.ClusterID() {
+		return err
+	}
+	from := path.Join(source.Buckets, m.Bucket, m.Prefix)
+	within := func(name, dir string) bool { return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/") }
+	if within(from, to) || within(to, from) {
+		return dfs.Errorf(dfs.Invalid, "the source is %s of this very cluster; set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to those of the other store", from)
+	}
+	m.warn("the source is %s of this very cluster, and no other store", from)
+	return nil
 }
 
 func (m *importer) importAll(ctx context.Context) error {
@@ -103,9 +137,18 @@ func (m *importer) importAll(ctx context.Context) error {
 		return dfs.Errorf(dfs.NotFound, "the source lists no bucket for this key; name one as s3://BUCKET")
 	}
 	for _, name := range names {
-		if err := m.importBucket(ctx, name, path.Join(m.Dir, name), created[name]); err != nil {
+		err := m.importBucket(ctx, name, path.Join(m.Dir, name), created[name])
+		if err == nil {
+			continue
+		}
+		sourceResponds := s3client.Status(err) != 0
+		if ctx.Err() != nil || !sourceResponds && !concernsOneItem(err) {
 			return err
 		}
+		m.fail(dfs.Errorf(dfs.CodeOf(err), "s3://%s is incomplete: %w", name, err))
+	}
+	if m.Verify {
+		return m.nameOtherBuckets(ctx, created)
 	}
 	return nil
 }
@@ -116,37 +159,48 @@ func (m *importer) importBucket(ctx context.Context, name, dir, created string) 
 	if err != nil {
 		return err
 	}
-	b.locks = m.Versions && settings.locked
-	versioned, writes := m.Versions && settings.versioning != "", !m.Verify && !m.DryRun
-	if writes {
-		if err := b.prepare(ctx, settings, versioned); err != nil {
-			return err
-		}
+	if b.before, err = b.to.Config(ctx); err != nil && !absent(err) {
+		return err
 	}
-	keys := int64(0)
+	b.versioned = m.Versions && settings.versioning != ""
+	b.locks = settings.locked && (m.Versions || b.before.ObjectLock)
+	switch {
+	case m.Verify:
+		return b.verify(ctx, settings)
+	case m.DryRun:
+		return b.importKeys(ctx, nil)
+	}
+	if err := b.prepare(ctx, settings); err != nil {
+		return err
+	}
+	if err := b.importKeys(ctx, nil); err != nil {
+		return err
+	}
+	if n := b.unchecked.Load(); n > 0 {
+		b.warn("s3://%s gave no digest to check %d objects against; --verify reads them again", name, n)
+	}
+	return b.mergeSettings(ctx, settings)
+}
+
+// importKeys works on all keys of the source, and adds them to seen unless that is nil.
+func (b *bucket) importKeys(ctx context.Context, seen *keySet) (err error) {
 	workers, working := offsite.NewWorkers(ctx)
-	for versions, failure := range b.list(working, versioned) {
-		if err = sourceError("s3://"+name+" cannot be listed", failure); err != nil {
+	for versions, failure := range b.list(working, b.versioned) {
+		if err = sourceError("s3://"+b.name+" cannot be listed", failure); err != nil {
 			break
 		}
-		if versions[0].Key == m.Prefix { // which stands for the directory itself
+		if versions[0].Key == b.Prefix { // which stands for the directory itself
 			continue
 		}
-		keys++
+		if seen != nil {
+			seen.add(b.key(versions[0]))
+		}
 		largest := slices.MaxFunc(versions, func(a, b s3client.Version) int { return cmp.Compare(a.Size, b.Size) })
-		if err = workers.Go(largest.Size, func() error { return b.importKey(working, versions, versioned) }); err != nil {
+		if err = workers.Go(largest.Size, func() error { return b.importKey(working, versions) }); err != nil {
 			break
 		}
 	}
-	switch err = workers.Wait(err); {
-	case err != nil:
-		return err
-	case writes:
-		return b.finish(ctx, settings, versioned)
-	case m.Verify && !versioned:
-		return b.countOthers(ctx, keys)
-	}
-	return nil
+	return workers.Wait(err)
 }
 
 // list yields the versions of one key after the other, the oldest first.
@@ -163,130 +217,9 @@ func (b *bucket) list(ctx context.Context, versioned bool) iter.Seq2[[]s3client.
 	}
 }
 
-// countOthers tells of objects that were deleted at the source after an import, or written here.
-func (b *bucket) countOthers(ctx context.Context, keys int64) error {
-	for _, err := range b.to.List(ctx, client.ListObjectsOptions{}) {
-		if absent(err) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		keys--
-	}
-	if keys < 0 {
-		b.warn("%s has %d more objects than the source; an import deletes nothing", b.dir, -keys)
-	}
-	return nil
-}
-
 func absent(err error) bool {
 	code := client.CodeOf(err)
 	return code == client.ErrNoSuchKey || code == client.ErrNoSuchBucket || code == client.ErrNotFound
-}
-
-func (b *bucket) key(v s3client.Version) string { return strings.TrimPrefix(v.Key, b.Prefix) }
-
-// present returns the versions that a key has here, the oldest first.
-func (b *bucket) present(ctx context.Context, key string, versioned bool) (all []client.Object, _ error) {
-	if !versioned {
-		o, err := b.to.Stat(ctx, key, "")
-		if absent(err) {
-			return nil, nil
-		}
-		return []client.Object{o}, err
-	}
-	for o, err := range b.to.List(ctx, client.ListObjectsOptions{Prefix: key, Versions: true, Page: 16}) {
-		if err != nil && (!absent(err) || len(all) > 0) {
-			return nil, err
-		}
-		if o.Key != key {
-			break
-		}
-		all = append(all, o)
-	}
-	slices.Reverse(all)
-	return all, nil
-}
-
-func same(v s3client.Version, o client.Object) bool {
-	if v.DeleteMarker || o.DeleteMarker {
-		return v.DeleteMarker == o.DeleteMarker
-	}
-	etag, _ := o.Attributes.Get(dfs.AttrETag)
-	return o.Size == v.Size && etag == v.ETag && (o.MTime.Unix() == v.Modified.Unix() || o.IsDir()) // whose time follows its entries
-}
-
-// match returns the copies of as many of the oldest versions as are there in their order. The
-// newest counts only as the current version.
-func match(versions []s3client.Version, there []client.Object) (copies []client.Object) {
-	for i, o := range there {
-		if n := len(copies); n < len(versions) && same(versions[n], o) && (n < len(versions)-1 || i == len(there)-1) {
-			copies = append(copies, o)
-		}
-	}
-	return copies
-}
-
-func (b *bucket) importKey(ctx context.Context, versions []s3client.Version, versioned bool) error {
-	there, err := b.present(ctx, b.key(versions[0]), versioned)
-	if err != nil {
-		return b.outcome(versions[0], err)
-	}
-	copies := match(versions, there)
-	for i, v := range versions {
-		b.Progress.Items.Add(1)
-		switch {
-		case i < len(copies):
-			err = b.keep(ctx, v, copies[i])
-		case b.Verify && len(there) > 0:
-			err = differs("its size, ETag or time differs, or the order of its versions")
-		case b.Verify:
-			err = differs("it is missing")
-		default:
-			err = b.add(ctx, v, there)
-		}
-		if err != nil { // and no later version may come before this one
-			return b.outcome(v, err)
-		}
-	}
-	return nil
-}
-
-// keep handles a version that is there.
-func (b *bucket) keep(ctx context.Context, v s3client.Version, there client.Object) (err error) {
-	switch {
-	case v.DeleteMarker:
-	case b.Verify:
-		err = b.compare(ctx, v, there)
-	case b.locks && !b.DryRun:
-		err = b.strengthenLock(ctx, v, there)
-	}
-	if err == nil {
-		b.count(func(r *Result) { r.Equal++ })
-	}
-	return err
-}
-
-// add handles a version that is missing.
-func (b *bucket) add(ctx context.Context, v s3client.Version, there []client.Object) (err error) {
-	switch {
-	case b.DryRun:
-		b.count(func(*Result) { b.Planned(b.url(v), v.Size) })
-	case v.DeleteMarker:
-		_, err = b.to.Delete(ctx, b.key(v), client.DeleteObjectOptions{})
-	default:
-		if v, err = b.copyCurrent(ctx, v); errors.Is(err, errVanished) {
-			b.warn("%.300q was deleted during the import", b.url(v))
-			return nil
-		}
-		if err == nil && v.ID == "" && len(there) > 0 && there[0].MTime.After(v.Modified) && !there[0].IsDir() {
-			b.warn("%.300q has replaced a newer object in %s", b.url(v), b.dir)
-		}
-	}
-	if err == nil {
-		b.count(func(r *Result) { r.Copied, r.Bytes = r.Copied+1, r.Bytes+v.Size })
-	}
-	return err
 }
 
 func (b *bucket) url(v s3client.Version) string {
@@ -298,18 +231,37 @@ func (b *bucket) url(v s3client.Version) string {
 
 func differs(format string, args ...any) error { return dfs.Errorf(dfs.Conflict, format, args...) }
 
+// concernsOneItem tells whether other objects or buckets may succeed after an error.
+func concernsOneItem(err error) bool {
+	return slices.Contains([]dfs.Code{
+		dfs.Conflict, dfs.Corrupt, dfs.Invalid, dfs.TooLarge, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink,
+		dfs.Retained, dfs.Forbidden, dfs.NotFound, dfs.NoSuchKey, dfs.OverQuota, dfs.Locked,
+	}, dfs.CodeOf(err))
+}
+
 // outcome reports an error that concerns only one object, and returns any other.
 func (b *bucket) outcome(v s3client.Version, err error) error {
-	code := dfs.CodeOf(err)
-	err = dfs.Errorf(code, "%.300q: %w", b.url(v), err)
-	if !slices.Contains([]dfs.Code{dfs.Conflict, dfs.Corrupt, dfs.Invalid, dfs.TooLarge, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Retained}, code) {
+	if err == nil {
+		b.sourceFailures.Store(0)
+		return nil
+	}
+	goesOn := concernsOneItem(err)
+	if errors.Is(err, errSource) && !errors.Is(err, context.Canceled) {
+		goesOn = b.sourceFailures.Add(1) < maxSourceFailures
+	}
+	err = dfs.Errorf(dfs.CodeOf(err), "%.300q: %w", b.url(v), err)
+	if !goesOn {
 		return err
 	}
-	b.count(func(r *Result) {
-		r.Failed++
-		b.Failed(err)
-	})
+	b.fail(err)
 	return nil
+}
+
+func (m *importer) fail(err error) {
+	m.count(func(r *Result) {
+		r.Failed++
+		m.Failed(err)
+	})
 }
 
 func (m *importer) count(change func(*Result)) {
@@ -322,9 +274,12 @@ func (m *importer) warn(format string, args ...any) {
 	m.count(func(*Result) { m.Warn(fmt.Sprintf(format, args...)) })
 }
 
+// errSource is among the causes of what sourceError returns.
+var errSource = errors.New("the source has failed")
+
 func sourceError(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return dfs.Errorf(dfs.Unavailable, "%s: %s", what, s3client.Reason(err))
+	return &dfs.Error{Code: dfs.Unavailable, Message: what + ": " + s3client.Reason(err), Cause: errors.Join(errSource, err)}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -53,7 +54,8 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 		}
 		err := reader.read(ctx, s)
 		switch code := s3client.Code(err); {
-		case err == nil, code == "NotImplemented", code == "MethodNotAllowed", code == "ObjectLockConfigurationNotFoundError":
+		case s3client.Status(err) == http.StatusNotFound && code != "NoSuchBucket": // Garage has no code for a missing setting
+		case err == nil, code == "NotImplemented", code == "MethodNotAllowed", code == "ObjectLockConfigurationNotFoundError", s3client.Status(err) == http.StatusNotImplemented:
 		case strings.HasPrefix(code, "NoSuch") && code != "NoSuchBucket":
 		case code == "AccessDenied" && !reader.needed:
 			b.leave("its %s, if any, which the key may not read", reader.what)
@@ -180,42 +182,4 @@ func (b *bucket) readNotifications(ctx context.Context, _ *settings) error {
 		b.leave("its notifications")
 	}
 	return err
-}
-
-// prepare makes the directory. Its default retention waits for finish, or versions without a lock
-// would get one.
-func (b *bucket) prepare(ctx context.Context, s *settings, versioned bool) error {
-	if err := b.cluster.MkdirAll(ctx, b.dir); err != nil || !versioned {
-		return err
-	}
-	config, err := b.to.Config(ctx)
-	if err == nil && config.Versioning != client.VersioningEnabled {
-		err = b.to.SetVersioning(ctx, true)
-	}
-	if err == nil && s.locked && !config.ObjectLock {
-		err = b.to.SetObjectLock(ctx, client.DefaultRetention{})
-	}
-	return err
-}
-
-func (b *bucket) finish(ctx context.Context, s *settings, versioned bool) error {
-	dir, err := b.cluster.Stat(ctx, b.dir)
-	if err != nil {
-		return err
-	}
-	s.attributes[dfs.AttrLifecycle] = s3meta.EncodeLifecycle(dir.Inode, s.lifecycle)
-	set, err := client.NewAttributes(s.attributes.Stored())
-	if err == nil && len(s.attributes) > 0 {
-		err = b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Set: set, Inode: dir.Inode})
-	}
-	if err != nil || !versioned || b.Prefix != "" {
-		return err
-	}
-	if s.versioning == client.VersioningSuspended {
-		return b.to.SetVersioning(ctx, false)
-	}
-	if s.retention.Mode != "" {
-		return b.to.SetObjectLock(ctx, s.retention)
-	}
-	return nil
 }

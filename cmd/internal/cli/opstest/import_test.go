@@ -59,13 +59,15 @@ func TestImport(t *testing.T) {
 	// The source breaks off, sends a wrong byte, and fails to list.
 	var fault atomic.Value
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(s.farS3, "http://")})
-	proxy.ErrorHandler, proxy.FlushInterval = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusServiceUnavailable) }, -1
+	proxy.ErrorHandler, proxy.FlushInterval = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusForbidden) }, -1
 	proxy.ModifyResponse = func(r *http.Response) error {
 		switch isLarge := r.Request.URL.Path == "/bucket/large"; {
 		case fault.Load() == "listing" && r.Request.URL.Query().Has("list-type"):
 			return io.ErrUnexpectedEOF
 		case fault.Load() == "break" && isLarge:
 			r.Body = replaced{io.LimitReader(r.Body, 70_000), r.Body}
+		case fault.Load() == "flip" && r.Request.URL.Path == "/bucket/parts" && r.ContentLength > 5<<20:
+			r.Body = replaced{bytes.NewReader(make([]byte, r.ContentLength)), r.Body}
 		case fault.Load() == "flip" && isLarge:
 			r.Body = replaced{bytes.NewReader(append(bytes.Clone(large[1:]), 0)), r.Body}
 		}
@@ -77,11 +79,11 @@ func TestImport(t *testing.T) {
 	fault.Store("listing")
 	s.dfs(1, "cannot be listed", "import", "s3://", "/s3")
 	fault.Store("flip")
-	if result := s.importing(1, "MD5", "s3://", "/s3"); result.Copied != 3 || result.Failed != 1 {
+	if result := s.importing(1, "MD5", "s3://", "/s3"); result.Copied != 2 || result.Failed != 2 {
 		t.Errorf("with a wrong byte: %+v", result)
 	}
 	fault.Store("break")
-	if result := s.importing(0, "", "s3://", "/s3"); result.Copied != 1 || result.Equal != 3 {
+	if result := s.importing(0, "", "s3://", "/s3"); result.Copied != 2 || result.Equal != 2 {
 		t.Errorf("with broken transfers: %+v", result)
 	}
 	inproc.Expect(t, s.near, "/s3/bucket/large", large)
@@ -94,7 +96,7 @@ func TestImport(t *testing.T) {
 		here, err := s.near.Stat(ctx, "/s3/bucket/"+key)
 		s.must(err)
 		for name, want := range there.Attributes.All() {
-			if got, _ := here.Attributes.Get(name); got != want && !strings.HasPrefix(name, "checksum-") && name != "content-upload" {
+			if got, _ := here.Attributes.Get(name); got != want && name != "content-upload" {
 				t.Errorf("%s: %s is %q, not %q", key, name, got, want)
 			}
 		}
@@ -168,6 +170,10 @@ func (s *sites) importVersions() {
 	s.dfs(1, "legal hold is missing", "import", "s3://versioned", "/versioned", "--versions", "--verify")
 	write("", client.ObjectLock{})
 	expect(1)
+	write("4444", client.ObjectLock{Mode: client.Governance, Until: until})
+	_, err = source.Update(ctx, oddKeys[0], client.ObjectChange{Retention: new(client.Retention), BypassGovernance: true})
+	s.must(err)
+	expect(1) // and the default retention, which is here by now, locks nothing
 	s.dfs(0, " 0 differ", "import", "s3://versioned", "/versioned", "--versions", "--verify")
 }
 

@@ -20,12 +20,12 @@ func Import(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "import s3://[BUCKET[/PREFIX]] DIR",
 		Short: "Copy buckets from another S3 store",
-		Long: `Copy objects with their keys, metadata, tags, times and ETags, and a bucket's CORS and lifecycle
-rules. DIR becomes the bucket or the prefix. Without one, each bucket becomes a directory in DIR.
+		Long: `Copy objects with their keys, metadata, tags, times, ETags and checksums, and a bucket's CORS and
+lifecycle rules. DIR becomes the bucket or the prefix. Without one, each bucket becomes a directory in DIR.
 AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY name the source.
 
 Objects with the same size, ETag and time are skipped, so running it again resumes and catches
-up. Others are replaced, even if they are newer here. Nothing is deleted.`,
+up. What was written here since is named and kept, unless --overwrite is given. Nothing is deleted.`,
 		Example: `  dfs import s3:// /s3 --versions
   dfs import s3:// /s3 --versions --verify
   dfs import s3://photos/2030 /photos --dry-run`,
@@ -34,7 +34,8 @@ up. Others are replaced, even if they are newer here. Nothing is deleted.`,
 	var options s3import.Options
 	flags := command.Flags()
 	flags.BoolVar(&options.Versions, "versions", false, "also bring versioning, noncurrent versions, delete markers, retention and legal holds")
-	flags.BoolVar(&options.Verify, "verify", false, "change nothing; compare content, metadata and tags, and exit 1 if any differ")
+	flags.BoolVar(&options.Verify, "verify", false, "change nothing; name each difference in objects, locks and settings, and exit 1 if there is one")
+	flags.BoolVar(&options.Overwrite, "overwrite", false, "also replace objects and settings that were changed here")
 	flags.BoolVarP(&options.DryRun, "dry-run", "n", false, "print what would be copied")
 	addReplicationFlag(command, &options.Replication, "keep `N` replicas (default: the cluster's)")
 	addLinkLocalFlag(command, &options.Source.AllowLinkLocal)

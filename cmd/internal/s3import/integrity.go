@@ -1,0 +1,96 @@
+package s3import
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
+	"hash"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+)
+
+// expectation is a digest that the source has announced for the content that is written to it.
+type expectation struct {
+	name string
+	want []byte
+
+	whole hash.Hash // nil if the digest cannot be of the whole content
+	parts *partHash // nil if it cannot be of the digests of the parts
+}
+
+// expectETag returns nil for an ETag that cannot be checked.
+func expectETag(etag string, partSizes []int64) *expectation {
+	digits, _, multipart := strings.Cut(etag, "-")
+	want, err := hex.DecodeString(digits)
+	synthetic := strings.HasPrefix(digits, "0000000000000000") // ours, for a file that did not come through S3
+	if err != nil || len(want) != md5.Size || synthetic || multipart && partSizes == nil {
+		return nil
+	}
+	e := &expectation{name: "the MD5 of its ETag", want: want}
+	if multipart {
+		e.parts = newPartHash(md5.New, partSizes)
+	} else {
+		e.whole = md5.New()
+	}
+	return e
+}
+
+// expectChecksum returns nil for a checksum that cannot be checked. Not every store marks a
+// composite one, so an unmarked one of a multipart object may be of either type.
+func expectChecksum(sum s3meta.Checksum, multipart bool, partSizes []int64) *expectation {
+	text, _, composite := strings.Cut(sum.Value, "-")
+	want, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || len(want) == 0 || (multipart || composite) && partSizes == nil {
+		return nil
+	}
+	e := &expectation{name: "its " + string(sum.Algorithm) + " checksum", want: want}
+	if !composite {
+		e.whole = sum.Algorithm.New()
+	}
+	if partSizes != nil {
+		e.parts = newPartHash(sum.Algorithm.New, partSizes)
+	}
+	return e
+}
+
+func (e *expectation) write(p []byte) {
+	if e.whole != nil {
+		e.whole.Write(p)
+	}
+	if e.parts != nil {
+		e.parts.write(p)
+	}
+}
+
+func (e *expectation) met() bool {
+	return e.whole != nil && slices.Equal(e.whole.Sum(nil), e.want) || e.parts != nil && slices.Equal(e.parts.all.Sum(nil), e.want)
+}
+
+// partHash computes the digest of the digests of an object's parts.
+type partHash struct {
+	all, current hash.Hash
+	remaining    []int64 // bytes of the current part, and of those after it
+}
+
+func newPartHash(newHash func() hash.Hash, sizes []int64) *partHash {
+	h := &partHash{all: newHash(), current: newHash(), remaining: slices.Clone(sizes)}
+	h.write(nil) // an empty part is complete
+	return h
+}
+
+func (h *partHash) write(p []byte) {
+	for len(h.remaining) > 0 {
+		n := min(int64(len(p)), h.remaining[0])
+		h.current.Write(p[:n])
+		p = p[n:]
+		h.remaining[0] -= n
+		if h.remaining[0] > 0 {
+			return
+		}
+		h.all.Write(h.current.Sum(nil))
+		h.current.Reset()
+		h.remaining = h.remaining[1:]
+	}
+}

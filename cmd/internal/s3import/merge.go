@@ -1,0 +1,117 @@
+package s3import
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+)
+
+// attrImported is an attribute of a bucket, in the form of a URL's query. It has a digest of each
+// setting as it was last imported, which tells a change at the source from a change here.
+const attrImported = "imported-settings"
+
+// setting is one of a bucket, on both sides. The empty text stands for none.
+type setting struct {
+	name         string
+	source, here string
+	apply        func() error // gives the bucket the value of the source
+}
+
+func digestOf(value string) string {
+	if value == "" {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(value)))
+}
+
+func retentionText(r client.DefaultRetention) string {
+	if r.Mode == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s for %d years and %d days", r.Mode, r.Years, r.Days)
+}
+
+// pairSettings returns those that the source has, with the value that each has here.
+func (b *bucket) pairSettings(ctx context.Context, s *settings, dir client.Entry) (all []setting) {
+	attribute := func(name, attribute, value string) {
+		here, _ := dir.Attributes.Get(attribute)
+		if value != "" {
+			all = append(all, setting{name, value, here, func() error { return b.setAttributes(ctx, dir, s3meta.Metadata{attribute: value}) }})
+		}
+	}
+	if b.versioned && b.Prefix == "" && s.retention.Mode != "" {
+		apply := func() error { return b.to.SetObjectLock(ctx, s.retention) }
+		all = append(all, setting{"default retention", retentionText(s.retention), retentionText(b.before.DefaultRetention), apply})
+	}
+	attribute("tags", dfs.AttrTags, s.attributes[dfs.AttrTags])
+	attribute("CORS rules", dfs.AttrCORS, s.attributes[dfs.AttrCORS])
+	attribute("lifecycle rules", dfs.AttrLifecycle, s3meta.EncodeLifecycle(dir.Inode, s.lifecycle))
+	return all
+}
+
+func (b *bucket) setAttributes(ctx context.Context, dir client.Entry, values s3meta.Metadata) error {
+	set, err := client.NewAttributes(values.Stored())
+	if err != nil || len(values) == 0 {
+		return err
+	}
+	return b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Set: set, Inode: dir.Inode})
+}
+
+// prepare makes the directory, and lets it take versions and locks.
+func (b *bucket) prepare(ctx context.Context, s *settings) error {
+	err := b.cluster.MkdirAll(ctx, b.dir)
+	if err != nil || !b.versioned {
+		return err
+	}
+	if b.before.Versioning != client.VersioningEnabled {
+		err = b.to.SetVersioning(ctx, true)
+	}
+	if err == nil && s.locked && !b.before.ObjectLock {
+		err = b.to.SetObjectLock(ctx, client.DefaultRetention{})
+	}
+	return err
+}
+
+// mergeSettings brings the settings that have changed at the source, unless they have here too.
+func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
+	dir, err := b.cluster.Stat(ctx, b.dir)
+	if err != nil {
+		return err
+	}
+	record, _ := dir.Attributes.Get(attrImported)
+	imported, _ := url.ParseQuery(record) // a damaged pair counts as never imported
+	for _, one := range b.pairSettings(ctx, s, dir) {
+		last := imported.Get(one.name)
+		changedHere := one.here != one.source && digestOf(one.here) != last
+		if changedHere && !b.Overwrite {
+			b.leave("its %s, because of a change in %s; --overwrite replaces that", one.name, b.dir)
+			continue
+		}
+		if err := one.apply(); err != nil {
+			return err
+		}
+		imported.Set(one.name, digestOf(one.source))
+	}
+	if b.versioned && b.Prefix == "" {
+		versioning := s.versioning
+		if imported.Get("versioning") == digestOf(s.versioning) && !b.Overwrite {
+			versioning = b.before.Versioning
+		}
+		if versioning == client.VersioningSuspended { // prepare has enabled it
+			if err := b.to.SetVersioning(ctx, false); err != nil {
+				return err
+			}
+		}
+		imported.Set("versioning", digestOf(s.versioning))
+	}
+	created := s.attributes[s3meta.AttrCreated]
+	if created != "" {
+		imported.Set("created", digestOf(created))
+	}
+	return b.setAttributes(ctx, dir, s3meta.Metadata{attrImported: imported.Encode(), s3meta.AttrCreated: created})
+}
