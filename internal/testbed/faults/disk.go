@@ -263,7 +263,7 @@ func (b *Bed) Fill(id string) (empty func()) {
 	_ = file.Close() // the write has failed already, which is the aim
 	return func() {
 		b.t.Helper()
-		if err := os.Remove(path); err != nil {
+		if err := os.RemoveAll(path); err != nil { // a power cut may have undone it
 			b.t.Fatal(err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
 // The ports of a server. The first two follow from --port-base.
@@ -29,6 +30,8 @@ type Server struct {
 	DataDisks  []Disk   // one for each --data-dir; without any, the chunks are in --dir
 	Flags      []string // more of the command line
 	Env        []string // settings of the roles, like DFS_DATANODE_RESERVE=1MiB
+	Subdir     string   // puts --dir this far below its usual place
+	DefaultID  bool     // leaves out --id, so that the ID follows from the address; for Loopback
 }
 
 func (n *node) isServer() bool { return n.server != nil }
@@ -55,12 +58,16 @@ func (b *Bed) NewServer(server Server) (id string) {
 	require(b.t, Options{Servers: []Server{server}})
 	n := b.newNode("s", len(b.everybody())+1)
 	n.server = &server
+	if server.DefaultID {
+		n.id = fmt.Sprintf("%s-%d", n.address, httpPort)
+	}
 	n.env = append([]string{
 		fmt.Sprintf("DFS_GATEWAY_WEBDAV=%s:%d", n.address, webDAVPort),
 		fmt.Sprintf("DFS_GATEWAY_SFTP=%s:%d", n.address, sftpPort),
 	}, server.Env...)
 	b.layLink(n)
 	n.dir, n.disk = b.mountDisk(n, n.id, server.SystemDisk)
+	n.dir = filepath.Join(n.dir, server.Subdir)
 	b.t.Cleanup(b.endProcesses) // before the link and the disk are removed
 	b.nodes = append(b.nodes, n)
 	for _, d := range server.DataDisks {
@@ -99,7 +106,13 @@ func (b *Bed) StartServer(id string, args ...string) {
 
 // serverArguments is the command line of a server, without the program.
 func (n *node) serverArguments() []string {
-	args := []string{"server", "--dir", n.dir, "--id", n.id, "--advertise", n.address, "--port-base", strconv.Itoa(httpPort)}
+	args := []string{"server", "--dir", n.dir}
+	if _, err := os.Stat(filepath.Join(n.dir, "env")); err != nil { // afterwards the directory remembers them
+		args = append(args, "--advertise", n.address, "--port-base", strconv.Itoa(httpPort))
+	}
+	if !n.server.DefaultID {
+		args = append(args, "--id", n.id)
+	}
 	for _, p := range n.more {
 		args = append(args, "--data-dir", p.dir)
 	}
@@ -169,8 +182,8 @@ func (n *node) hasNameNode() bool {
 	if !n.isServer() {
 		return !n.isDataNode()
 	}
-	_, err := os.Stat(filepath.Join(n.metaDir(), "identity.json"))
-	return err == nil
+	meta, err := metadir.ReadIdentity(n.metaDir())
+	return err == nil && meta.ClusterID != "" && !meta.Removed
 }
 
 func (n *node) hasDataNode() bool { return n.isDataNode() || n.isServer() }

@@ -2,7 +2,6 @@ package mutants
 
 import (
 	"slices"
-	"time"
 )
 
 // cut is a check that is taken out.
