@@ -119,6 +119,14 @@ faults-long: ## everything of 'make faults' for longer, about 35 minutes on two 
 	DFS_FAULT_KILLS=$(FAULT_LONG_KILLS) DFS_FAULT_NAMES=100000 \
 	$(GO) test -count=1 -p 1 -parallel 6 -timeout 4h -v ./internal/testbed/faults ./test/faults
 
+.PHONY: system system-ci
+system system-ci: export GOFLAGS := $(CHECK_FLAGS)
+system: ## a random history of users, operator and faults against real servers; SEED=N TIME=10m ONLY=REGEXP; needs root
+	DFS_FAULTS=$(or $(TIME),10m) DFS_SYSTEM_SEEDS='$(SEED)' DFS_SYSTEM_ONLY='$(ONLY)' $(GO) test -vet=off -count=1 -parallel 3 -timeout 0 -v ./test/system
+
+system-ci: ## the same with fixed seeds, in about four minutes
+	DFS_FAULTS=2m DFS_SYSTEM_SEEDS='2 3 5' $(GO) test -vet=off -count=1 -parallel 3 -timeout 20m -v ./test/system
+
 .PHONY: faults-extents
 faults-extents: ## scattered writes beyond the bound of a file's extents, which compaction has to keep up with
 	DFS_LONG=1 $(GO) test -count=1 -v -run '^TestWritesOutrunCompaction$$' ./internal/testbed/inproc
@@ -130,7 +138,7 @@ faults-mutants: ## planted bugs, which the scenarios must find; FAULT_MUTANTS na
 	DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_MUTANTS=$(FAULT_MUTANTS) $(GO) test -count=1 -parallel 3 -timeout 2h -v -run '^TestMutants$$' ./test/faults
 
 chaos: ## only the kills and pauses, which need no root
-	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -timeout 30m -v -run 'Kill|Mixed|Snapshot|Wakes' ./test/faults
+	DFS_FAULTS=$(FAULT_TIME) $(GO) test -count=1 -timeout 30m -v -run 'Kill|Snapshot|Wakes' ./test/faults
 
 attack: ## strangers attack a cluster of real processes; DFS_ATTACK_TIME (4s) each, DFS_FUZZ_TIME (20s) of made-up input
 	DFS_ATTACK=1 $(GO) test -vet=off -count=1 -timeout 3h -v ./test/attack

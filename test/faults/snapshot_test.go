@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,37 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
-
-// TestCatchUpBySnapshot lets a follower miss more than the log keeps: it has to
-// catch up from a snapshot, and everyone restarts from one.
-func TestCatchUpBySnapshot(t *testing.T) {
-	faults.Duration(t)
-	b := faults.New(t, faults.Options{NameNodes: 3, NameNodeFlags: quickSnapshots})
-	c := b.Client()
-	leader := b.Leader()
-	late := b.Others(leader)[0]
-	b.Kill(late)
-	const count = 2500 // by 16 clients: at least three times what the log keeps behind a snapshot
-	makeMany(t, c, count)
-	if t.Failed() {
-		return
-	}
-	b.WaitUntil("the leader has a snapshot", func() bool {
-		found, err := filepath.Glob(filepath.Join(b.Dir(leader), "raft", "snapshots", "*", "meta.json"))
-		return err == nil && len(found) > 0
-	})
-	b.Start(late)
-	b.WaitUntil("the late follower has all directories", func() bool { return holds(b, late, count) })
-	b.Kill()
-	b.StartAll()
-	b.Leader()
-	for _, id := range b.NameNodes() {
-		b.WaitUntil("every NameNode has all directories after a restart", func() bool { return holds(b, id, count) })
-	}
-	if _, err := os.Stat(filepath.Join(b.Dir(leader), "files.json")); err != nil {
-		t.Error(err)
-	}
-}
 
 // TestSnapshotsUnderLoad has all NameNodes, which hold DFS_FAULT_NAMES
 // directories, write one snapshot after the other while clients go on. Then

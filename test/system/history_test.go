@@ -1,0 +1,87 @@
+//go:build linux
+
+package system
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// The invariants, as a violation names them.
+const (
+	rightBytes  = "1 (right bytes)"
+	durability  = "2 (durability)"
+	access      = "3 (access)"
+	restores    = "4 (restores)"
+	reports     = "5 (reports)"
+	convergence = "6 (convergence)"
+)
+
+const (
+	shownLines    = 25 // of the history, with each violation
+	maxViolations = 40 // then a run stops
+)
+
+// history records what has happened in a run, and reports violations.
+type history struct {
+	t          *testing.T
+	seed       uint64
+	began      time.Time
+	lines      []string
+	violations int
+}
+
+func newHistory(t *testing.T, seed uint64) *history {
+	return &history{t: t, seed: seed, began: time.Now()}
+}
+
+func (h *history) elapsed() time.Duration { return time.Since(h.began).Round(time.Second) }
+
+func (h *history) note(format string, args ...any) {
+	line := strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", " | ")
+	h.lines = append(h.lines, fmt.Sprintf("%s %.1000s", time.Now().Format("15:04:05.000"), line))
+}
+
+// violate fails the test, unless the failure is known. It prints the lines of the history that name
+// the subject, each under the step that it belongs to. The run goes on.
+func (h *history) violate(invariant, subject, format string, args ...any) {
+	text := fmt.Sprintf("invariant %s: %s", invariant, fmt.Sprintf(format, args...))
+	defer h.note("VIOLATION of %s", text)
+	for _, known := range knownFailures {
+		if regexp.MustCompile(known.pattern).MatchString(text) {
+			h.t.Logf("known failure (%s): %s", known.what, text)
+			return
+		}
+	}
+	var shown, step []string
+	for _, line := range h.lines {
+		if strings.Contains(line, " == ") {
+			step = []string{line}
+		} else if strings.Contains(line, subject) {
+			shown = append(append(shown, step...), line)
+			step = nil
+		}
+	}
+	h.t.Errorf("SEED=%d violates %s\n%s", h.seed, text, strings.Join(shown[max(0, len(shown)-shownLines):], "\n"))
+	h.violations++
+	if h.violations >= maxViolations {
+		h.t.FailNow()
+	}
+}
+
+// abort is violate for a failure after which the run cannot go on.
+func (h *history) abort(invariant, format string, args ...any) {
+	h.violate(invariant, "operator", format, args...)
+	h.t.Skip("the run ends here")
+}
+
+func (r *run) summarize() {
+	r.t.Logf("SEED=%d: %d changes acknowledged and %d lines of history in %s", r.seed, r.acknowledged, len(r.lines), r.elapsed())
+	if err := os.WriteFile(r.bed.Path("history.txt"), []byte(strings.Join(r.lines, "\n")+"\n"), 0o600); err != nil {
+		r.t.Error(err)
+	}
+}

@@ -1,0 +1,263 @@
+//go:build linux
+
+package system
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// invariants are checked after each round. Besides, every call is judged as it returns (apply and
+// read), and each procedure that restores something checks invariant 4.
+var invariants = []row{
+	{"the cluster converges", (*run).settle, 0},
+	{"what was acknowledged stays", checkDurability, 0},
+	{"all protocols agree", checkProtocolsAgree, 0},
+	{"nobody reads what is denied", checkAccess, 0},
+	{"the reports of space are true", checkSpaceReports, 0},
+}
+
+func checkDurability(r *run) {
+	r.verify(r.cluster, durability, "on a healthy cluster", r.paths(func(_ string, f file) bool { return !f.retired }))
+	r.verifyVersions(r.cluster, durability)
+	for _, m := range r.moves {
+		if _, err := r.download(m.from); errors.Is(err, fs.ErrNotExist) {
+			r.files[m.to] = file{content: m.content}
+			r.verify(r.cluster, durability, "after a move that failed and took its source", []string{m.to})
+		}
+	}
+	r.moves = nil
+}
+
+func checkProtocolsAgree(r *run) {
+	for _, name := range sample(r.random, r.below(""), 4) {
+		for _, p := range protocols {
+			allowed := filter(routesTo([]protocol{p}, name), func(w route) bool { return w.user.mayRead(name) })
+			for _, w := range sample(r.random, allowed, 1) {
+				err := eventually(patience/3, func() error {
+					r.startMounts()
+					return r.read(w, name)
+				})
+				if err != nil {
+					r.violate(rightBytes, name, "on a healthy cluster, %s cannot read %s: %v", w, name, err)
+					return
+				}
+			}
+		}
+	}
+	dir := pick(r.random, r.areas)
+	for _, p := range protocols {
+		if !p.serves(alice, dir) {
+			continue
+		}
+		if err := compareListing(r, p, dir); err != nil {
+			r.violate(rightBytes, dir, "the listing of %s by %s: %v", dir, p.name, err)
+			return
+		}
+	}
+}
+
+func compareListing(r *run, p protocol, dir area) error {
+	var listed []string
+	err := eventually(patience/3, func() (err error) {
+		r.startMounts()
+		listed, err = p.list(r.as(alice), dir)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range listed {
+		if f := r.at(dir + "/" + name); f.content == absent && f.doubt == nil {
+			return fmt.Errorf("it has %q, which nobody has put there", name)
+		}
+	}
+	for _, name := range r.below(dir) {
+		if !slices.Contains(listed, path.Base(name)) && !r.at(name).accepts(absent) {
+			return fmt.Errorf("it lacks %s", name)
+		}
+	}
+	return nil
+}
+
+// checkAccess has each user try some denied files. Then bob tries all that the cluster keeps in
+// the bucket beside the users' files.
+func checkAccess(r *run) {
+	for _, u := range people {
+		denied := filter(r.below(""), func(name string) bool { return !u.mayRead(name) })
+		for _, name := range sample(r.random, denied, 3) {
+			routes := filter(routesTo(protocols, name), func(w route) bool { return w.user == u })
+			_ = r.read(pick(r.random, routes), name) // any error is right
+		}
+	}
+	secrets := filter(r.uploads, func(o object) bool { return !bob.mayRead(o.path) })
+	if len(secrets) == 0 {
+		return
+	}
+	for _, name := range strings.Split(r.must("find", path.Dir(secretArea), "-type", "f", "-print0"), "\x00") {
+		if _, known := r.files[name]; known || name == "" {
+			continue
+		}
+		got, err := davProtocol.read(r.as(bob), name)
+		for _, upload := range secrets {
+			if err == nil && len(got) >= 100 && strings.Contains(upload.content, got) {
+				r.violate(access, upload.path, "bob is denied %s, and reads its bytes at %s", upload.path, name)
+			}
+		}
+	}
+}
+
+// bytesOnDisks adds up the files in one subdirectory of all data directories.
+func (c *cluster) bytesOnDisks(pattern string) (total int64) {
+	for _, id := range c.bed.Servers() {
+		for _, dir := range c.bed.Dirs(id) {
+			names, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are valid
+			for _, name := range names {
+				if info, err := os.Stat(name); err == nil { // it may just have been removed
+					total += info.Size()
+				}
+			}
+		}
+	}
+	return total
+}
+
+func checkSpaceReports(r *run) {
+	err := eventually(patience/3, func() error {
+		var df struct{ Used int64 }
+		if err := r.report(&df, "df"); err != nil {
+			return err
+		}
+		// Segments also hold dead records, and all files hold checksums.
+		least := r.bytesOnDisks("chunks/*/*")
+		most := least + r.bytesOnDisks("segments/*")
+		if df.Used < least*9/10 || df.Used > most*11/10 {
+			return fmt.Errorf("df says that %d bytes are used, and the disks have %d to %d", df.Used, least, most)
+		}
+		return nil
+	})
+	if err != nil {
+		r.violate(reports, "operator", "%v", err)
+	}
+	for _, dir := range r.areas {
+		var shown struct {
+			Bytes int64
+			Saved int64 `json:"saved_by_dedup"`
+		}
+		r.insist("show the policy of "+dir, func() error { return r.report(&shown, "policy", "show", dir) })
+		if shown.Saved > shown.Bytes {
+			r.violate(reports, dir, "dedup is said to save %d bytes in %s, which has %d", shown.Saved, dir, shown.Bytes)
+		}
+	}
+}
+
+func testMargin(r *run) {
+	r.settle()
+	if margin := r.status().Margin; margin != nil {
+		// A conversion that is under way may lower the margin to what its policy asks for.
+		takeAway(r, min(*margin, r.weakest), "the status", "")
+	}
+}
+
+var survivedLosses = regexp.MustCompile(`survives +the loss of any (\d)`)
+
+func testPolicy(r *run) {
+	r.settle()
+	for _, dir := range shuffled(r.random, r.areas) {
+		output, err := r.as(root).dfs("", "policy", "wait", dir)
+		r.note("operator: policy wait %s: %s: %v", dir, output, outcome(err))
+		if match := survivedLosses.FindStringSubmatch(output); err == nil && match != nil {
+			takeAway(r, int(match[1][0]-'0'), "the policy of "+dir, dir)
+			return
+		}
+	}
+}
+
+// takeAway tests the claim that the files below dir survive the loss of some servers. The claims
+// are about DataNodes, so it leaves a majority of the voters.
+func takeAway(r *run, losses int, claimant, dir string) {
+	spared := sample(r.random, r.voters(), 2)
+	victims := sample(r.random, filter(r.bed.Servers(), func(id string) bool { return !slices.Contains(spared, id) }), max(losses, 0))
+	if len(victims) == 0 {
+		return
+	}
+	r.troubled = true
+	r.bed.Kill(victims...)
+	when := fmt.Sprintf("without %v, which %s allows", victims, claimant)
+	r.verify(r.cluster, reports, when, r.below(dir))
+	err := eventually(patience/3, func() error {
+		if !r.apply(route{cliProtocol, alice}, putting(r.newName(cmp.Or(dir, "/work")), r.newContent())) {
+			return errors.New("writes fail")
+		}
+		return nil
+	})
+	if err != nil {
+		r.violate(reports, "put", "%s, %v", when, err)
+	}
+}
+
+// checkEmptyCluster ends a run: what is due expires, and when all else is deleted, the space is
+// back and the NameNodes agree.
+func checkEmptyCluster(r *run) {
+	r.note("== delete everything")
+	r.killMounts()
+	for len(r.snapshots) > 0 {
+		deleteSnapshot(r)
+	}
+	r.deleteVersions("")
+	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
+	checkExpiry(r)
+	r.must("rm", "-r", "-f", "--permanent", "/work", "/s3")
+	emptyTrash(r)
+	if r.backedUp {
+		r.backUp() // chunks may be kept for the newest backup
+	}
+	err := eventually(patience, func() error {
+		var status health.Status
+		if err := r.report(&status, "status"); err != nil {
+			return err
+		}
+		var refusal error
+		if retained := status.Chunks.KeptAside; retained > 0 {
+			_, refusal = r.operate("admin", "kept", "--delete", "--yes-i-lose", strconv.FormatInt(retained, 10))
+		}
+		if left := r.bytesOnDisks("chunks/*/*"); left > 0 || status.Totals.Chunks > 0 {
+			return errors.Join(refusal, fmt.Errorf("the disks have %d bytes of chunk files, and the status has %+v and %+v", left, status.Totals, status.Chunks))
+		}
+		return nil
+	})
+	if err != nil {
+		r.violate(convergence, "operator", "everything is deleted, but %v", err)
+	}
+	r.bed.SameState(r.library)
+}
+
+func checkExpiry(r *run) {
+	hasShortDays := strings.Contains(r.bed.Log(r.bed.Servers()[0]), "DFS_TEST_DAY") // 0.6.0 has not
+	if !r.expiring || !hasShortDays {
+		return
+	}
+	for _, name := range r.below("/s3/" + expiringBucket) {
+		err := eventually(patience, func() error {
+			if _, err := r.download(name); !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("%s does not expire; reading it: %v", name, outcome(err))
+			}
+			return nil
+		})
+		if err != nil {
+			r.violate(convergence, name, "%v", err)
+			return
+		}
+	}
+}

@@ -1,0 +1,251 @@
+//go:build linux
+
+package system
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// settings are what the operator changes in passing.
+var settings = []row{
+	{"set a storage policy", setStoragePolicy, always},
+	{"set a bucket policy", setBucketPolicy, 0},
+	{"switch the lifecycle rule", switchLifecycle, 0},
+	{"take a snapshot", takeSnapshot, 0},
+	{"empty the trash", emptyTrash, 0},
+}
+
+// procedures are the operator's runbooks. Users work meanwhile.
+var procedures = []row{
+	{"set a tight quota", tightQuota, 0},
+	{"add or drain a server", resize, 0},
+	{"add a disk", addDisk, 0},
+	{"restart the servers one by one", rollingRestart, 0},
+	{"rotate the secret", rotateSecret, 0},
+	{"delete a bucket and create it again", recreateBucket, 0},
+	{"restore a snapshot", restoreSnapshot, 0},
+	{"restore a namespace backup", restoreBackup, 0},
+	{"restore an off-site point", restoreOffsite, 0},
+	{"take away as many servers as the status allows", testMargin, 0},
+	{"take away as many servers as a policy allows", testPolicy, 0},
+}
+
+type redundancy struct {
+	flag   string
+	losses int // that it survives
+}
+
+var redundancies = []redundancy{{"2", 1}, {"3", 2}, {"2+1", 1}, {"3+1", 1}, {"4+2", 2}}
+
+func setStoragePolicy(r *run) { setStoragePolicyOf(r, pick(r.random, r.areas)) }
+
+func setStoragePolicyOf(r *run, dir area) {
+	chosen := pick(r.random, r.redundancies)
+	r.weakest = min(r.weakest, chosen.losses)
+	args := []string{"policy", "set", dir, "--allow-weaker", "--redundancy", chosen.flag,
+		"--compression", pick(r.random, []string{"zstd", "off"}), "--dedup", pick(r.random, []string{"on", "off"})}
+	if strings.Contains(chosen.flag, "+") {
+		args = append(args, "--encode-after", pick(r.random, []time.Duration{0, 0, day}).String())
+	}
+	r.insist("run dfs "+strings.Join(args, " "), func() error {
+		_, err := r.operate(args...)
+		if err != nil && strings.Contains(err.Error(), "legal hold") {
+			return nil // the policy is set, and held versions rightly keep their replicas
+		}
+		return err
+	})
+}
+
+func setBucketPolicy(r *run) {
+	r.configure("/team?policy", policyOf(append(sample(r.random, idleDenies, r.random.IntN(2)), denyBob)...))
+}
+
+func switchLifecycle(r *run) {
+	r.expiring = !r.expiring
+	status := "Disabled"
+	if r.expiring {
+		status = "Enabled"
+		for _, name := range r.below("/s3/" + expiringBucket) {
+			f := r.at(name)
+			f.expires = f.written.Add(day)
+			r.files[name] = f
+		}
+	}
+	r.configure("/"+expiringBucket+"?lifecycle", "<LifecycleConfiguration><Rule><Status>"+status+
+		"</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
+}
+
+func takeSnapshot(r *run) { snapshotOf(r, pick(r.random, []string{"/work", "/s3", "/s3"})) }
+
+func snapshotOf(r *run, dir string) (snapshot string) {
+	if len(r.snapshots) >= 2 {
+		deleteSnapshot(r)
+	}
+	r.names++
+	snapshot = fmt.Sprintf("%s/.snapshot/n%d", dir, r.names)
+	r.must("snapshot", "create", dir, path.Base(snapshot))
+	r.snapshots = append(r.snapshots, snapshot)
+	for _, name := range r.below(dir) {
+		if f := r.at(name); !inSnapshot(name) && !isOdd(name) {
+			kept := file{content: f.content, doubt: f.doubt}
+			if f.accepts(absent) {
+				kept.doubt = f.accepts
+			}
+			r.files[snapshot+strings.TrimPrefix(name, dir)] = kept
+		}
+	}
+	return snapshot
+}
+
+// deleteSnapshot deletes the oldest.
+func deleteSnapshot(r *run) {
+	dir, name, _ := strings.Cut(r.snapshots[0], "/.snapshot/")
+	r.must("snapshot", "rm", dir, name)
+	r.drop(r.snapshots[0])
+	r.snapshots = r.snapshots[1:]
+}
+
+func emptyTrash(r *run) {
+	r.must("trash", "empty", "--all")
+	r.trash = nil
+}
+
+// tidy deletes files, so that a long run fits its disks and its checks stay quick.
+func tidy(r *run) {
+	const keep = 40
+	names := r.paths(func(name string, f file) bool { return !inSnapshot(name) && !f.retired })
+	for _, name := range sample(r.random, names, max(0, len(names)-keep)) {
+		if bucketOf(name) == versionedBucket {
+			r.deleteVersions(name)
+		} else if f := r.at(name); f.content != absent || f.doubt != nil {
+			r.insist("delete "+name, func() error { return r.erase(name) })
+		}
+		r.retire(name)
+	}
+}
+
+// erase deletes a file for good, if it exists.
+func (c *cluster) erase(name string) error {
+	if isOdd(name) {
+		return s3Protocol.remove(c.as(root), name)
+	}
+	if err := c.library.Remove(c.t.Context(), name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func tightQuota(r *run) {
+	dir := pick(r.random, r.areas)
+	used := func() int {
+		var usage struct{ Bytes int }
+		r.insist("see the usage of "+dir, func() error { return r.report(&usage, "quota", "show", dir) })
+		return usage.Bytes
+	}
+	limit := used() + 1 + r.random.IntN(200_000)
+	r.must("quota", "set", dir, "--bytes", strconv.Itoa(limit))
+	limit = max(limit, used()) // a write that had timed out may have come between
+	r.troubled = true
+	r.work(40)
+	if now := used(); now > limit {
+		r.violate(reports, dir, "%s has %d bytes under a quota of %d", dir, now, limit)
+	}
+	r.must("quota", "rm", dir)
+}
+
+func resize(r *run) {
+	r.troubled = true
+	if len(r.bed.Servers()) <= 3+r.random.IntN(2) {
+		addServer(r)
+		r.work(15)
+		return
+	}
+	id := pick(r.random, r.bed.Servers())
+	r.must("admin", "drain", "--no-wait", id)
+	r.work(15)
+	r.must("admin", "drain", id)
+	if slices.Contains(r.voters(), id) {
+		r.must("admin", "remove", id)
+	}
+	r.bed.Retire(id)
+	r.must("admin", "forget", id)
+}
+
+func addServer(r *run) {
+	r.note("operator: has added %s", r.bed.AddServer(randomServer(r.random)))
+	r.reconnect()
+	r.killMounts() // they must learn of new servers before the last one that they know goes
+	r.startMounts()
+}
+
+func (c *cluster) status() (status health.Status) {
+	c.insist("get the status", func() error { return c.report(&status, "status") })
+	return status
+}
+
+func (c *cluster) voters() (ids []string) {
+	for _, n := range c.status().NameNodes {
+		ids = append(ids, n.ID)
+	}
+	return ids
+}
+
+func (c *cluster) restart(id string) {
+	c.note("operator: restart %s with %v", id, c.bed.Dirs(id))
+	c.troubled = true
+	c.bed.Stop(id)
+	c.bed.Start(id)
+}
+
+func addDisk(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	r.bed.AddDataDisk(id, randomDisk(r.random))
+	r.restart(id)
+	r.work(15)
+}
+
+func rollingRestart(r *run) {
+	for _, id := range r.bed.Servers() {
+		r.restart(id)
+		r.work(5)
+		r.bed.WaitReady()
+	}
+}
+
+func rotateSecret(r *run) {
+	const survivedByKeys = 7
+	if r.rotations == survivedByKeys {
+		return
+	}
+	r.rotations++
+	r.troubled = true
+	before := r.bed.ServerFile(r.bed.Servers()[0], "ca.pem")
+	r.bed.RotateSecret(func() {
+		r.bed.WaitUntil("ca.pem has the new CA", func() bool { return r.bed.ServerFile(r.bed.Servers()[0], "ca.pem") != before })
+		r.http = r.bed.GatewayClient()
+		r.work(6)
+	})
+	r.reconnect()
+}
+
+func recreateBucket(r *run) {
+	const dir = "/s3/team"
+	r.must("rm", "-r", "-f", "--permanent", dir)
+	for _, name := range r.paths(func(name string, _ file) bool { return bucketOf(name) == "team" }) {
+		r.retire(name)
+	}
+	r.uploads = filter(r.uploads, func(o object) bool { return bucketOf(o.path) != "team" })
+	checkAccess(r)
+	r.must("mkdir", "-p", dir+"/d", secretArea)
+	setBucketPolicy(r)
+	time.Sleep(time.Second) // mounts may remember the old directories for their --attr-timeout
+}

@@ -1,0 +1,189 @@
+//go:build linux
+
+package system
+
+import (
+	"cmp"
+	"errors"
+	"log"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+const (
+	seedsVariable = "DFS_SYSTEM_SEEDS" // separated by spaces; default: a fresh one
+	onlyVariable  = "DFS_SYSTEM_ONLY"  // a regular expression that selects procedures and faults by name
+)
+
+func TestMain(m *testing.M) {
+	if err := errors.Join(os.Setenv("AWS_EC2_METADATA_DISABLED", "true"), os.Unsetenv("AWS_CA_BUNDLE")); err != nil {
+		log.Fatal(err)
+	}
+	os.Exit(faults.Main(m))
+}
+
+func TestSystem(t *testing.T) {
+	length := faults.Duration(t)
+	for _, text := range strings.Fields(cmp.Or(os.Getenv(seedsVariable), strconv.Itoa(rand.N(1_000_000)))) {
+		seed, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			t.Fatalf("%s: %v", seedsVariable, err)
+		}
+		t.Run("seed="+text, func(t *testing.T) {
+			t.Parallel()
+			r := newRun(t, seed)
+			defer r.summarize()
+			end := time.Now().Add(length)
+			for number := 0; number == 0 || time.Now().Before(end); number++ {
+				r.round(number)
+			}
+			checkEmptyCluster(r)
+			if r.acknowledged < 5 {
+				t.Error("the run is void: almost no change was acknowledged")
+			}
+		})
+	}
+}
+
+// row is one thing that can happen in a history.
+type row struct {
+	name   string
+	do     func(*run)
+	traits trait
+}
+
+type trait int
+
+const (
+	always   trait = 1 << iota // every seed has it
+	additive                   // it neither deletes nor overwrites
+	calmOnly                   // it needs a cluster without faults
+	lossy                      // it destroys replicas, so it needs files with more than one
+)
+
+// run is one history. Its steps follow each other; the cluster's background work, the faults and
+// the calls that have timed out overlap with them.
+type run struct {
+	*cluster
+	*model
+	random *rand.Rand
+
+	// What the seed has turned on.
+	operations, settings, events []row
+	areas                        []area
+	protocols                    []protocol
+	redundancies                 []redundancy
+
+	names                  int    // that were given so far; none is given twice
+	focus                  string // the file of the last operation, which the next one prefers
+	weakest                int    // the fewest losses that any storage policy so far has promised to survive
+	acknowledged           int    // changes
+	backedUp, hadLargeFile bool
+	rotations              int
+}
+
+func newRun(t *testing.T, seed uint64) *run {
+	r := &run{model: newModel(), random: rand.New(rand.NewPCG(seed, 0)), weakest: 2}
+	r.operations = r.someRows(operations)
+	r.settings = r.someRows(settings)
+	r.areas = subset(r.random, areas, 3)
+	r.protocols = subset(r.random, protocols, 3)
+	r.redundancies = subset(r.random, redundancies, 2)
+	events := slices.Concat(procedures, outages, damages)
+	r.events = r.someRows(events)
+	if only := os.Getenv(onlyVariable); only != "" {
+		r.events = filter(events, func(e row) bool { return regexp.MustCompile(only).MatchString(e.name) })
+	}
+	if r.random.IntN(4) == 0 {
+		r.redundancies = append(r.redundancies, redundancy{"1", 0})
+		r.events = filter(r.events, func(e row) bool { return e.traits&lossy == 0 })
+	}
+	if len(r.events) == 0 {
+		t.Fatalf("%s selects nothing that this seed allows", onlyVariable)
+	}
+	servers := make([]faults.Server, 3+r.random.IntN(3))
+	for i := range servers {
+		servers[i] = randomServer(r.random)
+	}
+	r.cluster = newCluster(t, newHistory(t, seed), servers)
+	createUsersAndAreas(r)
+	r.settle()
+	return r
+}
+
+// round has users work, first in peace and then through one procedure or fault. When the cluster
+// has converged, it checks the invariants.
+func (r *run) round(number int) {
+	// Timing decides which calls fail, and so how many random numbers a round takes.
+	r.random = rand.New(rand.NewPCG(r.seed, uint64(number)+1))
+	for range 3 {
+		r.step(pick(r.random, r.settings))
+		r.work(12)
+	}
+	event := r.events[number%len(r.events)]
+	if event.traits&lossy != 0 {
+		r.settle()
+	}
+	r.t.Logf("round %d, at %s: %s", number, r.elapsed(), event.name)
+	r.step(event)
+	for _, invariant := range invariants {
+		r.step(invariant)
+	}
+	tidy(r)
+}
+
+func (r *run) step(s row) {
+	r.note("== %s", s.name)
+	s.do(r)
+}
+
+// work runs user operations that have all of the traits. While faults make them time out, it
+// stops early.
+func (r *run) work(count int, traits ...trait) {
+	rows := filter(r.operations, func(o row) bool {
+		lacksTrait := slices.ContainsFunc(traits, func(t trait) bool { return o.traits&t == 0 })
+		return !lacksTrait && (!r.troubled || o.traits&calmOnly == 0)
+	})
+	began := time.Now()
+	for range count {
+		pick(r.random, rows).do(r)
+		if r.troubled && time.Since(began) > 2*downAfter {
+			return
+		}
+	}
+}
+
+// someRows returns the rows that this seed turns on, in random order.
+func (r *run) someRows(all []row) []row {
+	fixed := filter(all, func(o row) bool { return o.traits&always != 0 })
+	return append(fixed, subset(r.random, all, len(all)/3)...)
+}
+
+func subset[T any](random *rand.Rand, all []T, atLeast int) []T {
+	return shuffled(random, all)[:atLeast+random.IntN(len(all)-atLeast+1)]
+}
+
+func shuffled[T any](random *rand.Rand, all []T) []T {
+	all = slices.Clone(all)
+	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+// sample returns up to count of the items.
+func sample[T any](random *rand.Rand, all []T, count int) []T {
+	return shuffled(random, all)[:min(count, len(all))]
+}
+
+func pick[T any](random *rand.Rand, all []T) T { return all[random.IntN(len(all))] }
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !keep(item) })
+}
