@@ -2,19 +2,15 @@ package dashboard
 
 import (
 	"cmp"
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"net/url"
 	"path"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
 
 const maxLinkSeconds = 7 * 24 * 60 * 60 // as in S3
@@ -92,38 +88,15 @@ func presign(c *call) (any, error) {
 	if _, err := c.bucket().Stat(c.ctx, key, version); err != nil { // a link that cannot work is refused now
 		return nil, err
 	}
-	link := presigned{endpoint: endpoint, region: cmp.Or(c.query.Get("region"), "us-east-1"), bucket: path.Base(c.path()), key: key, version: version}
+	link, err := url.Parse(strings.ToLower(endpoint))
+	if err != nil {
+		return nil, err
+	}
+	link.Path = "/" + path.Base(c.path()) + "/" + key
 	accessKey := string(dfs.Anonymous) // without a secret, a gateway takes any
 	if own, err := credential.ParseKey(c.key); err == nil {
 		accessKey = string(own.ID)
 	}
-	return map[string]string{"url": link.sign(accessKey, c.key, time.Now().UTC(), seconds)}, nil
-}
-
-// presigned is a GET of S3.
-type presigned struct{ endpoint, region, bucket, key, version string }
-
-// sign returns its URL with Signature Version 4 in the query.
-func (p presigned) sign(accessKey, secret string, now time.Time, seconds int64) string {
-	scheme, host, _ := strings.Cut(strings.ToLower(p.endpoint), "://")
-	host = strings.TrimSuffix(host, map[string]string{"http": ":80", "https": ":443"}[scheme]) // as browsers send it
-	escape := func(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
-	target := "/" + escape(p.bucket) + "/" + strings.ReplaceAll(escape(p.key), "%2F", "/")
-	stamp, scope := now.Format("20060102T150405Z"), []string{now.Format("20060102"), p.region, "s3", "aws4_request"}
-	parameters := url.Values{
-		"X-Amz-Algorithm": {"AWS4-HMAC-SHA256"}, "X-Amz-Credential": {accessKey + "/" + strings.Join(scope, "/")},
-		"X-Amz-Date": {stamp}, "X-Amz-Expires": {strconv.FormatInt(seconds, 10)}, "X-Amz-SignedHeaders": {"host"},
-	}
-	if p.version != "" {
-		parameters.Set("versionId", p.version)
-	}
-	query := strings.ReplaceAll(parameters.Encode(), "+", "%20")
-	request := sha256.Sum256(fmt.Appendf(nil, "GET\n%s\n%s\nhost:%s\n\nhost\nUNSIGNED-PAYLOAD", target, query, host))
-	signature := []byte("AWS4" + secret)
-	for _, text := range append(scope, fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", stamp, strings.Join(scope, "/"), request)) {
-		mac := hmac.New(sha256.New, signature)
-		mac.Write([]byte(text))
-		signature = mac.Sum(nil)
-	}
-	return scheme + "://" + host + target + "?" + query + "&X-Amz-Signature=" + hex.EncodeToString(signature)
+	signed, err := s3client.Presign(c.ctx, link, version, cmp.Or(c.query.Get("region"), "us-east-1"), accessKey, c.key, seconds)
+	return map[string]string{"url": signed}, err
 }

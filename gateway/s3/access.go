@@ -3,7 +3,6 @@ package s3
 import (
 	"bytes"
 	"cmp"
-	"encoding/xml"
 	"errors"
 	"maps"
 	"net/http"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
@@ -18,55 +19,47 @@ import (
 // The owner of a bucket, its policy, ownership controls and public access block. The NameNodes keep
 // and enforce them; this only translates.
 
-var errNeedsLevel = notImplemented("Before 'dfs admin upgrade finalize', this")
+var errNeedsLevel = s3err.NotImplemented("Before 'dfs admin upgrade finalize', this")
 
 // access returns a setting of a bucket; for "", only its owner and ownership.
-func (c *call) access(bucket string, setting iam.Setting) (admin.BucketAccess, error) {
-	if reached, err := c.face.gate.OnBehalf(); err != nil {
+func (b bucket) access(setting iam.Setting) (admin.BucketAccess, error) {
+	if reached, err := b.gate.OnBehalf(); err != nil {
 		return admin.BucketAccess{}, err
 	} else if !reached {
-		_, err := c.statBucket(bucket)
+		_, err := b.entry()
 		return admin.BucketAccess{}, err
 	}
-	found, err := admin.New(c.user.Client).BucketAccess(c.Context, c.face.dirOf(bucket), string(setting))
+	found, err := admin.New(b.user.Client).BucketAccess(b.Context, b.dir, string(setting))
 	if missing(err) {
-		_, err = c.statBucket(bucket)
-		err = cmp.Or[error](err, errAccessDenied)
+		_, err = b.entry()
+		err = cmp.Or[error](err, s3err.ErrAccessDenied)
 	}
 	return found, err
 }
 
 // setAccess replaces a setting of the bucket; "" removes it.
-func (c *call) setAccess(setting iam.Setting, value string) error {
-	reached, err := c.face.gate.OnBehalf()
+func (b bucket) setAccess(setting iam.Setting, value string) error {
+	reached, err := b.gate.OnBehalf()
 	switch {
 	case err != nil:
 	case reached:
-		err = admin.New(c.user.Client).SetBucketAccess(c.Context, c.dir, string(setting), value)
+		err = admin.New(b.user.Client).SetBucketAccess(b.Context, b.dir, string(setting), value)
 	case value != "":
 		err = errNeedsLevel
 	default:
-		_, err = c.statBucket(c.bucket)
+		_, err = b.entry()
 	}
 	if missing(err) {
-		_, err = c.statBucket(c.bucket)
-		err = cmp.Or[error](err, errAccessDenied)
+		_, err = b.entry()
+		err = cmp.Or[error](err, s3err.ErrAccessDenied)
 	}
 	return err
 }
 
-// replaceAccess is setAccess for the operations that respond with 204.
-func (c *call) replaceAccess(setting iam.Setting, value string) error {
-	if err := c.setAccess(setting, value); err != nil {
-		return err
-	}
-	return c.noContent()
-}
-
-// bucketOwner returns the key that made a bucket. One that nobody has made is shown as the caller's.
-func (c *call) bucketOwner(bucket string) (string, error) {
-	found, err := c.access(bucket, "")
-	return cmp.Or(found.Owner, c.owner()), err
+// owner returns the key that made a bucket. One that nobody has made is shown as the caller's.
+func (b bucket) owner() (string, error) {
+	found, err := b.access("")
+	return cmp.Or(found.Owner, nameOf(b.user)), err
 }
 
 // checkOwner judges a header that says whose a bucket must be.
@@ -75,9 +68,9 @@ func (c *call) checkOwner(header, bucket string) error {
 	if expected == "" || c.op.on == onService || c.op.name == "CreateBucket" {
 		return nil
 	}
-	owner, err := c.bucketOwner(bucket)
+	owner, err := c.bucketNamed(bucket).owner()
 	if err == nil && owner != expected {
-		err = errAccessDenied
+		err = s3err.ErrAccessDenied
 	}
 	return err
 }
@@ -89,7 +82,7 @@ var ownerships = []string{iam.OwnerEnforced, iam.OwnerPreferred, iam.ObjectWrite
 func (c *call) makeBucket(attributes client.Attributes) error {
 	ownership, acl := c.header.Get("X-Amz-Object-Ownership"), ""
 	if ownership != "" && !slices.Contains(ownerships, ownership) {
-		return invalidArgument("Invalid x-amz-object-ownership header: "+ownership, "x-amz-object-ownership", "")
+		return s3err.InvalidArgument("Invalid x-amz-object-ownership header: "+ownership, "x-amz-object-ownership", "")
 	}
 	reached, err := c.face.gate.OnBehalf()
 	switch {
@@ -98,45 +91,41 @@ func (c *call) makeBucket(attributes client.Attributes) error {
 	case !reached && ownership != "" && ownership != iam.OwnerEnforced:
 		return errNeedsLevel
 	case !reached:
-		if err = c.user.MkdirWith(c.Context, c.dir, client.MkdirOptions{Attributes: attributes}); errors.Is(err, client.ErrNotFound) { // the first bucket
-			err = c.user.MkdirWith(c.Context, c.dir, client.MkdirOptions{Attributes: attributes, Parents: true})
+		if err = c.user.MkdirWith(c.Context, c.bucket.dir, client.MkdirOptions{Attributes: attributes}); errors.Is(err, client.ErrNotFound) { // the first bucket
+			err = c.user.MkdirWith(c.Context, c.bucket.dir, client.MkdirOptions{Attributes: attributes, Parents: true})
 		}
 		return err
 	case ownership == "" && c.face.config.ACLs:
 		ownership = iam.ObjectWriter
 	}
 	if ownership != "" {
-		wished, _, err := c.headerACL()
+		wished, _, err := headerACL(c.header)
 		if err != nil {
 			return err
 		}
 		acl = bucketACL(wished)
 	}
-	return withOwnership(admin.New(c.user.Client).CreateBucket(c.Context, c.dir, maps.Collect(attributes.All()), ownership, acl))
+	return withOwnership(admin.New(c.user.Client).CreateBucket(c.Context, c.bucket.dir, maps.Collect(attributes.All()), ownership, acl))
 }
 
 func withOwnership(err error) error {
 	if errors.Is(err, client.ErrACLsDisabled) {
-		return problem(http.StatusBadRequest, "InvalidBucketAclWithObjectOwnership", "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting")
+		return s3err.New(http.StatusBadRequest, "InvalidBucketAclWithObjectOwnership", "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting")
 	}
 	return err
 }
 
-// bucketExists is the refusal of CreateBucket.
-func (c *call) bucketExists() error {
-	if owner, err := c.bucketOwner(c.bucket); err != nil || owner != c.owner() {
-		return problem(http.StatusConflict, "BucketAlreadyExists", "The requested bucket name is not available. The bucket namespace is shared by all users of the system. Please select a different name and try again.").with("BucketName", c.bucket)
+// existsError is the refusal of CreateBucket.
+func (b bucket) existsError() error {
+	if owner, err := b.owner(); err != nil || owner != nameOf(b.user) {
+		return s3err.New(http.StatusConflict, "BucketAlreadyExists", "The requested bucket name is not available. The bucket namespace is shared by all users of the system. Please select a different name and try again.").With("BucketName", b.name)
 	}
-	return problem(http.StatusConflict, "BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded and you already own it.").with("BucketName", c.bucket)
+	return s3err.New(http.StatusConflict, "BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded and you already own it.").With("BucketName", b.name)
 }
 
-func (c *call) getBucketPolicy() error {
-	found, err := c.access(c.bucket, iam.SettingPolicy)
-	if err != nil {
-		return err
-	}
+func (c *call) getBucketPolicy(found admin.BucketAccess) error {
 	if found.Value == "" {
-		return problem(http.StatusNotFound, "NoSuchBucketPolicy", "The bucket policy does not exist.").with("BucketName", c.bucket)
+		return s3err.New(http.StatusNotFound, "NoSuchBucketPolicy", "The bucket policy does not exist.").With("BucketName", c.bucket.name)
 	}
 	c.Reply(http.StatusOK, "application/json", []byte(found.Value))
 	return nil
@@ -148,21 +137,15 @@ func (c *call) putBucketPolicy() error {
 		return err
 	}
 	policy := string(bytes.TrimPrefix(text, []byte("\ufeff")))
-	if _, err := iam.ParseBucketPolicy(policy, c.bucket); err != nil {
-		_, lacking := c.statBucket(c.bucket)
-		return cmp.Or[error](lacking, problem(http.StatusBadRequest, "MalformedPolicy", err.Error()))
+	if _, err := iam.ParseBucketPolicy(policy, c.bucket.name); err != nil {
+		_, lacking := c.bucket.entry()
+		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
 	}
-	return c.replaceAccess(iam.SettingPolicy, policy)
+	return c.bucket.setAccess(iam.SettingPolicy, policy)
 }
 
-func (c *call) deleteBucketPolicy() error { return c.replaceAccess(iam.SettingPolicy, "") }
-
-func (c *call) getBucketPolicyStatus() error {
-	found, err := c.access(c.bucket, iam.SettingPolicy)
-	if err != nil {
-		return err
-	}
-	granted, err := c.access(c.bucket, iam.SettingACL)
+func (c *call) getBucketPolicyStatus(found admin.BucketAccess) error {
+	granted, err := c.bucket.access(iam.SettingACL)
 	if err != nil {
 		return err
 	}
@@ -170,80 +153,59 @@ func (c *call) getBucketPolicyStatus() error {
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "%w", err)
 	}
-	w := newDocument("PolicyStatus", 64)
-	w.flag("IsPublic", acl.Public() || iam.IsPublicPolicy(found.Value))
-	return c.reply(w, "PolicyStatus")
+	w := s3xml.NewDocument("PolicyStatus", 64)
+	w.Flag("IsPublic", acl.Public() || iam.IsPublicPolicy(found.Value))
+	return c.out.reply(w, "PolicyStatus")
 }
 
-type ownershipControls struct {
-	XMLName xml.Name `xml:"OwnershipControls"`
-	Rules   []struct {
-		ObjectOwnership string
-		Other           unknown `xml:",any"`
-	} `xml:"Rule"`
-	Other unknown `xml:",any"`
-}
-
-func (c *call) getOwnershipControls() error {
-	found, err := c.access(c.bucket, iam.SettingOwnership)
-	if err != nil {
-		return err
-	}
+func (c *call) getOwnershipControls(found admin.BucketAccess) error {
 	if found.Value == iam.NoOwnership {
-		return problem(http.StatusNotFound, "OwnershipControlsNotFoundError", "The bucket ownership controls were not found.").with("BucketName", c.bucket)
+		return s3err.New(http.StatusNotFound, "OwnershipControlsNotFoundError", "The bucket ownership controls were not found.").With("BucketName", c.bucket.name)
 	}
-	w := newDocument("OwnershipControls", 64)
-	w.begin("Rule")
-	w.text("ObjectOwnership", cmp.Or(found.Value, iam.OwnerEnforced))
-	w.end("Rule")
-	return c.reply(w, "OwnershipControls")
+	w := s3xml.NewDocument("OwnershipControls", 64)
+	w.Begin("Rule")
+	w.Text("ObjectOwnership", cmp.Or(found.Value, iam.OwnerEnforced))
+	w.End("Rule")
+	return c.out.reply(w, "OwnershipControls")
 }
 
-func (c *call) putOwnershipControls() error {
-	var document ownershipControls
-	if err := c.readXML(&document); err != nil {
-		return err
-	}
+func (c *call) putOwnershipControls(document s3xml.OwnershipControls) error {
 	if rules := document.Rules; len(rules) != 1 || document.Other != nil || rules[0].Other != nil || !slices.Contains(ownerships, rules[0].ObjectOwnership) {
-		return errMalformedXML
+		return s3err.ErrMalformedXML
 	}
-	return withOwnership(c.setAccess(iam.SettingOwnership, document.Rules[0].ObjectOwnership))
+	return withOwnership(c.bucket.setAccess(iam.SettingOwnership, document.Rules[0].ObjectOwnership))
 }
 
-func (c *call) deleteOwnershipControls() error {
-	return c.replaceAccess(iam.SettingOwnership, iam.NoOwnership)
-}
-
-type publicAccessBlock struct {
-	XMLName xml.Name `xml:"PublicAccessBlockConfiguration"`
-	iam.Block
-	Other unknown `xml:",any"`
-}
-
-func (c *call) getPublicAccessBlock() error {
-	found, err := c.access(c.bucket, iam.SettingBlock)
-	if err != nil {
-		return err
-	}
+func (c *call) getPublicAccessBlock(found admin.BucketAccess) error {
 	if found.Value == "" {
-		return problem(http.StatusNotFound, "NoSuchPublicAccessBlockConfiguration", "The public access block configuration was not found.").with("BucketName", c.bucket)
+		return s3err.New(http.StatusNotFound, "NoSuchPublicAccessBlockConfiguration", "The public access block configuration was not found.").With("BucketName", c.bucket.name)
 	}
 	block, err := iam.ParseBlock(found.Value)
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "%w", err)
 	}
-	return c.replyXML(publicAccessBlock{Block: block})
+	return c.out.replyXML(s3xml.PublicAccessBlock{Block: block})
 }
 
-func (c *call) putPublicAccessBlock() error {
-	var document publicAccessBlock
-	if err := c.readXML(&document); err != nil {
+func (c *call) putPublicAccessBlock(document s3xml.PublicAccessBlock) error {
+	if document.Other != nil {
+		return s3err.ErrMalformedXML
+	}
+	return c.bucket.setAccess(iam.SettingBlock, document.Block.String())
+}
+
+func (c *call) putBucketNotification(document s3xml.Notifications) error {
+	text, err := document.Setting()
+	if err != nil {
 		return err
 	}
-	if document.Other != nil {
-		return errMalformedXML
-	}
-	return c.setAccess(iam.SettingBlock, document.Block.String())
+	return c.bucket.setAccess(iam.SettingNotifications, text)
 }
 
-func (c *call) deletePublicAccessBlock() error { return c.replaceAccess(iam.SettingBlock, "") }
+func (c *call) getBucketNotification(found admin.BucketAccess) error {
+	rules, err := iam.ParseRules(found.Value)
+	if err != nil {
+		return dfs.Errorf(dfs.Internal, "%w", err)
+	}
+	return c.out.replyXML(s3xml.FormatNotifications(rules))
+}

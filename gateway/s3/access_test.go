@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
@@ -199,13 +200,13 @@ func FuzzLifecycle(f *testing.F) {
 	f.Add([]byte(someRules))
 	f.Add([]byte(versionRules))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		rules, err := parseLifecycle(text)
+		rules, err := s3xml.ParseLifecycle(text)
 		if err != nil {
 			return
 		}
-		written, err := xml.Marshal(formatLifecycle(rules))
+		written, err := xml.Marshal(s3xml.FormatLifecycle(rules))
 		check(t, err)
-		if again, err := parseLifecycle(written); err != nil || !slices.Equal(rules, again) {
+		if again, err := s3xml.ParseLifecycle(written); err != nil || !slices.Equal(rules, again) {
 			t.Errorf("%+v, then %+v, %v", rules, again, err)
 		}
 	})

@@ -2,12 +2,14 @@ package s3
 
 import (
 	"cmp"
-	"encoding/xml"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
@@ -24,8 +26,8 @@ var grantHeaders = []struct{ name, permission string }{
 }
 
 var (
-	errNoSuchEmail  = problem(http.StatusBadRequest, "UnresolvableGrantByEmailAddress", "Keys have no email address; name the key as the ID of the grantee.")
-	errMalformedACL = problem(http.StatusBadRequest, "MalformedACLError", "The XML you provided was not well-formed or did not validate against our published schema.")
+	errNoSuchEmail  = s3err.New(http.StatusBadRequest, "UnresolvableGrantByEmailAddress", "Keys have no email address; name the key as the ID of the grantee.")
+	errMalformedACL = s3err.New(http.StatusBadRequest, "MalformedACLError", "The XML you provided was not well-formed or did not validate against our published schema.")
 )
 
 // grantee reads one of a kind: id, uri or emailAddress.
@@ -38,13 +40,13 @@ func grantee(kind, name string) (string, error) {
 	case kind == "id" && iam.IsKey(name):
 		return name, nil
 	}
-	return "", invalidArgument("A grantee is the name of a key as id, or the uri of AllUsers or AuthenticatedUsers.", kind, name)
+	return "", s3err.InvalidArgument("A grantee is the name of a key as id, or the uri of AllUsers or AuthenticatedUsers.", kind, name)
 }
 
 // headerACL returns the ACL that the headers give, and whether they give one.
-func (c *call) headerACL() (acl iam.ACL, given bool, _ error) {
+func headerACL(h http.Header) (acl iam.ACL, given bool, _ error) {
 	for _, header := range grantHeaders {
-		for _, value := range c.header[header.name] {
+		for _, value := range h[header.name] {
 			for one := range strings.SplitSeq(value, ",") {
 				kind, name, _ := strings.Cut(strings.TrimSpace(one), "=")
 				who, err := grantee(kind, strings.Trim(name, `"`))
@@ -55,13 +57,13 @@ func (c *call) headerACL() (acl iam.ACL, given bool, _ error) {
 			}
 		}
 	}
-	switch acl.Canned = strings.Join(c.header["X-Amz-Acl"], ","); {
+	switch acl.Canned = strings.Join(h["X-Amz-Acl"], ","); {
 	case acl.Canned == "" && acl.Grants == nil:
 		return iam.ACL{Canned: iam.Private}, false, nil
 	case acl.Canned != "" && acl.Grants != nil:
-		return acl, true, invalidRequest("Specifying both Canned ACLs and Header Grants is not allowed.")
+		return acl, true, s3err.InvalidRequest("Specifying both Canned ACLs and Header Grants is not allowed.")
 	case acl.Canned != "" && !iam.IsCanned(acl.Canned):
-		return acl, true, invalidArgument("This canned ACL is not supported.", "x-amz-acl", acl.Canned)
+		return acl, true, s3err.InvalidArgument("This canned ACL is not supported.", "x-amz-acl", acl.Canned)
 	}
 	return acl, true, nil
 }
@@ -69,47 +71,33 @@ func (c *call) headerACL() (acl iam.ACL, given bool, _ error) {
 // addACL adds what the headers wish for a new object. Only the NameNodes know whether its bucket has
 // ACLs, and so whether a wish is kept, ignored or refused: they also get one that makes no sense.
 func (c *call) addACL(m s3meta.Metadata) error {
-	acl, given, bad := c.headerACL()
+	acl, given, bad := headerACL(c.header)
 	if !given || acl.Canned == iam.Private && bad == nil {
 		return nil
 	}
 	reached, err := c.face.gate.OnBehalf()
 	if reached && bad != nil {
-		m[iam.AttrACL] = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + refusal(bad).message + ")"
+		m[iam.AttrACL] = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + s3err.From(bad).Message + ")"
 	} else if reached {
 		m[iam.AttrACL] = acl.String()
 	}
 	return err
 }
 
-type accessControlPolicy struct {
-	XMLName xml.Name `xml:"AccessControlPolicy"`
-	Owner   struct{ ID string }
-	List    struct {
-		Grants []struct {
-			Grantee    struct{ ID, URI, EmailAddress string }
-			Permission string
-			Other      unknown `xml:",any"`
-		} `xml:"Grant"`
-		Other unknown `xml:",any"`
-	} `xml:"AccessControlList"`
-	Other unknown `xml:",any"`
-}
-
 // requestACL returns the ACL in the headers or the body of PutBucketAcl or PutObjectAcl.
 func (c *call) requestACL() (iam.ACL, error) {
 	text, err := c.document(maxXML)
-	acl, given, bad := c.headerACL()
+	acl, given, bad := headerACL(c.header)
 	switch {
 	case cmp.Or(err, bad) != nil, given && len(text) == 0:
 		return acl, cmp.Or(err, bad)
 	case given:
-		return acl, problem(http.StatusBadRequest, "UnexpectedContent", "This request does not support content.")
+		return acl, s3err.New(http.StatusBadRequest, "UnexpectedContent", "This request does not support content.")
 	case len(text) == 0:
-		return acl, problem(http.StatusBadRequest, "MissingSecurityHeader", "Your request was missing a required header.").with("MissingHeaderName", "x-amz-acl")
+		return acl, s3err.New(http.StatusBadRequest, "MissingSecurityHeader", "Your request was missing a required header.").With("MissingHeaderName", "x-amz-acl")
 	}
-	var document accessControlPolicy
-	if decodeXML(text, &document) != nil || document.Other != nil || document.List.Other != nil || len(document.List.Grants) > iam.MaxGrants {
+	var document s3xml.AccessControlPolicy
+	if s3xml.Decode(text, &document) != nil || document.Other != nil || document.List.Other != nil || len(document.List.Grants) > iam.MaxGrants {
 		return acl, errMalformedACL
 	}
 	acl = iam.ACL{}
@@ -128,7 +116,7 @@ func (c *call) requestACL() (iam.ACL, error) {
 		}
 		acl.Grants = append(acl.Grants, iam.Grant{Permission: g.Permission, Grantee: who})
 	}
-	if slices.Equal(acl.Grants, []iam.Grant{{Permission: iam.FullControl, Grantee: cmp.Or(document.Owner.ID, c.owner())}}) {
+	if slices.Equal(acl.Grants, []iam.Grant{{Permission: iam.FullControl, Grantee: cmp.Or(document.Owner.ID, nameOf(c.user))}}) {
 		acl = iam.ACL{Canned: iam.Private} // as it is shown
 	}
 	return acl, nil
@@ -142,27 +130,19 @@ func bucketACL(acl iam.ACL) string {
 	return acl.String()
 }
 
-func (c *call) putBucketACL() error {
-	acl, err := c.requestACL()
-	if err != nil {
-		return err
-	}
-	return c.setAccess(iam.SettingACL, bucketACL(acl))
+func (c *call) putBucketACL(acl iam.ACL) error {
+	return c.bucket.setAccess(iam.SettingACL, bucketACL(acl))
 }
 
-func (c *call) putObjectACL() error {
-	acl, err := c.requestACL()
-	if err != nil {
-		return err
-	}
+func (c *call) putObjectACL(acl iam.ACL) error {
 	reached, err := c.face.gate.OnBehalf()
 	if err != nil {
 		return err
 	}
-	if !reached && !acl.OnlyFor(c.owner()) {
+	if !reached && !acl.OnlyFor(nameOf(c.user)) {
 		return errNeedsLevel
 	} else if !reached {
-		_, err := c.stat(c.key, c.query.Get("versionId"))
+		_, err := c.version()
 		return err
 	}
 	set, err := client.NewAttributes(s3meta.Metadata{iam.AttrACL: acl.String()}.Stored())
@@ -172,38 +152,30 @@ func (c *call) putObjectACL() error {
 	return c.update(client.ObjectChange{Set: set})
 }
 
-func (c *call) getBucketACL() error {
-	found, err := c.access(c.bucket, iam.SettingACL)
-	if err != nil {
-		return err
-	}
-	return c.replyACL(found.Value, cmp.Or(found.Owner, c.owner()))
+func (c *call) getBucketACL(found admin.BucketAccess) error {
+	return c.out.replyACL(found.Value, cmp.Or(found.Owner, nameOf(c.user)))
 }
 
-func (c *call) getObjectACL() error {
-	o, err := c.stat(c.key, c.query.Get("versionId"))
+func (c *call) getObjectACL(o client.Object) error {
+	text, owner, err := c.bucket.aclOf(o.Entry)
 	if err != nil {
 		return err
 	}
-	text, owner, err := c.aclOf(o.Entry)
-	if err != nil {
-		return err
-	}
-	c.set(versionHeader, o.VersionID)
-	return c.replyACL(text, owner)
+	c.out.set(versionHeader, o.VersionID)
+	return c.out.replyACL(text, owner)
 }
 
 // aclOf returns the ACL that counts for an object or an upload, and the owner of its bucket.
-func (c *call) aclOf(e client.Entry) (acl, bucketOwner string, _ error) {
-	found, err := c.access(c.bucket, "")
-	if err != nil && refusal(err).status != http.StatusForbidden && refusal(err).status != http.StatusNotFound {
+func (b bucket) aclOf(e client.Entry) (acl, bucketOwner string, _ error) {
+	found, err := b.access("")
+	if err != nil && s3err.From(err).Status != http.StatusForbidden && s3err.From(err).Status != http.StatusNotFound {
 		return "", "", err
 	}
 	// A caller whom only the object is shared with does not see the bucket.
 	if err != nil || found.Ownership == iam.ObjectWriter || found.Ownership == iam.OwnerPreferred {
 		acl = attribute(e, iam.AttrACL)
 	}
-	return acl, cmp.Or(found.Owner, c.owner()), nil
+	return acl, cmp.Or(found.Owner, nameOf(b.user)), nil
 }
 
 // ownerIn returns the owner that an ACL names, or else that of the bucket.
@@ -212,40 +184,40 @@ func ownerIn(text, bucketOwner string) string {
 	return cmp.Or(acl.Owner, bucketOwner)
 }
 
-func (c *call) replyACL(text, bucketOwner string) error {
+func (out *response) replyACL(text, bucketOwner string) error {
 	acl, err := iam.ParseACL(text)
 	if err != nil { // an attribute that came another way; it gives nothing
 		acl = iam.ACL{Canned: iam.Private}
 	}
-	w := newDocument("AccessControlPolicy", 512)
-	w.account("Owner", ownerIn(text, bucketOwner))
-	w.begin("AccessControlList")
+	w := s3xml.NewDocument("AccessControlPolicy", 512)
+	w.Account("Owner", ownerIn(text, bucketOwner))
+	w.Begin("AccessControlList")
 	grants := acl.Expand(bucketOwner)
 	for _, group := range []bool{true, false} { // groups first, as clients know it
 		for _, g := range grants {
 			if iam.IsKey(g.Grantee) != group {
-				w.grant(g)
+				writeGrant(&w, g)
 			}
 		}
 	}
-	w.end("AccessControlList")
-	return c.reply(w, "AccessControlPolicy")
+	w.End("AccessControlList")
+	return out.reply(w, "AccessControlPolicy")
 }
 
-func (w *xmlWriter) grant(g iam.Grant) {
+func writeGrant(w *s3xml.Writer, g iam.Grant) {
 	*w = append(*w, `<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type=`...)
 	if iam.IsKey(g.Grantee) {
 		*w = append(*w, `"CanonicalUser">`...)
-		w.text("ID", g.Grantee)
-		w.text("DisplayName", g.Grantee)
+		w.Text("ID", g.Grantee)
+		w.Text("DisplayName", g.Grantee)
 	}
 	for uri, group := range groups {
 		if group == g.Grantee {
 			*w = append(*w, `"Group">`...)
-			w.text("URI", uri)
+			w.Text("URI", uri)
 		}
 	}
-	w.end("Grantee")
-	w.text("Permission", g.Permission)
-	w.end("Grant")
+	w.End("Grantee")
+	w.Text("Permission", g.Permission)
+	w.End("Grant")
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"path"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -16,7 +15,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -32,20 +32,17 @@ type call struct {
 	face *Face
 	op   *operation
 
-	bucket, key string // the key is never cleaned
-	dir         string // of the bucket
-	hostStyle   bool   // the bucket is named in the host
-	query       url.Values
-	header      http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
+	bucket    bucket
+	key       string // never cleaned
+	hostStyle bool   // the bucket is named in the host
+	query     url.Values
+	header    http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
 
-	identity identity
-	user     gateway.User // acts for identity
-	payload  payload
-	form     *form // of PostObject
-	reserved bool  // memory for a copy
-
-	values      []string // of the response's headers, which so need no allocation each
-	firstValues [16]string
+	signed   signature.Request
+	user     gateway.User    // acts for the signer
+	form     *signature.Form // of PostObject
+	reserved bool            // memory for a copy
+	out      response
 }
 
 func (c *call) serve() (err error) {
@@ -66,8 +63,8 @@ func (c *call) serve() (err error) {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	if c.op.on != onService && !s3meta.IsBucketName(c.bucket) {
-		return errInvalidBucketName.with("BucketName", c.bucket)
+	if c.op.on != onService && !s3meta.IsBucketName(c.bucket.name) {
+		return s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
 	if err := cmp.Or(checkKeyText(c.key), c.checkFeatures()); err != nil {
 		return err
@@ -76,10 +73,14 @@ func (c *call) serve() (err error) {
 		return err
 	}
 	c.Admit(c.user)
-	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner", c.bucket); err != nil {
+	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner", c.bucket.name); err != nil {
 		return err
 	}
-	return c.explain(c.op.handle(c))
+	err = c.op.handle(c)
+	if err == nil && c.op.flags&noContent != 0 {
+		c.WriteHeader(http.StatusNoContent)
+	}
+	return c.explain(err)
 }
 
 // parse reads what the URL names.
@@ -91,15 +92,15 @@ func (c *call) parse() (err error) {
 		}
 	}
 	if size > maxHeaders {
-		return problem(http.StatusBadRequest, "RequestHeaderSectionTooLarge", "Your request header section exceeds the maximum allowed size.").with("MaxSizeAllowed", maxHeaders)
+		return s3err.New(http.StatusBadRequest, "RequestHeaderSectionTooLarge", "Your request header section exceeds the maximum allowed size.").With("MaxSizeAllowed", maxHeaders)
 	}
 	rest := strings.TrimPrefix(c.Request.URL.Path, "/")
-	if c.bucket, c.hostStyle = c.face.bucketOf(c.Request.Host); c.hostStyle {
+	if c.bucket.name, c.hostStyle = c.face.bucketOf(c.Request.Host); c.hostStyle {
 		c.key = rest
 	} else {
-		c.bucket, c.key, _ = strings.Cut(rest, "/")
+		c.bucket.name, c.key, _ = strings.Cut(rest, "/")
 	}
-	c.dir = c.face.dirOf(c.bucket)
+	c.bucket = c.bucketNamed(c.bucket.name)
 	c.query, err = parseQuery(c.Request.URL.RawQuery)
 	return err
 }
@@ -115,8 +116,6 @@ func (f *Face) bucketOf(host string) (bucket string, named bool) {
 	return strings.CutSuffix(strings.ToLower(host), "."+strings.ToLower(f.config.Domain))
 }
 
-func (f *Face) dirOf(bucket string) string { return path.Join(f.root.String(), bucket) }
-
 // parseQuery takes a semicolon for text, as S3 does. It refuses a parameter with two values, whose
 // order no signature covers.
 func parseQuery(raw string) (url.Values, error) {
@@ -125,12 +124,12 @@ func parseQuery(raw string) (url.Values, error) {
 	}
 	query, err := url.ParseQuery(strings.ReplaceAll(raw, ";", "%3B"))
 	if err != nil {
-		return nil, errInvalidURI
+		return nil, s3err.ErrInvalidURI
 	}
 	for name, values := range query {
 		for _, value := range values {
 			if value != values[0] {
-				return nil, invalidArgument("A query parameter may have only one value.", name, value)
+				return nil, s3err.InvalidArgument("A query parameter may have only one value.", name, value)
 			}
 		}
 	}
@@ -141,9 +140,9 @@ func parseQuery(raw string) (url.Values, error) {
 func checkKeyText(key string) error {
 	switch {
 	case len(key) > maxKey:
-		return problem(http.StatusBadRequest, "KeyTooLongError", "Your key is too long.").with("Size", len(key)).with("MaxSizeAllowed", maxKey)
+		return s3err.New(http.StatusBadRequest, "KeyTooLongError", "Your key is too long.").With("Size", len(key)).With("MaxSizeAllowed", maxKey)
 	case !utf8.ValidString(key):
-		return errInvalidURI
+		return s3err.ErrInvalidURI
 	}
 	return nil
 }
@@ -151,12 +150,12 @@ func checkKeyText(key string) error {
 // checkFeatures refuses a request for a promise that is not kept here. To ignore it would mislead.
 func (c *call) checkFeatures() error {
 	if c.op.handle == nil {
-		return errNotImplemented.with("additionalMessage", c.op.name+" is not supported by DFS-Go")
+		return s3err.ErrNotImplemented.With("additionalMessage", c.op.name+" is not supported by DFS-Go")
 	}
 	for name, values := range c.header {
 		switch {
 		case name == "X-Amz-Write-Offset-Bytes", name == "X-Amz-Rename-Source":
-			return notImplemented("The header " + name)
+			return s3err.NotImplemented("The header " + name)
 		case strings.HasPrefix(name, encryptionHeader), strings.HasPrefix(name, "X-Amz-Copy-Source-Server-Side-Encryption"):
 			if err := c.checkEncryption(name, strings.Join(values, ",")); err != nil {
 				return err
@@ -176,43 +175,25 @@ func (c *call) explain(err error) error {
 		return incomplete(c.BodyErr())
 	}
 	if errors.Is(err, client.ErrNoSuchBucket) {
-		return errNoSuchBucket.with("BucketName", c.bucket)
+		return s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
 	}
-	if answer := refusal(err); answer.Is(errNoSuchKey) && !answer.bucketExists || answer.Is(errNoSuchUpload) {
-		_, lacking := c.statBucket(c.bucket)
+	if answer := s3err.From(err); answer.Is(s3err.ErrNoSuchKey) && !answer.BucketExists || answer.Is(s3err.ErrNoSuchUpload) {
+		_, lacking := c.bucket.entry()
 		return cmp.Or(lacking, err)
 	}
 	return err
 }
 
-// set gives the response a header, unless the value is "". The name keeps its spelling.
-func (c *call) set(name, value string) {
-	if value != "" {
-		c.setAlways(name, value)
-	}
-}
-
-func (c *call) setAlways(name, value string) {
-	c.values = append(c.values, value)
-	end := len(c.values)
-	c.Header()[name] = c.values[end-1 : end : end]
-}
-
-func (c *call) noContent() error {
-	c.WriteHeader(http.StatusNoContent)
-	return nil
-}
-
 // location returns the URL of the object.
 func (c *call) location() string {
-	scheme, bucket := "http://", "/"+c.bucket
+	scheme, bucket := "http://", "/"+c.bucket.name
 	if c.Request.TLS != nil {
 		scheme = "https://"
 	}
 	if c.hostStyle {
 		bucket = ""
 	}
-	return scheme + c.Request.Host + bucket + "/" + escapePath(c.key)
+	return scheme + c.Request.Host + bucket + "/" + signature.EscapePath(c.key)
 }
 
 // number reads a parameter like max-keys.
@@ -223,9 +204,9 @@ func number(name, text string, otherwise int) (int, error) {
 	n, err := strconv.ParseInt(text, 10, 32)
 	switch {
 	case err != nil:
-		return 0, invalidArgument("Provided "+text+" not an integer or within integer range", name, text)
+		return 0, s3err.InvalidArgument("Provided "+text+" not an integer or within integer range", name, text)
 	case n < 0:
-		return 0, invalidArgument("Argument "+text+" must be an integer between 0 and 2147483647", name, text)
+		return 0, s3err.InvalidArgument("Argument "+text+" must be an integer between 0 and 2147483647", name, text)
 	}
 	return int(n), nil
 }
@@ -234,31 +215,9 @@ func number(name, text string, otherwise int) (int, error) {
 const maxPage = 1000
 
 // pageSize reads a parameter that bounds a listing.
-func (c *call) pageSize(name string) (int, error) {
-	n, err := number(name, c.query.Get(name), maxPage)
+func pageSize(query url.Values, name string) (int, error) {
+	n, err := number(name, query.Get(name), maxPage)
 	return min(n, maxPage), err
-}
-
-func (c *call) statBucket(bucket string) (client.Entry, error) {
-	entry, err := c.user.Stat(c.Context, c.face.dirOf(bucket))
-	if missing(err) || err == nil && !entry.IsDir() {
-		err = errNoSuchBucket.with("BucketName", bucket)
-	}
-	return entry, err
-}
-
-func missing(err error) bool {
-	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || errors.Is(err, client.ErrIsSymlink)
-}
-
-// denied is for a change that makes what is missing. If it finds nothing, the caller may not see
-// the place, or the bucket is gone.
-func (c *call) denied(err error) error {
-	if !errors.Is(err, client.ErrNotFound) {
-		return err
-	}
-	_, lacking := c.statBucket(c.bucket)
-	return cmp.Or(lacking, dfs.Errorf(dfs.Forbidden, "%w", err))
 }
 
 // retry does something again when another writer came between its look and its change.
@@ -279,12 +238,4 @@ func each(count int, do func(i int) error) error {
 		group.Go(func() error { return do(i) })
 	}
 	return group.Wait()
-}
-
-// some returns nil for the zero value, which the XML then leaves out.
-func some[T comparable](value T) *T {
-	if value == *new(T) {
-		return nil
-	}
-	return &value
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
@@ -47,26 +49,26 @@ func (c *call) parseCompletion() (q completion, err error) {
 	if err != nil {
 		return q, err
 	}
-	if err := decodeXML(text, &q); err != nil || len(q.Parts) == 0 || len(q.Parts) > s3meta.MaxParts {
-		return q, errMalformedXML
+	if err := s3xml.Decode(text, &q); err != nil || len(q.Parts) == 0 || len(q.Parts) > s3meta.MaxParts {
+		return q, s3err.ErrMalformedXML
 	}
 	q.size = -1
 	if text := c.header.Get("X-Amz-Mp-Object-Size"); text != "" {
 		if q.size, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return q, invalidRequest("Value for x-amz-mp-object-size header is invalid: '" + text + "'")
+			return q, s3err.InvalidRequest("Value for x-amz-mp-object-size header is invalid: '" + text + "'")
 		} else if q.size < 0 {
-			return q, invalidRequest("Value for x-amz-mp-object-size header is less than zero: '" + text + "'")
+			return q, s3err.InvalidRequest("Value for x-amz-mp-object-size header is less than zero: '" + text + "'")
 		}
 	}
-	if q.checksum, err = c.checksumInHeader(); err != nil {
+	if q.checksum, err = checksumInHeader(c.header); err != nil {
 		return q, err
 	}
 	if value, count, counted := strings.Cut(q.checksum.Value, "-"); q.checksum.Algorithm != "" {
 		if _, err := strconv.ParseUint(count, 10, 16); !q.checksum.Algorithm.Valid(value) || counted && (err != nil || q.checksum.Algorithm == digest.CRC64NVME) {
-			return q, invalidHeader(q.checksum.Header())
+			return q, s3err.InvalidHeader(q.checksum.Header())
 		}
 	}
-	q.kind, err = c.checksumKind()
+	q.kind, err = checksumKind(c.header)
 	return q, err
 }
 
@@ -96,22 +98,22 @@ func (c *call) completeUpload() error {
 	made, err := c.complete(&q)
 	if err != nil { // it may be a repetition, also of one that was still under way
 		if gateway.Status(err) != http.StatusServiceUnavailable {
-			made, _ = c.stat(c.key, "") // else the first error stands
+			made, _ = c.bucket.stat(c.key, "") // else the first error stands
 		}
 		if made.Path == "" || attribute(made.Entry, s3meta.AttrUpload) != c.query.Get("uploadId") || unquote(gateway.ETag(made.Entry)) != q.etag() {
 			return err
 		}
 	}
 	c.tellEncryption()
-	c.tellNewVersion(made.VersionID)
-	w, sum := newDocument("CompleteMultipartUploadResult", 512), s3meta.ChecksumOf(made.Attributes)
-	w.text("Location", c.location())
-	w.text("Bucket", c.bucket)
-	w.text("Key", c.key)
-	w.text("ETag", gateway.ETag(made.Entry))
-	w.checksum(sum)
-	w.optional("ChecksumType", sum.Type())
-	return c.reply(w, "CompleteMultipartUploadResult")
+	c.out.tellNewVersion(made.VersionID)
+	w, sum := s3xml.NewDocument("CompleteMultipartUploadResult", 512), s3meta.ChecksumOf(made.Attributes)
+	w.Text("Location", c.location())
+	w.Text("Bucket", c.bucket.name)
+	w.Text("Key", c.key)
+	w.Text("ETag", gateway.ETag(made.Entry))
+	w.Checksum(sum)
+	w.Optional("ChecksumType", sum.Type())
+	return c.out.reply(w, "CompleteMultipartUploadResult")
 }
 
 func (c *call) complete(q *completion) (out client.Object, _ error) {
@@ -120,7 +122,7 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 		return out, err
 	}
 	if q.kind != "" && q.kind != u.kind() {
-		return out, invalidRequest("The upload was created using the " + cmp.Or(u.kind(), "null") + " checksum mode. The complete request must use the same checksum mode.")
+		return out, s3err.InvalidRequest("The upload was created using the " + cmp.Or(u.kind(), "null") + " checksum mode. The complete request must use the same checksum mode.")
 	}
 	lock, err := parseLock(func(name string) string { return attribute(u.Entry, name) })
 	if err != nil {
@@ -130,7 +132,7 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 	if err != nil {
 		return out, err
 	}
-	parts, err := c.openParts(u, q.Parts)
+	parts, err := c.bucket.openParts(u, q.Parts)
 	if err != nil {
 		return out, err
 	}
@@ -143,32 +145,32 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 		return out, err
 	}
 	to.Consume = u.Path
-	made, err := c.compose(to, parts)
+	made, err := c.bucket.compose(to, parts)
 	if err != nil {
 		_, ended := c.upload()
-		return out, cmp.Or(ended, c.verdict(to, c.denied(err)))
+		return out, cmp.Or(ended, c.verdict(to, c.bucket.denied(err)))
 	}
-	_ = c.user.Remove(c.Context, c.uploads()) // it stays while it holds others
+	_ = c.user.Remove(c.Context, c.bucket.uploads()) // it stays while it holds others
 	return client.Object{Entry: client.Entry{Attributes: to.Attributes}, VersionID: made.VersionID}, nil
 }
 
 // openParts makes sure that the parts are those that the request names.
-func (c *call) openParts(u upload, named []namedPart) (out []client.Part, _ error) {
+func (b bucket) openParts(u upload, named []namedPart) (out []client.Part, _ error) {
 	for i, part := range named {
 		switch {
 		case part.PartNumber == nil || part.ETag == nil:
-			return nil, errMalformedXML
+			return nil, s3err.ErrMalformedXML
 		case *part.PartNumber < 1:
-			return nil, invalidArgument("PartNumber must be >= 1", "PartNumber", strconv.Itoa(*part.PartNumber))
+			return nil, s3err.InvalidArgument("PartNumber must be >= 1", "PartNumber", strconv.Itoa(*part.PartNumber))
 		case i > 0 && *part.PartNumber <= *named[i-1].PartNumber:
-			return nil, problem(http.StatusBadRequest, "InvalidPartOrder", "The list of parts was not in ascending order. Parts must be ordered by part number.")
+			return nil, s3err.New(http.StatusBadRequest, "InvalidPartOrder", "The list of parts was not in ascending order. Parts must be ordered by part number.")
 		}
 	}
-	if err := c.Account.Take(c.Context, partBytes*int64(len(named))); err != nil {
+	if err := b.Account.Take(b.Context, partBytes*int64(len(named))); err != nil {
 		return out, err
 	}
 	parts := make([]client.Part, len(named))
-	c.Defer(func() {
+	b.Defer(func() {
 		for _, part := range parts {
 			if part.File != nil {
 				_ = part.File.Close() // only read from
@@ -176,22 +178,22 @@ func (c *call) openParts(u upload, named []namedPart) (out []client.Part, _ erro
 		}
 	})
 	return parts, each(len(named), func(i int) error {
-		file, err := c.user.Open(c.Context, u.part(*named[i].PartNumber).path)
+		file, err := b.user.Open(b.Context, u.part(*named[i].PartNumber).path)
 		if missing(err) {
 			return u.invalidPart(named[i])
 		} else if err != nil {
 			return err
 		}
 		if parts[i] = (client.Part{File: file, Length: file.Size()}); i < len(named)-1 && file.Size() < minPart {
-			return tooSmall(file.Size(), minPart).with("PartNumber", *named[i].PartNumber)
+			return tooSmall(file.Size(), minPart).With("PartNumber", *named[i].PartNumber)
 		}
 		return u.checkPart(file.Entry(), named[i])
 	})
 }
 
 func (u upload) invalidPart(named namedPart) error {
-	return problem(http.StatusBadRequest, "InvalidPart", "One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.").
-		with("UploadId", u.Name).with("PartNumber", *named.PartNumber).with("ETag", *named.ETag)
+	return s3err.New(http.StatusBadRequest, "InvalidPart", "One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.").
+		With("UploadId", u.Name).With("PartNumber", *named.PartNumber).With("ETag", *named.ETag)
 }
 
 func (u upload) checkPart(e client.Entry, named namedPart) error {
@@ -202,18 +204,18 @@ func (u upload) checkPart(e client.Entry, named namedPart) error {
 		switch {
 		case !isChecksum || element.Value == "": // some clients send back all that ListParts has said
 		case !known || given.Algorithm != "" || !algorithm.Valid(element.Value):
-			return invalidArgument("Invalid Base64 or multiple checksums present in request", "Checksum", element.Value)
+			return s3err.InvalidArgument("Invalid Base64 or multiple checksums present in request", "Checksum", element.Value)
 		default:
 			given = s3meta.Checksum{Algorithm: algorithm, Value: element.Value}
 		}
 	}
 	switch {
 	case given.Algorithm != "" && u.algorithm() != "" && given.Algorithm != u.algorithm():
-		return problem(http.StatusBadRequest, "BadDigest", fmt.Sprintf("The %s you specified for part %d did not match what we received.", given.Algorithm.Lower(), *named.PartNumber))
+		return s3err.New(http.StatusBadRequest, "BadDigest", fmt.Sprintf("The %s you specified for part %d did not match what we received.", given.Algorithm.Lower(), *named.PartNumber))
 	case unquote(*named.ETag) != unquote(gateway.ETag(e)), given.Algorithm != "" && given != s3meta.ChecksumOf(e.Attributes):
 		return u.invalidPart(named)
 	case given.Algorithm == "" && u.kind() == s3meta.Composite:
-		return invalidRequest(fmt.Sprintf("The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.",
+		return s3err.InvalidRequest(fmt.Sprintf("The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.",
 			u.algorithm().Lower(), *named.PartNumber))
 	}
 	return nil
@@ -226,7 +228,7 @@ func (u upload) describe(q *completion, parts []client.Part) (out client.Attribu
 		sizes[i], total = part.Length, total+part.Length
 	}
 	if q.size >= 0 && q.size != total {
-		return out, invalidRequest(fmt.Sprintf("The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", total, q.size))
+		return out, s3err.InvalidRequest(fmt.Sprintf("The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", total, q.size))
 	}
 	sum, ofParts := u.combine(parts)
 	if given := q.checksum; given.Algorithm != "" && (given.Algorithm == sum.Algorithm || u.algorithm() != "") &&

@@ -15,25 +15,30 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
-const maxPut = 5 << 30 // bytes of one request, as at Amazon
-
-var (
-	errIncompleteBody = problem(http.StatusBadRequest, "IncompleteBody", "The request body terminated unexpectedly")
-	errWrongLength    = problem(http.StatusBadRequest, "IncompleteBody", "You did not provide the number of bytes specified by the Content-Length HTTP header")
-	errMissingLength  = problem(http.StatusLengthRequired, "MissingContentLength", "You must provide the Content-Length HTTP header.")
+const (
+	maxXML     = 1 << 20 // bytes of a document
+	maxListXML = 4 << 20 // bytes of a list of parts or of keys
 )
 
-func tooLarge(size, limit int64) apiError {
-	return problem(http.StatusBadRequest, "EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.").with("ProposedSize", size).with("MaxSizeAllowed", limit)
+var (
+	errWrongLength   = s3err.New(http.StatusBadRequest, "IncompleteBody", "You did not provide the number of bytes specified by the Content-Length HTTP header")
+	errMissingLength = s3err.New(http.StatusLengthRequired, "MissingContentLength", "You must provide the Content-Length HTTP header.")
+)
+
+func tooLarge(size, limit int64) s3err.Error {
+	return s3err.New(http.StatusBadRequest, "EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.").With("ProposedSize", size).With("MaxSizeAllowed", limit)
 }
 
-func tooSmall(size, limit int64) apiError {
-	return problem(http.StatusBadRequest, "EntityTooSmall", "Your proposed upload is smaller than the minimum allowed size").with("ProposedSize", size).with("MinSizeAllowed", limit)
+func tooSmall(size, limit int64) s3err.Error {
+	return s3err.New(http.StatusBadRequest, "EntityTooSmall", "Your proposed upload is smaller than the minimum allowed size").With("ProposedSize", size).With("MinSizeAllowed", limit)
 }
 
 // rawBody is the body as it arrives, with the errors of S3.
@@ -47,7 +52,7 @@ func (b rawBody) Read(p []byte) (int, error) {
 // incomplete names the error of a body that was cut off.
 func incomplete(err error) error {
 	if err != nil && err != io.EOF && dfs.CodeOf(err) == dfs.Invalid {
-		return problem(http.StatusBadRequest, "IncompleteBody", err.Error())
+		return s3err.New(http.StatusBadRequest, "IncompleteBody", err.Error())
 	}
 	return err
 }
@@ -56,8 +61,8 @@ func incomplete(err error) error {
 // many as was said, and have every digest and signature that the request gives.
 type content struct {
 	source      io.Reader
-	chunks      *chunkReader // the source, if its trailer has the checksum
-	size        int64        // that was said; -1 if none was
+	chunks      *signature.ChunkReader // the source, if its trailer has the checksum
+	size        int64                  // that was said; -1 if none was
 	least, most int64
 	count       int64 // read so far
 	end         error
@@ -69,7 +74,7 @@ type content struct {
 
 // newContent computes the MD5, and a checksum if one is promised.
 func newContent(r io.Reader, size int64, promised s3meta.Checksum) *content {
-	c := &content{source: r, size: size, most: max(size, maxPut), md5: md5.New(), checksum: promised}
+	c := &content{source: r, size: size, most: max(size, s3meta.MaxPut), md5: md5.New(), checksum: promised}
 	if promised.Algorithm != "" {
 		c.sum = promised.Algorithm.New()
 	}
@@ -81,11 +86,11 @@ func (c *call) verified(r io.Reader, size int64, promised s3meta.Checksum) (*con
 	body := newContent(r, size, promised)
 	if values := c.header["Content-Md5"]; values != nil {
 		if body.wantMD5 = strings.Join(values, ","); !digest.Algorithm("MD5").Valid(body.wantMD5) {
-			return nil, problem(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").with("Content-MD5", body.wantMD5)
+			return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").With("Content-MD5", body.wantMD5)
 		}
 	}
-	if len(c.payload.hash) == 2*sha256.Size {
-		body.sha256, body.wantSHA256 = sha256.New(), c.payload.hash
+	if len(c.signed.Payload.Hash) == 2*sha256.Size {
+		body.sha256, body.wantSHA256 = sha256.New(), c.signed.Payload.Hash
 	}
 	return body, nil
 }
@@ -94,22 +99,23 @@ func (c *call) verified(r io.Reader, size int64, promised s3meta.Checksum) (*con
 // checksum by the fallback, or else by CRC64NVME, if none is promised.
 func (c *call) content(promised s3meta.Checksum, fallback digest.Algorithm) (*content, error) {
 	var source io.Reader = rawBody{c.Exchange}
-	var trailing *chunkReader
+	var trailing *signature.ChunkReader
 	size := c.Request.ContentLength
-	if c.payload.chunked() {
+	if c.signed.Payload.Chunked() {
 		decoded, err := strconv.ParseUint(c.header.Get("X-Amz-Decoded-Content-Length"), 10, 63)
 		if err != nil {
 			return nil, errMissingLength
 		}
-		chunks := newChunkReader(source, c.payload, c.header.Get("X-Amz-Trailer"))
-		if source, size = chunks, int64(decoded); chunks.trailer != "" {
+		chunks := signature.NewChunkReader(source, c.signed.Payload, c.header.Get("X-Amz-Trailer"))
+		source, size = chunks, int64(decoded)
+		if c.header.Get("X-Amz-Trailer") != "" {
 			trailing = chunks
 		}
 	} else if size == 0 && c.Request.Header["Content-Length"] == nil {
 		return nil, errMissingLength
 	}
-	if size > maxPut {
-		return nil, tooLarge(size, maxPut)
+	if size > s3meta.MaxPut {
+		return nil, tooLarge(size, s3meta.MaxPut)
 	}
 	promised.Algorithm = cmp.Or(promised.Algorithm, fallback, digest.CRC64NVME)
 	body, err := c.verified(source, size, promised)
@@ -151,22 +157,22 @@ func (c *content) verify() error {
 	}
 	if c.sha256 != nil {
 		if got := hex.EncodeToString(c.sha256.Sum(nil)); !strings.EqualFold(got, c.wantSHA256) {
-			return problem(http.StatusBadRequest, "XAmzContentSHA256Mismatch", "The provided 'x-amz-content-sha256' header does not match what was computed.").
-				with("ClientComputedContentSHA256", c.wantSHA256).with("S3ComputedContentSHA256", got)
+			return s3err.New(http.StatusBadRequest, "XAmzContentSHA256Mismatch", "The provided 'x-amz-content-sha256' header does not match what was computed.").
+				With("ClientComputedContentSHA256", c.wantSHA256).With("S3ComputedContentSHA256", got)
 		}
 	}
 	if c.wantMD5 != "" {
 		if want, _ := base64.StdEncoding.DecodeString(c.wantMD5); !bytes.Equal(want, c.md5.Sum(nil)) { // it was found valid
-			return problem(http.StatusBadRequest, "BadDigest", "The Content-MD5 you specified did not match what we received.").
-				with("CalculatedDigest", digest.Encode(c.md5)).with("ExpectedDigest", hex.EncodeToString(want))
+			return s3err.New(http.StatusBadRequest, "BadDigest", "The Content-MD5 you specified did not match what we received.").
+				With("CalculatedDigest", digest.Encode(c.md5)).With("ExpectedDigest", hex.EncodeToString(want))
 		}
 	}
 	if c.sum == nil {
 		return nil
 	}
 	if c.chunks != nil {
-		if c.checksum.Value = c.chunks.value; !c.checksum.Algorithm.Valid(c.checksum.Value) {
-			return invalidRequest("Value for " + c.checksum.Header() + " trailing header is invalid.")
+		if c.checksum.Value = c.chunks.Value; !c.checksum.Algorithm.Valid(c.checksum.Value) {
+			return s3err.InvalidRequest("Value for " + c.checksum.Header() + " trailing header is invalid.")
 		}
 	}
 	got := digest.Encode(c.sum)
@@ -183,4 +189,44 @@ func (c *content) describe(m s3meta.Metadata) (client.Attributes, error) {
 	m[dfs.AttrETag] = strings.Trim(c.etag(), `"`)
 	m.SetChecksum(c.checksum)
 	return client.NewAttributes(m.Stored())
+}
+
+// document returns the whole body, once it has the digests that the request gives.
+func (c *call) document(limit int) ([]byte, error) {
+	tooLong := s3err.New(http.StatusBadRequest, "MaxMessageLengthExceeded", "Your request was too big.").With("MaxMessageLengthBytes", limit)
+	if c.Request.ContentLength > int64(limit) {
+		return nil, tooLong
+	}
+	var promised s3meta.Checksum
+	if c.op.name != "CompleteMultipartUpload" { // there it is that of the object
+		var err error
+		if promised, err = c.promised(); err != nil {
+			return nil, err
+		}
+	}
+	body, err := c.verified(rawBody{c.Exchange}, c.Request.ContentLength, promised)
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(body, int64(limit)+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(text) > limit:
+		return nil, tooLong
+	case c.op.flags&needsDigest != 0 && len(text) > 0 && promised.Algorithm == "" && body.wantMD5 == "":
+		return nil, s3err.InvalidRequest("Missing required header for this request: Content-MD5 OR x-amz-checksum-*")
+	}
+	return text, nil
+}
+
+func (c *call) readXML(limit int, into any) error {
+	text, err := c.document(limit)
+	if err != nil {
+		return err
+	}
+	if len(text) == 0 {
+		return s3err.New(http.StatusBadRequest, "MissingRequestBodyError", "Request Body is empty")
+	}
+	return s3xml.Decode(text, into)
 }

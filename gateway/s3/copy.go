@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
@@ -28,11 +31,11 @@ func parseCopySource(header string) (s copySource, _ error) {
 	s.bucket, s.key, _ = strings.Cut(strings.TrimPrefix(name, "/"), "/")
 	switch s.version = version; {
 	case bad != nil || worse != nil:
-		return s, invalidArgument("Invalid copy source encoding", "x-amz-copy-source", header)
+		return s, s3err.InvalidArgument("Invalid copy source encoding", "x-amz-copy-source", header)
 	case !s3meta.IsBucketName(s.bucket):
-		return s, invalidArgument("Invalid copy source bucket name", "x-amz-copy-source", header)
+		return s, s3err.InvalidArgument("Invalid copy source bucket name", "x-amz-copy-source", header)
 	case s.key == "":
-		return s, invalidArgument("Invalid copy source object key", "x-amz-copy-source", header)
+		return s, s3err.InvalidArgument("Invalid copy source object key", "x-amz-copy-source", header)
 	}
 	return s, checkKeyText(s.key)
 }
@@ -41,7 +44,7 @@ func parseCopySource(header string) (s copySource, _ error) {
 func (c *call) parseCopy() (copySource, error) {
 	s, err := parseCopySource(c.header.Get("X-Amz-Copy-Source"))
 	if err == nil && c.Request.ContentLength > 0 {
-		err = invalidRequest("The request included a body. Requests of this type must not include a non-empty body.")
+		err = s3err.InvalidRequest("The request included a body. Requests of this type must not include a non-empty body.")
 	}
 	if err != nil {
 		return s, err
@@ -51,22 +54,21 @@ func (c *call) parseCopy() (copySource, error) {
 
 // source opens what a copy is made from, if it meets the conditions.
 func (c *call) source(s copySource) (object, error) {
-	there := *c
-	there.bucket, there.dir = s.bucket, c.face.dirOf(s.bucket)
+	there := c.bucketNamed(s.bucket)
 	from, err := there.open(s.key, s.version)
 	switch {
 	case from.DeleteMarker && s.version != "":
-		err = invalidRequest("The source of a copy request may not specifically refer to a delete marker by version id.")
-	case errors.Is(err, errNoSuchKey):
-		err = errNoSuchKey // without the headers, which would be taken for those of the target
+		err = s3err.InvalidRequest("The source of a copy request may not specifically refer to a delete marker by version id.")
+	case errors.Is(err, s3err.ErrNoSuchKey):
+		err = s3err.ErrNoSuchKey // without the headers, which would be taken for those of the target
 	case errors.Is(err, client.ErrNotFound):
-		_, lacking := c.statBucket(s.bucket)
-		err = cmp.Or[error](lacking, errNoSuchKey)
+		_, lacking := there.entry()
+		err = cmp.Or[error](lacking, s3err.ErrNoSuchKey)
 	}
 	if err != nil {
 		return from, err
 	}
-	return from, c.checkRead(from.Entry, "X-Amz-Copy-Source-")
+	return from, checkRead(c.header, from.Entry, "X-Amz-Copy-Source-")
 }
 
 // digestOf reads a range of an object for its MD5 and a checksum.
@@ -96,9 +98,9 @@ func (c *call) share(to commit, from object, offset, length int64) (client.Uploa
 	if length > 0 {
 		parts = append(parts, client.Part{File: from.file, Offset: offset, Length: length})
 	}
-	made, err := c.compose(to, parts)
+	made, err := c.bucket.compose(to, parts)
 	if err == nil {
-		c.set("x-amz-copy-source-version-id", from.VersionID)
+		c.out.set("x-amz-copy-source-version-id", from.VersionID)
 	}
 	return made, err
 }
@@ -113,11 +115,11 @@ type copyRequest struct {
 }
 
 // replaces reads x-amz-metadata-directive or x-amz-tagging-directive.
-func (c *call) replaces(what string) (bool, error) {
+func replaces(h http.Header, what string) (bool, error) {
 	name := "x-amz-" + what + "-directive"
-	value := c.header.Get(name)
+	value := h.Get(name)
 	if value != "" && value != "COPY" && value != "REPLACE" {
-		return false, invalidArgument("Unknown "+what+" directive.", name, value)
+		return false, s3err.InvalidArgument("Unknown "+what+" directive.", name, value)
 	}
 	return value == "REPLACE", nil
 }
@@ -127,10 +129,10 @@ func (c *call) copyObject() error {
 	var errs [6]error
 	q.source, errs[0] = c.parseCopy()
 	q.given, errs[1] = c.newMetadata()
-	q.replaceMetadata, errs[2] = c.replaces("metadata")
-	q.replaceTags, errs[3] = c.replaces("tagging")
-	q.algorithm, errs[4] = c.algorithmIn("X-Amz-Checksum-Algorithm")
-	q.lock, errs[5] = c.newLock()
+	q.replaceMetadata, errs[2] = replaces(c.header, "metadata")
+	q.replaceTags, errs[3] = replaces(c.header, "tagging")
+	q.algorithm, errs[4] = algorithmIn(c.header, "X-Amz-Checksum-Algorithm")
+	q.lock, errs[5] = newLock(c.header)
 	if err := cmp.Or(errs[:]...); err != nil {
 		return err
 	}
@@ -140,15 +142,15 @@ func (c *call) copyObject() error {
 		return err
 	})
 	if err != nil {
-		return c.denied(err)
+		return c.bucket.denied(err)
 	}
 	c.tellEncryption()
-	w, sum := newDocument("CopyObjectResult", 256), s3meta.ChecksumOf(made.Attributes)
-	w.time("LastModified", time.Now())
-	w.text("ETag", gateway.ETag(made))
-	w.checksum(sum)
-	w.optional("ChecksumType", sum.Type())
-	return c.reply(w, "CopyObjectResult")
+	w, sum := s3xml.NewDocument("CopyObjectResult", 256), s3meta.ChecksumOf(made.Attributes)
+	w.Time("LastModified", time.Now())
+	w.Text("ETag", gateway.ETag(made))
+	w.Checksum(sum)
+	w.Optional("ChecksumType", sum.Type())
+	return c.out.reply(w, "CopyObjectResult")
 }
 
 func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
@@ -163,9 +165,9 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 	if err != nil {
 		return out, err
 	}
-	if q.source == (copySource{bucket: c.bucket, key: c.key}) || q.source == (copySource{c.bucket, c.key, nullVersion}) && from.VersionID == "" {
+	if q.source == (copySource{bucket: c.bucket.name, key: c.key}) || q.source == (copySource{c.bucket.name, c.key, nullVersion}) && from.VersionID == "" {
 		if !q.replaceMetadata && c.header.Get(encryptionHeader) == "" {
-			return out, invalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
+			return out, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
 		to.Match.Version = from.Version // or it could undo a write
 	}
@@ -182,7 +184,7 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 		return out, err
 	}
 	made, err := c.share(to, from, 0, from.Size)
-	c.tellNewVersion(made.VersionID)
+	c.out.tellNewVersion(made.VersionID)
 	return client.Entry{Version: made.Version, Attributes: to.Attributes}, c.verdict(to, err)
 }
 
@@ -206,7 +208,7 @@ func (q *copyRequest) metadata(from client.Entry) s3meta.Metadata {
 // uploadPartCopy reads the range for its checksums, and writes only the chunks at its ends.
 func (c *call) uploadPartCopy() error {
 	source, bad := c.parseCopy()
-	number, worse := c.partNumber()
+	number, worse := partNumber(c.query)
 	if err := cmp.Or(bad, worse); err != nil {
 		return err
 	}
@@ -222,8 +224,8 @@ func (c *call) uploadPartCopy() error {
 	if err != nil {
 		return err
 	}
-	if s.length > maxPut {
-		return invalidRequest("The specified copy source is larger than the maximum allowable size for a copy source: " + strconv.Itoa(maxPut))
+	if s.length > s3meta.MaxPut {
+		return s3err.InvalidRequest("The specified copy source is larger than the maximum allowable size for a copy source: " + strconv.Itoa(s3meta.MaxPut))
 	}
 	if err := c.reserve(s.length, from.ChunkSize); err != nil {
 		return err
@@ -240,11 +242,11 @@ func (c *call) uploadPartCopy() error {
 		return u.verdict(err)
 	}
 	c.tellEncryption()
-	w := newDocument("CopyPartResult", 256)
-	w.time("LastModified", time.Now())
-	w.text("ETag", read.etag())
+	w := s3xml.NewDocument("CopyPartResult", 256)
+	w.Time("LastModified", time.Now())
+	w.Text("ETag", read.etag())
 	if u.algorithm() != "" {
-		w.checksum(read.checksum)
+		w.Checksum(read.checksum)
 	}
-	return c.reply(w, "CopyPartResult")
+	return c.out.reply(w, "CopyPartResult")
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
@@ -19,31 +21,31 @@ const (
 
 var (
 	corsMethods = []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete}
-	errNoCORS   = problem(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
+	errNoCORS   = s3err.New(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
 )
 
 func checkCORSRule(r s3meta.CORSRule) error {
 	if len(r.Origins) == 0 || len(r.Methods) == 0 || len(r.Other) > 0 {
-		return errMalformedXML
+		return s3err.ErrMalformedXML
 	}
 	for _, origin := range r.Origins {
 		if strings.Count(origin, "*") > 1 {
-			return invalidRequest(`AllowedOrigin "` + origin + `" can not have more than one wildcard.`)
+			return s3err.InvalidRequest(`AllowedOrigin "` + origin + `" can not have more than one wildcard.`)
 		}
 	}
 	for _, method := range r.Methods {
 		if !slices.Contains(corsMethods, method) {
-			return invalidRequest("Found unsupported HTTP method in CORS config. Unsupported method is " + method)
+			return s3err.InvalidRequest("Found unsupported HTTP method in CORS config. Unsupported method is " + method)
 		}
 	}
 	for _, name := range slices.Concat(r.Headers, r.Exposed) {
-		if name != "" && !isToken(name) {
-			return invalidRequest(`AllowedHeader "` + name + `" contains invalid character.`)
+		if name != "" && !signature.IsToken(name) {
+			return s3err.InvalidRequest(`AllowedHeader "` + name + `" contains invalid character.`)
 		}
 	}
 	for _, name := range r.Headers {
 		if strings.Count(name, "*") > 1 {
-			return invalidRequest(`AllowedHeader "` + name + `" can not have more than one wildcard.`)
+			return s3err.InvalidRequest(`AllowedHeader "` + name + `" can not have more than one wildcard.`)
 		}
 	}
 	return nil
@@ -51,36 +53,35 @@ func checkCORSRule(r s3meta.CORSRule) error {
 
 func (c *call) putBucketCors() error {
 	var document s3meta.CORS
-	if err := c.readXMLUpTo(maxCORS, &document); err != nil {
+	if err := c.readXML(maxCORS, &document); err != nil {
 		return err
 	}
 	if len(document.Rules) == 0 || len(document.Rules) > maxCORSRules || len(document.Other) > 0 {
-		return errMalformedXML
+		return s3err.ErrMalformedXML
 	}
 	for _, rule := range document.Rules {
 		if err := checkCORSRule(rule); err != nil {
 			return err
 		}
 	}
-	return c.configure(dfs.AttrCORS, s3meta.EncodeCORS(document.Rules))
+	return c.bucket.configure(dfs.AttrCORS, s3meta.EncodeCORS(document.Rules))
 }
 
 func (c *call) getBucketCors() error {
-	text, err := c.setting(dfs.AttrCORS, errNoCORS)
+	text, err := c.bucket.setting(dfs.AttrCORS, errNoCORS)
 	if err != nil {
 		return err
 	}
-	return c.replyXML(s3meta.CORS{Rules: s3meta.DecodeCORS(text)})
+	return c.out.replyXML(s3meta.CORS{Rules: s3meta.DecodeCORS(text)})
 }
-
-func (c *call) deleteBucketCors() error { return c.unconfigure(dfs.AttrCORS) }
 
 // corsRules looks with the gateway's own key, because a browser asks without one.
 func (c *call) corsRules() ([]s3meta.CORSRule, error) {
-	if !s3meta.IsBucketName(c.bucket) {
-		return nil, errInvalidBucketName.with("BucketName", c.bucket)
+	if !s3meta.IsBucketName(c.bucket.name) {
+		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
-	own := call{Exchange: c.Exchange, face: c.face, bucket: c.bucket, user: c.face.gate.Own}
+	own := c.bucket
+	own.user = c.face.gate.Own
 	text, err := own.setting(dfs.AttrCORS, errNoCORS)
 	return s3meta.DecodeCORS(text), err
 }
@@ -91,15 +92,15 @@ type corsRequest struct {
 	headers        []string // in lower case
 }
 
-func (c *call) corsRequest(method string) (corsRequest, error) {
-	r := corsRequest{origin: c.header.Get("Origin"), method: method}
+func parseCORSRequest(h http.Header, method string) (corsRequest, error) {
+	r := corsRequest{origin: h.Get("Origin"), method: method}
 	if !slices.Contains(corsMethods, method) {
-		return r, problem(http.StatusBadRequest, "BadRequest", "Invalid Access-Control-Request-Method: "+method)
+		return r, s3err.New(http.StatusBadRequest, "BadRequest", "Invalid Access-Control-Request-Method: "+method)
 	}
-	if list := strings.Join(c.header["Access-Control-Request-Headers"], ","); list != "" {
+	if list := strings.Join(h["Access-Control-Request-Headers"], ","); list != "" {
 		for name := range strings.SplitSeq(list, ",") {
-			if !isToken(strings.TrimSpace(name)) {
-				return r, problem(http.StatusBadRequest, "BadRequest", `Access-Control-Request-Headers "`+name+`" contains invalid character.`)
+			if !signature.IsToken(strings.TrimSpace(name)) {
+				return r, s3err.New(http.StatusBadRequest, "BadRequest", `Access-Control-Request-Headers "`+name+`" contains invalid character.`)
 			}
 			r.headers = append(r.headers, strings.ToLower(strings.TrimSpace(name)))
 		}
@@ -114,7 +115,7 @@ func matchesWildcard(pattern, text string) bool {
 }
 
 // grantOrigin gives the response the headers of the first rule that allows a request.
-func (c *call) grantOrigin(rules []s3meta.CORSRule, r corsRequest) bool {
+func (out *response) grantOrigin(rules []s3meta.CORSRule, r corsRequest) bool {
 	for _, rule := range rules {
 		at := slices.IndexFunc(rule.Origins, func(pattern string) bool { return matchesWildcard(pattern, r.origin) })
 		forbidden := func(name string) bool {
@@ -129,23 +130,23 @@ func (c *call) grantOrigin(rules []s3meta.CORSRule, r corsRequest) bool {
 		if !slices.ContainsFunc(rule.Exposed, func(name string) bool { return name == "*" || strings.EqualFold(name, "ETag") }) {
 			rule.Exposed = append(rule.Exposed, "ETag") // no multipart upload can do without
 		}
-		c.set("Access-Control-Allow-Origin", r.origin)
-		c.set("Access-Control-Allow-Credentials", strconv.FormatBool(r.origin != "*"))
-		c.set("Access-Control-Allow-Methods", strings.Join(rule.Methods, ", "))
-		c.set("Access-Control-Allow-Headers", strings.Join(r.headers, ", "))
-		c.set("Access-Control-Expose-Headers", strings.Join(rule.Exposed, ", "))
+		out.set("Access-Control-Allow-Origin", r.origin)
+		out.set("Access-Control-Allow-Credentials", strconv.FormatBool(r.origin != "*"))
+		out.set("Access-Control-Allow-Methods", strings.Join(rule.Methods, ", "))
+		out.set("Access-Control-Allow-Headers", strings.Join(r.headers, ", "))
+		out.set("Access-Control-Expose-Headers", strings.Join(rule.Exposed, ", "))
 		if rule.MaxAgeSeconds != nil {
-			c.set("Access-Control-Max-Age", strconv.Itoa(int(*rule.MaxAgeSeconds)))
+			out.set("Access-Control-Max-Age", strconv.Itoa(int(*rule.MaxAgeSeconds)))
 		}
-		c.set("Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
+		out.set("Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
 		return true
 	}
 	return false
 }
 
 // expose lets a web page that may read the response also read one more of its headers.
-func (c *call) expose(name string) {
-	if exposed := c.Header()["Access-Control-Expose-Headers"]; exposed != nil {
+func (out *response) expose(name string) {
+	if exposed := out.Header()["Access-Control-Expose-Headers"]; exposed != nil {
 		exposed[0] += ", " + name
 	}
 }
@@ -163,35 +164,35 @@ func (c *call) allowOrigin() error {
 	}
 	rules, err := c.corsRules()
 	if err != nil {
-		if refusal(err).status < http.StatusInternalServerError {
+		if s3err.From(err).Status < http.StatusInternalServerError {
 			return nil // there are none
 		}
 		return err
 	}
-	r, err := c.corsRequest(method)
+	r, err := parseCORSRequest(c.header, method)
 	if err == nil {
-		c.grantOrigin(rules, r)
+		c.out.grantOrigin(rules, r)
 	}
 	return err
 }
 
 func (c *call) preflight() error {
 	if c.header.Get("Origin") == "" {
-		return problem(http.StatusBadRequest, "BadRequest", "Insufficient information. Origin request header needed.")
+		return s3err.New(http.StatusBadRequest, "BadRequest", "Insufficient information. Origin request header needed.")
 	}
-	r, err := c.corsRequest(c.header.Get("Access-Control-Request-Method"))
+	r, err := parseCORSRequest(c.header, c.header.Get("Access-Control-Request-Method"))
 	if err != nil {
 		return err
 	}
 	forbidden := func(why string) error {
-		return problem(http.StatusForbidden, "AccessForbidden", "CORSResponse: "+why).with("Method", r.method).with("ResourceType", c.resource())
+		return s3err.New(http.StatusForbidden, "AccessForbidden", "CORSResponse: "+why).With("Method", r.method).With("ResourceType", c.resource())
 	}
 	switch rules, err := c.corsRules(); {
 	case errors.Is(err, errNoCORS):
 		return forbidden("CORS is not enabled for this bucket.")
 	case err != nil:
 		return err
-	case !c.grantOrigin(rules, r):
+	case !c.out.grantOrigin(rules, r):
 		return forbidden("This CORS request is not allowed. This is usually because the evalution of Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.")
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -21,45 +23,45 @@ type doomed struct {
 	Key                          string
 	VersionID                    string `xml:"VersionId"`
 	ETag, LastModifiedTime, Size string
-	Other                        unknown `xml:",any"` // a condition that is overlooked would delete too much
+	Other                        s3xml.Unknown `xml:",any"` // a condition that is overlooked would delete too much
 }
 
 func (c *call) remove(o doomed) (out client.DeletedObject, _ error) {
 	if err := cmp.Or(checkKeyText(o.Key), checkVersionID("versionId", o.VersionID)); err != nil {
 		return out, err
 	}
-	match, err := c.parseDeleteConditions(o.Key, o.VersionID, o.ETag, o.LastModifiedTime, o.Size)
+	match, err := c.bucket.parseDeleteConditions(o.Key, o.VersionID, o.ETag, o.LastModifiedTime, o.Size)
 	if err != nil {
 		return out, err
 	}
-	out, err = c.objects().Delete(c.Context, o.Key, client.DeleteObjectOptions{VersionID: o.VersionID, Match: match, BypassGovernance: c.bypassesGovernance()})
+	out, err = c.bucket.objects().Delete(c.Context, o.Key, client.DeleteObjectOptions{VersionID: o.VersionID, Match: match, BypassGovernance: bypassesGovernance(c.header)})
 	switch {
 	case errors.Is(err, client.ErrNoSuchKey): // S3 deletes with success what is not there, but this may only be hidden
-		return out, c.demandWrite(c.pathOf(o.Key))
+		return out, c.bucket.demandWrite(c.bucket.pathOf(o.Key))
 	case errors.Is(err, client.ErrConflict) && match != client.ObjectMatch{}:
-		return out, c.failedCondition(o.Key, o.VersionID, match)
+		return out, c.bucket.failedCondition(o.Key, o.VersionID, match)
 	case errors.Is(err, client.ErrIsSymlink):
-		return out, errNoSuchBucket.with("BucketName", c.bucket)
+		return out, s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
 	}
-	return out, c.denied(err)
+	return out, c.bucket.denied(err)
 }
 
 // pathOf returns the path by which grants cover a key.
-func (c *call) pathOf(key string) string {
-	dir, _ := dfs.ParsePath(c.dir) // of a root and a name that were checked
+func (b bucket) pathOf(key string) string {
+	dir, _ := dfs.ParsePath(b.dir) // of a root and a name that were checked
 	return dfs.KeyPath(dir, key).String()
 }
 
 // demandWrite names the grant that is missing, where the NameNodes would only say that they find
 // nothing. It protects nothing. From level 6 on they refuse by themselves, and not by grants alone.
-func (c *call) demandWrite(name string) error {
-	if reached, err := c.face.gate.OnBehalf(); reached || err != nil {
+func (b bucket) demandWrite(name string) error {
+	if reached, err := b.gate.OnBehalf(); reached || err != nil {
 		return err
 	}
-	if _, err := c.statBucket(c.bucket); err != nil || c.face.gate.Keyless() {
+	if _, err := b.entry(); err != nil || b.gate.Keyless() {
 		return err
 	}
-	who, err := admin.New(c.user.Client).Whoami(c.Context, admin.Current)
+	who, err := admin.New(b.user.Client).Whoami(b.Context, admin.Current)
 	if err != nil || who.Key == nil {
 		return err
 	}
@@ -79,10 +81,10 @@ func (c *call) deleteObject() error {
 	if err != nil {
 		return err
 	}
-	if c.set(versionHeader, deleted.VersionID); deleted.DeleteMarker {
-		c.set(markerHeader, "true")
+	if c.out.set(versionHeader, deleted.VersionID); deleted.DeleteMarker {
+		c.out.set(markerHeader, "true")
 	}
-	return c.noContent()
+	return nil
 }
 
 // deletion is the body of DeleteObjects.
@@ -94,18 +96,18 @@ type deletion struct {
 
 func (c *call) deleteObjects() error {
 	var list deletion
-	if err := c.readXMLUpTo(maxListXML, &list); err != nil {
+	if err := c.readXML(maxListXML, &list); err != nil {
 		return err
 	}
 	if len(list.Objects) > maxDeletes {
-		return errMalformedXML.with("additionalMessage", "One request can delete 1000 objects.")
+		return s3err.ErrMalformedXML.With("additionalMessage", "One request can delete 1000 objects.")
 	}
 	for _, o := range list.Objects {
 		if o.Key == "" || len(o.Other) > 0 {
-			return errMalformedXML
+			return s3err.ErrMalformedXML
 		}
 	}
-	if _, err := c.statBucket(c.bucket); err != nil {
+	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
 	deleted, failures := make([]client.DeletedObject, len(list.Objects)), make([]error, len(list.Objects))
@@ -120,7 +122,7 @@ func (c *call) deleteObjects() error {
 	if err != nil {
 		return err
 	}
-	w := newDocument("DeleteResult", 64*len(failures))
+	w := s3xml.NewDocument("DeleteResult", 64*len(failures))
 	for i, o := range list.Objects {
 		element := "Error"
 		if failures[i] == nil {
@@ -128,18 +130,18 @@ func (c *call) deleteObjects() error {
 				continue
 			}
 		}
-		w.begin(element)
-		w.text("Key", o.Key)
-		w.optional("VersionId", o.VersionID)
+		w.Begin(element)
+		w.Text("Key", o.Key)
+		w.Optional("VersionId", o.VersionID)
 		if failures[i] != nil {
-			answer := refusal(failures[i])
-			w.text("Code", answer.code)
-			w.text("Message", answer.message)
+			answer := s3err.From(failures[i])
+			w.Text("Code", answer.Code)
+			w.Text("Message", answer.Message)
 		} else if deleted[i].DeleteMarker {
-			w.flag("DeleteMarker", true)
-			w.text("DeleteMarkerVersionId", deleted[i].VersionID)
+			w.Flag("DeleteMarker", true)
+			w.Text("DeleteMarkerVersionId", deleted[i].VersionID)
 		}
-		w.end(element)
+		w.End(element)
 	}
-	return c.reply(w, "DeleteResult")
+	return c.out.reply(w, "DeleteResult")
 }

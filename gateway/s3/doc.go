@@ -6,10 +6,10 @@
 //
 //   - server.go, call.go: the request and its bounds
 //   - operations.go: which operation it is
-//   - authenticate.go, sigv4.go, sigv2.go, form.go, formpolicy.go: who has signed it
+//   - internal/signature: who has signed it
 //   - identity.go: from an access key to the key on whose behalf the calls are made
-//   - access.go, acl.go, notify.go: policies, ownership, ACLs and notifications, which the NameNodes enforce
-//   - content.go, chunks.go, checksum.go, xml.go: its body, which is verified before anything is stored
+//   - access.go, acl.go: policies, ownership, ACLs and notifications, which the NameNodes enforce
+//   - content.go, checksum.go, internal/s3xml: its body, which is verified before anything is stored
 //   - the handlers; those of objects are in read.go, write.go, delete.go, copy.go, multipart.go and complete.go
-//   - errors.go: Amazon's errors. Clients and test suites compare their messages, too
+//   - response.go, internal/s3err: the response
 package s3

@@ -1,9 +1,10 @@
 package s3
 
 import (
-	"encoding/xml"
 	"net/http"
 
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -15,7 +16,7 @@ const (
 	aes256           = "AES256"
 )
 
-var errNotEncrypted = problem(http.StatusNotImplemented, "NotImplemented",
+var errNotEncrypted = s3err.New(http.StatusNotImplemented, "NotImplemented",
 	"DFS-Go leaves encryption to the disks. If they are encrypted, start the gateway with --disks-encrypted; else do not ask for server-side encryption.")
 
 // checkEncryption judges a header that asks for some.
@@ -24,7 +25,7 @@ func (c *call) checkEncryption(name, value string) error {
 	case name == encryptionHeader+"-Bucket-Key-Enabled" && value == "false":
 		return nil
 	case name != encryptionHeader:
-		return notImplemented("Encryption with a key of the customer (SSE-C) or of KMS")
+		return s3err.NotImplemented("Encryption with a key of the customer (SSE-C) or of KMS")
 	}
 	return c.checkCipher(value)
 }
@@ -32,9 +33,9 @@ func (c *call) checkEncryption(name, value string) error {
 func (c *call) checkCipher(name string) error {
 	switch {
 	case name == "aws:kms" || name == "aws:kms:dsse":
-		return notImplemented("Encryption with a key of KMS")
+		return s3err.NotImplemented("Encryption with a key of KMS")
 	case name != aes256:
-		return invalidArgument("The encryption method specified is not supported", "x-amz-server-side-encryption", name)
+		return s3err.InvalidArgument("The encryption method specified is not supported", "x-amz-server-side-encryption", name)
 	case !c.face.config.DisksEncrypted:
 		return errNotEncrypted
 	}
@@ -44,53 +45,38 @@ func (c *call) checkCipher(name string) error {
 // tellEncryption is for the responses that describe an object or a part.
 func (c *call) tellEncryption() {
 	if c.face.config.DisksEncrypted {
-		c.set("x-amz-server-side-encryption", aes256)
+		c.out.set("x-amz-server-side-encryption", aes256)
 	}
 }
 
-type encryptionConfiguration struct {
-	XMLName xml.Name         `xml:"ServerSideEncryptionConfiguration"`
-	Rules   []encryptionRule `xml:"Rule"`
-}
-
-type encryptionRule struct {
-	Algorithm        string `xml:"ApplyServerSideEncryptionByDefault>SSEAlgorithm"`
-	KeyID            string `xml:"ApplyServerSideEncryptionByDefault>KMSMasterKeyID,omitempty"`
-	BucketKeyEnabled bool   // means something only with KMS
-}
-
-func (c *call) putBucketEncryption() error {
-	var document encryptionConfiguration
-	if err := c.readXML(&document); err != nil {
-		return err
-	}
+func (c *call) putBucketEncryption(document s3xml.EncryptionConfiguration) error {
 	if len(document.Rules) != 1 || document.Rules[0].Algorithm == "" {
-		return errMalformedXML
+		return s3err.ErrMalformedXML
 	}
 	rule := document.Rules[0]
 	if err := c.checkCipher(rule.Algorithm); err != nil {
 		return err
 	}
 	if rule.KeyID != "" {
-		return invalidArgument("A KMSMasterKeyID needs the algorithm aws:kms.", "ApplyServerSideEncryptionByDefault", "")
+		return s3err.InvalidArgument("A KMSMasterKeyID needs the algorithm aws:kms.", "ApplyServerSideEncryptionByDefault", "")
 	}
-	return c.configure(s3meta.AttrEncryption, aes256)
+	return c.bucket.configure(s3meta.AttrEncryption, aes256)
 }
 
 func (c *call) getBucketEncryption() error {
 	if !c.face.config.DisksEncrypted {
-		return errNotImplemented.with("additionalMessage", errNotEncrypted.message)
+		return s3err.ErrNotImplemented.With("additionalMessage", errNotEncrypted.Message)
 	}
-	_, err := c.setting(s3meta.AttrEncryption, problem(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "The server side encryption configuration was not found"))
+	_, err := c.bucket.setting(s3meta.AttrEncryption, s3err.New(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "The server side encryption configuration was not found"))
 	if err != nil {
 		return err
 	}
-	return c.replyXML(encryptionConfiguration{Rules: []encryptionRule{{Algorithm: aes256}}})
+	return c.out.replyXML(s3xml.EncryptionConfiguration{Rules: []s3xml.EncryptionRule{{Algorithm: aes256}}})
 }
 
 func (c *call) deleteBucketEncryption() error {
 	if !c.face.config.DisksEncrypted {
-		return errNotImplemented.with("additionalMessage", errNotEncrypted.message)
+		return s3err.ErrNotImplemented.With("additionalMessage", errNotEncrypted.Message)
 	}
-	return c.unconfigure(s3meta.AttrEncryption)
+	return c.bucket.configure(s3meta.AttrEncryption, "")
 }

@@ -42,8 +42,8 @@ func formOf(t *testing.T, content []byte, fields ...string) []byte {
 // postForm uploads as a browser does, with a policy that the caller has signed.
 func (c *caller) postForm(bucket, key string, content []byte) gateways.Answer {
 	now := time.Now().UTC()
-	scope := now.Format(dayLayout) + "/us-east-1/s3/aws4_request"
-	fields := []string{"key", key, "x-amz-algorithm", scheme, "x-amz-credential", c.Name + "/" + scope, "x-amz-date", now.Format(stampLayout)}
+	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
+	fields := []string{"key", key, "x-amz-algorithm", "AWS4-HMAC-SHA256", "x-amz-credential", c.Name + "/" + scope, "x-amz-date", now.Format(stampLayout)}
 	conditions := fmt.Sprintf(`{"bucket":%q}`, bucket)
 	for i := 1; i < len(fields); i += 2 {
 		conditions += fmt.Sprintf(`,{%q:%q}`, fields[i-1], fields[i])
@@ -79,7 +79,7 @@ func TestFormsAreHeldToTheirPolicy(t *testing.T) {
 		"another signer":  {bytes.Replace(good, []byte("\r\nalice\r\n"), []byte("\r\nnobody\r\n"), 1), "403 InvalidAccessKeyId"},
 		"another policy":  {formOf(t, content, "key", "a", "AWSAccessKeyId", "alice", "policy", policyOf(time.Hour, ""), "signature", b.signV2("x")), "403 SignatureDoesNotMatch"},
 		"no signature":    {formOf(t, content, "key", "up/a"), "403 AccessDenied"},
-		"too many fields": {form(time.Hour, content, "up/a", "image/png", "x-ignore-me", strings.Repeat("x", maxFormFields)), "400 MaxPostPreDataLengthExceededError"},
+		"too many fields": {form(time.Hour, content, "up/a", "image/png", "x-ignore-me", strings.Repeat("x", 20<<10)), "400 MaxPostPreDataLengthExceededError"},
 	} {
 		if a := browser.Do(t.Context(), "POST", "/box", test.body, "Content-Type", formType); a.Outcome() != test.want {
 			t.Errorf("%s: %s; want %s", name, a, test.want)

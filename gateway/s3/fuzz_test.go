@@ -2,7 +2,6 @@ package s3
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -13,9 +12,10 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"time"
 	"unicode/utf8"
 
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -24,19 +24,19 @@ func FuzzChunks(f *testing.F) {
 	f.Add([]byte("1\r\nx\r\n0\r\nx-amz-checksum-crc32:jNwWgw==\r\n\r\n"), uint8(0))
 	f.Add(fmt.Appendf(nil, "0;chunk-signature=%064d\r\nx-amz-checksum-crc32:AAAAAA==\n\r\nx-amz-trailer-signature:%064d\r\n\r\n", 0, 0), uint8(2))
 	f.Fuzz(func(t *testing.T, body []byte, kind uint8) {
-		p := payload{hash: []string{unsignedChunks, signedChunks, signedChunksTrailer}[kind%3]}
+		p := signature.Payload{Hash: []string{unsignedChunks, signedChunks, signedChunksTrailer}[kind%3]}
 		const trailer = "x-amz-checksum-crc32"
-		whole, err := io.ReadAll(newChunkReader(bytes.NewReader(body), p, trailer))
-		bytewise, again := io.ReadAll(iotest.OneByteReader(newChunkReader(iotest.OneByteReader(bytes.NewReader(body)), p, trailer)))
+		whole, err := io.ReadAll(signature.NewChunkReader(bytes.NewReader(body), p, trailer))
+		bytewise, again := io.ReadAll(iotest.OneByteReader(signature.NewChunkReader(iotest.OneByteReader(bytes.NewReader(body)), p, trailer)))
 		if fmt.Sprint(err) != fmt.Sprint(again) || !bytes.Equal(whole, bytewise) {
 			t.Errorf("%q, %v; byte by byte %q, %v", whole, err, bytewise, again)
 		}
 		encoded, _ := trailed(append(body, 0), 0, "crc32", "value")
-		r := newChunkReader(bytes.NewReader(encoded), payload{hash: unsignedChunks}, trailer)
-		if decoded, err := io.ReadAll(r); err != nil || !bytes.Equal(decoded, append(body, 0)) || r.value != "value" {
+		r := signature.NewChunkReader(bytes.NewReader(encoded), signature.Payload{Hash: unsignedChunks}, trailer)
+		if decoded, err := io.ReadAll(r); err != nil || !bytes.Equal(decoded, append(body, 0)) || r.Value != "value" {
 			t.Errorf("%q, %v", decoded, err)
 		}
-		if _, err := io.ReadAll(newChunkReader(bytes.NewReader(encoded[:int(kind)%len(encoded)]), payload{hash: unsignedChunks}, trailer)); err == nil {
+		if _, err := io.ReadAll(signature.NewChunkReader(bytes.NewReader(encoded[:int(kind)%len(encoded)]), signature.Payload{Hash: unsignedChunks}, trailer)); err == nil {
 			t.Error("a body that is cut off passes")
 		}
 	})
@@ -85,56 +85,27 @@ func FuzzRange(f *testing.F) {
 func FuzzText(f *testing.F) {
 	f.Add("a/b +%<&>\"'\r\n\ufffdü")
 	f.Fuzz(func(t *testing.T, text string) {
-		if back, err := url.QueryUnescape(escapePath(text)); err != nil || back != text {
+		if back, err := url.QueryUnescape(signature.EscapePath(text)); err != nil || back != text {
 			t.Errorf("%q, %v", back, err)
 		}
-		if s, err := parseCopySource("/box/" + escapePath(text) + "?versionId=1"); (err == nil) != (text != "" && checkKeyText(text) == nil) || err == nil && s != (copySource{"box", text, "1"}) {
+		if s, err := parseCopySource("/box/" + signature.EscapePath(text) + "?versionId=1"); (err == nil) != (text != "" && checkKeyText(text) == nil) || err == nil && s != (copySource{"box", text, "1"}) {
 			t.Errorf("%+v, %v", s, err)
 		}
-		var w xmlWriter
-		w.text("Key", text)
+		var w s3xml.Writer
+		w.Text("Key", text)
 		var back string
 		legal := !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\r\n", r) || r == 0xfffe || r == 0xffff })
-		if err := decodeXML(w, &back); !utf8.Valid(w) || legal && (err != nil || back != string([]rune(text))) {
+		if err := s3xml.Decode(w, &back); !utf8.Valid(w) || legal && (err != nil || back != string([]rune(text))) {
 			t.Errorf("%q is read as %q, %v", w, back, err)
 		}
-		var ours, theirs tagging
-		if decodeXML([]byte(text), &ours) == nil && (xml.Unmarshal([]byte(text), &theirs) != nil || !slices.Equal(ours.Tags, theirs.Tags)) {
+		var ours, theirs s3xml.Tagging
+		if s3xml.Decode([]byte(text), &ours) == nil && (xml.Unmarshal([]byte(text), &theirs) != nil || !slices.Equal(ours.Tags, theirs.Tags)) {
 			t.Errorf("%+v, but encoding/xml reads %+v", ours, theirs)
 		}
-		if stored, err := parseTagHeader(text); err == nil {
-			if again, err := encodeTags(s3meta.DecodeTags(stored), maxObjectTags); err != nil || again != stored {
+		if stored, err := s3xml.ParseTagHeader(text); err == nil {
+			if again, err := s3xml.EncodeTags(s3meta.DecodeTags(stored), s3xml.MaxObjectTags); err != nil || again != stored {
 				t.Errorf("the tags %q, then %q, %v", stored, again, err)
 			}
-		}
-	})
-}
-
-func FuzzAuthorization(f *testing.F) {
-	f.Add("AWS4-HMAC-SHA256 Credential=a/b/20300101/us-east-1/s3/aws4_request, SignedHeaders=host;x-amz-date,Signature=00")
-	f.Fuzz(func(t *testing.T, text string) {
-		s, err := parseAuthorization(text)
-		if err != nil {
-			return
-		}
-		written := fmt.Sprintf("%s Credential=%s/%s/%s/s3/aws4_request,SignedHeaders=%s,Signature=%s", scheme, s.accessKey, s.day, s.region, s.headers, s.value)
-		if again, err := parseAuthorization(written); err != nil || again != s {
-			t.Errorf("%+v, then %+v, %v", s, again, err)
-		}
-	})
-}
-
-// FuzzFormPolicy: no policy lets a field pass that it does not name.
-func FuzzFormPolicy(f *testing.F) {
-	f.Add(`{"expiration":"2100-01-01T00:00:00Z","conditions":[{"bucket":"box"},["starts-with","$key",""],["content-length-range",1,"2"]]}`)
-	f.Fuzz(func(t *testing.T, text string) {
-		p, err := parseFormPolicy(base64.StdEncoding.EncodeToString([]byte(text)))
-		if err != nil {
-			return
-		}
-		sent := &form{fields: map[string]string{"key": "k", "x-amz-meta-" + text: "v"}}
-		if p.least < 0 || p.most < 0 || p.most > maxPut || p.apply(sent, "box", time.Time{}) == nil {
-			t.Errorf("%+v", p)
 		}
 	})
 }
@@ -150,8 +121,8 @@ func FuzzHeaders(f *testing.F) {
 				t.Errorf("the query %v, then %v, %v", query, again, err)
 			}
 		}
-		if tags, err := parseTagHeader(text); err == nil {
-			if again, err := parseTagHeader(tags); err != nil || again != tags {
+		if tags, err := s3xml.ParseTagHeader(text); err == nil {
+			if again, err := s3xml.ParseTagHeader(tags); err != nil || again != tags {
 				t.Errorf("the tags %q, then %q, %v", tags, again, err)
 			}
 		}

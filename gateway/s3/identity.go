@@ -7,40 +7,45 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// identity is who has signed a request. It is zero for an anonymous one, and in a cluster without keys.
-type identity struct {
-	accessKey string
-	signer    gateway.Signer
+// authenticate verifies the signature, whichever kind it is.
+func (c *call) authenticate() (err error) {
+	c.signed = signature.Request{
+		Verifier: c.face.verifier, HTTP: c.Request, Query: c.query, Bucket: c.bucket.name, Subresource: c.op.sub,
+		HostStyle: c.hostStyle, OnBucket: c.op.on == onBucket, AnyRegion: c.op.flags&anyRegion != 0,
+	}
+	if c.op.name == "PostObject" {
+		if c.form, err = signature.ReadForm(rawBody{c.Exchange}, c.header.Get("Content-Type")); err != nil {
+			return err
+		}
+		c.key = c.form.Fields["key"]
+		c.Subject = "/" + c.bucket.name + "/" + c.key
+		err = c.signed.VerifyForm(c.form)
+	} else {
+		err = c.signed.Verify()
+	}
+	if err == nil && c.anonymous() && (c.op.flags&streams != 0 || c.op.on == onService) {
+		return s3err.ErrAccessDenied // before it sends a body
+	}
+	c.header = c.signed.Header
+	return cmp.Or(err, c.signed.CheckChunked(c.op.flags&streams != 0))
 }
 
-// owner returns the name of the caller's key.
-func (c *call) owner() string { return cmp.Or(c.identity.signer.Key, string(dfs.Anonymous)) }
+// nameOf returns the name of the caller's key.
+func nameOf(user gateway.User) string { return cmp.Or(user.Name, string(dfs.Anonymous)) }
 
 // anonymous tells whether the request lacks a signature in a cluster that has keys.
-func (c *call) anonymous() bool { return c.identity.accessKey == "" && !c.face.gate.Keyless() }
-
-// identify sets the identity if one of the secrets of an access key ID signs the request.
-func (c *call) identify(accessKey string, signs func(secret string) bool) (bool, error) {
-	if c.header.Get("X-Amz-Security-Token") != "" || c.query.Get("X-Amz-Security-Token") != "" {
-		return false, problem(http.StatusBadRequest, "InvalidToken", "The provided token is malformed or otherwise invalid.")
-	}
-	signer, found, err := c.face.gate.FindSigner(accessKey, signs)
-	if dfs.CodeOf(err) == dfs.NotFound {
-		err = problem(http.StatusForbidden, "InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.").with("AWSAccessKeyId", accessKey)
-	}
-	if found {
-		c.identity = identity{accessKey, signer}
-	}
-	return found, err
-}
+func (c *call) anonymous() bool { return c.signed.AccessKey == "" && !c.face.gate.Keyless() }
 
 // enter has all calls with c.user and c.Context act for the identity.
 func (c *call) enter() (err error) {
-	c.Context, c.user, err = c.face.gate.ActFor(c.Context, c.identity.signer, string(c.facts()))
+	c.Context, c.user, err = c.face.gate.ActFor(c.Context, c.signed.Signer, string(c.facts()))
+	c.bucket = c.bucketNamed(c.bucket.name)
 	return err
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
@@ -31,16 +33,16 @@ func (c *call) newMetadata() (s3meta.Metadata, error) {
 		}
 	}
 	if size > maxUserMetadata {
-		return nil, problem(http.StatusBadRequest, "MetadataTooLarge", "Your metadata headers exceed the maximum allowed metadata size").with("Size", size).with("MaxSizeAllowed", maxUserMetadata)
+		return nil, s3err.New(http.StatusBadRequest, "MetadataTooLarge", "Your metadata headers exceed the maximum allowed metadata size").With("Size", size).With("MaxSizeAllowed", maxUserMetadata)
 	}
 	if to := m[s3meta.AttrRedirect]; to != "" && !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") {
-		return nil, problem(http.StatusBadRequest, "InvalidRedirectLocation", "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
+		return nil, s3err.New(http.StatusBadRequest, "InvalidRedirectLocation", "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
 	}
 	if strings.Contains(m[s3meta.AttrEncoding], "aws-chunked") { // that is of the request
 		kept := slices.DeleteFunc(strings.Split(m[s3meta.AttrEncoding], ","), func(one string) bool { return strings.TrimSpace(one) == "aws-chunked" })
 		m[s3meta.AttrEncoding] = strings.TrimSpace(strings.Join(kept, ","))
 	}
-	tags, err := parseTagHeader(c.header.Get("X-Amz-Tagging"))
+	tags, err := s3xml.ParseTagHeader(c.header.Get("X-Amz-Tagging"))
 	if m[dfs.AttrTags] = tags; err == nil {
 		err = c.addACL(m)
 	}
@@ -51,18 +53,18 @@ func (c *call) newMetadata() (s3meta.Metadata, error) {
 }
 
 // tellMetadata gives the response what newMetadata has found.
-func (c *call) tellMetadata(e client.Entry) {
+func (out *response) tellMetadata(e client.Entry) {
 	for name, value := range e.Attributes.All() {
 		switch header, text, isUser := s3meta.UserHeader(name, value); {
 		case isUser:
-			c.setAlways(header, text) // in lower case, since SDKs hand the name on as it is
-			c.expose(header)
+			out.setAlways(header, text) // in lower case, since SDKs hand the name on as it is
+			out.expose(header)
 		case name == dfs.AttrTags:
-			c.set("x-amz-tagging-count", strconv.Itoa(len(s3meta.DecodeTags(value))))
+			out.set("x-amz-tagging-count", strconv.Itoa(len(s3meta.DecodeTags(value))))
 		case name == dfs.AttrMTime: // says that the writer has chosen Last-Modified
-			c.set(dfs.HeaderMTime, value)
+			out.set(dfs.HeaderMTime, value)
 		case s3meta.Headers[name] != "":
-			c.set(s3meta.Headers[name], value)
+			out.set(s3meta.Headers[name], value)
 		}
 	}
 }
@@ -73,12 +75,12 @@ func attribute(e client.Entry, name string) string {
 }
 
 // annotate sets one attribute; "" removes it.
-func (c *call) annotate(e client.Entry, name, value string) error {
+func (b bucket) annotate(e client.Entry, name, value string) error {
 	set, err := client.NewAttributes(s3meta.Metadata{name: value}.Stored())
 	if err != nil {
 		return err
 	}
-	return c.user.SetAttributes(c.Context, e.Path, client.AttributeChange{Set: set, Remove: []string{name}, Inode: e.Inode})
+	return b.user.SetAttributes(b.Context, e.Path, client.AttributeChange{Set: set, Remove: []string{name}, Inode: e.Inode})
 }
 
 // createdAt stays when another face sets the time of a directory.

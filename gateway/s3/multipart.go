@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +13,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
@@ -38,45 +42,45 @@ func (u upload) part(number int) commit {
 
 func (u upload) verdict(err error) error {
 	if errors.Is(err, client.ErrNotFound) {
-		return errNoSuchUpload.with("UploadId", u.Name)
+		return s3err.ErrNoSuchUpload.With("UploadId", u.Name)
 	}
 	return err
 }
 
-func (c *call) uploads() string { return c.dir + "/" + dfs.MultipartDir }
+func (b bucket) uploads() string { return b.dir + "/" + dfs.MultipartDir }
 
 // upload finds the one that the URL names.
 func (c *call) upload() (upload, error) {
 	id := c.query.Get("uploadId")
 	if dfs.IsRandomHex(id) {
-		e, err := c.user.Lstat(c.Context, c.uploads()+"/"+id)
+		e, err := c.user.Lstat(c.Context, c.bucket.uploads()+"/"+id)
 		if err != nil && !missing(err) || attribute(e, dfs.AttrUploadKey) == c.key {
 			return upload{e}, err
 		}
 	}
-	return upload{}, errNoSuchUpload.with("UploadId", id)
+	return upload{}, s3err.ErrNoSuchUpload.With("UploadId", id)
 }
 
-func (c *call) partNumber() (int, error) {
-	text := c.query.Get("partNumber")
+func partNumber(query url.Values) (int, error) {
+	text := query.Get("partNumber")
 	number, err := strconv.Atoi(text)
 	if err != nil || number < 1 || number > s3meta.MaxParts {
-		return 0, invalidArgument("Part number must be an integer between 1 and 10000, inclusive.", "partNumber", text)
+		return 0, s3err.InvalidArgument("Part number must be an integer between 1 and 10000, inclusive.", "partNumber", text)
 	}
 	return number, nil
 }
 
 // uploadChecksum reads how the object of a new upload is to get its checksum.
-func (c *call) uploadChecksum() (digest.Algorithm, string, error) {
-	algorithm, bad := c.algorithmIn("X-Amz-Checksum-Algorithm")
-	kind, worse := c.checksumKind()
+func uploadChecksum(h http.Header) (digest.Algorithm, string, error) {
+	algorithm, bad := algorithmIn(h, "X-Amz-Checksum-Algorithm")
+	kind, worse := checksumKind(h)
 	switch err := cmp.Or(bad, worse); {
 	case err != nil, algorithm == "" && kind == "":
 		return "", "", err
 	case algorithm == "":
-		return "", "", invalidRequest("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
+		return "", "", s3err.InvalidRequest("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
 	case kind == s3meta.FullObject && !algorithm.IsCRC(), kind == s3meta.Composite && algorithm == digest.CRC64NVME:
-		return "", "", invalidRequest("The " + kind + " checksum type cannot be used with the " + algorithm.Lower() + " checksum algorithm.")
+		return "", "", s3err.InvalidRequest("The " + kind + " checksum type cannot be used with the " + algorithm.Lower() + " checksum algorithm.")
 	case algorithm == digest.CRC64NVME:
 		return algorithm, s3meta.FullObject, nil
 	}
@@ -85,12 +89,12 @@ func (c *call) uploadChecksum() (digest.Algorithm, string, error) {
 
 func (c *call) createUpload() error {
 	m, bad := c.newMetadata()
-	lock, badLock := c.newLock()
-	algorithm, kind, worse := c.uploadChecksum()
+	lock, badLock := newLock(c.header)
+	algorithm, kind, worse := uploadChecksum(c.header)
 	if err := cmp.Or(bad, badLock, worse); err != nil {
 		return err
 	}
-	if err := c.demandWrite(c.pathOf(c.key)); err != nil {
+	if err := c.bucket.demandWrite(c.bucket.pathOf(c.key)); err != nil {
 		return err
 	}
 	if lock != (client.ObjectLock{}) {
@@ -103,27 +107,27 @@ func (c *call) createUpload() error {
 	}
 	now := time.Now()
 	m[dfs.AttrUploadKey], m[s3meta.AttrCreated], m[s3meta.AttrChecksumAlgorithm], m[s3meta.AttrChecksumType] = c.key, dfs.FormatTime(now), string(algorithm), kind
-	m[dfs.AttrInitiator] = c.owner()
+	m[dfs.AttrInitiator] = nameOf(c.user)
 	attributes, err := client.NewAttributes(m.Stored())
 	if err != nil {
 		return err
 	}
 	id := fmt.Sprintf("%016x%.16s", now.UnixNano(), dfs.RandomHex()) // S3 lists them by age
-	if err := c.user.MkdirWith(c.Context, c.uploads()+"/"+id, client.MkdirOptions{Parents: true, Anchor: 2, Attributes: attributes}); err != nil {
-		return c.denied(err)
+	if err := c.user.MkdirWith(c.Context, c.bucket.uploads()+"/"+id, client.MkdirOptions{Parents: true, Anchor: 2, Attributes: attributes}); err != nil {
+		return c.bucket.denied(err)
 	}
-	c.set("x-amz-checksum-algorithm", string(algorithm))
-	c.set("x-amz-checksum-type", kind)
+	c.out.set("x-amz-checksum-algorithm", string(algorithm))
+	c.out.set("x-amz-checksum-type", kind)
 	c.tellEncryption()
-	w := newDocument("InitiateMultipartUploadResult", 256)
-	w.text("Bucket", c.bucket)
-	w.text("Key", c.key)
-	w.text("UploadId", id)
-	return c.reply(w, "InitiateMultipartUploadResult")
+	w := s3xml.NewDocument("InitiateMultipartUploadResult", 256)
+	w.Text("Bucket", c.bucket.name)
+	w.Text("Key", c.key)
+	w.Text("UploadId", id)
+	return c.out.reply(w, "InitiateMultipartUploadResult")
 }
 
 func (c *call) uploadPart() error {
-	number, bad := c.partNumber()
+	number, bad := partNumber(c.query)
 	promised, worse := c.promised()
 	if err := cmp.Or(bad, worse); err != nil {
 		return err
@@ -133,7 +137,7 @@ func (c *call) uploadPart() error {
 		return err
 	}
 	if wanted := u.algorithm(); wanted != "" && wanted != promised.Algorithm && (promised.Algorithm != "" || u.kind() == s3meta.Composite) {
-		return invalidRequest(fmt.Sprintf("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", wanted, cmp.Or(promised.Algorithm, "null")))
+		return s3err.InvalidRequest(fmt.Sprintf("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", wanted, cmp.Or(promised.Algorithm, "null")))
 	}
 	body, err := c.content(promised, u.algorithm())
 	if err != nil {
@@ -143,42 +147,35 @@ func (c *call) uploadPart() error {
 	if _, err := c.receive(u.part(number), body, s3meta.Metadata{}, min(body.size/(dfs.MaxChunksPerFile/s3meta.MaxParts)+1, maxPartChunk)); err != nil {
 		return u.verdict(err)
 	}
-	c.set("ETag", body.etag())
+	c.out.set("ETag", body.etag())
 	if promised.Algorithm != "" || u.algorithm() != "" {
-		c.set(body.checksum.Header(), body.checksum.Value)
+		c.out.set(body.checksum.Header(), body.checksum.Value)
 	}
 	c.tellEncryption()
 	return nil
 }
 
-func (c *call) abortUpload() error {
-	u, err := c.upload()
-	if err != nil {
-		return err
+func (c *call) abortUpload(u upload) error {
+	if at, ok := pastDate(c.header, "X-Amz-If-Match-Initiated-Time"); ok && at.Unix() != createdAt(u.Entry).Unix() {
+		return s3err.PreconditionFailed("If-Match-Initiated-Time")
 	}
-	if at, ok := c.pastDate("X-Amz-If-Match-Initiated-Time"); ok && at.Unix() != createdAt(u.Entry).Unix() {
-		return preconditionFailed("If-Match-Initiated-Time")
-	}
-	if err := c.user.Delete(c.Context, u.Path, client.DeleteOptions{Permanent: true, Recursive: true, Prune: true}); err != nil {
-		return u.verdict(err)
-	}
-	return c.noContent()
+	return u.verdict(c.user.Delete(c.Context, u.Path, client.DeleteOptions{Permanent: true, Recursive: true, Prune: true}))
 }
 
-// upload writes what both listings say of one.
-func (w *xmlWriter) upload(u upload, bucketOwner string) {
+// writeUpload writes what both listings say of one.
+func writeUpload(w *s3xml.Writer, u upload, bucketOwner string) {
 	owner := ownerIn(attribute(u.Entry, iam.AttrACL), bucketOwner)
-	w.text("UploadId", u.Name)
-	w.account("Initiator", owner)
-	w.account("Owner", owner)
-	w.text("StorageClass", storageClass)
-	w.optional("ChecksumAlgorithm", string(u.algorithm()))
-	w.optional("ChecksumType", u.kind())
+	w.Text("UploadId", u.Name)
+	w.Account("Initiator", owner)
+	w.Account("Owner", owner)
+	w.Text("StorageClass", storageClass)
+	w.Optional("ChecksumAlgorithm", string(u.algorithm()))
+	w.Optional("ChecksumType", u.kind())
 }
 
 func (c *call) listParts() error {
 	after, bad := number("part-number-marker", c.query.Get("part-number-marker"), 0)
-	limit, worse := c.pageSize("max-parts")
+	limit, worse := pageSize(c.query, "max-parts")
 	if err := cmp.Or(bad, worse); err != nil {
 		return err
 	}
@@ -186,16 +183,16 @@ func (c *call) listParts() error {
 	if err != nil {
 		return err
 	}
-	_, owner, err := c.aclOf(u.Entry)
+	_, owner, err := c.bucket.aclOf(u.Entry)
 	if err != nil {
 		return err
 	}
-	w := newDocument("ListPartsResult", 1<<10)
-	w.text("Bucket", c.bucket)
-	w.text("Key", c.key)
-	w.upload(u, owner)
-	w.number("PartNumberMarker", int64(after))
-	w.number("MaxParts", int64(limit))
+	w := s3xml.NewDocument("ListPartsResult", 1<<10)
+	w.Text("Bucket", c.bucket.name)
+	w.Text("Key", c.key)
+	writeUpload(&w, u, owner)
+	w.Number("PartNumberMarker", int64(after))
+	w.Number("MaxParts", int64(limit))
 	last, truncated := 0, false
 	for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: fmt.Sprintf("%05d", min(after, s3meta.MaxParts))}) {
 		if err := cmp.Or(err, c.Account.Take(c.Context, listedBytes)); err != nil {
@@ -208,20 +205,20 @@ func (c *call) listParts() error {
 		if truncated = limit == 0; truncated {
 			break
 		}
-		w.begin("Part")
-		w.number("PartNumber", int64(number))
-		w.time("LastModified", e.MTime)
-		w.text("ETag", gateway.ETag(e))
-		w.number("Size", e.Size)
+		w.Begin("Part")
+		w.Number("PartNumber", int64(number))
+		w.Time("LastModified", e.MTime)
+		w.Text("ETag", gateway.ETag(e))
+		w.Number("Size", e.Size)
 		if u.algorithm() != "" {
-			w.checksum(s3meta.ChecksumOf(e.Attributes))
+			w.Checksum(s3meta.ChecksumOf(e.Attributes))
 		}
-		w.end("Part")
+		w.End("Part")
 		last, limit = number, limit-1
 	}
-	w.number("NextPartNumberMarker", int64(last))
-	w.flag("IsTruncated", truncated)
-	return c.reply(w, "ListPartsResult")
+	w.Number("NextPartNumberMarker", int64(last))
+	w.Flag("IsTruncated", truncated)
+	return c.out.reply(w, "ListPartsResult")
 }
 
 // listedUpload is an upload under its key, or a common prefix, which has no ID.
@@ -231,37 +228,37 @@ type listedUpload struct {
 }
 
 func (c *call) listUploads() error {
-	l, err := c.parseListing("max-uploads")
+	l, err := parseListing(c.query, "max-uploads")
 	if err != nil {
 		return err
 	}
 	marker := listedUpload{key: c.query.Get("key-marker"), id: c.query.Get("upload-id-marker")}
 	if marker.key != "" && marker.id != "" && !dfs.IsRandomHex(marker.id) {
-		return invalidArgument("Invalid uploadId marker", "upload-id-marker", marker.id)
+		return s3err.InvalidArgument("Invalid uploadId marker", "upload-id-marker", marker.id)
 	}
-	if _, err := c.statBucket(c.bucket); err != nil {
+	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
-	first, err := c.firstUploads(l, marker)
+	first, err := c.bucket.firstUploads(l, marker)
 	if err != nil {
 		return err
 	}
 	truncated := len(first) > l.limit && l.limit > 0
 	first = first[:min(len(first), l.limit)]
-	w := newDocument("ListMultipartUploadsResult", 512*len(first))
-	w.text("Bucket", c.bucket)
+	w := s3xml.NewDocument("ListMultipartUploadsResult", 512*len(first))
+	w.Text("Bucket", c.bucket.name)
 	l.echo(&w)
-	w.text("KeyMarker", l.shown(marker.key))
-	w.text("UploadIdMarker", marker.id)
+	w.Text("KeyMarker", l.shown(marker.key))
+	w.Text("UploadIdMarker", marker.id)
 	var next listedUpload
 	if truncated {
 		next = first[len(first)-1]
 	}
-	w.text("NextKeyMarker", l.shown(next.key))
-	w.text("NextUploadIdMarker", next.id)
-	w.number("MaxUploads", int64(l.limit))
-	w.flag("IsTruncated", truncated)
-	owner, err := c.bucketOwner(c.bucket)
+	w.Text("NextKeyMarker", l.shown(next.key))
+	w.Text("NextUploadIdMarker", next.id)
+	w.Number("MaxUploads", int64(l.limit))
+	w.Flag("IsTruncated", truncated)
+	owner, err := c.bucket.owner()
 	if err != nil {
 		return err
 	}
@@ -271,21 +268,21 @@ func (c *call) listUploads() error {
 			prefixes = append(prefixes, u.key)
 			continue
 		}
-		w.begin("Upload")
-		w.text("Key", l.shown(u.key))
-		w.upload(u.upload, owner)
-		w.time("Initiated", createdAt(u.upload.Entry))
-		w.end("Upload")
+		w.Begin("Upload")
+		w.Text("Key", l.shown(u.key))
+		writeUpload(&w, u.upload, owner)
+		w.Time("Initiated", createdAt(u.upload.Entry))
+		w.End("Upload")
 	}
 	l.writePrefixes(&w, prefixes)
-	return c.reply(w, "ListMultipartUploadsResult")
+	return c.out.reply(w, "ListMultipartUploadsResult")
 }
 
 // firstUploads looks at all uploads, and keeps one more than the page takes, by key.
-func (c *call) firstUploads(l listing, marker listedUpload) (first []listedUpload, _ error) {
+func (b bucket) firstUploads(l listing, marker listedUpload) (first []listedUpload, _ error) {
 	order := func(a, b listedUpload) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id)) }
 	marker.id = cmp.Or(marker.id, "\xff") // above every ID
-	for e, err := range c.user.List(c.Context, c.uploads()) {
+	for e, err := range b.user.List(b.Context, b.uploads()) {
 		if err != nil && !missing(err) {
 			return nil, err
 		}

@@ -6,26 +6,29 @@ import (
 	"net/http"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // objects returns the bucket as the caller may use it. The NameNodes decide about keys, versions and locks.
-func (c *call) objects() client.Bucket { return c.user.Bucket(c.dir) }
+func (b bucket) objects() client.Bucket { return b.user.Bucket(b.dir) }
 
 func checkVersionID(name, text string) error {
 	if _, err := dfs.ParseVersionID(text); err != nil {
-		return invalidArgument("Invalid version id specified", name, text)
+		return s3err.InvalidArgument("Invalid version id specified", name, text)
 	}
 	return nil
 }
 
 // stat finds a version of an object, the current one for "".
-func (c *call) stat(key, version string) (client.Object, error) {
+func (b bucket) stat(key, version string) (client.Object, error) {
 	if err := checkVersionID("versionId", version); err != nil {
 		return client.Object{}, err
 	}
-	o, err := c.objects().Stat(c.Context, key, version)
-	return o, c.notFound(o, version, err)
+	o, err := b.objects().Stat(b.Context, key, version)
+	return o, b.notFound(o, version, err)
 }
 
 // object is one that is open until the end of the request.
@@ -34,31 +37,31 @@ type object struct {
 	file *client.File // nil for a directory
 }
 
-func (c *call) open(key, version string) (object, error) {
+func (b bucket) open(key, version string) (object, error) {
 	if err := checkVersionID("versionId", version); err != nil {
 		return object{}, err
 	}
-	file, o, err := c.objects().Open(c.Context, key, version)
+	file, o, err := b.objects().Open(b.Context, key, version)
 	if file != nil {
-		c.Defer(func() { _ = file.Close() }) // only read from
+		b.Defer(func() { _ = file.Close() }) // only read from
 	}
-	return object{o, file}, c.notFound(o, version, err)
+	return object{o, file}, b.notFound(o, version, err)
 }
 
 // notFound puts the outcome of a lookup into the words of S3.
-func (c *call) notFound(o client.Object, version string, err error) error {
-	absent := errNoSuchKey
-	absent.bucketExists = true
+func (b bucket) notFound(o client.Object, version string, err error) error {
+	absent := s3err.ErrNoSuchKey
+	absent.BucketExists = true
 	switch {
 	case o.DeleteMarker && version != "":
-		return errMethodNotAllowed.with("Method", c.Request.Method).with("ResourceType", "DeleteMarker").withHeader("Allow", "DELETE").
-			withHeader(markerHeader, "true").withHeader(versionHeader, o.VersionID).withHeader("Last-Modified", o.MTime.UTC().Format(http.TimeFormat))
+		return s3err.ErrMethodNotAllowed.With("Method", b.Request.Method).With("ResourceType", "DeleteMarker").WithHeader("Allow", "DELETE").
+			WithHeader(markerHeader, "true").WithHeader(versionHeader, o.VersionID).WithHeader("Last-Modified", o.MTime.UTC().Format(http.TimeFormat))
 	case o.DeleteMarker:
-		return absent.withHeader(markerHeader, "true").withHeader(versionHeader, o.VersionID)
+		return absent.WithHeader(markerHeader, "true").WithHeader(versionHeader, o.VersionID)
 	case errors.Is(err, client.ErrNoSuchKey):
-		return absent.withHeader(markerHeader, "false")
+		return absent.WithHeader(markerHeader, "false")
 	case errors.Is(err, client.ErrNoSuchBucket), errors.Is(err, client.ErrIsSymlink):
-		return errNoSuchBucket.with("BucketName", c.bucket)
+		return s3err.ErrNoSuchBucket.With("BucketName", b.name)
 	}
 	return err
 }
@@ -69,11 +72,40 @@ func (c *call) update(change client.ObjectChange) error {
 	if err := checkVersionID("versionId", change.VersionID); err != nil {
 		return err
 	}
-	version, err := c.objects().Update(c.Context, c.key, change)
+	version, err := c.bucket.objects().Update(c.Context, c.key, change)
 	if errors.Is(err, client.ErrNoSuchKey) || errors.Is(err, client.ErrNoSuchVersion) { // or a delete marker
-		_, lacking := c.stat(c.key, change.VersionID)
+		_, lacking := c.bucket.stat(c.key, change.VersionID)
 		return cmp.Or(lacking, err)
 	}
-	c.set(versionHeader, version)
-	return c.denied(err)
+	c.out.set(versionHeader, version)
+	return c.bucket.denied(err)
+}
+
+// version finds the one that the URL names.
+func (c *call) version() (client.Object, error) {
+	return c.bucket.stat(c.key, c.query.Get("versionId"))
+}
+
+func (c *call) getObjectTagging(o client.Object) error {
+	c.out.set(versionHeader, o.VersionID)
+	return c.out.replyXML(s3xml.Tagging{Tags: s3meta.DecodeTags(attribute(o.Entry, dfs.AttrTags))})
+}
+
+func (c *call) putObjectTagging(document s3xml.Tagging) error {
+	tags, err := s3xml.EncodeTags(document.Tags, s3xml.MaxObjectTags)
+	if err == nil {
+		err = c.requestTags(tags)
+	}
+	if err != nil {
+		return err
+	}
+	return c.tagObject(tags)
+}
+
+func (c *call) tagObject(tags string) error {
+	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags}.Stored())
+	if err != nil {
+		return err
+	}
+	return c.update(client.ObjectChange{Set: set, Remove: []string{dfs.AttrTags}})
 }

@@ -4,6 +4,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // resource is what a URL names.
@@ -21,6 +27,7 @@ const (
 	needsDigest flags = 1 << iota // Content-MD5 or a checksum of the body is required
 	streams                       // the body is the content of an object
 	copies                        // the request has x-amz-copy-source
+	noContent                     // success is 204
 	anyRegion                     // clients send it to learn the region, signed for us-east-1
 )
 
@@ -36,11 +43,11 @@ type operation struct {
 
 var operations = []operation{
 	{"GetObject", "GET", onObject, "", (*call).getObject, 0},
-	{"HeadObject", "HEAD", onObject, "", (*call).headObject, 0},
+	{"HeadObject", "HEAD", onObject, "", (*call).getObject, 0},
 	{"PutObject", "PUT", onObject, "", (*call).putObject, streams},
 	{"CopyObject", "PUT", onObject, "", (*call).copyObject, copies},
-	{"DeleteObject", "DELETE", onObject, "", (*call).deleteObject, 0},
-	{"PostObject", "POST", onBucket, "", (*call).postObject, streams},
+	{"DeleteObject", "DELETE", onObject, "", (*call).deleteObject, noContent},
+	{"PostObject", "POST", onBucket, "", (*call).postObject, streams | noContent},
 	{"DeleteObjects", "POST", onBucket, "delete", (*call).deleteObjects, needsDigest},
 	{"ListObjects", "GET", onBucket, "", (*call).listObjects, 0},
 	{"GetObjectAttributes", "GET", onObject, "attributes", (*call).getObjectAttributes, 0},
@@ -49,60 +56,60 @@ var operations = []operation{
 	{"UploadPart", "PUT", onObject, "uploadId", (*call).uploadPart, streams},
 	{"UploadPartCopy", "PUT", onObject, "uploadId", (*call).uploadPartCopy, copies},
 	{"CompleteMultipartUpload", "POST", onObject, "uploadId", (*call).completeUpload, 0},
-	{"AbortMultipartUpload", "DELETE", onObject, "uploadId", (*call).abortUpload, 0},
+	{"AbortMultipartUpload", "DELETE", onObject, "uploadId", with((*call).upload, (*call).abortUpload), noContent},
 	{"ListParts", "GET", onObject, "uploadId", (*call).listParts, 0},
 	{"ListMultipartUploads", "GET", onBucket, "uploads", (*call).listUploads, 0},
 
 	{"ListBuckets", "GET", onService, "", (*call).listBuckets, anyRegion},
 	{"CreateBucket", "PUT", onBucket, "", (*call).createBucket, anyRegion},
 	{"HeadBucket", "HEAD", onBucket, "", (*call).headBucket, anyRegion},
-	{"DeleteBucket", "DELETE", onBucket, "", (*call).deleteBucket, 0},
-	{"GetBucketLocation", "GET", onBucket, "location", (*call).getBucketLocation, anyRegion},
+	{"DeleteBucket", "DELETE", onBucket, "", (*call).deleteBucket, noContent},
+	{"GetBucketLocation", "GET", onBucket, "location", with((*call).bucketEntry, (*call).getBucketLocation), anyRegion},
 
-	{"GetObjectTagging", "GET", onObject, "tagging", (*call).getObjectTagging, 0},
-	{"PutObjectTagging", "PUT", onObject, "tagging", (*call).putObjectTagging, 0},
-	{"DeleteObjectTagging", "DELETE", onObject, "tagging", (*call).deleteObjectTagging, 0},
+	{"GetObjectTagging", "GET", onObject, "tagging", with((*call).version, (*call).getObjectTagging), 0},
+	{"PutObjectTagging", "PUT", onObject, "tagging", withXML((*call).putObjectTagging), 0},
+	{"DeleteObjectTagging", "DELETE", onObject, "tagging", func(c *call) error { return c.tagObject("") }, noContent},
 	{"GetBucketTagging", "GET", onBucket, "tagging", (*call).getBucketTagging, 0},
-	{"PutBucketTagging", "PUT", onBucket, "tagging", (*call).putBucketTagging, 0},
-	{"DeleteBucketTagging", "DELETE", onBucket, "tagging", (*call).deleteBucketTagging, 0},
+	{"PutBucketTagging", "PUT", onBucket, "tagging", withXML((*call).putBucketTagging), noContent},
+	{"DeleteBucketTagging", "DELETE", onBucket, "tagging", unset(dfs.AttrTags), noContent},
 
 	{"GetBucketCors", "GET", onBucket, "cors", (*call).getBucketCors, 0},
 	{"PutBucketCors", "PUT", onBucket, "cors", (*call).putBucketCors, 0},
-	{"DeleteBucketCors", "DELETE", onBucket, "cors", (*call).deleteBucketCors, 0},
+	{"DeleteBucketCors", "DELETE", onBucket, "cors", unset(dfs.AttrCORS), noContent},
 
 	{"GetBucketEncryption", "GET", onBucket, "encryption", (*call).getBucketEncryption, 0},
-	{"PutBucketEncryption", "PUT", onBucket, "encryption", (*call).putBucketEncryption, 0},
-	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", (*call).deleteBucketEncryption, 0},
+	{"PutBucketEncryption", "PUT", onBucket, "encryption", withXML((*call).putBucketEncryption), 0},
+	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", (*call).deleteBucketEncryption, noContent},
 
 	{"ListObjectVersions", "GET", onBucket, "versions", (*call).listObjectVersions, 0},
 	{"GetBucketVersioning", "GET", onBucket, "versioning", (*call).getBucketVersioning, 0},
-	{"PutBucketVersioning", "PUT", onBucket, "versioning", (*call).putBucketVersioning, 0},
+	{"PutBucketVersioning", "PUT", onBucket, "versioning", withXML((*call).putBucketVersioning), 0},
 	{"GetObjectLockConfiguration", "GET", onBucket, "object-lock", (*call).getObjectLockConfiguration, 0},
-	{"PutObjectLockConfiguration", "PUT", onBucket, "object-lock", (*call).putObjectLockConfiguration, 0},
-	{"GetObjectRetention", "GET", onObject, "retention", (*call).getObjectRetention, 0},
-	{"PutObjectRetention", "PUT", onObject, "retention", (*call).putObjectRetention, 0},
-	{"GetObjectLegalHold", "GET", onObject, "legal-hold", (*call).getObjectLegalHold, 0},
-	{"PutObjectLegalHold", "PUT", onObject, "legal-hold", (*call).putObjectLegalHold, 0},
-	{"GetBucketLifecycleConfiguration", "GET", onBucket, "lifecycle", (*call).getBucketLifecycle, 0},
-	{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", (*call).putBucketLifecycle, 0},
-	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", (*call).deleteBucketLifecycle, 0},
+	{"PutObjectLockConfiguration", "PUT", onBucket, "object-lock", withXML((*call).putObjectLockConfiguration), 0},
+	{"GetObjectRetention", "GET", onObject, "retention", with((*call).lockOfVersion, (*call).getObjectRetention), 0},
+	{"PutObjectRetention", "PUT", onObject, "retention", withXML((*call).putObjectRetention), 0},
+	{"GetObjectLegalHold", "GET", onObject, "legal-hold", with((*call).lockOfVersion, (*call).getObjectLegalHold), 0},
+	{"PutObjectLegalHold", "PUT", onObject, "legal-hold", withXML((*call).putObjectLegalHold), 0},
+	{"GetBucketLifecycleConfiguration", "GET", onBucket, "lifecycle", with((*call).bucketEntry, (*call).getBucketLifecycle), 0},
+	{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", with((*call).bucketEntry, (*call).putBucketLifecycle), 0},
+	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", unset(dfs.AttrLifecycle), noContent},
 
-	{"GetObjectAcl", "GET", onObject, "acl", (*call).getObjectACL, 0},
-	{"PutObjectAcl", "PUT", onObject, "acl", (*call).putObjectACL, 0},
-	{"GetBucketAcl", "GET", onBucket, "acl", (*call).getBucketACL, 0},
-	{"PutBucketAcl", "PUT", onBucket, "acl", (*call).putBucketACL, 0},
-	{"GetBucketOwnershipControls", "GET", onBucket, "ownershipControls", (*call).getOwnershipControls, 0},
-	{"PutBucketOwnershipControls", "PUT", onBucket, "ownershipControls", (*call).putOwnershipControls, 0},
-	{"DeleteBucketOwnershipControls", "DELETE", onBucket, "ownershipControls", (*call).deleteOwnershipControls, 0},
-	{"GetBucketPolicy", "GET", onBucket, "policy", (*call).getBucketPolicy, 0},
-	{"PutBucketPolicy", "PUT", onBucket, "policy", (*call).putBucketPolicy, 0},
-	{"DeleteBucketPolicy", "DELETE", onBucket, "policy", (*call).deleteBucketPolicy, 0},
-	{"GetBucketPolicyStatus", "GET", onBucket, "policyStatus", (*call).getBucketPolicyStatus, 0},
-	{"GetPublicAccessBlock", "GET", onBucket, "publicAccessBlock", (*call).getPublicAccessBlock, 0},
-	{"PutPublicAccessBlock", "PUT", onBucket, "publicAccessBlock", (*call).putPublicAccessBlock, 0},
-	{"DeletePublicAccessBlock", "DELETE", onBucket, "publicAccessBlock", (*call).deletePublicAccessBlock, 0},
-	{"GetBucketNotificationConfiguration", "GET", onBucket, "notification", (*call).getBucketNotification, 0},
-	{"PutBucketNotificationConfiguration", "PUT", onBucket, "notification", (*call).putBucketNotification, 0},
+	{"GetObjectAcl", "GET", onObject, "acl", with((*call).version, (*call).getObjectACL), 0},
+	{"PutObjectAcl", "PUT", onObject, "acl", with((*call).requestACL, (*call).putObjectACL), 0},
+	{"GetBucketAcl", "GET", onBucket, "acl", withAccess(iam.SettingACL, (*call).getBucketACL), 0},
+	{"PutBucketAcl", "PUT", onBucket, "acl", with((*call).requestACL, (*call).putBucketACL), 0},
+	{"GetBucketOwnershipControls", "GET", onBucket, "ownershipControls", withAccess(iam.SettingOwnership, (*call).getOwnershipControls), 0},
+	{"PutBucketOwnershipControls", "PUT", onBucket, "ownershipControls", withXML((*call).putOwnershipControls), 0},
+	{"DeleteBucketOwnershipControls", "DELETE", onBucket, "ownershipControls", resetAccess(iam.SettingOwnership, iam.NoOwnership), noContent},
+	{"GetBucketPolicy", "GET", onBucket, "policy", withAccess(iam.SettingPolicy, (*call).getBucketPolicy), 0},
+	{"PutBucketPolicy", "PUT", onBucket, "policy", (*call).putBucketPolicy, noContent},
+	{"DeleteBucketPolicy", "DELETE", onBucket, "policy", resetAccess(iam.SettingPolicy, ""), noContent},
+	{"GetBucketPolicyStatus", "GET", onBucket, "policyStatus", withAccess(iam.SettingPolicy, (*call).getBucketPolicyStatus), 0},
+	{"GetPublicAccessBlock", "GET", onBucket, "publicAccessBlock", withAccess(iam.SettingBlock, (*call).getPublicAccessBlock), 0},
+	{"PutPublicAccessBlock", "PUT", onBucket, "publicAccessBlock", withXML((*call).putPublicAccessBlock), 0},
+	{"DeletePublicAccessBlock", "DELETE", onBucket, "publicAccessBlock", resetAccess(iam.SettingBlock, ""), noContent},
+	{"GetBucketNotificationConfiguration", "GET", onBucket, "notification", withAccess(iam.SettingNotifications, (*call).getBucketNotification), 0},
+	{"PutBucketNotificationConfiguration", "PUT", onBucket, "notification", withXML((*call).putBucketNotification), 0},
 
 	{"BucketAbac", "", onBucket, "abac", nil, 0},
 	{"BucketAccelerateConfiguration", "", onBucket, "accelerate", nil, 0},
@@ -125,6 +132,36 @@ var operations = []operation{
 	{"UpdateObjectEncryption", "PUT", onObject, "encryption", nil, 0},
 }
 
+// with returns a handler that first loads what the operation is about.
+func with[T any](load func(*call) (T, error), handle func(*call, T) error) func(*call) error {
+	return func(c *call) error {
+		loaded, err := load(c)
+		if err != nil {
+			return err
+		}
+		return handle(c, loaded)
+	}
+}
+
+func withXML[T any](handle func(*call, T) error) func(*call) error {
+	return with(func(c *call) (document T, err error) {
+		err = c.readXML(maxXML, &document)
+		return document, err
+	}, handle)
+}
+
+func withAccess(setting iam.Setting, handle func(*call, admin.BucketAccess) error) func(*call) error {
+	return with(func(c *call) (admin.BucketAccess, error) { return c.bucket.access(setting) }, handle)
+}
+
+func resetAccess(setting iam.Setting, value string) func(*call) error {
+	return func(c *call) error { return c.bucket.setAccess(setting, value) }
+}
+
+func unset(attribute string) func(*call) error {
+	return func(c *call) error { return c.bucket.configure(attribute, "") }
+}
+
 // subresources are the parameters that select an operation.
 var subresources = func() map[string]bool {
 	all := make(map[string]bool)
@@ -138,7 +175,7 @@ func (c *call) resource() resource {
 	switch {
 	case c.key != "":
 		return onObject
-	case c.bucket != "":
+	case c.bucket.name != "":
 		return onBucket
 	}
 	return onService
@@ -152,14 +189,14 @@ func (c *call) route() (*operation, error) {
 	sub := ""
 	for name, values := range c.query {
 		switch {
-		case strings.EqualFold(name, "X-Amz-Copy-Source") && c.isPresigned():
+		case strings.EqualFold(name, "X-Amz-Copy-Source") && signature.IsPresigned(c.query):
 			source = values[0]
 		case !subresources[name]:
-			if values[0] == "" && method != http.MethodGet && method != http.MethodHead && name != "versionId" && !isAmzName(name) && !slices.Contains(signedByV2, name) {
-				return nil, notImplemented("The subresource ?" + name)
+			if values[0] == "" && method != http.MethodGet && method != http.MethodHead && name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name) {
+				return nil, s3err.NotImplemented("The subresource ?" + name)
 			}
 		case sub != "":
-			return nil, invalidArgument("Conflicting query string parameters: "+min(sub, name)+", "+max(sub, name), "ResourceType", name)
+			return nil, s3err.InvalidArgument("Conflicting query string parameters: "+min(sub, name)+", "+max(sub, name), "ResourceType", name)
 		default:
 			sub = name
 		}
@@ -176,7 +213,7 @@ func (c *call) route() (*operation, error) {
 	if method == http.MethodPost && sub == "" {
 		on = onService // as Amazon says it
 	}
-	return nil, errMethodNotAllowed.with("Method", method).with("ResourceType", on)
+	return nil, s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", on)
 }
 
 // checkMisuse names the mistakes for which S3 has a better answer than MethodNotAllowed.
@@ -185,17 +222,17 @@ func (c *call) checkMisuse(sub, source string) error {
 	put := method == http.MethodPut && on == onObject
 	switch {
 	case source != "" && (!put || sub != "" && sub != "uploadId"):
-		return invalidArgument("You can only specify a copy source header for copy requests.", "x-amz-copy-source", source)
+		return s3err.InvalidArgument("You can only specify a copy source header for copy requests.", "x-amz-copy-source", source)
 	case put && sub == "" && c.query.Has("partNumber"):
-		return invalidArgument("This operation does not accept partNumber without uploadId", "partNumber", "partNumber")
+		return s3err.InvalidArgument("This operation does not accept partNumber without uploadId", "partNumber", "partNumber")
 	case put && sub == "uploadId" && !c.query.Has("partNumber"):
-		return errMethodNotAllowed.with("Method", method).with("ResourceType", "UPLOAD").withHeader("Allow", "DELETE, POST, GET")
+		return s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", "UPLOAD").WithHeader("Allow", "DELETE, POST, GET")
 	case method == http.MethodGet && on == onObject && sub == "uploads":
-		return invalidRequest("Key is not expected for the GET method ?uploads subresource")
+		return s3err.InvalidRequest("Key is not expected for the GET method ?uploads subresource")
 	case method == http.MethodGet && on == onObject && sub == "versions":
-		return invalidRequest("There is no such thing as the ?versions sub-resource for a key")
+		return s3err.InvalidRequest("There is no such thing as the ?versions sub-resource for a key")
 	case on == onService && (c.query.Has("Action") || method == http.MethodPost && strings.HasPrefix(c.header.Get("Content-Type"), "application/x-www-form-urlencoded")):
-		return notImplemented("STS, IAM or a login by OIDC")
+		return s3err.NotImplemented("STS, IAM or a login by OIDC")
 	}
 	return nil
 }

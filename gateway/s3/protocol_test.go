@@ -61,12 +61,12 @@ func TestRefusedRequestsChangeNothing(t *testing.T) {
 		{"400 BadRequest", "PUT", "/box/k", "", "X-Amz-Tagging", "a&b&c&d&e&f&g&h&i&j&k"},
 		{"400 MaxMessageLengthExceeded", "PUT", "/box/k?tagging", someTags + strings.Repeat(" ", maxXML)},
 		{"400 MalformedXML", "POST", "/box?delete", deletion(strings.Repeat(one, maxDeletes+1))},
-		{"400 MalformedXML", "POST", "/box?delete", deletion(one + strings.Repeat("<a>", maxDepth) + strings.Repeat("</a>", maxDepth))},
-		{"400 MalformedXML", "POST", "/box?delete", deletion(one + strings.Repeat("<a/>", maxElements))},
+		{"400 MalformedXML", "POST", "/box?delete", deletion(one + strings.Repeat("<a>", 16) + strings.Repeat("</a>", 16))},
+		{"400 MalformedXML", "POST", "/box?delete", deletion(one + strings.Repeat("<a/>", 50000))},
 		{"400 MalformedXML", "POST", "/box?delete", deletion("<Object><Key>k</Key><OnlyIf>new</OnlyIf></Object>")},
 		{"400 MalformedXML", "POST", "/box?delete", `<!DOCTYPE a [<!ENTITY b "c">]>` + deletion(one)},
 		{"400 MalformedXML", "POST", "/box?delete", deletion(one) + deletion(one)},
-		{"400 BadDigest", "POST", "/box?delete", deletion(one), "X-Amz-Checksum-Crc32", emptyCRC32},
+		{"400 BadDigest", "POST", "/box?delete", deletion(one), "X-Amz-Checksum-Crc32", "AAAAAA=="},
 	} {
 		b.want(test[0], test[1], test[2], []byte(test[3]), append(test[4:], "Content-MD5", sum("md5", []byte(test[3])))...)
 	}

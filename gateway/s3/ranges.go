@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -54,8 +55,8 @@ func parseRange(text string, size int64) (span, error) {
 	case !ok, first < 0 && last > 0 && size == 0:
 		return span{length: size}, nil
 	case first >= size, first < 0 && last == 0:
-		return span{}, problem(http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "The requested range is not satisfiable").
-			with("RangeRequested", text).with("ActualObjectSize", size).withHeader("Content-Range", "bytes */"+strconv.FormatInt(size, 10))
+		return span{}, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "The requested range is not satisfiable").
+			With("RangeRequested", text).With("ActualObjectSize", size).WithHeader("Content-Range", "bytes */"+strconv.FormatInt(size, 10))
 	case first < 0:
 		first, last = max(size-last, 0), size-1
 	case last < 0 || last >= size:
@@ -72,9 +73,9 @@ func parseCopyRange(text string, size int64) (span, error) {
 	first, last, ok := splitRange(text)
 	switch {
 	case !ok || first < 0:
-		return span{}, invalidArgument("The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy", "x-amz-copy-source-range", text)
+		return span{}, s3err.InvalidArgument("The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy", "x-amz-copy-source-range", text)
 	case first >= size || last >= size:
-		return span{}, invalidArgument("Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10), "x-amz-copy-source-range", text)
+		return span{}, s3err.InvalidArgument("Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10), "x-amz-copy-source-range", text)
 	case last < 0:
 		last = size - 1
 	}
@@ -88,8 +89,8 @@ func spanOfPart(e client.Entry, part int) (out span, _ error) {
 		sizes = []int64{e.Size}
 	}
 	if part > len(sizes) {
-		return out, problem(http.StatusRequestedRangeNotSatisfiable, "InvalidPartNumber", "The requested partnumber is not satisfiable.").
-			with("PartNumberRequested", part).with("ActualPartCount", len(sizes))
+		return out, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidPartNumber", "The requested partnumber is not satisfiable.").
+			With("PartNumberRequested", part).With("ActualPartCount", len(sizes))
 	}
 	for _, size := range sizes[:part] {
 		out.offset, out.length, out.partial = out.offset+out.length, size, size > 0

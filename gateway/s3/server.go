@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"net/http"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
-
-const defaultRegion = "us-east-1"
 
 // Config says how the face looks.
 type Config struct {
@@ -31,7 +30,7 @@ type Face struct {
 	config Config
 	root   dfs.Path
 
-	signingKeys *lru.Cache[[2]string, []byte] // by secret and scope
+	verifier *signature.Verifier
 }
 
 // New returns the face. Errors: dfs.Invalid.
@@ -43,40 +42,38 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 	if !gate.Keyless() && !gate.HasCredential() {
 		return nil, dfs.Errorf(dfs.Invalid, "to check signatures of S3 the gateway must look keys up: give it --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
-	config.Region = cmp.Or(config.Region, defaultRegion)
-	f := &Face{gate: gate, config: config, root: root}
-	f.signingKeys, _ = lru.New[[2]string, []byte](1024) // it fails only for a size below 1
-	return f, nil
+	config.Region = cmp.Or(config.Region, signature.DefaultRegion)
+	return &Face{gate: gate, config: config, root: root, verifier: signature.NewVerifier(gate, config.Region)}, nil
 }
 
 // Serve implements gateway.Face.
 func (f *Face) Serve(x *gateway.Exchange) error {
 	x.Context = client.WithoutLinks(x.Context) // they would lead out of the bucket that a URL was signed for
-	c := &call{Exchange: x, face: f, header: x.Request.Header}
-	c.values = c.firstValues[:0]
-	c.set("X-Amz-Request-Id", x.ID)
-	c.set("X-Amz-Id-2", x.ID)
+	c := &call{Exchange: x, face: f, header: x.Request.Header, out: response{Exchange: x}}
+	c.out.values = c.out.firstValues[:0]
+	c.out.set("X-Amz-Request-Id", x.ID)
+	c.out.set("X-Amz-Id-2", x.ID)
 	if c.header[dfs.HeaderIdentity] != nil {
-		c.set(dfs.HeaderIdentity, f.gate.Own.ClusterID()+" "+f.root.String())
+		c.out.set(dfs.HeaderIdentity, f.gate.Own.ClusterID()+" "+f.root.String())
 	}
 	err := c.serve()
-	if c.identity.accessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
-		f.gate.ForgetSigner(c.identity.accessKey)
+	if c.signed.AccessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
+		f.gate.ForgetSigner(c.signed.AccessKey)
 	}
 	return err
 }
 
 // Refuse implements gateway.Face.
 func (f *Face) Refuse(x *gateway.Exchange, err error) {
-	answer := refusal(err)
+	answer := s3err.From(err)
 	x.Header().Set("X-Amz-Request-Id", x.ID)
 	x.Header().Set("X-Amz-Id-2", x.ID)
-	for _, h := range answer.headers {
-		x.Header().Set(h.name, h.value)
+	for _, h := range answer.Headers {
+		x.Header().Set(h.Name, h.Value)
 	}
-	if answer.status == http.StatusNotModified {
-		x.WriteHeader(answer.status)
+	if answer.Status == http.StatusNotModified {
+		x.WriteHeader(answer.Status)
 		return
 	}
-	x.Reply(answer.status, xmlType, answer.body(x.ID))
+	x.Reply(answer.Status, s3xml.ContentType, s3xml.Error(answer, x.ID))
 }

@@ -23,6 +23,22 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
+const (
+	defaultRegion       = "us-east-1"
+	stampLayout         = "20060102T150405Z"
+	emptyHash           = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+	unsignedPayload     = "UNSIGNED-PAYLOAD"
+	unsignedChunks      = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
+	signedChunks        = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+	signedChunksTrailer = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
+)
+
+func sign(key []byte, text string) []byte {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(text))
+	return mac.Sum(nil)
+}
+
 func (c *caller) credentials() aws.Credentials {
 	return aws.Credentials{AccessKeyID: c.Name, SecretAccessKey: c.Key}
 }
@@ -162,7 +178,7 @@ func (c *caller) signingKey(scope string) []byte {
 func TestSignedChunks(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
-	for _, size := range []int{minChunk, 100 << 10} { // the object is small, or not
+	for _, size := range []int{8 << 10, 100 << 10} { // the object is small, or not
 		chunks := [][]byte{bytes.Repeat([]byte("A"), size), bytes.Repeat([]byte("B"), size), []byte("end")}
 		for name, test := range map[string]struct {
 			change func([]string) []string

@@ -2,11 +2,12 @@ package s3
 
 import (
 	"cmp"
-	"encoding/xml"
 	"errors"
 	"net/http"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 )
 
 const (
@@ -16,103 +17,92 @@ const (
 )
 
 // tellNewVersion names the version that a write has made. S3 says nothing of a null version there.
-func (c *call) tellNewVersion(id string) {
+func (out *response) tellNewVersion(id string) {
 	if id != nullVersion {
-		c.set(versionHeader, id)
+		out.set(versionHeader, id)
 	}
 }
 
 func (c *call) listObjectVersions() error {
-	l, err := c.parseListing("max-keys")
+	l, err := parseListing(c.query, "max-keys")
 	key, version := c.query.Get("key-marker"), c.query.Get("version-id-marker")
 	if err := cmp.Or(err, checkVersionID("version-id-marker", version)); err != nil {
 		return err
 	}
 	if key == "" && version != "" {
-		return invalidArgument("A version-id marker cannot be specified without a key marker.", "version-id-marker", version)
+		return s3err.InvalidArgument("A version-id marker cannot be specified without a key marker.", "version-id-marker", version)
 	}
-	p, err := c.list(l, client.ListObjectsOptions{After: key, AfterVersion: version, Versions: true})
+	p, err := c.bucket.list(l, client.ListObjectsOptions{After: key, AfterVersion: version, Versions: true})
 	if err != nil {
 		return err
 	}
-	w := newDocument("ListVersionsResult", p.size())
-	w.text("Name", c.bucket)
+	w := s3xml.NewDocument("ListVersionsResult", p.size())
+	w.Text("Name", c.bucket.name)
 	l.echo(&w)
-	w.text("KeyMarker", l.shown(key))
-	w.text("VersionIdMarker", version)
+	w.Text("KeyMarker", l.shown(key))
+	w.Text("VersionIdMarker", version)
 	if p.next != "" {
-		w.text("NextKeyMarker", l.shown(p.next))
-		w.text("NextVersionIdMarker", cmp.Or(p.nextVersion, nullVersion))
+		w.Text("NextKeyMarker", l.shown(p.next))
+		w.Text("NextVersionIdMarker", cmp.Or(p.nextVersion, nullVersion))
 	}
-	w.number("MaxKeys", int64(l.limit))
-	w.flag("IsTruncated", p.next != "")
+	w.Number("MaxKeys", int64(l.limit))
+	w.Flag("IsTruncated", p.next != "")
 	for _, o := range p.objects {
 		element := "Version"
 		if o.DeleteMarker {
 			element = "DeleteMarker"
 		}
-		w.begin(element)
-		w.text("Key", l.shown(o.Key))
-		w.text("VersionId", cmp.Or(o.VersionID, nullVersion))
-		w.flag("IsLatest", o.Latest)
-		if w.time("LastModified", o.MTime); o.DeleteMarker { // to the millisecond: tools sort versions by it
-			w.account("Owner", c.owner())
+		w.Begin(element)
+		w.Text("Key", l.shown(o.Key))
+		w.Text("VersionId", cmp.Or(o.VersionID, nullVersion))
+		w.Flag("IsLatest", o.Latest)
+		if w.Time("LastModified", o.MTime); o.DeleteMarker { // to the millisecond: tools sort versions by it
+			w.Account("Owner", nameOf(c.user))
 		} else {
-			w.object(o.Entry, c.owner())
+			writeObject(&w, o.Entry, nameOf(c.user))
 		}
-		w.end(element)
+		w.End(element)
 	}
 	l.writePrefixes(&w, p.prefixes)
-	return c.reply(w, "ListVersionsResult")
+	return c.out.reply(w, "ListVersionsResult")
 }
 
-// bucketConfig returns the settings of a bucket that exists.
-func (c *call) bucketConfig() (client.BucketConfig, error) {
-	if _, err := c.statBucket(c.bucket); err != nil {
+// config returns the settings of a bucket that exists.
+func (b bucket) config() (client.BucketConfig, error) {
+	if _, err := b.entry(); err != nil {
 		return client.BucketConfig{}, err
 	}
-	config, err := c.objects().Config(c.Context)
-	return config, c.denied(err)
-}
-
-type versioning struct {
-	XMLName   xml.Name `xml:"VersioningConfiguration"`
-	Status    string   `xml:",omitempty"`
-	MfaDelete string   `xml:",omitempty"`
-	Other     unknown  `xml:",any"`
+	config, err := b.objects().Config(b.Context)
+	return config, b.denied(err)
 }
 
 func (c *call) getBucketVersioning() error {
-	config, err := c.bucketConfig()
+	config, err := c.bucket.config()
 	if err != nil {
 		return err
 	}
-	return c.replyXML(versioning{Status: map[string]string{client.VersioningEnabled: "Enabled", client.VersioningSuspended: "Suspended"}[config.Versioning]})
+	return c.out.replyXML(s3xml.Versioning{Status: map[string]string{client.VersioningEnabled: "Enabled", client.VersioningSuspended: "Suspended"}[config.Versioning]})
 }
 
-func (c *call) putBucketVersioning() error {
-	var document versioning
-	if err := c.readXML(&document); err != nil {
-		return err
-	}
+func (c *call) putBucketVersioning(document s3xml.Versioning) error {
 	switch {
 	case document.MfaDelete == "Enabled":
-		return notImplemented("MFA delete")
+		return s3err.NotImplemented("MFA delete")
 	case len(document.Other) > 0:
-		return notImplemented(document.Other.first() + " in a versioning configuration")
+		return s3err.NotImplemented(document.Other.First() + " in a versioning configuration")
 	case document.Status != "Enabled" && document.Status != "Suspended", cmp.Or(document.MfaDelete, "Disabled") != "Disabled":
-		return errMalformedXML
+		return s3err.ErrMalformedXML
 	}
-	return c.bucketState(c.objects().SetVersioning(c.Context, document.Status == "Enabled"))
+	return c.bucket.stateError(c.bucket.objects().SetVersioning(c.Context, document.Status == "Enabled"))
 }
 
-// bucketState puts the outcome of a change of versioning or object lock into the words of S3.
-func (c *call) bucketState(err error) error {
+// stateError puts the outcome of a change of versioning or object lock into the words of S3.
+func (b bucket) stateError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrConflict):
-		return problem(http.StatusConflict, "InvalidBucketState", err.Error())
+		return s3err.New(http.StatusConflict, "InvalidBucketState", err.Error())
 	case errors.Is(err, client.ErrIsSymlink):
-		return errNoSuchBucket.with("BucketName", c.bucket)
+		return s3err.ErrNoSuchBucket.With("BucketName", b.name)
 	}
-	return c.denied(err)
+	return b.denied(err)
 }

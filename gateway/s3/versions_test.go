@@ -16,6 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
@@ -129,7 +130,7 @@ func TestDirectoriesGoFileByFileInAVersionedBucket(t *testing.T) {
 func TestObjectLockThroughS3(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
-	owner, until := b.user("owner", "own:/s3"), time.Now().Add(time.Hour).UTC().Format(timeLayout)
+	owner, until := b.user("owner", "own:/s3"), time.Now().Add(time.Hour).UTC().Format(s3xml.TimeLayout)
 	lock := func(mode string) []string { return []string{modeHeader, mode, untilHeader, until} }
 	const bypass = "X-Amz-Bypass-Governance-Retention"
 	b.want("400 InvalidRequest", "PUT", "/box/k", []byte("x"), lock("COMPLIANCE")...)

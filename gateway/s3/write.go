@@ -5,12 +5,18 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"net/http"
+	"net/url"
 	"strconv"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 // commit is how an object, or a part of a multipart upload, is to appear.
@@ -22,38 +28,38 @@ type commit struct {
 
 // prepare turns the conditions of a write into those that the NameNodes judge with the commit.
 func (c *call) prepare(lock client.ObjectLock) (out commit, err error) {
-	match, absent, err := c.writeConditions()
+	match, absent, err := writeConditions(c.header)
 	if err != nil {
 		return out, err
 	}
 	out.key, out.Overwrite, out.Lock = c.key, !absent, lock
-	out.Match.ETag, err = c.oneETag(c.key, "", match)
+	out.Match.ETag, err = c.bucket.oneETag(c.key, "", match)
 	return out, err
 }
 
 // put stores new content.
-func (c *call) put(to commit, content io.Reader) (client.UploadResult, error) {
+func (b bucket) put(to commit, content io.Reader) (client.UploadResult, error) {
 	if to.key == "" {
-		return c.user.Upload(c.Context, to.path, content, to.UploadOptions)
+		return b.user.Upload(b.Context, to.path, content, to.UploadOptions)
 	}
-	return c.objects().Put(c.Context, to.key, content, to.PutObjectOptions)
+	return b.objects().Put(b.Context, to.key, content, to.PutObjectOptions)
 }
 
 // compose stores what other files have.
-func (c *call) compose(to commit, parts []client.Part) (client.UploadResult, error) {
+func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, error) {
 	if to.Buffers = 1; to.key == "" {
-		return c.user.Compose(c.Context, to.path, parts, to.UploadOptions)
+		return b.user.Compose(b.Context, to.path, parts, to.UploadOptions)
 	}
-	return c.objects().Compose(c.Context, to.key, parts, to.PutObjectOptions)
+	return b.objects().Compose(b.Context, to.key, parts, to.PutObjectOptions)
 }
 
 // verdict names the condition that a commit has failed by.
 func (c *call) verdict(to commit, err error) error {
 	switch {
 	case !to.Overwrite && errors.Is(err, client.ErrExists):
-		return preconditionFailed("If-None-Match")
+		return s3err.PreconditionFailed("If-None-Match")
 	case to.Match.ETag != "" && errors.Is(err, client.ErrConflict):
-		return preconditionFailed("If-Match")
+		return s3err.PreconditionFailed("If-Match")
 	case to.Lock != client.ObjectLock{}:
 		return c.explainLock(err)
 	}
@@ -75,7 +81,7 @@ func (c *call) putObject() error {
 // store makes the object of PutObject or PostObject, and describes it in the headers of the response.
 func (c *call) store(body *content) error {
 	m, bad := c.newMetadata()
-	lock, worse := c.newLock()
+	lock, worse := newLock(c.header)
 	if err := cmp.Or(bad, worse); err != nil {
 		return err
 	}
@@ -85,12 +91,12 @@ func (c *call) store(body *content) error {
 	}
 	made, err := c.receive(to, body, m, 0)
 	if err != nil {
-		return c.denied(err)
+		return c.bucket.denied(err)
 	}
-	c.tellNewVersion(made.VersionID)
-	c.set("ETag", body.etag())
-	c.set("x-amz-object-size", strconv.FormatInt(body.count, 10))
-	c.tellChecksum(body.checksum)
+	c.out.tellNewVersion(made.VersionID)
+	c.out.set("ETag", body.etag())
+	c.out.set("x-amz-object-size", strconv.FormatInt(body.count, 10))
+	c.out.tellChecksum(body.checksum)
 	c.tellEncryption()
 	return nil
 }
@@ -124,6 +130,60 @@ func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64)
 	} else {
 		to.Size, to.Describe = body.size, func() (client.Attributes, error) { return body.describe(m) }
 	}
-	made, err = c.put(to, source)
+	made, err = c.bucket.put(to, source)
 	return made, c.verdict(to, err)
+}
+
+func (c *call) postObject() error {
+	fields := c.form.Fields
+	if text := fields["tagging"]; text != "" {
+		var document s3xml.Tagging
+		if err := s3xml.Decode([]byte(text), &document); err != nil {
+			return err
+		}
+		tags, err := s3xml.EncodeTags(document.Tags, s3xml.MaxObjectTags)
+		if err != nil {
+			return err
+		}
+		if err := c.requestTags(tags); err != nil {
+			return err
+		}
+	}
+	promised, err := c.promised()
+	if err != nil {
+		return err
+	}
+	promised.Algorithm = cmp.Or(promised.Algorithm, digest.CRC64NVME)
+	body, err := c.verified(c.form.File, -1, promised)
+	if err != nil {
+		return err
+	}
+	body.least, body.most = c.form.Least, c.form.Most
+	if err := c.store(body); err != nil {
+		return err
+	}
+	_, _ = io.CopyN(io.Discard, c, 4<<10) // what follows the file; else the connection is closed
+	if to, err := url.Parse(cmp.Or(fields["success_action_redirect"], fields["redirect"])); err == nil && to.IsAbs() {
+		if to.RawQuery != "" {
+			to.RawQuery += "&"
+		}
+		to.RawQuery += "bucket=" + c.bucket.name + "&key=" + signature.Escape(c.key, false) + "&etag=" + signature.Escape(body.etag(), false)
+		c.out.set("Location", to.String())
+		c.WriteHeader(http.StatusSeeOther)
+		return nil
+	}
+	c.out.set("Location", c.location())
+	switch fields["success_action_status"] {
+	case "200":
+		c.WriteHeader(http.StatusOK)
+	case "201":
+		w := s3xml.NewDocument("PostResponse", 256)
+		w.Text("Location", c.location())
+		w.Text("Bucket", c.bucket.name)
+		w.Text("Key", c.key)
+		w.Text("ETag", body.etag())
+		w.End("PostResponse")
+		c.Reply(http.StatusCreated, s3xml.ContentType, w)
+	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 const (
 	MaxParts     = 10000    // of a multipart upload
+	MaxPut       = 5 << 30  // bytes of a part, or of an object in one request
 	maxPartsText = 16 << 10 // bytes of AttrParts, and of AttrPartSums
 )
 

@@ -1,4 +1,4 @@
-package s3
+package signature
 
 import (
 	"cmp"
@@ -6,62 +6,67 @@ import (
 	"crypto/sha1"
 	"encoding/base64"
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 )
 
 // Signature Version 2, as "Signing and authenticating REST requests" of Amazon's S3 guide describes
 // it. boto3 still presigns with it unless it is told otherwise.
 
-// signedByV2 are the parameters that are signed besides the subresources.
-var signedByV2 = []string{
+// SignedByV2 are the parameters that are signed besides the subresources.
+var SignedByV2 = []string{
 	"partNumber", "versionId", "select-type",
 	"response-cache-control", "response-content-disposition", "response-content-encoding", "response-content-language", "response-content-type", "response-expires",
 }
 
-func (c *call) verifyHeaderV2(authorization string) error {
+func (r *Request) verifyHeaderV2(authorization string) error {
 	at := strings.LastIndexByte(authorization, ':')
 	if at < 0 {
-		return invalidRequest("The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
+		return s3err.InvalidRequest("The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 	}
-	if _, err := c.requestTime(); err != nil {
+	if _, err := r.requestTime(); err != nil {
 		return err
 	}
-	date := c.header.Get("Date")
-	if c.header.Get("X-Amz-Date") != "" {
+	date := r.Header.Get("Date")
+	if r.Header.Get("X-Amz-Date") != "" {
 		date = ""
 	}
-	return c.verifyV2(authorization[len("AWS "):at], authorization[at+1:], c.stringsToSignV2(date)...)
+	return r.verifyV2(authorization[len("AWS "):at], authorization[at+1:], r.stringsToSignV2(date)...)
 }
 
-func (c *call) isPresignedV2() bool { return c.query.Has("AWSAccessKeyId") || c.query.Has("Signature") }
+func isPresignedV2(query url.Values) bool {
+	return query.Has("AWSAccessKeyId") || query.Has("Signature")
+}
 
-func (c *call) verifyQueryV2() error {
-	accessKey, signature, expires := c.query.Get("AWSAccessKeyId"), c.query.Get("Signature"), c.query.Get("Expires")
+func (r *Request) verifyQueryV2() error {
+	accessKey, signature, expires := r.Query.Get("AWSAccessKeyId"), r.Query.Get("Signature"), r.Query.Get("Expires")
 	if accessKey == "" || signature == "" || expires == "" {
-		return accessDenied("Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters")
+		return s3err.AccessDenied("Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters")
 	}
 	switch end, err := strconv.ParseInt(expires, 10, 64); {
 	case err != nil:
-		return accessDenied("Invalid date (should be seconds since epoch): " + expires)
+		return s3err.AccessDenied("Invalid date (should be seconds since epoch): " + expires)
 	case time.Now().Unix() >= end:
 		return expired(time.Unix(max(end, 0), 0))
 	}
-	if err := c.adoptParameters(); err != nil {
+	if err := r.adoptParameters(); err != nil {
 		return err
 	}
-	defer c.dropEmptyCRC32()
-	if c.face.gate.Keyless() {
+	defer r.dropEmptyCRC32()
+	if r.gate.Keyless() {
 		return nil
 	}
-	return c.verifyV2(accessKey, strings.ReplaceAll(signature, " ", "+"), c.stringsToSignV2(expires)...) // not every client escapes a plus
+	return r.verifyV2(accessKey, strings.ReplaceAll(signature, " ", "+"), r.stringsToSignV2(expires)...) // not every client escapes a plus
 }
 
 // verifyV2 sets the identity if the signature is that of one of the texts.
-func (c *call) verifyV2(accessKey, signature string, texts ...string) error {
-	signed, err := c.identify(accessKey, func(secret string) bool {
+func (r *Request) verifyV2(accessKey, signature string, texts ...string) error {
+	signed, err := r.identify(accessKey, func(secret string) bool {
 		return slices.ContainsFunc(texts, func(text string) bool {
 			mac := hmac.New(sha1.New, []byte(secret))
 			mac.Write([]byte(text))
@@ -75,10 +80,10 @@ func (c *call) verifyV2(accessKey, signature string, texts ...string) error {
 }
 
 // stringsToSignV2 returns the texts that clients sign for the request. Each names its subresource.
-func (c *call) stringsToSignV2(date string) []string {
-	head := c.Request.Method + "\n" + c.header.Get("Content-Md5") + "\n" + c.header.Get("Content-Type") + "\n" + date + "\n"
+func (r *Request) stringsToSignV2(date string) []string {
+	head := r.HTTP.Method + "\n" + r.Header.Get("Content-Md5") + "\n" + r.Header.Get("Content-Type") + "\n" + date + "\n"
 	var amz []field
-	for name, values := range c.header {
+	for name, values := range r.Header {
 		if strings.HasPrefix(name, "X-Amz-") {
 			amz = append(amz, field{strings.ToLower(name), strings.Join(values, ",")})
 		}
@@ -89,18 +94,18 @@ func (c *call) stringsToSignV2(date string) []string {
 	for _, h := range amz {
 		text.WriteString(h.name + ":" + escapeLines.Replace(h.value) + "\n")
 	}
-	if c.hostStyle {
-		text.WriteString("/" + c.bucket)
+	if r.HostStyle {
+		text.WriteString("/" + r.Bucket)
 	}
-	path, _, _ := strings.Cut(c.Request.RequestURI, "?") // as it was sent
+	path, _, _ := strings.Cut(r.HTTP.RequestURI, "?") // as it was sent
 	if !strings.HasPrefix(path, "/") {
-		path = c.Request.URL.EscapedPath()
+		path = r.HTTP.URL.EscapedPath()
 	}
 	text.WriteString(cmp.Or(path, "/"))
 	var parameters []string
-	for _, name := range slices.Sorted(maps.Keys(c.query)) {
-		switch value := c.query.Get(name); {
-		case !subresources[name] && !slices.Contains(signedByV2, name):
+	for _, name := range slices.Sorted(maps.Keys(r.Query)) {
+		switch value := r.Query.Get(name); {
+		case (name == "" || name != r.Subresource) && !slices.Contains(SignedByV2, name):
 		case value == "":
 			parameters = append(parameters, name)
 		default:
@@ -112,12 +117,12 @@ func (c *call) stringsToSignV2(date string) []string {
 		query = "?" + strings.Join(parameters, "&")
 	}
 	texts := []string{text.String() + query}
-	if c.resource() == onBucket && !strings.HasSuffix(path, "/") {
+	if r.OnBucket && !strings.HasSuffix(path, "/") {
 		texts = append(texts, text.String()+"/"+query)
 	}
-	if c.op.sub != "" { // botocore 1.29, as in Debian 12, takes this into the path
-		texts = append(texts, text.String()+"?"+c.op.sub+query)
-	} else if c.query.Get("list-type") == "2" {
+	if r.Subresource != "" { // botocore 1.29, as in Debian 12, takes this into the path
+		texts = append(texts, text.String()+"?"+r.Subresource+query)
+	} else if r.Query.Get("list-type") == "2" {
 		texts = append(texts, text.String()+"?list-type=2"+query)
 	}
 	return texts

@@ -1,4 +1,4 @@
-package s3
+package signature
 
 import (
 	"cmp"
@@ -7,10 +7,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 )
 
 // Signature Version 4, as "Authenticating Requests" of Amazon's S3 reference describes it.
@@ -61,24 +64,24 @@ func (s *signatureV4) parseCredential(text string) (mistake string) {
 const malformedCredential = `the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`
 
 // regionMistake returns what is wrong with the region of a signature, or "".
-func (c *call) regionMistake(region string) string {
-	if region == c.face.config.Region || region == defaultRegion && c.op.flags&anyRegion != 0 || c.face.gate.Keyless() {
+func (r *Request) regionMistake(region string) string {
+	if region == r.region || region == DefaultRegion && r.AnyRegion || r.gate.Keyless() {
 		return ""
 	}
-	return fmt.Sprintf("the region %q is wrong; expecting %q", region, c.face.config.Region)
+	return fmt.Sprintf("the region %q is wrong; expecting %q", region, r.region)
 }
 
-func malformedHeader(mistake string) apiError {
-	return problem(http.StatusBadRequest, "AuthorizationHeaderMalformed", "The authorization header is malformed; "+mistake)
+func malformedHeader(mistake string) s3err.Error {
+	return s3err.New(http.StatusBadRequest, "AuthorizationHeaderMalformed", "The authorization header is malformed; "+mistake)
 }
 
 func parseAuthorization(text string) (s signatureV4, _ error) {
 	algorithm, rest, ok := strings.Cut(text, " ")
 	switch {
 	case !ok:
-		return s, invalidArgument("Authorization header is invalid -- one and only one ' ' (space) required.", "Authorization", text)
+		return s, s3err.InvalidArgument("Authorization header is invalid -- one and only one ' ' (space) required.", "Authorization", text)
 	case algorithm != scheme:
-		return s, invalidArgument("Unsupported Authorization Type", "Authorization", algorithm)
+		return s, s3err.InvalidArgument("Unsupported Authorization Type", "Authorization", algorithm)
 	case strings.Count(rest, ",") != 2:
 		return s, malformedHeader("the authorization header requires three components: Credential, SignedHeaders, and Signature.")
 	}
@@ -109,49 +112,49 @@ func parseAuthorization(text string) (s signatureV4, _ error) {
 	return s, nil
 }
 
-func (c *call) verifyHeaderV4(authorization string) error {
+func (r *Request) verifyHeaderV4(authorization string) error {
 	s, err := parseAuthorization(authorization)
 	if err != nil {
 		return err
 	}
-	at, err := c.requestTime()
+	at, err := r.requestTime()
 	if err != nil {
 		return err
 	}
-	if mistake := c.regionMistake(s.region); mistake != "" {
-		region := c.face.config.Region
-		return malformedHeader(mistake).with("Region", region).withHeader("X-Amz-Bucket-Region", region)
+	if mistake := r.regionMistake(s.region); mistake != "" {
+		region := r.region
+		return malformedHeader(mistake).With("Region", region).WithHeader("X-Amz-Bucket-Region", region)
 	}
 	if s.stamp = at.UTC().Format(stampLayout); s.stamp[:len(dayLayout)] != s.day {
 		return malformedHeader("Invalid credential date. Date is not the same as X-Amz-Date.")
 	}
-	hash := c.header.Get("X-Amz-Content-Sha256")
+	hash := r.Header.Get("X-Amz-Content-Sha256")
 	if hash == "" {
-		if c.Request.ContentLength != 0 {
-			return invalidRequest("Missing required header for this request: x-amz-content-sha256")
+		if r.HTTP.ContentLength != 0 {
+			return s3err.InvalidRequest("Missing required header for this request: x-amz-content-sha256")
 		}
 		hash = emptyHash // as curl signs it
 	}
 	if err := checkPayloadHash(hash); err != nil {
 		return err
 	}
-	key, err := c.verifyV4(&s, hash)
+	key, err := r.verifyV4(&s, hash)
 	if err == nil && strings.HasPrefix(hash, signedChunks) {
-		c.payload.signer = &chunkSigner{key: key, context: s.stamp + "\n" + s.scope + "\n", previous: s.value}
+		r.Payload.signer = &chunkSigner{key: key, context: s.stamp + "\n" + s.scope + "\n", previous: s.value}
 	}
 	return err
 }
 
-func (c *call) isPresignedV4() bool {
-	return c.query.Has("X-Amz-Algorithm") || c.query.Has("X-Amz-Credential") || c.query.Has("X-Amz-Signature")
+func isPresignedV4(query url.Values) bool {
+	return query.Has("X-Amz-Algorithm") || query.Has("X-Amz-Credential") || query.Has("X-Amz-Signature")
 }
 
-func badQuery(message string) apiError {
-	return problem(http.StatusBadRequest, "AuthorizationQueryParametersError", message)
+func badQuery(message string) s3err.Error {
+	return s3err.New(http.StatusBadRequest, "AuthorizationQueryParametersError", message)
 }
 
-func (c *call) verifyQueryV4() error {
-	get := c.query.Get
+func (r *Request) verifyQueryV4() error {
+	get := r.Query.Get
 	s := signatureV4{stamp: get("X-Amz-Date"), headers: get("X-Amz-SignedHeaders"), value: get("X-Amz-Signature")}
 	switch algorithm := get("X-Amz-Algorithm"); {
 	case algorithm == "AWS4-ECDSA-P256-SHA256":
@@ -162,21 +165,21 @@ func (c *call) verifyQueryV4() error {
 		return badQuery("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
 	}
 	mistake := s.parseCredential(get("X-Amz-Credential"))
-	if mistake = cmp.Or(mistake, c.regionMistake(s.region)); mistake != "" {
+	if mistake = cmp.Or(mistake, r.regionMistake(s.region)); mistake != "" {
 		return badQuery("Error parsing the X-Amz-Credential parameter; " + mistake)
 	}
-	if err := cmp.Or(s.checkLifetime(get("X-Amz-Expires")), c.adoptParameters()); err != nil {
+	if err := cmp.Or(s.checkLifetime(get("X-Amz-Expires")), r.adoptParameters()); err != nil {
 		return err
 	}
-	defer c.dropEmptyCRC32()
-	if c.face.gate.Keyless() {
+	defer r.dropEmptyCRC32()
+	if r.gate.Keyless() {
 		return nil
 	}
 	hashes := []string{unsignedPayload} // some presigners sign the hash that they are given, others never do
-	if hash := c.header.Get("X-Amz-Content-Sha256"); hash != "" && hash != unsignedPayload {
+	if hash := r.Header.Get("X-Amz-Content-Sha256"); hash != "" && hash != unsignedPayload {
 		hashes = append(hashes, hash)
 	}
-	_, err := c.verifyV4(&s, hashes...)
+	_, err := r.verifyV4(&s, hashes...)
 	return err
 }
 
@@ -195,25 +198,25 @@ func (s *signatureV4) checkLifetime(expires string) error {
 	case seconds > maxExpires:
 		return badQuery("X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds")
 	case time.Until(at) > maxSkew:
-		return accessDenied("Request is not valid yet.")
+		return s3err.AccessDenied("Request is not valid yet.")
 	case time.Now().After(end):
-		return expired(end).with("X-Amz-Expires", seconds)
+		return expired(end).With("X-Amz-Expires", seconds)
 	}
 	return nil
 }
 
 // verifyV4 sets the identity if the request is signed with one of the hashes of its payload, and
 // returns the signing key.
-func (c *call) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) {
+func (r *Request) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) {
 	// Some clients sign the path as they have escaped it. Both forms name the same key.
-	paths := slices.Compact([]string{escapePath(cmp.Or(c.Request.URL.Path, "/")), c.Request.URL.EscapedPath()})
-	unsigned := checkAllSigned(c.Request.Header, s.headers)
+	paths := slices.Compact([]string{EscapePath(cmp.Or(r.HTTP.URL.Path, "/")), r.HTTP.URL.EscapedPath()})
+	unsigned := checkAllSigned(r.HTTP.Header, s.headers)
 	texts := make([]string, 0, 4) // each is made when it is first needed
-	signed, err := c.identify(s.accessKey, func(secret string) bool {
-		key = c.face.signingKey(secret, s.scope)
+	signed, err := r.identify(s.accessKey, func(secret string) bool {
+		key = r.signingKey(secret, s.scope)
 		for i := 0; unsigned == nil && i < len(paths)*len(hashes); i++ {
 			if i == len(texts) {
-				texts = append(texts, s.stringToSign(c.canonicalRequest(make([]byte, 0, 1<<10), paths[i/len(hashes)], s.headers, hashes[i%len(hashes)])))
+				texts = append(texts, s.stringToSign(r.canonicalRequest(make([]byte, 0, 1<<10), paths[i/len(hashes)], s.headers, hashes[i%len(hashes)])))
 			}
 			if signs(key, texts[i], s.value) {
 				return true
@@ -224,8 +227,8 @@ func (c *call) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) 
 	if err := cmp.Or(err, unsigned); err != nil || signed {
 		return key, err
 	}
-	canonical := c.canonicalRequest(nil, paths[0], s.headers, hashes[0])
-	return nil, mismatch(s.accessKey, s.stringToSign(canonical), s.value).with("CanonicalRequest", string(canonical)).with("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
+	canonical := r.canonicalRequest(nil, paths[0], s.headers, hashes[0])
+	return nil, mismatch(s.accessKey, s.stringToSign(canonical), s.value).With("CanonicalRequest", string(canonical)).With("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
 }
 
 // checkAllSigned keeps whoever holds a request or a URL from adding to its meaning.
@@ -248,18 +251,18 @@ func checkAllSigned(header http.Header, signed string) error {
 		}
 	}
 	if slices.Sort(unsigned); len(unsigned) > 0 {
-		return accessDenied("There were headers present in the request which were not signed").with("HeadersNotSigned", strings.Join(unsigned, ", "))
+		return s3err.AccessDenied("There were headers present in the request which were not signed").With("HeadersNotSigned", strings.Join(unsigned, ", "))
 	}
 	return nil
 }
 
-func (c *call) canonicalRequest(b []byte, path, signed, hash string) []byte {
-	b = append(append(append(append(b, c.Request.Method...), '\n'), path...), '\n')
+func (r *Request) canonicalRequest(b []byte, path, signed, hash string) []byte {
+	b = append(append(append(append(b, r.HTTP.Method...), '\n'), path...), '\n')
 	parameters := make([]field, 0, 8)
-	for name, values := range c.query {
+	for name, values := range r.Query {
 		for _, value := range values {
 			if name != "X-Amz-Signature" {
-				parameters = append(parameters, field{escape(name, false), escape(value, false)})
+				parameters = append(parameters, field{Escape(name, false), Escape(value, false)})
 			}
 		}
 	}
@@ -273,7 +276,7 @@ func (c *call) canonicalRequest(b []byte, path, signed, hash string) []byte {
 	b = append(b, '\n')
 	for name := range strings.SplitSeq(signed, ";") {
 		b = append(append(b, name...), ':')
-		for i, value := range signedValues(c.Request, name) {
+		for i, value := range signedValues(r.HTTP, name) {
 			if i > 0 {
 				b = append(b, ',')
 			}
@@ -321,14 +324,14 @@ func signs(key []byte, text, signature string) bool {
 }
 
 // signingKey is the same for a day.
-func (f *Face) signingKey(secret, scope string) []byte {
-	key, known := f.signingKeys.Get([2]string{secret, scope})
+func (v *Verifier) signingKey(secret, scope string) []byte {
+	key, known := v.signingKeys.Get([2]string{secret, scope})
 	if !known {
 		key = []byte("AWS4" + secret)
 		for part := range strings.SplitSeq(scope, "/") {
 			key = sign(key, part)
 		}
-		f.signingKeys.Add([2]string{secret, strings.Clone(scope)}, key)
+		v.signingKeys.Add([2]string{secret, strings.Clone(scope)}, key)
 	}
 	return key
 }
@@ -356,10 +359,10 @@ func (s *chunkSigner) verify(toSign, signature string) error {
 	return nil
 }
 
-func escapePath(path string) string { return escape(path, true) }
+func EscapePath(path string) string { return Escape(path, true) }
 
-// escape percent-encodes all but the unreserved characters of RFC 3986, and perhaps the slash.
-func escape(text string, keepSlash bool) string {
+// Escape percent-encodes all but the unreserved characters of RFC 3986, and perhaps the slash.
+func Escape(text string, keepSlash bool) string {
 	var out []byte
 	for i := range len(text) {
 		switch b := text[i]; {

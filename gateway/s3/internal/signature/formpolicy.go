@@ -1,4 +1,4 @@
-package s3
+package signature
 
 import (
 	"bytes"
@@ -12,6 +12,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // formPolicy is what the signer of a form allows.
@@ -28,16 +31,16 @@ type formCondition struct {
 }
 
 var (
-	errPolicyExpired = accessDenied("Invalid according to Policy: Policy expired.")
+	errPolicyExpired = s3err.AccessDenied("Invalid according to Policy: Policy expired.")
 	errPolicyJSON    = invalidPolicy("Invalid JSON.")
 )
 
-func invalidPolicy(mistake string) apiError {
-	return problem(http.StatusBadRequest, "InvalidPolicyDocument", "Invalid Policy: "+mistake)
+func invalidPolicy(mistake string) s3err.Error {
+	return s3err.New(http.StatusBadRequest, "InvalidPolicyDocument", "Invalid Policy: "+mistake)
 }
 
-func conditionFailed(text string) apiError {
-	return accessDenied("Invalid according to Policy: Policy Condition failed: " + text)
+func conditionFailed(text string) s3err.Error {
+	return s3err.AccessDenied("Invalid according to Policy: Policy Condition failed: " + text)
 }
 
 func parseFormPolicy(encoded string) (*formPolicy, error) {
@@ -68,7 +71,7 @@ func parseFormPolicy(encoded string) (*formPolicy, error) {
 	case json.Unmarshal(document["conditions"], &conditions) != nil:
 		return nil, invalidPolicy("Invalid 'conditions' value: must be a List.")
 	}
-	p := &formPolicy{most: maxPut}
+	p := &formPolicy{most: s3meta.MaxPut}
 	if p.expiration, err = time.Parse(time.RFC3339, expiration); err != nil {
 		return nil, invalidPolicy("Invalid 'expiration' value: '" + expiration + "'")
 	}
@@ -147,11 +150,11 @@ func (p *formPolicy) addList(list []any, text string) error {
 }
 
 // apply refuses a form unless each condition holds and each field has one. It bounds the file.
-func (p *formPolicy) apply(f *form, bucket string, now time.Time) error {
+func (p *formPolicy) apply(f *Form, bucket string, now time.Time) error {
 	if now.After(p.expiration) {
 		return errPolicyExpired
 	}
-	fields := maps.Clone(f.fields)
+	fields := maps.Clone(f.Fields)
 	fields["bucket"] = bucket
 	covered := map[string]bool{"policy": true, "signature": true, "awsaccesskeyid": true, "x-amz-signature": true}
 	for _, condition := range p.conditions {
@@ -161,10 +164,10 @@ func (p *formPolicy) apply(f *form, bucket string, now time.Time) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if !covered[name] && !strings.HasPrefix(name, "x-ignore-") {
-			return accessDenied("Invalid according to Policy: Extra input fields: " + name)
+			return s3err.AccessDenied("Invalid according to Policy: Extra input fields: " + name)
 		}
 	}
-	f.least, f.most = p.least, p.most
+	f.Least, f.Most = p.least, p.most
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package s3
+package signature
 
 import (
 	"bufio"
@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 )
 
 const (
@@ -18,17 +20,17 @@ const (
 	signatureLength = 2 * sha256.Size
 )
 
-var errMalformedTrailer = problem(http.StatusBadRequest, "MalformedTrailerError", "The request contained trailing data that was not well-formed or did not conform to our published schema.")
+var errMalformedTrailer = s3err.New(http.StatusBadRequest, "MalformedTrailerError", "The request contained trailing data that was not well-formed or did not conform to our published schema.")
 
-// chunkReader decodes aws-chunked. It passes bytes on before the signature of their chunk is
+// ChunkReader decodes aws-chunked. It passes bytes on before the signature of their chunk is
 // verified, so they count only once it has returned io.EOF.
-type chunkReader struct {
+type ChunkReader struct {
 	raw     *bufio.Reader
 	kind    string       // x-amz-content-sha256
 	signer  *chunkSigner // nil if signatures are not verified
 	hash    hash.Hash    // of this chunk, for the signer
 	trailer string       // the name that was announced, or ""
-	value   string       // that it has, after the end
+	Value   string       // that it has, after the end
 
 	number     int   // of this chunk
 	size, left int64 // its bytes
@@ -36,11 +38,11 @@ type chunkReader struct {
 	end        error
 }
 
-func newChunkReader(r io.Reader, p payload, trailer string) *chunkReader {
-	return &chunkReader{raw: bufio.NewReader(r), kind: p.hash, signer: p.signer, hash: sha256.New(), trailer: trailer}
+func NewChunkReader(r io.Reader, p Payload, trailer string) *ChunkReader {
+	return &ChunkReader{raw: bufio.NewReader(r), kind: p.Hash, signer: p.signer, hash: sha256.New(), trailer: trailer}
 }
 
-func (r *chunkReader) Read(p []byte) (n int, _ error) {
+func (r *ChunkReader) Read(p []byte) (n int, _ error) {
 	if r.end == nil && r.left == 0 {
 		r.end = r.beginChunk()
 	}
@@ -62,12 +64,12 @@ func (r *chunkReader) Read(p []byte) (n int, _ error) {
 // cutShort keeps the error of the connection, which says more.
 func cutShort(err error) error {
 	if err == nil || err == io.EOF || errors.Is(err, bufio.ErrBufferFull) {
-		return errIncompleteBody
+		return s3err.ErrIncompleteBody
 	}
 	return err
 }
 
-func (r *chunkReader) line() (string, error) {
+func (r *ChunkReader) line() (string, error) {
 	line, err := r.raw.ReadSlice('\n')
 	text, whole := strings.CutSuffix(string(line), "\r\n")
 	if !whole {
@@ -77,37 +79,37 @@ func (r *chunkReader) line() (string, error) {
 }
 
 // beginChunk reads what stands before the data. After the last chunk it returns io.EOF.
-func (r *chunkReader) beginChunk() error {
+func (r *ChunkReader) beginChunk() error {
 	digits, err := r.line()
 	if err != nil {
 		return err
 	}
 	if r.kind != unsignedChunks {
 		if digits, r.signature, _ = strings.Cut(digits, ";chunk-signature="); len(r.signature) != signatureLength {
-			return errIncompleteBody
+			return s3err.ErrIncompleteBody
 		}
 	}
 	size, err := strconv.ParseUint(digits, 16, 40)
 	switch {
 	case err != nil:
-		return errIncompleteBody
+		return s3err.ErrIncompleteBody
 	case size == 0:
 		return cmp.Or(r.readTrailer(), io.EOF)
 	case r.number > 0 && r.size < minChunk:
-		return problem(http.StatusBadRequest, "InvalidChunkSizeError", "Only the last chunk is allowed to have a size less than 8192 bytes").with("Chunk", r.number+1).with("BadChunkSize", r.size)
+		return s3err.New(http.StatusBadRequest, "InvalidChunkSizeError", "Only the last chunk is allowed to have a size less than 8192 bytes").With("Chunk", r.number+1).With("BadChunkSize", r.size)
 	}
 	r.number, r.size, r.left = r.number+1, int64(size), int64(size)
 	return nil
 }
 
-func (r *chunkReader) endChunk() error {
+func (r *ChunkReader) endChunk() error {
 	if rest, err := r.line(); err != nil || rest != "" {
 		return cutShort(err)
 	}
 	return r.verifyChunk()
 }
 
-func (r *chunkReader) verifyChunk() error {
+func (r *ChunkReader) verifyChunk() error {
 	if r.signer == nil {
 		return nil
 	}
@@ -116,7 +118,7 @@ func (r *chunkReader) verifyChunk() error {
 }
 
 // readTrailer reads all that follows the last chunk. Clients differ in their line ends and empty lines there.
-func (r *chunkReader) readTrailer() error {
+func (r *ChunkReader) readTrailer() error {
 	rest, err := io.ReadAll(io.LimitReader(r.raw, maxTrailer+1))
 	switch text := string(rest); {
 	case err != nil:
@@ -124,17 +126,17 @@ func (r *chunkReader) readTrailer() error {
 	case len(text) > maxTrailer:
 		return errMalformedTrailer
 	case text != "\r\n" && !strings.HasSuffix(text, "\n\r\n"), strings.Count(text, "\r") != strings.Count(text, "\r\n"):
-		return errIncompleteBody
+		return s3err.ErrIncompleteBody
 	}
 	lines := strings.FieldsFunc(string(rest), func(r rune) bool { return r == '\r' || r == '\n' })
 	var signature string
 	if r.kind == signedChunksTrailer {
 		if len(lines) == 0 {
-			return errIncompleteBody
+			return s3err.ErrIncompleteBody
 		}
 		last, named := strings.CutPrefix(lines[len(lines)-1], "x-amz-trailer-signature:")
 		if signature, lines = strings.TrimSpace(last), lines[:len(lines)-1]; !named || len(signature) != signatureLength {
-			return errIncompleteBody
+			return s3err.ErrIncompleteBody
 		}
 	}
 	var signed string
@@ -144,10 +146,10 @@ func (r *chunkReader) readTrailer() error {
 		return errMalformedTrailer
 	default:
 		name, value, _ := strings.Cut(lines[0], ":")
-		if r.value = strings.TrimSpace(value); !strings.EqualFold(name, r.trailer) {
+		if r.Value = strings.TrimSpace(value); !strings.EqualFold(name, r.trailer) {
 			return errMalformedTrailer
 		}
-		signed = strings.ToLower(name) + ":" + r.value + "\n"
+		signed = strings.ToLower(name) + ":" + r.Value + "\n"
 	}
 	if err := r.verifyChunk(); err != nil || r.signer == nil || r.kind != signedChunksTrailer {
 		return err

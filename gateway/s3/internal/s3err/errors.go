@@ -1,0 +1,123 @@
+package s3err
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Error is an error in the words of S3.
+type Error struct {
+	Status        int
+	Code, Message string
+	Details       []Field // elements of the XML
+	Headers       []Field
+	BucketExists  bool // that is known, so nobody need ask
+}
+
+// Field is a name with a value.
+type Field struct{ Name, Value string }
+
+func New(status int, code, message string) Error {
+	return Error{Status: status, Code: code, Message: message}
+}
+
+var (
+	ErrAccessDenied      = New(http.StatusForbidden, "AccessDenied", "Access Denied.")
+	ErrNoSuchBucket      = New(http.StatusNotFound, "NoSuchBucket", "The specified bucket does not exist.")
+	ErrNoSuchKey         = New(http.StatusNotFound, "NoSuchKey", "The specified key does not exist.")
+	ErrNoSuchUpload      = New(http.StatusNotFound, "NoSuchUpload", "The specified multipart upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.")
+	ErrInvalidBucketName = New(http.StatusBadRequest, "InvalidBucketName", "The specified bucket is not valid.")
+	ErrInvalidURI        = New(http.StatusBadRequest, "InvalidURI", "Couldn't parse the specified URI.")
+	ErrMalformedXML      = New(http.StatusBadRequest, "MalformedXML", "The XML you provided was not well-formed or did not validate against our published schema.")
+	ErrMethodNotAllowed  = New(http.StatusMethodNotAllowed, "MethodNotAllowed", "The specified method is not allowed against this resource.")
+	ErrNotImplemented    = New(http.StatusNotImplemented, "NotImplemented", "A header you provided implies functionality that is not implemented.")
+	ErrIncompleteBody    = New(http.StatusBadRequest, "IncompleteBody", "The request body terminated unexpectedly")
+	ErrNotModified       = New(http.StatusNotModified, "NotModified", "Not Modified")
+)
+
+func InvalidArgument(message, name, value string) Error {
+	return New(http.StatusBadRequest, "InvalidArgument", message).With("ArgumentName", name).With("ArgumentValue", value)
+}
+
+func InvalidRequest(message string) Error {
+	return New(http.StatusBadRequest, "InvalidRequest", message)
+}
+
+func InvalidHeader(name string) Error {
+	return InvalidRequest("Value for " + name + " header is invalid.")
+}
+
+func AccessDenied(message string) Error {
+	return New(http.StatusForbidden, "AccessDenied", message)
+}
+
+func NotImplemented(what string) Error {
+	return New(http.StatusNotImplemented, "NotImplemented", what+" is not supported by DFS-Go; docs/connect/s3.md says what to use.")
+}
+
+func PreconditionFailed(condition string) Error {
+	return New(http.StatusPreconditionFailed, "PreconditionFailed", "At least one of the pre-conditions you specified did not hold.").With("Condition", condition)
+}
+
+// With adds an element to the XML.
+func (e Error) With(name string, value any) Error {
+	e.Details = append(slices.Clip(e.Details), Field{name, fmt.Sprint(value)})
+	return e
+}
+
+func (e Error) WithHeader(name, value string) Error {
+	e.Headers = append(slices.Clip(e.Headers), Field{name, value})
+	return e
+}
+
+func (e Error) Error() string { return e.Code + ": " + e.Message }
+
+// Is compares the codes.
+func (e Error) Is(target error) bool {
+	other, ok := target.(Error)
+	return ok && other.Code == e.Code
+}
+
+var errOfCaller = dfs.Errorf(dfs.Invalid, "the request is refused")
+
+// Unwrap tells the client library and the log that this is no failure of ours.
+func (e Error) Unwrap() error { return errOfCaller }
+
+// codes are S3's names for ours. The message stays ours.
+var codes = map[dfs.Code]string{
+	dfs.Invalid: "InvalidArgument", dfs.Exists: "OperationAborted", dfs.Conflict: "OperationAborted", dfs.NotEmpty: "BucketNotEmpty",
+	dfs.IsDirectory: "ExistingObjectIsDirectory", dfs.NotDirectory: "ObjectParentIsFile", dfs.IsSymlink: "ObjectParentIsFile",
+	dfs.NoSpace: "InsufficientStorage", dfs.OverQuota: "QuotaExceeded", dfs.CrossDevice: "InvalidBucketState",
+	dfs.ACLsDisabled: "AccessControlListNotSupported",
+}
+
+// From puts any error into the words of S3.
+func From(err error) Error {
+	if plain, ok := errors.AsType[Error](err); ok {
+		return plain
+	}
+	code, status := dfs.CodeOf(err), gateway.Status(err)
+	switch {
+	case code == dfs.NotFound, code == dfs.NoSuchKey:
+		return ErrNoSuchKey
+	case code == dfs.NoSuchBucket:
+		return ErrNoSuchBucket
+	case code == dfs.NoSuchVersion:
+		return New(http.StatusNotFound, "NoSuchVersion", "The specified version does not exist.")
+	case code == dfs.Retained:
+		return AccessDenied("Access Denied because object protected by object lock: " + err.Error())
+	case code == dfs.Unauthenticated, code == dfs.Forbidden:
+		return AccessDenied(err.Error())
+	case code == dfs.TooLarge:
+		return New(http.StatusBadRequest, "EntityTooLarge", err.Error())
+	case status == http.StatusServiceUnavailable:
+		return New(status, "SlowDown", err.Error())
+	}
+	return New(status, cmp.Or(codes[code], "InternalError"), err.Error())
+}

@@ -1,0 +1,92 @@
+package s3xml
+
+import (
+	"cmp"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// Notifications is the notification configuration of a bucket.
+type Notifications struct {
+	XMLName xml.Name       `xml:"NotificationConfiguration"`
+	All     []notification `xml:",any"`
+}
+
+// notification is a QueueConfiguration, a TopicConfiguration or a CloudFunctionConfiguration. Each
+// names a webhook here.
+type notification struct {
+	XMLName                     xml.Name
+	ID                          string   `xml:"Id"`
+	Queue, Topic, CloudFunction string   `xml:",omitempty"`
+	Events                      []string `xml:"Event"`
+	Filter                      *keyFilter
+	Other                       Unknown `xml:",any"`
+}
+
+type keyFilter struct {
+	Key struct {
+		Rules []filterRule `xml:"FilterRule"`
+		Other Unknown      `xml:",any"`
+	} `xml:"S3Key"`
+	Other Unknown `xml:",any"`
+}
+
+type filterRule struct{ Name, Value string }
+
+func (n *notification) rule(number int) (iam.Rule, error) {
+	kind := strings.TrimSuffix(n.XMLName.Local, "Configuration")
+	rule := iam.Rule{ID: cmp.Or(n.ID, fmt.Sprintf("rule-%d", number)), Kind: kind, Events: n.Events}
+	if rule.ARN = map[string]string{"Queue": n.Queue, "Topic": n.Topic, "CloudFunction": n.CloudFunction}[kind]; kind == "EventBridge" {
+		return rule, s3err.NotImplemented("EventBridge")
+	}
+	filter := cmp.Or(n.Filter, new(keyFilter))
+	if rule.ARN == "" || n.Other != nil || filter.Other != nil || filter.Key.Other != nil {
+		return rule, s3err.ErrMalformedXML
+	}
+	filters := map[string]*string{"prefix": &rule.Prefix, "suffix": &rule.Suffix}
+	for _, filter := range filter.Key.Rules {
+		name := strings.ToLower(filter.Name)
+		if filters[name] == nil {
+			return rule, s3err.InvalidArgument("A filter has at most one prefix and one suffix.", "FilterRule.Name", filter.Name)
+		}
+		*filters[name] = filter.Value
+		delete(filters, name)
+	}
+	return rule, nil
+}
+
+// Setting returns the value of iam.SettingNotifications.
+func (d Notifications) Setting() (_ string, err error) {
+	rules := make([]iam.Rule, len(d.All))
+	for i := range rules {
+		if rules[i], err = d.All[i].rule(i + 1); err != nil {
+			return "", err
+		}
+	}
+	text, err := json.Marshal(rules)
+	if err != nil || len(rules) == 0 {
+		return "", err
+	}
+	_, err = iam.ParseRules(string(text))
+	return string(text), err
+}
+
+// FormatNotifications returns the document for rules.
+func FormatNotifications(rules []iam.Rule) (d Notifications) {
+	for _, rule := range rules {
+		arn := map[string]string{rule.Kind: rule.ARN}
+		n := notification{XMLName: xml.Name{Local: rule.Kind + "Configuration"}, ID: rule.ID, Events: rule.Events, Queue: arn["Queue"], Topic: arn["Topic"], CloudFunction: arn["CloudFunction"]}
+		if rule.Prefix+rule.Suffix != "" {
+			n.Filter = new(keyFilter)
+			n.Filter.Key.Rules = slices.DeleteFunc([]filterRule{{"prefix", rule.Prefix}, {"suffix", rule.Suffix}}, func(r filterRule) bool { return r.Value == "" })
+		}
+		d.All = append(d.All, n)
+	}
+	return d
+}

@@ -1,0 +1,111 @@
+package s3xml
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+type OwnershipControls struct {
+	XMLName xml.Name `xml:"OwnershipControls"`
+	Rules   []struct {
+		ObjectOwnership string
+		Other           Unknown `xml:",any"`
+	} `xml:"Rule"`
+	Other Unknown `xml:",any"`
+}
+
+type PublicAccessBlock struct {
+	XMLName xml.Name `xml:"PublicAccessBlockConfiguration"`
+	iam.Block
+	Other Unknown `xml:",any"`
+}
+
+type Versioning struct {
+	XMLName   xml.Name `xml:"VersioningConfiguration"`
+	Status    string   `xml:",omitempty"`
+	MfaDelete string   `xml:",omitempty"`
+	Other     Unknown  `xml:",any"`
+}
+
+type EncryptionConfiguration struct {
+	XMLName xml.Name         `xml:"ServerSideEncryptionConfiguration"`
+	Rules   []EncryptionRule `xml:"Rule"`
+}
+
+type EncryptionRule struct {
+	Algorithm        string `xml:"ApplyServerSideEncryptionByDefault>SSEAlgorithm"`
+	KeyID            string `xml:"ApplyServerSideEncryptionByDefault>KMSMasterKeyID,omitempty"`
+	BucketKeyEnabled bool   // means something only with KMS
+}
+
+type AccessControlPolicy struct {
+	XMLName xml.Name `xml:"AccessControlPolicy"`
+	Owner   struct{ ID string }
+	List    struct {
+		Grants []struct {
+			Grantee    struct{ ID, URI, EmailAddress string }
+			Permission string
+			Other      Unknown `xml:",any"`
+		} `xml:"Grant"`
+		Other Unknown `xml:",any"`
+	} `xml:"AccessControlList"`
+	Other Unknown `xml:",any"`
+}
+
+// LockModes are ours for those of S3.
+var LockModes = map[string]string{"GOVERNANCE": client.Governance, "COMPLIANCE": client.Compliance}
+
+type LockConfiguration struct {
+	XMLName           xml.Name `xml:"ObjectLockConfiguration"`
+	ObjectLockEnabled string
+	Rule              *LockRule
+	Other             Unknown `xml:",any"`
+}
+
+type LockRule struct {
+	DefaultRetention struct {
+		Mode        string
+		Days, Years *int
+		Other       Unknown `xml:",any"`
+	}
+	Other Unknown `xml:",any"`
+}
+
+// Parse takes a nil rule for none.
+func (r *LockRule) Parse() (out client.DefaultRetention, _ error) {
+	if r == nil {
+		return out, nil
+	}
+	given := &r.DefaultRetention
+	if out.Mode = LockModes[given.Mode]; out.Mode == "" || (given.Days == nil) == (given.Years == nil) || len(r.Other)+len(given.Other) > 0 {
+		return out, s3err.ErrMalformedXML
+	}
+	period, most := &out.Days, dfs.MaxRetentionDays
+	if given.Years != nil {
+		period, most = &out.Years, most/365
+	}
+	if *period = *cmp.Or(given.Days, given.Years); *period < 1 || *period > most {
+		return out, s3err.New(http.StatusBadRequest, "InvalidRetentionPeriod", fmt.Sprintf("The default retention period must be an integer from 1 to %d.", most))
+	}
+	return out, nil
+}
+
+type Retention struct {
+	XMLName         xml.Name `xml:"Retention"`
+	Mode            string
+	RetainUntilDate *Timestamp
+	Other           Unknown `xml:",any"`
+}
+
+type LegalHold struct {
+	XMLName xml.Name `xml:"LegalHold"`
+	Status  string
+	Other   Unknown `xml:",any"`
+}

@@ -1,0 +1,178 @@
+package s3xml
+
+import (
+	"bytes"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+)
+
+// Bounds of a document in a request.
+const (
+	maxDepth    = 16
+	maxElements = 5 * s3meta.MaxParts
+)
+
+const (
+	ContentType  = "application/xml"
+	xmlNamespace = ` xmlns="http://s3.amazonaws.com/doc/2006-03-01/"`
+	TimeLayout   = "2006-01-02T15:04:05.000Z"
+)
+
+// Decode takes exactly one element, within the bounds, and no DOCTYPE.
+func Decode(text []byte, into any) error {
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	tokens := xml.NewDecoder(bytes.NewReader(text))
+	for depth, elements := 0, 0; ; {
+		token, err := tokens.RawToken()
+		if err == io.EOF {
+			break
+		}
+		bad := err != nil
+		switch token := token.(type) {
+		case xml.StartElement:
+			depth, elements = depth+1, elements+1
+			bad = depth > maxDepth || elements > maxElements || depth == 1 && elements > 1
+		case xml.EndElement:
+			depth--
+			bad = depth < 0
+		case xml.CharData:
+			bad = depth == 0 && len(bytes.TrimSpace(token)) > 0
+		case xml.Directive:
+			bad = true
+		}
+		if bad {
+			return s3err.ErrMalformedXML
+		}
+	}
+	if xml.Unmarshal(text, into) != nil {
+		return s3err.ErrMalformedXML
+	}
+	return nil
+}
+
+// Unknown, as a field with the tag `xml:",any"`, collects the elements that a struct has no field for.
+type Unknown []struct{ XMLName xml.Name }
+
+// First names the first of them, for a message.
+func (u Unknown) First() string { return fmt.Sprintf("%.40s", u[0].XMLName.Local) }
+
+// Marshal returns a document whose root has the namespace of S3.
+func Marshal(document any) ([]byte, error) {
+	text, err := xml.Marshal(document)
+	if err != nil {
+		return nil, err
+	}
+	end := bytes.IndexAny(text, " >")
+	w := append(append(make(Writer, 0, len(text)+128), xml.Header...), text[:end]...)
+	if !bytes.HasPrefix(text[end:], []byte(" xmlns=")) {
+		w = append(w, xmlNamespace...)
+	}
+	return append(w, text[end:]...), nil
+}
+
+// Timestamp is a time as S3's documents have it.
+type Timestamp time.Time
+
+func (t Timestamp) MarshalText() ([]byte, error) {
+	return time.Time(t).UTC().AppendFormat(nil, TimeLayout), nil
+}
+
+func (t *Timestamp) UnmarshalText(text []byte) error { return (*time.Time)(t).UnmarshalText(text) }
+
+// Writer writes listings, and whatever else has keys in it. It is many times as fast as
+// encoding/xml, which also replaces control characters.
+type Writer []byte
+
+func NewDocument(root string, size int) Writer {
+	w := append(make(Writer, 0, size+256), xml.Header+"<"...)
+	return append(append(w, root...), xmlNamespace+">"...)
+}
+
+func (w *Writer) Begin(name string) { *w = append(append(append(*w, '<'), name...), '>') }
+func (w *Writer) End(name string)   { *w = append(append(append(*w, "</"...), name...), '>') }
+
+func (w *Writer) Text(name, value string) {
+	w.Begin(name)
+	done := 0
+	for i, r := range value {
+		var escaped string
+		switch {
+		case r == '<':
+			escaped = "&lt;"
+		case r == '>':
+			escaped = "&gt;"
+		case r == '&':
+			escaped = "&amp;"
+		case r == '"':
+			escaped = "&quot;"
+		case r < ' ':
+			escaped = "&#x" + strconv.FormatInt(int64(r), 16) + ";"
+		case r == utf8.RuneError && value[i:min(i+3, len(value))] != string(utf8.RuneError):
+			escaped = string(utf8.RuneError)
+		default:
+			continue
+		}
+		*w, done = append(append(*w, value[done:i]...), escaped...), i+1
+	}
+	*w = append(*w, value[done:]...)
+	w.End(name)
+}
+
+// Optional leaves the element out when it is empty.
+func (w *Writer) Optional(name, value string) {
+	if value != "" {
+		w.Text(name, value)
+	}
+}
+
+func (w *Writer) Number(name string, value int64) {
+	w.Begin(name)
+	*w = strconv.AppendInt(*w, value, 10)
+	w.End(name)
+}
+
+func (w *Writer) Flag(name string, value bool) { w.Text(name, strconv.FormatBool(value)) }
+
+func (w *Writer) Time(name string, value time.Time) {
+	w.Begin(name)
+	*w = value.UTC().AppendFormat(*w, TimeLayout)
+	w.End(name)
+}
+
+// Account writes an Owner or an Initiator.
+func (w *Writer) Account(name, id string) {
+	w.Begin(name)
+	w.Text("ID", id)
+	w.Text("DisplayName", id)
+	w.End(name)
+}
+
+func (w *Writer) Checksum(s s3meta.Checksum) { w.Optional("Checksum"+string(s.Algorithm), s.Value) }
+
+// Some returns nil for the zero value, which the XML then leaves out.
+func Some[T comparable](value T) *T {
+	if value == *new(T) {
+		return nil
+	}
+	return &value
+}
+
+// Error returns the document of an error.
+func Error(e s3err.Error, requestID string) []byte {
+	w := append(make(Writer, 0, 512), xml.Header+"<Error>"...)
+	w.Text("Code", e.Code)
+	w.Text("Message", e.Message)
+	for _, detail := range e.Details {
+		w.Optional(detail.Name, detail.Value)
+	}
+	w.Text("RequestId", requestID)
+	w.Text("HostId", requestID)
+	return append(w, "</Error>"...)
+}

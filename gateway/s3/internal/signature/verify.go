@@ -1,0 +1,212 @@
+package signature
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const maxSkew = 15 * time.Minute // between the clock that signs and ours
+
+// Values of x-amz-content-sha256 other than a hash.
+const (
+	unsignedPayload     = "UNSIGNED-PAYLOAD"
+	unsignedChunks      = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
+	signedChunks        = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+	signedChunksTrailer = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
+)
+
+// Payload is what a signature says of the body.
+type Payload struct {
+	Hash   string       // x-amz-content-sha256; may be ""
+	signer *chunkSigner // of a signature of version 4
+}
+
+func (p Payload) Chunked() bool { return strings.HasPrefix(p.Hash, "STREAMING-") }
+
+var errMissingDate = s3err.AccessDenied("AWS authentication requires a valid Date or x-amz-date header.")
+
+// DefaultRegion is what clients sign for while they know no other.
+const DefaultRegion = "us-east-1"
+
+// Verifier is safe for concurrent use.
+type Verifier struct {
+	gate        *gateway.Gate
+	region      string
+	signingKeys *lru.Cache[[2]string, []byte] // by secret and scope
+}
+
+// NewVerifier returns one for requests that are signed for a region.
+func NewVerifier(gate *gateway.Gate, region string) *Verifier {
+	keys, _ := lru.New[[2]string, []byte](1024) // it fails only for a size below 1
+	return &Verifier{gate, region, keys}
+}
+
+// Request is what a signature covers.
+type Request struct {
+	*Verifier
+	HTTP                *http.Request
+	Query               url.Values
+	Bucket, Subresource string
+	HostStyle, OnBucket bool // the host names the bucket; the URL names a bucket and no key
+	AnyRegion           bool // it may be signed for DefaultRegion, to learn the region
+
+	// Verify and VerifyForm set the rest.
+	Header    http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
+	AccessKey string      // "" without a signature, and in a cluster without keys
+	Signer    gateway.Signer
+	Payload   Payload
+}
+
+// IsPresigned tells whether a query has a signature.
+func IsPresigned(query url.Values) bool { return isPresignedV4(query) || isPresignedV2(query) }
+
+// Verify checks the signature in the header or the query, if there is one. In a cluster without
+// keys any signature passes, but a URL still expires.
+func (r *Request) Verify() (err error) {
+	r.Header = r.HTTP.Header
+	authorization := r.Header.Get("Authorization")
+	switch {
+	case authorization != "" && IsPresigned(r.Query):
+		return s3err.InvalidArgument("Only one auth mechanism allowed: a signature in the query string, or the Authorization header.", "Authorization", "")
+	case isPresignedV4(r.Query):
+		err = r.verifyQueryV4()
+	case isPresignedV2(r.Query):
+		err = r.verifyQueryV2()
+	case authorization == "" || r.gate.Keyless():
+	case strings.HasPrefix(authorization, "AWS "):
+		err = r.verifyHeaderV2(authorization)
+	default:
+		err = r.verifyHeaderV4(authorization)
+	}
+	r.Payload.Hash = r.Header.Get("X-Amz-Content-Sha256")
+	return cmp.Or(err, checkPayloadHash(r.Payload.Hash))
+}
+
+func checkPayloadHash(hash string) error {
+	switch hash {
+	case "", unsignedPayload, unsignedChunks, signedChunks, signedChunksTrailer:
+		return nil
+	case "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD", "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD-TRAILER":
+		return s3err.NotImplemented("Signature Version 4A")
+	}
+	if raw, err := hex.AppendDecode(make([]byte, 0, 32), []byte(hash)); err == nil && len(raw) == 32 {
+		return nil
+	}
+	return s3err.InvalidArgument("x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, "+
+		"STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD, STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD-TRAILER or a valid sha256 value.", "x-amz-content-sha256", hash)
+}
+
+// CheckChunked refuses aws-chunked unless the operation streams and its chunks can be verified.
+func (r *Request) CheckChunked(streams bool) error {
+	switch {
+	case !r.Payload.Chunked():
+	case !streams:
+		return s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
+	case r.Payload.Hash != unsignedChunks && r.Payload.signer == nil && !r.gate.Keyless():
+		return s3err.InvalidRequest("Signed chunks need Signature Version 4 in the Authorization header.")
+	}
+	return nil
+}
+
+// mismatch shows what was to be signed, which is how authors of clients find their mistake.
+func mismatch(accessKey, toSign, given string) s3err.Error {
+	return s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", "The request signature we calculated does not match the signature you provided. Check your key and signing method.").
+		With("AWSAccessKeyId", accessKey).With("StringToSign", toSign).With("SignatureProvided", given).With("StringToSignBytes", fmt.Sprintf("% x", toSign))
+}
+
+// requestTime returns when a request with an Authorization header was signed.
+func (r *Request) requestTime() (time.Time, error) {
+	text := cmp.Or(r.Header.Get("X-Amz-Date"), r.Header.Get("Date"))
+	at, err := time.Parse(stampLayout, text)
+	if err != nil {
+		at, err = ParseDate(text)
+	}
+	if err != nil || at.Unix() < 0 {
+		return at, errMissingDate
+	}
+	if now := time.Now(); now.Sub(at).Abs() > maxSkew {
+		return at, s3err.New(http.StatusForbidden, "RequestTimeTooSkewed", "The difference between the request time and the current time is too large.").
+			With("RequestTime", text).With("ServerTime", now.UTC().Format(time.RFC3339)).With("MaxAllowedSkewMilliseconds", maxSkew.Milliseconds())
+	}
+	return at, nil
+}
+
+// ParseDate reads the date of a header, in the forms that clients write.
+func ParseDate(text string) (at time.Time, err error) {
+	for _, layout := range []string{http.TimeFormat, time.RFC1123Z, "Mon, 2 Jan 2006 15:04:05 MST", time.RFC3339, time.RFC850, time.ANSIC} {
+		if at, err = time.Parse(layout, text); err == nil {
+			break
+		}
+	}
+	return at, err
+}
+
+func expired(at time.Time) s3err.Error {
+	return s3err.AccessDenied("Request has expired.").With("Expires", at.UTC().Format(time.RFC3339)).With("ServerTime", time.Now().UTC().Format(time.RFC3339))
+}
+
+func IsAmzName(name string) bool {
+	return len(name) > len("x-amz-") && strings.EqualFold(name[:len("x-amz-")], "x-amz-")
+}
+
+// IsToken tells whether text can be the name of a header.
+func IsToken(text string) bool {
+	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) })
+}
+
+// emptyCRC32 is what recent JavaScript SDKs put into each presigned URL, whatever the body will be.
+const emptyCRC32 = "AAAAAA=="
+
+// adoptParameters has the x-amz- parameters of a presigned URL count as headers.
+func (r *Request) adoptParameters() error {
+	r.Header = r.Header.Clone()
+	for name, values := range r.Query {
+		if !IsAmzName(name) {
+			continue
+		}
+		if !IsToken(name) {
+			return s3err.InvalidArgument("This parameter cannot be a header.", name, values[0])
+		}
+		if sent := r.Header.Values(name); len(sent) > 0 && strings.Join(sent, ",") != values[0] {
+			return s3err.InvalidArgument("A header and a query parameter of the same name differ.", name, values[0])
+		}
+		r.Header.Set(name, values[0])
+	}
+	return nil
+}
+
+// dropEmptyCRC32 follows the check of the signature, which covers that parameter too.
+func (r *Request) dropEmptyCRC32() {
+	if r.Header.Get("X-Amz-Checksum-Crc32") == emptyCRC32 && r.HTTP.Header.Get("X-Amz-Checksum-Crc32") == "" {
+		r.Header.Del("X-Amz-Checksum-Crc32")
+		r.Header.Del("X-Amz-Sdk-Checksum-Algorithm")
+	}
+}
+
+// identify sets the identity if one of the secrets of an access key ID signs the request.
+func (r *Request) identify(accessKey string, signs func(secret string) bool) (bool, error) {
+	if r.Header.Get("X-Amz-Security-Token") != "" || r.Query.Get("X-Amz-Security-Token") != "" {
+		return false, s3err.New(http.StatusBadRequest, "InvalidToken", "The provided token is malformed or otherwise invalid.")
+	}
+	signer, found, err := r.gate.FindSigner(accessKey, signs)
+	if dfs.CodeOf(err) == dfs.NotFound {
+		err = s3err.New(http.StatusForbidden, "InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.").With("AWSAccessKeyId", accessKey)
+	}
+	if found {
+		r.AccessKey, r.Signer = accessKey, signer
+	}
+	return found, err
+}
+
+type field struct{ name, value string }

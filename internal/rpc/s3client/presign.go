@@ -1,0 +1,26 @@
+package s3client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/smithy-go/encoding/httpbinding"
+)
+
+// Presign returns a URL that gets a version of an object, the current one for "". It sends nothing.
+func Presign(ctx context.Context, object *url.URL, version, region, accessKey, secret string, seconds int64) (string, error) {
+	query := url.Values{"X-Amz-Expires": {strconv.FormatInt(seconds, 10)}}
+	if version != "" {
+		query.Set("versionId", version)
+	}
+	link := &url.URL{Scheme: object.Scheme, Host: object.Host, Path: object.Path, RawPath: httpbinding.EscapePath(object.Path, false), RawQuery: query.Encode()}
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+	signed, _, err := signer.PresignHTTP(ctx, aws.Credentials{AccessKeyID: accessKey, SecretAccessKey: secret},
+		&http.Request{Method: http.MethodGet, URL: link, Header: http.Header{}}, "UNSIGNED-PAYLOAD", "s3", region, time.Now())
+	return signed, err
+}
