@@ -177,6 +177,12 @@ func (i Inodes) Move(ctx context.Context, from, to Ref, replace bool, keep Keep)
 	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(from), To: dfs.Ref(to), Replace: replace, Keep: protocol.Keeping(keep)}, from.Name, to.Name)
 }
 
+// Exchange swaps two names atomically. Errors: ErrCrossDevice in a versioned bucket, ErrInvalid below
+// feature level 8.
+func (i Inodes) Exchange(ctx context.Context, a, b Ref) (Touched, error) {
+	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(a), To: dfs.Ref(b), Exchange: true}, a.Name, b.Name)
+}
+
 // SetAttributes removes some attributes and then sets others.
 func (i Inodes) SetAttributes(ctx context.Context, at Ref, set Attributes, remove []string) (Touched, error) {
 	return i.change(ctx, protocol.ChangeNode, protocol.ChangeNodeRequest{At: dfs.Ref(at), Set: set.packed, Remove: remove})

@@ -110,6 +110,7 @@ var kinds = [...]kind{
 	87: of[ClaimChunk](7),
 	88: of[FinishSave](8),
 	89: of[ReclaimLocks](8),
+	92: of[ExchangeNames](PosixLevel),
 }
 
 // kind is what all commands of a number have in common.

@@ -378,7 +378,7 @@ func (c *ChangeNode) apply(tx *transaction) (Result, error) {
 	if f.deleted && f.Parent != tree.Unlinked { // the trash keeps what was deleted as it was
 		return Result{}, staleRef(f.ID)
 	}
-	attributes, err := f.Attributes().Change(c.Set, c.Remove)
+	attributes, err := tx.mergeAttributes(f.Attributes(), c.Set, c.Remove)
 	if err := cmp.Or(err, tx.checkPolicy(c.Set)); err != nil {
 		return Result{}, err
 	}
@@ -403,6 +403,12 @@ func (tx *transaction) timeSet(n *tree.Inode, set dfs.Attributes) {
 func (tx *transaction) inherit(own dfs.Attributes, old *tree.Inode) (dfs.Attributes, error) {
 	if tx.level < GrantsLevel || old == nil || old.Directory || old.Symlink || old.Attributes() == "" {
 		return own, nil
+	}
+	if tx.level >= PosixLevel {
+		var err error
+		if own, err = inheritPosix(own, old.Attributes()); err != nil {
+			return "", err
+		}
 	}
 	return own.Inheriting(old.Attributes())
 }

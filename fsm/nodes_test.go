@@ -17,7 +17,7 @@ func mountCommands(t testing.TB) []Command {
 	a, b, set := dfs.Ref{Dir: 1, Name: "ü b", Inode: 9}, dfs.Ref{Dir: 7, Name: "x"}, attributes(t, "mode", "640", "ü", "")
 	return []Command{
 		&MakeNode{a, true, "../x", set, 3, 2, nil}, &LinkName{a, b}, &RemoveName{a, true, Keeping{3, 9}}, &MoveName{a, b, true, Keeping{3, 9}},
-		&ChangeNode{a, set, []string{"x"}}, &KeepOpen{3, []uint64{4}, []dfs.Ref{a, b}},
+		&ExchangeNames{a, b}, &ChangeNode{a, set, []string{"x"}}, &KeepOpen{3, []uint64{4}, []dfs.Ref{a, b}},
 		&LockFile{a, dfs.FileLock{Session: 3, Owner: 1 << 63, Kind: dfs.LockExclusive, Start: 1, End: dfs.MaxOffset, Flock: true, PID: 5}},
 		&MakeNode{At: a, Session: 3, Unfinished: &Unfinished{}}, &Write{Target: Target{dfs.Root, 9}, Unfinished: &Unfinished{}},
 		&FinishSave{Target{dfs.Root, 9}}, &ReclaimLocks{a, 2, 3},
@@ -46,6 +46,9 @@ func (d *driver) mount(s *State, session uint64) Command {
 		file := Target{Path: d.existing(s)}
 		all = append(all, &MakeNode{At: to, Unfinished: &Unfinished{}}, &FinishSave{file}, &ReclaimLocks{from, d.rng.Uint64N(s.tree.NextID), session},
 			&Write{Target: file, Writer: 7, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: start / 4}}, Unfinished: &Unfinished{}})
+	}
+	if s.level >= PosixLevel {
+		all = append(all, &ExchangeNames{from, ref(d.existing(s))}, &ExchangeNames{from, to})
 	}
 	return all[d.rng.IntN(len(all))]
 }

@@ -31,6 +31,11 @@ func (a Attributes) Mode() (fs.FileMode, bool) {
 	if !ok {
 		return 0, false
 	}
+	return ParseMode(text), true
+}
+
+// ParseMode reads a valid value of AttrMode.
+func ParseMode(text string) fs.FileMode {
 	octal, _ := strconv.ParseUint(text, 8, 12) // validated by checkAttribute
 	mode := fs.FileMode(octal).Perm()
 	for _, special := range specialModes {
@@ -38,5 +43,5 @@ func (a Attributes) Mode() (fs.FileMode, bool) {
 			mode |= special.mode
 		}
 	}
-	return mode, true
+	return mode
 }

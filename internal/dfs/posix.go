@@ -15,6 +15,12 @@ const (
 	AttrNode  = "posix.node"  // makes an empty file a FIFO, a socket or a device; see Node
 )
 
+// Attributes in which a mount keeps what is too long once it is escaped; see mount/internal/escape.
+const (
+	AttrLongNamePrefix = "posix.name." // and the hash of the name
+	AttrLongTarget     = "posix.target"
+)
+
 // Node is the value of AttrNode: "fifo", "socket", "char MAJOR MINOR" or "block MAJOR MINOR".
 type Node struct {
 	Type         fs.FileMode // fs.ModeNamedPipe, fs.ModeSocket, or fs.ModeDevice with or without fs.ModeCharDevice

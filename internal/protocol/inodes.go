@@ -53,10 +53,11 @@ type RemoveNameRequest struct {
 
 // MoveNameRequest is the body of POST /inodes/move.
 type MoveNameRequest struct {
-	From    dfs.Ref `json:"from" dfs:"required"`
-	To      dfs.Ref `json:"to" dfs:"required"`
-	Replace bool    `json:"replace,omitempty"`
-	Keep    Keeping `json:"keep,omitzero"`
+	From     dfs.Ref `json:"from" dfs:"required"`
+	To       dfs.Ref `json:"to" dfs:"required"`
+	Replace  bool    `json:"replace,omitempty"`
+	Keep     Keeping `json:"keep,omitzero"`
+	Exchange bool    `json:"exchange,omitempty"` // swap the two, from level 8 on
 }
 
 // ChangeNodeRequest is the body of POST /inodes/attributes.

@@ -124,6 +124,8 @@ func (n *Namespace) changeInodes(c *calls.Call, command fsm.Command, refs ...dfs
 	last := refs[len(refs)-1]
 	wanted := []dfs.Ref{{Dir: last.Dir, Name: last.Name, Inode: result.ID}}
 	switch command.(type) {
+	case *fsm.ExchangeNames:
+		wanted = append(wanted, dfs.Ref{Dir: refs[0].Dir, Name: refs[0].Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
 	case *fsm.MoveName:
 		wanted = append(wanted, dfs.Ref{Dir: last.Dir, Name: last.Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
 	case *fsm.MakeNode, *fsm.LinkName, *fsm.RemoveName:
@@ -185,7 +187,22 @@ func (n *Namespace) moveName(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&r); err != nil {
 		return calls.Reply{}, err
 	}
+	if r.Exchange {
+		return n.exchangeNames(c, &r)
+	}
 	return n.changeInodes(c, &fsm.MoveName{From: r.From, To: r.To, Replace: r.Replace, Keep: fsm.Keeping(r.Keep)}, r.From, r.To)
+}
+
+func (n *Namespace) exchangeNames(c *calls.Call, r *protocol.MoveNameRequest) (calls.Reply, error) {
+	if r.Replace || r.Keep != (protocol.Keeping{}) {
+		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "an exchange replaces nothing; leave out replace and keep")
+	}
+	var level uint64
+	n.State.Read(func(s *fsm.State) { level = s.Level() })
+	if level < fsm.PosixLevel { // as from a NameNode that does not know the field; a conflict would mean a stale inode
+		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "exchanging names needs feature level %d; run 'dfs admin upgrade finalize'", fsm.PosixLevel)
+	}
+	return n.changeInodes(c, &fsm.ExchangeNames{A: r.From, B: r.To}, r.From, r.To)
 }
 
 func (n *Namespace) changeNode(c *calls.Call) (calls.Reply, error) {

@@ -1,0 +1,93 @@
+package fsm
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// PosixLevel adds ExchangeNames, and makes uploads and changes of the mode aware of POSIX ACLs.
+const PosixLevel = 8
+
+// ExchangeNames is renameat2(2) with RENAME_EXCHANGE. It is authorized as two renames. Watchers see
+// each name replaced.
+type ExchangeNames struct{ A, B dfs.Ref }
+
+func (c *ExchangeNames) code(x *codec.Coder) {
+	codeRef(&c.A, x)
+	codeRef(&c.B, x)
+}
+
+func (c *ExchangeNames) permit(v View) error {
+	return cmp.Or(v.Permit(&MoveName{From: c.A, To: c.B}), v.Permit(&MoveName{From: c.B, To: c.A}))
+}
+
+func (c *ExchangeNames) apply(tx *transaction) (Result, error) {
+	pathA, a, errA := tx.movable(c.A)
+	pathB, b, errB := tx.movable(c.B)
+	if err := cmp.Or(errA, errB); err != nil || a.ID == b.ID {
+		return Result{}, err
+	}
+	if pathA.Within(pathB) || pathB.Within(pathA) {
+		return Result{}, dfs.Errorf(dfs.Invalid, "%s and %s cannot be exchanged: one is inside the other", pathA, pathB)
+	}
+	if err := cmp.Or(tx.checkMoved(a, pathA, pathB), tx.checkMoved(b, pathB, pathA)); err != nil {
+		return Result{}, err
+	}
+	if err := tx.tree.Exchange(a, b, pathA, pathB); err != nil {
+		return Result{}, err
+	}
+	tx.emitArrival(pathA, b, a)
+	tx.emitArrival(pathB, a, b)
+	return Result{}, nil
+}
+
+// movable is named for something that must exist, and that nobody else has locked.
+func (tx *transaction) movable(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
+	path, n, err := tx.named(ref)
+	if err != nil {
+		return path, nil, err
+	}
+	if n == nil {
+		return path, nil, dfs.Errorf(dfs.NotFound, "there is no %s", path)
+	}
+	return path, n, tx.checkLocks(new(dfs.Condition), path, true)
+}
+
+// mergeAttributes is dfs.Attributes.Change, in which a mode that comes without an ACL is a chmod(2).
+func (tx *transaction) mergeAttributes(old, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
+	changed, err := old.Change(set, remove)
+	mode, setsMode := set.Mode()
+	_, setsACL := set.Get(dfs.AttrAccessACL)
+	if err != nil || tx.level < PosixLevel || !setsMode || setsACL {
+		return changed, err
+	}
+	acl := dfs.AccessACL(changed.Get)
+	if acl == nil {
+		return changed, nil
+	}
+	all := maps.Collect(changed.All())
+	maps.Copy(all, dfs.PosixPermissions(mode, acl))
+	return dfs.NewAttributes(all)
+}
+
+// inheritPosix adds to the attributes of a new file what it keeps of the one that it replaces: the long
+// form of its name and, unless it brings a mode, its ACL.
+func inheritPosix(own, old dfs.Attributes) (dfs.Attributes, error) {
+	_, bringsMode := own.Mode()
+	kept := make(map[string]string)
+	for name, value := range old.All() {
+		if name == dfs.AttrAccessACL && !bringsMode || strings.HasPrefix(name, dfs.AttrLongNamePrefix) {
+			kept[name] = value
+		}
+	}
+	if len(kept) == 0 {
+		return own, nil
+	}
+	maps.Insert(kept, own.All())
+	return dfs.NewAttributes(kept)
+}
