@@ -8,6 +8,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 const modeBits = 0o7777
@@ -72,6 +74,8 @@ func number(entry client.Entry, name string, base int, otherwise uint32) uint32 
 	return otherwise
 }
 
+func targetOf(link client.Entry) string { return escape.DecodeTarget(link.Target(), link.Attributes) }
+
 // attrOf is what stat shows.
 func (fs *fileSystem) attrOf(info client.Inode) fuse.Attr {
 	entry, special := info.Entry, specialOf(info.Entry)
@@ -80,7 +84,7 @@ func (fs *fileSystem) attrOf(info client.Inode) fuse.Attr {
 		Size:    uint64(entry.Size),
 		Blocks:  uint64(entry.Size-entry.Holes+511) / 512,
 		Blksize: maxRequest,
-		Mode:    typeOf(entry) | number(entry, dfs.AttrMode, 8, uint32(entry.Mode().Perm()))&modeBits,
+		Mode:    typeOf(entry) | modeOf(entry),
 		Owner:   fuse.Owner{Uid: number(entry, dfs.AttrUID, 10, fs.owner.Uid), Gid: number(entry, dfs.AttrGID, 10, fs.owner.Gid)},
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
 		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
@@ -92,7 +96,7 @@ func (fs *fileSystem) attrOf(info client.Inode) fuse.Attr {
 		attr.Nlink = uint32(2 + info.Subdirectories)
 	}
 	if entry.Type == client.TypeSymlink {
-		attr.Size = uint64(len(entry.Target()))
+		attr.Size = uint64(len(targetOf(entry)))
 	}
 	atime := entry.MTime
 	if text, ok := entry.Attributes.Get(dfs.AttrATime); ok {
@@ -114,25 +118,31 @@ func decimal(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
 func octal(mode uint32) string { return strconv.FormatUint(uint64(mode&modeBits), 8) }
 
-// firstAttributes are those of something new in the directory dir. A mode that is the default takes
-// no memory of NameNodes.
-func firstAttributes(owner fuse.Owner, what newNode, dir fuse.Attr) map[string]string {
-	kind, mode := what.mode&syscall.S_IFMT, what.mode&modeBits
-	if dir.Mode&syscall.S_ISGID != 0 {
-		if owner.Gid = dir.Gid; kind == syscall.S_IFDIR {
-			mode |= syscall.S_ISGID
+// firstAttributes are those of something new under a name.
+func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (client.Attributes, error) {
+	dir, kind := fs.nodes.info(at.dir), what.mode&syscall.S_IFMT
+	if above := fs.attrOf(dir); above.Mode&syscall.S_ISGID != 0 {
+		owner.Gid = above.Gid
+		if kind == syscall.S_IFDIR {
+			what.mode |= syscall.S_ISGID
 		}
 	}
 	all := map[string]string{dfs.AttrUID: decimal(owner.Uid), dfs.AttrGID: decimal(owner.Gid)}
-	if kind != syscall.S_IFLNK && (kind == syscall.S_IFDIR && mode != 0o755 || kind != syscall.S_IFDIR && mode != 0o644) {
-		all[dfs.AttrMode] = octal(mode)
+	if kind != syscall.S_IFLNK {
+		maps.Copy(all, firstPermissions(what, dir.Entry))
+	}
+	if attribute, value := escape.Long(at.name); attribute != "" {
+		all[attribute] = value
+	}
+	if what.longTarget != "" {
+		all[dfs.AttrLongTarget] = what.longTarget
 	}
 	for special, bits := range nodeTypes {
 		if bits == kind {
 			all[dfs.AttrNode] = dfs.Node{Type: special, Major: unix.Major(uint64(what.device)), Minor: unix.Minor(uint64(what.device))}.String()
 		}
 	}
-	return all
+	return client.NewAttributes(all)
 }
 
 // catchUp returns the view of a node after its draft has followed the newest version, unless the
@@ -161,11 +171,23 @@ func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut
 	out.SetAttrTimeout(v.valid)
 }
 
-// GetAttr implements fuse.RawFileSystem. What the cluster does not find any more stays as it was.
+// GetAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) GetAttr(interrupted <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	n := fs.nodes.get(in.NodeId)
+	if status := fs.revalidate(interrupted, &in.InHeader); !status.Ok() {
+		return status
+	}
+	v := fs.catchUp(n)
+	out.Attr = fs.attrIn(v)
+	out.SetTimeout(v.valid)
+	return fuse.OK
+}
+
+// revalidate brings the node of a request up to date. What the cluster does not find any more stays as it was.
+func (fs *fileSystem) revalidate(interrupted <-chan struct{}, in *fuse.InHeader) fuse.Status {
+	n := fs.nodes.get(in.NodeId)
 	if fs.nodes.due(n, 0) {
-		status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		status := fs.serve(interrupted, in, func(ctx context.Context) error {
 			defer fs.holdPaths()()
 			return fs.restat(ctx, n)
 		})
@@ -173,9 +195,6 @@ func (fs *fileSystem) GetAttr(interrupted <-chan struct{}, in *fuse.GetAttrIn, o
 			return status
 		}
 	}
-	v := fs.catchUp(n)
-	out.Attr = fs.attrIn(v)
-	out.SetTimeout(v.valid)
 	return fuse.OK
 }
 
@@ -220,7 +239,8 @@ func (fs *fileSystem) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, o
 }
 
 func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) error {
-	set := changesOf(in)
+	info := fs.nodes.info(f.node)
+	set := changesOf(in, info.Entry)
 	size, resized := in.GetSize()
 	if resized {
 		if err := fs.mayWrite(ctx, fs.nodes.info(f.node).Path); err != nil {
@@ -230,14 +250,14 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) 
 			delete(set, dfs.AttrMTime)
 		}
 	}
-	attr := fs.attrOf(fs.nodes.info(f.node))
+	attr := fs.attrOf(info)
 	if mode, ok := in.GetMode(); ok {
 		attr.Mode = attr.Mode&^modeBits | mode&modeBits
 	}
 	// An empty request is chown(-1, -1), or comes before a write that drops set-ID bits.
 	empty := in.Valid&^(fuse.FATTR_FH|fuse.FATTR_LOCKOWNER|fuse.FATTR_CTIME) == 0
-	if plain := withoutSetID(attr.Mode); plain != attr.Mode && (empty || in.Valid&fuse.FATTR_KILL_SUIDGID != 0) {
-		set[dfs.AttrMode] = octal(plain)
+	if plain := withoutSetID(attr, in.Caller); plain != attr.Mode && (empty || in.Valid&fuse.FATTR_KILL_SUIDGID != 0) {
+		maps.Copy(set, chmod(info.Entry, plain))
 	}
 	if resized {
 		var err error
@@ -263,10 +283,10 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) 
 	return fs.setAttributes(ctx, f, set)
 }
 
-func changesOf(in *fuse.SetAttrIn) map[string]string {
+func changesOf(in *fuse.SetAttrIn, of client.Entry) map[string]string {
 	set := make(map[string]string)
 	if mode, ok := in.GetMode(); ok {
-		set[dfs.AttrMode] = octal(mode)
+		set = chmod(of, mode)
 	}
 	if uid, ok := in.GetUID(); ok {
 		set[dfs.AttrUID] = decimal(uid)
@@ -275,34 +295,21 @@ func changesOf(in *fuse.SetAttrIn) map[string]string {
 		set[dfs.AttrGID] = decimal(gid)
 	}
 	if mtime, ok := in.GetMTime(); ok {
-		set[dfs.AttrMTime] = dfs.FormatTime(mtime)
+		set[dfs.AttrMTime] = formatTime(mtime)
 	}
 	if atime, ok := in.GetATime(); ok {
-		set[dfs.AttrATime] = dfs.FormatTime(atime)
+		set[dfs.AttrATime] = formatTime(atime)
 	}
 	return set
 }
 
-// withoutSetID returns a mode as a write or a chown leaves it. Without the right to execute, the
-// set-group-ID bit gives nothing and stays.
-func withoutSetID(mode uint32) uint32 {
-	switch {
-	case mode&syscall.S_IFMT == syscall.S_IFDIR:
-		return mode
-	case mode&syscall.S_IXGRP != 0:
-		return mode &^ (syscall.S_ISUID | syscall.S_ISGID)
+// formatTime clamps a time to the years that can be stored, as Linux does for other file systems.
+func formatTime(t time.Time) string {
+	const first, last = -62167219200, 253402300799 // seconds of the years 0 to 9999
+	if clamped := min(max(t.Unix(), first), last); clamped != t.Unix() {
+		t = time.Unix(clamped, 0)
 	}
-	return mode &^ syscall.S_ISUID
-}
-
-// dropSetID is for who has the turn, as is setAttributes.
-func (fs *fileSystem) dropSetID(ctx context.Context, f *file) error {
-	mode := number(fs.nodes.info(f.node).Entry, dfs.AttrMode, 8, 0)
-	if withoutSetID(mode) == mode {
-		return nil
-	}
-	defer fs.dropAttributes(f.node.id)
-	return fs.setAttributes(ctx, f, map[string]string{dfs.AttrMode: octal(withoutSetID(mode))})
+	return dfs.FormatTime(t)
 }
 
 // keepATime adds the atime to a change of the mtime, which it would otherwise follow.
@@ -314,7 +321,7 @@ func keepATime(set map[string]string, info client.Inode) {
 	}
 }
 
-// setAttributes changes some at once, whatever else is not committed.
+// setAttributes changes some at once, whatever else is not committed. The caller has the turn.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
 	defer fs.holdPaths()()
 	n := f.node
@@ -328,7 +335,7 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return err
 	}
 	var outcome client.Touched
-	if !info.Deleted || fs.shared && f.draft != nil { // else only this mount knows it still
+	if !info.Deleted || fs.shared && f.draft != nil || fs.orphans.has(n) { // else only this mount knows it still
 		outcome, err = fs.cluster.setAttributes(ctx, at, checked, remove)
 	}
 	if errors.Is(err, client.ErrTooLarge) {

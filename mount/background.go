@@ -34,6 +34,7 @@ func (fs *fileSystem) background() {
 	fs.every(func(int) {
 		fs.retries.expire(retryTime)
 		fs.pinReaders()
+		fs.releaseOrphans()
 		fs.session.unpinIdle(fs.ctx)
 	})
 	slots := make(chan struct{}, maxTending)

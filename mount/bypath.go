@@ -38,15 +38,16 @@ func (s byPath) stat(ctx context.Context, at place) (client.Inode, error) {
 	return plainInode(entry), err
 }
 
-func (s byPath) list(dir place) pager {
-	p := new(pathPager)
+func (s byPath) list(dir place, after string) pager {
+	p := &pathPager{after: after}
 	p.pull, p.end = iter.Pull2(s.c.List(s.life, dir.path))
 	return p
 }
 
 type pathPager struct {
-	pull func() (client.Entry, error, bool)
-	end  func()
+	pull  func() (client.Entry, error, bool)
+	end   func()
+	after string
 }
 
 func (p *pathPager) next(context.Context) (page client.InodePage, _ error) {
@@ -55,7 +56,9 @@ func (p *pathPager) next(context.Context) (page client.InodePage, _ error) {
 		if err != nil || !ok {
 			return page, err
 		}
-		page.Inodes = append(page.Inodes, plainInode(entry))
+		if entry.Name > p.after {
+			page.Inodes = append(page.Inodes, plainInode(entry))
+		}
 	}
 	page.More = true
 	return page, nil

@@ -25,6 +25,9 @@ type Config struct {
 	// Writeback lets close return before a small new file is stored, in directories that this mount has
 	// just made. See docs/connect/mount.md for what is given up.
 	Writeback bool
+	// AllowDevices and AllowSetID lift nodev and nosuid, which only root may do. Whoever can write to
+	// the mounted directory, through any client, can then become root on this machine.
+	AllowDevices, AllowSetID bool
 
 	round      time.Duration // of the background tasks; 0 means defaultRound
 	sessionTTL time.Duration // 0 means defaultSessionTTL

@@ -123,6 +123,7 @@ type pendingWrite struct {
 	mapped     bool // the kernel writes back a page
 	appends    bool
 	dropsSetID bool
+	by         fuse.Caller
 	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
 	decided atomic.Bool
 }
@@ -140,6 +141,7 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 		buffer:     buffers.Get().(*[maxRequest]byte),
 		offset:     int64(in.Offset),
 		mapped:     in.WriteFlags&fuse.WRITE_CACHE != 0,
+		by:         in.Caller,
 		dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
 	}
 	w.size = copy(w.buffer[:], data)
@@ -177,8 +179,11 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 	if err := fs.follow(h.file); err != nil {
 		return err
 	}
+	if err := fs.dropCapabilities(fs.ctx, h.file); err != nil {
+		return err
+	}
 	if w.dropsSetID {
-		if err := fs.dropSetID(fs.ctx, h.file); err != nil {
+		if err := fs.dropSetID(fs.ctx, h.file, w.by); err != nil {
 			return err
 		}
 	}

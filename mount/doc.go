@@ -16,6 +16,8 @@
 //   - queue (queue.go, writeback.go): new files that are not stored yet
 //   - losses (losses.go): write-back errors that are not reported yet
 //   - registry (registry.go): open files and listings by their handles
+//   - offsetCache (offsets.go): which name each offset of a directory stands for
+//   - orphans (orphans.go): deleted files that can still be opened
 //   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
 //
 // Start reading at node.go, open.go (close-to-open), data.go (reading, writing) and commit.go.

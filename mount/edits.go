@@ -162,6 +162,9 @@ func (t *nodeTable) attributesSet(n *node, set map[string]string, remove []strin
 	defer t.mu.Unlock()
 	if n.edits != nil {
 		maps.DeleteFunc(n.edits.deferred, func(name, _ string) bool { _, replaced := set[name]; return replaced })
+		for _, name := range remove {
+			delete(n.edits.deferred, name)
+		}
 	}
 	n.setAttributes(set, remove)
 	n.known = time.Now()

@@ -45,6 +45,8 @@ type fileSystem struct {
 	session  *session
 	handles  registry[handle]
 	listings registry[listing]
+	offsets  offsetCache
+	orphans  orphans
 	retries  retries
 	queue    queue
 	losses   losses

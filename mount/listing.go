@@ -4,6 +4,7 @@ package mount
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 // listing is a directory that a program has opened. It holds one page of the cluster at a time.
@@ -18,24 +20,35 @@ type listing struct {
 	dir *node
 
 	mu      sync.Mutex // held during calls; guards what follows
-	pager   pager      // nil until it has begun
-	more    bool       // the pager has
-	first   uint64     // the offset of kept
-	kept    []listed   // since the last request, which the kernel may take only in part
-	failure error      // that the next request is told
+	offsets *offsets
+	pager   pager    // nil until it has begun
+	more    bool     // the pager has
+	count   int      // of the names that the pager has given
+	at      uint64   // the offset that kept follows
+	kept    []listed // since the last request, which the kernel may take only in part
+	failure error    // that the next request is told
 }
 
-// listed is an entry, and when the cluster was asked for it.
+// listed is an entry, with the name that programs see, and when the cluster was asked for it.
 type listed struct {
 	client.Inode
-	asked time.Time
+	offset uint64
+	asked  time.Time
 }
 
 func (l *listing) end() {
 	if l.pager != nil {
 		l.pager.stop()
 	}
-	l.pager, l.first, l.kept = nil, 0, nil
+	l.pager, l.kept = nil, nil
+}
+
+// advance drops the entries up to an offset, and tells whether that was among those kept.
+func (l *listing) advance(offset uint64) bool {
+	if i := slices.IndexFunc(l.kept, func(entry listed) bool { return entry.offset == offset }); i >= 0 {
+		l.at, l.kept = offset, l.kept[i+1:]
+	}
+	return l.at == offset
 }
 
 // OpenDir implements fuse.RawFileSystem. Every listing asks the cluster: that is close-to-open.
@@ -51,6 +64,7 @@ func (fs *fileSystem) ReleaseDir(in *fuse.ReleaseIn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.end()
+	fs.offsets.trim()
 }
 
 // ReadDir implements fuse.RawFileSystem.
@@ -81,27 +95,33 @@ func (fs *fileSystem) list(interrupted <-chan struct{}, in *fuse.ReadIn, add fun
 			l.failure = nil
 			return err
 		}
-		if l.pager == nil || in.Offset == 0 || in.Offset < l.first {
-			if err := fs.begin(ctx, l); err != nil {
-				return err
-			}
+		if err := fs.seek(ctx, l, in.Offset); err != nil {
+			return err
 		}
-		for offset := in.Offset; ; offset++ {
-			info, ok, err := fs.listedAt(ctx, l, offset, in.Offset)
-			if err != nil && offset > in.Offset && ctx.Err() == nil { // the kernel must hear of the nodes so far
-				l.failure = err
-			}
-			if err != nil && offset > in.Offset {
+		for i := 0; ; i++ {
+			err := fs.fetch(ctx, l, i)
+			if err != nil && i > 0 { // the kernel must hear of the nodes so far
+				if ctx.Err() == nil {
+					l.failure = err
+				}
 				return nil
 			}
-			if !ok || !add(l.dir, info, fuse.DirEntry{Name: info.Name, Mode: typeOf(info.Entry), Ino: inodeOf(info.Entry), Off: offset + 1}) {
+			if err != nil || i == len(l.kept) {
 				return err
+			}
+			info := l.kept[i]
+			if !add(l.dir, info, fuse.DirEntry{Name: info.Name, Mode: typeOf(info.Entry), Ino: inodeOf(info.Entry), Off: info.offset}) {
+				return nil
 			}
 		}
 	})
 }
 
-func (fs *fileSystem) begin(ctx context.Context, l *listing) error {
+// seek makes the entries that follow an offset the next ones.
+func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error {
+	if l.pager != nil && offset != 0 && l.advance(offset) {
+		return nil
+	}
 	l.end()
 	if err := fs.drain(ctx, l.dir); err != nil {
 		return err
@@ -110,33 +130,46 @@ func (fs *fileSystem) begin(ctx context.Context, l *listing) error {
 	if !at.attached {
 		return syscall.ESTALE
 	}
-	l.pager, l.more = fs.cluster.list(at), true
-	l.kept = []listed{{Inode: fs.nodes.info(l.dir)}, {Inode: fs.nodes.info(fs.nodes.above(l.dir))}}
+	if l.offsets == nil || offset == 0 && l.offsets.mostlyDeleted() {
+		l.offsets = fs.offsets.get(l.dir.id)
+	}
+	after := l.offsets.name(offset)
+	l.pager, l.more, l.count = fs.cluster.list(at, after), true, 0
+	if after != "" {
+		l.at = offset
+		return nil
+	}
+	l.at = 0
+	l.kept = []listed{{Inode: fs.nodes.info(l.dir), offset: 1}, {Inode: fs.nodes.info(fs.nodes.above(l.dir)), offset: 2}}
 	l.kept[0].Name, l.kept[1].Name = ".", ".."
+	for len(l.kept) > 0 && !l.advance(offset) { // an offset that this mount does not know counts from the start
+		l.advance(l.kept[len(l.kept)-1].offset)
+		if err := fs.fetch(ctx, l, 0); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-// listedAt returns the entry at an offset, if there is one, and forgets those before from.
-func (fs *fileSystem) listedAt(ctx context.Context, l *listing, offset, from uint64) (listed, bool, error) {
-	for {
-		passed := min(from-l.first, uint64(len(l.kept)))
-		if l.first, l.kept = l.first+passed, l.kept[passed:]; offset-l.first < uint64(len(l.kept)) {
-			return l.kept[offset-l.first], true, nil
-		}
-		if !l.more {
-			return listed{}, false, nil
-		}
+// fetch reads pages until l.kept has an index, or the directory ends.
+func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
+	for index >= len(l.kept) && l.more {
 		asked := time.Now()
 		page, err := l.pager.next(ctx)
 		if err != nil {
 			l.end()
-			return listed{}, false, fs.failedIn(ctx, l.dir, err)
+			return fs.failedIn(ctx, l.dir, err)
 		}
-		if l.more = page.More; page.Dir.IsDir() {
+		l.more = page.More
+		if page.Dir.IsDir() {
 			fs.nodes.refresh(l.dir, page.Dir, asked)
 		}
 		for _, info := range page.Inodes {
-			l.kept = append(l.kept, listed{info, asked})
+			l.count++
+			offset := l.offsets.of(info.Name, l.count)
+			info.Name = escape.DecodeName(info.Name, info.Attributes)
+			l.kept = append(l.kept, listed{info, offset, asked})
 		}
 	}
+	return nil
 }

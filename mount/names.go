@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 // attrNone is an attribute that nothing has.
@@ -88,15 +91,15 @@ func (fs *fileSystem) writablePlace(at name) (place, error) {
 
 // newNode is what a program asks to be made.
 type newNode struct {
-	mode, device uint32
-	target       string
-	pinned       bool
+	mode, umask, device uint32
+	target, longTarget  string // see escape.Target
+	pinned              bool
 }
 
 // add has something made under a name, and tells the kernel of its node.
 func (fs *fileSystem) add(ctx context.Context, in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) (*node, error) {
 	at := name{fs.nodes.get(in.NodeId), text}
-	attributes, err := client.NewAttributes(firstAttributes(in.Owner, what, fs.attrOf(fs.nodes.info(at.dir))))
+	attributes, err := fs.firstAttributes(at, in.Owner, what)
 	if err != nil {
 		return nil, err
 	}
@@ -160,22 +163,23 @@ func (fs *fileSystem) Mknod(interrupted <-chan struct{}, in *fuse.MknodIn, name 
 	if !fs.shared && in.Mode&syscall.S_IFMT != syscall.S_IFREG {
 		return fuse.EPERM
 	}
-	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: in.Mode, device: in.Rdev}, out)
+	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: in.Mode, umask: in.Umask, device: in.Rdev}, out)
 }
 
 // Mkdir implements fuse.RawFileSystem.
 func (fs *fileSystem) Mkdir(interrupted <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: syscall.S_IFDIR | in.Mode}, out)
+	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: syscall.S_IFDIR | in.Mode, umask: in.Umask}, out)
 }
 
 // Symlink implements fuse.RawFileSystem.
 func (fs *fileSystem) Symlink(interrupted <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
-	return fs.serveAdd(interrupted, in, name, newNode{mode: syscall.S_IFLNK | 0o777, target: target}, out)
+	stored, long := escape.Target(target)
+	return fs.serveAdd(interrupted, in, name, newNode{mode: syscall.S_IFLNK | 0o777, target: stored, longTarget: long}, out)
 }
 
 // Readlink implements fuse.RawFileSystem.
 func (fs *fileSystem) Readlink(_ <-chan struct{}, in *fuse.InHeader) ([]byte, fuse.Status) {
-	return []byte(fs.nodes.info(fs.nodes.get(in.NodeId)).Target()), fuse.OK
+	return []byte(targetOf(fs.nodes.info(fs.nodes.get(in.NodeId)).Entry)), fuse.OK
 }
 
 // Link implements fuse.RawFileSystem. It commits first: programs publish a file by linking it.
@@ -191,6 +195,9 @@ func (fs *fileSystem) Link(interrupted <-chan struct{}, in *fuse.LinkIn, text st
 		source := fs.nodes.placeOf(n)
 		if source.inSnapshot() {
 			return syscall.EXDEV
+		}
+		if err := fs.storeLongName(ctx, n, text); err != nil {
+			return err
 		}
 		_, err := fs.arrive(ctx, name{fs.nodes.get(in.NodeId), text}, out, func(to place) (client.Touched, error) {
 			outcome, err := fs.cluster.link(ctx, source, to)
@@ -209,7 +216,7 @@ func neverStale(err error) error {
 	return err
 }
 
-// displace has free take a name from what has it, and keeps that for those who have it open.
+// displace has free take a name from what has it, and keeps that for those who have it open, or may open it again.
 func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Keep) (client.Touched, error)) error {
 	n := fs.nodes.child(at)
 	var keep client.Keep
@@ -222,7 +229,8 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 		defer f.give()
 	}
 	open := f != nil && f.draft != nil
-	if n != nil && (open || !fs.shared) {
+	orphaned := f != nil && fs.keepOrphan(ctx, n)
+	if n != nil && (open || orphaned || !fs.shared) {
 		keep = client.Keep{Session: fs.session.current(), Inode: fs.nodes.info(n).Inode}
 	}
 	if open && !fs.shared {
@@ -231,8 +239,11 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 		}
 	}
 	outcome, err := free(keep)
-	if open && fs.shared && (outcome.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil) {
+	if (open || orphaned) && fs.shared && (outcome.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil) {
 		fs.session.note(keep.Session, keep.Inode, false)
+	}
+	if orphaned && outcome.Inode != keep.Inode {
+		fs.releaseOrphan(n.id)
 	}
 	if err != nil {
 		return err
@@ -296,19 +307,55 @@ func (fs *fileSystem) Rmdir(interrupted <-chan struct{}, in *fuse.InHeader, name
 // Rename implements fuse.RawFileSystem. It commits first. Otherwise a program that renames before it
 // closes would put an empty file in the place of a good one.
 func (fs *fileSystem) Rename(interrupted <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
-	if in.Flags&^unix.RENAME_NOREPLACE != 0 {
+	if in.Flags&^(unix.RENAME_NOREPLACE|unix.RENAME_EXCHANGE) != 0 {
 		return fuse.EINVAL
 	}
 	from, to := name{fs.nodes.get(in.NodeId), oldName}, name{fs.nodes.get(in.Newdir), newName}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		if err := fs.settle(ctx, fs.nodes.child(from)); err != nil {
-			return neverStale(err)
+		if in.Flags&unix.RENAME_EXCHANGE != 0 {
+			return fs.exchange(ctx, from, to)
 		}
-		if fs.nodes.lostAt(from) {
-			return syscall.EIO
+		if err := fs.prepareMove(ctx, from, to); err != nil {
+			return err
 		}
 		return fs.displace(ctx, to, func(keep client.Keep) (client.Touched, error) { return fs.move(ctx, from, to, in.Flags == 0, keep) })
 	})
+}
+
+// prepareMove stores all that a file must have when it appears under its new name.
+func (fs *fileSystem) prepareMove(ctx context.Context, from, to name) error {
+	if err := fs.settle(ctx, fs.nodes.child(from)); err != nil {
+		return neverStale(err)
+	}
+	if fs.nodes.lostAt(from) {
+		return syscall.EIO
+	}
+	return fs.storeLongName(ctx, fs.nodes.child(from), to.name)
+}
+
+// storeLongName comes before a node, which may be nil, gets a name. Those that it no longer has are dropped then.
+func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) error {
+	attribute, value := escape.Long(text)
+	if attribute == "" {
+		return nil
+	}
+	if n == nil {
+		return syscall.ESTALE
+	}
+	f := fs.nodes.fileOf(n)
+	if err := f.take(ctx); err != nil {
+		return err
+	}
+	defer f.give()
+	info := fs.nodes.info(n)
+	present, _ := escape.Long(fs.nodes.lastName(n))
+	var former []string
+	for other := range info.Attributes.All() {
+		if info.Links < 2 && other != present && strings.HasPrefix(other, dfs.AttrLongNamePrefix) {
+			former = append(former, other)
+		}
+	}
+	return fs.setAttributes(ctx, f, map[string]string{attribute: value}, former...)
 }
 
 func (fs *fileSystem) move(ctx context.Context, from, to name, replace bool, keep client.Keep) (outcome client.Touched, err error) {

@@ -13,7 +13,7 @@ import (
 // when a directory or an inode is not where the place says.
 type namespace interface {
 	stat(ctx context.Context, at place) (client.Inode, error)
-	list(dir place) pager
+	list(dir place, after string) pager
 	create(ctx context.Context, at place, what client.MakeOptions) (client.Touched, error)
 	link(ctx context.Context, source, to place) (client.Touched, error)
 	remove(ctx context.Context, at place, directory bool, keep client.Keep) (client.Touched, error)
@@ -46,7 +46,9 @@ func (s byInode) stat(ctx context.Context, at place) (client.Inode, error) {
 	return s.c.Inodes().Stat(ctx, readRef(at))
 }
 
-func (s byInode) list(dir place) pager { return &inodePager{inodes: s.c.Inodes(), dir: readRef(dir)} }
+func (s byInode) list(dir place, after string) pager {
+	return &inodePager{inodes: s.c.Inodes(), dir: readRef(dir), after: after}
+}
 
 type inodePager struct {
 	inodes client.Inodes

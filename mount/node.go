@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 // node is an inode for as long as the kernel knows it. nodeTable.mu guards all but id, and the
@@ -65,6 +66,7 @@ func (p *pages) outdate() {
 	}
 }
 
+// name is one that programs see; a place has its stored form.
 type name struct {
 	dir  *node
 	name string
@@ -131,7 +133,7 @@ func (n *node) pathByNames() (_ string, attached bool) {
 	}
 	at := n.names[0]
 	above, attached := at.dir.pathByNames()
-	return path.Join(above, at.name), attached && at.dir.children[at.name].node == n
+	return path.Join(above, escape.Name(at.name)), attached && at.dir.children[at.name].node == n
 }
 
 // distrust has the cluster asked again for the names that lead to the node.

@@ -152,7 +152,7 @@ func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fu
 		}
 		opened, err := fs.openAgain(ctx, f, in.Pid)
 		if err == nil {
-			err = fs.open(ctx, f, opened, opening{in.Pid, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
+			err = fs.open(ctx, f, opened, opening{in.Caller, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
 		}
 		if err == nil && fs.nodes.takeResized(f.node) {
 			fs.tellSize(f)
@@ -200,13 +200,20 @@ func (fs *fileSystem) openAgain(ctx context.Context, f *file, thread uint32) (*c
 		return r.opened, nil
 	}
 	r.drop()
+	if second && fs.shared && fs.nodes.placeOf(f.node).attached { // a bind mount or O_PATH means the inode, wherever it is
+		return nil, fs.restat(ctx, f.node)
+	}
 	return fs.current(ctx, f.node)
 }
 
 // current opens the file of a node, or says ESTALE when its path leads to something else now.
+// An orphan has no path, so its result is nil.
 func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File, err error) {
 	defer fs.holdPaths()()
 	if at := fs.nodes.placeOf(n); at.attached {
+		if fs.orphans.has(n) {
+			return nil, fs.restat(ctx, n)
+		}
 		if opened, err = fs.openPath(ctx, at.path); err != nil {
 			return nil, err
 		}
@@ -220,8 +227,9 @@ func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File
 
 // opening is how a program opens a file.
 type opening struct {
-	thread, flags uint32
-	dropsSetID    bool // its O_TRUNC does
+	by         fuse.Caller
+	flags      uint32
+	dropsSetID bool // its O_TRUNC does
 }
 
 // open makes a handle. It takes over opened, which may be nil. The caller has the turn.
@@ -233,13 +241,13 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 		err = fs.pin(ctx, f) // so that the commit finds it wherever others move it
 	}
 	if err == nil && how.dropsSetID {
-		err = fs.dropSetID(ctx, f)
+		err = fs.dropSetID(ctx, f, how.by)
 	}
 	if err != nil {
 		fs.exit(f)
 		return err
 	}
-	h := f.newHandle(how.thread, how.flags)
+	h := f.newHandle(how.by.Pid, how.flags)
 	if h.writable {
 		f.draft.BeginSave()
 		// The kernel would put an append at the end that it knows, and split it at a page.
@@ -304,14 +312,14 @@ func (fs *fileSystem) create(ctx context.Context, in *fuse.CreateIn, name string
 	if done, err := fs.enqueue(ctx, in, name, out); done {
 		return err
 	}
-	n, err := fs.add(ctx, &in.InHeader, name, newNode{mode: syscall.S_IFREG | in.Mode, pinned: fs.shared}, &out.EntryOut)
+	n, err := fs.add(ctx, &in.InHeader, name, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask, pinned: fs.shared}, &out.EntryOut)
 	if err != nil {
 		return err
 	}
 	f := fs.nodes.fileOf(n)
 	flags := in.Flags &^ syscall.O_TRUNC // whatever it holds already was written after this open
 	if err = f.take(ctx); err == nil {
-		err = fs.open(ctx, f, nil, opening{thread: in.Pid, flags: flags}, &out.OpenOut)
+		err = fs.open(ctx, f, nil, opening{by: in.Caller, flags: flags}, &out.OpenOut)
 		f.made = err == nil && fs.shared && out.Size == 0
 		if err == nil {
 			fs.handles.get(out.Fh).noteSave()

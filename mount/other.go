@@ -15,6 +15,9 @@ func Serve(context.Context, *client.Client, Config, func()) error { return notLi
 // Unmount refuses: this is not Linux.
 func Unmount(string, bool) error { return notLinux() }
 
+// Remount refuses: this is not Linux.
+func Remount(Config) error { return notLinux() }
+
 func notLinux() error {
 	return dfs.Errorf(dfs.Invalid, "a cluster can be mounted only on Linux; here, connect to the WebDAV of `dfs gateway`")
 }

@@ -129,7 +129,7 @@ func extendedAttributes(b bed, root string) {
 	}
 	b.refused("creating one twice", unix.Setxattr(name, "user.0", nil, unix.XATTR_CREATE), syscall.EEXIST)
 	b.refused("removing none", unix.Removexattr(name, "user.none"), syscall.ENODATA)
-	b.refused("another class", unix.Setxattr(name, "trusted.a", nil, 0), syscall.ENOTSUP)
+	b.refused("another class", unix.Setxattr(name, "system.a", nil, 0), syscall.ENOTSUP)
 	other, buffer := b.mount(root)+"/f", make([]byte, 100)
 	for i, value := range values {
 		n, err := unix.Getxattr(other, fmt.Sprint("user.", i), buffer)
@@ -162,15 +162,15 @@ func names(b bed, root string) {
 	b.put(root+"/b", "b")
 	rename := func(flags uint) error { return unix.Renameat2(unix.AT_FDCWD, dir+"/a", unix.AT_FDCWD, dir+"/b", flags) }
 	b.refused("no replace", rename(unix.RENAME_NOREPLACE), syscall.EEXIST)
-	b.refused("exchange", rename(unix.RENAME_EXCHANGE), syscall.EINVAL)
+	b.refused("whiteout", rename(unix.RENAME_WHITEOUT), syscall.EINVAL)
 	b.refused("over a full directory", syscall.Rename(dir+"/empty", dir+"/d"), syscall.ENOTEMPTY)
 	b.refused("rmdir", syscall.Rmdir(dir+"/d"), syscall.ENOTEMPTY)
 	if b.byPath {
+		b.refused("exchange", rename(unix.RENAME_EXCHANGE), syscall.EINVAL)
 		b.refused("link", os.Link(dir+"/a", dir+"/c"), syscall.EPERM)
 		b.refused("mkfifo", syscall.Mkfifo(dir+"/c", 0o644), syscall.EPERM)
 	}
 	b.refused("a long name", writeFile(dir+"/"+strings.Repeat("x", 256), ""), syscall.ENAMETOOLONG)
-	b.refused("no UTF-8", writeFile(dir+"/\xff", ""), syscall.EINVAL)
 	must(b.t, b.Operator.Remove(b.t.Context(), root+"/was"))
 	b.put(root+"/was", "a file now")
 	b.refused("rmdir of what has become a file", syscall.Rmdir(dir+"/was"), syscall.ENOTDIR)

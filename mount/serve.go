@@ -98,6 +98,9 @@ func (c *Config) prepare() (err error) {
 	if c.AttrTimeout < 0 || c.SpoolSize < 0 {
 		return dfs.Errorf(dfs.Invalid, "neither the time for attributes nor the size of the spool can be negative")
 	}
+	if (c.AllowDevices || c.AllowSetID) && os.Geteuid() != 0 {
+		return dfs.Errorf(dfs.Forbidden, "only root can mount with --allow-devices or --allow-setid")
+	}
 	c.Dir, c.SpoolDir = resolve(c.Dir), resolve(cmp.Or(c.SpoolDir, os.TempDir()))
 	if _, ok := mountedAt(c.Dir); ok {
 		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first", c.Dir)
@@ -126,17 +129,25 @@ func (c *Config) options(locks bool) *fuse.MountOptions {
 	if c.NoExec {
 		options = append(options, "noexec")
 	}
+	if c.AllowDevices {
+		options = append(options, "dev")
+	}
+	if c.AllowSetID {
+		options = append(options, "suid")
+	}
 	return &fuse.MountOptions{
 		Name: typeName, FsName: typeName + ":" + c.Root, Options: options, AllowOther: c.AllowOther, DirectMount: true,
 		MaxWrite: maxRequest, MaxBackground: 64, MaxInflightRequestBytes: maxInFlight,
 		SyncRead:                 true, // reads come in order, so the client sees when to fetch ahead
 		ExplicitDataCacheControl: true, // the mount says when pages are outdated
+		EnableAcl:                true,
 		EnableLocks:              locks,
 		EnableSymlinkCaching:     true, // the target of a link never changes
 		DisableSplice:            true, // nothing is read from a descriptor
 		// With the first, O_TRUNC comes with the open. The
 		// second spares a request before each write; the mount then drops set-ID bits itself.
-		ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP,
+		// The last leaves the umask to the mount, because a default ACL overrides it.
+		ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP | fuse.CAP_DONT_MASK,
 		Logger:            c.Logger.Named("fuse").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
 	}
 }
@@ -165,7 +176,7 @@ func Unmount(dir string, lazy bool) error {
 func unmount(dir string, lazy bool) error {
 	flags, option := unix.UMOUNT_NOFOLLOW, "-u"
 	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.
-	if _, err := unix.Getxattr(dir, "security.alive", nil); lazy || errors.Is(err, syscall.ENOTCONN) {
+	if _, err := unix.Getxattr(dir, aliveAttribute, nil); lazy || errors.Is(err, syscall.ENOTCONN) {
 		flags, option = flags|unix.MNT_DETACH, "-uz"
 	}
 	err := unix.Unmount(dir, flags)

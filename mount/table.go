@@ -16,6 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 const rootID = fuse.FUSE_ROOT_ID
@@ -98,7 +99,7 @@ func (t *nodeTable) placeOf(n *node) place {
 	case n.info.IsDir():
 		p.Dir = n.info.Inode
 	case len(n.names) > 0:
-		p.Dir, p.Name = n.names[0].dir.info.Inode, n.names[0].name
+		p.Dir, p.Name = n.names[0].dir.info.Inode, escape.Name(n.names[0].name)
 	}
 	return p
 }
@@ -106,7 +107,8 @@ func (t *nodeTable) placeOf(n *node) place {
 // placeIn is placeOf for whatever has a name.
 func (t *nodeTable) placeIn(at name) (place, error) {
 	p := t.placeOf(at.dir)
-	p.Name, p.Inode, p.path = at.name, 0, path.Join(p.path, at.name)
+	p.Name, p.Inode = escape.Name(at.name), 0
+	p.path = path.Join(p.path, p.Name)
 	switch {
 	case !p.attached:
 		return p, syscall.ESTALE // the kernel then looks the whole path up again

@@ -19,6 +19,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 // With Config.Writeback, a new file in a directory that this mount has just made is kept in memory
@@ -45,14 +46,14 @@ func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text strin
 	at := name{fs.nodes.get(in.NodeId), text}
 	// A file that nobody may read is a placeholder, which tar later recognizes by its inode.
 	plain := text != "" && in.Flags&(syscall.O_APPEND|syscall.O_DSYNC) == 0 && in.Mode&syscall.S_IRUSR != 0 && in.Mode&^0o777&modeBits == 0
-	if !fs.config.Writeback || !plain || !fs.nodes.knownMissing(at) || dfs.CheckName(text) != nil || text == dfs.SnapshotDir {
+	if !fs.config.Writeback || !plain || !fs.nodes.knownMissing(at) || dfs.CheckName(text) != nil || escape.Name(text) != text || text == dfs.SnapshotDir {
 		return false, nil
 	}
 	p, err := fs.writablePlace(at)
 	if err != nil {
 		return true, err
 	}
-	attributes, err := client.NewAttributes(firstAttributes(in.Owner, newNode{mode: syscall.S_IFREG | in.Mode}, fs.attrOf(fs.nodes.info(at.dir))))
+	attributes, err := fs.firstAttributes(at, in.Owner, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask})
 	if err != nil {
 		return true, err
 	}
@@ -102,7 +103,7 @@ func (fs *fileSystem) setAttrQueued(in *fuse.SetAttrIn) bool {
 	if !fs.config.Writeback {
 		return false
 	}
-	set := changesOf(in)
+	set := changesOf(in, fs.nodes.info(fs.nodes.get(in.NodeId)).Entry)
 	mode, _ := in.GetMode()
 	if _, err := client.NewAttributes(set); err != nil || in.Valid&fuse.FATTR_SIZE != 0 || mode&(syscall.S_ISUID|syscall.S_ISGID) != 0 {
 		return false

@@ -13,13 +13,36 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 const (
-	userPrefix = "user." // of the only extended attributes that are kept
+	aliveAttribute = "security.alive" // is read to learn whether the process of a mount still runs
 	// encodedPrefix marks a value in base64, as getfattr does: attributes of a cluster are text.
 	encodedPrefix = "0s"
 )
+
+// splitXAttr also tells whether the class is one that is kept. The kernel checks who may use each.
+func splitXAttr(name string) (class, rest string, kept bool) {
+	class, rest, dotted := strings.Cut(name, ".")
+	return class, rest, dotted && (class == "user" || class == "trusted" || class == "security")
+}
+
+// attributeOf returns the attribute that stores an extended attribute other than an ACL.
+func attributeOf(name string) (string, fuse.Status) {
+	class, rest, kept := splitXAttr(name)
+	if !kept {
+		return "", fuse.ENOTSUP
+	}
+	stored := escape.Name(rest)
+	attribute := class + "." + stored
+	if len(attribute) > dfs.MaxNameLength || escape.Decode(stored) != rest {
+		return "", fuse.ERANGE
+	}
+	return attribute, fuse.OK
+}
 
 func encodeValue(data []byte) string {
 	if text := string(data); utf8.Valid(data) && !strings.Contains(text, "\x00") && !strings.HasPrefix(text, encodedPrefix) {
@@ -54,22 +77,43 @@ func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, n
 		}
 		return 0, cmp.Or(status, fuse.ENOATTR)
 	}
-	if !strings.HasPrefix(name, userPrefix) { // ls then stops asking each file for its ACL and label
-		return 0, fuse.ENOTSUP
+	attribute, status := attributeOf(name)
+	if !status.Ok() && !isACL(name) {
+		return 0, status
 	}
-	text, ok := fs.nodes.info(fs.nodes.get(in.NodeId)).Attributes.Get(name)
-	if !ok {
-		return 0, fuse.ENOATTR
+	// These two never wait for the cluster. The kernel asks for the first before writes.
+	if name != xattrCapability && name != aliveAttribute {
+		if status := fs.revalidate(interrupted, in); !status.Ok() {
+			return 0, status
+		}
 	}
-	return fill(dest, decodeValue(text))
+	entry := fs.nodes.info(fs.nodes.get(in.NodeId)).Entry
+	if isACL(name) {
+		if acl := aclOf(entry, name); acl != nil {
+			return fill(dest, encodeACL(acl))
+		}
+	} else if text, ok := entry.Attributes.Get(attribute); ok {
+		return fill(dest, decodeValue(text))
+	}
+	return 0, fuse.ENOATTR
 }
 
 // ListXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
+func (fs *fileSystem) ListXAttr(interrupted <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
+	if status := fs.revalidate(interrupted, in); !status.Ok() {
+		return 0, status
+	}
+	entry := fs.nodes.info(fs.nodes.get(in.NodeId)).Entry
 	var names []byte
-	for name := range fs.nodes.info(fs.nodes.get(in.NodeId)).Attributes.All() {
-		if strings.HasPrefix(name, userPrefix) {
-			names = append(append(names, name...), 0)
+	for attribute := range entry.Attributes.All() {
+		class, rest, kept := splitXAttr(attribute)
+		if kept && (class != "trusted" || capable(in.Caller, unix.CAP_SYS_ADMIN)) {
+			names = append(names, class+"."+escape.Decode(rest)+"\x00"...)
+		}
+	}
+	for _, name := range []string{xattrAccessACL, xattrDefaultACL} {
+		if aclOf(entry, name) != nil {
+			names = append(names, name+"\x00"...)
 		}
 	}
 	return fill(dest, names)
@@ -77,22 +121,41 @@ func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byt
 
 // SetXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) SetXAttr(interrupted <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
+	if isACL(name) {
+		acl, valid := decodeACL(data)
+		if !valid {
+			return fuse.EINVAL
+		}
+		return fs.setACL(interrupted, &in.InHeader, name, acl)
+	}
+	attribute, status := attributeOf(name)
+	if !status.Ok() {
+		return status
+	}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		return fs.changeXAttr(ctx, in.NodeId, name, in.Flags, map[string]string{name: encodeValue(data)})
+		return fs.changeXAttr(ctx, in.NodeId, attribute, in.Flags, map[string]string{attribute: encodeValue(data)})
 	})
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) RemoveXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	if isACL(name) {
+		return fs.setACL(interrupted, in, name, nil)
+	}
+	attribute, status := attributeOf(name)
+	if !status.Ok() {
+		return status
+	}
+	// Without a change, a queued file stays in its batch.
+	if _, there := fs.nodes.info(fs.nodes.get(in.NodeId)).Attributes.Get(attribute); !there {
+		return fuse.ENOATTR
+	}
 	return fs.serve(interrupted, in, func(ctx context.Context) error {
-		return fs.changeXAttr(ctx, in.NodeId, name, unix.XATTR_REPLACE, nil, name)
+		return fs.changeXAttr(ctx, in.NodeId, attribute, unix.XATTR_REPLACE, nil, attribute)
 	})
 }
 
 func (fs *fileSystem) changeXAttr(ctx context.Context, id uint64, name string, flags uint32, set map[string]string, remove ...string) error {
-	if !strings.HasPrefix(name, userPrefix) {
-		return syscall.ENOTSUP
-	}
 	f := fs.nodes.fileOf(fs.nodes.get(id))
 	if err := f.take(ctx); err != nil {
 		return err

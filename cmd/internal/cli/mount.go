@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -44,7 +45,7 @@ func fromFstab(args []string) []string {
 	translated := []string{"mount", args[1], "--root=" + strings.TrimPrefix(args[0], "dfs:")}
 	// These are meant for mount(8), or say what cannot be chosen.
 	ignored := strings.Fields("defaults auto noauto nofail _netdev user users nouser owner group comment " +
-		"dev nodev suid nosuid async atime noatime nodiratime relatime default_permissions")
+		"dev nodev suid nosuid async atime noatime nodiratime relatime default_permissions acl user_xattr user_id group_id max_read")
 	var nameNodes []string
 	for _, option := range arguments.SplitList(args[3]) {
 		switch name, value, _ := strings.Cut(option, "="); {
@@ -70,6 +71,7 @@ func fromFstab(args []string) []string {
 type mountFlags struct {
 	mount.Config
 	foreground       bool
+	remount          bool
 	keyFile, logFile string
 	cacheSize        arguments.Size
 }
@@ -96,6 +98,9 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 	f.BoolVar(&m.ReadOnly, "read-only", false, "refuse all changes")
 	f.BoolVar(&m.NoExec, "noexec", false, "refuse to run programs")
 	f.BoolVar(&m.AllowOther, "allow-other", false, "give other local users access, with your key and subject to file modes")
+	f.BoolVar(&m.AllowDevices, "allow-devices", false, "let device nodes work; whoever can write to the directory can then become root here")
+	f.BoolVar(&m.AllowSetID, "allow-setid", false, "honor set-ID bits and file capabilities, at the same risk")
+	f.BoolVar(&m.remount, "remount", false, "apply --read-only and --noexec, or their absence, to the existing mount at DIR")
 	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
 	f.DurationVar(&m.CommitInterval, "commit-interval", mount.DefaultCommitInterval, "commit writes to a file that stays open after this time; 0s waits for close or fsync")
 	f.BoolVar(&m.Writeback, "writeback", false, "store small files in new directories after their close; for unpacking and building")
@@ -121,6 +126,8 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 		}
 		m.Dir, a.SecretFile = args[0], cmp.Or(m.keyFile, a.SecretFile)
 		switch {
+		case m.remount:
+			return a.remount(command, m)
 		case m.foreground:
 			return a.serveMount(command.Context(), m, notifySystemd)
 		case os.Getenv(backgroundVariable) != "":
@@ -129,6 +136,16 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 		return a.startInBackground(command.Context(), m, all)
 	}
 	return command
+}
+
+// remount cannot refuse the settings that it leaves alone: mount(8) repeats all those of /etc/fstab.
+func (a *app) remount(command *cobra.Command, m mountFlags) error {
+	for _, name := range strings.Fields("attr-timeout commit-interval writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid") {
+		if command.Flags().Changed(name) {
+			fmt.Fprintf(a.Stderr, "a remount leaves %s as it is; to change it, unmount first\n", name)
+		}
+	}
+	return mount.Remount(m.Config)
 }
 
 // covers tells whether a mount at dir would hide a file, or a link to it.

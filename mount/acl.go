@@ -1,0 +1,147 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"encoding/binary"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The kernel enforces ACLs. The mount stores them, keeps them in step with the mode, and applies
+// default ACLs and the umask to new files.
+const (
+	xattrAccessACL  = "system.posix_acl_access"
+	xattrDefaultACL = "system.posix_acl_default"
+
+	// In those attributes a version is followed by entries of tag, permissions and ID.
+	aclVersion    = 2
+	aclHeaderSize = 4
+	aclEntrySize  = 8
+)
+
+func encodeACL(acl dfs.PosixACL) []byte {
+	data := binary.LittleEndian.AppendUint32(nil, aclVersion)
+	for _, e := range acl {
+		if !e.Tag.Named() {
+			e.ID = math.MaxUint32
+		}
+		data = binary.LittleEndian.AppendUint16(data, uint16(e.Tag))
+		data = binary.LittleEndian.AppendUint16(data, uint16(e.Perm))
+		data = binary.LittleEndian.AppendUint32(data, e.ID)
+	}
+	return data
+}
+
+func decodeACL(data []byte) (acl dfs.PosixACL, valid bool) {
+	if len(data)%aclEntrySize != aclHeaderSize || binary.LittleEndian.Uint32(data) != aclVersion {
+		return nil, false
+	}
+	for entry := range slices.Chunk(data[aclHeaderSize:], aclEntrySize) {
+		e := dfs.ACLEntry{Tag: dfs.ACLTag(binary.LittleEndian.Uint16(entry)), Perm: os.FileMode(binary.LittleEndian.Uint16(entry[2:]))}
+		if e.Tag.Named() {
+			e.ID = binary.LittleEndian.Uint32(entry[4:])
+		}
+		acl = append(acl, e)
+	}
+	return acl, acl.Valid()
+}
+
+func isACL(xattr string) bool { return xattr == xattrAccessACL || xattr == xattrDefaultACL }
+
+// aclOf returns the access or the default ACL, or nil.
+func aclOf(entry client.Entry, xattr string) dfs.PosixACL {
+	if xattr == xattrAccessACL {
+		return dfs.AccessACL(entry.Attributes.Get)
+	}
+	text, _ := entry.Attributes.Get(dfs.AttrDefaultACL)
+	return dfs.ParsePosixACL(text)
+}
+
+// modeOf returns the twelve bits that stat shows.
+func modeOf(entry client.Entry) uint32 {
+	mode := number(entry, dfs.AttrMode, 8, uint32(entry.Mode().Perm())) & modeBits
+	if acl := aclOf(entry, xattrAccessACL); acl != nil {
+		return mode&^0o777 | uint32(acl.Perm())
+	}
+	return mode
+}
+
+// permissions returns the attributes for a mode and an ACL, which may be nil.
+func permissions(mode uint32, acl dfs.PosixACL) map[string]string {
+	return dfs.PosixPermissions(dfs.ParseMode(octal(mode)), acl)
+}
+
+// chmod returns the attributes that give a file another mode.
+func chmod(entry client.Entry, mode uint32) map[string]string {
+	return permissions(mode, aclOf(entry, xattrAccessACL))
+}
+
+// firstPermissions returns the mode and the ACLs of something new in dir. A default ACL replaces the umask.
+func firstPermissions(what newNode, dir client.Entry) map[string]string {
+	directory := what.mode&syscall.S_IFMT == syscall.S_IFDIR
+	all := make(map[string]string)
+	inherited := aclOf(dir, xattrDefaultACL)
+	if inherited != nil {
+		what.umask = 0o777 &^ uint32(inherited.Perm())
+		if directory {
+			all[dfs.AttrDefaultACL] = inherited.String()
+		}
+	}
+	mode := what.mode & modeBits &^ what.umask
+	usual := directory && mode == 0o755 || !directory && mode == 0o644
+	if !usual || inherited.Extended() { // else it takes no memory of NameNodes
+		maps.Copy(all, permissions(mode, inherited))
+	}
+	return all
+}
+
+// setACL replaces an ACL, or removes it for nil.
+func (fs *fileSystem) setACL(interrupted <-chan struct{}, in *fuse.InHeader, xattr string, acl dfs.PosixACL) fuse.Status {
+	f := fs.nodes.fileOf(fs.nodes.get(in.NodeId))
+	// cp and mv set every mode this way. As a chmod it can go with the commit of the file.
+	if info := fs.nodes.info(f.node); aclOf(info.Entry, xattr) == nil {
+		if acl == nil {
+			return fuse.OK
+		}
+		if xattr == xattrAccessACL && !acl.Extended() {
+			request := fuse.SetAttrInCommon{InHeader: *in, Valid: fuse.FATTR_MODE, Mode: modeWithACL(fs.attrOf(info), acl, in.Caller)}
+			return fs.SetAttr(interrupted, &fuse.SetAttrIn{SetAttrInCommon: request}, new(fuse.AttrOut))
+		}
+	}
+	return fs.serve(interrupted, in, func(ctx context.Context) error {
+		if err := f.take(ctx); err != nil {
+			return err
+		}
+		defer f.give()
+		switch {
+		case xattr == xattrAccessACL:
+			mode := modeWithACL(fs.attrOf(fs.nodes.info(f.node)), acl, in.Caller)
+			return fs.setAttributes(ctx, f, permissions(mode, acl), dfs.AttrAccessACL)
+		case acl == nil:
+			return fs.setAttributes(ctx, f, nil, dfs.AttrDefaultACL)
+		}
+		return fs.setAttributes(ctx, f, map[string]string{dfs.AttrDefaultACL: acl.String()})
+	})
+}
+
+// modeWithACL returns the mode of a file after a caller has given it an access ACL, or nil.
+func modeWithACL(attr fuse.Attr, acl dfs.PosixACL, by fuse.Caller) uint32 {
+	if acl == nil {
+		return attr.Mode
+	}
+	mode := attr.Mode&^0o777 | uint32(acl.Perm())
+	if mode&syscall.S_ISGID != 0 && !keepsSetGID(by, attr.Gid) {
+		mode &^= syscall.S_ISGID
+	}
+	return mode
+}

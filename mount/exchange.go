@@ -1,0 +1,54 @@
+//go:build linux
+
+package mount
+
+import (
+	"cmp"
+	"context"
+	"syscall"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+// exchange is RENAME_EXCHANGE. Below level 8 it says EINVAL, as file systems without it do.
+func (fs *fileSystem) exchange(ctx context.Context, a, b name) error {
+	if !fs.shared {
+		return syscall.EINVAL
+	}
+	placeA, errA := fs.writablePlace(a)
+	placeB, errB := fs.writablePlace(b)
+	if err := cmp.Or(errA, errB); err != nil {
+		return err
+	}
+	if err := fs.prepareMove(ctx, a, b); err != nil {
+		return err
+	}
+	if err := fs.prepareMove(ctx, b, a); err != nil {
+		return err
+	}
+	asked := time.Now()
+	outcome, err := fs.c.Inodes().Exchange(ctx, placeA.Ref, placeB.Ref)
+	if err != nil {
+		return fs.failedIn(ctx, a.dir, fs.failedIn(ctx, b.dir, err))
+	}
+	fs.nodes.touched(outcome, asked, a.dir, b.dir)
+	fs.nodes.exchanged(a, b, outcome)
+	return nil
+}
+
+// exchanged notes that this mount has swapped two names.
+func (t *nodeTable) exchanged(a, b name, outcome client.Touched) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	move := func(n *node, from, to name) {
+		if n != nil {
+			n.detach(from)
+			n.attach(to, stamp{})
+			t.nameChanged(n, outcome)
+		}
+	}
+	wasA, wasB := a.dir.children[a.name].node, b.dir.children[b.name].node
+	move(wasA, a, b)
+	move(wasB, b, a)
+}

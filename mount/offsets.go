@@ -1,0 +1,110 @@
+//go:build linux
+
+package mount
+
+import (
+	"slices"
+	"strings"
+	"sync"
+)
+
+const (
+	dotOffsets = 2 // "." has the offset 1, and ".." has 2
+
+	// Of directories that nobody has open, the offsets of the latest stay, within these bounds.
+	maxOffsetTables = 256
+	maxOffsetNames  = 1 << 18
+	// maxDeadNames is how many more deleted names than present ones a table may have.
+	maxDeadNames = 1 << 16
+)
+
+// offsets numbers the names of a directory in the order in which they were first listed. An offset
+// means "after this name", whatever has been added or deleted since.
+type offsets struct {
+	dir uint64 // the ID of its node
+
+	mu      sync.Mutex
+	names   []string
+	sorted  int            // so many of the first names are in order; usually all
+	late    map[string]int // the indexes of the others
+	longest int            // the most names that one listing has met
+}
+
+// of returns the offset of a name, which is the count-th that its listing has met.
+func (o *offsets) of(name string, count int) uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.longest = max(o.longest, count)
+	index, known := slices.BinarySearch(o.names[:o.sorted], name)
+	inOrder := index == len(o.names)
+	if !known {
+		index, known = o.late[name]
+	}
+	if !known {
+		index = len(o.names)
+		o.names = append(o.names, strings.Clone(name))
+		if inOrder {
+			o.sorted++
+		} else {
+			o.late[o.names[index]] = index
+		}
+	}
+	return dotOffsets + 1 + uint64(index)
+}
+
+// name reverses of. It returns "" for any other offset.
+func (o *offsets) name(offset uint64) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if offset <= dotOffsets || offset > dotOffsets+uint64(len(o.names)) {
+		return ""
+	}
+	return o.names[offset-dotOffsets-1]
+}
+
+func (o *offsets) size() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.names)
+}
+
+func (o *offsets) mostlyDeleted() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.names) > 2*o.longest+maxDeadNames
+}
+
+// offsetCache lets a program use an offset after it has opened the directory again, as file servers
+// do. The zero value is empty.
+type offsetCache struct {
+	mu     sync.Mutex
+	recent []*offsets // the latest first
+}
+
+func (c *offsetCache) get(dir uint64) *offsets {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	table := &offsets{dir: dir, late: make(map[string]int)}
+	if i := slices.IndexFunc(c.recent, func(o *offsets) bool { return o.dir == dir }); i >= 0 {
+		if !c.recent[i].mostlyDeleted() {
+			table = c.recent[i]
+		}
+		c.recent = slices.Delete(c.recent, i, i+1)
+	}
+	c.recent = slices.Insert(c.recent, 0, table)
+	return table
+}
+
+// trim enforces the bounds. An open listing keeps its table anyway.
+func (c *offsetCache) trim() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := 0
+	for i, table := range c.recent {
+		names += table.size()
+		if i == maxOffsetTables || names > maxOffsetNames {
+			c.recent = slices.Delete(c.recent, i, len(c.recent))
+			return
+		}
+	}
+}

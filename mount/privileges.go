@@ -1,0 +1,74 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// xattrCapability holds the capabilities of a program. Like set-ID bits, they end when it is written to.
+const xattrCapability = "security.capability"
+
+// statusField returns the words of a line of /proc/PID/status, or none if the thread cannot be seen.
+func statusField(thread uint32, name string) []string {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread))
+	_, rest, _ := strings.Cut(string(status), "\n"+name+":")
+	line, _, _ := strings.Cut(rest, "\n")
+	return strings.Fields(line)
+}
+
+// capable tells whether a caller is root and is not known to have given up a capability.
+func capable(by fuse.Caller, capability int) bool {
+	if by.Uid != 0 {
+		return false
+	}
+	effective, err := strconv.ParseUint(strings.Join(statusField(by.Pid, "CapEff"), ""), 16, 64)
+	return err != nil || effective&(1<<capability) != 0
+}
+
+// keepsSetGID tells whether a caller could set the set-group-ID bit of a file of a group.
+func keepsSetGID(by fuse.Caller, gid uint32) bool {
+	return by.Gid == gid || capable(by, unix.CAP_FSETID) || slices.Contains(statusField(by.Pid, "Groups"), decimal(gid))
+}
+
+// withoutSetID returns a mode as a write or a chown leaves it. If the group may not execute the file,
+// its members leave the set-group-ID bit alone.
+func withoutSetID(attr fuse.Attr, by fuse.Caller) uint32 {
+	if attr.IsDir() {
+		return attr.Mode
+	}
+	mode := attr.Mode &^ syscall.S_ISUID
+	if mode&syscall.S_ISGID != 0 && (mode&syscall.S_IXGRP != 0 || !keepsSetGID(by, attr.Gid)) {
+		mode &^= syscall.S_ISGID
+	}
+	return mode
+}
+
+// dropSetID comes before an unprivileged caller changes a file. It needs the turn.
+func (fs *fileSystem) dropSetID(ctx context.Context, f *file, by fuse.Caller) error {
+	info := fs.nodes.info(f.node)
+	attr := fs.attrOf(info)
+	mode := withoutSetID(attr, by)
+	if mode == attr.Mode {
+		return nil
+	}
+	defer fs.dropAttributes(f.node.id)
+	return fs.setAttributes(ctx, f, chmod(info.Entry, mode))
+}
+
+// dropCapabilities comes before a write: the kernel removes them only for those through its cache. It needs the turn.
+func (fs *fileSystem) dropCapabilities(ctx context.Context, f *file) error {
+	if _, has := fs.nodes.info(f.node).Attributes.Get(xattrCapability); !has {
+		return nil
+	}
+	return fs.setAttributes(ctx, f, nil, xattrCapability)
+}
