@@ -92,8 +92,8 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 	return steps, nil
 }
 
-// checkRestoreFits checks the quotas that the caller can read. The trash counts toward a quota,
-// so no step frees anything.
+// checkRestoreFits asks for each directory whether all that comes to it fits. The trash counts toward a
+// quota, so no step frees anything.
 func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) error {
 	growth := make(map[string]dfs.Usage)
 	for _, step := range steps {
@@ -103,13 +103,13 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 		}
 	}
 	for _, dir := range slices.Sorted(maps.Keys(growth)) {
-		u, err := c.Usage(ctx, dir)
-		if err != nil && !dfs.Hidden(err) {
-			return err
+		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount(growth[dir]), false)
+		if CodeOf(err) == ErrOverQuota {
+			quota := strings.Replace(dfs.MessageOf(err), "this needs at least", "the restore needs", 1)
+			return outcome(dfs.Errorf(dfs.OverQuota, "it would have to be rolled back, so nothing was restored: %s; what a restore replaces moves to the trash, which counts", quota))
 		}
-		if unit, limit, needed := dfs.Quota(u.Quota).Exceeded(dfs.Usage(u.Amount).Plus(dfs.Usage(u.Trash)), growth[dir]); unit != "" {
-			return outcome(dfs.Errorf(dfs.OverQuota, "nothing was restored: the quota of %s is %d %s, and the restore needs %d, because what it replaces moves to the trash, which counts; "+
-				"ask for a larger quota, or first delete permanently the changed files and the trash there", dir, limit, unit, needed))
+		if err != nil && !dfs.Hidden(err) { // a directory further down is bound by the same quotas
+			return err
 		}
 	}
 	return nil

@@ -48,24 +48,30 @@ func (c *Copy) permit(v View) error {
 
 func (c *Copy) grows() bool { return true }
 
+// check finds the source and the place of the copy. It changes nothing.
+func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Place, err error) {
+	source, err = tx.tree.Resolve(c.From)
+	switch {
+	case err != nil:
+		return source, at, err
+	case source.Directory && !c.Recursive:
+		return source, at, dfs.Errorf(dfs.IsDirectory, "%s is a directory; copy it recursively to copy all that is in it", c.From)
+	case c.To.Within(c.From):
+		return source, at, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
+	}
+	at, err = tx.placeFor(source.Inode, c.From, c.To, &c.Placing, false)
+	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
+		err = tx.tree.CheckRoom(at, source.Inode, nil)
+	}
+	return source, at, cmp.Or(err, checkVersion(&c.If, source.Inode, c.From))
+}
+
 func (c *Copy) apply(tx *transaction) (Result, error) {
 	if c.Job != 0 {
 		return c.step(tx, c.Job)
 	}
-	source, err := tx.tree.Resolve(c.From)
-	switch {
-	case err != nil:
-		return Result{}, err
-	case source.Directory && !c.Recursive:
-		return Result{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory; copy it recursively to copy all that is in it", c.From)
-	case c.To.Within(c.From):
-		return Result{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
-	}
-	at, err := tx.placeFor(source.Inode, c.From, c.To, &c.Placing, false)
-	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
-		err = tx.tree.CheckRoom(at, source.Inode, nil)
-	}
-	if err := cmp.Or(err, checkVersion(&c.If, source.Inode, c.From)); err != nil {
+	source, at, err := c.check(tx)
+	if err != nil {
 		return Result{}, err
 	}
 	if source.Directory {

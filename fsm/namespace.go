@@ -103,16 +103,23 @@ func (c *Delete) permit(v View) error {
 	return v.demandRemoval(c.Path)
 }
 
-func (c *Delete) apply(tx *transaction) (Result, error) {
+// check finds what is to be deleted. It changes nothing.
+func (c *Delete) check(tx *transaction) (*tree.Inode, error) {
 	terms := orZero(c.Terms)
 	n, err := tx.tree.Deletable(c.Path, c.Recursive)
-	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= FacesLevel {
-		return Result{}, tx.pruneLater(c.Path, &terms.If)
-	}
 	if err == nil && !terms.Trash {
 		err = tx.tree.CheckDiscard(n, c.Path)
 	}
-	if err := cmp.Or(err, tx.checkCondition(&terms.If, n, c.Path, true)); err != nil {
+	return n, cmp.Or(err, tx.checkCondition(&terms.If, n, c.Path, true))
+}
+
+func (c *Delete) apply(tx *transaction) (Result, error) {
+	terms := orZero(c.Terms)
+	n, err := c.check(tx)
+	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= FacesLevel {
+		return Result{}, tx.pruneLater(c.Path, &terms.If)
+	}
+	if err != nil {
 		return Result{}, err
 	}
 	tx.remove(n, c.Path, terms.Trash)
@@ -170,25 +177,34 @@ func (c *RenameWithTrash) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.rename(c.From, c.To, c.Placing, true)
 }
 
-func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) error {
+// checkRename finds what is to be moved, nil for nothing, and its place. It changes nothing.
+func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bool) (_ *tree.Inode, at tree.Place, _ error) {
 	if from.IsRoot() || to.IsRoot() {
-		return dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
+		return nil, at, dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
 	}
 	n, err := tx.tree.Lookup(from)
 	if err := cmp.Or(err, tx.checkCondition(&how.If, n, from, true)); err != nil || to == from {
-		return err
+		return nil, at, err
 	}
 	if to.Within(from) {
-		return dfs.Errorf(dfs.Invalid, "%s cannot be moved into itself", from)
+		return nil, at, dfs.Errorf(dfs.Invalid, "%s cannot be moved into itself", from)
 	}
 	if _, err := tx.tree.Directory(to.Parent()); err != nil {
-		return err
+		return nil, at, err
 	}
-	at, err := tx.placeFor(n, from, to, &how, trash)
-	if err != nil || at.Old != nil && at.Old.ID == n.ID { // as rename(2), it leaves two links to one file alone
-		return err
+	at, err = tx.placeFor(n, from, to, how, trash)
+	switch {
+	case err != nil:
+		return n, at, err
+	case at.Old != nil && at.Old.ID == n.ID: // as rename(2), it leaves two links to one file alone
+		return nil, at, nil
 	}
-	if err := tx.checkMoved(n, from, to); err != nil {
+	return n, at, tx.checkMoved(n, from, to)
+}
+
+func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) error {
+	n, at, err := tx.checkRename(from, to, &how, trash)
+	if err != nil || n == nil {
 		return err
 	}
 	if err := tx.tree.MoveWith(n, from, to, at, tx.supersession(to, trash)); err != nil {

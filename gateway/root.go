@@ -8,8 +8,6 @@ import (
 	"path"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -83,31 +81,8 @@ func (r Root) Name(full string) string {
 // Is tells whether a path in the cluster is the root.
 func (r Root) Is(full dfs.Path) bool { return full == r.dir }
 
-// Room returns how many bytes lie in a directory, and how many more fit, as far as the user may
-// know the quotas above it and the DataNodes.
+// Room returns how many bytes lie in a directory, and how many more fit.
 func (u User) Room(ctx context.Context, dir dfs.Path) (used, free int64, err error) {
-	nodes, err := admin.New(u.Client).Nodes(ctx)
-	if free = plenty; err == nil {
-		free = admin.UsableRoom(nodes)
-	}
-	for at := dir; err == nil || hidden(err); at = at.Parent() {
-		var usage client.Usage
-		if usage, err = u.Usage(ctx, at.String()); at == dir {
-			used = usage.Bytes
-		}
-		if usage.Quota.Bytes > 0 {
-			free = min(free, usage.Quota.Bytes-usage.Bytes-usage.Trash.Bytes)
-		}
-		if usage.Quota.Raw > 0 {
-			free = min(free, (usage.Quota.Raw-usage.Raw-usage.Trash.Raw)/dfs.DefaultReplication)
-		}
-		if hidden(err) || err == nil && at.IsRoot() {
-			return used, max(free, 0), nil
-		}
-	}
-	return 0, 0, err
-}
-
-func hidden(err error) bool {
-	return errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)
+	room, err := u.Client.Room(ctx, dir.String())
+	return room.Used.Bytes, min(room.QuotaBytes, room.ClusterBytes, plenty), err
 }

@@ -51,9 +51,8 @@ type fileSystem struct {
 	queue    queue
 	losses   losses
 	outages  outage.Monitor
-	parked   atomic.Int64           // writes of mapped pages that wait for their turn
-	rights   atomic.Pointer[rights] // of the key, when it was asked last
-	running  sync.WaitGroup         // work that no request waits for
+	parked   atomic.Int64   // writes of mapped pages that wait for their turn
+	running  sync.WaitGroup // work that no request waits for
 
 	// moving keeps paths true while they are used, below level 6: a rename holds it for writing.
 	moving sync.RWMutex

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
@@ -177,7 +178,7 @@ func (n *NameNode) openHandlers() {
 	n.webhooks = webhooks.New(webhooks.Config{State: n.proposals, Keyring: n.guard.Keyring, Leads: n.leads, AllowLinkLocal: n.config.AllowLinkLocal, Logger: n.logger})
 	n.namespace = namespace.New(namespace.Config{
 		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Contents: n.chunkContents, UploadLife: n.config.Config.UploadLife, TrashExpiry: n.config.TrashExpiry, Surveys: n.surveys, Logger: n.logger,
-		MaxRetention: n.config.MaxRetention,
+		MaxRetention: n.config.MaxRetention, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
 	})
 	n.nodes = nodetable.New(nodetable.Config{
 		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,

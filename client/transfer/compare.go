@@ -49,7 +49,7 @@ func (c Comparison) Equal() bool { return c == Comparison{Same: c.Same} }
 func Compare(ctx context.Context, c *client.Client, from, to Location, o CompareOptions) (result Comparison, err error) {
 	open := func(l Location) tree {
 		if l.Remote {
-			return newRemote(c, l.Path, Options{}, nil)
+			return newRemote(ctx, c, l.Path, Options{}, nil)
 		}
 		return newLocal(l.Path, Options{})
 	}

@@ -13,6 +13,6 @@
 //   - filter.go, pattern.go, filelist.go: which entries take part
 //   - scan.go, plan.go, run.go, remove.go: the phases of a transfer; report.go: steps and failures
 //   - tree.go, local.go, remote.go: the two kinds of trees; predict.go: what a dry run checks
-//   - grants.go: what the key may change; limiter.go: the bandwidth limit
+//   - limiter.go: the bandwidth limit
 //   - notes.go: state that is kept for the next try
 package transfer

@@ -8,8 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
-	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -56,106 +54,56 @@ func (t *local) predictStamp(_ context.Context, old *item) error {
 	return err
 }
 
-func (t *remote) predictStamp(ctx context.Context, old *item) error {
-	return t.predictChange(ctx, nil, old)
+func (t *local) denied(question, string) error { return nil }
+
+// question is what the cluster can be asked about the rights at a path.
+type question func(*client.Preflight, string) error
+
+var (
+	toStage     question = (*client.Preflight).Stage
+	toEdit      question = (*client.Preflight).Edit
+	toOverwrite question = func(p *client.Preflight, name string) error { return p.Put(name, client.Amount{}, false) }
+)
+
+func (t *remote) denied(ask question, key string) error {
+	if err := ask(t.preflight, t.path(key)); dfs.CodeOf(err) == dfs.Forbidden {
+		return err
+	}
+	return nil // if that is unknown, the cluster decides on the request itself
+}
+
+func (t *remote) predictStamp(_ context.Context, old *item) error {
+	return t.preflight.Edit(t.path(old.key))
 }
 
 func (t *remote) predictRead(string) error { return nil }
 
-func (t *remote) predictChange(ctx context.Context, it, old *item) error {
-	root, err := t.predictor.resolve(ctx, t.path(top))
-	if err != nil {
+func (t *remote) predictChange(_ context.Context, it, old *item) error {
+	root, err := t.realRoot()
+	name := path.Join(root, cmp.Or(it, old).key)
+	changesType := it != nil && old != nil && it.mode.IsDir() != old.mode.IsDir()
+	if err == nil && changesType {
+		err = t.preflight.Stage(name)
+	}
+	switch {
+	case err != nil:
 		return err
+	case it == nil:
+		return t.preflight.Delete(name, client.DeleteOptions{Recursive: true, Permanent: t.permanent})
+	case it.mode.IsDir():
+		return t.preflight.Mkdir(name)
 	}
-	return t.predictor.change(ctx, path.Join(root, cmp.Or(it, old).key), it, old)
+	size := client.Amount{Bytes: it.size, Raw: it.size * int64(cmp.Or(it.replication, t.replication)), Files: 1}
+	return t.preflight.Put(name, size, t.permanent)
 }
 
-// predictor foresees which changes a cluster would refuse for a snapshot, a grant or a quota.
-type predictor struct {
-	c           *client.Client
-	grants      *grants
-	permanent   bool
-	replication int64
-
-	mu    sync.Mutex
-	root  string                   // "" until it is resolved
-	usage map[string]*client.Usage // by directory, with the changes so far
-}
-
-func newPredictor(c *client.Client, g *grants, o Options) *predictor {
-	replication := *cmp.Or(o.Upload.Replication, new(dfs.DefaultReplication))
-	return &predictor{c: c, grants: g, permanent: o.Permanent, replication: int64(replication), usage: make(map[string]*client.Usage)}
-}
-
-// resolve follows the links above the top of the tree, which the scan has not done if the top is
-// missing. Grants and quotas go by where they lead.
-func (p *predictor) resolve(ctx context.Context, root string) (string, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.root == "" {
-		parent, err := p.c.RealPath(ctx, path.Dir(root))
-		if isHidden(err) {
-			parent = path.Dir(root)
-		} else if err != nil {
-			return "", err
-		}
-		p.root = path.Join(parent, path.Base(root))
+// resolveRoot follows the links above the top of the tree, which the scan has not done if the top is
+// missing. Rights and quotas go by where they lead.
+func (t *remote) resolveRoot(ctx context.Context) (string, error) {
+	root := t.path(top)
+	parent, err := t.c.RealPath(ctx, path.Dir(root))
+	if isMissing(err) || errors.Is(err, fs.ErrPermission) {
+		return root, nil
 	}
-	return p.root, nil
-}
-
-// isHidden tells whether a path is missing, or above what the key may see.
-func isHidden(err error) bool { return isMissing(err) || errors.Is(err, fs.ErrPermission) }
-
-func (p *predictor) change(ctx context.Context, name string, it, old *item) error {
-	if strings.Contains(name, "/"+dfs.SnapshotDir+"/") {
-		return dfs.Errorf(dfs.Invalid, "%s is in a snapshot, which cannot be changed", name)
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	right := dfs.RightWrite
-	if old == nil {
-		right = dfs.RightAdd
-	}
-	if err := p.grants.check(ctx, right, name); err != nil {
-		return err
-	}
-	if it == nil {
-		return nil
-	}
-	if it.mode.IsDir() {
-		p.usage[name] = new(client.Usage) // it is new, so it has no quota
-		return nil
-	}
-	growth := client.Amount{Bytes: it.size, Files: 1}
-	if old != nil && p.permanent && !old.mode.IsDir() {
-		growth = client.Amount{Bytes: it.size - old.size}
-	}
-	growth.Raw = growth.Bytes * cmp.Or(int64(it.replication), p.replication)
-	return p.charge(ctx, name, growth)
-}
-
-// charge adds to the usage of all directories above a file, unless that exceeds a quota.
-func (p *predictor) charge(ctx context.Context, name string, growth client.Amount) error {
-	exceeds := func(quota, used, growth int64) bool { return quota > 0 && growth > 0 && used+growth > quota }
-	var above []*client.Usage
-	for dir := name; dir != "/"; {
-		dir = path.Dir(dir)
-		if p.usage[dir] == nil {
-			usage, err := p.c.Usage(ctx, dir)
-			if err != nil && !isHidden(err) {
-				return err
-			}
-			p.usage[dir] = &usage
-		}
-		u := p.usage[dir]
-		if exceeds(u.Quota.Bytes, u.Bytes+u.Trash.Bytes, growth.Bytes) || exceeds(u.Quota.Raw, u.Raw+u.Trash.Raw, growth.Raw) || exceeds(u.Quota.Files, u.Files+u.Trash.Files, growth.Files) {
-			return dfs.Errorf(dfs.OverQuota, "%s would exceed the quota of %s; see 'dfs quota show'", name, dir)
-		}
-		above = append(above, u)
-	}
-	for _, u := range above {
-		u.Bytes, u.Raw, u.Files = u.Bytes+growth.Bytes, u.Raw+growth.Raw, u.Files+growth.Files
-	}
-	return nil
+	return path.Join(parent, path.Base(root)), err
 }

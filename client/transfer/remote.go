@@ -10,6 +10,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"unicode/utf8"
 
@@ -24,14 +25,17 @@ type remote struct {
 	limit               *limiter
 	preserve, permanent bool
 	partial             bool // a scan may leave out what the grants hide; a deletion must not go by that
-	grants              *grants
-	predictor           *predictor
+	preflight           *client.Preflight
+	realRoot            func() (string, error)
+	replication         int         // of uploads
 	twoSteps            atomic.Bool // the cluster has no RenameWithTrash
 }
 
-func newRemote(c *client.Client, root string, o Options, limit *limiter) *remote {
-	g := &grants{c: c}
-	return &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, grants: g, predictor: newPredictor(c, g, o)}
+func newRemote(ctx context.Context, c *client.Client, root string, o Options, limit *limiter) *remote {
+	t := &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, preflight: c.Preflight(ctx)}
+	t.realRoot = sync.OnceValues(func() (string, error) { return t.resolveRoot(ctx) })
+	t.replication = *cmp.Or(o.Upload.Replication, new(dfs.DefaultReplication))
+	return t
 }
 
 func (t *remote) path(key string) string { return path.Join("/", t.root, key) }

@@ -101,7 +101,7 @@ func (r *run) prepareStaging(ctx context.Context, it *item, key string) error {
 		return nil
 	}
 	// A key that may only add files could neither put the staged entry in place nor remove it.
-	if err := r.target.denied(ctx, it.key); err != nil || r.leftovers[key] == nil && it.key != top {
+	if err := r.target.denied(toStage, it.key); err != nil || r.leftovers[key] == nil && it.key != top {
 		return err
 	}
 	return r.target.discard(ctx, key)

@@ -146,7 +146,7 @@ func (r *run) leave(ctx context.Context, it *item) error {
 	old := there.(*item)
 	differs := old != nil && !r.target.stamped(it, old)
 	switch {
-	case differs && (it.noMode || it.mode == old.mode) && r.target.denied(ctx, it.key) != nil:
+	case differs && (it.noMode || it.mode == old.mode) && r.target.denied(toEdit, it.key) != nil:
 		// Each new file changes the time of its directory, and a key that may add files should not fail for that.
 		r.timesDenied.Do(func() {
 			r.notice(r.target.path(top), fmt.Errorf("the times of directories in %s are not updated, because the key has no write grant on them", r.target.path(top)))
@@ -253,16 +253,17 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	staged := old != nil && !r.target.overwrites(it, old)
 	if staged {
 		key = stagingKey(r.target, it.key)
-		if r.target.denied(ctx, key) != nil && r.target.denied(ctx, it.key) == nil {
+		cannotStage := r.target.denied(toStage, key) != nil || r.target.denied(toStage, it.key) != nil
+		if cannotStage && r.target.denied(toOverwrite, it.key) == nil {
 			staged, key = false, it.key
-			r.notice(r.target.path(key), fmt.Errorf("the previous version of %s skips the trash, because the key has no write grant on its directory", r.target.path(key)))
+			r.notice(r.target.path(key), fmt.Errorf("the previous version of %s skips the trash, because the key may not rename files in its directory", r.target.path(key)))
 		}
 	}
 	moved, err := r.write(ctx, job{it, key, r.found[it.key] != nil, progress})
 	switch code := client.CodeOf(err); {
 	case staged && code == client.ErrOverQuota:
 		err = fmt.Errorf("%w (the previous version would stay in the trash; --permanent replaces it for good)", err)
-	case old == nil && code == client.ErrExists && r.target.denied(ctx, key) != nil:
+	case old == nil && code == client.ErrExists && r.target.denied(toStage, key) != nil:
 		err = &dfs.Error{Code: dfs.Exists, Message: r.target.path(key) + " exists; the key needs a read grant to compare it, and a write grant to replace it", Cause: err}
 	}
 	if err == nil && staged && !r.DryRun {

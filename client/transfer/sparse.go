@@ -17,7 +17,7 @@ var errDense = errors.New("holes cannot be kept")
 // appears whole. That takes feature level 6 and a write grant; else the error is errDense.
 func (t *remote) uploadSparse(ctx context.Context, key string, file *client.Source, options client.UploadOptions) (sent int64, err error) {
 	staged := stagingKey(t, key)
-	if t.denied(ctx, staged) != nil || t.denied(ctx, key) != nil {
+	if t.denied(toEdit, staged) != nil || t.denied(toStage, staged) != nil || t.denied(toStage, key) != nil {
 		return 0, errDense
 	}
 	empty := client.UploadOptions{Size: options.Size, Replication: options.Replication, ChunkSize: options.ChunkSize, Overwrite: true, Attributes: options.Attributes}

@@ -94,7 +94,7 @@ const (
 // UploadTree makes the remote path a copy of a local directory or file.
 func UploadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	limit := newLimiter(o.BandwidthLimit)
-	source, target := newLocal(from, o), newRemote(c, to, o, limit)
+	source, target := newLocal(from, o), newRemote(ctx, c, to, o, limit)
 	upload := func(ctx context.Context, j job) (int64, error) {
 		file, it, err := source.open(ctx, c, j.item)
 		if err != nil {
@@ -132,7 +132,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 // DownloadTree makes the local path a copy of a remote directory or file.
 func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	limit := newLimiter(o.BandwidthLimit)
-	source, target := newRemote(c, from, o, limit), newLocal(to, o)
+	source, target := newRemote(ctx, c, from, o, limit), newLocal(to, o)
 	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
 		if !j.overwrite {
 			if err := target.prepare(j.to); err != nil {
@@ -164,7 +164,7 @@ func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options)
 		return Summary{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself or over a directory that contains it; choose a destination other than %s", from, to)
 	}
 	limit := newLimiter(o.BandwidthLimit)
-	source, target := newRemote(c, from, o, limit), newRemote(c, to, o, limit)
+	source, target := newRemote(ctx, c, from, o, limit), newRemote(ctx, c, to, o, limit)
 	r := newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
 		return 0, c.Copy(ctx, source.path(j.key), target.path(j.to), client.Placing{Replace: j.overwrite})
 	})

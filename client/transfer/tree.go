@@ -97,8 +97,8 @@ type destination interface {
 	predictChange(ctx context.Context, it, old *item) error
 	// predictStamp is predictRead for a change of the mode and time of old.
 	predictStamp(ctx context.Context, old *item) error
-	// denied returns an error if the client's grants do not let it change or remove an entry.
-	denied(ctx context.Context, key string) error
+	// denied returns an error if the client lacks the rights for something.
+	denied(ask question, key string) error
 
 	// enter gets a directory ready for its files, and leave gives it its mode and time afterwards.
 	// Old is nil when it was missing.

@@ -2,6 +2,7 @@ package tree
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/ordered"
@@ -163,21 +164,22 @@ func (a *accounts) payersIn(live *index, trash *trashBin, dir uint64, visit func
 func (a *accounts) used(dir uint64) dfs.Usage { return a.below.of(dir).Plus(a.trashed.of(dir)) }
 
 func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *Inode) (refusal error) {
-	if a.quotas.Len() == 0 {
-		return nil
+	if a.quotas.Len() > 0 {
+		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) { refusal = cmp.Or(refusal, a.checkQuota(live, dir, growth)) })
 	}
+	return refusal
+}
+
+// growths calls visit with what each directory above a place gains when so much comes to it, and both
+// what stands there and freed go.
+func (a *accounts) growths(live *index, trash *trashBin, at Place, size dfs.Usage, freed *Inode, visit func(uint64, dfs.Usage)) {
 	credit := make(map[uint64]dfs.Usage)
 	for _, gone := range []*Inode{at.Old, freed} {
 		if gone != nil {
 			a.payers(live, trash, gone, func(_ totals, dir uint64) { credit[dir] = credit[dir].Plus(a.weigh(gone).Negated()) })
 		}
 	}
-	a.payersIn(live, trash, at.deepest, func(_ totals, dir uint64) {
-		if refusal == nil {
-			refusal = a.checkQuota(live, dir, a.weigh(n).Plus(credit[dir]))
-		}
-	})
-	return refusal
+	a.payersIn(live, trash, at.deepest, func(_ totals, dir uint64) { visit(dir, size.Plus(credit[dir])) })
 }
 
 // checkQuota tells whether the quota of a directory, if it has one, allows a growth.
@@ -298,6 +300,41 @@ func (t *Tree) CheckRoom(at Place, n, freed *Inode) error {
 		freed = nil
 	}
 	return t.CheckRoomExactly(at, n, freed)
+}
+
+// PlanGrowth is CheckRoom for a change that is not made, at a path that need not be possible yet. It adds
+// the growth to pending, which has that of earlier ones. Discards says that a file at the path goes for good.
+func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.Usage, discards bool, moved *Inode) (refusal error) {
+	at := Place{deepest: Root}
+	if dirs := t.directoriesOn(path.Parent()); len(dirs) > 0 {
+		at.deepest = dirs[len(dirs)-1]
+	}
+	if old, err := t.Lookup(path); err == nil && discards && !old.Directory && !t.keeps(old) {
+		at.Old = old
+	}
+	if t.keeps(moved) {
+		moved = nil
+	}
+	after := make(map[uint64]dfs.Usage)
+	t.accounts.growths(&t.index, &t.trash, at, size, moved, func(dir uint64, growth dfs.Usage) {
+		if t.accounts.quotaOf(dir) != (dfs.Quota{}) {
+			after[dir] = pending[dir].Plus(growth)
+			refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, dir, after[dir]))
+		}
+	})
+	if refusal == nil {
+		maps.Copy(pending, after)
+	}
+	return refusal
+}
+
+// RoomAt returns what the quotas on the way to a path leave free.
+func (t *Tree) RoomAt(path dfs.Path) dfs.Room {
+	room := dfs.Unbounded()
+	for _, dir := range append(t.directoriesOn(path), Root) {
+		room.Limit(t.accounts.quotaOf(dir), t.accounts.used(dir))
+	}
+	return room
 }
 
 // CheckRoomExactly is CheckRoom for a change that leaves no noncurrent version behind.

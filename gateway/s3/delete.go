@@ -5,11 +5,8 @@ import (
 	"encoding/xml"
 	"errors"
 	"net/http"
-	"path"
-	"slices"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
@@ -61,16 +58,7 @@ func (b bucket) demandWrite(name string) error {
 	if _, err := b.entry(); err != nil || b.gate.Keyless() {
 		return err
 	}
-	who, err := admin.New(b.user.Client).Whoami(b.Context, admin.Current)
-	if err != nil || who.Key == nil {
-		return err
-	}
-	full, bad := dfs.ParsePath(path.Join(who.Key.Root, name))
-	grants, err := dfs.ParseGrants(who.Key.Grants)
-	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Includes(dfs.Grant{Right: dfs.RightWrite, Path: full}) }) {
-		return nil
-	}
-	return cmp.Or(bad, err, dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant write:%s", who.Key.ID, full))
+	return b.user.Preflight(b.Context).Edit(name)
 }
 
 func (c *call) deleteObject() error {

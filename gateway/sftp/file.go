@@ -7,11 +7,9 @@ import (
 	"errors"
 	"maps"
 	"path"
-	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -75,8 +73,12 @@ func (f *file) open(creates bool) (existed bool, _ error) {
 
 // create makes nothing yet, unless one client alone is to succeed: the file may be a lock.
 func (f *file) create() error {
-	writes, err := f.demand(dfs.RightAdd)
-	if err == nil && writes { // else the key may not see the directory
+	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a refusal at the close
+	writes := preflight.Edit(f.path) == nil
+	var err error
+	if !writes {
+		err = preflight.Put(f.path, client.Amount{}, false)
+	} else { // others may not see the directory
 		_, err = f.s.user.Stat(f.ctx, path.Dir(f.path))
 	}
 	if err != nil {
@@ -87,24 +89,6 @@ func (f *file) create() error {
 		return f.needDraft()
 	}
 	return nil
-}
-
-// demand refuses at the open what the NameNodes would refuse at the close, of which sshfs tells
-// nobody. It protects nothing. It also tells whether the key has the grant write.
-func (f *file) demand(right dfs.Right) (writes bool, _ error) {
-	who, err := admin.New(f.s.user.Client).Whoami(f.ctx, admin.Current)
-	if err != nil || who.Key == nil {
-		return true, err
-	}
-	full, badPath := dfs.ParsePath(path.Join(who.Key.Root, f.path))
-	grants, err := dfs.ParseGrants(who.Key.Grants)
-	has := func(right dfs.Right) bool {
-		return slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Includes(dfs.Grant{Right: right, Path: full}) })
-	}
-	if err = cmp.Or(badPath, err); err == nil && !has(right) {
-		err = dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant %s:%s", who.Key.ID, right, f.path)
-	}
-	return has(dfs.RightWrite), err
 }
 
 // edit takes a file over.

@@ -63,7 +63,7 @@ func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlag
 	case flags.Creat && flags.Excl:
 		err = errExists(name)
 	case flags.Write:
-		if _, err = f.demand(dfs.RightWrite); err == nil && flags.Trunc {
+		if err = s.user.Preflight(ctx).Edit(f.path); err == nil && flags.Trunc {
 			err = f.truncate(0)
 		}
 	}

@@ -431,7 +431,7 @@ func TestKeys(t *testing.T) {
 	s.must(alice.MkdirAll("/drop/box"))
 	adder, _ := s.connect("adder", s.Key("adder", "add:/drop"))
 	s.put(adder, "/drop/box/file", random(1<<20))
-	s.fails(s.begin(adder, "/drop/box/file", anew, []byte("ransom")).Close(), fs.ErrPermission)
+	s.fails(second(adder.Create("/drop/box/file")), fs.ErrPermission)
 	s.holds("/drop/box/file", random(1<<20))
 
 	boss, _ := s.connect("boss", s.Key("boss", "admin"))

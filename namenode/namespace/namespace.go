@@ -19,7 +19,8 @@ import (
 // Config is what the handlers need.
 type Config struct {
 	State  *proposals.Proposer
-	Duties func() *duties.Duties // of the leader; nil while another NameNode leads
+	Duties func() *duties.Duties      // of the leader; nil while another NameNode leads
+	Nodes  func() protocol.NodesReply // nil leaves the free space unknown
 
 	// Holds asks a DataNode which of at most MaxChunksPerReport chunks it holds. It ends
 	// by itself, in bounded time.
@@ -103,6 +104,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.ListObjects, Serve: n.listObjects},
 		{Route: protocol.ListTree, Serve: n.listTree},
 		{Route: protocol.GetUsage, Serve: n.getUsage},
+		{Route: protocol.Preflight, Serve: n.preflight},
 		{Route: protocol.ListTrash, Serve: n.listTrash},
 		{Route: protocol.ListLocks, Serve: n.listLocks},
 		{Route: protocol.Events, Serve: n.events},

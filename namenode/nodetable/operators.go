@@ -73,7 +73,10 @@ func (t *Table) forgetNode(c *calls.Call) (calls.Reply, error) {
 }
 
 // listNodes shows the node table.
-func (t *Table) listNodes(*calls.Call) (calls.Reply, error) {
+func (t *Table) listNodes(*calls.Call) (calls.Reply, error) { return calls.OK(t.Describe()), nil }
+
+// Describe returns all DataNodes.
+func (t *Table) Describe() protocol.NodesReply {
 	answer := protocol.NodesReply{Nodes: []protocol.NodeInfo{}}
 	for _, node := range duties.KnownNodes(t.State, t.duties()) {
 		answer.Nodes = append(answer.Nodes, nodeInfo(&node))
@@ -90,7 +93,7 @@ func (t *Table) listNodes(*calls.Call) (calls.Reply, error) {
 			answer.Nodes[i].SharedFree = answer.Nodes[i].Free - share
 		}
 	}
-	return calls.OK(answer), nil
+	return answer
 }
 
 // reportUnreachable takes a client's word that it cannot reach DataNodes, as a

@@ -457,6 +457,7 @@ func (d *dealer) change(route protocol.Route) map[string]any {
 		protocol.Copy:           {"from": path + d.of("", "/.snapshot/s"), "to": d.path(), "recursive": true, "replace_all": yes, "job": token * d.IntN(2)},
 		protocol.SetAttributes:  {"path": path, "set": map[string]string{d.of("k", "mode", "symlink"): d.of("7", "x")}, "if": map[string]any{"unlocked": yes}},
 		protocol.Symlink:        {"path": path, "target": d.path(), "overwrite": yes},
+		protocol.Preflight:      {"room": path, "changes": []map[string]any{{"op": []string{"delete", "rename", "copy", "put", "mkdir", "edit", "stage", "x"}[d.IntN(8)], "path": path, "to": d.path(), "replace": yes}}},
 		protocol.SetQuota:       {"path": path, "files": d.IntN(9) - 1},
 		protocol.AddSnapshot:    snapshot,
 		protocol.RemoveSnapshot: snapshot,

@@ -174,7 +174,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/inodes /inodes/list /inodes/changes /inodes/make /inodes/link /inodes/remove": admins + users,
 		"/inodes/move /inodes/attributes /inodes/open /inodes/lock":                     admins + users,
 		"/leases /leases/renew /leases/end /locks /pins /pins/remove":                   admins + users,
-		"/write /link": admins + users,
+		"/write /link /preflight": admins + users,
 		"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":       admins + "own",
 		"/metrics GET/cluster/upgrade /nodes/{id}/metrics /nodes/{id}/health": admins + "metrics",
 		"/status /events/cluster": admins + "metrics",

@@ -30,13 +30,15 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	}
 	flags.add(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		p := c.Preflight(ctx)
+		defer noteApproximate(r, p)
 		return eachPair(ctx, r, c, args, func(from, _ dfs.Path, o operands) error {
 			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)
 				if err != nil {
 					return err
 				}
-				return copyPath(ctx, r, c, from, to, flags)
+				return copyPath(ctx, r, c, p, from, to, flags)
 			})
 		})
 	})
@@ -71,7 +73,7 @@ func eachPair(ctx context.Context, r *verb.Run, c *client.Client, args []string,
 	})
 }
 
-func copyPath(ctx context.Context, r *verb.Run, c *client.Client, from, to dfs.Path, flags *treeFlags) error {
+func copyPath(ctx context.Context, r *verb.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
 	stat := c.Stat
 	if flags.SourceAsIs { // as cp(1) does
 		stat = c.Lstat
@@ -81,7 +83,13 @@ func copyPath(ctx context.Context, r *verb.Run, c *client.Client, from, to dfs.P
 		return cmp.Or(err, needsRecursion(from.String()))
 	}
 	if !flags.conditional() && !to.IsRoot() {
-		switch err := copyWhole(ctx, c, source, to, flags.overwrite && !source.IsDir(), flags.DryRun); {
+		replace := flags.overwrite && !source.IsDir()
+		if flags.DryRun {
+			err = p.Copy(source.Path, to.String(), replace)
+		} else {
+			err = c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: replace})
+		}
+		switch {
 		case err == nil && !flags.DryRun:
 			return printPath(r, to)
 		case err != nil && (!source.IsDir() || dfs.CodeOf(err) != dfs.Exists):
@@ -89,19 +97,6 @@ func copyPath(ctx context.Context, r *verb.Run, c *client.Client, from, to dfs.P
 		}
 	}
 	return moveTree(ctx, r, c, transfer.CopyTree, source.Path, to.String(), flags)
-}
-
-// copyWhole copies with one request, or only predicts its result.
-func copyWhole(ctx context.Context, c *client.Client, source client.Entry, to dfs.Path, replace, dry bool) error {
-	if !dry {
-		return c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: replace})
-	}
-	from, errPath := dfs.ParsePath(source.Path)
-	p, err := newPreview(ctx, c)
-	if err := cmp.Or(errPath, err); err != nil {
-		return err
-	}
-	return p.copy(ctx, from, to, replace)
 }
 
 // refuseSelfLink keeps a link that leads to a file from taking its place, which would lose it.

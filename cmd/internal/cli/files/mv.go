@@ -32,11 +32,9 @@ atomic, and what is replaced does not go to the trash.`,
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		rename := func(from, to dfs.Path) error { return c.RenameWith(ctx, from.String(), to.String(), how) }
 		if dry {
-			p, err := newPreview(ctx, c)
-			if err != nil {
-				return err
-			}
-			rename = func(from, to dfs.Path) error { return p.rename(ctx, from, to, how.Replace) }
+			p := c.Preflight(ctx)
+			defer noteApproximate(r, p)
+			rename = func(from, to dfs.Path) error { return p.Rename(from.String(), to.String(), how.Replace) }
 		}
 		return eachPair(ctx, r, c, args, func(from, to dfs.Path, o operands) error {
 			if from.IsRoot() || strings.HasSuffix(o.source, "/.") {

@@ -47,11 +47,9 @@ then they use space and count toward quotas. --permanent bypasses the trash.`,
 		remove := func(path dfs.Path) error { return c.Delete(ctx, path.String(), options) }
 		report := func(path dfs.Path) error { return printPath(r, path) }
 		if dry {
-			p, err := newPreview(ctx, c)
-			if err != nil {
-				return err
-			}
-			remove = func(path dfs.Path) error { return p.delete(ctx, path, options) }
+			p := c.Preflight(ctx)
+			defer noteApproximate(r, p)
+			remove = func(path dfs.Path) error { return p.Delete(path.String(), options) }
 			report = func(path dfs.Path) error { return showStep(r, step{Action: "delete", Path: path.String()}) }
 		}
 		return verb.Each(ctx, r, args, func(arg string) error {

@@ -154,42 +154,40 @@ func restoreTo(ctx context.Context, r *verb.Run, c *client.Client, snapshot, tar
 		}
 		return printPath(r, to)
 	}
-	p, err := newPreview(ctx, c)
-	if err == nil {
-		err = p.copy(ctx, from, to, false)
-	}
-	if err != nil {
+	p := c.Preflight(ctx)
+	defer noteApproximate(r, p)
+	if err := p.Copy(from.String(), to.String(), false); err != nil {
 		return hintTo(to, err)
 	}
 	return showStep(r, step{Action: "copy", Path: to.String()})
 }
 
 func previewRestore(ctx context.Context, r *verb.Run, c *client.Client, dir dfs.Path, name string) error {
-	steps, errPlan := c.PlanRestore(ctx, dir.String(), name)
-	p, err := newPreview(ctx, c)
-	if err := cmp.Or(errPlan, err); err != nil {
+	steps, err := c.PlanRestore(ctx, dir.String(), name)
+	if err != nil {
 		return err
 	}
+	p := c.Preflight(ctx)
+	defer noteApproximate(r, p)
 	var lines []step // printed only if all steps would succeed, since the restore is rolled back otherwise
 	for _, s := range steps {
-		at, err := dfs.ParsePath(s.Path)
+		line := step{Action: "copy", Path: s.Path}
+		if s.Trash {
+			err = p.Delete(s.Path, client.DeleteOptions{Recursive: true})
+		}
+		switch {
+		case s.Copy:
+			err = cmp.Or(err, p.Put(s.Path, client.Amount{}, false))
+		case s.Trash:
+			line.Action = "delete"
+		default:
+			line.Action = "update"
+			err = p.Edit(s.Path)
+		}
 		if err != nil {
 			return err
 		}
-		line := step{Action: "copy", Path: s.Path}
-		switch {
-		case s.Trash:
-			if err = p.delete(ctx, at, client.DeleteOptions{Recursive: true}); !s.Copy {
-				line.Action = "delete"
-			}
-		case s.Copy:
-			err = p.demand(dfs.RightAdd, at)
-		default:
-			line.Action, err = "update", p.demand(dfs.RightWrite, at)
-		}
-		if lines = append(lines, line); err != nil {
-			return err
-		}
+		lines = append(lines, line)
 	}
 	for _, line := range lines {
 		if err := showStep(r, line); err != nil {

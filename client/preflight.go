@@ -1,0 +1,167 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Preflight asks the NameNode whether it would accept a series of changes, and makes none. Each
+// method returns the error that the change would get now. Earlier changes count toward quotas, and
+// what they remove is gone. Concurrent calls share requests.
+type Preflight struct {
+	c       *Client
+	ctx     context.Context
+	batches batch.Batcher[dfs.Planned, error]
+	pending []dfs.Growth // belongs to the one batch under way
+	guessed atomic.Bool
+
+	mu      sync.Mutex
+	removed map[dfs.Path]bool
+	emptied map[dfs.Path]int // names removed from a directory
+}
+
+// Preflight begins a series. All its requests are made with ctx.
+func (c *Client) Preflight(ctx context.Context) *Preflight {
+	p := &Preflight{c: c, ctx: ctx, removed: make(map[dfs.Path]bool), emptied: make(map[dfs.Path]int)}
+	p.batches = batch.Batcher[dfs.Planned, error]{
+		Limit: 1, Carry: p.send,
+		Fit: func(waiting []dfs.Planned) int { return min(len(waiting), protocol.MaxPlanned) },
+		Start: func(send func()) bool {
+			go send() // those who ask wait for it
+			return true
+		},
+	}
+	return p
+}
+
+// Approximate tells whether a NameNode was older than 0.7.0. Then only grants were checked, and
+// each put by itself against the quotas that the caller can read.
+func (p *Preflight) Approximate() bool { return p.guessed.Load() }
+
+func (p *Preflight) send(changes []dfs.Planned) []error {
+	var reply protocol.PreflightReply
+	err := p.c.names.Call(p.ctx, protocol.Preflight, leader.Call{Body: protocol.PreflightRequest{Changes: changes, Pending: p.pending}, Out: &reply})
+	if err == nil && len(reply.Refusals) != len(changes) {
+		err = dfs.Errorf(dfs.Internal, "the NameNode has checked %d of %d changes", len(reply.Refusals), len(changes))
+	}
+	if err == nil {
+		p.pending = reply.Pending
+	}
+	results := make([]error, len(changes))
+	for i := range results {
+		if err != nil {
+			results[i] = err
+		} else if refusal := reply.Refusals[i]; refusal.Code != "" {
+			results[i] = &dfs.Error{Code: refusal.Code, Message: refusal.Message}
+		}
+	}
+	if dfs.CodeOf(err) == dfs.NotFound { // the route
+		p.guessed.Store(true)
+	}
+	return results
+}
+
+func (p *Preflight) ask(name string, change dfs.Planned) error {
+	return outcome(p.c.names.At(p.ctx, name, namenodes.KeepLast, func(path dfs.Path) error {
+		change.Path = path
+		if change.Op != dfs.PlanDelete && change.Op != dfs.PlanRename {
+			return p.check(change)
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		for above := path; !above.IsRoot(); above = above.Parent() {
+			if p.removed[above] {
+				return dfs.Errorf(dfs.NotFound, "there is no %s", path)
+			}
+		}
+		change.Emptied = p.emptied[path]
+		err := p.check(change)
+		if err == nil && path != change.To {
+			p.removed[path] = true
+			p.emptied[path.Parent()]++
+		}
+		return err
+	}))
+}
+
+func (p *Preflight) check(change dfs.Planned) error {
+	if !p.Approximate() {
+		refusal, _, err := p.batches.Ask(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
+		if !p.Approximate() {
+			return cmp.Or(err, refusal)
+		}
+	}
+	return p.c.guessRefusal(p.ctx, change)
+}
+
+// Delete checks Client.Delete with the options Recursive and Permanent.
+func (p *Preflight) Delete(name string, options DeleteOptions) error {
+	return p.ask(name, dfs.Planned{Op: dfs.PlanDelete, Recursive: options.Recursive, Permanent: options.Permanent})
+}
+
+// Rename checks Client.RenameWith; replace is that of Placing.
+func (p *Preflight) Rename(from, to string, replace bool) error {
+	return p.askBetween(from, to, dfs.Planned{Op: dfs.PlanRename, Replace: replace})
+}
+
+// Copy checks Client.CopyAll, likewise.
+func (p *Preflight) Copy(from, to string, replace bool) error {
+	size, err := p.c.Usage(p.ctx, from) // NameNodes keep no totals of snapshots
+	if err != nil {
+		return err
+	}
+	return p.askBetween(from, to, dfs.Planned{Op: dfs.PlanCopy, Replace: replace, Size: dfs.Usage(size.Amount)})
+}
+
+func (p *Preflight) askBetween(from, to string, change dfs.Planned) error {
+	return outcome(p.c.names.At(p.ctx, to, namenodes.KeepLast, func(target dfs.Path) error {
+		change.To = target
+		return p.ask(from, change)
+	}))
+}
+
+// Put checks the rights and the quotas for storing so much at a path, which has no symbolic link on
+// the way. A file that is there goes into the trash, unless permanent.
+func (p *Preflight) Put(name string, size Amount, permanent bool) error {
+	return p.ask(name, dfs.Planned{Op: dfs.PlanPut, Size: dfs.Usage(size), Permanent: permanent})
+}
+
+// Mkdir checks the right to make a directory.
+func (p *Preflight) Mkdir(name string) error { return p.ask(name, dfs.Planned{Op: dfs.PlanMkdir}) }
+
+// Edit checks the right to change content or attributes in place.
+func (p *Preflight) Edit(name string) error { return p.ask(name, dfs.Planned{Op: dfs.PlanEdit}) }
+
+// Stage checks the rights to rename from and onto a path, which need not exist.
+func (p *Preflight) Stage(name string) error { return p.ask(name, dfs.Planned{Op: dfs.PlanStage}) }
+
+// Room is how much lies in a directory, and how much more fits with the default replication. A bound
+// that does not exist, or that the caller may not know, is math.MaxInt64.
+type Room struct {
+	Used         Amount // zero in a snapshot, and where the caller may not read
+	QuotaBytes   int64  // the least that a quota at or above the directory leaves
+	QuotaFiles   int64
+	ClusterBytes int64 // that the DataNodes have room for
+}
+
+// Room takes one request. The path has no symbolic link on the way.
+func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
+	var reply protocol.PreflightReply
+	err := c.names.At(ctx, dir, namenodes.KeepLast, func(path dfs.Path) error {
+		err := c.names.Call(ctx, protocol.Preflight, leader.Call{Body: protocol.PreflightRequest{Room: path.String()}, Out: &reply})
+		if dfs.Hidden(err) { // the route, or the directory
+			reply.Room, err = c.guessRoom(ctx, path)
+		}
+		return err
+	})
+	r := reply.Room
+	return Room{Amount(r.Used), r.QuotaBytes, r.QuotaFiles, r.ClusterBytes}, outcome(err)
+}

@@ -1,0 +1,58 @@
+package dfs
+
+import "math"
+
+// Planned is a change that is only checked.
+type Planned struct {
+	Op        string `json:"op" dfs:"required"`
+	Path      Path   `json:"path" dfs:"required"`
+	To        Path   `json:"to,omitzero"`
+	Size      Usage  `json:"size,omitzero"` // of what is put, or copied from a snapshot
+	Replace   bool   `json:"replace,omitempty"`
+	Recursive bool   `json:"recursive,omitempty"`
+	Permanent bool   `json:"permanent,omitempty"` // what is deleted, or what a put replaces, bypasses the trash
+	Emptied   int    `json:"emptied,omitempty"`   // names that earlier changes have removed from a directory to delete
+}
+
+// The values of Planned.Op.
+const (
+	PlanDelete = "delete"
+	PlanRename = "rename"
+	PlanCopy   = "copy"
+	PlanPut    = "put"   // rights and quotas only, for a file or a tree
+	PlanMkdir  = "mkdir" // rights only, like the rest
+	PlanEdit   = "edit"  // change content or attributes in place
+	PlanStage  = "stage" // make a file, and then rename or replace it
+)
+
+// Growth is what planned changes add to a directory with a quota.
+type Growth struct {
+	Directory uint64 `json:"directory"`
+	Size      Usage  `json:"size"`
+}
+
+// Room is how much lies in a directory, and how much more fits.
+type Room struct {
+	Used         Usage `json:"used"`
+	QuotaBytes   int64 `json:"quota_bytes"`
+	QuotaFiles   int64 `json:"quota_files"`
+	ClusterBytes int64 `json:"cluster_bytes"`
+}
+
+// Unbounded returns the Room of which no bound is known.
+func Unbounded() Room {
+	return Room{QuotaBytes: math.MaxInt64, QuotaFiles: math.MaxInt64, ClusterBytes: math.MaxInt64}
+}
+
+// Limit lowers r to what a quota leaves, with the default replication.
+func (r *Room) Limit(q Quota, used Usage) {
+	if q.Bytes > 0 {
+		r.QuotaBytes = min(r.QuotaBytes, max(0, q.Bytes-used.Bytes))
+	}
+	if q.Raw > 0 {
+		r.QuotaBytes = min(r.QuotaBytes, max(0, q.Raw-used.Raw)/DefaultReplication)
+	}
+	if q.Files > 0 {
+		r.QuotaFiles = min(r.QuotaFiles, max(0, q.Files-used.Files))
+	}
+}
