@@ -93,9 +93,10 @@ s3-clients: ## mc, OpenTofu and pgBackRest at their real work, those that are in
 	DFS_FAULTS=$(FAULT_TIME) DFS_S3_CLIENTS=1 $(GO) test -vet=off -count=1 -timeout 30m -v -run RealClients ./test/faces
 
 .PHONY: mount-suites mount-programs
-mount-suites: ## pjdfstest and fsx on mounts, from the checkouts PJDFSTEST and FSX, in which they are built; needs root
-	test -n "$(PJDFSTEST)$(FSX)"
-	DFS_FAULTS=$(FAULT_TIME) DFS_PJDFSTEST=$(abspath $(PJDFSTEST)) DFS_FSX=$(abspath $(FSX)) $(GO) test -vet=off -count=1 -timeout 1h -v -run 'Pjdfstest|Fsx' ./test/faces
+mount-suites: ## pjdfstest, fsx and xfstests on mounts, from the checkouts PJDFSTEST, FSX and XFSTESTS, in which they are built; needs root
+	test -n "$(PJDFSTEST)$(FSX)$(XFSTESTS)"
+	DFS_FAULTS=$(FAULT_TIME) DFS_PJDFSTEST=$(abspath $(PJDFSTEST)) DFS_FSX=$(abspath $(FSX)) DFS_XFSTESTS=$(abspath $(XFSTESTS)) \
+		$(GO) test -vet=off -count=1 -timeout 3h -v -run 'Pjdfstest|Fsx|Xfstests' ./test/faces
 
 mount-programs: ## git, go, SQLite and PostgreSQL on mounts, while nodes are killed; needs root
 	DFS_FAULTS=$(FAULT_TIME) DFS_PROGRAMS=1 $(GO) test -vet=off -count=1 -parallel 1 -timeout 1h -v -run TestProgram ./test/faces

@@ -18,11 +18,14 @@ overlay() {
 
 isolate() {
   local point
+  # Drop this namespace's copies of other programs' mounts: they would keep those alive, and df would wait for them.
+  mount --make-rprivate /
+  for point in $(findmnt -rno TARGET,FSTYPE | awk '$1 ~ "^/run/" || $2 ~ /^fuse\./ {print $1}' | sort -r); do
+    umount -ncil "$point" || true # it may be gone already
+  done
   mount -n -t tmpfs -o mode=755 tmpfs /run
   mount --bind /proc/sys /proc/sys
   for point in /proc/sys $(findmnt -Rrno TARGET /sys); do mount -o remount,bind,ro "$point"; done
-  # The mounts of others would be kept alive, and df would wait for them.
-  for point in $(findmnt -rno TARGET -t fuse.dfs); do umount -cil "$point" || true; done
   mkdir /run/{suite,test,scratch,dev,dev/shm} "$work/tmp"
   overlay "$checkout" /run/suite
   overlay /etc /etc
