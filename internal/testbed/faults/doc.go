@@ -13,8 +13,8 @@
 // made, so it is undone in reverse order, also after a failed test or a panic.
 // Processes die with the test process. For what a killed test process leaves
 // behind, each bed has a number, which is part of all names it gives. The number
-// is owned by listening on a port: when nobody listens, nobody owns what carries
-// the number, and the next New or Main sweeps it.
+// is owned by listening on a port and, for root, by a lock. When both are free, nobody owns what
+// carries the number, and the next New or Main sweeps it.
 //
 // When the test failed, the logs' ends are printed and the bed's directory stays,
 // with the disks' images; its path is printed.

@@ -26,6 +26,7 @@ const (
 	lastNumber = 250
 	mountsRoot = "/run/dfs-faultbed" // mount points: mountsRoot/prefixN/id
 	imagesRoot = "/dev/shm"          // images: imagesRoot/prefixN/id.img
+	stakesFile = mountsRoot + ".lock"
 	namePrefix = "dfsb"
 	tempPrefix = "dfs-faultbed-"  // of temporary directories, followed by the process ID
 	sweepWait  = 10 * time.Second // for killed processes to let go of a mount
@@ -36,6 +37,7 @@ const (
 type stake struct {
 	number int
 	held   net.Listener
+	lock   *os.File // nil without root
 }
 
 // name is the bed's part of all names that others on the machine can see.
@@ -49,7 +51,25 @@ func take(number int) (*stake, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &stake{number: number, held: held}, nil
+	s := &stake{number: number, held: held}
+	if os.Getuid() != 0 {
+		return s, nil
+	}
+	// A test in another network namespace sees the same mounts, but not the port.
+	s.lock, err = os.OpenFile(stakesFile, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err == nil {
+		err = unix.FcntlFlock(s.lock.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Start: int64(number), Len: 1})
+	}
+	if err != nil {
+		s.release()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *stake) release() {
+	_ = s.lock.Close() // it may be nil, and nothing was written
+	_ = s.held.Close() // nothing was sent
 }
 
 // claim takes a free number for the time of the test, after sweeping what
@@ -63,7 +83,7 @@ func claim(t testing.TB) *stake {
 	for i := range lastNumber {
 		var s *stake
 		if s, err = take((os.Getpid()+i)%lastNumber + 1); err == nil {
-			t.Cleanup(func() { _ = s.held.Close() }) // nothing was ever sent
+			t.Cleanup(s.release)
 			return s
 		}
 	}
@@ -91,7 +111,7 @@ func sweepAll() error {
 		if err := s.sweep(); err != nil {
 			failures = append(failures, fmt.Errorf("bed %d: %w", number, err))
 		}
-		_ = s.held.Close() // nothing was ever sent
+		s.release()
 	}
 	return errors.Join(failures...)
 }
