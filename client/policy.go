@@ -50,6 +50,10 @@ type Policy struct {
 	SavedByDedup       int64 `json:"saved_by_dedup"`
 	// NoMatches says that dedup is on, and finds nothing for this key, which may not read all of the directory.
 	NoMatches bool `json:"no_matches,omitempty"`
+
+	// Margin is how many more DataNodes the least protected file can lose now: -1 when one is
+	// unreadable, and nil without data or before version 0.7.0.
+	Margin *int `json:"margin,omitempty"`
 }
 
 // PolicySetting is one setting as it holds at a path.
@@ -99,14 +103,15 @@ const replicationsAtATime = 32
 
 // SetPolicy changes the storage policy of a directory. When the redundancy is set or inherited, it
 // then gives the files below their replication, except in directories with a redundancy of their own.
+// From feature level 8 on, a replication that a user has chosen for a file stays.
 // Call it again after an interruption. Errors: ErrConflict when files would be weakened, and
 // ErrInvalid or ErrNoSpace when the cluster cannot keep the policy.
 func (c *Client) SetPolicy(ctx context.Context, dir string, change PolicyChange) (Policy, error) {
-	var policy Policy
-	err := c.post(ctx, protocol.SetPolicy, dir, namenodes.FollowLast, &policy, func(path string) any {
-		return protocol.PolicyRequest{Path: path, Set: change.Set, Inherit: change.Inherit, AllowWeaker: change.AllowWeaker}
-	})
-	if _, set := change.Set[SettingRedundancy]; err != nil || !set && !change.Inherit {
+	policy, progress, err := c.postPolicy(ctx, dir, change)
+	for err == nil && progress.More {
+		policy, progress, err = c.postPolicy(ctx, dir, change)
+	}
+	if _, set := change.Set[SettingRedundancy]; err != nil || progress.Applied || !set && !change.Inherit {
 		return policy, err
 	}
 	changed, err := c.replicateBelow(ctx, policy.Path, policy.Replication, change.AllowWeaker)
@@ -119,7 +124,19 @@ func (c *Client) SetPolicy(ctx context.Context, dir string, change PolicyChange)
 	return c.Policy(ctx, policy.Path)
 }
 
-// replicateBelow gives a replication to the files whose redundancy is that of a directory. One that
+func (c *Client) postPolicy(ctx context.Context, dir string, change PolicyChange) (Policy, protocol.PolicyProgress, error) {
+	var reply struct {
+		Policy
+		protocol.PolicyProgress
+	}
+	err := c.post(ctx, protocol.SetPolicy, dir, namenodes.FollowLast, &reply, func(path string) any {
+		return protocol.PolicyRequest{Path: path, Set: change.Set, Inherit: change.Inherit, AllowWeaker: change.AllowWeaker}
+	})
+	return reply.Policy, reply.PolicyProgress, err
+}
+
+// replicateBelow is for clusters below feature level 8.
+// It gives a replication to the files whose redundancy is that of a directory. One that
 // cannot have it does not stand in the way of the others.
 func (c *Client) replicateBelow(ctx context.Context, dir string, replication int, lower bool) (changed bool, err error) {
 	var setting errgroup.Group

@@ -26,6 +26,9 @@ func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
 	if len(request.IDs) > protocol.MaxContents {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(request.IDs), protocol.MaxContents)
 	}
+	if request.Stripe != nil {
+		return s.computeParity(w, r, &account, request.Stripe)
+	}
 	if err := account.Take(r.Context(), compressed.Memory); err != nil {
 		return err
 	}
@@ -40,7 +43,12 @@ func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
 			return dfs.Errorf(dfs.Unavailable, "the request was canceled")
 		}
 		place.moves()
-		if reply.Chunks[i], err = s.examine(id, request.Digest); err != nil {
+		if request.Describe {
+			reply.Chunks[i], err = s.describeParity(id)
+		} else {
+			reply.Chunks[i], err = s.examine(id, request.Digest)
+		}
+		if err != nil {
 			reply.Chunks[i] = protocol.ChunkContent{Error: new(protocol.BodyOf(err))}
 		}
 	}

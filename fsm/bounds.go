@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
 	"github.com/dfs-go/dfs-go/fsm/roster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -38,6 +39,20 @@ func (tx *transaction) mayAddMember(id dfs.NodeID) error {
 		return dfs.Errorf(dfs.OverLimit, "%d NameNodes are or were members, and all are remembered; use the ID of one that was removed", tx.members.Len())
 	}
 	return nil
+}
+
+// Bounds reports how full each bounded table is.
+func (s *State) Bounds(report func(name string, used, limit int)) {
+	s.tree.Bounds(report)
+	s.store.Bounds(report)
+	s.leases.Bounds(report)
+	s.keys.Bounds(report)
+	s.policy.Bounds(s.clock, report)
+	s.backups.Bounds(report)
+	s.buckets.Bounds(report)
+	s.outbox.Bounds(report)
+	report("open_files_and_file_locks", s.open.Len(), openfiles.Max)
+	report("namenodes_ever_added", s.members.Len(), roster.Max)
 }
 
 // What the records of the large tables take in memory, in bytes, the trees around

@@ -309,7 +309,7 @@ func checkLost(s *State) error {
 		}
 	}
 	s.store.Chunks.Scan(func(id dfs.ChunkID, _ *chunk.Chunk) bool {
-		if s.store.IsLost(id) {
+		if c, _ := s.Chunk(id); s.store.IsLost(id) && (c.Refs > 0 || s.StripeOf(id) == nil) { // an adopted stripe may bring unused shards
 			faults = append(faults, fmt.Errorf("chunk %s is known and lost", id))
 		}
 		return true

@@ -111,6 +111,12 @@ var kinds = [...]kind{
 	88: of[FinishSave](8),
 	89: of[ReclaimLocks](8),
 	92: of[ExchangeNames](PosixLevel),
+
+	100: of[ApplyPolicy](8),
+	101: of[beginUploadOwn](8),
+	102: of[putFileOwn](8),
+	103: of[NoteBackups](8),
+	104: of[AdoptStripe](8),
 }
 
 // kind is what all commands of a number have in common.

@@ -12,6 +12,9 @@ import (
 // MaxMoves is how many ranges one chunk of a Compact may be made of.
 const MaxMoves = 4096
 
+// CompressedCompactionLevel is the level from which the chunk of a Compact may be compressed.
+const CompressedCompactionLevel uint64 = 8
+
 // Compact has a file read some of its bytes from a new chunk of a pool, which is the ranges of Moves
 // one after the other; a range without a chunk is zeros. Only what still is as Moves say is
 // replaced, so a Compact neither undoes a Write nor fails because of one. Without a chunk, it turns
@@ -49,7 +52,7 @@ func (c *Compact) apply(tx *transaction) (Result, error) {
 	}
 	e, skip := tree.Edit(old, func(id dfs.ChunkID) int32 {
 		if c.Pool != 0 && id == c.Chunk.ID {
-			return int32(c.Chunk.Size)
+			return int32(tx.store.Length(&c.Chunk))
 		}
 		return tx.chunkSize(id)
 	}), int32(0)
@@ -65,6 +68,11 @@ func (c *Compact) apply(tx *transaction) (Result, error) {
 	var sealed []dfs.ChunkID
 	if c.Pool != 0 {
 		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunk)
+	}
+	if tx.level >= restoreLevel {
+		for _, move := range c.Moves {
+			tx.store.NoteReplaced(tx.now(), move.Chunk)
+		}
 	}
 	tx.tree.Rearrange(e, &file)
 	tx.store.HandOver(sealed)
@@ -83,7 +91,7 @@ func (c *Compact) check(tx *transaction, file *tree.Inode) error {
 	switch {
 	case c.Pool == 0 && size == 0:
 		return nil
-	case c.Pool == 0 || size != c.Chunk.Size || size != tx.store.Length(&c.Chunk) || len(c.Moves) > MaxMoves:
+	case c.Pool == 0 || size != c.Chunk.Size && tx.level < CompressedCompactionLevel || size != tx.store.Length(&c.Chunk) || len(c.Moves) > MaxMoves:
 		return dfs.Errorf(dfs.Invalid, "a compaction needs a chunk as long as its ranges, of which it has at most %d", MaxMoves)
 	}
 	return tx.checkReserved(c.Pool, &c.Chunk, file)
@@ -260,4 +268,12 @@ func (s *State) CouldBePlain(inode uint64) bool {
 	}
 	_, plain := n.PlainList(s.chunkSize)
 	return plain
+}
+
+// FragmentedPolicy returns the storage policy of a file that AllFragmented has named.
+func (s *State) FragmentedPolicy(inode uint64) (policy dfs.StoragePolicy) {
+	if n := s.tree.Fragmented(inode); n != nil {
+		policy, _ = s.PolicyIn(s.tree.HomeOf(n))
+	}
+	return policy
 }

@@ -197,7 +197,7 @@ func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 // it made, the answer says as of now; nothing when its directory is gone.
 func (s *tables) repeat(r *request.Answer, command number, digest uint64) (Result, error) {
 	switch {
-	case r.Command != command:
+	case requestKind(r.Command) != requestKind(command):
 		return Result{}, dfs.Errorf(dfs.Invalid, "this request ID was used for another kind of call; take a new one for each mutation")
 	case digest != 0 && r.Digest != 0 && digest != r.Digest:
 		return Result{}, dfs.Errorf(dfs.Invalid, "this request ID was used to ask for something else; take a new one for each change, and send the same again to repeat one")

@@ -245,6 +245,9 @@ func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	}
 	changed := *n
 	changed.Replication = uint8(c.Replication)
+	if tx.level >= ReconcileLevel {
+		changed.SetOwnReplication(tx.overridesPolicy(n, c.Replication))
+	}
 	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckRoomExactly(n.Place(), &changed, nil)); err != nil {
 		return Result{}, err
 	}

@@ -23,7 +23,9 @@ func (c *PutFile) grows() bool { return true }
 func (c *PutFile) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Terms) }
 
 // A small file is an upload that begins and ends in one step.
-func (c *PutFile) apply(tx *transaction) (Result, error) {
+func (c *PutFile) apply(tx *transaction) (Result, error) { return c.put(tx, false) }
+
+func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
 	}
@@ -45,6 +47,7 @@ func (c *PutFile) apply(tx *transaction) (Result, error) {
 	if c.Pool != 0 {
 		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunk)
 	}
+	d.chooseReplication(ownReplication)
 	return tx.publish(&d, sealed), nil
 }
 

@@ -28,8 +28,9 @@ type File struct {
 	From, To  int64
 	GrownFrom uint64 // see tree.Inode.GrownFrom
 
-	Under uint64   // in a Walk: the directory for State.PolicyIn
-	Names []string // in a Walk: the paths that lead to it; for a noncurrent version, that of its key
+	Under          uint64   // in a Walk: the directory for State.PolicyIn
+	Names          []string // in a Walk: the paths that lead to it; for a noncurrent version, that of its key
+	OwnReplication bool     // in a Walk: see tree.Inode.OwnReplication
 }
 
 // Member is a NameNode.

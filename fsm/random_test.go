@@ -200,6 +200,9 @@ func (d *driver) namespace(s *State) Command {
 		all = append(all, d.stripes(s)...)
 		all = append(all, d.reductions(s)...)
 	}
+	if s.level >= ReconcileLevel {
+		all = append(all, d.storage(s, from, to)...)
+	}
 	return all[d.rng.IntN(len(all))]
 }
 

@@ -32,6 +32,7 @@ func afterJump(counter, generation uint64) uint64 {
 type Renewal struct {
 	Generation uint64 // at least; the state's own is always exceeded
 	Member     Member // the one NameNode
+	FromBackup bool   // which may be restored once more
 }
 
 // Renew makes s, which came from a copy or from a NameNode that survived alone,
@@ -44,6 +45,9 @@ type Renewal struct {
 func (s *State) Renew(r Renewal) {
 	s.raiseLevel(PolicyLevel-1, FirstVersionOf(PolicyLevel-1)) // the next waits for the DataNodes
 	s.generation = max(s.generation+1, r.Generation)
+	if s.level >= restoreLevel && r.FromBackup {
+		s.store.NoteBackups(s.now(), s.applied, s.applied)
+	}
 	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })
 	s.tree.NextID += counterJump
 	if s.policy.InUse() != "" {

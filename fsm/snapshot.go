@@ -51,6 +51,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 			s.tree.CodeHeader(x)
 			document.Number(x, "forgotten_events", &s.events.Forgotten, math.MaxInt64)
 		}
+		if h.Level >= restoreLevel {
+			s.store.CodeBackups(x)
+		}
 	}
 	if x.Reads() {
 		s.needs, s.level, s.generation, s.clusterID, s.applied = h.Needs, h.Level, h.Generation, h.Cluster, h.Applied

@@ -15,7 +15,9 @@ func (c *BeginUpload) grows() bool { return true }
 
 func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Terms) }
 
-func (c *BeginUpload) apply(tx *transaction) (Result, error) {
+func (c *BeginUpload) apply(tx *transaction) (Result, error) { return c.begin(tx, false) }
+
+func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
 	}
@@ -33,6 +35,7 @@ func (c *BeginUpload) apply(tx *transaction) (Result, error) {
 	}
 	u := &upload.Upload{
 		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: tx.clock, Key: tx.acting.Key(),
+		OwnReplication: ownReplication,
 	}
 	if c.Terms != nil {
 		u.Late, u.Object = c.Path, orZero(c.Terms.Object).Key
@@ -102,6 +105,7 @@ func (c *Commit) apply(tx *transaction) (Result, error) {
 	if !c.Final {
 		return Result{}, nil
 	}
+	d.chooseReplication(u.OwnReplication)
 	result := tx.publish(&d, changed.Sealed)
 	result.Upload = c.Upload
 	tx.store.Finish(tx.now(), c.Upload, changed)

@@ -77,10 +77,13 @@ func (s *Status) Judge() {
 		j.nameNodes()
 		j.dataNodes()
 		j.room()
+		j.limits()
 		j.repair()
+		j.belowPolicy()
 		j.webhooks()
 		j.clocks()
 		j.backups()
+		j.backupLoss()
 		j.offsite()
 		j.versions()
 	}

@@ -42,6 +42,9 @@ type Status struct {
 	NameNodes []NameNode `json:"namenodes"`
 	DataNodes []DataNode `json:"datanodes"`
 	Offsite   []Offsite  `json:"offsite,omitempty"`
+
+	Limits     []Limit    `json:"limits,omitempty"`
+	BackupLoss BackupLoss `json:"backup_loss,omitzero"`
 }
 
 // Finding is one thing that is not as it should be.
@@ -100,6 +103,7 @@ type Chunks struct {
 
 	RecodeLacks int64 `json:"recode_lacks_bytes,omitempty"` // of free space, to re-encode the stripes that do not fit the cluster or their policy
 	IndexFull   bool  `json:"dedup_index_full,omitempty"`   // new chunks are not found by later uploads
+	BelowPolicy int64 `json:"below_policy_bytes,omitempty"` // of files that are not raised to their policy for lack of space
 }
 
 // Queue is work of the leader.
@@ -143,6 +147,10 @@ type Backup struct {
 	Interval float64   `json:"interval_seconds"`  // 0: it makes none
 	At       time.Time `json:"at,omitzero"`       // of the state in the newest good one
 	Failure  string    `json:"failure,omitempty"` // why the last try failed
+
+	// Log indexes of its newest backups, those that it sent to a caller included.
+	BegunIndex    uint64 `json:"begun_index,omitempty"`
+	CompleteIndex uint64 `json:"complete_index,omitempty"`
 }
 
 // DataNode is a DataNode. All from Version on is known to the leader alone.

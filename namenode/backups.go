@@ -3,6 +3,7 @@ package namenode
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -22,6 +23,9 @@ type backups struct {
 	leads   func() bool
 	waiting chan struct{} // one token for each caller
 	serving chan struct{} // one for the caller who is served
+
+	// Log indexes of the last backup that was begun, and of the last that was sent whole.
+	begun, sent atomic.Uint64
 }
 
 func newBackups(n *self, leads func() bool) *backups {
@@ -78,6 +82,9 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 	name := backup.Name(header.ClusterID, b.config.ID, state.AppliedIndex())
 	return calls.OK(&calls.File{Name: name, Close: leave, Write: func(w io.Writer) error {
 		_, err := backup.Write(w, state, header)
+		if err == nil {
+			b.sent.Store(state.AppliedIndex())
+		}
 		return err
 	}}), nil
 }
@@ -106,6 +113,7 @@ func (b *backups) freeze() (*fsm.State, backup.Header, error) {
 	for _, m := range members { // the state knows only those that have announced themselves
 		header.Members = append(header.Members, backup.Member{ID: m.ID, URL: b.urlOf(m.ID), RaftAddr: m.RaftAddr})
 	}
+	b.begun.Store(state.AppliedIndex())
 	return state, header, nil
 }
 
@@ -137,4 +145,24 @@ func (b *backups) takeSnapshot(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	return calls.OK(protocol.SnapshotReply{Index: index}), nil
+}
+
+// ownBackups returns the newest backups of this NameNode in the present history.
+func (n *NameNode) ownBackups() fsm.NoteBackups {
+	own := fsm.NoteBackups{Begun: n.backups.begun.Load(), Complete: n.backups.sent.Load()}
+	if n.keeper != nil {
+		n.machine.Read(func(s *fsm.State) { own.Complete = max(own.Complete, n.keeper.NewestIndex(s.Generation())) })
+	}
+	return own
+}
+
+// allBackups adds what the other NameNodes have last said. That is seconds old, which the grace
+// period of garbage covers.
+func (n *NameNode) allBackups() fsm.NoteBackups {
+	all := n.ownBackups()
+	for _, other := range n.overview.Backups() {
+		all.Begun = max(all.Begun, other.BegunIndex)
+		all.Complete = max(all.Complete, other.CompleteIndex)
+	}
+	return all
 }

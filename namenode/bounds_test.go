@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -131,19 +132,24 @@ func TestMemoryOfTheNamespace(t *testing.T) {
 	n := raisedOne(t, func(config *namenode.Config) { config.StateBytes = limit })
 	made := 0
 	var failure protocol.ErrorBody
-	for status := 0; status != http.StatusTooManyRequests && made < 5000; made++ {
+	for status := 0; status != http.StatusInsufficientStorage && made < 5000; made++ {
 		status, failure = n.call(http.MethodPost, "/mkdir", protocol.MkdirRequest{Path: fmt.Sprintf("/%d", made)}, nil, protocol.HeaderRequestID, fmt.Sprint("id", made))
 	}
-	if failure.Code != dfs.OverLimit || !strings.Contains(failure.Message, "memory") || made < 100 {
+	if failure.Code != dfs.NoSpace || !strings.Contains(failure.Message, "memory") || made < 100 {
 		t.Fatalf("after %d directories: %+v", made, failure)
 	}
 	n.must(http.MethodPost, "/mkdir", protocol.MkdirRequest{Path: "/0"}, nil, protocol.HeaderRequestID, "id0") // the answer is remembered
 	for _, call := range []struct{ method, path, body string }{
 		{http.MethodPut, "/files", `{"path":"/f"}`}, {http.MethodPost, "/files", `{"path":"/f","num_chunks":0}`},
 	} {
-		if _, failure := n.call(call.method, call.path, call.body, nil); failure.Code != dfs.OverLimit {
+		if _, failure := n.call(call.method, call.path, call.body, nil); failure.Code != dfs.NoSpace {
 			t.Errorf("%s %s: %+v", call.method, call.path, failure)
 		}
+	}
+	var status health.Status
+	n.must(http.MethodGet, protocol.GetStatus.Pattern, nil, &status)
+	if !status.Has(health.LimitReached) {
+		t.Errorf("the status has only %+v", status.Findings)
 	}
 	n.must(http.MethodPost, "/rename", `{"from":"/0","to":"/zero"}`, nil)
 	n.must(http.MethodDelete, "/files?path=/zero", nil, nil)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -50,5 +51,25 @@ func (n *NameNode) chunkContents(ctx context.Context, node fsm.Node, request pro
 	ctx, cancel := context.WithTimeout(ctx, contentTimeout)
 	defer cancel()
 	err = n.peers.Ask(ctx, peer.Call{Route: protocol.ChunkContents, To: protocol.Target{ID: node.ID, URL: node.URL}}, request, &reply)
+	return reply, err
+}
+
+// examine is duties.Options.Examine.
+func (n *NameNode) examine(ctx context.Context, node protocol.Target, request protocol.ContentRequest) (reply protocol.ContentReply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, assembleTimeout)
+	defer cancel()
+	expected := len(request.IDs)
+	if stripe := request.Stripe; stripe != nil {
+		expected = len(stripe.Shards) - stripe.Data
+		request.Stripe = &protocol.Stripe{Data: stripe.Data}
+		for _, shard := range stripe.Shards {
+			shard.Holders = n.guard.Mint().Targets(slices.Clone(shard.Holders), ticket.Scope{Operation: ticket.Read, Chunk: shard.ID})
+			request.Stripe.Shards = append(request.Stripe.Shards, shard)
+		}
+	}
+	err = n.peers.Ask(ctx, peer.Call{Route: protocol.ChunkContents, To: node}, request, &reply)
+	if err == nil && len(reply.Chunks) != expected {
+		err = dfs.Errorf(dfs.Internal, "DataNode %s has described %d chunks, not %d", node.ID, len(reply.Chunks), expected)
+	}
 	return reply, err
 }

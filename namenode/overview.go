@@ -12,7 +12,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 		ID: n.config.ID, State: n.proposals, Group: n.members.List, Self: n.vitals, Ask: n.peers.Ask, Now: n.config.Now, Logger: n.logger,
 		Open:  func() bool { return n.guard.Party().Mode.IsOpen() },
 		Load:  func() ([]byte, error) { return n.meta.History(overview.MaxHistoryBytes) },
-		Store: n.meta.SetHistory,
+		Store: n.meta.SetHistory, StateBytes: n.config.StateBytes,
 		Leading: func() *overview.Leadership {
 			if l := n.lead.Load(); l != nil {
 				return &overview.Leadership{Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term}
@@ -35,6 +35,8 @@ func (n *NameNode) vitals() health.NameNode {
 	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.log().Room() != nil, disk.Unsaved, disk.SnapshotOverdue
 	v.FsyncMedian, v.FsyncLongest = disk.SyncMedian.Seconds(), disk.SyncLongest.Seconds()
 	v.SnapshotAt = n.meta.SnapshotTime()
+	own := n.ownBackups()
+	v.Backup.BegunIndex, v.Backup.CompleteIndex = own.Begun, own.Complete
 	if n.keeper != nil {
 		v.Backup.Interval, v.Backup.Failure = n.config.BackupInterval.Seconds(), n.keeper.Failure()
 		v.Backup.At, _ = n.keeper.Newest()

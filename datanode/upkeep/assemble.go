@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
@@ -52,10 +54,28 @@ func (u *Upkeep) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chu
 	if err := fetches.Wait(); err != nil {
 		return chunkstore.Info{}, err
 	}
+	if r.Compress {
+		if smaller := compressed.Compress(data); smaller != nil {
+			writer.Abort()
+			return u.storeCompressed(r.ID, smaller, data)
+		}
+	}
 	if _, err := writer.Write(data); err != nil {
 		return chunkstore.Info{}, err
 	}
 	return writer.Commit(dfs.ChecksumOf(data))
+}
+
+// storeCompressed compares the chunk's table with the content. The leader then has its frames checked.
+func (u *Upkeep) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkstore.Info, error) {
+	frames, err := compressed.NewReader(bytes.NewReader(chunk), int64(len(chunk)))
+	if err != nil {
+		return chunkstore.Info{}, err
+	}
+	if frames.Checksum != dfs.ChecksumOf(content) {
+		return chunkstore.Info{}, dfs.Errorf(dfs.Internal, "chunk %s was compressed wrongly", id)
+	}
+	return u.store.Put(id, chunk, dfs.ChecksumOf(chunk))
 }
 
 // span is blocks of a chunk that follow each other, and the ranges that lie in them.

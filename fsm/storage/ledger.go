@@ -25,6 +25,7 @@ type Ledger struct {
 	Lost        []chunk.Range                    // of histories that were given up, in order; replaced, never changed
 
 	stripes stripeTable
+	backups backupTable
 }
 
 // Moment is where the state stands when the ledger is changed.
@@ -40,7 +41,7 @@ func NewLedger() Ledger {
 		Nodes: fleet.NewTable(), Open: upload.NewTable(),
 		NextChunk: 1, Chunks: chunk.NewTable(), Unconfirmed: newReplicaTree(), Orphans: newOrphanTree(),
 		Unissued: ordered.NewMap[dfs.ChunkID, int](), Garbage: ordered.NewMap[dfs.ChunkID, uint64](),
-		stripes: newStripeTable(),
+		stripes: newStripeTable(), backups: backupTable{replaced: ordered.NewMap[dfs.ChunkID, uint64]()},
 	}
 }
 
@@ -49,6 +50,7 @@ func (l Ledger) Copy() Ledger {
 	l.Nodes, l.Open = l.Nodes.Copy(), l.Open.Copy()
 	l.Chunks, l.Unconfirmed, l.Garbage = l.Chunks.Copy(), l.Unconfirmed.Copy(), l.Garbage.Copy()
 	l.Orphans, l.Unissued, l.stripes = l.Orphans.Copy(), l.Unissued.Copy(), l.stripes.copy()
+	l.backups = l.backups.copy()
 	return l
 }
 
@@ -116,9 +118,12 @@ func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 	switch _, garbage := l.Garbage.Get(id); {
 	case !l.Open.Unused(c):
 	case l.stripes.of(id) != nil: // it protects the other shards
+	case l.IsLost(id): // it came with an adopted stripe, and only the operator gives it up
+		l.makeOrphan(now, id)
 	case c.ReplicaCount() == 0:
 		l.Garbage.Delete(id)
 		l.Chunks.Delete(id)
+		l.backups.forget(id)
 	case !garbage:
 		l.Garbage.Set(id, now.Index)
 	}

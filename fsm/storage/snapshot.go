@@ -87,6 +87,7 @@ type chunkRecord struct {
 	damaged  []chunk.NodeNum
 	since    uint64 // that it is garbage; 0 when it is none
 	content  dfs.Content
+	replaced uint64
 }
 
 func (r *chunkRecord) of(l *Ledger, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord {
@@ -94,6 +95,7 @@ func (r *chunkRecord) of(l *Ledger, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord
 	if r.content = c.Content(); c.Refs == 0 {
 		r.since, _ = l.Garbage.Get(id)
 	}
+	r.replaced, _ = l.backups.replaced.Get(id)
 	return r
 }
 
@@ -110,6 +112,7 @@ func (r *chunkRecord) code(x *document.Coder) {
 		document.SomeNumber(x, "length", &r.content.Length, dfs.MaxChunkSize)
 		document.SomeHex(x, "content_crc32c", &r.content.Checksum, checksumDigits)
 		document.SHA256(x, "sha256", &r.content.Digest)
+		document.SomeNumber(x, "replaced_at", &r.replaced, math.MaxUint64)
 	}
 }
 
@@ -124,6 +127,9 @@ func (r *chunkRecord) take(l *Ledger) error {
 	r.chunk.SetReplicas(replicas)
 	r.chunk.SetDamaged(r.damaged)
 	r.chunk.SetContent(r.content)
+	if r.replaced > 0 {
+		l.backups.replaced.Load(r.id, r.replaced)
+	}
 	if r.since > 0 {
 		l.Garbage.Load(r.id, r.since)
 	}

@@ -36,11 +36,12 @@ type rare struct {
 
 // more is what few files have. It is comparable, and never changed, so copies share it.
 type more struct {
-	layout    uint64 // 0 while it is the version
-	grownFrom uint64
-	links     uint16
-	linked    bool
-	object    *object
+	layout         uint64 // 0 while it is the version
+	grownFrom      uint64
+	links          uint16
+	linked         bool
+	ownReplication bool
+	object         *object
 }
 
 func (n *Inode) getMore() more {
@@ -62,7 +63,7 @@ func (n *Inode) setMore(m more) {
 const recordBytes = 160
 
 func (n *Inode) rareBytes() int64 {
-	if n.rare == nil {
+	if n.rare == nil || n.rare == onlyOwnReplication {
 		return 0
 	}
 	bytes := 48 + 8*len(n.rare.chunks) + len(n.rare.attributes)
@@ -99,7 +100,13 @@ func (n *Inode) getRare() rare {
 }
 
 func (n *Inode) setRare(r rare) {
-	if n.rare = nil; r.chunks != nil || r.attributes != "" || r.version != 0 || r.more != nil || r.extents != nil {
+	onlyMore := r.chunks == nil && r.attributes == "" && r.version == 0 && r.extents == nil
+	switch {
+	case onlyMore && r.more == nil:
+		n.rare = nil
+	case onlyMore && *r.more == *onlyOwnReplication.more:
+		n.rare = onlyOwnReplication
+	default:
 		n.rare = new(r)
 	}
 }

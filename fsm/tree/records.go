@@ -22,21 +22,23 @@ const (
 // record is an inode with what its record says in another way.
 type record struct {
 	*Inode
-	kind       string
-	ids        []dfs.ChunkID
-	version    uint64
-	attributes dfs.Attributes
-	died       Epoch
-	object     objectFields
-	rich       bool // it is of level 4 or above
-	content    contentRecord
-	page       uint32 // the root of a packed list
-	pages      *pageNumbers
+	kind           string
+	ids            []dfs.ChunkID
+	version        uint64
+	attributes     dfs.Attributes
+	died           Epoch
+	object         objectFields
+	rich           bool // it is of level 4 or above
+	content        contentRecord
+	ownReplication bool
+	page           uint32 // the root of a packed list
+	pages          *pageNumbers
 }
 
 func (r *record) of(n *Inode) *record {
 	r.Inode, r.ids, r.kind = n, nil, typeFile
 	r.content.of(n)
+	r.ownReplication = n.OwnReplication()
 	r.page = 0
 	if root := n.rootPage(); root != nil {
 		r.page = r.pages.written[root.key]
@@ -73,6 +75,7 @@ func (r *record) code(x *document.Coder) {
 			document.SomeNumber(x, "born", &r.born, maxEpoch)
 			document.SomeNumber(x, "died", &r.died, maxEpoch)
 			r.content.code(x)
+			document.SomeBool(x, "own_replication", &r.ownReplication)
 			document.SomeNumber(x, "page", &r.page, math.MaxUint32)
 			r.object.code(x)
 		}
@@ -96,6 +99,7 @@ func (r *record) complete() error {
 	}
 	r.setRare(rare{attributes: r.attributes, version: r.version})
 	r.SetChunks(chunks)
+	r.SetOwnReplication(r.ownReplication)
 	r.Directory, r.Symlink = r.kind == typeDirectory, r.kind == typeSymlink
 	err := cmp.Or(r.content.complete(r.Inode), r.object.complete(r.Inode))
 	if err != nil || r.page == 0 {

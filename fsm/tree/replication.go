@@ -10,3 +10,62 @@ func (t *Tree) HomeOfPast(n *Inode) uint64 {
 	}
 	return n.Parent
 }
+
+// onlyOwnReplication is shared by all files that have nothing else that is rare.
+var onlyOwnReplication = &rare{more: &more{ownReplication: true}}
+
+// OwnReplication tells whether a user has chosen the replication of the file. Storage policies leave it alone.
+func (n *Inode) OwnReplication() bool { return n.getMore().ownReplication }
+
+// SetOwnReplication is for a file that is in no tree.
+func (n *Inode) SetOwnReplication(own bool) {
+	if m := n.getMore(); m.ownReplication != own {
+		m.ownReplication = own
+		n.setMore(m)
+	}
+}
+
+// RecordKey names a record of the present or the past.
+type RecordKey struct {
+	Parent uint64
+	Name   string
+	Died   Epoch // 0 in the present
+}
+
+// FileRecords calls fn with each record of a regular file, present and past, until it returns false.
+func (t *Tree) FileRecords(fn func(RecordKey, *Inode) bool) {
+	going := true
+	visit := func(f former) bool {
+		going = !f.isObject() || f.IsDeleteMarker() || fn(RecordKey{f.Parent, f.Name, f.died}, f.Inode)
+		return going
+	}
+	t.Scan(func(n *Inode) bool { return visit(former{Inode: n}) })
+	if going {
+		t.history.past.Scan(visit)
+	}
+}
+
+// FileRecord returns one that FileRecords would name, or nil.
+func (t *Tree) FileRecord(key RecordKey) *Inode {
+	n := t.Child(key.Parent, key.Name)
+	if key.Died != 0 {
+		f, _ := t.history.past.Get(former{&Inode{Parent: key.Parent, Name: key.Name}, key.Died})
+		n = f.Inode
+	}
+	if !n.isObject() || n.IsDeleteMarker() {
+		return nil
+	}
+	return n
+}
+
+// Replicate gives a FileRecord a replication. Its times and its version stay.
+func (t *Tree) Replicate(key RecordKey, replication uint8) {
+	old := t.FileRecord(key)
+	changed := *old
+	changed.Replication = replication
+	if key.Died != 0 {
+		t.history.past.Set(former{&changed, key.Died})
+		return
+	}
+	t.updateAll(t.Records(old), &changed)
+}

@@ -56,6 +56,7 @@ func (r *record) code(x *document.Coder) {
 		document.IDs(x, "sealed", &r.Sealed)
 		document.IDs(x, "claimed", &r.Claimed)
 		document.SomeBool(x, "dedup", &r.Dedup)
+		document.SomeBool(x, "own_replication", &r.OwnReplication)
 		document.SomeNumber(x, "size", &r.Size, tree.MaxFileSize)
 		document.ID(x, "first", &r.pool.First)
 		document.SomeNumber(x, "reserved", &r.pool.Reserved, dfs.MaxChunksPerAllocation)

@@ -23,6 +23,8 @@ type Upload struct {
 	Object      string        // its key, if Late is a bucket
 	Claimed     []dfs.ChunkID // chunks of other files that it holds, and that its commit may name
 	Dedup       bool          // it has claimed a chunk, or has one with a digest
+
+	OwnReplication bool // a user has chosen it
 }
 
 // Allocation is a chunk that was allocated and where it should go.

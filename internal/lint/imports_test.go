@@ -181,14 +181,14 @@ var importRules = []importRule{
 		instead: "what the public packages share is the way to the NameNodes: put what only one of them does there",
 	},
 	{
-		of:      []string{"namenode/placement", "namenode/repair", "namenode/reclaim", "namenode/internal/compaction", "namenode/internal/striping"},
+		of:      []string{"namenode/placement", "namenode/repair", "namenode/reclaim", "namenode/internal/compaction", "namenode/internal/reconcile", "namenode/internal/striping"},
 		nor:     []string{"net/...", "github.com/hashicorp/raft/..."},
 		never:   []string{"cluster"},
 		instead: "a plan is a pure function of a view of the state: hand it the view, and let namenode/duties carry it out",
 	},
 	{
 		of: []string{"namenode/duties"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		only:    []string{"namenode/internal/dedup", "fsm", "fsm/lease", "internal/dfs", "internal/protocol", "namenode/internal/compaction", "namenode/internal/striping", "namenode/placement", "namenode/reclaim", "namenode/repair"},
+		only:    []string{"namenode/internal/dedup", "fsm", "fsm/lease", "fsm/storage", "namenode/internal/reconcile", "internal/dfs", "internal/protocol", "namenode/internal/compaction", "namenode/internal/striping", "namenode/placement", "namenode/reclaim", "namenode/repair"},
 		instead: "a duty sees the group through the interfaces in duties.go, so that one process may lead several groups: let namenode hand it what it needs",
 	},
 	{

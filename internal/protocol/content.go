@@ -43,6 +43,10 @@ const MaxContents = 64
 type ContentRequest struct {
 	IDs    []dfs.ChunkID `json:"ids" dfs:"required,max=64"`
 	Digest bool          `json:"sha256,omitempty"`
+
+	// From version 0.7.0 on, for the adoption of parity after a restore.
+	Describe bool    `json:"describe,omitempty"` // read only the description that ends a parity chunk
+	Stripe   *Stripe `json:"stripe,omitempty"`   // in place of IDs: compute its parity chunks, and store nothing
 }
 
 // ContentReply has an item for each chunk of the request, in its order.
@@ -55,4 +59,5 @@ type ChunkContent struct {
 	Stored  ChunkInfo   `json:"stored,omitzero"`
 	Content dfs.Content `json:"content,omitzero"`
 	Error   *ErrorBody  `json:"error,omitempty"`
+	Stripe  *Stripe     `json:"stripe,omitempty"` // that it describes, without holders and checksums of parity
 }

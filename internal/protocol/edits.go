@@ -93,4 +93,6 @@ type AssembleRequest struct {
 	ID     dfs.ChunkID    `json:"id" dfs:"required"`
 	Size   int64          `json:"size" dfs:"required"`
 	Ranges []LocatedChunk `json:"ranges,omitempty" dfs:"max=4096"`
+	// Compress, from version 0.7.0 on, stores it compressed if that pays. Then it is shorter than Size.
+	Compress bool `json:"compress,omitempty"`
 }

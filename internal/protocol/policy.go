@@ -28,6 +28,18 @@ type PolicyReply struct {
 	SavedByCompression int64 `json:"saved_by_compression"` // for one replica
 	SavedByDedup       int64 `json:"saved_by_dedup"`
 	NoMatches          bool  `json:"no_matches,omitempty"` // dedup is on, and the caller may not read all of its directory
+
+	// Margin is how many more DataNodes the least protected file can lose now: -1 when one is
+	// unreadable, and nil without data or before version 0.7.0.
+	Margin *int `json:"margin,omitempty"`
+
+	PolicyProgress
+}
+
+// PolicyProgress is what only the answer to POST /policy has.
+type PolicyProgress struct {
+	Applied bool `json:"applied,omitempty"` // the leader gives the files their replication, so the caller need not
+	More    bool `json:"more,omitempty"`    // it has not reached all of them: send the request again
 }
 
 // PolicySetting is one setting as it holds at a path.

@@ -78,6 +78,14 @@ func (k *Keeper) Newest() (created time.Time, ok bool) {
 	return newest.created, true
 }
 
+// NewestIndex returns the log index of the newest good backup if that is of a generation, else 0.
+func (k *Keeper) NewestIndex(generation uint64) uint64 {
+	if newest := k.newest.Load(); newest != nil && newest.generation == generation {
+		return newest.index
+	}
+	return 0
+}
+
 // Run writes a backup now and then until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	for pause := time.Duration(0); ; {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/placement"
@@ -27,6 +28,7 @@ type Assembler func(ctx context.Context, node protocol.Target, request protocol.
 type assembler struct {
 	*group
 	ask     Assembler
+	examine examiner
 	stock   *Stock
 	flights *Flights
 	repair  *Repair
@@ -35,7 +37,7 @@ type assembler struct {
 // assemble stores the bytes of ranges, one after the other, as a chunk of a pool; a range without a
 // chunk is zeros. One DataNode puts it together, and the others fetch it from there. If no command
 // names the chunk, it is garbage when its pool expires.
-func (a *assembler) assemble(ranges []dfs.Extent, replication int) (pool dfs.UploadID, stored fsm.StoredChunk, err error) {
+func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool) (pool dfs.UploadID, stored fsm.StoredChunk, err error) {
 	for _, r := range ranges {
 		stored.Size += int64(r.Length)
 	}
@@ -54,9 +56,15 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int) (pool dfs.Upl
 		return 0, stored, err
 	}
 	at := addresses(a.nodes())
-	info, err := a.ask(a.ctx, at[targets[0]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: a.locate(ranges, targets[0], at)})
+	info, err := a.ask(a.ctx, at[targets[0]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: a.locate(ranges, targets[0], at), Compress: compress})
 	if err != nil {
 		return 0, stored, dfs.Errorf(dfs.Unavailable, "DataNode %s could not assemble a chunk: %w", at[targets[0]].ID, err)
+	}
+	if info.Size < stored.Size && compress {
+		if err := a.recordContent(pool, at[targets[0]], info, stored.Size); err != nil {
+			return 0, stored, err
+		}
+		stored.Size = info.Size
 	}
 	whole := protocol.LocatedChunk{ID: stored.ID, Size: stored.Size, CRC32C: info.CRC32C, Locations: at.of(targets[:1]), Extent: &protocol.Extent{Length: stored.Size}}
 	failures := make([]error, len(targets))
@@ -80,6 +88,21 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int) (pool dfs.Upl
 		a.repair.Unsettle()
 	}
 	return pool, stored, nil
+}
+
+// recordContent has a DataNode decompress a new chunk, and tells the state what readers get of it.
+func (a *assembler) recordContent(pool dfs.UploadID, holder protocol.Target, info protocol.ChunkInfo, length int64) error {
+	reply, err := a.examine(a.ctx, holder, protocol.ContentRequest{IDs: []dfs.ChunkID{info.ID.Decompressed()}})
+	if err != nil {
+		return err
+	}
+	found := reply.Chunks[0]
+	if found.Error != nil || found.Stored != info || int64(found.Content.Length) != length {
+		return dfs.Errorf(dfs.Corrupt, "chunk %s on DataNode %s does not decompress to its %d bytes", info.ID, holder.ID, length)
+	}
+	examined := storage.Examined{Upload: pool, ID: info.ID, Size: info.Size, Checksum: info.CRC32C, Content: found.Content}
+	_, err = a.Propose(a.ctx, &fsm.RecordContents{Chunks: []storage.Examined{examined}}, fsm.Asked{})
+	return err
 }
 
 // reserve waits for a chunk in stock.

@@ -3,6 +3,7 @@ package duties
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -70,6 +71,9 @@ func (d *compactor) round() {
 			c, _ := frozen.Chunk(id)
 			return compaction.Chunk{Size: c.Length(), Reduced: c.Content != nil, Refs: c.Refs, Lost: len(c.Replicas) == 0}
 		})
+		if frozen.Level() < fsm.CompressedCompactionLevel && !isUrgent(&e) { // they would be stored plain
+			windows = slices.DeleteFunc(windows, func(window []dfs.Extent) bool { return hasCompressed(frozen, window) })
+		}
 		working := time.Now()
 		d.compact(&e, known, file.Idle, windows[:min(len(windows), compactPerRound)])
 		waited += time.Since(working)
@@ -133,7 +137,7 @@ func (d *compactor) compact(e *fsm.Entry, known *fileSighting, idle bool, window
 
 func (d *compactor) rewrite(e *fsm.Entry, window []dfs.Extent) (err error) {
 	command := &fsm.Compact{Inode: e.Inode, Moves: window}
-	if command.Pool, command.Chunk, err = d.assemble(window, e.Replication); err != nil {
+	if command.Pool, command.Chunk, err = d.assembleWindow(e, window); err != nil {
 		return err
 	}
 	commit := func() error {
@@ -147,4 +151,26 @@ func (d *compactor) rewrite(e *fsm.Entry, window []dfs.Extent) (err error) {
 		return commit()
 	}
 	return d.plain.unlessCopied(e.Inode, commit) // a client may have come since the plan was made
+}
+
+// assembleWindow compresses what was compressed, or is to be. A DataNode before 0.7.0 refuses that;
+// then the window stays plain or as it is.
+func (d *compactor) assembleWindow(e *fsm.Entry, window []dfs.Extent) (dfs.UploadID, fsm.StoredChunk, error) {
+	var was, wanted bool
+	d.Read(func(s *fsm.State) {
+		was = hasCompressed(s, window)
+		wanted = s.Level() >= fsm.CompressedCompactionLevel && (was || s.FragmentedPolicy(e.Inode).Compresses())
+	})
+	pool, stored, err := d.assemble(window, e.Replication, wanted)
+	if err != nil && wanted && (!was || isUrgent(e)) {
+		return d.assemble(window, e.Replication, false)
+	}
+	return pool, stored, err
+}
+
+func hasCompressed(s *fsm.State, window []dfs.Extent) bool {
+	return slices.ContainsFunc(window, func(e dfs.Extent) bool {
+		c, _ := s.Chunk(e.Chunk)
+		return c.Size < c.Length()
+	})
 }

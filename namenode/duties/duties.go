@@ -64,6 +64,10 @@ type Options struct {
 	Assemble  Assembler
 	Compacted func(bytes int64) // is told of each chunk that compaction has written; may be nil
 
+	// Examine has a DataNode read chunks. It adds the chunk access tokens, and ends by itself in bounded time.
+	Examine func(context.Context, protocol.Target, protocol.ContentRequest) (protocol.ContentReply, error)
+	// Backups tells of the namespace backups of all NameNodes; may be nil.
+	Backups func() fsm.NoteBackups
 	// AskDataNodes asks each DataNode what it supports; nil when none is to be waited for.
 	AskDataNodes func(context.Context) []protocol.UpgradeMember
 }
@@ -81,6 +85,8 @@ type Duties struct {
 	Flights  *Flights
 	Repair   *Repair
 	Stripes  *Stripes
+	Policies *Policies
+	adopter  *adopter
 	Digests  *dedup.Index
 	Tally    dedup.Tally
 	Services *Services
@@ -106,6 +112,9 @@ func New(ctx context.Context, o Options) *Duties {
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
 	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)
 	d.Stripes = newStripes(g, o.Config, d.Repair)
+	d.Policies = &Policies{group: g, repair: d.Repair, stripes: d.Stripes}
+	d.adopter = &adopter{group: g, examine: o.Examine, repair: d.Repair, stripes: d.Stripes}
+	d.reclaim.backups = o.Backups
 	d.Services = &Services{
 		group: g, config: o.Config, turn: make(turn, 1), surveys: o.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
 		forgotten: func(num fsm.NodeNum) {
@@ -115,7 +124,7 @@ func New(ctx context.Context, o Options) *Duties {
 			o.Forgotten(num)
 		},
 	}
-	d.PlainCopies = newPlainCopies(&assembler{g, o.Assemble, d.Stock, d.Flights, d.Repair})
+	d.PlainCopies = newPlainCopies(&assembler{g, o.Assemble, o.Examine, d.Stock, d.Flights, d.Repair})
 	d.compactor = &compactor{assembler: d.PlainCopies.assembler, idleAfter: o.Config.CompactIdle, compacted: o.Compacted, plain: d.PlainCopies}
 	d.Flights.refresh()
 	return d
@@ -139,6 +148,8 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(flightRefresh, d.Flights.refresh)
 	every(d.config.RepairInterval, d.Repair.round)
 	every(d.config.RepairInterval, d.Stripes.round)
+	every(policyInterval, d.Policies.round)
+	every(adoptInterval, d.adopter.round)
 	every(drainInterval, d.Services.judgeDrains())
 	every(reclaimInterval, d.reclaim.round)
 	every(forgetInterval, d.Services.forgetNodes())

@@ -220,7 +220,7 @@ func (p *PlainCopies) nextParts(parts []compaction.Part, replication int) ([]fsm
 		if into.Chunk.ID = part.Keep; part.Keep == 0 {
 			fresh++
 			work.Go(func() (err error) {
-				into.Pool, into.Chunk, err = p.assemble(part.Ranges, replication)
+				into.Pool, into.Chunk, err = p.assemble(part.Ranges, replication, false)
 				return err
 			})
 		}

@@ -24,8 +24,9 @@ const (
 type reclaimer struct {
 	*group
 	timeout  time.Duration
-	deleting func(replicas int) // is told of what is handed out
-	underWay atomic.Bool        // the ledger is not empty
+	deleting func(replicas int)     // is told of what is handed out
+	underWay atomic.Bool            // the ledger is not empty
+	backups  func() fsm.NoteBackups // may be nil
 
 	// Of the duty alone.
 	grace  *reclaim.Grace
@@ -55,6 +56,9 @@ func (d *reclaimer) round() {
 	})
 	now := time.Now()
 	d.grace.Note(now, applied)
+	if !d.noteBackups() {
+		return
+	}
 	if now.Before(d.next) || garbage+orphans == 0 && !d.underWay.Load() {
 		return
 	}
@@ -68,6 +72,23 @@ func (d *reclaimer) round() {
 	}
 	d.order(now, cutoff, d.Freeze())
 	d.next = now.Add(reclaimShare * time.Since(now))
+}
+
+// noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold back.
+func (d *reclaimer) noteBackups() bool {
+	if d.backups == nil || d.Permitted(new(fsm.NoteBackups)) != nil {
+		return true
+	}
+	newest, known := d.backups(), false
+	d.Read(func(s *fsm.State) {
+		noted := s.NamespaceBackups()
+		impossible := max(newest.Begun, newest.Complete) > s.AppliedIndex() // which must not stop deletion for ever
+		known = impossible || newest.Begun <= noted.Begun && newest.Complete <= noted.Complete
+	})
+	if !known {
+		_, known = d.Try("noting a backup", &newest)
+	}
+	return known
 }
 
 // order takes note of what was deleted, and plans more.

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/reconcile"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 )
 
@@ -83,7 +84,8 @@ func policyReply(c *calls.Call, l *duties.Duties, state *fsm.State, path dfs.Pat
 	reply := protocol.PolicyReply{
 		Path: c.Shown(path.String()), InUse: account.InUse.String(), Cost: account.InUse.Cost(), Replication: account.InUse.Replication(),
 		DataNodes: account.DataNodes, Spare: max(0, account.DataNodes-account.InUse.Width()),
-		Bytes: account.Bytes, Coded: account.Coded, Stored: account.Stored, Waiting: account.Waiting,
+		Bytes: account.Bytes, Coded: account.Coded, Stored: account.Stored, Waiting: append(account.Waiting, reconcile.Waiting(state, path)...),
+		Margin: reconcile.Margin(state, path),
 	}
 	saved := state.SavingsAt(path)
 	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup
@@ -101,7 +103,8 @@ func policyReply(c *calls.Call, l *duties.Duties, state *fsm.State, path dfs.Pat
 	return reply
 }
 
-// setPolicy changes the storage policy of a directory. The caller then gives its files their replication.
+// setPolicy changes the storage policy of a directory. Below fsm.ReconcileLevel, the caller then
+// gives its files their replication.
 func (n *Namespace) setPolicy(c *calls.Call) (calls.Reply, error) {
 	var request protocol.PolicyRequest
 	if err := c.Decode(&request); err != nil {
@@ -142,7 +145,36 @@ func (n *Namespace) setPolicy(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	l.Stripes.Changed()
-	return calls.OK(policyReply(c, l, n.State.Freeze(), path)), nil
+	applies := state.Level() >= fsm.ReconcileLevel
+	more := false
+	if applies && (request.Inherit || request.Set[dfs.SettingRedundancy] != "") {
+		if more, err = applyPolicy(c, l, path, request.AllowWeaker); err != nil {
+			return calls.Reply{}, err
+		}
+	}
+	reply := policyReply(c, l, n.State.Freeze(), path)
+	reply.Applied, reply.More = applies, more
+	return calls.OK(reply), nil
+}
+
+func applyPolicy(c *calls.Call, l *duties.Duties, dir dfs.Path, lower bool) (more bool, err error) {
+	mode := fsm.RaiseToDirectory
+	if lower {
+		mode = fsm.MatchDirectory
+	}
+	more, err = l.Policies.Apply(c.Context(), fsm.Asked{By: c.By}, dir, mode)
+	if err != nil {
+		return false, dfs.Errorf(dfs.CodeOf(err), "the policy is set, but not every file has its replication yet; set it again: %w", err)
+	}
+	return more, nil
+}
+
+// withReplication returns the command for an upload whose request may name a replication.
+func (n *Namespace) withReplication(command fsm.Command, named *int) fsm.Command {
+	if named != nil {
+		n.State.Read(func(s *fsm.State) { command = s.WithNamedReplication(command) })
+	}
+	return command
 }
 
 // checkRedundancy refuses one that the cluster cannot keep, or that would weaken files.

@@ -198,6 +198,7 @@ func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 	n.examineSmall(ctx, open, nodes)
 	for _, f := range open {
 		if f.Err == nil {
+			f.Command = n.withReplication(f.command, f.asked.Replication)
 			ready = append(ready, &f.Proposal)
 		}
 	}

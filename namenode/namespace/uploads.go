@@ -49,7 +49,7 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 				return answer, err
 			}
 		}
-		result, err = n.State.Propose(c.Context(), command, c.Asked())
+		result, err = n.State.Propose(c.Context(), n.withReplication(command, request.Replication), c.Asked())
 	}
 	if err != nil {
 		return calls.Reply{}, err

@@ -80,6 +80,14 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
 		s.Chunks.KeptAside, _ = state.KeptAside()
+		backups := state.NamespaceBackups()
+		if backups.Complete > 0 && backups.Lost > 0 {
+			s.BackupLoss = health.BackupLoss{Chunks: backups.Lost, Expired: backups.Expired(state.Clock())}
+		}
+		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: state.Weight(), Max: o.StateBytes}}
+		state.Bounds(func(name string, used, limit int) {
+			s.Limits = append(s.Limits, health.Limit{Name: name, Used: int64(used), Max: int64(limit)})
+		})
 		for _, c := range state.OffsiteCopies() {
 			lag := max(0, s.Time.Sub(c.Taken).Seconds())
 			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag})
@@ -112,6 +120,7 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 		s.Margin = new(r.Margin)
 	}
 	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingRoom()
+	s.Chunks.BelowPolicy = d.Policies.NoRoom()
 	saved := d.Tally.Savings(o.State)
 	s.Totals.SavedByCompression, s.Totals.SavedByDedup = saved.Compression, saved.Dedup
 	_, s.Chunks.IndexFull = d.Digests.Size()
@@ -200,4 +209,14 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	o.history.merge(reply.History, answered)
 	reply.NameNode.Reachable, reply.NameNode.ClockOffset = true, probe.Skew(reply.Time, asked, answered).Seconds()
 	return reply.NameNode, reply.Time.Add(-overlap)
+}
+
+// Backups returns what each NameNode has last said of its backups.
+func (o *Overview) Backups() (all []health.Backup) {
+	if status := o.latest.Load(); status != nil {
+		for _, n := range status.NameNodes {
+			all = append(all, n.Backup)
+		}
+	}
+	return all
 }

@@ -47,6 +47,8 @@ type Config struct {
 	Store  func([]byte) error
 	Now    func() time.Time
 	Logger hclog.Logger
+
+	StateBytes int64 // of memory that the namespace may take
 }
 
 // Leadership is what only a leader knows.

@@ -224,7 +224,7 @@ func (p *Proposer) memory(weight int64) error {
 	if weight < limit {
 		return nil
 	}
-	return dfs.Errorf(dfs.OverLimit, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give all NameNodes more memory", weight>>20, limit>>20)
+	return dfs.Errorf(dfs.NoSpace, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give all NameNodes more memory", weight>>20, limit>>20)
 }
 
 // Remembered returns the answer that the request got before, if any. Command

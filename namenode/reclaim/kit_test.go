@@ -23,6 +23,7 @@ type world struct {
 type disk struct {
 	registration fsm.RegisterNode
 	seq          uint64
+	used         int64
 	chunks       map[dfs.ChunkID]bool
 }
 
@@ -64,7 +65,7 @@ func (w *world) report(num fsm.NodeNum, added, removed []dfs.ChunkID) {
 	}
 	d.seq++
 	report := fsm.NodeReport{
-		Node: num, Incarnation: d.registration.Incarnation, Seq: d.seq, Capacity: 1 << 40, Free: 1 << 39, Writable: true,
+		Node: num, Incarnation: d.registration.Incarnation, Seq: d.seq, Capacity: 1 << 40, Free: 1 << 39, Used: d.used, Writable: true,
 		Count: int64(len(d.chunks)), Added: added, Removed: removed,
 	}
 	for id := range d.chunks {

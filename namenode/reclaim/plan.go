@@ -60,18 +60,21 @@ type planner struct {
 	room    map[fsm.NodeNum]int // cost of the deletions that may be added on each of them
 	free    int                 // nodes with any
 	planned map[fsm.NodeNum][]dfs.ChunkID
+
+	holdsBack map[fsm.NodeNum]bool // keeps what a namespace backup needs
 }
 
 func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *planner {
 	p := &planner{
 		state: s, cutoff: cutoff, ledger: ledger, whole: max(1, limits.Small),
-		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID),
+		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), holdsBack: make(map[fsm.NodeNum]bool),
 	}
 	for _, node := range s.Nodes() {
 		if !reliable(&node) {
 			continue
 		}
 		p.nodes = append(p.nodes, node.Num)
+		p.holdsBack[node.Num] = hasSpace(&node) && !s.NamespaceBackups().Expired(s.Clock())
 		room := limits.PerNode * p.whole
 		for id := range ledger.nodes[node.Num] {
 			room -= p.cost(id)
@@ -98,6 +101,11 @@ func reliable(n *fsm.Node) bool {
 	return n.Liveness == fsm.Up && n.Incarnation > 0 && n.Inventoried
 }
 
+// hasSpace tells whether a node can afford to keep garbage: a fifth of its space is free.
+func hasSpace(n *fsm.Node) bool {
+	return n.Service == fsm.InService && n.Writable && 4*n.Free >= n.Used
+}
+
 // goOn counts what is looked at, and tells whether there is a point in it.
 func (p *planner) goOn() bool {
 	p.look--
@@ -112,7 +120,9 @@ func (p *planner) lookAtGarbage(cursor *Cursor) {
 		}
 		cursor.garbage = g.ID
 		for _, num := range g.Replicas {
-			p.delete(num, g.ID)
+			if !p.holdsBack[num] || !p.state.BackupNeeds(g.ID) {
+				p.delete(num, g.ID)
+			}
 		}
 		return true
 	})

@@ -119,7 +119,7 @@ func (r *renewal) salvage(ctx context.Context, config RecoverConfig, own metadir
 			return nil, Renewed{}, err
 		}
 	}
-	renewed := r.renew(state, member)
+	renewed := r.renew(kindRecover, state, member)
 	renewed.Removed = rest
 	renewed.Index, renewed.Term = remains.Index, remains.Current+termJump
 	renewed.Kept = keptPrefix + strconv.FormatUint(renewed.Generation, 10)

@@ -133,11 +133,11 @@ func halfDone(dir string, id dfs.NodeID, kind string) error {
 
 // renew makes s the beginning of a new history that member leads, and says what
 // it was before.
-func (r *renewal) renew(s *fsm.State, member fsm.Member) Renewed {
+func (r *renewal) renew(kind string, s *fsm.State, member fsm.Member) Renewed {
 	renewed := Renewed{ClusterID: s.ClusterID(), Member: backup.Member{ID: member.ID, URL: member.URL, RaftAddr: member.RaftAddr}}
 	_, renewed.Chunks, _ = s.Counts()
 	renewed.Files, renewed.DataNodes = s.Files(), len(s.Nodes())
-	s.Renew(fsm.Renewal{Generation: uint64(max(time.Now().UnixMilli(), 1)), Member: member})
+	s.Renew(fsm.Renewal{Generation: uint64(max(time.Now().UnixMilli(), 1)), Member: member, FromBackup: kind == kindRestore})
 	renewed.Generation = s.Generation()
 	return renewed
 }

@@ -26,7 +26,7 @@ type File struct {
 
 // Chunk is what is known of a chunk of the file.
 type Chunk struct {
-	Reduced bool // compressed or deduplicated, which a rewritten chunk is not
+	Reduced bool // compressed or deduplicated
 	Size    int64
 	Refs    int
 	Lost    bool // it has no replica

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -36,7 +35,7 @@ var causes = [...]protocol.PolicyWaiting{
 	failing:     {Cause: "failing", State: protocol.WaitingBlocked, Reason: "encoding keeps failing, and the replicas stay: "},
 	nodesDown:   {Cause: "datanodes_down", State: protocol.WaitingBlocked, Reason: "too few DataNodes are up: bring them back, add some, or remove lost ones with 'dfs admin forget'"},
 	noRoom:      {Cause: "no_space", State: protocol.WaitingBlocked, Reason: "too few DataNodes have free space: delete files, or add a disk or a DataNode"},
-	replication: {Cause: "replication", State: protocol.WaitingBlocked, Reason: "a file, snapshot or trashed file that has these chunks has a higher replication than the code survives, so they stay replicas: run 'dfs policy set' with --allow-weaker, and remove older snapshots"},
+	replication: {Cause: "replication", State: protocol.WaitingBlocked, Reason: "a file, version, snapshot or trashed file that has these chunks has a higher replication than the code survives, so they stay replicas: run 'dfs policy set' with --allow-weaker, or 'dfs setrep' on files that were given a replication, and remove older snapshots"},
 	repairing:   {Cause: "repair", State: protocol.WaitingConverts, Reason: "replicas or shards are being made"},
 	dissolving:  {Cause: "dissolving", State: protocol.WaitingConverts, Reason: "their stripes are being turned back into replicas, to be coded again or to stay so"},
 	queued:      {Cause: "encoding", State: protocol.WaitingConverts, Reason: "they are being coded"},
@@ -49,7 +48,7 @@ var causes = [...]protocol.PolicyWaiting{
 // account adds up the chunks of the files at and below a path.
 type account struct {
 	Account
-	path    string     // without a slash at the end
+	path    dfs.Path
 	apart   []dfs.Path // directories below it that have a redundancy of their own
 	striped map[dfs.ChunkID]int64
 	waiting map[cause]int64
@@ -71,7 +70,7 @@ type Account struct {
 // AccountFor looks at all files and stripes, as Scan does.
 func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	s := newScanner(v)
-	a := &account{path: strings.TrimSuffix(path.String(), "/"), striped: make(map[dfs.ChunkID]int64), waiting: make(map[cause]int64)}
+	a := &account{path: path, striped: make(map[dfs.ChunkID]int64), waiting: make(map[cause]int64)}
 	for _, dir := range v.State.DirectoriesWith(dfs.AttrStorage) {
 		entry, _ := v.State.Stat(dir) // it was just found
 		if own, _ := entry.Attributes.StoragePolicy(); dir != path && dir.Within(path) && own[dfs.SettingRedundancy] != "" {
@@ -104,16 +103,12 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	return a.Account
 }
 
-func within(path, dir string) bool {
-	return strings.HasPrefix(path, dir) && (len(path) == len(dir) || path[len(dir)] == '/')
-}
-
 // note tells whether a file is accounted for.
 func (a *account) note(file *fsm.File) bool {
-	if file.Hidden || !within(file.Path, a.path) {
+	if !file.Within(a.path) {
 		return false
 	}
-	if !slices.ContainsFunc(a.apart, func(dir dfs.Path) bool { return within(file.Path, dir.String()) }) {
+	if !file.OwnReplication && !slices.ContainsFunc(a.apart, file.Within) {
 		a.Sizes[file.Replication] += file.Size
 	}
 	return true

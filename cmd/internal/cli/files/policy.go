@@ -33,7 +33,8 @@ func policySetCommand(r *verb.Run) *cobra.Command {
 		Short: "Set the storage policy of a directory",
 		Long: `Set the storage policy of a directory. Redundancy holds for old and new files, compression
 and dedup for what is written afterwards. Settings that are not given stay, and each comes
-from the nearest directory that has it.
+from the nearest directory that has it. Files that are moved or copied here are raised to
+the redundancy. A replication that was chosen with setrep or --replication stays.
 
 With the erasure code K+M, files survive the loss of M DataNodes and take (K+M)/K times
 their size. M is a promise; K shrinks to fit the cluster. Files are written as M+1
@@ -206,6 +207,9 @@ func dataNodes(count int) string {
 // survival says which losses the files survive, and how they stand after the first.
 func survival(p client.Policy, coded bool) string {
 	losses := min(p.Replication, p.DataNodes) - 1
+	if p.Margin != nil && *p.Margin < losses {
+		return weakestFile(*p.Margin)
+	}
 	if losses < 1 {
 		return "no loss of a DataNode"
 	}
@@ -217,4 +221,16 @@ func survival(p client.Policy, coded bool) string {
 		text += "; there is no spare one to rebuild on"
 	}
 	return text
+}
+
+// weakestFile describes a margin that is lower than the policy's.
+func weakestFile(margin int) string {
+	const below = ": the least protected file is below this policy"
+	switch {
+	case margin < 0:
+		return "some files cannot be read now; 'dfs fsck' names them"
+	case margin == 0:
+		return "no loss of a DataNode" + below
+	}
+	return "the loss of any " + dataNodes(margin) + below
 }

@@ -1,0 +1,110 @@
+package stripe
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// maxCandidates bounds how many occurrences of the magic Described tries.
+const maxCandidates = 8
+
+// Described returns the stripe whose description ends a chunk, or nil. Tail is the chunk's last
+// bytes. Any file can end like that: only ComputeParity proves it.
+func Described(chunk protocol.ChunkInfo, tail []byte) *protocol.Stripe {
+	start := len(tail)
+	for range maxCandidates {
+		if start = bytes.LastIndex(tail[:start], append([]byte(magic), format)); start < 0 {
+			break
+		}
+		if s := readDescription(chunk, tail[start:]); s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+func readDescription(chunk protocol.ChunkInfo, text []byte) *protocol.Stripe {
+	const head, perChunk = len(magic) + 4, 12
+	if len(text) < head {
+		return nil
+	}
+	code, number := dfs.Redundancy{Data: text[head-3], Parity: text[head-2]}, text[head-1]
+	if !code.Coded() || number >= code.Parity {
+		return nil
+	}
+	s, rest := &protocol.Stripe{Data: int(code.Data)}, text[head:]
+	for range code.Data {
+		if len(rest) < perChunk {
+			return nil
+		}
+		info := protocol.ChunkInfo{ID: dfs.ChunkID(binary.LittleEndian.Uint64(rest)), Size: int64(binary.LittleEndian.Uint32(rest[8:]))}
+		if !dfs.Codable(info.Size) {
+			return nil
+		}
+		blocks := make([]dfs.Checksum, roundUp(info.Size)/dfs.BlockSize)
+		n, err := binary.Decode(rest[perChunk:], binary.LittleEndian, blocks)
+		if err != nil {
+			return nil
+		}
+		rest = rest[perChunk+n:]
+		info.CRC32C = combined(blocks, info.Size)
+		s.Shards = append(s.Shards, protocol.Shard{ChunkInfo: info})
+	}
+	for i := range dfs.ChunkID(code.Parity) {
+		s.Shards = append(s.Shards, protocol.Shard{ChunkInfo: protocol.ChunkInfo{ID: chunk.ID - dfs.ChunkID(number) + i, Size: chunk.Size}})
+	}
+	if len(rest) > 0 || Check(s) != nil {
+		return nil
+	}
+	return s
+}
+
+// ComputeParity returns what the parity chunks must be, from verified data. It decodes data chunks that are lost.
+func (s *Session) ComputeParity(ctx context.Context) ([]protocol.ChunkInfo, error) {
+	const step = window / 4
+	data := s.stripe.Data
+	shards := make([][]byte, len(s.stripe.Shards))
+	for i := range shards {
+		shards[i] = make([]byte, step)
+	}
+	parity := make([]protocol.ChunkInfo, len(shards)-data)
+	for at := int64(0); at < s.span; at += step {
+		for i := range data {
+			if err := s.readPadded(ctx, i, at, shards[i]); err != nil {
+				return nil, err
+			}
+		}
+		if err := s.coder.Encode(shards); err != nil {
+			return nil, dfs.Errorf(dfs.Internal, "stripe %s cannot be encoded: %w", s.stripe.ID(), err)
+		}
+		for i := range parity {
+			parity[i].CRC32C = parity[i].CRC32C.Update(shards[data+i][:min(step, s.span-at)])
+		}
+	}
+	blocks, err := s.Blocks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i, shard := range s.stripe.Shards[data:] {
+		parity[i] = protocol.ChunkInfo{ID: shard.ID, Size: shard.Size, CRC32C: parity[i].CRC32C.Update(describe(s.stripe, data+i, blocks))}
+	}
+	return parity, nil
+}
+
+// readPadded fills a buffer with a data chunk from an offset on, and with zeros beyond its end.
+func (s *Session) readPadded(ctx context.Context, index int, at int64, buffer []byte) error {
+	for end := min(at+int64(len(buffer)), s.stripe.Shards[index].Size); at < end; {
+		part, err := s.Read(ctx, index, at, end)
+		if err != nil {
+			return err
+		}
+		buffer = buffer[copy(buffer, part):]
+		at += int64(len(part))
+	}
+	clear(buffer)
+	return nil
+}

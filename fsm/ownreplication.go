@@ -1,0 +1,64 @@
+package fsm
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// beginUploadOwn and putFileOwn make a file that keeps its replication, whatever storage policies say.
+type (
+	beginUploadOwn struct{ BeginUpload }
+	putFileOwn     struct{ PutFile }
+)
+
+func (c *beginUploadOwn) apply(tx *transaction) (Result, error) { return c.begin(tx, true) }
+
+func (c *putFileOwn) apply(tx *transaction) (Result, error) { return c.put(tx, true) }
+
+// WithNamedReplication returns what to propose for a BeginUpload or a PutFile whose caller has named
+// the replication. One that differs from the directory's is the file's own. Apply cannot find that
+// out, since the policy may change on the way into the log.
+func (s *State) WithNamedReplication(command Command) Command {
+	differs := func(path dfs.Path, terms *dfs.Terms, replication int) bool {
+		if object := orZero(terms).Object; object != nil {
+			path = dfs.KeyPath(path, object.Key)
+		}
+		return s.level >= ReconcileLevel && !path.IsZero() && s.PolicyAt(path).Redundancy().Replication() != replication
+	}
+	switch c := command.(type) {
+	case *BeginUpload:
+		if differs(c.Path, c.Terms, c.Replication) {
+			return &beginUploadOwn{*c}
+		}
+	case *PutFile:
+		if differs(c.Path, c.Terms, c.Replication) {
+			return &putFileOwn{*c}
+		}
+	}
+	return command
+}
+
+// requestKind is equal for the commands that two tries of one request may become.
+func requestKind(command number) number {
+	switch command {
+	case numberOf(new(beginUploadOwn)):
+		return numberOf(new(BeginUpload))
+	case numberOf(new(putFileOwn)):
+		return numberOf(new(PutFile))
+	}
+	return command
+}
+
+// chooseReplication marks a new file. One that is written in place stays what it is.
+func (d *destination) chooseReplication(own bool) {
+	if own && !d.inPlace {
+		d.file.SetOwnReplication(true)
+	}
+}
+
+// overridesPolicy is false only for the replication that a policy names. So a file can be made to follow
+// its directory again, and clients of 0.6.0, which set that on each file, exempt none.
+func (s *tables) overridesPolicy(file *tree.Inode, replication int) bool {
+	r := newPolicyCache(s).in(file.Parent)
+	return !r.set || r.Replication() != replication
+}

@@ -1,0 +1,190 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// ReconcileLevel is the level from which the leader gives files the replication of their storage policy.
+const ReconcileLevel uint64 = 8
+
+// MaxPolicyRecords is how many records one ApplyPolicy names.
+const MaxPolicyRecords = 256
+
+// PolicyMode says which changes of replication are wanted.
+type PolicyMode uint8
+
+// The modes, in the log as these numbers. The last two follow a user's change of a policy, and leave
+// out directories below it that have a redundancy of their own.
+const (
+	RaiseToPolicies  PolicyMode = iota // where a policy names a redundancy; the default is none
+	RaiseToDirectory                   // also to the default
+	MatchDirectory                     // also lower
+)
+
+// ApplyPolicy gives records below a directory the replication of their policy, as that is when the
+// command is applied. It passes over those that need no change or cannot have it. Result.Count is
+// how many have changed.
+type ApplyPolicy struct {
+	Dir     dfs.Path
+	Mode    PolicyMode
+	Records []tree.RecordKey
+}
+
+func (c *ApplyPolicy) code(x *codec.Coder) {
+	x.Path(&c.Dir)
+	codec.UpTo(x, &c.Mode, uint64(MatchDirectory))
+	codec.ListUpTo(x, &c.Records, MaxPolicyRecords, func(key *tree.RecordKey, x *codec.Coder) {
+		x.Uint(&key.Parent)
+		codec.Text(x, &key.Name, dfs.MaxNameLength)
+		x.Uint32((*uint32)(&key.Died))
+	})
+}
+
+func (c *ApplyPolicy) permit(v View) error { return v.Demand(dfs.RightWrite, c.Dir) }
+
+func (c *ApplyPolicy) apply(tx *transaction) (result Result, _ error) {
+	top, err := tx.tree.Directory(c.Dir)
+	if err != nil {
+		return result, err
+	}
+	finder := newGapFinder(tx.acting, top, c.Mode)
+	for _, key := range c.Records {
+		gap, found := finder.find(key, tx.tree.FileRecord(key))
+		if !found || gap.Own || gap.Refusal != nil {
+			continue
+		}
+		tx.store.AbandonWeaker(tx.now(), gap.Wanted)
+		tx.tree.Replicate(key, uint8(gap.Wanted))
+		if path := tx.tree.PathTo(gap.file); key.Died == 0 && !path.IsZero() {
+			tx.emit(event.Event{Type: event.Attributes, Path: path})
+		}
+		result.Count++
+	}
+	return result, nil
+}
+
+// PolicyGap is a file, a version or a file of a snapshot whose replication is not that of its policy.
+type PolicyGap struct {
+	Record  tree.RecordKey
+	Wanted  int
+	Own     bool  // a user has chosen its replication, which stays
+	Refusal error // why it cannot change
+	file    *tree.Inode
+}
+
+// Bytes returns the size of the file without its holes.
+func (g *PolicyGap) Bytes() int64 { return g.file.Size - g.file.Holes() }
+
+// Chunks returns those of the file. They may repeat, and must not be changed.
+func (g *PolicyGap) Chunks() []dfs.ChunkID { return g.file.Chunks() }
+
+// Work estimates the cost of applying the change, in chunks.
+func (g *PolicyGap) Work() int { return g.file.ChunkCount() + 16*g.file.Links() }
+
+// PolicyGaps calls fn with the gaps at and below a path, until it returns false. A path in a snapshot
+// has none. It looks at all files: ask a frozen state.
+func (v View) PolicyGaps(path dfs.Path, mode PolicyMode, fn func(PolicyGap) bool) {
+	top, err := v.state.tree.Lookup(path)
+	if err != nil || mode == RaiseToPolicies && !v.state.hasRedundancies() {
+		return
+	}
+	finder := newGapFinder(v, top, mode)
+	linked := make(map[uint64]bool) // that fn was told of
+	for key, n := range v.state.tree.FileRecords {
+		hardLink := key.Died == 0 && n.Linked()
+		if hardLink && linked[n.ID] {
+			continue
+		}
+		gap, found := finder.find(key, n)
+		if found && hardLink {
+			linked[n.ID] = true
+		}
+		if found && !fn(gap) {
+			return
+		}
+	}
+}
+
+func (s *tables) hasRedundancies() bool {
+	for dir := range s.tree.Directories {
+		if s.ownPolicy(dir)[dfs.SettingRedundancy] != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// gapFinder is the one rule for the replication that a record is to have.
+type gapFinder struct {
+	policyCache
+	caller View
+	top    *tree.Inode
+	mode   PolicyMode
+}
+
+func newGapFinder(caller View, top *tree.Inode, mode PolicyMode) gapFinder {
+	return gapFinder{newPolicyCache(&caller.state.tables), caller, top, mode}
+}
+
+// find judges a record, which may be nil, by its own directory. So each hard link raises the file
+// to what it needs.
+func (f gapFinder) find(key tree.RecordKey, n *tree.Inode) (PolicyGap, bool) {
+	if n == nil {
+		return PolicyGap{}, false
+	}
+	home := f.tree.HomeOf(n)
+	if key.Died != 0 {
+		home = f.home(n, key.Died)
+	}
+	policy := f.in(home)
+	if !policy.known || !policy.set && f.mode == RaiseToPolicies {
+		return PolicyGap{}, false
+	}
+	have, wanted := int(n.Replication), policy.Replication()
+	if wanted < have {
+		if f.mode != MatchDirectory || key.Died != 0 { // a snapshot is never weakened
+			return PolicyGap{}, false
+		}
+		wanted = min(have, f.in(f.home(n, 0)).Replication())
+	}
+	if wanted == have || !f.covers(n, home) {
+		return PolicyGap{}, false
+	}
+	gap := PolicyGap{Record: key, Wanted: wanted, Own: n.OwnReplication(), file: n}
+	if key.Died == 0 && !gap.Own {
+		gap.Refusal = f.check(n, wanted)
+	}
+	return gap, true
+}
+
+// covers tells whether a record is within the scope of the search.
+func (f gapFinder) covers(n *tree.Inode, home uint64) bool {
+	for dir, ok := f.tree.DirectoryByID(home); ok; dir, ok = f.tree.DirectoryByID(dir.Parent) {
+		if dir.ID == f.top.ID {
+			return true
+		}
+		if f.mode != RaiseToPolicies && f.ownPolicy(dir)[dfs.SettingRedundancy] != "" {
+			return false
+		}
+	}
+	return n == f.top
+}
+
+func (f gapFinder) check(n *tree.Inode, wanted int) error {
+	if wanted > int(n.Replication) {
+		changed := *n
+		changed.Replication = uint8(wanted)
+		return f.tree.CheckChange(n, &changed)
+	}
+	path := f.tree.PathTo(n)
+	if version, bucket, key := f.tree.Noncurrent(n.ID); version != nil {
+		path = cmp.Or(dfs.KeyPath(bucket, key), bucket)
+	}
+	path = cmp.Or(path, dfs.Root) // it lies too deep for a path
+	return cmp.Or(f.caller.Demand(dfs.RightWrite, path), checkProtection(n, wanted, path))
+}

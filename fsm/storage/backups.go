@@ -1,0 +1,85 @@
+package storage
+
+import (
+	"math"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Backups is what the state knows of the namespace backups of all NameNodes. They are protected from
+// the newest complete one on: a chunk that compaction has replaced since is held back from deletion.
+type Backups struct {
+	Begun, Complete uint64      // log indexes of the newest of each kind; 0 for none
+	Noted           int64       // the clock when either last rose
+	NextChunk       dfs.ChunkID // no backup has a chunk from this on
+	Lost            int64       // chunks that were to be held back, and are gone
+}
+
+// BackupProtection is for how long after the newest backup chunks are held back for it.
+const BackupProtection = 7 * 24 * time.Hour
+
+// Expired tells whether BackupProtection has passed.
+func (b Backups) Expired(now time.Time) bool {
+	return now.Sub(time.UnixMilli(b.Noted)) > BackupProtection
+}
+
+type backupTable struct {
+	Backups
+	replaced ordered.Map[dfs.ChunkID, uint64] // known chunks, and the log index of the last compaction that replaced each
+}
+
+func (t backupTable) copy() backupTable { return backupTable{t.Backups, t.replaced.Copy()} }
+
+func (t *backupTable) needs(id dfs.ChunkID) bool {
+	index, _ := t.replaced.Get(id)
+	return index > t.Complete && id < t.NextChunk
+}
+
+// forget is told of a chunk that no DataNode holds any more.
+func (t *backupTable) forget(id dfs.ChunkID) {
+	if t.needs(id) {
+		t.Lost++
+	}
+	t.replaced.Delete(id)
+}
+
+// NoteReplaced is told of a chunk that compaction is about to take out of a file. It may become
+// garbage only later, when a snapshot or a copy goes.
+func (l *Ledger) NoteReplaced(now Moment, id dfs.ChunkID) {
+	if c, _ := l.Chunks.Get(id); c.Refs > 0 {
+		l.backups.replaced.Set(id, now.Index)
+	}
+}
+
+// NoteBackups takes in the log indexes of backups. Neither ever falls.
+func (l *Ledger) NoteBackups(now Moment, begun, complete uint64) {
+	b := &l.backups
+	if newest := max(begun, complete); newest > b.Begun {
+		b.Begun = newest
+		b.NextChunk = l.NextChunk
+		b.Noted = now.Clock
+	}
+	if complete > b.Complete {
+		b.Complete = complete
+		b.Lost = 0
+		b.Noted = now.Clock
+	}
+}
+
+// CodeBackups is the fields that the header of files.json has from level 8 on.
+func (l *Ledger) CodeBackups(x *document.Coder) {
+	document.SomeNumber(x, "backup_begun", &l.backups.Begun, math.MaxUint64)
+	document.SomeNumber(x, "backup_complete", &l.backups.Complete, math.MaxUint64)
+	document.SomeInt(x, "backup_noted_ms", &l.backups.Noted)
+	document.ID(x, "backup_next_chunk", &l.backups.NextChunk)
+	document.SomeNumber(x, "backup_lost", &l.backups.Lost, math.MaxInt64)
+}
+
+// NamespaceBackups returns what is known of them.
+func (r Reader) NamespaceBackups() Backups { return r.ledger.backups.Backups }
+
+// BackupNeeds tells whether compaction has replaced a chunk that a protected backup may refer to.
+func (r Reader) BackupNeeds(id dfs.ChunkID) bool { return r.ledger.backups.needs(id) }

@@ -1,0 +1,86 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+)
+
+// The causes about bounds of the state, and about what lack of space has cost.
+const (
+	LimitNear        Cause = "limit_near"
+	LimitReached     Cause = "limit_reached"
+	BelowPolicy      Cause = "below_policy"
+	BackupIncomplete Cause = "backup_incomplete"
+)
+
+// NamespaceMemory names the Limit, in bytes, at which the leader refuses all that adds metadata.
+const NamespaceMemory = "namespace_memory"
+
+// Percentages of a limit.
+const (
+	limitNotice = 75
+	memoryRisk  = 90
+)
+
+// Limit is how full a bounded table of the NameNodes is.
+type Limit struct {
+	Name string `json:"name"`
+	Used int64  `json:"used"`
+	Max  int64  `json:"max"`
+}
+
+// BackupLoss is the chunks that compaction has replaced, and that could not be kept for the newest
+// namespace backup.
+type BackupLoss struct {
+	Chunks  int64 `json:"chunks"`
+	Expired bool  `json:"expired"` // the backup is too old to be protected
+}
+
+func (j *judge) limits() {
+	for _, l := range j.Limits {
+		if l.Max <= 0 || 100*l.Used < limitNotice*l.Max {
+			continue
+		}
+		cause, state := LimitNear, Healthy
+		if l.Used >= l.Max {
+			cause, state = LimitReached, AtRisk
+		}
+		if l.Name == NamespaceMemory {
+			j.memory(l, cause, state)
+			continue
+		}
+		j.add(cause, state, l.Name, fmt.Sprintf("There are %d %s, and the limit is %d.", l.Used, strings.ReplaceAll(l.Name, "_", " "), l.Max),
+			"Remove those that are not needed; docs/limits.md says what happens at each limit.")
+	}
+}
+
+func (j *judge) memory(l Limit, cause Cause, state State) {
+	if 100*l.Used >= memoryRisk*l.Max {
+		state = AtRisk
+	}
+	reason := fmt.Sprintf("The namespace takes %s of its %s of memory; at the limit, writes fail.", Size(l.Used), Size(l.Max))
+	if cause == LimitReached {
+		reason = fmt.Sprintf("The namespace is full: it takes all its %s of memory, and writes fail.", Size(l.Max))
+	}
+	j.add(cause, state, l.Name, reason, "Delete files, versions or snapshots, and run `dfs trash empty`.",
+		j.either("Or raise memory under namenode in the config.yaml of each server, and restart them one at a time.", "Or raise -memory of each NameNode, and restart them one at a time."))
+}
+
+func (j *judge) belowPolicy() {
+	if j.Chunks.BelowPolicy > 0 {
+		j.add(BelowPolicy, AtRisk, "", fmt.Sprintf("Files of %s have fewer replicas than their storage policy, and there is no space for more.", Size(j.Chunks.BelowPolicy)),
+			"Delete files, or add a disk or a DataNode; `dfs policy show DIR` shows what waits.")
+	}
+}
+
+func (j *judge) backupLoss() {
+	if j.BackupLoss.Chunks == 0 {
+		return
+	}
+	state, why := AtRisk, "DataNodes were short of space or left"
+	if j.BackupLoss.Expired {
+		state, why = Healthy, "the backup is over a week old"
+	}
+	j.add(BackupIncomplete, state, "", fmt.Sprintf("The newest namespace backup may not restore every file: %s that compaction replaced could not be kept, because %s.", counted(j.BackupLoss.Chunks, "chunk", "chunks"), why),
+		"Take a new backup: `dfs admin backup FILE`.")
+}
