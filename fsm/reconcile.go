@@ -47,6 +47,9 @@ func (c *ApplyPolicy) code(x *codec.Coder) {
 
 func (c *ApplyPolicy) permit(v View) error { return v.Demand(dfs.RightWrite, c.Dir) }
 
+// grows is true because a snapshot keeps the old record of each file that changes.
+func (c *ApplyPolicy) grows() bool { return true }
+
 func (c *ApplyPolicy) apply(tx *transaction) (result Result, _ error) {
 	top, err := tx.tree.Directory(c.Dir)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 const (
 	policyInterval = time.Second
+	policyRetry    = 15 * time.Second
 	policyShare    = 50              // looking for files to raise takes at most one part in so many of the time
 	policyBudget   = 3 * time.Second // for the commands of one plan
 )
@@ -38,6 +39,7 @@ func (d *Policies) round() {
 	d.next = began.Add(policyShare * time.Since(began))
 	d.noRoom.Store(plan.NoRoom)
 	if _, err := d.propose(d.ctx, plan, fsm.Asked{}); err != nil && d.ctx.Err() == nil {
+		d.next = d.next.Add(policyRetry)
 		d.logger.Warn("files could not be raised to their storage policy; it will be tried again", "error", err)
 	}
 }
