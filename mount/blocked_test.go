@@ -18,6 +18,7 @@ func TestInvalidationDuringABlockedRead(t *testing.T) {
 	b.put("/f", content)
 	dir, other := b.mount("/"), b.mount("/")
 	f := b.open(dir+"/f", os.O_RDONLY)
+	idle := b.open(dir+"/f", os.O_RDWR)
 	must(t, b.Stop("dn1"), b.Stop("dn2"))
 	thread, read, got := make(chan int), make(chan error, 1), make([]byte, 4096)
 	go func() {
@@ -33,7 +34,7 @@ func TestInvalidationDuringABlockedRead(t *testing.T) {
 		must(t, err)
 		return strings.HasPrefix(string(text), fmt.Sprint(syscall.SYS_PREAD64, " "))
 	})
-	must(t, os.Truncate(other+"/f", 600_000), os.Mkdir(dir+"/meanwhile", 0o755))
+	must(t, idle.Close(), os.Truncate(other+"/f", 600_000), os.Mkdir(dir+"/meanwhile", 0o755))
 	must(t, b.StartDataNode(t.Context(), "dn1"), b.StartDataNode(t.Context(), "dn2"))
 	b.same("the blocked read", got, <-read, content[:len(got)])
 	b.WaitUntil("the change is seen", func() bool { return b.stat(dir+"/f").Size == 600_000 })

@@ -136,7 +136,7 @@ func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
 
 // finishSave tells the cluster that a file is whole, once all handles that have changed it are gone.
 func (fs *fileSystem) finishSave(f *file) error {
-	stillSaving := f.handles.any(func(h *handle) bool { return h.saving && h.dropped == nil })
+	stillSaving := f.handles.any(func(h *handle) bool { return h.saving.Load() && h.dropped == nil })
 	if !fs.shared || !f.unfinished || f.failure != nil || stillSaving {
 		return nil
 	}
@@ -235,7 +235,7 @@ func (fs *fileSystem) finish(ctx context.Context) error {
 				return nil
 			}
 			for _, h := range f.handles.all() {
-				h.saving = false
+				h.saving.Store(false)
 			}
 			if err := fs.commitIfOpen(f); err != nil {
 				return err

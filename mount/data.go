@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -43,29 +44,37 @@ func (fs *fileSystem) usable(h *handle) error {
 	return fs.ready(h.file)
 }
 
-// Read implements fuse.RawFileSystem.
-func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, _ []byte) (result fuse.ReadResult, _ fuse.Status) {
+// Read implements fuse.RawFileSystem. It never returns a result with an error: go-fuse would send
+// the status of the result, and the kernel would take the empty one for the end of the file.
+func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, _ []byte) (fuse.ReadResult, fuse.Status) {
 	h, offset, size := fs.handles.get(in.Fh), int64(in.Offset), min(int(in.Size), maxRequest)
 	if h == nil {
 		return nil, fuse.EBADF
 	}
-	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	for {
 		l := &loan{file: h.file}
-		kept, err := fs.seize(ctx, h.file, func() error { return fs.read(h, l, offset, size) })
-		if err == nil && len(l.data) > 0 {
-			result = l
-		} else if kept { // go-fuse does not call Done of an empty result
-			result = fuse.ReadResultData(nil)
+		var kept, unavailable bool
+		status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) (err error) {
+			kept, err = fs.seize(ctx, h.file, func() error { return fs.read(h, l, offset, size) })
+			unavailable = kept && unanswered(err) && h.check() == nil || context.Cause(ctx) == errTimedOut
+			return err
+		})
+		if status.Ok() && len(l.data) > 0 {
+			return l, fuse.OK
+		}
+		if kept { // go-fuse does not call Done of an empty result
 			l.Done()
 		}
-		return err
-	})
-	if !status.Ok() {
-		// go-fuse replaces the status with that of a result. The kernel would take
-		// the empty one for the end of the file.
-		return nil, status
+		if status.Ok() {
+			return fuse.ReadResultData(nil), fuse.OK
+		}
+		// An error would be SIGBUS, for a page that collectMapped has taken from the program.
+		refaults := unavailable && h.collected.Load() && inPageFault(in.Pid)
+		if !refaults || givesUp(in.Pid, interrupted) || fs.ctx.Err() != nil {
+			return nil, status
+		}
+		time.Sleep(signalPoll)
 	}
-	return result, fuse.OK
 }
 
 func (fs *fileSystem) read(h *handle, l *loan, offset int64, size int) error {
@@ -148,6 +157,8 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 	w.appends = fs.shared && in.Flags&syscall.O_APPEND != 0 && !w.mapped
 	// The kernel follows a synchronous write with an fsync only if it has gone through its cache.
 	commits := in.Flags&syscall.O_DSYNC != 0 && (h.direct || in.Flags&syscall.O_DIRECT != 0)
+	// After a loss that nobody has asked about, as by a shell, the next writer finds out at once whether the cause remains.
+	commits = commits || !h.saving.Load() && fs.losses.has(fs.nodes.info(h.node).Inode)
 	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		if w.mapped {
 			return fs.writeMapped(ctx, h, w)
@@ -177,6 +188,9 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 		return err
 	}
 	if err := fs.follow(h.file); err != nil {
+		return err
+	}
+	if err := fs.checkQuota(h.file, w); err != nil {
 		return err
 	}
 	if err := fs.dropCapabilities(fs.ctx, h.file); err != nil {

@@ -15,6 +15,7 @@
 //   - session (session.go): the lease, and the files that it pins
 //   - queue (queue.go, writeback.go): new files that are not stored yet
 //   - losses (losses.go): write-back errors that are not reported yet
+//   - quotas (quota.go): how much fits into directories
 //   - registry (registry.go): open files and listings by their handles
 //   - offsetCache (offsets.go): which name each offset of a directory stands for
 //   - orphans (orphans.go): deleted files that can still be opened

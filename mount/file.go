@@ -25,6 +25,7 @@ type file struct {
 	turn       chan struct{}
 	tending    atomic.Bool   // a background task is at it
 	everMapped atomic.Bool   // the kernel has written back a mapped page since it was opened
+	collected  atomic.Bool   // its pages were dropped since then, to have them written back
 	fence      atomic.Uint64 // the session of its locks; 0 without any. It changes only in a turn
 	handles    handleSet
 
@@ -48,10 +49,10 @@ type handle struct {
 	mappable bool // it allows a shared mapping that can be written
 	direct   bool // the kernel caches nothing of it
 
-	saving     bool      // it has made or changed the file
-	wrote      bool      // something through it is not committed
-	emptied    bool      // and that is only its O_TRUNC; below level 6
-	flushed    time.Time // when a descriptor of it was last closed
+	saving     atomic.Bool // it has made or changed the file
+	wrote      bool        // something through it is not committed
+	emptied    bool        // and that is only its O_TRUNC; below level 6
+	flushed    time.Time   // when a descriptor of it was last closed
 	released   bool
 	dropped    error // why its own writes were dropped; every later use fails
 	unreported error // why those of another handle were; its next fsync fails
@@ -99,7 +100,7 @@ func (h *handle) check() error {
 
 // noteSave comes before each change through a handle, and noteWrite before one that is buffered.
 func (h *handle) noteSave() {
-	h.saving = true
+	h.saving.Store(true)
 	h.unfinished = true
 }
 
@@ -115,7 +116,8 @@ func (h *handle) commits() bool { return h.wrote || h.mappable && h.mapped }
 // idle tells whether a close is known to have nothing to commit or unlock. It does not wait.
 func (h *handle) idle() bool {
 	if !h.tryTake() {
-		return !h.writable && h.fence.Load() == 0
+		mayCommit := h.saving.Load() || h.mappable && h.everMapped.Load()
+		return !mayCommit && h.fence.Load() == 0
 	}
 	defer h.give()
 	return !h.commits() && h.dropped == nil && len(h.holders) == 0
@@ -268,6 +270,7 @@ func (fs *fileSystem) exit(f *file) {
 	f.draft, f.made, f.mapped, f.holders, f.pinning = nil, false, false, nil, 0
 	f.fence.Store(0)
 	f.everMapped.Store(false)
+	f.collected.Store(false)
 }
 
 // ready is follow after the locks of an expired session were reclaimed.

@@ -49,6 +49,7 @@ type fileSystem struct {
 	orphans  orphans
 	retries  retries
 	queue    queue
+	quotas   quotas
 	losses   losses
 	outages  outage.Monitor
 	parked   atomic.Int64   // writes of mapped pages that wait for their turn

@@ -121,7 +121,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	}
 	if wanted.Kind == client.LockNone {
 		return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-			if h.fence.Load() != 0 && fs.mayBeMapped(h.file, make(mappings), in.Pid) {
+			if h.fence.Load() != 0 && fs.mayBeMapped(h.file, in.Pid) {
 				if err := fs.collectMapped(ctx, h.file); err != nil {
 					return err
 				}
@@ -167,7 +167,7 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.F
 	contended = len(h.holders) > 1 || len(h.holders) == 1 && !holds
 	h.give()
 	mayDowngrade := holds && wanted.Kind == client.LockShared
-	if mayDowngrade && fs.mayBeMapped(h.file, make(mappings), thread) {
+	if mayDowngrade && fs.mayBeMapped(h.file, thread) {
 		if err := fs.collectMapped(ctx, h.file); err != nil {
 			return false, err
 		}

@@ -52,6 +52,12 @@ func (l *losses) record(err error, closed bool, inodes ...uint64) {
 	}
 }
 
+func (l *losses) has(inode uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.byInode[inode] != nil
+}
+
 // take returns the error of an inode, once.
 func (l *losses) take(inode uint64) error {
 	l.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,6 +40,7 @@ func (fs *fileSystem) collectMapped(ctx context.Context, f *file) error {
 	if !f.handles.any(func(h *handle) bool { return h.mappable }) {
 		return nil
 	}
+	f.collected.Store(true)
 	done := make(chan struct{})
 	fs.running.Go(func() {
 		defer close(done)
@@ -53,55 +55,89 @@ func (fs *fileSystem) collectMapped(ctx context.Context, f *file) error {
 }
 
 // mayBeMapped spares the cache of a database that maps nothing. It looks at the processes that have opened the
-// file, and at the callers. In doubt it says yes.
-func (fs *fileSystem) mayBeMapped(f *file, known mappings, callers ...uint32) bool {
-	threads := callers
+// file, and at the caller. In doubt it says yes.
+func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
+	threads := f.mappers()
+	if len(threads) == 0 {
+		return false
+	}
+	inode, known := fs.attrIn(fs.nodes.view(f.node)).Ino, make(mappings)
+	return f.everMapped.Load() || slices.ContainsFunc(append(threads, caller), func(thread uint32) bool {
+		return known.of(thread, "maps", inode) != unmapped
+	})
+}
+
+// mayHaveDirtyPages also spares a mapping that is only read.
+func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
+	threads := f.mappers()
+	if len(threads) == 0 {
+		return false
+	}
+	inode, state := fs.attrIn(fs.nodes.view(f.node)).Ino, unmapped
+	for _, thread := range threads {
+		if known.of(thread, "maps", inode) != unmapped { // smaps walks all page tables
+			state = max(state, known.of(thread, "smaps", inode))
+		}
+	}
+	return state == mappedDirty || state == unmapped && f.everMapped.Load()
+}
+
+// mappers returns the threads that have opened the file so that they could write through a mapping.
+func (f *file) mappers() (threads []uint32) {
 	for _, h := range f.handles.all() {
 		if h.mappable {
 			threads = append(threads, h.opener)
 		}
 	}
-	if len(threads) == len(callers) {
-		return false
-	}
-	inode := fs.attrIn(fs.nodes.view(f.node)).Ino
-	for _, thread := range threads {
-		if f.everMapped.Load() || known.mayHave(thread, inode) {
-			return true
-		}
-	}
-	return false
+	return threads
 }
 
-// mappings caches, by thread, the inode numbers of shared mappings; nil where they cannot be read.
-type mappings map[uint32]map[uint64]bool
+type mappingState uint8
 
-func (m mappings) mayHave(thread uint32, inode uint64) bool {
-	if _, read := m[thread]; !read {
-		m[thread] = sharedMappings(thread)
+const (
+	unmapped mappingState = iota
+	mappedClean
+	mappedDirty // or unknown
+)
+
+// mappings caches what files in /proc say of shared mappings, by inode number; nil for one that cannot be read.
+type mappings map[string]map[uint64]mappingState
+
+func (m mappings) of(thread uint32, list string, inode uint64) mappingState {
+	name := fmt.Sprintf("/proc/%d/%s", thread, list)
+	if _, read := m[name]; !read {
+		m[name] = readMappings(name)
 	}
-	return m[thread] == nil || m[thread][inode]
+	if m[name] == nil {
+		return mappedDirty
+	}
+	return m[name][inode]
 }
 
-func sharedMappings(thread uint32) map[uint64]bool {
+// readMappings parses maps or smaps. Only the latter tells of dirty pages.
+func readMappings(name string) map[uint64]mappingState {
 	const permissionsField, inodeField = 1, 4
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", thread))
+	text, err := os.ReadFile(name)
 	if err != nil || len(text) == 0 {
 		return nil
 	}
-	inodes := make(map[uint64]bool)
+	states := make(map[uint64]mappingState)
+	var inode uint64 // of the shared mapping that the lines describe, else 0
 	for line := range strings.Lines(string(text)) {
-		fields := strings.Fields(line)
-		if len(fields) <= inodeField || !strings.HasSuffix(fields[permissionsField], "s") {
-			continue
+		switch fields := strings.Fields(line); {
+		case len(fields) > 1 && strings.HasSuffix(fields[0], "_Dirty:") && fields[1] != "0":
+			states[inode] = mappedDirty
+		case len(fields) <= inodeField || strings.HasSuffix(fields[0], ":"):
+		case strings.HasSuffix(fields[permissionsField], "s"):
+			if inode, err = strconv.ParseUint(fields[inodeField], 10, 64); err != nil {
+				return nil
+			}
+			states[inode] = max(states[inode], mappedClean)
+		default:
+			inode = 0
 		}
-		inode, err := strconv.ParseUint(fields[inodeField], 10, 64)
-		if err != nil {
-			return nil
-		}
-		inodes[inode] = true
 	}
-	return inodes
+	return states
 }
 
 // commitMappings applies the commit interval to mapped pages, until the mount ends.
@@ -116,7 +152,7 @@ func (fs *fileSystem) commitMappings() {
 		}
 		known := make(mappings)
 		for _, n := range fs.nodes.openNodes() {
-			if f := fs.nodes.fileOf(n); fs.mayBeMapped(f, known) {
+			if f := fs.nodes.fileOf(n); fs.mayHaveDirtyPages(f, known) {
 				_ = fs.await(nil, 0, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
 			}
 		}

@@ -84,3 +84,9 @@ func programOf(thread uint32) string {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", thread)) // without it the name is not known
 	return strings.TrimSpace(string(name))
 }
+
+// inPageFault tells whether a thread is known to wait in the kernel without being in a system call.
+func inPageFault(thread uint32) bool {
+	call, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread)) // without it nothing is known
+	return bytes.HasPrefix(call, []byte("-1 "))
+}

@@ -45,6 +45,7 @@ func TestPromises(t *testing.T) {
 	b.runPair("whole-appends", wholeAppends)
 	b.runPair("versions", eachSaveIsAVersion)
 	b.runPair("retention", savesUnderRetention)
+	b.runPair("full-quota", writeFailsAtAFullQuota)
 	b.runPair("loss", lossIsReported)
 	b.runPair("queued-loss", queuedLossIsReported, writesBack)
 	b.runPair("foreign-name", foreignNameInOwnDirectory, writesBack, uncached)
@@ -233,6 +234,22 @@ func savesUnderRetention(p pair) {
 		o, err := bucket.Stat(p.t.Context(), "empty", "")
 		return err == nil && o.Lock.Mode == dfs.Compliance
 	})
+}
+
+func writeFailsAtAFullQuota(p pair) {
+	must(p.t, p.Operator.SetQuota(p.t.Context(), p.root, client.Quota{Bytes: 20}), os.Mkdir(p.two+"/d", 0o755), writeFile(p.two+"/ballast", random(16)))
+	log := p.open(p.one+"/d/log", os.O_CREATE|os.O_WRONLY|os.O_APPEND)
+	must(p.t, write(log, "fits"))
+	p.refused("an append", write(log, " and more"), syscall.EDQUOT)
+	must(p.t, log.Sync(), write(p.open(log.Name(), os.O_WRONLY), "F"))
+	p.refused("a write to a new file", write(p.open(p.one+"/new", os.O_CREATE|os.O_WRONLY), "line"), syscall.EDQUOT)
+	must(p.t, os.Remove(p.two+"/ballast"), write(log, " again!"), log.Close())
+	p.shows(p.two+"/d/log", "Fits again!")
+
+	// One more byte fits, but one more version does not.
+	must(p.t, p.Operator.Bucket(p.root).SetVersioning(p.t.Context(), true))
+	p.refused("the first append", appendFile(log.Name(), "x"), syscall.EDQUOT)
+	p.refused("the next write", write(p.open(log.Name(), os.O_WRONLY|os.O_APPEND), "x"), syscall.EDQUOT)
 }
 
 func lossIsReported(p pair) {

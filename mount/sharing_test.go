@@ -133,6 +133,7 @@ func renameAfterLoss(b bed, root string) {
 	b.put(root+"/good", "good")
 	for _, name := range []string{"/unsynced", "/synced"} {
 		f := b.open(dir+name, os.O_CREATE|os.O_WRONLY)
+		must(b.t, b.Operator.SetQuota(b.t.Context(), root, client.Quota{}), write(f, "ours"))
 		var err error
 		loss, told := syscall.ESTALE, syscall.EIO
 		if b.byPath {
@@ -140,7 +141,8 @@ func renameAfterLoss(b bed, root string) {
 		} else {
 			err, loss = b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 5}), syscall.EDQUOT
 		}
-		if must(b.t, err, write(f, "ours")); name == "/synced" {
+		must(b.t, err)
+		if name == "/synced" {
 			b.refused("fsync", f.Sync(), loss)
 		} else if !b.byPath {
 			told = loss

@@ -58,7 +58,7 @@ func (fs *fileSystem) truncateOpen(ctx context.Context, h *handle, size int64) e
 	if err := h.check(); err != nil {
 		return err
 	}
-	h.saving = true
+	h.saving.Store(true)
 	h.wrote = h.wrote || !fs.shared
 	h.emptied = h.emptied && size == 0
 	return fs.truncate(ctx, h.file, size)
@@ -108,7 +108,7 @@ func (f *file) sizeUntold() bool { return f.draft != nil && f.draft.Size() > f.k
 // raiseSize is tellSize for a file that others have open: copy_file_range, sendfile and mappings stop at the size
 // that the kernel knows. The cached byte can be seen, so it must be the real one. The caller has no turn.
 func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) error {
-	if fs.mayBeMapped(h.file, make(mappings), thread) { // the byte could overwrite a store
+	if fs.mayBeMapped(h.file, thread) { // the byte could overwrite a store
 		return nil
 	}
 	var size int64

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime/debug"
 	"syscall"
 	"testing"
@@ -73,7 +74,6 @@ func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
 		check(t, err)
 		mapped, err := syscall.Mmap(fd, 0, 1, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 		check(t, err)
-		t.Cleanup(func() { check(t, errors.Join(syscall.Munmap(mapped), syscall.Close(fd))) })
 		return fd, mapped
 	}
 	shows := func(m *mount, want byte) bool {
@@ -81,7 +81,9 @@ func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
 		check(t, err)
 		return got[0] == want
 	}
+	unmap := func(fd int, mapped []byte) { check(t, errors.Join(syscall.Munmap(mapped), syscall.Close(fd))) }
 	fd, mapped := mapFile(writer)
+	defer unmap(fd, mapped)
 	top, err := os.Open(writer.dir)
 	check(t, err)
 	defer top.Close()
@@ -102,7 +104,8 @@ func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
 			t.Errorf("%s has not committed the page", name)
 		}
 	}
-	_, timed := mapFile(reader)
+	other, timed := mapFile(reader)
+	defer unmap(other, timed)
 	timed[0] = 100
 	site.WaitUntil("the interval commits the page", func() bool { return shows(writer, 100) })
 }
@@ -126,9 +129,41 @@ func TestWhatOthersSeeAfterAKill(t *testing.T) {
 	}
 	write(os.O_APPEND|os.O_SYNC, "committed")
 	write(0, "buffered")
-	doomed.kill()
+	doomed.process.kill()
 	if got, err := os.ReadFile(other.dir + "/mount"); string(got) != "committed" {
 		t.Errorf("the file holds %q: %v", got, err)
 	}
-	doomed.start() // which the end of the test unmounts
+}
+
+// A commit drops the pages of a mapping. To touch one in an outage must not kill the program.
+func TestAMappingOutlastsAnOutage(t *testing.T) {
+	need(t, "python3")
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	writer, reader := site.mount("--timeout", "3s"), site.mount()
+	check(t, os.WriteFile(reader.dir+"/f", []byte(".."), 0o644))
+	program := exec.CommandContext(t.Context(), "python3", "-uc", `import mmap, os, sys
+m = mmap.mmap(os.open(sys.argv[1] + "/f", os.O_RDWR), 2)
+m[0] = ord("a")
+os.fsync(os.open(sys.argv[1], os.O_RDONLY))
+input("!")
+m[1] = ord("b")`, writer.dir)
+	input, err := program.StdinPipe()
+	output, other := program.StdoutPipe()
+	check(t, errors.Join(err, other, program.Start()))
+	_, err = output.Read(make([]byte, 1))
+	check(t, err)
+	site.Kill(site.NameNodes()...)
+	_, err = fmt.Fprintln(input)
+	check(t, err)
+	for range 3 { // the kernel tries a page twice
+		if _, err := os.Stat(writer.dir + "/other"); !errors.Is(err, syscall.EIO) {
+			t.Errorf("stat during the outage: %v", err)
+		}
+	}
+	site.Start(site.NameNodes()...)
+	check(t, program.Wait())
+	site.WaitUntil("both stores are committed", func() bool {
+		got, err := os.ReadFile(reader.dir + "/f")
+		return err == nil && string(got) == "ab"
+	})
 }
