@@ -224,7 +224,13 @@ func (p *Proposer) memory(weight int64) error {
 	if weight < limit {
 		return nil
 	}
-	return dfs.Errorf(dfs.NoSpace, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give all NameNodes more memory", weight>>20, limit>>20)
+	code := dfs.NoSpace
+	p.Read(func(s *fsm.State) {
+		if s.Purgeable() || s.Weight() < limit { // what was deleted is being freed, so a retry may succeed
+			code = dfs.OverLimit
+		}
+	})
+	return dfs.Errorf(code, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give all NameNodes more memory", weight>>20, limit>>20)
 }
 
 // Remembered returns the answer that the request got before, if any. Command
