@@ -172,7 +172,7 @@ func corruptNewFile(r *run, stride int64) (name string) {
 			r.corrupt(name, replica, 100_000+int64(i)*stride)
 		}
 	}
-	for _, w := range routesTo(r.protocols, name) {
+	for _, w := range routesTo(protocols, name) {
 		if w.user == alice {
 			_ = r.read(w, name) // an error is right, and wrong bytes are not
 		}

@@ -215,6 +215,7 @@ func checkEmptyCluster(r *run) {
 	for len(r.snapshots) > 0 {
 		deleteSnapshot(r)
 	}
+	r.insist("abort the uploads of the locked bucket", r.abortUploads)
 	r.deleteVersions("")
 	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
 	checkExpiry(r)

@@ -184,3 +184,23 @@ func (r *run) deleteVersions(name string) {
 		return err
 	})
 }
+
+// abortUploads aborts the multipart uploads of the versioned bucket.
+func (c *cluster) abortUploads() error {
+	answer, err := c.fetch("/" + versionedBucket + "?uploads")
+	if err != nil {
+		return err
+	}
+	var listing struct {
+		Upload []struct {
+			Key string
+			ID  string `xml:"UploadId"`
+		}
+	}
+	err = xml.Unmarshal(answer.Body, &listing)
+	for _, upload := range listing.Upload {
+		_, failed := c.as(root).s3(http.MethodDelete, objectURL("/"+versionedBucket+"/"+upload.Key)+"?uploadId="+upload.ID, "")
+		err = cmp.Or(err, failed)
+	}
+	return err
+}

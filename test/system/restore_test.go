@@ -51,7 +51,9 @@ func restoreBackup(r *run) {
 	backup := r.backUp()
 	saved := r.clone()
 	r.startMounts()
-	setStoragePolicy(r)
+	for _, dir := range r.areas {
+		setStoragePolicyOf(r, dir)
+	}
 	r.work(25, additive)
 	time.Sleep(day / 2) // for compaction, coding and garbage collection
 	r.settle()

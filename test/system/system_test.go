@@ -90,7 +90,8 @@ type run struct {
 	rotations              int
 }
 
-func newRun(t *testing.T, seed uint64) *run {
+// chooseFeatures returns a run that has no cluster yet.
+func chooseFeatures(t *testing.T, seed uint64) *run {
 	r := &run{model: newModel(), random: rand.New(rand.NewPCG(seed, 0)), weakest: 2}
 	r.operations = r.someRows(operations)
 	r.settings = r.someRows(settings)
@@ -109,6 +110,11 @@ func newRun(t *testing.T, seed uint64) *run {
 	if len(r.events) == 0 {
 		t.Fatalf("%s selects nothing that this seed allows", onlyVariable)
 	}
+	return r
+}
+
+func newRun(t *testing.T, seed uint64) *run {
+	r := chooseFeatures(t, seed)
 	servers := make([]faults.Server, 3+r.random.IntN(3))
 	for i := range servers {
 		servers[i] = randomServer(r.random)
