@@ -46,6 +46,10 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if r.Header.Get(protocol.HeaderSalvage) != "" {
+		defer place.release()
+		return s.getRemains(w, r, id)
+	}
 	chunk, err := s.store.OpenChunk(id.Stored())
 	if dfs.CodeOf(err) == dfs.NotFound && s.mayDecode(r) {
 		place.release()

@@ -196,6 +196,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	}
 	if space, err := h.store.Space(); err == nil { // Writable has said the same
 		request.Capacity, request.Free = space.Capacity, space.Free
+		request.Reserve = h.store.Lendable()
 	}
 	request.Unreachable, request.Vitals = h.nodes.unreachable(), h.vitals()
 	request.ChunkCount, request.Digest = report.Count, report.Digest

@@ -120,14 +120,14 @@ func (c *Client) nodesNamed(ctx context.Context, ids []string) ([]Node, error) {
 	return slices.DeleteFunc(nodes, func(n Node) bool { return !slices.Contains(ids, n.ID) }), nil
 }
 
-// ScrubPath is ScrubNodes for the replicas and the parity of a file, or of all files in and below a directory;
+// ScrubPath is ScrubNodes for the replicas and the whole stripes of a file, or of all files in and below a directory;
 // of those, up to four million on each DataNode. The error is client.ErrNotFound when nothing
 // is at the path.
 func (c *Client) ScrubPath(ctx context.Context, path string) (*Scrub, error) {
 	s := &Scrub{client: c}
 	nodes, seen := make(map[dfs.NodeID]*nodeScrub), make(map[dfs.ChunkID]bool)
 	err := c.replicasBelow(ctx, path, Current, func(page []protocol.ReplicatedChunk) error {
-		for _, chunk := range withParity(page) {
+		for _, chunk := range withStripes(page) {
 			if seen[chunk.ID] { // copies of a file share their chunks
 				continue
 			}
@@ -152,11 +152,11 @@ func (c *Client) ScrubPath(ctx context.Context, path string) (*Scrub, error) {
 	return s.begin(ctx)
 }
 
-// withParity adds the parity chunks that protect some chunks.
-func withParity(chunks []protocol.ReplicatedChunk) []protocol.ReplicatedChunk {
+// withStripes adds all shards that protect some chunks, whichever files they belong to.
+func withStripes(chunks []protocol.ReplicatedChunk) []protocol.ReplicatedChunk {
 	for _, chunk := range chunks {
-		for _, parity := range chunk.Parity {
-			chunks = append(chunks, protocol.ReplicatedChunk{ID: parity.ID, Replicas: parity.Replicas})
+		for _, shard := range slices.Concat(chunk.Siblings, chunk.Parity) {
+			chunks = append(chunks, protocol.ReplicatedChunk{ID: shard.ID, Replicas: shard.Replicas})
 		}
 	}
 	return chunks

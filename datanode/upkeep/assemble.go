@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"io"
 	"net/http"
 	"slices"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
-	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // rangesAtATime is how many ranges of one new chunk are fetched at once.
@@ -116,28 +114,19 @@ func (f *fetcher) fetchSpan(ctx context.Context, s span, into []byte) error {
 }
 
 func (f *fetcher) fetchBlocks(ctx context.Context, source protocol.Target, p piece.Piece, blocks []byte) error {
-	x, err := f.peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: source, Target: protocol.GetChunk.Path(p.ID.String()), Patience: f.limit})
+	header := make(http.Header)
+	p.Ask(header)
+	download, err := f.remote().Get(ctx, source, p.ID, header)
 	if err != nil {
 		return err
 	}
-	defer x.End()
-	x.Header.Set(protocol.HeaderBackground, "1")
-	p.Ask(x.Header)
-	response, err := x.Send()
+	defer download.Close()
+	proof, err := p.Accept(download.Response)
 	if err != nil {
-		return x.Failure(err)
+		return err
 	}
-	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
-	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusPartialContent {
-		return protocol.ReadError(response)
+	if err := download.Fill(blocks); err != nil {
+		return err
 	}
-	proof, err := p.Accept(response)
-	for ; err == nil && len(blocks) > 0; x.Guard.Moved() {
-		next := blocks[:min(len(blocks), pieceSize)]
-		if _, err := io.ReadFull(response.Body, next); err != nil {
-			return x.Failure(err)
-		}
-		blocks, err = blocks[len(next):], proof.Add(next)
-	}
-	return err
+	return proof.Add(blocks)
 }

@@ -2,7 +2,6 @@ package upkeep
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -10,13 +9,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/internal/remote"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // pieceSize is how much of a copy is received at a time.
-const pieceSize = 128 << 10
+const pieceSize = remote.PieceSize
 
 // fetcher copies chunks from other DataNodes to this one.
 type fetcher struct {
@@ -75,17 +75,7 @@ func (f *fetcher) copyFrom(ctx context.Context, source protocol.Target, want chu
 		return err
 	}
 	defer writer.Abort()
-	x, err := f.peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: source, Target: protocol.GetChunk.Path(want.ID.String()), Patience: f.limit})
-	if err != nil {
-		return err
-	}
-	defer x.End()
-	x.Header.Set(protocol.HeaderBackground, "1")
-	err = f.receive(x, source, want, writer)
-	switch {
-	case err != nil && x.Stalled():
-		return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: the next %d bytes took longer than %s", want.ID, source.ID, pieceSize, f.limit)
-	case err != nil:
+	if err := f.receive(ctx, source, want, writer); err != nil {
 		return err
 	}
 	if _, err = writer.Commit(want.CRC32C); err == nil && want.Size >= dfs.LargeChunk && !f.cache {
@@ -94,33 +84,29 @@ func (f *fetcher) copyFrom(ctx context.Context, source protocol.Target, want chu
 	return err
 }
 
-func (f *fetcher) receive(x *peer.Exchange, source protocol.Target, want chunkstore.Info, writer *chunkstore.Writer) error {
-	response, err := x.Send()
+func (f *fetcher) remote() remote.Client {
+	return remote.Client{Peers: f.peers, Patience: f.limit, Allowed: f.allowed}
+}
+
+func (f *fetcher) receive(ctx context.Context, source protocol.Target, want chunkstore.Info, writer *chunkstore.Writer) error {
+	download, err := f.remote().Get(ctx, source, want.ID, nil)
 	if err != nil {
-		return dfs.Errorf(dfs.Unavailable, "DataNode %s cannot be reached: %w", source.ID, err)
+		return err
 	}
-	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
-	if err := checkSource(response, source.ID, want); err != nil {
+	defer download.Close()
+	if err := checkSource(download.Response, source.ID, want); err != nil {
 		return err
 	}
 	buffer := f.buffers.Get().(*[pieceSize]byte)
-	spent := time.Duration(0)
-	for left := want.Size; left > 0; {
-		x.Guard.Moved()
-		began := time.Now()
-		n, err := io.ReadFull(response.Body, buffer[:min(left, pieceSize)])
-		if err != nil {
-			return dfs.Errorf(dfs.Unavailable, "DataNode %s stopped sending chunk %s after %d of %d bytes: %w", source.ID, want.ID, want.Size-left+int64(n), want.Size, err)
-		}
-		x.Guard.Moved() // what this disk takes to write is not the source's fault
-		if spent += time.Since(began); spent > f.allowed(want.Size-left+int64(n)) {
-			return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: %d of %d bytes within %s", want.ID, source.ID, want.Size-left+int64(n), want.Size, spent)
-		}
-		if _, err := writer.Write(buffer[:n]); err != nil {
+	for left := want.Size; left > 0; left -= pieceSize {
+		data := buffer[:min(left, pieceSize)]
+		if err := download.Fill(data); err != nil {
 			return err
 		}
-		left -= int64(n)
-		f.metrics.copied.Add(float64(n))
+		if _, err := writer.Write(data); err != nil {
+			return err
+		}
+		f.metrics.copied.Add(float64(len(data)))
 	}
 	f.buffers.Put(buffer) // after a failure a disk that hangs may still use it
 	return nil
@@ -130,10 +116,7 @@ func (f *fetcher) receive(x *peer.Exchange, source protocol.Target, want chunkst
 // reading.
 func checkSource(response *http.Response, source dfs.NodeID, want chunkstore.Info) error {
 	checksum := response.Header.Get(protocol.HeaderChecksum)
-	switch {
-	case response.StatusCode != http.StatusOK:
-		return protocol.ReadError(response)
-	case response.ContentLength != want.Size || checksum != want.CRC32C.String():
+	if response.ContentLength != want.Size || checksum != want.CRC32C.String() {
 		return dfs.Errorf(dfs.Unavailable, "DataNode %s has chunk %s with other content (%d bytes, CRC-32C %.20q; %d, %s are wanted)",
 			source, want.ID, response.ContentLength, checksum, want.Size, want.CRC32C)
 	}

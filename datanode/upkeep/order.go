@@ -115,7 +115,7 @@ func (o *orders) lane(kind string) *lane[task, order] {
 		return o.deletes
 	case protocol.OrderTrim, protocol.OrderTrimShards:
 		return o.trims
-	case protocol.OrderEncode, protocol.OrderAudit:
+	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderSalvage:
 		return o.conversions
 	}
 	return o.copies
@@ -221,6 +221,8 @@ func (o *orders) obey(ctx context.Context, batch []order) []error {
 			trims, trimsAt = append(trims, &trim{Order: next.Order, fence: fence}), append(trimsAt, i)
 		case protocol.OrderVerify:
 			errs[i] = o.verify(next.Order, fence)
+		case protocol.OrderSalvage:
+			errs[i] = o.salvage(ctx, next.Order)
 		case protocol.OrderDelete:
 			errs[i] = o.delete(ctx, next.Chunks, fence)
 		default:
@@ -276,7 +278,7 @@ func infoOf(o protocol.Order) chunkstore.Info {
 
 func (o *orders) count(kind, result string) {
 	switch kind {
-	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderDelete, protocol.OrderTrim:
+	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderDelete, protocol.OrderTrim, protocol.OrderSalvage:
 	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
 	default:
 		kind = "unknown" // no label is made up by others
@@ -291,7 +293,7 @@ func checkOrder(o protocol.Order, self dfs.NodeID) error {
 		return checkDelete(o)
 	case protocol.OrderEncode, protocol.OrderAudit, protocol.OrderReconstruct, protocol.OrderTrimShards:
 		return checkStripeOrder(o, self)
-	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderTrim:
+	case protocol.OrderCopy, protocol.OrderVerify, protocol.OrderTrim, protocol.OrderSalvage:
 	default:
 		return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)
 	}
@@ -303,6 +305,8 @@ func checkOrder(o protocol.Order, self dfs.NodeID) error {
 		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes is not possible", o.Size)
 	case o.Kind == protocol.OrderCopy:
 		return checkSources(o)
+	case o.Kind == protocol.OrderSalvage:
+		return checkSalvage(o)
 	case o.Kind == protocol.OrderTrim:
 		return checkKeepers(o, self)
 	}

@@ -64,6 +64,7 @@ func (c *coder) carryOut(ctx context.Context, o protocol.Order, fence func() err
 		return nil, err
 	}
 	defer session.Close()
+	session.Reserve = o.Reserve
 	switch o.Kind {
 	case protocol.OrderEncode:
 		return nil, session.Encode(ctx)

@@ -88,7 +88,7 @@ var importRules = []importRule{
 		instead: "the daemons and the client speak over HTTP: share the words in internal/protocol",
 	},
 	{
-		of: []string{"datanode/upkeep"}, only: []string{"datanode/internal/stripe", "datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/auth/ticket", "internal/rpc/peer", "internal/protocol", "internal/protocol/frame", "internal/protocol/piece", "internal/diag/watchdog"},
+		of: []string{"datanode/upkeep"}, only: []string{"datanode/internal/stripe", "datanode/internal/remote", "internal/protocol/compressed", "datanode/chunkstore", "datanode/chunkstore/disk", "internal/dfs", "internal/auth/ticket", "internal/rpc/peer", "internal/protocol", "internal/protocol/frame", "internal/protocol/piece", "internal/diag/watchdog"},
 		instead: "what looks after chunks serves nobody, and calls no NameNode: let datanode hand it what it needs",
 	},
 	{

@@ -110,9 +110,11 @@ type ReplicatedChunk struct {
 
 	Code   string        `json:"code,omitempty"`   // of the stripe that it is a shard of, like 4+2
 	Parity []ParityChunk `json:"parity,omitempty"` // of that stripe
+	// Siblings are the other data chunks of that stripe, which are needed to decode this one.
+	Siblings []ParityChunk `json:"siblings,omitempty"`
 }
 
-// ParityChunk is a parity chunk and who holds it.
+// ParityChunk is a shard of a stripe and who holds it.
 type ParityChunk struct {
 	ID       dfs.ChunkID `json:"id"`
 	Replicas []Replica   `json:"replicas"`

@@ -47,6 +47,8 @@ type HeartbeatRequest struct {
 	Batching bool `json:"batching,omitempty"`
 	// MaxLevel is the highest feature level that the node supports. Before 0.6.0 a node did not say.
 	MaxLevel uint64 `json:"max_level,omitempty"`
+	// Reserve is how many bytes beyond Free an order with Order.Reserve may take. Before 0.7.0 a node did not say.
+	Reserve int64 `json:"reserve,omitempty"`
 	// Stripes is what has come of orders about stripes since the last acknowledged heartbeat.
 	Stripes []StripeResult `json:"stripes,omitempty" dfs:"max=1024"`
 	// Vitals are only shown: the leader acts on none of them.
@@ -93,6 +95,10 @@ const (
 	OrderVerify = "verify" // read Chunk again; quarantine it when it is damaged
 	OrderDelete = "delete" // give up Chunks: no file and no upload will ever use them
 	OrderTrim   = "trim"   // give up the replica of Chunk, if enough keepers confirm theirs
+
+	// OrderSalvage rebuilds Chunk, which has no good replica, from the good blocks on its Sources and in
+	// its Stripe, or from Twin. DataNodes know it from feature level 8 on.
+	OrderSalvage = "salvage"
 )
 
 // MaxOrderChunks bounds the chunks of one order to delete.
@@ -126,6 +132,12 @@ type Order struct {
 	Keep    int           `json:"keep,omitempty"`    // of a trim: how many of them must confirm, at least 1
 	Chunks  []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxOrderChunks
 	Stripe  *Stripe       `json:"stripe,omitempty"`  // of the kinds in stripe.go
+
+	// Twin, of a salvage, is another chunk with the same content. Sources hold that one.
+	Twin *ChunkInfo `json:"twin,omitempty"`
+	// Reserve lets an order to encode or to reconstruct use the reserve of a full disk. With it, a
+	// node encodes only the parity that it is to hold itself.
+	Reserve bool `json:"reserve,omitempty"`
 }
 
 // DataNode states.

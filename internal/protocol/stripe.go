@@ -17,6 +17,14 @@ const MaxStripeOrders = 256
 // HeaderStored, "1" with GET of a chunk, asks for a stored replica: nothing is reconstructed.
 const HeaderStored = "X-Dfs-Stored"
 
+// HeaderSalvage, with GET of a range of at most MaxSalvageRange bytes, asks for whatever is left of a
+// chunk, also in quarantine. Its value is the chunk's checksum. The bytes may be wrong, and
+// HeaderBlocks is missing if the block checksums are lost.
+const HeaderSalvage = "X-Dfs-Salvage"
+
+// MaxSalvageRange bounds a request with HeaderSalvage.
+const MaxSalvageRange = 1 << 20
+
 // Stripe is the shards of a stripe: Data data chunks, and then the parity chunks.
 type Stripe struct {
 	Data   int     `json:"data"`

@@ -87,6 +87,8 @@ type Duties struct {
 	Stripes  *Stripes
 	Policies *Policies
 	adopter  *adopter
+	Disks    Disks
+	salvager *salvager
 	Digests  *dedup.Index
 	Tally    dedup.Tally
 	Services *Services
@@ -110,6 +112,7 @@ func New(ctx context.Context, o Options) *Duties {
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
+	d.salvager = &salvager{group: g, repair: d.Repair, disks: &d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
 	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)
 	d.Stripes = newStripes(g, o.Config, d.Repair)
 	d.Policies = &Policies{group: g, repair: d.Repair, stripes: d.Stripes}
@@ -150,6 +153,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(d.config.RepairInterval, d.Stripes.round)
 	every(policyInterval, d.Policies.round)
 	every(adoptInterval, d.adopter.round)
+	every(salvageInterval, d.salvager.round)
 	every(drainInterval, d.Services.judgeDrains())
 	every(reclaimInterval, d.reclaim.round)
 	every(forgetInterval, d.Services.forgetNodes())

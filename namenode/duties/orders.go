@@ -2,6 +2,7 @@ package duties
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,8 +90,9 @@ func (d *Duties) Beat() time.Duration {
 // known to lead still: of a copy once, of a trim again and again.
 func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	now, ledger := time.Now(), d.Repair.orders
+	orders := d.salvager.take(target)
 	if !ledger.waiting(target, now) && !d.reclaim.waiting(target) && !d.Stripes.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
-		return nil
+		return orders
 	}
 	view := d.Repair.view()
 	limit := maxOrderBytes / largestOrder(view.Nodes)
@@ -99,7 +101,7 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 	trims := ledger.trims.TakeUpTo(limit, target, now, repair.KeepersIn(view))
 	ledger.mu.Unlock()
 	at := addresses(view.Nodes)
-	orders := append(d.reclaim.take(target), d.Stripes.take(target)...)
+	orders = slices.Concat(orders, d.reclaim.take(target), d.Stripes.take(target))
 	for i := range copies {
 		c := &copies[i]
 		order := orderFor(protocol.OrderCopy, &c.Chunk)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -277,7 +279,7 @@ func (n *Namespace) claimChunk(c *calls.Call) (calls.Reply, error) {
 		})
 		return err
 	})
-	if !found {
+	if !found || !n.intact(c.Context(), &chunk) {
 		return unknown, nil
 	}
 	// Without a request ID: a retry that claims the chunk once more does no harm.
@@ -289,6 +291,27 @@ func (n *Namespace) claimChunk(c *calls.Call) (calls.Reply, error) {
 		return unknown, nil
 	}
 	return calls.Reply{}, err
+}
+
+// intact has the holders of a chunk read it. An upload must not discard its good bytes in favour of
+// damage that the scrubber has yet to find.
+func (n *Namespace) intact(ctx context.Context, chunk *protocol.CommittedChunk) bool {
+	holders := make(map[dfs.NodeID]fsm.Node)
+	if n.lookUp(holders, chunk.Nodes) != nil {
+		return false
+	}
+	var reads errgroup.Group
+	for _, node := range holders {
+		reads.Go(func() error {
+			_, errs := n.askContents(ctx, node, []*protocol.CommittedChunk{chunk}, false)
+			return errs[0]
+		})
+	}
+	err := reads.Wait()
+	if err != nil {
+		n.Logger.Debug("a known chunk is uploaded again", "chunk", chunk.ID, "error", err)
+	}
+	return err == nil
 }
 
 // claimable refuses a chunk that is less safe than a fresh upload with a replication would be.

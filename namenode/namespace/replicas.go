@@ -16,13 +16,16 @@ import (
 // namesPerPage is how many names of a tree are looked at for one page, also when none has a chunk.
 const namesPerPage = 10000
 
+// bytesPerReplica is about what a replica of a shard adds to a page.
+const bytesPerReplica = 100
+
 // replicaPage is an answer to GET /replicas in the making.
 type replicaPage struct {
 	protocol.ReplicasReply
 	call   *calls.Call
 	state  *fsm.State
 	locate locator
-	bytes  int // about, of the paths in it
+	bytes  int // about, of the paths and stripes in it
 }
 
 // listReplicas says who holds the chunks of a file or a tree, or some chunks and which files use them.
@@ -116,7 +119,8 @@ func (p *replicaPage) addFile(text, key string, behind int) error {
 			use.Offset = file.Extents[i].Offset
 		}
 		if i >= behind {
-			p.Chunks, p.bytes = append(p.Chunks, p.describe(&file.Contents[i], use)), p.bytes+len(text)
+			p.Chunks = append(p.Chunks, p.describe(&file.Contents[i], use))
+			p.bytes += len(text)
 			if p.full() {
 				p.Cursor = strconv.Itoa(i+1) + ":" + key
 				break
@@ -175,8 +179,14 @@ func (p *replicaPage) describe(c *fsm.Chunk, uses ...protocol.Use) protocol.Repl
 	shown := protocol.ReplicatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Uses: append([]protocol.Use{}, uses...), Replicas: p.replicasOf(c)}
 	if stripe := p.state.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
 		shown.Code = stripe.Code().String()
-		for _, parity := range p.state.ShardsOf(stripe)[len(stripe.Data):] {
-			shown.Parity = append(shown.Parity, protocol.ParityChunk{ID: parity.ID, Replicas: p.replicasOf(&parity)})
+		for i, shard := range p.state.ShardsOf(stripe) {
+			held := protocol.ParityChunk{ID: shard.ID, Replicas: p.replicasOf(&shard)}
+			p.bytes += bytesPerReplica * len(held.Replicas)
+			if i >= len(stripe.Data) {
+				shown.Parity = append(shown.Parity, held)
+			} else if shard.ID != c.ID {
+				shown.Siblings = append(shown.Siblings, held)
+			}
 		}
 	}
 	return shown

@@ -41,6 +41,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	}
 	l.Liveness.Saw(num)
 	l.Repair.SetBatching(num, request.Batching)
+	l.Disks.Note(num, &request, time.Now())
 	l.Contacts.Complain(string(request.ID), request.Unreachable)
 	l.Contacts.Heard(&request)
 	report, page := reportOf(num, &request)
@@ -69,7 +70,11 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	answer.Orders = l.Orders(c.Context(), num, request.Incarnation)
 	for i := range answer.Orders {
 		order := &answer.Orders[i]
-		order.Sources = c.Tickets.Targets(order.Sources, ticket.Scope{Operation: ticket.Read, Chunk: order.Chunk})
+		read := order.Chunk
+		if order.Twin != nil {
+			read = order.Twin.ID
+		}
+		order.Sources = c.Tickets.Targets(order.Sources, ticket.Scope{Operation: ticket.Read, Chunk: read})
 		order.Keepers = c.Tickets.Targets(order.Keepers, ticket.Scope{Operation: ticket.Stat})
 		if order.Stripe != nil {
 			signStripe(c.Tickets, order.Kind, order.Stripe)

@@ -32,6 +32,17 @@ type Writer struct {
 // with NoSpace when that is not there, Internal when the disk fails, and Unavailable
 // when it does not answer.
 func (c *Files) Create(id dfs.ChunkID, size int64) (*Writer, error) {
+	return c.create(id, size, c.disk.CreateSized)
+}
+
+// CreateInReserve is Create that may take a part of the disk's reserve.
+func (c *Files) CreateInReserve(id dfs.ChunkID, size int64) (*Writer, error) {
+	return c.create(id, size, c.disk.CreateInReserve)
+}
+
+type allocator func(id dfs.ChunkID, path string, size int64) (*os.File, error)
+
+func (c *Files) create(id dfs.ChunkID, size int64, allocate allocator) (*Writer, error) {
 	w := &Writer{
 		files:  c,
 		id:     id,
@@ -40,7 +51,7 @@ func (c *Files) Create(id dfs.ChunkID, size int64) (*Writer, error) {
 		blocks: make([]dfs.Checksum, 0, blockCount(size)),
 	}
 	c.disk.Expect(SizeOf(size))
-	if err := w.attempt("begin a chunk", w.create); err != nil {
+	if err := w.attempt("begin a chunk", func() error { return w.create(allocate) }); err != nil {
 		w.Abort()
 		return nil, err
 	}
@@ -61,8 +72,8 @@ func (w *Writer) attempt(what string, step func() error) error {
 	return err
 }
 
-func (w *Writer) create() (err error) {
-	w.file, err = w.files.disk.CreateSized(w.id, w.path, SizeOf(w.size))
+func (w *Writer) create(allocate allocator) (err error) {
+	w.file, err = allocate(w.id, w.path, SizeOf(w.size))
 	var fault *disk.Fault
 	if errors.As(err, &fault) {
 		return w.failed(fault)

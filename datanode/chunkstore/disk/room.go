@@ -11,12 +11,24 @@ import (
 // disk is noticed now. It fails with NoSpace, Internal, or a Fault; when there was no
 // space for the file, the file is there all the same.
 func (d *Disk) CreateSized(id dfs.ChunkID, path string, size int64) (f *os.File, err error) {
+	return d.create(id, path, size, 0)
+}
+
+// CreateInReserve is CreateSized that may take a part of the reserve.
+func (d *Disk) CreateInReserve(id dfs.ChunkID, path string, size int64) (*os.File, error) {
+	d.mu.Lock()
+	credit := d.figures.lendable
+	d.mu.Unlock()
+	return d.create(id, path, size, credit)
+}
+
+func (d *Disk) create(id dfs.ChunkID, path string, size, credit int64) (f *os.File, err error) {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
 	if err := d.Writable(); err != nil {
 		return nil, err // since it was chosen
 	}
-	if err := d.makeRoom(id, size, 1); err != nil {
+	if err := d.makeRoom(id, size-credit, 1); err != nil {
 		return nil, err
 	}
 	err = d.WithRoom(func() (err error) {

@@ -23,6 +23,7 @@ type Space struct {
 // those who only ask how full it is, so they are remembered.
 type Figures struct {
 	device    uint64 // tells file systems apart
+	lendable  int64  // of the reserve; see Lendable
 	Capacity  int64
 	Available int64 // beyond the reserve; negative when the reserve is not there
 
@@ -44,6 +45,7 @@ func (d *Disk) Measure() error {
 		reserve = max(minReserve, f.Capacity/100)
 	}
 	f.Available -= reserve
+	f.lendable = reserve / 2
 	f.Files -= ReservedFiles
 	d.mu.Lock()
 	d.figures = f
@@ -97,6 +99,18 @@ func (d *Disk) room() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.free()
+}
+
+// Lendable returns how many bytes beyond the free space CreateInReserve can take now. Only half of
+// the reserve is lent: the rest is for whatever else shares the file system.
+func (d *Disk) Lendable() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.gone || d.blocked() != nil || d.short.reason != "" || !d.hasFiles(1) {
+		return 0
+	}
+	lent := max(0, -d.figures.Available-d.trash.bytes)
+	return max(0, d.figures.lendable-lent)
 }
 
 // SpaceOf sums up the disks that serve, as they were when they were asked last.

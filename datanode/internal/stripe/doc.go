@@ -6,6 +6,7 @@
 //   - source.go: verified reads of one shard
 //   - session.go: reads of any shard, decoded if need be
 //   - encode.go: making parity, and proving it
+//   - salvage.go: a chunk from the good blocks of damaged replicas and shards
 //
 // A Session is for one goroutine. The package has no lock of its own.
 package stripe

@@ -37,9 +37,12 @@ func (s *Session) Encode(ctx context.Context) error {
 	var storing errgroup.Group
 	for i, whole := range parity {
 		target := s.sources[data+i]
+		if s.Reserve && !target.local() {
+			continue // only an order opens a node's reserve, so that holder has one of its own
+		}
 		whole = append(whole, describe(s.stripe, data+i, s.blocksRead())...)
 		storing.Go(func() error {
-			if err := s.node.put(ctx, target.Holders[0], target.ID, whole); err != nil {
+			if err := s.put(ctx, target.Holders[0], target.ID, whole); err != nil {
 				return dfs.Errorf(dfs.Unavailable, "parity chunk %s cannot be stored on %s: %w", target.ID, target.Holders[0].ID, err)
 			}
 			return nil
@@ -48,10 +51,19 @@ func (s *Session) Encode(ctx context.Context) error {
 	return storing.Wait()
 }
 
-func (n *Node) put(ctx context.Context, target protocol.Target, id dfs.ChunkID, data []byte) error {
+func (s *Session) put(ctx context.Context, target protocol.Target, id dfs.ChunkID, data []byte) error {
+	n := s.node
 	sum := dfs.ChecksumOf(data)
 	if target.ID == n.Self {
-		_, err := n.Store.Put(id, data, sum)
+		writer, err := s.create(id, int64(len(data)))
+		if err != nil {
+			return err
+		}
+		defer writer.Abort()
+		if _, err := writer.Write(data); err != nil {
+			return err
+		}
+		_, err = writer.Commit(sum)
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.Allowed(int64(len(data))))

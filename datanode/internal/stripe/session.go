@@ -8,6 +8,7 @@ import (
 
 	"github.com/klauspost/reedsolomon"
 
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -19,6 +20,8 @@ var windows = sync.Pool{New: func() any { return new([window]byte) }}
 
 // Session is work on one stripe. It remembers which holders have failed.
 type Session struct {
+	Reserve bool // see protocol.Order.Reserve
+
 	node    *Node
 	stripe  *protocol.Stripe
 	coder   reedsolomon.Encoder
@@ -200,6 +203,13 @@ func (s *Session) Read(ctx context.Context, index int, from, end int64) ([]byte,
 	return wanted(data), nil
 }
 
+func (s *Session) create(id dfs.ChunkID, size int64) (*chunkstore.Writer, error) {
+	if s.Reserve {
+		return s.node.Store.CreateInReserve(id, size)
+	}
+	return s.node.Store.Create(id, size)
+}
+
 // Reconstruct stores a shard on this node, unless it is there. It counts only with the size and the
 // checksum that the namespace knows.
 func (s *Session) Reconstruct(ctx context.Context, index int) error {
@@ -207,7 +217,7 @@ func (s *Session) Reconstruct(ctx context.Context, index int) error {
 	if held, ok := s.node.Store.Stat(want.ID); ok && protocol.ChunkInfo(held) == want {
 		return nil
 	}
-	writer, err := s.node.Store.Create(want.ID, want.Size)
+	writer, err := s.create(want.ID, want.Size)
 	if err != nil {
 		return err
 	}

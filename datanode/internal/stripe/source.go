@@ -3,12 +3,12 @@ package stripe
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/internal/remote"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -22,6 +22,10 @@ type Node struct {
 	Patience time.Duration                   // with a holder, for its next block
 	Allowed  func(bytes int64) time.Duration // for so many, all in all
 	Count    func(bytes int)                 // is told of what was read, here or elsewhere
+}
+
+func (n *Node) remote() remote.Client {
+	return remote.Client{Peers: n.Peers, Patience: n.Patience, Allowed: n.Allowed}
 }
 
 // source reads one shard from the first of its holders that has not failed.
@@ -107,34 +111,18 @@ func (s *source) load(_ context.Context, at int64, data []byte) ([]dfs.Checksum,
 
 // fetch reads from the first holder.
 func (s *source) fetch(ctx context.Context, at int64, data []byte) ([]dfs.Checksum, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.node.Allowed(int64(len(data))))
-	defer cancel()
-	x, err := s.node.Peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: s.Holders[0], Target: protocol.GetChunk.Path(s.ID.String()), Patience: s.node.Patience})
+	download, err := s.node.remote().Get(ctx, s.Holders[0], s.ID, remote.Range(at, len(data)))
 	if err != nil {
 		return nil, err
 	}
-	defer x.End()
+	defer download.Close()
+	response := download.Response
 	part := fmt.Sprintf("%d-%d", at, at+int64(len(data))-1)
-	x.Header.Set("Range", "bytes="+part)
-	x.Header.Set(protocol.HeaderWantBlocks, protocol.WantBlocks)
-	x.Header.Set(protocol.HeaderBackground, "1")
-	x.Header.Set(protocol.HeaderStored, "1")
-	response, err := x.Send()
-	if err != nil {
-		return nil, x.Failure(err)
-	}
-	defer response.Body.Close() // an answer that was not read wholly costs the connection, nothing else
-	if response.StatusCode/100 != 2 {
-		return nil, protocol.ReadError(response)
-	}
 	if got := response.Header.Get("Content-Range"); response.StatusCode != http.StatusPartialContent || got != fmt.Sprintf("bytes %s/%d", part, s.Size) {
 		return nil, dfs.Errorf(dfs.Corrupt, "it responded %d with the range %.60q, which was not requested", response.StatusCode, got)
 	}
-	for piece := range slices.Chunk(data, 2*dfs.BlockSize) {
-		x.Guard.Moved()
-		if _, err := io.ReadFull(response.Body, piece); err != nil {
-			return nil, x.Failure(err)
-		}
+	if err := download.Fill(data); err != nil {
+		return nil, err
 	}
 	return protocol.ParseBlocks(response.Header.Get(protocol.HeaderBlocks), s.Size)
 }

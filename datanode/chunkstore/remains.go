@@ -1,0 +1,46 @@
+package chunkstore
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Remains returns what is left of a range of a chunk, which begins at a block. Of several files, each
+// block comes from one that has it right. The caller must verify the data. Errors: NotFound, and
+// those of Ready.
+func (s *Store) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length int64) (best chunkfile.Remnant, err error) {
+	if err := s.Ready(); err != nil {
+		return best, err
+	}
+	var all []chunkfile.Remnant
+	for _, v := range s.volumes {
+		if !v.Answers() {
+			continue
+		}
+		var found []chunkfile.Remnant
+		err := v.NewReading("read a damaged chunk").Run(disk.HangTimeout, func(*disk.Task) error {
+			found = v.files.Remains(id, checksum, offset, length)
+			return nil
+		}, nil)
+		if err == nil {
+			all = append(all, found...)
+		}
+	}
+	if len(all) == 0 {
+		return best, notHeld(id)
+	}
+	best = all[max(0, slices.IndexFunc(all, func(r chunkfile.Remnant) bool { return r.Blocks != nil }))]
+	for at := int64(0); at < length; at += dfs.BlockSize {
+		index := int((offset + at) / dfs.BlockSize)
+		for _, r := range all {
+			block := r.Data[at:min(at+dfs.BlockSize, length)]
+			if index < len(best.Blocks) && dfs.ChecksumOf(block) == best.Blocks[index] {
+				copy(best.Data[at:], block)
+			}
+		}
+	}
+	return best, nil
+}

@@ -1,0 +1,99 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+)
+
+// PieceSize is how many bytes must arrive within Client.Patience.
+const PieceSize = 128 << 10
+
+// Client reads chunks as background traffic.
+type Client struct {
+	Peers    *peer.Client
+	Patience time.Duration
+	Allowed  func(bytes int64) time.Duration // for so many bytes in all
+}
+
+// Download is a successful response whose body has yet to be read.
+type Download struct {
+	Response *http.Response
+
+	client   Client
+	exchange *peer.Exchange
+	id       dfs.ChunkID
+	from     dfs.NodeID
+	received int64
+	waited   time.Duration // for the source; the time between two calls of Fill is the caller's
+}
+
+// Range returns the header that asks for stored bytes of a chunk, and for its block checksums.
+func Range(offset int64, length int) http.Header {
+	header := make(http.Header)
+	header.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+int64(length)-1))
+	header.Set(protocol.HeaderWantBlocks, protocol.WantBlocks)
+	header.Set(protocol.HeaderStored, "1")
+	return header
+}
+
+// Get requests a chunk. The caller closes the download.
+func (c Client) Get(ctx context.Context, from protocol.Target, id dfs.ChunkID, header http.Header) (*Download, error) {
+	x, err := c.Peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Patience: c.Patience})
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(x.Header, header)
+	x.Header.Set(protocol.HeaderBackground, "1")
+	d := &Download{client: c, exchange: x, id: id, from: from.ID}
+	d.Response, err = x.Send()
+	if err != nil {
+		defer x.End()
+		return nil, d.failure("cannot be reached", err)
+	}
+	if status := d.Response.StatusCode; status != http.StatusOK && status != http.StatusPartialContent {
+		defer d.Close()
+		return nil, protocol.ReadError(d.Response)
+	}
+	return d, nil
+}
+
+// Fill reads the next len(data) bytes. Errors: Timeout, Unavailable.
+func (d *Download) Fill(data []byte) error {
+	for piece := range slices.Chunk(data, PieceSize) {
+		d.exchange.Guard.Moved()
+		began := time.Now()
+		n, err := io.ReadFull(d.Response.Body, piece)
+		d.received += int64(n)
+		if err != nil {
+			return d.failure(fmt.Sprintf("stopped sending chunk %s after %d bytes", d.id, d.received), err)
+		}
+		d.exchange.Guard.Moved()
+		d.waited += time.Since(began)
+		if d.waited > d.client.Allowed(d.received) {
+			return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: %d bytes within %s", d.id, d.from, d.received, d.waited)
+		}
+	}
+	return nil
+}
+
+func (d *Download) failure(what string, err error) error {
+	if d.exchange.Stalled() {
+		return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: the next %d bytes took longer than %s", d.id, d.from, PieceSize, d.client.Patience)
+	}
+	return dfs.Errorf(dfs.Unavailable, "DataNode %s %s: %w", d.from, what, d.exchange.Failure(err))
+}
+
+// Close ends the download.
+func (d *Download) Close() {
+	_ = d.Response.Body.Close() // a body that was not read to its end costs the connection, nothing else
+	d.exchange.End()
+}

@@ -1,0 +1,50 @@
+package duties
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Disks is what heartbeats say about the DataNodes' disks beyond what goes into the log. The zero
+// value has heard of none.
+type Disks struct {
+	mu    sync.Mutex
+	nodes map[fsm.NodeNum]diskReport
+}
+
+type diskReport struct {
+	maxLevel     uint64
+	reserve      int64     // see protocol.HeartbeatRequest.Reserve
+	failingSince time.Time // zero while a disk works, however full it is
+}
+
+// diskFailures are the reasons for being unwritable that deleting files does not end.
+var diskFailures = []string{"broken", "silent", "read_only"}
+
+// Note takes in a heartbeat.
+func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	report := diskReport{maxLevel: heartbeat.MaxLevel, reserve: max(0, heartbeat.Reserve)}
+	if heartbeat.Unwritable && slices.Contains(diskFailures, heartbeat.Reason) {
+		report.failingSince = d.nodes[num].failingSince
+		if report.failingSince.IsZero() {
+			report.failingSince = now
+		}
+	}
+	if d.nodes == nil {
+		d.nodes = make(map[fsm.NodeNum]diskReport)
+	}
+	d.nodes[num] = report
+}
+
+func (d *Disks) reports() map[fsm.NodeNum]diskReport {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return maps.Clone(d.nodes)
+}

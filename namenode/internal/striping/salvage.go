@@ -1,0 +1,131 @@
+package striping
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/placement"
+)
+
+// maxLost bounds the lost chunks that one call of Salvages takes up.
+const maxLost = 1 << 16
+
+// Salvage is the ways to rebuild one lost chunk, and the DataNodes that could. Neither is empty, and
+// the best comes first.
+type Salvage struct {
+	Orders  []protocol.Order
+	Targets []fsm.NodeNum
+}
+
+// Salvages looks at all files for chunks that can be neither copied nor decoded, but of which damaged
+// replicas or shards are left, or another chunk with the same digest. Able tells whether a DataNode
+// can take the order.
+func Salvages(state *fsm.State, able func(n *fsm.Node, size int64) bool) (all []Salvage) {
+	never := func(*fsm.Node) bool { return false }
+	s := newSite(&View{State: state, Gone: never, Steady: never})
+	lost, twins := s.lostChunks()
+	for _, id := range slices.Sorted(maps.Keys(lost)) {
+		c, _ := state.Chunk(id)
+		salvage := Salvage{Orders: s.salvageOrders(&c, twins[digestOf(&c)])}
+		for _, n := range s.all {
+			if n.up() && able(&n.Node, c.Size) {
+				salvage.Targets = append(salvage.Targets, n.Num)
+			}
+		}
+		salvage.Targets = placement.ByLot(salvage.Targets, uint64(id))
+		// A node that had the chunk holds no other shard of its stripe.
+		if at := slices.IndexFunc(salvage.Targets, func(num fsm.NodeNum) bool { return slices.Contains(c.Damaged, num) }); at > 0 {
+			slices.Reverse(salvage.Targets[:at+1])
+		}
+		if len(salvage.Orders) > 0 && len(salvage.Targets) > 0 {
+			all = append(all, salvage)
+		}
+	}
+	return all
+}
+
+func digestOf(c *fsm.Chunk) (digest dfs.SHA256) {
+	if c.Content != nil {
+		digest = c.Content.Digest
+	}
+	return digest
+}
+
+func (s *site) hasLiveReplica(c *fsm.Chunk) bool {
+	return slices.ContainsFunc(c.Replicas, func(num fsm.NodeNum) bool { return s.nodes[num] != nil && s.nodes[num].live() })
+}
+
+// lostChunks also returns, for the digests of those, the newest chunk with a live replica, or 0.
+func (s *site) lostChunks() (lost map[dfs.ChunkID]bool, twins map[dfs.SHA256]dfs.ChunkID) {
+	lost = make(map[dfs.ChunkID]bool)
+	twins = make(map[dfs.SHA256]dfs.ChunkID)
+	for file := range s.State.Walk {
+		for i := range file.Contents {
+			c := &file.Contents[i]
+			if len(lost) == maxLost || s.hasLiveReplica(c) {
+				continue
+			}
+			stripe, shards := s.protection(c)
+			if stripe != nil && obtainable(s.holders(shards, (*node).live), slices.Index(stripe.Data, c.ID), stripe) {
+				continue
+			}
+			if digest := digestOf(c); !digest.IsZero() {
+				twins[digest] = 0
+			} else if !slices.ContainsFunc(shards, damaged) {
+				continue
+			}
+			lost[c.ID] = true
+		}
+	}
+	if len(twins) == 0 {
+		return lost, nil
+	}
+	for file := range s.State.Walk {
+		for i := range file.Contents {
+			c := &file.Contents[i]
+			if known, wanted := twins[digestOf(c)]; wanted && c.ID > known && s.hasLiveReplica(c) {
+				twins[digestOf(c)] = c.ID
+			}
+		}
+	}
+	return lost, twins
+}
+
+func damaged(c fsm.Chunk) bool { return len(c.Damaged) > 0 }
+
+// protection returns the stripe that protects a chunk and its shards, or nil and the chunk alone.
+func (s *site) protection(c *fsm.Chunk) (*fsm.Stripe, []fsm.Chunk) {
+	if stripe := s.State.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
+		return stripe, s.State.ShardsOf(stripe)
+	}
+	return nil, []fsm.Chunk{*c}
+}
+
+func (s *site) salvageOrders(c *fsm.Chunk, twinID dfs.ChunkID) (orders []protocol.Order) {
+	order := protocol.Order{Kind: protocol.OrderSalvage, Chunk: c.ID, Size: c.Size, CRC32C: c.Checksum}
+	if twin, known := s.State.Chunk(twinID); known {
+		read := protocol.ChunkInfo{ID: twin.ID, Size: twin.Size, CRC32C: twin.Checksum}
+		if twin.Size != c.Size || twin.Checksum != c.Checksum { // one of them is compressed
+			read.ID, read.Size, read.CRC32C = twin.ToRead()
+		}
+		fromTwin := order
+		fromTwin.Twin = &read
+		fromTwin.Sources = targets(s.State, twin.Replicas, fsm.Suspect, dfs.MaxReplication)
+		orders = append(orders, fromTwin)
+	}
+	stripe, shards := s.protection(c)
+	if !slices.ContainsFunc(shards, damaged) {
+		return orders
+	}
+	order.Sources = targets(s.State, c.Damaged, fsm.Suspect, dfs.MaxReplication)
+	if stripe != nil {
+		order.Stripe = Layout(s.State, stripe, fsm.Suspect)
+		for i, shard := range shards {
+			order.Stripe.Shards[i].Holders = targets(s.State, slices.Concat(shard.Replicas, shard.Damaged), fsm.Suspect, protocol.MaxShardHolders)
+		}
+	}
+	return append(orders, order)
+}
