@@ -117,6 +117,7 @@ var kinds = [...]kind{
 	102: of[putFileOwn](8),
 	103: of[NoteBackups](8),
 	104: of[AdoptStripe](8),
+	106: of[ReplaceStripe](8),
 }
 
 // kind is what all commands of a number have in common.

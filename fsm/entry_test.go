@@ -93,6 +93,7 @@ func everyCommand(t testing.TB) []Command {
 		examinedAs(3, 9, 500, 0),
 		examinedAs(math.MaxUint64, 9, dfs.MaxChunkSize, 7),
 		&ClaimChunk{3, 9, dfs.SHA256{7}, Witness{12, "ü b"}, 5},
+		&ReplaceStripe{Stripe: 10, Data: []dfs.ChunkID{9, 3}},
 		&DropStripe{Stripe: 10},
 		&DropStripe{Stripe: math.MaxUint64, Wanted: []uint8{0, dfs.MaxReplication}},
 		&ScheduleSnapshots{path(t, "/a"), dfs.Schedule{Seconds: 3600, Keep: 24, KeepDaily: 7}},

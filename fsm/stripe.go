@@ -30,6 +30,23 @@ func (c *BeginStripe) apply(tx *transaction) (Result, error) {
 	return Result{First: id}, err
 }
 
+// ReplaceStripe is BeginStripe for Data, the chunks of a stripe that are still in use. Sealing the
+// new stripe frees the deleted chunks and the parity of the old one; no replica is made for that.
+type ReplaceStripe struct {
+	Stripe dfs.ChunkID
+	Data   []dfs.ChunkID
+}
+
+func (c *ReplaceStripe) code(x *codec.Coder) {
+	x.ChunkID(&c.Stripe)
+	x.ChunkIDs(&c.Data)
+}
+
+func (c *ReplaceStripe) apply(tx *transaction) (Result, error) {
+	id, err := tx.store.ReplaceStripe(c.Stripe, c.Data)
+	return Result{First: id}, err
+}
+
 // SealStripe takes note that the parity was proved. Keepers hold the shards, and Checksums are
 // those of the parity chunks.
 type SealStripe struct {
@@ -45,7 +62,7 @@ func (c *SealStripe) code(x *codec.Coder) {
 }
 
 func (c *SealStripe) apply(tx *transaction) (Result, error) {
-	return Result{}, tx.store.SealStripe(c.Stripe, c.Keepers, c.Checksums)
+	return Result{}, tx.store.SealStripeAt(tx.now(), c.Stripe, c.Keepers, c.Checksums)
 }
 
 // DissolveStripe says that the chunks of a sealed stripe are to get their replicas back.

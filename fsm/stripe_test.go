@@ -13,7 +13,7 @@ func (d *driver) stripes(s *State) []Command {
 	id := d.chunkID(s)
 	return []Command{
 		&BeginStripe{[]dfs.ChunkID{id, d.chunkID(s)}, uint8(d.rng.IntN(3))}, &SealStripe{id, []NodeNum{1, 2, 3}, []dfs.Checksum{1}},
-		&DissolveStripe{id}, &DropStripe{id, sometimes(d, 2, []uint8{1, 1})},
+		&DissolveStripe{id}, &ReplaceStripe{id, []dfs.ChunkID{id}}, &DropStripe{id, sometimes(d, 2, []uint8{1, 1})},
 	}
 }
 
@@ -168,4 +168,38 @@ func TestPoliciesAreCheckedAndInherited(t *testing.T) {
 	if !known || inside.String() != "encode-after=1h0m0s redundancy=4+2" || !s.HasCodes() {
 		t.Errorf("the policy inside is %v, %t", inside, known)
 	}
+}
+
+func TestReplaceStripe(t *testing.T) {
+	r := newStripeRig(t)
+	r.must(&RaiseLevel{Level: 8, Needs: FirstVersionOf(8)})
+	seal, data := r.encoded("/a", "/b")
+	replace := &ReplaceStripe{seal.Stripe, data}
+	r.refused(dfs.Conflict, replace)
+	r.must(seal)
+	r.refused(dfs.Conflict, &ReplaceStripe{seal.Stripe, data[:1]})
+	r.refused(dfs.Conflict, &ReplaceStripe{data[0], data})
+	protectedBy := func(want dfs.ChunkID, stripes int) {
+		t.Helper()
+		if s := r.m.Freeze(); s.StripeOf(data[0]).ID != want || s.StripeCount() != stripes {
+			t.Fatalf("the chunk is in %+v, one of %d stripes; want %s of %d", s.StripeOf(data[0]), s.StripeCount(), want, stripes)
+		}
+	}
+
+	r.must(&DropStripe{Stripe: r.must(replace).First})
+	protectedBy(seal.Stripe, 1)
+	next := r.must(replace).First
+	r.refused(dfs.Conflict, replace)
+	protectedBy(seal.Stripe, 2)
+	r.beat(r.disks[2].report([]dfs.ChunkID{next}, nil))
+	r.must(&SealStripe{next, seal.Keepers, seal.Checksums})
+	protectedBy(next, 1)
+	if garbage, _ := r.m.Freeze().Reclaimable(); garbage != 1 {
+		t.Errorf("%d chunks are garbage; want the old parity", garbage)
+	}
+
+	r.must(&ReplaceStripe{next, data})
+	r.must(&Delete{Path: r.path("/b")})
+	protectedBy(next, 1)
+	r.refused(dfs.Invalid, &ReplaceStripe{next, data[:1]})
 }

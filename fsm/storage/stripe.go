@@ -29,6 +29,9 @@ type Stripe struct {
 	Unused int64 // the clock when the first data chunk lost its last reference; 0 before
 	Parity uint8
 	Phase  Phase
+	// Replaces is the stripe that protects the data chunks until this one is sealed, and is dropped
+	// then; 0 for none. Until then the data chunks lead to that one.
+	Replaces dfs.ChunkID
 }
 
 // Code returns the erasure code of the stripe.
@@ -47,17 +50,18 @@ func (s *Stripe) Shards() []dfs.ChunkID {
 
 // stripeTable holds the stripes, and finds them by their shards.
 type stripeTable struct {
-	byID     ordered.Map[dfs.ChunkID, *Stripe]
-	byData   ordered.Map[dfs.ChunkID, dfs.ChunkID]
-	encoding ordered.Map[dfs.ChunkID, struct{}] // the few that are not sealed yet
+	byID        ordered.Map[dfs.ChunkID, *Stripe]
+	byData      ordered.Map[dfs.ChunkID, dfs.ChunkID]
+	encoding    ordered.Map[dfs.ChunkID, struct{}]    // the few that are not sealed yet
+	replacement ordered.Map[dfs.ChunkID, dfs.ChunkID] // by Stripe.Replaces
 }
 
 func newStripeTable() stripeTable {
-	return stripeTable{ordered.NewMap[dfs.ChunkID, *Stripe](), ordered.NewMap[dfs.ChunkID, dfs.ChunkID](), ordered.NewMap[dfs.ChunkID, struct{}]()}
+	return stripeTable{ordered.NewMap[dfs.ChunkID, *Stripe](), ordered.NewMap[dfs.ChunkID, dfs.ChunkID](), ordered.NewMap[dfs.ChunkID, struct{}](), ordered.NewMap[dfs.ChunkID, dfs.ChunkID]()}
 }
 
 func (t stripeTable) copy() stripeTable {
-	return stripeTable{t.byID.Copy(), t.byData.Copy(), t.encoding.Copy()}
+	return stripeTable{t.byID.Copy(), t.byData.Copy(), t.encoding.Copy(), t.replacement.Copy()}
 }
 
 // of returns the stripe that has the chunk as a shard, nil for none.
@@ -77,7 +81,10 @@ func (t *stripeTable) of(id dfs.ChunkID) *Stripe {
 }
 
 func (t *stripeTable) set(s *Stripe) {
-	if _, replaced := t.byID.Set(s.ID, s); !replaced {
+	_, known := t.byID.Set(s.ID, s)
+	if s.Replaces != 0 {
+		t.replacement.Set(s.Replaces, s.ID)
+	} else if !known {
 		for _, id := range s.Data {
 			t.byData.Set(id, s.ID)
 		}
@@ -92,6 +99,10 @@ func (t *stripeTable) set(s *Stripe) {
 func (t *stripeTable) delete(s *Stripe) {
 	t.byID.Delete(s.ID)
 	t.encoding.Delete(s.ID)
+	if s.Replaces != 0 {
+		t.replacement.Delete(s.Replaces)
+		return
+	}
 	for _, id := range s.Data {
 		t.byData.Delete(id)
 	}
@@ -123,13 +134,18 @@ func (l *Ledger) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, err
 			return 0, dfs.Errorf(dfs.Conflict, "chunk %s is in a stripe already", id)
 		}
 	}
-	s.ID = l.unclaimed(int(parity))
-	l.NextChunk = s.ID + dfs.ChunkID(parity)
+	return l.addStripe(s, sizes), nil
+}
+
+// addStripe allocates the parity of a new stripe whose data chunks have these sizes.
+func (l *Ledger) addStripe(s *Stripe, sizes []int64) dfs.ChunkID {
+	s.ID = l.unclaimed(int(s.Parity))
+	l.NextChunk = s.ID + dfs.ChunkID(s.Parity)
 	for id := s.ID; id < l.NextChunk; id++ {
 		l.Chunks.Set(id, chunk.Chunk{Size: int32(dfs.ParitySize(sizes))})
 	}
 	l.stripes.set(s)
-	return s.ID, nil
+	return s.ID
 }
 
 func (l *Ledger) stripeIn(id dfs.ChunkID, phase Phase) (Stripe, error) {
@@ -148,7 +164,15 @@ func (l *Ledger) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
 
 // SealStripe makes the parity of a stripe count. Keepers hold its shards, and the checksums are
 // those that the audit found for the parity.
+//
+// Deprecated: use SealStripeAt, which dates the garbage that a replaced stripe leaves.
 func (l *Ledger) SealStripe(id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {
+	return l.SealStripeAt(Moment{}, id, keepers, checksums)
+}
+
+// SealStripeAt makes the parity of a stripe count, and drops the stripe that it replaces. Keepers hold
+// its shards, and the checksums are those that the audit found for the parity.
+func (l *Ledger) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {
 	s, err := l.stripeIn(id, Encoding)
 	if err != nil {
 		return err
@@ -166,6 +190,11 @@ func (l *Ledger) SealStripe(id dfs.ChunkID, keepers []chunk.NodeNum, checksums [
 		c, _ := l.Chunks.Get(shard)
 		c.Checksum = checksums[i]
 		l.Chunks.Set(shard, c)
+	}
+	if s.Replaces != 0 {
+		l.stripes.delete(&s)
+		l.dropStripe(now, l.stripes.of(s.Replaces))
+		s.Replaces = 0
 	}
 	s.Phase = Sealed
 	l.stripes.set(&s)
@@ -208,6 +237,7 @@ func (l *Ledger) DropStripe(now Moment, id dfs.ChunkID, wanted []uint8) error {
 }
 
 func (l *Ledger) dropStripe(now Moment, s *Stripe) {
+	l.dropReplacement(now, s)
 	l.stripes.delete(s)
 	for _, id := range s.Shards() {
 		if c, ok := l.Chunks.Get(id); ok {
@@ -229,6 +259,9 @@ func (l *Ledger) AbandonWeaker(now Moment, replication int) {
 // noteUnused is told of a chunk that has lost its last reference.
 func (l *Ledger) noteUnused(now Moment, id dfs.ChunkID) {
 	s := l.stripes.of(id)
+	if s != nil {
+		l.dropReplacement(now, s)
+	}
 	used := func(id dfs.ChunkID) bool {
 		c, _ := l.Chunks.Get(id)
 		return c.Refs > 0

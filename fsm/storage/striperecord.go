@@ -20,12 +20,18 @@ func (s *Stripe) code(x *document.Coder) {
 		document.Number(x, "parity", &s.Parity, dfs.MaxParityShards)
 		document.Positive(x, "phase", &s.Phase, uint64(Dissolving))
 		document.SomeInt(x, "unused_ms", &s.Unused)
+		document.SomeHex(x, "replaces", &s.Replaces, 16)
 	}
 }
 
 func (l *Ledger) takeStripe(s *Stripe) error {
 	if len(s.Data) > dfs.MaxDataShards || !s.Code().Coded() || s.Phase == 0 {
 		return fmt.Errorf("stripe %s has no phase, or the impossible code %d+%d", s.ID, len(s.Data), s.Parity)
+	}
+	if s.Replaces != 0 {
+		if err := l.checkReplacement(s); err != nil {
+			return err
+		}
 	}
 	shards := s.Shards()
 	for i, id := range shards {
@@ -34,6 +40,7 @@ func (l *Ledger) takeStripe(s *Stripe) error {
 		switch {
 		case !known || garbage || c.Size == 0 || i >= len(s.Data) && c.Refs > 0:
 			return fmt.Errorf("chunk %s cannot be a shard of stripe %s", id, s.ID)
+		case s.Replaces != 0 && i < len(s.Data):
 		case l.stripes.of(id) != nil || slices.Contains(shards[:i], id):
 			return fmt.Errorf("chunk %s is a shard twice", id)
 		}

@@ -114,7 +114,7 @@ func New(ctx context.Context, o Options) *Duties {
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
 	d.salvager = &salvager{group: g, repair: d.Repair, disks: &d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
 	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)
-	d.Stripes = newStripes(g, o.Config, d.Repair)
+	d.Stripes = newStripes(g, o.Config, d.Repair, &d.Disks)
 	d.Policies = &Policies{group: g, repair: d.Repair, stripes: d.Stripes}
 	d.adopter = &adopter{group: g, examine: o.Examine, repair: d.Repair, stripes: d.Stripes}
 	d.reclaim.backups = o.Backups

@@ -46,7 +46,7 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 	}
 	to := change(node.Service)
 	if node.Service == fsm.InService && to == fsm.Draining {
-		if err := v.stripes.mayDrain(&node); err != nil {
+		if err := v.stripes.mayDrain(&node, false); err != nil {
 			return node, err
 		}
 	}
@@ -56,6 +56,19 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 	v.logger.Info("the service of a DataNode is changed", "id", id, "from", ServiceOf(node.Service), "to", ServiceOf(to))
 	v.repair.Unsettle()
 	return v.dataNode(ctx, id)
+}
+
+// CheckDrain tells why the drain of a DataNode would not end in the cluster as it is; nil if it would.
+func (v *Services) CheckDrain(ctx context.Context, id dfs.NodeID) error {
+	if err := v.turn.take(ctx); err != nil {
+		return err
+	}
+	defer v.turn.release()
+	node, err := v.dataNode(ctx, id)
+	if err != nil || node.Service != fsm.InService {
+		return err
+	}
+	return v.stripes.mayDrain(&node, true)
 }
 
 // dataNode returns a row of the node table by ID. That there is none counts only

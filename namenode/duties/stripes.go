@@ -16,12 +16,16 @@ import (
 // that is down: after an outage of the whole cluster, all of them have been silent for long.
 const goneSeen = 10 * time.Minute
 
+// reserveLevel is that from which DataNodes know protocol.Order.Reserve.
+const reserveLevel = 8
+
 // Stripes codes chunks as their storage policies say, and keeps the stripes whole. What is decided
 // is in package striping. In a cluster without codes it only looks at the directories now and then.
 type Stripes struct {
 	*group
 	config Config
 	repair *Repair
+	disks  *Disks
 	began  time.Time
 
 	woken       atomic.Bool // the next round scans, if the last scan's pause is over
@@ -39,13 +43,13 @@ type Stripes struct {
 	nodes   watchedNodes
 }
 
-func newStripes(g *group, config Config, r *Repair) *Stripes {
+func newStripes(g *group, config Config, r *Repair, disks *Disks) *Stripes {
 	limits := striping.Config{Timeout: config.CopyTimeout, TrimVoid: config.TrimAgain, BalanceSlack: config.BalanceSlack}
 	if config.NoBalance {
 		limits.BalanceSlack = -1
 	}
 	now := time.Now()
-	return &Stripes{group: g, config: config, repair: r, began: now, planner: striping.NewPlanner(limits, newDice(), now)}
+	return &Stripes{group: g, config: config, repair: r, disks: disks, began: now, planner: striping.NewPlanner(limits, newDice(), now)}
 }
 
 // Changed suspends trimming until all files have been looked at again.
@@ -147,12 +151,23 @@ func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
 	d.repair.healed.mark(plain.Nodes)
 	copies, _ := d.repair.UnderWay()
 	report, led := d.repair.Surveyed(), now.Sub(d.began)
+	disks := d.disks.reports()
 	view := &striping.View{
+		Failing: make(map[fsm.NodeNum]bool), Reserves: make(map[fsm.NodeNum]int64),
 		State: state, Targets: d.repair.targets(), Partition: repair.MassLossIn(plain), Outdated: d.outdated.Load(),
 		NewLeader: led < d.config.DownAfter && countDown(plain.Nodes) > 0, Repairing: copies > 0 && report != nil && report.Under > report.Missing,
 		Gone: func(n *fsm.Node) bool {
-			return led >= min(d.config.RecodeAfter, goneSeen) && state.Clock().Sub(n.LastHeartbeat) >= d.config.RecodeAfter
+			if since := disks[n.Num].failingSince; !since.IsZero() {
+				return now.Sub(since) >= d.config.RecodeAfter
+			}
+			return n.Liveness == fsm.Down && led >= min(d.config.RecodeAfter, goneSeen) && state.Clock().Sub(n.LastHeartbeat) >= d.config.RecodeAfter
 		},
+	}
+	for num, disk := range disks {
+		view.Failing[num] = !disk.failingSince.IsZero()
+		if disk.maxLevel >= reserveLevel {
+			view.Reserves[num] = disk.reserve
+		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -198,14 +213,19 @@ func (d *Stripes) Account(state *fsm.State, path dfs.Path, redundancy dfs.Redund
 	return striping.AccountFor(d.view(state, time.Now()), path, redundancy)
 }
 
-// mayDrain refuses to empty a DataNode when the stripes that must be re-encoded then would not fit.
-func (d *Stripes) mayDrain(node *fsm.Node) error {
+// mayDrain refuses to empty a DataNode if the drain could not end. Unless strict, it refuses only for
+// lack of room in a cluster with stripes.
+func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
 	state := d.Freeze()
-	if state.StripeCount() == 0 {
+	if !strict && state.StripeCount() == 0 {
 		return nil
 	}
-	if missing := striping.MissingRoomWithout(d.view(state, time.Now()), node.Num); missing > 0 {
-		return dfs.Errorf(dfs.NoSpace, "without %s the coded files need a narrower code, which takes more space, and the other DataNodes lack %d MiB for that: add a DataNode or a disk, or delete files, then drain it", node.ID, missing>>20+1)
+	outlook := striping.CheckDrain(d.view(state, time.Now()), node.Num)
+	switch {
+	case strict && outlook.Replicas > 0:
+		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)
+	case outlook.MissingRoom > 0:
+		return dfs.Errorf(dfs.NoSpace, "%s cannot be emptied: the DataNodes that could take its chunks lack %d MiB of free space: add a DataNode or a disk, or delete files, then drain it", node.ID, outlook.MissingRoom>>20+1)
 	}
 	return nil
 }

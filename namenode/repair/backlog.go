@@ -150,8 +150,9 @@ func (f *fleet) current(it *item, view *View) (p Problem, used bool) {
 	return p, true
 }
 
-// PlanCopies returns the copies to be ordered now, by the rules of Plan. A chunk that no
-// DataNode can take is left to the next survey.
+// PlanCopies returns the copies to be ordered now, at most one of each chunk: those with the fewest
+// replicas first, then those on too few racks, then those on draining nodes. What is on its way to the
+// nodes must have been taken from their room. A chunk that no DataNode can take is left to the next survey.
 func (b *Backlog) PlanCopies(view View, nodes []placement.Node, ledger *Ledger, limits Limits, random *rand.Rand) (plan []Copy) {
 	if copies, _ := b.Open(); copies == 0 {
 		return nil

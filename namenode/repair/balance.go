@@ -86,13 +86,16 @@ func (b *Balancer) Look(view View, copies *Ledger, trims *Trims) *Imbalance {
 }
 
 // PlanMoves returns the copies to be ordered now. It looks at a report that Look
-// was asked for before, and does nothing as long as there is something to repair.
+// was asked for before, and does nothing as long as there is something that can be repaired.
 func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
 	s := b.scale(v.View, v.Copies, v.Trims)
 	// Surplus that others have left is trimmed first, where it is fullest: a
 	// new leader does not know which of it are its predecessor's moves.
-	if s == nil || !b.active || report.Under+report.Missing+report.Draining > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
+	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
+		return nil
+	}
+	if report.Under+report.Draining > 0 && !waitsForRoom(report, nodes, random) {
 		return nil
 	}
 	p := &movePlanner{
@@ -114,6 +117,20 @@ func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits,
 		plan = append(plan, c)
 	}
 	return plan
+}
+
+// waitsForRoom tells whether all listed chunks that lack a replica wait for a full node. Moves may make
+// room there.
+func waitsForRoom(report *Report, nodes []placement.Node, random *rand.Rand) (waits bool) {
+	for i := range report.Problems {
+		if p := &report.Problems[i]; p.Kind == Under || p.Kind == Draining {
+			if OutlookOf(p, nodes, random) != NoRoom {
+				return false
+			}
+			waits = true
+		}
+	}
+	return waits
 }
 
 // scale settles the moves and weighs the nodes: all DataNodes in service that

@@ -25,13 +25,13 @@ type fleet struct {
 	down      int // of those
 	doomed    Doomed
 
-	view       *View
-	racksNamed bool
-	last       *standing // of the stripe that was judged last
+	view  *View
+	spans map[uint8]bool // results of spansRacks
+	last  *standing      // of the stripe that was judged last
 }
 
 func newFleet(view *View) *fleet {
-	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), doomed: view.Doomed, view: view, racksNamed: RacksNamed(view.Nodes)}
+	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), doomed: view.Doomed, view: view}
 	racks := make(map[string]bool)
 	for _, n := range view.Nodes {
 		f.nodes[n.Num] = n

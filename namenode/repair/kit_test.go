@@ -111,7 +111,7 @@ func wide() Limits { return Limits{PerTarget: 1000, PerSource: 1000, InCluster: 
 
 func (w *world) plan(limits Limits, seed uint64) []Copy {
 	ledger := NewLedger(time.Minute)
-	return Plan(w.survey(), w.placement(ledger), ledger, limits, dice(seed))
+	return w.planCopies(ledger, limits, dice(seed))
 }
 
 func dice(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, seed)) }
@@ -149,4 +149,9 @@ func (w *world) check(t *testing.T, plan []Copy, ledger *Ledger, limits Limits) 
 			}
 		}
 	}
+}
+
+func (w *world) planCopies(ledger *Ledger, limits Limits, random *rand.Rand) []Copy {
+	_, backlog := SurveyBacklog(w.view(), 0, nil, new(Backlog), time.Time{})
+	return backlog.PlanCopies(w.view(), w.placement(ledger), ledger, limits, random)
 }

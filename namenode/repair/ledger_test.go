@@ -81,7 +81,7 @@ func TestTargetThatWillNot(t *testing.T) {
 		w := newWorld(5).capacity(10, 10, 10, 10, 10).set(fsm.Down, 3)
 		w.file(3, 1, 2, 3)
 		l := NewLedger(time.Minute)
-		l.Add(Plan(w.survey(), w.placement(l), l, wide(), dice(1)), begin)
+		l.Add(w.planCopies(l, wide(), dice(1)), begin)
 		first := l.Ongoing()[0].Target
 		if test.told {
 			l.Take(first, 1, begin)
@@ -93,7 +93,7 @@ func TestTargetThatWillNot(t *testing.T) {
 			t.Errorf("%s: overdue are %+v", test.name, overdue)
 			continue
 		}
-		plan := Plan(w.survey(), w.placement(l), l, wide(), dice(1))
+		plan := w.planCopies(l, wide(), dice(1))
 		if elsewhere := len(plan) == 1 && plan[0].Target != first; elsewhere != test.overdue {
 			t.Errorf("%s: the next plan is %+v", test.name, plan)
 		}
@@ -115,7 +115,7 @@ func TestOverdueGoesElsewhere(t *testing.T) {
 		l := NewLedger(time.Minute)
 		plan := func() Copy {
 			t.Helper()
-			copies := Plan(w.survey(), w.placement(l), l, wide(), dice(seed))
+			copies := w.planCopies(l, wide(), dice(seed))
 			if len(copies) != 1 {
 				t.Fatalf("%+v", copies)
 			}
@@ -123,7 +123,7 @@ func TestOverdueGoesElsewhere(t *testing.T) {
 		}
 		first := plan()
 		l.Add([]Copy{first}, begin)
-		if again := Plan(w.survey(), w.placement(l), l, wide(), dice(seed)); len(again) != 0 {
+		if again := w.planCopies(l, wide(), dice(seed)); len(again) != 0 {
 			t.Fatalf("ordered twice: %+v", again)
 		}
 		l.Settle(begin.Add(time.Minute), always, nil)
@@ -131,7 +131,7 @@ func TestOverdueGoesElsewhere(t *testing.T) {
 			t.Fatalf("again to %d", second.Target)
 		}
 		w.free[9-first.Target] = 0 // of nodes 4 and 5 the other
-		if copies := Plan(w.survey(), w.placement(l), l, wide(), dice(seed)); len(copies) != 1 || copies[0].Target != first.Target {
+		if copies := w.planCopies(l, wide(), dice(seed)); len(copies) != 1 || copies[0].Target != first.Target {
 			t.Fatalf("there is no other node, and yet: %+v", copies)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/namenode/internal/capacity"
 )
 
 // Margin returns how many more DataNodes may be lost, in the worst case, before a chunk is
@@ -42,7 +43,7 @@ func fewestLosses(holders [][]fsm.NodeNum, own, from, more int, lost []fsm.NodeN
 	return best
 }
 
-// RacksNamed tells whether the shards of a stripe are to be spread over the racks of these nodes.
+// RacksNamed tells whether these nodes are on several named racks.
 func RacksNamed(nodes []fsm.Node) bool {
 	first := ""
 	return slices.ContainsFunc(nodes, func(n fsm.Node) bool {
@@ -54,6 +55,20 @@ func RacksNamed(nodes []fsm.Node) bool {
 		}
 		return n.Rack != first
 	})
+}
+
+// spansRacks tells whether stripes with a parity are to survive the loss of a rack.
+func (f *fleet) spansRacks(parity uint8) bool {
+	spans, known := f.spans[parity]
+	if known {
+		return spans
+	}
+	nodes := slices.DeleteFunc(slices.Clone(f.view.Nodes), func(n fsm.Node) bool { return n.Service != fsm.InService || n.Liveness == fsm.Down })
+	if f.spans == nil {
+		f.spans = make(map[uint8]bool)
+	}
+	f.spans[parity] = RacksNamed(nodes) && capacity.SpansRacks(nodes, parity)
+	return f.spans[parity]
 }
 
 // MassLossIn is Report.MassLoss without a survey.
@@ -84,7 +99,7 @@ func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 		if s.live, s.serving = append(s.live, p.Live), append(s.serving, p.Serving); len(p.Live) == 0 {
 			s.lost = append(s.lost, p.Lost...)
 		}
-		if f.racksNamed && f.spread(p.Live) == 1 {
+		if f.spansRacks(stripe.Parity) && f.spread(p.Live) == 1 {
 			confined = append(confined, p.Live[0])
 		}
 	}

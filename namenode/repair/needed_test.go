@@ -135,7 +135,7 @@ func TestMassLossHealsOneWay(t *testing.T) {
 			ended = !report.MassLoss()
 			lost = int(report.Missing)
 			ledger := NewLedger(time.Minute)
-			for _, c := range Plan(report, w.placement(ledger), ledger, Limits{PerTarget: 3, PerSource: 3, InCluster: 5}, random) {
+			for _, c := range w.planCopies(ledger, Limits{PerTarget: 3, PerSource: 3, InCluster: 5}, random) {
 				chunk := w.chunk(c.Chunk.ID)
 				chunk.Replicas = append(slices.Clone(chunk.Replicas), c.Target)
 				slices.Sort(chunk.Replicas)

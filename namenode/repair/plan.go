@@ -36,8 +36,9 @@ type Copy struct {
 // chunks with the fewest replicas first, then those on too few racks, then those
 // whose nodes are being emptied; at most one copy of each. Nodes are all
 // DataNodes; what is on its way to them, the copies of the ledger included, has
-// been taken from their room. It knows only the problems that the report lists:
-// Backlog.PlanCopies knows all.
+// been taken from their room.
+//
+// Deprecated: it knows only the problems that the report lists. Use Backlog.PlanCopies.
 func Plan(report *Report, nodes []placement.Node, ledger *Ledger, limits Limits, random *rand.Rand) []Copy {
 	p := newPlanner(nodes, ledger, limits, random)
 	var plan []Copy

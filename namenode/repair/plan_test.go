@@ -167,7 +167,7 @@ func TestWhatIsUnderWayCounts(t *testing.T) {
 	ledger := NewLedger(time.Minute)
 	now := time.Unix(0, 0)
 	for seed := range uint64(5) {
-		plan := Plan(w.survey(), w.placement(ledger), ledger, limits, dice(seed))
+		plan := w.planCopies(ledger, limits, dice(seed))
 		w.check(t, plan, ledger, limits)
 		ledger.Add(plan, now)
 	}
@@ -204,7 +204,7 @@ func TestRepairComesToAnEnd(t *testing.T) {
 			if rounds++; rounds > 1000 {
 				t.Fatalf("seed %d: %d chunks still lack replicas after %d rounds", seed, report.Under-report.Missing, rounds)
 			}
-			plan := Plan(report, w.placement(ledger), ledger, limits, random)
+			plan := w.planCopies(ledger, limits, random)
 			w.check(t, plan, ledger, limits)
 			if len(plan) == 0 {
 				t.Fatalf("seed %d: nothing is planned for %d chunks", seed, report.Under)

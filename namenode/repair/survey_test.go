@@ -260,7 +260,7 @@ func TestHopelessCrowdNobodyOut(t *testing.T) {
 		}
 		ledger := NewLedger(time.Minute)
 		planned := make(map[dfs.ChunkID]bool)
-		for _, c := range Plan(report, w.placement(ledger), ledger, wide(), dice(1)) {
+		for _, c := range w.planCopies(ledger, wide(), dice(1)) {
 			planned[c.Chunk.ID] = true
 		}
 		if !planned[lacking] || !planned[drained] {

@@ -104,8 +104,9 @@ const (
 
 // PlanTrims returns the trims to be ordered now, at most one of each chunk.
 // Nothing is trimmed unless every holder is known to have its replica, and the
-// surplus has been there, with all holders quiet, for the delay. It knows only the
-// surplus that the report lists: Backlog.PlanTrims knows all.
+// surplus has been there, with all holders quiet, for the delay.
+//
+// Deprecated: it knows only the surplus that the report lists. Use Backlog.PlanTrims.
 func PlanTrims(v *TrimView) []Trim {
 	p := newTrimPlanner(v)
 	var plan []Trim

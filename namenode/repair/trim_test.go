@@ -79,7 +79,7 @@ func TestTrimConditions(t *testing.T) {
 		s := ripe(t, w)
 		test.set(s)
 		report := Refresh(s.survey(), s.view())
-		if got := PlanTrims(s.trimView(report)); len(got) != test.want {
+		if got := s.backlog.PlanTrims(s.trimView(report)); len(got) != test.want {
 			t.Errorf("%s: %+v", test.name, got)
 		}
 		if len(report.Surplus) == 0 && test.obstacle != BeingTrimmed {
@@ -170,7 +170,7 @@ func TestNoTrimOfTheLastOnes(t *testing.T) {
 	report := s.survey()
 	w.set(fsm.Down, 4)
 	report.Surplus[0].Live, report.Surplus[0].Serving = nums(1, 3), nums(1, 3)
-	if plan := PlanTrims(s.trimView(report)); len(plan) != 0 {
+	if plan := s.backlog.PlanTrims(s.trimView(report)); len(plan) != 0 {
 		t.Fatalf("%+v", plan)
 	}
 }
@@ -234,7 +234,8 @@ func TestDoomedDoesNotCount(t *testing.T) {
 }
 
 func (w *world) planWith(s *sim) []Copy {
-	return Plan(Refresh(s.survey(), s.view()), w.placement(s.ledger), s.ledger, wide(), s.random)
+	s.survey()
+	return s.backlog.PlanCopies(s.view(), w.placement(s.ledger), s.ledger, wide(), s.random)
 }
 
 // TestTrimsAreKept is about the ledger: who is doomed stays so until it is over.

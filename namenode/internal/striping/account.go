@@ -3,7 +3,6 @@ package striping
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -24,8 +23,10 @@ const (
 	repairing
 	dissolving
 	queued
+	replacing
 	trimming
 	recent
+	narrow
 	leftover
 	uncodable
 )
@@ -41,6 +42,8 @@ var causes = [...]protocol.PolicyWaiting{
 	queued:      {Cause: "encoding", State: protocol.WaitingConverts, Reason: "they are being coded"},
 	trimming:    {Cause: "excess_replicas", State: protocol.WaitingConverts, Reason: "their excess replicas are being removed"},
 	recent:      {Cause: "recent", State: protocol.WaitingNotDue, Reason: "their files were changed within encode-after"},
+	replacing:   {Cause: "compacting", State: protocol.WaitingConverts, Reason: "their stripes get new parity, to free deleted chunks"},
+	narrow:      {Cause: "narrow", State: protocol.WaitingNotDue, Reason: "their stripes are as safe as the policy asks, but narrower: wider ones would not fit the DataNodes, or save no space"},
 	leftover:    {Cause: "leftover", State: protocol.WaitingNotDue, Reason: "there are too few other chunks of their size to fill a stripe"},
 	uncodable:   {Cause: "size", State: protocol.WaitingNotDue, Reason: "chunks of up to 64 KiB, and those of the full 64 MiB, stay replicas"},
 }
@@ -127,16 +130,13 @@ func (a *account) addGroups(s *scanner) {
 			}
 		}
 	}
-	random := rand.New(rand.NewPCG(1, 2))
 	for _, g := range s.groups {
-		if !slices.ContainsFunc(g, func(c candidate) bool { return c.focused }) {
-			continue
-		}
-		if _, keepers := s.keepersFor(g, random); keepers == nil {
-			add(g, noRoom)
-		} else {
-			add(g, queued)
-		}
+		add(g, queued)
+	}
+	if len(s.groups) > 0 {
+		add(s.unplaced, queued) // their turn comes after those
+	} else {
+		add(s.unplaced, noRoom)
 	}
 	add(s.grouper.rest, leftover)
 }
@@ -159,31 +159,37 @@ func (a *account) addStripe(s *scanner, stripe *fsm.Stripe, bytes int64) {
 
 // whyStriped tells what the chunks of a stripe wait for.
 func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
-	switch c := s.changed[stripe.ID]; {
+	c, atRest := s.changed[stripe.ID], none
+	if c != nil && c.why == wider && s.obstacle(&s.Findings, c, stripe, shards) != none {
+		c = nil
+		atRest = narrow
+	}
+	_, wasteful := slices.BinarySearch(s.wasteful, stripe.ID)
+	switch {
 	case stripe.Phase == fsm.Encoding:
 		return queued
 	case s.margin(stripe, shards) < 0:
 		return unreadable
+	case s.State.BeingReplaced(stripe.ID), wasteful && !s.Partition && s.layOutReplacement(&s.Findings, stripe, shards, s.random) != nil:
+		return replacing
 	case c != nil && s.obstacle(&s.Findings, c, stripe, shards) != none:
 		return s.obstacle(&s.Findings, c, stripe, shards)
 	case c != nil || stripe.Phase == fsm.Dissolving:
-		for i, id := range stripe.Data {
-			if wanted := s.wantedOf(stripe, id); shards[i].Refs > 0 && !s.canHold(&shards[i], wanted) {
-				return s.lack(s.count((*node).serving) >= wanted)
-			}
+		enoughNodes := s.count((*node).working) >= slices.Max(s.replicasOf(stripe, shards))
+		if !enoughNodes || !s.replicasFit(&s.Findings, stripe, shards) {
+			return s.lack(enoughNodes)
 		}
 		return dissolving
 	case s.settled(stripe, shards):
-		return none
+		return atRest
 	case s.Partition:
 		return nodesDown
 	}
 	m := s.match(s.holders(shards, (*node).serving), s.rackLimit(stripe.Parity))
-	random := rand.New(rand.NewPCG(1, 2))
 	switch {
 	case m.complete():
 		return trimming
-	case m.extend(func(shard int) []fsm.NodeNum { return s.takers(shards[shard].Size, random) }):
+	case m.extend(func(shard int) []fsm.NodeNum { return s.takers(shards[shard].Size, s.random) }):
 		return repairing
 	}
 	return s.lack(s.possible(stripe.Code()))

@@ -23,14 +23,25 @@ type move struct {
 
 // offer lists the shards of a settled stripe that a clearly emptier DataNode could take.
 func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
-	if s.emptiest == nil || slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return slices.Contains(c.Replicas, s.emptiest.Num) }) {
+	if len(s.byRoom) == 0 {
 		return
 	}
 	for i := range shards {
-		if holder := shards[i].Replicas[0]; len(s.movable[holder]) < maxMovable {
-			s.movable[holder] = append(s.movable[holder], move{stripe.ID, i})
+		from := s.nodes[shards[i].Replicas[0]]
+		if from != nil && len(s.movable[from.Num]) < maxMovable && s.moveTarget(s.byRoom, from, shards, i, stripe.Parity, 0) != nil {
+			s.movable[from.Num] = append(s.movable[from.Num], move{stripe.ID, i})
 		}
 	}
+}
+
+// moveTarget returns the first of some nodes to which a shard should move, nil for none.
+func (s *site) moveTarget(nodes []*node, from *node, shards []fsm.Chunk, shard int, parity uint8, slack int64) *node {
+	for _, to := range nodes {
+		if helps(from, to, shards[shard].Size, slack) && s.mayMove(shards, shard, to, parity) {
+			return to
+		}
+	}
+	return nil
 }
 
 // byFill returns the nodes in service, the emptiest first; none while one of them is not steady.
@@ -50,7 +61,7 @@ func (s *site) byFill() (nodes []*node) {
 	return nodes
 }
 
-// balance copies shards from fuller DataNodes to the emptiest, one of a stripe and never beside a
+// balance copies shards from fuller DataNodes to emptier ones, one of a stripe and never beside a
 // sibling, when there is no other work. The trim then keeps the replica on the emptier node.
 func (s *step) balance() {
 	f := s.findings
@@ -63,8 +74,7 @@ func (s *step) balance() {
 	if s.config.BalanceSlack < 0 || s.Repairing || len(nodes) == 0 {
 		return
 	}
-	to := nodes[0]
-	for len(movable) > 0 && !s.busy(to.Num, protocol.OrderReconstruct) && s.visit() {
+	for len(movable) > 0 && len(s.active) < maxTasks && s.visit() {
 		nodes = slices.DeleteFunc(s.byFill(), func(n *node) bool { return len(movable[n.Num]) == 0 })
 		if len(nodes) == 0 {
 			return
@@ -77,31 +87,38 @@ func (s *step) balance() {
 			continue
 		}
 		shards := s.State.ShardsOf(stripe)
-		size := shards[m.shard].Size
-		if !s.helps(from, to, size) {
+		if !s.settled(stripe, shards) || !slices.Contains(shards[m.shard].Replicas, from.Num) {
+			continue
+		}
+		to := s.moveTarget(s.byFill(), from, shards, m.shard, stripe.Parity, s.config.BalanceSlack)
+		if to == nil {
+			continue
+		}
+		w := new(work)
+		if !s.assign(w, shards, &task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}) {
 			return
 		}
-		if s.settled(stripe, shards) && s.mayMove(shards, m.shard, to, stripe.Parity) {
-			s.active[m.stripe] = new(work)
-			s.assign(s.active[m.stripe], shards, &task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard})
-			s.add(from.Num, -size)
-		}
+		s.active[m.stripe] = w
+		s.add(from.Num, -shards[m.shard].Size)
 	}
 }
 
 // helps tells whether two nodes are far enough apart, and the second is still the emptier one while
 // both have the shard.
-func (s *step) helps(from, to *node, size int64) bool {
+func helps(from, to *node, size, slack int64) bool {
 	gap := (from.fill() - to.fill()) * float64(min(from.Used+from.Free, to.Used+to.Free))
-	return to.target.Takes(size) && gap > 2*float64(max(size, s.config.BalanceSlack)) && from.fill()-to.fill() > 2*imbalance*from.fill()
+	return to.takes(size) && gap > 2*float64(max(size, slack)) && from.fill()-to.fill() > 2*imbalance*from.fill()
 }
 
 func (s *site) mayMove(shards []fsm.Chunk, shard int, to *node, parity uint8) bool {
+	if slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return slices.Contains(c.Replicas, to.Num) }) {
+		return false
+	}
 	var keepers []*node
 	for i, holders := range s.holders(shards, (*node).live) {
 		if i != shard {
 			keepers = append(keepers, s.nodes[holders[0]])
 		}
 	}
-	return s.apart(keepers, to, parity) && !slices.Contains(shards[shard].Replicas, to.Num)
+	return s.apart(keepers, to, parity)
 }

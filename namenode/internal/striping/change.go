@@ -1,6 +1,7 @@
 package striping
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -11,19 +12,22 @@ import (
 type motive uint8
 
 const (
-	smaller motive = iota + 1 // its chunks would take less room with another code
-	unused                    // some of its chunks were deleted
-	larger                    // it does not fit the cluster or the policy, and its chunks will take more room
-	raised                    // a chunk needs more protection than it gives
-	broken                    // it has lost more shards than it can make up for: the others need replicas
+	wider     motive = iota + 1 // its chunks would take less room in wider stripes
+	policy                      // its chunks are to have another redundancy
+	crowded                     // it is too wide to survive the loss of a rack
+	displaced                   // a shard has lost its DataNode, and no other has room for it
+	raised                      // a chunk needs more protection than it gives
+	unused                      // all of its chunks but one were deleted
+	broken                      // it has lost more shards than it can make up for: the others need replicas
 )
 
 // change is a sealed stripe that is to be dissolved.
 type change struct {
-	stripe dfs.ChunkID
-	why    motive
-	target dfs.Redundancy // what its chunks are to become
-	margin int
+	stripe  dfs.ChunkID
+	why     motive
+	target  dfs.Redundancy // what its chunks are to become
+	margin  int
+	blocked cause // by what concerns all changes of its kind; see admit
 }
 
 func (s *scanner) wish(stripe *fsm.Stripe, why motive, target dfs.Redundancy) {
@@ -32,25 +36,61 @@ func (s *scanner) wish(stripe *fsm.Stripe, why motive, target dfs.Redundancy) {
 	}
 }
 
-// judgeWhole finds the motives that depend on no file.
-func (s *scanner) judgeWhole(stripe *fsm.Stripe, shards []fsm.Chunk) {
-	copies := dfs.Copies(stripe.Code().Replication())
-	if code := s.fit(stripe.Code()); code != stripe.Code() {
-		s.wish(stripe, larger, code)
+// judgeDeleted frees the deleted chunks of a stripe: after encode-after, since more may follow, or at
+// once where space is short.
+func (s *scanner) judgeDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
+	if !slices.ContainsFunc(shards[:len(stripe.Data)], func(c fsm.Chunk) bool { return c.Refs == 0 }) {
+		return
 	}
-	if !slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return c.Refs > 0 }) {
-		s.wish(stripe, unused, copies)
+	short := func(n *node) bool { return n.live() && (n.spare() == 0 || n.Free < 2*dfs.DefaultChunkSize) }
+	switch used := len(inUse(shards)); {
+	case used > 0 && !s.expired[stripe.ID] && !s.heldBy(shards, short):
+	case used <= 1:
+		s.wish(stripe, unused, dfs.Copies(stripe.Code().Replication()))
+	case s.replaceable(stripe, shards):
+		s.wasteful = append(s.wasteful, stripe.ID)
+	default:
+		s.wish(stripe, wider, s.fit(stripe.Code()))
 	}
-	lost, expected, leaving := 0, false, false
+}
+
+// heldBy tells whether a holder of one of the shards passes a test.
+func (s *site) heldBy(shards []fsm.Chunk, pass func(*node) bool) bool {
+	return slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return len(s.those(c.Replicas, pass)) > 0 })
+}
+
+func (n *node) leaving() bool { return n.live() && !n.serving() }
+
+// eventualKeepers returns where the shards can be once all nodes that are expected back are there, on
+// whatever racks; nil if there are too few with room.
+func (s *site) eventualKeepers(shards []fsm.Chunk) []fsm.NodeNum {
+	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.serving() }), noLimit)
+	targets := func(shard int) []fsm.NodeNum {
+		nums := s.numbers(func(n *node) bool { return n.mayTake(shards[shard].Size) })
+		slices.SortStableFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.nodes[a].fill(), s.nodes[b].fill()) })
+		return nums
+	}
+	if !m.extend(targets) {
+		return nil
+	}
+	return m.keepers
+}
+
+// judgePlacement finds the motives of a stripe that is not settled.
+func (s *scanner) judgePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
+	code, copies := stripe.Code(), dfs.Copies(stripe.Code().Replication())
+	if s.eventualKeepers(shards) == nil {
+		s.wish(stripe, displaced, s.widest(code, shards[len(shards)-1].Size))
+	} else if s.rackLimit(code.Parity) != noLimit && s.fit(code) != code {
+		s.wish(stripe, crowded, s.fit(code))
+	}
+	lost, expected := 0, false
 	for i := range shards {
-		if !slices.ContainsFunc(shards[i].Replicas, func(num fsm.NodeNum) bool { return s.nodes[num] != nil && s.nodes[num].live() }) {
+		if !s.hasLiveReplica(&shards[i]) {
 			lost, expected = lost+1, expected || len(s.those(shards[i].Replicas, func(n *node) bool { return n.counts })) > 0
 		}
 	}
-	for i := 0; i < len(shards) && lost > int(stripe.Parity); i++ {
-		leaving = leaving || len(s.those(shards[i].Replicas, func(n *node) bool { return n.live() && !n.serving() })) > 0
-	}
-	if lost > int(stripe.Parity) && (leaving || !expected) {
+	if lost > int(stripe.Parity) && (s.heldBy(shards, (*node).leaving) || !expected) {
 		s.wish(stripe, broken, copies)
 	}
 }
@@ -67,62 +107,20 @@ func (s *site) extra(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) (bytes
 
 // obstacle tells why a stripe cannot be dissolved now, none if it can.
 func (s *site) obstacle(f *Findings, c *change, stripe *fsm.Stripe, shards []fsm.Chunk) cause {
-	free, spare := s.room()
-	extra := s.extra(f, stripe, shards)
+	_, spare := s.room()
 	switch {
 	case s.Partition && s.margin(stripe, shards) > 0, c.why < raised && c.target.Coded() && !s.possible(c.target):
 		return nodesDown
-	case extra > free, c.why == larger && extra > spare:
+	case c.blocked != none:
+		return c.blocked
+	case c.why == broken:
+		return none
+	case c.why < displaced && s.count((*node).working) < slices.Max(f.replicasOf(stripe, shards)):
+		return nodesDown
+	case c.why == displaced && s.extra(f, stripe, shards) > spare && !s.heldBy(shards, (*node).leaving):
+		return noRoom
+	case !s.replicasFit(f, stripe, shards):
 		return noRoom
 	}
-	serving := s.count((*node).serving)
-	for i, id := range stripe.Data {
-		if shards[i].Refs > 0 && c.why < raised && !s.canHold(&shards[i], min(serving, f.wantedOf(stripe, id))) {
-			return noRoom
-		}
-	}
 	return none
-}
-
-// growth returns how many bytes more the chunks of a stripe take in another form than now.
-func (s *site) growth(shards []fsm.Chunk, target dfs.Redundancy) (bytes int64) {
-	for i := range shards {
-		if shards[i].Refs > 0 {
-			bytes += int64(target.Cost() * float64(shards[i].Size))
-		}
-		bytes -= shards[i].Size * int64(len(s.those(shards[i].Replicas, func(n *node) bool { return n.counts })))
-	}
-	return bytes
-}
-
-func (s *scanner) missingRoom() int64 {
-	var needed, first int64
-	for _, c := range s.changes {
-		if c.why == larger {
-			stripe := s.State.StripeOf(c.stripe)
-			shards := s.State.ShardsOf(stripe)
-			needed, first = needed+s.growth(shards, c.target), max(first, s.extra(&s.Findings, stripe, shards))
-		}
-	}
-	_, spare := s.room()
-	return max(0, max(needed, first)-spare)
-}
-
-// MissingRoomWithout returns how many bytes of free space are lacking to re-encode the stripes
-// that would not fit the cluster without a DataNode; 0 when all would fit.
-func MissingRoomWithout(v *View, num fsm.NodeNum) int64 {
-	s := newSite(v)
-	if s.nodes[num] == nil || !s.nodes[num].counts {
-		return 0
-	}
-	s.nodes[num].counts = false
-	s.measure()
-	var needed int64
-	for stripe := range v.State.Stripes {
-		if code := s.fit(stripe.Code()); code != stripe.Code() {
-			needed += s.growth(v.State.ShardsOf(stripe), code)
-		}
-	}
-	_, spare := s.room()
-	return max(0, needed-spare)
 }

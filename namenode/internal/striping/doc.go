@@ -2,12 +2,15 @@
 // of a sealed or dissolving stripe; package repair only counts those. It knows no network, no Raft
 // and no clock: it is given the state and the time, and returns commands and orders.
 //
-//   - site.go: the DataNodes, and which code fits them; match.go: a DataNode for each shard
+//   - site.go: the DataNodes, and which code fits them; room.go: their free space; match.go: a DataNode for each shard
 //   - scan.go: what the files ask for; groups.go: which chunks share a stripe
 //   - change.go: why a stripe is to be dissolved, and what prevents that
+//   - admit.go: whether whole conversions fit; drain.go: whether a drain does
 //   - account.go: how the files of a directory stand, for 'dfs policy show'
 //   - planner.go: the work that is under way; tasks.go: its orders
-//   - encode.go: from replicas to a sealed stripe; mend.go: rebuilding, trimming and dissolving
+//   - encode.go: from replicas to a sealed stripe; mend.go: rebuilding and trimming
+//   - dissolve.go: back to replicas; replace.go: new parity without the deleted chunks
+//   - salvage.go: what is left of lost chunks
 //   - balance.go: moving shards to emptier DataNodes
 //
 // Safety does not rest on the planner alone: Apply checks every seal and drop, and a DataNode gives

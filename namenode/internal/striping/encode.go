@@ -10,28 +10,75 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// keepersFor returns the shards of a stripe to be, and a keeper for each: for a data chunk one of its
-// holders if that can be. There are none when the chunks have changed, or cannot be placed now.
-func (s *site) keepersFor(g group, random *rand.Rand) (shards []fsm.Chunk, keepers []fsm.NodeNum) {
-	code, sizes := g[0].code, make([]int64, len(g))
-	for i, c := range g {
-		chunk, _ := s.State.Chunk(c.id)
-		if chunk.Refs == 0 || s.State.StripeOf(c.id) != nil {
-			return nil, nil
-		}
-		shards, sizes[i] = append(shards, chunk), chunk.Size
-	}
-	options := s.holders(shards, func(n *node) bool { return n.counts && n.up() })
-	for range code.Parity {
-		shards = append(shards, fsm.Chunk{Size: dfs.ParitySize(sizes)})
-		options = append(options, s.takers(shards[len(g)].Size, random))
-	}
-	m := s.match(options, s.rackLimit(code.Parity))
-	if !m.extend(func(shard int) []fsm.NodeNum { return s.takers(shards[shard].Size, random) }) {
-		return nil, nil
-	}
-	return shards, m.keepers
+// layout is a stripe to be, with a keeper for each shard.
+type layout struct {
+	shards  []fsm.Chunk
+	keepers []fsm.NodeNum
+	reserve bool // it needs the reserves of full disks
 }
+
+// layOut finds keepers for data chunks, among their holders if that can be, and for their parity; nil
+// if there is no room. Freed are the chunks of which only the keepers' replicas will remain.
+func (s *site) layOut(data []fsm.Chunk, parity uint8, limit int, freed []fsm.Chunk, random *rand.Rand) *layout {
+	sizes := make([]int64, len(data))
+	for i := range data {
+		sizes[i] = data[i].Size
+	}
+	shards := slices.Concat(data, slices.Repeat([]fsm.Chunk{{Size: dfs.ParitySize(sizes)}}, int(parity)))
+	for _, reserve := range []bool{false, true} {
+		targets := func(shard int) []fsm.NodeNum {
+			takers := s.takers(shards[shard].Size, random)
+			if !reserve {
+				return takers
+			}
+			current := func(n *node) bool { _, knows := s.Reserves[n.Num]; return knows }
+			return append(s.those(takers, current), s.numbers(func(n *node) bool { return s.lends(n, shards[shard].Size, freed) })...)
+		}
+		options := s.holders(shards, (*node).working)
+		for shard := len(data); shard < len(shards); shard++ {
+			options[shard] = targets(shard)
+		}
+		if m := s.match(options, limit); m.extend(targets) {
+			return &layout{shards, m.keepers, reserve}
+		}
+	}
+	return nil
+}
+
+// layOutGroup is layOut for chunks that are in no stripe. It returns nil also when they have changed.
+func (s *site) layOutGroup(g group, random *rand.Rand) *layout {
+	if !s.stillWanted(g) {
+		return nil
+	}
+	data := make([]fsm.Chunk, len(g))
+	for i, c := range g {
+		data[i], _ = s.State.Chunk(c.id)
+	}
+	return s.layOut(data, g[0].code.Parity, s.rackLimit(g[0].code.Parity), data, random)
+}
+
+// data returns the IDs of the data chunks.
+func (l *layout) data() (ids []dfs.ChunkID) {
+	for _, c := range l.shards {
+		if c.ID != 0 {
+			ids = append(ids, c.ID)
+		}
+	}
+	return ids
+}
+
+// begin proposes a new stripe, and sets its room aside.
+func (s *step) begin(command fsm.Command, l *layout) {
+	for i, keeper := range l.keepers {
+		if !slices.Contains(l.shards[i].Replicas, keeper) {
+			s.add(keeper, l.shards[i].Size)
+		}
+	}
+	s.proposals = append(s.proposals, Proposal{command, l})
+	s.encoding++
+}
+
+func (s *step) encodingLimit() int { return min(maxEncoding, maxTasks/2*s.count((*node).up)) }
 
 // encode begins stripes. That waits for repair, and for the trims of earlier ones: they make the room.
 func (s *step) encode() {
@@ -39,30 +86,21 @@ func (s *step) encode() {
 	if s.Outdated || s.Partition {
 		f.groups = nil
 	}
-	if s.Repairing || s.mending || len(f.amiss) > 0 {
+	if s.Repairing || s.mending || len(f.amiss) > 0 || f.narrowed && s.busyAtScan {
 		return
 	}
-	limit := min(maxEncoding, maxTasks/2*s.count((*node).up))
+	limit := s.encodingLimit()
 	for active := len(s.active); len(f.groups) > 0 && s.encoding < limit && active < 2*limit && s.visit(); f.groups = f.groups[1:] {
 		g := f.groups[0]
-		shards, keepers := s.keepersFor(g, s.random)
-		if keepers == nil {
+		l := s.layOutGroup(g, s.random)
+		if l == nil {
 			if active > 0 && s.stillWanted(g) {
 				return // room may be about to become free
 			}
 			continue
 		}
-		command := &fsm.BeginStripe{Parity: g[0].code.Parity}
-		for i, keeper := range keepers {
-			if i < len(g) {
-				command.Data = append(command.Data, g[i].id)
-			}
-			if !slices.Contains(shards[i].Replicas, keeper) {
-				s.add(keeper, shards[i].Size)
-			}
-		}
-		s.proposals = append(s.proposals, Proposal{command, keepers})
-		s.encoding, active = s.encoding+1, active+1
+		s.begin(&fsm.BeginStripe{Data: l.data(), Parity: g[0].code.Parity}, l)
+		active++
 	}
 }
 
@@ -89,14 +127,27 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	case w.keepers == nil, w.failure != "", len(s.those(w.keepers, (*node).up)) < len(shards), w.encoder != 0 && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
 		return false
+	case w.proved != nil && stripe.Replaces != 0 && s.mayBeTrimming(stripe.Replaces): // by other keepers than these
 	case w.proved != nil:
 		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Keepers: w.keepers, Checksums: w.proved})
+		w.reserve = false
 		w.keepers = nil // if the seal is refused, the stripe is dropped
 	case w.encoder != 0:
 		others := slices.DeleteFunc(slices.Clone(w.keepers), func(num fsm.NodeNum) bool { return num == w.encoder })
+		if w.reserve {
+			others = w.keepers[:data]
+		}
 		s.assign(w, shards, &task{kind: protocol.OrderAudit, node: s.idlest(others, protocol.OrderAudit), shard: data, keepers: w.keepers})
 	case len(lacking) > 0 && lacking[0] < data:
 		s.assign(w, shards, reconstructions(w.keepers, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
+	case w.reserve:
+		var tasks []*task
+		for _, keeper := range w.keepers[data:] {
+			tasks = append(tasks, &task{kind: protocol.OrderEncode, node: keeper, shard: data, keepers: w.keepers})
+		}
+		if s.assign(w, shards, tasks...) {
+			w.encoder = w.keepers[data]
+		}
 	default:
 		encoder := s.idlest(w.keepers, protocol.OrderEncode)
 		if s.assign(w, shards, &task{kind: protocol.OrderEncode, node: encoder, shard: data, keepers: w.keepers}) {

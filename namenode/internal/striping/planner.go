@@ -35,11 +35,12 @@ type Planner struct {
 	random *rand.Rand
 	began  time.Time
 
-	findings *Findings // what is left of the last scan's
-	budget   int64     // bytes that dissolving may still take before the next scan; negative before the first step
-	active   map[dfs.ChunkID]*work
-	trimmed  map[dfs.ChunkID]time.Time // when a trim in a stripe was last handed out
-	progress map[fsm.NodeNum]time.Time // when a node last finished an order
+	findings   *Findings // what is left of the last scan's
+	busyAtScan bool      // work was under way then, which may have made room since
+	dissolved  int64     // bytes of the replicas of the stripes that were dissolved since the last scan, or were dissolving then
+	active     map[dfs.ChunkID]*work
+	trimmed    map[dfs.ChunkID]time.Time // when a trim in a stripe was last handed out
+	progress   map[fsm.NodeNum]time.Time // when a node last finished an order
 
 	failure      string // of the last attempt to encode, unless a stripe was sealed since
 	failingSince time.Time
@@ -50,13 +51,16 @@ type Planner struct {
 // ended, so no two choose a DataNode without knowing of each other.
 type work struct {
 	tasks   []*task
-	rest    time.Time // nothing is planned before
-	failure string    // of one of the last tasks
+	rest    time.Time   // nothing is planned before
+	failure string      // of one of the last tasks
+	failed  fsm.NodeNum // whose task has failed last
+	reserve bool        // its orders may use the reserves of full disks
 
 	// Of a stripe that is not sealed:
-	keepers []fsm.NodeNum
-	encoder fsm.NodeNum    // 0 before it is ordered
-	proved  []dfs.Checksum // by the audit; nil before
+	replaces dfs.ChunkID
+	keepers  []fsm.NodeNum
+	encoder  fsm.NodeNum    // 0 before it is ordered
+	proved   []dfs.Checksum // by the audit; nil before
 }
 
 // NewPlanner returns the planner of a leadership that begins now.
@@ -70,7 +74,9 @@ func NewPlanner(config Config, random *rand.Rand, now time.Time) *Planner {
 // Replace takes in a scan. It must be of a state that has all that was proposed before. When a
 // replication has changed since the last, the trims that were not handed out are planned anew.
 func (p *Planner) Replace(f *Findings, changed bool) {
-	p.findings, p.budget = f, -1
+	p.findings = f
+	p.busyAtScan = len(p.active) > 0
+	p.dissolved = f.dissolving
 	for _, w := range p.active {
 		if changed {
 			w.withdrawTrims()
@@ -91,7 +97,7 @@ func (p *Planner) Failures() (failures []string) {
 // Busy tells whether Step has anything to look at.
 func (p *Planner) Busy() bool {
 	f := p.findings
-	return len(p.active)+len(f.amiss)+len(f.groups)+len(f.changes)+len(f.movable) > 0
+	return len(p.active)+len(f.amiss)+len(f.groups)+len(f.wasteful)+len(f.changes)+len(f.movable) > 0
 }
 
 // Trouble tells why encoding keeps failing, "" when it does not.
@@ -105,14 +111,16 @@ func (p *Planner) Trouble(now time.Time) string {
 // Proposal is a command for the log. Its outcome must be given to Applied.
 type Proposal struct {
 	Command fsm.Command
-	keepers []fsm.NodeNum // of a BeginStripe
+	layout  *layout // of a new stripe
 }
 
 // Applied takes in what a command that was carried out has returned.
 func (p *Planner) Applied(proposal Proposal, result fsm.Result) {
-	switch proposal.Command.(type) {
+	switch command := proposal.Command.(type) {
 	case *fsm.BeginStripe:
-		p.active[result.First] = &work{keepers: proposal.keepers}
+		p.active[result.First] = &work{keepers: proposal.layout.keepers, reserve: proposal.layout.reserve}
+	case *fsm.ReplaceStripe:
+		p.active[result.First] = &work{keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, replaces: command.Stripe}
 	case *fsm.SealStripe:
 		p.failure = ""
 	}
@@ -124,6 +132,7 @@ type step struct {
 	*site
 	now       time.Time
 	proposals []Proposal
+	replacing []dfs.ChunkID // stripes whose replacement is among the proposals
 	loads     map[fsm.NodeNum]*load
 
 	encoding, dissolving int
@@ -150,6 +159,7 @@ func (p *Planner) Step(v *View, now time.Time) []Proposal {
 			s.advance(id)
 		}
 	}
+	s.replace()
 	s.encode()
 	s.dissolve()
 	s.balance()
@@ -165,6 +175,13 @@ func (s *step) propose(command fsm.Command) {
 	s.proposals = append(s.proposals, Proposal{Command: command})
 }
 
+// mayBeTrimming tells whether a DataNode may still carry out a trim in a stripe, also one that an
+// earlier leader has ordered.
+func (s *step) mayBeTrimming(stripe dfs.ChunkID) bool {
+	_, ordered := s.trimmed[stripe]
+	return ordered || s.now.Sub(s.began) < s.config.TrimVoid
+}
+
 // stripe returns nil for one that is gone.
 func (s *step) stripe(id dfs.ChunkID) *fsm.Stripe {
 	if stripe := s.State.StripeOf(id); stripe != nil && stripe.ID == id {
@@ -176,7 +193,7 @@ func (s *step) stripe(id dfs.ChunkID) *fsm.Stripe {
 // advance plans the next tasks of a stripe. One for which nothing can be done is left to the next scan.
 func (s *step) advance(id dfs.ChunkID) {
 	w, stripe := s.active[id], s.stripe(id)
-	goesOn := stripe != nil
+	goesOn := stripe != nil && !s.beingReplaced(stripe)
 	if goesOn && len(w.tasks) == 0 && !s.now.Before(w.rest) {
 		switch shards := s.State.ShardsOf(stripe); stripe.Phase {
 		case fsm.Encoding:

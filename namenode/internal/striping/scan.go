@@ -3,6 +3,7 @@ package striping
 import (
 	"cmp"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -31,11 +32,14 @@ func (d demand) with(other demand) demand {
 
 // Findings is the work that a look at all files and stripes has found.
 type Findings struct {
-	groups  []group                // to become stripes
-	amiss   []dfs.ChunkID          // stripes whose replicas need work, the lowest margin first
-	changes []*change              // stripes to dissolve, the most urgent first
-	wanted  map[dfs.ChunkID]uint8  // replicas of the chunks in stripes, unless it is one more than the parity
-	movable map[fsm.NodeNum][]move // shards of stripes that need no work, by their holder
+	groups     []group                // to become stripes
+	narrowed   bool                   // the groups are narrower than their policies, for lack of room
+	wasteful   []dfs.ChunkID          // stripes to replace: they have deleted chunks, or no room to finish dissolving
+	dissolving int64                  // bytes of the extra replicas of the dissolving stripes that can finish
+	amiss      []dfs.ChunkID          // stripes whose replicas need work, the lowest margin first
+	changes    []*change              // stripes to dissolve, the most urgent first
+	wanted     map[dfs.ChunkID]uint8  // replicas of the chunks in stripes, unless it is one more than the parity
+	movable    map[fsm.NodeNum][]move // shards of stripes that need no work, by their holder
 
 	// MissingRoom is about how many bytes of free space are lacking to re-encode what must be.
 	MissingRoom int64
@@ -55,7 +59,13 @@ type scanner struct {
 	shared   map[dfs.ChunkID]demand
 	changed  map[dfs.ChunkID]*change // by stripe
 	grouper  grouper
-	emptiest *node // where shards could move; nil while none may
+	unplaced []candidate // due to be coded, and in no group for lack of room
+	byRoom   []*node     // where shards could move, the emptiest first; nil while none may
+	random   *rand.Rand
+
+	// Stripes with a chunk that was deleted more than encode-after ago, and those with one that would
+	// not be coded again: its file has just changed, or lies in the trash.
+	expired, recent, trashed map[dfs.ChunkID]bool
 
 	directory uint64 // of the last file
 	policy    demand // there
@@ -72,18 +82,24 @@ func Scan(v *View) *Findings {
 func newScanner(v *View) *scanner {
 	s := &scanner{site: newSite(v), shared: make(map[dfs.ChunkID]demand), changed: make(map[dfs.ChunkID]*change)}
 	s.wanted, s.movable = make(map[dfs.ChunkID]uint8), make(map[fsm.NodeNum][]move)
-	if nodes := s.byFill(); len(nodes) > 0 {
-		s.emptiest = nodes[0]
-	}
+	s.expired, s.recent, s.trashed = make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool), make(map[dfs.ChunkID]bool)
+	s.byRoom = s.byFill()
+	s.random = rand.New(rand.NewPCG(1, 2))
 	return s
 }
 
 func (s *scanner) files() {
+	s.chunks(s.judge, s.account != nil)
+	s.placeGroups(s.grouper.finish())
+}
+
+// chunks visits each chunk in use once; unless all, only those that can be coded.
+func (s *scanner) chunks(visit func(*fsm.Chunk, demand), all bool) {
 	for file := range s.State.WalkDistinct {
 		d := s.demandOf(file)
 		for i := range file.Contents {
 			switch c := &file.Contents[i]; {
-			case !dfs.Codable(c.Size) && s.account == nil:
+			case !dfs.Codable(c.Size) && !all:
 			case c.Refs > 1:
 				if other, seen := s.shared[c.ID]; seen {
 					s.shared[c.ID] = d.with(other)
@@ -91,17 +107,16 @@ func (s *scanner) files() {
 					s.shared[c.ID] = d
 				}
 			default:
-				s.judge(c, d)
+				visit(c, d)
 			}
 		}
 		s.grouper.endFile()
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.shared)) {
 		c, _ := s.State.Chunk(id)
-		s.judge(&c, s.shared[id])
+		visit(&c, s.shared[id])
 	}
 	s.grouper.endFile()
-	s.groups = s.grouper.finish()
 }
 
 func (s *scanner) demandOf(file *fsm.File) demand {
@@ -155,10 +170,10 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 		return repairing
 	case live < wanted && (s.Partition || s.count((*node).serving) < wanted):
 		return nodesDown
+	case target.Coded(): // a stripe may fit where a further replica does not
+		return queued
 	case live < wanted:
 		return noRoom
-	case target.Coded():
-		return queued
 	case live > wanted && s.Partition:
 		return nodesDown
 	case live > wanted:
@@ -183,14 +198,17 @@ func (s *scanner) judgeShard(c *fsm.Chunk, d demand, target dfs.Redundancy, stri
 	case int(d.wanted) > code.Replication():
 		s.wish(stripe, raised, target)
 	case !d.known:
-		target = s.fit(code)
-	case target.Cost() > code.Cost() || !target.Coded():
-		s.wish(stripe, larger, target)
-	case target != code:
-		s.wish(stripe, smaller, target)
+		s.trashed[stripe.ID] = true
+	case !d.code.Coded() || d.code.Parity != code.Parity || d.code.Data < code.Data:
+		s.wish(stripe, policy, target)
+	case target.Data > code.Data:
+		s.wish(stripe, wider, target)
+	}
+	if target.Coded() && !d.due {
+		s.recent[stripe.ID] = true
 	}
 	if stripe.Unused != 0 && s.State.Clock().Sub(time.UnixMilli(stripe.Unused)) >= d.after {
-		s.wish(stripe, unused, target)
+		s.expired[stripe.ID] = true
 	}
 }
 
@@ -200,8 +218,14 @@ func (s *scanner) stripes() {
 	for stripe := range s.State.Stripes {
 		shards := s.State.ShardsOf(stripe)
 		settled := stripe.Phase == fsm.Sealed && s.settled(stripe, shards)
-		if stripe.Phase == fsm.Sealed {
-			s.judgeWhole(stripe, shards)
+		switch stripe.Phase {
+		case fsm.Sealed:
+			s.judgeDeleted(stripe, shards)
+			if !settled {
+				s.judgePlacement(stripe, shards)
+			}
+		case fsm.Dissolving:
+			s.judgeDissolving(stripe, shards)
 		}
 		c := s.changed[stripe.ID]
 		if c != nil {
@@ -211,13 +235,27 @@ func (s *scanner) stripes() {
 		switch {
 		case !settled:
 			s.amiss, margins[stripe.ID] = append(s.amiss, stripe.ID), s.margin(stripe, shards)
-		case c == nil:
+		default:
 			s.offer(stripe, shards)
 		}
 	}
 	slices.SortStableFunc(s.amiss, func(a, b dfs.ChunkID) int { return cmp.Compare(margins[a], margins[b]) })
 	slices.SortStableFunc(s.changes, func(a, b *change) int { return cmp.Or(cmp.Compare(b.why, a.why), cmp.Compare(a.margin, b.margin)) })
-	s.MissingRoom = s.missingRoom()
+	s.admit()
+}
+
+// judgeDissolving takes a stripe back whose room has gone since it began to dissolve.
+func (s *scanner) judgeDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
+	counts := s.replicasOf(stripe, shards)
+	switch {
+	case s.margin(stripe, shards) < 0, s.count((*node).working) < slices.Max(counts):
+	case !s.replicasFit(&s.Findings, stripe, shards):
+		s.wasteful = append(s.wasteful, stripe.ID)
+	default:
+		for i, count := range counts {
+			s.dissolving += shards[i].Size * int64(max(0, count-1))
+		}
+	}
 }
 
 // settled tells whether each shard has just one live replica, where it should be.

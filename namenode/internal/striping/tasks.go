@@ -97,6 +97,7 @@ func (s *step) settle(id dfs.ChunkID, w *work) {
 		}
 		if failure := s.hopeless(t); failure != "" {
 			w.failure, w.rest = failure, s.now.Add(failureRest)
+			w.failed = t.node
 			if len(s.failures) < maxFailures {
 				s.failures = append(s.failures, failure)
 			}
@@ -105,8 +106,12 @@ func (s *step) settle(id dfs.ChunkID, w *work) {
 		s.charge(t, shards)
 		return false
 	})
+	if w.failure != "" && stripe.Phase == fsm.Encoding {
+		w.tasks = nil // the stripe is dropped, whatever comes of the others
+	}
 	for i, keeper := range w.keepers {
-		if i >= len(stripe.Data) && len(shards[i].Replicas) == 0 {
+		charged := slices.ContainsFunc(w.tasks, func(t *task) bool { return t.kind == protocol.OrderReconstruct && t.shard == i })
+		if !charged && !slices.Contains(shards[i].Replicas, keeper) {
 			s.add(keeper, shards[i].Size)
 		}
 	}
@@ -177,7 +182,9 @@ func (p *Planner) Take(state *fsm.State, num fsm.NodeNum, mayTrim bool, now time
 			if t.delivered = now; t.trims() {
 				p.trimmed[id] = now
 			}
-			orders = append(orders, t.order(state, stripe))
+			order := t.order(state, stripe)
+			order.Reserve = p.active[id].reserve
+			orders = append(orders, order)
 		}
 	}
 	return orders
@@ -194,6 +201,9 @@ func (t *task) order(state *fsm.State, stripe *fsm.Stripe) protocol.Order {
 	}
 	for _, shard := range t.victims {
 		order.Chunks = append(order.Chunks, shards[shard].ID)
+	}
+	if stripe.Replaces != 0 && t.kind == protocol.OrderReconstruct {
+		stripe = state.StripeOf(stripe.Replaces) // only that has parity yet
 	}
 	order.Stripe = Layout(state, stripe, fsm.Suspect)
 	for i, keeper := range t.keepers {
@@ -232,7 +242,7 @@ func targets(state *fsm.State, nums []fsm.NodeNum, worst fsm.Liveness, limit int
 // can answer it.
 func (p *Planner) Note(num fsm.NodeNum, results []protocol.StripeResult) {
 	for i, result := range results {
-		if w := p.active[result.Stripe]; w != nil {
+		if w := p.workOn(result.Stripe); w != nil {
 			at := slices.IndexFunc(w.tasks, func(t *task) bool {
 				return t.node == num && t.kind == result.Kind && !t.delivered.IsZero() && t.result == nil
 			})
@@ -241,4 +251,17 @@ func (p *Planner) Note(num fsm.NodeNum, results []protocol.StripeResult) {
 			}
 		}
 	}
+}
+
+// workOn returns the work on a stripe, or on its replacement.
+func (p *Planner) workOn(stripe dfs.ChunkID) *work {
+	if w := p.active[stripe]; w != nil {
+		return w
+	}
+	for _, w := range p.active {
+		if w.replaces == stripe {
+			return w
+		}
+	}
+	return nil
 }

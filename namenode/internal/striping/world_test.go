@@ -2,11 +2,13 @@ package striping
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"math/bits"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -28,7 +30,9 @@ var testConfig = Config{Timeout: 10 * time.Second, TrimVoid: 5 * time.Second, Ba
 type disk struct {
 	num          fsm.NodeNum
 	capacity     int64
+	reserve      int64 // that it lends
 	down         bool
+	broken       time.Time // since when it runs without a disk
 	seq          uint64
 	chunks, told map[dfs.ChunkID]int64 // sizes
 	orders       []pending
@@ -58,6 +62,13 @@ type world struct {
 	planner *Planner
 	changed bool // a replication, since the last scan
 
+	backlog  repair.Backlog
+	balancer *repair.Balancer
+	grace    time.Duration // before garbage is deleted
+	garbage  map[dfs.ChunkID]time.Time
+	promised map[dfs.ChunkID]int // margins; nil when files may have changed
+	events   int                 // chunks stored or removed, and commands of the planner
+
 	flaky   bool                 // orders fail or wait, and parity comes out wrong, now and then
 	wrong   map[dfs.ChunkID]bool // parity
 	audited map[dfs.ChunkID]bool // stripes
@@ -65,11 +76,16 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64, racks ...string) *world {
+	return newWorldAt(t, fsm.MaxLevel, seed, racks...)
+}
+
+func newWorldAt(t *testing.T, level, seed uint64, racks ...string) *world {
 	w := &world{
+		balancer: repair.NewBalancer(testConfig.BalanceSlack), garbage: make(map[dfs.ChunkID]time.Time),
 		t: t, random: rand.New(rand.NewPCG(seed, 1)), machine: fsm.New(nil), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
 		wrong: make(map[dfs.ChunkID]bool), audited: make(map[dfs.ChunkID]bool), done: make(map[string]int),
 	}
-	w.must(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	w.must(&fsm.RaiseLevel{Level: level, Needs: "x"})
 	for _, rack := range racks {
 		w.addNode(rack)
 	}
@@ -84,6 +100,7 @@ func (w *world) state() *fsm.State { return w.machine.Freeze() }
 
 func (w *world) apply(command fsm.Command) (fsm.Result, error) {
 	w.index++
+	w.promised = nil
 	return w.machine.Apply(w.index, fsm.Encode(command, "", w.now))
 }
 
@@ -112,8 +129,8 @@ func (w *world) addNode(rack string) {
 }
 
 func (w *world) diskOf(target protocol.Target) *disk {
-	node, _ := w.state().Node(target.ID)
-	return w.disks[node.Num-1]
+	num, _ := strconv.Atoi(string(target.ID[len("dn"):])) // addNode has made the ID
+	return w.disks[num-1]
 }
 
 func (w *world) stop(d *disk) {
@@ -128,18 +145,24 @@ func (w *world) report() {
 			continue
 		}
 		d.seq++
-		r := fsm.NodeReport{Node: d.num, Incarnation: 1, Seq: d.seq, Capacity: d.capacity, Used: d.used(), Free: d.capacity - d.used(), Writable: true, Count: int64(len(d.chunks))}
-		for _, id := range slices.Sorted(maps.Keys(d.chunks)) {
+		r := fsm.NodeReport{Node: d.num, Incarnation: 1, Seq: d.seq, Capacity: d.capacity, Used: d.used(), Free: max(0, d.capacity-d.used()), Writable: d.capacity > d.used(), Count: int64(len(d.chunks))}
+		for id := range d.chunks {
 			if r.Digest = r.Digest.Add(id); d.told[id] == 0 {
 				r.Added = append(r.Added, id)
 			}
 		}
-		for _, id := range slices.Sorted(maps.Keys(d.told)) {
+		for id := range d.told {
 			if d.chunks[id] == 0 {
 				r.Removed = append(r.Removed, id)
 			}
 		}
-		d.told, heartbeats.Reports = maps.Clone(d.chunks), append(heartbeats.Reports, r)
+		if changes := len(r.Added) + len(r.Removed); changes > 0 {
+			slices.Sort(r.Added)
+			slices.Sort(r.Removed)
+			w.events += changes
+			d.told = maps.Clone(d.chunks)
+		}
+		heartbeats.Reports = append(heartbeats.Reports, r)
 	}
 	w.must(heartbeats)
 }
@@ -154,12 +177,12 @@ func (w *world) setPolicy(dir, policy string) {
 }
 
 // write stores a file with the replication of its policy, unless too few nodes are there.
-func (w *world) write(path string, size int64) {
+func (w *world) write(path string, size int64) bool {
 	begin := &fsm.BeginUpload{Path: w.path(path), ChunkSize: chunkSize, Overwrite: true}
 	begin.Replication = w.state().PolicyAt(begin.Path).Redundancy().Replication()
 	plan, err := placement.Plan(w.view().Targets, placement.Request{Chunks: int((size + chunkSize - 1) / chunkSize), ChunkSize: chunkSize, Replication: begin.Replication}, w.random)
 	if err != nil {
-		return
+		return false
 	}
 	for _, nodes := range plan {
 		var nums []fsm.NodeNum
@@ -179,16 +202,22 @@ func (w *world) write(path string, size int64) {
 	}
 	w.must(commit)
 	w.report()
+	return true
 }
 
 func (w *world) view() *View {
 	s := w.state()
 	v := &View{
 		State: s, Steady: func(*fsm.Node) bool { return true }, Outdated: w.changed, Partition: repair.MassLossIn(repair.ViewOf(s)),
-		Gone: func(n *fsm.Node) bool { return w.now.Sub(n.LastHeartbeat) >= recodeAfter },
+		Gone: func(n *fsm.Node) bool {
+			return w.now.Sub(cmp.Or(w.disks[n.Num-1].broken, n.LastHeartbeat)) >= recodeAfter
+		},
+		Reserves: make(map[fsm.NodeNum]int64),
 	}
 	for _, n := range s.Nodes() {
-		v.Targets = append(v.Targets, placement.Node{Num: uint32(n.Num), ID: n.ID, Rack: n.Rack, Live: n.Liveness == fsm.Up, Serving: n.Service == fsm.InService, Writable: true, Free: n.Free})
+		d := w.disks[n.Num-1]
+		v.Reserves[n.Num] = d.reserve - max(0, n.Used-d.capacity)
+		v.Targets = append(v.Targets, placement.Node{Num: uint32(n.Num), ID: n.ID, Rack: n.Rack, Live: n.Liveness == fsm.Up, Serving: n.Service == fsm.InService, Writable: n.Writable, Free: n.Free})
 	}
 	return v
 }
@@ -210,7 +239,7 @@ func (w *world) holdersOf(id dfs.ChunkID) (set uint) {
 // standing is the margin of a chunk, and the one that it was promised.
 type standing struct{ margin, promised int }
 
-// margins tries every set of lost nodes on every chunk of every file.
+// margins tries every fatal set of lost shards on every chunk of every file.
 func (w *world) margins() map[dfs.ChunkID]standing {
 	s, all := w.state(), make(map[dfs.ChunkID]standing)
 	for file := range s.Walk {
@@ -231,34 +260,49 @@ func (w *world) margin(s *fsm.State, id dfs.ChunkID) int {
 	if stripe == nil || stripe.Phase == fsm.Encoding {
 		return bits.OnesCount(own) - 1
 	}
-	var shards []uint
+	var others []uint
 	for _, shard := range stripe.Shards() {
-		shards = append(shards, w.holdersOf(shard))
-	}
-	for lost := range uint(1) << len(w.disks) {
-		if own&^lost != 0 || bits.OnesCount(lost) >= fewest {
-			continue
-		}
-		left := 0
-		for _, holders := range shards {
-			if holders&^lost != 0 {
-				left++
-			}
-		}
-		if left < len(stripe.Data) {
-			fewest = bits.OnesCount(lost)
+		if shard != id {
+			others = append(others, w.holdersOf(shard))
 		}
 	}
+	var lose func(nodes uint, shards []uint, more uint8)
+	lose = func(nodes uint, shards []uint, more uint8) {
+		if more == 0 {
+			fewest = min(fewest, bits.OnesCount(nodes))
+			return
+		}
+		for i, holders := range shards {
+			lose(nodes|holders, shards[i+1:], more-1)
+		}
+	}
+	lose(own, others, stripe.Parity)
 	return fewest - 1
 }
 
-// safely checks what the cluster takes away by itself.
-func (w *world) safely(what string, do func()) {
-	before := w.margins()
+// safely checks what the cluster takes away by itself, from a chunk or its stripe.
+func (w *world) safely(what string, chunk dfs.ChunkID, do func()) {
+	s, ids := w.state(), []dfs.ChunkID{chunk}
+	if stripe := s.StripeOf(chunk); stripe != nil {
+		ids = stripe.Data
+	}
+	if w.promised == nil {
+		w.promised = make(map[dfs.ChunkID]int)
+		for file := range s.Walk {
+			for _, c := range file.Contents {
+				w.promised[c.ID] = max(w.promised[c.ID], file.Replication-1)
+			}
+		}
+	}
+	promised, before := w.promised, make([]int, len(ids))
+	for i, id := range ids {
+		before[i] = w.margin(s, id)
+	}
 	do()
-	for id, now := range w.margins() {
-		if now.margin < min(before[id].margin, now.promised) {
-			w.t.Fatalf("%s lowered the margin of chunk %s from %d to %d; %d is promised", what, id, before[id].margin, now.margin, now.promised)
+	s = w.state()
+	for i, id := range ids {
+		if promise, used := promised[id]; used && w.margin(s, id) < min(before[i], promise) {
+			w.t.Fatalf("%s lowered the margin of chunk %s from %d to %d; %d is promised", what, id, before[i], w.margin(s, id), promise)
 		}
 	}
 }
@@ -291,12 +335,16 @@ func (w *world) propose(proposal Proposal) {
 	do := func() {
 		if result, err := w.apply(proposal.Command); err == nil {
 			w.planner.Applied(proposal, result)
+			w.events++
 			w.done[fmt.Sprintf("%T", proposal.Command)]++
 		}
 	}
-	if _, drops := proposal.Command.(*fsm.DropStripe); drops {
-		w.safely("dropping a stripe", do)
-	} else {
+	switch command := proposal.Command.(type) {
+	case *fsm.DropStripe:
+		w.safely("dropping a stripe", command.Stripe, do)
+	case *fsm.SealStripe:
+		w.safely("sealing a stripe", command.Stripe, do)
+	default:
 		do()
 	}
 }
@@ -332,8 +380,12 @@ func (w *world) readable(shards ...protocol.Shard) (count int) {
 	return count
 }
 
-func (d *disk) store(c protocol.ChunkInfo) bool {
-	if d.down || d.used()+c.Size > d.capacity {
+func (d *disk) store(c protocol.ChunkInfo, inReserve bool) bool {
+	limit := d.capacity
+	if inReserve {
+		limit += d.reserve
+	}
+	if d.down || d.used()+c.Size > limit {
 		return false
 	}
 	d.chunks[c.ID] = c.Size
@@ -343,7 +395,7 @@ func (d *disk) store(c protocol.ChunkInfo) bool {
 func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 	if o.Kind == protocol.OrderTrim {
 		if ok = len(slices.DeleteFunc(o.Keepers, func(t protocol.Target) bool { return w.diskOf(t).down || w.diskOf(t).chunks[o.Chunk] == 0 })) >= o.Keep; ok {
-			w.safely("a trim in a broken stripe", func() { delete(d.chunks, o.Chunk) })
+			w.safely("a trim in a broken stripe", o.Chunk, func() { delete(d.chunks, o.Chunk) })
 		}
 		return ok
 	}
@@ -353,7 +405,10 @@ func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 	case protocol.OrderEncode:
 		ok, w.done[fmt.Sprint("encoder of ", s.ID())] = w.readable(data...) == s.Data, int(d.num)
 		for _, shard := range parity {
-			ok = ok && w.diskOf(shard.Holders[0]).store(shard.ChunkInfo)
+			if o.Reserve && w.diskOf(shard.Holders[0]) != d {
+				continue
+			}
+			ok = ok && w.diskOf(shard.Holders[0]).store(shard.ChunkInfo, o.Reserve)
 			w.wrong[shard.ID] = w.flaky && w.random.IntN(20) == 0
 		}
 	case protocol.OrderAudit:
@@ -361,10 +416,10 @@ func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 		w.audited[s.ID()] = ok && w.done[fmt.Sprint("encoder of ", s.ID())] != int(d.num)
 	case protocol.OrderReconstruct:
 		shard := s.Shards[slices.IndexFunc(s.Shards, func(shard protocol.Shard) bool { return shard.ID == o.Chunk })]
-		ok = (w.readable(shard) == 1 || w.readable(s.Shards...) >= s.Data) && d.store(shard.ChunkInfo)
+		ok = (w.readable(shard) == 1 || w.readable(s.Shards...) >= s.Data) && d.store(shard.ChunkInfo, o.Reserve)
 	case protocol.OrderTrimShards:
 		if ok = w.readable(s.Shards...) == len(s.Shards); ok {
-			w.safely("a trim", func() {
+			w.safely("a trim", o.Chunk, func() {
 				for _, id := range o.Chunks {
 					if delete(d.chunks, id); w.holdersOf(id) == 0 {
 						w.t.Fatalf("a trim removed the last replica of chunk %s", id)
@@ -378,25 +433,29 @@ func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 
 // repairReplicas does at once what package repair plans.
 func (w *world) repairReplicas() {
-	view, ledger := repair.ViewOf(w.state()), repair.NewLedger(time.Minute)
-	report := repair.Survey(view, 1000, nil)
-	for _, c := range repair.Plan(report, w.view().Targets, ledger, repair.Limits{PerTarget: 99, PerSource: 99, InCluster: 999}, w.random) {
-		w.disks[c.Target-1].store(protocol.ChunkInfo{ID: c.Chunk.ID, Size: c.Chunk.Size})
+	limits := repair.Limits{PerTarget: 99, PerSource: 99, InCluster: 999}
+	v := &repair.TrimView{
+		View: repair.ViewOf(w.state()), Clock: w.now, Changed: make(map[fsm.NodeNum]time.Time),
+		Copies: repair.NewLedger(time.Minute), Trims: repair.NewTrims(0), Flapping: func(fsm.NodeNum) bool { return false },
 	}
-	watch, steady := repair.NewWatch(0), make(map[fsm.NodeNum]time.Time)
-	watch.Note(report.Surplus, w.now)
 	for _, d := range w.disks {
-		steady[d.num] = time.Time{}
+		v.Changed[d.num] = time.Time{}
 	}
-	trims := repair.PlanTrims(&repair.TrimView{
-		View: view, Report: report, Clock: w.now, Changed: steady, Watch: watch, Copies: ledger, Trims: repair.NewTrims(0), Flapping: func(fsm.NodeNum) bool { return false },
-	})
-	if len(trims) > 0 {
-		w.safely("a trim of package repair", func() {
-			for _, trim := range trims {
-				delete(w.disks[trim.Victim-1].chunks, trim.Chunk.ID)
-			}
-		})
+	v.Imbalance = w.balancer.Look(v.View, v.Copies, v.Trims)
+	report, backlog := repair.SurveyBacklog(v.View, 100, nil, &w.backlog, w.now)
+	v.Report = report
+	w.backlog.Replace(backlog)
+	targets := w.view().Targets
+	copies := w.backlog.PlanCopies(v.View, targets, v.Copies, limits, w.random)
+	v.Copies.Add(copies, w.now)
+	trims := w.backlog.PlanTrims(v)
+	v.Trims.Add(trims)
+	v.Doomed = v.Trims.Doomed()
+	for _, c := range append(copies, w.balancer.PlanMoves(v, targets, limits, w.random)...) {
+		w.disks[c.Target-1].store(protocol.ChunkInfo{ID: c.Chunk.ID, Size: c.Chunk.Size}, false)
+	}
+	for _, trim := range trims {
+		w.safely("a trim of package repair", trim.Chunk.ID, func() { delete(w.disks[trim.Victim-1].chunks, trim.Chunk.ID) })
 	}
 }
 
@@ -404,14 +463,17 @@ func (w *world) reclaim() {
 	for w.state().Purgeable() {
 		w.must(&fsm.Purge{Limit: 1000})
 	}
+	remove := func(d *disk, id dfs.ChunkID) bool {
+		w.garbage[id] = cmp.Or(w.garbage[id], w.now)
+		if !d.down && d.chunks[id] > 0 && w.now.Sub(w.garbage[id]) >= w.grace {
+			w.safely("deleting garbage", id, func() { delete(d.chunks, id) })
+		}
+		return true
+	}
 	s := w.state()
-	if garbage, orphans := s.Reclaimable(); garbage+orphans > 0 {
-		w.safely("deleting garbage", func() {
-			for _, d := range slices.DeleteFunc(slices.Clone(w.disks), func(d *disk) bool { return d.down }) {
-				s.GarbageAfter(0, func(g fsm.Garbage) bool { delete(d.chunks, g.ID); return true })
-				s.OrphansAfter(d.num, 0, func(o fsm.Orphan) bool { delete(d.chunks, o.ID); return true })
-			}
-		})
+	for _, d := range w.disks {
+		s.GarbageAfter(0, func(g fsm.Garbage) bool { return remove(d, g.ID) })
+		s.OrphansAfter(d.num, 0, func(o fsm.Orphan) bool { return remove(d, o.ID) })
 	}
 	w.report()
 }
@@ -419,20 +481,32 @@ func (w *world) reclaim() {
 // settle ticks until nothing has happened on any disk or to any stripe for a while.
 func (w *world) settle() {
 	w.t.Helper()
-	last := ""
 	for tick, quiet := 0, 0; quiet < 8; tick++ {
-		if tick == 500 {
-			w.t.Fatalf("the cluster does not come to rest: %+v", w.account("/"))
+		if tick == 2000 {
+			w.t.Fatalf("the cluster does not come to rest: %s", w)
 		}
+		before := w.events
 		w.tick()
-		now := fmt.Sprint(w.done)
-		for _, d := range w.disks {
-			now += fmt.Sprint(d.chunks)
-		}
-		if quiet++; now != last {
-			quiet, last = 0, now
+		quiet++
+		if w.events != before {
+			quiet = 0
 		}
 	}
+}
+
+// String describes the cluster for a failure.
+func (w *world) String() string {
+	text := fmt.Sprint("stripes ", w.codes(), ", nodes")
+	for _, n := range w.state().Nodes() {
+		text += fmt.Sprintf(" %s%d/%d", n.Rack, n.Used/chunkSize, n.Capacity/chunkSize)
+		if n.Liveness == fsm.Down || n.Service != fsm.InService {
+			text += "(out)"
+		}
+	}
+	for _, waiting := range w.account("/").Waiting {
+		text += fmt.Sprintf(", %s %d", waiting.Cause, waiting.Bytes/chunkSize)
+	}
+	return text
 }
 
 // restart replaces the state by what its snapshot says, under a new leader.

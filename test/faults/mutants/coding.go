@@ -54,7 +54,7 @@ func ofStripePlans(planner string) []Mutant {
 		{
 			Name: "parity-dropped-before-replicas",
 			Edits: []Edit{
-				{File: planner + "/mend.go", Old: "complete && len(sure) >= count", New: "complete && len(sure) >= min(1, count)"},
+				{File: planner + "/dissolve.go", Old: "complete && len(sure) >= count", New: "complete && len(sure) >= min(1, count)"},
 				{File: stripes, Old: "len(reported) < max(1, int(count))", New: "len(reported) < 1"},
 			},
 			Package: planner, Scenario: "TestLostNodes", Symptom: `dropping a stripe lowered the margin`,

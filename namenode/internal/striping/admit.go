@@ -1,0 +1,192 @@
+package striping
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/capacity"
+)
+
+// conversion is stripes whose chunks are to get another form together.
+type conversion struct {
+	bytes   int64                 // of the chunks in use
+	largest int64                 // of the shards
+	held    map[fsm.NodeNum]int64 // what the stripes take now
+}
+
+func (c *conversion) add(shards []fsm.Chunk) {
+	if c.held == nil {
+		c.held = make(map[fsm.NodeNum]int64)
+	}
+	for _, shard := range shards {
+		c.largest = max(c.largest, shard.Size)
+		if shard.Refs > 0 {
+			c.bytes += shard.Size
+		}
+		for _, num := range shard.Replicas {
+			c.held[num] += shard.Size
+		}
+	}
+}
+
+// shortfall returns about how many bytes of free space are lacking for all of a conversion to have a
+// redundancy, with no node that it fills near full.
+func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 {
+	racks := make(capacity.Racks)
+	for _, n := range s.all {
+		if n.counts {
+			racks.Add(n.Rack, c.held[n.Num]+n.spare())
+		}
+	}
+	return int64(float64(max(0, c.bytes-racks.Holds(target, limit))) * target.Cost())
+}
+
+// leastShortfall is shortfall for the target or any narrower form with its parity.
+func (s *site) leastShortfall(c *conversion, target dfs.Redundancy) int64 {
+	least := s.shortfall(c, dfs.Copies(target.Replication()), noLimit)
+	for ; target.Coded(); target.Data-- {
+		least = min(least, s.shortfall(c, target, s.rackLimit(target.Parity)))
+	}
+	return least
+}
+
+func (s *site) shardsOf(c *change) []fsm.Chunk { return s.State.ShardsOf(s.State.StripeOf(c.stripe)) }
+
+func (s *site) conversionOf(changes []*change) *conversion {
+	all := new(conversion)
+	for _, c := range changes {
+		all.add(s.shardsOf(c))
+	}
+	return all
+}
+
+// admit blocks the changes that no chunk's safety depends on, unless all with the same motive and
+// target can finish. The others go as far as there is room, because each stripe is a gain.
+func (s *scanner) admit() {
+	type kind struct {
+		why    motive
+		target dfs.Redundancy
+	}
+	kinds := make(map[kind][]*change)
+	for _, c := range s.changes {
+		switch {
+		case c.why < displaced && s.recent[c.stripe]:
+			c.blocked = recent
+		case c.why == wider && s.trashed[c.stripe]:
+			c.blocked = narrow
+		case c.why <= displaced:
+			kinds[kind{c.why, c.target}] = append(kinds[kind{c.why, c.target}], c)
+		}
+	}
+	for k, changes := range kinds {
+		if k.why == wider {
+			s.admitWider(changes, k.target)
+			continue
+		}
+		all := s.conversionOf(changes)
+		missing := s.leastShortfall(all, s.widest(k.target, all.largest))
+		if k.why == crowded {
+			missing = s.shortfall(all, k.target, s.rackLimit(k.target.Parity))
+		} else {
+			s.MissingRoom += missing
+		}
+		if missing > 0 && k.why != displaced {
+			block(changes, noRoom)
+		}
+	}
+	s.changes = slices.DeleteFunc(s.changes, func(c *change) bool { return c.blocked != none })
+}
+
+func block(changes []*change, why cause) {
+	for _, c := range changes {
+		c.blocked = why
+	}
+}
+
+// admitWider lets stripes become the widest code that all of them fit into, if that saves space.
+func (s *scanner) admitWider(changes []*change, target dfs.Redundancy) {
+	block(changes, narrow)
+	// With less room than this on a node, the chunks might be coded narrow again, and so on for ever.
+	headroom := 2 * s.conversionOf(changes).largest
+	for code := s.widest(target, headroom); code.Coded(); code.Data-- {
+		changes = slices.DeleteFunc(changes, func(c *change) bool { return len(inUse(s.shardsOf(c))) >= int(code.Data) })
+		if s.shortfall(s.conversionOf(changes), code, s.rackLimit(code.Parity)) == 0 && s.saves(changes, target, code) {
+			block(changes, none)
+			return
+		}
+	}
+}
+
+// saves tells whether stripes, and the chunks that wait for a stripe of the target, take less when they
+// are grouped anew. Chunks that fill no stripe stay replicas, so a few stripes may take more.
+func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
+	var saved int64
+	var g grouper
+	replicas := int64(code.Replication())
+	for _, c := range s.grouper.rest {
+		if c.code == target {
+			saved += replicas * c.size
+			g.rest = append(g.rest, candidate{id: c.id, size: c.size, code: code})
+		}
+	}
+	for _, c := range changes[:min(len(changes), maxCandidates/dfs.MaxDataShards)] {
+		for _, shard := range s.shardsOf(c) {
+			saved += shard.Size
+			if shard.Refs > 0 {
+				g.rest = append(g.rest, candidate{id: shard.ID, size: shard.Size, code: code})
+			}
+		}
+	}
+	for _, group := range g.finish() {
+		saved -= int64(code.Parity) * group[0].size
+		for _, c := range group {
+			saved -= c.size
+		}
+	}
+	for _, c := range g.rest {
+		saved -= replicas * c.size
+	}
+	if code != target { // the last chunks may wait for a stripe of the target
+		saved -= int64(target.Data) * int64(code.Parity) * s.conversionOf(changes).largest
+	}
+	return saved > dfs.BlockSize
+}
+
+// placeGroups keeps the groups for which there is room. If there is for none, their chunks are grouped
+// for narrower codes, which need fewer nodes.
+func (s *scanner) placeGroups(groups []group) {
+	var waiting []candidate
+	s.grouper.rest = slices.DeleteFunc(s.grouper.rest, func(c candidate) bool {
+		full := s.widest(c.code, c.size) != c.code
+		if full {
+			waiting = append(waiting, c)
+		}
+		return full
+	})
+	leftovers := slices.Clone(waiting)
+	for {
+		for _, g := range groups {
+			if s.widest(g[0].code, g[0].size+dfs.BlockSize) == g[0].code || s.layOutGroup(g, s.random) != nil {
+				s.groups = append(s.groups, g)
+			} else {
+				waiting = append(waiting, g...)
+			}
+		}
+		if len(s.groups) > 0 || !slices.ContainsFunc(waiting, func(c candidate) bool { return c.code.Data > 2 }) {
+			break
+		}
+		for i := range waiting {
+			waiting[i].code.Data = max(2, waiting[i].code.Data-1)
+		}
+		narrower := grouper{rest: waiting}
+		groups = narrower.finish()
+		waiting = narrower.rest
+		s.narrowed = true
+	}
+	if len(s.groups) == 0 && len(waiting) == len(leftovers) {
+		s.grouper.rest = append(s.grouper.rest, leftovers...)
+	} else {
+		s.unplaced = waiting
+	}
+}

@@ -1,0 +1,191 @@
+package striping
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// dissolveShare bounds the extra replicas of the stripes that are dissolved at a time, to one part in
+// so many of the free space. One stripe may always be.
+const dissolveShare = 4
+
+// dissolve begins to dissolve stripes, each only if all its replicas have room beside those of the
+// stripes before it. What was dissolved is coded again before more follows.
+func (s *step) dissolve() {
+	f := s.findings
+	if s.Outdated || s.NewLeader {
+		f.changes = nil
+	}
+	if len(f.changes) == 0 {
+		return
+	}
+	free, _ := s.room()
+	for _, id := range slices.Sorted(maps.Keys(s.active)) {
+		if stripe := s.stripe(id); stripe.Phase == fsm.Dissolving {
+			s.setAside(stripe)
+		}
+	}
+	for ; len(f.changes) > 0 && s.dissolving < maxDissolving && s.visit(); f.changes = f.changes[1:] {
+		c := f.changes[0]
+		if c.why < displaced && (s.Repairing || s.mending) || c.why < raised && len(f.groups) > 0 {
+			return
+		}
+		stripe := s.stripe(c.stripe)
+		if stripe == nil || stripe.Phase != fsm.Sealed || s.beingReplaced(stripe) {
+			continue
+		}
+		shards := s.State.ShardsOf(stripe)
+		extra := s.extra(f, stripe, shards)
+		if c.why != unused && s.dissolved > 0 && s.dissolved+extra > free/dissolveShare {
+			f.changes = nil
+			return
+		}
+		if s.obstacle(f, c, stripe, shards) != none {
+			continue
+		}
+		s.propose(&fsm.DissolveStripe{Stripe: c.stripe})
+		s.dissolved += extra
+		s.dissolving++
+		if w := s.active[c.stripe]; w != nil {
+			w.withdrawTrims()
+		} else {
+			s.active[c.stripe] = new(work)
+		}
+		s.setAside(stripe)
+	}
+}
+
+// setAside takes the room for those replicas of an active stripe that are not ordered yet.
+func (s *step) setAside(stripe *fsm.Stripe) {
+	shards := s.State.ShardsOf(stripe)
+	for _, t := range s.active[stripe.ID].tasks {
+		if t.kind == protocol.OrderReconstruct {
+			shards[t.shard].Replicas = append(shards[t.shard].Replicas, t.node)
+		}
+	}
+	targets, _ := s.placeReplicas(shards, s.findings.replicasOf(stripe, shards))
+	for i, nums := range targets {
+		for _, num := range nums {
+			s.add(num, shards[i].Size)
+		}
+	}
+}
+
+// replicasOf returns how many replicas each shard needs without its stripe.
+func (f *Findings) replicasOf(stripe *fsm.Stripe, shards []fsm.Chunk) []int {
+	counts := make([]int, len(shards))
+	for i := range shards {
+		if shards[i].Refs > 0 {
+			counts[i] = f.wantedOf(stripe, shards[i].ID)
+		}
+	}
+	return counts
+}
+
+// placeReplicas returns for each shard the nodes for the replicas that it lacks: on the racks with the
+// fewest, those with the most room. It tells whether there is room for as many as the working nodes
+// allow. The last chunk of a stripe may use reserves, because its replicas take less than the stripe.
+func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.NodeNum, fit bool) {
+	targets = make([][]fsm.NodeNum, len(shards))
+	planned := make(map[fsm.NodeNum]int64)
+	last := len(inUse(shards)) == 1
+	fit = true
+	for i, c := range shards {
+		holders := s.those(c.Replicas, (*node).serving)
+		for len(holders) < counts[i] {
+			others := s.numbers(func(n *node) bool { return n.working() && !slices.Contains(holders, n.Num) })
+			options := s.those(others, func(n *node) bool { return n.takes(planned[n.Num]+c.Size) || last && s.lends(n, c.Size, shards) })
+			if len(options) == 0 {
+				fit = fit && len(others) == 0
+				break
+			}
+			best := slices.MinFunc(options, func(a, b fsm.NodeNum) int {
+				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].room()-planned[b], s.nodes[a].room()-planned[a]))
+			})
+			planned[best] += c.Size
+			holders = append(holders, best)
+			targets[i] = append(targets[i], best)
+		}
+	}
+	return targets, fit
+}
+
+// placeAvoiding is placeReplicas without the node whose order has failed last, if there are others.
+func (s *site) placeAvoiding(failed fsm.NodeNum, shards []fsm.Chunk, counts []int) [][]fsm.NodeNum {
+	if n := s.nodes[failed]; n != nil && n.target.Writable {
+		n.target.Writable = false
+		targets, fit := s.placeReplicas(shards, counts)
+		n.target.Writable = true
+		if fit {
+			return targets
+		}
+	}
+	targets, _ := s.placeReplicas(shards, counts)
+	return targets
+}
+
+func (s *site) sharingRack(holders []fsm.NodeNum, num fsm.NodeNum) (count int) {
+	for _, holder := range holders {
+		if s.nodes[holder].Rack == s.nodes[num].Rack {
+			count++
+		}
+	}
+	return count
+}
+
+// replicasFit tells whether there is room to dissolve a stripe.
+func (s *site) replicasFit(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) bool {
+	_, fit := s.placeReplicas(shards, f.replicasOf(stripe, shards))
+	return fit
+}
+
+// replicate gives the chunks of a dissolving stripe their replicas, and then drops it.
+//
+// A stripe with an unreadable chunk cannot be dropped, since its other shards may yet bring that
+// back. It must not hold up a drain either, so all its shards are moved off such nodes.
+func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
+	if s.Outdated || s.postponed(stripe, shards) {
+		return false
+	}
+	live, serving := s.holders(shards, (*node).live), s.holders(shards, (*node).serving)
+	stuck, complete := s.margin(stripe, shards) < 0, true
+	wanted := make([]uint8, len(stripe.Data))
+	counts := s.findings.replicasOf(stripe, shards)
+	for i := range shards {
+		if counts[i] > 0 {
+			wanted[i] = uint8(counts[i])
+		} else if stuck && len(live[i]) > 0 {
+			counts[i] = 1
+		}
+	}
+	targets := s.placeAvoiding(w.failed, shards, counts)
+	w.reserve = len(inUse(shards)) == 1
+	var tasks []*task
+	for i, count := range counts {
+		sure := s.those(serving[i], func(n *node) bool { return n.up() && n.Inventoried && s.State.Reported(n.Num, shards[i].ID) })
+		complete = complete && len(sure) >= count
+		switch {
+		case len(serving[i]) < count && obtainable(live, i, stripe):
+			for _, num := range targets[i] {
+				tasks = append(tasks, &task{kind: protocol.OrderReconstruct, node: num, shard: i})
+				if len(live[i]) == 0 {
+					break // it is decoded once, and copied then
+				}
+			}
+		case stuck && count > 0 && len(sure) >= count && !s.Partition:
+			for _, num := range s.those(live[i], func(n *node) bool { return !n.serving() && n.steady }) {
+				tasks = append(tasks, &task{kind: protocol.OrderTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
+			}
+		}
+	}
+	if complete && !s.mayBeTrimming(stripe.ID) {
+		s.propose(&fsm.DropStripe{Stripe: stripe.ID, Wanted: wanted})
+		return false
+	}
+	s.assign(w, shards, tasks...)
+	return complete || len(tasks) > 0
+}

@@ -1,0 +1,125 @@
+package striping
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// DrainOutlook is what keeps a drain from ending. The zero value is nothing.
+type DrainOutlook struct {
+	// Replicas is the highest replication for which too few DataNodes would remain, and Nodes how many would.
+	Replicas, Nodes int
+	// MissingRoom is about how many bytes find no DataNode that may hold them and has room.
+	MissingRoom int64
+}
+
+// drainCheck places, on paper, all that must leave the draining nodes.
+type drainCheck struct {
+	DrainOutlook
+	*site
+}
+
+// CheckDrain finds out whether the other DataNodes can take what one holds, besides what other drains
+// and repair will bring them. It looks at all files, as Scan does.
+func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
+	const usable = 0.9 // of the free space: the planners will not pack it as tightly as this does
+	s := newScanner(v)
+	leaving := s.nodes[num]
+	if leaving == nil || !leaving.live() {
+		return DrainOutlook{}
+	}
+	leaving.counts = false
+	leaving.Service = fsm.Draining
+	for _, n := range s.all {
+		n.target.Live = true
+		n.target.Free = int64(usable * float64(n.Free))
+		n.target.Writable = true // one that is starting will be
+	}
+	d := &drainCheck{site: s.site}
+	needed := false
+	s.chunks(func(c *fsm.Chunk, demand demand) {
+		needed = needed || slices.Contains(c.Replicas, num)
+		if stripe := s.State.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
+			s.wanted[c.ID] = demand.wanted
+		} else if s.hasLiveReplica(c) {
+			d.replicate([]fsm.Chunk{*c}, []int{int(demand.wanted)})
+		}
+	}, true)
+	var narrower []*fsm.Stripe
+	for stripe := range s.State.Stripes {
+		shards := s.State.ShardsOf(stripe)
+		needed = needed || s.heldBy(shards, func(n *node) bool { return n == leaving })
+		switch counts := s.replicasOf(stripe, shards); {
+		case stripe.Phase == fsm.Encoding:
+		case stripe.Phase == fsm.Dissolving || slices.Max(counts) > stripe.Code().Replication():
+			d.replicate(shards, counts)
+		case !s.settled(stripe, shards) && !d.move(shards) && s.heldBy(shards, (*node).leaving):
+			narrower = append(narrower, stripe)
+		}
+	}
+	if !needed {
+		return DrainOutlook{}
+	}
+	d.recode(&s.Findings, narrower)
+	return d.DrainOutlook
+}
+
+// enoughNodes tells whether so many replicas are possible at all, and notes it if not.
+func (d *drainCheck) enoughNodes(replicas int) bool {
+	nodes := d.count((*node).working)
+	if nodes < replicas {
+		d.Replicas = max(d.Replicas, replicas)
+		d.Nodes = nodes
+	}
+	return nodes >= replicas
+}
+
+func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
+	targets, _ := d.placeReplicas(chunks, counts)
+	for i, c := range chunks {
+		for _, num := range targets[i] {
+			d.add(num, c.Size)
+		}
+		lacking := counts[i] - len(d.those(c.Replicas, (*node).serving)) - len(targets[i])
+		if lacking > 0 && d.heldBy(chunks, (*node).leaving) && d.enoughNodes(counts[i]) {
+			d.MissingRoom += int64(lacking) * c.Size
+		}
+	}
+}
+
+// move tells whether a stripe can keep its code.
+func (d *drainCheck) move(shards []fsm.Chunk) bool {
+	keepers := d.eventualKeepers(shards)
+	for i, keeper := range keepers {
+		if !slices.Contains(shards[i].Replicas, keeper) {
+			d.add(keeper, shards[i].Size)
+		}
+	}
+	return keepers != nil
+}
+
+// recode needs room for the result, and beside it for the replicas through which one stripe goes.
+func (d *drainCheck) recode(f *Findings, stripes []*fsm.Stripe) {
+	var all conversion
+	var working int64
+	target := dfs.Redundancy{Data: dfs.MaxDataShards}
+	for _, stripe := range stripes {
+		shards := d.State.ShardsOf(stripe)
+		if !d.enoughNodes(slices.Max(f.replicasOf(stripe, shards))) {
+			continue
+		}
+		all.add(shards)
+		working = max(working, int64(len(stripe.Data))*shards[len(shards)-1].Size)
+		target.Data = min(target.Data, stripe.Code().Data)
+		target.Parity = max(target.Parity, stripe.Parity)
+		if !d.replicasFit(f, stripe, shards) {
+			d.MissingRoom = max(d.MissingRoom, d.extra(f, stripe, shards))
+		}
+	}
+	if all.bytes > 0 {
+		all.bytes += working
+		d.MissingRoom += d.leastShortfall(&all, d.widest(target, all.largest))
+	}
+}

@@ -1,0 +1,60 @@
+package striping
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+// inUse returns the shards that files have.
+func inUse(shards []fsm.Chunk) []fsm.Chunk {
+	return slices.DeleteFunc(slices.Clone(shards), func(c fsm.Chunk) bool { return c.Refs == 0 })
+}
+
+// replaceable tells whether the chunks of a stripe that are in use can get new parity in place.
+func (s *site) replaceable(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
+	return s.State.Level() >= fsm.LevelOf(new(fsm.ReplaceStripe)) && len(inUse(shards)) >= 2 && s.margin(stripe, shards) >= 0
+}
+
+// layOutReplacement returns nil if there is no room for the new parity.
+func (s *site) layOutReplacement(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk, random *rand.Rand) *layout {
+	data := inUse(shards)
+	// The old parity and extra replicas together may keep a promise that the code alone does not.
+	reliesOnBoth := func(c fsm.Chunk) bool {
+		return len(c.Replicas) > 1 && f.wantedOf(stripe, c.ID) > stripe.Code().Replication()
+	}
+	if !s.replaceable(stripe, shards) || slices.ContainsFunc(data, reliesOnBoth) {
+		return nil
+	}
+	limit := s.rackLimit(stripe.Parity)
+	l := s.layOut(data, stripe.Parity, limit, shards, random)
+	if l == nil && !s.match(s.holders(shards, (*node).serving), limit).complete() { // the old one is not spread either
+		l = s.layOut(data, stripe.Parity, noLimit, shards, random)
+	}
+	return l
+}
+
+// replace begins stripes that take the place of others. Each frees more than it takes, so this waits
+// for no other work.
+func (s *step) replace() {
+	f := s.findings
+	if s.Outdated || s.Partition {
+		f.wasteful = nil
+	}
+	for limit := s.encodingLimit(); len(f.wasteful) > 0 && s.encoding < limit && s.visit(); f.wasteful = f.wasteful[1:] {
+		stripe := s.stripe(f.wasteful[0])
+		if stripe == nil || s.active[stripe.ID] != nil || s.beingReplaced(stripe) {
+			continue
+		}
+		if l := s.layOutReplacement(f, stripe, s.State.ShardsOf(stripe), s.random); l != nil {
+			s.begin(&fsm.ReplaceStripe{Stripe: stripe.ID, Data: l.data()}, l)
+			s.replacing = append(s.replacing, stripe.ID)
+		}
+	}
+}
+
+// beingReplaced tells whether a stripe must be left alone: its replacement has chosen the keepers.
+func (s *step) beingReplaced(stripe *fsm.Stripe) bool {
+	return s.State.BeingReplaced(stripe.ID) || slices.Contains(s.replacing, stripe.ID)
+}

@@ -1,0 +1,105 @@
+package striping
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// nearFull is the share of a DataNode beyond which nothing is converted into a larger form. It is
+// health.NearFullShare.
+const nearFull = 0.85
+
+// fileOverhead bounds what a chunk takes on a disk beyond its bytes: a footer, and a part of a page.
+const fileOverhead = 12 << 10
+
+// room is the free space that nothing is on its way to.
+func (n *node) room() int64 { return n.target.Free - n.target.InFlight }
+
+// spare is what the node can take before it is near full.
+func (n *node) spare() int64 { return max(0, int64(nearFull*float64(n.Used+n.Free))-n.Used) }
+
+func (n *node) takes(size int64) bool { return n.working() && n.target.Takes(size+fileOverhead) }
+
+// mayTake is takes for the time when all nodes that are expected back are there.
+func (n *node) mayTake(size int64) bool {
+	return n.counts && (n.failing || n.Free >= size+fileOverhead)
+}
+
+// lends tells whether a node can take a chunk into its reserve. It must get the space back in the end,
+// by giving up its replicas of the freed chunks.
+func (s *site) lends(n *node, size int64, freed []fsm.Chunk) bool {
+	repaid := int64(dfs.BlockSize) // parity is a little longer than its data
+	for i := range freed {
+		if slices.Contains(freed[i].Replicas, n.Num) {
+			repaid += freed[i].Size
+		}
+	}
+	reserve := s.Reserves[n.Num]
+	return n.working() && repaid >= size && reserve > 0 && n.room()+reserve >= size+fileOverhead
+}
+
+// numbers returns the nodes that pass a test.
+func (s *site) numbers(pass func(*node) bool) (nums []fsm.NodeNum) {
+	for _, n := range s.all {
+		if pass(n) {
+			nums = append(nums, n.Num)
+		}
+	}
+	return nums
+}
+
+// widest narrows a code until it has no more shards than there are nodes with room for size bytes.
+func (s *site) widest(code dfs.Redundancy, size int64) dfs.Redundancy {
+	if code.Coded() {
+		width := s.width(s.rackLimit(code.Parity), func(n *node) bool { return n.mayTake(size) })
+		code.Data = uint8(max(1, min(int(code.Data), width-int(code.Parity))))
+	}
+	return code
+}
+
+// takers returns the nodes that can take a chunk, about the emptiest first: chance decides among
+// those that are alike, so that one which keeps failing is not chosen for ever.
+func (s *site) takers(size int64, random *rand.Rand) (nums []fsm.NodeNum) {
+	const alike = 0.02
+	rank := make(map[fsm.NodeNum]float64, len(s.all))
+	for _, n := range s.all {
+		if n.takes(size) {
+			nums, rank[n.Num] = append(nums, n.Num), n.fill()+alike*random.Float64()
+		}
+	}
+	slices.SortFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(rank[a], rank[b]) })
+	return nums
+}
+
+// canHold tells whether so many nodes in service have a chunk or can take it.
+func (s *site) canHold(c *fsm.Chunk, wanted int) bool {
+	for _, n := range s.all {
+		if n.serving() && (slices.Contains(c.Replicas, n.Num) || n.target.Takes(c.Size)) {
+			wanted--
+		}
+	}
+	return wanted <= 0
+}
+
+// add takes note that a node will have more bytes, or fewer. Room is not counted on before it is free.
+func (s *site) add(num fsm.NodeNum, bytes int64) {
+	if n := s.nodes[num]; n != nil {
+		n.Used, n.Free = n.Used+bytes, n.Free-bytes
+		n.target.InFlight += max(0, bytes)
+	}
+}
+
+// room returns the bytes that the nodes in service can take at all, and before they are near full.
+func (s *site) room() (free, spare int64) {
+	for _, n := range s.all {
+		if n.counts && n.up() && n.target.Writable {
+			free += max(0, n.Free)
+			spare += n.spare()
+		}
+	}
+	return free, spare
+}
