@@ -92,6 +92,17 @@ func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 	return node, err
 }
 
+// DrainChecked is Drain that refuses, with the reason, if the other DataNodes are too few
+// (client.ErrConflict) or too full (client.ErrNoSpace). NameNodes before 0.7.0 take it for Drain.
+func (c *Client) DrainChecked(ctx context.Context, id string) (Node, error) {
+	var node Node
+	err := c.call(ctx, protocol.DrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id), Check: true}, Out: &node})
+	if dfs.CodeOf(err) == dfs.Invalid { // the NameNode does not know the field
+		return c.Drain(ctx, id)
+	}
+	return node, err
+}
+
 // Undrain puts a DataNode back into service. The error is client.ErrNotFound
 // when there is none of this ID.
 func (c *Client) Undrain(ctx context.Context, id string) (Node, error) {

@@ -228,6 +228,8 @@ type JoinRequest struct {
 // are answered with the NodeInfo of the DataNode.
 type DrainRequest struct {
 	ID dfs.NodeID `json:"id" dfs:"required"`
+	// Check refuses a drain that cannot end in the cluster as it is. NameNodes know it from 0.7.0 on.
+	Check bool `json:"check,omitempty"`
 }
 
 // MemberRequest is the body of POST /cluster/remove, and of

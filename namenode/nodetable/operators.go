@@ -44,6 +44,11 @@ func (t *Table) changeService(c *calls.Call, change func(fsm.Service) fsm.Servic
 		return calls.Reply{}, err
 	}
 	c.Subject = string(id)
+	if request.Check && change(fsm.InService) == fsm.Draining {
+		if err := l.Services.CheckDrain(c.Context(), id); err != nil {
+			return calls.Reply{}, err
+		}
+	}
 	node, err := l.Services.Change(c.Context(), id, change, c.Asked())
 	if err != nil {
 		return calls.Reply{}, err

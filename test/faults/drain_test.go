@@ -34,11 +34,11 @@ func (s *spoken) String() string {
 	return s.text.String()
 }
 
-// drain starts `dfs admin drain`.
+// drain starts `dfs admin drain --force`.
 func (h *healing) drain(id string) (said *spoken, ended <-chan error) {
 	h.t.Helper()
 	said = new(spoken)
-	cmd := h.b.Command("admin", "drain", id)
+	cmd := h.b.Command("admin", "drain", "--force", id)
 	cmd.Stdout, cmd.Stderr = said, said
 	if err := cmd.Start(); err != nil {
 		h.t.Fatal(err)

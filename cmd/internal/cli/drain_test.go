@@ -49,10 +49,11 @@ func TestDrainAndUndrain(t *testing.T) {
 
 	// Three replicas on three nodes cannot do without one of them.
 	s.ok("upload", "-", "/f")
+	s.fails("some files need 3 DataNodes, and 2 would be left", "admin", "drain", "dn1")
 	started, interrupt := context.WithCancel(t.Context())
 	notices := &interrupter{at: "1 chunk needs a DataNode with free space that does not hold it: start another, or lower its replication", cancel: interrupt}
 	var out bytes.Buffer
-	code := cli.Main(started, []string{"--namenodes", s.names, "admin", "drain", "dn1"}, nil, &out, notices)
+	code := cli.Main(started, []string{"--namenodes", s.names, "admin", "drain", "--force", "dn1"}, nil, &out, notices)
 	if text := notices.text.String(); code != 1 || out.Len() > 0 || !strings.Contains(text, "dfs: dn1: 1 chunk left\n") ||
 		!strings.Contains(text, "dn1 continues to drain; `dfs admin undrain dn1` would put it back into service") {
 		t.Errorf("exit %d, %q, %q", code, out.String(), text)
@@ -64,7 +65,7 @@ func TestDrainAndUndrain(t *testing.T) {
 		t.Errorf("%s", table)
 	}
 	s.ok("admin", "undrain", "dn1")
-	s.equal("dn1 is draining; `dfs nodes` shows when it is drained\n", "admin", "drain", "--no-wait", "dn1")
+	s.equal("dn1 is draining; `dfs nodes` shows when it is drained\n", "admin", "drain", "--force", "--no-wait", "dn1")
 	decode(t, s.run("--json", "admin", "drain", "--no-wait", "dn1"), &node)
 	if node.Service != protocol.StateDraining || node.Chunks != 1 {
 		t.Errorf("%+v", node)

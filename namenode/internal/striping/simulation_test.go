@@ -37,6 +37,7 @@ type simulation struct {
 	policy dfs.Redundancy
 	racks  []string
 	files  []string
+	sizes  []int64 // of those
 }
 
 func pick[T any](w *world, options ...T) T { return options[w.random.IntN(len(options))] }
@@ -45,6 +46,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	w := newWorld(t, seed)
 	w.grace = time.Duration(w.random.IntN(4)) * time.Second
 	s := &simulation{world: w, racks: pick(w, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"a", "b", "c", "d"})}
+	s.sizes = pick(w, []int64{chunkSize}, []int64{chunkSize}, []int64{chunkSize, chunkSize, 900_000, 500_000, 100_000})
 	for range 3 + w.random.IntN(pick(w, 4, 8, 18)) {
 		s.add(pick(w, s.racks...))
 	}
@@ -73,11 +75,15 @@ func (s *simulation) add(rack string) {
 func (s *simulation) choosePolicy(parity uint8) {
 	s.policy = dfs.Redundancy{Data: pick[uint8](s.world, 1, 2, 3, 4, 4, 8), Parity: parity}
 	s.setPolicy("/d", "encode-after=0s redundancy="+s.policy.String())
+	for _, name := range s.files {
+		s.must(&fsm.SetReplication{Path: s.path(name), Replication: s.policy.Replication()})
+	}
+	s.changed = true
 }
 
 func (s *simulation) put() bool {
 	name := fmt.Sprint("/d/", s.index)
-	if !s.write(name, chunkSize) {
+	if !s.write(name, pick(s.world, s.sizes...)) {
 		return false
 	}
 	s.files = append(s.files, name)
@@ -114,7 +120,7 @@ func (s *simulation) disturb() {
 	case event == "deletion":
 		s.deleteHalf()
 	case event == "new policy":
-		s.choosePolicy(s.policy.Parity)
+		s.choosePolicy(pick(s.world, s.policy.Parity, s.policy.Parity, 1, 2, 3))
 	}
 	s.report()
 	s.settle()

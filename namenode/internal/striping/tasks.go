@@ -30,7 +30,8 @@ type task struct {
 
 	incarnation uint64 // of the node
 	planned     time.Time
-	delivered   time.Time // zero before
+	delivered   time.Time   // zero before
+	chunk       dfs.ChunkID // of its order, once that is delivered
 	result      *protocol.StripeResult
 }
 
@@ -183,6 +184,7 @@ func (p *Planner) Take(state *fsm.State, num fsm.NodeNum, mayTrim bool, now time
 				p.trimmed[id] = now
 			}
 			order := t.order(state, stripe)
+			t.chunk = order.Chunk
 			order.Reserve = p.active[id].reserve
 			orders = append(orders, order)
 		}
@@ -244,7 +246,7 @@ func (p *Planner) Note(num fsm.NodeNum, results []protocol.StripeResult) {
 	for i, result := range results {
 		if w := p.workOn(result.Stripe); w != nil {
 			at := slices.IndexFunc(w.tasks, func(t *task) bool {
-				return t.node == num && t.kind == result.Kind && !t.delivered.IsZero() && t.result == nil
+				return t.node == num && t.kind == result.Kind && t.chunk == result.Chunk && !t.delivered.IsZero() && t.result == nil
 			})
 			if at >= 0 {
 				w.tasks[at].result = &results[i]

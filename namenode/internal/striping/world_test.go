@@ -56,6 +56,7 @@ type world struct {
 	t       *testing.T
 	random  *rand.Rand
 	machine *fsm.Machine
+	frozen  *fsm.State // nil after a change
 	index   uint64
 	now     time.Time
 	disks   []*disk
@@ -95,12 +96,18 @@ func newWorldAt(t *testing.T, level, seed uint64, racks ...string) *world {
 
 func plainWorld(t *testing.T, nodes int) *world { return newWorld(t, 1, make([]string, nodes)...) }
 
-func (w *world) elect()            { w.planner = NewPlanner(testConfig, w.random, w.now) }
-func (w *world) state() *fsm.State { return w.machine.Freeze() }
+func (w *world) elect() { w.planner = NewPlanner(testConfig, w.random, w.now) }
+
+func (w *world) state() *fsm.State {
+	if w.frozen == nil {
+		w.frozen = w.machine.Freeze()
+	}
+	return w.frozen
+}
 
 func (w *world) apply(command fsm.Command) (fsm.Result, error) {
 	w.index++
-	w.promised = nil
+	w.promised, w.frozen = nil, nil
 	return w.machine.Apply(w.index, fsm.Encode(command, "", w.now))
 }
 
@@ -520,6 +527,7 @@ func (w *world) restart() {
 		w.t.Fatal(err)
 	}
 	w.machine.Replace(state)
+	w.frozen = nil
 	w.elect()
 }
 

@@ -20,13 +20,14 @@ const (
 )
 
 func adminDrain(run *verb.Run) *cobra.Command {
-	noWait := false
+	var noWait, force bool
 	command := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Empty a DataNode, so that it can be shut down",
 		Long: `Decommission a DataNode: the cluster copies its chunks to other DataNodes and then
 removes them from it. In the meantime it serves reads and gets no new chunks.
 
+A drain is refused if the other DataNodes are too few or too full.
 The command waits until the DataNode is empty and reports how many chunks are left.
 The drain continues after Ctrl-C and across restarts; undrain cancels it.`,
 		Example: "  dfs admin drain dn2\n  dfs admin drain --no-wait dn2",
@@ -36,7 +37,11 @@ The drain continues after Ctrl-C and across restarts; undrain cancels it.`,
 			if err != nil {
 				return err
 			}
-			node, err := c.Drain(ctx, id)
+			drain := c.DrainChecked
+			if force {
+				drain = c.Drain
+			}
+			node, err := drain(ctx, id)
 			if err != nil {
 				return err
 			}
@@ -47,6 +52,7 @@ The drain continues after Ctrl-C and across restarts; undrain cancels it.`,
 		}),
 	}
 	command.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until the DataNode is empty")
+	command.Flags().BoolVar(&force, "force", false, "start although the drain cannot end until DataNodes or space are added")
 	return command
 }
 
