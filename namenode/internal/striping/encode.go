@@ -67,6 +67,11 @@ func (l *layout) data() (ids []dfs.ChunkID) {
 	return ids
 }
 
+// parity returns the bytes of the parity chunks.
+func (l *layout) parity() int64 {
+	return int64(len(l.shards)-len(l.data())) * l.shards[len(l.shards)-1].Size
+}
+
 // begin proposes a new stripe, and sets its room aside.
 func (s *step) begin(command fsm.Command, l *layout) {
 	for i, keeper := range l.keepers {
@@ -80,6 +85,10 @@ func (s *step) begin(command fsm.Command, l *layout) {
 
 func (s *step) encodingLimit() int { return min(maxEncoding, maxTasks/2*s.count((*node).up)) }
 
+// encodeShare bounds the parity that exists beside all the replicas of its chunks, to one part in so
+// many of the free space: the rest is for clients. One stripe may always be encoded.
+const encodeShare = 8
+
 // encode begins stripes. That waits for repair, and for the trims of earlier ones: they make the room.
 func (s *step) encode() {
 	f := s.findings
@@ -89,6 +98,11 @@ func (s *step) encode() {
 	if s.Repairing || s.mending || len(f.amiss) > 0 || f.narrowed && s.busyAtScan {
 		return
 	}
+	var inFlight int64
+	for _, w := range s.active {
+		inFlight += w.parity
+	}
+	free, _ := s.room()
 	limit := s.encodingLimit()
 	for active := len(s.active); len(f.groups) > 0 && s.encoding < limit && active < 2*limit && s.visit(); f.groups = f.groups[1:] {
 		g := f.groups[0]
@@ -99,6 +113,10 @@ func (s *step) encode() {
 			}
 			continue
 		}
+		if inFlight > 0 && inFlight+l.parity() > free/encodeShare {
+			return
+		}
+		inFlight += l.parity()
 		s.begin(&fsm.BeginStripe{Data: l.data(), Parity: g[0].code.Parity}, l)
 		active++
 	}

@@ -69,7 +69,7 @@ func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []f
 		}
 		for _, num := range holders {
 			if !s.nodes[num].steady {
-				return false
+				return w.parity > 0 && s.nodes[num].up() && s.nodes[num].Inventoried // it will be soon; until then the parity counts as in flight
 			}
 			if num == keepers[i] {
 				continue

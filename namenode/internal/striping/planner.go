@@ -56,6 +56,8 @@ type work struct {
 	failed  fsm.NodeNum // whose task has failed last
 	reserve bool        // its orders may use the reserves of full disks
 
+	parity int64 // bytes that a new stripe takes until its excess replicas are gone
+
 	// Of a stripe that is not sealed:
 	replaces dfs.ChunkID
 	keepers  []fsm.NodeNum
@@ -118,7 +120,7 @@ type Proposal struct {
 func (p *Planner) Applied(proposal Proposal, result fsm.Result) {
 	switch command := proposal.Command.(type) {
 	case *fsm.BeginStripe:
-		p.active[result.First] = &work{keepers: proposal.layout.keepers, reserve: proposal.layout.reserve}
+		p.active[result.First] = &work{keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
 	case *fsm.ReplaceStripe:
 		p.active[result.First] = &work{keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, replaces: command.Stripe}
 	case *fsm.SealStripe:

@@ -62,7 +62,7 @@ func (s *site) hasLiveReplica(c *fsm.Chunk) bool {
 func (s *site) lostChunks() (lost map[dfs.ChunkID]bool, twins map[dfs.SHA256]dfs.ChunkID) {
 	lost = make(map[dfs.ChunkID]bool)
 	twins = make(map[dfs.SHA256]dfs.ChunkID)
-	for file := range s.State.Walk {
+	for file := range s.State.WalkDistinct {
 		for i := range file.Contents {
 			c := &file.Contents[i]
 			if len(lost) == maxLost || s.hasLiveReplica(c) {
@@ -83,7 +83,7 @@ func (s *site) lostChunks() (lost map[dfs.ChunkID]bool, twins map[dfs.SHA256]dfs
 	if len(twins) == 0 {
 		return lost, nil
 	}
-	for file := range s.State.Walk {
+	for file := range s.State.WalkDistinct {
 		for i := range file.Contents {
 			c := &file.Contents[i]
 			if known, wanted := twins[digestOf(c)]; wanted && c.ID > known && s.hasLiveReplica(c) {
