@@ -128,6 +128,10 @@ system: ## a random history of users, operator and faults against real servers; 
 system-ci: ## the same with fixed seeds, in about four minutes
 	DFS_FAULTS=2m DFS_SYSTEM_SEEDS='2 3 5' $(GO) test -vet=off -count=1 -parallel 3 -timeout 20m -v ./test/system
 
+.PHONY: simulation
+simulation: ## the planners on CLUSTERS=2000 random clusters of unequal disks, from SEED=1 on
+	GOGC=800 $(GO) test -count=1 -timeout 2h -run '^TestSimulation$$' ./namenode/internal/striping -clusters $(or $(CLUSTERS),2000) -seed $(or $(SEED),1)
+
 .PHONY: faults-extents
 faults-extents: ## scattered writes beyond the bound of a file's extents, which compaction has to keep up with
 	DFS_LONG=1 $(GO) test -count=1 -v -run '^TestWritesOutrunCompaction$$' ./internal/testbed/inproc

@@ -91,7 +91,7 @@ func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 
 // move tells whether a stripe can keep its code.
 func (d *drainCheck) move(shards []fsm.Chunk) bool {
-	keepers := d.eventualKeepers(shards)
+	keepers := d.eventualKeepers(shards, (*node).takes)
 	for i, keeper := range keepers {
 		if !slices.Contains(shards[i].Replicas, keeper) {
 			d.add(keeper, shards[i].Size)
