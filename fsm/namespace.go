@@ -307,7 +307,7 @@ func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	attributes, err := n.Attributes().Change(c.Set, c.Remove)
+	attributes, err := tx.mergeAttributes(n.Attributes(), c.Set, c.Remove)
 	if err := cmp.Or(err, tx.checkPolicy(c.Set), tx.checkCondition(&c.If, n, path, false), checkAttributes(n, attributes, path.String())); err != nil {
 		return Result{}, err
 	}

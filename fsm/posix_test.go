@@ -67,6 +67,7 @@ func TestPosixACLUnderClientsThatKnowOnlyModes(t *testing.T) {
 		}{
 			{upload(), "", shared},
 			{upload("mode", "600"), "", ""},
+			{r.set("/f", "mode", "600"), shared, masked},
 			{&ChangeNode{At: r.ref("/f"), Set: attributes(t, "mode", "600")}, shared, masked},
 			{r.set("/f", "color", "red"), shared, shared},
 		} {
