@@ -42,8 +42,13 @@ func TestDeletion(t *testing.T) {
 
 // deleteTree deletes under load. That ends after loadedTime at the latest, or it would fill the namespace.
 func (r *run) deleteTree(dir string) {
-	leader, rate := r.Leader(), r.load.meter()
-	ordered := func() float64 { return r.metric(leader, "dfs_namenode_deletes_ordered_total") }
+	rate := r.load.meter()
+	ordered := func() (sum float64) {
+		for _, id := range r.NameNodes() { // the leader may change
+			sum += r.metric(id, "dfs_namenode_deletes_ordered_total")
+		}
+		return sum
+	}
 	_, stop := r.load.start(r.t.Context(), math.MaxInt64)
 	time.Sleep(baseline)
 	before, earlier := rate(), ordered()
@@ -64,7 +69,7 @@ func (r *run) deleteTree(dir string) {
 	}
 	r.row("longest pause of a client", "%.2f s", longest.Seconds())
 	r.until("all replicas are deleted", func() bool {
-		if ordered()-earlier < 0.99*replicas { // fsck looks at all files
+		if ordered()-earlier < replicas*2/3 { // each chunk has two replicas at least, and fsck is slow
 			return false
 		}
 		report, err := admin.New(r.load.client).Fsck(r.t.Context())
