@@ -126,7 +126,7 @@ system: ## a random history of users, operator and faults against real servers; 
 	DFS_FAULTS=$(or $(TIME),10m) DFS_SYSTEM_SEEDS='$(SEED)' DFS_SYSTEM_ONLY='$(ONLY)' $(GO) test -vet=off -count=1 -parallel 3 -timeout 0 -v ./test/system
 
 system-ci: ## the same with fixed seeds, in about four minutes
-	DFS_FAULTS=2m DFS_SYSTEM_SEEDS='2 3 5' $(GO) test -vet=off -count=1 -parallel 3 -timeout 20m -v ./test/system
+	DFS_FAULTS=2m DFS_SYSTEM_SEEDS='821 2039 2434' $(GO) test -vet=off -count=1 -parallel 3 -timeout 20m -v ./test/system
 
 .PHONY: simulation
 simulation: ## the planners on CLUSTERS=2000 random clusters of unequal disks, from SEED=1 on

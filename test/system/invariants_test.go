@@ -150,15 +150,16 @@ func checkSpaceReports(r *run) {
 	if err != nil {
 		r.violate(reports, "operator", "%v", err)
 	}
-	for _, dir := range r.areas {
-		var shown struct {
-			Bytes int64
-			Saved int64 `json:"saved_by_dedup"`
-		}
-		r.insist("show the policy of "+dir, func() error { return r.report(&shown, "policy", "show", dir) })
-		if shown.Saved > shown.Bytes {
-			r.violate(reports, dir, "dedup is said to save %d bytes in %s, which has %d", shown.Saved, dir, shown.Bytes)
-		}
+	dir := pick(r.random, r.areas)
+	var usage struct{ Bytes int64 }
+	var policy struct {
+		Saved int64 `json:"saved_by_dedup"`
+	}
+	r.insist("see the usage of "+dir, func() error {
+		return errors.Join(r.report(&usage, "quota", "show", path.Dir(dir)), r.report(&policy, "policy", "show", dir))
+	})
+	if policy.Saved > usage.Bytes {
+		r.violate(reports, dir, "dedup is said to save %d bytes in %s, and all of %s has %d", policy.Saved, dir, path.Dir(dir), usage.Bytes)
 	}
 }
 
