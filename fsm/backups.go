@@ -79,6 +79,48 @@ func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.backups.Report(row, tx.clock)
 }
 
+// ReportOutcome notes how a run of a watched copy has ended or, with a Lease, that it has begun. A
+// run whose lease ends before its outcome is reported has failed.
+type ReportOutcome struct {
+	Path    dfs.Path
+	Target  string
+	Problem string // "" after a success
+	Lease   uint64
+}
+
+func (c *ReportOutcome) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	codec.Text(x, &c.Target, dfs.MaxTargetLength)
+	codec.Text(x, &c.Problem, dfs.MaxProblemLength)
+	x.Uint(&c.Lease)
+}
+
+func (c *ReportOutcome) permit(v View) error { return v.Demand(dfs.RightBackup, c.Path) }
+
+func (c *ReportOutcome) apply(tx *transaction) (Result, error) {
+	if !utf8.ValidString(c.Problem) || strings.ContainsFunc(c.Problem, unicode.IsControl) {
+		return Result{}, dfs.Errorf(dfs.Invalid, "the problem of a report must be UTF-8 without control characters")
+	}
+	return Result{}, tx.backups.Update(backups.Copy{Dir: c.Path, Target: c.Target}, func(row *backups.Copy) {
+		if c.Lease != 0 {
+			row.Problem = tx.problemOf(row) // until this run succeeds
+		} else {
+			row.Problem = c.Problem
+		}
+		row.Lease = c.Lease
+	})
+}
+
+// problemOf says why the last run of a copy has failed; "" if it has not.
+func (s *tables) problemOf(c *backups.Copy) string {
+	if _, running := s.leases.Get(c.Lease); c.Lease != 0 && !running {
+		return "it was killed, or lost its connection to the cluster"
+	}
+	return c.Problem
+}
+
+func (c *ImportKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
+
 func (c *AddKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
 
 func (c *ChangeGrants) tailLevel() uint64 {
@@ -86,6 +128,9 @@ func (c *ChangeGrants) tailLevel() uint64 {
 }
 
 func levelOfGrants(grants []dfs.Grant) uint64 {
+	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Right >= dfs.RightBackupAll }) {
+		return archiveLevel
+	}
 	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Right >= dfs.RightBackup }) {
 		return GrantsLevel
 	}
@@ -134,17 +179,18 @@ func (s *State) SnapshotNames(dir uint64) (names []string) {
 
 // OffsiteCopy is an off-site copy whose lag is watched.
 type OffsiteCopy struct {
-	Dir    dfs.Path
-	Target string
-	Every  time.Duration // 0 when its runs follow no schedule
-	Point  string        // the last complete restore point; "" before the first
-	Taken  time.Time     // when its snapshot was taken, or else when the first run began
+	Dir     dfs.Path
+	Target  string
+	Every   time.Duration // 0 when its runs follow no schedule
+	Point   string        // the last complete restore point; "" before the first
+	Taken   time.Time     // when its snapshot was taken, or else when the first run began
+	Problem string        // why the last run has failed, if it has
 }
 
 // OffsiteCopies returns them by directory and target.
 func (s *State) OffsiteCopies() (all []OffsiteCopy) {
 	for _, c := range s.backups.Copies() {
-		all = append(all, OffsiteCopy{c.Dir, c.Target, time.Duration(c.Seconds) * time.Second, c.Point, time.UnixMilli(c.Taken).UTC()})
+		all = append(all, OffsiteCopy{c.Dir, c.Target, time.Duration(c.Seconds) * time.Second, c.Point, time.UnixMilli(c.Taken).UTC(), s.problemOf(c)})
 	}
 	return all
 }

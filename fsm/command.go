@@ -111,6 +111,10 @@ var kinds = [...]kind{
 	88: of[FinishSave](8),
 	89: of[ReclaimLocks](8),
 	92: of[ExchangeNames](PosixLevel),
+	96: of[RestoreVersion](8),
+	97: of[RestoreSettings](8),
+	98: of[RestoreKey](8),
+	99: of[ReportOutcome](8),
 
 	100: of[ApplyPolicy](8),
 	101: of[beginUploadOwn](8),

@@ -23,10 +23,15 @@ func (s *tables) scopesAt(path dfs.Path) []access.Scope {
 	if s.level < originsLevel || !s.buckets.Denies() {
 		return scopes
 	}
-	for ; path != original; path, original = path.Parent(), originalOf(path.Parent()) {
-		if dir, err := s.tree.ResolveDirectory(path); err == nil {
-			scopes = s.withFormerScope(scopes, original, dir.ID)
+	if path == original {
+		return scopes
+	}
+	way := s.tree.Way(path)
+	for depth := len(path.Names()); depth > 0; depth-- {
+		if depth <= len(way) && way[depth-1].InSnapshot() && s.buckets.Get(way[depth-1].ID) != nil {
+			scopes = s.withFormerScope(scopes, originalOf(path), way[depth-1].ID)
 		}
+		path = path.Parent()
 	}
 	return scopes
 }

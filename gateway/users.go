@@ -52,7 +52,7 @@ func (g *Gate) Login(ctx context.Context, text string) (User, error) {
 		return User{}, err
 	}
 	defer g.strange.Release(1)
-	user, err := g.newUser(string(key.ID), text)
+	user, err := g.newUser(string(key.ID), g.localForm(key))
 	if err != nil {
 		return User{}, err
 	}

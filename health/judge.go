@@ -27,6 +27,7 @@ const (
 	BackupFailing    Cause = "backup_failing"
 	BackupOld        Cause = "backup_old"
 	OffsiteLate      Cause = "offsite_late"
+	OffsiteFailed    Cause = "offsite_failed"
 	NoBackups        Cause = "no_backups"
 	LeaderUnstable   Cause = "leader_unstable"
 	ClockWrong       Cause = "clock_wrong"

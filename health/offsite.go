@@ -12,9 +12,10 @@ const lateOffsite = 2
 type Offsite struct {
 	Dir      string  `json:"dir"`
 	Target   string  `json:"target"`
-	Interval float64 `json:"interval_seconds"` // 0: its runs follow no schedule, so it is never late
-	Point    string  `json:"point,omitempty"`  // the last complete restore point
-	Lag      float64 `json:"lag_seconds"`      // since that point's snapshot, or else since the first run began
+	Interval float64 `json:"interval_seconds"`  // 0: its runs follow no schedule, so it is never late
+	Point    string  `json:"point,omitempty"`   // the last complete restore point
+	Lag      float64 `json:"lag_seconds"`       // since that point's snapshot, or else since the first run began
+	Problem  string  `json:"problem,omitempty"` // why the last run has failed or left something out
 }
 
 // Progress says how far the copy is behind.
@@ -27,8 +28,16 @@ func (c Offsite) Progress() string {
 
 func (j *judge) offsite() {
 	for _, c := range j.Offsite {
+		subject := shellWord(c.Dir) + " " + shellWord(c.Target)
+		if c.Problem != "" {
+			state := Healthy // a copy by hand does not change the exit code of 'dfs status'
+			if c.Interval > 0 {
+				state = AtRisk
+			}
+			j.add(OffsiteFailed, state, subject, fmt.Sprintf("The last off-site run of %s to %s failed: %s.", c.Dir, c.Target, strings.ReplaceAll(c.Problem, "`", "'")),
+				fmt.Sprintf("Remove the cause, and repeat the run. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
+		}
 		if c.Interval > 0 && c.Lag > lateOffsite*c.Interval {
-			subject := shellWord(c.Dir) + " " + shellWord(c.Target)
 			j.add(OffsiteLate, AtRisk, subject, fmt.Sprintf("The off-site copy of %s to %s is late: %s.", c.Dir, c.Target, c.Progress()),
 				fmt.Sprintf("Check that its `dfs offsite run` is running, and read its log. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
 		}

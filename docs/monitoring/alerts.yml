@@ -94,11 +94,11 @@ groups:
         annotations:
           summary: "NameNode {{ $labels.subject }} keeps no fresh backups."
       - alert: DFSOffsiteLate
-        expr: max by (subject) (dfs_cluster_finding{cause="offsite_late"})
+        expr: max by (subject) (dfs_cluster_finding{cause=~"offsite_late|offsite_failed"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The off-site copy {{ $labels.subject }} is more than two intervals behind."
+          summary: "The off-site copy {{ $labels.subject }} is more than two intervals behind, or its last run failed."
       - alert: DFSOpen
         expr: max(dfs_cluster_finding{cause="cluster_open"})
         for: 1h

@@ -114,6 +114,9 @@ func (q *Request) concerns(dir string) bool {
 
 func (r Rights) denies(q *Request, key *Key) bool {
 	base := r.ask(q, key)
+	if q.Right == dfs.RightRead && key.has(dfs.RightBackupAll, q.Path) {
+		return key.Policy.denies(q, base) // only admins set this one
+	}
 	for _, s := range q.Above {
 		asked := base
 		if q.in(&asked, s.Bucket.Name, s.Dir.String()); q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&asked) {

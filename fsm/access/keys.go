@@ -24,6 +24,7 @@ type Key struct {
 	Root       dfs.Path    // the directory that its holder sees as /
 	Grants     []dfs.Grant // never changed, only replaced
 	Policy     KeyPolicy   // from level 6 on
+	Forms      []KeyForm   // of a restored key, until it is renewed; from level 8 on
 }
 
 // Sealed is the secret of a key as a secret of the cluster has encrypted it.
@@ -80,6 +81,9 @@ func (k *Keys) Reseal(id dfs.KeyID, generation uint64, secret Sealed) error {
 		return noKey(id)
 	}
 	key := *old
+	if generation != key.Generation {
+		key.Forms = nil
+	}
 	key.Generation, key.Secret = generation, secret
 	k.byID.Set(id, &key)
 	return nil

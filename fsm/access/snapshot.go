@@ -81,6 +81,12 @@ func (k *Keys) Code(x *document.Coder) {
 			}
 		})
 		r.policy.code(x)
+		document.List(x, "forms", &r.Forms, func(form *KeyForm, x *document.Coder) {
+			for x.Fields() {
+				document.Text(x, "fingerprint", &form.CA)
+				document.Number(x, "generation", &form.Generation, math.MaxUint64)
+			}
+		})
 	})
 	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ {
 		if err := k.take(records[i]); err != nil {

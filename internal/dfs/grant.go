@@ -15,16 +15,19 @@ const (
 	RightAdmin   Right = 6 // everything, as whoever has the secret of the cluster
 	RightBackup  Right = 7 // read, and keep off-site copies: their snapshots, lock and reports; from level 6 on
 	RightBuckets Right = 8 // create buckets directly in the path, and own those; from level 6 on
+
+	RightBackupAll  Right = 9  // backup, and no bucket policy denies its reads; from level 8 on
+	RightBackupKeys Right = 10 // export all keys, credentials and webhooks with their secrets; from level 8 on
 )
 
 // rightNames are the rights as people write them.
 var rightNames = [...]string{
 	RightRead: "read", RightAdd: "add", RightWrite: "write", RightOwn: "own", RightMetrics: "metrics", RightAdmin: "admin",
-	RightBackup: "backup", RightBuckets: "buckets",
+	RightBackup: "backup", RightBuckets: "buckets", RightBackupAll: "backup-all", RightBackupKeys: "backup-keys",
 }
 
 // LastRight is the highest of the rights.
-const LastRight = RightBuckets
+const LastRight = RightBackupKeys
 
 // String returns the word for the right.
 func (r Right) String() string {
@@ -36,7 +39,7 @@ func (r Right) String() string {
 
 // OnPaths tells whether the right is one on paths, not on the whole cluster.
 func (r Right) OnPaths() bool {
-	return r >= RightRead && r <= RightOwn || r == RightBackup || r == RightBuckets
+	return r >= RightRead && r <= RightOwn || r == RightBackup || r == RightBuckets || r == RightBackupAll
 }
 
 // includes tells whether who has r may do what other allows.
@@ -46,8 +49,8 @@ func (r Right) includes(other Right) bool {
 		return true
 	case r == RightWrite, r == RightOwn:
 		return other < r // all on paths below it
-	case r == RightBackup:
-		return other == RightRead
+	case r == RightBackup, r == RightBackupAll:
+		return other == RightRead || other == RightBackup
 	}
 	return false
 }
@@ -72,7 +75,7 @@ func (g Grant) Includes(other Grant) bool {
 }
 
 // ParseGrant accepts "read:/path", "add:/path", "write:/path", "own:/path", "backup:/path",
-// "buckets:/path", "metrics" and "admin".
+// "backup-all:/path", "buckets:/path", "backup-keys", "metrics" and "admin".
 func ParseGrant(text string) (Grant, error) {
 	name, path, hasPath := strings.Cut(text, ":")
 	for i, known := range rightNames {
@@ -92,7 +95,7 @@ func ParseGrant(text string) (Grant, error) {
 		below, err := ParsePath(path)
 		return Grant{right, below}, err
 	}
-	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, buckets:/path, metrics or admin", text)
+	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, backup-all:/path, buckets:/path, backup-keys, metrics or admin", text)
 }
 
 // ParseGrants is ParseGrant for each text.

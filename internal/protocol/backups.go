@@ -30,6 +30,7 @@ type SettingsReply struct {
 	Schedule   dfs.Schedule     `json:"schedule"`
 	Quotas     []DirectoryQuota `json:"quotas"`
 	Cursor     string           `json:"cursor,omitempty"`
+	Offsite    []KnownCopy      `json:"offsite,omitempty"` // for a caller with the grant backup
 }
 
 // DirectoryQuota is the quota of the directory with an inode.
@@ -47,4 +48,59 @@ type AliasesReply struct {
 type Alias struct {
 	Name string `json:"name"`
 	Key  string `json:"key"`
+}
+
+// QueryVersionsOf names the bucket whose noncurrent versions GET /export returns.
+const QueryVersionsOf = "versions_of"
+
+// ExportPage answers GET /export. Cursor and Version say where to go on; no Cursor is the end.
+type ExportPage struct {
+	Entries []Exported    `json:"entries"`
+	Cursor  string        `json:"cursor,omitempty"`
+	Version dfs.VersionID `json:"version_id,omitempty"`
+}
+
+// Exported is an fsm.Exported. Only a bucket has a Path: its present one.
+type Exported struct {
+	Entry
+	Key      *string              `json:"key,omitempty"`
+	Object   *dfs.ArchivedVersion `json:"object,omitempty"`
+	Bucket   *dfs.ArchivedBucket  `json:"bucket,omitempty"`
+	Schedule dfs.Schedule         `json:"schedule,omitzero"`
+	Modified int64                `json:"modified_ms,omitempty"`
+	Unlisted string               `json:"unlisted,omitempty"`
+	Withheld string               `json:"withheld,omitempty"`
+}
+
+// RestoreVersionRequest is the body of POST /restore/version.
+type RestoreVersionRequest struct {
+	Path    string              `json:"path" dfs:"required"`
+	Key     string              `json:"key" dfs:"required"`
+	Version dfs.ArchivedVersion `json:"version"`
+	Staged  string              `json:"staged,omitempty"`
+	ACL     string              `json:"acl,omitempty"`
+	Replace bool                `json:"replace,omitempty"`
+}
+
+// RestoreSettingsRequest is the body of POST /restore/settings.
+type RestoreSettingsRequest struct {
+	Path     string             `json:"path" dfs:"required"`
+	ACL      string             `json:"acl,omitempty"`
+	Modified int64              `json:"modified_ms,omitempty"`
+	Bucket   dfs.ArchivedBucket `json:"bucket,omitzero"`
+	Replace  bool               `json:"replace,omitempty"`
+}
+
+// OutcomeRequest is the body of POST /offsite/outcome.
+type OutcomeRequest struct {
+	Path    string `json:"path" dfs:"required"`
+	Target  string `json:"target" dfs:"required"`
+	Problem string `json:"problem,omitempty"`
+	Lease   uint64 `json:"lease,omitempty"`
+}
+
+// KnownCopy is the last restore point that was reported for a target.
+type KnownCopy struct {
+	Target string `json:"target"`
+	Point  string `json:"point"`
 }

@@ -48,6 +48,7 @@ var sent = []any{
 	protocol.Pinned{}, protocol.EventPage{},
 	protocol.WriteRequest{}, protocol.WriteReply{}, protocol.LinkRequest{}, protocol.AssembleRequest{},
 	protocol.ScheduleRequest{}, protocol.OffsiteRequest{}, protocol.SettingsReply{}, protocol.AliasesReply{},
+	protocol.ExportPage{}, protocol.OutcomeRequest{}, protocol.RestoreVersionRequest{}, protocol.RestoreSettingsRequest{}, dfs.ArchivedAccess{},
 	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
 	protocol.ExamineRequest{}, protocol.ClaimRequest{}, protocol.ClaimReply{}, protocol.ContentRequest{}, protocol.ContentReply{}, dfs.Content{},

@@ -88,6 +88,14 @@ var (
 	UpdateObject   = add(Route{post, "/object", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, Short})
 	DeleteObject   = add(Route{post, "/object/delete", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short})
 	ListObjects    = add(Route{get, "/objects", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "objects", MaxListLimit}, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryVersions, QueryLimit, QueryConsistency}, 0})
+	// These carry what only off-site copies need.
+	Export          = add(Route{get, "/export", nameNode, Read, Linearizable, ClientClass, noBody, Answer{Bytes: 8 << 20}, Parameters{QueryPath, QueryVersionsOf, QueryCursor, QueryVersion, QueryConsistency}, 0})
+	ExportAccess    = add(Route{get, "/export/access", nameNode, Read, Linearizable, WaitingClass, noBody, Answer{Bytes: 192 << 20}, staleQuery, 0})
+	ReportOutcome   = add(Route{post, "/offsite/outcome", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})
+	RestoreVersion  = add(Route{post, "/restore/version", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
+	RestoreSettings = add(Route{post, "/restore/settings", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
+	RestoreKey      = add(Route{post, "/restore/key", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
+
 	// These are for access to buckets, S3 credentials and webhooks.
 	CreateBucket     = add(Route{post, "/buckets/create", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
 	GetBucketAccess  = add(Route{get, "/buckets/access", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QuerySetting, QueryConsistency}, 0})

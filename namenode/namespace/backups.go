@@ -41,6 +41,11 @@ func (n *Namespace) getSettings(c *calls.Call) (calls.Reply, error) {
 		if reply.Schedule, err = v.Schedule(path); err != nil {
 			return err
 		}
+		for _, known := range s.OffsiteCopies() {
+			if known.Dir == path && v.May(dfs.RightBackup, path) {
+				reply.Offsite = append(reply.Offsite, protocol.KnownCopy{Target: known.Target, Point: known.Point})
+			}
+		}
 		next, err := v.Quotas(path, from, protocol.DefaultListLimit, func(inode uint64, quota dfs.Quota) {
 			reply.Quotas = append(reply.Quotas, protocol.DirectoryQuota{Inode: inode, Quota: quota})
 		})

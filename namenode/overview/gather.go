@@ -90,7 +90,7 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 		})
 		for _, c := range state.OffsiteCopies() {
 			lag := max(0, s.Time.Sub(c.Taken).Seconds())
-			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag})
+			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag, Problem: c.Problem})
 		}
 		for _, w := range state.Webhooks() {
 			shown := health.Webhook{Name: w.Name, Queued: int64(len(w.Events)), Dropped: int64(w.Dropped)}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/hmac"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -145,11 +144,8 @@ func (s *Security) getSigners(c *calls.Call) (calls.Reply, error) {
 		}
 	}
 	if key != nil {
-		if opened, err := k.Open(key); err == nil { // likewise
-			for _, secret := range slices.Backward(k.Policy.Secrets) {
-				opened.CA = secret.Fingerprint
-				reply.Signers = append(reply.Signers, protocol.S3Signer{Secret: opened.Text(), Key: key.ID, Behalf: protocol.Behalf{Key: key.ID, Generation: key.Generation}.String()})
-			}
+		for _, text := range textsOf(k, key) {
+			reply.Signers = append(reply.Signers, protocol.S3Signer{Secret: text, Key: key.ID, Behalf: protocol.Behalf{Key: key.ID, Generation: key.Generation}.String()})
 		}
 	}
 	if err == nil && reply.Signers == nil {

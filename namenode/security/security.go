@@ -70,6 +70,8 @@ func (s *Security) Endpoints() []calls.Endpoint {
 		{Route: protocol.ListTokens, Serve: s.secured(s.listTokens)},
 		{Route: protocol.RevokeToken, Serve: s.secured(s.revokeToken)},
 		{Route: protocol.RedeemToken, Serve: s.redeemToken},
+		{Route: protocol.ExportAccess, Serve: s.exportAccess},
+		{Route: protocol.RestoreKey, Serve: s.secured(s.restoreKey)},
 		{Route: protocol.UseSecret, Serve: s.secured(s.useSecret)},
 		{Route: protocol.DropSecret, Serve: s.secured(s.dropSecret)},
 	}

@@ -27,9 +27,15 @@ type Copy struct {
 	Seconds int64  // between two runs; 0 when they follow no schedule
 	Point   string // the last complete restore point; "" before the first
 	Taken   int64  // when its snapshot was taken, or else when the first run began
+	Problem string // why the last run has failed; from level 8 on
+	Lease   uint64 // of a run whose outcome is not reported yet; likewise
 }
 
 func (c *Copy) key() string { return c.Dir.String() + "\x00" + c.Target }
+
+func (c *Copy) unwatched() error {
+	return dfs.Errorf(dfs.NotFound, "no off-site copy of %s to %.200q is watched; 'dfs status' lists them", c.Dir, c.Target)
+}
 
 // Table is part of the replicated state. Its rows are never changed, only replaced.
 type Table struct {
@@ -98,15 +104,31 @@ func (t Table) Report(c Copy, now int64) error {
 	if c.Point == "" {
 		c.Point, c.Taken = old.Point, old.Taken
 	}
+	c.Lease = old.Lease
+	if c.Point == old.Point { // a runner before 0.7.0 reports a success only by a new point
+		c.Problem = old.Problem
+	}
 	c.Seconds, c.Taken = cmp.Or(c.Seconds, old.Seconds), min(c.Taken, now)
 	t.copies.Set(c.key(), &c)
+	return nil
+}
+
+// Update changes the row of a copy that is watched.
+func (t Table) Update(c Copy, change func(*Copy)) error {
+	old, known := t.copies.Get(c.key())
+	if !known {
+		return c.unwatched()
+	}
+	row := *old
+	change(&row)
+	t.copies.Set(c.key(), &row)
 	return nil
 }
 
 // Forget stops watching a copy.
 func (t Table) Forget(c Copy) error {
 	if _, known := t.copies.Delete(c.key()); !known {
-		return dfs.Errorf(dfs.NotFound, "no off-site copy of %s to %.200q is watched; 'dfs status' lists them", c.Dir, c.Target)
+		return c.unwatched()
 	}
 	return nil
 }
@@ -146,5 +168,7 @@ func (c *Copy) code(x *document.Coder) {
 		document.SomeNumber(x, "seconds", &c.Seconds, dfs.MaxInterval)
 		document.SomeText(x, "point", &c.Point)
 		document.Number(x, "taken_ms", &c.Taken, math.MaxInt64)
+		document.SomeText(x, "problem", &c.Problem)
+		document.SomeNumber(x, "lease", &c.Lease, math.MaxUint64)
 	}
 }

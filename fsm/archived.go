@@ -1,0 +1,258 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// The commands that bring back from an off-site archive what no ordinary command can set. They have
+// no permit, so they are for admins.
+
+// archiveLevel is the level of these commands, of the grants backup-all and backup-keys, and of the
+// outcomes of runs.
+const archiveLevel uint64 = 8
+
+// RestoreVersion inserts a version into the history of a key, at the place that its serial gives it,
+// in one step with its lock. The bucket's default retention does not apply, and nobody is notified.
+// A current version whose ID is taken, or which is not the newest, gets a new ID.
+type RestoreVersion struct {
+	Bucket  dfs.Path
+	Key     string
+	Version dfs.ArchivedVersion
+	Staged  dfs.Path // the unversioned file that becomes the version; zero for a delete marker
+	ACL     string
+	Replace bool // a current file may become noncurrent
+}
+
+func (c *RestoreVersion) code(x *codec.Coder) {
+	x.Path(&c.Bucket)
+	x.Key(&c.Key)
+	x.Uint(&c.Version.Serial)
+	x.Bool(&c.Version.Null)
+	x.Bool(&c.Version.Marker)
+	x.Int(&c.Version.Since)
+	x.ObjectLock(&c.Version.Lock)
+	x.SomePath(&c.Staged)
+	codec.Text(x, &c.ACL, iam.MaxSetting)
+	x.Bool(&c.Replace)
+}
+
+func (*RestoreVersion) grows() bool { return true }
+
+func (c *RestoreVersion) apply(tx *transaction) (Result, error) {
+	slot, err := tx.tree.Locate(c.Bucket, c.Key)
+	if err != nil {
+		return Result{}, err
+	}
+	if slot.Config().Versioning == "" {
+		return Result{}, dfs.Errorf(dfs.Invalid, "%s is not versioned", c.Bucket)
+	}
+	staged, content, err := c.content(tx)
+	if err := cmp.Or(c.Version.Check(), err, tx.checkNewLock(&slot, c.Bucket, c.Version.Lock)); err != nil {
+		return Result{}, err
+	}
+	version := c.Version
+	latest := tx.tree.Latest(&slot)
+	newest := latest == nil || latest.ArchivedVersion().Serial < version.Serial
+	switch taken := tx.tree.HasVersion(&slot, version); {
+	case version.Since == 0 && (taken || !newest):
+		version.Serial = tx.tree.NextID
+		version.Null = false
+		newest = true
+	case taken:
+		return Result{}, dfs.Errorf(dfs.Exists, "%.200q has another version with the ID %s", c.Key, version.ID())
+	}
+	if !newest {
+		tx.tree.InsertVersion(&slot, content, version)
+	} else if err := c.insertNewest(tx, &slot, content, version); err != nil {
+		return Result{}, err
+	}
+	if staged != nil {
+		tx.tree.Supersede(staged.Place(), nil, tx.supersession(c.Staged, false))
+		tx.emit(event.Event{Type: event.Delete, Path: c.Staged})
+	}
+	return Result{Version: version.ID(), Marker: version.Marker}, nil
+}
+
+// content returns the staged file, and a copy of its record with the ACL; nil for a delete marker.
+func (c *RestoreVersion) content(tx *transaction) (staged, content *tree.Inode, err error) {
+	if c.Version.Marker != c.Staged.IsZero() {
+		return nil, nil, dfs.Errorf(dfs.Invalid, "a version needs a staged file, and a delete marker takes none")
+	}
+	if c.Version.Marker {
+		return nil, nil, nil
+	}
+	if staged, err = tx.tree.File(c.Staged); err != nil {
+		return nil, nil, err
+	}
+	if !c.Staged.Within(c.Bucket) || tx.tree.Versioned(staged.Parent) || staged.Linked() {
+		return nil, nil, dfs.Errorf(dfs.Invalid, "a staged file lies in %s/%s, and has no hard links", c.Bucket, dfs.MultipartDir)
+	}
+	content, err = withACL(staged, c.ACL)
+	return staged, content, err
+}
+
+func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content *tree.Inode, version dfs.ArchivedVersion) error {
+	if slot.Current != nil && !c.Replace {
+		return dfs.Errorf(dfs.Exists, "%.200q exists in %s; ask for replace to supersede it", c.Key, c.Bucket)
+	}
+	at, path, err := tx.tree.Claim(slot)
+	if err != nil && !version.Marker {
+		return err
+	}
+	inserted := tx.tree.InsertVersion(slot, content, version)
+	switch {
+	case slot.Current == nil:
+	case slot.Current.Directory:
+		tx.releaseKey(slot, true)
+	default:
+		tx.emitRemoval(slot, slot.Current)
+		tx.tree.Demote(slot, tx.clock)
+	}
+	if !version.Marker {
+		tx.clearSlot(slot)
+		tx.emitParents(slot.Dir, slot.Missing())
+		tx.tree.Promote(inserted, at, tx.clock)
+		tx.emitContent(path, nil)
+	}
+	return nil
+}
+
+// withACL returns a copy of a record that has an ACL as it is, with its owner; "" changes nothing.
+func withACL(n *tree.Inode, acl string) (*tree.Inode, error) {
+	changed := *n
+	if acl == "" {
+		return &changed, nil
+	}
+	attributes, err := dfs.NewAttributes(map[string]string{iam.AttrACL: acl})
+	if err == nil {
+		attributes, err = n.Attributes().Change(attributes, nil)
+	}
+	changed.SetAttributes(attributes)
+	return &changed, err
+}
+
+// RestoreSettings gives a file or a directory settings as they were, without the checks of their
+// first setting: a public access block or the removal of a key may have come later.
+type RestoreSettings struct {
+	Path     dfs.Path
+	ACL      string // of an object
+	Modified int64  // of a directory; see tree.DirTimes
+	Bucket   dfs.ArchivedBucket
+	Replace  bool // also the settings that the bucket has
+}
+
+func (c *RestoreSettings) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	codec.Text(x, &c.ACL, iam.MaxSetting)
+	x.Int(&c.Modified)
+	x.BucketConfig(&c.Bucket.Config)
+	codec.Text(x, &c.Bucket.Name, dfs.MaxNameLength)
+	codec.Text(x, &c.Bucket.Owner, dfs.MaxNameLength)
+	codec.List(x, &c.Bucket.Settings, func(s *dfs.ArchivedSetting, x *codec.Coder) {
+		codec.Text(x, &s.Name, dfs.MaxNameLength)
+		codec.Text(x, &s.Value, iam.MaxSetting)
+	})
+	x.Bool(&c.Replace)
+}
+
+func (*RestoreSettings) grows() bool { return true }
+
+func (c *RestoreSettings) apply(tx *transaction) (Result, error) {
+	n, err := tx.tree.Lookup(c.Path)
+	if err != nil {
+		return Result{}, err
+	}
+	if !n.Directory && (c.Modified != 0 || c.Bucket.Name != "" || c.Bucket.Config != dfs.BucketConfig{}) {
+		return Result{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory", c.Path)
+	}
+	changed, badACL := withACL(n, c.ACL)
+	bucket, badBucket := c.bucket(tx, n)
+	if err := cmp.Or(badACL, badBucket, checkAttributes(n, changed.Attributes(), c.Path.String())); err != nil {
+		return Result{}, err
+	}
+	config, present := c.Bucket.Config, tx.tree.ConfigOf(n.ID)
+	if config.Versioning != "" && (c.Replace || present.Versioning == "" || config.ObjectLock && !present.ObjectLock) {
+		if _, err := (&SetBucket{Path: c.Path, BucketConfig: config}).apply(tx); err != nil {
+			return Result{}, err
+		}
+	}
+	if bucket != nil {
+		tx.buckets.Set(n.ID, bucket)
+	}
+	if changed.Attributes() != n.Attributes() || bucket != nil && n.Implicit {
+		tx.setAttributes(n, changed.Attributes())
+		tx.emit(event.Event{Type: event.Attributes, Path: c.Path})
+	}
+	if c.Modified > 0 {
+		tx.tree.SetModified(n.ID, min(c.Modified, tx.clock))
+	}
+	return Result{}, nil
+}
+
+// bucket returns the access settings that the directory gets, or nil. An owner who is no key is
+// dropped, so that a later key of that name does not get the bucket.
+func (c *RestoreSettings) bucket(tx *transaction, dir *tree.Inode) (*iam.Bucket, error) {
+	if c.Bucket.Name == "" {
+		return nil, nil
+	}
+	if c.Path.IsRoot() || dfs.CheckName(c.Bucket.Name) != nil || len(c.Bucket.Settings) > len(iam.Settings) {
+		return nil, dfs.Errorf(dfs.Invalid, "%s cannot be the bucket %.80q with %d settings", c.Path, c.Bucket.Name, len(c.Bucket.Settings))
+	}
+	old := tx.buckets.Get(dir.ID)
+	b := orZero(old)
+	b.Name = cmp.Or(b.Name, c.Bucket.Name)
+	if (c.Replace || b.Owner == "") && tx.keys.Get(dfs.KeyID(c.Bucket.Owner)) != nil {
+		b.Owner = c.Bucket.Owner
+	}
+	for _, s := range c.Bucket.Settings {
+		setting := iam.Setting(s.Name)
+		if b.Get(setting) != "" && !c.Replace {
+			continue
+		}
+		if setting == iam.SettingPolicy {
+			b.Name = c.Bucket.Name
+		}
+		if err := b.Set(setting, s.Value); err != nil {
+			return nil, err
+		}
+	}
+	return &b, tx.buckets.Admit(old, &b)
+}
+
+// RestoreKey makes a key with the secret, the maker and the policy that it had in another cluster.
+type RestoreKey struct {
+	Key     AddKey
+	Maker   string
+	Policy  string
+	Buckets dfs.Path // the directory of those that the policy names
+	Forms   []access.KeyForm
+}
+
+func (c *RestoreKey) code(x *codec.Coder) {
+	c.Key.code(x)
+	codec.Text(x, &c.Maker, dfs.MaxNameLength)
+	codec.Text(x, &c.Policy, iam.MaxKeyPolicy)
+	x.Path(&c.Buckets)
+	codec.List(x, &c.Forms, func(form *access.KeyForm, x *codec.Coder) {
+		x.Fingerprint(&form.CA)
+		x.Uint(&form.Generation)
+	})
+}
+
+func (*RestoreKey) grows() bool { return true }
+
+func (c *RestoreKey) apply(tx *transaction) (Result, error) {
+	policy, err := access.ParseKeyPolicy(c.Policy, c.Buckets)
+	if err := cmp.Or(err, tx.checkSealed(c.Key.Secret)); err != nil {
+		return Result{}, err
+	}
+	key := access.Key{ID: c.Key.ID, Generation: tx.applied, Secret: c.Key.Secret, Maker: dfs.KeyID(c.Maker), Root: c.Key.Root, Grants: c.Key.Grants, Forms: c.Forms}
+	return Result{}, tx.keys.Restore(key, policy)
+}
