@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"hash/maphash"
+	"path"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
@@ -63,4 +64,10 @@ func (c *census) vanished(earlier []marks) (count int64) {
 
 func tooMany(vanished, files int64, percent float64) bool {
 	return float64(vanished)*100 > percent*float64(files)
+}
+
+// counted tells whether the deletion check looks at an entry. Versions expire, and the parts of
+// multipart uploads, which points of 0.6.0 have, vanish by themselves.
+func counted(e *archive.Entry) bool {
+	return e.Type != archive.Directory && !e.Noncurrent() && path.Base(path.Dir(path.Dir(e.Path))) != dfs.MultipartDir
 }

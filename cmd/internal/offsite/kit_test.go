@@ -227,8 +227,8 @@ func (t *tree) Walk(context.Context) iter.Seq2[*archive.Entry, error] {
 	}
 }
 
-func (t *tree) Open(_ context.Context, path string) (File, error) {
-	return openFile{t, t.nodes[path]}, t.fault("open", path)
+func (t *tree) Open(_ context.Context, e *archive.Entry) (File, error) {
+	return openFile{t, t.nodes[e.Path]}, t.fault("open", e.Path)
 }
 
 type openFile struct {

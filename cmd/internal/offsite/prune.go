@@ -53,8 +53,8 @@ type pruner struct {
 	Pruned
 }
 
-// Prune deletes points, and then what nothing uses and is a week old. It goes by the store's own
-// times, which a runner cannot choose, and deletes nothing unless it can read all points.
+// Prune deletes points, and then what nothing uses and is a week old. Only the store's own times,
+// which a runner cannot choose, make a point due. It deletes nothing unless it can read all points.
 func Prune(ctx context.Context, a *archive.Archive, options PruneOptions) (Pruned, error) {
 	p := &pruner{PruneOptions: options, archive: a, packsOf: make(map[archive.Hash][]archive.Hash), used: make(map[string]bool), Pruned: Pruned{Points: []string{}}}
 	for _, step := range []func(context.Context) error{p.choose, p.readPages, p.checkDeletions, p.deletePoints, p.markUsed, p.sweep} {
@@ -103,6 +103,9 @@ func (p *pruner) choose(ctx context.Context) error {
 			c.keep, months = true, months-1
 		}
 	}
+	p.keepCopiedMonths()
+	p.orderCopies()
+	p.keepComplete()
 	return nil
 }
 
@@ -168,7 +171,7 @@ func (p *pruner) vanished(ctx context.Context, before, after *archive.Point) (in
 				return nil, err
 			}
 			for i := range page.Entries {
-				if e := &page.Entries[i]; e.Type != archive.Directory {
+				if e := &page.Entries[i]; counted(e) {
 					files = append(files, marksOf(e))
 				}
 			}

@@ -83,6 +83,9 @@ type Restored struct {
 	Bytes   int64  `json:"bytes"`
 	Present int64  `json:"already_there"`
 	Failed  int64  `json:"failed"` // also directories and pages
+
+	Versions int64    `json:"versions"` // noncurrent ones and delete markers that were written
+	LeftOut  []string `json:"left_out"` // kinds of things
 }
 
 // task is an entry that others wait for: a directory, or the first name of a linked file.
@@ -101,6 +104,7 @@ type restore struct {
 	RestoreOptions
 	reader  *archive.Reader
 	to      Destination
+	cluster Cluster // to, if it is one
 	workers *Workers
 
 	begun, empty bool
@@ -109,7 +113,12 @@ type restore struct {
 	dirs         map[int][]*task  // by depth
 	aliases      []func() error   // come last, or one could take the name of a directory
 
-	mu sync.Mutex // guards Restored
+	writing      sync.Map // a channel that is closed once a file is written, by its first chunk
+	versionPages []archive.PageRef
+	versionsLeft int64
+
+	mu      sync.Mutex            // guards what follows
+	damaged map[archive.Hash]bool // packs
 	Restored
 }
 
@@ -136,10 +145,26 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 		return Restored{}, err
 	}
 	r := &restore{RestoreOptions: options, to: to, linked: make(map[uint64]*task), dirs: make(map[int][]*task), Restored: Restored{Point: point.ID}}
+	r.damaged = make(map[archive.Hash]bool)
+	r.cluster, _ = to.(Cluster)
+	if r.cluster != nil && point.Access != nil && options.Path == "" {
+		if err := r.cluster.RestoreAccess(ctx, point, r.fail); err != nil {
+			return r.Restored, err
+		}
+	}
+	r.failOmissions(point)
 	var writing context.Context
 	r.workers, writing = NewWorkers(ctx)
 	r.reader = a.NewReader(writing, packs)
-	err = r.workers.Wait(r.writeAll(writing, point, a.ReadPages(writing, pages, pagesWith(point.Pages, options.Path))))
+	err = r.writeAll(writing, point, a.ReadPages(writing, pages, pagesWith(point.Pages, options.Path)))
+	if err == nil {
+		err = r.writeVersions(writing, point, a.ReadPages(writing, pages, r.versionPages))
+	}
+	err = r.workers.Wait(err)
+	r.LeftOut = r.leftOut(point)
+	if err == nil && len(r.damaged) > 0 {
+		_ = noteDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
+	}
 	if err == nil && !r.begun && r.Restored.Failed == 0 {
 		err = dfs.Errorf(dfs.NotFound, "point %s has no %.200q; --path is relative to %.200q", point.ID, options.Path, point.Dir)
 	}
@@ -176,8 +201,12 @@ func (r *restore) writeAll(ctx context.Context, point *archive.Point, pages iter
 		if last != "" && page.First <= last {
 			return overlap(point)
 		}
+		if slices.ContainsFunc(page.Entries, func(e archive.Entry) bool { return e.Noncurrent() }) {
+			r.versionPages = append(r.versionPages, page.PageRef)
+		}
 		for _, e := range page.Entries {
-			if last = e.Path; r.relative(&e) {
+			last = e.Path
+			if !e.Noncurrent() && r.relative(&e) {
 				if err := r.start(ctx, &e); err != nil {
 					return err
 				}
@@ -278,13 +307,16 @@ func (r *restore) outcome(e *archive.Entry, err error) error {
 	if err == nil {
 		return nil
 	}
-	path := strings.TrimPrefix(r.Path+"/"+e.Path, "/")
+	path := strings.TrimPrefix(r.Path+"/"+e.Label(), "/")
 	if e.Path == "" {
 		path = r.Path
 	}
 	code := dfs.CodeOf(err)
 	err = dfs.Errorf(code, "%.300q is not restored: %w", path, err)
-	local := []dfs.Code{dfs.Corrupt, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Invalid, dfs.TooLarge}
+	local := []dfs.Code{
+		dfs.Corrupt, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Invalid, dfs.TooLarge,
+		dfs.Forbidden, dfs.Retained, dfs.OverQuota, dfs.Conflict, dfs.ACLsDisabled,
+	}
 	if errors.As(err, new(unreadable)) || !slices.Contains(local, code) {
 		return err
 	}
@@ -304,14 +336,18 @@ func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) (err
 		return r.to.Mkdir(ctx, e, r.Force)
 	}
 	present := false
-	if !r.empty && !r.Force {
+	// A version is never written twice. One that was superseded during its run is listed twice.
+	if e.Noncurrent() || !r.empty && (!r.Force || r.versioned(e)) {
 		present, err = r.isPresent(ctx, e)
 	}
 	switch {
+	case present && r.cluster != nil:
+		err = r.cluster.Complete(ctx, e)
 	case err != nil || present:
 	case first != nil && first.succeeded() && first.entry.Version == e.Version:
 		err = r.to.Link(ctx, e, first.entry.Path, r.Force)
 	default:
+		defer r.awaitTwin(e)()
 		err = r.to.Write(ctx, e, r.content(e), r.Force)
 	}
 	if err != nil {
@@ -322,16 +358,39 @@ func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) (err
 	defer r.mu.Unlock()
 	if present {
 		r.Present++
+	} else if e.Noncurrent() {
+		r.Versions++
 	} else {
 		r.Files, r.Bytes = r.Files+1, r.Bytes+e.Size
 	}
 	return nil
 }
 
+// awaitTwin waits for a file that begins with the same chunk: dedup finds only what is committed.
+// The caller calls done after its own write.
+func (r *restore) awaitTwin(e *archive.Entry) (done func()) {
+	if r.cluster == nil || len(e.Content) == 0 {
+		return func() {}
+	}
+	chunk, own := e.Content[0].Chunk, make(chan struct{})
+	if other, busy := r.writing.LoadOrStore(chunk, own); busy {
+		<-other.(chan struct{})
+		return func() {}
+	}
+	return func() {
+		r.writing.Delete(chunk)
+		close(own)
+	}
+}
+
 func (r *restore) content(e *archive.Entry) Content {
 	return archive.Ahead(depthFor(e), e.Content, func(part archive.Range) (Piece, error) {
 		data, err := r.reader.Read(part)
-		if err != nil && !archive.IsDamage(err) {
+		if archive.IsDamage(err) {
+			r.mu.Lock()
+			r.damaged[part.Pack] = true
+			r.mu.Unlock()
+		} else if err != nil {
 			err = unreadable{err}
 		}
 		r.Progress.Bytes.Add(int64(len(data)))
@@ -340,7 +399,7 @@ func (r *restore) content(e *archive.Entry) Content {
 }
 
 // isPresent tells whether an earlier restore has written an entry. Anything else in its place is
-// an error.
+// an error, unless Write has to judge that.
 func (r *restore) isPresent(ctx context.Context, e *archive.Entry) (bool, error) {
 	there, err := r.to.Find(ctx, e)
 	if err != nil || there == nil {
@@ -354,7 +413,7 @@ func (r *restore) isPresent(ctx context.Context, e *archive.Entry) (bool, error)
 			same, err = r.hasContent(there, e)
 		}
 	}
-	if err == nil && !same {
+	if err == nil && !same && !r.Force && !e.Noncurrent() {
 		err = dfs.Errorf(dfs.Exists, "something else is in its place; give --force to replace that")
 	}
 	return same, err

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -26,8 +27,8 @@ type Snapshot interface {
 	// Walk yields all entries without their Content, in the order of their paths. An error is the
 	// last thing it yields.
 	Walk(ctx context.Context) iter.Seq2[*archive.Entry, error]
-	// Open reads no data yet.
-	Open(ctx context.Context, path string) (File, error)
+	// Open reads no data yet. Errors, also of the File: Unreadable and ErrDestroyed.
+	Open(ctx context.Context, e *archive.Entry) (File, error)
 }
 
 // File is one of a Snapshot.
@@ -41,6 +42,12 @@ type File interface {
 type RunOptions struct {
 	MaxDelete float64       // percent of the files that may have vanished
 	LockFor   time.Duration // 0 for no object lock
+	Scope     archive.Scope
+	Known     string // the last point that the source knows the archive to have; "" for none
+	// Unlisted is what the snapshot could not list. Omits, unless nil, tells whether it leaves a path
+	// out for that or another reason; such a file has not vanished.
+	Unlisted []archive.Omission
+	Omits    func(path string) bool
 	// Began is called once the archive is known to be that of the origin, with its newest point
 	// or nil.
 	Began    func(newest *archive.Point)
@@ -63,12 +70,15 @@ type run struct {
 	base      *archive.Point                // the newest readable point, or nil
 	baseFiles []marks                       // of its readable pages
 	basePages map[archive.Hash]archive.Hash // their names, by their sums
+
+	unread    sync.Map // the errors of the files that are left out, by path
+	anyUnread atomic.Bool
 }
 
 // Run adds a restore point of a snapshot. It replaces and deletes nothing. After a failure, the
 // next run does not send again what this one has noted in checkpoints.
 func Run(ctx context.Context, a archive.Archive, origin archive.Origin, snapshot Snapshot, options RunOptions) (*archive.Point, error) {
-	r := &run{RunOptions: options, archive: &a, snapshot: snapshot, point: archive.Point{Origin: origin}, index: newIndex()}
+	r := &run{RunOptions: options, archive: &a, snapshot: snapshot, point: archive.Point{Origin: origin, Scope: options.Scope}, index: newIndex()}
 	for _, step := range []func(context.Context) error{r.checkLock, r.findBase, r.loadBase, r.loadCheckpoints, r.checkPacks, r.survey, r.send, r.writePages, r.secure} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -101,10 +111,16 @@ func lockEnd(now time.Time, lockFor time.Duration) time.Time {
 
 func (r *run) findBase(ctx context.Context) error {
 	points, err := r.archive.List(ctx, archive.Points)
-	if err != nil {
+	if err != nil && r.Known != "" {
+		return dfs.Errorf(dfs.CodeOf(err), "%w; it had restore point %s, and if that is lost for good, run 'dfs offsite forget' to begin anew", err, r.Known)
+	} else if err != nil {
 		return err
 	}
-	for _, o := range slices.Backward(points.Sorted()) {
+	sorted := points.Sorted()
+	if r.Known != "" && (len(sorted) == 0 || sorted[len(sorted)-1].Name < r.Known) { // a prune keeps the newest
+		return dfs.Errorf(dfs.Conflict, "the target lacks restore point %s, which an earlier run wrote there: is it unmounted, emptied or another one? To go on with what it has, run 'dfs offsite forget' first", r.Known)
+	}
+	for _, o := range slices.Backward(sorted) {
 		r.point.Previous = max(r.point.Previous, o.Name)
 		if r.base, err = r.archive.ReadPoint(ctx, o); err == nil {
 			break
@@ -154,7 +170,9 @@ func (r *run) loadEntry(e *archive.Entry) {
 	if e.Type == archive.Directory {
 		return
 	}
-	r.baseFiles = append(r.baseFiles, marksOf(e))
+	if counted(e) && (r.Omits == nil || !r.Omits(e.Path)) {
+		r.baseFiles = append(r.baseFiles, marksOf(e))
+	}
 	extents := make([]Extent, len(e.Content))
 	for i := range e.Content {
 		part := &e.Content[i]
@@ -202,28 +220,6 @@ func useless(err error) bool {
 	return archive.IsDamage(err) || errors.Is(err, archive.ErrKey)
 }
 
-// readNotes returns the packs that a verify has found damaged.
-func readNotes(ctx context.Context, a *archive.Archive, warn func(string)) (map[archive.Hash]bool, error) {
-	notes, err := a.List(ctx, archive.Notes)
-	if err != nil {
-		return nil, err
-	}
-	damaged := make(map[archive.Hash]bool)
-	for _, o := range notes.Sorted() {
-		note, err := a.ReadNote(ctx, o)
-		if useless(err) {
-			warn(err.Error() + "; run 'dfs offsite verify --read-data' to replace it")
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		for _, pack := range note.Packs {
-			damaged[pack] = true
-		}
-	}
-	return damaged, nil
-}
-
 // checkPacks gives up the packs that are missing or damaged.
 func (r *run) checkPacks(ctx context.Context) error {
 	packs, err := r.archive.List(ctx, archive.Packs)
@@ -250,8 +246,11 @@ func (r *run) survey(ctx context.Context) error {
 	}
 	var mu sync.Mutex // guards present
 	var present census
-	note := func(m marks, extents []Extent) {
+	note := func(e *archive.Entry, m marks, extents []Extent) {
 		r.index.markLive(extents)
+		if e.Noncurrent() { // its file has vanished all the same
+			return
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		present.add(m)
@@ -260,15 +259,15 @@ func (r *run) survey(ctx context.Context) error {
 	err := workers.Wait(r.eachFile(ctx, func(e *archive.Entry) error {
 		m := marksOf(e)
 		if extents, known := r.index.extentsOf(e); known || e.Type != archive.File {
-			note(m, extents)
+			note(e, m, extents)
 			return nil
 		}
 		return workers.Go(0, func() error {
-			return r.open(ctx, e, func(_ File, extents []Extent) error {
-				m.content = contentMark(e.Size, extents, func(x Extent) dfs.ChunkID { return x.Chunk })
-				note(m, extents)
-				return nil
-			})
+			err := r.open(ctx, e, func(File, []Extent) error { return nil })
+			extents, _ := r.index.extentsOf(e) // none if it cannot be opened
+			m.content = contentMark(e.Size, extents, func(x Extent) dfs.ChunkID { return x.Chunk })
+			note(e, m, extents)
+			return err
 		})
 	}))
 	if err != nil {
@@ -297,21 +296,25 @@ func (r *run) eachFile(ctx context.Context, visit func(*archive.Entry) error) er
 	return nil
 }
 
-// open makes the extents of a file known, and keeps it open while use runs.
+// open makes the extents of a file known, and keeps it open while use runs. A file that cannot be
+// read is left out.
 func (r *run) open(ctx context.Context, e *archive.Entry, use func(File, []Extent) error) error {
-	file, err := r.snapshot.Open(ctx, e.Path)
+	file, err := r.snapshot.Open(ctx, e)
 	if err != nil {
-		return err
+		return r.leaveOut(ctx, e, err)
 	}
 	defer file.Close() // only read from
 	extents, err := file.Extents()
 	if err != nil {
 		return err
 	}
-	return use(file, r.index.addFile(e, extents))
+	return r.leaveOut(ctx, e, use(file, r.index.addFile(e, extents)))
 }
 
 func (r *run) writePages(ctx context.Context) (err error) {
+	for _, o := range r.Unlisted {
+		r.omit(o)
+	}
 	pages := r.archive.NewPageWriter(ctx, r.basePages)
 	r.point.Pages, err = pages.Close(r.addEntries(ctx, pages))
 	return err
@@ -326,12 +329,18 @@ func (r *run) addEntries(ctx context.Context, pages *archive.PageWriter) error {
 			extents, known := r.index.extentsOf(e)
 			content, stored := r.index.use(extents)
 			if !known || !stored {
-				return dfs.Errorf(dfs.Conflict, "%.200q has changed within the snapshot; was the snapshot replaced?", e.Path)
+				if err := r.omitFile(e); err != nil {
+					return err
+				}
+				continue
 			}
-			e.Content, r.point.Bytes = content, r.point.Bytes+e.Size
+			e.Content = content
 		}
-		if e.Type != archive.Directory {
+		if e.Noncurrent() {
+			r.point.Versions++
+		} else if e.Type != archive.Directory {
 			r.point.Files++
+			r.point.Bytes += e.Size
 		}
 		if err := pages.Add(e); err != nil {
 			return err

@@ -136,14 +136,20 @@ func TestOneFailedRequestFailsTheRun(t *testing.T) {
 		r.write("new", 20_000)
 		r.options.MaxDelete = 100
 		var count atomic.Int64
-		r.before = func(string, string) error {
+		repeated := false // the read of a page is, to tell an outage from damage
+		r.before = func(op, path string) error {
 			if count.Add(1) == step {
+				repeated = op == "get" && strings.HasPrefix(path, archive.Pages)
 				return errOutage
 			}
 			return nil
 		}
 		r.store.before = r.before
 		_, err := r.try()
+		if repeated && err == nil && r.read.Load() == 20_000 {
+			r.expect("", r.picture())
+			continue
+		}
 		if reached = count.Load() >= step; reached && (dfs.CodeOf(err) != dfs.Unavailable || len(r.store.in(archive.Points)) != 1) {
 			t.Fatalf("step %d: %v, with points %v", step, err, r.store.in(archive.Points))
 		}

@@ -82,7 +82,7 @@ func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, exten
 		}
 		frame, err := archive.Compress(x.Chunk, int64(x.From), io.NewSectionReader(file, x.At, int64(x.Size)), int(x.Size))
 		if err != nil {
-			return piece{}, dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Path, err)
+			return piece{}, dfs.Errorf(dfs.CodeOf(err), "%.200q cannot be read: %w", e.Label(), err)
 		}
 		return piece{claim, frame}, nil
 	}) {

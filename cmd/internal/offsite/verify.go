@@ -93,6 +93,9 @@ func (v *verifier) checkPoints(ctx context.Context) error {
 			v.points = append(v.points, p.Point)
 		}
 	}
+	if len(v.points) > 0 && v.points[0].Omitted > 0 {
+		v.Warn(fmt.Sprintf("point %s lacks %d items that its run could not read", v.points[0].ID, v.points[0].Omitted))
+	}
 	for _, p := range bad {
 		if len(v.points) == 0 && errors.Is(p.Damage, archive.ErrKey) {
 			return p.Damage // a mistake of the user
@@ -180,12 +183,21 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var noted map[archive.Hash]bool
+	if !v.ReadData {
+		if noted, err = readNotes(ctx, v.archive, v.Warn); err != nil {
+			return err
+		}
+	}
 	var intact []archive.Hash
 	for _, name := range slices.SortedFunc(maps.Keys(v.used), func(a, b archive.Hash) int { return bytes.Compare(a[:], b[:]) }) {
 		o, there := listing[name.String()]
 		v.Packs++
-		if v.bad[name] = !there || o.Size != v.used[name].size; !v.bad[name] {
+		v.bad[name] = !there || o.Size != v.used[name].size || noted[name]
+		if !v.bad[name] {
 			intact = append(intact, name)
+		} else if there && noted[name] {
+			v.report(o.Dir, o.Name, o.Path()+" is damaged, as an earlier read has found; --read-data checks it again")
 		} else if there {
 			v.report(o.Dir, o.Name, o.Path()+" is damaged: it has the wrong size")
 		} else {
@@ -199,24 +211,27 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 		pack   archive.Hash
 		damage error
 	}
-	var note archive.Note
+	var damaged []archive.Hash
+	whole := make(map[archive.Hash]bool)
 	for result, err := range archive.Ahead(3, intact, func(name archive.Hash) (outcome, error) {
 		err := v.readPack(ctx, listing[name.String()], name)
 		if useless(err) {
 			return outcome{name, err}, nil
 		}
-		return outcome{}, err
+		return outcome{pack: name}, err
 	}) {
 		if err != nil {
 			return err
 		}
+		whole[result.pack] = result.damage == nil
 		if result.damage != nil {
-			v.bad[result.pack], note.Packs = true, append(note.Packs, result.pack)
+			v.bad[result.pack] = true
+			damaged = append(damaged, result.pack)
 			v.report(archive.Packs, result.pack.String(), result.damage.Error())
 		}
 	}
-	if err := v.leaveNote(ctx, note); err != nil {
-		v.Warn("the next run will not know of the damage, since the note for it cannot be written: " + err.Error())
+	if err := noteDamage(ctx, v.archive, damaged, whole); err != nil {
+		v.Warn("later runs will not know what was found, since the notes of damage cannot be changed: " + err.Error())
 	}
 	return nil
 }
@@ -229,17 +244,6 @@ func (v *verifier) readPack(ctx context.Context, o archive.Object, name archive.
 	defer v.Progress.Items.Add(1)
 	defer v.Progress.Bytes.Add(o.Size)
 	return v.archive.Check(ctx, o, blobs)
-}
-
-func (v *verifier) leaveNote(ctx context.Context, note archive.Note) error {
-	if len(note.Packs) == 0 {
-		return nil
-	}
-	known, err := readNotes(ctx, v.archive, func(string) {}) // checkRest reports damaged ones
-	if note.Packs = slices.DeleteFunc(note.Packs, func(p archive.Hash) bool { return known[p] }); err != nil || len(note.Packs) == 0 {
-		return err
-	}
-	return v.archive.PutNote(ctx, note)
 }
 
 // checkRest hashes the checkpoints and the notes.
@@ -275,7 +279,7 @@ func (v *verifier) nameFiles(ctx context.Context) error {
 			if at < 0 {
 				continue
 			}
-			if d := (Damage{Object: archive.Packs + "/" + e.Content[at].Pack.String(), Path: e.Path}); !named[d] {
+			if d := (Damage{Object: archive.Packs + "/" + e.Content[at].Pack.String(), Path: e.Label()}); !named[d] {
 				named[d], d.Point = true, p.ID
 				v.Files++
 				v.Found(d)

@@ -25,6 +25,9 @@ const grantsHelp = `Grants add up, and apply to everything below their path:
   write:PATH   read, create, replace, move and delete
   own:PATH     write, and create keys with read, add or write below
   backup:PATH  read, and the snapshots, lock and reports of 'dfs offsite run'
+  backup-all:PATH
+               backup, and no bucket policy denies its reads
+  backup-keys  read the secrets of all keys, for 'dfs offsite run --with-keys'
   buckets:PATH create S3 buckets directly in PATH, and use those
   metrics      metrics, and the list of DataNodes
   admin        everything`

@@ -330,13 +330,13 @@ func (s *sites) failListings() {
 	for body, words := range map[string]string{
 		"":                             "not a listing",
 		"<html>Please log in</html>":   "not a listing",
-		"<ListVersionsResult><IsTrunc": "cannot be listed",
+		"<ListVersionsResult></Other>": "cannot be listed",
 		fmt.Sprintf(truncated, ""):     "does not advance",
 		fmt.Sprintf(truncated, "<NextKeyMarker>a</NextKeyMarker>"):    "does not advance",
 		fmt.Sprintf(truncated, "<Version><Key>other</Key></Version>"): "not asked for",
 	} {
 		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Method != http.MethodGet {
+			if r.Method != http.MethodGet && r.Method != http.MethodHead {
 				s.Errorf("%s %s after a failed listing", r.Method, r.URL)
 			}
 			_, _ = io.WriteString(w, body) // the client may be gone

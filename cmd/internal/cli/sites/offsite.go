@@ -64,9 +64,15 @@ type shownPoint struct {
 	Time  time.Time `json:"time"`
 	Files int64     `json:"files"`
 	Bytes int64     `json:"bytes"`
+
+	Versions int64 `json:"versions,omitempty"`
+	Omitted  int64 `json:"omitted,omitempty"`
+	Keys     bool  `json:"with_keys,omitempty"`
 }
 
-func show(p *archive.Point) shownPoint { return shownPoint{p.ID, p.Time, p.Files, p.Bytes} }
+func show(p *archive.Point) shownPoint {
+	return shownPoint{p.ID, p.Time, p.Files, p.Bytes, p.Versions, p.Omitted, p.Access != nil}
+}
 
 func lsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
@@ -85,6 +91,9 @@ func lsCommand(r *verb.Run) *cobra.Command {
 				unreadable = append(unreadable, p.Damage)
 			default:
 				points = append(points, show(p.Point))
+				if p.Point.Omitted > 0 {
+					r.Notice(fmt.Sprintf("point %s lacks %d items that its run could not read", p.Name, p.Point.Omitted))
+				}
 			}
 		}
 		if len(points) == 0 && len(unreadable) > 0 { // as with a wrong key
@@ -161,8 +170,9 @@ func restoreCommand(r *verb.Run) *cobra.Command {
 --path names in it. Every byte is checked, and each file appears whole. Nothing is deleted,
 and nothing is replaced without --force. After an interruption, run it again.
 
-A cluster gets all attributes, replication and quotas. A local directory gets mode and time,
-and the owner if you are root.`,
+A cluster gets all attributes, replication, quotas and snapshot schedules. With the grant admin
+it also gets bucket settings, versions and object locks, and at dfs:/ the keys of the point.
+A local directory gets mode and time, and the owner if you are root.`,
 		Example: `  dfs offsite restore s3://vault/dfs dfs:/
   dfs offsite restore /mnt/usb/docs plan.txt --path 2030/plan.txt --point 20300131T12`,
 		Args: cobra.ExactArgs(2),
@@ -170,16 +180,18 @@ and the owner if you are root.`,
 	var options offsite.RestoreOptions
 	command.Flags().StringVar(&options.Point, "point", "", "the point whose `ID` begins like this (default: the newest)")
 	command.Flags().StringVar(&options.Path, "path", "", "restore only this `PATH`, relative to the archived directory")
-	command.Flags().BoolVar(&options.Force, "force", false, "replace files that are in the way")
-	var replication *int
-	addReplicationFlag(command, &replication, "in a cluster, give all files `N` replicas (default: what they had)")
+	command.Flags().BoolVar(&options.Force, "force", false, "replace files and settings that are in the way")
+	cluster := new(site.Destination)
+	command.Flags().BoolVar(&cluster.FilesOnly, "files-only", false, "leave out keys, bucket settings, versions, locks and schedules, as for a trial")
+	addReplicationFlag(command, &cluster.Replication, "in a cluster, give all files `N` replicas (default: what they had)")
 	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, args []string) error {
 		if options.Path = path.Clean(strings.TrimLeft(options.Path, "/")); options.Path == "." {
 			options.Path = ""
 		} else if _, err := dfs.ParsePath(options.Path); err != nil {
 			return arguments.Errorf("--path: %s", err)
 		}
-		to, done, err := destination(r, args[0], replication)
+		cluster.Force = options.Force
+		to, done, err := destination(r, args[0], cluster)
 		if err != nil {
 			return err
 		}
@@ -190,8 +202,8 @@ and the owner if you are root.`,
 		if stop(); err != nil {
 			return err
 		}
-		r.Notice("an archive has no access keys, bucket settings, noncurrent versions, trash or snapshots")
-		err = r.Show(result, "point %s: %d files restored (%s), %d already there, %d failed", result.Point, result.Files, health.Size(result.Bytes), result.Present, result.Failed)
+		r.Notice("not restored: " + strings.Join(result.LeftOut, "; "))
+		err = r.Show(result, "point %s: %d files restored (%s), %d already there, %d failed%s", result.Point, result.Files, health.Size(result.Bytes), result.Present, result.Failed, andVersions(result.Versions))
 		if result.Failed > 0 {
 			return cmp.Or(err, verb.ErrReported)
 		}
@@ -200,7 +212,7 @@ and the owner if you are root.`,
 	return command
 }
 
-func destination(r *verb.Run, text string, replication *int) (to offsite.Destination, done func(), err error) {
+func destination(r *verb.Run, text string, cluster *site.Destination) (to offsite.Destination, done func(), err error) {
 	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
 		local := &offsite.Local{Path: text, Warn: warner(r)}
 		return local, local.Close, nil
@@ -216,7 +228,10 @@ func destination(r *verb.Run, text string, replication *int) (to offsite.Destina
 	if err != nil {
 		return nil, nil, err
 	}
-	return &site.Destination{Client: c, Path: dir.String(), Replication: replication, Warn: warner(r)}, c.Close, nil
+	cluster.Client = c
+	cluster.Path = dir.String()
+	cluster.Warn = warner(r)
+	return cluster, c.Close, nil
 }
 
 func pruneCommand(r *verb.Run) *cobra.Command {
@@ -224,7 +239,8 @@ func pruneCommand(r *verb.Run) *cobra.Command {
 		Use:   "prune TARGET",
 		Short: "Delete old restore points, and the data that only they use",
 		Long: `Delete old restore points, and then the data that no point uses and is a week old. The newest
-point always stays, and so does what is locked. Ages are those that the target has recorded.
+point always stays, and so does what is locked. Ages are those that the target has recorded;
+an archive that was copied keeps its months by the points' own times.
 
 Run it on another machine and with another key than 'dfs offsite run', so that whoever takes
 over the source cannot delete. It is safe beside a run.`,

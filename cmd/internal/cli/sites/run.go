@@ -3,16 +3,22 @@ package sites
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -30,10 +36,12 @@ func runCommand(r *verb.Run) *cobra.Command {
 		Long: `Take a snapshot of DIR, send the data that TARGET lacks, and write a restore point. A run
 replaces and deletes nothing, and can be killed at any time: the next one resumes.
 
-It needs the grant backup:DIR, and in TARGET only the rights to read and to add.`,
-		Example: `  dfs offsite run / s3://vault/dfs --every 1h --lock-for 30d --encryption-key offsite.key
+It needs the grant backup:DIR, and in TARGET only the rights to read and to add. With
+backup-all:DIR, no bucket policy keeps it from reading. What it cannot read is named and left
+out, with exit code 1.`,
+		Example: `  dfs offsite run / s3://vault/dfs --every 1h --lock-for 30d --encryption-key offsite.key --with-keys
   dfs offsite run /photos dfs://paris/archives/photos --bwlimit 20M
-  dfs offsite run /docs /mnt/usb/docs`,
+  dfs offsite run /docs /mnt/usb/docs --exclude '*.tmp' --exclude /cache/`,
 		Args: cobra.ExactArgs(2),
 	}
 	var runner site.Runner
@@ -42,17 +50,27 @@ It needs the grant backup:DIR, and in TARGET only the rights to read and to add.
 	flags.DurationVar(&runner.Options.LockFor, "lock-for", 0, "put all that a point uses under S3 object lock in compliance mode, for at least this long")
 	flags.Var((*arguments.Bandwidth)(&reach.bandwidth), "bwlimit", "average `RATE` per second to the target, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
 	addReplicationFlag(command, &reach.replication, "in a dfs:// target, keep `N` replicas (default: its cluster's)")
+	flags.StringArrayVar(&runner.Exclude, "exclude", nil, "leave out what matches `PATTERN`, as in 'dfs sync'; repeatable")
+	flags.BoolVar(&runner.WithKeys, "with-keys", false, "also keep all keys, S3 credentials and webhooks; needs DIR /, --encryption-key and the grant backup-keys")
+	sameCluster := flags.Bool("allow-same-cluster", false, "accept a TARGET in this very cluster, outside DIR")
 	addMaxDelete(command, &runner.Options.MaxDelete)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		dir, err := arguments.RemotePath(args[0])
 		if err = cmp.Or(err, checkInterval("--every", runner.Every, flags.Changed("every"), dfs.MaxInterval*time.Second), checkInterval("--lock-for", runner.Options.LockFor, flags.Changed("lock-for"), maxLock)); err != nil {
 			return err
 		}
+		if runner.WithKeys && (!dir.IsRoot() || reach.keyFile == "") {
+			return arguments.Errorf("--with-keys needs the directory / and --encryption-key")
+		}
+		if _, err := transfer.Excluder(runner.Exclude); err != nil {
+			return arguments.Errorf("--exclude: %s", err)
+		}
 		to, err := reach.open(ctx, r, args[1])
 		if err != nil {
 			return err
 		}
 		defer to.close()
+		to.sameCluster = *sameCluster
 		runner.Client, runner.Target, runner.Options.Warn = c, to.String(), warner(r)
 		if os.Getenv("GOGC") == "" { // the heap is mostly an index without pointers, which is cheap to collect
 			defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
@@ -74,17 +92,17 @@ func checkInterval(flag string, d time.Duration, given bool, most time.Duration)
 	return nil
 }
 
-// repeat goes on after failures, which show as lag. Only a first run that cannot ever succeed ends it.
+// repeat goes on after failures, which 'dfs status' shows. Only a first run that cannot ever succeed ends it.
 func repeat(ctx context.Context, r *verb.Run, every time.Duration, run func() error) error {
 	for first, retry := true, retryAfter; ; first = false {
 		next := time.Now().Add(every)
 		err := run()
-		switch code := dfs.CodeOf(err); {
+		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil:
+		case err == nil, errors.Is(err, verb.ErrReported): // a point with omissions is a point
 			retry = retryAfter
-		case first && (code == dfs.Invalid || code == dfs.WrongCluster || code == dfs.Forbidden || code == dfs.Unauthenticated || code == dfs.NotFound):
+		case first && site.Permanent(err):
 			return err
 		default:
 			r.Complain(err)
@@ -101,14 +119,21 @@ func repeat(ctx context.Context, r *verb.Run, every time.Duration, run func() er
 
 func runOnce(ctx context.Context, r *verb.Run, runner site.Runner, dir dfs.Path, to *opened) (err error) {
 	source, err := runner.Client.Stat(ctx, dir.String())
+	runner.Dir = cmp.Or(source.Path, dir.String())
+	if err == nil && !source.IsDir() {
+		err = dfs.Errorf(dfs.Invalid, "%s is not a directory", dir)
+	}
 	if err != nil {
+		if site.Permanent(err) { // else the cluster cannot be told
+			runner.ReportFailure(ctx, err)
+		}
 		return err
 	}
-	if runner.Dir = source.Path; !source.IsDir() {
-		return dfs.Errorf(dfs.Invalid, "%s is not a directory", dir)
-	}
-	if err := cmp.Or(to.create(ctx), checkApart(ctx, runner, to)); err != nil {
-		return err
+	runner.Prepare = func(ctx context.Context, isNew bool) error {
+		if err := checkApart(ctx, runner, to); err != nil || !isNew {
+			return err
+		}
+		return to.create(ctx)
 	}
 	progress, stop := showProgress(r, "%d files seen, %s sent")
 	runner.Options.Progress = progress
@@ -117,31 +142,58 @@ func runOnce(ctx context.Context, r *verb.Run, runner site.Runner, dir dfs.Path,
 		return err
 	}
 	sent := progress.Bytes.Load()
-	return r.Show(struct {
+	r.Notice("not in the point: " + strings.Join(point.LeftOut(), "; "))
+	err = r.Show(struct {
 		shownPoint
-		Sent int64 `json:"sent_bytes"`
-	}{show(point), sent}, "restore point %s: %d files, %s; %s of data sent", point.ID, point.Files, health.Size(point.Bytes), health.Size(sent))
-}
-
-// checkApart refuses an archive that would contain itself, and double with each run.
-func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
-	dir, errDir := dfs.ParsePath(runner.Dir)
-	inside, errTarget := dfs.ParsePath(to.path)
-	if to.cluster == nil || errDir != nil || errTarget != nil || !inside.Within(dir) {
-		return nil
-	}
-	here, err := runner.Client.Settings(ctx, runner.Dir)
-	if there, unknown := to.cluster.Settings(ctx, to.path); err == nil && unknown == nil && here.ClusterID == there.ClusterID {
-		return dfs.Errorf(dfs.Invalid, "%s lies in %s of the same cluster; choose a target outside it", to, dir)
+		Sent      int64              `json:"sent_bytes"`
+		LeftOut   []string           `json:"left_out"`
+		Omissions []archive.Omission `json:"omissions,omitempty"`
+	}{show(point), sent, point.LeftOut(), point.Omissions}, "restore point %s: %d files, %s; %s of data sent%s", point.ID, point.Files, health.Size(point.Bytes), health.Size(sent), andVersions(point.Versions))
+	if incomplete := site.Incomplete(point); incomplete != nil {
+		r.Complain(incomplete)
+		return cmp.Or(err, verb.ErrReported)
 	}
 	return err
 }
 
+func andVersions(count int64) string {
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %d noncurrent versions and delete markers", count)
+}
+
+// checkApart refuses a target in the cluster that is copied. A cluster without a secret, which is
+// for trying things out, only gets a warning, unless the archive would contain itself.
+func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
+	if to.locate == nil {
+		return nil
+	}
+	cluster, dir, err := to.locate(ctx)
+	if err != nil || cluster == "" || cluster != runner.Client.ClusterID() {
+		return err
+	}
+	if strings.HasPrefix(dir+"/", strings.TrimSuffix(runner.Dir, "/")+"/") {
+		return dfs.Errorf(dfs.Invalid, "%s lies in %s of the same cluster; choose a target at another site, and check AWS_ENDPOINT_URL", to, runner.Dir)
+	}
+	who, err := admin.New(runner.Client).Whoami(ctx, admin.Current)
+	if err != nil || to.sameCluster {
+		return err
+	}
+	problem := fmt.Sprintf("%s is in the same cluster, and would be lost with it", to)
+	if dfs.Mode(who.Mode).HasSecret() {
+		return dfs.Errorf(dfs.Invalid, "%s; check AWS_ENDPOINT_URL or the login, or give --allow-same-cluster", problem)
+	}
+	runner.Options.Warn(problem)
+	return nil
+}
+
 func forgetCommand(r *verb.Run) *cobra.Command {
 	return &cobra.Command{
-		Use:     "forget DIR TARGET",
-		Short:   "Stop watching the lag of a copy",
-		Long:    `Remove a copy from 'dfs status' and the metrics. Stop its runner first. The archive stays as it is.`,
+		Use:   "forget DIR TARGET",
+		Short: "Stop watching the lag of a copy",
+		Long: `Remove a copy from 'dfs status' and the metrics. Stop its runner first. The archive stays as it is.
+The next run accepts a target that has lost restore points.`,
 		Example: `  dfs offsite forget /docs s3://vault/docs`,
 		Args:    cobra.ExactArgs(2),
 		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {

@@ -85,6 +85,9 @@ type opened struct {
 	archive.Archive
 	create  func(context.Context) error
 	cluster *client.Client // of a dfs:// target
+	// locate returns the ID of the cluster that holds the target, if any, and its path there.
+	locate      func(context.Context) (cluster, dir string, err error)
+	sameCluster bool // that may be the one that is copied
 }
 
 func (o *opened) close() {
@@ -106,14 +109,14 @@ func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *op
 	switch o.scheme {
 	case "s3":
 		store, err := target.NewBucket(ctx, s3client.Options{AllowLinkLocal: f.allowLinkLocal, Throttle: throttle}, o.host, strings.TrimPrefix(strings.TrimSuffix(o.path, "/")+"/", "/"), warner(r))
-		o.Store, o.create = store, store.Create
+		o.Store, o.create, o.locate = store, store.Create, store.Locate
 		return o, err
 	case "dfs":
 		if o.cluster, err = loggedIn(r, o.host); err != nil {
 			return nil, err
 		}
 		store := target.Cluster{Client: o.cluster, Dir: o.path, Replication: f.replication, Throttle: throttle}
-		o.Store, o.create = store, store.Create
+		o.Store, o.create, o.locate = store, store.Create, store.Locate
 	default:
 		store := target.Local{Dir: o.path, Throttle: throttle}
 		o.Store, o.create = store, store.Create

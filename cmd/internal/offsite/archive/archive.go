@@ -125,6 +125,9 @@ func IsDamage(err error) bool { return dfs.CodeOf(err) == dfs.Corrupt }
 // ErrKey is in the error for an object that is intact, but not written with the archive's Key.
 var ErrKey = errors.New("the key does not fit")
 
+// errUnreadable is in the error for damage that is a failed request, and not wrong bytes.
+var errUnreadable = errors.New("the store fails to return it")
+
 func wrongKey(o Object, why string) error {
 	return dfs.Errorf(dfs.Invalid, "%s %s%w", o.Path(), why, dfs.Private(ErrKey, ""))
 }
@@ -223,7 +226,23 @@ func (a *Archive) get(ctx context.Context, o Object, offset, length int64) ([]by
 	if dfs.CodeOf(err) == dfs.NotFound {
 		return nil, missing(o.Dir, o.Name)
 	}
+	if err != nil && !IsDamage(err) && (o.Dir == Packs || o.Dir == Pages) && a.serves(ctx) {
+		if data, again := a.Store.Get(ctx, o, offset, length); again == nil || ctx.Err() != nil { // an outage may just have ended
+			return data, again
+		}
+		return nil, dfs.Errorf(dfs.Corrupt, "%s is unreadable: %s%w", o.Path(), err, dfs.Private(errUnreadable, ""))
+	}
 	return data, err
+}
+
+// serves tells one bad object, as on a bad sector, from a store that fails as a whole.
+func (a *Archive) serves(ctx context.Context) bool {
+	points, err := a.List(ctx, Points)
+	if err != nil || len(points) == 0 {
+		return false
+	}
+	_, err = a.Store.Get(ctx, points.Sorted()[len(points)-1], 0, 1)
+	return err == nil && ctx.Err() == nil
 }
 
 // read returns the content of a whole object, after checking it against its name.

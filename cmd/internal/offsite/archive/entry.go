@@ -36,6 +36,11 @@ type Entry struct {
 	Key         *string        `json:"key,omitempty"`      // of an S3 object whose name is an alias: its key from its directory on
 	Quota       dfs.Quota      `json:"quota,omitzero"`
 	Content     []Range        `json:"content,omitempty"` // in order; gaps are holes
+
+	Object   *dfs.ArchivedVersion `json:"object,omitempty"` // of a file with a version ID or a lock; see Noncurrent
+	Bucket   *dfs.ArchivedBucket  `json:"bucket,omitempty"`
+	Schedule dfs.Schedule         `json:"schedule,omitzero"`
+	Modified int64                `json:"modified_ms,omitempty"` // when a name in a directory changed last
 }
 
 // Range is Size bytes of a file from At on. They lie in a blob, behind Skip bytes.
@@ -71,8 +76,11 @@ func (e *Entry) Parent() string {
 	return e.Path[:strings.LastIndexByte(strings.TrimSuffix(e.Path, "/"), '/')+1]
 }
 
-// check refuses what no run writes. Above all, a path that passes stays below the top directory.
-func (e *Entry) check() error {
+// checkPath makes sure that the path fits the type, and stays below the top directory.
+func (e *Entry) checkPath() error {
+	if e.Noncurrent() {
+		return e.checkVersion()
+	}
 	name, slash := strings.CutSuffix(e.Path, "/")
 	_, linked := e.Attributes.Get(dfs.AttrTarget)
 	switch {
@@ -82,13 +90,22 @@ func (e *Entry) check() error {
 		return errors.New("the path or the attributes do not fit the type")
 	case len(e.Path) > dfs.MaxPathLength || e.Key != nil && len(*e.Key) > dfs.MaxPathLength:
 		return errors.New("the path or the key is too long")
-	case e.Size < 0 || e.Size > maxFileSize || e.ChunkSize < 0 || e.ChunkSize > dfs.MaxChunkSize || e.Type != File && len(e.Content) > 0:
-		return errors.New("the size is not possible")
 	}
 	for part := range strings.SplitSeq(name, "/") {
 		if err := dfs.CheckName(part); err != nil && e.Path != "" {
 			return err
 		}
+	}
+	return nil
+}
+
+// check refuses what no run writes.
+func (e *Entry) check() error {
+	if err := e.checkPath(); err != nil {
+		return err
+	}
+	if e.Size < 0 || e.Size > maxFileSize || e.ChunkSize < 0 || e.ChunkSize > dfs.MaxChunkSize || e.Type != File && len(e.Content) > 0 {
+		return errors.New("the size is not possible")
 	}
 	end := int64(0)
 	for i := range e.Content {

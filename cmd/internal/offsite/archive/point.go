@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,8 +13,9 @@ import (
 )
 
 const (
-	// Format is that of the points that are written. Readers ignore fields that they do not know.
-	Format = 1
+	// Format is the newest. Readers ignore fields that they do not know, so a point has format 1,
+	// which 0.6.0 reads, unless it has noncurrent versions.
+	Format = 2
 
 	idTime  = "20060102T150405.000Z"
 	noPoint = "first" // begins the names of the checkpoints of an archive without points
@@ -37,18 +39,67 @@ type Point struct {
 	Bytes       int64     `json:"bytes"`
 	LockedUntil time.Time `json:"locked_until,omitzero"` // of all that it uses
 	Pages       []PageRef `json:"pages"`
+
+	Scope
+	Versions  int64      `json:"versions,omitempty"`  // noncurrent ones, and delete markers
+	Omitted   int64      `json:"omitted,omitempty"`   // items that the run could not read
+	Omissions []Omission `json:"omissions,omitempty"` // the first of those
+}
+
+// Scope says what a point was meant to hold besides files.
+type Scope struct {
+	Buckets  bool                `json:"buckets,omitempty"`   // their settings and versions, and snapshot schedules
+	InBucket bool                `json:"in_bucket,omitempty"` // the directory is only a part of a versioned bucket
+	Excluded []string            `json:"excluded,omitempty"`  // patterns
+	Access   *dfs.ArchivedAccess `json:"access,omitempty"`    // only in an encrypted archive
+}
+
+// LeftOut names the kinds of things that are outside the scope.
+func (s *Scope) LeftOut() []string {
+	all := []string{"trash, snapshots and unfinished uploads"}
+	if !s.Buckets {
+		all = append(all, "bucket settings, versions, locks and schedules, which need a run of 0.7.0 at feature level 8")
+	}
+	if s.InBucket {
+		all = append(all, "the settings, versions and locks of the bucket above the directory")
+	}
+	if s.Access == nil {
+		all = append(all, "keys, S3 credentials and webhooks, which need a run with --with-keys")
+	}
+	if len(s.Excluded) > 0 {
+		all = append(all, fmt.Sprintf("what matches %.200q", s.Excluded))
+	}
+	return all
+}
+
+// Omission is an item that a run could not read.
+type Omission struct {
+	Path   string `json:"path"`
+	Reason string `json:"reason"`
+}
+
+// TimeOf returns the time in the ID of a point; the zero time for anything else.
+func TimeOf(id string) time.Time {
+	at, _ := time.Parse(idTime, id[:min(len(id), len(idTime))])
+	return at
 }
 
 // PutPoint stores a point and sets its ID, which sorts after Previous whatever the clocks say.
 func (a *Archive) PutPoint(ctx context.Context, p *Point) error {
 	at := p.Time.UTC().Truncate(time.Millisecond)
-	if before, err := time.Parse(idTime, p.Previous[:min(len(p.Previous), len(idTime))]); err == nil && !at.After(before) {
+	if before := TimeOf(p.Previous); p.Previous != "" && !at.After(before) {
 		at = before.Add(time.Millisecond)
 	}
 	if prefix := at.Format(idTime); len(prefix) != len(idTime) || prefix <= p.Previous {
 		return dfs.Errorf(dfs.Conflict, "no name sorts after that of point %s; begin an archive in another place", p.Previous)
 	}
-	p.Format = Format
+	if p.Access != nil && a.Key == nil {
+		return dfs.Errorf(dfs.Invalid, "keys go only into an encrypted archive")
+	}
+	p.Format = 1
+	if p.Versions > 0 {
+		p.Format = Format
+	}
 	o, err := a.putJSON(ctx, Points, at.Format(idTime), p)
 	p.ID = o.Name
 	return err

@@ -85,7 +85,8 @@ func (r *Reader) blob(b *Blob) ([]byte, error) {
 	if b.Length <= smallFrame {
 		frame, err = r.fromBlocks(o, b)
 	}
-	if b.Length > smallFrame || IsDamage(err) { // which may lie elsewhere in the block
+	// Damage may lie elsewhere in the block. A failed request is not repeated for each of its files.
+	if b.Length > smallFrame || IsDamage(err) && !errors.Is(err, errUnreadable) {
 		frame, err = r.content(o, b.Offset, b.Length)
 	}
 	if err != nil {

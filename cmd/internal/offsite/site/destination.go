@@ -4,27 +4,51 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"math"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Destination is an offsite.Destination in a cluster.
+// Destination is an offsite.Cluster.
 type Destination struct {
 	Client      *client.Client
 	Path        string
 	Replication *int // of all files; nil for their own
+	FilesOnly   bool // no keys, bucket settings, versions, locks or schedules
+	Force       bool // replace settings
 	Warn        func(message string)
 
-	empty bool
+	empty   bool
+	limited string   // why only files are restored; "" if all is
+	dirs    sync.Map // of directory, by Entry.Path
+}
+
+func (d *Destination) findLimits(ctx context.Context) error {
+	who, err := admin.New(d.Client).Whoami(ctx, admin.Current)
+	if err != nil {
+		return err
+	}
+	leveled, err := hasArchiveLevel(ctx, d.Client)
+	switch {
+	case d.FilesOnly:
+		d.limited = "--files-only was given"
+	case !leveled:
+		d.limited = fmt.Sprintf("they need feature level %d; see 'dfs admin upgrade status'", archiveLevel)
+	case who.Key != nil && !slices.Contains(who.Key.Grants, "admin"):
+		d.limited = "they need the grant admin"
+	}
+	return err
 }
 
 // at returns where an entry goes, and a context that follows no link on the way.
@@ -34,6 +58,9 @@ func (d *Destination) at(ctx context.Context, e *archive.Entry) (context.Context
 
 // Begin is part of offsite.Destination.
 func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool, err error) {
+	if err := d.findLimits(ctx); err != nil {
+		return false, err
+	}
 	if top.Type != archive.Directory {
 		above, err := d.Client.RealPath(ctx, path.Dir(d.Path))
 		d.Path = path.Join(above, path.Base(d.Path))
@@ -42,7 +69,9 @@ func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool
 	if d.Path, err = d.Client.RealPath(ctx, d.Path); err != nil {
 		return false, err
 	}
-	if err := d.mkdir(ctx, d.Path, top); err != nil {
+	explicit := *top
+	explicit.Implicit = false
+	if err := d.prepare(ctx, d.Path, &explicit); err != nil {
 		return false, err
 	}
 	for _, err := range d.Client.List(ctx, d.Path) {
@@ -52,7 +81,7 @@ func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool
 	return true, nil
 }
 
-// Mkdir is part of offsite.Destination. An implicit directory comes with its first entry.
+// Mkdir is part of offsite.Destination.
 func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace bool) error {
 	ctx, name := d.at(ctx, dir)
 	if !d.empty {
@@ -68,10 +97,7 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 			}
 		}
 	}
-	if dir.Implicit {
-		return nil
-	}
-	return d.mkdir(ctx, name, dir)
+	return d.prepare(ctx, name, dir)
 }
 
 // mkdir brings the storage policy at once, since it says how the files are written.
@@ -82,14 +108,21 @@ func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry
 			return err
 		}
 	}
-	return d.Client.MkdirWith(ctx, name, options)
+	if err := d.Client.MkdirWith(ctx, name, options); err != nil || options.Attributes == (client.Attributes{}) {
+		return err
+	}
+	there, err := d.Client.Lstat(ctx, name) // it may have existed
+	if _, has := there.Attributes.Get(dfs.AttrStorage); err != nil || has && !d.Force {
+		return err
+	}
+	return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: options.Attributes, Inode: there.Inode})
 }
 
 // Find is part of offsite.Destination.
 func (d *Destination) Find(ctx context.Context, e *archive.Entry) (*offsite.Existing, error) {
 	ctx, name := d.at(ctx, e)
-	if bucket, key, ok := d.object(e); ok {
-		return findObject(ctx, bucket, key)
+	if e.Key != nil || d.Versioned(e) {
+		return d.findObject(ctx, e)
 	}
 	there, err := d.Client.Lstat(ctx, name)
 	if client.CodeOf(err) == client.ErrNotFound {
@@ -101,13 +134,23 @@ func (d *Destination) Find(ctx context.Context, e *archive.Entry) (*offsite.Exis
 	return &offsite.Existing{Type: there.Type, Size: there.Size, MTime: there.MTime, Target: there.Target(), Open: open}, nil
 }
 
-// attributesOf keeps the time as an attribute, since that of a commit cannot be chosen.
-func attributesOf(e *archive.Entry) map[string]string {
-	all := maps.Collect(e.Attributes.All())
+// attributesOf keeps as attributes what follows from the commit of a file, and cannot be chosen:
+// its time, and the ETag of an object that did not come through S3.
+func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
+	all, size := maps.Collect(e.Attributes.All()), len(e.Attributes)
+	keep := func(name, value string) {
+		if all[name] == "" && len(all) < dfs.MaxAttributes && size+len(name+value)+2 <= dfs.MaxAttributeBytes {
+			all[name] = value
+			size += len(name+value) + 2
+		}
+	}
+	keep(dfs.AttrMTime, dfs.FormatTime(e.MTime))
+	if d.Versioned(e) || e.Type == archive.File && strings.HasPrefix(path.Join(d.Path, e.Path), dfs.BucketsDir+"/") {
+		keep(dfs.AttrETag, e.Attributes.ETag(e.Version))
+	}
 	delete(all, dfs.AttrTarget)
-	mtime := dfs.FormatTime(e.MTime)
-	if all[dfs.AttrMTime] == "" && len(all) < dfs.MaxAttributes && len(e.Attributes)+len(dfs.AttrMTime+mtime)+2 <= dfs.MaxAttributeBytes {
-		all[dfs.AttrMTime] = mtime
+	if d.aclOf(e) != "" {
+		delete(all, dfs.AttrACL)
 	}
 	return all
 }
@@ -115,18 +158,37 @@ func attributesOf(e *archive.Entry) map[string]string {
 // Write is part of offsite.Destination.
 func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsite.Content, replace bool) error {
 	ctx, name := d.at(ctx, e)
-	attributes, err := client.NewAttributes(attributesOf(e))
+	if d.Versioned(e) {
+		return d.writeVersion(ctx, e, content, replace)
+	}
+	if err := d.upload(ctx, name, e, content, replace); err != nil {
+		return err
+	}
+	return d.Complete(ctx, e)
+}
+
+// replicationOf returns nil for the default where no policy sets another: that makes do with fewer
+// DataNodes.
+func (d *Destination) replicationOf(e *archive.Entry) *int {
+	usual := e.Replication == dfs.DefaultReplication && d.homeOf(e).policy.Redundancy().Replication() == e.Replication
+	if d.Replication != nil || e.Replication == 0 || usual {
+		return d.Replication
+	}
+	return &e.Replication
+}
+
+// upload writes a file or a link at name; an alias that is not staged goes by its key.
+func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, content offsite.Content, replace bool) error {
+	attributes, err := client.NewAttributes(d.attributesOf(e))
 	if err != nil {
 		return err
 	}
 	if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
 		return d.Client.Symlink(ctx, target, name, client.SymlinkOptions{Overwrite: replace, Attributes: attributes})
 	}
-	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Overwrite: replace, Attributes: attributes, Implicit: e.Path != ""}
-	if options.Replication = d.Replication; d.Replication == nil && e.Replication != 0 && e.Replication != dfs.DefaultReplication {
-		options.Replication = &e.Replication // the default makes do with fewer DataNodes
-	}
-	if hasHoles(e) && e.Key == nil {
+	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: d.replicationOf(e), Overwrite: replace, Attributes: attributes, Implicit: e.Path != ""}
+	byKey := e.Key != nil && !d.Versioned(e)
+	if hasHoles(e) && !byKey {
 		if err := d.writeSparse(ctx, name, e, content, options); err != errDense {
 			return err
 		}
@@ -139,8 +201,8 @@ func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsi
 		unreadable = writeDense(w, e, content)
 		_ = w.CloseWithError(unreadable) // never fails
 	})
-	if bucket, key, ok := d.object(e); ok {
-		_, err = bucket.Put(ctx, key, r, client.PutObjectOptions{UploadOptions: options})
+	if byKey {
+		err = d.putAlias(ctx, e, r, options)
 	} else {
 		_, err = d.Client.Upload(ctx, name, r, options)
 	}
@@ -151,32 +213,41 @@ func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsi
 	return cmp.Or(unreadable, err)
 }
 
-// object returns the key of an alias, from a directory on that exists.
-func (d *Destination) object(e *archive.Entry) (_ client.Bucket, key string, ok bool) {
-	switch {
-	case e.Key == nil:
-		return client.Bucket{}, "", false
-	case strings.HasPrefix(*e.Key, dfs.MultipartDir+"/") || *e.Key == dfs.MultipartDir: // only at the top of a bucket is that no name
-		return d.Client.Bucket(path.Join(d.Path, e.Parent())), *e.Key, true
-	case e.Parent()+*e.Key == "":
-		return d.Client.Bucket(path.Dir(d.Path)), path.Base(d.Path) + "/", d.Path != "/"
+// aliasBucket returns the directory from which an alias is named by key. The root is no bucket.
+func (d *Destination) aliasBucket(e *archive.Entry) string {
+	parent, anchor := path.Join(d.Path, e.Parent()), d.homeOf(e).anchor
+	if strings.HasPrefix(*e.Key+"/", dfs.MultipartDir+"/") { // only at the top of a bucket is that no name
+		return parent
 	}
-	return d.Client.Bucket(d.Path), e.Parent() + *e.Key, true
+	if *e.Key == "" && anchor == parent {
+		anchor = path.Dir(parent)
+	}
+	if first, _, _ := strings.Cut(d.keyIn(anchor, e), "/"); anchor != parent && (anchor == "/" || first == dfs.MultipartDir) {
+		return path.Join(anchor, first)
+	}
+	return anchor
 }
 
-// findObject is Find for an alias, whose name may have changed.
-func findObject(ctx context.Context, bucket client.Bucket, key string) (*offsite.Existing, error) {
-	there, err := bucket.Stat(ctx, key, "")
-	if client.CodeOf(err) == client.ErrNoSuchKey {
-		return nil, nil
-	}
-	return &offsite.Existing{Type: archive.File, Size: there.Size, MTime: there.MTime, Open: func() (offsite.ReaderAtCloser, error) {
-		file, _, err := bucket.Open(ctx, key, "")
-		if err == nil && file == nil {
-			err = dfs.Errorf(dfs.IsDirectory, "it has become a directory")
+func (d *Destination) object(e *archive.Entry) (_ client.Bucket, key string) {
+	dir := d.aliasBucket(e)
+	return d.Client.Bucket(dir), d.keyIn(dir, e)
+}
+
+func (d *Destination) putAlias(ctx context.Context, e *archive.Entry, content io.Reader, options client.UploadOptions) error {
+	if dir := d.aliasBucket(e); len(dir) > len(d.homeOf(e).anchor) { // it is implicit, and may be missing
+		_, err := d.Client.Lstat(ctx, dir)
+		if dfs.CodeOf(err) == dfs.NotFound {
+			err = d.Client.MkdirAll(ctx, dir)
 		}
-		return file, err
-	}}, err
+		if err != nil {
+			return err
+		}
+	}
+	// Its own directory may stand for a key that ends in a slash. Find has seen that no file does.
+	options.Overwrite = options.Overwrite || *e.Key == ""
+	bucket, key := d.object(e)
+	_, err := bucket.Put(ctx, key, content, client.PutObjectOptions{UploadOptions: options})
+	return err
 }
 
 // writeDense fills the holes with zeros.
@@ -213,6 +284,11 @@ func (zeros) Read(p []byte) (int, error) {
 // and no quota that is set.
 func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bool) error {
 	ctx, name := d.at(ctx, dir)
+	if d.isVersionedBucket(name, dir) {
+		if err := d.removeStages(ctx, name); err != nil {
+			return err
+		}
+	}
 	there, err := d.Client.Lstat(ctx, name)
 	if client.CodeOf(err) == client.ErrNotFound && dir.Implicit { // and empty
 		err = d.Client.MkdirAll(ctx, name)
@@ -224,6 +300,9 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 		if err := d.describe(ctx, there, dir, replace); err != nil {
 			return err
 		}
+	}
+	if err := d.finishSettings(ctx, name, dir); err != nil {
+		return err
 	}
 	if dir.Quota == (dfs.Quota{}) {
 		return nil
@@ -240,7 +319,11 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 }
 
 func (d *Destination) describe(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
-	all := attributesOf(dir)
+	all := d.attributesOf(dir)
+	if all[dfs.AttrLifecycle] != "" && dir.Bucket != nil && dir.Bucket.Config.Versioning != "" && !d.isVersionedBucket(there.Path, dir) {
+		d.Warn("the lifecycle rules of " + there.Path + " are left out: without versions and locks they would delete for good")
+		delete(all, dfs.AttrLifecycle)
+	}
 	// Lifecycle rules name their directory. Those that did not hold must not begin to by chance.
 	if rules := dfs.LifecycleOf(dir.Inode, all[dfs.AttrLifecycle]); rules != nil {
 		text, err := json.Marshal(dfs.NewLifecycle(there.Inode, rules))

@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 const (
@@ -25,11 +29,15 @@ const (
 
 // Runner keeps one off-site copy of a directory.
 type Runner struct {
-	Client  *client.Client
-	Dir     string // without symbolic links
-	Target  string // names the copy in the status
-	Every   time.Duration
-	Options offsite.RunOptions // without Began
+	Client   *client.Client
+	Dir      string // without symbolic links
+	Target   string // names the copy in the status
+	Every    time.Duration
+	Exclude  []string // patterns of transfer.Filter
+	WithKeys bool
+	// Prepare checks the target. It creates it only if isNew: the cluster knows of no point there.
+	Prepare func(ctx context.Context, isNew bool) error
+	Options offsite.RunOptions // MaxDelete, LockFor, Warn and Progress
 }
 
 // name is that of the lock, and begins those of the snapshots.
@@ -38,14 +46,17 @@ func (r *Runner) name() string {
 	return fmt.Sprintf("%s%x", dfs.OffsitePrefix, sum[:6])
 }
 
-// Run makes one restore point.
+// Run makes one restore point, and tells the cluster the outcome. The point may have omissions.
 func (r *Runner) Run(ctx context.Context, a archive.Archive) (point *archive.Point, err error) {
 	lease, err := r.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	err = r.Client.Hold(ctx, lease, func(ctx context.Context) (err error) {
-		point, err = r.run(ctx, a)
+		point, err = r.run(ctx, a, lease)
+		if err != nil {
+			r.ReportFailure(ctx, err)
+		}
 		return err
 	})
 	return point, err
@@ -74,7 +85,12 @@ func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
 	}
 }
 
-func (r *Runner) run(ctx context.Context, a archive.Archive) (*archive.Point, error) {
+func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease) (*archive.Point, error) {
+	r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
+	options, err := r.plan(ctx)
+	if err != nil {
+		return nil, err
+	}
 	who, err := admin.New(r.Client).Whoami(ctx, admin.Current)
 	if err != nil {
 		return nil, err
@@ -93,17 +109,104 @@ func (r *Runner) run(ctx context.Context, a archive.Archive) (*archive.Point, er
 			r.Options.Warn(fmt.Sprintf("the snapshot %s stays until the next run: %s", name, err))
 		}
 	}()
-	tree, origin, err := takeSnapshot(ctx, r.Client, r.Dir, name)
+	tree, origin, err := r.takeSnapshot(ctx, name, options.Scope.Buckets)
 	if err != nil {
 		return nil, err
 	}
-	options, watched := r.Options, true
-	options.Began = func(newest *archive.Point) { watched = r.report(ctx, newest) } // the last run may have died before its report
+	options.Unlisted = append(options.Unlisted, tree.omissions...)
+	options.Omits = tree.omits
+	watched := true
+	options.Began = func(newest *archive.Point) {
+		watched = r.report(ctx, newest) // the last run may have died before its report
+		if options.Known == "" {        // it may not have been watched until now
+			r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
+		}
+	}
 	point, err := offsite.Run(ctx, a, origin, tree, options)
 	if err == nil && watched {
 		r.report(ctx, point)
+		r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(Incomplete(point))})
 	}
 	return point, err
+}
+
+// plan prepares the target, and finds out what the point can hold.
+func (r *Runner) plan(ctx context.Context) (options offsite.RunOptions, err error) {
+	options = r.Options
+	var settings protocol.SettingsReply
+	query := url.Values{protocol.QueryPath: {r.Dir}}
+	if err := call(ctx, r.Client, protocol.GetSettings, leader.Call{Query: query, Out: &settings}); err != nil {
+		return options, err
+	}
+	for _, known := range settings.Offsite {
+		if known.Target == r.Target {
+			options.Known = known.Point
+		}
+	}
+	if err := r.Prepare(ctx, options.Known == ""); err != nil {
+		return options, err
+	}
+	scope := &options.Scope
+	scope.Excluded = r.Exclude
+	if scope.Buckets, err = hasArchiveLevel(ctx, r.Client); err != nil {
+		return options, err
+	}
+	var around protocol.Bucket
+	if err := call(ctx, r.Client, protocol.GetBucket, leader.Call{Query: query, Out: &around}); err != nil && !refused(err) {
+		return options, err
+	}
+	scope.InBucket = around.Path != "" && around.Path != r.Dir
+	if !r.WithKeys {
+		return options, nil
+	}
+	if !scope.Buckets {
+		return options, dfs.Errorf(dfs.Invalid, "--with-keys needs feature level %d; see 'dfs admin upgrade status'", archiveLevel)
+	}
+	scope.Access = new(dfs.ArchivedAccess)
+	err = call(ctx, r.Client, protocol.ExportAccess, leader.Call{Out: scope.Access})
+	for _, name := range scope.Access.Lost {
+		options.Unlisted = append(options.Unlisted, archive.Omission{Path: name, Reason: "its secret is lost; renew or remove it"})
+	}
+	return options, err
+}
+
+// Incomplete returns an error if a point has omissions.
+func Incomplete(point *archive.Point) error {
+	if point.Omitted == 0 {
+		return nil
+	}
+	first := point.Omissions[0]
+	return dfs.Errorf(dfs.Conflict, "restore point %s lacks %d items, such as %.100q: %s", point.ID, point.Omitted, first.Path, first.Reason)
+}
+
+// Permanent tells whether a run was refused for its arguments or its key, so that repeating it is in vain.
+func Permanent(err error) bool {
+	return slices.Contains([]dfs.Code{dfs.Invalid, dfs.WrongCluster, dfs.Forbidden, dfs.Unauthenticated, dfs.NotFound}, dfs.CodeOf(err))
+}
+
+// ReportFailure has 'dfs status' show a failed run. A mistaken command does not begin the watch of a copy.
+func (r *Runner) ReportFailure(ctx context.Context, failure error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
+	defer cancel()
+	if Permanent(failure) || r.report(ctx, nil) {
+		r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(failure)})
+	}
+}
+
+func problemOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := dfs.Printable(err.Error())
+	return strings.ToValidUTF8(text[:min(len(text), dfs.MaxProblemLength)], "")
+}
+
+// reportOutcome is silent about a copy that is not watched, and a cluster below archiveLevel.
+func (r *Runner) reportOutcome(ctx context.Context, outcome protocol.OutcomeRequest) {
+	outcome.Path, outcome.Target = r.Dir, r.Target
+	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Call{Body: outcome}); err != nil && !refused(err) {
+		r.Options.Warn("'dfs status' will not show the outcome of this run: " + err.Error())
+	}
 }
 
 // report fails no run: a copy that is not watched is better than none. It tells whether another

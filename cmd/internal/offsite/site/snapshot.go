@@ -3,129 +3,169 @@ package site
 import (
 	"cmp"
 	"context"
-	"iter"
+	"fmt"
+	"io"
+	"path"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// snapshot is an offsite.Snapshot.
+// snapshot is an offsite.Snapshot. Its maps are by Entry.Path, and do not change once it is listed.
 type snapshot struct {
-	client *client.Client
-	path   string
-	top    client.Entry
-	quotas map[uint64]client.Quota
+	*listing
+	client   *client.Client
+	path     string
+	live     client.Entry // the directory
+	quotas   map[uint64]client.Quota
+	excludes func(path string, isDir bool) bool
+	progress *offsite.Progress
+
+	buckets   map[string]string // their present paths; "" unless versioned
+	unlisted  map[string]bool
+	omissions []archive.Omission
+	skipped   string // the last directory that is left out on purpose
 }
 
-func takeSnapshot(ctx context.Context, c *client.Client, dir, name string) (*snapshot, archive.Origin, error) {
-	settings, err := c.Settings(ctx, dir)
+// takeSnapshot also lists it.
+func (r *Runner) takeSnapshot(ctx context.Context, name string, withBuckets bool) (*snapshot, archive.Origin, error) {
+	excludes, badPattern := transfer.Excluder(r.Exclude)
+	settings, err := r.Client.Settings(ctx, r.Dir)
+	origin := archive.Origin{Cluster: settings.ClusterID, Generation: settings.Generation, Dir: r.Dir, Time: settings.Time}
+	if err := cmp.Or(badPattern, err); err != nil {
+		return nil, origin, err
+	}
+	if err := r.Client.TakeSnapshot(ctx, r.Dir, name); err != nil {
+		return nil, origin, err
+	}
+	s := &snapshot{
+		listing: newListing(), client: r.Client, path: client.SnapshotPath(r.Dir, name), quotas: settings.Quotas,
+		excludes: excludes, progress: r.Options.Progress, buckets: make(map[string]string), unlisted: make(map[string]bool),
+	}
+	if s.live, err = r.Client.Stat(ctx, r.Dir); err != nil {
+		return nil, origin, err
+	}
+	if withBuckets {
+		err = s.listAll(ctx)
+	} else {
+		err = s.listFiles(ctx)
+	}
+	return s, origin, cmp.Or(err, s.seal())
+}
+
+// add lists an entry, unless it is left out on purpose.
+func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
+	s.progress.Items.Add(1)
+	name, isDir := strings.CutSuffix(e.Path, "/")
+	if e.Key != nil {
+		name = e.Parent() + *e.Key
+	}
+	switch {
+	case e.Path == "":
+		e.Inode = s.live.Inode
+		e.MTime = s.live.MTime.UTC() // a snapshot shows when it was taken
+	case s.skipped != "" && strings.HasPrefix(e.Path, s.skipped):
+		return false, nil
+	case isDir && (s.isUpload(e) || s.excludes(name, true)):
+		s.skipped = e.Path
+		return false, nil
+	case !isDir && s.excludes(name, false):
+		return false, nil
+	case e.Type == archive.File && e.Version == 0:
+		return false, dfs.Errorf(dfs.Internal, "the NameNode tells no version of %.200q", e.Path)
+	}
+	if e.Bucket != nil {
+		s.buckets[e.Path] = ""
+	}
+	if e.Type == archive.Directory {
+		e.Quota = dfs.Quota(s.quotas[e.Inode])
+	}
+	return true, s.listing.add(e)
+}
+
+// isUpload tells whether a directory holds unfinished multipart uploads. Elsewhere than at the top of
+// a bucket, its name is an ordinary one.
+func (s *snapshot) isUpload(dir *archive.Entry) bool {
+	if path.Base(dir.Path) == dfs.MultipartDir {
+		_, inBucket := s.buckets[dir.Parent()]
+		return inBucket || path.Dir(path.Join(s.live.Path, dir.Parent())) == dfs.BucketsDir
+	}
+	_, hasKey := dir.Attributes.Get(dfs.AttrUploadKey)
+	return hasKey && path.Base(dir.Parent()) == dfs.MultipartDir
+}
+
+// omits tells whether a file is excluded, or lies in a directory that is excluded or unlisted.
+func (s *snapshot) omits(name string) bool {
+	for dir := parentOf(name); dir != ""; dir = parentOf(dir) {
+		if s.unlisted[dir] || s.excludes(strings.TrimSuffix(dir, "/"), true) {
+			return true
+		}
+	}
+	return s.excludes(name, false)
+}
+
+func (s *snapshot) omit(name, what, why string) {
+	s.omissions = append(s.omissions, archive.Omission{Path: name, Reason: fmt.Sprintf("%s: %.500s", what, why)})
+}
+
+func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, error) {
+	f, err := s.open(client.WithoutLinks(ctx), e)
 	if err != nil {
-		return nil, archive.Origin{}, err
-	}
-	if err := c.TakeSnapshot(ctx, dir, name); err != nil {
-		return nil, archive.Origin{}, err
-	}
-	s := &snapshot{client: c, path: client.SnapshotPath(dir, name), quotas: settings.Quotas}
-	live, errLive := c.Stat(ctx, dir)
-	s.top, err = c.Stat(ctx, s.path)
-	s.top.Name, s.top.Inode, s.top.Implicit = "", live.Inode, false
-	s.top.MTime = live.MTime // a snapshot shows when it was taken
-	return s, archive.Origin{Cluster: settings.ClusterID, Generation: settings.Generation, Dir: dir, Time: settings.Time}, cmp.Or(errLive, err)
-}
-
-func (s *snapshot) Walk(ctx context.Context) iter.Seq2[*archive.Entry, error] {
-	return func(yield func(*archive.Entry, error) bool) {
-		if !yield(s.entry(s.top)) {
-			return
+		if refused(err) {
+			err = s.unreadable(ctx, err)
 		}
-		var known aliases
-		for e, err := range s.client.Walk(ctx, s.path, client.WalkOptions{}) {
-			var entry *archive.Entry
-			if err == nil {
-				entry, err = s.entry(e)
-			}
-			if err == nil {
-				err = s.addKey(ctx, entry, &known)
-			}
-			if !yield(entry, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
-func (s *snapshot) entry(e client.Entry) (*archive.Entry, error) {
-	entry := &archive.Entry{Path: e.Name, Type: e.Type, MTime: e.MTime.UTC(), Inode: e.Inode, Links: e.Links, Attributes: packed(e.Attributes), Implicit: e.Implicit}
-	switch e.Type {
-	case client.TypeDirectory:
-		entry.Quota = dfs.Quota(s.quotas[e.Inode])
-	case client.TypeFile:
-		entry.Size, entry.Version, entry.Replication, entry.ChunkSize = e.Size, e.Version, e.Replication, e.ChunkSize
-		if e.Version == 0 {
-			return nil, dfs.Errorf(dfs.Internal, "the NameNode tells no version of %s", e.Path)
-		}
-	}
-	return entry, nil
-}
-
-// aliases is the page of a directory's aliases that a walk has come to.
-type aliases struct {
-	dir, last string
-	keys      map[string]string
-}
-
-// addKey gives an alias the S3 key that no listing of files shows.
-func (s *snapshot) addKey(ctx context.Context, e *archive.Entry, known *aliases) (err error) {
-	dir := e.Parent()
-	name := e.Path[len(dir):]
-	if e.Type != archive.File || !strings.HasPrefix(name, dfs.AliasPrefix) {
-		return nil
-	}
-	if known.dir != dir {
-		*known = aliases{dir: dir}
-	}
-	for last := ""; known.last < name; known.last = last {
-		if known.keys, err = s.client.AliasKeys(ctx, s.path+"/"+dir, known.last); err != nil {
-			return err
-		}
-		for name := range known.keys {
-			last = max(last, name)
-		}
-		if last <= known.last {
-			break
-		}
-	}
-	key, listed := known.keys[name]
-	if !listed {
-		return dfs.Errorf(dfs.Conflict, "the S3 key of %.200q is unknown; was the snapshot replaced?", e.Path)
-	}
-	if key != name {
-		e.Key = &key
-	}
-	return nil
-}
-
-// packed converts attributes, which are valid and come in order.
-func packed(attributes client.Attributes) dfs.Attributes {
-	var all []byte
-	for name, value := range attributes.All() {
-		all = append(append(append(append(all, name...), 0), value...), 0)
-	}
-	return dfs.Attributes(all)
-}
-
-func (s *snapshot) Open(ctx context.Context, path string) (offsite.File, error) {
-	f, err := s.client.Open(client.WithoutLinks(ctx), s.path+"/"+path)
-	if err != nil {
 		return nil, err
 	}
-	return file{f}, nil
+	if f.Layout().Version == e.Version {
+		return file{f, func(err error) error { return s.unreadable(ctx, err) }}, nil
+	}
+	_ = f.Close()       // only read from
+	if e.Noncurrent() { // a null version
+		return nil, offsite.ErrDestroyed
+	}
+	return nil, s.unreadable(ctx, dfs.Errorf(dfs.Conflict, "it has changed since the snapshot"))
 }
 
-type file struct{ *client.File }
+func (s *snapshot) open(ctx context.Context, e *archive.Entry) (*client.File, error) {
+	if e.Noncurrent() {
+		bucket, key := e.BucketAndKey()
+		f, _, err := s.client.Bucket(s.buckets[bucket]).Open(ctx, key, e.Object.ID().String())
+		if code := dfs.CodeOf(err); code == dfs.NoSuchVersion || code == dfs.NoSuchKey || err == nil && f == nil {
+			return nil, offsite.ErrDestroyed
+		}
+		return f, err
+	}
+	name := s.path + "/" + e.Path
+	if _, err := dfs.ParsePath(name); err != nil { // the two names of the snapshot have made it too deep or too long
+		name = path.Join(s.live.Path, e.Path)
+	}
+	return s.client.Open(ctx, name)
+}
+
+// unreadable blames one file for a failure, unless the whole snapshot is out of reach.
+func (s *snapshot) unreadable(ctx context.Context, failure error) error {
+	if _, err := s.client.Stat(ctx, s.path); err != nil {
+		return failure
+	}
+	return offsite.Unreadable{Err: failure}
+}
+
+type file struct {
+	*client.File
+	blame func(error) error
+}
+
+func (f file) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := f.File.ReadAt(p, offset)
+	if err != nil && err != io.EOF {
+		err = f.blame(err)
+	}
+	return n, err
+}
 
 func (f file) Extents() (extents []offsite.Extent, _ error) {
 	layout, data := f.Layout(), int64(0)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -33,6 +34,12 @@ func (c Cluster) Create(ctx context.Context) error {
 		err = c.Client.MkdirAll(ctx, c.Dir)
 	}
 	return c.failed(err)
+}
+
+// Locate returns the ID of the cluster, and the directory.
+func (c Cluster) Locate(ctx context.Context) (cluster, dir string, err error) {
+	_, err = admin.New(c.Client).Whoami(ctx, admin.Current)
+	return c.Client.ClusterID(), c.Dir, c.failed(err)
 }
 
 // absent tells what is missing in the archive from an archive that is gone or hidden from the key.

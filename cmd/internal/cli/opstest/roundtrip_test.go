@@ -1,0 +1,306 @@
+package opstest
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway/s3"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+)
+
+var histories = flag.Uint64("histories", 1, "how many random histories TestALostSiteComesBack tries")
+
+// served is a cluster with an S3 gateway. The command line uses it from its start on.
+type served struct {
+	*sites
+	bed      *gateways.Bed
+	endpoint string
+}
+
+func (s *sites) serve(t *testing.T) *served {
+	bed := gateways.New(t, inproc.Config{})
+	gate := bed.Gate()
+	face, err := s3.New(gate, s3.Config{})
+	own := &sites{T: t, near: bed.Operator, far: s.far, farS3: s.farS3}
+	own.must(err)
+	t.Setenv("DFS_NAMENODES", bed.URLs()[0])
+	t.Setenv("DFS_KEY", bed.Credential())
+	return &served{own, bed, bed.Serve(gate, "s3", face)}
+}
+
+func (s *served) as(name, secret string) *gateways.S3 {
+	requests := gateways.NewS3(s.endpoint, name, secret)
+	s.Cleanup(requests.Close)
+	return requests
+}
+
+func (s *served) put(app *gateways.S3, target, body string, headers ...string) gateways.Answer {
+	s.Helper()
+	answer := app.Do(s.Context(), http.MethodPut, target, []byte(body), headers...)
+	if answer.Status/100 != 2 {
+		s.Fatalf("PUT %.80s: %s", target, answer)
+	}
+	return answer
+}
+
+var (
+	historyBuckets = []string{"plain", "versioned", "locked"}
+	historyKeys    = append([]string{"a/b", "a/b/c", "/lead", "d/e", "x/.multipart/y"}, oddKeys...)
+)
+
+func denying(action, bucket string) string {
+	return fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":{"AWS":"offsite"},"Action":%q,"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[2]s/*"]}]}`, action, bucket)
+}
+
+func (s *served) configure(app *gateways.S3) {
+	ctx, operator := s.Context(), admin.New(s.near)
+	s.put(app, "/plain", "", "X-Amz-Object-Ownership", "ObjectWriter")
+	s.put(app, "/versioned", "", "X-Amz-Object-Ownership", "ObjectWriter")
+	s.put(app, "/locked", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	s.put(app, "/plain?policy", denying("s3:*", "plain"))
+	s.put(app, "/plain?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")
+	s.put(app, "/plain?cors", "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>")
+	s.put(app, "/locked?lifecycle", "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter/><Expiration><Days>9</Days></Expiration></Rule></LifecycleConfiguration>")
+	s.must(operator.SetBucketAccess(ctx, "/s3/locked", "public-access-block", "1111"))
+	hook, err := operator.AddWebhook(ctx, "hook", s.farS3, "token")
+	s.must(err)
+	s.put(app, "/plain?notification", "<NotificationConfiguration><QueueConfiguration><Id>n</Id><Queue>"+hook.ARN+"</Queue><Event>s3:ObjectCreated:Copy</Event></QueueConfiguration></NotificationConfiguration>")
+	_, err = operator.ImportKey(ctx, admin.KeyImport{ID: "app", Credentials: []admin.SecretCredential{{ID: "AKIAOLD", Secret: "an old secret"}}})
+	s.must(err)
+	s.put(app, "/plain/"+strings.Repeat("z/", 300)+"deep", "deeper than a path in a snapshot can be")
+	s.makeTree()
+	s.must(s.near.ScheduleSnapshots(ctx, "/data", client.Schedule{Seconds: 86400, Keep: 2}))
+	s.must(s.near.MkdirAll(ctx, "/s3/versioned/files"))
+	for _, dir := range []string{"/", "/s3/versioned/files"} {
+		_, err = s.near.SetPolicy(ctx, dir, client.PolicyChange{Set: map[string]string{dfs.SettingCompression: "zstd"}})
+		s.must(err)
+	}
+}
+
+// live makes random changes through S3 and as a file system would.
+func (s *served) live(app *gateways.S3, rng *rand.Rand, steps int) {
+	ctx := s.Context()
+	for step := range steps {
+		bucket, key := historyBuckets[rng.IntN(3)], historyKeys[rng.IntN(len(historyKeys))]
+		target, native := gateways.Escape("/"+bucket+"/"+key), s.near.Bucket("/s3/"+bucket)
+		body := strings.Repeat(fmt.Sprint(step), rng.IntN(4))
+		var err error
+		switch choice := rng.IntN(14); {
+		case choice < 2:
+			_, err = native.Delete(ctx, key, client.DeleteObjectOptions{})
+		case choice == 2:
+			if o, _ := native.Stat(ctx, key, ""); o.Lock == (client.ObjectLock{}) { // also a delete marker, or nothing
+				_, err = native.Delete(ctx, key, client.DeleteObjectOptions{VersionID: o.VersionID})
+			}
+		case choice == 3:
+			err = s.near.Bucket("/s3/versioned").SetVersioning(ctx, rng.IntN(3) > 0)
+		case choice == 4:
+			name := fmt.Sprintf("/s3/%s/files/%d", bucket, rng.IntN(2))
+			_, err = s.near.Upload(ctx, name, strings.NewReader(body), client.UploadOptions{Overwrite: true, Attributes: s.attributes("mode", "640", "uid", "7")})
+			s.must(err)
+			err = s.near.Truncate(ctx, name, rng.Int64N(9000))
+		case choice == 5:
+			defaults := []client.DefaultRetention{{}, {Mode: client.Governance, Days: 2}}
+			err = s.near.Bucket("/s3/locked").SetObjectLock(ctx, defaults[rng.IntN(2)])
+		case choice < 9 && bucket == "locked":
+			lock := client.ObjectLock{Mode: client.Compliance, Until: time.Now().Add(time.Hour), Hold: choice == 8}
+			_, err = native.Put(ctx, key, strings.NewReader(body), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}, Lock: lock})
+		case choice < 9:
+			s.put(app, target, body, "X-Amz-Acl", "public-read")
+		default:
+			s.put(app, target, body, "X-Amz-Meta-Step", fmt.Sprint(step), "X-Amz-Tagging", "a=b", "Content-Type", "text/plain")
+		}
+		s.must(err)
+	}
+}
+
+// sight is all that S3, a mount and an admin see.
+func (s *served) sight(app *gateways.S3) map[string]string {
+	ctx, seen := s.Context(), make(map[string]string)
+	get := func(target string) {
+		answer := app.Do(ctx, http.MethodGet, target, nil)
+		for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", dfs.HeaderMTime} {
+			answer.Header.Del(name)
+		}
+		seen["GET "+target] = answer.Outcome()
+		if answer.Status == http.StatusOK {
+			seen["GET "+target] = fmt.Sprint(answer.Header, string(answer.Body))
+		}
+	}
+	get("/")
+	for _, bucket := range historyBuckets {
+		for query := range strings.FieldsSeq("versions&encoding-type=url delimiter=%2F versioning object-lock policy acl tagging cors lifecycle notification ownershipControls publicAccessBlock") {
+			get("/" + bucket + "?" + query)
+		}
+		for o, err := range s.near.Bucket("/s3/"+bucket).List(ctx, client.ListObjectsOptions{Versions: true}) {
+			s.must(err)
+			for _, query := range []string{"", "&acl", "&tagging"} {
+				get(gateways.Escape("/"+bucket+"/"+o.Key) + "?versionId=" + cmp.Or(o.VersionID, "null") + query)
+			}
+		}
+	}
+	for e, err := range s.near.Walk(ctx, "/", client.WalkOptions{}) {
+		s.must(err)
+		if strings.HasPrefix(path.Base(e.Path), dfs.AliasPrefix) { // its name depends on what else there was
+			continue
+		}
+		n, err := s.near.Inodes().Stat(ctx, client.Ref{Name: e.Path})
+		s.must(err)
+		attributes := maps.Collect(n.Attributes.All())
+		for _, name := range []string{dfs.AttrMTime, dfs.AttrETag, dfs.AttrLifecycle} {
+			delete(attributes, name)
+		}
+		seen[e.Path] = fmt.Sprint(n.Type, n.Size, n.Holes, n.Links, n.MTime, n.Replication, attributes)
+	}
+	seen["files"] = s.picture("/data")
+	for _, command := range []string{"admin key ls", "admin credential ls", "admin webhook ls", "snapshot schedule /data"} {
+		seen[command] = s.dfs(0, "", strings.Fields(command)...)
+	}
+	return seen
+}
+
+// runbook returns the arguments of the first command in the manual that begins with some words.
+func runbook(t *testing.T, words string) []string {
+	pages, _ := filepath.Glob("../../../../docs/*.md") // the pattern is valid
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := regexp.MustCompile(`(?m)^(?:\w+=\S+ )?dfs (` + words + `[^>#\n]*)`).FindSubmatch(text); found != nil {
+			return strings.Fields(string(found[1]))
+		}
+	}
+	t.Fatalf("the manual has no command %q", words)
+	return nil
+}
+
+func TestALostSiteComesBack(t *testing.T) {
+	newKey, run, restore := runbook(t, "admin key new offsite"), runbook(t, "offsite run / s3:"), runbook(t, "offsite restore s3:")
+	for seed := range *histories {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			far, rng := newSites(t), rand.New(rand.NewPCG(seed, 0))
+			t.Chdir(t.TempDir())
+			(&served{sites: far}).put(far.farKey("vault", "own:/s3"), "/vault", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+			far.dfs(0, "", "offsite", "keygen", "offsite.key")
+			var secret string
+			var want map[string]string
+			if !t.Run("the site that is lost", func(t *testing.T) {
+				s := far.serve(t)
+				secret = s.bed.Key("app", "buckets:/s3")
+				app, runner := s.as("app", secret), strings.TrimSpace(s.dfs(0, "", newKey...))
+				s.configure(app)
+				s.live(app, rng, 70)
+				s.dfs(0, "restore point", run...)
+				s.live(app, rng, 70)
+				upload := app.Do(t.Context(), http.MethodPost, "/plain/unfinished?uploads", nil).Field("UploadId")
+				s.put(app, "/plain/unfinished?partNumber=1&uploadId="+upload, "part")
+				want = s.sight(app)
+				maps.DeleteFunc(want, func(name, _ string) bool { return strings.HasPrefix(name, "/s3/plain/.multipart") })
+				t.Setenv("DFS_KEY", runner)
+				s.dfs(0, "noncurrent versions", slices.Concat(run, []string{"--max-delete", "100"})...)
+			}) {
+				return
+			}
+			s := far.serve(t)
+			app := s.as("app", secret)
+			for _, words := range []string{" 0 already there, 0 failed", " 0 files restored"} {
+				s.dfs(0, words, restore...)
+				s.expectSight(s.sight(app), want)
+			}
+			s.put(s.as("AKIAOLD", "an old secret"), "/locked/new", "")
+			_, err := s.bed.Gate().Login(t.Context(), secret) // as WebDAV and SFTP do
+			s.must(err)
+			s.dfs(0, "", "admin", "key", "renew", "app")
+			if answer := app.Do(t.Context(), http.MethodGet, "/plain", nil); answer.Status != http.StatusForbidden {
+				t.Errorf("the archived secret of a renewed key: %s", answer)
+			}
+		})
+	}
+}
+
+func (s *served) expectSight(got, want map[string]string) {
+	s.Helper()
+	all := maps.Clone(got)
+	maps.Copy(all, want)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		a, b := got[name], want[name]
+		for a != b && min(len(a), len(b)) > 120 && a[:120] == b[:120] {
+			a, b = a[20:], b[20:]
+		}
+		if a != b {
+			s.Errorf("%.100q is\n%.250q, not\n%.250q", name, a, b)
+		}
+	}
+}
+
+func TestARunClaimsNoFalseSuccess(t *testing.T) {
+	s := newSites(t).serve(t)
+	t.Chdir(t.TempDir())
+	secret := s.bed.Key("app", "own:/s3")
+	app := s.as("app", secret)
+	for _, bucket := range []string{"open", "unlisted", "unread"} {
+		s.put(app, "/"+bucket, "")
+		s.put(app, "/"+bucket+"/k", bucket)
+	}
+	run := func(code int, words string, args ...string) {
+		t.Helper()
+		s.dfs(code, words, append([]string{"offsite", "run", "/", "disk/archive"}, args...)...)
+		inproc.WaitUntil(t, "the status shows the outcome", func() bool {
+			status, err := admin.New(s.near).Status(t.Context())
+			return err == nil && status.Has(health.OffsiteFailed) == (code != 0)
+		})
+	}
+	t.Setenv("DFS_KEY", s.bed.Key("offsite", "backup:/"))
+	run(0, "3 files")
+	s.put(app, "/unread/k", "changed")
+	s.put(app, "/unlisted?policy", denying("s3:ListBucket", "unlisted"))
+	s.put(app, "/unread?policy", denying("s3:GetObject", "unread"))
+	run(1, "lacks 2 items")
+	s.dfs(1, "1 files restored (4 B), 0 already there, 2 failed", "offsite", "restore", "disk/archive", "back")
+	_, err := admin.New(s.near).Grant(t.Context(), "offsite", "backup-all:/")
+	s.must(err)
+	run(0, "3 files")
+	run(0, "1 files", "--exclude", "/s3/un*/")
+
+	s.must(os.Rename("disk", "unmounted"))
+	run(1, "dfs offsite forget")
+	if _, err := os.Stat("disk"); err == nil {
+		t.Error("the run has made the target")
+	}
+	s.dfs(0, "", "offsite", "forget", "/", "disk/archive")
+	run(0, "3 files")
+
+	s.dfs(0, "", "offsite", "keygen", "key")
+	s.dfs(2, "--encryption-key", "offsite", "run", "/", "keys", "--with-keys")
+	s.dfs(1, "backup-keys", "offsite", "run", "/", "keys", "--with-keys", "--encryption-key", "key")
+
+	t.Setenv("AWS_ENDPOINT_URL", s.endpoint)
+	t.Setenv("AWS_ACCESS_KEY_ID", "app")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", secret)
+	s.dfs(1, "same cluster", "offsite", "run", "/", "s3://open/a", "--allow-same-cluster")
+	s.dfs(1, "same cluster", "offsite", "run", "/s3/unread", "s3://open/a")
+	s.dfs(0, "1 files", "offsite", "run", "/s3/unread", "s3://open/a", "--allow-same-cluster")
+
+	// No data comes back without its denies, unless that is asked for.
+	t.Setenv("DFS_KEY", s.bed.Key("writer", "write:/trial"))
+	s.dfs(1, "its policy has a deny", "offsite", "restore", "disk/archive", "dfs:/trial")
+	s.dfs(0, "2 files restored", "offsite", "restore", "disk/archive", "dfs:/trial", "--files-only")
+}

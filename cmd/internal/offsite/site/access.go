@@ -1,0 +1,138 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// RestoreAccess is part of offsite.Cluster. It replaces nothing, and brings nothing into the cluster
+// that the point is of: what is missing there was removed on purpose.
+func (d *Destination) RestoreAccess(ctx context.Context, point *archive.Point, failed func(error)) error {
+	if err := d.findLimits(ctx); err != nil {
+		return err
+	}
+	why := d.limited
+	switch {
+	case d.Path != "/":
+		why = "they come only with a restore to dfs:/"
+	case d.Client.ClusterID() == point.Cluster:
+		why = "this is the cluster that they were taken from"
+	}
+	if why != "" {
+		d.Warn("keys, S3 credentials and webhooks are left out: " + why)
+		return nil
+	}
+	r := accessRestore{Destination: d, admin: admin.New(d.Client), restored: make(map[dfs.KeyID]bool)}
+	note := func(what, name string, err error) {
+		if err != nil {
+			failed(dfs.Errorf(dfs.CodeOf(err), "%s %.128q is not restored: %w", what, name, err))
+		}
+	}
+	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) }
+	for _, key := range slices.SortedStableFunc(slices.Values(point.Access.Keys), makersFirst) {
+		err := r.key(ctx, key)
+		r.restored[key.ID] = err == nil
+		note("key", string(key.ID), err)
+	}
+	for _, pair := range point.Access.Credentials {
+		note("S3 credential", pair.ID, r.credential(ctx, pair))
+	}
+	present, err := r.admin.Webhooks(ctx)
+	if err != nil {
+		return err
+	}
+	for _, w := range point.Access.Webhooks {
+		if !slices.ContainsFunc(present, func(p admin.Webhook) bool { return p.Name == w.Name }) {
+			_, err := r.admin.AddWebhook(ctx, w.Name, w.URL, w.Token)
+			note("webhook", w.Name, err)
+		}
+	}
+	return nil
+}
+
+type accessRestore struct {
+	*Destination
+	admin       *admin.Client
+	restored    map[dfs.KeyID]bool
+	credentials map[string]string // the keys of those in the cluster, once they are known
+}
+
+func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
+	switch {
+	case key.ID == dfs.Anonymous && len(key.Grants) == 0:
+		return nil
+	case key.ID == dfs.Anonymous:
+		_, err := r.admin.Grant(ctx, admin.Anonymous, key.Grants...)
+		return err
+	case key.Maker != "" && !r.restored[key.Maker]:
+		return dfs.Errorf(dfs.NotFound, "the key %.80q, which made it, is not restored", key.Maker)
+	}
+	err := call(ctx, r.Client, protocol.RestoreKey, leader.Call{Body: key})
+	if dfs.CodeOf(err) == dfs.Exists {
+		return r.namesake(ctx, key)
+	}
+	return err
+}
+
+// namesake handles a key whose name is taken, as by the key that a new server makes for its
+// operator. If both are admins, S3 clients keep their secret as a credential of the new one.
+func (r *accessRestore) namesake(ctx context.Context, key dfs.ArchivedKey) error {
+	id := string(key.ID)
+	text, err := r.admin.RevealKey(ctx, id)
+	if err != nil {
+		return err
+	}
+	present, errPresent := credential.ParseKey(text)
+	archived, errArchived := credential.ParseKey(key.Texts[0])
+	if err := cmp.Or(errPresent, errArchived); err != nil || present.Secret.Equal(archived.Secret) {
+		return err
+	}
+	all, err := r.admin.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	isEqualAdmin := func(k admin.Key) bool {
+		return k.ID == id && k.Root == key.Root && slices.Contains(k.Grants, "admin") && slices.Contains(key.Grants, "admin")
+	}
+	if !slices.ContainsFunc(all, isEqualAdmin) {
+		return dfs.Errorf(dfs.Exists, "the cluster has another key of this name; remove that, and repeat the restore")
+	}
+	r.Warn(fmt.Sprintf("key %s keeps its new secret; the archived one works for S3 until 'dfs admin credential rm %[1]s'", id))
+	r.restored[key.ID] = true
+	return r.credential(ctx, dfs.ArchivedCredential{ID: id, Key: key.ID, Secret: key.Texts[0]})
+}
+
+func (r *accessRestore) credential(ctx context.Context, pair dfs.ArchivedCredential) error {
+	if !r.restored[pair.Key] {
+		return dfs.Errorf(dfs.NotFound, "its key %.80q is not restored", pair.Key)
+	}
+	if r.credentials == nil {
+		all, err := r.admin.Credentials(ctx)
+		if err != nil {
+			return err
+		}
+		r.credentials = make(map[string]string)
+		for _, c := range all {
+			r.credentials[c.ID] = c.Key
+		}
+	}
+	if r.credentials[pair.ID] == string(pair.Key) {
+		return nil
+	}
+	added := admin.SecretCredential{ID: pair.ID, Secret: pair.Secret, SessionPolicy: pair.Session}
+	if pair.Expires != 0 {
+		added.Expires = time.UnixMilli(pair.Expires)
+	}
+	_, err := r.admin.ImportKey(ctx, admin.KeyImport{ID: string(pair.Key), Buckets: pair.Buckets, Credentials: []admin.SecretCredential{added}})
+	return err
+}

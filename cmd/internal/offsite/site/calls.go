@@ -1,0 +1,35 @@
+package site
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/internal/rpc/session"
+)
+
+// archiveLevel is the feature level from which a cluster exports and restores more than files.
+const archiveLevel = 8
+
+// call makes a request that only off-site copies need, and that package client therefore lacks.
+func call(ctx context.Context, c *client.Client, route protocol.Route, request leader.Call) error {
+	s := c.Session().(*session.Session)
+	return s.Outcome(s.Call(ctx, route, request))
+}
+
+func hasArchiveLevel(ctx context.Context, c *client.Client) (bool, error) {
+	var reply protocol.LevelReply
+	err := call(ctx, c, protocol.GetLevel, leader.Call{Out: &reply})
+	if dfs.CodeOf(err) == dfs.NotFound { // a NameNode before 0.6.0
+		return false, nil
+	}
+	return reply.Level >= archiveLevel, err
+}
+
+// refused tells whether the cluster has answered that one item cannot be read.
+func refused(err error) bool {
+	return slices.Contains([]dfs.Code{dfs.Forbidden, dfs.NotFound, dfs.NoSuchBucket, dfs.Invalid, dfs.TooLarge, dfs.Conflict}, dfs.CodeOf(err))
+}

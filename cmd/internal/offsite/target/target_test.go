@@ -1,0 +1,206 @@
+package target_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/target"
+	"github.com/dfs-go/dfs-go/gateway/s3"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+)
+
+// A fault answers the nth attempt of a request. Forward asks the real store.
+type fault func(w http.ResponseWriter, r *http.Request, n int, forward func() *httptest.ResponseRecorder)
+
+// relay sends a response, and hangs up if its body is longer than limit.
+func relay(w http.ResponseWriter, response *httptest.ResponseRecorder, limit int) {
+	maps.Copy(w.Header(), response.Header())
+	w.WriteHeader(response.Code)
+	_, _ = w.Write(response.Body.Next(limit)) // the client may be gone
+	if response.Body.Len() > 0 {
+		w.(http.Flusher).Flush()
+		panic(http.ErrAbortHandler)
+	}
+}
+
+func refusing(times, status int, code string) fault {
+	return func(w http.ResponseWriter, r *http.Request, n int, forward func() *httptest.ResponseRecorder) {
+		onlyWrites := status == http.StatusConflict || status == http.StatusBadRequest
+		if n > times || onlyWrites && r.Method != http.MethodPut {
+			relay(w, forward(), math.MaxInt)
+			return
+		}
+		w.WriteHeader(status)
+		fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
+	}
+}
+
+var faults = map[string]fault{
+	"429":           refusing(2, http.StatusTooManyRequests, "TooManyRequests"),
+	"long SlowDown": refusing(12, http.StatusServiceUnavailable, "SlowDown"),
+	"500":           refusing(2, http.StatusInternalServerError, "InternalError"),
+	"conflict":      refusing(2, http.StatusConflict, "ConditionalRequestConflict"),
+	"cut request":   refusing(1, http.StatusBadRequest, "IncompleteBody"),
+	"lost response": func(w http.ResponseWriter, _ *http.Request, n int, forward func() *httptest.ResponseRecorder) {
+		response := forward()
+		if n == 1 {
+			panic(http.ErrAbortHandler)
+		}
+		relay(w, response, math.MaxInt)
+	},
+	"half a listing": func(w http.ResponseWriter, r *http.Request, n int, forward func() *httptest.ResponseRecorder) {
+		if n == 1 && r.URL.Query().Has("versions") {
+			fmt.Fprint(w, "<ListVersionsResult><IsTrunc")
+			return
+		}
+		relay(w, forward(), math.MaxInt)
+	},
+	"cut responses": func(w http.ResponseWriter, _ *http.Request, n int, forward func() *httptest.ResponseRecorder) {
+		relay(w, forward(), []int{0, 100, 8 << 10}[min(n-1, 2)])
+	},
+}
+
+func proxy(t *testing.T, upstream string, answer fault) string {
+	to, err := url.Parse(upstream)
+	check(t, err)
+	transport := new(http.Transport)
+	t.Cleanup(transport.CloseIdleConnections)
+	store := httputil.NewSingleHostReverseProxy(to)
+	store.Transport = transport
+	var attempts sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		count, _ := attempts.LoadOrStore(r.Method+r.RequestURI, new(atomic.Int32))
+		answer(w, r, int(count.(*atomic.Int32).Add(1)), func() *httptest.ResponseRecorder {
+			response := httptest.NewRecorder()
+			store.ServeHTTP(response, r)
+			return response
+		})
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Every kind of target keeps and returns restore points, also when its store misbehaves.
+func TestEveryKindOfTarget(t *testing.T) {
+	_, near := inproc.Run(t, 1, 2)
+	content := inproc.Content(150_000, 1)
+	inproc.Put(t, near, "/data/file", content)
+	far := gateways.New(t, inproc.Config{})
+	gate := far.Gate()
+	face, err := s3.New(gate, s3.Config{})
+	check(t, err)
+	endpoint := far.Serve(gate, "s3", face)
+	check(t, far.Operator.MkdirAll(t.Context(), "/s3/plain"))
+	check(t, far.Operator.MkdirAll(t.Context(), "/s3/versioned"))
+	check(t, far.Operator.Bucket("/s3/versioned").SetVersioning(t.Context(), true))
+	for name, value := range map[string]string{
+		"HOME": t.TempDir(), "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true", "AWS_CA_BUNDLE": "",
+		"AWS_ACCESS_KEY_ID": "runner", "AWS_SECRET_ACCESS_KEY": far.Key("runner", "write:/s3"),
+	} {
+		t.Setenv(name, value)
+	}
+	bucket := func(endpoint, name, prefix string) store {
+		t.Setenv("AWS_ENDPOINT_URL", endpoint)
+		b, err := target.NewBucket(t.Context(), s3client.Options{RetryDelay: time.Microsecond}, name, prefix+"/", func(m string) { t.Error(m) })
+		check(t, err)
+		return b
+	}
+	stores := map[string]store{
+		"directory":        target.Local{Dir: filepath.Join(t.TempDir(), "archive")},
+		"cluster":          target.Cluster{Client: far.Operator, Dir: "/archive"},
+		"bucket":           bucket(endpoint, "plain", "direct"),
+		"versioned bucket": bucket(endpoint, "versioned", "direct"),
+	}
+	for name, answer := range faults {
+		stores["bucket with "+name] = bucket(proxy(t, endpoint, answer), "versioned", name)
+	}
+	for name, s := range stores {
+		t.Run(name, func(t *testing.T) { exercise(t, near, s, content) })
+	}
+}
+
+type store interface {
+	archive.Store
+	Create(context.Context) error
+}
+
+func exercise(t *testing.T, near *client.Client, s store, content []byte) {
+	ctx, a, progress := t.Context(), archive.Archive{Store: s}, new(offsite.Progress)
+	warn := func(message string) { t.Log(message) }
+	runner := site.Runner{
+		Client: near, Dir: "/data", Target: t.Name(), Options: offsite.RunOptions{Warn: warn, Progress: progress},
+		Prepare: func(ctx context.Context, _ bool) error { return s.Create(ctx) },
+	}
+	damaged := func() int {
+		verified, err := offsite.Verify(ctx, &a, offsite.VerifyOptions{ReadData: true, Found: func(offsite.Damage) {}, Warn: warn, Progress: progress})
+		check(t, err)
+		return verified.Damaged
+	}
+	lose := func(dir string) {
+		all, err := s.List(ctx, dir)
+		check(t, err)
+		for _, o := range all {
+			if err := s.Put(ctx, o, make([]byte, o.Size), time.Time{}); dfs.CodeOf(err) != dfs.Exists {
+				t.Errorf("replacing %s: %v", o.Path(), err)
+			}
+			check(t, s.Delete(ctx, o))
+			check(t, s.Delete(ctx, o))
+			if _, err := s.Get(ctx, o, 0, 1); dfs.CodeOf(err) != dfs.NotFound {
+				t.Errorf("reading the deleted %s: %v", o.Path(), err)
+			}
+		}
+	}
+
+	_, err := runner.Run(ctx, a)
+	check(t, err)
+	lose(archive.Packs)
+	if damaged() != 1 {
+		t.Error("the lost pack is not found")
+	}
+	_, err = runner.Run(ctx, a)
+	check(t, err)
+	pruned, err := offsite.Prune(ctx, &a, offsite.PruneOptions{Now: time.Now().AddDate(1, 0, 0), Warn: warn, Progress: progress})
+	check(t, err)
+	if len(pruned.Points) != 1 || damaged() != 0 {
+		t.Errorf("%+v, or damage stays", pruned)
+	}
+	to := &offsite.Local{Path: t.TempDir(), Warn: warn}
+	defer to.Close()
+	_, err = offsite.Restore(ctx, &a, to, offsite.RestoreOptions{Failed: func(err error) { t.Error(err) }, Progress: progress})
+	check(t, err)
+	if got, err := os.ReadFile(filepath.Join(to.Path, "file")); !bytes.Equal(got, content) {
+		t.Errorf("the file differs: %v", err)
+	}
+	lose(archive.Points)
+	if _, err := runner.Run(ctx, a); err == nil || !strings.Contains(err.Error(), "lacks restore point") {
+		t.Errorf("a run to the emptied target: %v", err)
+	}
+}

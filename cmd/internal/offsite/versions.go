@@ -1,0 +1,99 @@
+package offsite
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Cluster is a Destination that can take more than files.
+type Cluster interface {
+	Destination
+	// RestoreAccess comes before Begin, for a whole point that has keys. It tells failed of those
+	// that are left out.
+	RestoreAccess(ctx context.Context, point *archive.Point, failed func(error)) error
+	// Versioned tells whether a file or a noncurrent version gets its version ID and its lock. Its
+	// bucket has been made. Find and Write take a noncurrent version only then.
+	Versioned(e *archive.Entry) bool
+	// Complete gives a file that is present the lock and the ACL that it lacks.
+	Complete(ctx context.Context, e *archive.Entry) error
+}
+
+func (r *restore) versioned(e *archive.Entry) bool { return r.cluster != nil && r.cluster.Versioned(e) }
+
+// writeVersions comes after the current files. It writes the versions of a key from the newest on,
+// so that no older one is current in between.
+func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages iter.Seq2[*archive.Page, error]) error {
+	if err := r.workers.drain(); err != nil {
+		return err
+	}
+	var last *task
+	for page, err := range pages {
+		if err != nil {
+			return err
+		}
+		if page.Damage != nil {
+			r.fail(lostPage(point, page))
+		}
+		for _, e := range page.Entries {
+			if !e.Noncurrent() || !r.relative(&e) {
+				continue
+			}
+			if !r.versioned(&e) {
+				r.versionsLeft++
+				continue
+			}
+			before, own := last, &task{entry: &e, done: make(chan struct{})}
+			last = own
+			if err := r.workers.Go(e.Size, func() error { return r.writeVersion(ctx, own, before) }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *restore) writeVersion(ctx context.Context, own, before *task) error {
+	defer close(own.done)
+	if before != nil {
+		_, key := own.entry.BucketAndKey()
+		if _, other := before.entry.BucketAndKey(); other == key {
+			<-before.done
+		}
+	}
+	return r.outcome(own.entry, r.write(ctx, own.entry, nil))
+}
+
+// failOmissions names what the run could not read, as far as it is wanted.
+func (r *restore) failOmissions(point *archive.Point) {
+	for _, o := range point.Omissions {
+		dir, wanted := strings.TrimSuffix(o.Path, "/")+"/", r.Path+"/"
+		if r.Path == "" || strings.HasPrefix(dir, wanted) || strings.HasPrefix(wanted, dir) {
+			r.fail(dfs.Errorf(dfs.NotFound, "the point lacks %.300q: %.500s; an older point may have it", o.Path, dfs.Printable(o.Reason)))
+		}
+	}
+	if more := point.Omitted - int64(len(point.Omissions)); more > 0 {
+		r.fail(dfs.Errorf(dfs.NotFound, "the point lacks %d more items, which its run has named", more))
+	}
+}
+
+// leftOut names the kinds of things that this restore does not bring.
+func (r *restore) leftOut(point *archive.Point) []string {
+	all := point.LeftOut()
+	if r.versionsLeft > 0 {
+		all = append(all, fmt.Sprintf("%d noncurrent versions and delete markers", r.versionsLeft))
+	}
+	if point.Buckets && r.cluster == nil {
+		all = append(all, "bucket settings, version IDs, locks and schedules, which need a cluster")
+	} else if point.Buckets && r.Path != "" {
+		all = append(all, "the settings, versions and locks of a bucket above --path")
+	}
+	if point.Access != nil && (r.cluster == nil || r.Path != "") {
+		all = append(all, "keys, S3 credentials and webhooks")
+	}
+	return all
+}
