@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"math"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
@@ -102,6 +104,7 @@ type Exchange struct {
 
 	gate    *Gate
 	cleanup []func()
+	objects []audit.Object
 
 	reading         sync.Mutex // guards body, bodyErr and Record.In
 	body            admission.Body
@@ -154,7 +157,14 @@ func (x *Exchange) end() {
 		undo()
 	}
 	x.Account.Close()
-	x.gate.Note(&x.Record)
+	x.gate.note(&x.Record, x.objects)
+}
+
+// NoteObject adds an object to the request's line in the audit log. The version and the note may be "".
+func (x *Exchange) NoteObject(bucket, key, version, note string) {
+	if x.gate.audit != nil {
+		x.objects = append(x.objects, audit.Object{Bucket: bucket, Key: fmt.Sprintf("%.1024s", key), VersionID: fmt.Sprintf("%.64s", version), Note: note})
+	}
 }
 
 // Defer has a function called when the exchange ends.

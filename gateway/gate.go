@@ -222,7 +222,9 @@ type Record struct {
 }
 
 // Note counts and logs a request that is over. A failure that is not the caller's is a warning.
-func (g *Gate) Note(r *Record) {
+func (g *Gate) Note(r *Record) { g.note(r, nil) }
+
+func (g *Gate) note(r *Record, objects []audit.Object) {
 	g.requests.WithLabelValues(r.Face, r.Operation, r.Code).Inc()
 	g.seconds.WithLabelValues(r.Face, r.Operation).Observe(time.Since(r.Began).Seconds())
 	g.bytes.WithLabelValues(r.Face, "in").Add(float64(r.In))
@@ -236,7 +238,7 @@ func (g *Gate) Note(r *Record) {
 	}
 	if g.audit != nil && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // a stranger is not to flush the log
 		g.audit.Add(audit.Record{
-			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Face + " " + r.Operation, Subject: subject, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
+			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Face + " " + r.Operation, Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
 		})
 	}
 }

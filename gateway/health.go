@@ -35,6 +35,9 @@ func (g *Gate) serveHealth(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(body) // there is nobody else to tell
 }
 
+// Ready tells whether a leader with a quorum responds, and accepts the gateway's credential.
+func (g *Gate) Ready() bool { return g.currentProblem() == "" }
+
 func (g *Gate) currentProblem() string {
 	h := &g.health
 	h.mu.Lock()

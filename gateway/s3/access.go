@@ -137,9 +137,13 @@ func (c *call) putBucketPolicy() error {
 		return err
 	}
 	policy := string(bytes.TrimPrefix(text, []byte("\ufeff")))
-	if _, err := iam.ParseBucketPolicy(policy, c.bucket.name); err != nil {
+	parsed, err := iam.ParseBucketPolicy(policy, c.bucket.name)
+	if err != nil {
 		_, lacking := c.bucket.entry()
 		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
+	}
+	if parsed.AsksAnonymousUploads() && !c.face.gate.Keyless() {
+		return s3err.NotImplemented("Uploading without a key")
 	}
 	return c.bucket.setAccess(iam.SettingPolicy, policy)
 }

@@ -161,7 +161,7 @@ func (c *call) getObjectACL(o client.Object) error {
 	if err != nil {
 		return err
 	}
-	c.out.set(versionHeader, o.VersionID)
+	c.out.tellVersion(o.VersionID)
 	return c.out.replyACL(text, owner)
 }
 

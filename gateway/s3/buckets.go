@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -41,8 +42,6 @@ func (c *call) listBuckets() error {
 			return s3err.InvalidArgument("Argument max-buckets must be an integer between 1 and 10000.", "max-buckets", text)
 		}
 	}
-	region := c.face.config.Region
-	wanted := cmp.Or(c.query.Get("bucket-region"), region) == region
 	w, next := s3xml.NewDocument("ListAllMyBucketsResult", 1<<10), ""
 	w.Account("Owner", nameOf(c.user))
 	w.Begin("Buckets")
@@ -50,6 +49,8 @@ func (c *call) listBuckets() error {
 		if err != nil && !missing(err) {
 			return err
 		}
+		region := c.face.regionOf(e)
+		wanted := cmp.Or(c.query.Get("bucket-region"), region) == region
 		if !wanted || !e.IsDir() || !s3meta.IsBucketName(e.Name) || !strings.HasPrefix(e.Name, prefix) || e.Name <= after {
 			continue
 		}
@@ -73,39 +74,60 @@ func (c *call) listBuckets() error {
 	return c.out.reply(w, "ListAllMyBucketsResult")
 }
 
-// newBucketTags checks the name and the body of CreateBucket, and returns the value of dfs.AttrTags.
-func (c *call) newBucketTags() (string, error) {
+// bucketConfiguration is the body of CreateBucket.
+type bucketConfiguration struct {
+	Region string       `xml:"LocationConstraint"`
+	Tags   []s3meta.Tag `xml:"Tags>Tag"`
+}
+
+func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
 	if !s3meta.IsNewBucketName(c.bucket.name) {
-		return "", s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
+		return document, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
 	text, err := c.document(maxXML)
-	if err != nil || len(text) == 0 {
-		return "", err
+	if err == nil && len(text) > 0 {
+		err = s3xml.Decode(text, &document)
 	}
-	var document struct {
-		Region string       `xml:"LocationConstraint"`
-		Tags   []s3meta.Tag `xml:"Tags>Tag"`
+	region := document.Region
+	served := signature.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.face.config.Region, region) == region
+	if err == nil && region != "" && !served {
+		err = s3err.New(http.StatusBadRequest, "InvalidLocationConstraint", "The specified location-constraint is not valid").With("LocationConstraint", region)
 	}
-	if err := s3xml.Decode(text, &document); err != nil {
-		return "", err
+	return document, err
+}
+
+// mayRecreate tells whether CreateBucket succeeds for a bucket that the caller owns, as it does in
+// Amazon's us-east-1. Nothing is changed, so it must ask for no setting and have no ACL to reset.
+func (c *call) mayRecreate(document bucketConfiguration) bool {
+	_, hasACL, _ := headerACL(c.header) // one that is wrong counts too
+	asksForSettings := hasACL || document.Tags != nil || c.header.Get("X-Amz-Object-Ownership") != "" || c.header.Get("X-Amz-Bucket-Object-Lock-Enabled") != ""
+	if asksForSettings || cmp.Or(document.Region, c.face.region()) != signature.DefaultRegion {
+		return false
 	}
-	if region := document.Region; region != "" && (region != c.face.config.Region || region == signature.DefaultRegion) {
-		return "", s3err.New(http.StatusBadRequest, "InvalidLocationConstraint", "The specified location-constraint is not valid").With("LocationConstraint", region)
-	}
-	return s3xml.EncodeTags(document.Tags, s3xml.MaxBucketTags)
+	found, err := c.bucket.access(iam.SettingACL)
+	return err == nil && found.Owner == nameOf(c.user) && found.Value == ""
 }
 
 func (c *call) createBucket() error {
-	tags, err := c.newBucketTags()
+	document, err := c.parseCreateBucket()
 	if err != nil {
 		return err
 	}
-	attributes, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags, s3meta.AttrCreated: dfs.FormatTime(time.Now())}.Stored())
+	tags, err := s3xml.EncodeTags(document.Tags, s3xml.MaxBucketTags)
 	if err != nil {
 		return err
 	}
+	attributes, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags, s3meta.AttrRegion: document.Region, s3meta.AttrCreated: dfs.FormatTime(time.Now())}.Stored())
+	if err != nil {
+		return err
+	}
+	c.out.set("Location", "/"+c.bucket.name)
+	c.out.set("x-amz-bucket-arn", "arn:aws:s3:::"+c.bucket.name)
 	switch err = c.makeBucket(attributes); client.CodeOf(err) {
 	case client.ErrExists:
+		if c.mayRecreate(document) {
+			return nil
+		}
 		return c.bucket.existsError()
 	case client.ErrNotFound:
 		return dfs.Errorf(dfs.Forbidden, "key %s may not make this bucket; it needs the grant write:%s", nameOf(c.user), c.bucket.dir)
@@ -113,8 +135,6 @@ func (c *call) createBucket() error {
 	if err == nil {
 		err = c.lockNewBucket()
 	}
-	c.out.set("Location", "/"+c.bucket.name)
-	c.out.set("x-amz-bucket-arn", "arn:aws:s3:::"+c.bucket.name)
 	return err
 }
 
@@ -161,19 +181,22 @@ func (c *call) deleteBucket() error {
 	return nil
 }
 
-func (c *call) headBucket() error {
-	_, err := c.bucket.entry()
-	c.out.set("x-amz-bucket-region", c.face.config.Region)
-	c.out.set("x-amz-access-point-alias", "false")
-	return err
+func (f *Face) regionOf(bucket client.Entry) string {
+	return cmp.Or(f.config.Region, attribute(bucket, s3meta.AttrRegion), signature.DefaultRegion)
 }
 
-func (c *call) getBucketLocation(client.Entry) error {
+func (c *call) headBucket(bucket client.Entry) error {
+	c.out.set("x-amz-bucket-region", c.face.regionOf(bucket))
+	c.out.set("x-amz-access-point-alias", "false")
+	return nil
+}
+
+func (c *call) getBucketLocation(bucket client.Entry) error {
 	var document struct {
 		XMLName xml.Name `xml:"LocationConstraint"`
 		Region  string   `xml:",chardata"`
 	}
-	if region := c.face.config.Region; region != signature.DefaultRegion {
+	if region := c.face.regionOf(bucket); region != signature.DefaultRegion || region == attribute(bucket, s3meta.AttrRegion) {
 		document.Region = region
 	}
 	return c.out.replyXML(document)
@@ -221,31 +244,6 @@ func (b bucket) configure(name, value string) error {
 }
 
 func (c *call) bucketEntry() (client.Entry, error) { return c.bucket.entry() }
-
-func (c *call) getBucketLifecycle(bucket client.Entry) error {
-	rules := dfs.LifecycleOf(bucket.Inode, attribute(bucket, dfs.AttrLifecycle))
-	if len(rules) == 0 {
-		return s3err.New(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
-	}
-	return c.out.replyXML(s3xml.FormatLifecycle(rules))
-}
-
-func (c *call) putBucketLifecycle(bucket client.Entry) error {
-	body, err := c.document(maxXML)
-	if err != nil {
-		return err
-	}
-	rules, err := s3xml.ParseLifecycle(body)
-	if err != nil {
-		return err
-	}
-	if dfs.NewLifecycle(bucket.Inode, rules).Rules6 != nil {
-		if reached, err := c.user.HasLevel(c.Context, 6); !reached {
-			return cmp.Or[error](err, s3err.New(http.StatusNotImplemented, "NotImplemented", "A rule with more than a prefix and days needs feature level 6; see 'dfs admin upgrade status'."))
-		}
-	}
-	return c.bucket.denied(c.bucket.annotate(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules)))
-}
 
 func (c *call) getBucketTagging() error {
 	text, err := c.bucket.setting(dfs.AttrTags, s3err.New(http.StatusNotFound, "NoSuchTagSet", "The TagSet does not exist."))

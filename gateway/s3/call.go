@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -49,6 +50,9 @@ func (c *call) serve() (err error) {
 	if err := c.parse(); err != nil {
 		return err
 	}
+	if c.isHealthProbe() {
+		return c.serveHealth()
+	}
 	if c.Request.Method == http.MethodOptions {
 		c.Operation = "Preflight"
 		return c.preflight()
@@ -77,6 +81,9 @@ func (c *call) serve() (err error) {
 		return err
 	}
 	err = c.op.handle(c)
+	if c.key != "" {
+		c.NoteObject(c.bucket.dir, c.key, cmp.Or(c.out.version, c.query.Get("versionId")), "")
+	}
 	if err == nil && c.op.flags&noContent != 0 {
 		c.WriteHeader(http.StatusNoContent)
 	}
@@ -101,6 +108,9 @@ func (c *call) parse() (err error) {
 		c.bucket.name, c.key, _ = strings.Cut(rest, "/")
 	}
 	c.bucket = c.bucketNamed(c.bucket.name)
+	if c.hostStyle {
+		c.Subject = "/" + c.bucket.name + c.Request.URL.Path
+	}
 	c.query, err = parseQuery(c.Request.URL.RawQuery)
 	return err
 }
@@ -147,6 +157,13 @@ func checkKeyText(key string) error {
 	return nil
 }
 
+// unsupportedHeaders change what a request means, at Amazon or MinIO.
+var unsupportedHeaders = map[string]bool{
+	"X-Amz-Write-Offset-Bytes": true, "X-Amz-Rename-Source": true, "X-Amz-Meta-Snowball-Auto-Extract": true,
+	"X-Minio-Force-Delete": true, "X-Minio-Force-Create": true, "X-Minio-Extract": true, "X-Minio-Fanout-List": true,
+	"X-Minio-Source-Mtime": true, "X-Minio-Source-Etag": true, "X-Minio-Source-Deletemarker": true, "X-Minio-Source-Replication-Request": true,
+}
+
 // checkFeatures refuses a request for a promise that is not kept here. To ignore it would mislead.
 func (c *call) checkFeatures() error {
 	if c.op.handle == nil {
@@ -154,7 +171,9 @@ func (c *call) checkFeatures() error {
 	}
 	for name, values := range c.header {
 		switch {
-		case name == "X-Amz-Write-Offset-Bytes", name == "X-Amz-Rename-Source":
+		case name == "X-Amz-Storage-Class" && !slices.Contains([]string{"", storageClass, "REDUCED_REDUNDANCY"}, values[0]):
+			return s3err.ErrInvalidStorageClass
+		case unsupportedHeaders[name] && values[0] != "false":
 			return s3err.NotImplemented("The header " + name)
 		case strings.HasPrefix(name, encryptionHeader), strings.HasPrefix(name, "X-Amz-Copy-Source-Server-Side-Encryption"):
 			if err := c.checkEncryption(name, strings.Join(values, ",")); err != nil {

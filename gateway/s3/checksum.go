@@ -80,7 +80,7 @@ func (c *call) promised() (s3meta.Checksum, error) {
 			return given, s3err.InvalidRequest("The value specified in the x-amz-trailer header is not supported")
 		}
 	case given.Algorithm != "" && !given.Algorithm.Valid(given.Value):
-		return given, s3err.InvalidHeader(given.Header())
+		return given, badChecksum(given)
 	}
 	switch {
 	case named == "" || named == given.Algorithm:

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
@@ -64,7 +65,11 @@ func (c *call) parseCompletion() (q completion, err error) {
 		return q, err
 	}
 	if value, count, counted := strings.Cut(q.checksum.Value, "-"); q.checksum.Algorithm != "" {
-		if _, err := strconv.ParseUint(count, 10, 16); !q.checksum.Algorithm.Valid(value) || counted && (err != nil || q.checksum.Algorithm == digest.CRC64NVME) {
+		valid := q.checksum.Algorithm.Valid(value)
+		if !valid && !counted {
+			return q, badChecksum(q.checksum)
+		}
+		if _, err := strconv.ParseUint(count, 10, 16); !valid || counted && (err != nil || q.checksum.Algorithm == digest.CRC64NVME) {
 			return q, s3err.InvalidHeader(q.checksum.Header())
 		}
 	}
@@ -106,6 +111,7 @@ func (c *call) completeUpload() error {
 	}
 	c.tellEncryption()
 	c.out.tellNewVersion(made.VersionID)
+	c.tellExpiration(made.Entry)
 	w, sum := s3xml.NewDocument("CompleteMultipartUploadResult", 512), s3meta.ChecksumOf(made.Attributes)
 	w.Text("Location", c.location())
 	w.Text("Bucket", c.bucket.name)
@@ -151,7 +157,7 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 		return out, cmp.Or(ended, c.verdict(to, c.bucket.denied(err)))
 	}
 	_ = c.user.Remove(c.Context, c.bucket.uploads()) // it stays while it holds others
-	return client.Object{Entry: client.Entry{Attributes: to.Attributes}, VersionID: made.VersionID}, nil
+	return client.Object{Entry: client.Entry{Size: made.Size, MTime: time.Now(), Attributes: to.Attributes}, VersionID: made.VersionID}, nil
 }
 
 // openParts makes sure that the parts are those that the request names.
@@ -214,9 +220,6 @@ func (u upload) checkPart(e client.Entry, named namedPart) error {
 		return s3err.New(http.StatusBadRequest, "BadDigest", fmt.Sprintf("The %s you specified for part %d did not match what we received.", given.Algorithm.Lower(), *named.PartNumber))
 	case unquote(*named.ETag) != unquote(gateway.ETag(e)), given.Algorithm != "" && given != s3meta.ChecksumOf(e.Attributes):
 		return u.invalidPart(named)
-	case given.Algorithm == "" && u.kind() == s3meta.Composite:
-		return s3err.InvalidRequest(fmt.Sprintf("The upload was created using a %s checksum. The complete request must include the checksum for each part. It was missing for part %d in the request.",
-			u.algorithm().Lower(), *named.PartNumber))
 	}
 	return nil
 }

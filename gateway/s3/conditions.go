@@ -68,18 +68,6 @@ func checkRead(h http.Header, e client.Entry, prefix string) error {
 	return answer
 }
 
-// writeConditions returns If-Match, and whether the key must be free.
-func writeConditions(h http.Header) (match string, absent bool, _ error) {
-	match, noneMatch := strings.Join(h["If-Match"], ","), strings.Join(h["If-None-Match"], ",")
-	switch absent = unquote(noneMatch) == "*"; {
-	case noneMatch != "" && !absent:
-		return "", false, s3err.ErrNotImplemented.With("Header", "If-None-Match").With("additionalMessage", "A write takes only If-None-Match: *")
-	case absent && match != "":
-		return "", false, s3err.ErrNotImplemented.With("Header", "If-Match,If-None-Match").With("additionalMessage", "A write takes only one condition")
-	}
-	return match, absent, nil
-}
-
 // oneETag returns the ETag that the NameNodes are to compare for a header like If-Match. Of several it
 // is the one that the version has now.
 func (b bucket) oneETag(key, version, list string) (string, error) {

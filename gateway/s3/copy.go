@@ -56,6 +56,7 @@ func (c *call) parseCopy() (copySource, error) {
 func (c *call) source(s copySource) (object, error) {
 	there := c.bucketNamed(s.bucket)
 	from, err := there.open(s.key, s.version)
+	c.NoteObject(there.dir, s.key, cmp.Or(from.VersionID, s.version), "source")
 	switch {
 	case from.DeleteMarker && s.version != "":
 		err = s3err.InvalidRequest("The source of a copy request may not specifically refer to a delete marker by version id.")
@@ -145,6 +146,7 @@ func (c *call) copyObject() error {
 		return c.bucket.denied(err)
 	}
 	c.tellEncryption()
+	c.tellExpiration(made)
 	w, sum := s3xml.NewDocument("CopyObjectResult", 256), s3meta.ChecksumOf(made.Attributes)
 	w.Time("LastModified", time.Now())
 	w.Text("ETag", gateway.ETag(made))
@@ -185,7 +187,7 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 	}
 	made, err := c.share(to, from, 0, from.Size)
 	c.out.tellNewVersion(made.VersionID)
-	return client.Entry{Version: made.Version, Attributes: to.Attributes}, c.verdict(to, err)
+	return client.Entry{Size: from.Size, MTime: time.Now(), Version: made.Version, Attributes: to.Attributes}, c.verdict(to, err)
 }
 
 // metadata returns that of the copy, but for its checksum.

@@ -69,7 +69,8 @@ func (c *call) deleteObject() error {
 	if err != nil {
 		return err
 	}
-	if c.out.set(versionHeader, deleted.VersionID); deleted.DeleteMarker {
+	c.out.tellVersion(deleted.VersionID)
+	if deleted.DeleteMarker {
 		c.out.set(markerHeader, "true")
 	}
 	return nil
@@ -81,6 +82,8 @@ type deletion struct {
 	Quiet   bool
 	Objects []doomed `xml:"Object"`
 }
+
+var errNotTried = s3err.New(http.StatusServiceUnavailable, "NotTried", "The request failed before it came to this object.")
 
 func (c *call) deleteObjects() error {
 	var list deletion
@@ -98,7 +101,7 @@ func (c *call) deleteObjects() error {
 	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
-	deleted, failures := make([]client.DeletedObject, len(list.Objects)), make([]error, len(list.Objects))
+	deleted, failures := make([]client.DeletedObject, len(list.Objects)), slices.Repeat([]error{errNotTried}, len(list.Objects))
 	err := each(len(list.Objects), func(i int) error {
 		var err error
 		deleted[i], err = c.remove(list.Objects[i])
@@ -107,6 +110,13 @@ func (c *call) deleteObjects() error {
 		}
 		return nil
 	})
+	for i, o := range list.Objects {
+		code := ""
+		if failures[i] != nil {
+			code = s3err.From(failures[i]).Code
+		}
+		c.NoteObject(c.bucket.dir, o.Key, cmp.Or(deleted[i].VersionID, o.VersionID), code)
+	}
 	if err != nil {
 		return err
 	}

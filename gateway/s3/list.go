@@ -157,6 +157,6 @@ func (c *call) listObjects() error {
 		w.End("Contents")
 	}
 	l.writePrefixes(&w, p.prefixes)
-	c.out.set("x-amz-bucket-region", c.face.config.Region)
+	c.out.set("x-amz-bucket-region", c.face.region())
 	return c.out.reply(w, "ListBucketResult")
 }

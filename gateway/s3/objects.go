@@ -77,7 +77,7 @@ func (c *call) update(change client.ObjectChange) error {
 		_, lacking := c.bucket.stat(c.key, change.VersionID)
 		return cmp.Or(lacking, err)
 	}
-	c.out.set(versionHeader, version)
+	c.out.tellVersion(version)
 	return c.bucket.denied(err)
 }
 
@@ -87,7 +87,7 @@ func (c *call) version() (client.Object, error) {
 }
 
 func (c *call) getObjectTagging(o client.Object) error {
-	c.out.set(versionHeader, o.VersionID)
+	c.out.tellVersion(o.VersionID)
 	return c.out.replyXML(s3xml.Tagging{Tags: s3meta.DecodeTags(attribute(o.Entry, dfs.AttrTags))})
 }
 

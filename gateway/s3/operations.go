@@ -62,7 +62,7 @@ var operations = []operation{
 
 	{"ListBuckets", "GET", onService, "", (*call).listBuckets, anyRegion},
 	{"CreateBucket", "PUT", onBucket, "", (*call).createBucket, anyRegion},
-	{"HeadBucket", "HEAD", onBucket, "", (*call).headBucket, anyRegion},
+	{"HeadBucket", "HEAD", onBucket, "", with((*call).bucketEntry, (*call).headBucket), anyRegion},
 	{"DeleteBucket", "DELETE", onBucket, "", (*call).deleteBucket, noContent},
 	{"GetBucketLocation", "GET", onBucket, "location", with((*call).bucketEntry, (*call).getBucketLocation), anyRegion},
 
@@ -92,7 +92,7 @@ var operations = []operation{
 	{"PutObjectLegalHold", "PUT", onObject, "legal-hold", withXML((*call).putObjectLegalHold), 0},
 	{"GetBucketLifecycleConfiguration", "GET", onBucket, "lifecycle", with((*call).bucketEntry, (*call).getBucketLifecycle), 0},
 	{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", with((*call).bucketEntry, (*call).putBucketLifecycle), 0},
-	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", unset(dfs.AttrLifecycle), noContent},
+	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", (*call).deleteBucketLifecycle, noContent},
 
 	{"GetObjectAcl", "GET", onObject, "acl", with((*call).version, (*call).getObjectACL), 0},
 	{"PutObjectAcl", "PUT", onObject, "acl", with((*call).requestACL, (*call).putObjectACL), 0},

@@ -98,7 +98,10 @@ func (c *call) describe(o client.Object, want read) (s span, err error) {
 	}
 	c.out.tellMetadata(e)
 	c.out.tellLock(o.Lock)
-	c.out.set(versionHeader, o.VersionID)
+	if !c.query.Has("versionId") || o.Latest {
+		c.tellExpiration(e)
+	}
+	c.out.tellVersion(o.VersionID)
 	c.tellEncryption()
 	c.out.set("Accept-Ranges", "bytes")
 	c.out.set("Content-Length", strconv.FormatInt(s.length, 10))
@@ -159,7 +162,7 @@ func (c *call) getObjectAttributes() error {
 	if err := checkRead(c.header, e, ""); err != nil {
 		return err
 	}
-	c.out.set(versionHeader, o.VersionID)
+	c.out.tellVersion(o.VersionID)
 	w := s3xml.NewDocument("GetObjectAttributesResponse", 256)
 	if slices.Contains(wanted, "ETag") {
 		w.Text("ETag", unquote(gateway.ETag(e)))

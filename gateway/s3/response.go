@@ -10,6 +10,7 @@ import (
 // response writes the headers and the document that answer a request.
 type response struct {
 	*gateway.Exchange
+	version     string   // of the object, for the audit log
 	values      []string // of the headers, which so need no allocation each
 	firstValues [16]string
 }

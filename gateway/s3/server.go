@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/http"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
@@ -15,7 +17,7 @@ import (
 // Config says how the face looks.
 type Config struct {
 	Root   string // the directory that holds the buckets; "" for /s3
-	Region string // that requests are signed for; "" for us-east-1
+	Region string // that requests are signed for; "" for any
 	Domain string // for requests to BUCKET.DOMAIN; "" for none
 	// DisksEncrypted is the operator's statement that all disks of the cluster are encrypted.
 	// Only then are requests for server-side encryption with AES256 accepted.
@@ -30,7 +32,8 @@ type Face struct {
 	config Config
 	root   dfs.Path
 
-	verifier *signature.Verifier
+	verifier   *signature.Verifier
+	lifecycles *lru.Cache[string, cachedRules] // by bucket
 }
 
 // New returns the face. Errors: dfs.Invalid.
@@ -42,9 +45,12 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 	if !gate.Keyless() && !gate.HasCredential() {
 		return nil, dfs.Errorf(dfs.Invalid, "to check signatures of S3 the gateway must look keys up: give it --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
-	config.Region = cmp.Or(config.Region, signature.DefaultRegion)
-	return &Face{gate: gate, config: config, root: root, verifier: signature.NewVerifier(gate, config.Region)}, nil
+	lifecycles, _ := lru.New[string, cachedRules](cachedBuckets) // it fails only for a size below 1
+	return &Face{gate: gate, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gate, config.Region)}, nil
 }
+
+// region returns the one that responses name.
+func (f *Face) region() string { return cmp.Or(f.config.Region, signature.DefaultRegion) }
 
 // Serve implements gateway.Face.
 func (f *Face) Serve(x *gateway.Exchange) error {

@@ -16,8 +16,14 @@ const (
 	nullVersion   = "null"
 )
 
+func (out *response) tellVersion(id string) {
+	out.version = id
+	out.set(versionHeader, id)
+}
+
 // tellNewVersion names the version that a write has made. S3 says nothing of a null version there.
 func (out *response) tellNewVersion(id string) {
+	out.version = id
 	if id != nullVersion {
 		out.set(versionHeader, id)
 	}

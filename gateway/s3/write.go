@@ -8,9 +8,12 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
@@ -21,20 +24,43 @@ import (
 
 // commit is how an object, or a part of a multipart upload, is to appear.
 type commit struct {
-	key  string // of an object
-	path string // of a part
+	key        string // of an object
+	path       string // of a part
+	optimistic bool   // the conditions are what the key was like, not what the request says
 	client.PutObjectOptions
 }
 
 // prepare turns the conditions of a write into those that the NameNodes judge with the commit.
 func (c *call) prepare(lock client.ObjectLock) (out commit, err error) {
-	match, absent, err := writeConditions(c.header)
-	if err != nil {
-		return out, err
+	match, noneMatch := strings.Join(c.header["If-Match"], ","), strings.Join(c.header["If-None-Match"], ",")
+	out.key = c.key
+	out.Lock = lock
+	out.Overwrite = unquote(noneMatch) != "*"
+	if match != "" && noneMatch != "" {
+		return out, s3err.ErrNotImplemented.With("Header", "If-Match,If-None-Match").With("additionalMessage", "A write takes only one condition")
 	}
-	out.key, out.Overwrite, out.Lock = c.key, !absent, lock
+	if noneMatch != "" && out.Overwrite {
+		return c.bucket.unlessETag(out, noneMatch)
+	}
 	out.Match.ETag, err = c.bucket.oneETag(c.key, "", match)
 	return out, err
+}
+
+// unlessETag judges If-None-Match with ETags now, and has the commit fail if the key changes meanwhile.
+func (b bucket) unlessETag(to commit, list string) (commit, error) {
+	to.optimistic = true
+	current, err := b.stat(to.key, "")
+	switch {
+	case errors.Is(err, s3err.ErrNoSuchKey):
+		to.Overwrite = false
+	case err != nil:
+		return to, err
+	case matchesETag(list, gateway.ETag(current.Entry)):
+		return to, s3err.PreconditionFailed("If-None-Match")
+	default:
+		to.Match.ETag = unquote(gateway.ETag(current.Entry))
+	}
+	return to, nil
 }
 
 // put stores new content.
@@ -56,6 +82,8 @@ func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, er
 // verdict names the condition that a commit has failed by.
 func (c *call) verdict(to commit, err error) error {
 	switch {
+	case to.optimistic && (errors.Is(err, client.ErrExists) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrNoSuchKey)):
+		return s3err.New(http.StatusConflict, "ConditionalRequestConflict", "The object was changed during this conditional write. Try again.")
 	case !to.Overwrite && errors.Is(err, client.ErrExists):
 		return s3err.PreconditionFailed("If-None-Match")
 	case to.Match.ETag != "" && errors.Is(err, client.ErrConflict):
@@ -94,6 +122,8 @@ func (c *call) store(body *content) error {
 		return c.bucket.denied(err)
 	}
 	c.out.tellNewVersion(made.VersionID)
+	tags, _ := client.NewAttributes(map[string]string{dfs.AttrTags: m[dfs.AttrTags]}) // they were just stored
+	c.tellExpiration(client.Entry{Size: body.count, MTime: time.Now(), Attributes: tags})
 	c.out.set("ETag", body.etag())
 	c.out.set("x-amz-object-size", strconv.FormatInt(body.count, 10))
 	c.out.tellChecksum(body.checksum)

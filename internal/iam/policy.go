@@ -75,6 +75,17 @@ func (p *Policy) AllowsStrangers() bool {
 	return p.any(func(s *statement) bool { return !s.deny && s.names("") })
 }
 
+// AsksAnonymousUploads recognizes the statement that MinIO's tools write for "upload" and "public".
+// Other statements for everybody may be meant for all keys, for which they hold.
+func (p *Policy) AsksAnonymousUploads() bool {
+	upload := list{"s3:AbortMultipartUpload", DeleteObject, "s3:ListMultipartUploadParts", PutObject}
+	writeOnly, _ := parseActions(field{value: upload}, false) // they exist
+	readWrite, _ := parseActions(field{value: append(upload, GetObject)}, false)
+	return p.any(func(s *statement) bool {
+		return s.public() && s.conditions == nil && (s.actions == writeOnly || s.actions == readWrite)
+	})
+}
+
 func (s *statement) public() bool {
 	return !s.deny && s.names("") && !slices.ContainsFunc(s.conditions, condition.narrows)
 }

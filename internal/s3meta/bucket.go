@@ -12,6 +12,7 @@ import (
 // Attributes of buckets and multipart uploads, besides dfs.AttrCORS and dfs.AttrLifecycle.
 const (
 	AttrCreated           = "s3-created"            // of both; see dfs.FormatTime
+	AttrRegion            = "s3-region"             // the location constraint that a bucket was created with
 	AttrEncryption        = "s3-encryption"         // of a bucket
 	AttrChecksumAlgorithm = "s3-checksum-algorithm" // of an upload
 	AttrChecksumType      = "s3-checksum-type"      // of an upload
@@ -42,7 +43,7 @@ const (
 
 // HasAction tells whether a lifecycle rule expires anything.
 func HasAction(r dfs.LifecycleRule) bool {
-	return max(r.Days, r.UploadDays, r.NoncurrentDays) > 0 || r.Date > 0 || r.ExpiredObjectDeleteMarker
+	return max(r.Days, r.UploadDays, r.NoncurrentDays, r.NewerNoncurrentVersions) > 0 || r.Date > 0 || r.ExpiredObjectDeleteMarker
 }
 
 // EncodeLifecycle returns the value of dfs.AttrLifecycle for the directory with this inode, or ""

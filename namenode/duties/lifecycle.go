@@ -157,7 +157,8 @@ func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
 	default:
 		locked := o.Lock.Hold || o.Lock.Mode != "" && (!p.timely || o.Lock.Until > p.now.UnixMilli())
 		due := func(r *dfs.LifecycleRule) bool {
-			return p.older(o.Since, r.NoncurrentDays) && p.newer >= int(r.NewerNoncurrentVersions)
+			byCountAlone := r.NoncurrentDays == 0 && r.NewerNoncurrentVersions > 0
+			return (byCountAlone || p.older(o.Since, r.NoncurrentDays)) && p.newer >= int(r.NewerNoncurrentVersions)
 		}
 		if rule := p.expiring(o, due); rule != nil && !locked {
 			p.deleteVersion(o, rule)

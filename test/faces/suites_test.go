@@ -64,7 +64,7 @@ func unexplained(t *testing.T, failed map[string]string) {
 
 func TestSuiteOfVersitygw(t *testing.T) {
 	t.Parallel()
-	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
+	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway", "--s3-region", "us-east-1")
 	home := t.TempDir()
 	printed := run(t, home, append(g.environment(home), "AWS_ENDPOINT_URL=http://127.0.0.1:"+g.s3), build(t, "./versitygw"))
 	passed, failed := strings.Count(printed, "PASS \x1b[0m"), make(map[string]string)

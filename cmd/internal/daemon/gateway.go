@@ -94,7 +94,7 @@ func (g *gatewayCommand) single(name, protocol, usual string, address *string, f
 
 func (g *gatewayCommand) s3Flags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.faces.s3Config.Root, prefix+"root", dfs.BucketsDir, "`DIRECTORY` of the cluster that holds the buckets")
-	f.StringVar(&g.faces.s3Config.Region, prefix+"region", "us-east-1", "`REGION` that requests are signed for")
+	f.StringVar(&g.faces.s3Config.Region, prefix+"region", "", "`REGION` that requests must be signed for (default: any)")
 	f.BoolVar(&g.faces.s3Config.ACLs, prefix+"acls", false, "give new buckets the ownership ObjectWriter, so that the ACLs of their objects count")
 	f.StringVar(&g.faces.s3Config.Domain, prefix+"domain", "", "also serve requests to BUCKET.`DOMAIN`")
 	f.BoolVar(&g.faces.s3Config.DisksEncrypted, "disks-encrypted", false, "state that all disks of the cluster are encrypted: S3 then accepts and reports server-side encryption with AES256")

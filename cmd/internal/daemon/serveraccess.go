@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,8 +157,8 @@ func (s *server) writeEnv() error {
 		{Name: "AWS_ENDPOINT_URL", Value: s.plan.s3URL},
 		{Name: "AWS_ACCESS_KEY_ID", Value: name},
 		{Name: "AWS_SECRET_ACCESS_KEY", Value: s.access.key},
-		{Name: "AWS_REGION", Value: s.plan.gateway.s3Config.Region},
-		{Name: "AWS_DEFAULT_REGION", Value: s.plan.gateway.s3Config.Region},
+		{Name: "AWS_REGION", Value: cmp.Or(s.plan.gateway.s3Config.Region, "us-east-1")},
+		{Name: "AWS_DEFAULT_REGION", Value: cmp.Or(s.plan.gateway.s3Config.Region, "us-east-1")},
 		{Name: "AWS_CA_BUNDLE", Value: bundle},
 	})
 }

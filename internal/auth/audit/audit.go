@@ -22,6 +22,7 @@ const (
 	DefaultSize = 64 << 20
 	keptFiles   = 8        // FILE.1, the newest, to FILE.8
 	queueLength = 4096     // records
+	maxObjects  = 64 << 10 // in all queued records
 	writeAtOnce = 64 << 10 // bytes
 )
 
@@ -33,11 +34,20 @@ type Record struct {
 	Address   string        `json:"address"`
 	Route     string        `json:"route"`
 	Paths     []dfs.Path    `json:"paths,omitempty"`
+	Objects   []Object      `json:"objects,omitempty"`
 	Subject   string        `json:"subject,omitempty"` // the key, node or secret that the call is about
 	Code      dfs.Code      `json:"code"`              // "ok", or that of the refusal
 	RequestID dfs.RequestID `json:"request_id,omitempty"`
 	Index     uint64        `json:"index"`             // how far the log was applied at the answer
 	Dropped   uint64        `json:"dropped,omitempty"` // records that are missing before this one
+}
+
+// Object is one that a call names by bucket and key.
+type Object struct {
+	Bucket    string `json:"bucket"` // its path
+	Key       string `json:"key"`
+	VersionID string `json:"version_id,omitempty"` // that was read, made or deleted
+	Note      string `json:"note,omitempty"`       // "source" of a copy, or the error code of this object alone
 }
 
 // Log is an audit log. Add and Dropped may be called concurrently.
@@ -47,6 +57,7 @@ type Log struct {
 	logger  hclog.Logger
 	queue   chan Record
 	dropped atomic.Uint64
+	objects atomic.Int64 // in the queue
 
 	// Of the goroutine of Run.
 	told    uint64 // how many dropped records the file tells of
@@ -65,11 +76,21 @@ func Open(path string, limit int64, logger hclog.Logger) (*Log, error) {
 
 // Add never waits.
 func (l *Log) Add(r Record) {
-	select {
-	case l.queue <- r:
-	default:
-		l.dropped.Add(1)
+	if l.objects.Add(int64(len(r.Objects))) <= maxObjects {
+		select {
+		case l.queue <- r:
+			return
+		default:
+		}
 	}
+	l.release(r)
+	l.dropped.Add(1)
+}
+
+// release takes the objects of a record out of the count, and returns the record.
+func (l *Log) release(r Record) Record {
+	l.objects.Add(-int64(len(r.Objects)))
+	return r
 }
 
 // Dropped counts the records that did not get into the file.
@@ -80,7 +101,7 @@ func (l *Log) Run(ctx context.Context) {
 	for ctx.Err() == nil || len(l.queue) > 0 {
 		select {
 		case first := <-l.queue:
-			l.flush(first)
+			l.flush(l.release(first))
 		case <-ctx.Done():
 		}
 	}
@@ -93,7 +114,7 @@ func (l *Log) flush(first Record) {
 	first.Dropped = l.Dropped() - l.told
 	count, err := uint64(1), encoder.Encode(first)
 	for ; err == nil && len(l.queue) > 0 && lines.Len() < writeAtOnce; count++ {
-		err = encoder.Encode(<-l.queue)
+		err = encoder.Encode(l.release(<-l.queue))
 	}
 	if err == nil {
 		err = l.write(dfs.PrintableJSON(lines.Bytes()))

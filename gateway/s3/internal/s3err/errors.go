@@ -28,17 +28,18 @@ func New(status int, code, message string) Error {
 }
 
 var (
-	ErrAccessDenied      = New(http.StatusForbidden, "AccessDenied", "Access Denied.")
-	ErrNoSuchBucket      = New(http.StatusNotFound, "NoSuchBucket", "The specified bucket does not exist.")
-	ErrNoSuchKey         = New(http.StatusNotFound, "NoSuchKey", "The specified key does not exist.")
-	ErrNoSuchUpload      = New(http.StatusNotFound, "NoSuchUpload", "The specified multipart upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.")
-	ErrInvalidBucketName = New(http.StatusBadRequest, "InvalidBucketName", "The specified bucket is not valid.")
-	ErrInvalidURI        = New(http.StatusBadRequest, "InvalidURI", "Couldn't parse the specified URI.")
-	ErrMalformedXML      = New(http.StatusBadRequest, "MalformedXML", "The XML you provided was not well-formed or did not validate against our published schema.")
-	ErrMethodNotAllowed  = New(http.StatusMethodNotAllowed, "MethodNotAllowed", "The specified method is not allowed against this resource.")
-	ErrNotImplemented    = New(http.StatusNotImplemented, "NotImplemented", "A header you provided implies functionality that is not implemented.")
-	ErrIncompleteBody    = New(http.StatusBadRequest, "IncompleteBody", "The request body terminated unexpectedly")
-	ErrNotModified       = New(http.StatusNotModified, "NotModified", "Not Modified")
+	ErrAccessDenied        = New(http.StatusForbidden, "AccessDenied", "Access Denied.")
+	ErrNoSuchBucket        = New(http.StatusNotFound, "NoSuchBucket", "The specified bucket does not exist.")
+	ErrNoSuchKey           = New(http.StatusNotFound, "NoSuchKey", "The specified key does not exist.")
+	ErrNoSuchUpload        = New(http.StatusNotFound, "NoSuchUpload", "The specified multipart upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.")
+	ErrInvalidBucketName   = New(http.StatusBadRequest, "InvalidBucketName", "The specified bucket is not valid.")
+	ErrInvalidURI          = New(http.StatusBadRequest, "InvalidURI", "Couldn't parse the specified URI.")
+	ErrMalformedXML        = New(http.StatusBadRequest, "MalformedXML", "The XML you provided was not well-formed or did not validate against our published schema.")
+	ErrMethodNotAllowed    = New(http.StatusMethodNotAllowed, "MethodNotAllowed", "The specified method is not allowed against this resource.")
+	ErrNotImplemented      = New(http.StatusNotImplemented, "NotImplemented", "A header you provided implies functionality that is not implemented.")
+	ErrIncompleteBody      = New(http.StatusBadRequest, "IncompleteBody", "The request body terminated unexpectedly")
+	ErrInvalidStorageClass = New(http.StatusBadRequest, "InvalidStorageClass", "The storage class you specified is not valid. DFS-Go has only STANDARD, and no transitions.")
+	ErrNotModified         = New(http.StatusNotModified, "NotModified", "Not Modified")
 )
 
 func InvalidArgument(message, name, value string) Error {

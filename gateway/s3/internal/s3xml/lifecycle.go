@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
@@ -52,7 +53,7 @@ type expiration struct {
 }
 
 type noncurrentExpiration struct {
-	NoncurrentDays          uint16
+	NoncurrentDays          uint16  `xml:",omitempty"`
 	NewerNoncurrentVersions uint16  `xml:",omitempty"`
 	Other                   Unknown `xml:",any"`
 }
@@ -117,6 +118,9 @@ func (r *lifecycleRule) readFilter(rule *dfs.LifecycleRule) (err error) {
 func (r *lifecycleRule) readActions(rule *dfs.LifecycleRule) error {
 	expires, noncurrent, aborts := cmp.Or(r.Expiration, new(expiration)), cmp.Or(r.Noncurrent, new(noncurrentExpiration)), cmp.Or(r.Abort, new(abortion))
 	if other := slices.Concat(r.Other, expires.Other, noncurrent.Other, aborts.Other); len(other) > 0 {
+		if strings.HasSuffix(other.First(), "Transition") {
+			return s3err.ErrInvalidStorageClass
+		}
 		return s3err.NotImplemented(other.First() + " in a lifecycle rule")
 	}
 	rule.Days, rule.UploadDays, rule.ExpiredObjectDeleteMarker = *cmp.Or(expires.Days, new(uint16)), aborts.DaysAfterInitiation, expires.ExpiredObjectDeleteMarker
@@ -130,7 +134,7 @@ func (r *lifecycleRule) readActions(rule *dfs.LifecycleRule) error {
 	switch {
 	case expires.Days != nil && expires.Date != nil:
 		return s3err.ErrMalformedXML
-	case expires.Days != nil && rule.Days == 0, r.Noncurrent != nil && rule.NoncurrentDays == 0, r.Abort != nil && rule.UploadDays == 0:
+	case expires.Days != nil && rule.Days == 0, r.Noncurrent != nil && max(rule.NoncurrentDays, rule.NewerNoncurrentVersions) == 0, r.Abort != nil && rule.UploadDays == 0:
 		return s3err.InvalidArgument("The days of a lifecycle rule must be a positive integer.", "Days", "0")
 	case rule.NewerNoncurrentVersions > maxRetained:
 		return s3err.InvalidArgument(fmt.Sprintf("A rule can keep %d noncurrent versions at most.", maxRetained), "NewerNoncurrentVersions", fmt.Sprint(rule.NewerNoncurrentVersions))
@@ -157,7 +161,7 @@ func FormatLifecycle(rules []dfs.LifecycleRule) (document LifecycleDocument) {
 		if rule.Date > 0 {
 			r.Expiration.Date = new(Timestamp(time.Unix(rule.Date, 0)))
 		}
-		if rule.NoncurrentDays > 0 {
+		if rule.NoncurrentDays > 0 || rule.NewerNoncurrentVersions > 0 {
 			r.Noncurrent = &noncurrentExpiration{NoncurrentDays: rule.NoncurrentDays, NewerNoncurrentVersions: rule.NewerNoncurrentVersions}
 		}
 		if rule.UploadDays > 0 {

@@ -36,11 +36,11 @@ func invalidTag(message string, t s3meta.Tag) s3err.Error {
 // EncodeTags checks tags, and returns the value of dfs.AttrTags.
 func EncodeTags(tags []s3meta.Tag, limit int) (string, error) {
 	if len(tags) > limit {
-		what := "Object tags"
+		code, what := "InvalidTag", "Object tags"
 		if limit == MaxBucketTags {
-			what = "Bucket tag count"
+			code, what = "BadRequest", "Bucket tag count"
 		}
-		return "", s3err.New(http.StatusBadRequest, "BadRequest", what+" cannot be greater than "+strconv.Itoa(limit))
+		return "", s3err.New(http.StatusBadRequest, code, what+" cannot be greater than "+strconv.Itoa(limit))
 	}
 	for i, t := range tags {
 		switch {

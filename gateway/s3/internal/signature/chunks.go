@@ -16,7 +16,6 @@ import (
 
 const (
 	maxTrailer      = 1 << 10 // bytes that may follow the last chunk
-	minChunk        = 8 << 10 // bytes, but for the last one, as at Amazon
 	signatureLength = 2 * sha256.Size
 )
 
@@ -32,10 +31,9 @@ type ChunkReader struct {
 	trailer string       // the name that was announced, or ""
 	Value   string       // that it has, after the end
 
-	number     int   // of this chunk
-	size, left int64 // its bytes
-	signature  string
-	end        error
+	left      int64 // bytes of this chunk
+	signature string
+	end       error
 }
 
 func NewChunkReader(r io.Reader, p Payload, trailer string) *ChunkReader {
@@ -95,10 +93,8 @@ func (r *ChunkReader) beginChunk() error {
 		return s3err.ErrIncompleteBody
 	case size == 0:
 		return cmp.Or(r.readTrailer(), io.EOF)
-	case r.number > 0 && r.size < minChunk:
-		return s3err.New(http.StatusBadRequest, "InvalidChunkSizeError", "Only the last chunk is allowed to have a size less than 8192 bytes").With("Chunk", r.number+1).With("BadChunkSize", r.size)
 	}
-	r.number, r.size, r.left = r.number+1, int64(size), int64(size)
+	r.left = int64(size)
 	return nil
 }
 

@@ -16,10 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-const (
-	maxFormFields = 20 << 10  // bytes before the file, as at Amazon
-	maxFormAge    = time.Hour // since x-amz-date
-)
+const maxFormFields = 20 << 10 // bytes before the file, as at Amazon
 
 // Form is an upload from a browser.
 type Form struct {
@@ -164,13 +161,11 @@ func (r *Request) verifyFormV4(f *Form) error {
 	policy, algorithm, credential, stamp, signature := v[0], v[1], v[2], v[3], v[4]
 	var s signatureV4
 	mistake := s.parseCredential(credential)
-	switch at, err := time.Parse(stampLayout, stamp); {
+	switch _, err := time.Parse(stampLayout, stamp); {
 	case algorithm != scheme:
 		return s3err.InvalidArgument("Only AWS4-HMAC-SHA256 is supported", "X-Amz-Algorithm", algorithm)
 	case err != nil:
 		return s3err.InvalidArgument("X-Amz-Date must be formated via ISO8601 Long format", "X-Amz-Date", stamp)
-	case time.Since(at) > maxFormAge:
-		return errPolicyExpired
 	case mistake != "" || r.regionMistake(s.region) != "":
 		return s3err.InvalidArgument(cmp.Or(mistake, r.regionMistake(s.region)), "x-amz-credential", credential)
 	case r.gate.Keyless():

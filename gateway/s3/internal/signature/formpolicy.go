@@ -163,7 +163,8 @@ func (p *formPolicy) apply(f *Form, bucket string, now time.Time) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if !covered[name] && !strings.HasPrefix(name, "x-ignore-") {
+		harmless := strings.HasPrefix(name, "x-ignore-") || strings.HasPrefix(name, "x-amz-checksum-") // the signer cannot know a checksum
+		if !covered[name] && !harmless {
 			return s3err.AccessDenied("Invalid according to Policy: Extra input fields: " + name)
 		}
 	}

@@ -23,6 +23,7 @@ const (
 	stampLayout = "20060102T150405Z"
 	dayLayout   = "20060102"
 	emptyHash   = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+	maxRegion   = 255              // bytes
 	maxExpires  = 7 * 24 * 60 * 60 // seconds
 )
 
@@ -65,7 +66,11 @@ const malformedCredential = `the Credential is mal-formed; expecting "<YOUR-AKID
 
 // regionMistake returns what is wrong with the region of a signature, or "".
 func (r *Request) regionMistake(region string) string {
-	if region == r.region || region == DefaultRegion && r.AnyRegion || r.gate.Keyless() {
+	anyWillDo := r.region == "" || r.gate.Keyless()
+	if len(region) > maxRegion {
+		return fmt.Sprintf("a region has at most %d characters", maxRegion)
+	}
+	if anyWillDo || region == r.region || region == DefaultRegion && r.AnyRegion {
 		return ""
 	}
 	return fmt.Sprintf("the region %q is wrong; expecting %q", region, r.region)

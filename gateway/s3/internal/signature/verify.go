@@ -46,7 +46,7 @@ type Verifier struct {
 	signingKeys *lru.Cache[[2]string, []byte] // by secret and scope
 }
 
-// NewVerifier returns one for requests that are signed for a region.
+// NewVerifier returns one for requests that are signed for a region, or for any if that is "".
 func NewVerifier(gate *gateway.Gate, region string) *Verifier {
 	keys, _ := lru.New[[2]string, []byte](1024) // it fails only for a size below 1
 	return &Verifier{gate, region, keys}

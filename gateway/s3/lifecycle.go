@@ -1,0 +1,109 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+)
+
+// The rules behind x-amz-expiration are cached, or each read and write would take another round trip.
+const (
+	cachedBuckets = 256
+	rulesTTL      = 5 * time.Second
+	rulesTimeout  = 2 * time.Second
+)
+
+type cachedRules struct {
+	rules []dfs.LifecycleRule
+	read  time.Time
+}
+
+// levelOf returns the feature level from which every leader carries out the rules; 0 for any.
+func levelOf(rules []dfs.LifecycleRule) uint64 {
+	switch {
+	case slices.ContainsFunc(rules, func(r dfs.LifecycleRule) bool { return r.NoncurrentDays == 0 && r.NewerNoncurrentVersions > 0 }):
+		return 8
+	case dfs.NewLifecycle(0, rules).Rules6 != nil:
+		return 6
+	}
+	return 0
+}
+
+func (c *call) getBucketLifecycle(bucket client.Entry) error {
+	rules := dfs.LifecycleOf(bucket.Inode, attribute(bucket, dfs.AttrLifecycle))
+	if len(rules) == 0 {
+		return s3err.New(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
+	}
+	return c.out.replyXML(s3xml.FormatLifecycle(rules))
+}
+
+func (c *call) putBucketLifecycle(bucket client.Entry) error {
+	body, err := c.document(maxXML)
+	if err != nil {
+		return err
+	}
+	rules, err := s3xml.ParseLifecycle(body)
+	if err != nil {
+		return err
+	}
+	defer c.face.lifecycles.Remove(c.bucket.name)
+	if level := levelOf(rules); level > 0 {
+		if reached, err := c.user.HasLevel(c.Context, level); !reached {
+			return cmp.Or[error](err, s3err.New(http.StatusNotImplemented, "NotImplemented", fmt.Sprintf("One of the rules needs feature level %d; see 'dfs admin upgrade status'.", level)))
+		}
+	}
+	return c.bucket.denied(c.bucket.annotate(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules)))
+}
+
+func (c *call) deleteBucketLifecycle() error {
+	defer c.face.lifecycles.Remove(c.bucket.name)
+	return c.bucket.configure(dfs.AttrLifecycle, "")
+}
+
+// rulesOf looks with the gateway's own key: a reader of objects need not see the bucket. The header
+// is only advice, so after a failure the last known rules stay.
+func (f *Face) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
+	cached, _ := f.lifecycles.Get(b.name)
+	if time.Since(cached.read) < rulesTTL {
+		return cached.rules
+	}
+	ctx, cancel := context.WithTimeout(client.WithoutLinks(ctx), rulesTimeout)
+	defer cancel()
+	if dir, err := f.gate.Own.Stat(ctx, b.dir); err == nil {
+		cached.rules = dfs.LifecycleOf(dir.Inode, attribute(dir, dfs.AttrLifecycle))
+	}
+	f.lifecycles.Add(strings.Clone(b.name), cachedRules{cached.rules, time.Now()})
+	return cached.rules
+}
+
+// tellExpiration names the rule that expires the current version of the key first.
+func (c *call) tellExpiration(e client.Entry) {
+	rules := c.face.rulesOf(c.Request.Context(), c.bucket)
+	if len(rules) == 0 || e.IsDir() {
+		return
+	}
+	tags, _ := dfs.NewAttributes(map[string]string{dfs.AttrTags: attribute(e, dfs.AttrTags)}) // they are stored
+	var first time.Time
+	for _, rule := range rules {
+		at := time.Unix(rule.Date, 0)
+		if rule.Days > 0 {
+			at = e.MTime.Add(time.Duration(rule.Days) * 24 * time.Hour)
+		}
+		expires := (rule.Days > 0 || rule.Date > 0) && rule.Covers(c.key, e.Size, tags)
+		if expires && (first.IsZero() || at.Before(first)) {
+			first = at
+			c.out.set("x-amz-expiration", fmt.Sprintf(`expiry-date="%s", rule-id="%s"`, at.UTC().Format(http.TimeFormat), url.PathEscape(rule.ID)))
+		}
+	}
+}
