@@ -12,6 +12,9 @@ import (
 
 // The owner and the access settings of a bucket: the commands that change them, and their query.
 
+// conditionsLevel is the level from which policies have all operators and keys, and rules all events.
+const conditionsLevel uint64 = 8
+
 // CreateBucket makes a directory, and its missing parents, that remembers the caller as its owner.
 type CreateBucket struct {
 	Path       dfs.Path
@@ -121,6 +124,11 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 
 // configure changes a setting of b, which is in no table, and checks it against the rest of the state.
 func (tx *transaction) configure(b *iam.Bucket, path dfs.Path, setting iam.Setting, value string) error {
+	if tx.level < conditionsLevel {
+		if err := iam.CheckBasic(setting, value); err != nil {
+			return err
+		}
+	}
 	if err := b.Set(setting, value); err != nil {
 		return err
 	}

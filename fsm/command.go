@@ -122,6 +122,8 @@ var kinds = [...]kind{
 	103: of[NoteBackups](8),
 	104: of[AdoptStripe](8),
 	106: of[ReplaceStripe](8),
+
+	117: of[AnnounceReads](8),
 }
 
 // kind is what all commands of a number have in common.

@@ -60,14 +60,14 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 	}
 	var policy *access.KeyPolicy
 	if c.Policy != nil {
-		parsed, err := access.ParseKeyPolicy(*c.Policy, c.Buckets)
+		parsed, err := tx.parseKeyPolicy(*c.Policy, c.Buckets)
 		if policy = &parsed; err != nil {
 			return Result{}, err
 		}
 	}
 	credentials := make([]access.Credential, len(c.Add))
 	for i, given := range c.Add {
-		session, err := access.ParseKeyPolicy(given.Session, c.Buckets)
+		session, err := tx.parseKeyPolicy(given.Session, c.Buckets)
 		if err := cmp.Or(err, tx.checkSealed(given.Secret)); err != nil {
 			return Result{}, err
 		}
@@ -85,6 +85,15 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 		}
 	}
 	return Result{}, tx.keys.Attach(c.ID, policy, credentials)
+}
+
+func (tx *transaction) parseKeyPolicy(text string, root dfs.Path) (access.KeyPolicy, error) {
+	if tx.level < conditionsLevel && text != "" && !root.IsZero() {
+		if err := iam.CheckBasicKeyPolicy(text); err != nil {
+			return access.KeyPolicy{}, err
+		}
+	}
+	return access.ParseKeyPolicy(text, root)
 }
 
 // RemoveCredential ends an S3 credential.

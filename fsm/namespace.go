@@ -106,6 +106,9 @@ func (c *Delete) permit(v View) error {
 // check finds what is to be deleted. It changes nothing.
 func (c *Delete) check(tx *transaction) (*tree.Inode, error) {
 	terms := orZero(c.Terms)
+	if dir := tx.emptyFolder(c.Path); dir != nil {
+		return dir, tx.checkCondition(&terms.If, dir, c.Path, true)
+	}
 	n, err := tx.tree.Deletable(c.Path, c.Recursive)
 	if err == nil && !terms.Trash {
 		err = tx.tree.CheckDiscard(n, c.Path)
@@ -118,6 +121,9 @@ func (c *Delete) apply(tx *transaction) (Result, error) {
 	n, err := c.check(tx)
 	if dfs.CodeOf(err) == dfs.NotEmpty && terms.Prune && tx.level >= FacesLevel {
 		return Result{}, tx.pruneLater(c.Path, &terms.If)
+	}
+	if err == nil && tx.emptyFolder(c.Path) != nil {
+		n, err = tx.removeFolder(c.Path)
 	}
 	if err != nil {
 		return Result{}, err

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // Webhook is a target of notifications, with those that it has not acknowledged.
@@ -84,14 +85,28 @@ func (tx *transaction) notifyPut(dir dfs.Path, key string, n *tree.Inode) {
 	if tx.buckets.Notifying == 0 {
 		return
 	}
-	e := Notification{Name: cmp.Or(tx.acting.operation().Event, iam.ObjectPut), Size: n.Size, ETag: n.Attributes().ETag(n.Version())}
-	if e.ETag = strings.Clone(e.ETag); len(e.ETag) > dfs.MaxETagLength { // any writer can set the attribute
-		e.ETag = ""
-	}
+	e := tx.eventAbout(cmp.Or(tx.acting.operation().Event, iam.ObjectPut), n)
 	if tx.tree.Versioned(n.Parent) {
 		e.VersionID = n.VersionID().String()
 	}
 	tx.notify(dir, key, e)
+}
+
+// maxEventMetadata bounds the attributes in an event, in bytes. Those that S3 can set fit.
+const maxEventMetadata = 16 << 10
+
+// eventAbout describes a record. Any writer can set its attributes, so they are bounded here.
+func (s *tables) eventAbout(name string, n *tree.Inode) Notification {
+	e := Notification{Name: name, Size: n.Size}
+	if etag := n.Attributes().ETag(n.Version()); len(etag) <= dfs.MaxETagLength {
+		e.ETag = strings.Clone(etag)
+	}
+	if s.level >= conditionsLevel {
+		if metadata := s3meta.ForEvent(n.Attributes()); len(metadata) <= maxEventMetadata {
+			e.Metadata = metadata
+		}
+	}
+	return e
 }
 
 // notifyBelow calls tell for the entries of a directory that comes to or leaves a path in a bucket
@@ -155,15 +170,20 @@ func (tx *transaction) notify(dir dfs.Path, key string, e Notification) {
 	if isUploadDir(dir) {
 		return
 	}
-	name := strings.TrimSuffix(dir.String(), "/") + "/" + key
 	e.Time, e.Principal, e.Address = tx.clock, string(tx.acting.Key()), strings.Clone(tx.acting.Context().Get(iam.Address))
-	for _, s := range tx.scopesOf(dfs.KeyPath(dir, key)) {
-		e.Bucket, e.Owner = strings.Clone(s.Dir.Name()), s.Bucket.Owner
-		key, inside := strings.CutPrefix(name, s.Dir.String()+"/")
-		for _, rule := range s.Bucket.Rules {
+	tx.routeEvent(dir, key, e, tx.outbox.Add)
+}
+
+// routeEvent calls send for each rule that wants an event, with the event as that rule's bucket sees it.
+func (s *tables) routeEvent(dir dfs.Path, key string, e Notification, send func(webhook string, e Notification)) {
+	name := strings.TrimSuffix(dir.String(), "/") + "/" + key
+	for _, scope := range s.scopesOf(dfs.KeyPath(dir, key)) {
+		e.Bucket, e.Owner = strings.Clone(scope.Dir.Name()), scope.Bucket.Owner
+		key, inside := strings.CutPrefix(name, scope.Dir.String()+"/")
+		for _, rule := range scope.Bucket.Rules {
 			if inside && key != "" && rule.Matches(e.Name, key) {
 				e.Key, e.Rule = strings.Clone(key), rule.ID // the outbox counts only the key, not the whole path
-				tx.outbox.Add(rule.Webhook(), e)
+				send(rule.Webhook(), e)
 			}
 		}
 	}

@@ -47,8 +47,20 @@ func (v View) demandRelease(action string, ref *ObjectRef, n *tree.Inode) error 
 	return v.demand(q)
 }
 
+// committing returns the view for the step of a write that sets the lock, or leaves the object without
+// one. Other steps do not know it. The terms may be nil.
+func (v View) committing(t *dfs.Terms) View {
+	if t != nil && t.Object != nil {
+		v.Rights = v.WithLock(&t.Object.Lock)
+	}
+	return v
+}
+
 // demandObjectWrite is demandWrite by key; path is the bucket.
 func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Terms) (err error) {
+	if t.Object.Lock != (dfs.ObjectLock{}) {
+		v = v.committing(t)
+	}
 	slot, _ := v.state.tree.Locate(path, t.Object.Key) // without the bucket it is empty
 	right := dfs.RightAdd
 	if overwrite && slot.Current != nil || t.Object.Match != (dfs.ObjectMatch{}) || t.Object.Lock != (dfs.ObjectLock{}) {

@@ -330,6 +330,7 @@ func (c *UpdateObject) code(x *codec.Coder) {
 }
 
 func (c *UpdateObject) permit(v View) (err error) {
+	v.Rights = v.WithLock(&dfs.ObjectLock{Retention: orZero(c.Retention), Hold: orZero(c.Hold)})
 	n := v.versionOf(&c.ObjectRef)
 	demand := func(action string, right dfs.Right) {
 		err = cmp.Or(err, v.demandObject(action, right, c.Bucket, c.Key, n))

@@ -197,6 +197,9 @@ func (v View) objectRequest(action string, right dfs.Right, bucket dfs.Path, key
 	if q.Name = strings.TrimSuffix(originalOf(bucket).String(), "/"); key != "" || iam.Lists(action) {
 		q.Name += "/" + key
 	}
+	if n != nil {
+		q.Version = n.VersionID()
+	}
 	q.Object, q.Versions = attributesOf(n), action == iam.GetObjectVersion || action == iam.ListBucketVersions
 	return q
 }

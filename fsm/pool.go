@@ -16,7 +16,9 @@ func (c *ReserveChunks) apply(tx *transaction) (Result, error) {
 	return Result{Upload: id, First: first, Count: c.Count}, nil
 }
 
-func (c *PutFile) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Terms) }
+func (c *PutFile) permit(v View) error {
+	return v.committing(c.Terms).demandWrite(c.Path, c.Overwrite, c.Terms)
+}
 
 func (c *PutFile) grows() bool { return true }
 

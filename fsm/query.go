@@ -134,7 +134,7 @@ func (s *State) filePart(n *tree.Inode, path dfs.Path, offset int64, limit int) 
 // List returns up to limit entries of the directory at path whose names come
 // after the name after ("" for the first page), and whether there are more.
 func (s *State) List(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
-	return s.tree.Page(path, after, limit)
+	return s.page(path, after, limit)
 }
 
 // Answer returns what the request was answered, if it is remembered. An ID that
@@ -210,7 +210,7 @@ func (s *State) DirectoriesWith(attribute string) (found []dfs.Path) {
 
 // ListKeys lists what lies below a directory as S3 does: see tree.Tree.ListKeys.
 func (s *State) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	return s.tree.ListKeys(path, prefix, after, shallow, fn)
+	return s.tree.ListKeys(path, prefix, after, shallow, s.foldingFolders(fn))
 }
 
 // Leases calls fn with each lease, which must not be changed, until it returns false.

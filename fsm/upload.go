@@ -76,7 +76,7 @@ func (c *AddChunks) apply(tx *transaction) (Result, error) {
 	return Result{Upload: c.Upload, First: first, Count: len(c.Targets)}, nil
 }
 
-func (c *Commit) permit(v View) error { return v.demandUpload(c.Upload, c.Terms) }
+func (c *Commit) permit(v View) error { return v.committing(c.Terms).demandUpload(c.Upload, c.Terms) }
 
 func (c *Commit) grows() bool { return c.Terms != nil }
 

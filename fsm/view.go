@@ -22,6 +22,9 @@ func (s *State) As(by access.Caller) (View, error) { return s.view(by, Namespace
 // view keeps the snapshots of public directories private from a level on. Queries can do so as
 // soon as there are snapshots; commands must be judged as the older members of the group do.
 func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
+	if s.level < conditionsLevel {
+		by.Context = by.Context.Basic()
+	}
 	rights, err := s.keys.RightsOf(by)
 	if s.level >= privateFrom {
 		rights = rights.WithPrivateSnapshots()

@@ -39,7 +39,7 @@ func TestClasses(t *testing.T) {
 		want[name] = protocol.WaitingClass
 	}
 	for _, name := range []string{
-		"GET /level", "GET /cluster/tokens", "GET /keys/{id}/policy", "GET /credentials", "GET /credentials/signers", "GET /webhooks", "POST /webhooks", "POST /webhooks/remove",
+		"GET /level", "GET /cluster/tokens", "GET /keys/{id}/policy", "GET /credentials", "GET /credentials/signers", "GET /webhooks", "POST /webhooks", "POST /webhooks/remove", "POST /webhooks/skip",
 	} {
 		want[name] = protocol.ClientClass
 	}

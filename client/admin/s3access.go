@@ -95,6 +95,18 @@ type Webhook struct {
 	Queued  int    `json:"queued"`            // events that it has not accepted yet
 	Dropped uint64 `json:"dropped"`           // from a full queue, since it was added
 	Problem string `json:"problem,omitempty"` // why the last delivery failed
+
+	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery
+}
+
+// WebhookEvent is an event in the queue of a webhook.
+type WebhookEvent struct {
+	Sequence  uint64    `json:"sequence"`
+	Time      time.Time `json:"time"`
+	Name      string    `json:"event"` // like "ObjectCreated:Put"
+	Bucket    string    `json:"bucket"`
+	Key       string    `json:"key"`
+	VersionID string    `json:"version_id,omitempty"`
 }
 
 // Webhooks returns all by name.
@@ -110,6 +122,12 @@ func (c *Client) Webhooks(ctx context.Context) ([]Webhook, error) {
 func (c *Client) AddWebhook(ctx context.Context, name, url, token string) (added Webhook, err error) {
 	err = c.call(ctx, protocol.SetWebhook, leader.Call{Body: protocol.WebhookRequest{Name: name, URL: url, Token: token}, Out: &added})
 	return added, err
+}
+
+// SkipEvent drops the oldest event of a webhook. Errors: client.ErrNotFound; client.ErrConflict if
+// that has another sequence number.
+func (c *Client) SkipEvent(ctx context.Context, name string, sequence uint64) error {
+	return c.call(ctx, protocol.SkipEvent, leader.Call{Body: protocol.SkipEventRequest{Name: name, Sequence: sequence}})
 }
 
 // RemoveWebhook ends one with its queue. Errors: client.ErrNotFound.

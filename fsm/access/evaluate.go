@@ -27,6 +27,8 @@ type Request struct {
 	Delimiter string
 	Object    *dfs.Attributes // nil when they are unknown
 	NewTags   string          // that the object is to get; "" leaves that to the caller's context
+	Version   dfs.VersionID   // of the object; 0 when it is unknown
+	brings    string          // see iam.Request.Brings
 
 	Above  []Scope       // the buckets that Name is or lies in
 	Inside []*iam.Bucket // those with a deny that a request for Below reaches besides
@@ -68,12 +70,26 @@ func (r Rights) Allows(q *Request) bool {
 // Denies tells whether a policy denies a request. What is denied to a key is denied to the keys
 // that it has made.
 func (r Rights) Denies(q *Request) bool {
-	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.ask(q, r.own)))
+	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.ask(q, r.own)) || r.forfeitsPut(q))
+}
+
+// forfeitsPut tells whether a request sets an ACL or tags where the caller may only put objects without.
+// Outside S3 no header announces them, so the put itself was judged as having none.
+func (r Rights) forfeitsPut(q *Request) bool {
+	if q.Action != iam.PutObjectACL && q.Action != iam.PutObjectTagging || !r.context.OutsideS3() {
+		return false
+	}
+	with := *q
+	with.Action, with.Right = iam.PutObject, dfs.RightAdd
+	without := with
+	without.NewTags = ""
+	with.brings = q.Action
+	return r.Allows(&without) && !r.Allows(&with)
 }
 
 // ask returns what all policies are asked about a request, without the resource. The key may be nil.
 func (r Rights) ask(q *Request, key *Key) iam.Request {
-	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags}
+	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags, Version: q.Version, Lock: r.lock, Brings: q.brings}
 	if key != nil {
 		asked.Principal = string(key.ID)
 	}

@@ -25,6 +25,7 @@ type Rights struct {
 	privateSnapshots   bool // see WithPrivateSnapshots
 	session            KeyPolicy
 	context            iam.Context
+	lock               *dfs.ObjectLock // see WithLock
 }
 
 // RightsOf finds the rights of a caller. Errors: dfs.Unauthenticated when the key was
@@ -83,6 +84,12 @@ func (r Rights) May(right dfs.Right, path dfs.Path) bool {
 // snapshot itself still publishes it.
 func (r Rights) WithPrivateSnapshots() Rights {
 	r.privateSnapshots = true
+	return r
+}
+
+// WithLock returns the rights for a command that asks for a lock, which conditions may bound.
+func (r Rights) WithLock(lock *dfs.ObjectLock) Rights {
+	r.lock = lock
 	return r
 }
 

@@ -157,7 +157,7 @@ func TestLifecycleDocuments(t *testing.T) {
 	b.want("200", "PUT", "/box?lifecycle", []byte(someRules))
 	for old, test := range map[string][2]string{
 		"<Prefix>tmp/</Prefix>": {"<Owner>a</Owner>", "501 NotImplemented"}, "<Days>2</Days>": {"<Date>2030-01-01T01:00:00Z</Date>", "400 InvalidArgument"},
-		"</Rule>": {"<Transition/></Rule>", "501 NotImplemented"}, "</Filter>": {"<And><Prefix>b</Prefix></And></Filter>", "400 MalformedXML"},
+		"</Rule>": {"<Transition/></Rule>", "400 InvalidStorageClass"}, "</Filter>": {"<And><Prefix>b</Prefix></And></Filter>", "400 MalformedXML"},
 		"2": {"0", "400 InvalidArgument"}, "Enabled": {"On", "400 MalformedXML"}, ">2<": {">-1<", "400 MalformedXML"},
 	} {
 		b.want(test[1], "PUT", "/box?lifecycle", []byte(strings.Replace(someRules, old, test[0], 1)))

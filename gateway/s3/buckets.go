@@ -113,6 +113,10 @@ func (c *call) createBucket() error {
 	if err != nil {
 		return err
 	}
+	c.constraint = document.Region
+	if err := c.enter(); err != nil {
+		return err
+	}
 	tags, err := s3xml.EncodeTags(document.Tags, s3xml.MaxBucketTags)
 	if err != nil {
 		return err
@@ -145,7 +149,10 @@ func (c *call) deleteBucket() error {
 		return err
 	}
 	notEmpty, empty := s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty.").With("BucketName", c.bucket.name), []string{c.bucket.dir}
-	for _, err := range c.bucket.objects().List(c.Context, client.ListObjectsOptions{Versions: true, Page: 1}) {
+	for o, err := range c.bucket.objects().List(c.Context, client.ListObjectsOptions{Versions: true, Page: 1}) {
+		if o.VersionID != "" {
+			notEmpty.Message += " You must delete all versions in the bucket."
+		}
 		return cmp.Or[error](c.bucket.denied(err), notEmpty)
 	}
 	uploads := false

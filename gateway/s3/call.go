@@ -39,11 +39,12 @@ type call struct {
 	query     url.Values
 	header    http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
 
-	signed   signature.Request
-	user     gateway.User    // acts for the signer
-	form     *signature.Form // of PostObject
-	reserved bool            // memory for a copy
-	out      response
+	signed     signature.Request
+	user       gateway.User    // acts for the signer
+	form       *signature.Form // of PostObject
+	constraint string          // the location that CreateBucket asks for
+	reserved   bool            // memory for a copy
+	out        response
 }
 
 func (c *call) serve() (err error) {

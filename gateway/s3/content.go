@@ -226,7 +226,11 @@ func (c *call) readXML(limit int, into any) error {
 		return err
 	}
 	if len(text) == 0 {
-		return s3err.New(http.StatusBadRequest, "MissingRequestBodyError", "Request Body is empty")
+		_, lacking := c.bucket.entry()
+		if c.op.sub == "legal-hold" {
+			return cmp.Or[error](lacking, s3err.ErrMalformedXML)
+		}
+		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MissingRequestBodyError", "Request Body is empty"))
 	}
 	return s3xml.Decode(text, into)
 }

@@ -2,9 +2,11 @@ package s3
 
 import (
 	"cmp"
+	"crypto/tls"
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
@@ -66,18 +68,26 @@ var policyHeaders = func() (all []string) {
 
 // facts returns what the conditions of policies may ask for. Requests with the same facts share batches.
 func (c *call) facts() iam.Context {
-	connection := iam.Context("").With(iam.Address, dfs.HostOf(c.Request.RemoteAddr)).With(iam.Secure, strconv.FormatBool(c.Request.TLS != nil))
-	all := connection.With(iam.Operation, c.op.name)
+	all := iam.Context("").With(iam.Address, dfs.HostOf(c.Request.RemoteAddr)).With(iam.Secure, strconv.FormatBool(c.Request.TLS != nil)).
+		With(iam.Operation, c.op.name).With(iam.Revision, "2").
+		With(iam.AuthType, c.signed.AuthType).With(iam.SignatureVersion, c.signed.Algorithm).
+		With(iam.UserAgent, c.Request.UserAgent()).With(iam.MaxKeys, c.query.Get("max-keys")).With(iam.Location, c.constraint)
+	if state := c.Request.TLS; state != nil {
+		all = all.With(iam.TLSVersion, strings.TrimPrefix(tls.VersionName(state.Version), "TLS "))
+	}
+	if age, ok := c.signed.Age(); ok {
+		all = all.With(iam.SignatureAge, strconv.FormatInt(age.Truncate(time.Second).Milliseconds(), 10))
+	}
 	for i, header := range policyHeaders {
 		value := strings.Join(c.header[header], ",")
-		if header == "X-Amz-Copy-Source" && value != "" { // it has many spellings
+		switch {
+		case header == "X-Amz-Copy-Source" && value != "": // it has many spellings
 			source, _ := parseCopySource(c.header.Get(header)) // the handler refuses one that is wrong
 			value = source.bucket + "/" + source.key
+		case header == "X-Amz-Content-Sha256":
+			value = c.signed.PayloadKind()
 		}
 		all = all.With(iam.Headers[i], value)
 	}
-	if len(all) > iam.MaxContext {
-		return connection // the headers are unknown then
-	}
-	return all
+	return all.Within(iam.MaxContext)
 }

@@ -78,7 +78,7 @@ func TestOnePolicyBindsEveryProtocol(t *testing.T) {
 		}
 	}
 	bob.want("403 AccessDenied", "DELETE", "/box?policy", nil)
-	b.want("400 MalformedPolicy", "PUT", "/box?policy", statements(deny("GetObject", "", `"DateLessThan":{"aws:CurrentTime":"0"}`)))
+	b.want("400 MalformedPolicy", "PUT", "/box?policy", statements(deny("GetObject", "", `"DateLessThan":{"aws:CurrentTime":"soon"}`)))
 	b.want("204", "DELETE", "/box?policy", nil)
 	b.want("404 NoSuchBucketPolicy", "GET", "/box?policy", nil)
 	bob.holds("/box/local", []byte("x"))

@@ -58,7 +58,7 @@ func TestRefusedRequestsChangeNothing(t *testing.T) {
 		{"400 RequestHeaderSectionTooLarge", "PUT", "/box/k", "", "Long", strings.Repeat("x", maxHeaders)},
 		{"400 MetadataTooLarge", "PUT", "/box/k", "", "X-Amz-Meta-A", strings.Repeat("x", maxUserMetadata)},
 		{"400 KeyTooLongError", "PUT", "/box/" + strings.Repeat("k", maxKey+1), ""},
-		{"400 BadRequest", "PUT", "/box/k", "", "X-Amz-Tagging", "a&b&c&d&e&f&g&h&i&j&k"},
+		{"400 InvalidTag", "PUT", "/box/k", "", "X-Amz-Tagging", "a&b&c&d&e&f&g&h&i&j&k"},
 		{"400 MaxMessageLengthExceeded", "PUT", "/box/k?tagging", someTags + strings.Repeat(" ", maxXML)},
 		{"400 MalformedXML", "POST", "/box?delete", deletion(strings.Repeat(one, maxDeletes+1))},
 		{"400 MalformedXML", "POST", "/box?delete", deletion(one + strings.Repeat("<a>", 16) + strings.Repeat("</a>", 16))},

@@ -75,7 +75,7 @@ func parseCopyRange(text string, size int64) (span, error) {
 	case !ok || first < 0:
 		return span{}, s3err.InvalidArgument("The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy", "x-amz-copy-source-range", text)
 	case first >= size || last >= size:
-		return span{}, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10))
+		return span{}, s3err.InvalidArgument("Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10), "x-amz-copy-source-range", text)
 	case last < 0:
 		last = size - 1
 	}

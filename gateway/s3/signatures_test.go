@@ -178,7 +178,7 @@ func (c *caller) signingKey(scope string) []byte {
 func TestSignedChunks(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
-	for _, size := range []int{8 << 10, 100 << 10} { // the object is small, or not
+	for _, size := range []int{2, 100 << 10} { // the object is small, or not
 		chunks := [][]byte{bytes.Repeat([]byte("A"), size), bytes.Repeat([]byte("B"), size), []byte("end")}
 		for name, test := range map[string]struct {
 			change func([]string) []string

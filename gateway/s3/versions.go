@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
@@ -30,6 +31,9 @@ func (out *response) tellNewVersion(id string) {
 }
 
 func (c *call) listObjectVersions() error {
+	if limit := c.query.Get("max-keys"); strings.HasPrefix(limit, "-") {
+		return s3err.InvalidArgument("max-keys cannot be negative", "max-keys", limit)
+	}
 	l, err := parseListing(c.query, "max-keys")
 	key, version := c.query.Get("key-marker"), c.query.Get("version-id-marker")
 	if err := cmp.Or(err, checkVersionID("version-id-marker", version)); err != nil {
@@ -106,9 +110,22 @@ func (c *call) putBucketVersioning(document s3xml.Versioning) error {
 func (b bucket) stateError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrConflict):
-		return s3err.New(http.StatusConflict, "InvalidBucketState", err.Error())
+		return s3err.New(http.StatusConflict, "InvalidBucketState", b.stateMessage(err))
 	case errors.Is(err, client.ErrIsSymlink):
 		return s3err.ErrNoSuchBucket.With("BucketName", b.name)
 	}
 	return b.denied(err)
+}
+
+// stateMessage has Amazon's words where versioning and object lock are in each other's way.
+func (b bucket) stateMessage(conflict error) string {
+	reached, _ := b.gate.OnBehalf() // else the feature level may be the cause
+	switch config, err := b.config(); {
+	case err != nil || !reached:
+	case config.ObjectLock:
+		return "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed."
+	case config.Versioning != client.VersioningEnabled:
+		return "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration"
+	}
+	return conflict.Error()
 }

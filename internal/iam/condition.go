@@ -1,142 +1,215 @@
 package iam
 
 import (
+	"cmp"
+	"encoding/base64"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 )
 
-// condition compares one fact of a request with some values, of which one must match.
+// dialect says which parts of the language a document may use.
+type dialect bool
+
+const (
+	basic dialect = false // what feature levels 6 and 7 accept; old logs fix its errors, too
+	full  dialect = true
+)
+
+// condition compares the values that a key has in a request with its own, of which one must match.
 type condition struct {
-	operator string // in its positive form, without IfExists
+	operator string // in its positive form, without a set and IfExists
 	negated  bool
 	ifExists bool
+	set      string // forAll, forAny or ""
 	key      string // in lower case, up to the slash before the name of a tag
 	tag      string
 	values   []string
 	networks []netip.Prefix // of IpAddress
 }
 
-// operators has the positive form of each.
-var operators = map[string]string{
-	"StringEquals": "StringEquals", "StringNotEquals": "StringEquals",
-	"StringEqualsIgnoreCase": "StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase": "StringEqualsIgnoreCase",
-	"StringLike": "StringLike", "StringNotLike": "StringLike",
-	"IpAddress": "IpAddress", "NotIpAddress": "IpAddress",
-	"Bool": "Bool", "Null": "Null",
+const (
+	forAll = "ForAllValues"
+	forAny = "ForAnyValue"
+)
+
+// The positive form of each operator of the basic dialect, and of the others.
+var (
+	basicOperators = map[string]string{
+		"StringEquals": "StringEquals", "StringNotEquals": "StringEquals",
+		"StringEqualsIgnoreCase": "StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase": "StringEqualsIgnoreCase",
+		"StringLike": "StringLike", "StringNotLike": "StringLike",
+		"IpAddress": "IpAddress", "NotIpAddress": "IpAddress",
+		"Bool": "Bool", "Null": "Null",
+	}
+	moreOperators = map[string]string{
+		"ArnEquals": "ArnLike", "ArnNotEquals": "ArnLike", "ArnLike": "ArnLike", "ArnNotLike": "ArnLike",
+		"BinaryEquals": "BinaryEquals", "NumericNotEquals": "NumericEquals", "DateNotEquals": "DateEquals",
+	}
+)
+
+// relations has the results of cmp.Compare that each Numeric and Date operator accepts.
+var relations = map[string][]int{"Equals": {0}, "LessThan": {-1}, "LessThanEquals": {-1, 0}, "GreaterThan": {1}, "GreaterThanEquals": {0, 1}}
+
+// ordering returns how a Numeric or Date operator reads and compares values; accepted is nil for others.
+func ordering(operator string) (read func(string) (float64, bool), accepted []int) {
+	if relation, ok := strings.CutPrefix(operator, "Numeric"); ok {
+		return readNumber, relations[relation]
+	}
+	if relation, ok := strings.CutPrefix(operator, "Date"); ok {
+		return readDate, relations[relation]
+	}
+	return nil, nil
 }
 
-func parseCondition(operator, key string, values []string) (c condition, err error) {
-	base, ifExists := strings.CutSuffix(operator, "IfExists")
-	c = condition{operator: operators[base], negated: operators[base] != base, ifExists: ifExists, values: values}
+// The syntax is fixed here, so that no version of Go accepts more.
+var (
+	numberSyntax = regexp.MustCompile(`^[-+]?\d+(\.\d+)?$`)
+	dateSyntax   = regexp.MustCompile(`^\d{4}-\d\d(-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[-+][01]\d:[0-5]\d))?)?$`)
+)
+
+func readNumber(text string) (float64, bool) {
+	n, err := strconv.ParseFloat(text, 64)
+	return n, err == nil && numberSyntax.MatchString(text)
+}
+
+// readDate takes ISO 8601 or Unix seconds, and returns the latter.
+func readDate(text string) (float64, bool) {
+	if !dateSyntax.MatchString(text) {
+		return readNumber(text)
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateOnly, "2006-01"} {
+		if at, err := time.Parse(layout, text); err == nil {
+			return float64(at.Unix()), true
+		}
+	}
+	return 0, false
+}
+
+// parseOperator leaves the operator "" if it is none.
+func parseOperator(text string, d dialect) (c condition) {
+	if set, rest, _ := strings.Cut(text, ":"); d == full && (set == forAll || set == forAny) {
+		c.set, text = set, rest
+	}
+	text, c.ifExists = strings.CutSuffix(text, "IfExists")
+	c.negated = strings.Contains(text, "Not")
+	switch _, accepted := ordering(text); {
+	case d == basic:
+		c.operator = basicOperators[text]
+	case accepted != nil:
+		c.operator = text
+	default:
+		c.operator = cmp.Or(basicOperators[text], moreOperators[text])
+	}
+	return c
+}
+
+func parseCondition(operator, key string, values []string, d dialect) (condition, error) {
+	c := parseOperator(operator, d)
 	name, tag, tagged := strings.Cut(key, "/")
-	if c.key, c.tag = foldASCII(name), tag; tagged {
+	c.key, c.tag = foldASCII(name), tag
+	if tagged {
 		c.key += "/"
 	}
-	if c.operator == "" || c.operator == "Null" && ifExists {
+	if c.operator == "" || c.operator == "Null" && (c.ifExists || c.set != "") {
 		return c, malformed("the condition operator %.60q is not supported", operator)
 	}
-	if !c.supported() {
+	if k, ok := keys[c.key]; !ok || tagged && tag == "" || d == basic && k.dialect == full {
 		return c, malformed("the condition key %.160q is not supported", key)
 	}
-	for i, value := range values {
-		switch c.operator {
-		case "Bool", "Null":
-			if values[i] = foldASCII(value); values[i] != "true" && values[i] != "false" {
-				return c, malformed("%s takes true or false, not %.60q", operator, value)
-			}
-		case "IpAddress":
-			network, err := netip.ParsePrefix(value)
-			if address, bad := netip.ParseAddr(value); bad == nil {
-				network, err = address.Prefix(address.BitLen())
-			}
-			if err != nil || c.key != "aws:sourceip" {
-				return c, malformed("%s compares aws:SourceIp with addresses or networks, not %.60s with %.60q", operator, key, value)
-			}
-			c.networks = append(c.networks, network)
-		default:
-			if values[i], err = checkVariables(value); err != nil {
-				return c, err
-			}
+	for _, value := range values {
+		value, err := c.parseValue(operator, key, value)
+		if err != nil {
+			return c, err
 		}
+		c.values = append(c.values, value)
 	}
 	return c, nil
 }
 
-func (c condition) supported() bool {
-	switch c.key {
-	case "aws:username", "aws:userid", "aws:sourceip", "aws:securetransport", "aws:referer", "s3:prefix", "s3:delimiter":
-		return true
-	case "s3:existingobjecttag/", "s3:requestobjecttag/":
-		return c.tag != ""
+// parseValue returns the value as it is compared. The operator and the key are for errors.
+func (c *condition) parseValue(operator, key, value string) (string, error) {
+	switch c.operator {
+	case "Bool", "Null":
+		if folded := foldASCII(value); folded == "true" || folded == "false" {
+			return folded, nil
+		}
+		return "", malformed("%s takes true or false, not %.60q", operator, value)
+	case "IpAddress":
+		network, err := netip.ParsePrefix(value)
+		if address, bad := netip.ParseAddr(value); bad == nil {
+			network, err = address.Prefix(address.BitLen())
+		}
+		if err != nil || c.key != "aws:sourceip" {
+			return "", malformed("%s compares aws:SourceIp with addresses or networks, not %.60s with %.60q", operator, key, value)
+		}
+		c.networks = append(c.networks, network)
+		return value, nil
+	case "BinaryEquals":
+		decoded, err := base64.StdEncoding.DecodeString(value)
+		if err != nil {
+			return "", malformed("%s takes base64, not %.60q", operator, value)
+		}
+		return string(decoded), nil
 	}
-	return strings.HasPrefix(c.key, "s3:x-amz-") && c.key != "s3:x-amz-tagging" && slices.Contains(Headers, c.key[len("s3:"):])
-}
-
-// fact returns what the condition asks for, whether the request has it, and whether that is known.
-func (c condition) fact(r *Request) (value string, present, known bool) {
-	switch c.key {
-	case "aws:username", "aws:userid":
-		return r.Principal, r.Principal != "", true
-	case "aws:sourceip":
-		value, present = lookUp(string(r.Context), Address)
-		return value, present, present
-	case "aws:securetransport":
-		value, present = lookUp(string(r.Context), Secure)
-		return value, present, present
-	case "s3:prefix", "s3:delimiter":
-		if value = r.Prefix; c.key == "s3:delimiter" {
-			value = r.Delimiter
+	if read, accepted := ordering(c.operator); accepted != nil {
+		if _, ok := read(value); !ok {
+			return "", malformed("%s cannot compare %.60q: a number is like 1.2, a date like 2030-01-31T12:00:00Z", operator, value)
 		}
-		// An empty one equals "", and is null.
-		return value, r.Listing && (value != "" || c.operator != "Null"), r.Listing || r.Action != "" && !Lists(r.Action)
-	case "s3:existingobjecttag/":
-		if r.Tags != nil {
-			value, present = lookUp(*r.Tags, c.tag)
-		}
-		return value, present, r.Tags != nil
-	case "s3:requestobjecttag/":
-		if r.NewTags != "" {
-			value, present = lookUp(r.NewTags, c.tag)
-			return value, present, true
-		}
-		value, present = lookUp(r.Context.Get("x-amz-tagging"), c.tag)
-	default:
-		_, header, _ := strings.Cut(c.key, ":")
-		value, present = lookUp(string(r.Context), header)
 	}
-	return value, present, r.Context.Get(Operation) != ""
-}
-
-// judgedEarlier tells whether the condition is about a header that only the beginning of a multipart
-// upload has, and the request a later step of one.
-func (c condition) judgedEarlier(r *Request) bool {
-	ofBeginning := strings.HasPrefix(c.key, "s3:x-amz-") && c.key != "s3:x-amz-copy-source" || c.key == "s3:requestobjecttag/" && r.NewTags == ""
-	return ofBeginning && (r.Action == PutObject || r.Action == PutObjectTagging) &&
-		slices.Contains([]string{"UploadPart", "UploadPartCopy", "CompleteMultipartUpload", "AbortMultipartUpload", "ListParts"}, r.Context.Get(Operation))
+	return checkVariables(value)
 }
 
 func (c condition) test(r *Request) (holds, known bool) {
-	value, present, known := c.fact(r)
+	values, known := keys[c.key].read(r, c)
+	absent := len(values) == 0
 	switch {
 	case !known:
 		return false, false
 	case c.operator == "Null":
-		return slices.Contains(c.values, "true") && !present || slices.Contains(c.values, "false") && present, true
-	case !present:
-		return c.negated || c.ifExists, true
-	case c.operator == "IpAddress":
+		return slices.Contains(c.values, strconv.FormatBool(absent)), true
+	case absent && c.ifExists:
+		return true, true
+	}
+	needsAll := c.set == forAll || c.set == "" && c.negated
+	for _, value := range values {
+		matches, known := c.matches(value, r.Principal)
+		if holds := matches != c.negated; holds != needsAll || !known {
+			return holds, known
+		}
+	}
+	return needsAll, true
+}
+
+// matches applies the positive operator. A value that it cannot read is unknown.
+func (c condition) matches(value, principal string) (matches, known bool) {
+	if read, accepted := ordering(c.operator); accepted != nil {
+		got, ok := read(value)
+		return slices.ContainsFunc(c.values, func(text string) bool {
+			want, _ := read(text) // parseValue has checked it
+			return slices.Contains(accepted, cmp.Compare(got, want))
+		}), ok
+	}
+	switch c.operator {
+	case "IpAddress":
 		address, err := netip.ParseAddr(value)
 		address = address.Unmap().WithZone("")
-		return c.negated != slices.ContainsFunc(c.networks, func(n netip.Prefix) bool { return n.Contains(address) }), err == nil
+		return slices.ContainsFunc(c.networks, func(n netip.Prefix) bool { return n.Contains(address) }), err == nil
+	case "BinaryEquals":
+		return slices.Contains(c.values, value), true
 	}
-	return c.negated != slices.ContainsFunc(c.values, func(want string) bool {
-		want, ok := expand(want, r.Principal)
+	return slices.ContainsFunc(c.values, func(want string) bool {
+		want, ok := expand(want, principal)
 		switch c.operator {
 		case "StringLike":
 			return ok && like(want, value)
 		case "StringEqualsIgnoreCase":
 			return ok && foldASCII(want) == foldASCII(value)
+		case "ArnLike":
+			return ok && (want == "*" || slices.EqualFunc(strings.SplitN(want, ":", 6), strings.SplitN(value, ":", 6), like))
 		}
 		return ok && want == value
 	}), true
@@ -154,7 +227,7 @@ func foldASCII(text string) string {
 
 // narrows tells whether the condition keeps the public out, by naming networks or users.
 func (c condition) narrows() bool {
-	if c.negated || c.ifExists {
+	if c.negated || c.ifExists || c.set == forAll {
 		return false
 	}
 	if c.operator == "IpAddress" {

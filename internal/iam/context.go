@@ -1,13 +1,15 @@
 package iam
 
 import (
+	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // Context is the facts of a request that conditions can ask for, in the form of a URL's query.
-// Of a request without an operation, the headers are unknown; with one, a header that is not
-// there was not sent.
+// With an operation, a header that is not there was not sent. Without one, see OutsideS3.
 type Context string
 
 // MaxContext bounds a Context, in bytes.
@@ -18,12 +20,25 @@ const (
 	Address   = "address"   // IP
 	Secure    = "tls"       // "true" or "false"
 	Operation = "operation" // of S3, like "PutObject"
+	Time      = "time"      // Unix seconds; see At
+	Revision  = "v"         // "2" from a gateway that tells the facts of feature level 8
+	Truncated = "truncated" // the facts of an S3 request did not fit
+
+	// These are named like their condition keys.
+	TLSVersion       = "tlsversion"
+	UserAgent        = "useragent"
+	AuthType         = "authtype"
+	SignatureVersion = "signatureversion"
+	SignatureAge     = "signatureage"
+	MaxKeys          = "max-keys"
+	Location         = "locationconstraint"
 )
 
 // Headers are those of a request that belong into its Context.
 var Headers = []string{
 	"referer", "x-amz-acl", "x-amz-copy-source", "x-amz-grant-full-control", "x-amz-grant-read", "x-amz-grant-read-acp", "x-amz-grant-write",
 	"x-amz-grant-write-acp", "x-amz-metadata-directive", "x-amz-server-side-encryption", "x-amz-storage-class", "x-amz-tagging",
+	"if-match", "if-none-match", "x-amz-content-sha256", "x-amz-object-ownership", "x-amz-website-redirect-location",
 }
 
 // With adds a fact, unless it is empty.
@@ -35,6 +50,34 @@ func (c Context) With(name, value string) Context {
 		c += "&"
 	}
 	return c + Context(name+"="+url.QueryEscape(value))
+}
+
+// At puts the time in front. From feature level 8 on, the NameNode that admits a request does so.
+func (c Context) At(now time.Time) Context {
+	stamp := Context("").With(Time, strconv.FormatInt(now.Unix(), 10)) + "&"
+	return stamp + c.Within(MaxContext-len(stamp))
+}
+
+// Within returns the facts or, if they are longer than limit, only those of the connection.
+func (c Context) Within(limit int) Context {
+	if len(c) <= limit {
+		return c
+	}
+	return Context("").With(Address, fmt.Sprintf("%.64s", c.Get(Address))).With(Secure, fmt.Sprintf("%.5s", c.Get(Secure))).With(Truncated, "true")
+}
+
+// Basic returns the facts as levels 6 and 7 read them, whatever a gateway has sent.
+func (c Context) Basic() Context {
+	if c.OutsideS3() {
+		return "&" + c
+	}
+	return c
+}
+
+// OutsideS3 tells whether the request is known to name no S3 operation. Its headers are then absent,
+// not unknown. That takes the stamp of At, so entries from before level 8 are judged as they were.
+func (c Context) OutsideS3() bool {
+	return strings.HasPrefix(string(c), Time+"=") && c.Get(Operation) == "" && c.Get(Truncated) == ""
 }
 
 // Get returns a fact, "" when it is not there.

@@ -61,7 +61,7 @@ func TestWhatIsRefused(t *testing.T) {
 		document(allow + toAll + getting + `"Resource":"b/*"`):                           "arn:aws:s3",
 		document(allow + toAll + getting + `"Resource":"arn:aws:s3:::bb/*"`):             "not in the bucket",
 		document(allow + toAll + getting + `"Resource":"arn:aws:s3:::b/${jwt:sub}"`):     "variable",
-		document(good + `,"Condition":{"DateLessThan":{"aws:CurrentTime":"x"}}`):         "operator",
+		document(good + `,"Condition":{"DateAround":{"aws:CurrentTime":"x"}}`):           "operator",
 		document(good + `,"Condition":{"StringEquals":{"aws:SourceVpc":"x"}}`):           "key",
 		document(good + `,"Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.0/33"}}`):     "networks",
 		document(good + `,"Condition":{"Bool":{"aws:SecureTransport":"yes"}}`):           "true or false",

@@ -26,7 +26,7 @@ func malformed(format string, args ...any) error {
 // ParseBucketPolicy reads the policy of a bucket. Each statement names principals, and resources
 // that can lie in the bucket. Errors: dfs.Invalid.
 func ParseBucketPolicy(text, bucket string) (*Policy, error) {
-	p, err := parsePolicy(text, MaxBucketPolicy, true)
+	p, err := parsePolicy(text, MaxBucketPolicy, true, full)
 	if err != nil {
 		return nil, err
 	}
@@ -42,15 +42,34 @@ func ParseBucketPolicy(text, bucket string) (*Policy, error) {
 
 // IsPublicPolicy is Policy.Public for the text that a bucket has, whatever it is called by now.
 func IsPublicPolicy(text string) bool {
-	p, _ := parsePolicy(text, MaxBucketPolicy, true) // "" is none
+	p, _ := parsePolicy(text, MaxBucketPolicy, true, full) // "" is none
 	return p.Public()
 }
 
 // ParseKeyPolicy reads a policy that is attached to a key, and so names no principal. Errors:
 // dfs.Invalid.
-func ParseKeyPolicy(text string) (*Policy, error) { return parsePolicy(text, MaxKeyPolicy, false) }
+func ParseKeyPolicy(text string) (*Policy, error) {
+	return parsePolicy(text, MaxKeyPolicy, false, full)
+}
 
-func parsePolicy(text string, limit int, principals bool) (*Policy, error) {
+// CheckBasic refuses a setting that feature levels 6 and 7 cannot parse.
+func CheckBasic(setting Setting, text string) (err error) {
+	switch {
+	case setting == SettingPolicy && text != "":
+		_, err = parsePolicy(text, MaxBucketPolicy, true, basic)
+	case setting == SettingNotifications:
+		_, err = parseRules(text, basicEvents)
+	}
+	return err
+}
+
+// CheckBasicKeyPolicy is CheckBasic for the policy of a key.
+func CheckBasicKeyPolicy(text string) error {
+	_, err := parsePolicy(text, MaxKeyPolicy, false, basic)
+	return err
+}
+
+func parsePolicy(text string, limit int, principals bool, d dialect) (*Policy, error) {
 	if len(text) > limit {
 		return nil, malformed("it has %d bytes, and may have %d", len(text), limit)
 	}
@@ -68,7 +87,7 @@ func parsePolicy(text string, limit int, principals bool) (*Policy, error) {
 		case "Id", "ID":
 		case "Statement":
 			for _, value := range listOf(field.value) {
-				s, err := parseStatement(value, principals)
+				s, err := parseStatement(value, principals, d)
 				if err != nil {
 					return nil, err
 				}
@@ -84,7 +103,7 @@ func parsePolicy(text string, limit int, principals bool) (*Policy, error) {
 	return p, nil
 }
 
-func parseStatement(value any, principals bool) (s statement, err error) {
+func parseStatement(value any, principals bool, d dialect) (s statement, err error) {
 	fields, _ := value.(object)
 	var seen []string
 	for _, field := range fields {
@@ -107,7 +126,7 @@ func parseStatement(value any, principals bool) (s statement, err error) {
 			s.notResource = not
 			s.resources, err = parseResources(field)
 		case "Condition":
-			s.conditions, err = parseConditions(field.value)
+			s.conditions, err = parseConditions(field.value, d)
 		default:
 			err = malformed("%.60q is no element of a statement", field.name)
 		}
@@ -212,7 +231,7 @@ func checkVariables(pattern string) (string, error) {
 	return pattern, nil
 }
 
-func parseConditions(value any) (all []condition, _ error) {
+func parseConditions(value any, d dialect) (all []condition, _ error) {
 	byOperator, ok := value.(object)
 	if !ok {
 		return nil, malformed("a Condition must be an object")
@@ -227,7 +246,7 @@ func parseConditions(value any) (all []condition, _ error) {
 			if err != nil {
 				return nil, err
 			}
-			c, err := parseCondition(operator.name, key.name, values)
+			c, err := parseCondition(operator.name, key.name, values, d)
 			if err != nil {
 				return nil, err
 			}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Policy is a parsed policy document. It never changes. The nil Policy has no statements.
@@ -41,6 +43,10 @@ type Request struct {
 	Prefix, Delimiter string
 	Tags              *string // of the object; nil when they are unknown
 	NewTags           string  // that it is to get; "" leaves that to the Context
+
+	Version dfs.VersionID   // of the object; 0 when it is unknown
+	Lock    *dfs.ObjectLock // that it is to get; nil unless the request could set one
+	Brings  string          // PutObjectACL or PutObjectTagging, for a write from outside S3 that sets that too
 
 	NoPublic bool // statements that allow something to the public do not count
 }
@@ -139,7 +145,7 @@ func (s *statement) reaches(r *Request, all bool) bool {
 func (s *statement) holds(r *Request, ifUnknown bool) bool {
 	for _, c := range s.conditions {
 		holds, known := c.test(r)
-		if c.judgedEarlier(r) {
+		if c.judgedElsewhere(r) {
 			holds = !s.deny
 		}
 		if known && !holds || !known && !ifUnknown {

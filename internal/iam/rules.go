@@ -17,9 +17,12 @@ const (
 	ObjectCompleted     = "ObjectCreated:CompleteMultipartUpload"
 	ObjectDeleted       = "ObjectRemoved:Delete"
 	DeleteMarkerCreated = "ObjectRemoved:DeleteMarkerCreated"
+	ObjectRead          = "ObjectAccessed:Get"
+	ObjectInspected     = "ObjectAccessed:Head"
 )
 
-var events = []string{"ObjectCreated:*", ObjectPut, ObjectPosted, ObjectCopied, ObjectCompleted, "ObjectRemoved:*", ObjectDeleted, DeleteMarkerCreated}
+// basicEvents are those of feature levels 6 and 7.
+var basicEvents = []string{"ObjectCreated:*", ObjectPut, ObjectPosted, ObjectCopied, ObjectCompleted, "ObjectRemoved:*", ObjectDeleted, DeleteMarkerCreated}
 
 const (
 	maxRules  = 100 // of a bucket, as at Amazon
@@ -54,7 +57,11 @@ func (r *Rule) Matches(event, key string) bool {
 }
 
 // ParseRules reads SettingNotifications. Errors: dfs.Invalid.
-func ParseRules(text string) (rules []Rule, _ error) {
+func ParseRules(text string) ([]Rule, error) {
+	return parseRules(text, slices.Concat(basicEvents, []string{"ObjectAccessed:*", ObjectRead, ObjectInspected}))
+}
+
+func parseRules(text string, events []string) (rules []Rule, _ error) {
 	if text == "" {
 		return nil, nil
 	}

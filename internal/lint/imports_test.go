@@ -36,7 +36,7 @@ var importRules = []importRule{
 		instead: "the protocol is data and its encoding: move the behaviour to the server or the client",
 	},
 	{
-		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/envelope", "fsm/event", "fsm/fleet", "fsm/internal/backups", "fsm/internal/buckets", "fsm/internal/outbox", "internal/iam", "fsm/internal/openfiles", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/snapshot", "fsm/storage", "fsm/tree", "fsm/upload"},
+		of: []string{"fsm"}, only: []string{"internal/dfs", "fsm/access", "fsm/chunk", "internal/codec", "fsm/document", "fsm/envelope", "fsm/event", "fsm/fleet", "fsm/internal/backups", "fsm/internal/buckets", "fsm/internal/outbox", "internal/s3meta", "internal/iam", "fsm/internal/openfiles", "fsm/lease", "fsm/ordered", "fsm/request", "fsm/roster", "fsm/snapshot", "fsm/storage", "fsm/tree", "fsm/upload"},
 		nor:     []string{"net/...", "os/...", "math/rand/...", "crypto/rand", "log/...", "github.com/hashicorp/..."},
 		instead: "Apply is pure, and a renamed JSON field must not change the log: let the leader do it and stamp the outcome into the command",
 	},

@@ -56,7 +56,7 @@ var sent = []any{
 	protocol.Inodes{}, protocol.MakeNodeRequest{}, protocol.LinkNameRequest{}, protocol.RemoveNameRequest{}, protocol.MoveNameRequest{}, protocol.ChangeNodeRequest{},
 	protocol.KeepOpenRequest{}, protocol.KeepOpenReply{}, protocol.LockFileRequest{}, protocol.InvalidationPage{},
 	protocol.CreateBucketRequest{}, protocol.BucketAccessRequest{}, protocol.BucketAccessReply{}, protocol.ImportRequest{}, protocol.KeyPolicyReply{}, protocol.CredentialsReply{},
-	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{},
+	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{}, protocol.SkipEventRequest{},
 	protocol.TokenRequest{}, protocol.TokensReply{}, protocol.RevokeTokenRequest{}, protocol.RedeemRequest{}, protocol.RedeemReply{}, protocol.StopCheckReply{},
 	health.Status{}, health.History{},
 }

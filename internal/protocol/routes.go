@@ -108,6 +108,7 @@ var (
 	ListWebhooks     = add(Route{get, "/webhooks", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0})
 	SetWebhook       = add(Route{post, "/webhooks", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})
 	RemoveWebhook    = add(Route{post, "/webhooks/remove", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})
+	SkipEvent        = add(Route{post, "/webhooks/skip", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})
 	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
 	Events     = add(Route{get, "/events", nameNode, Read, LeaderOnly, ClientClass, noBody, rawAnswer, Parameters{QueryPath, QuerySince}, 0})
 	NextEvents = add(Route{get, "/events/page", nameNode, Read, LeaderOnly, ClientClass, noBody, Answer{8 << 20, "events", MaxEvents}, Events.Query, 0})

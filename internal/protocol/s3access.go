@@ -144,9 +144,27 @@ type Webhook struct {
 	Queued  int    `json:"queued"`
 	Dropped uint64 `json:"dropped"`
 	Problem string `json:"problem,omitempty"` // why the last delivery failed
+
+	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery
+}
+
+// WebhookEvent is an event in the queue of a webhook.
+type WebhookEvent struct {
+	Sequence  uint64    `json:"sequence"`
+	Time      time.Time `json:"time"`
+	Name      string    `json:"event"` // like "ObjectCreated:Put"
+	Bucket    string    `json:"bucket"`
+	Key       string    `json:"key"`
+	VersionID string    `json:"version_id,omitempty"`
 }
 
 // WebhooksReply answers GET /webhooks.
 type WebhooksReply struct {
 	Webhooks []Webhook `json:"webhooks"`
+}
+
+// SkipEventRequest is the body of POST /webhooks/skip.
+type SkipEventRequest struct {
+	Name     string `json:"name" dfs:"required"`
+	Sequence uint64 `json:"sequence" dfs:"required"`
 }

@@ -103,6 +103,17 @@ func ContentType(name string, attributes Attributes) string {
 	return cmp.Or(stored, DefaultType)
 }
 
+// ForEvent returns the attributes that a notification needs. The state machine stores the result, so
+// a change needs a feature level.
+func ForEvent(attributes dfs.Attributes) (kept dfs.Attributes) {
+	for name, value := range attributes.All() {
+		if name == dfs.AttrETag || IsUser(name) || Headers[name] != "" {
+			kept += dfs.Attributes(name + "\x00" + value + "\x00")
+		}
+	}
+	return kept
+}
+
 // Tag is a tag of an object or a bucket.
 type Tag struct{ Key, Value string }
 

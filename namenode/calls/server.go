@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -49,8 +50,10 @@ type Call struct {
 	Account   admission.Account // of what the body and the answer take
 
 	Caller
-	Paths   []dfs.Path // that the call names, for the audit log
-	Subject string     // likewise: the key, node or secret that it is about
+	Paths   []dfs.Path    // that the call names, for the audit log
+	Subject string        // likewise: the key, node or secret that it is about
+	Object  string        // likewise: the key of an object in the bucket that Paths names
+	Version dfs.VersionID // likewise: the version that it has read, made or deleted
 }
 
 // Reply is what a handler answers with when there is no error.
@@ -490,3 +493,9 @@ func (s *statusRecorder) extend() {
 
 // Unwrap lets http.ResponseController reach the connection.
 func (s *statusRecorder) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+
+// NoteObject notes a key and a version for the audit log. A zero value leaves what is known.
+func (c *Call) NoteObject(key string, version dfs.VersionID) {
+	c.Object = cmp.Or(key[:min(len(key), dfs.MaxKeyLength)], c.Object)
+	c.Version = cmp.Or(version, c.Version)
+}

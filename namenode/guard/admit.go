@@ -123,6 +123,9 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.
 		if s.NeedsContext() && caller.By.Key != "" && !caller.Delegated {
 			caller.By.Context = contextOf(r)
 		}
+		if s.NeedsContext() && caller.By.Key != "" && s.Level() >= stampLevel {
+			caller.By.Context = caller.By.Context.At(g.Now())
+		}
 		var view fsm.View
 		if view, err = s.As(caller.By); err == nil {
 			permitted = permits(route.Permission, caller, view)
@@ -284,3 +287,6 @@ func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *acces
 	}
 	return known, nil
 }
+
+// stampLevel is the feature level from which the facts of a request have its time.
+const stampLevel = 8

@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,6 +78,9 @@ func (g *Guard) Audit(c *calls.Call, route *protocol.Route, err error) {
 	record := audit.Record{
 		Time: g.Now().UTC(), Key: c.By.Key, Peer: c.Peer.String(), Address: c.RemoteAddr, Route: route.Method + " " + route.Pattern,
 		Paths: c.Paths, Subject: c.Subject, Code: cmp.Or(code, "ok"), RequestID: c.Asked().ID,
+	}
+	if c.Object != "" || c.Version != 0 {
+		record.Objects = []audit.Object{{Key: strings.Clone(c.Object), VersionID: c.Version.String()}}
 	}
 	g.Machine.Read(func(s *fsm.State) { record.Index = s.AppliedIndex() })
 	g.audit.Add(record)

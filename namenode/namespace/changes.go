@@ -42,6 +42,7 @@ func (p *parser) names(what string, names []string) []string {
 func (p *parser) terms(given *dfs.Terms) *dfs.Terms {
 	if given != nil && given.Object != nil {
 		p.err = cmp.Or(p.err, given.Object.Check())
+		p.call.NoteObject(given.Object.Key, 0)
 	}
 	if given == nil || given.Consume.IsZero() {
 		return given
@@ -63,6 +64,7 @@ func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply fu
 			return calls.Reply{}, p.err
 		}
 		result, err := n.State.Propose(c.Context(), asked, c.Asked())
+		c.NoteObject("", result.Version)
 		if err != nil || reply == nil {
 			return calls.OK(protocol.Empty{}), err
 		}

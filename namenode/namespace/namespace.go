@@ -27,6 +27,8 @@ type Config struct {
 	Holds func(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
 	// Contents has a DataNode read chunks. It ends in bounded time.
 	Contents func(context.Context, fsm.Node, protocol.ContentRequest) (protocol.ContentReply, error)
+	// NoteRead is told of reads that a notification rule wants. It may be nil.
+	NoteRead func(context.Context, *fsm.ObjectRead)
 
 	UploadLife   func(stored bool) time.Duration // without a sign of life
 	Surveys      chan struct{}                   // one place for whoever has all chunks looked at

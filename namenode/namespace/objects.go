@@ -59,6 +59,7 @@ func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command 
 
 func (p *parser) object(r protocol.ObjectRef) fsm.ObjectRef {
 	p.err = cmp.Or(p.err, dfs.CheckKey(r.Key))
+	p.call.NoteObject(r.Key, r.VersionID)
 	return fsm.ObjectRef{Bucket: p.path(r.Path), Key: r.Key, Version: r.VersionID}
 }
 
@@ -133,8 +134,13 @@ func (n *Namespace) object(c *calls.Call, wanted *frame.WantedObject, chunks int
 	}
 	var found fsm.Object
 	var file fsm.File
+	var read *fsm.ObjectRead
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		if found, err = v.Object(ref); err == nil && wanted.Content && !found.Directory && !found.Marker && found.Chunks <= chunks {
+		if found, err = v.Object(ref); err != nil {
+			return err
+		}
+		read = v.ReadOf(ref, &found, wanted.Content)
+		if wanted.Content && !found.Directory && !found.Marker && found.Chunks <= chunks {
 			file, err = s.Content(&found)
 			locate.add(s, &file)
 		}
@@ -142,6 +148,10 @@ func (n *Namespace) object(c *calls.Call, wanted *frame.WantedObject, chunks int
 	})
 	if err != nil {
 		return protocol.Object{}, err
+	}
+	c.NoteObject(ref.Key, found.VersionID)
+	if read != nil && n.NoteRead != nil {
+		n.NoteRead(c.Context(), read)
 	}
 	found.Path = c.Shown(found.Path)
 	object := objectOf(&found)

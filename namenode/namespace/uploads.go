@@ -280,6 +280,7 @@ func (n *Namespace) commitUpload(c *calls.Call) (calls.Reply, error) {
 // committed answers a commit. An answer that is repeated says where the file is now, so
 // it leaves out a path that the caller has no business with.
 func (n *Namespace) committed(c *calls.Call, result fsm.Result) calls.Reply {
+	c.NoteObject("", result.Version)
 	path, unreachable := dfs.ParsePath(result.Path)
 	if unreachable == nil {
 		c.Paths = append(c.Paths, path)

@@ -56,7 +56,7 @@ var sample = map[string]string{
 		"consoleAdmin":{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:*"]},{"Effect":"Allow","Action":["kms:*"]},{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::*"]}]},
 		"home":{"Version":"2012-10-17","Statement":[{"Sid":"","Effect":"Allow","Action":["s3:GetObject","s3:ListenNotification"],"Resource":["arn:aws:s3:::home/${aws:username}/*"],"Condition":{}}]},
 		"nodelete":{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["s3:DeleteObject"],"Resource":["arn:aws:s3:::*"]}]},
-		"office":{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["s3:*"],"Resource":["arn:aws:s3:::*"],"Condition":{"DateGreaterThan":{"aws:CurrentTime":["2030-01-01T00:00:00Z"]}}}]}}`,
+		"office":{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["s3:*"],"Resource":["arn:aws:s3:::*"],"Condition":{"DateGreaterThan":{"aws:TokenIssueTime":["2030-01-01T00:00:00Z"]}}}]}}`,
 	"users": `{"ann@example.com":{"secretKey":"SECRET","status":"enabled"},"boss":{"secretKey":"SECRET","status":"enabled"},"gone":{"secretKey":"SECRET","status":"disabled"},
 		"temp":{"secretKey":"SECRET","status":"enabled"},"x+y":{"secretKey":"SECRET","status":"enabled"},"x_y":{"secretKey":"SECRET","status":"enabled"}}`,
 	"groups":         `{"careful":{"version":1,"status":"enabled","members":["boss"]},"off":{"version":1,"status":"disabled","members":["ann@example.com"]}}`,

@@ -29,12 +29,13 @@ type Event struct {
 	Size      int64
 	ETag      string
 	VersionID string
-	Principal string // the key that has caused it
-	Address   string // from which; "" when unknown
+	Principal string         // the key that has caused it
+	Address   string         // from which; "" when unknown
+	Metadata  dfs.Attributes // of the object, from level 8 on
 }
 
 func (e *Event) bytes() int {
-	return len(e.Rule) + len(e.Bucket) + len(e.Owner) + len(e.Key) + len(e.ETag) + len(e.VersionID) + len(e.Principal) + len(e.Address)
+	return len(e.Rule) + len(e.Bucket) + len(e.Owner) + len(e.Key) + len(e.ETag) + len(e.VersionID) + len(e.Principal) + len(e.Address) + len(e.Metadata)
 }
 
 // Webhook is where events go.
@@ -206,5 +207,6 @@ func (q *queued) code(x *document.Coder) {
 		document.SomeText(x, "version_id", &q.VersionID)
 		document.SomeText(x, "principal", &q.Principal)
 		document.SomeText(x, "address", &q.Address)
+		document.SomeText(x, "metadata", &q.Metadata)
 	}
 }

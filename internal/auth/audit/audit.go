@@ -44,8 +44,8 @@ type Record struct {
 
 // Object is one that a call names by bucket and key.
 type Object struct {
-	Bucket    string `json:"bucket"` // its path
-	Key       string `json:"key"`
+	Bucket    string `json:"bucket,omitempty"` // its path; a NameNode has that in Paths
+	Key       string `json:"key,omitempty"`
 	VersionID string `json:"version_id,omitempty"` // that was read, made or deleted
 	Note      string `json:"note,omitempty"`       // "source" of a copy, or the error code of this object alone
 }

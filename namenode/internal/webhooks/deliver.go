@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/guard"
 )
@@ -34,6 +35,7 @@ const (
 // its own, so one that is slow delays no other.
 func (w *Webhooks) Run(ctx context.Context) {
 	var running sync.WaitGroup
+	running.Go(func() { w.announceReads(ctx) })
 	_ = duties.Every(ctx, pollInterval, func() { // ends only with ctx
 		if !w.Leads() {
 			return
@@ -54,8 +56,8 @@ func (w *Webhooks) Run(ctx context.Context) {
 	w.client.CloseIdleConnections()
 }
 
-// drain delivers until the queue of a webhook is empty. A failed event is tried again for ever:
-// to skip it would break the order.
+// drain delivers until the queue of a webhook is empty. A failed event is tried again until an
+// admin skips it: to pass it would break the order.
 func (w *Webhooks) drain(ctx context.Context, name string) {
 	defer w.problems.Delete(name)
 	for pause := pollInterval; ctx.Err() == nil && w.Leads(); {
@@ -74,7 +76,7 @@ func (w *Webhooks) drain(ctx context.Context, name string) {
 		}
 		if err == nil {
 			w.problems.Delete(name)
-		} else if _, known := w.problems.Swap(name, err.Error()); !known && ctx.Err() == nil {
+		} else if _, known := w.problems.Swap(name, failure{firstAfter(all[i].Events, through), err.Error()}); !known && ctx.Err() == nil {
 			w.Logger.Warn("a webhook does not take its events; they are kept and tried again", "webhook", name, "error", err)
 		}
 		if err == nil && through < all[i].Events[len(all[i].Events)-1].Sequence {
@@ -86,6 +88,17 @@ func (w *Webhooks) drain(ctx context.Context, name string) {
 			pause = min(2*pause, longestPause)
 		}
 	}
+}
+
+// failure is why an event was not delivered.
+type failure struct {
+	sequence uint64
+	reason   string
+}
+
+// firstAfter returns the sequence number that follows one; there must be such an event.
+func firstAfter(events []fsm.Notification, sequence uint64) uint64 {
+	return events[slices.IndexFunc(events, func(e fsm.Notification) bool { return e.Sequence > sequence })].Sequence
 }
 
 // deliver sends events for batchTime, and returns the sequence number of the last that was accepted.
@@ -137,11 +150,27 @@ func (w *Webhooks) post(ctx context.Context, to, token string, e *fsm.Notificati
 
 type object = map[string]any
 
+// metadataOf spells the names as MinIO does: "content-type", but "X-Amz-Meta-Color".
+func metadataOf(e *fsm.Notification) map[string]string {
+	all := map[string]string{s3meta.AttrType: s3meta.ContentType(e.Key, e.Metadata)}
+	for attribute, stored := range e.Metadata.All() {
+		if name, value, isUser := s3meta.UserHeader(attribute, stored); isUser {
+			all[http.CanonicalHeaderKey(name)] = value
+		} else if header := s3meta.Headers[attribute]; header != "" {
+			all[strings.ToLower(header)] = stored
+		}
+	}
+	return all
+}
+
 // messageOf makes Amazon's JSON. EventName and Key beside it are what receivers know from MinIO.
 func messageOf(e *fsm.Notification) object {
 	about := object{"key": strings.ReplaceAll(url.QueryEscape(e.Key), "%2F", "/"), "sequencer": fmt.Sprintf("%016X", e.Sequence)}
-	if strings.HasPrefix(e.Name, "ObjectCreated:") {
+	if !strings.HasPrefix(e.Name, "ObjectRemoved:") {
 		about["size"], about["eTag"] = e.Size, e.ETag
+		metadata := metadataOf(e)
+		about["contentType"] = metadata[s3meta.AttrType]
+		about["userMetadata"] = metadata
 	}
 	if e.VersionID != "" {
 		about["versionId"] = e.VersionID

@@ -5,8 +5,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -29,6 +31,7 @@ const (
 type State interface {
 	Read(look func(*fsm.State))
 	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
+	Remembered(asked fsm.Asked, command fsm.Command) (fsm.Result, error, bool)
 }
 
 // Config is a NameNode, as far as its webhooks need it.
@@ -44,9 +47,10 @@ type Config struct {
 type Webhooks struct {
 	Config
 	client *http.Client
+	reads  chan *fsm.ObjectRead
 
 	busy     sync.Map // the names that a goroutine delivers to
-	problems sync.Map // by name, why the last delivery failed
+	problems sync.Map // by name, the failure of the last delivery
 }
 
 // New returns Webhooks; Run delivers.
@@ -55,7 +59,7 @@ func New(config Config) *Webhooks {
 	if !config.AllowLinkLocal {
 		dialer.Control = peer.RefuseLinkLocal
 	}
-	return &Webhooks{Config: config, client: &http.Client{
+	return &Webhooks{Config: config, reads: make(chan *fsm.ObjectRead, queuedReads), client: &http.Client{
 		// No proxy: it would dial what the dialer refuses.
 		Transport:     &http.Transport{DialContext: dialer.DialContext, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponse, DisableCompression: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -65,7 +69,8 @@ func New(config Config) *Webhooks {
 
 // Endpoints says which requests are answered here.
 func (w *Webhooks) Endpoints() []calls.Endpoint {
-	return []calls.Endpoint{{Route: protocol.ListWebhooks, Serve: w.list}, {Route: protocol.SetWebhook, Serve: w.set}, {Route: protocol.RemoveWebhook, Serve: w.remove}}
+	return []calls.Endpoint{{Route: protocol.ListWebhooks, Serve: w.list}, {Route: protocol.SetWebhook, Serve: w.set}, {Route: protocol.RemoveWebhook, Serve: w.remove},
+		{Route: protocol.SkipEvent, Serve: w.skip}}
 }
 
 func (w *Webhooks) all() (all []fsm.Webhook) {
@@ -77,8 +82,10 @@ func (w *Webhooks) list(*calls.Call) (calls.Reply, error) {
 	reply := protocol.WebhooksReply{Webhooks: []protocol.Webhook{}}
 	for _, hook := range w.all() {
 		shown := protocol.Webhook{Name: hook.Name, ARN: iam.WebhookARN(hook.Name), URL: hook.URL, Queued: len(hook.Events), Dropped: hook.Dropped}
-		if problem, failed := w.problems.Load(hook.Name); failed && shown.Queued > 0 {
-			shown.Problem = problem.(string)
+		if problem, failed := w.problems.Load(hook.Name); failed && shown.Queued > 0 && problem.(failure).sequence == hook.Events[0].Sequence {
+			e := hook.Events[0]
+			shown.Problem = problem.(failure).reason
+			shown.Blocking = protocol.WebhookEvent{Sequence: e.Sequence, Time: time.UnixMilli(e.Time).UTC(), Name: e.Name, Bucket: e.Bucket, Key: e.Key, VersionID: e.VersionID}
 		}
 		reply.Webhooks = append(reply.Webhooks, shown)
 	}
@@ -130,5 +137,33 @@ func (w *Webhooks) remove(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	_, err := w.State.Propose(c.Context(), &fsm.RemoveWebhook{Name: request.Name}, c.Asked())
+	return calls.OK(protocol.Empty{}), err
+}
+
+// skip drops only the oldest event, so a mistyped number loses nothing.
+func (w *Webhooks) skip(c *calls.Call) (calls.Reply, error) {
+	var request protocol.SkipEventRequest
+	if err := c.Decode(&request); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := parseName(c, request.Name); err != nil {
+		return calls.Reply{}, err
+	}
+	command := &fsm.AcknowledgeEvents{Name: request.Name, Through: request.Sequence}
+	if _, err, known := w.State.Remembered(c.Asked(), command); known {
+		return calls.OK(protocol.Empty{}), err
+	}
+	all := w.all()
+	i := slices.IndexFunc(all, func(hook fsm.Webhook) bool { return hook.Name == request.Name })
+	switch {
+	case i < 0:
+		return calls.Reply{}, dfs.Errorf(dfs.NotFound, "there is no webhook %s; 'dfs admin webhook ls' lists them", request.Name)
+	case len(all[i].Events) == 0 || all[i].Events[0].Sequence != request.Sequence:
+		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "event %d is not the oldest that waits for webhook %s; see 'dfs admin webhook ls'", request.Sequence, request.Name)
+	}
+	_, err := w.State.Propose(c.Context(), command, c.Asked())
+	if e := all[i].Events[0]; err == nil {
+		w.Logger.Warn("an admin has skipped an event", "webhook", request.Name, "sequence", e.Sequence, "event", e.Name, "object", dfs.Printable(e.Bucket+"/"+e.Key))
+	}
 	return calls.OK(protocol.Empty{}), err
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +19,7 @@ import (
 const maxTokenFile = 8 << 10 // bytes
 
 func adminWebhook(run *verb.Run) *cobra.Command {
-	return verb.Family("webhook", "Add, list and remove the targets of S3 notifications", webhookAdd(run), &cobra.Command{
+	return verb.Family("webhook", "Add, list and remove the targets of S3 notifications", webhookAdd(run), webhookSkip(run), &cobra.Command{
 		Use:     "ls",
 		Short:   "List the webhooks with their queues",
 		Example: "  dfs admin webhook ls",
@@ -34,8 +36,12 @@ func adminWebhook(run *verb.Run) *cobra.Command {
 			t := display.NewTable(run.Stdout)
 			t.Row("WEBHOOK", "ARN", "URL", "QUEUED", "DROPPED")
 			for _, w := range all {
-				if t.Row(w.Name, w.ARN, w.URL, strconv.Itoa(w.Queued), strconv.FormatUint(w.Dropped, 10)); w.Problem != "" {
+				t.Row(w.Name, w.ARN, w.URL, strconv.Itoa(w.Queued), strconv.FormatUint(w.Dropped, 10))
+				if w.Problem != "" {
 					notes = append(notes, "the last delivery to "+w.Name+" failed: "+w.Problem)
+				}
+				if e := w.Blocking; e.Sequence != 0 {
+					notes = append(notes, fmt.Sprintf("it is blocked by %s of %q at %s; to drop that event: dfs admin webhook skip %s %d", e.Name, e.Bucket+"/"+e.Key, e.Time.Format(time.RFC3339), w.Name, e.Sequence))
 				}
 			}
 			return cmp.Or(t.Flush(), run.PrintLines(notes))
@@ -49,6 +55,22 @@ func adminWebhook(run *verb.Run) *cobra.Command {
 			return printChange(run, admin.Change{}, c.RemoveWebhook(ctx, args[0]), "webhook %s is removed", args[0])
 		}),
 	})
+}
+
+func webhookSkip(run *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:     "skip NAME SEQUENCE",
+		Short:   "Drop the event that blocks a webhook; 'ls' shows its number",
+		Example: "  dfs admin webhook skip thumbnails 4711",
+		Args:    cobra.ExactArgs(2),
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			sequence, err := strconv.ParseUint(args[1], 10, 64)
+			if err != nil {
+				return arguments.Errorf("%q is not the number of an event; see 'dfs admin webhook ls'", args[1])
+			}
+			return printChange(run, admin.Change{}, c.SkipEvent(ctx, args[0], sequence), "event %d of webhook %s is skipped", sequence, args[0])
+		}),
+	}
 }
 
 func webhookAdd(run *verb.Run) *cobra.Command {

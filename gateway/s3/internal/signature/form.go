@@ -129,8 +129,10 @@ func (r *Request) VerifyForm(f *Form) (err error) {
 	}
 	switch {
 	case f.hasAny("awsaccesskeyid", "signature"):
+		r.AuthType, r.Algorithm = inForm, "AWS"
 		err = r.verifyFormV2(f)
 	case f.hasAny("policy", "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature"):
+		r.AuthType, r.Algorithm = inForm, scheme
 		err = r.verifyFormV4(f)
 	default:
 		return nil

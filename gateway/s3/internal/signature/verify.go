@@ -66,6 +66,35 @@ type Request struct {
 	AccessKey string      // "" without a signature, and in a cluster without keys
 	Signer    gateway.Signer
 	Payload   Payload
+
+	AuthType, Algorithm string // as policies name them; "" without a signature
+}
+
+const (
+	inHeader = "REST-HEADER"
+	inQuery  = "REST-QUERY-STRING"
+	inForm   = "POST"
+)
+
+// Age returns that of a presigned URL or a form of Version 4.
+func (r *Request) Age() (time.Duration, bool) {
+	if r.Algorithm != scheme || r.AuthType == inHeader {
+		return 0, false
+	}
+	at, err := time.Parse(stampLayout, r.Header.Get("X-Amz-Date"))
+	return max(time.Since(at), 0), err == nil
+}
+
+// PayloadKind returns x-amz-content-sha256 for policies. All hashes are one word, so that their
+// requests can share a batch.
+func (r *Request) PayloadKind() string {
+	switch {
+	case r.AuthType == inQuery:
+		return unsignedPayload
+	case len(r.Payload.Hash) == len(emptyHash):
+		return "SIGNED"
+	}
+	return r.Payload.Hash
 }
 
 // IsPresigned tells whether a query has a signature.
@@ -80,13 +109,17 @@ func (r *Request) Verify() (err error) {
 	case authorization != "" && IsPresigned(r.Query):
 		return s3err.InvalidArgument("Only one auth mechanism allowed: a signature in the query string, or the Authorization header.", "Authorization", "")
 	case isPresignedV4(r.Query):
+		r.AuthType, r.Algorithm = inQuery, scheme
 		err = r.verifyQueryV4()
 	case isPresignedV2(r.Query):
+		r.AuthType, r.Algorithm = inQuery, "AWS"
 		err = r.verifyQueryV2()
 	case authorization == "" || r.gate.Keyless():
 	case strings.HasPrefix(authorization, "AWS "):
+		r.AuthType, r.Algorithm = inHeader, "AWS"
 		err = r.verifyHeaderV2(authorization)
 	default:
+		r.AuthType, r.Algorithm = inHeader, scheme
 		err = r.verifyHeaderV4(authorization)
 	}
 	r.Payload.Hash = r.Header.Get("X-Amz-Content-Sha256")

@@ -1,0 +1,214 @@
+package iam
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// reader returns the values that a condition key has in a request, and whether they are known.
+type reader func(*Request, condition) (values []string, known bool)
+
+// keys are the condition keys, in lower case.
+var keys = map[string]struct {
+	dialect dialect
+	read    reader
+}{
+	"aws:username":        {basic, readPrincipal},
+	"aws:userid":          {basic, readPrincipal},
+	"aws:principalarn":    {full, readPrincipal},
+	"aws:principaltype":   {full, readPrincipal},
+	"aws:sourceip":        {basic, required(Address)},
+	"aws:securetransport": {basic, required(Secure)},
+	"aws:currenttime":     {full, required(Time)},
+	"aws:epochtime":       {full, required(Time)},
+	"s3:tlsversion":       {full, readTLSVersion},
+	"s3:prefix":           {basic, readListing},
+	"s3:delimiter":        {basic, readListing},
+	"s3:versionid":        {full, readVersion},
+
+	"s3:existingobjecttag/":      {basic, readExistingTag},
+	"s3:requestobjecttag/":       {basic, readNewTags},
+	"s3:requestobjecttagkeys":    {full, readNewTags},
+	"s3:objectcreationoperation": {full, readCreation},
+
+	"s3:object-lock-mode":                     {full, readLock},
+	"s3:object-lock-legal-hold":               {full, readLock},
+	"s3:object-lock-retain-until-date":        {full, readLock},
+	"s3:object-lock-remaining-retention-days": {full, readLock},
+
+	"s3:x-amz-acl":                {basic, readACL},
+	"s3:x-amz-grant-full-control": {basic, readACL},
+	"s3:x-amz-grant-read":         {basic, readACL},
+	"s3:x-amz-grant-read-acp":     {basic, readACL},
+	"s3:x-amz-grant-write":        {basic, readACL},
+	"s3:x-amz-grant-write-acp":    {basic, readACL},
+
+	"aws:referer":                     {basic, readHeader},
+	"s3:x-amz-copy-source":            {basic, readHeader},
+	"s3:x-amz-metadata-directive":     {basic, readHeader},
+	"s3:x-amz-server-side-encryption": {basic, readHeader},
+	"s3:x-amz-storage-class":          {basic, readHeader},
+
+	"aws:useragent":                      {full, readNewerFact},
+	"s3:authtype":                        {full, readNewerFact},
+	"s3:signatureversion":                {full, readNewerFact},
+	"s3:signatureage":                    {full, readNewerFact},
+	"s3:max-keys":                        {full, readNewerFact},
+	"s3:locationconstraint":              {full, readNewerFact},
+	"s3:if-match":                        {full, readNewerFact},
+	"s3:if-none-match":                   {full, readNewerFact},
+	"s3:x-amz-content-sha256":            {full, readNewerFact},
+	"s3:x-amz-object-ownership":          {full, readNewerFact},
+	"s3:x-amz-website-redirect-location": {full, readNewerFact},
+
+	// The gateway refuses these two headers, so they are always absent.
+	"s3:x-amz-server-side-encryption-aws-kms-key-id":     {full, readHeader},
+	"s3:x-amz-server-side-encryption-customer-algorithm": {full, readHeader},
+}
+
+func single(value string, present bool) []string {
+	if !present {
+		return nil
+	}
+	return []string{value}
+}
+
+// required reads a fact that every request has, so one that is missing is unknown.
+func required(name string) reader {
+	return func(r *Request, _ condition) ([]string, bool) {
+		values := single(lookUp(string(r.Context), name))
+		return values, values != nil
+	}
+}
+
+func readPrincipal(r *Request, c condition) ([]string, bool) {
+	hasKey := r.Principal != ""
+	switch {
+	case c.key == "aws:principalarn":
+		return single("arn:aws:iam:::user/"+r.Principal, hasKey), true
+	case c.key != "aws:principaltype":
+		return single(r.Principal, hasKey), true
+	case hasKey:
+		return []string{"User"}, true
+	}
+	return []string{"Anonymous"}, true
+}
+
+// readTLSVersion assumes the lowest that any listener accepts, unless the gateway has told it.
+func readTLSVersion(r *Request, _ condition) ([]string, bool) {
+	secure := r.Context.Get(Secure)
+	return single(cmp.Or(r.Context.Get(TLSVersion), "1.2"), secure == "true"), secure != ""
+}
+
+func readListing(r *Request, c condition) ([]string, bool) {
+	value := r.Prefix
+	if c.key == "s3:delimiter" {
+		value = r.Delimiter
+	}
+	// An empty one equals "", and is null.
+	return single(value, r.Listing && (value != "" || c.operator != "Null")), r.Listing || r.Action != "" && !Lists(r.Action)
+}
+
+func readVersion(r *Request, _ condition) ([]string, bool) {
+	if !strings.Contains(r.Action, "ObjectVersion") {
+		return nil, r.Action != ""
+	}
+	return []string{r.Version.String()}, r.Version != 0
+}
+
+func readExistingTag(r *Request, c condition) ([]string, bool) {
+	if r.Tags == nil {
+		return nil, false
+	}
+	return single(lookUp(*r.Tags, c.tag)), true
+}
+
+// lacks tells whether a request from outside S3 is known to bring nothing that an action sets.
+func (r *Request) lacks(action string) bool {
+	return r.Context.OutsideS3() && r.Action != "" && r.Action != action && r.Action != Versioned(action) && r.Brings != action
+}
+
+func readNewTags(r *Request, c condition) (values []string, known bool) {
+	tags := cmp.Or(r.NewTags, r.Context.Get("x-amz-tagging"))
+	known = r.NewTags != "" || r.Context.Get(Operation) != "" || r.lacks(PutObjectTagging)
+	if c.tag != "" {
+		return single(lookUp(tags, c.tag)), known
+	}
+	for pair := range strings.SplitSeq(tags, "&") {
+		name, _, _ := strings.Cut(pair, "=")
+		name, _ = url.QueryUnescape(name) // a malformed one is no tag
+		values = append(values, single(name, name != "")...)
+	}
+	return values, known
+}
+
+// readACL knows nothing of a bucket's ACL that is set outside S3.
+func readACL(r *Request, c condition) ([]string, bool) {
+	values, _ := readHeader(r, c)
+	return values, r.Context.Get(Operation) != "" || r.lacks(PutObjectACL) && (!OnBucket(r.Action) || Lists(r.Action))
+}
+
+// readHeader reads the fact that is named like the key. Without an address, the request may be one of
+// S3 through a gateway that is not trusted.
+func readHeader(r *Request, c condition) ([]string, bool) {
+	_, name, _ := strings.Cut(c.key, ":")
+	hasNoHeaders := r.Context.OutsideS3() && r.Context.Get(Address) != "" && r.Action != "" && r.Action != CreateBucket
+	return single(lookUp(string(r.Context), name)), r.Context.Get(Operation) != "" || hasNoHeaders
+}
+
+// readNewerFact is readHeader for what gateways tell from 0.7.0 on.
+func readNewerFact(r *Request, c condition) ([]string, bool) {
+	values, known := readHeader(r, c)
+	return values, known && (r.Context.OutsideS3() || r.Context.Get(Revision) != "")
+}
+
+func readCreation(r *Request, _ condition) ([]string, bool) {
+	operation := r.Context.Get(Operation)
+	creates := !slices.Contains(multipartSteps, operation) || operation == "CompleteMultipartUpload"
+	return single(strconv.FormatBool(creates), r.Action == PutObject), operation != "" || r.Context.OutsideS3()
+}
+
+func readLock(r *Request, c condition) ([]string, bool) {
+	if r.Lock == nil {
+		return nil, r.Action != ""
+	}
+	retained, until := r.Lock.Mode != "", r.Lock.Until/1000
+	switch c.key {
+	case "s3:object-lock-mode":
+		return single(strings.ToUpper(r.Lock.Mode), retained), true
+	case "s3:object-lock-retain-until-date":
+		return single(dfs.FormatTime(time.Unix(until, 0)), retained), true
+	case "s3:object-lock-legal-hold":
+		if r.Lock.Hold {
+			return []string{"ON"}, true
+		}
+		return single("OFF", r.Action == "s3:PutObjectLegalHold"), true
+	}
+	const day = 24 * 60 * 60
+	now, err := strconv.ParseInt(r.Context.Get(Time), 10, 64)
+	return single(strconv.FormatInt((until-now+day-1)/day, 10), retained), err == nil || !retained
+}
+
+var multipartSteps = []string{"CreateMultipartUpload", "UploadPart", "UploadPartCopy", "CompleteMultipartUpload", "AbortMultipartUpload", "ListParts"}
+
+// judgedElsewhere tells whether the request is a step of an S3 upload, and the condition is about
+// another step: the lock of its commit, or the headers that begin a multipart upload.
+func (c condition) judgedElsewhere(r *Request) bool {
+	operation := r.Context.Get(Operation)
+	step := slices.Index(multipartSteps, operation)
+	switch {
+	case operation == "" || r.Action != PutObject && r.Action != PutObjectTagging:
+		return false
+	case strings.HasPrefix(c.key, "s3:object-lock-"):
+		return r.Lock == nil
+	case strings.HasPrefix(c.key, "s3:requestobjecttag"):
+		return step > 0 && r.NewTags == ""
+	}
+	return step > 0 && strings.HasPrefix(c.key, "s3:x-amz-") && c.key != "s3:x-amz-copy-source" && c.key != "s3:x-amz-content-sha256"
+}

@@ -1,0 +1,38 @@
+package webhooks
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+const (
+	queuedReads   = 1024
+	readsPerEntry = 32 // each has 32 KiB at most
+)
+
+// NoteRead has a read announced. It waits only while the queue is full. Reads are not in the log when
+// they are answered, so a leader that fails loses the last ones.
+func (w *Webhooks) NoteRead(ctx context.Context, read *fsm.ObjectRead) {
+	select {
+	case w.reads <- read:
+	case <-ctx.Done():
+	}
+}
+
+func (w *Webhooks) announceReads(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case first := <-w.reads:
+			reads := []fsm.ObjectRead{*first}
+			for len(w.reads) > 0 && len(reads) < readsPerEntry {
+				reads = append(reads, *<-w.reads)
+			}
+			if _, err := w.State.Propose(ctx, &fsm.AnnounceReads{Reads: reads}, fsm.Asked{}); err != nil && ctx.Err() == nil {
+				w.Logger.Warn("the events of some reads may be lost", "reads", len(reads), "error", err)
+			}
+		}
+	}
+}
