@@ -396,3 +396,27 @@ func TestAFullDiskIsPassedOver(t *testing.T) {
 		t.Errorf("%d chunks", got)
 	}
 }
+
+func TestHalfOfTheReserveIsLent(t *testing.T) {
+	const reserve = 1 << 20
+	s := openLoaded(t, Config{Dirs: []string{t.TempDir()}, NodeID: "dn1", Reserve: reserve})
+	left := chunkfile.SizeOf(100_000)
+	s.volumes[0].Ask = func(string) (disk.Figures, error) {
+		return disk.Figures{Capacity: 1 << 40, Available: reserve/2 + left}, nil
+	}
+	s.Probe()
+	if got := s.Lendable(); got != left {
+		t.Errorf("%d bytes can be lent; want %d", got, left)
+	}
+	if _, err := s.Create(1, 100_000); dfs.CodeOf(err) != dfs.NoSpace {
+		t.Errorf("an upload gets into the reserve: %v", err)
+	}
+	if _, err := s.CreateInReserve(1, 100_001); dfs.CodeOf(err) != dfs.NoSpace {
+		t.Errorf("more than half is lent: %v", err)
+	}
+	writer, err := s.CreateInReserve(1, 100_000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writer.Abort()
+}

@@ -22,7 +22,12 @@ const (
 
 func openTrash(t *testing.T, hook disk.Hook, dirs ...string) *Store {
 	t.Helper()
-	s, err := Open(Config{Dirs: dirs, NodeID: "dn1", Reserve: testReserve, TrashKeep: testKeep, Hook: hook, Unpacked: true})
+	return openLoaded(t, Config{Dirs: dirs, NodeID: "dn1", Reserve: testReserve, TrashKeep: testKeep, Hook: hook, Unpacked: true})
+}
+
+func openLoaded(t *testing.T, config Config) *Store {
+	t.Helper()
+	s, err := Open(config)
 	if err == nil {
 		err = s.WaitLoaded(t.Context())
 	}
