@@ -65,8 +65,10 @@ var cases = []struct {
 	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no room"},
 	{BackupOld, AtRisk, func(s *Status) { s.NameNodes[0].Backup.At = noon.Add(-4 * time.Hour) }, "4 hours old"},
 	{OffsiteLate, AtRisk, func(s *Status) {
-		s.Offsite = []Offsite{{"/a", "/t", 60, "p", 120}, {"/b", "/t", 0, "p", 9999}, {"/it's", "/t", 3600, "p", 4 * 3600}}
+		s.Offsite = []Offsite{{"/a", "/t", 60, "p", 120, ""}, {"/b", "/t", 0, "p", 9999, ""}, {"/it's", "/t", 3600, "p", 4 * 3600, ""}}
 	}, "/it's to /t is late: 4 hours behind"},
+	{OffsiteFailed, AtRisk, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 60, "p", 1, "no disk"}} }, "/a to /t failed: no disk"},
+	{OffsiteFailed, Healthy, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 0, "p", 1, "no disk"}} }, "/a to /t failed: no disk"},
 	{NoBackups, Healthy, func(s *Status) {
 		s.NameNodes[0].Backup, s.NameNodes[1].Backup, s.NameNodes[2].Backup = Backup{}, Backup{}, Backup{}
 	}, "-backup-dir"},
