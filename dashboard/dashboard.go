@@ -279,6 +279,9 @@ func (d *Dashboard) serveInPlace(c *call, route route) (any, error) {
 		defer cancel()
 		c.ctx = ctx
 	}
+	if err := d.vouch(c); err != nil {
+		return nil, err
+	}
 	return route.serve(c)
 }
 

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"net"
 	"net/http"
@@ -147,4 +148,18 @@ func (d *Dashboard) connect(c *call) error {
 	}
 	c.client, c.admin = own, admin.New(own)
 	return nil
+}
+
+// vouch has policies see the address and the encryption of the viewer, if the host can attest them.
+func (d *Dashboard) vouch(c *call) error {
+	host, ok := d.host.(interface {
+		Vouch(*http.Request, dfs.KeyID) (string, error)
+	})
+	if !ok {
+		return nil
+	}
+	key, _ := credential.ParseKey(c.key) // there may be none
+	behalf, err := host.Vouch(c.r, cmp.Or(key.ID, dfs.Anonymous))
+	c.ctx = dfs.OnBehalf(c.ctx, behalf)
+	return err
 }

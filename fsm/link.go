@@ -6,6 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // Link gives a file or a symbolic link another name, which must be free and have its parent.
@@ -24,7 +25,12 @@ func (c *Link) permit(v View) error {
 	if err := v.Demand(dfs.RightWrite, c.To); err != nil {
 		return err
 	}
-	_, _, err := v.find(dfs.RightWrite, c.Source)
+	source, path, err := v.find(dfs.RightWrite, c.Source)
+	if err == nil && v.editsByPolicy(path, source.Inode) { // the new name would outlast the policy
+		q := v.requestAt(iam.PutObject, dfs.RightWrite, path, source.Inode)
+		q.GrantsOnly = true
+		return v.demand(q)
+	}
 	return err
 }
 

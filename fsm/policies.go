@@ -37,7 +37,7 @@ func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.
 
 // May tells whether the caller has a right at a path. To read is to get a file or to list a
 // directory, and to add is to put. All else needs a grant or the ownership of the bucket, and that
-// neither putting nor getting is denied.
+// neither putting nor getting is denied; but see editsByPolicy.
 func (v View) May(right dfs.Right, path dfs.Path) bool {
 	if right > dfs.RightWrite {
 		return v.Rights.May(right, path)
@@ -59,6 +59,8 @@ func (v View) needsOf(right dfs.Right, path dfs.Path) []need {
 	q := v.requestAt(iam.PutObject, right, path, n)
 	isDir := n != nil && n.Directory
 	switch {
+	case right == dfs.RightWrite && v.editsByPolicy(path, n):
+		return []need{{Request: v.requestAt(iam.GetObject, right, path, n)}, {Request: q}}
 	case right == dfs.RightWrite:
 		q.GrantsOnly = true
 		return []need{{Request: v.requestAt(iam.GetObject, right, path, n), denyOnly: true}, {Request: q}}
@@ -73,6 +75,15 @@ func (v View) needsOf(right dfs.Right, path dfs.Path) []need {
 		q.Action = iam.GetObject
 	}
 	return []need{{Request: q}}
+}
+
+// policyEditsLevel is the level from which rights by policy suffice for a mount.
+const policyEditsLevel uint64 = 8
+
+// editsByPolicy tells whether policies decide on a change in place of n, which may be nil. Whoever may
+// get and put a file could make the same change by an upload.
+func (v View) editsByPolicy(path dfs.Path, n *tree.Inode) bool {
+	return v.state.level >= policyEditsLevel && n != nil && !n.Directory && !n.Linked() && !v.Rights.May(dfs.RightWrite, path)
 }
 
 // at returns what is at a path, or nil.

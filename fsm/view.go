@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // View is a state as one caller may see and change it. Its queries are those of State, and
@@ -127,6 +128,10 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 	if entry.Directory && v.shown(path) && v.demandOperation(path) == nil {
 		entry.Attributes = ""
 		return entry, nil
+	}
+	// Clients look before they upload. Where a policy lets them only write, they find nothing, as with the grant add.
+	if dfs.CodeOf(hidden) == dfs.Forbidden && v.Context().Get(iam.Operation) == "" && v.May(dfs.RightAdd, path) {
+		return Entry{}, dfs.Errorf(dfs.NotFound, "there is no %s that key %s may see", path, v.Key())
 	}
 	return Entry{}, hidden
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +62,7 @@ type Gate struct {
 
 	unknownNames *rate.Limiter
 	fingerprints atomic.Pointer[[]string] // of the cluster's secrets, the current one first
+	trusted      bool                     // the NameNodes believe what it says of a connection
 	onBehalf     atomic.Bool              // see OnBehalf
 	levelAsked   atomic.Pointer[time.Time]
 	health       healthCheck
@@ -135,6 +137,7 @@ func (g *Gate) open(ctx context.Context) (err error) {
 	if g.mode = dfs.Mode(who.Mode); errors.Is(err, client.ErrUnauthenticated) && !g.HasCredential() {
 		g.mode, err = dfs.ModeSecured, nil
 	}
+	g.trusted = who.Role != "" || who.Key != nil && slices.Contains(who.Key.Grants, "admin")
 	if err == nil && g.mode != dfs.ModeSecured && g.config.Insecure {
 		edge.LogMode(g.Logger, dfs.ModeOpen)
 	}

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -136,4 +138,33 @@ func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context
 		return ctx, g.Anonymous, err
 	}
 	return dfs.OnBehalf(ctx, nobody+facts), User{Client: g.Own.Client}, nil
+}
+
+// Vouch is ActFor for a user whom Login has returned for a password, or for Anonymous: policies then see
+// the remote address, and whether the connection is encrypted. Only a gateway with the secret or an admin
+// key can vouch; any other returns ctx and user.
+func (g *Gate) Vouch(ctx context.Context, user User, password, remote string, encrypted bool) (context.Context, User, error) {
+	if !g.trusted || g.Keyless() {
+		return ctx, user, nil
+	}
+	facts := string(iam.Connection(remote, encrypted))
+	if user.Name == "" {
+		return g.ActFor(ctx, Signer{}, facts)
+	}
+	shown, err := credential.ParseKey(credential.Clean(password))
+	if err != nil {
+		return ctx, user, err
+	}
+	// The generation in the password proves nothing: that of the signer belongs to this very secret.
+	signer, found, err := g.FindSigner(user.Name, func(text string) bool {
+		known, err := credential.ParseKey(text)
+		return err == nil && known.Secret.Equal(shown.Secret)
+	})
+	if !found { // with its own key, the user gets the NameNodes' refusal
+		if dfs.CodeOf(err) == dfs.NotFound {
+			err = nil
+		}
+		return ctx, user, err
+	}
+	return g.ActFor(ctx, signer, facts)
 }

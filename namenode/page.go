@@ -47,6 +47,9 @@ func (s Site) Admit(r *http.Request) error {
 	return err
 }
 
+// Vouch is that of the guard.
+func (s Site) Vouch(r *http.Request, key dfs.KeyID) (string, error) { return s.n.guard.Vouch(r, key) }
+
 const pagePrefix = "/ui/"
 
 // withPage puts the page, if there is one, before the routes. So no bundle leads to it.

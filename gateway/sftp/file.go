@@ -9,6 +9,8 @@ import (
 	"path"
 	"time"
 
+	"github.com/pkg/sftp"
+
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/admission"
@@ -61,9 +63,13 @@ func (u *upload) end() {
 }
 
 // open finds the file, or else may create it. It tells whether it was there.
-func (f *file) open(creates bool) (existed bool, _ error) {
+func (f *file) open(flags sftp.FileOpenFlags) (existed bool, _ error) {
 	opened, err := f.s.user.Open(f.ctx, f.path)
-	if errors.Is(err, client.ErrNotFound) && creates {
+	unreadable := errors.Is(err, client.ErrForbidden)
+	if unreadable && !flags.Trunc { // the client may mean to keep what is there
+		f.exclusive = true
+	}
+	if flags.Creat && (unreadable || errors.Is(err, client.ErrNotFound)) {
 		return false, f.create()
 	} else if err != nil {
 		return false, err

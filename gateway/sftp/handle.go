@@ -56,7 +56,7 @@ func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlag
 	f, existed := s.written(full), true
 	if f == nil {
 		f = &file{s: s, ctx: ctx, name: name, path: full, writable: changes(flags), exclusive: flags.Excl, attributes: make(map[string]string), layout: s.layouts.Open(s.address)}
-		existed, err = f.open(flags.Creat)
+		existed, err = f.open(flags)
 	}
 	switch f.handles++; {
 	case err != nil || !existed:

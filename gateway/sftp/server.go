@@ -150,6 +150,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 type connection struct {
 	*Server
 	user            gateway.User
+	behalf          string // that the context of each call of user must have
 	remote, address string // with and without the port
 }
 
@@ -237,8 +238,12 @@ func (c *connection) login(ctx context.Context, conn net.Conn, name, password st
 		return dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
 	}
 	// The gate remembers a key that was removed since, which is not to hold a connection.
-	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err == nil {
-		c.user = user
+	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
+		return err
+	}
+	ctx, user, err = c.gate.Vouch(ctx, user, password, c.remote, true)
+	if err == nil {
+		c.user, c.behalf = user, dfs.BehalfIn(ctx)
 	}
 	return err
 }

@@ -100,6 +100,10 @@ func (f *Face) Serve(x *gateway.Exchange) (err error) {
 	if c.user, err = f.login(x); err != nil {
 		return err
 	}
+	_, password, _ := x.Request.BasicAuth()
+	if x.Context, c.user, err = f.gate.Vouch(x.Context, c.user, password, x.Request.RemoteAddr, x.Request.TLS != nil); err != nil {
+		return err
+	}
 	x.Admit(c.user)
 	if c.resource, err = c.find(x.Request.URL.Path, !ofLink); err != nil {
 		return err

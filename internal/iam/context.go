@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Context is the facts of a request that conditions can ask for, in the form of a URL's query.
@@ -96,4 +98,9 @@ func lookUp(query, wanted string) (value string, found bool) {
 		}
 	}
 	return "", false
+}
+
+// Connection returns the facts that every protocol has. Remote is a host and a port.
+func Connection(remote string, encrypted bool) Context {
+	return Context("").With(Address, dfs.HostOf(remote)).With(Secure, strconv.FormatBool(encrypted))
 }

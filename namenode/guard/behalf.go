@@ -2,7 +2,6 @@ package guard
 
 import (
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -22,6 +21,9 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 		return err
 	case len(behalf.Context) > iam.MaxContext:
 		return dfs.Errorf(dfs.TooLarge, "the context of a request has at most %d bytes", iam.MaxContext)
+	case iam.Context(behalf.Context).Get(sealer) != "" && behalf.Key == caller.By.Key:
+		g.unseal(iam.Context(behalf.Context), caller)
+		return nil
 	case route.Permission != protocol.Read && route.Permission != protocol.Write && *route != protocol.Whoami:
 		return dfs.Errorf(dfs.Forbidden, "%s %s cannot be called on behalf of another key", route.Method, route.Pattern)
 	}
@@ -77,5 +79,35 @@ func contextOf(r *http.Request) iam.Context {
 	if r.Header[protocol.HeaderRelayed] != nil {
 		return ""
 	}
-	return iam.Context("").With(iam.Address, dfs.HostOf(r.RemoteAddr)).With(iam.Secure, strconv.FormatBool(r.TLS != nil))
+	return iam.Connection(r.RemoteAddr, r.TLS != nil)
+}
+
+// vouchLevel is the feature level from which all NameNodes understand Vouch.
+const vouchLevel = 8
+
+// The names in the context of a protocol.Behalf from Vouch.
+const sealedFacts, sealer = "sealed", "sealer"
+
+func contextLabel(key dfs.KeyID) string { return "context of " + string(key) }
+
+// Vouch returns a protocol.Behalf with which the dashboard, using the key of its viewer, tells any NameNode
+// of the viewer's connection; "" if nothing would ask. It is sealed, and must not reach the viewer.
+func (g *Guard) Vouch(r *http.Request, key dfs.KeyID) (string, error) {
+	behalf := protocol.Behalf{Key: key}
+	needed := false
+	g.Machine.Read(func(s *fsm.State) { needed = s.Level() >= vouchLevel && s.NeedsContext() })
+	if !needed || g.Party().Mode != dfs.ModeSecured {
+		return "", nil
+	}
+	sealed, err := g.Keyring().SealText(contextLabel(key), string(contextOf(r)))
+	behalf.Context = string(iam.Context("").With(sealedFacts, sealed.Text).With(sealer, string(sealed.By)))
+	return behalf.String(), err
+}
+
+// unseal gives a caller the facts that Vouch has sealed. Those that cannot be opened are unknown.
+func (g *Guard) unseal(vouched iam.Context, caller *calls.Caller) {
+	facts, _ := g.Keyring().OpenText(contextLabel(caller.By.Key), access.Sealed{Text: vouched.Get(sealedFacts), By: dfs.Fingerprint(vouched.Get(sealer))})
+	caller.By.Context = iam.Context(facts)
+	caller.Delegated = true
+	caller.Gateway = caller.By.Key
 }

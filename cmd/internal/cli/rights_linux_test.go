@@ -1,0 +1,233 @@
+package cli_test
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/pkg/sftp"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/gateway/s3"
+	sftpgateway "github.com/dfs-go/dfs-go/gateway/sftp"
+	"github.com/dfs-go/dfs-go/gateway/webdav"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/mount"
+)
+
+// entrance is one way into a bucket. Paths are those of the cluster.
+type entrance struct{ put, remove func(path string) error }
+
+// rightsSite is a cluster with all gateways.
+type rightsSite struct {
+	*gateways.Bed
+	s3, webdav, sftp string
+}
+
+const oldContent, newContent = "old", "new, and too long for the quota"
+
+func succeed(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newRightsSite(t *testing.T) rightsSite {
+	bed := gateways.New(t, inproc.Config{})
+	gate := bed.Gate()
+	objects, errS3 := s3.New(gate, s3.Config{})
+	dav, errDAV := webdav.New(gate, webdav.Config{})
+	server, errSFTP := sftpgateway.New(gate, sftpgateway.Config{HostKeyFile: filepath.Join(t.TempDir(), "key")})
+	succeed(t, errS3, errDAV, errSFTP)
+	return rightsSite{bed, bed.Serve(gate, "s3", objects), bed.Serve(gate, "webdav", dav), bed.Listen(server.Serve)}
+}
+
+func (s rightsSite) enter(t *testing.T, way, user, key string) entrance {
+	local, empty := filepath.Join(t.TempDir(), "file"), t.TempDir()
+	succeed(t, os.WriteFile(local, []byte(newContent), 0o644))
+	t.Setenv("DFS_KEY", key)
+	command := func(args ...string) error {
+		if strings.HasPrefix(way, "dry-") {
+			args = append(args, "--dry-run")
+		}
+		if got := run(t, cli.ClientMain, "", append(args, "--namenodes", s.URLs()[0])...); got.code != 0 {
+			return errors.New(got.errors)
+		}
+		return nil
+	}
+	switch strings.TrimPrefix(way, "dry-") {
+	case "command":
+		return entrance{func(p string) error { return command("put", "-f", local, p) }, func(p string) error { return command("rm", p) }}
+	case "sync":
+		return entrance{
+			func(p string) error { return command("sync", local, "dfs:"+p) },
+			func(p string) error {
+				succeed(t, os.WriteFile(empty+"/kept", nil, 0o644)) // an empty source deletes nothing
+				return command("sync", "--delete", empty, "dfs:"+filepath.Dir(p))
+			},
+		}
+	case "s3", "multipart":
+		return s.overS3(t, gateways.NewS3(s.s3, user, key), way == "multipart")
+	case "webdav":
+		caller := gateways.NewS3(strings.Replace(s.webdav, "//", "//"+user+":"+key+"@", 1), "", "")
+		t.Cleanup(caller.Close)
+		return entrance{
+			func(p string) error { return failureOf(caller.Do(t.Context(), "PUT", p, []byte(newContent))) },
+			func(p string) error { return failureOf(caller.Do(t.Context(), "DELETE", p, nil)) },
+		}
+	case "sftp":
+		return s.overSFTP(t, user, key)
+	}
+	return s.mounted(t, "/s3/"+user, key)
+}
+
+func failureOf(a gateways.Answer) error {
+	if a.Status/100 != 2 || a.Field("Code") != "" {
+		return errors.New(a.String())
+	}
+	return nil
+}
+
+func (s rightsSite) overS3(t *testing.T, caller *gateways.S3, inParts bool) entrance {
+	t.Cleanup(caller.Close)
+	do := func(method, p string, body []byte) gateways.Answer {
+		return caller.Do(t.Context(), method, strings.TrimPrefix(p, "/s3"), body)
+	}
+	put := func(p string) error {
+		if !inParts {
+			return failureOf(do("PUT", p, []byte(newContent)))
+		}
+		begun := do("POST", p+"?uploads=", nil)
+		upload := p + "?uploadId=" + begun.Field("UploadId")
+		part := do("PUT", upload+"&partNumber=1", []byte(newContent))
+		return cmp.Or(failureOf(begun), failureOf(part), failureOf(do("POST", upload, gateways.Completion(part.Header.Get("ETag")))))
+	}
+	return entrance{put, func(p string) error { return failureOf(do("DELETE", p, nil)) }}
+}
+
+func (s rightsSite) overSFTP(t *testing.T, user, key string) entrance {
+	conn, err := ssh.Dial("tcp", s.sftp, &ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.Password(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()})
+	succeed(t, err)
+	t.Cleanup(func() { conn.Close() })
+	c, err := sftp.NewClient(conn)
+	succeed(t, err)
+	return entrance{remove: c.Remove, put: func(p string) error {
+		f, err := c.OpenFile(p, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+		if err != nil {
+			return err
+		}
+		_, err = f.Write([]byte(newContent))
+		return cmp.Or(err, f.Close())
+	}}
+}
+
+func (s rightsSite) mounted(t *testing.T, root, key string) entrance {
+	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil || device.Close() != nil || os.Geteuid() != 0 {
+		t.Skip("needs root and /dev/fuse")
+	}
+	dir, c := t.TempDir(), inproc.ClientWith(t, s.Cluster, key)
+	ready, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		ended <- mount.Serve(t.Context(), c, mount.Config{Dir: dir, Root: root, Logger: s.Logger("mount")}, func() { close(ready) })
+	}()
+	select {
+	case <-ready:
+		t.Cleanup(func() { <-ended }) // it tells again of what was refused
+	case err := <-ended:
+		t.Fatal(err)
+	}
+	return entrance{
+		remove: func(p string) error { return os.Remove(dir + strings.TrimPrefix(p, root)) },
+		put: func(p string) error { // not by package os, whose poller would wait for this very process
+			fd, err := syscall.Open(dir+strings.TrimPrefix(p, root), syscall.O_WRONLY|syscall.O_CREAT|syscall.O_CLOEXEC, 0o644)
+			if err != nil {
+				return err
+			}
+			_, err = syscall.Write(fd, []byte(newContent))
+			return cmp.Or(err, syscall.Fsync(fd), syscall.Close(fd))
+		},
+	}
+}
+
+func TestRightsAreTheSameEverywhere(t *testing.T) {
+	site := newRightsSite(t)
+	ways := strings.Fields("command dry-command sync dry-sync s3 multipart webdav sftp mount")
+	const fromHere = `,"Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/8"},"Null":{"aws:SecureTransport":"false"}}`
+	for _, row := range []struct {
+		name, grant, statement string
+		puts, removes          bool
+	}{
+		{"grant", "write:/s3", "", true, true},
+		{"reader", "read:/s3", "", false, false},
+		{"owner", "buckets:/s3", "", true, true},
+		{"allow", "metrics", `"Effect":"Allow","Action":"s3:*"` + fromHere, true, true},
+		{"allow-put", "metrics", `"Effect":"Allow","Action":"s3:PutObject"`, true, false},
+		{"deny", "write:/s3", `"Effect":"Deny","Action":["s3:PutObject","s3:DeleteObject"]`, false, false},
+		{"deny-delete", "write:/s3", `"Effect":"Deny","Action":"s3:DeleteObject"`, true, false},
+		{"quota", "write:/s3/quota", "", false, true},
+	} {
+		key, bucket, creator := site.Key(row.name, row.grant), "/s3/"+row.name, site.Operator
+		if row.name == "owner" {
+			creator = inproc.ClientWith(t, site.Cluster, key)
+		}
+		if row.name != "quota" { // it came with the key
+			succeed(t, admin.New(creator).CreateBucket(t.Context(), bucket, nil, "", ""))
+		}
+		if row.statement != "" {
+			policy := fmt.Sprintf(`{"Statement":[{%s,"Principal":{"AWS":"%s"},"Resource":["arn:aws:s3:::%[2]s","arn:aws:s3:::%[2]s/*"]}]}`, row.statement, row.name)
+			succeed(t, admin.New(site.Operator).SetBucketAccess(t.Context(), bucket, "policy", policy))
+		}
+		for _, way := range ways {
+			if row.name == "allow-put" && way == "mount" { // a file system must read what it writes
+				continue
+			}
+			t.Run(row.name+"/"+way, func(t *testing.T) {
+				dir := bucket + "/" + way
+				inproc.Put(t, site.Operator, dir+"/old", []byte(oldContent))
+				if row.name == "quota" {
+					site.leaveRoom(t, key, 5)
+				}
+				in := site.enter(t, way, row.name, key)
+				check := func(change func(string) error, name string, allowed bool, result string) {
+					t.Helper()
+					err := change(dir + name)
+					var content bytes.Buffer
+					_, missing := site.Operator.Download(t.Context(), dir+name, &content, client.DownloadOptions{})
+					done := content.String() == result && (result != "" || errors.Is(missing, client.ErrNotFound))
+					if (err == nil) != allowed || done != (allowed && !strings.HasPrefix(way, "dry-")) {
+						t.Errorf("making %s %q: %v; it is %q; allowed: %t", name, result, err, &content, allowed)
+					}
+				}
+				check(in.put, "/new", row.puts, newContent)
+				if row.name == "allow-put" && strings.HasSuffix(way, "sync") { // it compares before it replaces or deletes
+					return
+				}
+				check(in.put, "/old", row.puts, newContent)
+				check(in.remove, "/old", row.removes, "")
+			})
+		}
+	}
+}
+
+// leaveRoom sets a quota on /s3, above the grant of a key.
+func (s rightsSite) leaveRoom(t *testing.T, key string, free int64) {
+	usage, err := s.Operator.Usage(t.Context(), "/s3")
+	succeed(t, err, s.Operator.SetQuota(t.Context(), "/s3", client.Quota{Bytes: usage.Bytes + usage.Trash.Bytes + free}))
+	room, err := inproc.ClientWith(t, s.Cluster, key).Room(t.Context(), "/s3/quota")
+	if err != nil || room.QuotaBytes != free || room.ClusterBytes == math.MaxInt64 {
+		t.Errorf("%+v, %v; want %d bytes free", room, err, free)
+	}
+}
