@@ -267,3 +267,15 @@ func TestRoutesAreAll(t *testing.T) {
 		t.Errorf("the table has %d rows, Routes %d routes, of which %d differ", len(rows), len(protocol.Routes()), len(known))
 	}
 }
+
+func TestRoutesAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/http-api.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, route := range protocol.Routes() {
+		if !strings.Contains(string(page), strings.TrimPrefix(route.Pattern, "/nodes/{id}")) {
+			t.Errorf("docs/http-api.md lacks %s %s", route.Method, route.Pattern)
+		}
+	}
+}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
@@ -98,6 +100,25 @@ func TestWalkAboveGrants(t *testing.T) {
 		}
 		if !slices.Equal(got, keys[i+1:]) {
 			t.Errorf("after %q: got %q, want %q", after, got, keys[i+1:])
+		}
+	}
+}
+
+func TestSnapshotRestoreLeavesRulesAlone(t *testing.T) {
+	t.Parallel()
+	_, c := inproc.Run(t, 1, 2)
+	ctx := t.Context()
+	set := func(values map[string]string, remove ...string) error {
+		attributes, err := client.NewAttributes(values)
+		return errors.Join(err, c.SetAttributes(ctx, "/s3/b", client.AttributeChange{Set: attributes, Remove: remove}))
+	}
+	for _, dir := range []string{"/s3", "/s3/b"} {
+		err := errors.Join(c.MkdirAll(ctx, "/s3/b"), set(map[string]string{"color": "old", dfs.AttrLifecycle: "{}"}, dfs.AttrCORS), c.TakeSnapshot(ctx, dir, "s"),
+			set(map[string]string{"color": "new", dfs.AttrCORS: "new"}, dfs.AttrLifecycle), c.RestoreSnapshot(ctx, dir, "s"))
+		bucket, missing := c.Stat(ctx, "/s3/b")
+		got, want := maps.Collect(bucket.Attributes.All()), map[string]string{"color": "old", dfs.AttrCORS: "new"}
+		if err := errors.Join(err, missing); err != nil || !maps.Equal(got, want) {
+			t.Errorf("after a restore of %s the bucket has %v, %v; want %v", dir, got, err, want)
 		}
 	}
 }
