@@ -90,3 +90,15 @@ func TestBuckets(t *testing.T) {
 	s.expect(403, "", "POST versions/restore"+ofKey+oldest, nil, reader)
 	s.expect(403, "", "POST keys/reveal?id=boss", nil, reader)
 }
+
+func TestPoliciesSeeTheViewersAddress(t *testing.T) {
+	s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+	boss, writer := s.key("boss", "admin"), s.key("writer", "write:/s3")
+	s.expect(200, "", "POST buckets?path=/s3&name=team", nil, boss)
+	for operator, status := range map[string]int{"NotIpAddress": 200, "IpAddress": 403} {
+		policy := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::team/*","Condition":{"` + operator + `":{"aws:SourceIp":"127.0.0.0/8"}}}]}`
+		s.expect(200, "", "PUT bucket/policy?path=/s3/team", strings.NewReader(policy), boss)
+		s.expect(status, "", "PUT content?path=/s3/team/"+operator, strings.NewReader("x"), writer)
+		s.expect(200, "", "GET fsck", nil, boss)
+	}
+}

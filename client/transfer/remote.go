@@ -25,6 +25,7 @@ type remote struct {
 	limit               *limiter
 	preserve, permanent bool
 	partial             bool // a scan may leave out what the grants hide; a deletion must not go by that
+	receives            bool // it is the target of an upload
 	preflight           *client.Preflight
 	realRoot            func() (string, error)
 	replication         int         // of uploads
@@ -66,6 +67,9 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 	}
 	skipped := "/"
 	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.partial}) {
+		if t.receives && t.partial && errors.Is(err, client.ErrForbidden) { // a policy may allow only uploads, which then replace nothing
+			return nil
+		}
 		if err != nil {
 			return err
 		}

@@ -95,6 +95,7 @@ const (
 func UploadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	limit := newLimiter(o.BandwidthLimit)
 	source, target := newLocal(from, o), newRemote(ctx, c, to, o, limit)
+	target.receives = true
 	upload := func(ctx context.Context, j job) (int64, error) {
 		file, it, err := source.open(ctx, c, j.item)
 		if err != nil {

@@ -70,6 +70,13 @@ func (s rightsSite) enter(t *testing.T, way, user, key string) entrance {
 	switch strings.TrimPrefix(way, "dry-") {
 	case "command":
 		return entrance{func(p string) error { return command("put", "-f", local, p) }, func(p string) error { return command("rm", p) }}
+	case "tree":
+		return entrance{remove: func(p string) error { return command("rm", "-r", p) }, put: func(p string) error {
+			top, bucket := t.TempDir(), "/s3/"+user
+			name := top + strings.TrimPrefix(p, bucket)
+			succeed(t, os.MkdirAll(filepath.Dir(name), 0o755), os.Link(local, name))
+			return command("put", "-r", "-f", top+"/.", bucket)
+		}}
 	case "sync":
 		return entrance{
 			func(p string) error { return command("sync", local, "dfs:"+p) },
@@ -164,7 +171,7 @@ func (s rightsSite) mounted(t *testing.T, root, key string) entrance {
 
 func TestRightsAreTheSameEverywhere(t *testing.T) {
 	site := newRightsSite(t)
-	ways := strings.Fields("command dry-command sync dry-sync s3 multipart webdav sftp mount")
+	ways := strings.Fields("command dry-command tree sync dry-sync s3 multipart webdav sftp mount")
 	const fromHere = `,"Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/8"},"Null":{"aws:SecureTransport":"false"}}`
 	for _, row := range []struct {
 		name, grant, statement string
@@ -212,7 +219,7 @@ func TestRightsAreTheSameEverywhere(t *testing.T) {
 					}
 				}
 				check(in.put, "/new", row.puts, newContent)
-				if row.name == "allow-put" && strings.HasSuffix(way, "sync") { // it compares before it replaces or deletes
+				if row.name == "allow-put" && (way == "tree" || strings.HasSuffix(way, "sync")) { // they replace and delete only what they can list
 					return
 				}
 				check(in.put, "/old", row.puts, newContent)
