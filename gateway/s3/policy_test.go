@@ -67,9 +67,6 @@ func TestOnePolicyBindsEveryProtocol(t *testing.T) {
 		deny("*", "remote", `"NotIpAddress":{"aws:SourceIp":"127.0.0.0/8"}`), deny("*", "local", `"IpAddress":{"aws:SourceIp":"127.0.0.0/8"}`)))
 	for way, do := range ways {
 		for key, want := range map[string]string{"free": "GET PUT DELETE", "unread": "PUT DELETE", "fixed": "GET DELETE", "kept": "GET PUT", "remote": "GET PUT DELETE", "local": ""} {
-			if way == "webdav" && key == "remote" { // it does not tell the NameNodes where its user is
-				want = ""
-			}
 			b.want("200", "PUT", "/box/"+key, []byte("x"))
 			got := slices.DeleteFunc([]string{"GET", "PUT", "DELETE"}, func(method string) bool { return !do(method, key) })
 			if strings.Join(got, " ") != want {
