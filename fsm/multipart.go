@@ -119,7 +119,7 @@ func (v View) forUploadedKey(q *access.Request) *access.Request {
 
 // mayReadParts tells whether the caller gets the content of the multipart upload in dir by its rights on the key.
 // To write the key suffices only for a gateway that completes the upload. One that is no admin cannot
-// vouch for that, and its requests have no context: then the upload must be the caller's own.
+// vouch for that, and its requests have no address: then the upload must be the caller's own.
 func (v View) mayReadParts(dir dfs.Path) bool {
 	if owns := v.ownsMultipart(dir); !owns || v.state.level < originsLevel || v.operation().Event == iam.ObjectCompleted {
 		return owns
@@ -128,7 +128,7 @@ func (v View) mayReadParts(dir dfs.Path) bool {
 	q := v.objectRequest(iam.GetObject, dfs.RightRead, bucket, key, v.at(dir))
 	initiator, known := q.Object.Get(dfs.AttrInitiator) // gateways up to 0.6.0 name none
 	own := initiator == string(v.Key()) || !known && !v.Denies(q)
-	return v.Allows(q) || own && v.Context() == ""
+	return v.Allows(q) || own && v.Context().Get(iam.Address) == ""
 }
 
 // maxUploadsWeighed is how many multipart uploads checkPart looks at. Beyond, all count.

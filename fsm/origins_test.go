@@ -48,7 +48,7 @@ func TestADenyCoversParts(t *testing.T) {
 		r.opens(stranger, dfs.Unauthenticated, name)
 	}
 	drop := r.key("drop")
-	for context, want := range map[iam.Context]dfs.Code{"": "", "operation=CompleteMultipartUpload": "", "tls=true": dfs.Forbidden} {
+	for context, want := range map[iam.Context]dfs.Code{"": "", "operation=CompleteMultipartUpload": "", "time=1": "", "address=192.0.2.1": dfs.Forbidden} {
 		drop.Context = context
 		r.opens(drop, want, part)
 	}
