@@ -201,6 +201,8 @@ func whyStalled(report *admin.Report, node *admin.Node) string {
 		return chunks(node.Chunks) + " left; " + action
 	case report.Truncated:
 		return chunks(node.Chunks) + " left; dfs fsck shows what else is pending"
+	case node.Chunks > 0 && report.KeptAside > 0:
+		return chunks(node.Chunks) + " left; chunks that are retained after a restore or a recovery are not moved, and block the drain until you delete them: see dfs admin kept"
 	case node.Chunks > 0:
 		return chunks(node.Chunks) + " left, which belong to deleted files and to unfinished uploads"
 	}

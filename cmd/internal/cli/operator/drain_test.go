@@ -80,3 +80,11 @@ func TestStateAndService(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainNamesRetainedChunks(t *testing.T) {
+	var report admin.Report
+	report.KeptAside = 3
+	if got := whyStalled(&report, &admin.Node{ID: "dn2", Chunks: 2}); !strings.Contains(got, "dfs admin kept") {
+		t.Errorf("the reason is %q", got)
+	}
+}
