@@ -3,6 +3,7 @@
 package faces
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -43,7 +44,7 @@ func TestSuiteOfCeph(t *testing.T) {
 	}
 	home := t.TempDir()
 	check(t, os.WriteFile(filepath.Join(home, "config"), []byte(config), 0o600))
-	pytest := exec.CommandContext(t.Context(), "/usr/bin/python3", "-B", "-m", "pytest", "s3tests/functional/test_s3.py", "-p", "no:cacheprovider",
+	pytest := exec.CommandContext(t.Context(), cmp.Or(os.Getenv("DFS_S3_TESTS_PYTHON"), "/usr/bin/python3"), "-B", "-m", "pytest", "s3tests/functional/test_s3.py", "-p", "no:cacheprovider",
 		"-q", "--tb=no", "-rA", "--show-capture=no", "--timeout=90", "-k", only, "-m", "not "+strings.Join(cephLeftOut, " and not "))
 	pytest.Dir, pytest.Env = checkout, append(g.environment(home), "S3TEST_CONF="+filepath.Join(home, "config"), "COLUMNS=200")
 	printed, err := pytest.CombinedOutput() // it fails with any of its tests
