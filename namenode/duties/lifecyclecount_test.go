@@ -19,7 +19,7 @@ func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
 	for _, key := range "aaaaabbbbb" {
 		g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: string(key)}}})
 	}
-	duty := &lifecycle{group: g.group(), day: 24 * time.Hour, timely: func() bool { return true }}
+	duty := &lifecycle{group: g.group(), day: 24 * time.Hour}
 	duty.round()
 	left := ""
 	must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
