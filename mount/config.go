@@ -28,6 +28,10 @@ type Config struct {
 	// AllowDevices and AllowSetID lift nodev and nosuid, which only root may do. Whoever can write to
 	// the mounted directory, through any client, can then become root on this machine.
 	AllowDevices, AllowSetID bool
+	// Standalone promises that this process never opens a file in the mount. Without it, Serve opens one at the
+	// start to turn off polling, which would deadlock the Go runtime. A process that is killed during a call to its
+	// own mount cannot exit until umount -f.
+	Standalone bool
 
 	round      time.Duration // of the background tasks; 0 means defaultRound
 	sessionTTL time.Duration // 0 means defaultSessionTTL

@@ -60,7 +60,10 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 			lost = dfs.Errorf(dfs.Unavailable, "%s was unmounted while the cluster was unavailable, so its last writes may be lost", config.Dir)
 		}
 	})
-	if err = server.WaitMount(); err != nil {
+	if !config.Standalone { // NewServer has completed the handshake; this only turns off polling
+		err = server.WaitMount()
+	}
+	if err != nil {
 		err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
 	} else {
 		widenReadAhead(fs.mounted.device)
@@ -83,7 +86,7 @@ func (fs *fileSystem) leave() {
 		return
 	}
 	fs.log.Info("the mount is in use, and is unmounted when its last file or directory is closed")
-	if err := Unmount(fs.config.Dir, true); err != nil {
+	if err := unmount(fs.config.Dir, true); err != nil {
 		fs.log.Error("the mount stays", "error", err)
 	}
 }
@@ -167,16 +170,18 @@ func Unmount(dir string, lazy bool) error {
 	if !lazy { // wait for all that was written; a dead mount has nothing
 		_, err := unix.Getxattr(dir, drainAttribute, nil)
 		if slices.Contains(drainErrors, err) {
-			return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of the mount says why. It is still mounted; a loss is reported once, so repeat the command to unmount", dir, err)
+			return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of the mount says why. It is still mounted. If the cluster is unreachable, they are kept until it is back; a loss is reported once. Repeat the command to unmount", dir, err)
 		}
 	}
-	return unmount(dir, lazy)
+	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.
+	_, err := unix.Getxattr(dir, aliveAttribute, nil)
+	return unmount(dir, lazy || errors.Is(err, syscall.ENOTCONN))
 }
 
+// unmount sends the mount no request, so its own process may call it; see Config.Standalone.
 func unmount(dir string, lazy bool) error {
 	flags, option := unix.UMOUNT_NOFOLLOW, "-u"
-	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.
-	if _, err := unix.Getxattr(dir, aliveAttribute, nil); lazy || errors.Is(err, syscall.ENOTCONN) {
+	if lazy {
 		flags, option = flags|unix.MNT_DETACH, "-uz"
 	}
 	err := unix.Unmount(dir, flags)

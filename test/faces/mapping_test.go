@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
@@ -132,6 +133,29 @@ func TestWhatOthersSeeAfterAKill(t *testing.T) {
 	doomed.process.kill()
 	if got, err := os.ReadFile(other.dir + "/mount"); string(got) != "committed" {
 		t.Errorf("the file holds %q: %v", got, err)
+	}
+}
+
+// A process that is killed during a call to its own mount would wait for the response for ever.
+func TestAMountCanBeKilledAsItStarts(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount()
+	for i := range 20 {
+		m.kill()
+		m.cmd = site.Command(m.args...)
+		m.cmd.Env = append(m.cmd.Env, site.env...)
+		check(t, m.cmd.Start())
+		for began := time.Now(); !m.ready(); { // without a pause, which would miss the moment
+			if time.Since(began) > time.Minute {
+				t.Fatal("nothing was mounted")
+			}
+		}
+		time.Sleep(time.Duration(i) * 20 * time.Microsecond)
+		rescue := time.AfterFunc(30*time.Second, func() { _ = syscall.Unmount(m.dir, syscall.MNT_FORCE) }) // it aborts the connection even if it fails
+		m.process.kill()
+		if !rescue.Stop() {
+			t.Fatal("the killed process needed umount -f")
+		}
 	}
 }
 

@@ -189,6 +189,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		return err
 	}
 	defer c.Close()
+	m.Standalone = true
 	return mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.
 		if err := errors.Join(os.Chdir("/"), announce()); err != nil {
