@@ -139,6 +139,12 @@ type pendingWrite struct {
 
 // Write implements fuse.RawFileSystem. Below level 6 the kernel has chosen the offset of an append.
 func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+	if fs.writeNeedsDrain(in) {
+		status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return fs.drain(ctx, nil) })
+		if !status.Ok() {
+			return 0, status
+		}
+	}
 	if fs.writeQueued(in, data) {
 		return uint32(len(data)), fuse.OK
 	}
@@ -190,7 +196,7 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 	if err := fs.follow(h.file); err != nil {
 		return err
 	}
-	if err := fs.checkQuota(h.file, w); err != nil {
+	if err := fs.checkQuota(h.file, w.growth(h.draft.Size())); err != nil {
 		return err
 	}
 	if err := fs.dropCapabilities(fs.ctx, h.file); err != nil {
@@ -230,6 +236,11 @@ func (fs *fileSystem) Fallocate(interrupted <-chan struct{}, in *fuse.FallocateI
 			grows := mode&unix.FALLOC_FL_KEEP_SIZE == 0 && offset+length > h.draft.Size()
 			if !grows && mode&holes == 0 {
 				return nil
+			}
+			if grows {
+				if err := fs.checkQuota(h.file, offset+length-h.draft.Size()); err != nil {
+					return err
+				}
 			}
 			h.noteWrite()
 			if mode&holes != 0 {

@@ -5,6 +5,7 @@ package mount_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount"
 )
@@ -42,12 +44,14 @@ func TestPromises(t *testing.T) {
 	b.runPair("locks-end-at-close", locksEndAtClose)
 	b.runPair("exclusive-create", exclusiveCreate)
 	b.runPair("open-files-survive", openFilesSurvive)
+	b.run("trash", writesInTheTrash)
 	b.runPair("whole-appends", wholeAppends)
 	b.runPair("versions", eachSaveIsAVersion)
 	b.runPair("retention", savesUnderRetention)
+	b.runPair("metadata", saveDropsMetadata)
 	b.runPair("full-quota", writeFailsAtAFullQuota)
 	b.runPair("loss", lossIsReported)
-	b.runPair("queued-loss", queuedLossIsReported, writesBack)
+	b.runPair("queued-loss", queuedLossIsReported, writesBack, noRounds)
 	b.runPair("foreign-name", foreignNameInOwnDirectory, writesBack, uncached)
 }
 
@@ -182,6 +186,27 @@ func openFilesSurvive(p pair) {
 	p.holds(deleted, "Other")
 }
 
+func writesInTheTrash(b bed, root string) {
+	ctx := b.t.Context()
+	key := b.Key("writer", "read:"+root, "write:"+root)
+	one := b.mount(root, func(s *setup) { s.client.Credential = key })
+	two := b.mount(root)
+	must(b.t, writeFile(two+"/bypasses", "x"), os.Remove(one+"/bypasses"))
+	f := b.open(one+"/f", os.O_CREATE|os.O_RDWR)
+	must(b.t, write(f, "before"), f.Sync(), b.Operator.Delete(ctx, root+"/f", client.DeleteOptions{}))
+	must(b.t, write(f, " and after"), f.Sync())
+	b.lists(two)
+	_, err := admin.New(b.Operator).Revoke(ctx, "writer", true, "write:"+root)
+	must(b.t, err)
+	b.refused("a write without the grant", errors.Join(write(f, " and revoked"), f.Close()), syscall.EACCES)
+	for item, err := range b.Operator.Trash(ctx, root, true) {
+		must(b.t, err)
+		must(b.t, b.Operator.Restore(ctx, item.ID, item.Path))
+	}
+	b.lists(two, "f")
+	b.shows(two+"/f", "before and after")
+}
+
 func wholeAppends(p pair) {
 	p.put(p.root+"/log", "")
 	first, second := random(512<<10), random(512<<10)
@@ -215,6 +240,11 @@ func eachSaveIsAVersion(p pair) {
 	f := p.open(p.one+"/f", os.O_WRONLY|os.O_TRUNC)
 	must(p.t, write(f, "666"), f.Sync(), write(f, "666"), f.Close())
 	p.wantVersions("f", 6, 5, 4, 3, 2, 1)
+	must(p.t, writeFile(p.two+"/g", "g"))
+	p.refused("an exchange", swap(p.one+"/f", p.one+"/g"), syscall.EXDEV)
+	p.refused("a link", os.Link(p.one+"/f", p.one+"/h"), syscall.EXDEV)
+	must(p.t, os.Remove(p.two+"/g"))
+	p.wantVersions("g", 1)
 }
 
 // savesUnderRetention makes the calls of rsync -a.
@@ -241,6 +271,7 @@ func writeFailsAtAFullQuota(p pair) {
 	log := p.open(p.one+"/d/log", os.O_CREATE|os.O_WRONLY|os.O_APPEND)
 	must(p.t, write(log, "fits"))
 	p.refused("an append", write(log, " and more"), syscall.EDQUOT)
+	p.refused("fallocate", unix.Fallocate(int(log.Fd()), 0, 0, 100), syscall.EDQUOT)
 	must(p.t, log.Sync(), write(p.open(log.Name(), os.O_WRONLY), "F"))
 	p.refused("a write to a new file", write(p.open(p.one+"/new", os.O_CREATE|os.O_WRONLY), "line"), syscall.EDQUOT)
 	must(p.t, os.Remove(p.two+"/ballast"), write(log, " again!"), log.Close())
@@ -282,8 +313,8 @@ func (p pair) wantLossOnce() {
 
 func queuedLossIsReported(p pair) {
 	unrelated := p.open(p.one+"/unrelated", os.O_CREATE|os.O_RDWR)
-	must(p.t, os.MkdirAll(p.one+"/tree/full", 0o755), p.Operator.SetQuota(p.t.Context(), p.root+"/tree", client.Quota{Bytes: 2}))
-	must(p.t, writeFile(p.one+"/tree/full/f", "too much"))
+	must(p.t, os.MkdirAll(p.one+"/tree/full", 0o755), writeFile(p.one+"/tree/full/f", "too much"))
+	must(p.t, p.Operator.SetQuota(p.t.Context(), p.root+"/tree", client.Quota{Bytes: 2}))
 	must(p.t, unrelated.Sync(), flock(unrelated, syscall.LOCK_EX), flock(unrelated, syscall.LOCK_UN), os.Rename(unrelated.Name(), p.one+"/renamed"))
 	p.refused("publishing the tree", os.Rename(p.one+"/tree", p.one+"/done"), syscall.EDQUOT)
 	p.refused("the name on the other mount", syscall.Access(p.two+"/done", 0), syscall.ENOENT)
@@ -293,4 +324,17 @@ func queuedLossIsReported(p pair) {
 func foreignNameInOwnDirectory(p pair) {
 	must(p.t, os.Mkdir(p.one+"/job", 0o755), writeFile(p.one+"/job/result", ""), writeFile(p.two+"/job/stop", "stop"))
 	p.shows(p.one+"/job/stop", "stop")
+}
+
+func saveDropsMetadata(p pair) {
+	given, err := client.NewAttributes(map[string]string{"x-amz-meta-sum": "of old", "x-amz-meta-uid": "7"})
+	must(p.t, err)
+	_, err = p.Operator.Upload(p.t.Context(), p.root+"/f", strings.NewReader("old"), client.UploadOptions{Attributes: given})
+	must(p.t, err, appendFile(p.one+"/f", "er"))
+	p.shows(p.two+"/f", "older")
+	entry, err := p.Operator.Stat(p.t.Context(), p.root+"/f")
+	kept := maps.Collect(entry.Attributes.All())
+	if err != nil || kept["x-amz-meta-sum"] != "" || kept["x-amz-meta-uid"] != "7" {
+		p.t.Errorf("the attributes are %v: %v", kept, err)
+	}
 }

@@ -24,6 +24,8 @@ type queued struct {
 // queue holds what Config.Writeback has yet to store. The zero value is empty.
 type queue struct {
 	locating singleflight.Group // by the node of a directory
+	// The room that quotas leave once the queue is stored.
+	byteQuotas, fileQuotas quotas
 
 	mu    sync.Mutex
 	files map[*file]*queued
@@ -56,6 +58,12 @@ func (q *queue) get(f *file) *queued {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.files[f]
+}
+
+func (q *queue) empty() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.files) == 0
 }
 
 func (q *queue) all() map[*file]*queued {

@@ -10,6 +10,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -18,6 +21,7 @@ const (
 	quotaWait    = time.Second      // for the NameNode; without its response the write is accepted
 	quotaBackoff = 10 * time.Second // until it is asked again after that
 	maxQuotas    = 4096             // directories that are remembered
+	maxGrowth    = 1 << 50          // bytes that one call counts as at most, so that sums do not overflow
 )
 
 // quotas caches how much fits into directories. Every write of the mount counts against all of them, since they
@@ -52,29 +56,48 @@ func (q *quotas) learn(dir string, free int64, age time.Duration) {
 	q.byDir[dir] = allowance{free, q.written, time.Now().Add(age)}
 }
 
-// checkQuota refuses a write whose commit would certainly fail: shells do not check close, and a failed commit drops
-// the earlier writes too. The caller has the turn.
-func (fs *fileSystem) checkQuota(f *file, w *pendingWrite) error {
-	growth := int64(w.size)
-	if !w.appends {
-		growth = min(growth, w.offset+growth-f.draft.Size())
-	}
-	if growth <= 0 || w.mapped {
-		return nil
-	}
-	dir := path.Dir(fs.nodes.info(f.node).Path)
-	if fs.quotas.spend(dir, growth) {
-		return nil
-	}
+func (q *quotas) forget() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	clear(q.byDir)
+}
+
+// askRoom returns the room in a directory and how long to believe it. Without a response there is no limit.
+func (fs *fileSystem) askRoom(dir string) (client.Room, time.Duration) {
 	ctx, cancel := context.WithTimeout(fs.ctx, quotaWait)
 	defer cancel()
 	room, err := fs.c.Room(ctx, dir)
 	if err != nil {
-		fs.quotas.learn(dir, math.MaxInt64, quotaBackoff)
+		return client.Room{QuotaBytes: math.MaxInt64, QuotaFiles: math.MaxInt64}, quotaBackoff
+	}
+	return room, quotaAge
+}
+
+// growth returns how many bytes a write adds to a file of some size.
+func (w *pendingWrite) growth(size int64) int64 {
+	switch {
+	case w.mapped:
+		return 0
+	case w.appends:
+		return int64(w.size)
+	}
+	return int64(w.size) - max(0, size-w.offset)
+}
+
+// checkQuota refuses growth whose commit would certainly fail: shells do not check close, and a failed commit drops
+// the earlier writes too. The caller has the turn.
+func (fs *fileSystem) checkQuota(f *file, growth int64) error {
+	if growth <= 0 {
 		return nil
 	}
+	growth = min(growth, maxGrowth)
+	dir := path.Dir(fs.nodes.info(f.node).Path)
+	if fs.quotas.spend(dir, growth) {
+		return nil
+	}
+	room, age := fs.askRoom(dir)
 	free := room.QuotaBytes - leastCharge(f, growth)
-	fs.quotas.learn(dir, free, quotaAge)
+	fs.quotas.learn(dir, free, age)
 	if free < 0 {
 		return syscall.EDQUOT
 	}
@@ -86,5 +109,37 @@ func (fs *fileSystem) checkQuota(f *file, w *pendingWrite) error {
 func leastCharge(f *file, more int64) int64 {
 	stored := f.draft.Entry()
 	bytes := more + min(f.draft.Size()-stored.Size, f.draft.Allocated()-(stored.Size-stored.Holes))
-	return bytes * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication
+	return max(0, bytes) * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication
+}
+
+// fitsBesideQueue tells whether a directory has room for more, even if all that is queued counts against its quotas.
+// If not, the caller drains the queue and goes on without it, so that an accepted file never loses its room to a later one.
+func (fs *fileSystem) fitsBesideQueue(dir string, bytes, files int64) bool {
+	for f, item := range fs.queue.all() { // before the request: a file that is stored meanwhile must not be missed
+		if item.attributes == nil {
+			bytes += fs.nodes.info(f.node).Size
+			files++
+		}
+	}
+	room, age := fs.askRoom(dir)
+	fs.queue.byteQuotas.learn(dir, room.QuotaBytes-bytes, age)
+	fs.queue.fileQuotas.learn(dir, room.QuotaFiles-files, age)
+	fits := bytes <= room.QuotaBytes && files <= room.QuotaFiles
+	if !fits {
+		fs.quotas.forget() // it was learned without the queued files
+	}
+	return fits
+}
+
+// writeNeedsDrain tells whether a write is so near a quota that the queue must be stored first.
+func (fs *fileSystem) writeNeedsDrain(in *fuse.WriteIn) bool {
+	if !fs.config.Writeback || in.WriteFlags&fuse.WRITE_CACHE != 0 {
+		return false
+	}
+	dir := path.Dir(fs.nodes.info(fs.nodes.get(in.NodeId)).Path)
+	if fs.queue.byteQuotas.spend(dir, int64(in.Size)) || fs.queue.empty() {
+		return false
+	}
+	uncommittedAtMost := min(int64(in.Offset)+int64(in.Size), maxGrowth)
+	return !fs.fitsBesideQueue(dir, uncommittedAtMost, 0)
 }

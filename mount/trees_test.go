@@ -4,6 +4,7 @@ package mount_test
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -139,6 +140,8 @@ func defaultACLs(b bed, root string) {
 		}
 		b.hasXattr(two+dir+"/f", accessACL, aclBytes("u::rw-,g::r-x,g:50:rwx,m::rw-,o::r--"))
 		b.hasXattr(two+dir+"/d", defaultACL, acl)
+		b.put(root+dir+"/uploaded", "x")
+		b.hasXattr(two+dir+"/uploaded", accessACL, nil)
 		must(b.t, unix.Removexattr(one+dir, defaultACL))
 		b.hasXattr(two+dir, defaultACL, nil)
 	}
@@ -262,6 +265,13 @@ func reopenByInode(b bed, root string) {
 	}
 	b.shows(two+"/replaced/f", "new")
 	b.shows(two+"/elsewhere/f", "edit")
+
+	held := b.open(one+"/replaced/f", unix.O_PATH)
+	must(b.t, os.Remove(two+"/replaced/f"))
+	b.WaitUntil("a file that another mount has deleted is stale", func() bool {
+		_, err := os.ReadFile(fmt.Sprint("/proc/self/fd/", held.Fd()))
+		return errors.Is(err, syscall.ESTALE)
+	})
 
 	entry, err := b.Operator.Stat(b.t.Context(), root+"/deleted/new")
 	must(b.t, err, os.Remove(one+"/deleted/new"))

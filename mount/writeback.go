@@ -57,6 +57,12 @@ func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text strin
 	if err != nil {
 		return true, err
 	}
+	dir := path.Dir(p.path)
+	fits := fs.queue.fileQuotas.spend(dir, 1) || fs.fitsBesideQueue(dir, 0, 1)
+	if !fits {
+		err := fs.drain(ctx, nil)
+		return err != nil, err
+	}
 	if f := fs.queue.oldest(); f != nil {
 		if err := fs.unqueue(ctx, f); err != nil {
 			return true, err
@@ -93,6 +99,7 @@ func (fs *fileSystem) writeQueued(in *fuse.WriteIn, data []byte) bool {
 		if in.Offset != uint64(len(item.data)) || len(item.data)+len(data) > maxQueuedSize {
 			return false
 		}
+		fs.quotas.spend("", int64(len(data))) // files that are not queued have that much less room
 		item.data = append(item.data, data...)
 		fs.nodes.editQueued(f.node, int64(len(item.data)), map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
 		return true

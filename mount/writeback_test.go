@@ -21,9 +21,13 @@ func TestWriteback(t *testing.T) {
 	b.run("unpacking", unpacking)
 	b.run("reused-path", reusedPath)
 	b.run("loss-under-a-lock", lossUnderALock)
+	b.runPair("quotas", queueRespectsQuotas, writesBack, noRounds)
 }
 
 func writesBack(s *setup) { s.Writeback = true }
+
+// noRounds keeps files queued until something waits for them.
+func noRounds(s *setup) { s.SetRound(time.Hour) }
 
 func writeback(b bed, root string) {
 	dir, ctx, then := b.mount(root, writesBack), b.t.Context(), time.Unix(1e9, 0)
@@ -97,7 +101,7 @@ func unpacking(b bed, root string) {
 
 // reusedPath has another directory take the path of one whose file waits.
 func reusedPath(b bed, root string) {
-	dir, other := b.mount(root, writesBack, func(s *setup) { s.SetRound(time.Hour) }), b.mount(root)
+	dir, other := b.mount(root, writesBack, noRounds), b.mount(root)
 	must(b.t, os.MkdirAll(dir+"/a/b", 0o755), writeFile(dir+"/a/b/f", "old"))
 	must(b.t, os.Rename(other+"/a", other+"/old"), os.MkdirAll(other+"/a/b", 0o755), b.open(dir, os.O_RDONLY).Sync())
 	b.stored(root+"/old/b/f", "old")
@@ -105,10 +109,33 @@ func reusedPath(b bed, root string) {
 
 // lossUnderALock is 'flock FILE tar x', whose lock ends with a close that cannot fail.
 func lossUnderALock(b bed, root string) {
-	dir, other := b.mount(root, writesBack), b.mount(root)
+	dir, other := b.mount(root, writesBack, noRounds), b.mount(root)
 	lock := b.open(dir+"/lock", os.O_CREATE|os.O_RDWR)
-	must(b.t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX), os.Mkdir(dir+"/full", 0o755), b.Operator.SetQuota(b.t.Context(), root+"/full", client.Quota{Bytes: 2}))
-	closed := writeFile(dir+"/full/f", "too much")
+	must(b.t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX), os.Mkdir(dir+"/full", 0o755))
+	must(b.t, writeFile(dir+"/full/f", "too much"), b.Operator.SetQuota(b.t.Context(), root+"/full", client.Quota{Bytes: 2}))
 	must(b.t, lock.Close(), syscall.Flock(int(b.open(other+"/lock", os.O_RDWR).Fd()), syscall.LOCK_EX))
-	b.refused("the loss", errors.Join(closed, b.open(dir, os.O_RDONLY).Sync()), syscall.EDQUOT)
+	b.refused("the loss", b.open(dir, os.O_RDONLY).Sync(), syscall.EDQUOT)
+}
+
+// queueRespectsQuotas is mv of a tree, which deletes the originals unless a call fails.
+func queueRespectsQuotas(p pair) {
+	for dir, test := range map[string]struct {
+		quota client.Quota
+		flags int
+	}{
+		"/bytes":      {client.Quota{Bytes: 10}, 0},
+		"/files":      {client.Quota{Files: 2}, 0},
+		"/not-queued": {client.Quota{Bytes: 10}, os.O_APPEND},
+	} {
+		must(p.t, os.Mkdir(p.one+dir, 0o755), p.Operator.SetQuota(p.t.Context(), p.root+dir, test.quota))
+		must(p.t, writeFile(p.one+dir+"/1", "fits"), writeFile(p.one+dir+"/2", "fits"))
+		f, err := os.OpenFile(p.one+dir+"/3", os.O_CREATE|os.O_WRONLY|test.flags, 0o644)
+		if err == nil {
+			err = errors.Join(write(f, "more"), f.Close())
+		}
+		p.refused("the third file in "+dir, err, syscall.EDQUOT)
+		must(p.t, p.open(p.one, os.O_RDONLY).Sync())
+		p.shows(p.two+dir+"/1", "fits")
+		p.shows(p.two+dir+"/2", "fits")
+	}
 }
