@@ -20,7 +20,7 @@ var (
 	quickXfstest = regexp.MustCompile(`(?m)^_begin_fstest.* quick\b`)
 	// unsuitableXfstest finds tests that are dangerous, change the machine's settings, or need a block device
 	// or an ioctl that FUSE lacks.
-	unsuitableXfstest = regexp.MustCompile(`(?m)^_begin_fstest.* dangerous|^[^#\n]*(/proc/sys|/sys/|sysctl|modprobe|mkfs_sized)|` +
+	unsuitableXfstest = regexp.MustCompile(`(?m)^_begin_fstest.* dangerous|^[^#\n]*(/proc/sys|/sys/|sysctl|modprobe|mkfs_sized|ulimit -f)|` +
 		`^_require_\w*(block_device|local_device|loop|dm_target|scsi_debug|log_writes|swapfile|shutdown|freeze|reflink|dedupe|quota|encryption|verity|dax|write_atomic)|` +
 		`^_require_xfs_io_command "?(fiemap|fcollapse|finsert|exchangerange|startupdate|swapext|chattr|label)`)
 )

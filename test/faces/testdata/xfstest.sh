@@ -98,4 +98,6 @@ else
   outcome=failed
 fi
 tail -n 40 /tmp/output "results/generic/$number.full" /tmp/mount.log 2>/dev/null || true # not every test has them
+# Abort the connections first. A mount that is killed while it waits for the kernel to write pages back never ends.
+umount -ncifl /run/test /run/scratch 2>/dev/null || true # a test that has ended has unmounted them
 printf '\n%s\n' "$outcome"
