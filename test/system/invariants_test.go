@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/health"
@@ -230,10 +229,7 @@ func checkEmptyCluster(r *run) {
 		if err := r.report(&status, "status"); err != nil {
 			return err
 		}
-		var refusal error
-		if retained := status.Chunks.KeptAside; retained > 0 {
-			_, refusal = r.operate("admin", "kept", "--delete", "--yes-i-lose", strconv.FormatInt(retained, 10))
-		}
+		refusal := r.deleteRetained()
 		if left := r.bytesOnDisks("chunks/*/*"); left > 0 || status.Totals.Chunks > 0 {
 			return errors.Join(refusal, fmt.Errorf("the disks have %d bytes of chunk files, and the status has %+v and %+v", left, status.Totals, status.Chunks))
 		}

@@ -170,6 +170,7 @@ func resize(r *run) {
 		return
 	}
 	id := pick(r.random, r.bed.Servers())
+	r.insist("delete retained chunks, which a drain waits for", r.deleteRetained)
 	r.must("admin", "drain", "--no-wait", id)
 	r.work(15)
 	r.must("admin", "drain", id)

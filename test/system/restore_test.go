@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"strconv"
 	"strings"
 	"time"
 
@@ -108,4 +109,13 @@ func restoreOffsite(r *run) {
 			r.violate(restores, name, "after an off-site restore, bob is no longer denied %s", name)
 		}
 	}
+}
+
+// deleteRetained deletes the chunks that were written between a backup and its restore.
+func (c *cluster) deleteRetained() error {
+	retained := c.status().Chunks.KeptAside
+	if retained == 0 {
+		return nil
+	}
+	return errorOf(c.operate("admin", "kept", "--delete", "--yes-i-lose", strconv.FormatInt(retained, 10)))
 }
