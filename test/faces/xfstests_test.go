@@ -19,8 +19,8 @@ import (
 var (
 	quickXfstest = regexp.MustCompile(`(?m)^_begin_fstest.* quick\b`)
 	// unsuitableXfstest finds tests that are dangerous, change the machine's settings, or need a block device
-	// or an ioctl that FUSE lacks.
-	unsuitableXfstest = regexp.MustCompile(`(?m)^_begin_fstest.* dangerous|^[^#\n]*(/proc/sys|/sys/|sysctl|modprobe|mkfs_sized|ulimit -f)|` +
+	// or an ioctl that FUSE lacks. The program open_by_handle drops the caches of the whole machine.
+	unsuitableXfstest = regexp.MustCompile(`(?m)^_begin_fstest.* dangerous|^[^#\n]*(/proc/sys|/sys/|sysctl|modprobe|mkfs_sized|ulimit -f unlimited|src/open_by_handle)|` +
 		`^_require_\w*(block_device|local_device|loop|dm_target|scsi_debug|log_writes|swapfile|shutdown|freeze|reflink|dedupe|quota|encryption|verity|dax|write_atomic)|` +
 		`^_require_xfs_io_command "?(fiemap|fcollapse|finsert|exchangerange|startupdate|swapext|chattr|label)`)
 )
