@@ -96,7 +96,7 @@ func restoreOffsite(r *run) {
 	})
 	r.must("offsite", "verify", archive, "--read-data")
 	// Its lifecycle days are real ones, so nothing expires there.
-	site := newCluster(r.t, r.history, make([]faults.Server, 1))
+	site := newCluster(r.t, r.history, make([]faults.Server, 3))
 	defer site.bed.Kill()
 	if _, err := site.operate("offsite", "restore", archive, "dfs:/"); err != nil {
 		r.violate(restores, "operator", "an off-site point cannot be restored: %v", err)
