@@ -78,6 +78,7 @@ type cluster struct {
 	http    *http.Client
 	library *client.Client // of root
 	turn    int            // of the servers, as gateways
+	backups int            // of the namespace, so far
 
 	troubled bool     // a fault is active, or the cluster has not converged since
 	undo     []func() // ends the active faults
@@ -239,10 +240,15 @@ func (c *cluster) converged() error {
 
 var removalAdvice = regexp.MustCompile("`dfs (admin (?:remove|forget) (s[0-9]+))`")
 
-// followAdvice runs the commands that the status prints for servers that are gone for good.
+// followAdvice runs the commands that the status prints: for servers that are gone for good, and
+// for a backup that is out of date.
 func (c *cluster) followAdvice(status *health.Status) {
 	for _, finding := range status.Findings {
-		for _, match := range removalAdvice.FindAllStringSubmatch(strings.Join(finding.Advice, " "), -1) {
+		advice := strings.Join(finding.Advice, " ")
+		if finding.State == health.AtRisk && strings.Contains(advice, "`dfs admin backup FILE`") {
+			c.backUp()
+		}
+		for _, match := range removalAdvice.FindAllStringSubmatch(advice, -1) {
 			if !slices.Contains(c.bed.Servers(), match[2]) {
 				_, err := c.operate(strings.Fields(match[1])...)
 				c.note("operator: as the status advises, dfs %s: %v", match[1], err)

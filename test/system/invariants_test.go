@@ -221,7 +221,7 @@ func checkEmptyCluster(r *run) {
 	checkExpiry(r)
 	r.must("rm", "-r", "-f", "--permanent", "/work", "/s3")
 	emptyTrash(r)
-	if r.backedUp {
+	if r.backups > 0 {
 		r.backUp() // chunks may be kept for the newest backup
 	}
 	err := eventually(patience, func() error {

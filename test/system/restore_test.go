@@ -78,11 +78,10 @@ func restoreBackup(r *run) {
 }
 
 // backUp returns the file of a new namespace backup.
-func (r *run) backUp() string {
-	r.names++
-	backup := r.bed.Path(fmt.Sprintf("%d.dfsbackup", r.names))
-	r.must("admin", "backup", backup)
-	r.backedUp = true
+func (c *cluster) backUp() string {
+	c.backups++
+	backup := c.bed.Path(fmt.Sprintf("%d.dfsbackup", c.backups))
+	c.must("admin", "backup", backup)
 	return backup
 }
 

@@ -82,12 +82,12 @@ type run struct {
 	protocols                    []protocol
 	redundancies                 []redundancy
 
-	names                  int    // that were given so far; none is given twice
-	focus                  string // the file of the last operation, which the next one prefers
-	weakest                int    // the fewest losses that any storage policy so far has promised to survive
-	acknowledged           int    // changes
-	backedUp, hadLargeFile bool
-	rotations              int
+	names        int    // that were given so far; none is given twice
+	focus        string // the file of the last operation, which the next one prefers
+	weakest      int    // the fewest losses that any storage policy so far has promised to survive
+	acknowledged int    // changes
+	hadLargeFile bool
+	rotations    int
 }
 
 // chooseFeatures returns a run that has no cluster yet.
