@@ -191,6 +191,12 @@ SCALE_MEMORY ?= 6GiB
 bench-scale: ## a cluster at SCALE_FIRST and at SCALE_FILES files, or what SCALE_FILL allows for each; needs four times SCALE_MEMORY
 	DFS_SCALE_FILES="$(SCALE_FIRST) $(SCALE_FILES)" DFS_SCALE_FILL=$(SCALE_FILL) DFS_SCALE_MEMORY=$(SCALE_MEMORY) $(GO) test -count=1 -timeout 0 -v ./test/scale
 
+.PHONY: import-stores
+import-stores: ## imports from those of minio, weed and garage that are installed; needs root
+	$(GO) build -o bin/ ./cmd/dfs
+	DFS_OTHER_STORES=1 DFS_FAULTS=1s DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -v -run ImportFromOtherStores \
+	-exec "unshare -n sh -c 'ip link set lo up && exec \"\$$@\"' -" ./test/faces
+
 .PHONY: bench-offsite drill-import
 bench-offsite: ## off-site copies and imports beside rclone and restic; needs minio. MIB=2048 of large files, FILES="100000 1000000" small ones
 	$(GO) build -o bin/ ./cmd/dfs

@@ -33,7 +33,9 @@ func BenchmarkPeers(b *testing.B) {
 				check(b, expect(c.Do(b.Context(), "PUT", "/box", nil)))
 				return c
 			}},
-			{"MinIO", startMinIO}, {"SeaweedFS", startSeaweedFS}, {"Garage", startGarage},
+			{"MinIO", func(b *testing.B) *gateways.S3 { return startMinIO(b) }},
+			{"SeaweedFS", func(b *testing.B) *gateways.S3 { return startSeaweedFS(b) }},
+			{"Garage", func(b *testing.B) *gateways.S3 { return startGarage(b) }},
 		})
 	})
 	b.Run("mount", func(b *testing.B) {

@@ -28,11 +28,11 @@ const (
 
 // peer is the directory and the processes of another system, which end with the benchmark.
 type peer struct {
-	b   *testing.B
+	b   testing.TB
 	dir string
 }
 
-func newPeer(b *testing.B, programs ...string) peer {
+func newPeer(b testing.TB, programs ...string) peer {
 	need(b, programs...)
 	return peer{b, b.TempDir()}
 }
@@ -82,14 +82,14 @@ func (p peer) bucket() *gateways.S3 {
 }
 
 // startMinIO is one process, which codes 2+2 over four directories.
-func startMinIO(b *testing.B) *gateways.S3 {
+func startMinIO(b testing.TB) *gateways.S3 {
 	p := newPeer(b, "minio")
 	p.daemon("MINIO_ROOT_USER=%s MINIO_ROOT_PASSWORD=%s MINIO_CI_CD=1 MINIO_UPDATE=off MINIO_BROWSER=off HOME=$PWD minio server --address %s $PWD/disk{1...4}", peerKey, peerSecret, peerS3)
 	return p.bucket()
 }
 
 // startSeaweedFS has one master, one filer and three volume servers, and is asked to fsync objects.
-func startSeaweedFS(b *testing.B) *gateways.S3 {
+func startSeaweedFS(b testing.TB) *gateways.S3 {
 	const master = "127.0.0.1:9333"
 	p := newPeer(b, "weed", "curl")
 	p.daemon("weed master -ip 127.0.0.1 -peers none -mdir . -defaultReplication 002 -volumeSizeLimitMB 1024")
@@ -104,7 +104,7 @@ func startSeaweedFS(b *testing.B) *gateways.S3 {
 }
 
 // startGarage has three nodes, which fsync data and metadata.
-func startGarage(b *testing.B) *gateways.S3 {
+func startGarage(b testing.TB) *gateways.S3 {
 	p := newPeer(b, "garage")
 	for i := range 3 {
 		p.write(fmt.Sprint(i, ".toml"), "replication_factor = 3", "data_fsync = true", "metadata_fsync = true",

@@ -52,13 +52,6 @@ func optional(text string) *string {
 	return &text
 }
 
-func ifMatch(v s3client.Version) *string {
-	if v.ETag == "" {
-		return nil
-	}
-	return new(`"` + v.ETag + `"`)
-}
-
 // checksumIn returns the checksum in the headers of a response, if any.
 func checksumIn(result middleware.Metadata) s3meta.Checksum {
 	header := awsmiddleware.GetRawResponse(result).(*smithyhttp.Response).Header
@@ -88,14 +81,14 @@ func (b *bucket) open(ctx context.Context, v s3client.Version) (*body, error) {
 	if err != nil {
 		return nil, err
 	}
-	request := &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), IfMatch: ifMatch(v), ChecksumMode: types.ChecksumModeEnabled}
+	request := &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), ChecksumMode: types.ChecksumModeEnabled}
 	response, err := s3client.Get(ctx, b.s3, request)
 	if err != nil {
 		return nil, objectError(err)
 	}
 	etag := strings.Trim(aws.ToString(response.ETag), `"`)
 	if etag != v.ETag || response.ContentLength != nil && *response.ContentLength != v.Size {
-		return nil, errChanged // from a store that ignores the condition
+		return nil, errChanged // If-Match would not do: SeaweedFS applies it to the current version
 	}
 	r := &body{bucket: b, version: v, response: response, parts: parts, checksum: checksumIn(response.ResultMetadata)}
 	encrypted := response.ServerSideEncryption != "" || response.SSECustomerAlgorithm != nil // then the ETag need not be an MD5

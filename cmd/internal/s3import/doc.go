@@ -6,7 +6,7 @@
 //
 //   - import.go: the buckets, and which failures stop a run
 //   - keys.go: which versions of a key are missing, and whether they may be written
-//   - object.go, body.go, integrity.go: one version, its attributes, and the check of its bytes
+//   - object.go, body.go, parts.go, integrity.go: one version, its attributes, and the check of its bytes
 //   - locks.go: retention and legal holds
 //   - settings.go, merge.go: a bucket's settings at the source, and here
 //   - verify.go: the comparison

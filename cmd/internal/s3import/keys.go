@@ -74,6 +74,11 @@ func writtenHere(current client.Object, newest s3client.Version) bool {
 // later one may come before it.
 func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) error {
 	b.Progress.Items.Add(int64(len(versions)))
+	for i := range versions {
+		if err := b.confirmETag(ctx, &versions[i]); err != nil {
+			return b.outcome(versions[i], err)
+		}
+	}
 	there, err := b.present(ctx, b.key(versions[0]))
 	if err != nil {
 		return b.outcome(versions[0], err)

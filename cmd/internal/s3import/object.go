@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -13,16 +11,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-const (
-	partsAtOnce = 8
-	maxChanges  = 3 // of an object while it is copied
-)
+const maxChanges = 3 // of an object while it is copied
 
 // describe returns the attributes of an open version. Those that it lacks are empty.
 func (r *body) describe(ctx context.Context) (s3meta.Metadata, error) {
@@ -78,42 +72,6 @@ func encodeTags(tags []types.Tag) string {
 		all = append(all, s3meta.Tag{Key: aws.ToString(tag.Key), Value: aws.ToString(tag.Value)})
 	}
 	return s3meta.EncodeTags(all)
-}
-
-// parts describes those of a multipart object.
-type parts struct {
-	sizes     []int64
-	checksums []string
-}
-
-// readParts returns none where the source does not tell them, and the object then reads as one part.
-func (b *bucket) readParts(ctx context.Context, v s3client.Version) (found parts, _ error) {
-	_, suffix, _ := strings.Cut(v.ETag, "-")
-	count, err := strconv.Atoi(suffix)
-	if err != nil || count < 1 || count > s3meta.MaxParts {
-		return parts{}, nil
-	}
-	numbers := make([]int32, count)
-	for i := range numbers {
-		numbers[i] = int32(i + 1)
-	}
-	var total int64
-	for head, err := range archive.Ahead(partsAtOnce, numbers, func(n int32) (*s3.HeadObjectOutput, error) {
-		return b.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), IfMatch: ifMatch(v), PartNumber: &n, ChecksumMode: types.ChecksumModeEnabled})
-	}) {
-		if slices.Contains([]string{"NotImplemented", "BadRequest", "RequestedRangeNotSatisfiable"}, s3client.Code(err)) {
-			return parts{}, nil
-		} else if err != nil {
-			return parts{}, objectError(err)
-		}
-		found.sizes = append(found.sizes, max(0, aws.ToInt64(head.ContentLength)))
-		found.checksums = append(found.checksums, checksumIn(head.ResultMetadata).Value)
-		total += aws.ToInt64(head.ContentLength)
-	}
-	if total == v.Size {
-		return found, nil
-	}
-	return parts{}, nil
 }
 
 // copyCurrent copies a version or, when a current object was replaced since it was listed, its
