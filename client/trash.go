@@ -25,6 +25,8 @@ type Trashed struct {
 	Bytes     int64     `json:"bytes"`
 	Files     int64     `json:"files"`
 	Snapshots int64     `json:"snapshots,omitempty"`
+
+	Expendable bool `json:"expendable,omitempty"` // a sync has put it there, and may purge it to stay within a quota
 }
 
 // Trash goes through what the caller has deleted at or below a path, the oldest first. With
@@ -66,4 +68,38 @@ func (c *Client) EmptyTrash(ctx context.Context, ids ...string) error {
 		}
 	}
 	return nil
+}
+
+// expendableLevel is the feature level from which the trash has the mark Expendable.
+const expendableLevel = 8
+
+// TrashExpendable moves a file or a tree into the trash, and marks it as Expendable. Unless
+// replacement is "", that is renamed into its place in the same step, as by RenameWithTrash.
+// Below feature level 8 there is no mark.
+func (c *Client) TrashExpendable(ctx context.Context, name, replacement string) error {
+	marks, err := c.names.Reached(ctx, expendableLevel)
+	if err != nil {
+		return outcome(err)
+	}
+	if marks {
+		if err := c.trashMarked(ctx, name, replacement); !goesFileByFile(ctx, err) {
+			return outcome(err)
+		}
+	}
+	if replacement == "" {
+		return c.Delete(ctx, name, DeleteOptions{Recursive: true})
+	}
+	return c.RenameWithTrash(ctx, replacement, name, Placing{ReplaceAll: true})
+}
+
+func (c *Client) trashMarked(ctx context.Context, name, replacement string) error {
+	if replacement == "" {
+		return c.post(ctx, protocol.Delete, name, namenodes.KeepLast, nil, func(path string) any {
+			return protocol.DeleteRequest{Path: path, Recursive: true, Expendable: true}
+		})
+	}
+	return c.names.Between(ctx, replacement, name, func(from, to string) error {
+		request := protocol.MoveRequest{RenameRequest: Placing{ReplaceAll: true}.request(from, to), Trash: true, Expendable: true}
+		return c.names.Call(ctx, protocol.Rename, leader.Call{Body: request})
+	})
 }

@@ -124,6 +124,7 @@ var kinds = [...]kind{
 	106: of[ReplaceStripe](8),
 
 	117: of[AnnounceReads](8),
+	121: of[TrashExpendable](8),
 }
 
 // kind is what all commands of a number have in common.

@@ -93,8 +93,8 @@ func (t *remote) predictChange(_ context.Context, it, old *item) error {
 	case it.mode.IsDir():
 		return t.preflight.Mkdir(name)
 	}
-	size := client.Amount{Bytes: it.size, Raw: it.size * int64(cmp.Or(it.replication, t.replication)), Files: 1}
-	return t.preflight.Put(name, size, t.permanent)
+	// Where the quota is tight, a replaced file does not stay in the trash.
+	return t.preflight.Put(name, t.amountOf(it, it.size, 1), t.permanent || !changesType)
 }
 
 // resolveRoot follows the links above the top of the tree, which the scan has not done if the top is

@@ -30,6 +30,7 @@ type remote struct {
 	realRoot            func() (string, error)
 	replication         int         // of uploads
 	twoSteps            atomic.Bool // the cluster has no RenameWithTrash
+	quota               quotaState
 }
 
 func newRemote(ctx context.Context, c *client.Client, root string, o Options, limit *limiter) *remote {
@@ -195,7 +196,7 @@ func (t *remote) swap(ctx context.Context, staged string, it, _ *item) error {
 		return t.c.RenameWith(ctx, from, to, how)
 	}
 	if !t.twoSteps.Load() {
-		if err := t.c.RenameWithTrash(ctx, from, to, how); !errors.Is(err, client.ErrConflict) && !errors.Is(err, client.ErrInvalid) {
+		if err := t.c.TrashExpendable(ctx, to, from); !errors.Is(err, client.ErrConflict) && !errors.Is(err, client.ErrInvalid) {
 			return err
 		}
 	}
@@ -236,13 +237,17 @@ func (t *remote) restore(ctx context.Context, name string) error {
 }
 
 func (t *remote) remove(ctx context.Context, key string) error {
-	return t.delete(ctx, key, t.permanent)
+	if t.permanent {
+		return t.discard(ctx, key)
+	}
+	if err := t.c.TrashExpendable(ctx, t.path(key), ""); !isMissing(err) {
+		return err
+	}
+	return nil
 }
 
-func (t *remote) discard(ctx context.Context, key string) error { return t.delete(ctx, key, true) }
-
-func (t *remote) delete(ctx context.Context, key string, permanent bool) error {
-	if err := t.c.Delete(ctx, t.path(key), client.DeleteOptions{Recursive: true, Permanent: permanent}); !isMissing(err) {
+func (t *remote) discard(ctx context.Context, key string) error {
+	if err := t.c.Delete(ctx, t.path(key), client.DeleteOptions{Recursive: true, Permanent: true}); !isMissing(err) {
 		return err
 	}
 	return nil

@@ -240,6 +240,7 @@ func (item *Trashed) code(x *document.Coder) {
 		document.SomeText(x, "key", &item.Key)
 		document.Int(x, "deleted_ms", &item.Deleted)
 		document.Numbers(x, "payers", &item.payers, math.MaxUint64)
+		document.SomeBool(x, "expendable", &item.Expendable)
 		document.SomeNumbers(x, "origin", &item.origin, math.MaxUint64)
 	}
 }

@@ -17,6 +17,8 @@ type Trashed struct {
 	Deleted int64     // clock
 	payers  []uint64  // the directories above it that had a quota then, and the root
 	origin  []uint64  // see Origin
+
+	Expendable bool // a sync has put it here, and may purge it
 }
 
 func (item *Trashed) bytes() int64 {
@@ -91,6 +93,16 @@ func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	t.trash.add(item)
 	t.move(n, Trash, item.ID)
 	t.countLinks(n.ID)
+}
+
+// MarkExpendable marks what went into the trash since NextID was first.
+func (t *Tree) MarkExpendable(first uint64) {
+	t.TrashAfter(fmt.Sprintf("%016x", first-1), func(item *Trashed, _ *Inode) bool {
+		marked := *item
+		marked.Expendable = true
+		t.trash.items.Set(marked.ID, &marked)
+		return true
+	})
 }
 
 // InTrash returns what is in the trash under an ID; nil and nil for nothing.

@@ -24,6 +24,8 @@ type DeleteRequest struct {
 	Permanent bool          `json:"permanent,omitempty"` // else it goes into the trash
 	Prune     bool          `json:"prune,omitempty"`     // the implicit directories above it that are empty then
 	If        dfs.Condition `json:"if,omitzero"`
+
+	Expendable bool `json:"expendable,omitempty"` // marks a recursive deletion into the trash; from level 8 on
 }
 
 // CopyRequest is the body of POST /copy. While the answer has a Job, the request is sent again
@@ -87,6 +89,8 @@ type Trashed struct {
 	Bytes     int64     `json:"bytes"`
 	Files     int64     `json:"files"`
 	Snapshots int64     `json:"snapshots,omitempty"`
+
+	Expendable bool `json:"expendable,omitempty"` // a sync has put it there, and may purge it to stay within a quota
 }
 
 // TrashReply answers GET /trash, the oldest first. A page with a Cursor may be empty.

@@ -25,6 +25,8 @@ type PathReply struct {
 type MoveRequest struct {
 	RenameRequest
 	Trash bool `json:"trash,omitempty"` // what is replaced goes into the trash; from level 6 on
+
+	Expendable bool `json:"expendable,omitempty"` // with Trash and ReplaceAll, marks it there; from level 8 on
 }
 
 // RenameRequest is what a rename and a copy have in common. To must not exist, unless it may be replaced.

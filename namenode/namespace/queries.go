@@ -145,7 +145,7 @@ func (n *Namespace) listTrash(c *calls.Call) (calls.Reply, error) {
 func (n *Namespace) trashed(c *calls.Call, item *fsm.Trashed) protocol.Trashed {
 	shown := protocol.Trashed{
 		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
-		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots,
+		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, Expendable: item.Expendable,
 	}
 	if shown.Snapshots == 0 {
 		shown.Expires = shown.Deleted.Add(n.TrashExpiry)
