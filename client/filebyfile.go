@@ -106,9 +106,39 @@ func (c *Client) placeFileByFile(ctx context.Context, from, to string, how Placi
 	if err := c.MkdirWith(ctx, to, MkdirOptions{Parents: !moves, Attributes: attributes, If: how.If}); err != nil {
 		return err
 	}
-	err = c.eachEntry(ctx, source.Path, func(e Entry) error { return one(e.Path, path.Join(to, e.Name), Placing{If: how.If}) })
+	place := func(e Entry) error { return one(e.Path, path.Join(to, path.Base(e.Path)), Placing{If: how.If}) }
+	folder, err := c.folderFile(ctx, source.Path)
+	if err != nil {
+		return err
+	}
+	err = c.eachEntry(ctx, source.Path, func(e Entry) error {
+		if folder != nil && e.Name == dfs.AliasPrefix { // listed below feature level 8
+			return nil
+		}
+		return place(e)
+	})
+	if err == nil && folder != nil {
+		err = place(*folder)
+	}
 	if err != nil || !moves {
 		return err
 	}
 	return c.removeEmptied(ctx, source.Path, DeleteOptions{If: how.If})
+}
+
+// folderFile returns the empty file that is the S3 object "dir/" in a versioned bucket, or nil.
+// List leaves it out, and Walk shows its attributes on the directory.
+func (c *Client) folderFile(ctx context.Context, dir string) (*Entry, error) {
+	name := path.Join(dir, dfs.AliasPrefix)
+	if _, tooLong := dfs.ParsePath(name); tooLong != nil {
+		return nil, nil
+	}
+	e, err := c.Lstat(ctx, name)
+	if dfs.Hidden(err) {
+		return nil, nil
+	}
+	if err != nil || e.Type != TypeFile || e.Size > 0 {
+		return nil, err
+	}
+	return &e, nil
 }

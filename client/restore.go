@@ -48,16 +48,20 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 		return nil, err
 	}
 	snapshot := SnapshotPath(now.Path, name)
-	old, err := c.Stat(ctx, snapshot)
-	if err != nil {
+	var steps []RestoreStep
+	index := make(map[string]int) // a file and a directory of one name are two differences, and one step
+	addDirectory := func(key string) error {
+		own, err := c.planDirectory(ctx, path.Join(snapshot, key), path.Join(now.Path, key))
+		for _, step := range own {
+			index[step.Path] = len(steps)
+			steps = append(steps, step)
+		}
+		return err
+	}
+	if err := addDirectory(""); err != nil {
 		return nil, err
 	}
-	var steps []RestoreStep
-	if restorable(old.Attributes) != restorable(now.Attributes) {
-		steps = append(steps, RestoreStep{Path: now.Path, before: now.Attributes, after: old.Attributes})
-	}
-	index := make(map[string]int) // a file and a directory of one name are two differences, and one step
-	subtree, last := "/", 0       // the key of the last directory that is copied or removed whole, and its step
+	subtree, last := "/", 0 // the key of the last directory that is copied or removed whole, and its step
 	for d, err := range c.diff(ctx, snapshot, now.Path) {
 		if err != nil {
 			return nil, err
@@ -68,7 +72,9 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 		if !strings.HasPrefix(d.Key, subtree) {
 			at := path.Join(now.Path, d.Key)
 			if d.Type == EventAttributes && d.now.IsDir() {
-				steps = append(steps, RestoreStep{Path: at, before: d.now.Attributes, after: d.old.Attributes})
+				if err := addDirectory(d.Key); err != nil {
+					return nil, err
+				}
 				continue
 			}
 			if _, seen := index[at]; !seen {
@@ -88,6 +94,41 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 	slices.SortStableFunc(steps, func(a, b RestoreStep) int { return a.rank() - b.rank() })
 	if err := c.checkRestoreFits(ctx, steps); err != nil {
 		return nil, err
+	}
+	return steps, nil
+}
+
+// planDirectory returns the steps for the attributes and the folderFile of a directory that stays.
+func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps []RestoreStep, _ error) {
+	old, errOld := c.Stat(ctx, source)
+	now, errNow := c.Stat(ctx, dir)
+	if err := cmp.Or(errOld, errNow); err != nil {
+		return nil, err
+	}
+	if restorable(old.Attributes) != restorable(now.Attributes) {
+		steps = append(steps, RestoreStep{Path: dir, before: now.Attributes, after: old.Attributes})
+	}
+	oldFolder, errOld := c.folderFile(ctx, source)
+	folder, errNow := c.folderFile(ctx, dir)
+	if err := cmp.Or(errOld, errNow); err != nil {
+		return nil, err
+	}
+	if oldFolder != nil && folder != nil && oldFolder.Attributes == folder.Attributes {
+		return steps, nil
+	}
+	step := RestoreStep{Path: path.Join(dir, dfs.AliasPrefix), source: path.Join(source, dfs.AliasPrefix)}
+	if oldFolder != nil {
+		step.Copy = true
+		step.size = oldFolder.usage()
+	}
+	// Before versioning the directory itself was the object, and a delete marker would hide it.
+	_, wasObject := old.Attributes.Get(dfs.AttrETag)
+	if folder != nil && (step.Copy || !wasObject) {
+		step.Trash = true
+		step.inode = folder.Inode
+	}
+	if step.Copy || step.Trash {
+		steps = append(steps, step)
 	}
 	return steps, nil
 }

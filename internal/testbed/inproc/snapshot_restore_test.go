@@ -122,3 +122,57 @@ func TestSnapshotRestoreLeavesRulesAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestFoldersOfAVersionedBucketAreRestoredCopiedAndMoved(t *testing.T) {
+	t.Parallel()
+	_, c := inproc.Run(t, 1, 2)
+	ctx, bucket := t.Context(), c.Bucket("/b")
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put := func(etag, body string, keys ...string) {
+		attributes, err := client.NewAttributes(map[string]string{dfs.AttrETag: etag})
+		must(err)
+		options := client.UploadOptions{Overwrite: true, Implicit: true, Attributes: attributes}
+		for _, key := range keys {
+			_, err := bucket.Put(ctx, key, strings.NewReader(body), client.PutObjectOptions{UploadOptions: options})
+			must(err)
+		}
+	}
+	objects := func(dir string) (all []string) {
+		for o, err := range c.Bucket(dir).List(ctx, client.ListObjectsOptions{}) {
+			must(err)
+			etag, _ := o.Attributes.Get(dfs.AttrETag)
+			all = append(all, o.Key+"="+etag)
+		}
+		return all
+	}
+	must(c.MkdirAll(ctx, "/b"), c.MkdirAll(ctx, "/plain"), bucket.SetVersioning(ctx, true))
+	put("old", "", "d/", "d/empty/", "d/full/", "d/full/a", "d/changed/", "d/filled/", "d/implicit/a", "d/x/y/")
+	want := objects("/b")
+	expect := func(after, dir string) {
+		t.Helper()
+		if got := objects(dir); !slices.Equal(got, want) {
+			t.Fatalf("after %s: got %q, want %q", after, got, want)
+		}
+	}
+	must(c.TakeSnapshot(ctx, "/b", "s"))
+	put("new", "", "d/changed/", "d/implicit/", "d/new/")
+	put("new", "body", "d/filled/")
+	for _, key := range []string{"d/empty/", "d/full/", "d/x/y/"} {
+		_, err := bucket.Delete(ctx, key, client.DeleteObjectOptions{})
+		must(err)
+	}
+	must(c.RestoreSnapshot(ctx, "/b", "s"))
+	expect("the restore", "/b")
+	if steps, err := c.PlanRestore(ctx, "/b", "s"); len(steps) > 0 || err != nil {
+		t.Errorf("a second restore would take the steps %+v, %v", steps, err)
+	}
+	must(c.Rename(ctx, "/b/d", "/plain/d"))
+	expect("a move", "/plain")
+	must(c.CopyAll(ctx, "/plain/d", "/b/d", client.Placing{}))
+	expect("a copy", "/b")
+}
