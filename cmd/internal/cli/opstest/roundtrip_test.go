@@ -304,3 +304,48 @@ func TestARunClaimsNoFalseSuccess(t *testing.T) {
 	s.dfs(1, "its policy has a deny", "offsite", "restore", "disk/archive", "dfs:/trial")
 	s.dfs(0, "2 files restored", "offsite", "restore", "disk/archive", "dfs:/trial", "--files-only")
 }
+
+func TestARestoreIntoASmallerCluster(t *testing.T) {
+	s, ctx, target := &sites{T: t}, t.Context(), t.TempDir()
+	use := func(cluster *inproc.Cluster) {
+		t.Setenv("DFS_NAMENODES", cluster.URLs()[0])
+		t.Setenv("DFS_KEY", cluster.Credential())
+	}
+	s.cluster, s.near = inproc.Run(t, 1, 3)
+	use(s.cluster)
+	content := string(inproc.Content(100_000, 1))
+	put := func(name, content string) {
+		_, err := s.near.Upload(ctx, name, strings.NewReader(content), client.UploadOptions{Overwrite: true, Replication: new(3)})
+		s.must(err)
+	}
+	for dir, settings := range map[string]map[string]string{"/b/dedup": {dfs.SettingDedup: "on"}, "/single": {dfs.SettingRedundancy: "1"}} {
+		s.must(s.near.MkdirAll(ctx, dir))
+		_, err := s.near.SetPolicy(ctx, dir, client.PolicyChange{Set: settings, AllowWeaker: true})
+		s.must(err)
+	}
+	s.must(s.near.Bucket("/b").SetVersioning(ctx, true))
+	for _, name := range []string{"/b/dedup/a", "/b/dedup/a", "/b/dedup/b", "/single/own"} {
+		put(name, content)
+	}
+	s.dfs(0, "3 files", "offsite", "run", "/", target)
+
+	cluster, small := inproc.Run(t, 1, 2)
+	use(cluster)
+	s.dfs(0, `"/single/own" had replication 3`, "offsite", "restore", target, "dfs:/")
+	s.dfs(0, "4 already there", "offsite", "restore", target, "dfs:/")
+	if policy, err := small.Policy(ctx, "/b"); err != nil || policy.Bytes != int64(len(content)) {
+		t.Errorf("three equal versions of %d bytes take %d, %v", len(content), policy.Bytes, err)
+	}
+	s.dfs(1, "replication 3 was asked for", "offsite", "restore", target, "dfs:/asked", "--replication", "3")
+
+	s.must(small.MkdirAll(ctx, "/limited"))
+	s.must(small.SetQuota(ctx, "/limited", client.Quota{Bytes: 450_000}))
+	s.dfs(0, "may not be deduplicated", "offsite", "restore", target, "dfs:/limited")
+
+	put("/b/dedup/a", strings.Repeat(content, 5))
+	use(s.cluster)
+	s.dfs(0, "3 files", "offsite", "run", "/", target)
+	s.must(s.near.MkdirAll(ctx, "/limited"))
+	s.must(s.near.SetQuota(ctx, "/limited", client.Quota{Bytes: 450_000}))
+	s.dfs(1, `"/limited/b/dedup/a" shows the older version`, "offsite", "restore", target, "dfs:/limited")
+}

@@ -28,6 +28,7 @@ type directory struct {
 	bucket       string            // its path
 	stagedPolicy dfs.StoragePolicy // what directories below the bucket have set
 	stage        string            // where files are written before they become versions
+	keepsUploads bool              // in the stage, for dedup
 }
 
 // stagePrefix begins the names of those in a bucket's dfs.MultipartDir, where files have no versions.
@@ -89,7 +90,29 @@ func (d *Destination) makeStage(ctx context.Context, dir *directory) (err error)
 			return err
 		}
 	}
+	dir.keepsUploads = false
+	if dir.policy.Dedup() {
+		limited, err := d.underQuota(ctx, dir.bucket) // which would count each file twice
+		if err != nil {
+			return err
+		}
+		dir.keepsUploads = !limited
+		if limited {
+			d.Warn(dir.bucket + " is under a quota already, so its restored versions may not be deduplicated")
+		}
+	}
 	return d.mkdir(ctx, dir.stage, stage)
+}
+
+// underQuota tells whether a directory, or one above it, has a quota.
+func (d *Destination) underQuota(ctx context.Context, dir string) (bool, error) {
+	for ; ; dir = path.Dir(dir) {
+		usage, err := d.Client.Usage(ctx, dir)
+		limited := usage.Quota != client.Quota{}
+		if err != nil || limited || dir == "/" {
+			return limited, err
+		}
+	}
 }
 
 // removeStages also removes what an interrupted restore has left in a bucket.

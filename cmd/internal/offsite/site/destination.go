@@ -32,6 +32,8 @@ type Destination struct {
 	empty   bool
 	limited string   // why only files are restored; "" if all is
 	dirs    sync.Map // of directory, by Entry.Path
+	refused sync.Map // the replication factors for which the cluster has too few DataNodes
+	lost    sync.Map // the bucket and key of each current version that could not be written
 }
 
 func (d *Destination) findLimits(ctx context.Context) error {
@@ -159,7 +161,7 @@ func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
 func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsite.Content, replace bool) error {
 	ctx, name := d.at(ctx, e)
 	if d.Versioned(e) {
-		return d.writeVersion(ctx, e, content, replace)
+		return d.noteStale(ctx, e, d.writeVersion(ctx, e, content, replace))
 	}
 	if err := d.upload(ctx, name, e, content, replace); err != nil {
 		return err
@@ -177,8 +179,31 @@ func (d *Destination) replicationOf(e *archive.Entry) *int {
 	return &e.Replication
 }
 
-// upload writes a file or a link at name; an alias that is not staged goes by its key.
+// upload is uploadWith the archived replication. If the cluster refuses that, the file takes its
+// directory's, which any number of DataNodes accepts. Not every key may count them, so it tries.
 func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, content offsite.Content, replace bool) error {
+	replication := d.replicationOf(e)
+	archived := replication != nil && d.Replication == nil
+	if _, refused := d.refused.Load(e.Replication); !archived || !refused {
+		err := d.uploadWith(ctx, name, e, content, replace, replication)
+		if !archived || dfs.CodeOf(err) != dfs.Invalid {
+			return err
+		}
+	}
+	if err := d.uploadWith(ctx, name, e, content, replace, nil); err != nil {
+		return err
+	}
+	if _, told := d.refused.LoadOrStore(e.Replication, true); !told {
+		d.Warn(fmt.Sprintf("the cluster has too few DataNodes for replication %d: such files get their directory's replication, and its replicas as DataNodes are added", e.Replication))
+	}
+	if e.Replication > d.homeOf(e).policy.Redundancy().Replication() {
+		d.Warn(fmt.Sprintf("%.300q had replication %d; add DataNodes, then run 'dfs setrep'", path.Join(d.Path, e.Label()), e.Replication))
+	}
+	return nil
+}
+
+// uploadWith writes a file or a link at name; an alias that is not staged goes by its key.
+func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.Entry, content offsite.Content, replace bool, replication *int) error {
 	attributes, err := client.NewAttributes(d.attributesOf(e))
 	if err != nil {
 		return err
@@ -186,7 +211,7 @@ func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry,
 	if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
 		return d.Client.Symlink(ctx, target, name, client.SymlinkOptions{Overwrite: replace, Attributes: attributes})
 	}
-	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: d.replicationOf(e), Overwrite: replace, Attributes: attributes, Implicit: e.Path != ""}
+	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: replication, Overwrite: replace, Attributes: attributes, Implicit: e.Path != ""}
 	byKey := e.Key != nil && !d.Versioned(e)
 	if hasHoles(e) && !byKey {
 		if err := d.writeSparse(ctx, name, e, content, options); err != errDense {

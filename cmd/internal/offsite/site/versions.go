@@ -48,7 +48,7 @@ func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, conten
 	request.Replace = replace && (!e.Noncurrent() || request.Version.Marker)
 	if !request.Version.Marker {
 		request.Staged = fmt.Sprintf("%s/%.16x", d.homeOf(e).stage, sha256.Sum256([]byte(e.Path)))
-		if err := d.upload(ctx, request.Staged, e, content, true); err != nil {
+		if err := d.stage(ctx, request.Staged, e, content); err != nil {
 			return err
 		}
 	}
@@ -60,6 +60,37 @@ func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, conten
 		d.Warn(fmt.Sprintf("%.300q has newer versions here, so it is restored as version %s", e.Label(), reply.VersionID))
 	}
 	return nil
+}
+
+// stage writes a file at name. Dedup finds only the current files of the same deduplicated directory,
+// which a staged file soon is no more. So the upload stays until removeStages, and name is a copy.
+func (d *Destination) stage(ctx context.Context, name string, e *archive.Entry, content offsite.Content) error {
+	if !d.homeOf(e).keepsUploads || e.Size == 0 {
+		return d.upload(ctx, name, e, content, true)
+	}
+	kept := name + ".kept"
+	if err := d.upload(ctx, kept, e, content, true); err != nil {
+		return err
+	}
+	return d.Client.Copy(ctx, kept, name, client.Placing{Replace: true})
+}
+
+// noteStale takes the outcome of writeVersion, and returns it. It warns when an older version has
+// become current in the place of one that failed, since applications then read old data.
+func (d *Destination) noteStale(ctx context.Context, e *archive.Entry, outcome error) error {
+	bucket, key, version := d.versionOf(e)
+	object := bucket + "/" + key
+	if outcome != nil && !e.Noncurrent() {
+		d.lost.Store(object, true)
+	}
+	if _, lost := d.lost.Load(object); outcome != nil || !lost || version.Marker {
+		return outcome
+	}
+	_, there, err := d.stat(ctx, e)
+	if err == nil && there.Latest {
+		d.Warn(fmt.Sprintf("%.300q shows the older version %s, since its current one is not restored; a later restore needs --force for it", object, version.ID()))
+	}
+	return err
 }
 
 // stat looks at what has the key of an entry that is an alias or Versioned.
