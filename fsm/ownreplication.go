@@ -17,13 +17,19 @@ func (c *putFileOwn) apply(tx *transaction) (Result, error) { return c.put(tx, t
 
 // WithNamedReplication returns what to propose for a BeginUpload or a PutFile whose caller has named
 // the replication. One that differs from the directory's is the file's own. Apply cannot find that
-// out, since the policy may change on the way into the log.
+// out, since the policy may change on the way into the log. An overwrite that repeats the replication
+// of the old file, as WebDAV does, chooses nothing new.
 func (s *State) WithNamedReplication(command Command) Command {
 	differs := func(path dfs.Path, terms *dfs.Terms, replication int) bool {
 		if object := orZero(terms).Object; object != nil {
 			path = dfs.KeyPath(path, object.Key)
 		}
-		return s.level >= ReconcileLevel && !path.IsZero() && s.PolicyAt(path).Redundancy().Replication() != replication
+		if s.level < ReconcileLevel || path.IsZero() {
+			return false
+		}
+		old, err := s.tree.File(path)
+		carriedOver := err == nil && int(old.Replication) == replication && !old.OwnReplication()
+		return !carriedOver && s.PolicyAt(path).Redundancy().Replication() != replication
 	}
 	switch c := command.(type) {
 	case *BeginUpload:

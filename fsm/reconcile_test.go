@@ -68,6 +68,10 @@ func TestApplyPolicy(t *testing.T) {
 		r.purgeAll()
 	}
 	setrep := func(r *rig) { write(r); r.must(&SetReplication{r.path("/d/f"), 2}) }
+	overwrite := func(r *rig) {
+		put := &PutFile{Path: r.path("/d/f"), Replication: 2, ChunkSize: testChunkSize, Overwrite: true}
+		r.must(r.m.Freeze().WithNamedReplication(put))
+	}
 	for name, test := range map[string]struct {
 		setUp  func(*rig)
 		policy string
@@ -93,6 +97,14 @@ func TestApplyPolicy(t *testing.T) {
 			r.m = restored(r.t, r.m)
 			r.must(u.commit())
 			r.appendLine("/d/f")
+		}, "3", RaiseToPolicies, []int{2}},
+		"an overwrite that repeats the replication chooses nothing": {func(r *rig) {
+			write(r)
+			overwrite(r)
+		}, "3", RaiseToPolicies, []int{3}},
+		"an overwrite keeps a choice": {func(r *rig) {
+			setrep(r)
+			overwrite(r)
 		}, "3", RaiseToPolicies, []int{2}},
 		"a quota stops one file": {func(r *rig) {
 			write(r)
