@@ -82,8 +82,8 @@ func policyReply(c *calls.Call, l *duties.Duties, state *fsm.State, path dfs.Pat
 	policy := state.PolicyAt(path)
 	account := l.Stripes.Account(state, path, policy.Redundancy())
 	reply := protocol.PolicyReply{
-		Path: c.Shown(path.String()), InUse: account.InUse.String(), Cost: account.InUse.Cost(), Replication: account.InUse.Replication(),
-		DataNodes: account.DataNodes, Spare: max(0, account.DataNodes-account.InUse.Width()),
+		Path: c.Shown(path.String()), InUse: account.Prevailing.String(), Cost: account.Prevailing.Cost(), Replication: account.InUse.Replication(),
+		DataNodes: account.DataNodes, Spare: max(0, account.DataNodes-account.Prevailing.Width()),
 		Bytes: account.Bytes, Coded: account.Coded, Stored: account.Stored, Waiting: append(account.Waiting, reconcile.Waiting(state, path)...),
 		Margin: reconcile.Margin(state, path),
 	}

@@ -27,6 +27,7 @@ const (
 	trimming
 	recent
 	narrow
+	rackSafety
 	leftover
 	uncodable
 )
@@ -43,7 +44,8 @@ var causes = [...]protocol.PolicyWaiting{
 	trimming:    {Cause: "excess_replicas", State: protocol.WaitingConverts, Reason: "their excess replicas are being removed"},
 	recent:      {Cause: "recent", State: protocol.WaitingNotDue, Reason: "their files were changed within encode-after"},
 	replacing:   {Cause: "compacting", State: protocol.WaitingConverts, Reason: "their stripes get new parity, to free deleted chunks"},
-	narrow:      {Cause: "narrow", State: protocol.WaitingNotDue, Reason: "their stripes are as safe as the policy asks, but narrower: wider ones would not fit the DataNodes, or save no space"},
+	narrow:      {Cause: "narrow", State: protocol.WaitingNotDue, Reason: "their stripes are as safe as the policy asks, but narrower: wider ones would not fit the DataNodes or racks, or save no space"},
+	rackSafety:  {Cause: "racks", State: protocol.WaitingNotDue, Reason: "they stay replicas, which survive the loss of a rack; stripes would not, because the other racks have too few DataNodes"},
 	leftover:    {Cause: "leftover", State: protocol.WaitingNotDue, Reason: "there are too few other chunks of their size to fill a stripe"},
 	uncodable:   {Cause: "size", State: protocol.WaitingNotDue, Reason: "chunks of up to 64 KiB, and those of the full 64 MiB, stay replicas"},
 }
@@ -55,6 +57,9 @@ type account struct {
 	apart   []dfs.Path // directories below it that have a redundancy of their own
 	striped map[dfs.ChunkID]int64
 	waiting map[cause]int64
+
+	code   dfs.Redundancy               // that was asked about
+	byData [dfs.MaxDataShards + 1]int64 // bytes under it, by the data shards that they have or will get
 }
 
 // Account is how the files at and below a path are stored.
@@ -65,15 +70,16 @@ type Account struct {
 	// Files that share chunks count in full.
 	Sizes map[int]int64
 
-	InUse     dfs.Redundancy // what the redundancy that was asked about becomes on this cluster
-	DataNodes int            // that count for that
-	Free      int64          // bytes that they can take
+	InUse      dfs.Redundancy // what the redundancy that was asked about becomes on this cluster
+	Prevailing dfs.Redundancy // InUse, or the narrower form that most bytes have
+	DataNodes  int            // that count for that
+	Free       int64          // bytes that they can take
 }
 
 // AccountFor looks at all files and stripes, as Scan does.
 func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	s := newScanner(v)
-	a := &account{path: path, striped: make(map[dfs.ChunkID]int64), waiting: make(map[cause]int64)}
+	a := &account{path: path, code: redundancy, striped: make(map[dfs.ChunkID]int64), waiting: make(map[cause]int64)}
 	for _, dir := range v.State.DirectoriesWith(dfs.AttrStorage) {
 		entry, _ := v.State.Stat(dir) // it was just found
 		if own, _ := entry.Attributes.StoragePolicy(); dir != path && dir.Within(path) && own[dfs.SettingRedundancy] != "" {
@@ -102,6 +108,10 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 		}
 	}
 	a.InUse, a.DataNodes = s.fit(redundancy), s.count(func(n *node) bool { return n.counts })
+	a.Prevailing = a.InUse
+	if most := slices.Max(a.byData[:]); most > a.byData[a.InUse.Data] {
+		a.Prevailing.Data = min(a.InUse.Data, uint8(slices.Index(a.byData[:], most)))
+	}
 	a.Free, _ = s.room()
 	return a.Account
 }
@@ -115,6 +125,16 @@ func (a *account) note(file *fsm.File) bool {
 		a.Sizes[file.Replication] += file.Size
 	}
 	return true
+}
+
+// addForm notes how wide the stripe of a chunk is, or will be, if the code applies to it.
+func (a *account) addForm(c *fsm.Chunk, d demand, form dfs.Redundancy, stripe *fsm.Stripe) {
+	if stripe != nil {
+		form = stripe.Code()
+	}
+	if d.code == a.code && form.Parity == a.code.Parity && dfs.Codable(c.Size) {
+		a.byData[form.Data] += c.Size
+	}
 }
 
 func (a *account) addCopies(c *fsm.Chunk, why cause) {
@@ -185,7 +205,7 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 	case s.Partition:
 		return nodesDown
 	}
-	m := s.match(s.holders(shards, (*node).serving), s.rackLimit(stripe.Parity))
+	m := s.match(s.holders(shards, (*node).serving), s.limitFor(shards, stripe.Parity))
 	switch {
 	case m.complete():
 		return trimming

@@ -105,13 +105,14 @@ func block(changes []*change, why cause) {
 }
 
 // admitWider lets stripes become the widest code that all of them fit into, if that saves space.
+// It must be one that is spread over the racks, as the replicas in between will be.
 func (s *scanner) admitWider(changes []*change, target dfs.Redundancy) {
 	block(changes, narrow)
 	// With less room than this on a node, the chunks might be coded narrow again, and so on for ever.
 	headroom := 2 * s.conversionOf(changes).largest
-	for code := s.widest(target, headroom); code.Coded(); code.Data-- {
+	for code := s.spread.widest(target, headroom); code.Coded(); code.Data-- {
 		changes = slices.DeleteFunc(changes, func(c *change) bool { return len(inUse(s.shardsOf(c))) >= int(code.Data) })
-		if s.shortfall(s.conversionOf(changes), code, s.rackLimit(code.Parity)) == 0 && s.saves(changes, target, code) {
+		if s.shortfall(s.conversionOf(changes), code, s.spread.rackLimit(code.Parity)) == 0 && s.saves(changes, target, code) {
 			block(changes, none)
 			return
 		}
@@ -125,7 +126,7 @@ func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
 	var g grouper
 	replicas := int64(code.Replication())
 	for _, c := range s.grouper.rest {
-		if c.code == target {
+		if c.code == s.spreadIf(c.spread).fit(target) {
 			saved += replicas * c.size
 			g.rest = append(g.rest, candidate{id: c.id, size: c.size, code: code})
 		}
@@ -158,7 +159,7 @@ func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
 func (s *scanner) placeGroups(groups []group) {
 	var waiting []candidate
 	s.grouper.rest = slices.DeleteFunc(s.grouper.rest, func(c candidate) bool {
-		full := s.widest(c.code, c.size) != c.code
+		full := s.spreadIf(c.spread).widest(c.code, c.size) != c.code
 		if full {
 			waiting = append(waiting, c)
 		}
@@ -167,7 +168,7 @@ func (s *scanner) placeGroups(groups []group) {
 	leftovers := slices.Clone(waiting)
 	for {
 		for _, g := range groups {
-			if s.widest(g[0].code, g[0].size+dfs.BlockSize) == g[0].code || s.layOutGroup(g, s.random) != nil {
+			if s.spreadIf(g[0].spread).widest(g[0].code, g[0].size+dfs.BlockSize) == g[0].code || s.layOutGroup(g, s.random) != nil {
 				s.groups = append(s.groups, g)
 			} else {
 				waiting = append(waiting, g...)

@@ -120,5 +120,5 @@ func (s *site) mayMove(shards []fsm.Chunk, shard int, to *node, parity uint8) bo
 			keepers = append(keepers, s.nodes[holders[0]])
 		}
 	}
-	return s.apart(keepers, to, parity)
+	return s.apart(keepers, to, s.limitFor(shards, parity))
 }

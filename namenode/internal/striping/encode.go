@@ -54,7 +54,7 @@ func (s *site) layOutGroup(g group, random *rand.Rand) *layout {
 	for i, c := range g {
 		data[i], _ = s.State.Chunk(c.id)
 	}
-	return s.layOut(data, g[0].code.Parity, s.rackLimit(g[0].code.Parity), data, random)
+	return s.layOut(data, g[0].code.Parity, s.spreadIf(g[0].spread).rackLimit(g[0].code.Parity), data, random)
 }
 
 // data returns the IDs of the data chunks.

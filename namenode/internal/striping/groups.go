@@ -16,6 +16,15 @@ type candidate struct {
 	size    int64
 	code    dfs.Redundancy
 	focused bool
+	spread  bool // see staysSpread
+}
+
+// class sorts the chunks that stay spread apart from the others.
+func (c candidate) class() int {
+	if c.spread {
+		return 1
+	}
+	return 0
 }
 
 // group is the data chunks of a stripe to be, the largest first.
@@ -59,10 +68,10 @@ func (g *grouper) finish() []group {
 // take makes the groups of neighbours by size that are good, and returns the other chunks.
 func (g *grouper) take(all []candidate, good func(group) bool) (left []candidate) {
 	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.code.Data, b.code.Data), cmp.Compare(a.code.Parity, b.code.Parity), cmp.Compare(b.size, a.size), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(a.code.Data, b.code.Data), cmp.Compare(a.code.Parity, b.code.Parity), cmp.Compare(a.class(), b.class()), cmp.Compare(b.size, a.size), cmp.Compare(a.id, b.id))
 	})
 	for all = slices.Compact(all); len(all) > 0; {
-		if count := int(all[0].code.Data); count <= len(all) && all[count-1].code == all[0].code && good(all[:count]) {
+		if count := int(all[0].code.Data); count <= len(all) && all[count-1].code == all[0].code && all[count-1].spread == all[0].spread && good(all[:count]) {
 			g.groups, all = append(g.groups, slices.Clone(all[:count])), all[count:]
 		} else {
 			left, all = append(left, all[0]), all[1:]

@@ -26,7 +26,7 @@ func (s *step) postponed(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 
 // mend gives each shard of a sealed stripe a DataNode of its own, and then has all other replicas go.
 func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
-	m := s.match(s.holders(shards, (*node).serving), s.rackLimit(stripe.Parity))
+	m := s.match(s.holders(shards, (*node).serving), s.limitFor(shards, stripe.Parity))
 	if m.complete() {
 		return s.trim(w, stripe, shards, m.keepers)
 	}

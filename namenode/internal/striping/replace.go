@@ -27,7 +27,7 @@ func (s *site) layOutReplacement(f *Findings, stripe *fsm.Stripe, shards []fsm.C
 	if !s.replaceable(stripe, shards) || slices.ContainsFunc(data, reliesOnBoth) {
 		return nil
 	}
-	limit := s.rackLimit(stripe.Parity)
+	limit := s.limitFor(shards, stripe.Parity)
 	l := s.layOut(data, stripe.Parity, limit, shards, random)
 	if l == nil && !s.match(s.holders(shards, (*node).serving), limit).complete() { // the old one is not spread either
 		l = s.layOut(data, stripe.Parity, noLimit, shards, random)

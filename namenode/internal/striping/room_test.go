@@ -2,11 +2,13 @@ package striping
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
 
@@ -35,6 +37,9 @@ func TestASmallNodeOrRackDissolvesNothing(t *testing.T) {
 		w.settle()
 		w.want("3+2:8", 2, 1.666)
 		w.wantWaiting("/d", "narrow")
+		if got := w.account("/d").Prevailing.String(); got != "3+2" {
+			t.Errorf("%s is said to be in use", got)
+		}
 
 		w.write("/d/g", 48*chunkSize)
 		w.settle()
@@ -43,6 +48,74 @@ func TestASmallNodeOrRackDissolvesNothing(t *testing.T) {
 			t.Errorf("rack %s, healthy %v: %s", rack, healthy, w)
 		}
 	}
+}
+
+// exposed returns the chunks that the loss of a rack makes unreadable, or whose stripes it breaks.
+func (w *world) exposed(rack string) (chunks []dfs.ChunkID) {
+	s := w.state()
+	for _, n := range s.Nodes() {
+		if d := w.disks[n.Num-1]; n.Rack == rack && !d.down {
+			d.down = true
+			defer func() { d.down = false }()
+		}
+	}
+	survives := func(id dfs.ChunkID) bool { return w.holdersOf(id) != 0 }
+	for file := range s.Walk {
+		for _, c := range file.Contents {
+			safe := survives(c.ID)
+			if stripe := s.StripeOf(c.ID); stripe != nil {
+				lost := slices.DeleteFunc(slices.Clone(stripe.Shards()), survives)
+				safe = len(lost) <= int(stripe.Parity)
+			}
+			if !safe {
+				chunks = append(chunks, c.ID)
+			}
+		}
+	}
+	return chunks
+}
+
+func TestStripesReturnToTheSmallRack(t *testing.T) {
+	w := codedWorld(t, strings.Split("aaaaaabb", "")...)
+	w.breakDisk(w.disks[7])
+	w.settle()
+	w.now = w.now.Add(recodeAfter)
+	w.settle()
+	w.addNode("b")
+	w.settle()
+	if exposed := w.exposed("a"); len(exposed) > 0 {
+		t.Errorf("%d chunks exposed: %s", len(exposed), w)
+	}
+}
+
+func TestFilesKeepSurvivingTheLargeRack(t *testing.T) {
+	for racks, form := range map[string]string{"aaaaaab": "3", "aaaaaabb": "2+2"} {
+		w := codedWorld(t, strings.Split(racks, "")...)
+		w.addNode("a")
+		w.must(&fsm.SetService{Node: 1, Service: fsm.Draining})
+		w.settle()
+		if got := w.account("/d").Prevailing.String(); got != form || len(w.exposed("a")) > 0 || w.disks[0].used() > 0 {
+			t.Fatalf("%s: %s in use, %d chunks exposed: %s", racks, got, len(w.exposed("a")), w)
+		}
+
+		for _, d := range w.disks[6:len(racks)] {
+			d.capacity = d.used()
+		}
+		w.report()
+		w.write("/d/g", 8*chunkSize)
+		w.settle()
+		if w.codes()["4+2"] != 2 || len(w.exposed("a")) != 8 {
+			t.Errorf("%s, with the small rack full: %d chunks exposed: %s", racks, len(w.exposed("a")), w)
+		}
+	}
+}
+
+func TestARackOfOneNodeCostsNoSpace(t *testing.T) {
+	w := codedWorld(t, strings.Split("aaaaaa", "")...)
+	w.addNode("b")
+	w.write("/d/g", 24*chunkSize)
+	w.settle()
+	w.want("4+2:12", 2, 1.5)
 }
 
 func TestADeadDiskCountsAsADeadNode(t *testing.T) {

@@ -67,6 +67,8 @@ type scanner struct {
 	// not be coded again: its file has just changed, or lies in the trash.
 	expired, recent, trashed map[dfs.ChunkID]bool
 
+	oldestStripe map[uint8]dfs.ChunkID // by parity; nil until it is needed
+
 	directory uint64 // of the last file
 	policy    demand // there
 }
@@ -136,10 +138,14 @@ func (s *scanner) demandOf(file *fsm.File) demand {
 // judge decides what is to become of a chunk.
 func (s *scanner) judge(c *fsm.Chunk, d demand) {
 	target := dfs.Copies(int(d.wanted))
-	if code := s.fit(d.code); code.Coded() && int(d.wanted) <= code.Replication() && dfs.Codable(c.Size) {
+	stripe := s.State.StripeOf(c.ID)
+	spread := stripe == nil && s.staysSpread(c, d.code)
+	if code := s.spreadIf(spread).fit(d.code); code.Coded() && int(d.wanted) <= code.Replication() && dfs.Codable(c.Size) {
 		target = code
 	}
-	stripe := s.State.StripeOf(c.ID)
+	if d.focused {
+		s.account.addForm(c, d, target, stripe)
+	}
 	if stripe != nil {
 		s.judgeShard(c, d, target, stripe)
 		return
@@ -148,7 +154,7 @@ func (s *scanner) judge(c *fsm.Chunk, d demand) {
 		return
 	}
 	why := s.whyCopies(c, d, target)
-	if why == queued && s.grouper.add(candidate{c.ID, c.Size, target, d.focused}) {
+	if why == queued && s.grouper.add(candidate{c.ID, c.Size, target, d.focused, spread}) {
 		why = none // its group decides
 	}
 	if d.focused {
@@ -182,6 +188,8 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 		return none
 	case !dfs.Codable(c.Size):
 		return uncodable
+	case wanted <= d.code.Replication():
+		return rackSafety
 	}
 	return replication
 }
@@ -260,6 +268,7 @@ func (s *scanner) judgeDissolving(stripe *fsm.Stripe, shards []fsm.Chunk) {
 
 // settled tells whether each shard has just one live replica, where it should be.
 func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
+	limit := s.attainableLimit(shards, stripe.Parity)
 	keepers := make([]*node, 0, len(shards))
 	for i := range shards {
 		for _, num := range shards[i].Replicas {
@@ -267,7 +276,7 @@ func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 				keepers = append(keepers, n)
 			}
 		}
-		if len(keepers) != i+1 || !keepers[i].serving() || !s.apart(keepers[:i], keepers[i], stripe.Parity) {
+		if len(keepers) != i+1 || !keepers[i].serving() || !s.apart(keepers[:i], keepers[i], limit) {
 			return false
 		}
 	}
@@ -275,12 +284,12 @@ func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 }
 
 // apart tells whether a node may keep a shard beside the keepers of others.
-func (s *site) apart(keepers []*node, n *node, parity uint8) bool {
+func (s *site) apart(keepers []*node, n *node, limit int) bool {
 	onRack := 0
 	for _, keeper := range keepers {
 		if keeper.Rack == n.Rack {
 			onRack++
 		}
 	}
-	return onRack < s.rackLimit(parity) && !slices.Contains(keepers, n)
+	return onRack < limit && !slices.Contains(keepers, n)
 }

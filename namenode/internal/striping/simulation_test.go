@@ -45,7 +45,7 @@ func pick[T any](w *world, options ...T) T { return options[w.random.IntN(len(op
 func newSimulation(t *testing.T, seed uint64) *simulation {
 	w := newWorld(t, seed)
 	w.grace = time.Duration(w.random.IntN(4)) * time.Second
-	s := &simulation{world: w, racks: pick(w, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"a", "b", "c", "d"})}
+	s := &simulation{world: w, racks: pick(w, []string{""}, []string{"a"}, []string{"a", "b"}, []string{"a", "a", "a", "a", "b"}, []string{"a", "b", "c", "d"})}
 	s.sizes = pick(w, []int64{chunkSize}, []int64{chunkSize}, []int64{chunkSize, chunkSize, 900_000, 500_000, 100_000})
 	for range 3 + w.random.IntN(pick(w, 4, 8, 18)) {
 		s.add(pick(w, s.racks...))
@@ -140,11 +140,18 @@ func (s *simulation) stumble() {
 }
 
 // grow adds a node. Data that had its redundancy takes no more space then, unless racks ask for it.
+// What survived the loss of a rack still does.
 func (s *simulation) grow(rack string) {
 	before := s.used()
 	content := !s.waits(protocol.WaitingBlocked)
+	exposed := s.exposed("a")
 	s.add(rack)
 	s.stumble()
+	for _, id := range s.exposed("a") {
+		if !slices.Contains(exposed, id) {
+			s.t.Fatalf("with another node, chunk %v no longer survives the loss of rack a: %s", id, s.world)
+		}
+	}
 	leftovers := int64(s.policy.Data-1) * int64(s.policy.Parity) * chunkSize
 	if content && !repair.RacksNamed(s.working()) && s.used() > before+leftovers {
 		s.t.Fatalf("with another node, %d MiB have become %d: %s", before>>20, s.used()>>20, s.world)

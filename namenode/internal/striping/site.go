@@ -57,6 +57,8 @@ type site struct {
 	all   []*node
 	nodes map[fsm.NodeNum]*node
 
+	spread *site // the same nodes, with the rack limit whatever it costs; see unequalRacks
+
 	limits, widths, upWidths [dfs.MaxParityShards + 1]int // by the parity; see measure
 }
 
@@ -76,6 +78,8 @@ func newSite(v *View) *site {
 			n.target = target
 		}
 	}
+	s.spread = &site{View: v, all: s.all, nodes: s.nodes}
+	s.spread.spread = s.spread
 	return s
 }
 
@@ -95,7 +99,7 @@ func (s *site) measure(parity uint8) {
 		}
 	}
 	s.limits[parity] = noLimit
-	if repair.RacksNamed(counted) && capacity.SpansRacks(counted, parity) {
+	if repair.RacksNamed(counted) && (s == s.spread || capacity.SpansRacks(counted, parity)) {
 		s.limits[parity] = int(parity)
 	}
 	s.widths[parity] = s.width(s.limits[parity], func(n *node) bool { return n.counts })
