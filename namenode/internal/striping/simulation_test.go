@@ -144,7 +144,7 @@ func (s *simulation) stumble() {
 func (s *simulation) grow(rack string) {
 	before := s.used()
 	content := !s.waits(protocol.WaitingBlocked)
-	exposed := s.exposed("a")
+	exposed := append(s.exposed("a"), s.awaitingWideStripes()...)
 	s.add(rack)
 	s.stumble()
 	for _, id := range s.exposed("a") {
@@ -156,6 +156,24 @@ func (s *simulation) grow(rack string) {
 	if content && !repair.RacksNamed(s.working()) && s.used() > before+leftovers {
 		s.t.Fatalf("with another node, %d MiB have become %d: %s", before>>20, s.used()>>20, s.world)
 	}
+}
+
+// awaitingWideStripes returns the replicated chunks that are promised no rack tolerance: those written
+// after a stripe, with just one node outside rack a.
+func (s *simulation) awaitingWideStripes() (chunks []dfs.ChunkID) {
+	outside := slices.DeleteFunc(s.working(), func(n fsm.Node) bool { return n.Rack == "a" })
+	if len(outside) != 1 {
+		return nil
+	}
+	state := s.state()
+	stripes := slices.Collect(state.Stripes)
+	for id := range s.margins() {
+		older := func(stripe *fsm.Stripe) bool { return stripe.ID < id }
+		if state.StripeOf(id) == nil && slices.ContainsFunc(stripes, older) {
+			chunks = append(chunks, id)
+		}
+	}
+	return chunks
 }
 
 func (s *simulation) drain(d *disk) {
