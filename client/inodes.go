@@ -139,7 +139,7 @@ type MakeOptions struct {
 	Target     string // makes it a symbolic link
 	Attributes Attributes
 	Session    uint64 // pins the file. With it the name may be "", for a file that is deleted from the start
-	Unfinished bool   // the file is about to be written: see Draft.FinishSave. Ignored below feature level 8
+	Unfinished bool   // the file is about to be written: see Draft.FinishSave. It needs the right to edit. Ignored below feature level 8
 }
 
 // Make makes something under a name that is free.

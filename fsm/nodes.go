@@ -141,7 +141,13 @@ func (c *MakeNode) permit(v View) error {
 	if c.At.Name == "" { // only a reader can pin it, and without a pin nothing would ever end it
 		return cmp.Or(v.Demand(dfs.RightWrite, path), v.Demand(dfs.RightRead, path))
 	}
-	return v.Permit(command)
+	if err := v.Permit(command); err != nil {
+		return err
+	}
+	if _, regular := command.(*PutFile); regular && c.Unfinished != nil && !v.mayFinish(path) {
+		return dfs.Errorf(dfs.Forbidden, "key %s may upload %s in one step, but not edit it", v.Key(), path)
+	}
+	return nil
 }
 
 func (c *MakeNode) grows() bool { return true }
@@ -175,7 +181,7 @@ func (c *MakeNode) apply(tx *transaction) (Result, error) {
 		tx.tree.AddUnlinked(made)
 	} else {
 		put, regular := command.(*PutFile)
-		if regular && c.Unfinished != nil && tx.acting.May(dfs.RightWrite, path) { // else it cannot be finished
+		if regular && c.Unfinished != nil {
 			err = tx.makePlaceholder(put)
 		} else {
 			_, err = command.apply(tx)
@@ -425,7 +431,8 @@ type Inode struct {
 // Locate returns the path that a Ref stands for.
 func (v View) Locate(ref dfs.Ref) (dfs.Path, error) { return v.state.locate(v, ref) }
 
-// Inode returns what a Ref leads to. As with Stat, a directory on the way to a grant can be seen.
+// Inode returns what a Ref leads to. As with Stat, a directory on the way to a grant can be seen. So can one in
+// which the caller may add, without its attributes: a mount must find it, and a Mkdir would tell that it exists.
 func (v View) Inode(ref dfs.Ref) (Inode, error) {
 	f, err := v.state.findRef(v, dfs.RightRead, ref)
 	if err == nil {
@@ -433,12 +440,26 @@ func (v View) Inode(ref dfs.Ref) (Inode, error) {
 		n.Deleted = f.deleted
 		return n, nil
 	}
-	if path, bad := v.Locate(ref); bad == nil && ref.Inode == 0 {
-		if entry, hidden := v.Stat(path); hidden == nil {
+	path, bad := v.Locate(ref)
+	if bad != nil {
+		return Inode{}, err
+	}
+	if ref.Inode == 0 {
+		entry, hidden := v.Stat(path)
+		if hidden == nil {
 			return v.state.inodeOf(entry, nil, false), nil
 		}
+		if dfs.CodeOf(hidden) == dfs.NotFound { // as to a key that may only put, whose mount can then create the file
+			err = hidden
+		}
 	}
-	return Inode{}, err
+	dir, missing := v.state.tree.Directory(path)
+	if missing != nil || cmp.Or(ref.Inode, dir.ID) != dir.ID || !v.May(dfs.RightAdd, path) {
+		return Inode{}, err
+	}
+	entry := dir.Entry(path.String())
+	entry.Attributes = ""
+	return v.state.inodeOf(entry, nil, false), nil
 }
 
 // InodesIn completes the entries that List has returned for dir.

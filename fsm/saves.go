@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // S3 stores an object in one step. A file system saves a file in many: it makes or empties it, writes,
@@ -35,6 +36,12 @@ func (u *Unfinished) level() uint64 {
 
 func (c *Write) tailLevel() uint64    { return c.Unfinished.level() }
 func (c *MakeNode) tailLevel() uint64 { return c.Unfinished.level() }
+
+// mayFinish tells whether the caller could edit a new file at a path: by a grant, or as editsByPolicy says.
+func (v View) mayFinish(path dfs.Path) bool {
+	allows := func(action string) bool { return v.Allows(v.requestAt(action, dfs.RightWrite, path, nil)) }
+	return v.May(dfs.RightWrite, path) || allows(iam.GetObject) && allows(iam.PutObject)
+}
 
 // makePlaceholder applies the PutFile of an Unfinished MakeNode.
 func (tx *transaction) makePlaceholder(c *PutFile) error {

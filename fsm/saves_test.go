@@ -41,6 +41,20 @@ func TestAFileIsAnnouncedWhenItIsWhole(t *testing.T) {
 	}
 }
 
+func TestOnlyWhoCanFinishBeginsASave(t *testing.T) {
+	r := savesRig(t, savesLevel)
+	r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+	r.must(r.setting(iam.SettingNotifications, someRule))
+	r.must(r.setting(iam.SettingPolicy, policy("Allow drop s3:PutObject b/*", "Allow editor s3:* b/*")))
+	begin := &MakeNode{At: r.ref("/s3/b/new"), Unfinished: &Unfinished{}}
+	r.as(r.key("adder", "add:/s3"), dfs.Forbidden, begin)
+	r.as(r.key("drop"), dfs.Forbidden, begin)
+	r.as(r.key("editor"), "", begin)
+	if events := r.m.Freeze().Webhooks()[0].Events; len(events) > 0 {
+		t.Errorf("the empty file was announced: %+v", events)
+	}
+}
+
 func TestAnEditDropsUserMetadata(t *testing.T) {
 	for level, want := range map[uint64][]string{
 		GrantsLevel: {"user.x", "x-amz-meta-mode", "x-amz-meta-mtime"},

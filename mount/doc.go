@@ -14,6 +14,7 @@
 //   - file (file.go): the draft and the locks of a node, which one request at a time uses
 //   - session (session.go): the lease, and the files that it pins
 //   - queue (queue.go, writeback.go): new files that are not stored yet
+//   - uploader (uploads.go): new files of a key that may upload but not edit
 //   - losses (losses.go): write-back errors that are not reported yet
 //   - quotas (quota.go): how much fits into directories
 //   - registry (registry.go): open files and listings by their handles

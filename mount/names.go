@@ -152,7 +152,7 @@ func (fs *fileSystem) serveAdd(interrupted <-chan struct{}, in *fuse.InHeader, n
 	return fs.serve(interrupted, in, func(ctx context.Context) error {
 		n, err := fs.add(ctx, in, name, what, out)
 		if err == nil && what.mode&syscall.S_IFMT == syscall.S_IFDIR {
-			fs.nodes.setOwn(n, true)
+			fs.nodes.setOwn(n, fs.mayQueueIn(ctx, n))
 		}
 		return err
 	})

@@ -292,6 +292,9 @@ func (fs *fileSystem) Create(interrupted <-chan struct{}, in *fuse.CreateIn, nam
 	fs.retries.take(in.Pid).drop()
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		err := fs.create(ctx, in, name, out)
+		if errors.Is(err, client.ErrForbidden) && fs.shared && canUpload(in.Flags) {
+			return syscall.EACCES // the uploader tries next, and logs its own refusal
+		}
 		if errors.Is(err, client.ErrExists) && in.Flags&syscall.O_EXCL == 0 { // somebody else was faster
 			fs.retries.expect(in.Pid, &retry{name: name})
 			return syscall.ESTALE

@@ -79,6 +79,15 @@ func (fs *fileSystem) enqueue(ctx context.Context, in *fuse.CreateIn, text strin
 	return true, nil
 }
 
+// mayQueueIn tells whether files may be queued in a new directory. One that leaves the queue while it
+// is open is edited from then on, which not every key may do. Only the top of a new tree costs a request.
+func (fs *fileSystem) mayQueueIn(ctx context.Context, dir *node) bool {
+	if !fs.config.Writeback || fs.nodes.isOwn(fs.nodes.above(dir)) {
+		return true
+	}
+	return fs.mayWrite(ctx, fs.nodes.info(dir).Path) == nil
+}
+
 // ifQueued calls do with the turn of a queued file, and returns what that says; false if the file is
 // not queued, or is being uploaded.
 func (fs *fileSystem) ifQueued(id uint64, do func(*file, *queued) bool) bool {
@@ -283,6 +292,12 @@ func (t *nodeTable) setOwn(dir *node, own bool) {
 	defer t.mu.Unlock()
 	dir.own, dir.changed = own, time.Now()
 	dir.made = dir.changed
+}
+
+func (t *nodeTable) isOwn(dir *node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return dir.stillOwn()
 }
 
 // justMade tells whether a directory is so new that all names which others have added may still be unseen.

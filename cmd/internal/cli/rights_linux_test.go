@@ -159,7 +159,11 @@ func (s rightsSite) mounted(t *testing.T, root, key string) entrance {
 	return entrance{
 		remove: func(p string) error { return os.Remove(dir + strings.TrimPrefix(p, root)) },
 		put: func(p string) error { // not by package os, whose poller would wait for this very process
-			fd, err := syscall.Open(dir+strings.TrimPrefix(p, root), syscall.O_WRONLY|syscall.O_CREAT|syscall.O_CLOEXEC, 0o644)
+			flags := syscall.O_WRONLY | syscall.O_CREAT | syscall.O_CLOEXEC
+			if strings.HasSuffix(root, "allow-put") { // it can replace a file, but not edit one
+				flags |= syscall.O_TRUNC
+			}
+			fd, err := syscall.Open(dir+strings.TrimPrefix(p, root), flags, 0o644)
 			if err != nil {
 				return err
 			}
@@ -198,9 +202,6 @@ func TestRightsAreTheSameEverywhere(t *testing.T) {
 			succeed(t, admin.New(site.Operator).SetBucketAccess(t.Context(), bucket, "policy", policy))
 		}
 		for _, way := range ways {
-			if row.name == "allow-put" && way == "mount" { // a file system must read what it writes
-				continue
-			}
 			t.Run(row.name+"/"+way, func(t *testing.T) {
 				dir := bucket + "/" + way
 				inproc.Put(t, site.Operator, dir+"/old", []byte(oldContent))

@@ -1,0 +1,266 @@
+//go:build linux
+
+package mount
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"path"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// uploader serves the new files of a key that may upload them but not edit them, and passes all other
+// requests on. Such a file is written to the local disk, and uploaded once: at its first fsync or its
+// last close. Its node is a queued one that is in no queue, and it has no handle in the registry.
+type uploader struct {
+	*fileSystem
+	open    sync.Map     // of *upload, by node ID
+	spooled atomic.Int64 // bytes in all spool files
+}
+
+// upload is one such file. The turn of the file guards size, sent and err.
+type upload struct {
+	file      *file
+	at        name
+	opener    uint32 // the thread
+	overwrite bool
+	spool     *os.File
+
+	size int64
+	sent bool
+	err  error // why it is not stored; every later use fails
+}
+
+var errUploaded = dfs.Errorf(dfs.Forbidden, "the file was stored at an earlier fsync or close, and this key may not change it")
+
+// find returns nil for the node of an ordinary file.
+func (u *uploader) find(node uint64) *upload {
+	found, _ := u.open.Load(node)
+	up, _ := found.(*upload)
+	return up
+}
+
+// canUpload tells whether an open asks for neither appends nor synchronous writes, which are edits.
+func canUpload(flags uint32) bool { return flags&(syscall.O_APPEND|syscall.O_DSYNC) == 0 }
+
+// Create implements fuse.RawFileSystem.
+func (u *uploader) Create(interrupted <-chan struct{}, in *fuse.CreateIn, text string, out *fuse.CreateOut) fuse.Status {
+	status := u.fileSystem.Create(interrupted, in, text, out)
+	if status != fuse.EACCES || !u.shared || !canUpload(in.Flags) {
+		return status
+	}
+	return u.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		return u.begin(ctx, in, name{u.nodes.get(in.NodeId), text}, out)
+	})
+}
+
+func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *fuse.CreateOut) error {
+	p, err := u.writablePlace(at)
+	if err != nil {
+		return err
+	}
+	if err := u.c.Preflight(ctx).Put(p.path, client.Amount{Files: 1}, true); err != nil {
+		return err
+	}
+	attributes, err := u.firstAttributes(at, in.Owner, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask})
+	if err != nil {
+		return err
+	}
+	spool, err := os.CreateTemp(u.config.SpoolDir, "dfs-upload-")
+	if err != nil {
+		return err
+	}
+	if err := os.Remove(spool.Name()); err != nil {
+		return cmp.Or(err, spool.Close())
+	}
+	n := u.nodes.addQueued(at, client.Entry{Name: p.Name, Path: p.path, Type: client.TypeFile, MTime: time.Now(), Attributes: attributes})
+	overwrite := in.Flags&(syscall.O_TRUNC|syscall.O_EXCL) == syscall.O_TRUNC
+	u.open.Store(n.id, &upload{file: u.nodes.fileOf(n), at: at, opener: in.Pid, overwrite: overwrite, spool: spool})
+	u.tellEntry(n, 0, &out.EntryOut)
+	out.OpenOut = fuse.OpenOut{OpenFlags: fuse.FOPEN_DIRECT_IO}
+	return nil
+}
+
+// locally calls do, which does not ask the cluster, with the turn of an upload that has not failed.
+func (u *uploader) locally(interrupted <-chan struct{}, in *fuse.InHeader, up *upload, do func() error) fuse.Status {
+	return u.serve(interrupted, in, func(ctx context.Context) error {
+		if err := up.file.take(ctx); err != nil {
+			return err
+		}
+		defer up.file.give()
+		if up.err != nil {
+			return up.err
+		}
+		return do()
+	})
+}
+
+// change writes data, and gives the file a size. After a failure nothing is uploaded, because the key
+// could not replace a file that is cut short.
+func (u *uploader) change(up *upload, data []byte, offset, size int64) error {
+	if up.sent {
+		return errUploaded
+	}
+	growth := size - up.size
+	if size > u.config.SpoolSize || u.spooled.Load()+growth > u.config.SpoolSize {
+		return u.abandon(up, dfs.Errorf(dfs.NoSpace, "a key that may only add must keep whole files in the spool; raise --spool-size"))
+	}
+	u.spooled.Add(growth)
+	up.size = size
+	_, err := up.spool.WriteAt(data, offset)
+	if err := cmp.Or(err, up.spool.Truncate(size)); err != nil {
+		return u.abandon(up, err)
+	}
+	u.nodes.editQueued(up.file.node, size, map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
+	return nil
+}
+
+// abandon reports a file that is not stored, and returns what its writer is told.
+func (u *uploader) abandon(up *upload, cause error) error {
+	up.err = aboutContent(cause)
+	u.log.Error("a new file was not stored", "path", u.nodes.info(up.file.node).Path, "error", cause)
+	u.losses.record(up.err, true)
+	return up.err
+}
+
+// Write implements fuse.RawFileSystem.
+func (u *uploader) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+	up := u.find(in.NodeId)
+	if up == nil {
+		return u.fileSystem.Write(interrupted, in, data)
+	}
+	offset := int64(in.Offset)
+	return uint32(len(data)), u.locally(interrupted, &in.InHeader, up, func() error {
+		return u.change(up, data, offset, max(up.size, offset+int64(len(data))))
+	})
+}
+
+// Read implements fuse.RawFileSystem. Refusing it also rules out mappings, which could outlast the upload.
+func (u *uploader) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fuse.ReadResult, fuse.Status) {
+	if u.find(in.NodeId) != nil {
+		return nil, fuse.EACCES
+	}
+	return u.fileSystem.Read(interrupted, in, buffer)
+}
+
+// SetAttr implements fuse.RawFileSystem.
+func (u *uploader) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+	up := u.find(in.NodeId)
+	if up == nil {
+		return u.fileSystem.SetAttr(interrupted, in, out)
+	}
+	return u.locally(interrupted, &in.InHeader, up, func() error {
+		if up.sent {
+			return errUploaded
+		}
+		if size, resized := in.GetSize(); resized {
+			if err := u.change(up, nil, 0, int64(size)); err != nil {
+				return err
+			}
+		}
+		n := up.file.node
+		u.nodes.editQueued(n, up.size, changesOf(in, u.nodes.info(n).Entry))
+		out.Attr = u.attrIn(u.nodes.view(n))
+		return nil
+	})
+}
+
+// SetXAttr implements fuse.RawFileSystem. After ENOTSUP for an ACL, cp sets the mode.
+func (u *uploader) SetXAttr(interrupted <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
+	if u.find(in.NodeId) != nil {
+		return fuse.ENOTSUP
+	}
+	return u.fileSystem.SetXAttr(interrupted, in, name, data)
+}
+
+// Fallocate implements fuse.RawFileSystem.
+func (u *uploader) Fallocate(interrupted <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
+	if u.find(in.NodeId) != nil {
+		return fuse.ENOTSUP
+	}
+	return u.fileSystem.Fallocate(interrupted, in)
+}
+
+// CopyFileRange implements fuse.RawFileSystem. After ENOTSUP the kernel copies the bytes itself.
+func (u *uploader) CopyFileRange(interrupted <-chan struct{}, in *fuse.CopyFileRangeIn) (uint32, fuse.Status) {
+	if u.find(in.NodeIdOut) != nil {
+		return 0, fuse.ENOTSUP
+	}
+	return u.fileSystem.CopyFileRange(interrupted, in)
+}
+
+// Flush implements fuse.RawFileSystem. Shells and their children close a file several times. A thread
+// in another PID namespace has no number, so its last close is known only by the Release.
+func (u *uploader) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Status {
+	up := u.find(in.NodeId)
+	if up == nil {
+		return u.fileSystem.Flush(interrupted, in)
+	}
+	attr := u.attrIn(u.nodes.view(up.file.node))
+	held := u.mounted.heldBy(in.Pid, attr.Ino) || u.mounted.heldBy(up.opener, attr.Ino)
+	if held || in.Pid == 0 && attr.Size == 0 {
+		return fuse.OK
+	}
+	return u.serveSend(interrupted, &in.InHeader, up)
+}
+
+// Fsync implements fuse.RawFileSystem.
+func (u *uploader) Fsync(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	if up := u.find(in.NodeId); up != nil {
+		return u.serveSend(interrupted, &in.InHeader, up)
+	}
+	return u.fileSystem.Fsync(interrupted, in)
+}
+
+func (u *uploader) serveSend(interrupted <-chan struct{}, in *fuse.InHeader, up *upload) fuse.Status {
+	return u.serve(interrupted, in, func(ctx context.Context) error {
+		return u.eventually(ctx, up.file, func() error { return u.send(up) })
+	})
+}
+
+// send uploads a file, unless that was done. Its name then stands for what the cluster has. The caller has the turn.
+func (u *uploader) send(up *upload) error {
+	defer u.nodes.dropQueued(up.file.node)
+	if up.sent || up.err != nil {
+		return up.err
+	}
+	up.sent = true
+	if err := u.locate(up.at.dir); err != nil {
+		return u.abandon(up, err)
+	}
+	info := u.nodes.info(up.file.node)
+	target := path.Join(u.nodes.info(up.at.dir).Path, info.Name)
+	options := client.UploadOptions{Size: up.size, Anchor: 1, Overwrite: up.overwrite, Attributes: info.Attributes}
+	if _, err := u.c.Upload(u.persistent(), target, io.NewSectionReader(up.spool, 0, up.size), options); err != nil {
+		return u.abandon(up, err)
+	}
+	return nil
+}
+
+// Release implements fuse.RawFileSystem.
+func (u *uploader) Release(interrupted <-chan struct{}, in *fuse.ReleaseIn) {
+	up := u.find(in.NodeId)
+	if up == nil {
+		u.fileSystem.Release(interrupted, in)
+		return
+	}
+	u.open.Delete(in.NodeId)
+	end := func() error {
+		err := u.send(up)
+		u.spooled.Add(-up.size)
+		u.nodes.forget(up.file.node.id, 1)
+		u.nodes.forget(up.at.dir.id, 1)
+		return cmp.Or(err, up.spool.Close())
+	}
+	_ = u.await(nil, 0, func(ctx context.Context) error { return u.eventually(ctx, up.file, end) }) // send has recorded a loss
+}

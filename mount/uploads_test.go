@@ -1,0 +1,49 @@
+//go:build linux
+
+package mount_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+func TestAKeyThatOnlyAdds(t *testing.T) {
+	all := newBed(t, 1)
+	for name, grants := range map[string][]string{"blind": {"add:/blind"}, "reading": {"add:/reading", "read:/reading"}} {
+		all.run(name, func(b bed, root string) {
+			ctx := b.t.Context()
+			dir := b.mount(root, func(s *setup) {
+				s.client.Credential = b.Key(name, grants...)
+				s.Writeback = name == "reading"
+				s.SpoolSize = 2 << 20
+			})
+			large := random(1<<20 + 1) // too large for the queue
+			must(b.t, os.Mkdir(dir+"/d", 0o755), writeFile(dir+"/d/large", large))
+			b.stored(root+"/d/large", large)
+			must(b.t, exec.Command("sh", "-c", `{ /bin/echo one; echo two; } >"$0"`, dir+"/shell").Run())
+			b.refused("replacing", writeFile(dir+"/d/large", "x"), syscall.EACCES)
+
+			f := b.open(dir+"/synced", os.O_WRONLY|os.O_CREATE)
+			must(b.t, write(f, "whole"), f.Chmod(0o600), f.Sync())
+			b.refused("a write after the upload", write(f, "more"), syscall.EACCES)
+			b.stored(root+"/synced", "whole")
+			if entry, err := b.Operator.Stat(ctx, root+"/synced"); err != nil || entry.Mode().Perm() != 0o600 {
+				b.t.Errorf("%+v, %v; want the mode 600", entry, err)
+			}
+			b.stored(root+"/shell", "one\ntwo\n")
+
+			_, err := os.OpenFile(dir+"/none", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+			b.refused("appending", err, syscall.EACCES)
+			b.refused("more than the spool takes", writeFile(dir+"/none", large+large), syscall.ENOSPC)
+			if _, err := b.Operator.Stat(ctx, root+"/none"); !errors.Is(err, client.ErrNotFound) {
+				b.t.Errorf("a refused file has left something: %v", err)
+			}
+			b.refused("the next sync", b.open(dir, os.O_RDONLY).Sync(), syscall.ENOSPC)
+		})
+	}
+}
