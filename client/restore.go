@@ -26,9 +26,12 @@ type RestoreStep struct {
 }
 
 // rank orders the steps. A replacement needs every right that the others need, so a restore
-// that lacks one fails at its first step. What has no replacement is removed last.
+// that lacks one fails at its first step. What has no replacement is removed last, except for an
+// alias: a file under its plain name would displace it, and a rollback could not bring it back.
 func (s *RestoreStep) rank() int {
 	switch {
+	case s.Trash && !s.Copy && strings.HasPrefix(path.Base(s.Path), dfs.AliasPrefix):
+		return -1
 	case s.Trash && s.Copy:
 		return 0
 	case s.Trash:

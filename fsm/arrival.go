@@ -22,12 +22,7 @@ func (tx *transaction) checkDisplaced(at tree.Place, file *tree.Inode, path stri
 		return nil
 	}
 	key := path[1:strings.LastIndexByte(path, '/')+1] + rest
-	err := tx.acting.demandObject(iam.PutObject, dfs.RightWrite, dfs.Root, key, old)
-	becomesPlainFile := !old.IsNoncurrent() && !tx.tree.Versioned(old.Parent) // which no deny of its key covers
-	if becomesPlainFile && tx.level >= originsLevel {
-		err = cmp.Or(err, tx.acting.undenied(tx.acting.objectRequest(iam.GetObject, dfs.RightRead, dfs.Root, key, old)))
-	}
-	return err
+	return tx.acting.demandObject(iam.PutObject, dfs.RightWrite, dfs.Root, key, old)
 }
 
 // checkMoved judges n, which is renamed or restored.

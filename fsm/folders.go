@@ -12,7 +12,7 @@ import (
 // A folder is an empty object whose key ends in a slash. Without versioning, its directory stands for
 // it. A directory has no versions and no lock, so in a versioned bucket it is an empty file with the
 // name dfs.AliasPrefix inside the directory. From foldersLevel on, listings by path leave that file
-// out, and it is deleted with its directory.
+// out, watchers see a change of it as one of its directory, and it is deleted with its directory.
 const foldersLevel uint64 = 8
 
 // folderIn returns the hidden file of a directory, also in a snapshot, or nil.
@@ -22,7 +22,7 @@ func (s *tables) folderIn(dir string) *tree.Inode {
 		return nil
 	}
 	n, err := s.tree.Resolve(path)
-	if err != nil || n.Directory || n.Size > 0 || s.tree.KeyOf(n.Parent, n.Inode) != "" {
+	if err != nil || !n.IsFolder() {
 		return nil
 	}
 	return n.Inode

@@ -257,7 +257,7 @@ func (tx *transaction) emitRemoval(slot *tree.Slot, n *tree.Inode) {
 		return
 	}
 	if path, err := slot.Dir.Join(n.Name); err == nil {
-		tx.emit(event.Event{Type: event.Delete, Path: path})
+		tx.emitDelete(n, path)
 	}
 }
 

@@ -120,7 +120,47 @@ func TestADenyCoversAnAlias(t *testing.T) {
 	r.must(r.putWith("/s3/b", "secrets"))
 	r.as(bob, "", r.putWith("/s3/b", "secrets/x")) // the object makes way for a directory
 	r.as(bob, "", &Delete{Path: r.path("/s3/b/secrets"), Recursive: true})
-	r.as(bob, dfs.Forbidden, r.empty("/s3/b/secrets", true))
 	r.as(bob, "", &DeleteObject{ObjectRef: r.keyRef("secrets"), Trash: true})
 	r.as(bob, dfs.Forbidden, &Restore{r.lastTrashed(), r.path("/out")})
+}
+
+func TestAReplacedAliasStaysDenied(t *testing.T) {
+	const plain, alias = "/s3/b/secrets", "/s3/b/~s3~secrets"
+	for name, replace := range map[string]func(*rig) []Command{
+		"upload": func(r *rig) []Command { return []Command{r.toTrash(plain), r.empty(plain, false)} },
+		"rename": func(r *rig) []Command { return []Command{r.toTrash(plain), r.move("/t1/f", plain)} },
+		"rename of its link": func(r *rig) []Command {
+			return []Command{r.toTrash(plain), &Link{Target{Path: r.path(alias)}, r.path("/link")}, r.move("/link", plain)}
+		},
+		"exchange": func(r *rig) []Command { return []Command{&ExchangeNames{r.ref("/t1/f"), r.ref(plain)}} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, bob := originsRig(t)
+			r.must(r.putWith("/s3/b", "secrets"))
+			r.must(r.putWith("/s3/b", "secrets/x"))
+			r.opens(bob, dfs.Forbidden, alias)
+			for _, c := range replace(r) {
+				r.must(c)
+			}
+			r.purgeAndRestart()
+			r.opens(bob, dfs.NotFound, alias)
+			r.as(bob, dfs.NotFound, &Restore{r.lastTrashed(), r.path("/out")})
+			r.must(&Restore{r.lastTrashed(), r.path("/out")})
+			r.opens(bob, "", "/out")
+		})
+	}
+}
+
+func TestPartsDoNotHoldALockedBucket(t *testing.T) {
+	for level, want := range map[uint64]dfs.Code{GrantsLevel: dfs.Retained, originsLevel: ""} {
+		r := savesRig(t, level)
+		for _, bucket := range []string{"/parts", "/both"} {
+			r.mkdir(bucket)
+			r.must(&SetBucket{r.path(bucket), dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true}})
+			r.must(r.empty(bucket+"/.multipart/id/1", false))
+		}
+		r.must(r.putWith("/both", ".multipart/id/2"))
+		r.refused(dfs.Retained, r.toTrash("/both"))
+		r.as(access.Caller{}, want, r.toTrash("/parts"))
+	}
 }

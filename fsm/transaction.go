@@ -43,9 +43,21 @@ func (tx *transaction) dropSettings(id uint64) {
 const maxAnnounced = 1024
 
 func (tx *transaction) emit(e event.Event) {
+	if e.Type != event.Rename && tx.isFolderFile(Entry{Path: e.Path.String()}) {
+		e = event.Event{Type: event.Attributes, Path: e.Path.Parent()}
+	}
 	if tx.level >= NamespaceLevel {
 		tx.events.Add(e)
 	}
+}
+
+// emitDelete tells that n has left a path.
+func (tx *transaction) emitDelete(n *tree.Inode, path dfs.Path) {
+	if n.IsFolder() && tx.level >= foldersLevel {
+		tx.emit(event.Event{Type: event.Attributes, Path: path.Parent()})
+		return
+	}
+	tx.emit(event.Event{Type: event.Delete, Path: path})
 }
 
 // emitFile tells of a file that has taken the place of old, which may be nil.
@@ -113,7 +125,7 @@ func (tx *transaction) supersession(path dfs.Path, trash bool) tree.Supersession
 // remove frees the name of n, which is at path, for good or into the trash.
 func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
 	tx.tree.Supersede(n.Place(), nil, tx.supersession(path, trash))
-	tx.emit(event.Event{Type: event.Delete, Path: path})
+	tx.emitDelete(n, path)
 	tx.notifyRemoved(path, n)
 	remembered := n.Directory && tx.level >= originsLevel && tx.tree.Remembers(n.ID)
 	if n.Directory && !trash && !remembered {

@@ -106,6 +106,9 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 	default:
 		live, trash = v.state.tree.Usage(n.Inode)
 		quota = v.state.tree.QuotaOf(n.Inode)
+		if v.state.level >= foldersLevel && quota.Files == 0 { // a quota counts them, and is shown with what it counts
+			live.Files -= v.state.tree.FoldersBelow(n.ID)
+		}
 	}
 	return live, trash, quota, err
 }

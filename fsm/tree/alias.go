@@ -68,6 +68,9 @@ func (n *Inode) rest() string {
 	return n.Name
 }
 
+// IsFolder tells whether n is the empty file for the key of its own directory, which ends in a slash.
+func (n *Inode) IsFolder() bool { return n.Name == aliasMark && n.Size == 0 && n.rest() == "" }
+
 // Aliases calls fn with the files of a directory, also in a snapshot, whose names begin like an alias
 // and come after a name, until it returns false. The rest of one that is no alias is its name.
 func (t *Tree) Aliases(path dfs.Path, after string, fn func(name, rest string) bool) error {

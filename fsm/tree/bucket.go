@@ -223,8 +223,13 @@ func (t *Tree) HoldsObjectLock(dir *Inode) bool {
 	return t.findBucket(dir, func(b *bucket) bool { return b.ObjectLock }) != nil
 }
 
+// hasVersions took the parts of multipart uploads for versions before KeepsOrigins.
 func (t *Tree) hasVersions(b *bucket) bool {
-	return t.accounts.below.of(b.dir).Files > 0 || t.byKey.anyVersion(b.dir) != nil
+	files := t.accounts.below.of(b.dir).Files
+	if uploads := t.Child(b.dir, dfs.MultipartDir); uploads != nil && t.KeepsOrigins {
+		files -= t.accounts.below.of(uploads.ID).Files
+	}
+	return files > 0 || t.byKey.anyVersion(b.dir) != nil
 }
 
 // checkArrival is CheckDeparture for the place that n is moved or copied to.

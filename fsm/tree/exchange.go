@@ -19,8 +19,13 @@ func (t *Tree) Exchange(a, b *Inode, pathA, pathB dfs.Path) error {
 	b = t.arriving(b)
 	t.remove(a)
 	t.remove(b)
-	t.insertAs(*a, b)
-	t.insertAs(*b, a)
+	aliasAtB := t.insertAs(*a, b)
+	aliasAtA := t.insertAs(*b, a)
+	for _, alias := range []*Inode{aliasAtB, aliasAtA} {
+		if alias != nil {
+			t.displace(nil, t.Child(alias.Parent, alias.Name), t.moment.Clock)
+		}
+	}
 	return nil
 }
 
@@ -33,15 +38,17 @@ func (t *Tree) checkExchange(n, other *Inode, path dfs.Path) error {
 }
 
 // insertAs gives n the name that old had. A file also takes over the S3 key of that name.
-func (t *Tree) insertAs(n Inode, old *Inode) {
+// It returns the alias that had the key, or nil.
+func (t *Tree) insertAs(n Inode, old *Inode) (alias *Inode) {
 	n.Parent, n.Name = old.Parent, old.Name
 	if n.isObject() {
 		rest := old.restUnder(old.Name)
 		n.setObject(object{rest: rest})
-		if alias := t.fileOf(n.Parent, n.Name); alias != nil && rest == "" { // old was a directory or a link
-			t.displace(nil, alias, 0)
+		if rest == "" {
+			alias = t.fileOf(n.Parent, n.Name)
 		}
 	}
 	t.insert(&n)
 	t.widen(n.Parent, n.Depth().Under(n.Name))
+	return alias
 }

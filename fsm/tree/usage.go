@@ -49,14 +49,17 @@ func (n *Inode) own() dfs.Usage {
 type accounts struct {
 	below   totals // what lies in each directory
 	trashed totals // what each pays for in the trash
+	folders totals // the files in below that are folders; only queries read it
 	quotas  ordered.Map[uint64, *quota]
 }
 
 func newAccounts() accounts {
-	return accounts{newTotals(), newTotals(), ordered.NewMap[uint64, *quota]()}
+	return accounts{newTotals(), newTotals(), newTotals(), ordered.NewMap[uint64, *quota]()}
 }
 
-func (a accounts) copy() accounts { return accounts{a.below.copy(), a.trashed.copy(), a.quotas.Copy()} }
+func (a accounts) copy() accounts {
+	return accounts{a.below.copy(), a.trashed.copy(), a.folders.copy(), a.quotas.Copy()}
+}
 
 func (a *accounts) bytes() int64 {
 	return int64(a.below.Len()+a.trashed.Len()+a.quotas.Len()) * recordBytes
@@ -66,12 +69,25 @@ func (a *accounts) bytes() int64 {
 func (a *accounts) add(live *index, trash *trashBin, n *Inode) {
 	by := a.weigh(n)
 	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
+	a.countFolders(live, n, 1)
 }
 
 // remove undoes add.
 func (a *accounts) remove(live *index, trash *trashBin, n *Inode) {
 	by := a.weigh(n).Negated()
 	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
+	a.countFolders(live, n, -1)
+}
+
+// countFolders adds or subtracts the folders that n is or holds, for the directories above it.
+func (a *accounts) countFolders(live *index, n *Inode, sign int64) {
+	count := a.folders.of(n.ID).Files
+	if n.IsFolder() {
+		count = 1
+	}
+	if count > 0 {
+		live.climb(n.Parent, func(dir uint64) { a.folders.add(dir, dfs.Usage{Files: sign * count}) })
+	}
 }
 
 // open sets the total of a new directory whose content the directories above it already count.
@@ -346,4 +362,15 @@ func (t *Tree) CheckRoomExactly(at Place, n, freed *Inode) error {
 }
 
 // Recount computes all totals from the inodes of a valid tree.
-func (t *Tree) Recount() { t.accounts.recount(&t.index, &t.trash, &t.history) }
+func (t *Tree) Recount() {
+	t.accounts.recount(&t.index, &t.trash, &t.history)
+	t.accounts.folders = newTotals()
+	for marked := range t.byKey.marked.Scan {
+		if marked.IsFolder() {
+			t.accounts.countFolders(&t.index, marked.Inode, 1)
+		}
+	}
+}
+
+// FoldersBelow returns how many of the files in the Usage of a directory are folders.
+func (t *Tree) FoldersBelow(dir uint64) int64 { return t.accounts.folders.of(dir).Files }

@@ -51,6 +51,9 @@ func (t *Tree) makeVersions(at Place, next *Inode, how *Supersession) *Inode {
 		rest = o.rest[1:]
 	} else if twin := t.fileIn(at, rest); twin != nil && twin != old && twin != next {
 		t.displace(b, twin, how.Now)
+		if twin.ID == next.ID { // a hard link, whose count may have changed
+			next = t.Child(next.Parent, next.Name)
+		}
 	}
 	if b != nil {
 		t.stamp(b, t.keyAt(b, at.deepest, at.Missing, rest), &o, how.Lock, how.Now)
@@ -102,14 +105,18 @@ func (t *Tree) restAt(at Place, file *Inode) string {
 }
 
 // displace takes its key from an alias, because a file is made under the plain name. The alias
-// becomes a noncurrent version; in a bucket without any, which may be nil, an ordinary file.
+// becomes a noncurrent version. Without a versioned bucket it goes into the admins' trash; before
+// KeepsOrigins it became an ordinary file, which no deny of its key covers.
 func (t *Tree) displace(b *bucket, alias *Inode, now int64) {
-	if b == nil {
+	switch path := t.PathTo(alias); {
+	case b != nil:
+		t.archive(b, alias, now)
+		t.Discard(alias)
+	case t.KeepsOrigins && !path.IsZero():
+		t.MoveToTrash(alias, path, "", now)
+	default:
 		t.withObject(alias, func(o *object) { o.rest = "" })
-		return
 	}
-	t.archive(b, alias, now)
-	t.Discard(alias)
 }
 
 // SetWriter says who edits a file, which is in no tree, in place. The writer is a random number that

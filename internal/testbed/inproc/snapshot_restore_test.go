@@ -176,3 +176,16 @@ func TestFoldersOfAVersionedBucketAreRestoredCopiedAndMoved(t *testing.T) {
 	must(c.CopyAll(ctx, "/plain/d", "/b/d", client.Placing{}))
 	expect("a copy", "/b")
 }
+
+func TestSnapshotRestoreRemovesAnAliasFirst(t *testing.T) {
+	t.Parallel()
+	_, c := inproc.Run(t, 1, 2)
+	ctx := t.Context()
+	inproc.Put(t, c, "/b/a", nil)
+	taken := c.TakeSnapshot(ctx, "/b", "s")
+	_, put := c.Bucket("/b").Put(ctx, "a/x", strings.NewReader(""), client.PutObjectOptions{})
+	steps, planned := c.PlanRestore(ctx, "/b", "s")
+	if err := errors.Join(taken, put, planned, c.RestoreSnapshot(ctx, "/b", "s")); err != nil || len(steps) != 2 || steps[0].Path != "/b/~s3~a" {
+		t.Errorf("the steps are %+v: %v", steps, err)
+	}
+}
