@@ -13,10 +13,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
-
-const maxPolicy = 20 << 10 // bytes, as in S3
 
 func (c *call) bucket() client.Bucket { return c.client.Bucket(c.path()) }
 
@@ -105,7 +104,7 @@ func (c *call) days(name string) (uint16, error) {
 
 // setBucketPolicy takes the policy as the body; an empty one removes it.
 func setBucketPolicy(c *call) (any, error) {
-	body, err := pace.Body(c.w, c.r, maxPolicy, nil, 0)
+	body, err := pace.Body(c.w, c.r, iam.MaxBucketPolicy, nil, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ func withACL(n *tree.Inode, acl string) (*tree.Inode, error) {
 	if acl == "" {
 		return &changed, nil
 	}
-	attributes, err := dfs.NewAttributes(map[string]string{iam.AttrACL: acl})
+	attributes, err := dfs.NewAttributes(map[string]string{dfs.AttrACL: acl})
 	if err == nil {
 		attributes, err = n.Attributes().Change(attributes, nil)
 	}

@@ -49,7 +49,7 @@ func (tx *transaction) checkLinked(n *tree.Inode, from, to dfs.Path) error {
 // checkOwnAttributes judges the tags and the ACL of a file as if they were set at path.
 func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
 	refusal := tx.acting.demandTagsOf(n, path)
-	text, _ := n.Attributes().Get(iam.AttrACL)
+	text, _ := n.Attributes().Get(dfs.AttrACL)
 	switch acl, err := iam.ParseACL(text); {
 	case err != nil: // it allows nothing
 		return refusal
@@ -120,24 +120,9 @@ func (v View) demandBucketsOf(top *tree.Inode, from, to dfs.Path) error {
 	return dfs.Errorf(dfs.Forbidden, "key %s may not do this: %s is or holds a bucket with access settings or object lock; copy it, or ask for the grant own:%s", v.Key(), from, to)
 }
 
-// holdsAccessSettings goes through the names below top or through all buckets, whichever are fewer.
 func (s *tables) holdsAccessSettings(top *tree.Inode) bool {
-	configured := func(dir *tree.Inode) bool {
-		b := s.buckets.Get(dir.ID)
+	return tree.Holds(&s.tree, top, s.buckets.All, s.buckets.Len(), func(dir uint64) bool {
+		b := s.buckets.Get(dir)
 		return b != nil && b.Bytes() > 0
-	}
-	if configured(top) {
-		return true
-	}
-	if found, known := s.tree.SearchBelow(top, s.buckets.Len(), configured); known {
-		return found
-	}
-	for id, b := range s.buckets.All {
-		for dir, _ := s.tree.DirectoryByID(id); dir != nil && b.Bytes() > 0; dir, _ = s.tree.DirectoryByID(dir.Parent) {
-			if dir.ID == top.ID {
-				return true
-			}
-		}
-	}
-	return false
+	})
 }

@@ -78,11 +78,11 @@ func TestACopyHasNoACL(t *testing.T) {
 		if level >= GrantsLevel {
 			r.must(&SetBucketAccess{r.path("/scratch"), iam.SettingOwnership, iam.ObjectWriter})
 		}
-		r.must(r.set("/scratch/d/sub/deep/file", iam.AttrACL, ":public-read"))
+		r.must(r.set("/scratch/d/sub/deep/file", dfs.AttrACL, ":public-read"))
 		r.copyAll("/scratch/d/sub/deep/file", "/scratch/file")
 		r.copyAll("/scratch/d/sub", "/scratch/tree")
 		for name, want := range map[string]bool{"d/sub/deep/file": true, "file": level < GrantsLevel, "tree/deep/file": level < GrantsLevel} {
-			if _, has := r.stat("/scratch/" + name).Attributes.Get(iam.AttrACL); has != want {
+			if _, has := r.stat("/scratch/" + name).Attributes.Get(dfs.AttrACL); has != want {
 				t.Errorf("%s has an ACL: %t", name, has)
 			}
 		}
@@ -98,8 +98,8 @@ func TestAMoveBringsNoACLThatCouldNotBeSet(t *testing.T) {
 		r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
 		r.must(r.setting(setting, value))
 		r.as(writer, "", &CreateBucket{Path: r.path("/s3/own"), Ownership: iam.ObjectWriter})
-		r.as(writer, "", r.putWith("/s3/own", "d/f", iam.AttrACL, ":public-read"))
-		r.as(writer, "", r.putWith("/s3/own", "g", iam.AttrACL, ":public-read"))
+		r.as(writer, "", r.putWith("/s3/own", "d/f", dfs.AttrACL, ":public-read"))
+		r.as(writer, "", r.putWith("/s3/own", "g", dfs.AttrACL, ":public-read"))
 		r.as(writer, "", r.toTrash("/s3/own/g"))
 		r.as(writer, "", r.link("/t12/f", "/s3/own/link"))
 		for _, c := range []Command{
@@ -137,7 +137,7 @@ func TestABucketIsNotChangedAsAnObject(t *testing.T) {
 			} {
 				r.as(k, dfs.Forbidden, c)
 			}
-			r.as(k, "", r.putWith("/s3/b", "dir/", dfs.AttrETag, "x", iam.AttrTags, "a=b"))
+			r.as(k, "", r.putWith("/s3/b", "dir/", dfs.AttrETag, "x", dfs.AttrTags, "a=b"))
 			r.as(k, "", &DeleteObject{ObjectRef: r.keyRef("dir/")})
 		}
 
@@ -168,16 +168,16 @@ func TestNoTagsComeWhereTheyAreDenied(t *testing.T) {
 	writer, p := r.key("writer", "write:/"), r.path
 	r.must(r.setting(iam.SettingPolicy, policy(`Deny * s3:PutObjectTagging b/* {"StringNotEquals":{"s3:RequestObjectTag/class":"plain"}}`)))
 	for tags, want := range map[string]dfs.Code{"class=public": dfs.Forbidden, "class=plain": "", "": ""} {
-		key, set := "k"+tags, attributes(t, iam.AttrTags, tags, dfs.AttrETag, "x")
+		key, set := "k"+tags, attributes(t, dfs.AttrTags, tags, dfs.AttrETag, "x")
 		to := "/s3/b/" + key
 		put, late := r.empty(to+"1", false), begin(p(to+"2"), 0)
 		put.Terms, late.Terms = &dfs.Terms{Attributes: set}, new(dfs.Terms)
-		r.must(r.putWith("/t1", "g", iam.AttrTags, tags))
-		r.must(r.putWith("/t1", "h", iam.AttrTags, tags))
+		r.must(r.putWith("/t1", "g", dfs.AttrTags, tags))
+		r.must(r.putWith("/t1", "h", dfs.AttrTags, tags))
 		r.as(writer, "", r.toTrash("/t1/h"))
 		for _, c := range []Command{
-			r.putWith("/s3/b", key, iam.AttrTags, tags), put, &Commit{Upload: r.as(writer, "", late).Upload, Final: true, Terms: put.Terms},
-			&Mkdir{p("/s3/b/.multipart/" + key), true, &MkdirTerms{Attributes: attributes(t, dfs.AttrUploadKey, key, iam.AttrTags, tags)}},
+			r.putWith("/s3/b", key, dfs.AttrTags, tags), put, &Commit{Upload: r.as(writer, "", late).Upload, Final: true, Terms: put.Terms},
+			&Mkdir{p("/s3/b/.multipart/" + key), true, &MkdirTerms{Attributes: attributes(t, dfs.AttrUploadKey, key, dfs.AttrTags, tags)}},
 			&Mkdir{p(to + "3"), false, &MkdirTerms{Attributes: set}}, &MakeNode{At: r.ref(to + "4"), Attributes: set},
 			&Copy{From: p("/t1/g"), To: p(to + "5")}, r.move("/t1/g", to+"6"), &Restore{r.lastTrashed(), p(to + "7")},
 		} {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 func TestLinkOfAnOpenFileThatWasEmptiedFromTheTrash(t *testing.T) {
@@ -47,5 +46,5 @@ func TestTheACLOfADeletedFileIsJudged(t *testing.T) {
 	writer := r.key("writer", "write:/s3")
 	session := r.as(writer, "", &TakeLease{Seconds: 30}).ID
 	inode := r.as(writer, "", &MakeNode{At: dfs.Ref{Dir: r.ref("/s3/b/f").Dir}, Session: session}).ID
-	r.as(writer, dfs.ACLsDisabled, &Write{Target: Target{r.path("/s3/b/f"), inode}, Attributes: attributes(t, iam.AttrACL, ":public-read")})
+	r.as(writer, dfs.ACLsDisabled, &Write{Target: Target{r.path("/s3/b/f"), inode}, Attributes: attributes(t, dfs.AttrACL, ":public-read")})
 }

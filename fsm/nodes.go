@@ -8,7 +8,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // The commands of a mount name a directory by its inode. Each finds the path that the directory
@@ -153,7 +152,7 @@ func (c *MakeNode) permit(v View) error {
 func (c *MakeNode) grows() bool { return true }
 
 func (c *MakeNode) settleACL(tx *transaction) error {
-	if _, wished := c.Attributes.Get(iam.AttrACL); !wished {
+	if _, wished := c.Attributes.Get(dfs.AttrACL); !wished {
 		return nil
 	}
 	dir, err := tx.locate(tx.acting, dfs.Ref{Dir: c.At.Dir})
@@ -368,7 +367,7 @@ func (c *ChangeNode) permit(v View) error {
 func (c *ChangeNode) grows() bool { return true }
 
 func (c *ChangeNode) settleACL(tx *transaction) error {
-	if _, wished := c.Set.Get(iam.AttrACL); wished {
+	if _, wished := c.Set.Get(dfs.AttrACL); wished {
 		if f, err := tx.findLive(tx.acting, dfs.RightWrite, c.At); err == nil {
 			return tx.settleACL(&c.Set, f.path, f.Inode)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// The ACL of an object is the attribute iam.AttrACL, so it belongs to the version and follows it.
+// The ACL of an object is the attribute dfs.AttrACL, so it belongs to the version and follows it.
 // What a caller sends under that name is a wish: settleACL checks it and fills in the owner.
 
 // aclCommand is a command that brings attributes. From level 6 on, settleACL rewrites them between
@@ -17,7 +17,7 @@ import (
 type aclCommand interface{ settleACL(*transaction) error }
 
 func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
-	if _, wished := attributes.Get(iam.AttrACL); wished {
+	if _, wished := attributes.Get(dfs.AttrACL); wished {
 		if n, path, err := tx.present(t); err == nil { // also a deleted file, which may get a name again
 			key := t.Path.Name()
 			if !path.IsZero() {
@@ -37,7 +37,7 @@ func (tx *transaction) settleWrite(path dfs.Path, terms *dfs.Terms) error {
 	if terms == nil {
 		return nil
 	}
-	_, wished := terms.Attributes.Get(iam.AttrACL)
+	_, wished := terms.Attributes.Get(dfs.AttrACL)
 	bucket, key := path.Parent(), path.Name()
 	switch {
 	case !wished && (tx.buckets.ObjectACLs == 0 || terms.Object == nil):
@@ -55,7 +55,7 @@ func (tx *transaction) settleWrite(path dfs.Path, terms *dfs.Terms) error {
 // demandSharing refuses an ACL for others that comes with content, where a policy denies setting one.
 // The record n is nil for a new object.
 func (tx *transaction) demandSharing(settled dfs.Attributes, bucket dfs.Path, key string, n *tree.Inode) error {
-	text, _ := settled.Get(iam.AttrACL)
+	text, _ := settled.Get(dfs.AttrACL)
 	if acl, err := iam.ParseACL(text); err != nil || acl.OnlyFor(string(tx.acting.Key())) {
 		return err
 	}
@@ -64,11 +64,11 @@ func (tx *transaction) demandSharing(settled dfs.Attributes, bucket dfs.Path, ke
 
 // settleACL is for an object at or in path. Old is the record that keeps its owner; nil for a new one.
 func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old *tree.Inode) error {
-	text, wished := attributes.Get(iam.AttrACL)
+	text, wished := attributes.Get(dfs.AttrACL)
 	if !wished && tx.buckets.ObjectACLs == 0 {
 		return nil
 	}
-	*attributes = attributes.Without(iam.AttrACL)
+	*attributes = attributes.Without(dfs.AttrACL)
 	acl, err := iam.ParseACL(text)
 	scopes, bucket, writer := tx.scopesOf(path), new(iam.Bucket), string(tx.acting.Key())
 	if len(scopes) > 0 {
@@ -86,7 +86,7 @@ func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old 
 		return err
 	}
 	if acl.Owner = writer; old != nil {
-		text, _ := old.Attributes().Get(iam.AttrACL)
+		text, _ := old.Attributes().Get(dfs.AttrACL)
 		before, _ := iam.ParseACL(text) // what is no ACL has no owner
 		acl.Owner = before.Owner
 	} else if writer == bucket.Owner || bucket.Ownership == iam.OwnerPreferred && acl.Canned == iam.BucketOwnerFullControl {
@@ -95,7 +95,7 @@ func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old 
 	if old == nil && acl.Owner == "" && acl.Canned == iam.Private {
 		return nil // which is what no attribute says
 	}
-	settled, err := dfs.NewAttributes(map[string]string{iam.AttrACL: acl.String()})
+	settled, err := dfs.NewAttributes(map[string]string{dfs.AttrACL: acl.String()})
 	if err == nil {
 		*attributes, err = attributes.Change(settled, nil)
 	}

@@ -366,7 +366,7 @@ func (c *UpdateObject) permit(v View) (err error) {
 func (c *UpdateObject) grows() bool { return c.Set != "" }
 
 func (c *UpdateObject) settleACL(tx *transaction) error {
-	if _, wished := c.Set.Get(iam.AttrACL); wished {
+	if _, wished := c.Set.Get(dfs.AttrACL); wished {
 		if slot, err := tx.tree.Locate(c.Bucket, c.Key); err == nil && tx.tree.Version(&slot, c.Version) != nil {
 			return tx.settleACL(&c.Set, slot.Dir, tx.tree.Version(&slot, c.Version))
 		}

@@ -206,7 +206,7 @@ func TestAnAllowGivesNoMoreThanItSays(t *testing.T) {
 	for _, c := range []Command{
 		appending, &DeleteObject{ObjectRef: r.keyRef("open/f")}, &DeleteSnapshot{p("/s3/b/open"), "s"}, r.setting(iam.SettingPolicy, ""),
 		r.set("/s3/b/open", dfs.AttrLifecycle, "[]"), r.putWith("/s3/b", "dir/", dfs.AttrLifecycle, "[]"), &Rename{From: p("/s3/b/secret/f"), To: p("/s3/b/open/g")},
-		&UpdateObject{ObjectRef: r.keyRef("secret/f"), Set: attributes(t, iam.AttrACL, ":public-read", "k", "v")},
+		&UpdateObject{ObjectRef: r.keyRef("secret/f"), Set: attributes(t, dfs.AttrACL, ":public-read", "k", "v")},
 	} {
 		if r.view(ann).Permit(c) == nil {
 			t.Errorf("ann may ask for %T %+v", c, c)
@@ -263,16 +263,16 @@ func TestWhoOwnsABucket(t *testing.T) {
 func TestObjectACLsCountOnlyWhereTheyWereAskedFor(t *testing.T) {
 	r := policyRig(t)
 	writer, other := r.key("writer", "write:/s3"), r.key("other")
-	public := func(key string) Command { return r.putWith("/s3/b", key, iam.AttrACL, "other:public-read") }
+	public := func(key string) Command { return r.putWith("/s3/b", key, dfs.AttrACL, "other:public-read") }
 	r.as(writer, "", public("before"))
-	r.as(writer, dfs.ACLsDisabled, &UpdateObject{ObjectRef: r.keyRef("before"), Set: attributes(t, iam.AttrACL, ":public-read")})
-	r.as(writer, "", &UpdateObject{ObjectRef: r.keyRef("before"), Set: attributes(t, iam.AttrACL, ":private")})
+	r.as(writer, dfs.ACLsDisabled, &UpdateObject{ObjectRef: r.keyRef("before"), Set: attributes(t, dfs.AttrACL, ":public-read")})
+	r.as(writer, "", &UpdateObject{ObjectRef: r.keyRef("before"), Set: attributes(t, dfs.AttrACL, ":private")})
 	r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
 	r.as(writer, "", public("after"))
 	r.reads(stranger, dfs.Unauthenticated, "before")
 	r.reads(stranger, "", "after")
-	r.as(other, dfs.NotFound, &UpdateObject{ObjectRef: r.keyRef("after"), Set: attributes(t, iam.AttrACL, ":private")}) // it was only named as the owner
-	r.as(writer, dfs.Invalid, r.putWith("/s3/b", "k", iam.AttrACL, ":READ=nobody"))
+	r.as(other, dfs.NotFound, &UpdateObject{ObjectRef: r.keyRef("after"), Set: attributes(t, dfs.AttrACL, ":private")}) // it was only named as the owner
+	r.as(writer, dfs.Invalid, r.putWith("/s3/b", "k", dfs.AttrACL, ":READ=nobody"))
 	r.must(r.setting(iam.SettingBlock, iam.Block{BlockPublicAcls: true, IgnorePublicAcls: true}.String()))
 	r.as(writer, dfs.Forbidden, public("blocked"))
 	r.reads(stranger, dfs.Unauthenticated, "after")
@@ -284,13 +284,13 @@ func TestObjectACLsCountOnlyWhereTheyWereAskedFor(t *testing.T) {
 
 func TestAnUploadSetsNoACLThatIsDenied(t *testing.T) {
 	r := policyRig(t)
-	writer, public := r.key("writer", "write:/s3"), attributes(t, iam.AttrACL, ":public-read")
+	writer, public := r.key("writer", "write:/s3"), attributes(t, dfs.AttrACL, ":public-read")
 	r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
 	r.must(r.setting(iam.SettingPolicy, policy("Deny * s3:PutObjectAcl b/secret/*")))
-	r.as(writer, dfs.Forbidden, r.putWith("/s3/b", "secret/g", iam.AttrACL, ":public-read"))
+	r.as(writer, dfs.Forbidden, r.putWith("/s3/b", "secret/g", dfs.AttrACL, ":public-read"))
 	r.as(writer, dfs.Forbidden, &Write{Target: Target{Path: r.path("/s3/b/secret/f")}, Attributes: public})
 	r.as(writer, "", r.putWith("/s3/b", "secret/g"))
-	r.as(writer, "", r.putWith("/s3/b", "open/g", iam.AttrACL, ":public-read"))
+	r.as(writer, "", r.putWith("/s3/b", "open/g", dfs.AttrACL, ":public-read"))
 }
 
 func TestABucketInsideReleasesNoLock(t *testing.T) {
@@ -330,10 +330,10 @@ func TestAWriteSetsNoAttributeThatIsDenied(t *testing.T) {
 		return &Write{Target: Target{Path: r.path("/s3/b/open/f")}, Attributes: attributes(t, pairs...)}
 	}
 	r.must(r.setting(iam.SettingOwnership, iam.ObjectWriter))
-	r.as(writer, "", write(iam.AttrTags, "a=b", iam.AttrACL, ":private"))
+	r.as(writer, "", write(dfs.AttrTags, "a=b", dfs.AttrACL, ":private"))
 	r.must(r.setting(iam.SettingPolicy, policy("Deny * s3:PutObjectAcl b/*", "Deny * s3:PutObjectTagging b/*")))
-	r.as(writer, dfs.Forbidden, write(iam.AttrACL, ":public-read"))
-	r.as(writer, dfs.Forbidden, write(iam.AttrTags, "a=c"))
+	r.as(writer, dfs.Forbidden, write(dfs.AttrACL, ":public-read"))
+	r.as(writer, dfs.Forbidden, write(dfs.AttrTags, "a=c"))
 	r.as(writer, "", write("k", "v"))
 }
 

@@ -58,10 +58,10 @@ func (v View) demandTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Right) 
 // of record means nothing there.
 var attributeActions = map[bool]map[string]string{
 	true: {
-		dfs.AttrLifecycle: "s3:PutLifecycleConfiguration", dfs.AttrCORS: "s3:PutBucketCORS", iam.AttrTags: "s3:PutBucketTagging",
+		dfs.AttrLifecycle: "s3:PutLifecycleConfiguration", dfs.AttrCORS: "s3:PutBucketCORS", dfs.AttrTags: "s3:PutBucketTagging",
 		"s3-encryption": "s3:PutEncryptionConfiguration",
 	},
-	false: {iam.AttrTags: iam.PutObjectTagging, iam.AttrACL: iam.PutObjectACL},
+	false: {dfs.AttrTags: iam.PutObjectTagging, dfs.AttrACL: iam.PutObjectACL},
 }
 
 // attributeActionsOf returns the actions of a change of attributes, each once. "" stands for the
@@ -103,7 +103,7 @@ func (v View) demandSettings(path dfs.Path, set dfs.Attributes, remove ...string
 		case "":
 		case attributeActions[true][dfs.AttrLifecycle]: // the rules also reach the buckets below
 			err = cmp.Or(err, v.undenied(v.requestTree(action, dfs.RightWrite, path, dir)))
-		case attributeActions[true][iam.AttrTags]:
+		case attributeActions[true][dfs.AttrTags]:
 			if dir == nil || v.state.buckets.Get(dir.ID) == nil && !v.AboveBuckets(path.Parent()) {
 				continue // those of a new bucket, or of an object
 			}
@@ -141,7 +141,7 @@ func (v View) demandFolder(bucket dfs.Path, key string, set dfs.Attributes) erro
 
 // demandTags refuses tags that come with an object, where a policy denies setting them.
 func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string) error {
-	tags, _ := attributes.Get(iam.AttrTags)
+	tags, _ := attributes.Get(dfs.AttrTags)
 	if tags == "" {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string)
 
 // demandTagsAt is demandTags by path. A file that replaces an alias takes over its key.
 func (v View) demandTagsAt(attributes dfs.Attributes, path dfs.Path) error {
-	if _, tagged := attributes.Get(iam.AttrTags); !tagged {
+	if _, tagged := attributes.Get(dfs.AttrTags); !tagged {
 		return nil
 	}
 	key := path.Name()

@@ -94,7 +94,7 @@ func (r Rights) ask(q *Request, key *Key) iam.Request {
 		asked.Principal = string(key.ID)
 	}
 	if q.Object != nil {
-		tags, _ := q.Object.Get(iam.AttrTags)
+		tags, _ := q.Object.Get(dfs.AttrTags)
 		asked.Tags = &tags
 	}
 	return asked

@@ -62,10 +62,7 @@ func (n *Inode) rest() string {
 	if n.Directory {
 		return n.Name + "/"
 	}
-	if rest := n.restUnder(n.Name); rest != "" {
-		return rest[1:]
-	}
-	return n.Name
+	return n.KeyUnder(n.Name)
 }
 
 // IsFolder tells whether n is the empty file for the key of its own directory, which ends in a slash.

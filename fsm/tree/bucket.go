@@ -3,6 +3,7 @@ package tree
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/document"
@@ -96,13 +97,9 @@ func (s *Slot) Config() dfs.BucketConfig {
 // BucketAround returns the settings of the versioned bucket that path is or would lie in, and its
 // path; zero values if there is none.
 func (t *Tree) BucketAround(path dfs.Path) (dfs.BucketConfig, dfs.Path) {
-	dir, names := t.root(), path.Names()
-	for i, name := range names {
-		if dir = t.Child(dir.ID, name); dir == nil || !dir.Directory {
-			break
-		}
-		if b := t.buckets.get(dir.ID); b != nil {
-			for range len(names) - 1 - i {
+	for i, dir := range t.directoriesOn(path) {
+		if b := t.buckets.get(dir); b != nil {
+			for range len(path.Names()) - 1 - i {
 				path = path.Parent()
 			}
 			return b.BucketConfig, path
@@ -111,31 +108,30 @@ func (t *Tree) BucketAround(path dfs.Path) (dfs.BucketConfig, dfs.Path) {
 	return dfs.BucketConfig{}, dfs.Path{}
 }
 
-// findBucket returns a bucket in or at top that match accepts, or nil. It goes through the names
-// below top or through all buckets, whichever are fewer.
-func (t *Tree) findBucket(top *Inode, match func(*bucket) bool) (found *bucket) {
-	accept := func(dir *Inode) bool {
-		if b := t.buckets.get(dir.ID); b != nil && match(b) {
-			found = b
-		}
-		return found != nil
+// Holds tells whether match accepts top or a directory below it. It accepts only those of a table
+// with count entries, so Holds goes through the names below top or through the table, whichever are fewer.
+func Holds[V any](t *Tree, top *Inode, table iter.Seq2[uint64, V], count int, match func(dir uint64) bool) bool {
+	if match(top.ID) {
+		return true
 	}
-	if t.buckets.Len() == 0 || accept(top) {
+	found, known := t.SearchBelow(top, count, func(dir *Inode) bool { return match(dir.ID) })
+	if known {
 		return found
 	}
-	if _, known := t.SearchBelow(top, t.buckets.Len(), accept); known {
-		return found
-	}
-	for _, b := range t.buckets.Scan {
-		if found == nil && match(b) {
-			t.climb(b.dir, func(dir uint64) {
-				if dir == top.ID {
-					found = b
-				}
-			})
+	for id := range table {
+		if !found && match(id) {
+			t.climb(id, func(dir uint64) { found = found || dir == top.ID })
 		}
 	}
 	return found
+}
+
+// holdsBucket tells whether top is or holds a bucket that match accepts.
+func (t *Tree) holdsBucket(top *Inode, match func(*bucket) bool) bool {
+	return Holds(t, top, t.buckets.Scan, t.buckets.Len(), func(dir uint64) bool {
+		b := t.buckets.get(dir)
+		return b != nil && match(b)
+	})
 }
 
 // SetBucket changes the settings of the directory dir, which is at path. An empty Versioning stays
@@ -165,7 +161,7 @@ func (t *Tree) checkNewBucket(dir *Inode, path dfs.Path) error {
 	switch above, _ := t.bucketOver(dir.ID); {
 	case dir.ID == Root:
 		return dfs.Errorf(dfs.Invalid, "the root cannot be versioned; choose a directory")
-	case above != nil || t.findBucket(dir, func(*bucket) bool { return true }) != nil:
+	case above != nil || t.holdsBucket(dir, func(*bucket) bool { return true }):
 		return dfs.Errorf(dfs.Invalid, "a directory above or below %s is versioned, and versioned buckets do not nest", path)
 	case t.holdsLinks(dir):
 		return dfs.Errorf(dfs.Invalid, "a file in %s has hard links, and so cannot have versions; replace it by a copy", path)
@@ -208,19 +204,19 @@ func (t *Tree) CheckDeparture(n *Inode, path dfs.Path) error {
 	if t.buckets.get(n.ID) == nil && t.Versioned(n.ID) && t.firstChild(n.ID) != nil {
 		return fileByFile(path)
 	}
-	locked := t.findBucket(n, func(b *bucket) bool { return b.ObjectLock && t.hasVersions(b) })
-	if locked != nil {
+	locked := t.holdsBucket(n, func(b *bucket) bool { return b.ObjectLock && t.hasVersions(b) })
+	if locked {
 		return dfs.Errorf(dfs.Retained, "%s is or holds a bucket with object lock that is not empty; delete all its versions first, see 'dfs versions --help'", path)
 	}
 	return nil
 }
 
 // HoldsVersions tells whether a directory is or holds a versioned bucket that is not empty.
-func (t *Tree) HoldsVersions(dir *Inode) bool { return t.findBucket(dir, t.hasVersions) != nil }
+func (t *Tree) HoldsVersions(dir *Inode) bool { return t.holdsBucket(dir, t.hasVersions) }
 
 // HoldsObjectLock tells whether a directory is or holds a bucket with object lock.
 func (t *Tree) HoldsObjectLock(dir *Inode) bool {
-	return t.findBucket(dir, func(b *bucket) bool { return b.ObjectLock }) != nil
+	return t.holdsBucket(dir, func(b *bucket) bool { return b.ObjectLock })
 }
 
 // hasVersions took the parts of multipart uploads for versions before KeepsOrigins.
@@ -237,7 +233,7 @@ func (t *Tree) checkArrival(n *Inode, at Place, path dfs.Path) error {
 	if b, _ := t.bucketOver(at.deepest); b == nil || !n.Directory {
 		return nil
 	}
-	if t.findBucket(n, func(*bucket) bool { return true }) != nil {
+	if t.holdsBucket(n, func(*bucket) bool { return true }) {
 		return dfs.Errorf(dfs.Invalid, "%s is in a versioned bucket, and versioned buckets do not nest", path)
 	}
 	if t.bucketAt(at) != nil && t.firstChild(n.ID) != nil {

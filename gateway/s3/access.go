@@ -30,11 +30,16 @@ func (b bucket) access(setting iam.Setting) (admin.BucketAccess, error) {
 		return admin.BucketAccess{}, err
 	}
 	found, err := admin.New(b.user.Client).BucketAccess(b.Context, b.dir, string(setting))
+	return found, b.hidden(err)
+}
+
+// hidden tells a bucket that is gone from one whose settings the caller may not see.
+func (b bucket) hidden(err error) error {
 	if missing(err) {
 		_, err = b.entry()
 		err = cmp.Or[error](err, s3err.ErrAccessDenied)
 	}
-	return found, err
+	return err
 }
 
 // setAccess replaces a setting of the bucket; "" removes it.
@@ -49,11 +54,7 @@ func (b bucket) setAccess(setting iam.Setting, value string) error {
 	default:
 		_, err = b.entry()
 	}
-	if missing(err) {
-		_, err = b.entry()
-		err = cmp.Or[error](err, s3err.ErrAccessDenied)
-	}
-	return err
+	return b.hidden(err)
 }
 
 // owner returns the key that made a bucket. One that nobody has made is shown as the caller's.

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
@@ -77,9 +78,9 @@ func (c *call) addACL(m s3meta.Metadata) error {
 	}
 	reached, err := c.face.gate.OnBehalf()
 	if reached && bad != nil {
-		m[iam.AttrACL] = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + s3err.From(bad).Message + ")"
+		m[dfs.AttrACL] = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + s3err.From(bad).Message + ")"
 	} else if reached {
-		m[iam.AttrACL] = acl.String()
+		m[dfs.AttrACL] = acl.String()
 	}
 	return err
 }
@@ -145,7 +146,7 @@ func (c *call) putObjectACL(acl iam.ACL) error {
 		_, err := c.version()
 		return err
 	}
-	set, err := client.NewAttributes(s3meta.Metadata{iam.AttrACL: acl.String()}.Stored())
+	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrACL: acl.String()}.Stored())
 	if err != nil {
 		return err
 	}
@@ -173,7 +174,7 @@ func (b bucket) aclOf(e client.Entry) (acl, bucketOwner string, _ error) {
 	}
 	// A caller whom only the object is shared with does not see the bucket.
 	if err != nil || found.Ownership == iam.ObjectWriter || found.Ownership == iam.OwnerPreferred {
-		acl = attribute(e, iam.AttrACL)
+		acl = attribute(e, dfs.AttrACL)
 	}
 	return acl, cmp.Or(found.Owner, nameOf(b.user)), nil
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
@@ -196,7 +195,7 @@ func (q *copyRequest) metadata(from client.Entry) s3meta.Metadata {
 	if q.replaceMetadata {
 		m = maps.Clone(q.given)
 	}
-	m[iam.AttrACL] = q.given[iam.AttrACL]
+	m[dfs.AttrACL] = q.given[dfs.AttrACL]
 	m[s3meta.AttrRedirect], m[dfs.AttrTags] = q.given[s3meta.AttrRedirect], attribute(from, dfs.AttrTags)
 	if q.replaceTags {
 		m[dfs.AttrTags] = q.given[dfs.AttrTags]

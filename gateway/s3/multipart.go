@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
@@ -164,7 +163,7 @@ func (c *call) abortUpload(u upload) error {
 
 // writeUpload writes what both listings say of one.
 func writeUpload(w *s3xml.Writer, u upload, bucketOwner string) {
-	owner := ownerIn(attribute(u.Entry, iam.AttrACL), bucketOwner)
+	owner := ownerIn(attribute(u.Entry, dfs.AttrACL), bucketOwner)
 	w.Text("UploadId", u.Name)
 	w.Account("Initiator", owner)
 	w.Account("Owner", owner)

@@ -197,7 +197,7 @@ func (c *call) postObject() error {
 		if to.RawQuery != "" {
 			to.RawQuery += "&"
 		}
-		to.RawQuery += "bucket=" + c.bucket.name + "&key=" + signature.Escape(c.key, false) + "&etag=" + signature.Escape(body.etag(), false)
+		to.RawQuery += "bucket=" + c.bucket.name + "&key=" + signature.Escape(c.key) + "&etag=" + signature.Escape(body.etag())
 		c.out.set("Location", to.String())
 		c.WriteHeader(http.StatusSeeOther)
 		return nil

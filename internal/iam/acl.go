@@ -7,12 +7,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Attributes of objects that policies look at.
-const (
-	AttrACL  = dfs.AttrACL  // as ACL.String writes it; the state machine fills in the owner
-	AttrTags = dfs.AttrTags // in the form of a URL's query
-)
-
 // The permissions of an ACL.
 const (
 	Read        = "READ"

@@ -150,7 +150,7 @@ func (b *Bucket) ACLAllows(principal, action string, object dfs.Attributes, grou
 	if b.ACL.gives(principal, bucketPermissions[action], groups) {
 		return true
 	}
-	text, ok := object.Get(AttrACL)
+	text, ok := object.Get(dfs.AttrACL)
 	if !ok || !b.ObjectACLs() {
 		return false
 	}

@@ -267,7 +267,7 @@ func (r *Request) canonicalRequest(b []byte, path, signed, hash string) []byte {
 	for name, values := range r.Query {
 		for _, value := range values {
 			if name != "X-Amz-Signature" {
-				parameters = append(parameters, field{Escape(name, false), Escape(value, false)})
+				parameters = append(parameters, field{Escape(name), Escape(value)})
 			}
 		}
 	}
@@ -364,26 +364,8 @@ func (s *chunkSigner) verify(toSign, signature string) error {
 	return nil
 }
 
-func EscapePath(path string) string { return Escape(path, true) }
+// EscapePath is Escape that keeps slashes.
+func EscapePath(path string) string { return strings.ReplaceAll(Escape(path), "%2F", "/") }
 
-// Escape percent-encodes all but the unreserved characters of RFC 3986, and perhaps the slash.
-func Escape(text string, keepSlash bool) string {
-	var out []byte
-	for i := range len(text) {
-		switch b := text[i]; {
-		case 'a' <= b && b <= 'z', 'A' <= b && b <= 'Z', '0' <= b && b <= '9', b == '-', b == '_', b == '.', b == '~', b == '/' && keepSlash:
-			if out != nil {
-				out = append(out, b)
-			}
-		default:
-			if out == nil {
-				out = append(make([]byte, 0, len(text)+16), text[:i]...)
-			}
-			out = append(out, '%', "0123456789ABCDEF"[b>>4], "0123456789ABCDEF"[b&15])
-		}
-	}
-	if out == nil {
-		return text
-	}
-	return string(out)
-}
+// Escape percent-encodes all but the unreserved characters of RFC 3986.
+func Escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
