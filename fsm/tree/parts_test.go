@@ -59,7 +59,7 @@ func TestHistoryKeepsOnlyWhatSnapshotsShow(t *testing.T) {
 		{ID: 13, Parent: Root, Name: "outside"}: false,
 		{ID: 14, Parent: dirB, Name: "later", born: h.epoch}: false,
 	} {
-		if kept := h.retire(live, n); kept != want {
+		if kept := h.retire(live, new(newPageTable()), n); kept != want {
 			t.Errorf("%s: kept = %t; want %t", n.Name, kept, want)
 		}
 	}
