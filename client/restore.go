@@ -29,8 +29,9 @@ type RestoreStep struct {
 // that lacks one fails at its first step. What has no replacement is removed last, except for an
 // alias: a file under its plain name would displace it, and a rollback could not bring it back.
 func (s *RestoreStep) rank() int {
+	plainName, isAlias := strings.CutPrefix(path.Base(s.Path), dfs.AliasPrefix)
 	switch {
-	case s.Trash && !s.Copy && strings.HasPrefix(path.Base(s.Path), dfs.AliasPrefix):
+	case s.Trash && !s.Copy && isAlias && plainName != "":
 		return -1
 	case s.Trash && s.Copy:
 		return 0

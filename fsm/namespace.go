@@ -220,7 +220,12 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 		tx.emit(event.Event{Type: event.Delete, Path: to})
 		tx.notifyRemoved(to, at.Old)
 	}
-	tx.emit(event.Event{Type: event.Rename, Path: from, To: to, Tree: n.Directory})
+	if n.IsFolder() && tx.level >= foldersLevel { // watchers know no such file
+		tx.emitDelete(n, from)
+		tx.emitContent(to, nil)
+	} else {
+		tx.emit(event.Event{Type: event.Rename, Path: from, To: to, Tree: n.Directory})
+	}
 	tx.notifyRemoved(from, n)
 	tx.notifyArrived(to, n)
 	return nil
