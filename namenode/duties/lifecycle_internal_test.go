@@ -148,7 +148,7 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: at(path)}, Set: must(dfs.NewAttributes(map[string]string{name: value}))})
 		}
 		var log strings.Builder
-		duty := &lifecycle{group: g.group()}
+		duty := &lifecycle{group: g.group(), day: day}
 		duty.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 		after := func(d time.Duration) (left []string) {
 			for time.Sleep(d); duty.clock().Before(time.Now()); { // the clock of the state goes by its entries

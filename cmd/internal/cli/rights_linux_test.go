@@ -57,6 +57,7 @@ func newRightsSite(t *testing.T) rightsSite {
 func (s rightsSite) enter(t *testing.T, way, user, key string) entrance {
 	local, empty := filepath.Join(t.TempDir(), "file"), t.TempDir()
 	succeed(t, os.WriteFile(local, []byte(newContent), 0o644))
+	succeed(t, os.Chmod(empty, 0o755)) // whatever the umask: sync would set another mode, which needs a grant
 	t.Setenv("DFS_KEY", key)
 	command := func(args ...string) error {
 		if strings.HasPrefix(way, "dry-") {
