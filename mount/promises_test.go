@@ -3,9 +3,12 @@
 package mount_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -47,6 +50,7 @@ func TestPromises(t *testing.T) {
 	b.run("trash", writesInTheTrash)
 	b.runPair("whole-appends", wholeAppends)
 	b.runPair("versions", eachSaveIsAVersion)
+	b.runPair("webhooks", eachSaveIsOneEvent)
 	b.runPair("retention", savesUnderRetention)
 	b.runPair("metadata", saveDropsMetadata)
 	b.runPair("full-quota", writeFailsAtAFullQuota)
@@ -245,6 +249,39 @@ func eachSaveIsAVersion(p pair) {
 	p.refused("a link", os.Link(p.one+"/f", p.one+"/h"), syscall.EXDEV)
 	must(p.t, os.Remove(p.two+"/g"))
 	p.wantVersions("g", 1)
+}
+
+// Events arrive in order, so one for an unfinished file would come before the one for the whole file.
+func eachSaveIsOneEvent(p pair) {
+	sizes := make(chan int, 16)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var event struct {
+			Records []struct {
+				S3 struct{ Object struct{ Size int } }
+			}
+		}
+		if err := json.NewDecoder(r.Body).Decode(&event); err != nil {
+			p.t.Error(err)
+		}
+		for _, record := range event.Records {
+			sizes <- record.S3.Object.Size
+		}
+	}))
+	p.t.Cleanup(receiver.Close)
+	const rule = `[{"id":"r","kind":"Queue","arn":"arn:dfs:sqs::hook:webhook","events":["s3:ObjectCreated:*"]}]`
+	operator := admin.New(p.Operator)
+	_, err := operator.AddWebhook(p.t.Context(), "hook", receiver.URL, "")
+	must(p.t, err, operator.SetBucketAccess(p.t.Context(), p.root, "notifications", rule))
+
+	for saves, dir := range []string{p.one, p.two, p.one} {
+		f := p.open(dir+"/f", os.O_CREATE|os.O_WRONLY|os.O_APPEND)
+		must(p.t, write(f, "a"), f.Sync(), write(f, "b"), f.Close())
+		p.WaitUntil("an event arrives", func() bool { return len(sizes) > 0 })
+		want := 2 * (saves + 1)
+		if got := <-sizes; got != want {
+			p.t.Fatalf("the event has the size %d, want %d", got, want)
+		}
+	}
 }
 
 // savesUnderRetention makes the calls of rsync -a.

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
@@ -115,6 +116,10 @@ func accessACLs(b bed, root string) {
 	must(b.t, os.Chmod(one+"/f", 0o660))
 	b.put(root+"/f", "uploaded")
 	b.hasXattr(two+"/f", accessACL, acl)
+
+	mode, err := client.NewAttributes(map[string]string{"mode": "640"})
+	must(b.t, err, b.Operator.SetAttributes(b.t.Context(), root+"/f", client.AttributeChange{Set: mode}))
+	b.hasXattr(two+"/f", accessACL, aclBytes("u::rw-,u:1234:rw-,g::---,m::r--,o::---"))
 
 	must(b.t, unix.Setxattr(two+"/f", accessACL, aclBytes("u::rw-,g::r--,o::---"), 0), read(77, 100))
 	b.hasXattr(two+"/f", accessACL, nil)
