@@ -92,6 +92,7 @@ func presign(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	link.Host = strings.TrimSuffix(link.Host, map[string]string{"http": ":80", "https": ":443"}[link.Scheme]) // as it is signed
 	link.Path = "/" + path.Base(c.path()) + "/" + key
 	accessKey := string(dfs.Anonymous) // without a secret, a gateway takes any
 	if own, err := credential.ParseKey(c.key); err == nil {
