@@ -87,7 +87,7 @@ type Duties struct {
 	Stripes  *Stripes
 	Policies *Policies
 	adopter  *adopter
-	Disks    Disks
+	Disks    *Disks
 	salvager *salvager
 	Digests  *dedup.Index
 	Tally    dedup.Tally
@@ -105,16 +105,16 @@ type Duties struct {
 func New(ctx context.Context, o Options) *Duties {
 	g := newGroup(ctx, &o)
 	d := &Duties{
-		group: g, config: o.Config,
+		group: g, config: o.Config, Disks: new(Disks),
 		Reports: newReports(g), Liveness: newLiveness(g, o.Config, o.Down), Stock: newStock(g, o.Config.UploadExpiry/2),
 		uploads: newUploads(g), healed: newHealed(g), reclaim: newReclaimer(g, o.Config, o.Deleting), progress: &progress{group: g, members: o.Members},
 	}
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
-	d.salvager = &salvager{group: g, repair: d.Repair, disks: &d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
+	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
 	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)
-	d.Stripes = newStripes(g, o.Config, d.Repair, &d.Disks)
+	d.Stripes = newStripes(g, o.Config, d.Repair, d.Disks)
 	d.Policies = &Policies{group: g, repair: d.Repair, stripes: d.Stripes}
 	d.adopter = &adopter{group: g, examine: o.Examine, repair: d.Repair, stripes: d.Stripes}
 	d.reclaim.backups = o.Backups
