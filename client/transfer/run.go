@@ -262,7 +262,10 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	j := job{it, key, r.found[it.key] != nil, progress}
 	moved, err := r.writeWithinQuota(ctx, &j)
 	staged = staged && j.to == key
-	if old == nil && client.CodeOf(err) == client.ErrExists && r.target.denied(toStage, key) != nil {
+	switch code := client.CodeOf(err); {
+	case staged && code == client.ErrOverQuota:
+		err = fmt.Errorf("%w (the previous version would stay in the trash; --permanent replaces it for good)", err)
+	case old == nil && code == client.ErrExists && r.target.denied(toStage, key) != nil:
 		err = &dfs.Error{Code: dfs.Exists, Message: r.target.path(key) + " exists; the key needs a read grant to compare it, and a write grant to replace it", Cause: err}
 	}
 	if err == nil && staged && !r.DryRun {
