@@ -37,6 +37,20 @@ func (d *driver) object(s *State) Command {
 	return all[d.rng.IntN(len(all))]
 }
 
+// restoreOrSync makes a command of an off-site restore or of a sync, for a key in the bucket.
+func (d *driver) restoreOrSync(s *State, bucket dfs.Path) Command {
+	key := []string{"anchor", "a", "b", "b/c"}[d.rng.IntN(4)]
+	file := path(d.t, bucket.String()+"/"+key)
+	marker := dfs.ArchivedVersion{Serial: 1 + d.rng.Uint64N(s.tree.NextID), Marker: true, Null: d.chance(4), Since: d.now.UnixMilli()}
+	all := []Command{
+		&TrashExpendable{Path: bucket},
+		&TrashExpendable{Path: file, Replacement: sometimes(d, 2, path(d.t, "/b"))},
+		&RestoreVersion{Bucket: bucket, Key: key, Version: marker, Replace: d.chance(2)},
+		&RestoreKey{Key: AddKey{ID: "restored", Secret: sealed, Root: dfs.Root}, Buckets: bucket},
+	}
+	return all[d.rng.IntN(len(all))]
+}
+
 // TestNoCommandDestroysALockedVersion applies random commands of every kind, by keys and by the
 // operator, to a bucket with object lock, while some leaders have clocks that are years ahead.
 func TestNoCommandDestroysALockedVersion(t *testing.T) {
@@ -54,6 +68,8 @@ func TestNoCommandDestroysALockedVersion(t *testing.T) {
 		before, command := r.m.Freeze(), d.command()
 		if d.chance(4) {
 			command = d.object(before)
+		} else if before.level >= archiveLevel && d.chance(20) {
+			command = d.restoreOrSync(before, bucket)
 		}
 		d.now = d.now.Add(time.Duration(d.rng.IntN(2000)) * time.Millisecond)
 		stamp, asked := d.now, Asked{}

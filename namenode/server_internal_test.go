@@ -35,11 +35,13 @@ func TestClasses(t *testing.T) {
 	}
 	for _, name := range []string{
 		"GET /replicas", "GET /policy", "POST /policy", "GET /cluster/stop-check", "POST /cluster/tokens/redeem", "POST /keys/import", "POST /credentials/remove",
+		"GET /export/access",
 	} {
 		want[name] = protocol.WaitingClass
 	}
 	for _, name := range []string{
 		"GET /level", "GET /cluster/tokens", "GET /keys/{id}/policy", "GET /credentials", "GET /credentials/signers", "GET /webhooks", "POST /webhooks", "POST /webhooks/remove", "POST /webhooks/skip",
+		"POST /restore/version", "POST /restore/settings", "POST /restore/key",
 	} {
 		want[name] = protocol.ClientClass
 	}
