@@ -43,8 +43,11 @@ fuzz() {
   rm "$binary"
 }
 
+# The line in which a target logs its seed is no finding.
 only_deadline() {
-  grep -q 'context deadline exceeded' "$1" && ! grep -qE 'Failing input|panic:|_test\.go:' "$1"
+  local findings
+  findings=$(grep -E 'Failing input|panic:|_test\.go:' "$1" | grep -v ': to repeat: go test ')
+  grep -q 'context deadline exceeded' "$1" && [[ -z $findings ]]
 }
 export -f fuzz only_deadline
 
