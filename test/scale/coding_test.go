@@ -260,7 +260,7 @@ func stripeMemory(t *testing.T) float64 {
 			c.AddReplica(keepers[i])
 			ledger.Chunks.Set(shard, c)
 		}
-		if err = cmp.Or(err, ledger.SealStripe(stripe, keepers, make([]dfs.Checksum, 2))); err != nil {
+		if err = cmp.Or(err, ledger.SealStripeAt(storage.Moment{}, stripe, keepers, make([]dfs.Checksum, 2))); err != nil {
 			t.Fatal(err)
 		}
 	}
