@@ -165,7 +165,7 @@ func corruptOneReplica(r *run) {
 // corruptNewFile damages each replica of a file that shares its one chunk with no other. The bad
 // bytes of two replicas are stride apart.
 func corruptNewFile(r *run, stride int64) (name string) {
-	name = r.newName("/work") // above all storage policies
+	name = r.newName("/users") // above all storage policies
 	if r.apply(route{davProtocol, alice}, putting(name, r.randomBytes(700_000))) {
 		r.settle()
 		for i, replica := range r.chunksOf(name)[0].Replicas {
@@ -225,7 +225,7 @@ func replaceServer(r *run, id string) {
 
 // fillCluster writes until there is no space. After that, deleting must make room.
 func fillCluster(r *run) {
-	dir := pick(r.random, []area{"/work/a", "/work/b"}) + "/bulk"
+	dir := pick(r.random, []area{"/users/a", "/users/b"}) + "/bulk"
 	upload := func(name string) error {
 		ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 		defer cancel()

@@ -197,7 +197,7 @@ func takeAway(r *run, losses int, claimant, dir string) {
 	when := fmt.Sprintf("without %v, which %s allows", victims, claimant)
 	r.verify(r.cluster, reports, when, r.below(dir))
 	err := eventually(patience/3, func() error {
-		if !r.apply(route{cliProtocol, alice}, putting(r.newName(cmp.Or(dir, "/work")), r.newContent())) {
+		if !r.apply(route{cliProtocol, alice}, putting(r.newName(cmp.Or(dir, "/users")), r.newContent())) {
 			return errors.New("writes fail")
 		}
 		return nil
@@ -219,7 +219,7 @@ func checkEmptyCluster(r *run) {
 	r.deleteVersions("")
 	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
 	checkExpiry(r)
-	r.must("rm", "-r", "-f", "--permanent", "/work", "/s3")
+	r.must("rm", "-r", "-f", "--permanent", "/users", "/s3")
 	emptyTrash(r)
 	if r.backups > 0 {
 		r.backUp() // chunks may be kept for the newest backup

@@ -181,15 +181,15 @@ func bucketOf(name string) string {
 func TestModelAcceptsOnlyWhatMayHaveHappened(t *testing.T) {
 	m := newModel()
 	m.expiring = true
-	m.set("/work/sure", "old", time.Now())
-	m.set("/work/torn", "old", time.Now())
-	m.suspect("/work/torn", func(got string) bool { return partlyWritten(got, "old", "old+new") })
+	m.set("/users/sure", "old", time.Now())
+	m.set("/users/torn", "old", time.Now())
+	m.suspect("/users/torn", func(got string) bool { return partlyWritten(got, "old", "old+new") })
 	m.set("/s3/temp/young", "old", time.Now().Add(time.Hour))
 	m.set("/s3/temp/due", "old", time.Now().Add(-2*day))
 	for name, want := range map[string][]string{
-		"/work/never":    {absent},
-		"/work/sure":     {"old"},
-		"/work/torn":     {"old", "old+", "old+new"},
+		"/users/never":   {absent},
+		"/users/sure":    {"old"},
+		"/users/torn":    {"old", "old+", "old+new"},
 		"/s3/temp/young": {"old"},
 		"/s3/temp/due":   {absent, "old"},
 	} {

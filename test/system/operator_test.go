@@ -84,7 +84,7 @@ func switchLifecycle(r *run) {
 		"</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
 }
 
-func takeSnapshot(r *run) { snapshotOf(r, pick(r.random, []string{"/work", "/s3", "/s3"})) }
+func takeSnapshot(r *run) { snapshotOf(r, pick(r.random, []string{"/users", "/s3", "/s3"})) }
 
 func snapshotOf(r *run, dir string) (snapshot string) {
 	if len(r.snapshots) >= 2 {

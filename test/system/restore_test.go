@@ -16,7 +16,7 @@ import (
 // The procedures in this file check invariant 4: a restore gives back all that it promises.
 
 func restoreSnapshot(r *run) {
-	const dir = "/work"
+	const dir = "/users"
 	r.apply(route{cliProtocol, alice}, putting(r.newName(dir+"/a"), r.newContent()))
 	snapshot := snapshotOf(r, dir)
 	r.work(25)

@@ -15,7 +15,7 @@ const (
 	secretArea      = "/s3/team/hr" // which the bucket policy denies to bob
 )
 
-var areas = []area{"/work/a", "/work/b", "/s3/inbox/d", "/s3/owned/d", "/s3/kept/d", "/s3/temp/d", "/s3/team/d", secretArea}
+var areas = []area{"/users/a", "/users/b", "/s3/inbox/d", "/s3/owned/d", "/s3/kept/d", "/s3/temp/d", "/s3/team/d", secretArea}
 
 // user is the name of a key.
 type user string
@@ -35,8 +35,8 @@ var (
 	mountUsers = []user{alice, bob}
 	grants     = map[user][]string{
 		root:   {"admin"},
-		alice:  {"write:/work", "write:/s3"},
-		bob:    {"write:/work", "write:/s3"},
+		alice:  {"write:/users", "write:/s3"},
+		bob:    {"write:/users", "write:/s3"},
 		olga:   {"buckets:/s3"},
 		pat:    {"read:/elsewhere"},
 		rita:   {"read:/s3"},
