@@ -186,6 +186,8 @@ type Vitals struct {
 	Quarantined  int64  `json:"quarantined"` // replicas found damaged
 	ReadBytes    int64  `json:"read_bytes"`
 	WrittenBytes int64  `json:"written_bytes"`
+
+	Server *Server `json:"server,omitempty"` // nil for a separate daemon, and for a server before 0.7.0
 }
 
 // MaxDisks bounds Vitals.Disks.
