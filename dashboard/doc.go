@@ -1,7 +1,7 @@
 // Package dashboard is the page that every NameNode serves at "/": how the cluster is, and its
 // files, buckets, keys and policies. Like a gateway it is a client that judges nobody: each call is made with
 // the key of the viewer, and never with the rights of the NameNode that it runs in. See
-// docs/monitoring.md and decision 0032.
+// docs/dashboard.md and decision 0032.
 //
 //   - dashboard.go: the table of routes, and the way of one request
 //   - viewer.go: who may ask, from which origin, and the client that acts for them
