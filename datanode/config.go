@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -46,6 +47,10 @@ type Config struct {
 	RecentLog         func() []byte // returns the latest lines of Logger's output; nil when none are remembered
 	DiskHook          disk.Hook     // nil outside tests
 	Unpacked          bool          // small chunks get files of their own; false outside tests
+
+	// Server returns what heartbeats say of the other roles of a `dfs server`, without waiting.
+	// It is nil for a separate daemon.
+	Server func() *health.Server
 }
 
 // Limits bound what others can make the node do. Zero takes the default.

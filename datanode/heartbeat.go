@@ -41,6 +41,7 @@ type heartbeater struct {
 	enrolment *enrolment.Enrolment
 	orders    orderTaker
 	scrubbed  func() health.Scrub
+	server    func() *health.Server // nil for a separate daemon
 	results   func() (_ []protocol.StripeResult, acknowledge func())
 	coded     func(bool) // is told whether the cluster has stripes
 	metrics   *metrics
@@ -78,6 +79,7 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, orders
 		scrubbed: func() (none health.Scrub) { return none },
 		results:  func() ([]protocol.StripeResult, func()) { return nil, func() {} },
 		coded:    func(bool) {},
+		server:   n.config.Server,
 		log:      n.log.Named("heartbeat"), limit: n.config.Limits.ReportSize, interval: n.config.HeartbeatInterval, era: identity.Era(),
 	}
 }

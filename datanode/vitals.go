@@ -14,6 +14,9 @@ func (h *heartbeater) vitals() *health.Vitals {
 		Scrub:       h.scrubbed(),
 		Quarantined: h.store.Quarantined(), ReadBytes: valueOf(h.metrics.sent), WrittenBytes: valueOf(h.metrics.received),
 	}
+	if h.server != nil {
+		v.Server = h.server()
+	}
 	volumes := h.store.Volumes()
 	for _, d := range volumes[:min(len(volumes), health.MaxDisks)] {
 		v.Disks = append(v.Disks, health.Disk{Dir: d.Dir, Capacity: d.Capacity, Used: d.Used, Free: d.Free, Reason: string(d.Obstacle), FileSystem: d.FileSystem})

@@ -38,6 +38,9 @@ func (g *Gate) serveHealth(w http.ResponseWriter, _ *http.Request) {
 // Ready tells whether a leader with a quorum responds, and accepts the gateway's credential.
 func (g *Gate) Ready() bool { return g.currentProblem() == "" }
 
+// Problem says why the gateway cannot serve, in a sentence that everybody may read; "" if it can.
+func (g *Gate) Problem() string { return g.currentProblem() }
+
 func (g *Gate) currentProblem() string {
 	h := &g.health
 	h.mu.Lock()

@@ -3,6 +3,7 @@
 // dashboard, the metrics and the events all show the one judgement made here.
 //
 //   - status.go: the facts and the verdict, as GET /status sends them
+//   - server.go, servers.go: what a server reports, and which nodes make up each one
 //   - judge.go: the causes, and how findings become a verdict
 //   - namenodes.go, datanodes.go, chunks.go: the findings about each
 //   - room.go: how much still fits, and for how long

@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	maxReason     = 20  // bytes of the word why a DataNode takes no chunks
-	maxFileSystem = 32  // hexadecimal digits of the ID of a file system
-	maxDir        = 200 // bytes of the name of a data directory that are kept
+	maxYear       = 9000 // JSON has years of four digits
+	maxReason     = 20   // bytes of the word why a DataNode takes no chunks
+	maxFileSystem = 32   // hexadecimal digits of the ID of a file system
+	maxDir        = 200  // bytes of the name of a data directory that are kept
+	maxSentence   = 300  // bytes of a gateway's URL or problem that are kept
 )
 
 // Heard notes what a heartbeat says besides what goes into the state: why the DataNode takes no
@@ -24,16 +26,18 @@ func (c *DataNodes) Heard(request *protocol.HeartbeatRequest) {
 	if request.Vitals != nil {
 		vitals = *request.Vitals
 		vitals.Disks = slices.Clone(vitals.Disks)
+		vitals.Server = cleanServer(vitals.Server)
 	}
 	for i := range vitals.Disks {
 		d := &vitals.Disks[i]
-		d.Dir, d.Reason = strings.Clone(dfs.Printable(d.Dir[:min(len(d.Dir), maxDir)])), word(d.Reason)
+		d.Dir, d.Reason = printable(d.Dir, maxDir), word(d.Reason)
 		if len(d.FileSystem) > maxFileSystem || strings.Trim(d.FileSystem, "0123456789abcdef") != "" {
 			d.FileSystem = ""
 		}
 	}
-	if vitals.Scrub.Started = vitals.Scrub.Started.UTC(); vitals.Scrub.Started.Year() < 1970 || vitals.Scrub.Started.Year() > 9000 {
-		vitals.Scrub.Started = time.Time{} // JSON has years of four digits
+	vitals.Scrub.Started = vitals.Scrub.Started.UTC()
+	if vitals.Scrub.Started.Year() < 1970 || vitals.Scrub.Started.Year() > maxYear {
+		vitals.Scrub.Started = time.Time{}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,6 +51,44 @@ func (c *DataNodes) Heard(request *protocol.HeartbeatRequest) {
 	if request.Unwritable {
 		k.reason = word(request.Reason)
 	}
+}
+
+// cleanServer returns a copy of what a server says of itself, which is fit to be shown.
+// The decoder has bounded its lists.
+func cleanServer(said *health.Server) *health.Server {
+	if said == nil {
+		return nil
+	}
+	clean := &health.Server{Dir: printable(said.Dir, maxDir)}
+	if _, err := dfs.ParseNodeID(said.NameNode); err == nil {
+		clean.NameNode = strings.Clone(said.NameNode)
+	}
+	for _, g := range said.Gateways {
+		if !slices.Contains([]string{"s3", "webdav", "sftp"}, g.Protocol) {
+			continue
+		}
+		g = health.Gateway{Protocol: strings.Clone(g.Protocol), URL: printable(g.URL, maxSentence), Problem: printable(g.Problem, maxSentence)}
+		scheme, _, _ := strings.Cut(g.URL, "://")
+		if !slices.Contains([]string{"http", "https", "sftp"}, scheme) { // a page may link to it
+			g.URL = ""
+		}
+		clean.Gateways = append(clean.Gateways, g)
+	}
+	for _, c := range said.Certificates {
+		c.File, c.NotAfter = printable(c.File, maxDir), c.NotAfter.UTC()
+		if c.NotAfter.Year() > maxYear { // as for one that never expires
+			c.NotAfter = time.Date(maxYear, 1, 1, 0, 0, 0, 0, time.UTC)
+		}
+		if c.NotAfter.Year() >= 1970 {
+			clean.Certificates = append(clean.Certificates, c)
+		}
+	}
+	return clean
+}
+
+// printable keeps the beginning of a text, and nothing of the request that it came in.
+func printable(text string, limit int) string {
+	return strings.Clone(dfs.Printable(text[:min(len(text), limit)]))
 }
 
 // word is a reason, or "" for what is no single word.

@@ -37,8 +37,9 @@ const (
 // each round looks at the Raft group, and does what follows from it.
 type server struct {
 	*serverSetup
-	client  *client.Client
-	members atomic.Pointer[[]string] // base URLs, as last seen
+	client   *client.Client
+	members  atomic.Pointer[[]string] // base URLs, as last seen
+	reporter reporter
 
 	mu       sync.Mutex         // held by Open, by a round and by reload; guards the record and what follows
 	roles                       // the DataNode, then the gateway
@@ -47,7 +48,7 @@ type server struct {
 	access   access
 
 	stopRounds context.CancelFunc
-	tasks      sync.WaitGroup // rounds and watchdog
+	tasks      sync.WaitGroup // rounds, reports and watchdog
 	watchers   sync.WaitGroup // one for each role
 	ending     sync.Once
 	done       chan struct{} // closed by end
@@ -63,6 +64,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	}
 	ctx, s.stopRounds = context.WithCancel(context.WithoutCancel(ctx))
 	s.tasks.Go(func() { s.run(ctx) })
+	s.tasks.Go(func() { s.keepReporting(ctx) })
 	if within := sdnotify.Watchdog(); within > 0 {
 		s.tasks.Go(func() { s.keepAlive(ctx, within) })
 	}
@@ -91,6 +93,9 @@ func (s *server) openRoles(ctx context.Context) error {
 			return err
 		}
 	}
+	s.reporter.nameNodeID = string(s.record.NameNodeID)
+	s.report("")
+	s.plan.dataNode.Server = s.reporter.latest.Load
 	node, err := datanode.New(s.dataNodeConfig(urls))
 	if err != nil {
 		return err
@@ -230,6 +235,9 @@ func (s *server) startGateway(ctx context.Context) (err error) {
 		err = s.startRole(ctx, "the gateway", &gateway)
 	}
 	s.serving = err == nil
+	if s.serving {
+		s.reporter.gate.Store(gateway.opened)
+	}
 	if err != nil && !inquiry.Silent(err) && ctx.Err() == nil {
 		s.end(err)
 	}

@@ -30,6 +30,7 @@ func (s *server) startNameNode(ctx context.Context) error {
 		return fmt.Errorf("start the NameNode: %w", err)
 	}
 	s.nameNode = node
+	s.reporter.hasNameNode.Store(true)
 	s.watchers.Go(func() {
 		if err := node.Wait(); err != nil && !s.wasRemoved() {
 			s.end(fmt.Errorf("the NameNode: %w", err))
@@ -40,9 +41,11 @@ func (s *server) startNameNode(ctx context.Context) error {
 
 func (s *server) stopNameNode(ctx context.Context) error {
 	node := s.nameNode
-	if s.nameNode = nil; node == nil {
+	if node == nil {
 		return nil
 	}
+	s.nameNode = nil
+	s.reporter.hasNameNode.Store(false)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	return node.Close(ctx)
