@@ -18,11 +18,11 @@ RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upk
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
 .PHONY: race race-quick race-compile browser browser-scale
-.PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-start bench-listing bench-cluster bench-curves drills release packages clean
+.PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-start bench-listing bench-cluster bench-curves drills drills-daemons release packages clean
 
 # Checks need no data for debuggers, which takes a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -gcflags=github.com/dfs-go/...=-dwarf=false -ldflags=-w
-test race race-quick race-compile lint compat fuzz fuzz-quick faces browser browser-scale faults faults-long powercut faults-mutants chaos attack drills packages: export GOFLAGS := $(CHECK_FLAGS)
+test race race-quick race-compile lint compat fuzz fuzz-quick faces browser browser-scale faults faults-long powercut faults-mutants chaos attack drills drills-daemons packages: export GOFLAGS := $(CHECK_FLAGS)
 
 all: lint test
 
@@ -148,8 +148,11 @@ chaos: ## only the kills and pauses, which need no root
 attack: ## strangers attack a cluster of real processes; DFS_ATTACK_TIME (4s) each, DFS_FUZZ_TIME (20s) of made-up input
 	DFS_ATTACK=1 $(GO) test -vet=off -count=1 -timeout 3h -v ./test/attack
 
-drills: ## what an operator does in bad hours, as docs/operations.md and security.md print it, against real processes
+drills: ## what an operator does in bad hours, as the runbooks print it, against real processes
 	scripts/drills/run.sh
+
+drills-daemons: ## the same for separate daemons
+	scripts/drills/run.sh daemons
 
 release: ## binaries, Debian packages, SBOMs and checksums for RELEASE_TARGETS, in dist/
 	GO="$(GO)" scripts/release/run.sh $(RELEASE_TARGETS)

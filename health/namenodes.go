@@ -66,7 +66,7 @@ func (j *judge) quorum() {
 	for _, n := range down {
 		ids, advice = append(ids, n.ID), append(advice, startNameNode(n))
 	}
-	advice = append(advice, fmt.Sprintf("Only if their meta-dirs are permanently lost, stop all NameNodes and run `dfs namenode recover -id %s -meta-dir DIR`, as described in docs/operations.md.", j.AnsweredBy))
+	advice = append(advice, fmt.Sprintf("Only if their meta-dirs are permanently lost, stop all NameNodes and run `dfs namenode recover -id %s -meta-dir DIR`, as described in docs/runbooks/recovery.md.", j.AnsweredBy))
 	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("There is no leader: %s cannot be reached, which leaves %d of %d. Nothing can be changed.", listed(ids), all-len(down), all), advice...)
 }
 

@@ -1,25 +1,45 @@
 # shellcheck shell=bash
-# What the drills share. Each plays one page of docs/operations.md or docs/security.md on
-# this machine: it starts a cluster by the lines of the first page, puts it under load,
-# brings the misfortune about, and runs the lines of its own page, so that what is printed
-# is what works.
+# What the drills share. Each plays runbooks of docs/operations.md, docs/runbooks/ or
+# docs/security.md on this machine: it starts a cluster, puts it under load, brings the
+# misfortune about, and runs the printed lines, so that what is printed is what works.
 #
-# A drill reads its lines from the blocks behind <!-- drill: NAME -->. It fails when one of
-# them fails or is not run, when a call of the load fails outside an outage that the page
-# announces, and when a file that was acknowledged is not there in the end. What is printed
-# is changed only where several hosts have to be one:
+# To write a drill for servers, put <!-- drill: NAME --> before each ```sh block of a runbook,
+# and make an executable file here:
+#
+#   source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+#   start_servers            host1 to host3, by the lines of operations.md, under load
+#   play NAME                takes the lines of all blocks with that mark
+#   crash host2 dfs          the misfortune; "dfs" is the role of a server
+#   step "dfs status"        runs the next line, which must have these words
+#   through "dfs fsck"       runs lines up to and with that one
+#   shows "it is back" '(.datanodes | length) == 3'
+#   play OTHER               the next runbook: share a cluster, since CI has few minutes
+#   ...
+#   finish                   no line is left, no call has failed, every file is there
+#
+# A drill begins with the lines of its own name, if there are any. `block` gives it the other
+# blocks of a page, such as settings. Lines on a host see the env file of its server, and the
+# others that of host1, or of the host given to `be_operator`. To run one drill:
+#
+#   DFS_BINARY=bin/dfs scripts/drills/NAME
+#
+# A drill fails when a line fails or is not run, when a call of the load fails outside an outage
+# that the page announces, and when a file that was acknowledged is not there in the end. What is
+# printed is changed only where several hosts have to be one:
 #
 #   printed                        run
-#   host2:8000, :7000, :9000       localhost and a port for each host
+#   host2:8000, :7000, :9000,      localhost and a port for each host
+#   :9100
 #   /var/lib/dfs/meta  # on host2  the same under host2/ in a temporary directory; so are
-#                                  /etc, /usr, /tmp and /disk2
+#                                  /etc, /usr, /tmp, /mnt, /srv and /disk1 to /disk9
 #   host4:/var/lib/dfs             the same under host4/
 #   /backup                        backup/, which all hosts share
 #   dfs                            /usr/local/bin/dfs of the host, or else of the operator's
 #   systemctl                      runs the ExecStart line of the unit, with the ports above,
-#                                  a log, and shorter times, so that nobody waits for minutes
+#                                  a log, and shorter times, so that nobody waits for minutes;
 #                                  a server's gets its ports from variables, and its host as its ID
 #   scp                            cp
+#   runuser, chown                 all is done by one user
 #
 # The comment behind a line counts as the book says: "on host2 and host3", "one at a time"
 # and "until".
@@ -28,7 +48,8 @@ shopt -s inherit_errexit
 exec 3>&2 # what a line prints is caught; complaints are not
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-drill=${0##*/}
+drill=$(realpath -s --relative-to "$root/scripts/drills" "$0")
+pages=("$root/docs/operations.md" "$root"/docs/runbooks/*.md "$root/docs/security.md")
 http_base=${DFS_HTTP_BASE:-28000}
 raft_base=${DFS_RAFT_BASE:-27000}
 data_base=${DFS_DATA_BASE:-29000}
@@ -36,7 +57,7 @@ patience=${DFS_PATIENCE:-60} # seconds to wait for anything
 # Times are shorter than usual, but for those of an election: a busy machine must not cause one.
 namenode_flags="-heartbeat-timeout 1s -election-timeout 1s -heartbeat 500ms -suspect-after 5s -down-after 7s -reclaim-grace 1s -trim-delay 2s ${NAMENODE_FLAGS:-}"
 datanode_flags="-heartbeat 500ms -trash-keep 1s ${DATANODE_FLAGS:-}"
-work=$(mktemp -d "${TMPDIR:-/tmp}/dfs-drill-$drill.XXXXXX")
+work=$(mktemp -d "${TMPDIR:-/tmp}/dfs-drill-${drill##*/}.XXXXXX")
 binary=${DFS_BINARY:-$work/dfs}
 load_binary=${DFS_LOAD_BINARY:-$work/load}
 
@@ -52,7 +73,10 @@ open=""                 # set by a drill whose cluster begins without a secret
 loader="" loads=0       # the process of the load, and how many there have been
 outage=""               # set while the page promises clients nothing
 export XDG_CONFIG_HOME=$work/desk/config
-unset DFS_SECRET_FILE DFS_KEY DFS_KEY_FILE DFS_NAMENODES
+export AWS_EC2_METADATA_DISABLED=true
+# What the env file of a server sets. No daemon inherits it from the desk.
+client_variables=(DFS_NAMENODES DFS_MEMBERS_FILE DFS_SERVER_ID DFS_SECRET_FILE DFS_KEY DFS_KEY_FILE AWS_{ENDPOINT_URL,ACCESS_KEY_ID,SECRET_ACCESS_KEY,REGION,DEFAULT_REGION,CA_BUNDLE})
+unset "${client_variables[@]}"
 
 say() { printf '== %s (%ss): %s\n' "$drill" "$SECONDS" "$*"; }
 
@@ -103,8 +127,26 @@ read_page() {
     $0 == "```" { inside = 0 }
     !inside || /^ *(#|$)/ { next }
     sub(/\\$/, "") { long = long $0; next }
-    { print long $0; long = "" }' "$root/docs/operations.md" "$root/docs/security.md")
+    { print long $0; long = "" }' "${pages[@]}")
   ((${#lines[@]} > 0)) || fail "the pages print no lines behind <!-- drill: $1 -->"
+}
+
+# play NAME turns to the lines of another runbook, when those of the last have all been run.
+play() {
+  all_run
+  read_page "$1"
+  next=0
+  say "the runbook $1"
+}
+
+all_run() { ((next == ${#lines[@]})) || fail "the page has a line that was not run: ${lines[next]}"; }
+
+# block NAME HOST prints the block behind <!-- file: NAME -->, with the paths and ports of the host.
+block() {
+  local host=$2 text
+  text=$(awk -v mark="<!-- file: $1 -->" '$0 == mark { getline; inside = 1; next } $0 == "```" { inside = 0 } inside' "${pages[@]}")
+  [[ $text ]] || fail "the pages print nothing behind <!-- file: $1 -->"
+  here "$text"
 }
 
 # port HOST PRINTED sets $port to where on this machine a port of the host is.
@@ -113,6 +155,7 @@ port() {
     8000) port=$http_base ;;
     7000) port=$raft_base ;;
     9000) port=$data_base ;;
+    9100) port=$((http_base + 500)) ;;
     *) fail "port $2 has no place in the drills" ;;
   esac
   port=$((port + ${1#host} - 1))
@@ -120,7 +163,7 @@ port() {
 
 # translate TEXT sets $translated to what is run on the current host for what is printed.
 translate() {
-  local text=$1 rest port path='(^|[ ,|=])((host[1-9]):)?/(etc|var|usr|tmp|disk2|backup)'
+  local text=$1 rest port path='(^|[ ,|=])((host[1-9]):)?/(etc|var|usr|tmp|mnt|srv|disk[1-9]|backup)'
   while [[ $text =~ (host[1-9]):([0-9]{4}) ]]; do
     port "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
     text=${text//"${BASH_REMATCH[0]}"/localhost:$port}
@@ -212,7 +255,7 @@ printed() { [[ $output == *"$1"* ]] || fail "\"${lines[next - 1]}\" does not say
 
 # finish ends a drill that has gone well, if the page has kept its promises.
 finish() {
-  ((next == ${#lines[@]})) || fail "the page has a line that was not run: ${lines[next]}"
+  all_run
   more 3
   stop_load
   all_there
@@ -222,8 +265,22 @@ finish() {
 
 # --- what the lines call
 
-# All daemons are on this machine, so upgrade-check is told which are those of the host.
-dfs() { DFS_SERVER_ID=$host,nn${host#host},dn${host#host} "$work/${host:-$operator}/usr/local/bin/dfs" "$@"; }
+dfs() (
+  if [[ $host && -s $work/$host/var/lib/dfs/env ]]; then
+    source "$work/$host/var/lib/dfs/env"
+  elif [[ $host ]]; then
+    # All daemons are on this machine, so upgrade-check is told which are those of the host.
+    export DFS_SERVER_ID=nn${host#host},dn${host#host}
+  fi
+  exec "$work/${host:-$operator}/usr/local/bin/dfs" "$@"
+)
+
+runuser() {
+  [[ ${*:1:3} == "-u dfs --" ]] || fail "there is no runuser $* in the drills"
+  "${@:4}"
+}
+
+chown() { :; }
 
 scp() { cp "$@"; }
 
@@ -249,9 +306,11 @@ systemctl() {
 }
 
 reboot_host() {
-  systemctl stop dfs-namenode dfs-datanode
+  local units=(dfs-namenode dfs-datanode)
+  if runs "$host" dfs; then units=(dfs); fi
+  systemctl stop "${units[@]}"
   more 6
-  systemctl start dfs-namenode dfs-datanode
+  systemctl start "${units[@]}"
 }
 
 # launch HOST ROLE runs a unit in the background, and waits until the daemon answers or has
@@ -279,13 +338,18 @@ launch() {
 }
 
 # launch_server runs the unit of the package on $host, and waits until systemd would be told that it is ready.
+# With unready=yes it does not wait: for a server that will end, or that has no leader yet.
 launch_server() {
   local variables=() role word name
   command=$(sed -n 's/^ExecStart=//p' "$root/packaging/systemd/dfs.service")
-  flags=$(<"$work/$host/etc/default/dfs")
+  flags=$(cat "$work/$host/etc/default/dfs" 2>/dev/null || true) # the unit does not need the file
   translate "/usr/local/bin/${command/\$FLAGS/${flags#FLAGS=}}"
   command=$translated
-  [[ $flags == *--peers* ]] || command+=" --advertise localhost --id $host"
+  if [[ $flags != *--peers* && ! -e $work/$host/var/lib/dfs/server.json ]]; then
+    [[ $flags == *--advertise* ]] || command+=" --advertise localhost"
+    [[ $flags == *--id* ]] || command+=" --id $host"
+  fi
+  if [[ ${clocks[$host]:-} ]]; then variables+=("DFS_TEST_CLOCK_OFFSET=${clocks[$host]}"); fi
   port "$host" 7000 && raft=$port
   port "$host" 8000
   for role in "NAMENODE -addr :$port -raft-addr :$raft $namenode_flags" "DATANODE -addr :$((port - http_base + data_base)) $datanode_flags"; do
@@ -293,11 +357,11 @@ launch_server() {
       if [[ $word == -* ]]; then name=${word//-/_}; else variables+=("DFS_${role%% *}${name^^}=$word"); fi
     done
   done
-  port=$((port + 500))
+  port "$host" 9100
   # shellcheck disable=SC2086 # systemd splits it, too
-  env "${variables[@]}" "DFS_GATEWAY_S3=:$port" $command </dev/null >>"$work/$host/dfs.log" 2>&1 &
+  env "${client_variables[@]/#/--unset=}" "${variables[@]}" "DFS_GATEWAY_S3=:$port" $command </dev/null >>"$work/$host/dfs.log" 2>&1 &
   running[$host/dfs]=$!
-  until_true "the server on $host does not get ready" server_ready "$port"
+  if [[ ! ${unready:-} ]]; then until_true "the server on $host does not get ready" server_ready "$port"; fi
 }
 
 server_ready() {
@@ -384,14 +448,14 @@ survives() {
 # make_hosts prepares six hosts as the first page says: with the binary and the units.
 make_hosts() {
   local one role
-  read_page "$drill"
+  if grep -qxF "<!-- drill: $drill -->" "${pages[@]}"; then read_page "$drill"; fi
   [[ ${DFS_BINARY:-} ]] || go build -C "$root" -o "$binary" ./cmd/dfs
   [[ ${DFS_LOAD_BINARY:-} ]] || go build -C "$root/test/outside" -o "$load_binary" ./load
   cd "$work"
-  mkdir -p backup desk/tmp units host{1..6}/{usr/local/bin,etc/default,etc/systemd/system}
+  mkdir -p backup desk/tmp units host{1..6}/{usr/local/bin,etc/default,etc/dfs,etc/systemd/system}
   touch stored read failed lost
   for role in namenode datanode; do
-    sed -n "\\|^# /etc/systemd/system/dfs-$role.service|,/^WantedBy/p" "$root/docs/operations.md" >"units/dfs-$role.service"
+    sed -n "\\|^# /etc/systemd/system/dfs-$role.service|,/^WantedBy/p" "$root/docs/runbooks/daemons.md" >"units/dfs-$role.service"
   done
   if [[ $open ]]; then sed -i 's|-secret-file [^ ]*|-insecure|' units/*; fi
   for one in host{1..6}; do
@@ -400,27 +464,39 @@ make_hosts() {
   done
 }
 
-# be_operator HOST has later lines use the binary and the secret of the host.
+# be_operator HOST has later lines use the binary of the host, and its server's env file or its secret.
 be_operator() {
   operator=$1
   export DFS_SECRET_FILE=$work/$1/etc/dfs/secret
+  if [[ -s $work/$1/var/lib/dfs/env ]]; then source "$work/$1/var/lib/dfs/env"; fi
 }
 
 # stranger runs a command on a machine that has no secret.
 stranger() {
-  local own_secret=${DFS_SECRET_FILE-} status
-  unset DFS_SECRET_FILE
+  local own_secret=${DFS_SECRET_FILE-} own_key=${DFS_KEY-} status
+  unset DFS_SECRET_FILE DFS_KEY
   "$@"
   status=$?
+  if [[ $own_key ]]; then export DFS_KEY=$own_key; fi
   if [[ $own_secret ]]; then export DFS_SECRET_FILE=$own_secret; fi
   return "$status"
 }
 
-# start_cluster runs the first page, and puts the cluster under load.
+# start_servers starts host1 to host3 by the lines of operations.md, and puts them under load.
+start_servers() {
+  make_hosts
+  follow start
+  until_true "the cluster does not get ready" ready 3 3
+  start_load
+  more 6
+  say "three servers run, under load"
+}
+
+# start_cluster does the same with separate daemons.
 start_cluster() {
   make_hosts
   be_operator host1
-  follow start "export DFS_NAMENODES" # an earlier version has no `dfs status`
+  follow daemons/start "export DFS_NAMENODES" # an earlier version has no `dfs status`
   until_true "the cluster does not get ready" ready 3 3
   start_load
   more 6

@@ -47,6 +47,7 @@ deb() (
   install -D -m 644 packaging/debian/lintian-overrides "$root/usr/share/lintian/overrides/dfs-go"
   install -D -m 644 "$dist/LICENSES.txt" "$doc/copyright"
   install -m 644 -t "$doc" docs/*.md
+  install -D -m 644 -t "$doc/runbooks" docs/runbooks/*.md
   install -m 644 CHANGELOG.md "$doc/NEWS.md"
   maintainer=$(sed -n 's/^Maintainer: //p' packaging/debian/control)
   printf 'dfs-go (%s) stable; urgency=medium\n\n  * See NEWS.md.gz.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R -d "@$SOURCE_DATE_EPOCH")" >"$doc/changelog"
@@ -56,7 +57,7 @@ deb() (
   "$dfs" completion bash | install -D -m 644 /dev/stdin "$root/usr/share/bash-completion/completions/dfs"
   "$dfs" completion zsh | install -D -m 644 /dev/stdin "$root/usr/share/zsh/vendor-completions/_dfs"
   "$dfs" completion fish | install -D -m 644 /dev/stdin "$root/usr/share/fish/vendor_completions.d/dfs.fish"
-  gzip -9n "$root"/usr/share/man/man[18]/* "$doc"/*.md "$doc/changelog"
+  gzip -9n "$root"/usr/share/man/man[18]/* "$doc"/*.md "$doc"/runbooks/*.md "$doc/changelog"
 
   local size # in KiB, and not by du, which depends on the file system
   size=$(find "$root" -type f -printf '%s\n' | awk '{ sum += int(($1 + 1023) / 1024) } END { print sum }')

@@ -28,7 +28,7 @@ const (
 	chunksPerFile = 16
 	realFiles     = 200
 	failovers     = 5 // with the index, and as many without
-	// The bound of the index in bytes, as docs/operations.md states it.
+	// The bound of the index in bytes, as docs/runbooks/storage.md states it.
 	indexPerChunk, indexPerFile = 64, 24
 )
 

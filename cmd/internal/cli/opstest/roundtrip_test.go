@@ -178,7 +178,7 @@ func (s *served) sight(app *gateways.S3) map[string]string {
 
 // runbook returns the arguments of the first command in the manual that begins with some words.
 func runbook(t *testing.T, words string) []string {
-	pages, _ := filepath.Glob("../../../../docs/*.md") // the pattern is valid
+	pages, _ := filepath.Glob("../../../../docs/runbooks/*.md") // the pattern is valid
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
