@@ -11,20 +11,22 @@ import (
 )
 
 func (a *app) config() *cobra.Command {
-	return verb.Family("config", "Work with the config files of daemons", &cobra.Command{
+	var server string
+	check := &cobra.Command{
 		Use:   "check FILE",
-		Short: "Check whether the daemons would start with a config file",
-		Long: `Check whether the daemons of a config file would start on this machine, with this
-environment. It reads secret files, certificates and the identity of each directory,
+		Short: "Check whether a server or daemons would start with a config file",
+		Long: `Check whether a server, or separate daemons, would start with a config file on this machine,
+with this environment. It reads secret files, certificates and the identity of each directory,
 so run it as the user of the daemons. It changes nothing and can run beside them.
 
-It reads the file as separate daemons do, not as 'dfs server' does.
+A file is judged as a server's if it lies in a server's directory, if the server on
+this machine has it as --config, or with --server.
 It does not contact the cluster or find ports that are in use: 'dfs doctor' does.
 The exit code is 2 if a daemon would not start.`,
-		Example: "  dfs config check /etc/dfs/namenode.yaml",
+		Example: "  dfs config check /var/lib/dfs/config.yaml\n  dfs config check --server /var/lib/dfs new.yaml\n  dfs config check /etc/dfs/namenode.yaml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			daemons, err := a.console.Describe(args[0])
+			daemons, err := a.describe(server, args[0])
 			if err != nil {
 				return err
 			}
@@ -50,5 +52,18 @@ The exit code is 2 if a daemon would not start.`,
 			}
 			return nil
 		},
-	})
+	}
+	check.Flags().StringVar(&server, "server", "", "judge the file as that of the server in `DIRECTORY`, which need not exist yet")
+	return verb.Family("config", "Work with config files", check)
+}
+
+// describe returns the roles of a server with a config file, or else the separate daemons of that file.
+func (a *app) describe(server, file string) ([]daemon.Description, error) {
+	if server == "" {
+		server = daemon.ServerOf(file)
+	}
+	if server == "" {
+		return a.console.Describe(file)
+	}
+	return a.console.DescribeServer(server, file)
 }

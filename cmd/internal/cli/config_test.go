@@ -83,7 +83,15 @@ func TestConfigMistakes(t *testing.T) {
 	for _, test := range []struct{ role, text, says string }{
 		{"namenode", "", "c.yaml:1: there are no settings"},
 		{"namenode", "id: nn1", `c.yaml:1: "id" is not a daemon`},
-		{"namenode", "namenode:", "c.yaml:1: the section namenode has no settings"},
+		{"namenode", "# namenode:", "c.yaml:1: there are no settings"},
+		{"namenode", "namenode: yes", "c.yaml:1: the section namenode has no settings"},
+		{"namenode", "namenode:\n  meta-dir: ~/meta", `c.yaml:2: -meta-dir: ~ and variables are not expanded in "~/meta"`},
+		{"namenode", "namenode:\n  backup-dir: ${HOME}/b", "c.yaml:2: -backup-dir: ~ and variables are not expanded"},
+		{"datanode", "datanode:\n  data-dir: [a, $HOME/b]", `c.yaml:2: -data-dir: ~ and variables are not expanded in "$HOME/b"`},
+		{"datanode", "datanode:\n  data-dir: ./a ./b", `c.yaml:2: -data-dir: "./a ./b" looks like several paths`},
+		{"datanode", "datanode:\n  data-dir: ./a;./b", `c.yaml:2: -data-dir: "./a;./b" looks like several paths`},
+		{"datanode", "datanode:\n  data-dir: '\"a\"'", "c.yaml:2: -data-dir: the quotes or brackets"},
+		{"gateway", "gateway:\n  sftp: :1\n  sftp-host-key: ~/key", "c.yaml:3: -sftp-host-key: ~ and variables"},
 		{"namenode", "namenode:\n\tid: a", "c.yaml:2: found character"},
 		{"namenode", "namenode: {}\n---\nnamenode: {}", "c.yaml:2: a second document"},
 		{"namenode", "namenode: {}\nnamenode: {}", "c.yaml:2: there is a section namenode already"},
@@ -120,6 +128,35 @@ func TestConfigMistakes(t *testing.T) {
 			if got := run(t, cli.Main, "", args...); got.code != 2 || got.out != "" || !strings.HasPrefix(got.errors, "dfs: "+test.says) || strings.Count(got.errors, "\n") != 1 {
 				t.Errorf("dfs %s with %.80q: %+v; want exit 2 and one line with %q", args[0], test.text, got, test.says)
 			}
+		}
+	}
+}
+
+// TestServerConfig: the check refuses what the start of a server refuses, in the same words.
+func TestServerConfig(t *testing.T) {
+	for _, test := range []struct{ text, says string }{
+		{"", ""},
+		{"# gateway:\n#   webdav: :9101\n", ""},
+		{"---\ngateway:\n#  webdav: :9101\nnamenode:\n", ""},
+		{"gateway: {s3-region: eu-west-1}", ""},
+		{"namenode: {id: x}", "c.yaml:1: -id of the namenode cannot be set, because 'dfs server' decides it"},
+		{"datanode:\n  data-dir: d", "c.yaml:2: -data-dir of the datanode cannot be set, because 'dfs server' decides it; remove it, and give the server the flag --data-dir"},
+		{"gateway:\n  namenodes: http://h:1", "c.yaml:2: -namenodes of the gateway cannot be set"},
+		{"gateway:\n  s3-regoin: x", `c.yaml:2: a gateway has no setting "s3-regoin"`},
+	} {
+		writeConfig(t, test.text)
+		got := run(t, cli.Main, "", "config", "check", "--server", "s", "c.yaml")
+		if (got.code == 0) != (test.says == "") || !strings.Contains(got.errors, test.says) {
+			t.Errorf("the check of %q: %+v; want %q", test.text, got, test.says)
+		}
+		if test.says != "" {
+			got = run(t, cli.Main, "", "server", "--init", "--dir", "s", "--advertise", "127.0.0.1", "--config", "c.yaml")
+			if got.code != 2 || !strings.Contains(got.errors, test.says) {
+				t.Errorf("the start with %q: %+v; want %q", test.text, got, test.says)
+			}
+		}
+		if _, err := os.Stat("s"); err == nil {
+			t.Errorf("%q: the directory was made", test.text)
 		}
 	}
 }

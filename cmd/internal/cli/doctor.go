@@ -1,9 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,9 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
 	"github.com/dfs-go/dfs-go/cmd/internal/doctor"
 )
 
@@ -27,7 +28,8 @@ func (a *app) doctor() *cobra.Command {
 		Short: "Check this machine and the cluster, before and after a start",
 		Long: `Check what the daemons of the config files need on this machine: settings, secret file,
 ports, disks (mounted, writable, free space, fsync), the open file limit, and DNS.
-The default is ` + installedConfigs + `; on a machine with 'dfs server' it is the disk of that.
+The default is ` + installedConfigs + `; on a machine with 'dfs server' it is that server,
+with its config file and all its disks.
 If the cluster responds, also check that this machine reaches every daemon, and
 clocks, leadership, versions, snapshots and backups.
 Each finding says what to do. Nothing is changed. Run it as the user of the daemons.
@@ -39,13 +41,13 @@ there is no daemon, directory or cluster to check.`,
 	dirs := command.Flags().StringArray("dir", nil, "also check the directory `DIR`, which need not exist yet")
 	command.RunE = func(command *cobra.Command, files []string) error {
 		ctx, exam := command.Context(), doctor.Exam{Dirs: *dirs}
-		if dir := serverDir(); len(files) == 0 && dir != "" {
-			exam.Dirs = append(exam.Dirs, dir) // the config files of the package are not in use
+		if dir := daemon.LocalServer(); len(files) == 0 && dir != "" {
+			exam.Daemons = a.daemonsOf(dir, "") // the config files of the package are not in use
 		} else if len(files) == 0 {
 			files, _ = filepath.Glob(installedConfigs) // the pattern is good
 		}
 		for _, file := range files {
-			exam.Daemons = append(exam.Daemons, a.daemonsOf(file)...)
+			exam.Daemons = append(exam.Daemons, a.daemonsOf("", file)...)
 		}
 		note := a.examineCluster(ctx, &exam)
 		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
@@ -66,22 +68,17 @@ there is no daemon, directory or cluster to check.`,
 	return command
 }
 
-// serverDir returns the directory of the server on this machine, "" if there is none.
-func serverDir() string {
-	dir := filepath.Dir(arguments.EnvOr(arguments.MembersFileVariable, "/var/lib/dfs/members"))
-	if _, err := os.Stat(filepath.Join(dir, "server.json")); err != nil {
-		return ""
-	}
-	return dir
-}
-
-// daemonsOf returns those of a config file. One that cannot be read is a daemon that would not start.
-func (a *app) daemonsOf(file string) (daemons []doctor.Daemon) {
-	described, err := a.console.Describe(file)
+// daemonsOf returns those of a server or a config file. What cannot be read is a daemon that would not start.
+func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
+	described, err := a.describe(server, file)
 	if err != nil {
-		return []doctor.Daemon{{Name: "the daemon of " + file, Check: func() error { return err }}}
+		return []doctor.Daemon{{Name: "the daemon of " + cmp.Or(file, server), Check: func() error { return err }}}
 	}
 	for _, d := range described {
+		if d.Role == settings.Gateway && d.URL != "" { // a server's: it runs if the DataNode before it does
+			daemons = append(daemons, doctor.Daemon{Name: "gateway", ID: daemons[len(daemons)-1].ID, Listen: d.Listen, SecretFile: d.SecretFile, Check: d.Check})
+			continue
+		}
 		daemons = append(daemons, doctor.Daemon{
 			Name: strings.TrimSpace(string(d.Role) + " " + d.ID), ID: d.ID, Listen: d.Listen, Addresses: slices.Concat(d.NameNodes, []string{d.URL, d.RaftAddr}),
 			Dirs: d.Dirs, Reserve: d.Reserve, SecretFile: d.SecretFile, Check: d.Check,

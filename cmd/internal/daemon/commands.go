@@ -17,12 +17,12 @@ func (c *Console) Commands(verbose *bool) []*cobra.Command {
 func Manual(command string) string {
 	var text strings.Builder
 	output := io.Writer(&text)
-	c, help := &Console{Stdout: &output}, []string{"-help"}
+	c, help := &Console{Stdout: &output}, source{args: []string{"-help"}}
 	switch command { // both return flag.ErrHelp
 	case "namenode":
-		_, _ = c.nameNodeConfig(help)
+		_, _, _ = c.loadNameNode(help)
 	case "datanode":
-		_, _ = c.dataNodeConfig(help)
+		_, _, _ = c.loadDataNode(help)
 	}
 	return text.String()
 }

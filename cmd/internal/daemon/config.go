@@ -3,9 +3,9 @@ package daemon
 import (
 	"cmp"
 	"io"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -29,37 +29,40 @@ type Description struct {
 	check func() error // what only this role knows
 }
 
-// Describe returns the daemons of a config file, in its order. It reads no other file, and changes
+// Describe returns the separate daemons of a config file, in its order. It reads no other file, and changes
 // nothing. Errors: *arguments.Error, with file and line.
-func (c *Console) Describe(file string) ([]Description, error) {
-	sections, err := settings.Read(file)
+func (c *Console) Describe(name string) ([]Description, error) {
+	file, err := settings.Read(name)
 	if err != nil {
+		return nil, err
+	}
+	if err := file.RequireSection(); err != nil {
 		return nil, err
 	}
 	nowhere := io.Discard
 	quiet := &Console{Stdout: &nowhere, Stderr: &nowhere, NewRoot: c.NewRoot}
-	describe := map[settings.Role]func([]string) (Description, error){
+	describe := map[settings.Role]func(source) (Description, error){
 		settings.NameNode: quiet.describeNameNode, settings.DataNode: quiet.describeDataNode, settings.Gateway: quiet.describeGateway,
 	}
-	daemons := make([]Description, len(sections))
-	for i, section := range sections {
-		if daemons[i], err = describe[section.Role]([]string{"--" + settings.ConfigFlag, file}); err != nil {
+	daemons := make([]Description, len(file.Sections))
+	for i, section := range file.Sections {
+		if daemons[i], err = describe[section.Role](source{file: file}); err != nil {
 			return nil, err
 		}
-		daemons[i].Role, daemons[i].flags = section.Role, quiet.settings
+		daemons[i].Role = section.Role
 	}
 	return daemons, nil
 }
 
-func (c *Console) describeNameNode(args []string) (Description, error) {
-	config, err := c.nameNodeConfig(args)
+func (c *Console) describeNameNode(from source) (Description, error) {
+	config, flags, err := c.loadNameNode(from)
 	if err != nil {
 		return Description{}, err
 	}
 	full := config.WithDefaults()
 	d := Description{
 		ID: string(full.ID), Listen: []string{full.Addr, full.RaftAddr}, URL: full.Advertise, RaftAddr: full.RaftAdvertise,
-		NameNodes: full.Join, Dirs: []string{full.MetaDir}, BackupDir: full.BackupDir, SecretFile: full.SecretFile,
+		NameNodes: full.Join, Dirs: []string{full.MetaDir}, BackupDir: full.BackupDir, SecretFile: full.SecretFile, flags: flags,
 		check: func() error {
 			n, err := namenode.New(config)
 			if err != nil {
@@ -74,11 +77,11 @@ func (c *Console) describeNameNode(args []string) (Description, error) {
 	return d, nil
 }
 
-func (c *Console) describeDataNode(args []string) (Description, error) {
-	config, err := c.dataNodeConfig(args)
+func (c *Console) describeDataNode(from source) (Description, error) {
+	config, flags, err := c.loadDataNode(from)
 	return Description{
 		ID: string(config.ID), Listen: []string{config.Addr}, URL: config.Self, NameNodes: config.NameNodes,
-		Dirs: config.DataDirs, Reserve: config.Reserve, SecretFile: config.SecretFile,
+		Dirs: config.DataDirs, Reserve: config.Reserve, SecretFile: config.SecretFile, flags: flags,
 		check: func() error {
 			d, err := datanode.New(config)
 			if err != nil {
@@ -89,32 +92,25 @@ func (c *Console) describeDataNode(args []string) (Description, error) {
 	}, err
 }
 
-func (c *Console) describeGateway(args []string) (Description, error) {
-	root, connect := c.NewRoot()
-	g := &gatewayCommand{console: c, connect: connect}
-	command := g.command()
-	root.AddCommand(command)
-	verb.AdaptFlags(root)
-	if err := command.ParseFlags(args); err != nil {
-		return Description{}, arguments.Errorf("%s", err)
-	}
-	if err := g.configure(command); err != nil {
+func (c *Console) describeGateway(from source) (Description, error) {
+	g, command, err := c.loadGateway(from, func(*faces) {})
+	if err != nil {
 		return Description{}, err
 	}
 	value := func(name string) string { return command.Flag(name).Value.String() }
-	d := Description{
+	return Description{
 		NameNodes: arguments.SplitList(value("namenodes")), SecretFile: cmp.Or(value("secret-file"), arguments.EnvOr(arguments.SecretFileVariable, "")),
+		Listen: g.faces.addresses(), flags: g.settings,
 		check: func() error {
-			if err := connect(command, &g.faces.gate); err != nil {
+			if err := g.connect(command, &g.faces.gate); err != nil {
 				return err
 			}
 			return g.faces.check()
 		},
-	}
-	for _, address := range []string{g.faces.s3, g.faces.webdav, g.faces.sftp, g.faces.metrics} {
-		if address != "" {
-			d.Listen = append(d.Listen, address)
-		}
-	}
-	return d, nil
+	}, nil
+}
+
+// addresses are those that a gateway listens on.
+func (f *faces) addresses() []string {
+	return slices.DeleteFunc([]string{f.s3, f.webdav, f.sftp, f.metrics}, func(address string) bool { return address == "" })
 }

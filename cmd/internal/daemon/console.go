@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/logsink"
-	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
 )
 
 // Console is where a run prints, and what it says of its version.
@@ -17,12 +16,11 @@ type Console struct {
 	Stdout, Stderr *io.Writer // OpenLogs replaces both
 	Version        string
 	// NewRoot makes a command with the flags by which a gateway finds its cluster, and what reads
-	// them. Describe sets those flags, so they are not the ones of this run.
+	// them. loadGateway sets those flags, so they are not the ones of this run.
 	NewRoot func() (*cobra.Command, Connect)
 
-	settings *settings.Flags // of the daemon whose flags were read last
-	sinks    []*logsink.Sink
-	undo     func() // takes from the libraries where they log to
+	sinks []*logsink.Sink
+	undo  func() // takes from the libraries where they log to
 }
 
 // OpenLogs puts a Sink before both outputs: nobody who does not read them can
@@ -49,16 +47,7 @@ func (c *Console) logger(name, level, format string) hclog.Logger {
 	if sink, ok := (*c.Stderr).(*logsink.Sink); ok && json {
 		sink.UseJSON()
 	}
-	logger := hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.LevelFromString(level), JSONFormat: json, Output: *c.Stderr})
-	if c.settings != nil {
-		if strays := c.settings.Strays(); strays != nil {
-			logger.Warn("these variables match no flag and are ignored; --help lists the flags", "variables", strays)
-		}
-		for _, name := range c.settings.Repeated() {
-			logger.Warn(name + " is given more than once, and only the last value is used; to use all, separate them with commas")
-		}
-	}
-	return logger
+	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.LevelFromString(level), JSONFormat: json, Output: *c.Stderr})
 }
 
 // CloseLogs writes what is still to be written, if somebody reads it.

@@ -209,13 +209,14 @@ type daemonFlags struct {
 	logFormat string
 	version   bool
 	synopsis  string
+	from      source
 	settings  *settings.Flags
 }
 
 // newDaemonFlags begins the flags of a daemon. Lists are those that take several values.
-func (c *Console) newDaemonFlags(role settings.Role, synopsis string, lists ...string) *daemonFlags {
-	c.settings = &settings.Flags{Role: role, Set: pflag.NewFlagSet(string(role), pflag.ContinueOnError), Lists: lists}
-	f := &daemonFlags{FlagSet: flag.NewFlagSet(string(role), flag.ContinueOnError), settings: c.settings}
+func newDaemonFlags(role settings.Role, from source, synopsis string, lists ...string) *daemonFlags {
+	f := &daemonFlags{FlagSet: flag.NewFlagSet(string(role), flag.ContinueOnError), from: from}
+	f.settings = &settings.Flags{Role: role, Set: pflag.NewFlagSet(string(role), pflag.ContinueOnError), Lists: lists, File: from.file}
 	f.synopsis = synopsis + "\n\n" + settings.Help(role, "log-level", "debug")
 	f.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	f.StringVar(&f.logFormat, "log-format", "text", logFormatUsage)
@@ -227,21 +228,21 @@ func (c *Console) newDaemonFlags(role settings.Role, synopsis string, lists ...s
 // access adds the flags that say whom a daemon answers and dials. What is what its secret
 // file holds.
 func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
-	f.StringVar(secretFile, "secret-file", arguments.EnvOr(arguments.SecretFileVariable, ""), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
+	f.StringVar(secretFile, "secret-file", f.from.inherited(arguments.SecretFileVariable, ""), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
 	f.BoolVar(insecure, "insecure", false, "give everyone on the network full access; with -secret-file, until 'dfs admin secure require'")
 	f.BoolVar(linkLocal, "allow-link-local", false, "also connect to link-local addresses, where clouds serve credentials; backups to S3 need it to use the role of the machine")
 }
 
 // parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has
 // printed the help or the version. Zero means "off" for those of zeroIsOff.
-func (f *daemonFlags) parse(args []string, stdout io.Writer, version string, zeroIsOff ...string) error {
+func (f *daemonFlags) parse(stdout io.Writer, version string, zeroIsOff ...string) error {
 	var help strings.Builder
 	f.SetOutput(&help)
 	f.PrintDefaults()       // now, while the flag package knows the types of the values
 	f.SetOutput(io.Discard) // what is wrong is told below
 	f.Usage = func() {}
 	f.VisitAll(f.adapt)
-	err := f.Parse(args)
+	err := f.Parse(f.from.args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		fmt.Fprintf(stdout, "%s\n\nFlags:\n%s", strings.TrimSpace(f.synopsis), &help)
@@ -259,7 +260,10 @@ func (f *daemonFlags) parse(args []string, stdout io.Writer, version string, zer
 	if err := f.fill(); err != nil {
 		return err
 	}
-	if name, set := arguments.LookupEnv(arguments.SecretFileVariable); set && name == "" && !f.settings.Set.Changed("secret-file") {
+	if err := f.from.refuseOwned(f.settings); err != nil {
+		return err
+	}
+	if f.from.inherited(arguments.SecretFileVariable, "unset") == "" && !f.settings.Set.Changed("secret-file") {
 		return arguments.Empty("$" + arguments.SecretFileVariable) // the daemon would run without a secret
 	}
 	if dfs.CheckLogLevel(f.logLevel) != nil {

@@ -60,13 +60,13 @@ func TestAbandonDoesNotWait(t *testing.T) {
 func TestShiftedClock(t *testing.T) {
 	stderr := io.Discard
 	c := &Console{Stdout: &stderr, Stderr: &stderr}
-	if config, err := c.nameNodeConfig(nil); err != nil || config.Now != nil {
+	if config, _, err := c.loadNameNode(source{}); err != nil || config.Now != nil {
 		t.Errorf("without the variable: %v, a clock of its own: %t", err, config.Now != nil)
 	}
 	var log bytes.Buffer
 	stderr = &log
 	t.Setenv(clockVariable, "-87600h")
-	config, err := c.nameNodeConfig(nil)
+	config, _, err := c.loadNameNode(source{})
 	if err != nil || config.Now().After(time.Now().Add(-87599*time.Hour)) {
 		t.Errorf("the clock: %v", err)
 	}
@@ -74,7 +74,7 @@ func TestShiftedClock(t *testing.T) {
 		t.Errorf("no warning: %q", log.String())
 	}
 	t.Setenv(clockVariable, "tomorrow")
-	if _, err := c.nameNodeConfig(nil); err == nil || !strings.Contains(err.Error(), clockVariable) {
+	if _, _, err := c.loadNameNode(source{}); err == nil || !strings.Contains(err.Error(), clockVariable) {
 		t.Errorf("not a duration: %v", err)
 	}
 }
@@ -120,9 +120,9 @@ func TestStopIsBounded(t *testing.T) {
 func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
 	stderr := io.Writer(&bytes.Buffer{})
 	c := &Console{Stdout: &stderr, Stderr: &stderr}
-	n, err := c.nameNodeConfig(strings.Fields(`-id=nn2 -addr=:1 -meta-dir m -raft-addr=127.0.0.1:2 -advertise=http://h:3 -heartbeat-timeout=2s
+	n, _, err := c.loadNameNode(source{args: strings.Fields(`-id=nn2 -addr=:1 -meta-dir m -raft-addr=127.0.0.1:2 -advertise=http://h:3 -heartbeat-timeout=2s
 		-election-timeout 3s -snapshot-threshold 10 -snapshot-interval 4s -trailing-logs 20 -suspect-after 5s -down-after 7s -upload-expiry 8s -reclaim-grace 9s -trim-delay 11s -forget-after 12h
-		-peers nn1=h:1@http://h:10,nn2=h:2@http://h:20`))
+		-peers nn1=h:1@http://h:10,nn2=h:2@http://h:20`)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,21 +133,21 @@ func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
 		t.Errorf("got %+v", n)
 	}
 	for args, grace := range map[string]time.Duration{"": time.Minute, "-reclaim-grace=0": namenode.AtOnce} {
-		if n, err := c.nameNodeConfig(strings.Fields(args)); err != nil || n.ReclaimGrace != grace {
+		if n, _, err := c.loadNameNode(source{args: strings.Fields(args)}); err != nil || n.ReclaimGrace != grace {
 			t.Errorf("%q: %+v, %v", args, n, err)
 		}
 	}
 	for args, after := range map[string]time.Duration{"": 7 * 24 * time.Hour, "-forget-after=0": namenode.Never} {
-		if n, err := c.nameNodeConfig(strings.Fields(args)); err != nil || n.ForgetAfter != after {
+		if n, _, err := c.loadNameNode(source{args: strings.Fields(args)}); err != nil || n.ForgetAfter != after {
 			t.Errorf("%q: %+v, %v", args, n, err)
 		}
 	}
 	for _, args := range []string{"-trim-delay=0", "-trim-delay=-1s"} {
-		if _, err := c.nameNodeConfig([]string{args}); err == nil || !strings.Contains(err.Error(), "-trim-delay") {
+		if _, _, err := c.loadNameNode(source{args: []string{args}}); err == nil || !strings.Contains(err.Error(), "-trim-delay") {
 			t.Errorf("%q: %v", args, err)
 		}
 	}
-	d, err := c.dataNodeConfig(strings.Fields("-id dn2 -addr :1 -self http://h:2 -namenode http://h:3,http://h:4 -data-dir d,/e/f -trash-keep 5m -rack r/1 -reserve 1GiB -heartbeat 3s -scrub-rate 3MiB -scrub-interval 2h"))
+	d, _, err := c.loadDataNode(source{args: strings.Fields("-id dn2 -addr :1 -self http://h:2 -namenode http://h:3,http://h:4 -data-dir d,/e/f -trash-keep 5m -rack r/1 -reserve 1GiB -heartbeat 3s -scrub-rate 3MiB -scrub-interval 2h")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 	for args, auto := range map[string]bool{"": true, "-scrub-rate=auto": true, "-scrub-rate=0": false} {
-		if d, err := c.dataNodeConfig(strings.Fields(args)); err != nil || d.ScrubRate != 0 || d.ScrubAuto != auto || d.ScrubInterval != 168*time.Hour ||
+		if d, _, err := c.loadDataNode(source{args: strings.Fields(args)}); err != nil || d.ScrubRate != 0 || d.ScrubAuto != auto || d.ScrubInterval != 168*time.Hour ||
 			d.TrashKeep != 2*time.Minute || !slices.Equal(d.DataDirs, []string{"./data"}) {
 			t.Errorf("%q: %+v, %v", args, d, err)
 		}

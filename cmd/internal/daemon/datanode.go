@@ -27,7 +27,7 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	if err := c.OpenLogs(); err != nil {
 		return err
 	}
-	config, err := c.dataNodeConfig(args)
+	config, flags, err := c.loadDataNode(source{args: args})
 	if errors.Is(err, flag.ErrHelp) {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	config.DroppedLogLines, config.RecentLog = c.droppedLines, c.recentLines
 	d, err := datanode.New(config)
 	if err != nil {
-		return c.settings.Locate(err)
+		return flags.Locate(err)
 	}
 	config.Memory.Enforce()
 	if err := keepPrivate(config.SecretFile != ""); err != nil {
@@ -47,16 +47,17 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	return serve(ctx, d, config.Logger)
 }
 
-func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
+// loadDataNode reads and checks the settings of a DataNode. The flags tell which were set, and where.
+func (c *Console) loadDataNode(from source) (datanode.Config, *settings.Flags, error) {
 	var config datanode.Config
 	var id, nameNodes, dataDirs string
 	var reserve arguments.Size
 	scrubRate := scrubRateFlag{auto: true}
-	f := c.newDaemonFlags(settings.DataNode, dataNodeSynopsis, "namenode", "data-dir")
+	f := newDaemonFlags(settings.DataNode, from, dataNodeSynopsis, "namenode", "data-dir")
 	f.StringVar(&id, "id", "dn1", "`ID` in the cluster; recorded in the data directory")
 	f.StringVar(&config.Addr, "addr", ":9000", "`address` to serve HTTP on")
 	f.StringVar(&config.Self, "self", "", "base `URL` at which others reach -addr; https:// encrypts the chunks (default http://localhost:PORT)")
-	f.StringVar(&nameNodes, "namenode", arguments.EnvOr(arguments.NameNodesVariable, arguments.DefaultNameNodes), "comma-separated base `URLs` of NameNodes; the default is $"+arguments.NameNodesVariable)
+	f.StringVar(&nameNodes, "namenode", from.inherited(arguments.NameNodesVariable, arguments.DefaultNameNodes), "comma-separated base `URLs` of NameNodes; the default is $"+arguments.NameNodesVariable)
 	f.StringVar(&dataDirs, "data-dir", "./data", "comma-separated `directories` for the chunks, one on each disk")
 	f.DurationVar(&config.TrashKeep, "trash-keep", datanode.DefaultTrashKeep, "how long removed chunks stay in trash/ of their directory, unless the space is needed; 0 removes them immediately")
 	f.StringVar((*string)(&config.Cache), "cache", string(datanode.CacheFirst), "`which` large chunks stay in the page cache after an upload: first (one replica in the cluster), all or none")
@@ -67,8 +68,8 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	f.DurationVar(&config.ScrubInterval, "scrub-interval", 168*time.Hour, "time between the starts of two scrub passes; a pass that takes longer is reported as overdue")
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
 	f.access("a join token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
-	if err := f.parse(args, *c.Stdout, c.Version, "trash-keep"); err != nil {
-		return config, err
+	if err := f.parse(*c.Stdout, c.Version, "trash-keep"); err != nil {
+		return config, f.settings, err
 	}
 	if config.Memory == 0 {
 		config.Memory = admission.DefaultMemory()
@@ -77,12 +78,12 @@ func (c *Console) dataNodeConfig(args []string) (datanode.Config, error) {
 	config.NameNodes = arguments.SplitList(nameNodes)
 	config.DataDirs = arguments.SplitList(dataDirs)
 	if err := checkDataNodeFlags(config); err != nil {
-		return config, f.settings.Locate(err)
+		return config, f.settings, f.settings.Locate(err)
 	}
 	config.Reserve = int64(reserve)
 	config.ScrubRate, config.ScrubAuto = int64(scrubRate.rate), scrubRate.auto
-	config.Logger = c.logger(id, f.logLevel, f.logFormat)
-	return config, nil
+	config.Logger = c.roleLogger(from, f.settings, id, f.logLevel, f.logFormat)
+	return config, f.settings, nil
 }
 
 // checkDataNodeFlags finds what is wrong with the flags, and names them.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
 )
 
 // devStart is how long the cluster may take to elect a leader and to register
@@ -32,7 +33,7 @@ func (c *Console) dev(verbose *bool) *cobra.Command {
 		Long: `Run a whole cluster in this process, to try it out: NameNodes, DataNodes, and a
 gateway for S3 and WebDAV 100 and 101 ports above --data-port, all on 127.0.0.1.
 Ctrl-C stops it. Without --dir it stores its data in a temporary directory, which
-is removed on exit.`,
+is removed on exit. The nodes take settings from variables like DFS_NAMENODE_TRASH_EXPIRY.`,
 		Example: `  dfs dev
   dfs dev --dir ./dev --http-port 18000 --raft-port 17000 --data-port 19000`,
 		Args: cobra.NoArgs,
@@ -60,8 +61,11 @@ is removed on exit.`,
 	return command
 }
 
-// check finds ports that there are not.
+// check finds a mistyped directory, and ports that there are not.
 func (f devFlags) check() error {
+	if err := settings.CheckPath(f.dir); err != nil {
+		return arguments.Errorf("--dir: %s", err)
+	}
 	for _, ports := range []struct {
 		name        string
 		first, many int
@@ -91,7 +95,7 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 	defer heedSignals(own, nil)()
 	starting, cancel := context.WithTimeout(ctx, devStart)
 	defer cancel()
-	cluster := &devCluster{flags: flags, logger: logger, recentLog: c.recentLines}
+	cluster := &devCluster{console: c, flags: flags, logger: logger}
 	if err := cluster.open(starting); err != nil {
 		return errors.Join(err, cluster.stop(ctx))
 	}

@@ -21,9 +21,9 @@ import (
 // devCluster is the composition of roles that 'dfs dev' runs, all on 127.0.0.1.
 type devCluster struct {
 	roles
-	flags     devFlags
-	logger    hclog.Logger
-	recentLog func() []byte
+	console *Console
+	flags   devFlags
+	logger  hclog.Logger
 
 	urls    []string // of the NameNodes
 	gateway *faces
@@ -46,6 +46,11 @@ func (d *devCluster) open(ctx context.Context) error {
 	return d.start(ctx, "the gateway", d.gateway)
 }
 
+// source gives a node the defaults of a separate daemon, and its variables.
+func (d *devCluster) source(id string) source {
+	return source{host: "dfs dev", logger: d.logger.Named(id), owned: []string{"addr", "raft-addr", "self"}}
+}
+
 func (d *devCluster) startNameNodes(ctx context.Context) error {
 	peers := make([]cluster.Peer, d.flags.nameNodes)
 	for i := range peers {
@@ -55,10 +60,12 @@ func (d *devCluster) startNameNodes(ctx context.Context) error {
 	}
 	for i, peer := range peers {
 		id := string(peer.ID)
-		config := namenode.Config{
-			ID: peer.ID, Addr: loopback(d.flags.httpPort + i), RaftAddr: peer.RaftAddr,
-			MetaDir: filepath.Join(d.flags.dir, id), Logger: d.logger.Named(id), RecentLog: d.recentLog,
+		config, _, err := d.console.loadNameNode(d.source(id))
+		if err != nil {
+			return err
 		}
+		config.ID, config.Addr, config.RaftAddr = peer.ID, loopback(d.flags.httpPort+i), peer.RaftAddr
+		config.MetaDir, config.RecentLog = filepath.Join(d.flags.dir, id), d.console.recentLines
 		if len(peers) > 1 {
 			config.Peers = peers
 		}
@@ -77,10 +84,13 @@ func (d *devCluster) startNameNodes(ctx context.Context) error {
 func (d *devCluster) startDataNodes(ctx context.Context) error {
 	for i := range d.flags.dataNodes {
 		id := fmt.Sprint("dn", i+1)
-		node, err := datanode.New(datanode.Config{
-			ID: dfs.NodeID(id), Addr: loopback(d.flags.dataPort + i), NameNodes: d.urls,
-			DataDirs: []string{filepath.Join(d.flags.dir, id)}, Logger: d.logger.Named(id), RecentLog: d.recentLog,
-		})
+		config, _, err := d.console.loadDataNode(d.source(id))
+		if err != nil {
+			return err
+		}
+		config.ID, config.Addr, config.NameNodes = dfs.NodeID(id), loopback(d.flags.dataPort+i), d.urls
+		config.DataDirs, config.RecentLog = []string{filepath.Join(d.flags.dir, id)}, d.console.recentLines
+		node, err := datanode.New(config)
 		if err != nil {
 			return err
 		}

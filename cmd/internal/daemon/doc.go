@@ -6,6 +6,6 @@
 // roles.go runs several of them in one process, as devcluster.go does for 'dfs dev'.
 // 'dfs server' is servercommand.go (flags), serversetup.go (the first start), serverplan.go (the settings
 // of its roles), server.go (running them), servervoter.go (its NameNode) and serveraccess.go (the env file).
-// config.go tells what a config file makes of them, without a start.
+// Each role has one loader of settings (source.go). config.go and servercheck.go use them without a start.
 // renew.go makes the meta-dir of a NameNode anew: restore and recover.
 package daemon

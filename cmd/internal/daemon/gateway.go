@@ -27,6 +27,8 @@ type Connect func(*cobra.Command, *gateway.Config) error
 type gatewayCommand struct {
 	console   *Console
 	connect   Connect
+	from      source
+	settings  *settings.Flags // set by configure
 	faces     faces
 	logLevel  string
 	logFormat string
@@ -149,15 +151,15 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 
 // configure sets what the command line has left open, and checks it all.
 func (g *gatewayCommand) configure(command *cobra.Command) error {
-	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes"}}
-	g.console.settings = flags
+	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes"}, File: g.from.file}
+	g.settings = flags
 	if command.Flag(settings.ConfigFlag) != nil {
 		command.Flags().VisitAll(func(f *pflag.Flag) {
 			if !slices.Contains([]string{"help", "json", "quiet", "verbose"}, f.Name) { // they change nothing of a gateway
 				flags.Set.AddFlag(f)
 			}
 		})
-		if err := flags.Fill(); err != nil {
+		if err := firstOf(flags.Fill(), g.from.refuseOwned(flags)); err != nil {
 			return err
 		}
 	}
@@ -169,19 +171,20 @@ func (g *gatewayCommand) run(command *cobra.Command, _ []string) error {
 		return err
 	}
 	if err := g.connect(command, &g.faces.gate); err != nil {
-		return g.console.settings.Locate(err)
+		return g.settings.Locate(err)
 	}
-	return g.console.runGateway(command.Context(), &g.faces, g.logLevel, g.logFormat)
+	return g.serve(command.Context())
 }
 
-func (c *Console) runGateway(ctx context.Context, f *faces, logLevel, logFormat string) error {
+func (g *gatewayCommand) serve(ctx context.Context) error {
+	c, f := g.console, &g.faces
 	if err := keepPrivate(true); err != nil { // it sees the keys of users
 		return err
 	}
 	if err := c.OpenLogs(); err != nil {
 		return err
 	}
-	logger := c.logger("gateway", logLevel, logFormat)
+	logger := c.roleLogger(g.from, g.settings, "gateway", g.logLevel, g.logFormat)
 	f.gate.Logger, f.gate.Client.Logger = logger, logger.Named("client")
 	defer heedSignals(logger, nil)()
 	if os.Getenv("GOMEMLIMIT") == "" {

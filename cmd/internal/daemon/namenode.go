@@ -45,7 +45,7 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	if err := c.OpenLogs(); err != nil {
 		return err
 	}
-	config, err := c.nameNodeConfig(args)
+	config, flags, err := c.loadNameNode(source{args: args})
 	if errors.Is(err, flag.ErrHelp) {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	withDashboard(&config)
 	n, err := namenode.New(config)
 	if err != nil {
-		return c.settings.Locate(err)
+		return flags.Locate(err)
 	}
 	config.Memory.Enforce()
 	if err := keepPrivate(config.SecretFile != ""); err != nil {
@@ -70,12 +70,13 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	return serve(ctx, n, config.Logger)
 }
 
-func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
+// loadNameNode reads and checks the settings of a NameNode. The flags tell which were set, and where.
+func (c *Console) loadNameNode(from source) (namenode.Config, *settings.Flags, error) {
 	var config namenode.Config
 	config.SetDefaults()
 	var id, peers, join string
 	timing := cluster.DefaultTiming()
-	f := c.newDaemonFlags(settings.NameNode, nameNodeSynopsis, "peers", "join")
+	f := newDaemonFlags(settings.NameNode, from, nameNodeSynopsis, "peers", "join")
 	f.StringVar(&id, "id", "nn1", "`ID` in the Raft group; recorded in the meta-dir")
 	f.StringVar(&config.Addr, "addr", ":8000", "`address` to serve HTTP on")
 	f.StringVar(&config.MetaDir, "meta-dir", "./meta", "`directory` for the namespace, the log and the snapshots")
@@ -110,8 +111,8 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each request (default: none)")
 	f.Var((*arguments.Size)(&config.AuditSize), "audit-size", "`size` at which -audit-file is rotated; eight old ones are kept (default 64MiB)")
 	balance := f.Bool("balance", true, "move chunks from fuller DataNodes to emptier ones")
-	if err := f.parse(args, *c.Stdout, c.Version, "reclaim-grace", "forget-after", "finalize-after", "backup-interval"); err != nil {
-		return config, err
+	if err := f.parse(*c.Stdout, c.Version, "reclaim-grace", "forget-after", "finalize-after", "backup-interval"); err != nil {
+		return config, f.settings, err
 	}
 	if config.Memory == 0 {
 		config.Memory = admission.DefaultMemory()
@@ -123,7 +124,7 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 		config.BackupDir = ""
 	}
 	if err := setBackupShelf(&config); err != nil {
-		return config, err
+		return config, f.settings, err
 	}
 	if config.ReclaimGrace == 0 {
 		config.ReclaimGrace = namenode.AtOnce
@@ -132,16 +133,16 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 		config.FinalizeAfter = namenode.ByHand
 	}
 	if config.Join = arguments.SplitList(join); join != "" && len(config.Join) == 0 { // it would found a cluster of its own
-		return config, f.settings.Locate(arguments.Errorf("-join lists no NameNode"))
+		return config, f.settings, f.settings.Locate(arguments.Errorf("-join lists no NameNode"))
 	}
 	if peers != "" {
 		var err error
 		if config.Peers, err = cluster.ParsePeers(peers); err != nil {
-			return config, f.settings.Locate(arguments.Errorf("-peers: %s", err))
+			return config, f.settings, f.settings.Locate(arguments.Errorf("-peers: %s", err))
 		}
 	}
 	if err := checkNameNodeFlags(config, timing, id); err != nil {
-		return config, f.settings.Locate(err)
+		return config, f.settings, f.settings.Locate(err)
 	}
 	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // as in cluster.DefaultTiming
 	// Raft sends a message per commit timeout even when idle. It stays short, since a change of keys waits for it.
@@ -149,11 +150,11 @@ func (c *Console) nameNodeConfig(args []string) (namenode.Config, error) {
 	config.ID = dfs.NodeID(id)
 	config.Timing = timing
 	config.NoBalance = !*balance
-	config.Logger = c.logger(id, f.logLevel, f.logFormat)
+	config.Logger = c.roleLogger(from, f.settings, id, f.logLevel, f.logFormat)
 	if err := setDay(&config); err != nil {
-		return config, err
+		return config, f.settings, err
 	}
-	return config, setClock(&config)
+	return config, f.settings, setClock(&config)
 }
 
 // setBackupShelf opens the bucket, if -backup-dir names one. That is done here so that whoever

@@ -68,7 +68,7 @@ func (c *Console) server() *cobra.Command {
 		},
 	}
 	f := command.Flags()
-	f.StringVar(&flags.dir, "dir", "/var/lib/dfs", "`DIRECTORY` for all state of this machine")
+	f.StringVar(&flags.dir, "dir", defaultServerDir, "`DIRECTORY` for all state of this machine")
 	f.BoolVar(&flags.init, "init", false, "create a cluster")
 	f.StringVar(&flags.join, "join", "", "join the cluster of `TOKEN`")
 	f.StringVar(&flags.joinFile, "join-file", "", "like --join, with the token in `FILE`, out of sight of other users; waits for the file")

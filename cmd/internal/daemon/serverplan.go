@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"net"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
 	"github.com/dfs-go/dfs-go/cmd/internal/entry"
@@ -28,15 +26,15 @@ type serverPlan struct {
 	self     entry.Peer
 	s3URL    string
 	ports    []entry.Port
+	settings map[settings.Role]*settings.Flags // which were set, and where
 }
 
-// ownedSettings are those of the roles that a server decides.
-var ownedSettings = []string{"id", "meta-dir", "data-dir", "peers", "join", "namenode", "namenodes", "cluster", "secret-file", "advertise", "raft-advertise", "insecure"}
+const serverHost = "dfs server"
 
 // makePlan reads the settings of the roles as separate daemons would, and adds those of the server.
 func (s *serverSetup) makePlan() (err error) {
-	p, c := new(serverPlan), s.console
-	args, err := s.roleArguments()
+	p, c := &serverPlan{settings: make(map[settings.Role]*settings.Flags)}, s.console
+	from, err := s.roleSource()
 	if err != nil {
 		return err
 	}
@@ -45,9 +43,10 @@ func (s *serverSetup) makePlan() (err error) {
 	if dfs.IsLoopback(host) {
 		listenHost = host
 	}
+	var flags *settings.Flags // of the role that is being planned
 	// listen gives an address its default, and returns where others reach it.
 	listen := func(name, setting string, address *string, port int) entry.Peer {
-		if !c.settings.Set.Changed(setting) {
+		if !flags.Set.Changed(setting) {
 			*address = entry.HostPort(listenHost, port)
 		}
 		_, text, _ := net.SplitHostPort(*address) // checkListen has seen both
@@ -56,29 +55,33 @@ func (s *serverSetup) makePlan() (err error) {
 		return entry.Peer{Host: host, Port: port}
 	}
 
-	p.nameNode, err = c.nameNodeConfig(args(settings.NameNode))
-	if err := firstOf(err, c.refuseOwned()); err != nil {
+	p.nameNode, flags, err = c.loadNameNode(from)
+	if err != nil {
 		return err
 	}
+	p.settings[settings.NameNode] = flags
 	n := &p.nameNode
 	p.self = listen("the NameNode", "addr", &n.Addr, ports.HTTP)
 	n.Advertise, n.RaftAdvertise = p.self.URL(), entry.HostPort(host, listen("Raft", "raft-addr", &n.RaftAddr, ports.Raft).Port)
 	n.MetaDir, n.SecretFile, n.Server = s.dir.File(serverdir.Meta), s.secretFile(), true
-	n.Logger, n.DroppedLogLines, n.RecentLog = s.logger, c.droppedLines, c.recentLines
+	n.DroppedLogLines, n.RecentLog = c.droppedLines, c.recentLines
 	withDashboard(n)
 
-	p.dataNode, err = c.dataNodeConfig(args(settings.DataNode))
-	if err := firstOf(err, c.refuseOwned()); err != nil {
+	p.dataNode, flags, err = c.loadDataNode(from)
+	if err != nil {
 		return err
 	}
+	p.settings[settings.DataNode] = flags
 	d := &p.dataNode
 	d.Self = cmp.Or(d.Self, "http://"+entry.HostPort(host, listen("the DataNode", "addr", &d.Addr, ports.Data).Port))
 	d.DataDirs, d.SecretFile = s.dataDirs(s.record.Settings), s.secretFile()
-	d.Logger, d.DroppedLogLines, d.RecentLog = s.logger, c.droppedLines, c.recentLines
+	d.DroppedLogLines, d.RecentLog = c.droppedLines, c.recentLines
 
-	if p.gateway, err = s.gatewayFaces(args(settings.Gateway)); err != nil {
+	p.gateway, flags, err = s.gatewayFaces(from)
+	if err != nil {
 		return err
 	}
+	p.settings[settings.Gateway] = flags
 	g := &p.gateway
 	p.s3URL = listen("S3", "s3", &g.s3, ports.S3).URL()
 	p.ports[len(p.ports)-1].Dial = "" // only clients need it
@@ -88,59 +91,37 @@ func (s *serverSetup) makePlan() (err error) {
 		}
 	}
 	s.plan = p
-	return firstOf(g.check(), CheckOverlap(Description{Dirs: append([]string{n.MetaDir, s.dir.Path}, d.DataDirs...)}))
+	return firstOf(flags.Locate(g.check()), CheckOverlap(Description{Dirs: append([]string{n.MetaDir, s.dir.Path}, d.DataDirs...)}))
 }
 
-// roleArguments returns the command line of each role.
-func (s *serverSetup) roleArguments() (func(settings.Role) []string, error) {
-	file := cmp.Or(s.record.Config, s.dir.File("config.yaml"))
-	var sections []settings.Section
-	if _, err := os.Lstat(file); err == nil || s.record.Config != "" {
-		if sections, err = settings.Read(file); err != nil {
-			return nil, err
-		}
+// roleSource reads the config file, which is optional unless --config names it.
+func (s *serverSetup) roleSource() (from source, err error) {
+	from = source{host: serverHost, logger: s.logger}
+	name := cmp.Or(s.record.Config, s.dir.File("config.yaml"))
+	_, missing := os.Lstat(name)
+	if missing == nil || s.record.Config != "" {
+		from.file, err = settings.Read(name)
 	}
-	return func(role settings.Role) []string {
-		args := []string{"--log-level", s.flags.logLevel, "--log-format", s.flags.logFormat}
-		if slices.ContainsFunc(sections, func(s settings.Section) bool { return s.Role == role }) {
-			return append(args, "--"+settings.ConfigFlag, file)
-		}
-		return args
-	}, nil
+	return from, err
 }
 
-// refuseOwned looks at the settings that were read last.
-func (c *Console) refuseOwned() error {
-	for _, name := range ownedSettings {
-		if c.settings.Set.Changed(name) {
-			return c.settings.Locate(arguments.Errorf("-%s of the %s cannot be set, because 'dfs server' decides it; remove it", name, c.settings.Role))
-		}
+func (s *serverSetup) gatewayFaces(from source) (faces, *settings.Flags, error) {
+	g, command, err := s.console.loadGateway(from, func(defaults *faces) {
+		defaults.s3 = ":0" // makePlan chooses the port
+		defaults.sftpConfig.HostKeyFile = s.dir.File("gateway/sftp_host_key")
+	})
+	if err != nil {
+		return faces{}, nil, err
 	}
-	return nil
-}
-
-func (s *serverSetup) gatewayFaces(args []string) (faces, error) {
-	root, connect := s.console.NewRoot()
-	g := &gatewayCommand{console: s.console, connect: connect}
-	command := g.command()
-	root.AddCommand(command)
-	verb.AdaptFlags(root)
-	g.faces.s3, g.faces.sftpConfig.HostKeyFile = ":0", s.dir.File("gateway/sftp_host_key") // defaults; makePlan chooses the port
-	if err := command.ParseFlags(args); err != nil {
-		return faces{}, arguments.Errorf("%s", err)
-	}
-	if err := g.configure(command); err != nil {
-		return faces{}, err
-	}
+	logger := s.console.roleLogger(from, g.settings, "", "", "")
 	gate := &g.faces.gate
-	gate.Logger, gate.Client.Logger, gate.Client.Timeout = s.logger.Named("gateway"), s.logger.Named("gateway.client"), GatewayTimeout
+	gate.Logger, gate.Client.Logger, gate.Client.Timeout = logger.Named("gateway"), logger.Named("gateway.client"), GatewayTimeout
 	if timeout := command.Flag("timeout"); timeout.Changed {
-		var err error
 		if gate.Client.Timeout, err = arguments.ParseDuration(timeout.Value.String()); err != nil {
-			return faces{}, err
+			return faces{}, nil, err
 		}
 	}
-	return g.faces, s.console.refuseOwned()
+	return g.faces, g.settings, nil
 }
 
 func (s *serverSetup) secretFile() string {

@@ -32,7 +32,7 @@ type Finding struct {
 // Daemon is one that is to run on this machine.
 type Daemon struct {
 	Name       string   // like "namenode nn1"
-	ID         string   // "" for a gateway
+	ID         string   // "" for a separate gateway
 	Listen     []string // [HOST]:PORT
 	Addresses  []string // base URLs or HOST:PORT: its own for others, and those that it calls
 	Dirs       []string

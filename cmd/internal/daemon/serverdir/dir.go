@@ -18,7 +18,7 @@ import (
 // and the Raft log needs some.
 const minFree = 256 << 20
 
-// Dir is a directory that this process has locked.
+// Dir is a directory that this process has locked, unless it comes from Inspect.
 type Dir struct {
 	Path string // absolute
 
@@ -50,6 +50,16 @@ func Open(path string, create bool) (*Dir, error) {
 		return nil, errors.Join(unusable(path, err), d.Close())
 	}
 	return d, nil
+}
+
+// Inspect returns a directory, given by its absolute path, that is only to be read. A server may be
+// running in it.
+func Inspect(path string) *Dir { return &Dir{Path: path} }
+
+// IsServer tells whether a server has completed its setup in a directory.
+func IsServer(path string) bool {
+	_, err := os.Stat(filepath.Join(path, recordFile))
+	return err == nil
 }
 
 func unusable(dir string, cause error) error {

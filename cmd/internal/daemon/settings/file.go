@@ -27,6 +27,38 @@ const (
 	Gateway  Role = "gateway"
 )
 
+// File is a config file that was read. Its keys are not judged yet.
+type File struct {
+	Name     string
+	Sections []Section // in their order, none twice; none if it has only comments
+}
+
+// section returns that of a role, nil if there is none or no file.
+func (f *File) section(role Role) *Section {
+	if f == nil {
+		return nil
+	}
+	i := slices.IndexFunc(f.Sections, func(s Section) bool { return s.Role == role })
+	if i < 0 {
+		return nil
+	}
+	return &f.Sections[i]
+}
+
+// RequireSection refuses a file that says nothing. Only a server can do without one.
+func (f *File) RequireSection() error {
+	if len(f.Sections) == 0 {
+		return noSettings(f.Name)
+	}
+	return nil
+}
+
+const begin = "begin a section with namenode:, datanode: or gateway:, and indent its settings below it"
+
+func noSettings(name string) error {
+	return arguments.Errorf("%s:1: there are no settings; %s", name, begin)
+}
+
 // Section is what a file says to one daemon.
 type Section struct {
 	Role    Role
@@ -39,9 +71,8 @@ type entry struct {
 	place      string // FILE:LINE
 }
 
-// Read returns the sections of a config file in their order: one at least, and none twice. It
-// does not judge their keys. Errors: *arguments.Error, which begins with the file and the line.
-func Read(name string) ([]Section, error) {
+// Read reads a config file. Errors: *arguments.Error, which begins with the file and the line.
+func Read(name string) (*File, error) {
 	file, err := owner.OpenFile(name, maxFile)
 	if err != nil {
 		return nil, arguments.Errorf("the config file cannot be read: %s", err)
@@ -51,11 +82,14 @@ func Read(name string) ([]Section, error) {
 	if err != nil {
 		return nil, arguments.Errorf("the config file cannot be read: %s", err)
 	}
-	return parse(name, text)
+	sections, err := parse(name, text)
+	if err != nil {
+		return nil, err
+	}
+	return &File{Name: name, Sections: sections}, nil
 }
 
 func parse(name string, text []byte) (sections []Section, err error) {
-	const begin = "begin a section with namenode:, datanode: or gateway:, and indent its settings below it"
 	var document, second yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	if err = decoder.Decode(&document); err == nil {
@@ -70,8 +104,10 @@ func parse(name string, text []byte) (sections []Section, err error) {
 			problem, place = rest, name+":"
 		}
 		return nil, arguments.Errorf("%s%s; this is not YAML: indent with spaces, and put values with special characters in quotes", place, problem)
-	case len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode || len(document.Content[0].Content) == 0:
-		return nil, arguments.Errorf("%s:1: there are no settings; %s", name, begin)
+	case len(document.Content) == 0 || isNull(document.Content[0]):
+		return nil, nil
+	case document.Content[0].Kind != yaml.MappingNode:
+		return nil, noSettings(name)
 	}
 	for pair := range slices.Chunk(document.Content[0].Content, 2) {
 		role, place := Role(pair[0].Value), fmt.Sprintf("%s:%d", name, pair[0].Line)
@@ -80,7 +116,7 @@ func parse(name string, text []byte) (sections []Section, err error) {
 			return nil, arguments.Errorf("%s: %.40q is not a daemon; %s", place, role, begin)
 		case slices.ContainsFunc(sections, func(s Section) bool { return s.Role == role }):
 			return nil, arguments.Errorf("%s: there is a section %s already; give each %s a file of its own", place, role, role)
-		case pair[1].Kind != yaml.MappingNode:
+		case pair[1].Kind != yaml.MappingNode && !isNull(pair[1]): // all its lines may be comments
 			return nil, arguments.Errorf("%s: the section %s has no settings; indent them below it, like 'log-level: info'", place, role)
 		}
 		entries, err := parseEntries(name, pair[1])
@@ -108,7 +144,7 @@ func parseEntries(name string, section *yaml.Node) (entries []entry, err error) 
 		for _, item := range items {
 			item = resolved(item)
 			switch size += len(item.Value); {
-			case item.Kind != yaml.ScalarNode || item.ShortTag() == "!!null":
+			case item.Kind != yaml.ScalarNode || isNull(item):
 				return nil, arguments.Errorf("%s: %.40q needs a value, or a list of values; to use the default, leave it out", e.place, e.key)
 			case e.list && strings.Contains(item.Value, ","):
 				return nil, arguments.Errorf("%s: an item of %.40q has a comma in it; make two items of it", e.place, e.key)
@@ -125,6 +161,8 @@ func parseEntries(name string, section *yaml.Node) (entries []entry, err error) 
 
 // maxEntries is far more than any daemon has flags.
 const maxEntries = 256
+
+func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.ShortTag() == "!!null" }
 
 // resolved returns what an alias stands for, and any other node as it is.
 func resolved(node *yaml.Node) *yaml.Node {

@@ -24,7 +24,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if len(sections) < 1 || len(sections) > 3 {
+		if len(sections) > 3 {
 			t.Fatalf("%q has %d sections", text, len(sections))
 		}
 		for _, s := range sections {

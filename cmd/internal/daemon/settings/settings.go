@@ -23,6 +23,8 @@ type Flags struct {
 	Set *pflag.FlagSet
 	// Lists are the names of the flags that take values with commas between them.
 	Lists []string
+	// File, if it has a section for the role, is used in place of the one that ConfigFlag names.
+	File *File
 
 	file    string
 	origins map[string]string // by flag: FILE:LINE or $VARIABLE; "" for the command line
@@ -44,7 +46,7 @@ func Help(role Role, flag, value string) string {
 }
 
 // Fill sets the flags that are not Changed from their variables, and then from the section of the
-// file that ConfigFlag names, if any. Errors: *arguments.Error, which begins with the file and the
+// config file, if any. Errors: *arguments.Error, which begins with the file and the
 // line, or with the variable.
 func (f *Flags) Fill() (err error) {
 	f.origins = make(map[string]string)
@@ -56,27 +58,47 @@ func (f *Flags) Fill() (err error) {
 			err = f.set(flag, value, "$"+variable)
 		}
 	})
-	config := f.Set.Lookup(ConfigFlag)
-	if err != nil || !config.Changed {
-		return err
-	}
-	if f.file = config.Value.String(); f.file == "" {
-		return f.Locate(arguments.Empty("-" + ConfigFlag))
-	}
-	sections, err := Read(f.file)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(sections, func(s Section) bool { return s.Role == f.Role })
-	if i < 0 {
-		return arguments.Errorf("%s: there is no section %s; add one, or name the file that has it", f.file, f.Role)
+	entries, err := f.entries()
+	if err != nil {
+		return err
 	}
-	for _, e := range sections[i].entries {
+	for _, e := range entries {
 		if err := f.take(e); err != nil {
 			return err
 		}
 	}
-	return nil
+	return f.checkPaths()
+}
+
+// entries returns what the config file says to this role.
+func (f *Flags) entries() ([]entry, error) {
+	if section := f.File.section(f.Role); section != nil {
+		f.file = f.File.Name
+		return section.entries, nil
+	}
+	config := f.Set.Lookup(ConfigFlag)
+	if !config.Changed {
+		return nil, nil
+	}
+	f.file = config.Value.String()
+	if f.file == "" {
+		return nil, f.Locate(arguments.Empty("-" + ConfigFlag))
+	}
+	file, err := Read(f.file)
+	if err != nil {
+		return nil, err
+	}
+	if err := file.RequireSection(); err != nil {
+		return nil, err
+	}
+	section := file.section(f.Role)
+	if section == nil {
+		return nil, arguments.Errorf("%s: there is no section %s; add one, or name the file that has it", f.file, f.Role)
+	}
+	return section.entries, nil
 }
 
 func (f *Flags) take(e entry) error {
