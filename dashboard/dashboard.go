@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
 
 // What all viewers of one NameNode may have at once. It runs the cluster; they only look.
@@ -292,6 +293,9 @@ func (d *Dashboard) serveFile(c *call) error {
 		if err := d.host.CheckLocal(without(c.r, "Sec-Fetch-Site")); err != nil {
 			if d.host.Mode() == dfs.ModeLocal {
 				return err
+			}
+			if proxy.ClaimsTLS(c.r) { // a redirect would lead here again
+				return dfs.Errorf(dfs.Forbidden, "this server does not trust the proxy at %s; start it with --trusted-proxy", dfs.HostOf(c.r.RemoteAddr))
 			}
 			c.w.Header().Set("Location", "https://"+c.r.Host+"/") // before anybody types a key
 			c.w.WriteHeader(http.StatusTemporaryRedirect)

@@ -6,6 +6,7 @@
 //   - users.go: from a key, or the name of one, to a client
 //   - keyforms.go: the texts that one key has after rotations of the secret
 //   - health.go: whether the gateway can serve
+//   - quorum.go: when requests no longer wait for a leader
 //   - exchange.go: the HTTP server, and the bounds of one request
 //   - cork.go: short answers in one write
 //   - allowance.go: how transfers share the memory

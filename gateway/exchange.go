@@ -28,6 +28,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
+	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
 
 const (
@@ -53,11 +54,12 @@ type Face interface {
 // Serve serves a face until ctx ends, and gives the requests under way ten seconds more.
 func (g *Gate) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
 	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r, err := proxy.Trusted(g.config.TrustedProxies).Resolve(w, r)
 		x := &Exchange{Request: r, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gate: g, w: w}
 		x.Record = Record{Face: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
 		x.Context, x.ID = dfs.WithTrace(r.Context())
 		defer x.end()
-		x.run(face)
+		x.run(face, err)
 	}))
 }
 
@@ -75,7 +77,7 @@ func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Ha
 	g.connections.Watch(server)
 	tellConns(server)
 	if listener = g.connections.Listen(corkingListener{listener}); g.config.CertFile != "" {
-		listener = edge.Listen(listener, &tls.Config{GetCertificate: g.getCertificate, NextProtos: []string{"http/1.1"}})
+		listener = edge.Listen(listener, &tls.Config{GetCertificate: g.certificate.Get, NextProtos: []string{"http/1.1"}})
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Serve(listener) })
@@ -118,7 +120,8 @@ type Exchange struct {
 	answer  *admission.Answer
 }
 
-func (x *Exchange) run(face Face) {
+// run serves the request, unless there is a reason to refuse it already.
+func (x *Exchange) run(face Face, refusal error) {
 	var err error
 	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
 		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
@@ -127,6 +130,7 @@ func (x *Exchange) run(face Face) {
 		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
 		x.w.WriteHeader(http.StatusContinue)
 	}
+	err = cmp.Or(err, refusal)
 	if err == nil && x.gate.LocalOnly() && edge.CheckLocal(x.Request, x.gate.hosts) != nil {
 		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
 	}

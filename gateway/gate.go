@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,6 +29,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/buildinfo"
+	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -41,6 +42,10 @@ type Config struct {
 	CertFile, KeyFile string // PEM, for TLS on the same ports; "" for none
 	AuditFile         string // "" for none
 	Logger            hclog.Logger
+	// TrustedProxies are the networks whose X-Forwarded-For, -Proto and -Host count.
+	TrustedProxies []netip.Prefix
+	// Secured says that the cluster is secured, and that Client has its secret. Open then needs no quorum.
+	Secured bool
 }
 
 // Gate is the way from the faces of one process to a cluster. It is safe for concurrent use.
@@ -52,7 +57,7 @@ type Gate struct {
 	config      Config
 	mode        dfs.Mode
 	hosts       []string
-	certificate atomic.Pointer[certificate]
+	certificate *certfile.Pair // nil without TLS
 
 	users   *lru.Cache[[sha256.Size]byte, User] // by the hash of the key
 	keys    *lru.Cache[string, revealed]        // by name
@@ -66,6 +71,7 @@ type Gate struct {
 	onBehalf     atomic.Bool              // see OnBehalf
 	levelAsked   atomic.Pointer[time.Time]
 	health       healthCheck
+	outage       atomic.Pointer[chan struct{}] // closed at its end; nil while there is none
 
 	connections *admission.Connections
 	budget      *admission.Budget
@@ -101,14 +107,19 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 		g.Close()
 		return nil, err
 	}
+	if g.Keyless() || g.HasCredential() { // the NameNodes would count each look as a refusal
+		g.tasks.Go(g.watchQuorum)
+	}
 	return g, nil
 }
 
 func (g *Gate) open(ctx context.Context) (err error) {
 	if g.config.CertFile+g.config.KeyFile != "" {
-		if err := g.loadCertificate(); err != nil {
+		g.certificate, err = certfile.Load(g.config.CertFile, g.config.KeyFile)
+		if err != nil {
 			return err
 		}
+		g.tasks.Go(func() { g.certificate.Run(g.ctx, g.Logger) })
 	}
 	if g.config.AuditFile != "" {
 		g.audit, err = audit.Open(g.config.AuditFile, audit.DefaultSize, g.Logger)
@@ -132,6 +143,10 @@ func (g *Gate) open(ctx context.Context) (err error) {
 	g.Anonymous, err = g.newUser("", fingerprint)
 	if err != nil {
 		return err
+	}
+	if g.config.Secured {
+		g.mode, g.trusted = dfs.ModeSecured, true
+		return nil
 	}
 	who, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
 	if g.mode = dfs.Mode(who.Mode); errors.Is(err, client.ErrUnauthenticated) && !g.HasCredential() {
@@ -166,31 +181,6 @@ func (g *Gate) LocalOnly() bool { return g.mode != dfs.ModeSecured && !g.config.
 func (g *Gate) HasCredential() bool {
 	party, err := credential.ParseParty(g.config.Client.Credential)
 	return err == nil && (party.Certificate != nil || len(party.Bearer) > 0)
-}
-
-type certificate struct {
-	tls.Certificate
-	read time.Time
-}
-
-func (g *Gate) loadCertificate() error {
-	pair, err := credential.LoadKeyPair(g.config.CertFile, g.config.KeyFile)
-	if err != nil {
-		return dfs.Errorf(dfs.Invalid, "--tls-cert and --tls-key must name a certificate and its key, in PEM: %w", err)
-	}
-	g.certificate.Store(&certificate{pair, time.Now()})
-	return nil
-}
-
-// getCertificate reads the files again once a minute, so that a renewal needs no restart.
-func (g *Gate) getCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	last := g.certificate.Load()
-	if time.Since(last.read) > time.Minute && g.certificate.CompareAndSwap(last, &certificate{last.Certificate, time.Now()}) {
-		if err := g.loadCertificate(); err != nil {
-			g.Logger.Warn("the earlier certificate stays in use", "error", err)
-		}
-	}
-	return &g.certificate.Load().Certificate, nil
 }
 
 func (g *Gate) register() {
@@ -234,7 +224,7 @@ func (g *Gate) note(r *Record, objects []audit.Object) {
 	g.bytes.WithLabelValues(r.Face, "out").Add(float64(r.Out))
 	subject := r.Subject[:min(len(r.Subject), dfs.MaxPathLength)]
 	switch {
-	case r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled):
+	case r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled) && r.Err != errNoQuorum:
 		g.Logger.Warn("a request failed", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "trace", r.ID, "error", r.Err)
 	case g.Logger.IsDebug():
 		g.Logger.Debug("request answered", "face", r.Face, "operation", r.Operation, "subject", dfs.Printable(subject), "code", r.Code, "took", time.Since(r.Began), "from", r.Address, "trace", r.ID)

@@ -17,6 +17,8 @@ const (
 	healthCacheTTL = time.Second     // everybody may ask, so few requests reach the cluster
 )
 
+const noLeader = "no NameNode leader responds; see 'dfs status'"
+
 // healthCheck remembers whether the gateway could serve when that was last checked.
 type healthCheck struct {
 	mu      sync.Mutex // held during a check
@@ -42,6 +44,9 @@ func (g *Gate) Ready() bool { return g.currentProblem() == "" }
 func (g *Gate) Problem() string { return g.currentProblem() }
 
 func (g *Gate) currentProblem() string {
+	if g.outage.Load() != nil {
+		return noLeader
+	}
 	h := &g.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -68,7 +73,7 @@ func (g *Gate) findProblem() (problem string, cause error) {
 	case err == nil:
 		return "", nil
 	case !errors.Is(err, client.ErrUnauthenticated):
-		return "no NameNode leader responds; see 'dfs status'", err
+		return noLeader, err
 	case g.HasCredential():
 		return "the cluster refuses the gateway's credential; copy the current secret file to this machine, or restart the gateway with a valid key", err
 	case g.Keyless():

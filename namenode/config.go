@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -72,6 +73,10 @@ type Config struct {
 	Epoch          time.Duration // of tickets; default 10 minutes
 	AuditFile      string        // "" for no audit log
 	AuditSize      int64         // bytes at which it is rotated; default 64 MiB
+
+	CertFile, KeyFile string // PEM, for those who ask for a name in it (SNI); "" for none
+	// TrustedProxies are the networks whose X-Forwarded-For, -Proto and -Host count.
+	TrustedProxies []netip.Prefix
 
 	BackupDir      string        // where backups of the namespace are kept; "" for nowhere
 	BackupShelf    backup.Shelf  // when BackupDir names no directory; default that directory
@@ -210,7 +215,11 @@ func (c *Config) validate() error {
 // checkSecretFile refuses what needs a secret when there is none.
 func (c *Config) checkSecretFile() error {
 	switch {
+	case (c.CertFile == "") != (c.KeyFile == ""):
+		return dfs.Errorf(dfs.Invalid, "-tls-cert and -tls-key must be given together")
 	case c.SecretFile != "":
+	case c.CertFile != "":
+		return dfs.Errorf(dfs.Invalid, "-tls-cert needs -secret-file: without a secret a NameNode serves no TLS")
 	case c.AdoptSecret:
 		return dfs.Errorf(dfs.Invalid, "-adopt-secret needs -secret-file, with the new secret")
 	case strings.HasPrefix(c.Advertise, "https:"):

@@ -13,11 +13,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/calls"
@@ -56,6 +56,8 @@ type NameNode struct {
 	server *http.Server
 	page   Page // nil for none
 
+	certificate *certfile.Pair // the operator's; nil for none
+
 	membership *membershipWatch
 	desk       *probe.Desk // where others ask what this NameNode reaches
 
@@ -89,6 +91,11 @@ func New(config Config) (*NameNode, error) {
 	var err error
 	if n.guard, err = n.newGuard(); err != nil {
 		return nil, err
+	}
+	if config.CertFile != "" {
+		if n.certificate, err = certfile.Load(config.CertFile, config.KeyFile); err != nil {
+			return nil, err
+		}
 	}
 	n.peers = peer.New(peer.Config{
 		DialTimeout: time.Second, IdlePerHost: 32, ClusterID: n.clusterID, Wrap: config.carry,
@@ -281,9 +288,12 @@ func (n *NameNode) verifySnapshot(r io.Reader) error {
 
 func (n *NameNode) serveHTTP(listener net.Listener) {
 	if n.config.SecretFile != "" {
-		listener = edge.Listen(listener, credential.ServerConfig(n.guard.Party, "h2", "http/1.1"))
+		listener = edge.Listen(listener, n.tlsConfig())
 	}
-	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler())))
+	if n.certificate != nil {
+		n.background.Go(func() { n.certificate.Run(n.ctx, n.logger) })
+	}
+	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.behindProxies(n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler()))))
 	n.background.Go(func() {
 		if err := n.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			n.fatal(dfs.Errorf(dfs.Internal, "the HTTP server stopped: %w", err))

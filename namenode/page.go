@@ -60,7 +60,7 @@ func (n *NameNode) withPage(routes http.Handler) http.Handler {
 	n.page = n.config.Page(n.serving, Site{n.self})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/" && (r.Method == http.MethodGet || r.Method == http.MethodHead) || strings.HasPrefix(r.URL.Path, pagePrefix) {
-			n.page.ServeHTTP(w, r)
+			n.servePage(w, r)
 			return
 		}
 		routes.ServeHTTP(w, r)

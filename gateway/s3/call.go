@@ -54,6 +54,9 @@ func (c *call) serve() (err error) {
 	if c.isHealthProbe() {
 		return c.serveHealth()
 	}
+	if err := c.CheckQuorum(); err != nil {
+		return err
+	}
 	if c.Request.Method == http.MethodOptions {
 		c.Operation = "Preflight"
 		return c.preflight()

@@ -13,8 +13,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/gateway/sftp"
-	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 )
 
 // checkTimeout bounds the check of one daemon: a disk may hang.
@@ -112,8 +112,8 @@ func checkAuditFile(flag, name string, created ...string) error {
 func (f *faces) check() error {
 	gate := &f.gate
 	if gate.CertFile != "" {
-		if _, err := credential.LoadKeyPair(gate.CertFile, gate.KeyFile); err != nil {
-			return fmt.Errorf("--tls-cert and --tls-key must name a certificate and its key, in PEM: %w", err)
+		if _, err := certfile.Load(gate.CertFile, gate.KeyFile); err != nil {
+			return err
 		}
 	}
 	if f.sftp != "" {

@@ -30,6 +30,7 @@ type gatewayCommand struct {
 	from      source
 	settings  *settings.Flags // set by configure
 	faces     faces
+	proxies   string
 	logLevel  string
 	logFormat string
 }
@@ -57,8 +58,9 @@ The subcommands for a single protocol take flags only.`,
 		RunE:    g.run,
 	}
 	f, config := all.PersistentFlags(), &g.faces.gate
-	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV then use TLS; reloaded every minute")
+	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV then use TLS; reloaded when it changes")
 	f.StringVar(&config.KeyFile, "tls-key", "", "`FILE` with the key of that certificate")
+	f.StringVar(&g.proxies, trustedProxyFlag, "", trustedProxyUsage)
 	f.BoolVar(&config.Insecure, "insecure", false, "accept passwords without TLS, and serve an unsecured cluster to other machines")
 	f.StringVar(&config.AuditFile, "audit-file", "", "`FILE` that gets a line of JSON for each request")
 	f.StringVar(&g.faces.metrics, "metrics", "", "`ADDRESS` that serves /metrics and /health without authentication")
@@ -139,6 +141,9 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 	if err != nil {
 		return err
 	}
+	if f.gate.TrustedProxies, err = parseProxies("--"+trustedProxyFlag, g.proxies); err != nil {
+		return err
+	}
 	if f.sftp != "" && f.sftpConfig.HostKeyFile == "" {
 		home, err := os.UserConfigDir()
 		if err != nil {
@@ -151,7 +156,7 @@ func (g *gatewayCommand) check(flags *pflag.FlagSet) (err error) {
 
 // configure sets what the command line has left open, and checks it all.
 func (g *gatewayCommand) configure(command *cobra.Command) error {
-	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes"}, File: g.from.file}
+	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes", trustedProxyFlag}, File: g.from.file}
 	g.settings = flags
 	if command.Flag(settings.ConfigFlag) != nil {
 		command.Flags().VisitAll(func(f *pflag.Flag) {

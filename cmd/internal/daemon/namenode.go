@@ -74,9 +74,9 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 func (c *Console) loadNameNode(from source) (namenode.Config, *settings.Flags, error) {
 	var config namenode.Config
 	config.SetDefaults()
-	var id, peers, join string
+	var id, peers, join, proxies string
 	timing := cluster.DefaultTiming()
-	f := newDaemonFlags(settings.NameNode, from, nameNodeSynopsis, "peers", "join")
+	f := newDaemonFlags(settings.NameNode, from, nameNodeSynopsis, "peers", "join", trustedProxyFlag)
 	f.StringVar(&id, "id", "nn1", "`ID` in the Raft group; recorded in the meta-dir")
 	f.StringVar(&config.Addr, "addr", ":8000", "`address` to serve HTTP on")
 	f.StringVar(&config.MetaDir, "meta-dir", "./meta", "`directory` for the namespace, the log and the snapshots")
@@ -108,6 +108,9 @@ func (c *Console) loadNameNode(from source) (namenode.Config, *settings.Flags, e
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
 	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reloads", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
 	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "replace a lost cluster secret with the one in -secret-file")
+	f.StringVar(&config.CertFile, "tls-cert", "", "`file` with a certificate in PEM, for browsers that ask for a name in it; reloaded when it changes")
+	f.StringVar(&config.KeyFile, "tls-key", "", "`file` with the key of that certificate")
+	f.StringVar(&proxies, trustedProxyFlag, "", trustedProxyUsage)
 	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each request (default: none)")
 	f.Var((*arguments.Size)(&config.AuditSize), "audit-size", "`size` at which -audit-file is rotated; eight old ones are kept (default 64MiB)")
 	balance := f.Bool("balance", true, "move chunks from fuller DataNodes to emptier ones")
@@ -135,8 +138,11 @@ func (c *Console) loadNameNode(from source) (namenode.Config, *settings.Flags, e
 	if config.Join = arguments.SplitList(join); join != "" && len(config.Join) == 0 { // it would found a cluster of its own
 		return config, f.settings, f.settings.Locate(arguments.Errorf("-join lists no NameNode"))
 	}
+	var err error
+	if config.TrustedProxies, err = parseProxies("-"+trustedProxyFlag, proxies); err != nil {
+		return config, f.settings, f.settings.Locate(err)
+	}
 	if peers != "" {
-		var err error
 		if config.Peers, err = cluster.ParsePeers(peers); err != nil {
 			return config, f.settings, f.settings.Locate(arguments.Errorf("-peers: %s", err))
 		}

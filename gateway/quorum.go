@@ -1,0 +1,96 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// A request waits for a leader, so that a failover fails none. Once the cluster has had none for
+// longer than a failover takes, waiting only keeps clients from trying elsewhere.
+
+const (
+	quorumInterval = 2 * time.Second // between two looks at the leader
+	shortestOutage = 5 * time.Second
+	retryPause     = 50 * time.Millisecond
+	usualTimeout   = 20 * time.Second
+	// recoveryWait lets a request pass that comes just after the leader, and before the gateway has found it.
+	recoveryWait = 2 * time.Second
+)
+
+var errNoQuorum = dfs.Errorf(dfs.Unavailable, "the cluster has no quorum: no NameNode leader responds; see 'dfs status'")
+
+// watchQuorum notes outages until the gate is closed.
+func (g *Gate) watchQuorum() {
+	patience := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
+	for {
+		select {
+		case <-g.ctx.Done():
+			return
+		case <-time.After(quorumInterval):
+		}
+		if g.hearsOfLeader() || g.leaderResponds(patience) || g.ctx.Err() != nil {
+			continue
+		}
+		over := make(chan struct{})
+		g.outage.Store(&over)
+		g.Logger.Warn("the cluster has no quorum; requests get 503 until it is back")
+		for g.ctx.Err() == nil && !g.leaderResponds(patience) {
+			g.Logger.Debug("the cluster still has no quorum")
+		}
+		g.outage.Store(nil)
+		close(over)
+		if g.ctx.Err() == nil {
+			g.Logger.Info("the cluster has a quorum again")
+		}
+	}
+}
+
+// hearsOfLeader asks in a way that leaves no line in the audit log of a NameNode.
+func (g *Gate) hearsOfLeader() bool {
+	ctx, cancel := context.WithTimeout(g.ctx, quorumInterval)
+	defer cancel()
+	group, err := admin.New(g.Own.Client).Leader(ctx)
+	if err != nil {
+		return !isSilence(err)
+	}
+	return group.Leader != nil
+}
+
+// leaderResponds waits for a leader that has a quorum. A refusal is a response.
+func (g *Gate) leaderResponds(patience time.Duration) bool {
+	ctx, cancel := context.WithTimeout(g.ctx, patience)
+	defer cancel()
+	for ctx.Err() == nil { // the client's own timeout may be shorter
+		_, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
+		if !isSilence(err) {
+			return true
+		}
+		time.Sleep(retryPause)
+	}
+	return false
+}
+
+func isSilence(err error) bool {
+	code := dfs.CodeOf(err)
+	return code == dfs.Unavailable || code == dfs.Timeout || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+}
+
+// CheckQuorum refuses a request while the cluster is known to have none. Errors: dfs.Unavailable.
+func (x *Exchange) CheckQuorum() error {
+	over := x.gate.outage.Load()
+	if over == nil {
+		return nil
+	}
+	select {
+	case <-*over:
+		return nil
+	case <-x.Context.Done():
+	case <-time.After(recoveryWait):
+	}
+	return errNoQuorum
+}

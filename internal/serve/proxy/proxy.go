@@ -1,0 +1,161 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The headers that a trusted proxy sets.
+const (
+	headerFor   = "X-Forwarded-For"
+	headerProto = "X-Forwarded-Proto"
+	headerHost  = "X-Forwarded-Host"
+)
+
+// Trusted are the networks of the proxies whose headers count.
+type Trusted []netip.Prefix
+
+// Parse reads networks in CIDR notation, and single addresses. Errors: dfs.Invalid.
+func Parse(items []string) (Trusted, error) {
+	var all Trusted
+	for _, item := range items {
+		network, err := parseNetwork(item)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, network)
+	}
+	return all, nil
+}
+
+func parseNetwork(text string) (netip.Prefix, error) {
+	if address, err := netip.ParseAddr(text); err == nil {
+		address = address.Unmap()
+		return netip.PrefixFrom(address, address.BitLen()), nil
+	}
+	network, err := netip.ParsePrefix(text)
+	if err != nil || network.Addr().Is4In6() {
+		return network, dfs.Errorf(dfs.Invalid, "%.80q is neither an IP address nor a network like 10.0.0.0/24", text)
+	}
+	if network != network.Masked() {
+		return network, dfs.Errorf(dfs.Invalid, "%s is ambiguous: write %s for one machine, or %s for its network", text, network.Addr(), network.Masked())
+	}
+	return network, nil
+}
+
+// Has tells whether the remote address of a connection is that of a trusted proxy.
+func (t Trusted) Has(remote string) bool {
+	if len(t) == 0 {
+		return false
+	}
+	address, ok := parseHop(remote)
+	return ok && t.contains(address)
+}
+
+func (t Trusted) contains(address netip.Addr) bool {
+	return slices.ContainsFunc(t, func(network netip.Prefix) bool { return network.Contains(address) })
+}
+
+// Resolve returns a request as its client has made it, if it comes from a trusted proxy, and
+// otherwise as it is. With an error it returns r. Errors: dfs.Invalid.
+func (t Trusted) Resolve(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
+	if !t.Has(r.RemoteAddr) {
+		return r, nil
+	}
+	return t.Apply(w, r)
+}
+
+// Apply is Resolve for a request whose sender has proved in another way that it is trusted.
+// What has no header stays as the connection has it.
+func (t Trusted) Apply(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
+	hops, scheme, host := values(r, headerFor), last(r, headerProto), last(r, headerHost)
+	if len(hops) == 0 && scheme == "" && host == "" {
+		return r, nil // a program on the proxy's machine calls for itself
+	}
+	resolved := *r // the headers stay, so that nobody takes it for a local request
+	// Each proxy appends its client. What stands before the first stranger, that stranger has written.
+	for _, hop := range slices.Backward(hops) {
+		address, ok := parseHop(hop)
+		if !ok {
+			return r, dfs.Errorf(dfs.Invalid, "the proxy has sent %.80q in %s, which is no IP address", hop, headerFor)
+		}
+		resolved.RemoteAddr = netip.AddrPortFrom(address, 0).String()
+		if !t.contains(address) {
+			break
+		}
+	}
+	switch {
+	case strings.EqualFold(scheme, "https"), scheme == "" && r.TLS != nil:
+		// A certificate of the proxy is not the client's. The version is the lowest that a listener accepts.
+		resolved.TLS = &tls.ConnectionState{Version: tls.VersionTLS12, HandshakeComplete: true}
+	case strings.EqualFold(scheme, "http"), scheme == "":
+		resolved.TLS = nil
+	default:
+		return r, dfs.Errorf(dfs.Invalid, "the proxy has sent %.80q in %s, which takes http or https", scheme, headerProto)
+	}
+	if host != "" {
+		if len(host) > maxHost || strings.Trim(strings.ToLower(host), hostCharacters) != "" {
+			return r, dfs.Errorf(dfs.Invalid, "the proxy has sent %.80q in %s, which is no host", host, headerHost)
+		}
+		resolved.Host = host
+	}
+	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds back event streams
+	return &resolved, nil
+}
+
+const (
+	maxHost        = 253 + len(":65535")
+	hostCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-_.:[]"
+)
+
+// Describe sets the headers of a request that is passed on for the client of another.
+func Describe(out http.Header, in *http.Request) {
+	out.Set(headerFor, dfs.HostOf(in.RemoteAddr))
+	out.Set(headerHost, in.Host)
+	out.Set(headerProto, "http")
+	if in.TLS != nil {
+		out.Set(headerProto, "https")
+	}
+}
+
+// ClaimsTLS tells whether a request that counts as plain says that a proxy has received it over TLS.
+// That is good only for explaining a refusal.
+func ClaimsTLS(r *http.Request) bool {
+	return r.TLS == nil && strings.EqualFold(last(r, headerProto), "https")
+}
+
+// values returns the items of a header, over all its lines.
+func values(r *http.Request, name string) (all []string) {
+	for _, line := range r.Header[name] {
+		for item := range strings.SplitSeq(line, ",") {
+			item = strings.TrimSpace(item)
+			if item != "" {
+				all = append(all, item)
+			}
+		}
+	}
+	return all
+}
+
+// last returns the item that the nearest proxy has written.
+func last(r *http.Request, name string) string {
+	all := values(r, name)
+	if len(all) == 0 {
+		return ""
+	}
+	return all[len(all)-1]
+}
+
+// parseHop reads an address with or without a port.
+func parseHop(text string) (netip.Addr, bool) {
+	if withPort, err := netip.ParseAddrPort(text); err == nil {
+		return withPort.Addr().Unmap().WithZone(""), true
+	}
+	address, err := netip.ParseAddr(strings.Trim(text, "[]"))
+	return address.Unmap().WithZone(""), err == nil
+}

@@ -1,0 +1,64 @@
+package namenode
+
+import (
+	"crypto/tls"
+	"net/http"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/serve/proxy"
+)
+
+// tlsConfig shows the operator's certificate to whoever asks for one of its names, and the
+// cluster's to all others. Daemons and the client library ask for no name.
+func (n *NameNode) tlsConfig() *tls.Config {
+	native := credential.ServerConfig(n.guard.Party, "h2", "http/1.1")
+	forProxies := native.Clone()
+	forProxies.MinVersion = tls.VersionTLS12 // nginx before 1.23.4 offers no more by default
+	forBrowsers := forProxies.Clone()
+	forBrowsers.ClientAuth = tls.NoClientCert // or they ask their user for one
+	if n.certificate != nil {
+		forBrowsers.GetCertificate = n.certificate.Get
+	}
+	native.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		switch {
+		case n.certificate != nil && n.certificate.Covers(hello.ServerName):
+			return forBrowsers, nil
+		case n.proxies().Has(hello.Conn.RemoteAddr().String()):
+			return forProxies, nil
+		}
+		return nil, nil
+	}
+	return native
+}
+
+func (n *NameNode) proxies() proxy.Trusted { return n.config.TrustedProxies }
+
+// behindProxies lets next see the clients of trusted proxies.
+func (n *NameNode) behindProxies(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r, err := n.proxies().Resolve(w, r)
+		if err != nil {
+			protocol.WriteError(w, err)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// servePage also trusts a server without a NameNode, which passes on the requests of browsers
+// and proves that it has the secret.
+func (n *NameNode) servePage(w http.ResponseWriter, r *http.Request) {
+	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
+		_, err := n.guard.Party().Verify(r.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})
+		if err == nil {
+			r, err = n.proxies().Apply(w, r)
+		}
+		if dfs.CodeOf(err) == dfs.Invalid {
+			protocol.WriteError(w, err)
+			return
+		}
+	}
+	n.page.ServeHTTP(w, r)
+}
