@@ -26,6 +26,10 @@ test race race-quick race-compile lint compat fuzz fuzz-quick faces browser brow
 
 all: lint test
 
+.PHONY: help
+help: ## this list
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
 build: ## build bin/dfs and the three classic commands
 	$(GO) build -o bin/ ./cmd/...
 
@@ -208,7 +212,7 @@ bench-offsite: ## off-site copies and imports beside rclone and restic; needs mi
 drill-import: ## the drill move-in, with OBJECTS=100000; needs minio
 	DFS_IMPORT_OBJECTS=$(or $(OBJECTS),100000) scripts/drills/run.sh move-in
 
-clean:
+clean: ## remove what was built, and the local cluster's data
 	rm -rf bin run dist
 
 .PHONY: bench-reduction
