@@ -33,7 +33,7 @@ func (c *TrashExpendable) apply(tx *transaction) (Result, error) {
 	first := tx.tree.NextID
 	result, err := c.unmarked().apply(tx)
 	if err == nil {
-		tx.tree.MarkExpendable(first)
+		tx.tree.MarkExpendable(first, c.Path)
 	}
 	return result, err
 }

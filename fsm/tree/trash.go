@@ -95,9 +95,13 @@ func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	t.countLinks(n.ID)
 }
 
-// MarkExpendable marks what went into the trash since NextID was first.
-func (t *Tree) MarkExpendable(first uint64) {
+// MarkExpendable marks what went into the trash from path since NextID was first. An alias that
+// the same command has displaced has another path, and stays unmarked.
+func (t *Tree) MarkExpendable(first uint64, path dfs.Path) {
 	t.TrashAfter(fmt.Sprintf("%016x", first-1), func(item *Trashed, _ *Inode) bool {
+		if item.Path != path {
+			return true
+		}
 		marked := *item
 		marked.Expendable = true
 		t.trash.items.Set(marked.ID, &marked)
