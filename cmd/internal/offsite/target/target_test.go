@@ -142,8 +142,13 @@ func TestEveryKindOfTarget(t *testing.T) {
 	for name, answer := range faults {
 		stores["bucket with "+name] = bucket(proxy(t, endpoint, answer), "versioned", name)
 	}
+	link, remote := clusterBehindLossyLink(t)
+	stores["cluster with lost responses"] = target.Cluster{Client: remote, Dir: "/far-archive"}
 	for name, s := range stores {
 		t.Run(name, func(t *testing.T) { exercise(t, near, s, content) })
+	}
+	if cuts := link.cuts.Load(); cuts < maxCuts {
+		t.Errorf("the link to the cluster was cut only %d times", cuts)
 	}
 }
 
