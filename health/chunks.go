@@ -16,7 +16,7 @@ func (j *judge) lostChunks() {
 	}
 	reason := counted(j.Chunks.Missing, "chunk has", "chunks have") + " no reachable replica, so some files cannot be read."
 	if absent := j.absent(); len(absent) > 0 {
-		j.add(ChunksMissing, AtRisk, "", reason, fmt.Sprintf("Bring back %s; do not wipe or forget any DataNode in the meantime. `dfs fsck` names the files.", listed(absent)))
+		j.add(ChunksMissing, AtRisk, "", reason, fmt.Sprintf("Bring back %s; do not %s in the meantime. `dfs fsck` names the files.", listed(absent), j.either("wipe or remove any server", "wipe or forget any DataNode")))
 	} else {
 		j.add(ChunksMissing, AtRisk, "", reason, "`dfs fsck` names the files and what happened to their replicas. Restore the files from another copy, or delete them.")
 	}
@@ -38,12 +38,12 @@ func (j *judge) repair() {
 	}
 	another := j.either(addMachine, "Add a DataNode with `systemctl start dfs-datanode` on another machine, or free space on the existing ones.")
 	if len(absent) > 0 {
-		another = fmt.Sprintf("Bring back %s, or add %s.", listed(absent), j.either("a machine with `dfs server --join`", "a DataNode on another machine: `systemctl start dfs-datanode`"))
+		another = fmt.Sprintf("Bring back %s, or add %s.", listed(absent), j.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode on another machine: `systemctl start dfs-datanode`"))
 	}
 	switch {
 	case c.Partition && len(absent) > 0:
 		j.add(Partition, AtRisk, "", fmt.Sprintf("%s are down at once, so the leader assumes a network partition. It re-replicates only chunks that have a single replica left.", listed(absent)),
-			"Check the network and the power of their machines; `dfs nodes` shows when they are back. If they are lost, start as many new DataNodes.")
+			"Check the network and the power of their machines; `dfs nodes` shows when they are back. If they are lost, "+j.either("add as many machines, and remove each as advised for it.", "start as many new DataNodes."))
 	case lacking > 0 && c.Stuck:
 		j.add(RepairStuck, AtRisk, "", lacks+", and no DataNode can take another.", another)
 	case lacking > 0:

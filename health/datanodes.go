@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // usualReplication is how many replicas a file has unless somebody says otherwise.
@@ -35,46 +36,89 @@ func (j *judge) dataNodes() {
 }
 
 func (j *judge) dataNode(n *DataNode) {
-	start := fmt.Sprintf("On %s, find the cause with `journalctl -u dfs-datanode -n 20`, and start it with `systemctl start dfs-datanode`.", hostOf(n.ID, n.URL))
-	forget := fmt.Sprintf("If it is permanently lost, remove it with `dfs admin forget %s`.", n.ID)
+	p := j.ofDataNode(n)
+	lost := p.either(p.replaceServer(), fmt.Sprintf("If it is permanently lost, remove it with %s.", p.removal()))
 	switch {
 	case n.Service == "drained":
 		j.add(DataNodeDrained, Healthy, n.ID, fmt.Sprintf("DataNode %s is drained: it holds nothing that is needed.", n.ID),
-			fmt.Sprintf("Shut it down and run `dfs admin forget %s`, or put it back into service with `dfs admin undrain %s`.", n.ID, n.ID))
+			fmt.Sprintf("%s %s, or put it back into service with `dfs admin undrain %s`.", p.either("Remove it with", "Shut it down and run"), p.removal(), n.ID))
 	case n.Unreachable != "" && (n.answers() || n.Refused):
 		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s sends heartbeats, but cannot be reached: %s.", n.ID, n.Unreachable),
-			"Open its port in the firewall, or set its -self to a URL that every node can reach; `dfs nodes` shows the result.")
+			fmt.Sprintf("Open its port in the firewall, or set its %s that every node can reach; `dfs nodes` shows the result.", p.either("--advertise to a host", "-self to a URL")))
 	case n.State == "down" && n.Healed:
-		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and its chunks are fully re-replicated.", n.ID), start, forget)
-	case n.State == "down":
-		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), start)
+		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and its chunks are fully re-replicated.", n.ID), p.start(), lost)
+	case n.State == "down" && p.server != "":
+		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), p.start(), lost)
+	case n.State == "down": // it can be forgotten only when it has healed
+		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), p.start())
 	case n.Unreported:
 		j.add(NotSurveyed, Repairing, n.ID, fmt.Sprintf("The cluster was restored or recovered, and what DataNode %s holds is not confirmed yet.", n.ID),
-			fmt.Sprintf("If it runs, ask again in a moment. Otherwise start it on %s: `systemctl start dfs-datanode`.", hostOf(n.ID, n.URL)))
+			fmt.Sprintf("If it runs, ask again in a moment. Otherwise start it on %s: %s.", p.host, p.systemctl("start")))
 	case n.State == "suspect":
-		j.add(DataNodeSilent, Repairing, n.ID, fmt.Sprintf("DataNode %s is unresponsive. If it does not recover, the cluster re-replicates its chunks.", n.ID), start)
+		j.add(DataNodeSilent, Repairing, n.ID, fmt.Sprintf("DataNode %s is unresponsive. If it does not recover, the cluster re-replicates its chunks.", n.ID), p.start())
 	case n.Service == "draining":
 		j.add(DataNodeDraining, Healthy, n.ID, fmt.Sprintf("DataNode %s is being drained, and still holds %s.", n.ID, counted(n.Chunks, "chunk", "chunks")),
-			fmt.Sprintf("`dfs admin drain %s` returns when it can be shut down.", n.ID))
+			fmt.Sprintf("`dfs admin drain %s` returns when that is done.", n.ID))
 	}
+}
+
+// diskTroubles are the reasons why a disk takes no chunks that are worth a finding.
+var diskTroubles = []struct {
+	reason, is string
+	cause      Cause
+	state      State
+}{
+	{"broken", "has failed or is not mounted", DiskBroken, AtRisk},
+	{"silent", "is unresponsive", DiskSilent, AtRisk},
+	{"read_only", "is read-only", DiskReadOnly, AtRisk},
+	{"inodes", "has no inodes left", DiskInodes, Healthy},
+	{"quota", "is over its quota", DiskQuota, Healthy},
+	{"full", "is full", DiskFull, Healthy},
+}
+
+// Fault says what is wrong with a disk that somebody has to repair, like "is read-only". It is ""
+// for one that works, even if that has no room.
+func (d Disk) Fault() string {
+	for _, trouble := range diskTroubles {
+		if trouble.reason == d.Reason && trouble.state == AtRisk {
+			return trouble.is
+		}
+	}
+	return ""
+}
+
+// diskAdvice is for the directories of a DataNode that have one trouble. An earlier version names none.
+func diskAdvice(p process, cause Cause, dirs []string) []string {
+	on := "On " + p.host + ", "
+	switch cause {
+	case DiskBroken:
+		if p.server == "" || len(dirs) == 0 {
+			return []string{on + "check `dmesg`, mount or replace the disk, and run " + p.systemctl("restart") + "."}
+		}
+		var drop []string
+		for _, dir := range dirs {
+			drop = append(drop, "--drop-data-dir "+shellWord(dir))
+		}
+		return []string{
+			on + "check `dmesg`, mount the disk, and run " + p.systemctl("restart") + ".",
+			"If the disk is lost, add `" + strings.Join(drop, " ") + "` to FLAGS in /etc/default/dfs for that restart; docs/runbooks/disks.md also says how to add a new one.",
+		}
+	case DiskSilent:
+		return []string{on + "check `dmesg`. After five minutes its chunks are re-replicated; then replace the disk."}
+	case DiskReadOnly:
+		return []string{on + "check `dmesg`, repair the file system, and remount it read-write: `mount -o remount,rw MOUNTPOINT`."}
+	case DiskInodes:
+		return []string{on + df("-i", dirs...) + " shows the file system, and `du --inodes -x -d 2 MOUNTPOINT` what uses them."}
+	case DiskQuota:
+		return []string{on + "raise the disk quota of the user that runs " + p.unit() + "; `quota -s -u USER` shows it."}
+	}
+	return []string{on + df("-h", dirs...) + " shows whether other programs fill it. New chunks go to the other disks."}
 }
 
 // disks makes one finding of all directories of a node that have the same trouble.
 func (j *judge) disks(n *DataNode) {
-	host := hostOf(n.ID, n.URL)
-	for _, trouble := range []struct {
-		reason, is string
-		cause      Cause
-		state      State
-		advice     string
-	}{
-		{"broken", "has failed or is not mounted", DiskBroken, AtRisk, "On %s, check `dmesg`, mount or replace the disk, and run `systemctl restart dfs-datanode`."},
-		{"silent", "is unresponsive", DiskSilent, AtRisk, "On %s, check `dmesg`. After five minutes its chunks are re-replicated; then replace the disk."},
-		{"read_only", "is read-only", DiskReadOnly, AtRisk, "On %s, check `dmesg`, repair the file system, and remount it read-write: `mount -o remount,rw MOUNTPOINT`."},
-		{"inodes", "has no inodes left", DiskInodes, Healthy, "On %s, find what uses them with `df -i` and `du --inodes`."},
-		{"quota", "is over its quota", DiskQuota, Healthy, "On %s, raise the quota of the user that runs the DataNode; `quota -s` shows it."},
-		{"full", "is full", DiskFull, Healthy, "On %s, `df -h` shows whether other programs fill it. New chunks go to the other disks."},
-	} {
+	p := j.ofDataNode(n)
+	for _, trouble := range diskTroubles {
 		var dirs []string
 		for _, d := range n.Disks {
 			if d.Reason == trouble.reason {
@@ -83,14 +127,15 @@ func (j *judge) disks(n *DataNode) {
 		}
 		switch {
 		case len(dirs) > 0:
-			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, the disk of %s %s.", n.ID, listed(dirs), trouble.is), fmt.Sprintf(trouble.advice, host))
+			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, the disk of %s %s.", n.ID, quoted(listed(dirs)), trouble.is), diskAdvice(p, trouble.cause, dirs)...)
 		case n.Reason == trouble.reason: // an earlier version does not name its disks
-			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, a disk %s.", n.ID, trouble.is), fmt.Sprintf(trouble.advice, host))
+			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, a disk %s.", n.ID, trouble.is), diskAdvice(p, trouble.cause, nil)...)
 		}
 	}
 	if late := n.Scrub.OverdueSeconds; late > 0 {
 		j.add(ScrubOverdue, Healthy, n.ID, fmt.Sprintf("The scrub of DataNode %s is overdue by %s, so damage is found later than planned.", n.ID, Span(float64(late))),
-			"Its disks are too large or too busy for the interval: raise its -scrub-interval, or its -scrub-rate if that is set.")
+			fmt.Sprintf("Its disks are too large or too busy for the interval. On %s, raise %s, or %s if that is set, and run %s.",
+				p.host, p.setting("scrub-interval"), p.either("scrub-rate", "-scrub-rate"), p.systemctl("restart")))
 	}
 	if n.Quarantined > 0 {
 		j.add(ReplicasDamaged, Healthy, n.ID, fmt.Sprintf("DataNode %s has found %s since it started.", n.ID, counted(n.Quarantined, "damaged replica", "damaged replicas")),

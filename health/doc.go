@@ -5,7 +5,9 @@
 //   - status.go: the facts and the verdict, as GET /status sends them
 //   - server.go, servers.go: what a server reports, and which nodes make up each one
 //   - judge.go: the causes, and how findings become a verdict
-//   - namenodes.go, datanodes.go, chunks.go: the findings about each
+//   - namenodes.go, datanodes.go, chunks.go, gateways.go: the findings about each
+//   - advice.go: the words for a server, and for a separate daemon
+//   - stop.go: which machines may be stopped now
 //   - room.go: how much still fits, and for how long
 //   - history.go: events and traffic over time
 package health

@@ -35,6 +35,8 @@ type change func(*Status)
 
 func disk(reason string) change { return func(s *Status) { s.DataNodes[1].Disks[1].Reason = reason } }
 
+func reports(server Server) change { return func(s *Status) { s.DataNodes[1].Server = &server } }
+
 func down(s *Status, nodes ...int) {
 	for _, i := range nodes {
 		s.DataNodes[i].State = "down"
@@ -56,7 +58,7 @@ var cases = []struct {
 	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
 	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Lag = maxLag + 1 }, "10001 log entries"},
 	{NameNodeJoining, Healthy, func(s *Status) { s.NameNodes[1].Role = "nonvoter" }, "not a voter"},
-	{FewNameNodes, Healthy, func(s *Status) { s.NameNodes = s.NameNodes[:1] }, "1 NameNode,"},
+	{FewNameNodes, Healthy, func(s *Status) { s.NameNodes = s.NameNodes[:1] }, "1 voting NameNode,"},
 	{MetaDirFull, AtRisk, func(s *Status) { s.NameNodes[2].MetaFull = true }, "On host3"},
 	{MetaDirLow, Healthy, func(s *Status) { s.NameNodes[2].MetaFree = 100 << 20 }, "100.0 MiB"},
 	{MetaDirSlow, Healthy, func(s *Status) { s.NameNodes[2].FsyncMedian = 0.1 }, "takes 100 ms"},
@@ -100,8 +102,8 @@ var cases = []struct {
 	{DiskBroken, AtRisk, func(s *Status) { s.DataNodes[1].Disks, s.DataNodes[1].Reason = nil, "broken" }, "dn2, a disk"},
 	{DiskSilent, AtRisk, disk("silent"), "dmesg"},
 	{DiskReadOnly, AtRisk, disk("read_only"), "remount,rw"},
-	{DiskFull, Healthy, disk("full"), "df -h"},
-	{DiskInodes, Healthy, disk("inodes"), "df -i"},
+	{DiskFull, Healthy, disk("full"), "df -h /disk2"},
+	{DiskInodes, Healthy, disk("inodes"), "df -i /disk2"},
 	{DiskQuota, Healthy, disk("quota"), "quota -s"},
 	{ReplicasDamaged, Healthy, func(s *Status) { s.DataNodes[2].Quarantined = 1 }, "dfs admin scrub dn3"},
 	{ScrubOverdue, Healthy, func(s *Status) { s.DataNodes[2].Scrub.OverdueSeconds = 7200 }, "dn3 is overdue by 2 hours"},
@@ -126,6 +128,10 @@ var cases = []struct {
 	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},
 	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "1.0 TiB free at 3 replicas"},
 	{ClusterFilling, Healthy, func(s *Status) { s.Capacity.FullAt = noon.Add(5 * day) }, "in 5 days"},
+	{GatewayDown, AtRisk, reports(Server{Gateways: []Gateway{{"s3", "https://host2:9100", "no `secret`"}, {"sftp", "sftp://host2:22", ""}}}), "dn2 does not serve https://host2:9100: no 'secret'."},
+	{CertificateExpiring, Healthy, reports(Server{Certificates: []Certificate{{"/late.pem", noon.Add(13 * day), false}, {"/a.pem", noon.Add(3 * day), false}}}), "/a.pem of server dn2 expires in 3 days, on 2026-02-03"},
+	{CertificateExpired, AtRisk, reports(Server{Certificates: []Certificate{{"/a.pem", noon, false}}}), "replace that file"},
+	{CertificateExpired, AtRisk, reports(Server{Certificates: []Certificate{{"/a.pem", noon.Add(-day), true}}}), "failed to renew"},
 	{ClusterOpen, Healthy, func(s *Status) { s.Open = true }, "dfs admin secure status"},
 }
 
@@ -158,6 +164,11 @@ func TestEachCauseIsTestedAndDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	more, err := os.ReadFile("gateways.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source = append(source, more...)
 	page, err := os.ReadFile("../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
@@ -173,7 +184,7 @@ func TestEachCauseIsTestedAndDocumented(t *testing.T) {
 		}
 	}
 	if len(declared) != len(tested) {
-		t.Errorf("%d causes were found in judge.go, and %d are tested", len(declared), len(tested))
+		t.Errorf("%d causes are declared, and %d are tested", len(declared), len(tested))
 	}
 }
 

@@ -68,15 +68,16 @@ const (
 // rank orders the states: the higher, the worse.
 func (s State) rank() int { return slices.Index([]State{Healthy, Repairing, AtRisk, NoQuorum}, s) }
 
-// Judge fills in State, Reason, Advice and Findings from the other fields.
+// Judge fills in State, Reason, Advice, Findings and Machines from the other fields.
 func (s *Status) Judge() {
-	j := &judge{Status: s, found: []Finding{}}
+	j := &judge{Status: s, servers: s.ServerList(), found: []Finding{}}
 	if s.Leader == "" {
 		j.quorum() // what a follower knows of all else may be old
 	} else {
 		j.lostChunks()
 		j.nameNodes()
 		j.dataNodes()
+		j.gateways()
 		j.room()
 		j.limits()
 		j.repair()
@@ -94,6 +95,7 @@ func (s *Status) Judge() {
 	}
 	slices.SortStableFunc(j.found, func(a, b Finding) int { return cmp.Compare(b.State.rank(), a.State.rank()) })
 	s.Findings, s.Advice = j.found, []string{}
+	s.Machines = j.machines()
 	s.State, s.Reason = Healthy, "Every file has all its replicas."
 	if len(j.found) > 0 && j.found[0].State != Healthy {
 		s.State, s.Reason = j.found[0].State, j.found[0].Reason
@@ -116,29 +118,12 @@ func (s *Status) Has(cause Cause) bool {
 // judge collects the findings of one status.
 type judge struct {
 	*Status
-	found []Finding
+	servers []ServerStatus
+	found   []Finding
 }
 
 func (j *judge) add(cause Cause, state State, subject, reason string, advice ...string) {
-	advice = append([]string{}, advice...)
-	for i := 0; j.Servers && i < len(advice); i++ {
-		advice[i] = serverUnit.Replace(advice[i])
-	}
-	j.found = append(j.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: advice})
-}
-
-// serverUnit turns advice about the units of separate daemons into advice about that of a server.
-var serverUnit = strings.NewReplacer("dfs-namenode`", "dfs`", "dfs-datanode`", "dfs`", "-u dfs-namenode", "-u dfs", "-u dfs-datanode", "-u dfs")
-
-// addMachine is how a cluster of servers gets another NameNode or DataNode.
-const addMachine = "Add a machine: `dfs admin token` prints a token for `dfs server --join`."
-
-// either returns the advice for a cluster of servers, or that for separate daemons.
-func (j *judge) either(servers, daemons string) string {
-	if j.Servers {
-		return servers
-	}
-	return daemons
+	j.found = append(j.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: append([]string{}, advice...)})
 }
 
 // hostOf names the machine of a daemon.

@@ -62,14 +62,14 @@ func (j *judge) memory(l Limit, cause Cause, state State) {
 	if cause == LimitReached {
 		reason = fmt.Sprintf("The namespace is full: it takes all its %s of memory, and writes fail.", Size(l.Max))
 	}
-	j.add(cause, state, l.Name, reason, "Delete files, versions or snapshots, and run `dfs trash empty`.",
+	j.add(cause, state, l.Name, reason, "Delete files, versions or snapshots, and run `dfs trash empty --all`.",
 		j.either("Or raise memory under namenode in the config.yaml of each server, and restart them one at a time.", "Or raise -memory of each NameNode, and restart them one at a time."))
 }
 
 func (j *judge) belowPolicy() {
 	if j.Chunks.BelowPolicy > 0 {
 		j.add(BelowPolicy, AtRisk, "", fmt.Sprintf("Files of %s have fewer replicas than their storage policy, and there is no space for more.", Size(j.Chunks.BelowPolicy)),
-			"Delete files, or add a disk or a DataNode; `dfs policy show DIR` shows what waits.")
+			"Delete files, or add a disk or a "+j.either("machine", "DataNode")+"; `dfs policy show DIR` shows what waits.")
 	}
 }
 

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -34,22 +35,18 @@ func (j *judge) voters() (all int, down []*NameNode) {
 	return all, down
 }
 
-func startNameNode(n *NameNode) string {
-	return fmt.Sprintf("On %s, find the cause with `journalctl -u dfs-namenode -n 20`, and start it with `systemctl start dfs-namenode`.", hostOf(n.ID, n.URL))
-}
-
 // quorum says why nobody leads.
 func (j *judge) quorum() {
 	all, down := j.voters()
 	if all == 0 {
 		j.add(NoElection, NoQuorum, "", fmt.Sprintf("NameNode %s is not in a Raft group yet.", j.AnsweredBy),
-			"Start the other NameNodes of its -peers, or add it with `dfs admin join`.")
+			"If it founds the cluster, start its peers. If it joins one, a server is added by itself, and a separate NameNode with `dfs admin join`.")
 		return
 	}
 	for _, n := range j.NameNodes {
 		if n.ID == j.AnsweredBy && n.Follows != "" && n.Follows != n.ID {
-			j.add(LeaderMute, AtRisk, n.Follows, fmt.Sprintf("NameNode %s is the leader, but returns no status: it runs an earlier version, is overloaded, or has just exited.", n.Follows),
-				"Try again in a moment. Until it is upgraded, use `dfs admin members`, `dfs nodes` and `dfs fsck`.")
+			j.add(LeaderMute, AtRisk, n.Follows, fmt.Sprintf("NameNode %s is the leader, but returns no status: it is cut off or overloaded, runs an earlier version, or has just exited.", n.Follows),
+				"Try again in a moment. If this lasts, check that the others reach its URL, and use `dfs admin members`, `dfs nodes` and `dfs fsck`.")
 			return
 		}
 	}
@@ -64,24 +61,52 @@ func (j *judge) quorum() {
 	}
 	var ids, advice []string
 	for _, n := range down {
-		ids, advice = append(ids, n.ID), append(advice, startNameNode(n))
+		ids, advice = append(ids, n.ID), append(advice, j.ofNameNode(n).start())
 	}
-	advice = append(advice, fmt.Sprintf("Only if their meta-dirs are permanently lost, stop all NameNodes and run `dfs namenode recover -id %s -meta-dir DIR`, as described in docs/runbooks/recovery.md.", j.AnsweredBy))
+	advice = append(advice, j.recovery())
 	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("There is no leader: %s cannot be reached, which leaves %d of %d. Nothing can be changed.", listed(ids), all-len(down), all), advice...)
 }
 
+// recovery is the advice to go on from the NameNode that answers.
+func (j *judge) recovery() string {
+	own := &NameNode{ID: j.AnsweredBy}
+	if i := slices.IndexFunc(j.NameNodes, func(n NameNode) bool { return n.ID == j.AnsweredBy }); i >= 0 {
+		own = &j.NameNodes[i]
+	}
+	p := j.ofNameNode(own)
+	command := fmt.Sprintf("dfs namenode recover -id %s -meta-dir %s", own.ID, shellWord(cmp.Or(own.MetaDir, "DIR")))
+	return fmt.Sprintf("Only if their disks are permanently lost, continue from %s, as docs/runbooks/recovery.md describes. On %s, run %s, `%s` and %s.",
+		own.ID, p.host, p.systemctl("stop"), p.either("runuser -u dfs -- "+command, command), p.systemctl("start"))
+}
+
+// spareVotes is how many more voters may fail.
+func (j *judge) spareVotes() int {
+	voters, carrying := 0, 0
+	for i := range j.NameNodes {
+		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
+			voters++
+			if j.carries(n) {
+				carrying++
+			}
+		}
+	}
+	return carrying - (voters/2 + 1)
+}
+
 func (j *judge) nameNodes() {
-	all, down := j.voters()
 	margin := "No more may fail."
-	if spare := all - len(down) - (all/2 + 1); spare > 0 {
+	if spare := j.spareVotes(); spare > 0 {
 		margin = fmt.Sprintf("%d more may fail.", spare)
 	}
 	for i := range j.NameNodes {
 		j.nameNode(&j.NameNodes[i], margin)
 	}
-	if all < 3 {
-		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %s, so the loss of one machine stops the cluster.", counted(all, "NameNode", "NameNodes")),
-			j.either(addMachine, "Start NameNodes with -join until there are three, and add each with `dfs admin join`."))
+	if all, _ := j.voters(); all < 3 {
+		advice := j.either(addMachine, "Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
+		if len(j.NameNodes) >= 3 {
+			advice = "Stop no machine until three NameNodes vote."
+		}
+		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %s, so the loss of one machine stops the cluster.", counted(all, "voting NameNode", "voting NameNodes")), advice)
 	}
 	if j.Elections > maxElections {
 		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes.", j.Elections),
@@ -90,16 +115,17 @@ func (j *judge) nameNodes() {
 }
 
 func (j *judge) nameNode(n *NameNode, margin string) {
-	host := hostOf(n.ID, n.URL)
+	p := j.ofNameNode(n)
+	host := p.host
 	switch {
 	case !n.Reachable:
-		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s does not respond. %s", n.ID, margin), startNameNode(n),
-			j.either(fmt.Sprintf("If its directory is lost, remove it with `dfs admin remove %s`; a server without a NameNode then takes its place.", n.ID),
-				fmt.Sprintf("If its meta-dir is lost, remove it with `dfs admin remove %s`, start it empty with -join, and add it with `dfs admin join %s %s %s`.", n.ID, n.ID, n.RaftAddr, n.URL)))
+		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s does not respond. %s", n.ID, margin), p.start(),
+			p.either(p.replaceServer(),
+				fmt.Sprintf("If its meta-dir is lost, remove it with %s, start it empty with -join, and add it with `dfs admin join %s %s %s`.", p.removal(), n.ID, n.RaftAddr, n.URL)))
 		return
 	case n.Problem != "":
 		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("NameNode %s is stalled: %s.", n.ID, n.Problem),
-			fmt.Sprintf("It exits if this lasts. On %s, check its disk and `journalctl -u dfs-namenode -n 20`.", host))
+			fmt.Sprintf("It exits if this lasts. On %s, check its disk and %s.", host, p.log()))
 	case n.Term == 0: // an earlier version, which says no more than that it is there
 	case n.Follows != j.Leader:
 		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but gets no heartbeats from the leader %s.", n.ID, j.Leader),
@@ -109,16 +135,16 @@ func (j *judge) nameNode(n *NameNode, margin string) {
 			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, check the disk and the network of %s.", host))
 	case n.Role == "nonvoter":
 		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s is not a voter yet.", n.ID),
-			fmt.Sprintf("`dfs admin join %s %s %s` makes it one when it has caught up.", n.ID, n.RaftAddr, n.URL))
+			"It gets its vote when it has caught up; `dfs admin members` shows its lag.")
 	}
-	free := fmt.Sprintf("On %s, find the disk with `df -h` and free some space; delete nothing in the meta-dir.", host)
+	free := fmt.Sprintf("On %s, free some space on the disk that %s shows; delete nothing in the meta-dir.", host, df("-h", n.MetaDir))
 	switch {
 	case n.MetaFull:
 		j.add(MetaDirFull, AtRisk, n.ID, fmt.Sprintf("The disk of NameNode %s is full, so it cannot be the leader.", n.ID), free)
 	case n.MetaFree > 0 && n.MetaFree < lowMetaFree:
 		j.add(MetaDirLow, Healthy, n.ID, fmt.Sprintf("The disk of NameNode %s has only %s left.", n.ID, Size(n.MetaFree)), free)
 	}
-	slow := fmt.Sprintf("On %s, `iostat -x 1` shows whether the disk is busy or throttled. Give the meta-dir a disk of its own, preferably an SSD.", host)
+	slow := fmt.Sprintf("On %s, `iostat -x 1 2` shows whether the disk is busy or throttled. Give the meta-dir a disk of its own, preferably an SSD.", host)
 	switch {
 	case n.FsyncMedian >= slowFsync:
 		j.add(MetaDirSlow, Healthy, n.ID, fmt.Sprintf("An fsync on NameNode %s takes %.0f ms, which slows changes and elections.", n.ID, 1000*n.FsyncMedian), slow)
@@ -133,10 +159,12 @@ func (j *judge) nameNode(n *NameNode, margin string) {
 
 func (j *judge) backups() {
 	kept := false
-	for _, n := range j.NameNodes {
+	for i := range j.NameNodes {
+		n := &j.NameNodes[i]
 		b := n.Backup
 		kept = kept || b.Interval > 0 || n.Term == 0 // nothing is known of one that does not say
-		byHand := fmt.Sprintf("Fix the -backup-dir of %s. Until then, take backups with `dfs admin backup FILE`.", n.ID)
+		p := j.ofNameNode(n)
+		byHand := fmt.Sprintf("On %s, repair the place of the backups, or choose another with %s. Until then, take backups with `dfs admin backup FILE`.", p.host, p.setting("backup-dir"))
 		switch age := j.Time.Sub(b.At).Seconds() + n.ClockOffset; {
 		case b.Failure != "":
 			j.add(BackupFailing, AtRisk, n.ID, fmt.Sprintf("The backups of NameNode %s fail: %s.", n.ID, b.Failure), byHand)
@@ -145,7 +173,10 @@ func (j *judge) backups() {
 		}
 	}
 	if !kept {
-		j.add(NoBackups, Healthy, "", "No NameNode keeps backups of the namespace.", "Give the NameNodes a -backup-dir on another machine, or run `dfs admin backup FILE` from cron.")
+		j.add(NoBackups, Healthy, "", "No NameNode keeps backups of the namespace.",
+			j.either("Set backup-dir under namenode in the config.yaml of each server, preferably to another machine's disk, with no backup-interval of 0. Then run `systemctl restart dfs` on one at a time.",
+				"Give the NameNodes a -backup-dir on another machine."),
+			"Or run `dfs admin backup FILE` from cron; this notice then stays.")
 	}
 }
 

@@ -34,7 +34,7 @@ func (j *judge) offsite() {
 			if c.Interval > 0 {
 				state = AtRisk
 			}
-			j.add(OffsiteFailed, state, subject, fmt.Sprintf("The last off-site run of %s to %s failed: %s.", c.Dir, c.Target, strings.ReplaceAll(c.Problem, "`", "'")),
+			j.add(OffsiteFailed, state, subject, fmt.Sprintf("The last off-site run of %s to %s failed: %s.", c.Dir, c.Target, quoted(c.Problem)),
 				fmt.Sprintf("Remove the cause, and repeat the run. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
 		}
 		if c.Interval > 0 && c.Lag > lateOffsite*c.Interval {

@@ -103,7 +103,7 @@ func pace(usage []Usage) int64 {
 
 func (j *judge) room() {
 	c := &j.Capacity
-	advice := "Add a DataNode or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty` frees what was deleted."
+	advice := "Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."
 	switch {
 	case c.Fullness == Full:
 		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits with %s.", counted(c.Replication, "replica", "replicas")), advice)

@@ -22,6 +22,8 @@ type Status struct {
 	Advice   []string  `json:"advice"`   // that of all findings, the worst first
 	Findings []Finding `json:"findings"` // the worst first
 
+	Machines []Machine `json:"machines,omitempty"` // on which something runs
+
 	Time       time.Time `json:"time"`
 	ClusterID  string    `json:"cluster_id"`
 	AnsweredBy string    `json:"answered_by"`
@@ -130,8 +132,9 @@ type NameNode struct {
 	Version         string    `json:"version"`
 	Level           uint64    `json:"level"`                // the highest that it supports
 	ClockOffset     float64   `json:"clock_offset_seconds"` // ahead of the one that answers, beyond doubt
-	MetaFree        int64     `json:"meta_free"`            // on the disk of its meta-dir
-	MetaFull        bool      `json:"meta_full"`            // there is no room for more log
+	MetaDir         string    `json:"meta_dir,omitempty"`
+	MetaFree        int64     `json:"meta_free"` // on the disk of its meta-dir
+	MetaFull        bool      `json:"meta_full"` // there is no room for more log
 	SnapshotAt      time.Time `json:"snapshot_at,omitzero"`
 	Unsaved         uint64    `json:"entries_since_snapshot"`
 	SnapshotOverdue bool      `json:"snapshot_overdue"` // several should have been taken since

@@ -1,6 +1,8 @@
 package namenode
 
 import (
+	"path/filepath"
+
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -29,6 +31,7 @@ func (n *NameNode) vitals() health.NameNode {
 		v.Problem = dfs.MessageOf(err)
 		return v // what would be asked may be what stands still
 	}
+	v.MetaDir, _ = filepath.Abs(n.config.MetaDir) // unknown without a working directory
 	leader, _, _ := n.group.Leader()
 	v.Term, v.Follows, v.AppliedIndex = n.group.Term(), string(leader), n.appliedIndex()
 	disk := n.group.Disk()

@@ -64,6 +64,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A disk of DataNode {{ $labels.subject }} has failed."
+      - alert: DFSGatewayDown
+        expr: max by (subject) (dfs_cluster_finding{cause="gateway_down"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.subject }} runs, but does not serve its users."
+      - alert: DFSCertificateExpired
+        expr: max by (subject) (dfs_cluster_finding{cause="certificate_expired"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate of server {{ $labels.subject }} has expired."
+      - alert: DFSCertificateExpiring
+        expr: max by (subject) (dfs_cluster_finding{cause="certificate_expiring"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of server {{ $labels.subject }} expires within 14 days."
       - alert: DFSReplicasDamaged
         expr: increase(dfs_datanode_quarantined_total[1h]) > 0
         labels: {severity: warning}

@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dfs-go/dfs-go/health"
@@ -34,7 +36,7 @@ type collector struct {
 
 // Collector returns the metrics of the overview. It asks no other daemon.
 func (o *Overview) Collector() prometheus.Collector {
-	return &collector{Overview: o, own: o.ownGauges(), cluster: append(clusterGauges(), daemonGauges()...)}
+	return &collector{Overview: o, own: o.ownGauges(), cluster: slices.Concat(clusterGauges(), daemonGauges(), serverGauges())}
 }
 
 func (o *Overview) ownGauges() []gauge[*health.NameNode] {
@@ -124,6 +126,32 @@ func daemonGauges() []gauge[*health.Status] {
 		{describe("dfs_cluster_datanode_heartbeat_age_seconds", "Time since the last heartbeat of the DataNode.", "id"), func(s *health.Status, show show) {
 			for _, n := range s.DataNodes {
 				show(max(0, s.Time.Sub(n.LastHeartbeat).Seconds()), n.ID)
+			}
+		}},
+	}
+}
+
+func serverGauges() []gauge[*health.Status] {
+	return []gauge[*health.Status]{
+		{describe("dfs_cluster_machine_may_stop", "1 when the server, or the host of separate daemons, may be stopped now.", "machine"), func(s *health.Status, show show) {
+			for _, m := range s.Machines {
+				show(flag(m.MayStop), m.Name)
+			}
+		}},
+		{describe("dfs_cluster_server_serving", "1 when the server is up and all its gateways serve.", "server"), func(s *health.Status, show show) {
+			for _, n := range s.DataNodes {
+				if n.Server != nil {
+					failing := slices.ContainsFunc(n.Server.Gateways, func(g health.Gateway) bool { return g.Problem != "" })
+					show(flag(!failing && n.State != "down" && n.State != "suspect"), n.ID)
+				}
+			}
+		}},
+		{describe("dfs_cluster_certificate_left_seconds", "Time until the first of the server's certificates for users expires; negative afterwards.", "server"), func(s *health.Status, show show) {
+			for _, n := range s.DataNodes {
+				if n.Server != nil && len(n.Server.Certificates) > 0 {
+					first := slices.MinFunc(n.Server.Certificates, func(a, b health.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+					show(first.NotAfter.Sub(s.Time).Seconds(), n.ID)
+				}
 			}
 		}},
 	}

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -19,11 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const (
-	probeTimeout = 3 * time.Second // of one DataNode, and of one name lookup
-	// maxVoterLag is how many log entries a voter may be behind and still count: commits would wait for it.
-	maxVoterLag = 10_000
-)
+const probeTimeout = 3 * time.Second // of one DataNode, and of one name lookup
 
 // stopVerdict says whether some daemons can be stopped.
 type stopVerdict struct {
@@ -32,10 +27,12 @@ type stopVerdict struct {
 	DataNodes []string `json:"datanodes"`
 	Reasons   []string `json:"reasons"`  // why it is not safe
 	Warnings  []string `json:"warnings"` // which leave it safe
+	Outage    bool     `json:"outage"`   // the cluster has too few NameNodes ever to do without these
 }
 
 func adminUpgradeCheck(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	var allowOutage bool
+	command := &cobra.Command{
 		Use:   "upgrade-check [ID | HOST]...",
 		Short: "Check whether this machine can be stopped now",
 		Long: `Check whether this machine can be stopped now: a majority of the NameNodes remains,
@@ -45,8 +42,11 @@ Without arguments it checks the server of $` + arguments.ServerIDVariable + `, w
 server sets, or else all daemons with an address of this machine. Arguments name other
 daemons or machines, which are taken to stop together.
 
-The exit code is 0 if that is safe, 1 if it is not, and 3 if no NameNode responds.`,
-		Example: "  dfs admin upgrade-check && systemctl restart dfs\n  dfs admin upgrade-check host2",
+With one or two servers it is never safe, so waiting does not help: the cluster is out
+until the machine is back. --allow-outage accepts that, and nothing else.
+
+The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode responds.`,
+		Example: "  dfs admin upgrade-check && systemctl restart dfs\n  dfs admin upgrade-check host2\n  dfs admin upgrade-check --allow-outage",
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			status, err := inquiry.SettledStatus(ctx, c)
 			if err != nil {
@@ -56,14 +56,14 @@ The exit code is 0 if that is safe, 1 if it is not, and 3 if no NameNode respond
 			if err != nil {
 				return err
 			}
-			if verdict.checkQuorum(&status); status.Leader != "" && len(verdict.DataNodes) > 0 {
-				if err := verdict.checkChunks(ctx, c, &status); err != nil {
-					return err
-				}
+			if err := verdict.check(ctx, c, &status); err != nil {
+				return err
 			}
-			return verdict.print(run)
+			return verdict.print(run, allowOutage)
 		}, inquiry.Unannounced),
 	}
+	command.Flags().BoolVar(&allowOutage, "allow-outage", false, "exit 0 also if the cluster has too few NameNodes ever to do without this machine")
+	return command
 }
 
 // chooseDaemons returns a verdict that so far only names the daemons that are meant.
@@ -114,34 +114,17 @@ func isThisMachine(ctx context.Context, host string) bool {
 	})
 }
 
-func (v *stopVerdict) checkQuorum(status *health.Status) {
-	if status.Leader == "" {
-		v.Reasons = append(v.Reasons, "there is no leader")
-		return
+// check fills in the verdict.
+func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health.Status) error {
+	obstacle, lasting := status.QuorumWithout(v.NameNodes)
+	if obstacle != "" {
+		v.Reasons = append(v.Reasons, obstacle)
 	}
-	voters, remaining := 0, 0
-	var unfit []string
-	for _, n := range status.NameNodes {
-		if n.Role == admin.RoleNonvoter {
-			continue
-		}
-		voters++
-		switch {
-		case slices.Contains(v.NameNodes, n.ID):
-		case !n.Reachable || n.Problem != "" || n.MetaFull || n.Lag > maxVoterLag || n.Term > 0 && n.Follows != status.Leader:
-			unfit = append(unfit, n.ID)
-		default:
-			remaining++
-		}
+	v.Outage = lasting
+	if status.Leader == "" || len(v.DataNodes) == 0 {
+		return nil
 	}
-	if remaining > voters/2 || remaining+len(unfit) == voters { // or no voter stops
-		return
-	}
-	reason := fmt.Sprintf("%d of %d voting NameNodes would remain, and a majority is %d", remaining, voters, voters/2+1)
-	if len(unfit) > 0 {
-		reason += "; down or behind: " + strings.Join(unfit, ", ")
-	}
-	v.Reasons = append(v.Reasons, reason)
+	return v.checkChunks(ctx, c, status)
 }
 
 func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *health.Status) error {
@@ -205,7 +188,7 @@ func unresponsive(ctx context.Context, c *admin.Client, nodes []health.DataNode)
 	return ids
 }
 
-func (v *stopVerdict) print(run *verb.Run) error {
+func (v *stopVerdict) print(run *verb.Run, allowOutage bool) error {
 	v.Safe = len(v.Reasons) == 0
 	for _, warning := range v.Warnings {
 		run.Notice("warning: " + warning)
@@ -214,7 +197,14 @@ func (v *stopVerdict) print(run *verb.Run) error {
 	if v.Safe {
 		return run.Show(v, "%s can be stopped now", who)
 	}
-	if err := run.Show(v, "%s cannot be stopped now: %s", who, strings.Join(v.Reasons, "; ")); err != nil {
+	why := strings.Join(v.Reasons, "; ")
+	if v.Outage && allowOutage {
+		return run.Show(v, "%s can be stopped, with an outage until it is back: %s", who, why)
+	}
+	if v.Outage {
+		why += "; waiting does not help: add machines, or accept an outage with --allow-outage"
+	}
+	if err := run.Show(v, "%s cannot be stopped now: %s", who, why); err != nil {
 		return err
 	}
 	return verb.ErrReported

@@ -32,6 +32,7 @@ func statusCommand(run *verb.Run) *cobra.Command {
   AT RISK    an administrator has to act
   NO QUORUM  there is no leader, so nothing can be changed
 
+HEALTHY does not mean that a machine may be stopped: the line "May stop" says that.
 OPEN beside the state means that everyone on the network has full access. The command
 needs the metrics grant, and works without a leader.
 

@@ -85,13 +85,18 @@ func (s *Screen) headline(status *health.Status) {
 }
 
 // findings writes each with its advice. The reason of the first may be the headline already.
+// The findings about the roles of one server share their advice, which is written once.
 func (s *Screen) findings(findings []health.Finding, headed bool) {
+	written := make(map[string]bool)
 	for i, f := range findings {
 		if i > 0 || !headed {
 			s.line("- %s", f.Reason)
 		}
 		for _, advice := range f.Advice {
-			s.line("  > %s", advice)
+			if !written[advice] {
+				s.line("  > %s", advice)
+			}
+			written[advice] = true
 		}
 	}
 }
@@ -103,6 +108,9 @@ func (s *Screen) summary(status *health.Status) {
 		{"Stored", fmt.Sprintf("%s; files and directories: %d; chunks: %d", health.Size(status.Totals.Bytes), status.Totals.Names, status.Totals.Chunks)},
 		{"Capacity", Capacity(&status.Capacity, status.Time)},
 		{"Backup", backup(status)},
+	}
+	if mayStop := status.MayStop(); mayStop != "" {
+		rows = append(rows, []string{"May stop", mayStop})
 	}
 	if status.Margin != nil && status.Totals.Coded > 0 {
 		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; margin %d", health.Size(status.Totals.Coded), *status.Margin)})

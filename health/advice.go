@@ -1,0 +1,111 @@
+package health
+
+import (
+	"fmt"
+	"path"
+	"slices"
+)
+
+// addMachine is how a cluster of servers gets another NameNode or DataNode.
+const addMachine = "Add a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`."
+
+// either returns the advice for a cluster of servers, or that for separate daemons.
+func (j *judge) either(servers, daemons string) string {
+	if j.Servers {
+		return servers
+	}
+	return daemons
+}
+
+// process is what runs a NameNode or a DataNode: a server, or a separate daemon. Advice about a node
+// is worded by it.
+type process struct {
+	role   string // namenode or datanode
+	id     string // of the node
+	host   string
+	server string // its name; "" for a separate daemon
+	dir    string // of the server; "" if unknown
+}
+
+func (j *judge) ofDataNode(n *DataNode) process {
+	p := process{role: "datanode", id: n.ID, host: hostOf(n.ID, n.URL)}
+	if n.Server != nil {
+		p.server, p.dir = n.ID, n.Server.Dir
+	} else if j.Servers && !j.runsApart(n) {
+		p.server = n.ID
+	}
+	return p
+}
+
+func (j *judge) ofNameNode(n *NameNode) process {
+	p := process{role: "namenode", id: n.ID, host: hostOf(n.ID, n.URL)}
+	for _, s := range j.servers {
+		switch {
+		case s.NameNode != n:
+		case s.DataNode != nil:
+			beside := j.ofDataNode(s.DataNode)
+			p.server, p.dir = beside.server, beside.dir
+		case j.Servers:
+			p.server = s.Name
+		}
+	}
+	return p
+}
+
+// runsApart tells whether a DataNode in a cluster of servers is known to be a separate daemon: it
+// describes no server, although others of its version do.
+func (j *judge) runsApart(n *DataNode) bool {
+	describes := func(other DataNode) bool { return other.Server != nil && other.Version == n.Version }
+	return len(n.Disks) > 0 && slices.ContainsFunc(j.DataNodes, describes)
+}
+
+// either returns the advice for a server, or that for a separate daemon.
+func (p process) either(server, daemon string) string {
+	if p.server != "" {
+		return server
+	}
+	return daemon
+}
+
+func (p process) unit() string { return p.either("dfs", "dfs-"+p.role) }
+
+func (p process) log() string { return "`journalctl -u " + p.unit() + " -n 20`" }
+
+func (p process) systemctl(verb string) string { return "`systemctl " + verb + " " + p.unit() + "`" }
+
+func (p process) start() string {
+	return fmt.Sprintf("On %s, find the cause with %s, and start it with %s.", p.host, p.log(), p.systemctl("start"))
+}
+
+// setting names one of the node's settings, and where it is written.
+func (p process) setting(name string) string {
+	file := path.Join(p.dir, "config.yaml")
+	return p.either(fmt.Sprintf("%s under %s in %s", name, p.role, file), "-"+name)
+}
+
+// removal is the command that makes the cluster forget the node, or its whole server.
+func (p process) removal() string {
+	switch {
+	case p.server != "":
+		return "`dfs admin server remove " + p.server + "`"
+	case p.role == "namenode":
+		return "`dfs admin remove " + p.id + "`"
+	}
+	return "`dfs admin forget " + p.id + "`"
+}
+
+// replaceServer is the advice for a server that may never come back.
+func (p process) replaceServer() string {
+	return fmt.Sprintf("If %s is permanently lost, add another machine if fewer than three would remain, and run %s.", p.server, p.removal())
+}
+
+// df is the command that shows the file systems of directories, or all if those are unknown.
+func df(option string, dirs ...string) string {
+	command := "df " + option
+	for _, dir := range dirs {
+		if dir != "" {
+			command += " " + shellWord(dir)
+		}
+	}
+	return "`" + command + "`"
+}

@@ -1,0 +1,70 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The causes about what servers offer to users.
+const (
+	GatewayDown         Cause = "gateway_down"
+	CertificateExpired  Cause = "certificate_expired"
+	CertificateExpiring Cause = "certificate_expiring"
+)
+
+// expiresSoon is less than the 30 days at which the usual ACME clients renew.
+const expiresSoon = 14 * day
+
+// gateways judges what the running servers report. Each cause is found once for a server.
+func (j *judge) gateways() {
+	for i := range j.DataNodes {
+		n := &j.DataNodes[i]
+		if n.Server != nil && n.answers() {
+			j.gateway(j.ofDataNode(n), n.Server.Gateways)
+			j.certificate(j.ofDataNode(n), n.Server.Certificates)
+		}
+	}
+}
+
+func (j *judge) gateway(p process, gateways []Gateway) {
+	var urls []string
+	problem := ""
+	for _, g := range gateways {
+		if g.Problem != "" {
+			urls = append(urls, g.URL)
+			problem = g.Problem
+		}
+	}
+	if len(urls) == 0 {
+		return
+	}
+	j.add(GatewayDown, AtRisk, p.server, fmt.Sprintf("Server %s does not serve %s: %s.", p.server, listed(urls), quoted(problem)),
+		fmt.Sprintf("On %s, find the cause with %s, remove it, and run %s.", p.host, p.log(), p.systemctl("restart")),
+		"Until then, send its users to another server; `dfs admin server ls` shows which serve.")
+}
+
+// certificate judges the one that expires first.
+func (j *judge) certificate(p process, certificates []Certificate) {
+	known := slices.DeleteFunc(slices.Clone(certificates), func(c Certificate) bool { return c.NotAfter.IsZero() })
+	if len(known) == 0 {
+		return
+	}
+	first := slices.MinFunc(known, func(a, b Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	advice := fmt.Sprintf("On %s, replace that file and its key with a renewed pair, which the server takes within a minute; `dfs admin server ls` shows the dates of all servers.", p.host)
+	if first.Managed {
+		advice = fmt.Sprintf("The server has failed to renew it. On %s, find the cause with %s, remove it, and run %s.", p.host, p.log(), p.systemctl("restart"))
+	}
+	subject := fmt.Sprintf("The certificate %s of server %s", quoted(first.File), p.server)
+	date := first.NotAfter.UTC().Format(time.DateOnly)
+	switch left := first.NotAfter.Sub(j.Time); {
+	case left <= 0:
+		j.add(CertificateExpired, AtRisk, p.server, fmt.Sprintf("%s expired on %s, so clients refuse it.", subject, date), advice)
+	case left < expiresSoon:
+		j.add(CertificateExpiring, Healthy, p.server, fmt.Sprintf("%s expires in %s, on %s.", subject, Span(left.Seconds()), date), advice)
+	}
+}
+
+// quoted keeps text from elsewhere from being shown as a command.
+func quoted(text string) string { return strings.ReplaceAll(text, "`", "'") }

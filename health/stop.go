@@ -1,0 +1,157 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Machine says whether a server, or all separate daemons of a host, may be stopped now while all
+// others keep running.
+type Machine struct {
+	Name     string `json:"name"` // of the server, or the host
+	MayStop  bool   `json:"may_stop"`
+	Obstacle string `json:"obstacle,omitempty"` // why not
+}
+
+// carries tells whether a NameNode can be counted on for the next commit.
+func (s *Status) carries(n *NameNode) bool {
+	cutOff := n.Term > 0 && n.Follows != s.Leader
+	return n.Reachable && n.Problem == "" && !n.MetaFull && n.Lag <= maxLag && !cutOff
+}
+
+// QuorumWithout says why the cluster would have no quorum if these NameNodes stopped; "" if it
+// would have one. With lasting, it has too few members for that even when all of them vote and are well.
+func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting bool) {
+	if s.Leader == "" {
+		return "there is no leader", false
+	}
+	var voters, stopping, remaining int
+	var unfit, joining []string
+	for i := range s.NameNodes {
+		n := &s.NameNodes[i]
+		stops := slices.Contains(nameNodes, n.ID)
+		if n.Role == "nonvoter" {
+			if !stops {
+				joining = append(joining, n.ID)
+			}
+			continue
+		}
+		voters++
+		switch {
+		case stops:
+			stopping++
+		case s.carries(n):
+			remaining++
+		default:
+			unfit = append(unfit, n.ID)
+		}
+	}
+	if stopping == 0 || remaining > voters/2 {
+		return "", false
+	}
+	obstacle = fmt.Sprintf("%d of %d voting NameNodes would remain, and a majority is %d", remaining, voters, voters/2+1)
+	if len(unfit) > 0 {
+		obstacle += "; down or behind: " + strings.Join(unfit, ", ")
+	}
+	if len(joining) > 0 {
+		obstacle += "; no vote yet: " + strings.Join(joining, ", ")
+	}
+	members := voters + len(joining)
+	return obstacle, members-stopping <= members/2
+}
+
+// chunksWithout says why chunks might be unreadable if these DataNodes stopped; "" if none would be.
+// It knows the margin of the last scan, and not which DataNodes hold the chunks that set it.
+func (s *Status) chunksWithout(dataNodes []string) string {
+	stopping, silent := 0, 0
+	for _, n := range s.DataNodes {
+		switch {
+		case n.Chunks == 0 || n.State == "down" || n.Service == "drained":
+		case slices.Contains(dataNodes, n.ID):
+			stopping++
+		case n.State == "suspect" || n.Reason == "reading":
+			silent++
+		}
+	}
+	switch {
+	case stopping == 0:
+	case !s.Chunks.Surveyed:
+		return "the replicas are not counted yet"
+	case s.Margin != nil && *s.Margin < stopping+silent:
+		return "some chunks might have no other replica; `dfs admin upgrade-check NAME` finds out"
+	}
+	return ""
+}
+
+// machineNodes are the nodes that stop together.
+type machineNodes struct {
+	nameNodes, dataNodes []string
+	running              bool
+}
+
+// machines judges each machine on which something runs, by name.
+func (j *judge) machines() (machines []Machine) {
+	all := make(map[string]*machineNodes)
+	of := func(p process) *machineNodes {
+		name := p.either(p.server, p.host)
+		if all[name] == nil {
+			all[name] = new(machineNodes)
+		}
+		return all[name]
+	}
+	for i := range j.NameNodes {
+		n := &j.NameNodes[i]
+		m := of(j.ofNameNode(n))
+		m.nameNodes = append(m.nameNodes, n.ID)
+		m.running = m.running || n.Reachable
+	}
+	for i := range j.DataNodes {
+		n := &j.DataNodes[i]
+		m := of(j.ofDataNode(n))
+		m.dataNodes = append(m.dataNodes, n.ID)
+		m.running = m.running || n.answers()
+	}
+	for name, m := range all {
+		if !m.running {
+			continue
+		}
+		obstacle, _ := j.QuorumWithout(m.nameNodes)
+		if obstacle == "" {
+			obstacle = j.chunksWithout(m.dataNodes)
+		}
+		machines = append(machines, Machine{Name: name, MayStop: obstacle == "", Obstacle: obstacle})
+	}
+	slices.SortFunc(machines, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
+	return machines
+}
+
+// MayStop says in one line which machines may be stopped now; "" if the leader is of a version that
+// does not say.
+func (s *Status) MayStop() string {
+	kind := "machine"
+	if s.Servers {
+		kind = "server"
+	}
+	var free, needed []string
+	obstacle := ""
+	for _, m := range s.Machines {
+		if m.MayStop {
+			free = append(free, m.Name)
+			continue
+		}
+		needed = append(needed, m.Name)
+		if obstacle == "" {
+			obstacle = m.Obstacle
+		}
+	}
+	switch {
+	case len(s.Machines) == 0:
+		return ""
+	case len(needed) == 0:
+		return "any one " + kind
+	case len(free) == 0:
+		return "no " + kind + ": " + obstacle
+	}
+	return fmt.Sprintf("one %s, but not %s: %s", kind, listed(needed), obstacle)
+}
