@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -30,6 +31,9 @@ writes for a reason other than being full. The reason is shown in parentheses:
 full, inodes (none left), quota, read_only, silent (its disk is unresponsive),
 broken, or reading (it has just started).
 
+A disk that has failed or is missing is named below the table. It does not change
+the exit code while its DataNode has another that works; that of 'dfs status' it does.
+
 ` + staleHelp + "\n\n" + exitHelp,
 		Example: "  dfs nodes\n  dfs nodes --json",
 		Args:    cobra.NoArgs,
@@ -39,14 +43,13 @@ broken, or reading (it has just started).
 				return err
 			}
 			slices.SortFunc(nodes, func(a, b admin.Node) int { return strings.Compare(a.ID, b.ID) })
-			problems := problemsOfNodes(ctx, c, nodes)
+			status := statusIfAny(ctx, c)
+			problems := problemsOfNodes(ctx, c, nodes, status.Servers)
+			rows := withFailedDisks(nodes, &status)
 			if run.JSON {
-				if nodes == nil {
-					nodes = []admin.Node{}
-				}
-				err = run.PrintJSON(map[string][]admin.Node{"nodes": nodes})
+				err = run.PrintJSON(map[string][]nodeRow{"nodes": rows})
 			} else {
-				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, inquiry.AdminNote(ctx, c, problems)))
+				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, diskLines(rows), inquiry.AdminNote(ctx, c, problems)))
 			}
 			if err == nil && (old || len(problems) > 0) {
 				return verb.ErrReported
@@ -56,6 +59,48 @@ broken, or reading (it has just started).
 	}
 	staleFlag(command, &stale)
 	return command
+}
+
+// statusIfAny returns the zero status if there is none: the list of nodes is worth having without it.
+func statusIfAny(ctx context.Context, c *admin.Client) health.Status {
+	ctx, cancel := context.WithTimeout(ctx, inquiry.Patience)
+	defer cancel()
+	status, err := c.Status(ctx)
+	if err != nil {
+		return health.Status{}
+	}
+	return status
+}
+
+// nodeRow is a DataNode as --json shows it.
+type nodeRow struct {
+	admin.Node
+	FailedDisks []health.Disk `json:"failed_disks,omitempty"`
+}
+
+func withFailedDisks(nodes []admin.Node, status *health.Status) []nodeRow {
+	failed := make(map[string][]health.Disk)
+	for _, n := range status.DataNodes {
+		for _, disk := range n.Disks {
+			if disk.Fault() != "" {
+				failed[n.ID] = append(failed[n.ID], disk)
+			}
+		}
+	}
+	rows := make([]nodeRow, len(nodes))
+	for i, n := range nodes {
+		rows[i] = nodeRow{Node: n, FailedDisks: failed[n.ID]}
+	}
+	return rows
+}
+
+func diskLines(rows []nodeRow) (lines []string) {
+	for _, row := range rows {
+		for _, disk := range row.FailedDisks {
+			lines = append(lines, fmt.Sprintf("%s: the disk of %s %s; 'dfs status' says what to do", row.ID, disk.Dir, disk.Fault()))
+		}
+	}
+	return lines
 }
 
 func printNodes(run *verb.Run, nodes []admin.Node, problems []string) error {
@@ -73,7 +118,11 @@ func printNodes(run *verb.Run, nodes []admin.Node, problems []string) error {
 }
 
 // problemsOfNodes says what somebody has to look after.
-func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node) []string {
+func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, servers bool) []string {
+	forget := "forget it with 'dfs admin forget"
+	if servers {
+		forget = "remove it with 'dfs admin server remove"
+	}
 	problems := make([]string, len(nodes))
 	var asking errgroup.Group
 	asking.SetLimit(nodesAtATime)
@@ -81,7 +130,7 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node) [
 		switch {
 		case n.State == admin.StateDown && n.Service == admin.StateDrained: // as somebody has wanted it
 		case n.State == admin.StateDown && n.Healed:
-			problems[i] = fmt.Sprintf("%s is down, and its chunks are fully re-replicated: start it again, or forget it with 'dfs admin forget %s'", n.ID, n.ID)
+			problems[i] = fmt.Sprintf("%s is down, and its chunks are fully re-replicated: start it again, or %s %s'", n.ID, forget, n.ID)
 		case n.State == admin.StateDown:
 			problems[i] = fmt.Sprintf("%s is down, and its chunks are not fully re-replicated yet: start it again, or replace it", n.ID)
 		case n.State == admin.StateSuspect:

@@ -90,7 +90,7 @@ func TestProblemsOfNodes(t *testing.T) {
 		"down and healed":     {healed, "dfs admin forget dn1"},
 		"unreachable":         {unreachable, "dn1: nobody reaches it"},
 	} {
-		got := problemsOfNodes(t.Context(), admin.New(c), []admin.Node{test.node})
+		got := problemsOfNodes(t.Context(), admin.New(c), []admin.Node{test.node}, false)
 		if (len(got) > 0) != (test.says != "") || !strings.Contains(strings.Join(got, "\n"), test.says) {
 			t.Errorf("%s: %q, want %q", name, got, test.says)
 		}
