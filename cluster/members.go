@@ -239,7 +239,7 @@ func (m *membershipChanges) checkReachable(ctx context.Context, id dfs.NodeID, r
 	case "":
 		return info, nil
 	case dfs.WrongCluster:
-		return info, dfs.Errorf(dfs.WrongCluster, "%s belongs to another cluster: start it with a new -meta-dir, and leave the one it has as it is%w", id, dfs.Private(err, ""))
+		return info, dfs.Errorf(dfs.WrongCluster, "%s belongs to another cluster: start it with a new meta-dir, and leave the one it has as it is%w", id, dfs.Private(err, ""))
 	case dfs.Conflict:
 		return info, dfs.Errorf(dfs.Conflict, "%s is not at %s: another NameNode responds there%w", id, raftAddr, dfs.Private(err, ""))
 	}

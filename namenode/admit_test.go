@@ -169,7 +169,7 @@ func TestMemoryIsRefusedWithASentence(t *testing.T) {
 	response, content := n.raw(http.MethodPost, "/uploads/0000000000000001/commit", body)
 	var reply protocol.ErrorReply
 	if err := json.Unmarshal(content, &reply); err != nil || response.StatusCode != http.StatusTooManyRequests || response.Header.Get("Retry-After") == "" ||
-		reply.Error.Code != dfs.OverLimit || !strings.Contains(reply.Error.Message, "-memory") {
+		reply.Error.Code != dfs.OverLimit || !strings.Contains(reply.Error.Message, "setting memory") {
 		t.Errorf("%s: %s, %v", response.Status, content, err)
 	}
 	if refused := n.value(`dfs_namenode_refused_total{reason="memory"}`); refused != 1 {

@@ -30,6 +30,8 @@ func (n *NameNode) ready(c *calls.Call) (calls.Reply, error) {
 	switch {
 	case n.hasFailed():
 		answer.Status = dfs.MessageOf(n.failure)
+	case !member && n.config.Server:
+		answer.Status = "waiting to be added, which the server asks for by itself"
 	case !member && len(n.config.Join) > 0:
 		answer.Status = "waiting to be added: dfs admin join " + string(n.config.ID) + " " + n.group.RaftAddr() + " " + n.ownURL()
 	case err != nil:

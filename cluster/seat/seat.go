@@ -238,7 +238,7 @@ func (s *seat) lacks(c Claim, said member.Known, news bool, leads uint64) string
 }
 
 func forgetful(id dfs.NodeID, what string, known, has uint64) string {
-	return fmt.Sprintf("NameNode %s has %s %d and comes back with %d: its meta-dir is an old copy. Remove it ('dfs admin remove %s') and let it join again, with a new -meta-dir", id, what, known, has, id)
+	return fmt.Sprintf("NameNode %s has %s %d and comes back with %d: its meta-dir is an old copy. Remove it ('dfs admin remove %s') and let it join again, with a new meta-dir", id, what, known, has, id)
 }
 
 // give lets c have the seat. The caller holds mu.

@@ -151,7 +151,7 @@ func (b *Budget) tryTake(a *Account, bytes int64, wait bool) (freed <-chan struc
 		return nil, nil
 	case !b.possible(total):
 		b.refused++
-		return nil, dfs.Errorf(dfs.OverLimit, "the request needs more than %d bytes of memory, the most that one request may use of the budget of %d bytes; ask for less, or raise -memory", a.held, b.size)
+		return nil, dfs.Errorf(dfs.OverLimit, "the request needs more than %d bytes of memory, the most that one request may use of the budget of %d bytes; ask for less, or raise the setting memory", a.held, b.size)
 	case wait:
 		if b.freed == nil {
 			b.freed = make(chan struct{})

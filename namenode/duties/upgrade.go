@@ -147,7 +147,7 @@ func WithDataNodes(level, next uint64, nodes []fsm.Node, answers []protocol.Upgr
 		case level >= fsm.PolicyLevel || m.MaxLevel >= fsm.PolicyLevel:
 		case slices.ContainsFunc(nodes, func(n fsm.Node) bool { return n.ID == m.ID && MissedByNobody(&n) }):
 		case m.Problem != "":
-			obstacles = append(obstacles, fmt.Sprintf("DataNode %s could not be asked (%s): start it, or remove it with 'dfs admin forget %[1]s'", m.ID, m.Problem))
+			obstacles = append(obstacles, fmt.Sprintf("DataNode %s could not be asked (%s): start it, or remove it with 'dfs admin forget %[1]s', or its whole server with 'dfs admin server remove'", m.ID, m.Problem))
 		default:
 			obstacles = append(obstacles, fmt.Sprintf("DataNode %s runs %s: upgrade it", m.ID, versionOf(m)))
 		}
@@ -171,7 +171,7 @@ func Supported(level uint64, members []protocol.UpgradeMember) (next uint64, obs
 		switch {
 		case m.Problem != "":
 			next = level
-			obstacles = append(obstacles, fmt.Sprintf("%s could not be asked (%s): start it, or take it out with 'dfs admin remove %s'", m.ID, m.Problem, m.ID))
+			obstacles = append(obstacles, fmt.Sprintf("%s could not be asked (%s): start it, or take it out with 'dfs admin remove %s', or its whole server with 'dfs admin server remove'", m.ID, m.Problem, m.ID))
 		case m.MaxLevel < fsm.MaxLevel:
 			next = min(next, m.MaxLevel)
 			obstacles = append(obstacles, fmt.Sprintf("%s runs %s: upgrade it", m.ID, versionOf(m)))

@@ -151,7 +151,7 @@ func TestPoliciesWaitForEveryDataNode(t *testing.T) {
 		{before, fsm.PolicyLevel, []protocol.UpgradeMember{current, healed}, ""},
 		{before - 1, before, []protocol.UpgradeMember{current, old}, ""},
 		{before, before, []protocol.UpgradeMember{current, old}, "DataNode dn2 runs version 0.5.0: upgrade it"},
-		{before, before, []protocol.UpgradeMember{down}, "DataNode dn3 could not be asked (it is down): start it, or remove it with 'dfs admin forget dn3'"},
+		{before, before, []protocol.UpgradeMember{down}, "DataNode dn3 could not be asked (it is down): start it, or remove it with 'dfs admin forget dn3', or its whole server with 'dfs admin server remove'"},
 		{fsm.PolicyLevel, fsm.PolicyLevel, []protocol.UpgradeMember{down}, ""},
 	} {
 		if next, obstacle := WithDataNodes(c.level, fsm.PolicyLevel, nodes, c.answers); next != c.next || obstacle != c.obstacle {

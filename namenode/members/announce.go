@@ -112,7 +112,7 @@ func (m *Members) memberOrWhyNot(request *protocol.AnnounceRequest) (cluster.Mem
 	var record fsm.Member
 	var recorded bool
 	m.State.Read(func(s *fsm.State) { record, recorded = s.Member(request.ID) })
-	invite := fmt.Sprintf("add it with 'dfs admin join %s %s %s'", request.ID, request.RaftAddr, request.URL)
+	invite := fmt.Sprintf("a server joins by itself; for a separate NameNode, add it with 'dfs admin join %s %s %s'", request.ID, request.RaftAddr, request.URL)
 	switch {
 	case recorded && record.Removed && record.Instance != "" && record.Instance != request.Instance:
 		// It waits to be let in again, and somebody who does not know of the

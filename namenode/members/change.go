@@ -88,7 +88,7 @@ func notThere(member *fsm.SeatMember, err error) error {
 	case dfs.Unauthenticated:
 		return dfs.Errorf(dfs.WrongCluster, "%s cannot be added: the process at %s has another secret; give it the secret file of the other NameNodes%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
 	case dfs.WrongCluster:
-		return dfs.Errorf(code, "%s cannot be added: the process at %s belongs to another cluster; start it with a new -meta-dir%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
+		return dfs.Errorf(code, "%s cannot be added: the process at %s belongs to another cluster; start it with a new meta-dir%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
 	default:
 		return dfs.Errorf(code, "%s cannot be added: the process at %s refuses the request; the logs of both say why%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
 	}

@@ -121,7 +121,7 @@ func lockFile(path string) (*os.File, error) {
 		return nil, errors.Join(dfs.Errorf(dfs.Invalid, "the meta-dir cannot be used: %w; remove that", err), f.Close())
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(dfs.Errorf(dfs.Conflict, "another process uses the meta-dir %s; stop it or choose another -meta-dir", filepath.Dir(path)), f.Close())
+		return nil, errors.Join(dfs.Errorf(dfs.Conflict, "another process uses the meta-dir %s; stop it, or use another directory", filepath.Dir(path)), f.Close())
 	}
 	return f, nil
 }
@@ -151,7 +151,7 @@ func (m *Dir) identify(id dfs.NodeID) error {
 		m.identity = Identity{Format: Format, NodeID: id, Instance: dfs.RandomHex()}
 		return nil
 	case dfs.CodeOf(err) == dfs.Corrupt:
-		return dfs.Errorf(dfs.Corrupt, "%w; remove this NameNode from the group (dfs admin remove %s), move %s away, and let it join again with a new -meta-dir", err, id, m.path)
+		return dfs.Errorf(dfs.Corrupt, "%w; remove this NameNode from the group (dfs admin remove %s), move %s away, and let it join again with a new meta-dir", err, id, m.path)
 	case err != nil:
 		return dfs.Errorf(dfs.Invalid, "the meta-dir cannot be read: %w", err)
 	}
@@ -159,7 +159,7 @@ func (m *Dir) identify(id dfs.NodeID) error {
 	case read.Format != Format:
 		return dfs.Errorf(dfs.Invalid, "the meta-dir has format %d and this version knows %d; upgrade this NameNode", read.Format, Format)
 	case read.NodeID != id:
-		return dfs.Errorf(dfs.Conflict, "the meta-dir %s belongs to NameNode %s, not %s; pass -id %s or another -meta-dir", m.path, read.NodeID, id, read.NodeID)
+		return dfs.Errorf(dfs.Conflict, "the meta-dir %s belongs to NameNode %s, not %s; start it as %s, or use another directory", m.path, read.NodeID, id, read.NodeID)
 	case read.Removed:
 		return dfs.Errorf(dfs.Conflict, "%s", RemovedAdvice(id, m.path))
 	}
@@ -169,7 +169,7 @@ func (m *Dir) identify(id dfs.NodeID) error {
 
 // RemovedAdvice says how a NameNode that was removed joins again.
 func RemovedAdvice(id dfs.NodeID, metaDir string) string {
-	return fmt.Sprintf("NameNode %s was removed from the Raft group; to let it join again, move %s away, with the Raft log and the copies of the namespace in it, and start it with -join and a new -meta-dir", id, metaDir)
+	return fmt.Sprintf("NameNode %s was removed from the Raft group; to let it join again, move %s away, with the Raft log and the copies of the namespace in it, and start it: a server joins by itself, a separate NameNode with -join", id, metaDir)
 }
 
 // ReadIdentity fails with Corrupt when the file makes no sense, and else as
@@ -278,7 +278,7 @@ func (m *Dir) Check() error {
 		return nil
 	}
 	mine := m.Current()
-	return dfs.Errorf(dfs.Internal, "the meta-dir %s was moved or replaced after NameNode %s opened it (%w), so writes that it acknowledges would be lost; mount that directory, or put it back, and start this NameNode again; if it is lost: dfs admin remove %s, and let it join again with a new -meta-dir", m.path, mine.NodeID, err, mine.NodeID)
+	return dfs.Errorf(dfs.Internal, "the meta-dir %s was moved or replaced after NameNode %s opened it (%w), so writes that it acknowledges would be lost; mount that directory, or put it back, and start this NameNode again; if it is lost: dfs admin remove %s, and let it join again with a new meta-dir", m.path, mine.NodeID, err, mine.NodeID)
 }
 
 func (m *Dir) missing() error {

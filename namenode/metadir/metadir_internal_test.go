@@ -120,11 +120,11 @@ func TestMetaDirOfOthersIsLeftAlone(t *testing.T) {
 	}{
 		"DataNode": {
 			map[string]string{"identity.json": `{"format":1,"role":"datanode","node_id":"dn1"}`, "chunks/2a/000000000000002a": "x"},
-			dfs.Conflict, []string{"is the data directory of DataNode dn1, with chunks", "nothing was changed", "another -meta-dir"},
+			dfs.Conflict, []string{"is the data directory of DataNode dn1, with chunks", "nothing was changed", "another meta-dir"},
 		},
 		"copy": {
 			map[string]string{"files.json": snapshot, "nodes.json": "{}"},
-			dfs.Conflict, []string{"the namespace of cluster " + testCluster + " (files.json, at index 42)", "dfs namenode restore", "another -meta-dir"},
+			dfs.Conflict, []string{"the namespace of cluster " + testCluster + " (files.json, at index 42)", "dfs namenode restore", "another meta-dir"},
 		},
 		"identity lost": {
 			map[string]string{"raft/raft.db": "x"},

@@ -150,7 +150,7 @@ func (d *describer) coded(p *repair.Problem) (action string, stuck bool) {
 	case repair.OutlookOf(p, d.nodes, d.random) == repair.Possible:
 		return action + "its stripe will be repaired soon", false
 	case len(p.Lost) > 0:
-		return action + "no DataNode can take the lost shards; bring back " + d.list(p.Lost, " and ") + ", or it is re-encoded after -recode-after", true
+		return action + "no DataNode can take the lost shards; bring back " + d.list(p.Lost, " and ") + ", or it is re-encoded after the time of the setting recode-after", true
 	}
 	return action + "no DataNode can take another shard, so it is re-encoded if there is space; see 'dfs policy show'", p.Kind == repair.Under
 }

@@ -39,7 +39,7 @@ func (n *Namespace) getBucket(c *calls.Call) (calls.Reply, error) {
 // checkRetention applies the operator's bound: nobody can free the space that a retention takes.
 func (n *Namespace) checkRetention(r dfs.Retention) error {
 	if n.MaxRetention > 0 && r.Until > time.Now().Add(n.MaxRetention).UnixMilli() {
-		return dfs.Errorf(dfs.Invalid, "a retention may last %s at most in this cluster; see -max-retention", n.MaxRetention)
+		return dfs.Errorf(dfs.Invalid, "a retention may last %s at most in this cluster; that is the NameNodes' setting max-retention", n.MaxRetention)
 	}
 	return nil
 }

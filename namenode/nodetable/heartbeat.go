@@ -203,9 +203,9 @@ func identityConflict(known *fsm.Node, request *protocol.HeartbeatRequest) error
 	case known.Instance != request.Instance:
 		return dfs.Errorf(dfs.Conflict, "another DataNode has the ID %s and is alive at %s; choose another -id, or wait until that one is gone", known.ID, known.URL)
 	case known.Incarnation == request.Incarnation && known.URL != request.URL:
-		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; %s runs on a copy of its data directory, with copies of its chunks: stop that DataNode, and start it with another -id and a new -data-dir", known.ID, known.URL, request.URL)
+		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; %s runs on a copy of its data directory, with copies of its chunks: stop that DataNode, and start it with another ID and new directories", known.ID, known.URL, request.URL)
 	case known.Incarnation < request.Incarnation && known.URL != request.URL:
-		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; if %s runs on a copy of its data directory, with copies of its chunks, start that one with another -id and a new -data-dir; if it has moved, stop what runs at the old address, or change the address with 'dfs admin readdress %s %s'", known.ID, known.URL, request.URL, known.ID, request.URL)
+		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; if %s runs on a copy of its data directory, with copies of its chunks, start that one with another ID and new directories; if it has moved, stop what runs at the old address, or change the address with 'dfs admin readdress %s %s'", known.ID, known.URL, request.URL, known.ID, request.URL)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (t *Table) checkHistory(ctx context.Context, l *Leadership, num fsm.NodeNum
 	case alone:
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s' continues from this one, under a new generation", err, t.ID, t.MetaDir))
 	case t.replaced(l.Histories, num):
-		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with another -meta-dir", err))
+		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with its meta-dir moved away", err))
 	}
 	return err
 }

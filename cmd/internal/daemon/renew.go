@@ -6,11 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
@@ -23,12 +25,14 @@ cluster. The NameNode started in it is the only member; others join as new ones.
 
   dfs namenode restore -id ID -meta-dir DIR [-raft-addr HOST:PORT] [-advertise URL] FILE
 
-FILE is a backup, written by 'dfs admin backup' or to a -backup-dir; or the
+FILE is a backup, written by 'dfs admin backup' or to a backup-dir; or the
 files.json of a snapshot, with nodes.json beside it; or the directory of both.
 s3://BUCKET/PREFIX/NAME is a backup in a bucket, and s3://BUCKET/PREFIX the newest
 good one there; endpoint and key come from the usual AWS_ variables or files.
 DIR must be empty or missing. Everything in FILE is verified before anything is
-written. No NameNode of the cluster may be running.`
+written. No NameNode of the cluster may be running.
+
+For a server, ID is its name and DIR is /var/lib/dfs/meta; run this as the user dfs.`
 
 const recoverSynopsis = `
 Make a NameNode the only member of its Raft group, when the majority is permanently
@@ -40,7 +44,9 @@ compares them. Stop it first.
 Changes that the lost NameNodes acknowledged after this one's last log entry are
 lost. All of its own entries take effect, including those that may not have been
 committed. The old log is kept beside the new one. If recovery is interrupted, run
-it again.`
+it again.
+
+For a server, ID is its name and DIR is /var/lib/dfs/meta; run this as the user dfs.`
 
 // parseRenewal reads the flags of restore or recover, and returns its
 // arguments, which may stand before, between or behind them.
@@ -175,27 +181,44 @@ func checkAddresses(raftAddr, url string) error {
 
 // printNext says what is to be done after a restore or a recovery.
 func (c *Console) printNext(metaDir string, renewed renewal.Renewed) error {
-	own := renewed.Member
-	var b strings.Builder
-	fmt.Fprintf(&b, `
-Next:
-  1. Start %s with its usual command line, with -id %s and -meta-dir %s: it is the only member, whatever -peers says.
-  2. Start the DataNodes, if they are not running: they report their chunks.
-  3. 'dfs fsck' lists files whose chunks are gone, and counts the retained chunks, which
-     may belong to later files. 'dfs admin kept' lists those; they are not deleted automatically.
-`, own.ID, own.ID, metaDir)
-	if len(renewed.Removed) > 0 {
-		fmt.Fprintf(&b, `  4. %s removed permanently: their meta-dirs hold the abandoned history.
-     Keep those or move them away, and start each NameNode with an empty -meta-dir:
-`, removedText(renewed.Removed))
-		for _, m := range renewed.Removed {
-			fmt.Fprintf(&b, "       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
-		}
-		b.WriteString("     With 'dfs server', move its directory meta away and start it: it joins again by itself.\n")
+	start, rejoin := nextForDaemons(metaDir, renewed)
+	if renewed.Servers && filepath.Base(metaDir) == serverdir.Meta {
+		start, rejoin = nextForServers(metaDir, renewed)
 	}
-	b.WriteString("In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:\ncheck 'dfs admin key ls' and 'dfs admin secure status'.\n")
-	_, err := io.WriteString(*c.Stdout, b.String())
+	text := "\nNext:\n" + start + `  3. 'dfs fsck' lists files whose chunks are gone, and counts the retained chunks, which
+     may belong to later files. 'dfs admin kept' lists those; they are not deleted automatically.
+`
+	if len(renewed.Removed) > 0 {
+		text += fmt.Sprintf("  4. %s removed permanently: their meta-dirs hold the abandoned history.\n%s", removedText(renewed.Removed), rejoin)
+	}
+	text += "In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:\ncheck 'dfs admin key ls' and 'dfs admin secure status'.\n"
+	_, err := io.WriteString(*c.Stdout, text)
 	return err
+}
+
+// nextForServers returns the first two steps, and how the other NameNodes come back.
+func nextForServers(metaDir string, renewed renewal.Renewed) (start, rejoin string) {
+	start = fmt.Sprintf(`  1. Start this server with 'systemctl start dfs'. %s is the only NameNode.
+     If %s has lost its other files too, docs/runbooks/recovery.md says what the first start needs.
+  2. Start the servers that had no NameNode, if they are not running: they report their chunks.
+`, renewed.Member.ID, filepath.Dir(metaDir))
+	rejoin = `     On each of those servers, move the directory meta away and start it: it joins again by itself.
+     For one that is lost, add a machine, and run 'dfs admin server remove NAME'.
+`
+	return start, rejoin
+}
+
+// nextForDaemons is nextForServers for separate daemons.
+func nextForDaemons(metaDir string, renewed renewal.Renewed) (start, rejoin string) {
+	own := renewed.Member
+	start = fmt.Sprintf(`  1. Start %s with its usual command line, with -id %s and -meta-dir %s: it is the only member, whatever -peers says.
+  2. Start the DataNodes, if they are not running: they report their chunks.
+`, own.ID, own.ID, metaDir)
+	rejoin = "     Keep those or move them away, and start each NameNode with an empty -meta-dir:\n"
+	for _, m := range renewed.Removed {
+		rejoin += fmt.Sprintf("       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
+	}
+	return start, rejoin
 }
 
 func removedText(members []backup.Member) string {

@@ -77,7 +77,7 @@ func (e *exam) openFiles() {
 		e.add("ulimit", Warning, "The limit of open files cannot be read: "+err.Error(), "Check `ulimit -Hn`.")
 	case limit.Max < wantedFiles:
 		e.add("ulimit", Warning, fmt.Sprintf("A daemon started from here may open %d files, and accepts half as many connections.", limit.Max),
-			"Raise nofile to 65536 in /etc/security/limits.conf, or start the daemons with their systemd units, which do that.")
+			"Raise nofile to 65536 in /etc/security/limits.conf, or use the packaged systemd units, which do that.")
 	default:
 		e.ok("ulimit", "A daemon started from here may open %d files.", limit.Max)
 	}

@@ -69,7 +69,7 @@ type Log struct {
 func Open(path string, limit int64, logger hclog.Logger) (*Log, error) {
 	l := &Log{path: path, limit: limit, logger: logger, queue: make(chan Record, queueLength)}
 	if err := l.write(nil); err != nil {
-		return nil, dfs.Errorf(dfs.Invalid, "the audit log cannot be written: %w; choose another -audit-file", err)
+		return nil, dfs.Errorf(dfs.Invalid, "the audit log cannot be written: %w; set audit-file to another", err)
 	}
 	return l, nil
 }

@@ -123,13 +123,13 @@ func backupIn(dir string) string {
 func (d *Directory) ForNameNode() error {
 	switch {
 	case d.Role == dfs.RoleDataNode, d.strange(), d.Role == "" && d.chunks:
-		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; choose another -meta-dir", d)
+		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; use another meta-dir", d)
 	case d.Identified:
 		return nil
 	case d.raft:
-		return dfs.Errorf(dfs.Conflict, "%s has the Raft log of a NameNode (raft/) but no %s; nothing was changed; put that file back; or remove the NameNode from its group (dfs admin remove ID), move %s away, and let it join again with a new -meta-dir", d.path, IdentityFile, d.path)
+		return dfs.Errorf(dfs.Conflict, "%s has the Raft log of a NameNode (raft/) but no %s; nothing was changed; put that file back; or remove the NameNode from its group (dfs admin remove ID), move %s away, and let it join again with a new meta-dir", d.path, IdentityFile, d.path)
 	case d.copied != "":
-		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; to bring it back: dfs namenode restore -id ID -meta-dir DIR FILE; to start empty, choose another -meta-dir", d)
+		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; to bring it back: dfs namenode restore -id ID -meta-dir DIR FILE; to start empty, use another meta-dir", d)
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func TestWhoMayUse(t *testing.T) {
 					}
 				}
 			}
-			check(found.ForNameNode(), c.nn, "-meta-dir")
+			check(found.ForNameNode(), c.nn, "meta-dir")
 			check(found.ForDataNode(), c.dn, "-data-dir")
 		})
 	}

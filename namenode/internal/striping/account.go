@@ -35,7 +35,7 @@ const (
 var causes = [...]protocol.PolicyWaiting{
 	unreadable:  {Cause: "unreadable", State: protocol.WaitingBlocked, Reason: "these chunks cannot be read; 'dfs fsck' names their files"},
 	failing:     {Cause: "failing", State: protocol.WaitingBlocked, Reason: "encoding keeps failing, and the replicas stay: "},
-	nodesDown:   {Cause: "datanodes_down", State: protocol.WaitingBlocked, Reason: "too few DataNodes are up: bring them back, add some, or remove lost ones with 'dfs admin forget'"},
+	nodesDown:   {Cause: "datanodes_down", State: protocol.WaitingBlocked, Reason: "too few DataNodes are up: bring them back, add some, or remove lost ones as 'dfs status' says"},
 	noRoom:      {Cause: "no_space", State: protocol.WaitingBlocked, Reason: "too few DataNodes have free space: delete files, or add a disk or a DataNode"},
 	replication: {Cause: "replication", State: protocol.WaitingBlocked, Reason: "a file, version, snapshot or trashed file that has these chunks has a higher replication than the code survives, so they stay replicas: run 'dfs policy set' with --allow-weaker, or 'dfs setrep' on files that were given a replication, and remove older snapshots"},
 	repairing:   {Cause: "repair", State: protocol.WaitingConverts, Reason: "replicas or shards are being made"},

@@ -24,7 +24,7 @@ func adminSnapshot(run *verb.Run) *cobra.Command {
 		Use:   "snapshot",
 		Short: "Make every NameNode take a snapshot now",
 		Long: `Make every NameNode take a snapshot now, and print the log index that each
-snapshot covers. files.json and nodes.json in each -meta-dir then hold every
+snapshot covers. files.json and nodes.json in each meta-dir then hold every
 change acknowledged before.`,
 		Example: "  dfs admin snapshot",
 		Args:    cobra.NoArgs,
