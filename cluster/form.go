@@ -59,17 +59,22 @@ func (f *formation) run(ctx context.Context) error {
 }
 
 // waitForGroup waits until the right group wants to talk raft. Anyone can dial
-// the port, so a call from another cluster than that of -join changes nothing.
+// the port, so a call from another cluster than that of -join changes nothing. Nor does
+// a call that is meant for an earlier member at this address.
 func (f *formation) waitForGroup(ctx context.Context) error {
 	for {
 		select {
 		case id := <-f.contacts:
 			err := f.seekAdmission(ctx, id)
-			if dfs.CodeOf(err) != dfs.WrongCluster {
+			switch dfs.CodeOf(err) {
+			case dfs.WrongCluster:
+				f.logger.Warn("another cluster is trying to add this NameNode", "cluster", id, "error", err)
+			case dfs.NotFound:
+				f.logger.Debug("the group calls, but has not added this NameNode yet", "cluster", id, "error", err)
+			default:
 				return err
 			}
 			f.cluster.Store(nil)
-			f.logger.Warn("another cluster is trying to add this NameNode", "cluster", id, "error", err)
 		case <-ctx.Done():
 			return nil
 		}

@@ -230,7 +230,11 @@ func TestJoinerWaits(t *testing.T) {
 	joiner := newNode(t, "nn2")
 	joiner.cfg.Join = true
 	var admitted atomic.Value
+	var asked atomic.Int32
 	joiner.cfg.Admit = func(_ context.Context, id dfs.ClusterID) error {
+		if asked.Add(1) == 1 { // as when the call was meant for an earlier member at its address
+			return dfs.Errorf(dfs.NotFound, "it is no member")
+		}
 		admitted.Store(id)
 		return nil
 	}

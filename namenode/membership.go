@@ -21,6 +21,7 @@ const (
 
 // askForAdmission asks the leader of an existing group whether this NameNode,
 // which has no state, may take its place as a member: only if it never had any.
+// NotFound means that it has not been added yet.
 func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	select {
 	case <-n.opened:
@@ -32,7 +33,19 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 		return err
 	}
 	defer caller.Close()
-	return n.announceTo(ctx, caller)
+	refusal := n.announceTo(ctx, caller)
+	if dfs.CodeOf(refusal) != dfs.Conflict || len(n.config.Join) == 0 {
+		return refusal
+	}
+	// The leader gives that code also to one that it has not added yet, which only has to wait.
+	var view protocol.LeaderReply
+	if err := caller.Do(ctx, protocol.GetLeader, leader.Call{Out: &view}); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(view.Members, func(m protocol.Member) bool { return m.ID == n.config.ID }) {
+		return dfs.Errorf(dfs.NotFound, "%s", dfs.MessageOf(refusal))
+	}
+	return n.announceTo(ctx, caller) // it may have been added in between
 }
 
 func (n *self) announceTo(ctx context.Context, caller *leader.Caller) error {
@@ -215,4 +228,10 @@ func (n *self) knownAsIs() (same bool) {
 			(!members.SeatsIn(s) || m.Incarnation == fsm.Incarnation(n.incarnation))
 	})
 	return same
+}
+
+// lockedOut tells whether the key of a DataNode was revoked.
+func (n *self) lockedOut(id dfs.NodeID) bool {
+	enrolment, known := n.machine.Policy().Node(id)
+	return known && enrolment.Key == ""
 }
