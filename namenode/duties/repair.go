@@ -27,10 +27,11 @@ const (
 // wrong places, and orders copies and trims.
 type Repair struct {
 	*group
-	config  Config
-	orders  *orders
-	flights *Flights
-	healed  *healed
+	config   Config
+	orders   *orders
+	flights  *Flights
+	healed   *healed
+	replaced replaced
 
 	unsettled    atomic.Bool                   // chunks may lack replicas since the last survey
 	outdated     atomic.Bool                   // a replication has changed since the last survey began
@@ -305,7 +306,7 @@ func (d *Repair) log(report *repair.Report) {
 func (d *Repair) view() repair.View {
 	view := repair.ViewOf(d.Freeze())
 	view.Doomed = d.orders.doomed()
-	d.healed.mark(view.Nodes)
+	d.mark(&view)
 	return view
 }
 
@@ -352,7 +353,7 @@ func (d *Repair) Plans(view *repair.View) Plans {
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
 	view.Doomed = d.orders.trims.Doomed()
-	d.healed.mark(view.Nodes)
+	d.mark(view)
 	needed := repair.NeededIn(*view)
 	return Plans{
 		Nodes:    d.targets(),

@@ -148,7 +148,7 @@ func (d *Stripes) step() {
 
 func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
 	plain := repair.ViewOf(state)
-	d.repair.healed.mark(plain.Nodes)
+	d.repair.mark(&plain)
 	copies, _ := d.repair.UnderWay()
 	report, led := d.repair.Surveyed(), now.Sub(d.began)
 	disks := d.disks.reports()

@@ -168,6 +168,9 @@ func (t *Table) registered(ctx context.Context, l *Leadership, request *protocol
 	if err == nil {
 		t.Logger.Info("DataNode registered", "id", request.ID, "url", request.URL, "rack", request.Rack, "incarnation", request.Incarnation)
 	}
+	if err == nil && !exists {
+		l.Repair.NoteNewNode()
+	}
 	return result.Node, err
 }
 

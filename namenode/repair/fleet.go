@@ -33,6 +33,7 @@ type fleet struct {
 func newFleet(view *View) *fleet {
 	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), doomed: view.Doomed, view: view}
 	racks := make(map[string]bool)
+	replaced := 0
 	for _, n := range view.Nodes {
 		f.nodes[n.Num] = n
 		if n.Service != fsm.InService || gone(&n, view.Now) {
@@ -41,6 +42,9 @@ func newFleet(view *View) *fleet {
 		f.inService++
 		if n.Liveness == fsm.Down {
 			f.down++
+			if slices.Contains(view.Replaced, n.Num) {
+				replaced++
+			}
 			continue
 		}
 		if n.URL != "" {
@@ -48,6 +52,9 @@ func newFleet(view *View) *fleet {
 		}
 	}
 	f.racks = len(racks)
+	if replaced == f.down { // whoever replaces them all does not wait for their return
+		f.inService, f.down = f.inService-replaced, 0
+	}
 	return f
 }
 

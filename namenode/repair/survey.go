@@ -41,6 +41,8 @@ type View struct {
 	Reported func(fsm.NodeNum, dfs.ChunkID) bool
 	// Unreported is as fsm.State.Unreported returns it.
 	Unreported []fsm.NodeNum
+	// Replaced are silent nodes for each of which a new one has registered since.
+	Replaced []fsm.NodeNum
 	// Stripe returns that of a chunk, or nil, and Shards the chunks of one. Both are nil without stripes.
 	Stripe func(dfs.ChunkID) *fsm.Stripe
 	Shards func(*fsm.Stripe) []fsm.Chunk

@@ -210,6 +210,16 @@ func TestMassLoss(t *testing.T) {
 	}
 }
 
+func TestReplacementsEndAMassLoss(t *testing.T) {
+	view := newWorld(5).set(fsm.Down, 1, 2).view()
+	for count, want := range []bool{true, true, false} {
+		view.Replaced = []fsm.NodeNum{1, 2}[:count]
+		if got := MassLossIn(view); got != want {
+			t.Errorf("with %d of 2 replaced: %t", count, got)
+		}
+	}
+}
+
 // Nodes that were lost long ago do not make the next loss look like a
 // partition.
 func TestGoneForGood(t *testing.T) {
