@@ -73,6 +73,9 @@ type Config struct {
 	Peers []member.Peer
 	Join  bool
 
+	// MovedTo are hosts on which members are looked for that do not respond at their addresses.
+	MovedTo []string
+
 	// Incarnation is this very start of the process. Count is to be raised, and
 	// durable, before Open. Default: a random nonce, and no count.
 	Incarnation member.Incarnation

@@ -176,6 +176,9 @@ func (g *Group) start(notify <-chan bool) {
 		}
 	})
 	g.tasks.Go(g.meetMembers)
+	if len(g.cfg.MovedTo) > 0 {
+		g.tasks.Go(func() { g.findMoved(g.cfg.MovedTo) })
+	}
 	g.tasks.Go(func() { g.takeSnapshots(g.ctx) })
 	g.formation.port, g.formation.raft = g.port, g.raft
 	g.port.Serve()

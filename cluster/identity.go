@@ -75,6 +75,13 @@ func (n *identity) meetMembers() {
 	}
 }
 
+// findMoved keeps looking for members on other hosts than those of the configuration.
+func (n *identity) findMoved(hosts []string) {
+	for sleep(n.life.ctx, meetInterval) {
+		n.port.FindMoved(hosts)
+	}
+}
+
 // unmet returns the other members whose process this node does not know.
 func (n *identity) unmet() (members []raft.Server) {
 	for _, s := range n.state.servers() {

@@ -35,6 +35,7 @@ type Config struct {
 	RaftAdvertise string
 	Peers         []cluster.Peer // initial members, this one included; none for a one-node group
 	Join          []string       // URLs of NameNodes of the group to be let into
+	MovedTo       []string       // hosts on which members are looked for that do not respond at their addresses
 
 	// Server says that this NameNode is part of 'dfs server'. Once it has led, the cluster stores
 	// files also while it has a single DataNode.

@@ -192,7 +192,8 @@ func (n *NameNode) openHandlers() {
 		Stamp: n.security.Stamp, Fatal: n.fatal, Logger: n.logger,
 	})
 	n.members = members.New(members.Config{
-		ID: n.config.ID, Starts: n.incarnation.Count, ClusterID: n.clusterID, Group: n.group, State: n.proposals, Leading: n.leadingMembers,
+		LockedOut: n.lockedOut,
+		ID:        n.config.ID, Starts: n.incarnation.Count, ClusterID: n.clusterID, Group: n.group, State: n.proposals, Leading: n.leadingMembers,
 		Leader: n.leader, URLOf: n.urlOf, Dialer: n.dialer(), MoveDataNode: n.nodes.Readdress, FinalizeAfter: n.config.FinalizeAfter, Logger: n.logger,
 	})
 	n.overview = n.newOverview()
@@ -219,6 +220,7 @@ func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
 		Advertise:         n.config.RaftAdvertise,
 		Listener:          n.config.RaftListener,
 		Peers:             n.config.Peers,
+		MovedTo:           n.config.MovedTo,
 		Party:             n.guard.Party,
 		Incarnation:       n.incarnation,
 		Version:           dfs.Version,

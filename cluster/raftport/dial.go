@@ -82,7 +82,7 @@ type question struct {
 }
 
 func (p *Port) dialIn(ctx context.Context, version byte, addr string, q question) (*trackedConn, wire.Welcome, error) {
-	conn, err := p.connect(ctx, addr)
+	conn, err := p.connect(ctx, p.moved.resolve(listing{q.expected, addr}))
 	if err != nil {
 		return nil, wire.Welcome{}, err
 	}

@@ -50,6 +50,7 @@ type Port struct {
 
 	connections *connections
 	addresses   *addresses
+	moved       moved
 }
 
 type advertisedAddr string

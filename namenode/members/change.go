@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
+	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 
@@ -33,7 +34,7 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	if request.Limit > 0 {
 		m.joining.Lock()
 		defer m.joining.Unlock()
-		if err := m.checkVacancy(command.ID, request.Limit); err != nil {
+		if err := cmp.Or(m.checkNotLeaving(command.ID), m.checkVacancy(command.ID, request.Limit)); err != nil {
 			return calls.Reply{}, err
 		}
 	}
@@ -68,6 +69,20 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	}
 	l.Contacts.Joined(command.ID, answer)
 	return calls.OK(protocol.Empty{}), nil
+}
+
+// checkNotLeaving keeps a server that is being removed, or was, from taking a vacant vote.
+func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
+	if m.LockedOut(id) {
+		return dfs.Errorf(dfs.Conflict, "%s gets no vote, as it is locked out", id)
+	}
+	m.State.Read(func(s *fsm.State) {
+		node, listed := s.Node(id)
+		if listed && node.Service != fsm.InService {
+			err = dfs.Errorf(dfs.Conflict, "%s gets no vote while it is %s", id, duties.ServiceOf(node.Service))
+		}
+	})
+	return err
 }
 
 // checkVacancy keeps servers that see the same vacancy from all filling it.

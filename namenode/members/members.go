@@ -43,6 +43,7 @@ type Config struct {
 	Leading   func() *Leadership             // nil while another NameNode leads
 	Leader    func() (protocol.Target, bool) // as far as it is known
 	URLOf     func(dfs.NodeID) string        // base URL of a member, "" when it is not known
+	LockedOut func(dfs.NodeID) bool          // the DataNode of that ID is
 	Dialer    contacts.Dialer
 	Logger    hclog.Logger
 

@@ -1,0 +1,114 @@
+package raftport
+
+import (
+	"maps"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// listing is a member at the address that the configuration has for it.
+type listing struct {
+	id   dfs.NodeID
+	addr string
+}
+
+// moved says where members were found that do not respond where they are listed. Only a leader
+// can change the configuration, and when most addresses have changed there is none without this.
+type moved struct {
+	mu sync.Mutex
+	to map[listing]string
+}
+
+// resolve returns where to connect to for a member.
+func (m *moved) resolve(l listing) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if addr, ok := m.to[l]; ok {
+		return addr
+	}
+	return l.addr
+}
+
+func (m *moved) any() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.to) > 0
+}
+
+// replace returns what was known before.
+func (m *moved) replace(to map[listing]string) (before map[listing]string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before, m.to = m.to, to
+	return before
+}
+
+// FindMoved looks on some hosts, each time at the member's own port, for the members that do not
+// respond at their addresses. Until the next call they are dialled where they were found. The seats
+// judge such a process like one at the member's address.
+func (p *Port) FindMoved(hosts []string) {
+	if p.view.Leader() != "" && !p.moved.any() {
+		return // members tell a leader where they are
+	}
+	candidates := make(map[listing][]string) // the listed address first
+	for _, s := range p.view.Members() {
+		addrs := p.candidatesFor(s, hosts)
+		if dfs.NodeID(s.ID) != p.view.ID && len(addrs) > 1 {
+			candidates[listing{dfs.NodeID(s.ID), addrs[0]}] = addrs
+		}
+	}
+	found := p.whoIsAtEach(slices.Concat(slices.Collect(maps.Values(candidates))...))
+	cluster := p.view.Self().ClusterID
+	to := make(map[listing]string)
+	for l, addrs := range candidates {
+		at := slices.IndexFunc(addrs, func(addr string) bool {
+			return found[addr].ID == l.id && found[addr].Ready && found[addr].ClusterID == cluster
+		})
+		if at > 0 {
+			to[l] = addrs[at]
+		}
+	}
+	before := p.moved.replace(to)
+	for l, addr := range to {
+		if before[l] != addr {
+			p.logger.Info("a member responds at another address", "node", l.id, "listed", l.addr, "found", addr)
+		}
+	}
+}
+
+func (p *Port) candidatesFor(s raft.Server, hosts []string) []string {
+	addrs := []string{string(s.Address)}
+	_, port, _ := net.SplitHostPort(addrs[0]) // member.Check has seen it
+	for _, host := range hosts {
+		addr := net.JoinHostPort(host, port)
+		if addr != string(p.address) && !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// whoIsAtEach asks all addresses at once, and leaves out those where nobody responds.
+func (p *Port) whoIsAtEach(addrs []string) map[string]member.Info {
+	slices.Sort(addrs)
+	found := make(map[string]member.Info)
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, addr := range slices.Compact(addrs) {
+		asking.Go(func() {
+			if info, err := p.whoIsAt(addr); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				found[addr] = info
+			}
+		})
+	}
+	asking.Wait()
+	return found
+}
