@@ -39,12 +39,13 @@ type DataNode struct {
 	config Config
 	log    hclog.Logger
 
-	self    string
-	store   *chunkstore.Store
-	caller  *leader.Caller
-	http    *http.Server
-	gate    *gate
-	forward *forwarder
+	self     string
+	store    *chunkstore.Store
+	caller   *leader.Caller
+	http     *http.Server
+	gate     *gate
+	forward  *forwarder
+	standing *standing
 
 	inspector *inspect.Inspector
 	secrets   credential.Secrets
@@ -135,6 +136,7 @@ type node struct {
 func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	progress := newProgress()
 	n := node{config: d.config, store: d.store, enrolment: d.enrolment, standing: &standing{progress: progress}, metrics: newMetrics(d.store), log: d.log}
+	d.standing = n.standing
 	n.layouts = &layouts{self: d.config.ID, caller: d.caller}
 	n.metrics.registerProgress(progress, d.config.DroppedLogLines)
 	nodes := newDirectory(d.caller)

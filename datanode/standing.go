@@ -17,6 +17,21 @@ type standing struct {
 	refusal  error // the last word, if it was a refusal of the identity; guarded by mu
 }
 
+// Standing is what the NameNodes have last said of a DataNode. Before their first word it is
+// neither accepted nor refused.
+type Standing struct {
+	Accepted, Refused bool
+	Key               dfs.Fingerprint // by which it wants to be known; "" without a secret
+}
+
+// Standing may be called after Open.
+func (d *DataNode) Standing() Standing {
+	s := d.standing
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Standing{Accepted: s.accepted && s.refusal == nil, Refused: s.refusal != nil, Key: d.enrolment.Key()}
+}
+
 // accept notes an accepted heartbeat, and tells whether that is news.
 func (s *standing) accept() bool {
 	s.mu.Lock()

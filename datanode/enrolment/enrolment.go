@@ -112,6 +112,14 @@ func (e *Enrolment) show(chain [][]byte) {
 // Party returns what this DataNode shows and whom it believes.
 func (e *Enrolment) Party() *credential.Party { return e.party.Load() }
 
+// Key returns the fingerprint of this DataNode's key, "" if it has none. It may be called concurrently.
+func (e *Enrolment) Key() dfs.Fingerprint {
+	if e.key == nil {
+		return ""
+	}
+	return credential.FingerprintOf(e.key)
+}
+
 // Collector returns the metrics of refusals.
 func (e *Enrolment) Collector() prometheus.Collector { return e.failures }
 

@@ -41,8 +41,9 @@ type server struct {
 	members  atomic.Pointer[[]string] // base URLs, as last seen
 	reporter reporter
 
-	mu       sync.Mutex         // held by Open, by a round and by reload; guards the record and what follows
-	roles                       // the DataNode, then the gateway
+	mu       sync.Mutex // held by Open, by a round and by reload; guards the record and what follows
+	roles               // the DataNode, then the gateway
+	dataNode *datanode.DataNode
 	nameNode *namenode.NameNode // nil while this machine has none
 	serving  bool               // the gateway is running
 	access   access
@@ -100,6 +101,7 @@ func (s *server) openRoles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.dataNode = node
 	if err := s.startRole(ctx, "the DataNode", node); err != nil {
 		return err
 	}
@@ -170,7 +172,7 @@ func (s *server) run(ctx context.Context) {
 			logged = ""
 		case ctx.Err() == nil && (late || !inquiry.Silent(err)) && err.Error() != logged:
 			logged = err.Error()
-			s.logger.Warn("this server retries", "error", err)
+			s.logRetry(err)
 		}
 		if !ready && (wait > startingPause || late) {
 			ready = true
@@ -185,9 +187,25 @@ func (s *server) run(ctx context.Context) {
 	}
 }
 
+func (s *server) logRetry(err error) {
+	if errors.As(err, new(leaderless)) {
+		s.logger.Warn("this server retries", "error", err, "hint", s.addressHint())
+	} else {
+		s.logger.Warn("this server retries", "error", err)
+	}
+}
+
+// leaderless is why a round has found no leader.
+type leaderless struct{ error }
+
+func (l leaderless) Unwrap() error { return l.error }
+
 // round returns the time until the next one.
 func (s *server) round(ctx context.Context) (time.Duration, error) {
 	group, _, err := admin.New(s.client).Members(ctx)
+	if inquiry.Silent(err) {
+		err = leaderless{err}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err = errors.Join(s.dropRemoved(ctx), err); err == nil {
@@ -206,7 +224,7 @@ func (s *server) follow(ctx context.Context, group admin.Group) error {
 	r := s.record
 	switch {
 	case !group.Leads() || group.ClusterID == "":
-		return dfs.Errorf(dfs.Unavailable, "the cluster has no leader")
+		return leaderless{dfs.Errorf(dfs.Unavailable, "the cluster has no leader")}
 	case r.ClusterID == "":
 		learnt := *r
 		learnt.ClusterID, learnt.Peers = dfs.ClusterID(group.ClusterID), ""
@@ -219,8 +237,16 @@ func (s *server) follow(ctx context.Context, group admin.Group) error {
 	}
 	urls := urlsOf(group)
 	s.members.Store(&urls)
+	placed, err := s.holdPlace(ctx, group)
+	if placed {
+		err = s.fillVacancy(ctx, group)
+	}
 	// Each step is made whatever the others do: a full disk must not keep the gateway from serving.
-	return errors.Join(s.dir.Write(serverdir.Members, members.Format(urls)), s.fillVacancy(ctx, group), s.renewAccess(ctx), s.startGateway(ctx), s.publish(ctx))
+	err = errors.Join(err, s.dir.Write(serverdir.Members, members.Format(urls)), s.renewAccess(ctx), s.startGateway(ctx))
+	if placed || r.Welcomed {
+		err = errors.Join(err, s.publish(ctx))
+	}
+	return err
 }
 
 func (s *server) startGateway(ctx context.Context) (err error) {

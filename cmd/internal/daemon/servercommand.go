@@ -76,7 +76,7 @@ func (c *Console) server() *cobra.Command {
 	f.StringVar(&flags.Host, "advertise", "", "`HOST` name or address at which others reach this machine (default: its address on the route to them)")
 	f.IntVar(&flags.PortBase, "port-base", 0, "use port `N` for the NameNode, N+1 for Raft, N+2 for the DataNode and N+3 for S3")
 	f.StringArrayVar(&flags.DataDirs, "data-dir", nil, "`DIRECTORY` for chunks; repeat it for each disk (default: DIR/data)")
-	f.StringVar(&flags.id, "id", "", "`ID` in the cluster, fixed at the first start (default: from --advertise)")
+	f.StringVar(&flags.id, "id", "", "`NAME` in the cluster, fixed at the first start (default: the hostname)")
 	f.IntVar(&flags.Voters, "voters", 3, "run a NameNode when the cluster has fewer than `N`; 0 for never")
 	f.StringArrayVar(&flags.TLSNames, "tls-name", nil, "another `HOST` for the certificate of S3, such as a load balancer; may be repeated")
 	f.StringVar(&flags.Config, "config", "", configUsage+" of the roles (default: DIR/config.yaml, if it exists)")

@@ -94,7 +94,7 @@ func (s *serverSetup) resume(ctx context.Context) error {
 		return err
 	}
 	if r.Host == before.Host {
-		return entry.CheckFree(s.plan.ports)
+		return s.checkAddress(ctx)
 	}
 	secrets, err := credential.ReadSecrets(s.secretFile())
 	if err != nil {
@@ -152,7 +152,7 @@ func (s *serverSetup) obtainSecrets(ctx context.Context) (credential.Secrets, er
 	if f.SecretFile != "" || missing == nil && f.token == nil && f.joinFile == "" { // as a killed --init leaves it
 		secrets, err := credential.ReadSecrets(s.secretFile())
 		if err == nil && len(secrets.All) == 0 {
-			err = arguments.Errorf("%s has the join token of a DataNode; a server needs the secret itself", s.secretFile())
+			err = arguments.Errorf("%s has a DataNode token; a server needs the secret itself", s.secretFile())
 		}
 		return secrets, err
 	}
@@ -248,11 +248,14 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 	if err := s.makePlan(); err != nil {
 		return err
 	}
-	if err := firstOf(s.checkAdopted(found), s.chooseIDs(found), found.CheckLoopback(r.Host)); err != nil {
+	if err := firstOf(s.checkAdopted(found), found.CheckLoopback(r.Host)); err != nil {
 		return err
 	}
-	witnesses := slices.DeleteFunc(slices.Clone(found.Members), func(m admin.Member) bool { return m.ID == string(r.NameNodeID) || m.Problem != "" })
+	witnesses := slices.DeleteFunc(slices.Clone(found.Members), func(m admin.Member) bool { return m.ID == string(r.NameNodeID) || m.URL == s.plan.self.URL() || m.Problem != "" })
 	if err := entry.CheckReached(ctx, s.plan.ports, secrets, witnesses); err != nil {
+		return err
+	}
+	if err := s.chooseIDs(ctx, found); err != nil {
 		return err
 	}
 	for _, dir := range s.plan.dataNode.DataDirs {
@@ -322,16 +325,6 @@ func (s *serverSetup) checkAdopted(found *entry.Cluster) error {
 	return nil
 }
 
-func (s *serverSetup) chooseIDs(found *entry.Cluster) error {
-	r, id, taken := s.record, dfs.NodeID(s.flags.id), found.TakenIDs(s.plan.self.URL())
-	if r.DataNodeID == "" && slices.Contains(taken, string(id)) {
-		return arguments.Errorf("the cluster has or had a node %s; choose another --id", id)
-	}
-	id = cmp.Or(id, s.plan.self.ID(taken))
-	r.NameNodeID, r.DataNodeID = cmp.Or(r.NameNodeID, id), cmp.Or(r.DataNodeID, id)
-	return nil
-}
-
 // choosePeers notes the Raft group that a founder begins with.
 func (s *serverSetup) choosePeers() error {
 	if !s.record.Founder || len(s.flags.peers) == 0 {
@@ -373,6 +366,9 @@ func (s *serverSetup) dataNodeConfig(urls []string) datanode.Config {
 func (s *serverSetup) newNameNode(urls []string) (_ *namenode.NameNode, err error) {
 	config := s.plan.nameNode
 	config.ID = s.record.NameNodeID
+	for _, peer := range s.flags.peers {
+		config.MovedTo = append(config.MovedTo, peer.Host)
+	}
 	switch {
 	case s.record.ClusterID != "":
 		config.Join = urls[:min(len(urls), maxJoinURLs)]

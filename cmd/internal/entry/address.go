@@ -107,6 +107,19 @@ func HostTowards(baseURL string) (string, error) {
 	return dfs.HostOf(conn.LocalAddr().String()), conn.Close()
 }
 
+// IsForeignIP tells whether a host is an IP address that no interface of this machine has.
+func IsForeignIP(host string) bool {
+	ip := net.ParseIP(host)
+	own, err := net.InterfaceAddrs()
+	if ip == nil || ip.IsLoopback() || err != nil {
+		return false
+	}
+	return !slices.ContainsFunc(own, func(address net.Addr) bool {
+		network, ok := address.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
+}
+
 // DefaultHost returns an address of the interface with the default route, or else of another one
 // that is up, or else loopback. It prefers IPv4.
 func DefaultHost() string {

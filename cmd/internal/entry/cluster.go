@@ -2,6 +2,7 @@ package entry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -48,6 +49,8 @@ type Cluster struct {
 	admin.Group // without a Leader if there is none, and then nothing else is known
 	DataNodes   []admin.Node
 	Enrolled    []string // IDs that DataNodes have used
+
+	access client.Config
 }
 
 // Survey asks some NameNodes. If none responds, the Cluster is empty.
@@ -56,12 +59,13 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	for _, secret := range secrets.All {
 		text += secret.Text() + "\n"
 	}
-	c, err := client.New(client.Config{NameNodes: urls, Credential: text, Timeout: timeout})
+	access := client.Config{NameNodes: urls, Credential: text, Timeout: timeout}
+	c, err := client.New(access)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	cluster, operator := new(Cluster), admin.New(c)
+	cluster, operator := &Cluster{access: access}, admin.New(c)
 	switch cluster.Group, _, err = operator.Members(ctx); {
 	case dfs.CodeOf(err) == dfs.Unavailable:
 		return cluster, ctx.Err()
@@ -82,16 +86,21 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	return cluster, err
 }
 
-// TakenIDs returns those that a new server must not use. A member at its own URL is no obstacle:
-// it is one of the founders, and starts late.
-func (c *Cluster) TakenIDs(ownURL string) []string {
-	taken := slices.Clone(c.Enrolled)
-	for _, m := range c.Members {
-		if m.URL != ownURL && m.URL != "" {
-			taken = append(taken, m.ID)
-		}
+// Reserve tells whether a name is left to the server at ownURL, of several that join under it at
+// the same moment. It takes an advisory lock, which expires when the winner has long registered.
+func (c *Cluster) Reserve(ctx context.Context, name dfs.NodeID, ownURL string) (bool, error) {
+	names, err := client.New(c.access)
+	if err != nil {
+		return false, err
 	}
-	return taken
+	defer names.Close()
+	path := "/.server-names/" + string(name)
+	_, err = names.Lock(ctx, path, client.LockOptions{Owner: ownURL, TTL: time.Minute})
+	if !errors.Is(err, client.ErrLocked) {
+		return err == nil, err
+	}
+	locks, err := names.Locks(ctx, path)
+	return !slices.ContainsFunc(locks, func(l client.HeldLock) bool { return l.Path == path && l.Owner != ownURL }), err
 }
 
 // CheckLoopback refuses a cluster that would have loopback addresses beside others.

@@ -39,6 +39,7 @@ type Record struct {
 	Peers     string        `json:"peers,omitempty"`    // as for -peers
 	Founder   bool          `json:"founder,omitempty"`  // it makes the first key and bucket
 	Welcomed  bool          `json:"welcomed,omitempty"` // the first start is complete
+	Replaces  bool          `json:"replaces,omitempty"` // it still has to take the place of an earlier server of its name
 	Settings
 }
 

@@ -1,0 +1,127 @@
+package entry
+
+import (
+	"cmp"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Machine is what the name of a new server follows from.
+type Machine struct {
+	Self     Peer
+	DataURL  string     // of its DataNode
+	Hostname string     // "" to name it by its address, as the founders of --peers name each other
+	Asked    dfs.NodeID // by --id
+
+	NameNodeID, DataNodeID dfs.NodeID // of directories that it takes over
+}
+
+// Name is who a new server is.
+type Name struct {
+	NameNodeID, DataNodeID dfs.NodeID
+	// Replaces says that the cluster has or had a server of that name, whose place this one takes.
+	Replaces bool
+	// Contested says that it is the hostname, which a clone may choose at the same moment: see Reserve.
+	Contested bool
+}
+
+// genericHostname matches what installers and container engines choose, which tells no machines apart.
+var genericHostname = regexp.MustCompile(`^(localhost|debian|ubuntu|fedora|archlinux|nixos|alpine|raspberrypi|[0-9a-f]{12})$`)
+
+// names returns those that the machine would like, the best first.
+func (m *Machine) names() []dfs.NodeID {
+	if m.Asked != "" {
+		return []dfs.NodeID{m.Asked}
+	}
+	byAddress := m.Self.ID(nil)
+	short, _, _ := strings.Cut(strings.ToLower(m.Hostname), ".")
+	_, invalid := dfs.ParseNodeID(short)
+	_, named := netip.ParseAddr(m.Self.Host)
+	if invalid != nil || named != nil || dfs.IsLoopback(m.Self.Host) || genericHostname.MatchString(short) {
+		return []dfs.NodeID{byAddress}
+	}
+	return []dfs.NodeID{Peer{Host: short, Port: m.Self.Port}.ID(nil), byAddress}
+}
+
+// NameOf chooses the name of a new server. It gets that of a server in the cluster only with that
+// server's disks, or at its address: a name alone may be that of a machine which is just rebooting.
+func (c *Cluster) NameOf(m Machine) (Name, error) {
+	id := m.DataNodeID
+	if id == "" {
+		var err error
+		if id, err = c.chooseID(&m); err != nil {
+			return Name{}, err
+		}
+	}
+	name := Name{NameNodeID: cmp.Or(m.NameNodeID, id), DataNodeID: id}
+	lostMeta := false
+	if member := c.member(id); member != nil && m.NameNodeID == "" {
+		lostMeta = member.URL == m.Self.URL() || member.Problem != ""
+		if m.DataNodeID != "" && !lostMeta { // a separate daemon that lives elsewhere
+			name.NameNodeID = m.Self.ID(c.takenIDs())
+		}
+	}
+	lostData := m.DataNodeID == "" || c.dataNode(id) == nil
+	name.Replaces = slices.Contains(c.Enrolled, string(id)) && (lostMeta || lostData)
+	names := m.names()
+	name.Contested = m.DataNodeID == "" && !name.Replaces && len(names) > 1 && id == names[0]
+	return name, nil
+}
+
+func (c *Cluster) chooseID(m *Machine) (dfs.NodeID, error) {
+	names := m.names()
+	for _, n := range c.DataNodes {
+		numbered := m.Asked == "" && strings.HasPrefix(n.ID, string(m.Self.ID(nil))+"_")
+		if SameAddress(n.URL, m.DataURL) && (numbered || slices.Contains(names, dfs.NodeID(n.ID))) {
+			return dfs.NodeID(n.ID), nil
+		}
+	}
+	for _, id := range names {
+		node, member := c.dataNode(id), c.member(id)
+		// A member at this address is a founder that starts late, or what is left of a lost server.
+		elsewhere := member != nil && id != m.NameNodeID && member.URL != "" && member.URL != m.Self.URL()
+		switch {
+		case node == nil && !elsewhere:
+			return id, nil
+		case node != nil && node.State == admin.StateDown:
+			return "", dfs.Errorf(dfs.Conflict, "the cluster has a server %s at another address (%s), which is down; if this machine replaces it, run 'dfs admin server remove %s' and start again; otherwise choose another --id", id, dfs.HostOf(node.URL), id)
+		case m.Asked != "":
+			return "", dfs.Errorf(dfs.Conflict, "the cluster has a server %s at another address; choose another --id", id)
+		}
+	}
+	return m.Self.ID(c.takenIDs()), nil
+}
+
+// SameAddress tells whether two base URLs have the same host and port.
+func SameAddress(one, other string) bool {
+	_, first, _ := strings.Cut(one, "://")
+	_, second, _ := strings.Cut(other, "://")
+	return first == second
+}
+
+func (c *Cluster) takenIDs() []string {
+	taken := slices.Clone(c.Enrolled)
+	for _, m := range c.Members {
+		taken = append(taken, m.ID)
+	}
+	return taken
+}
+
+func (c *Cluster) dataNode(id dfs.NodeID) *admin.Node {
+	if i := slices.IndexFunc(c.DataNodes, func(n admin.Node) bool { return n.ID == string(id) }); i >= 0 {
+		return &c.DataNodes[i]
+	}
+	return nil
+}
+
+func (c *Cluster) member(id dfs.NodeID) *admin.Member {
+	if i := slices.IndexFunc(c.Members, func(m admin.Member) bool { return m.ID == string(id) }); i >= 0 {
+		return &c.Members[i]
+	}
+	return nil
+}
