@@ -6,7 +6,7 @@
 set -euo pipefail
 # shellcheck source=scripts/packages/lib.sh
 . scripts/packages/lib.sh
-can "the servers of the README" root unshare nsenter ip curl /usr/bin/aws || exit 0
+can "the servers of the README" root unshare nsenter hostname ip curl /usr/bin/aws || exit 0
 isolate
 
 readme=$(sed 's/ *#.*//' README.md)
@@ -14,7 +14,7 @@ declare -A pid=()
 if [[ ${package:-} ]]; then dpkg-deb --extract "$package" "$work"; else install -D "$dfs" "$work/usr/bin/dfs"; fi
 export PATH=$work/usr/bin:/usr/bin:$PATH HOME=$work/laptop AWS_EC2_METADATA_DISABLED=true
 unset "${!AWS_CA@}" "${!XDG_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
-export DFS_NAMENODE_TRIM_DELAY=1s # the drain would wait
+export DFS_NAMENODE_TRIM_DELAY=1s DFS_NAMENODE_DOWN_AFTER=10s # the removal would wait
 cd "$work"
 trap '(($? == 0)) || tail -n 15 "$work"/*.log' EXIT
 
@@ -31,7 +31,8 @@ done
 # start MACHINE LINE runs a line of the README in the background.
 start() {
   grep -qxF -- "$2" <<<"$readme" || fail "the README has no line: $2"
-  HOME=$work/$1 nsenter --net="/run/netns/$1" bash -c "exec ${2/TOKEN/${token:-}}" >>"$1.log" 2>&1 &
+  # m2 and m3 are clones, with the same hostname.
+  HOME=$work/$1 nsenter --net="/run/netns/$1" unshare --uts bash -c "hostname ${1/m3/m2} && exec ${2/TOKEN/${token:-}}" >>"$1.log" 2>&1 &
   pid[$1]=$!
   disown
 }
@@ -70,6 +71,7 @@ umount m4
 step "three machines"
 for machine in m2 m3; do start $machine 'dfs server --join TOKEN --dir ~/dfs'; done
 await healthy 3
+await holds '[.datanodes[].id] | . == ["10.99.0.2", "m1", "m2"] or . == ["10.99.0.3", "m1", "m2"]'
 dashboard() { curl -fsS --cacert "$AWS_CA_BUNDLE" -H "Authorization: Bearer $AWS_SECRET_ACCESS_KEY" "https://10.99.0.2:8000/$1"; }
 [[ $(dashboard "") == *app.js* && $(dashboard "ui/api/list?path=/s3/data") == *'"name":"file"'* ]] || fail "the dashboard does not show the file"
 mounted=""
@@ -86,16 +88,15 @@ for number in 1 2 3; do
   [[ $(aws --endpoint-url "https://10.99.0.$((number % 3 + 1)):9100" s3 cp "s3://data/$number" -) == "$number" ]] || fail "S3 reads something else"
   [[ ! $mounted ]] || { cp mnt/s3/data/"$number" "mnt/copy$number" && sync "mnt/copy$number"; } || fail "the mount fails"
   start "m$number" 'dfs server --dir ~/dfs'
-  await holds ".state == \"healthy\" and any(.datanodes[]; .id == \"10.99.0.$number\" and .incarnation == 2)"
+  await holds ".state == \"healthy\" and any(.datanodes[]; .url == \"http://10.99.0.$number:9000\" and .incarnation == 2)"
 done
 
 step "a fourth machine takes the place of the first"
 start m4 'dfs server --join TOKEN --dir ~/dfs'
 await test -s m4/dfs/env
-dfs admin drain --quiet 10.99.0.1 >/dev/null
-dfs admin remove 10.99.0.1 >/dev/null
-kill -KILL "${pid[m1]}"
+dfs admin server remove --quiet m1 >/dev/null
+await grep -q "was removed from its cluster" m1.log
 rm -r m1
-await holds '[.namenodes[] | select(.role != "nonvoter") | .id] == ["10.99.0.2", "10.99.0.3", "10.99.0.4"]'
+await holds '[.namenodes[] | select(.role != "nonvoter") | .id] | length == 3 and index("m4") and (index("m1") | not)'
 dfs cat /s3/data/file | cmp - file
 [[ ! $mounted ]] || { cmp file mnt/s3/data/file && dfs umount mnt; }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -173,12 +172,8 @@ func resize(r *run) {
 	r.insist("delete retained chunks, which a drain waits for", r.deleteRetained)
 	r.must("admin", "drain", "--no-wait", id)
 	r.work(15)
-	r.must("admin", "drain", id)
-	if slices.Contains(r.voters(), id) {
-		r.must("admin", "remove", id)
-	}
+	r.must("admin", "server", "remove", id)
 	r.bed.Retire(id)
-	r.must("admin", "forget", id)
 }
 
 func addServer(r *run) {
