@@ -51,6 +51,9 @@ type Config struct {
 	// Server returns what heartbeats say of the other roles of a `dfs server`, without waiting.
 	// It is nil for a separate daemon.
 	Server func() *health.Server
+	// Remembered returns base URLs of further NameNodes, without waiting. It is asked when none
+	// that is known responds, and may be nil.
+	Remembered func() []string
 }
 
 // Limits bound what others can make the node do. Zero takes the default.

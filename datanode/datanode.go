@@ -112,7 +112,7 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 		return errors.Join(err, d.store.Close())
 	}
 	d.caller, err = leader.New(leader.Config{
-		Endpoints: d.config.NameNodes, Setting: "-namenode", ClusterID: d.store.Identity().ClusterID, Party: d.enrolment.Party, Logger: d.log,
+		Endpoints: d.config.NameNodes, Remembered: d.config.Remembered, Setting: "-namenode", ClusterID: d.store.Identity().ClusterID, Party: d.enrolment.Party, Logger: d.log,
 	})
 	if err != nil {
 		return errors.Join(err, d.store.Close())

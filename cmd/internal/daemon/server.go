@@ -97,6 +97,7 @@ func (s *server) openRoles(ctx context.Context) error {
 	s.reporter.nameNodeID = string(s.record.NameNodeID)
 	s.report("")
 	s.plan.dataNode.Server = s.reporter.latest.Load
+	s.plan.dataNode.Remembered = func() []string { return *s.members.Load() }
 	node, err := datanode.New(s.dataNodeConfig(urls))
 	if err != nil {
 		return err
