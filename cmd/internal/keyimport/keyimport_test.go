@@ -30,6 +30,49 @@ func TestPairs(t *testing.T) {
 	}
 }
 
+func TestPairsAsPeopleSaveThem(t *testing.T) {
+	var wide []byte
+	for _, r := range "\ufeffapp " + secret + "\r\n" {
+		wide = append(wide, byte(r), byte(r>>8))
+	}
+	for text, titleLines := range map[string]int{
+		"ACCESS_KEY_ID SECRET_ACCESS_KEY\napp @":                    1,
+		"ACCESS_KEY_ID SECRET KEY\n------------- ------ ---\napp @": 1,
+		"Access key ID,Secret access key\r\napp,@\r\n,\r\n":         1,
+		"Access key\tSecret key\napp\t@\nAccess key\tSecret key":    2,
+		`"user";"password"` + "\n" + `"app";"@";`:                   1,
+		`"app" "@"`: 0, `app '@' app`: 0, "app “@”": 0, "app, @, app": 0, "app\u00a0@": 0, string(wide): 0,
+	} {
+		users, skipped, err := Read([]byte(strings.ReplaceAll(text, "@", secret)))
+		if err != nil || len(users) != 1 || len(skipped) != titleLines || len(users[0].Credentials) != 1 {
+			t.Errorf("%q: %+v, %+v, %v", text, users, skipped, err)
+			continue
+		}
+		if got := users[0].Credentials[0]; users[0].Key != "app" || got.ID != "app" || got.Secret != secret {
+			t.Errorf("%q: %+v", text, users)
+		}
+	}
+	for text, want := range map[string]string{
+		`app a,b;c"d'e`: `a,b;c"d'e`, `app '"in quotes"'`: `"in quotes"`, `app,"a,""b"" cde"`: `a,"b" cde`, "app password": "password",
+		"ACCESS_KEY_ID SECRET\naccesskey secretkey": "secretkey",
+	} {
+		users, _, err := Read([]byte(text))
+		if err != nil || users[0].Credentials[0].Secret != want {
+			t.Errorf("%q: %+v, %v; want %q", text, users, err, want)
+		}
+	}
+	for text, cause := range map[string]string{
+		"User,Access key,Secret key\nann,app,@": "line 1: this looks like a title", "SECRET_KEY ACCESS_KEY\n@ app": "line 1: this looks like a title",
+		"Production credentials\napp @": "line 1: this looks like a title", "accesskey secretkey": "only column titles",
+		"\napp \"@": "line 2: a quote is not closed", "app,@ ann": "line 1: a field has a space", "app,,@": "line 1: a secret access key",
+	} {
+		_, _, err := Read([]byte(strings.ReplaceAll(text, "@", secret)))
+		if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
+			t.Errorf("%q: %v; want %q", text, err, cause)
+		}
+	}
+}
+
 func archive(t testing.TB, files map[string]string) []byte {
 	var data bytes.Buffer
 	w := zip.NewWriter(&data)

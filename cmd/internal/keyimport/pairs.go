@@ -3,6 +3,8 @@ package keyimport
 import (
 	"bytes"
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -37,25 +39,48 @@ func Read(data []byte) ([]User, []Skipped, error) {
 	case bytes.HasPrefix(data, []byte("PK\x03\x04")), bytes.HasPrefix(data, []byte("PK\x05\x06")):
 		return readMinIO(data)
 	}
-	users, err := readPairs(string(data))
-	return users, nil, err
+	text, err := dfs.DecodeText(data)
+	if err != nil {
+		return nil, nil, err
+	}
+	return readPairs(text)
 }
 
-// readPairs reads lines of ACCESS_KEY_ID SECRET [KEY]. One bad line refuses all.
-func readPairs(text string) (users []User, _ error) {
-	seen, number := make(map[string]bool), 0
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+// readPairs reads lines of ACCESS_KEY_ID SECRET [KEY], below their titles if they have any. One bad
+// line refuses all.
+func readPairs(text string) (users []User, skipped []Skipped, _ error) {
+	seen, number, titles := make(map[string]bool), 0, ""
+	refuse := func(err error) ([]User, []Skipped, error) {
+		return nil, nil, dfs.Errorf(dfs.Invalid, "line %d: %w", number, err)
+	}
+	for line := range strings.Lines(text) {
 		number++
-		fields := strings.Fields(line)
-		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
+		line = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
+		if strings.HasPrefix(line, "#") || strings.Trim(line, `-=+|,;" `+"\t") == "" { // also a rule, or an empty row
 			continue
 		}
-		user, err := readPair(fields)
-		if err == nil && seen[fields[0]] {
-			err = dfs.Errorf(dfs.Invalid, "an earlier line has the same access key ID")
+		isTitles := line == titles // as in files that were joined
+		if users == nil && titles == "" {
+			var err error
+			if isTitles, err = isTitleLine(line); err != nil {
+				return refuse(err)
+			}
 		}
+		if isTitles {
+			titles = line
+			skipped = append(skipped, Skipped{Name: fmt.Sprint("line ", number), Reason: "it has the titles of the columns"})
+			continue
+		}
+		fields, err := splitFields(line)
 		if err != nil {
-			return nil, dfs.Errorf(dfs.Invalid, "line %d: %w", number, err)
+			return refuse(err)
+		}
+		user, err := readPair(fields)
+		if err != nil {
+			return refuse(err)
+		}
+		if seen[fields[0]] {
+			return refuse(errors.New("an earlier line has the same access key ID"))
 		}
 		seen[fields[0]] = true
 		if i := slices.IndexFunc(users, func(u User) bool { return u.Key == user.Key }); i >= 0 {
@@ -64,15 +89,18 @@ func readPairs(text string) (users []User, _ error) {
 			users = append(users, user)
 		}
 	}
-	if users == nil {
-		return nil, dfs.Errorf(dfs.Invalid, "the input has neither lines of ACCESS_KEY_ID SECRET [KEY] nor a zip archive")
+	if users == nil && titles != "" {
+		return nil, nil, dfs.Errorf(dfs.Invalid, "the input has only column titles; if that line is a pair, put the line ACCESS_KEY_ID SECRET above it")
 	}
-	return users, nil
+	if users == nil {
+		return nil, nil, dfs.Errorf(dfs.Invalid, "the input has neither lines of ACCESS_KEY_ID SECRET [KEY] nor a zip archive")
+	}
+	return users, skipped, nil
 }
 
 func readPair(fields []string) (User, error) {
 	if len(fields) < 2 || len(fields) > 3 {
-		return User{}, dfs.Errorf(dfs.Invalid, "write ACCESS_KEY_ID SECRET [KEY], with spaces between them")
+		return User{}, dfs.Errorf(dfs.Invalid, "write ACCESS_KEY_ID SECRET [KEY], with spaces or commas between them")
 	}
 	key := fields[0]
 	if len(fields) == 3 {

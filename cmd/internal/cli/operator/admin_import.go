@@ -86,6 +86,8 @@ func keyImport(run *verb.Run) *cobra.Command {
 
 Each line is ACCESS_KEY_ID SECRET [KEY]. The pair then stands for KEY, by default the
 key named like the ID. A missing key is created, with the grants of --grant.
+Spaces, commas or semicolons separate the fields, which may be in quotes. A first
+line of column titles is skipped.
 
 FILE may also be the archive of 'mc admin cluster iam export'. Users become keys with
 their own and their groups' policies, and service accounts become credentials of
