@@ -5,14 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/dfs-go/dfs-go/cmd/internal/mounts"
 	"github.com/dfs-go/dfs-go/health"
 )
 
@@ -24,12 +23,6 @@ const (
 	quickestTurn = 2 * time.Millisecond
 	leastFree    = 128 << 20
 )
-
-// mount is a line of /proc/self/mountinfo; see proc(5).
-type mount struct {
-	device, point, kind string
-	options             []string
-}
 
 func (e *exam) disks(ctx context.Context) {
 	for _, d := range append(slices.Clone(e.Daemons), Daemon{Dirs: e.Dirs}) {
@@ -56,76 +49,26 @@ func (e *exam) disks(ctx context.Context) {
 
 // directory checks one, and returns its device, "" when that is not known.
 func (e *exam) directory(dir string, reserve int64) (device string) {
-	there, wanted, err := existing(dir)
+	there, wanted, err := mounts.Existing(dir)
 	if err != nil {
 		e.add("disks", Failed, fmt.Sprintf("%s cannot be a directory: %s", dir, err), "Correct its path, or the permissions of its parent directories.")
 		return ""
 	}
-	m := e.mountOf(there)
-	if point := e.unmounted(wanted, m.point); point != "" {
-		e.add("disks", Failed, fmt.Sprintf("/etc/fstab has a disk for %s, which is not mounted; %s would be stored on %s.", point, dir, m.point), "Run `mount "+point+"`.")
+	tables := mounts.Tables(e.ReadFile)
+	m := tables.Of(there)
+	if point := tables.Unmounted(wanted, m.Point); point != "" {
+		e.add("disks", Failed, fmt.Sprintf("/etc/fstab has a disk for %s, which is not mounted; %s would be stored on %s.", point, dir, m.Point), "Run `mount "+point+"`.")
 		return ""
 	}
 	took, err := trySync(there)
 	if err != nil {
 		e.add("disks", Failed, fmt.Sprintf("%s cannot be written: %s", dir, err), "Give it to the user of the daemon with `chown`, and check with `findmnt -T "+there+"` that it is mounted read-write.")
-		return m.device
+		return m.Device
 	}
 	e.room(dir, there, reserve)
 	e.honesty(dir, &m, took)
-	e.encryption(dir, m.device)
-	return m.device
-}
-
-// existing returns the nearest directory on the way to dir that is there, and where dir is or
-// will be, both without links.
-func existing(dir string) (there, wanted string, err error) {
-	if dir, err = filepath.Abs(dir); err != nil {
-		return "", "", err
-	}
-	for rest := ""; ; dir, rest = filepath.Dir(dir), filepath.Join(filepath.Base(dir), rest) {
-		if there, err = filepath.EvalSymlinks(dir); !errors.Is(err, fs.ErrNotExist) {
-			return there, filepath.Join(there, rest), err
-		}
-	}
-}
-
-func within(path, dir string) bool {
-	return strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
-}
-
-// fields returns those of each line of a table of the system; none where there is no such table.
-func (e *exam) fields(file string) (lines [][]string) {
-	content, _ := e.ReadFile(file) // other systems than Linux have none, and less is checked
-	for line := range strings.Lines(string(content)) {
-		if fields := strings.Fields(line); len(fields) > 0 && !strings.HasPrefix(fields[0], "#") {
-			for i := range fields {
-				fields[i] = strings.ReplaceAll(fields[i], `\040`, " ")
-			}
-			lines = append(lines, fields)
-		}
-	}
-	return lines
-}
-
-func (e *exam) mountOf(path string) (m mount) {
-	for _, f := range e.fields("/proc/self/mountinfo") {
-		dash := slices.Index(f, "-")
-		if dash >= 6 && len(f) > dash+3 && within(path, f[4]) && len(f[4]) >= len(m.point) {
-			m = mount{device: f[2], point: f[4], kind: f[dash+1], options: strings.Split(f[5]+","+f[dash+3], ",")}
-		}
-	}
-	return m
-}
-
-// unmounted returns a mount point of /etc/fstab between path and the one that it lies on.
-func (e *exam) unmounted(path, mounted string) string {
-	for _, f := range e.fields("/etc/fstab") {
-		if len(f) > 1 && mounted != "" && filepath.IsAbs(f[1]) && within(path, f[1]) && len(filepath.Clean(f[1])) > len(mounted) {
-			return f[1]
-		}
-	}
-	return ""
+	e.encryption(dir, m.Device)
+	return m.Device
 }
 
 // trySync returns the median time of writing a block and syncing it.
@@ -168,19 +111,19 @@ func (e *exam) room(dir, there string, reserve int64) {
 }
 
 // honesty looks for signs that an fsync does not reach the disk. Only a power cut proves that it does.
-func (e *exam) honesty(dir string, m *mount, took time.Duration) {
-	lax := slices.IndexFunc(m.options, func(o string) bool {
+func (e *exam) honesty(dir string, m *mounts.Mount, took time.Duration) {
+	lax := slices.IndexFunc(m.Options, func(o string) bool {
 		return slices.Contains([]string{"nobarrier", "barrier=0", "volatile", "fsync=volatile", "fsync_mode=nobarrier"}, o)
 	})
 	took = took.Round(10 * time.Microsecond)
 	switch {
-	case m.kind == "tmpfs" || m.kind == "ramfs":
+	case m.Kind == "tmpfs" || m.Kind == "ramfs":
 		e.add("fsync", Failed, dir+" is stored in memory: a power cut loses all of it.", "Choose a directory on a disk.")
 	case lax >= 0:
-		e.add("fsync", Failed, fmt.Sprintf("%s is mounted with %s: an fsync does not reach the disk.", m.point, m.options[lax]), "Remove that option from /etc/fstab, and remount.")
-	case strings.HasPrefix(m.kind, "nfs") || strings.HasPrefix(m.kind, "fuse") || m.kind == "cifs" || m.kind == "9p" || m.kind == "overlay":
-		e.add("fsync", Warning, fmt.Sprintf("%s is stored on %s, where an fsync may not be durable.", dir, m.kind), "Choose a directory on a local disk; in a container, a volume.")
-	case took < quickestTurn && e.spins(m.device):
+		e.add("fsync", Failed, fmt.Sprintf("%s is mounted with %s: an fsync does not reach the disk.", m.Point, m.Options[lax]), "Remove that option from /etc/fstab, and remount.")
+	case strings.HasPrefix(m.Kind, "nfs") || strings.HasPrefix(m.Kind, "fuse") || m.Kind == "cifs" || m.Kind == "9p" || m.Kind == "overlay":
+		e.add("fsync", Warning, fmt.Sprintf("%s is stored on %s, where an fsync may not be durable.", dir, m.Kind), "Choose a directory on a local disk; in a container, a volume.")
+	case took < quickestTurn && e.spins(m.Device):
 		e.add("fsync", Warning, fmt.Sprintf("An fsync in %s takes %s, too fast for the spinning disk that the kernel reports.", dir, took),
 			"A write cache may be acknowledging it: make sure that it has a battery, or that the hypervisor passes flushes on.")
 	case took > slowSync:
