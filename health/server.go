@@ -15,6 +15,7 @@ type Server struct {
 type Gateway struct {
 	Protocol string `json:"protocol"` // s3, webdav or sftp
 	URL      string `json:"url"`
+	Region   string `json:"region,omitempty"`  // that S3 requests must be signed for; "" for any
 	Problem  string `json:"problem,omitempty"` // why it does not serve; "" while it does
 }
 

@@ -142,6 +142,7 @@ type Security struct {
 	Secret    string          `json:"secret,omitempty"` // in use
 	NameNodes []GuardedMember `json:"namenodes"`
 	DataNodes []GuardedNode   `json:"datanodes"`
+	CA        string          `json:"ca,omitempty"` // the root certificates of the secrets, in PEM; "" before 0.7.0
 }
 
 // GuardedMember says how a NameNode guards itself.

@@ -94,6 +94,7 @@ type SecurityReply struct {
 	Secret    dfs.Fingerprint `json:"secret,omitempty"` // in use
 	NameNodes []GuardedMember `json:"namenodes"`
 	DataNodes []GuardedNode   `json:"datanodes"`
+	CA        string          `json:"ca,omitempty"` // the root certificates of the secrets, in PEM
 }
 
 // GuardedMember says how a NameNode guards itself. It answers GET /cluster/security/member.

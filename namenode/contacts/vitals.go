@@ -67,7 +67,7 @@ func cleanServer(said *health.Server) *health.Server {
 		if !slices.Contains([]string{"s3", "webdav", "sftp"}, g.Protocol) {
 			continue
 		}
-		g = health.Gateway{Protocol: strings.Clone(g.Protocol), URL: printable(g.URL, maxSentence), Problem: printable(g.Problem, maxSentence)}
+		g = health.Gateway{Protocol: strings.Clone(g.Protocol), URL: printable(g.URL, maxSentence), Region: printable(g.Region, maxDir), Problem: printable(g.Problem, maxSentence)}
 		scheme, _, _ := strings.Cut(g.URL, "://")
 		if !slices.Contains([]string{"http", "https", "sftp"}, scheme) { // a page may link to it
 			g.URL = ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"encoding/pem"
 	"maps"
 	"slices"
 	"strconv"
@@ -24,8 +25,19 @@ const shortestFingerprint = 8 // digits that name a secret
 
 func (s *Security) getSecurity(c *calls.Call) (calls.Reply, error) {
 	members, err := s.askMembers(c.Context())
-	policy := s.Guard.Keyring().Policy
-	return calls.OK(protocol.SecurityReply{Required: policy.Required, Secret: policy.InUse(), NameNodes: members, DataNodes: s.describeNodes(policy)}), err
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	k := s.Guard.Keyring()
+	reply := protocol.SecurityReply{Required: k.Policy.Required, Secret: k.Policy.InUse(), NameNodes: members, DataNodes: s.describeNodes(k.Policy)}
+	for _, secret := range k.Issuer.Secrets {
+		root, err := secret.Endorse(secret)
+		if err != nil {
+			return calls.Reply{}, err
+		}
+		reply.CA += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root}))
+	}
+	return calls.OK(reply), nil
 }
 
 // describeNodes lists the DataNodes that are registered or enrolled, by ID.

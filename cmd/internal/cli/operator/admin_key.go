@@ -52,15 +52,22 @@ func adminKey(run *verb.Run) *cobra.Command {
 }
 
 func keyShow(run *verb.Run) *cobra.Command {
-	var forS3 bool
+	var forS3, asEnv bool
+	var endpoint string
 	command := &cobra.Command{
 		Use:     "show NAME",
-		Short:   "Show a key without its secret, or its credentials for S3",
-		Example: "  dfs admin key show alice\n  dfs admin key show alice --s3 > alice.env",
+		Short:   "Show a key without its secret, or all that its holder needs",
+		Example: "  dfs admin key show alice\n  dfs admin key show alice --env > alice.env    then, on her machine: . ./alice.env\n  dfs admin key show alice --s3",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if err := checkKey(args); err != nil {
 				return err
+			}
+			if asEnv {
+				return printEnv(ctx, run, c, args[0], endpoint)
+			}
+			if endpoint != "" {
+				return arguments.Errorf("--endpoint has no effect without --env")
 			}
 			if forS3 {
 				return printForS3(ctx, run, c, args[0])
@@ -77,6 +84,9 @@ func keyShow(run *verb.Run) *cobra.Command {
 		}),
 	}
 	command.Flags().BoolVar(&forS3, "s3", false, "print AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which is the key itself")
+	command.Flags().BoolVar(&asEnv, "env", false, "print a file for a shell to source, with addresses, CA and credentials for dfs and aws")
+	command.Flags().StringVar(&endpoint, "endpoint", "", "`URL` of S3 for --env, such as a load balancer's (default: a server's)")
+	command.MarkFlagsMutuallyExclusive("s3", "env")
 	return command
 }
 

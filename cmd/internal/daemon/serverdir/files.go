@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
@@ -21,6 +21,7 @@ const (
 	Secret      = "secret"
 	Meta        = "meta"
 	Data        = "data"
+	Backups     = "backups"
 	Members     = "members"
 	Env         = "env"
 	JoinToken   = "join-token"
@@ -57,13 +58,8 @@ func (d *Dir) WriteEnv(variables []Variable) error {
 	return d.Write(Env, text)
 }
 
-// Quote makes one word for a shell of any text.
-func Quote(text string) string {
-	if text != "" && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_./:,") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
+// Quote is arguments.Quote.
+func Quote(text string) string { return arguments.Quote(text) }
 
 // WriteCertificates writes the CAs of all secrets, and a new certificate for the gateway under the first.
 func (d *Dir) WriteCertificates(secrets []credential.Secret, hosts []string) error {

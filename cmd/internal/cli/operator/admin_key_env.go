@@ -1,0 +1,112 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// userAccess is all that the holder of a key needs on another machine.
+type userAccess struct {
+	NameNodes []string `json:"namenodes"`
+	Name      string   `json:"access_key_id"`
+	Key       string   `json:"secret_access_key"`
+	Endpoint  string   `json:"endpoint,omitempty"`
+	Region    string   `json:"region"`
+	CA        string   `json:"ca,omitempty"` // PEM; "" unless S3 has a certificate of the cluster
+}
+
+func printEnv(ctx context.Context, run *verb.Run, c *admin.Client, name, endpoint string) error {
+	parsed, err := url.Parse(endpoint)
+	if endpoint != "" && (err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https") {
+		return arguments.Errorf("--endpoint is %.200q and must be a URL, like https://s3.example.com", endpoint)
+	}
+	access, err := findAccess(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	access.Endpoint = cmp.Or(endpoint, access.Endpoint)
+	if access.Endpoint == "" {
+		run.Notice("no server reports a working S3 gateway, so these variables are for dfs only; name one with --endpoint")
+	}
+	if err := run.MakeOutputPrivate(); err != nil {
+		return err
+	}
+	if run.JSON {
+		return run.PrintJSON(access)
+	}
+	_, err = fmt.Fprint(run.Stdout, access.script())
+	return err
+}
+
+func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, error) {
+	key, err := c.RevealKey(ctx, name)
+	if err != nil {
+		return userAccess{}, err
+	}
+	status, err := c.Status(ctx)
+	if err != nil {
+		return userAccess{}, err
+	}
+	access := userAccess{Name: name, Key: key, Region: "us-east-1"}
+	for _, n := range status.NameNodes {
+		access.NameNodes = append(access.NameNodes, n.URL)
+	}
+	server, gateway := workingS3(&status)
+	access.Endpoint, access.Region = gateway.URL, cmp.Or(gateway.Region, access.Region)
+	if server == nil || slices.ContainsFunc(server.Certificates, func(c health.Certificate) bool { return !c.Managed }) {
+		return access, nil
+	}
+	security, err := c.Security(ctx)
+	access.CA = security.CA
+	return access, err
+}
+
+// workingS3 returns the first server that serves S3, nil if there is none.
+func workingS3(status *health.Status) (*health.Server, health.Gateway) {
+	for _, n := range status.DataNodes {
+		if n.Server == nil || n.State == admin.StateDown || n.State == admin.StateSuspect {
+			continue
+		}
+		for _, gateway := range n.Server.Gateways {
+			if gateway.Protocol == "s3" && gateway.Problem == "" {
+				return n.Server, gateway
+			}
+		}
+	}
+	return nil, health.Gateway{}
+}
+
+// script is for a POSIX shell to source. S3 tools read a CA only from a file, so it writes one.
+func (a userAccess) script() string {
+	var text strings.Builder
+	export := func(name, value string) { fmt.Fprintf(&text, "export %s=%s\n", name, arguments.Quote(value)) }
+	text.WriteString("# Source this file, and keep it private: it has a key.\n")
+	export(arguments.NameNodesVariable, strings.Join(a.NameNodes, ","))
+	export("DFS_KEY", a.Key)
+	if a.Endpoint == "" {
+		return text.String()
+	}
+	text.WriteString("# Before version 2.13, aws needs: aws --endpoint-url \"$AWS_ENDPOINT_URL\" s3 ls\n")
+	export("AWS_ENDPOINT_URL", a.Endpoint)
+	export("AWS_ACCESS_KEY_ID", a.Name)
+	export("AWS_SECRET_ACCESS_KEY", a.Key)
+	export("AWS_REGION", a.Region)
+	export("AWS_DEFAULT_REGION", a.Region)
+	text.WriteString("unset AWS_SESSION_TOKEN AWS_SECURITY_TOKEN\n")
+	if a.CA != "" {
+		sum := sha256.Sum256([]byte(a.CA))
+		fmt.Fprintf(&text, "export AWS_CA_BUNDLE=\"${XDG_CACHE_HOME:-$HOME/.cache}/dfs/ca-%x.pem\"\n", sum[:8])
+		fmt.Fprintf(&text, "[ -s \"$AWS_CA_BUNDLE\" ] || { mkdir -p \"${AWS_CA_BUNDLE%%/*}\" && printf %%s %s >\"$AWS_CA_BUNDLE\"; }\n", arguments.Quote(a.CA))
+	}
+	return text.String()
+}
