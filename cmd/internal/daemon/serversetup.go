@@ -251,7 +251,9 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 	if err := firstOf(s.checkAdopted(found), found.CheckLoopback(r.Host)); err != nil {
 		return err
 	}
-	witnesses := slices.DeleteFunc(slices.Clone(found.Members), func(m admin.Member) bool { return m.ID == string(r.NameNodeID) || m.URL == s.plan.self.URL() || m.Problem != "" })
+	witnesses := slices.DeleteFunc(slices.Clone(found.Members), func(m admin.Member) bool {
+		return m.ID == string(r.NameNodeID) || m.URL == s.plan.self.URL() || m.Problem != ""
+	})
 	if err := entry.CheckReached(ctx, s.plan.ports, secrets, witnesses); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dfs-go/dfs-go/cmd/internal/mounts"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
@@ -34,7 +35,13 @@ func Open(path string, create bool) (*Dir, error) {
 		return nil, err
 	}
 	d := &Dir{Path: path}
+	if err := d.checkUser(os.Geteuid()); err != nil {
+		return nil, err
+	}
 	if create {
+		if err := d.checkFirstStart(); err != nil {
+			return nil, err
+		}
 		err = d.mkdirAll(path)
 	}
 	if err == nil {
@@ -60,6 +67,27 @@ func Inspect(path string) *Dir { return &Dir{Path: path} }
 func IsServer(path string) bool {
 	_, err := os.Stat(filepath.Join(path, recordFile))
 	return err == nil
+}
+
+// checkFirstStart keeps a new server off the system disk while the disk of its directory is not mounted.
+func (d *Dir) checkFirstStart() error {
+	if IsServer(d.Path) {
+		return nil
+	}
+	return CheckMounted(d.Path)
+}
+
+// CheckMounted refuses a directory below a mount point of /etc/fstab that is not mounted.
+func CheckMounted(dir string) error {
+	there, wanted, err := mounts.Existing(dir)
+	if err != nil {
+		return unusable(dir, err)
+	}
+	tables := mounts.Tables(os.ReadFile)
+	if point := tables.Unmounted(wanted, tables.Of(there).Point); point != "" {
+		return unusable(dir, fmt.Errorf("/etc/fstab has a disk for %s, which is not mounted; nothing was changed; run: mount %s", point, Quote(point)))
+	}
+	return nil
 }
 
 func unusable(dir string, cause error) error {
@@ -91,8 +119,12 @@ func (d *Dir) mkdirAll(path string) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-// Prepare makes a directory for a new server, and refuses one that is full or cannot be written.
+// Prepare makes a directory for a new server, and refuses one that is full or cannot be written,
+// or whose disk is not mounted.
 func (d *Dir) Prepare(dir string) error {
+	if err := CheckMounted(dir); err != nil {
+		return err
+	}
 	if err := d.mkdirAll(dir); err != nil {
 		return unusable(dir, err)
 	}
@@ -100,11 +132,11 @@ func (d *Dir) Prepare(dir string) error {
 	if err := durable.Replace(probe, make([]byte, 4096)); err != nil {
 		return unusable(dir, err)
 	}
-	var space unix.Statfs_t
-	if err := errors.Join(durable.Remove(probe), unix.Statfs(dir, &space)); err != nil {
+	free, _, err := diskSpace(dir)
+	if err := errors.Join(durable.Remove(probe), err); err != nil {
 		return unusable(dir, err)
 	}
-	if free := int64(space.Bavail) * int64(space.Bsize); free < minFree {
+	if free < minFree {
 		return unusable(dir, fmt.Errorf("its disk is full: %s are free, and a new server needs %s", health.Size(free), health.Size(minFree)))
 	}
 	return nil

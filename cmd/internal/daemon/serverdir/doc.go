@@ -3,6 +3,7 @@
 //	server.json   who this server is, and the flags that it remembers; written last at the first start
 //	secret        of the cluster, unless --secret-file names another file
 //	meta/, data/  of the NameNode and the DataNode, as for separate daemons
+//	backups/      of the namespace, unless backup-dir names another place
 //	members       base URLs of the NameNodes
 //	env           variables for a shell
 //	join-token    on the first server
@@ -11,5 +12,6 @@
 //
 // The last five are derived, and are written again when they are missing or outdated, except for the token.
 //
-// dir.go claims a directory, record.go is server.json, and files.go writes the rest.
+// dir.go claims a directory, user.go refuses the wrong user, backups.go bounds backups/,
+// record.go is server.json, and files.go writes the rest.
 package serverdir

@@ -40,6 +40,12 @@ type Record struct {
 	Founder   bool          `json:"founder,omitempty"`  // it makes the first key and bucket
 	Welcomed  bool          `json:"welcomed,omitempty"` // the first start is complete
 	Replaces  bool          `json:"replaces,omitempty"` // it still has to take the place of an earlier server of its name
+	// HasStore says that the DataNode has started once, so all of DataDirs have had a store.
+	// Version 0.6.0 does not write it; there Welcomed says the same.
+	HasStore bool `json:"has_store,omitempty"`
+	// Dropped is --drop-data-dir of the last start. While the flag stays, it is not applied again.
+	Dropped []string `json:"dropped_data_dirs,omitempty"`
+	Backups bool     `json:"backups,omitempty"` // namespace backups go to backups/ by default
 	Settings
 }
 

@@ -1,0 +1,122 @@
+package serverdir
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/namenode/backup"
+)
+
+const (
+	backupShare = 20 // the backups take a twentieth of their disk at most, or else only the newest stays
+	// raftRoom is left to the Raft log, besides room for two snapshots, which are as large as a
+	// backup. It is below the reserve of a DataNode, so a disk full of chunks still takes backups.
+	raftRoom = 64 << 20
+)
+
+// boundedShelf keeps backups on the disk of the meta-dir without crowding it.
+type boundedShelf struct {
+	backup.Directory
+	space func(dir string) (free, size int64, err error)
+}
+
+// BackupShelf returns backups/.
+func (d *Dir) BackupShelf() backup.Shelf {
+	return boundedShelf{backup.Directory(d.File(Backups)), diskSpace}
+}
+
+func diskSpace(dir string) (free, size int64, err error) {
+	var space unix.Statfs_t
+	err = unix.Statfs(dir, &space)
+	return int64(space.Bavail) * int64(space.Bsize), int64(space.Blocks) * int64(space.Bsize), err
+}
+
+// Put is part of backup.Shelf. It fails rather than fill the disk.
+func (s boundedShelf) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
+	room, err := s.prune(ctx, "")
+	if err != nil {
+		return err
+	}
+	bounded := func(w io.Writer) error { return write(&boundedWriter{w: w, limit: room}) }
+	if err := s.Directory.Put(ctx, name, bounded, check); err != nil {
+		return err
+	}
+	_, err = s.prune(ctx, name)
+	return err
+}
+
+// prune removes the oldest backups until the others are within their share, and there is room for
+// one of twice the size of the newest. That one always stays. It returns how large the next may be.
+func (s boundedShelf) prune(ctx context.Context, newest string) (room int64, err error) {
+	files, total, err := s.files(ctx, newest)
+	if err != nil {
+		return 0, err
+	}
+	free, size, err := s.space(string(s.Directory))
+	if err != nil {
+		return 0, err
+	}
+	for {
+		room = max(free-raftRoom, 0) / 3
+		if len(files) <= 1 || total <= size/backupShare && room >= 2*files[len(files)-1].Size() {
+			return room, nil
+		}
+		if err := s.Remove(ctx, files[0].Name()); err != nil {
+			return 0, err
+		}
+		total -= files[0].Size()
+		free += files[0].Size()
+		files = files[1:]
+	}
+}
+
+// files returns the backups, the oldest first, and their total size. The one called newest comes
+// last, whatever the clock has said.
+func (s boundedShelf) files(ctx context.Context, newest string) (files []fs.FileInfo, total int64, err error) {
+	names, err := s.List(ctx, "")
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, name := range names {
+		if !backup.IsName(name) {
+			continue
+		}
+		info, err := os.Stat(filepath.Join(string(s.Directory), name))
+		if err != nil {
+			return nil, 0, err
+		}
+		files = append(files, info)
+		total += info.Size()
+	}
+	slices.SortStableFunc(files, func(a, b fs.FileInfo) int {
+		switch newest {
+		case a.Name():
+			return 1
+		case b.Name():
+			return -1
+		}
+		return a.ModTime().Compare(b.ModTime())
+	})
+	return files, total, nil
+}
+
+type boundedWriter struct {
+	w              io.Writer
+	written, limit int64
+}
+
+func (b *boundedWriter) Write(p []byte) (int, error) {
+	b.written += int64(len(p))
+	if b.written > b.limit {
+		return 0, fmt.Errorf("the disk has no room for a backup of more than %s; free some space, or set backup-dir", health.Size(b.limit))
+	}
+	return b.w.Write(p)
+}

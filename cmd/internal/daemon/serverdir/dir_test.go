@@ -1,0 +1,79 @@
+package serverdir
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/namenode/backup"
+)
+
+func TestAnotherUserIsRefused(t *testing.T) {
+	d := &Dir{Path: t.TempDir()}
+	me := os.Geteuid()
+	if err := d.checkUser(me + 1); err != nil {
+		t.Errorf("a first start in a directory that a group may write: %v", err)
+	}
+	if err := d.Save(new(Record)); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.checkUser(me); err != nil {
+		t.Errorf("the usual user: %v", err)
+	}
+	if err := d.checkUser(me + 1); err == nil || !strings.Contains(err.Error(), "chown -R") {
+		t.Errorf("another user: %v", err)
+	}
+	if me != 0 {
+		return // only root can give a directory away
+	}
+	theirs := t.TempDir()
+	if err := os.Chown(theirs, 1234, 1234); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(theirs, true); err == nil || !strings.Contains(err.Error(), "start the server as "+userName(1234)) {
+		t.Errorf("a first start as root in a user's directory: %v", err)
+	}
+}
+
+func TestBackupsAreBounded(t *testing.T) {
+	shelf := boundedShelf{Directory: backup.Directory(t.TempDir())}
+	var spare int64 // of the disk, without the backups
+	shelf.space = func(string) (free, size int64, err error) {
+		_, total, err := shelf.files(t.Context(), "")
+		return raftRoom + spare - total, 350 * backupShare, err
+	}
+	for i, step := range []struct {
+		spare, size int64
+		fails       bool
+		left        []int
+	}{
+		{9000, 100, false, []int{0}},
+		{9000, 100, false, []int{0, 1}},
+		{9000, 100, false, []int{0, 1, 2}},
+		{9000, 100, false, []int{1, 2, 3}}, // their share
+		{9000, 500, false, []int{4}},       // the newest stays, however large
+		{9000, 100, false, []int{5}},
+		{9000, 100, false, []int{5, 6}},
+		{450, 100, false, []int{7}}, // older ones make room
+		{300, 100, true, []int{7}},  // but not the last
+	} {
+		spare = step.spare
+		err := shelf.Put(t.Context(), backup.Name("c", "n", uint64(i)), func(w io.Writer) error {
+			_, err := w.Write(make([]byte, step.size))
+			return err
+		}, func(io.Reader) error { return nil })
+		if (err != nil) != step.fails {
+			t.Fatalf("backup %d: %v", i, err)
+		}
+		var want []string
+		for _, index := range step.left {
+			want = append(want, fmt.Sprintf("dfs-c-n-%d.dfsbackup", index))
+		}
+		if got, err := shelf.List(t.Context(), ""); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("after backup %d there are %q, %v; want %q", i, got, err, want)
+		}
+	}
+}
