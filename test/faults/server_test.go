@@ -207,7 +207,10 @@ func TestServerRefusals(t *testing.T) {
 		{m, firstStart("--peers", b.Address(first)), "needs --secret-file"},
 		{m, []string{"--init", "--advertise", "0.0.0.0"}, "nobody can connect"},
 		{other, []string{"--join", token}, "belongs to another cluster"},
-		{other, []string{"--data-dir", filepath.Join(b.Dir(other), "new")}, "list those too"},
+		{other, []string{"--drop-data-dir", filepath.Join(b.Dir(other), "typo")}, "is none of the data directories"},
+		{other, []string{"--drop-data-dir", filepath.Join(b.Dir(other), "data")}, "would leave no data directory"},
+		{m, firstStart("--init", "--data-dir", "/disk1/dfs /disk2/dfs"), "looks like several paths"},
+		{m, firstStart("--init", "--data-dir=~/chunks"), "are not expanded"},
 	} {
 		top := b.Path(test.on)
 		if err := os.MkdirAll(top, 0o700); err != nil {

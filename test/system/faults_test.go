@@ -206,7 +206,6 @@ func breakDisk(r *run) {
 		return
 	}
 	r.bed.DropDataDisk(id)
-	r.bed.Restart(id)
 	r.bed.WaitReady()
 	r.bed.AddDataDisk(id, randomDisk(r.random))
 	r.restart(id)

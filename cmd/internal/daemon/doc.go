@@ -7,6 +7,7 @@
 // 'dfs server' is servercommand.go (flags), serversetup.go (the first start), serverplan.go (the settings
 // of its roles), server.go (running them), servervoter.go (its NameNode) and serveraccess.go (the env file).
 // serverplace.go is its name and address, reinstall and removal; serverreport.go is what its heartbeats say.
+// serverdisks.go keeps track of its disks, and serverseed.go is what only a new cluster gets.
 // Each role has one loader of settings (source.go). config.go and servercheck.go use them without a start.
 // renew.go makes the meta-dir of a NameNode anew: restore and recover.
 package daemon

@@ -106,6 +106,7 @@ func (s *server) openRoles(ctx context.Context) error {
 	if err := s.startRole(ctx, "the DataNode", node); err != nil {
 		return err
 	}
+	s.record.HasStore = true
 	return s.dir.Save(s.record) // it writes only when a flag has changed
 }
 
@@ -253,6 +254,9 @@ func (s *server) follow(ctx context.Context, group admin.Group) error {
 func (s *server) startGateway(ctx context.Context) (err error) {
 	if s.serving {
 		return nil
+	}
+	if err := s.applySeed(ctx); err != nil {
+		return err
 	}
 	gateway := s.plan.gateway
 	if gateway.gate.CertFile == "" {

@@ -85,12 +85,16 @@ func (s *server) publish(ctx context.Context) error {
 	if err := s.works(&status); err != nil {
 		return err
 	}
-	var token admin.Token
 	if s.record.Founder {
-		if token, err = s.furnish(ctx, &status); err != nil {
+		if err := s.furnish(ctx, &status); err != nil {
 			return err
 		}
-	} else if err := s.lookUpKey(ctx); err != nil { // a founder may have made it just now
+	}
+	if err := s.lookUpKey(ctx); err != nil { // a founder may have made it just now
+		return err
+	}
+	token, err := s.firstToken(ctx)
+	if err != nil {
 		return err
 	}
 	if err := s.writeEnv(); err != nil {
@@ -117,24 +121,34 @@ func (s *server) works(status *health.Status) error {
 	return nil
 }
 
-// furnish gives a new cluster its key and its bucket, and after --init a token. It can be repeated.
-func (s *server) furnish(ctx context.Context, status *health.Status) (token admin.Token, err error) {
+// furnish gives a new cluster its key and its bucket. It can be repeated.
+func (s *server) furnish(ctx context.Context, status *health.Status) error {
 	operator := admin.New(s.client)
 	if status.Level < fsm.MaxLevel { // a NameNode that was restarted does not know that its cluster is new
 		if _, err := operator.Finalize(ctx); err != nil {
-			return token, err
+			return err
 		}
 	}
 	if !status.Servers {
-		return token, dfs.Errorf(dfs.Unavailable, "the leader has not marked the cluster as one of servers yet")
+		return dfs.Errorf(dfs.Unavailable, "the leader has not marked the cluster as one of servers yet")
 	}
 	if _, err := operator.AddKey(ctx, admin.Key{ID: firstKey, Grants: []string{"admin"}}); err != nil && !errors.Is(err, client.ErrExists) {
-		return token, err
+		return err
 	}
-	if err := errors.Join(s.lookUpKey(ctx), s.client.MkdirAll(ctx, path.Join(s.plan.gateway.s3Config.Root, firstBucket))); err != nil || len(s.flags.peers) > 0 {
-		return token, err
+	return s.makeBucket(ctx, firstBucket)
+}
+
+func (s *server) makeBucket(ctx context.Context, name string) error {
+	return s.client.MkdirAll(ctx, path.Join(s.plan.gateway.s3Config.Root, name))
+}
+
+// firstToken makes the one that --init prints.
+func (s *server) firstToken(ctx context.Context) (admin.Token, error) {
+	if !s.record.Founder || len(s.flags.peers) > 0 {
+		return admin.Token{}, nil
 	}
-	if token, err = operator.AddToken(ctx, firstTokenLife); err != nil {
+	token, err := admin.New(s.client).AddToken(ctx, firstTokenLife)
+	if err != nil {
 		return token, err
 	}
 	return token, s.dir.Write(serverdir.JoinToken, []byte(token.Text+"\n"))

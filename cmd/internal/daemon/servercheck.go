@@ -50,7 +50,7 @@ func (c *Console) DescribeServer(dir, file string) ([]Description, error) {
 	if err != nil {
 		return nil, arguments.Errorf("%s", err)
 	}
-	s.record = cmp.Or(record, &serverdir.Record{Settings: serverdir.Settings{Host: entry.DefaultHost()}})
+	s.record = cmp.Or(record, &serverdir.Record{Backups: true, Settings: serverdir.Settings{Host: entry.DefaultHost()}})
 	s.record.Config = cmp.Or(file, s.record.Config)
 	if err := s.makePlan(); err != nil {
 		return nil, arguments.Errorf("%s", err)
@@ -69,7 +69,7 @@ func (c *Console) DescribeServer(dir, file string) ([]Description, error) {
 			if record == nil { // it has no IDs and no secret yet
 				return nil
 			}
-			return s.checkRoles()
+			return firstOf(s.checkDisks(lookAtDisks(d.DataDirs), d.DataDirs), s.checkRoles())
 		},
 	}
 	if (&server{serverSetup: s}).hasNameNode() {

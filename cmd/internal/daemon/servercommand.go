@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -31,6 +30,12 @@ The first start needs one of these, and later ones ignore it:
 The directory remembers all flags except those for the log. DIR/env has the variables
 for dfs and aws. With --quiet no credential is printed.
 
+It also remembers its disks: --data-dir adds one, and only --drop-data-dir drops one.
+A disk that is missing is never taken for a new one.
+
+A new cluster also gets the S3 credentials in DFS_INIT_ACCESS_KEY and DFS_INIT_SECRET_KEY
+(each also as ..._FILE), and the comma-separated buckets in DFS_INIT_BUCKETS.
+
 The ports are 8000 (NameNode, dashboard), 7000 (Raft), 9000 (DataNode) and 9100 (S3).
 Other settings of 'dfs namenode', 'dfs datanode' and 'dfs gateway' go into their
 sections of DIR/config.yaml, or into variables like DFS_DATANODE_RACK.
@@ -45,6 +50,8 @@ type serverFlags struct {
 	dir, id, join, joinFile, peerList string
 	logLevel, logFormat               string
 	init, quiet                       bool
+
+	dropDirs []string
 
 	token *credential.Token // of --join
 	peers []entry.Peer
@@ -75,7 +82,8 @@ func (c *Console) server() *cobra.Command {
 	f.StringVar(&flags.peerList, "peers", "", "comma-separated `HOSTS` of the first servers, each with the :PORT of its NameNode unless that is 8000")
 	f.StringVar(&flags.Host, "advertise", "", "`HOST` name or address at which others reach this machine (default: its address on the route to them)")
 	f.IntVar(&flags.PortBase, "port-base", 0, "use port `N` for the NameNode, N+1 for Raft, N+2 for the DataNode and N+3 for S3")
-	f.StringArrayVar(&flags.DataDirs, "data-dir", nil, "`DIRECTORY` for chunks; repeat it for each disk (default: DIR/data)")
+	f.StringArrayVar(&flags.DataDirs, "data-dir", nil, "add `DIRECTORY` for chunks, one on each disk; repeat it, or use commas (default at the first start: DIR/data)")
+	f.StringArrayVar(&flags.dropDirs, "drop-data-dir", nil, "stop using `DIRECTORY` and the chunks in it, as after a dead disk; nothing is deleted")
 	f.StringVar(&flags.id, "id", "", "`NAME` in the cluster, fixed at the first start (default: the hostname)")
 	f.IntVar(&flags.Voters, "voters", 3, "run a NameNode when the cluster has fewer than `N`; 0 for never")
 	f.StringArrayVar(&flags.TLSNames, "tls-name", nil, "another `HOST` for the certificate of S3, such as a load balancer; may be repeated")
@@ -102,6 +110,9 @@ func (f *serverFlags) check(set *pflag.FlagSet) (err error) {
 	case f.SecretFile != "" && f.join+f.joinFile != "":
 		return arguments.Errorf("--secret-file has no effect with a token, which fetches the secret; use it with --peers")
 	}
+	if err := f.checkPaths(); err != nil {
+		return err
+	}
 	if f.join != "" {
 		token, err := arguments.Named("--join", credential.ParseToken, f.join)
 		if f.token = &token; err != nil {
@@ -117,7 +128,7 @@ func (f *serverFlags) check(set *pflag.FlagSet) (err error) {
 	return firstOf(
 		checkLogFormat("--log-format", f.logFormat), checkEach("--id", dfs.ParseNodeID, f.id),
 		normalize("--advertise", entry.ParseHost, &f.Host), normalizeAll("--tls-name", entry.ParseHost, f.TLSNames),
-		normalize("--secret-file", filepath.Abs, &f.SecretFile), normalize("--config", filepath.Abs, &f.Config), normalizeAll("--data-dir", filepath.Abs, f.DataDirs),
+		normalize("--secret-file", filepath.Abs, &f.SecretFile), normalize("--config", filepath.Abs, &f.Config),
 	)
 }
 
@@ -135,11 +146,10 @@ func normalizeAll(name string, parse func(string) (string, error), values []stri
 	return err
 }
 
-// over returns the remembered settings with those that are given.
+// over returns the remembered settings with those that are given. For the disks, see changeDisks.
 func (f *serverFlags) over(s serverdir.Settings) serverdir.Settings {
 	override(f.given("advertise"), &s.Host, f.Host)
 	override(f.given("port-base"), &s.PortBase, f.PortBase)
-	override(f.given("data-dir"), &s.DataDirs, slices.Clone(f.DataDirs))
 	override(f.given("secret-file"), &s.SecretFile, f.SecretFile)
 	override(f.given("config"), &s.Config, f.Config)
 	override(f.given("tls-name"), &s.TLSNames, f.TLSNames)
@@ -166,7 +176,7 @@ func (f *serverFlags) peerURLs() (urls []string) {
 }
 
 func (f *serverFlags) notAServer() error {
-	return arguments.Errorf("%s is not the directory of a server: start with --init to create a cluster, or with --join TOKEN to join one", f.dir)
+	return arguments.Errorf("%s is not the directory of a server: mount its disk if it was one; otherwise start with --init to create a cluster, or with --join TOKEN to join one", f.dir)
 }
 
 func (c *Console) runServer(ctx context.Context, flags *serverFlags) error {

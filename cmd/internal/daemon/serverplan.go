@@ -66,6 +66,9 @@ func (s *serverSetup) makePlan() (err error) {
 	n.MetaDir, n.SecretFile, n.Server = s.dir.File(serverdir.Meta), s.secretFile(), true
 	n.DroppedLogLines, n.RecentLog = c.droppedLines, c.recentLines
 	withDashboard(n)
+	if s.record.Backups && n.BackupDir == "" && n.BackupInterval > 0 {
+		n.BackupDir, n.BackupShelf = s.dir.File(serverdir.Backups), s.dir.BackupShelf()
+	}
 
 	p.dataNode, flags, err = c.loadDataNode(from)
 	if err != nil {

@@ -44,6 +44,7 @@ type serverSetup struct {
 
 	record *serverdir.Record
 	plan   *serverPlan
+	seed   seed // for a cluster that this server founds
 }
 
 func (s *serverSetup) prepare(ctx context.Context) (err error) {
@@ -55,7 +56,10 @@ func (s *serverSetup) prepare(ctx context.Context) (err error) {
 	case !s.flags.enters():
 		return s.flags.notAServer()
 	}
-	s.record = &serverdir.Record{Settings: s.flags.Settings}
+	s.record = &serverdir.Record{Settings: s.flags.Settings, Backups: true}
+	if err := s.checkFirstStart(); err != nil {
+		return err
+	}
 	if err := s.adoptDirectories(); err != nil {
 		return err
 	}
@@ -86,11 +90,10 @@ func (s *serverSetup) resume(ctx context.Context) error {
 		return arguments.Errorf("%s belongs to the server %s, and an ID cannot be changed; leave --id out", s.dir.Path, r.DataNodeID)
 	}
 	r.Settings = f.over(before)
-	old, now := s.dataDirs(before), s.dataDirs(r.Settings)
-	if _, err := identity.Read(old[0]); err == nil && !slices.ContainsFunc(now, func(dir string) bool { return slices.Contains(old, dir) }) {
-		return arguments.Errorf("--data-dir names none of the directories in use (%s); to add a disk, list those too", strings.Join(old, ", "))
+	if err := s.readSeed(); err != nil {
+		return err
 	}
-	if err := s.makePlan(); err != nil {
+	if err := s.changeDisks(); err != nil {
 		return err
 	}
 	if r.Host == before.Host {
@@ -133,13 +136,8 @@ func (s *serverSetup) adoptDirectories() error {
 		if err := adopt(dir, &r.DataNodeID, data.NodeID, data.ClusterID, err); err != nil {
 			return err
 		}
-		for _, volume := range data.Volumes { // a disk that is left out would lose its replicas
-			if len(data.Volumes) > 1 && !s.flags.given("data-dir") {
-				r.DataDirs = append(r.DataDirs, volume.Dir)
-			}
-		}
 	}
-	return nil
+	return s.adoptDisks()
 }
 
 // obtainSecrets reads, makes or fetches the secret. It writes nothing.
@@ -260,18 +258,17 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 	if err := s.chooseIDs(ctx, found); err != nil {
 		return err
 	}
-	for _, dir := range s.plan.dataNode.DataDirs {
-		if _, err := identity.Read(dir); err != nil { // one that is in use may be full
-			if err := s.dir.Prepare(dir); err != nil {
-				return err
-			}
-		}
+	if err := s.prepareDisks(lookAtDisks(s.plan.dataNode.DataDirs)); err != nil {
+		return err
 	}
 	urls := s.flags.peerURLs()
 	if found.Leader != nil {
 		r.ClusterID, urls = dfs.ClusterID(found.ClusterID), urlsOf(found.Group)
 	}
 	r.Founder = r.ClusterID == ""
+	if err := firstOf(s.checkFounding(), s.readSeed()); err != nil {
+		return err
+	}
 	if err := s.dir.Write(serverdir.Members, members.Format(urls)); err != nil { // before the secret: see obtainSecrets
 		return err
 	}

@@ -155,10 +155,15 @@ func (b *Bed) AddDataDisk(id string, wanted Disk) {
 	n.more = append(n.more, place{dir, disk})
 }
 
-// DropDataDisk leaves out the last --data-dir of a server from its next start.
+// DropDataDisk restarts a server with --drop-data-dir for its last data directory.
 func (b *Bed) DropDataDisk(id string) {
+	b.t.Helper()
 	n := b.node(id)
+	last := n.more[len(n.more)-1]
 	n.more = n.more[:len(n.more)-1]
+	n.flags = []string{"--drop-data-dir", last.dir}
+	b.Restart(id)
+	n.flags = nil
 }
 
 // Servers returns the IDs of all servers, running or not.
