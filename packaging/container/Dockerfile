@@ -1,5 +1,8 @@
 # The image is the binary of a release on a base without a shell. From the root of the repository:
 #   make release && docker build -f packaging/container/Dockerfile -t dfs-go .
+# One server, with S3 credentials and a bucket:
+#   docker run --hostname dfs -v dfs:/var/lib/dfs -p 9100:9100 -e DFS_INIT_ACCESS_KEY -e DFS_INIT_SECRET_KEY \
+#     -e DFS_INIT_BUCKETS=photos dfs-go server --init --quiet --advertise dfs
 # The base adds the CAs of the web, /tmp and a name for the user; dfs also runs on scratch.
 ARG BASE=gcr.io/distroless/static-debian12:nonroot
 FROM ${BASE}

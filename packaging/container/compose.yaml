@@ -1,5 +1,7 @@
 # A secured cluster of three servers on one machine, with S3 at localhost:9100 and the dashboard at
 # https://localhost:8000. It needs the image dfs-go: see docs/install.md.
+# The first start takes S3 credentials and buckets from the shell, or from a file .env:
+#   DFS_INIT_ACCESS_KEY=app DFS_INIT_SECRET_KEY=... DFS_INIT_BUCKETS=photos,logs docker compose up -d
 
 x-server: &server
   image: dfs-go
@@ -10,6 +12,9 @@ x-server: &server
   security_opt: ["no-new-privileges:true"]
   environment:
     TMPDIR: /var/lib/dfs
+    DFS_INIT_ACCESS_KEY:
+    DFS_INIT_SECRET_KEY:
+    DFS_INIT_BUCKETS:
     # For 'docker compose exec dfs1 dfs ...'.
     DFS_NAMENODES: https://dfs1:8000,https://dfs2:8000,https://dfs3:8000
     DFS_SECRET_FILE: /var/lib/dfs/secret

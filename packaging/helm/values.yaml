@@ -9,6 +9,11 @@ initImage: busybox:1.37
 # A Secret whose key "secret" is from 'dfs secret new'. Default: the name of the release.
 secretName: ""
 
+# What the cluster gets when it is founded. Later changes have no effect.
+init:
+  credentialsSecret: "" # a Secret with the keys "accessKey" and "secretKey", for S3
+  buckets: []
+
 storage:
   size: 100Gi
   className: "" # default: that of the cluster

@@ -86,6 +86,16 @@ use() {
   [[ $(curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' "https://${address[$1]}:8000/nodes") == 401 ]] || fail "a stranger is answered"
 }
 
+# What the operator gives to a new cluster: in the shell of compose, and in a Secret.
+given='{"DFS_INIT_ACCESS_KEY": "first", "DFS_INIT_SECRET_KEY": "first-secret", "DFS_INIT_BUCKETS": "photos,logs", "accessKey": "first", "secretKey": "first-secret"}'
+
+# seeded NAME makes sure that S3 has those from the moment that its port is open.
+seeded() {
+  await curl -s --noproxy '*' -o /dev/null "http://${address[$1]}:9100/"
+  curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user first:first-secret -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
+    -o /dev/null "http://${address[$1]}:9100/logs" || fail "$1 serves without the first credentials and buckets"
+}
+
 # shellcheck disable=SC2016 # variables of yq
 compose() {
   local name mounts variables command mount settings
@@ -94,8 +104,9 @@ compose() {
     for mount in ${mounts//;/ }; do settings+=" $(volume "${mount%%:*}"):${mount#*:}"; done
     # shellcheck disable=SC2086 # no argument has a space
     launch "$name" "$name" "$settings" $command
-  done < <(yq -r '.services | to_entries[] | .value as $s |
-    [.key, ($s.volumes | map(rtrimstr(":ro")) | join(";")), ($s.environment | to_entries | map("\(.key)=\(.value)") | join(";")), $s.command[]] | join(" ")' packaging/container/compose.yaml)
+  done < <(yq -r --argjson given "$given" '.services | to_entries[] | .value as $s |
+    [.key, ($s.volumes | map(rtrimstr(":ro")) | join(";")), ($s.environment | to_entries | map("\(.key)=\(.value // $given[.key])") | join(";")), $s.command[]] | join(" ")' packaging/container/compose.yaml)
+  seeded dfs1
   use dfs1 dfs2
 }
 
@@ -113,8 +124,8 @@ pod() {
     '.initContainers[0].command | map(sub("^/secret"; $secret) | sub("^/run/dfs"; $private)) | join(" ")' <<<"$spec")
   chroot --userspec="$user" / "${init[@]}"
   # shellcheck disable=SC2046 # no argument has a space
-  launch "$name" "$dns" "$mounts $(jq -r --arg name "$name" \
-    '.containers[0].env[]? | "\(.name)=\(.value // $name | sub("\\$\\(DFS_DATANODE_ID\\)"; $name))"' <<<"$spec")" \
+  launch "$name" "$dns" "$mounts $(jq -r --arg name "$name" --argjson given "$given" \
+    '.containers[0].env[]? | "\(.name)=\(.value // $given[.valueFrom.secretKeyRef.key // ""] // $name | sub("\\$\\(DFS_DATANODE_ID\\)"; $name))"' <<<"$spec")" \
     $(jq -r --arg name "$name" '.containers[0].args[] | sub("\\$\\(POD\\)"; $name)' <<<"$spec")
   probes+=$(jq -r --arg host "${address[$name]}" '.containers[0] | (.startupProbe, .livenessProbe, .readinessProbe).httpGet // empty |
     "\(.scheme // "http" | ascii_downcase)://\($host):\(.port)\(.path)"' <<<"$spec")$'\n'
@@ -138,9 +149,10 @@ kubernetes() {
 }
 
 chart() {
-  helm template store packaging/helm --namespace dfs --set replicas=4 >"$work/chart.yaml"
+  helm template store packaging/helm --namespace dfs --set replicas=4 --set init.credentialsSecret=first --set 'init.buckets={photos,logs}' >"$work/chart.yaml"
   yq -r '.data["dfs.yaml"] // empty' "$work/chart.yaml" | install -D -m 644 /dev/stdin "$work/config/dfs.yaml"
   pods "$work/chart.yaml"
+  seeded store-0
   use store-0 store-3 4
   in_container store-0 stat /s3/data >/dev/null
 }

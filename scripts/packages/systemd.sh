@@ -171,5 +171,9 @@ await inside journalctl --unit dfs --grep 'the secret file was reloaded'
 
 step "a new server"
 inside systemctl stop dfs
-inside sh -c 'rm -r /var/lib/dfs && echo FLAGS=--init > /etc/default/dfs && systemctl start dfs && . /var/lib/dfs/env && echo hello | dfs put --quiet - /s3/data/hello'
+inside sh -c 'rm -r /var/lib/dfs && echo FLAGS=--init > /etc/default/dfs'
+if inside systemctl start dfs 2>/dev/null; then fail "a second cluster was founded"; fi
+inside systemctl stop dfs
+await inside journalctl --unit dfs --grep 'a second cluster is not founded'
+inside sh -c 'rm /etc/dfs/server-started && systemctl start dfs && . /var/lib/dfs/env && echo hello | dfs put --quiet - /s3/data/hello'
 [[ ! $(inside journalctl --no-pager --unit dfs) =~ dfs-(key|token|secret)-1- ]] || fail "a credential is in the journal"

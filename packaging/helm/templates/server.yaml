@@ -70,6 +70,15 @@ spec:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: TMPDIR, value: /var/lib/dfs}
+            {{- with (.Values.init).credentialsSecret }}
+            - name: DFS_INIT_ACCESS_KEY
+              valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: accessKey}}
+            - name: DFS_INIT_SECRET_KEY
+              valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: secretKey}}
+            {{- end }}
+            {{- with (.Values.init).buckets }}
+            - {name: DFS_INIT_BUCKETS, value: {{ join "," . | quote }}}
+            {{- end }}
             # For 'kubectl exec {{ $name }}-0 -- dfs ...'.
             - {name: DFS_SECRET_FILE, value: /run/dfs/secret}
             - {name: DFS_NAMENODES, value: {{ join "," $peers | quote }}}
