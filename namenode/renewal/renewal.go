@@ -48,11 +48,10 @@ type Renewed struct {
 	Files      int             `json:"files"`
 	Chunks     int             `json:"chunks"`
 	DataNodes  int             `json:"datanodes"`
-	Member     backup.Member   `json:"member"`            // that continues
-	Removed    []backup.Member `json:"removed"`           // for good
-	Kept       string          `json:"kept,omitempty"`    // directory with the log of before
-	Created    time.Time       `json:"created"`           // of the backup; zero when that does not say
-	Servers    bool            `json:"servers,omitempty"` // the cluster is run by `dfs server`
+	Member     backup.Member   `json:"member"`         // that continues
+	Removed    []backup.Member `json:"removed"`        // for good
+	Kept       string          `json:"kept,omitempty"` // directory with the log of before
+	Created    time.Time       `json:"created"`        // of the backup; zero when that does not say
 }
 
 // renewal is a meta-dir on its way to a new history. Steps that cannot be undone
@@ -136,7 +135,6 @@ func halfDone(dir string, id dfs.NodeID, kind string) error {
 // it was before.
 func (r *renewal) renew(kind string, s *fsm.State, member fsm.Member) Renewed {
 	renewed := Renewed{ClusterID: s.ClusterID(), Member: backup.Member{ID: member.ID, URL: member.URL, RaftAddr: member.RaftAddr}}
-	renewed.Servers = s.Servers()
 	_, renewed.Chunks, _ = s.Counts()
 	renewed.Files, renewed.DataNodes = s.Files(), len(s.Nodes())
 	s.Renew(fsm.Renewal{Generation: uint64(max(time.Now().UnixMilli(), 1)), Member: member, FromBackup: kind == kindRestore})

@@ -32,6 +32,8 @@ type RestoreConfig struct {
 	Shelf    backup.Shelf // when set, File is the name of a backup there
 	RaftAddr string       // where the NameNode will be dialled; default as the backup says
 	URL      string       // likewise
+	// Cluster, when set, is the one that the backup must be of.
+	Cluster dfs.ClusterID
 
 	// Reached is told of each step that is behind; an error ends it there, as a crash
 	// would. For tests.
@@ -56,6 +58,9 @@ func Restore(ctx context.Context, config RestoreConfig) (Renewed, error) {
 	from, err := sources.read(ctx)
 	if err != nil {
 		return Renewed{}, err
+	}
+	if config.Cluster != "" && config.Cluster != from.state.ClusterID() {
+		return Renewed{}, dfs.Errorf(dfs.WrongCluster, "the backup is of cluster %s, and this machine of %s; nothing was changed", from.state.ClusterID(), config.Cluster)
 	}
 	member, err := config.member(from.members)
 	if err != nil {
@@ -141,7 +146,7 @@ func (r *renewal) checkEmpty(sources *sources) (leftovers []string, err error) {
 	if len(strange) > maxNamed {
 		strange = append(strange[:maxNamed], "...")
 	}
-	return nil, dfs.Errorf(dfs.Conflict, "%s is not empty: it holds %s; nothing was changed; choose a -meta-dir that is empty or missing", r.dir, strings.Join(strange, ", "))
+	return nil, dfs.Errorf(dfs.Conflict, "%s is not empty: it holds %s; nothing was changed; move it away, or choose a -meta-dir that is empty or missing", r.dir, strings.Join(strange, ", "))
 }
 
 // member is the NameNode as others will know it.

@@ -155,6 +155,42 @@ func TestRestoreSaysWhatIsNext(t *testing.T) {
 	}
 }
 
+// TestRenewalOfAServer: the directory says who it is, and what is printed fits a server.
+func TestRenewalOfAServer(t *testing.T) {
+	s := newCluster(t, 3, 0)
+	s.ok("mkdir", "/a")
+	backups, dir := t.TempDir(), t.TempDir()
+	older, newer := filepath.Join(backups, "dfs-b.dfsbackup"), filepath.Join(backups, "dfs-a.dfsbackup")
+	s.ok("admin", "backup", older)
+	s.ok("mkdir", "/b")
+	s.ok("admin", "backup", newer)
+	s.end()
+	expect := func(code int, says string, args ...string) {
+		t.Helper()
+		got := run(t, cli.NameNodeMain, "", args...)
+		if got.code != code || !strings.Contains(got.out+got.errors, says) || strings.Contains(got.out, "-join") {
+			t.Fatalf("%q: %+v; want exit %d and %q", args, got, code, says)
+		}
+	}
+	belongTo := func(cluster string) {
+		record := `{"format": 1, "namenode_id": "nn2", "datanode_id": "dn2", "cluster_id": "` + cluster + `"}`
+		if err := os.WriteFile(filepath.Join(dir, "server.json"), []byte(record), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect(2, "give the server's name with -id", "restore", "-dir", dir, backups)
+	expect(0, "start this server once with --peers", "restore", "-dir", t.TempDir(), "-id", "nn1", backups)
+	belongTo(strings.Repeat("0", 32))
+	expect(1, "the backup is of cluster", "restore", "-dir", dir, backups)
+	belongTo("")
+	expect(2, "belongs to the server nn2", "restore", "-dir", dir, "-id", "nn1", backups)
+	expect(2, "give only one", "restore", "-dir", dir, "-meta-dir", dir, backups)
+	expect(0, "Reading "+newer, "restore", "-dir", dir, backups)
+	expect(1, "move it away", "restore", "-dir", dir, backups)
+	expect(0, "nn2 continues alone", "recover", "-dir", dir)
+	expect(0, "systemctl start dfs", "recover", "-id", "nn2", "-meta-dir", filepath.Join(dir, "meta"))
+}
+
 func TestRenewalHelp(t *testing.T) {
 	for _, verb := range []string{"restore", "recover"} {
 		for _, help := range []string{"-help", "--help", "-h"} {

@@ -9,5 +9,5 @@
 // serverplace.go is its name and address, reinstall and removal; serverreport.go is what its heartbeats say.
 // serverdisks.go keeps track of its disks, and serverseed.go is what only a new cluster gets.
 // Each role has one loader of settings (source.go). config.go and servercheck.go use them without a start.
-// renew.go makes the meta-dir of a NameNode anew: restore and recover.
+// renew.go makes the meta-dir of a NameNode anew: restore and recover; renewserver.go has what is special on a server.
 package daemon

@@ -6,13 +6,15 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
-	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
@@ -23,30 +25,29 @@ const restoreSynopsis = `
 Create the meta-dir of a NameNode from a backup, after losing all NameNodes of a
 cluster. The NameNode started in it is the only member; others join as new ones.
 
-  dfs namenode restore -id ID -meta-dir DIR [-raft-addr HOST:PORT] [-advertise URL] FILE
+  dfs namenode restore -dir /var/lib/dfs FILE      on a server, as its user
+  dfs namenode restore -id ID -meta-dir DIR FILE   for a separate NameNode
 
-FILE is a backup, written by 'dfs admin backup' or to a backup-dir; or the
-files.json of a snapshot, with nodes.json beside it; or the directory of both.
+FILE is a backup, written by 'dfs admin backup' or to a backup-dir; or a
+backup-dir, for the newest good one there; or the files.json of a snapshot, with
+nodes.json beside it; or the directory of both.
 s3://BUCKET/PREFIX/NAME is a backup in a bucket, and s3://BUCKET/PREFIX the newest
 good one there; endpoint and key come from the usual AWS_ variables or files.
-DIR must be empty or missing. Everything in FILE is verified before anything is
-written. No NameNode of the cluster may be running.
-
-For a server, ID is its name and DIR is /var/lib/dfs/meta; run this as the user dfs.`
+The meta-dir must be empty or missing. Everything in FILE is verified before anything
+is written. No NameNode of the cluster may be running.`
 
 const recoverSynopsis = `
 Make a NameNode the only member of its Raft group, when the majority is permanently
 lost and its own meta-dir is intact. Choose the one with the newest state: -others
 compares them. Stop it first.
 
-  dfs namenode recover -id ID -meta-dir DIR [-others DIR_OR_RAFT_ADDR,...]
+  dfs namenode recover -dir /var/lib/dfs      on a server, as its user
+  dfs namenode recover -id ID -meta-dir DIR   for a separate NameNode
 
 Changes that the lost NameNodes acknowledged after this one's last log entry are
 lost. All of its own entries take effect, including those that may not have been
 committed. The old log is kept beside the new one. If recovery is interrupted, run
-it again.
-
-For a server, ID is its name and DIR is /var/lib/dfs/meta; run this as the user dfs.`
+it again.`
 
 // parseRenewal reads the flags of restore or recover, and returns its
 // arguments, which may stand before, between or behind them.
@@ -79,10 +80,12 @@ func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, 
 func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	var config renewal.RestoreConfig
 	var reach bucket.Options
-	var id string
+	var target renewalTarget
+	defer target.close()
 	f := flag.NewFlagSet("namenode restore", flag.ContinueOnError)
-	f.StringVar(&id, "id", "", "`ID` of the NameNode; preferably one that is in the backup")
-	f.StringVar(&config.MetaDir, "meta-dir", "", "`directory` to create")
+	f.StringVar(&target.dir, "dir", "", "`directory` of a server, in place of -id and -meta-dir")
+	f.StringVar(&target.id, "id", "", "`ID` of the NameNode; preferably one that is in the backup")
+	f.StringVar(&target.metaDir, "meta-dir", "", "`directory` to create")
 	f.StringVar(&config.RaftAddr, "raft-addr", "", "`host:port` at which other NameNodes will reach it (default: from the backup)")
 	f.StringVar(&config.URL, "advertise", "", "base `URL` at which others will reach it (default: from the backup)")
 	f.BoolVar(&reach.AllowLinkLocal, "allow-link-local", false, "for a bucket: ask the instance metadata service for the role of the machine")
@@ -90,20 +93,18 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return unlessHelp(err)
 	}
-	if err := checkRenewal(id, config.MetaDir); err != nil {
+	if err := target.open(); err != nil {
 		return err
 	}
 	if err := checkAddresses(config.RaftAddr, config.URL); err != nil {
 		return err
 	}
-	config.ID, config.File = dfs.NodeID(id), rest[0]
-	if bucket.IsURL(config.File) {
-		shelf, name, err := reach.Find(ctx, config.File)
-		if err != nil {
-			return err
-		}
-		config.Shelf, config.File = shelf, name
-		fmt.Fprintf(*c.Stdout, "Reading %s\n", dfs.Printable(shelf.URL(name)))
+	config.ID, config.MetaDir, config.File = dfs.NodeID(target.id), target.metaDir, rest[0]
+	if target.record != nil {
+		config.Cluster = target.record.ClusterID
+	}
+	if err := c.chooseBackup(ctx, &config, reach); err != nil {
+		return err
 	}
 	renewed, err := renewal.Restore(ctx, config)
 	if err != nil {
@@ -115,15 +116,43 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	}
 	fmt.Fprintf(*c.Stdout, "%s holds cluster %s as of log index %d (%s): %d files, %d chunks, %d DataNodes. Its generation is %d.\nChanges acknowledged after that are lost.\n",
 		config.MetaDir, renewed.ClusterID, renewed.Index, made, renewed.Files, renewed.Chunks, renewed.DataNodes, renewed.Generation)
-	return c.printNext(config.MetaDir, renewed)
+	return c.printNext(&target, renewed)
+}
+
+// chooseBackup finds the backup that is meant, if config.File is a bucket or a directory of backups.
+func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfig, reach bucket.Options) error {
+	if bucket.IsURL(config.File) {
+		shelf, name, err := reach.Find(ctx, config.File)
+		if err != nil {
+			return err
+		}
+		config.Shelf, config.File = shelf, name
+		fmt.Fprintf(*c.Stdout, "Reading %s\n", dfs.Printable(shelf.URL(name)))
+		return nil
+	}
+	entries, _ := os.ReadDir(config.File) // Restore explains what cannot be read
+	hasBackups := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return backup.IsName(e.Name()) })
+	hasSnapshot := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == snapshot.Files })
+	if !hasBackups || hasSnapshot {
+		return nil
+	}
+	name, err := backup.Latest(ctx, backup.Directory(config.File))
+	if err != nil {
+		return fmt.Errorf("%s: %w", config.File, err)
+	}
+	config.File = filepath.Join(config.File, name)
+	fmt.Fprintf(*c.Stdout, "Reading %s\n", dfs.Printable(config.File))
+	return nil
 }
 
 func (c *Console) recoverNameNode(ctx context.Context, args []string) error {
 	var config renewal.RecoverConfig
-	var id string
+	var target renewalTarget
+	defer target.close()
 	f := flag.NewFlagSet("namenode recover", flag.ContinueOnError)
-	f.StringVar(&id, "id", "", "`ID` of the NameNode")
-	f.StringVar(&config.MetaDir, "meta-dir", "", "its `directory`")
+	f.StringVar(&target.dir, "dir", "", "`directory` of a server, in place of -id and -meta-dir")
+	f.StringVar(&target.id, "id", "", "`ID` of the NameNode")
+	f.StringVar(&target.metaDir, "meta-dir", "", "its `directory`")
 	f.Func("others", "comma-separated `list` of the meta-dirs or Raft addresses of other NameNodes; none of them may have a newer log", func(list string) error {
 		others := arguments.SplitList(list)
 		if len(others) == 0 {
@@ -135,17 +164,17 @@ func (c *Console) recoverNameNode(ctx context.Context, args []string) error {
 	if _, err := c.parseRenewal(f, recoverSynopsis, args, 0); err != nil {
 		return unlessHelp(err)
 	}
-	if err := checkRenewal(id, config.MetaDir); err != nil {
+	if err := target.open(); err != nil {
 		return err
 	}
-	config.ID = dfs.NodeID(id)
+	config.ID, config.MetaDir = dfs.NodeID(target.id), target.metaDir
 	renewed, err := renewal.Recover(ctx, config)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(*c.Stdout, "%s continues alone from log index %d of cluster %s: %d files, %d chunks, %d DataNodes. Its generation is %d.\nChanges acknowledged after that index are lost. The old log is in %s/%s.\n",
-		id, renewed.Index, renewed.ClusterID, renewed.Files, renewed.Chunks, renewed.DataNodes, renewed.Generation, config.MetaDir, renewed.Kept)
-	return c.printNext(config.MetaDir, renewed)
+		config.ID, renewed.Index, renewed.ClusterID, renewed.Files, renewed.Chunks, renewed.DataNodes, renewed.Generation, config.MetaDir, renewed.Kept)
+	return c.printNext(&target, renewed)
 }
 
 func unlessHelp(err error) error {
@@ -153,16 +182,6 @@ func unlessHelp(err error) error {
 		return nil
 	}
 	return err
-}
-
-func checkRenewal(id, metaDir string) error {
-	if id == "" || metaDir == "" {
-		return arguments.Errorf("-id and -meta-dir are required; see -help")
-	}
-	if _, err := dfs.ParseNodeID(id); err != nil {
-		return arguments.Errorf("-id: %s", err)
-	}
-	return nil
 }
 
 func checkAddresses(raftAddr, url string) error {
@@ -179,46 +198,41 @@ func checkAddresses(raftAddr, url string) error {
 	return nil
 }
 
-// printNext says what is to be done after a restore or a recovery.
-func (c *Console) printNext(metaDir string, renewed renewal.Renewed) error {
-	start, rejoin := nextForDaemons(metaDir, renewed)
-	if renewed.Servers && filepath.Base(metaDir) == serverdir.Meta {
-		start, rejoin = nextForServers(metaDir, renewed)
-	}
-	text := "\nNext:\n" + start + `  3. 'dfs fsck' lists files whose chunks are gone, and counts the retained chunks, which
+const checkChunksStep = `  3. 'dfs fsck' lists files whose chunks are gone, and counts the retained chunks, which
      may belong to later files. 'dfs admin kept' lists those; they are not deleted automatically.
 `
-	if len(renewed.Removed) > 0 {
-		text += fmt.Sprintf("  4. %s removed permanently: their meta-dirs hold the abandoned history.\n%s", removedText(renewed.Removed), rejoin)
+
+// printNext says what is to be done after a restore or a recovery.
+func (c *Console) printNext(target *renewalTarget, renewed renewal.Renewed) error {
+	next := target.nextForDaemon
+	if target.server != nil {
+		next = target.nextForServer
 	}
-	text += "In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:\ncheck 'dfs admin key ls' and 'dfs admin secure status'.\n"
-	_, err := io.WriteString(*c.Stdout, text)
+	_, err := io.WriteString(*c.Stdout, next(renewed)+`In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:
+check 'dfs admin key ls' and 'dfs admin secure status'.
+`)
 	return err
 }
 
-// nextForServers returns the first two steps, and how the other NameNodes come back.
-func nextForServers(metaDir string, renewed renewal.Renewed) (start, rejoin string) {
-	start = fmt.Sprintf(`  1. Start this server with 'systemctl start dfs'. %s is the only NameNode.
-     If %s has lost its other files too, docs/runbooks/recovery.md says what the first start needs.
-  2. Start the servers that had no NameNode, if they are not running: they report their chunks.
-`, renewed.Member.ID, filepath.Dir(metaDir))
-	rejoin = `     On each of those servers, move the directory meta away and start it: it joins again by itself.
-     For one that is lost, add a machine, and run 'dfs admin server remove NAME'.
-`
-	return start, rejoin
-}
-
-// nextForDaemons is nextForServers for separate daemons.
-func nextForDaemons(metaDir string, renewed renewal.Renewed) (start, rejoin string) {
+func (t *renewalTarget) nextForDaemon(renewed renewal.Renewed) string {
 	own := renewed.Member
-	start = fmt.Sprintf(`  1. Start %s with its usual command line, with -id %s and -meta-dir %s: it is the only member, whatever -peers says.
+	var b strings.Builder
+	fmt.Fprintf(&b, `
+Next:
+  1. Start %s with its usual command line, with -id %s and -meta-dir %s: it is the only member, whatever -peers says.
   2. Start the DataNodes, if they are not running: they report their chunks.
-`, own.ID, own.ID, metaDir)
-	rejoin = "     Keep those or move them away, and start each NameNode with an empty -meta-dir:\n"
-	for _, m := range renewed.Removed {
-		rejoin += fmt.Sprintf("       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
+`, own.ID, own.ID, t.metaDir)
+	b.WriteString(checkChunksStep)
+	if len(renewed.Removed) > 0 {
+		fmt.Fprintf(&b, `  4. %s removed permanently: their meta-dirs hold the abandoned history.
+     Keep those or move them away, and start each NameNode with an empty -meta-dir:
+`, removedText(renewed.Removed))
+		for _, m := range renewed.Removed {
+			fmt.Fprintf(&b, "       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
+		}
+		b.WriteString("     With 'dfs server', move its directory meta away and start it: it joins again by itself.\n")
 	}
-	return start, rejoin
+	return b.String()
 }
 
 func removedText(members []backup.Member) string {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
@@ -47,6 +49,12 @@ type Record struct {
 	Dropped []string `json:"dropped_data_dirs,omitempty"`
 	Backups bool     `json:"backups,omitempty"` // namespace backups go to backups/ by default
 	Settings
+}
+
+// Exists tells whether a directory is that of a server.
+func Exists(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, recordFile))
+	return err == nil
 }
 
 // Load returns the record, nil if the directory has none.

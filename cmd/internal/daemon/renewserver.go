@@ -1,0 +1,96 @@
+package daemon
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/renewal"
+)
+
+// renewalTarget is the NameNode that restore or recover works on.
+type renewalTarget struct {
+	id, metaDir, dir string // the flags
+
+	server *serverdir.Dir    // locked; nil for a separate daemon
+	record *serverdir.Record // nil also for a server that has lost its directory
+}
+
+// open checks the flags. For a server it locks the directory, and fills in what follows from it.
+func (t *renewalTarget) open() error {
+	if t.dir != "" && t.metaDir != "" {
+		return arguments.Errorf("-dir is for a server and -meta-dir for a separate NameNode; give only one")
+	}
+	if t.dir == "" && (t.id == "" || t.metaDir == "") {
+		return arguments.Errorf("-dir is required, or -id and -meta-dir for a separate NameNode; see -help")
+	}
+	if err := checkEach("-id", dfs.ParseNodeID, t.id); err != nil {
+		return err
+	}
+	if t.dir == "" {
+		t.dir = serverOf(t.metaDir)
+	}
+	if t.dir == "" {
+		return nil
+	}
+	server, err := serverdir.Open(t.dir, false)
+	if err != nil {
+		return err
+	}
+	t.server = server
+	t.metaDir = server.File(serverdir.Meta)
+	if t.record, err = server.Load(); err != nil {
+		return err
+	}
+	switch {
+	case t.record == nil && t.id == "":
+		return arguments.Errorf("%s is not the directory of a server; if that is lost, give the server's name with -id", server.Path)
+	case t.record == nil:
+	case t.id == "":
+		t.id = string(t.record.NameNodeID)
+	case t.id != string(t.record.NameNodeID):
+		return arguments.Errorf("%s belongs to the server %s, not %s; leave -id out", server.Path, t.record.NameNodeID, t.id)
+	}
+	return nil
+}
+
+func (t *renewalTarget) close() {
+	if t.server != nil {
+		_ = t.server.Close() // it was only locked
+	}
+}
+
+// serverOf returns the directory of the server that has a meta-dir, "" if it is of none.
+func serverOf(metaDir string) string {
+	dir, name := filepath.Split(filepath.Clean(metaDir))
+	dir = filepath.Clean(dir)
+	if name != serverdir.Meta || !serverdir.Exists(dir) {
+		return ""
+	}
+	return dir
+}
+
+// nextForServer says what is to be done after a restore or a recovery.
+func (t *renewalTarget) nextForServer(renewed renewal.Renewed) string {
+	var b strings.Builder
+	b.WriteString("\nNext, as docs/runbooks/recovery.md describes:\n")
+	if t.record != nil {
+		b.WriteString("  1. Start this server: 'systemctl start dfs'. It has the only NameNode.\n")
+	} else {
+		fmt.Fprintf(&b, "  1. Put the secret into %s, and start this server once with --peers %s\n     and a --data-dir for each of its disks. It has the only NameNode.\n",
+			t.server.File(serverdir.Secret), strings.TrimPrefix(renewed.Member.URL, "https://"))
+	}
+	if len(renewed.Removed) == 0 {
+		b.WriteString("  2. Start the other servers, if there are any: they report their chunks.\n")
+	} else {
+		fmt.Fprintf(&b, `  2. %s removed from the Raft group. On a server that still has its chunks, stop it,
+     move %s away, and start it: it joins again by itself.
+     For a machine that is gone, add another, and run 'dfs admin server remove NAME'.
+`, removedText(renewed.Removed), t.metaDir)
+	}
+	b.WriteString(checkChunksStep)
+	return b.String()
+}
