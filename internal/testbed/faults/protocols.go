@@ -110,6 +110,12 @@ func (n *node) servesGateways() bool {
 // SIGKILL and removes the mount, as the end of the test does. It needs root and FUSE.
 func (b *Bed) Mount(key string, flags ...string) (dir string, kill func()) {
 	b.t.Helper()
+	return b.MountWith(b.binary, key, flags...)
+}
+
+// MountWith is Mount with another dfs, such as an Earlier one.
+func (b *Bed) MountWith(binary, key string, flags ...string) (dir string, kill func()) {
+	b.t.Helper()
 	if err := unix.Access("/dev/fuse", unix.W_OK); err != nil || os.Getuid() != 0 {
 		b.t.Skip("a mount needs root and /dev/fuse")
 	}
@@ -125,7 +131,7 @@ func (b *Bed) Mount(key string, flags ...string) (dir string, kill func()) {
 	}
 	defer log.Close() // the process has its own descriptor
 	cmd := b.CommandAs(key, append([]string{"mount", dir, "--foreground"}, flags...)...)
-	cmd.Stderr = log
+	cmd.Path, cmd.Stderr = binary, log
 	if err := cmd.Start(); err != nil {
 		b.t.Fatal(err)
 	}
