@@ -342,11 +342,15 @@ launch() {
 launch_server() {
   local variables=() role word name
   command=$(sed -n 's/^ExecStart=//p' "$root/packaging/systemd/dfs.service")
-  flags=$(cat "$work/$host/etc/default/dfs" 2>/dev/null || true) # the unit does not need the file
+  flags=""
+  if [[ -e $work/$host/etc/default/dfs ]]; then # the unit does not need the file
+    flags=$(sed -n 's/--advertise host[1-9]/--advertise localhost/; /^FLAGS=/p' "$work/$host/etc/default/dfs")
+    mapfile -t variables < <(sed -n '/^FLAGS=/d; /^[A-Z]/p' "$work/$host/etc/default/dfs")
+  fi
   translate "/usr/local/bin/${command/\$FLAGS/${flags#FLAGS=}}"
   command=$translated
-  if [[ $flags != *--peers* && ! -e $work/$host/var/lib/dfs/server.json ]]; then
-    [[ $flags == *--advertise* ]] || command+=" --advertise localhost"
+  if [[ ! -e $work/$host/var/lib/dfs/server.json ]]; then
+    [[ $flags == *--advertise* || $flags == *--peers* ]] || command+=" --advertise localhost"
     [[ $flags == *--id* ]] || command+=" --id $host"
   fi
   if [[ ${clocks[$host]:-} ]]; then variables+=("DFS_TEST_CLOCK_OFFSET=${clocks[$host]}"); fi
@@ -521,8 +525,10 @@ earlier_version() {
   } 4>"$installed.lock"
 }
 
-# start_minio runs a MinIO on host6, and points the AWS_ variables at it. Without one, the drill is skipped.
+# start_minio FILE runs a MinIO on host6, points the AWS_ variables at it, and writes them into the file.
+# Without one, the drill is skipped.
 start_minio() {
+  local name
   command -v minio >/dev/null || { say "SKIPPED: minio is not installed; conda-forge has it as minio-server" && exit 0; }
   port host6 9000
   unset AWS_CA_BUNDLE AWS_PROFILE AWS_SESSION_TOKEN
@@ -530,6 +536,7 @@ start_minio() {
   MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY MINIO_BROWSER=off MINIO_UPDATE=off HOME=$work/host6 \
     minio server --quiet --address "127.0.0.1:$port" "$work/host6/minio" </dev/null >>"$work/host6/minio.log" 2>&1 &
   running[host6/minio]=$!
+  for name in AWS_{ENDPOINT_URL,ACCESS_KEY_ID,SECRET_ACCESS_KEY,REGION}; do echo "export $name=${!name}"; done >"$1"
   until_true "MinIO does not get ready" curl -sf -o /dev/null "$AWS_ENDPOINT_URL/minio/health/cluster"
 }
 
@@ -635,7 +642,7 @@ all_there() {
 
 # back_up takes a backup under load, and lets the load write more.
 back_up() {
-  cp stored before-backup
+  awk 'FILENAME == "lost" { lost[$1]; next } !($2 in lost)' lost stored >before-backup
   dfs admin backup backup/dfs.dfsbackup
   more 6
 }

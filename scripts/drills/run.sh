@@ -8,7 +8,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 pages=(docs/operations.md docs/runbooks/*.md docs/security.md)
-few=(daemons/become-servers daemons/replace-namenode daemons/upgrade)
+few=(daemons/become-servers daemons/replace-namenode daemons/replace-datanode)
 
 fail() { echo "drills: $*" >&2; exit 1; }
 
