@@ -74,7 +74,7 @@ func (f *Flights) view() []placement.Node {
 				Serving:  node.Service == fsm.InService,
 				Writable: node.Writable && node.URL != "",
 				Free:     node.Free,
-				InFlight: f.inFlight[node.Num].kept(node.Free) + copying[node.Num],
+				InFlight: f.inFlight[node.Num].kept(node.Free, copying[node.Num]),
 			})
 		}
 	})
@@ -88,9 +88,10 @@ type flight struct{ moving, idle int64 }
 // kept returns how much of the free room of a DataNode is kept for what is on its way.
 // Whoever only says that something will come gets no more than a quarter of it, and
 // all together no more than three, so that nobody who begins an upload can keep all
-// others out.
-func (f flight) kept(free int64) int64 {
-	return min(f.moving+min(f.idle, free/4), free/4*3)
+// others out. These are shares of what the leader's copies leave.
+func (f flight) kept(free, copying int64) int64 {
+	free = max(0, free-copying)
+	return copying + min(f.moving+min(f.idle, free/4), free/4*3)
 }
 
 // refresh counts anew what is on its way to each DataNode.

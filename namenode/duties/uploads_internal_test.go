@@ -85,8 +85,11 @@ func TestKeptRoom(t *testing.T) {
 		{1 << 40, 1 << 40, 1000, 750},
 		{10, 10, 0, 0},
 	} {
-		if got := (flight{test.moving, test.idle}).kept(test.free); got != test.want {
+		if got := (flight{test.moving, test.idle}).kept(test.free, 0); got != test.want {
 			t.Errorf("%+v: %d", test, got)
+		}
+		if got := (flight{test.moving, test.idle}).kept(test.free+5000, 5000); got != test.want+5000 {
+			t.Errorf("%+v beside copies: %d", test, got)
 		}
 	}
 	if got := (flight{}).with(true, 3).with(false, 5).with(true, 7); got != (flight{10, 5}) {
