@@ -45,8 +45,8 @@ type serverRollout struct {
 	inPool   []string
 
 	s3Rounds, mountRounds atomic.Int64
-	// A mount reserves 16 MiB for a file over 64 KiB. That is more than the tenth that raising leaves free here.
-	mountLimit atomic.Int64
+	// A file over 64 KiB reserves up to four whole chunks: more than the tenth that raising leaves free here.
+	onlySmall atomic.Bool
 }
 
 // TestServersAreUpgradedUnderLoad follows the runbook from the release before, with a mount of that
@@ -69,7 +69,7 @@ func TestServersAreUpgradedUnderLoad(t *testing.T) {
 	if raised := r.raised(movedFiles); raised != 0 {
 		t.Fatalf("%d files were raised before finalizing", raised)
 	}
-	r.mountLimit.Store(32 << 10)
+	r.onlySmall.Store(true)
 	r.loadGoesOn()
 	r.b.WaitUntil("the upgrade is finalized", func() bool {
 		status, err := operator.Finalize(t.Context())
@@ -113,7 +113,6 @@ func newServerRollout(t *testing.T, old string) *serverRollout {
 	for _, id := range b.Servers() {
 		r.s3[id] = gateways.NewS3(b.S3URL(id), "load", key).Over(b.GatewayClient())
 	}
-	r.mountLimit.Store(movedSize)
 	r.mount, _ = b.MountWith(old, key)
 	return r
 }
@@ -202,6 +201,9 @@ func (r *serverRollout) startLoad() (stop func()) {
 		for ctx.Err() == nil {
 			number := int(rounds.Load())
 			size := [...]int{104, 4 << 10, 80 << 10, 1 << 10}[number%4]
+			if r.onlySmall.Load() {
+				size = min(size, 1<<10)
+			}
 			if err := round(number, numbered(number, size)); err != nil {
 				r.t.Errorf("round %d through %s: %v", number, name, err)
 				return
@@ -249,7 +251,6 @@ func (r *serverRollout) s3Round(number int, content []byte) error {
 
 // mountRound replaces a file as an editor does, and reads it through S3.
 func (r *serverRollout) mountRound(number int, content []byte) error {
-	content = content[:min(len(content), int(r.mountLimit.Load()))]
 	name := fmt.Sprintf("mount-%d", number%8)
 	path := filepath.Join(r.mount, "s3/data", name)
 	file, err := os.Create(path + ".new")

@@ -95,7 +95,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"namenode -memory 1MiB", "-memory"},
 		{"namenode -memory=", "128MiB or more"},
 		{"namenode -backup-interval -1s", "-backup-interval"},
-		{"namenode -meta-dir /x -backup-dir /x/b", "-backup-dir outside"},
+		{"namenode -meta-dir /x -backup-dir /x/b", "backup-dir outside"},
 		{"namenode -balance=x", "-balance"},
 		{"namenode -finalize-after -2h", "-finalize-after cannot be -2h"},
 		{"upload --chunk-size 4XB a b", "4MiB"},
