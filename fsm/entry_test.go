@@ -99,6 +99,7 @@ func everyCommand(t testing.TB) []Command {
 		&ScheduleSnapshots{path(t, "/a"), dfs.Schedule{Seconds: 3600, Keep: 24, KeepDaily: 7}},
 		&ReportOffsite{path(t, "/a"), "s3://b/ü", 3600, "p", 1 << 40, true},
 		&TrashExpendable{Path: path(t, "/a")}, &TrashExpendable{path(t, "/a"), path(t, "/b"), dfs.Condition{Version: 7}},
+		&EncryptTraffic{},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, slices.Concat(editCommands(t), storageCommands(t), mountCommands(t), namespaceCommands(t), anchoredCommands(t), accessCommands(t), archiveCommands(t))...)
 }

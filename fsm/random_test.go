@@ -227,6 +227,9 @@ func (d *driver) access(s *State) Command {
 	if s.level >= GrantsLevel {
 		all = append(all, &AddToken{name, s.clock + 1}, &RemoveToken{name}, &MarkServers{})
 	}
+	if s.level >= 8 {
+		all = append(all, &EncryptTraffic{})
+	}
 	return all[d.rng.IntN(len(all))]
 }
 

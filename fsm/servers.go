@@ -44,6 +44,18 @@ func (*MarkServers) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
+// EncryptTraffic has DataNodes serve chunks only over TLS. It cannot be undone.
+type EncryptTraffic struct{}
+
+func (*EncryptTraffic) code(*codec.Coder) {}
+
+func (*EncryptTraffic) apply(tx *transaction) (Result, error) {
+	return tx.setPolicy(tx.policy.Encrypt(), nil)
+}
+
+// EncryptsTraffic tells whether chunks travel only over TLS.
+func (s *State) EncryptsTraffic() bool { return s.policy.Encrypted }
+
 // Servers tells whether the cluster is run by 'dfs server'.
 func (s *State) Servers() bool { return s.store.Nodes.Servers }
 

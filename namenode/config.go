@@ -40,6 +40,8 @@ type Config struct {
 	// Server says that this NameNode is part of 'dfs server'. Once it has led, the cluster stores
 	// files also while it has a single DataNode.
 	Server bool
+	// EncryptTraffic has this NameNode, once it leads, require TLS of all DataNodes for good.
+	EncryptTraffic bool
 
 	Timing            cluster.Timing
 	SnapshotThreshold uint64 // log entries; default: by the size of the last snapshot
@@ -219,6 +221,8 @@ func (c *Config) checkSecretFile() error {
 	case (c.CertFile == "") != (c.KeyFile == ""):
 		return dfs.Errorf(dfs.Invalid, "-tls-cert and -tls-key must be given together")
 	case c.SecretFile != "":
+	case c.EncryptTraffic:
+		return dfs.Errorf(dfs.Invalid, "chunk traffic can be encrypted only in a cluster with a secret")
 	case c.CertFile != "":
 		return dfs.Errorf(dfs.Invalid, "-tls-cert needs -secret-file: without a secret a NameNode serves no TLS")
 	case c.AdoptSecret:

@@ -87,6 +87,9 @@ func (l *leadership) run(tasks *errgroup.Group) {
 	if l.n.config.Server {
 		look(time.Second, l.markServers)
 	}
+	if l.n.config.EncryptTraffic {
+		look(time.Second, l.encryptTraffic)
+	}
 }
 
 // markServers notes in the state that the cluster is run by 'dfs server', once its level allows.
@@ -97,6 +100,17 @@ func (l *leadership) markServers() {
 	}
 	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {
 		l.n.logger.Debug("the cluster is marked as one of servers later", "error", err)
+	}
+}
+
+// encryptTraffic notes in the state that chunks travel only over TLS, once its level allows.
+func (l *leadership) encryptTraffic() {
+	command := new(fsm.EncryptTraffic)
+	if l.n.machine.Policy().Encrypted || l.n.proposals.Permitted(command) != nil {
+		return
+	}
+	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {
+		l.n.logger.Debug("encrypted traffic is required later", "error", err)
 	}
 }
 

@@ -143,6 +143,8 @@ type Security struct {
 	NameNodes []GuardedMember `json:"namenodes"`
 	DataNodes []GuardedNode   `json:"datanodes"`
 	CA        string          `json:"ca,omitempty"` // the root certificates of the secrets, in PEM; "" before 0.7.0
+
+	EncryptTraffic bool `json:"encrypt_traffic,omitempty"` // chunks travel only over TLS
 }
 
 // GuardedMember says how a NameNode guards itself.

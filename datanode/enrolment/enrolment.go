@@ -47,6 +47,7 @@ type Enrolment struct {
 	failures *prometheus.CounterVec
 	party    atomic.Pointer[credential.Party]
 	keys     atomic.Pointer[keys]
+	tlsOnly  atomic.Bool // it need not be kept: no ticket counts before the enrolment that tells it
 
 	trust   dfs.Trust
 	stamp   string // "" when it has to enrol
@@ -162,6 +163,7 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	e.trust.Required, e.trust.Believed = e.trust.Required || reply.Required, reply.Believed
 	// A cluster that was restored may have forgotten what it has dropped.
 	e.trust.Dropped = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.trust.Dropped, reply.Dropped))))
+	e.tlsOnly.Store(reply.EncryptTraffic)
 	e.keys.Store(&keys{ticket.Ring{Keys: ring, Epoch: reply.Epoch}, time.Now()})
 	e.show(chain)
 	e.stamp = reply.Stamp
@@ -212,6 +214,10 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	case dfs.ModeLocal:
 		return Pass{}, e.count("not_local", edge.CheckLocal(r, e.config.Hosts))
 	}
+	diagnosis := (*route == protocol.Metrics || *route == protocol.Profile) && edge.CheckLocal(r, e.config.Hosts) == nil
+	if r.TLS == nil && e.tlsOnly.Load() && route.Permission != protocol.Public && !diagnosis {
+		return Pass{}, e.count("no_tls", dfs.Errorf(dfs.Unauthenticated, "this cluster encrypts its chunk traffic: use https://"))
+	}
 	var chunk dfs.ChunkID
 	if text := r.PathValue("id"); text != "" {
 		chunk, _ = dfs.ParseChunkID(text) // no ticket is for what is no ID
@@ -224,7 +230,7 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 		return Pass{Signature: signature}, e.count("bad_ticket", err)
 	case mode == dfs.ModeMixed:
 		return Pass{}, e.admitOpenly(r, route)
-	case route.Permission == protocol.Public, (*route == protocol.Metrics || *route == protocol.Profile) && edge.CheckLocal(r, e.config.Hosts) == nil:
+	case route.Permission == protocol.Public, diagnosis:
 		return Pass{Stranger: true}, nil
 	}
 	return Pass{}, e.count("no_credentials", err)

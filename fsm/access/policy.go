@@ -16,11 +16,12 @@ const (
 // Policy is how a cluster is secured. A Policy never changes: its methods return a new one,
 // so a NameNode can use it without a lock, and sees a change by the pointer.
 type Policy struct {
-	Required bool     // nobody is served without credentials
-	Epoch    uint64   // of tickets
-	Secrets  []Secret // all that the cluster has had; the last is in use
-	Nodes    []Enrolment
-	Tokens   []Token // they yield the secret, so each step of a rotation ends them
+	Required  bool     // nobody is served without credentials
+	Encrypted bool     // chunks travel only over TLS
+	Epoch     uint64   // of tickets
+	Secrets   []Secret // all that the cluster has had; the last is in use
+	Nodes     []Enrolment
+	Tokens    []Token // they yield the secret, so each step of a rotation ends them
 }
 
 // Secret is what everybody may know of a secret of the cluster.
@@ -154,5 +155,12 @@ func (p *Policy) Advance(epoch uint64) *Policy {
 func (p *Policy) Require() *Policy {
 	next := *p
 	next.Required = true
+	return &next
+}
+
+// Encrypt returns the policy under which chunks travel only over TLS.
+func (p *Policy) Encrypt() *Policy {
+	next := *p
+	next.Encrypted = true
 	return &next
 }

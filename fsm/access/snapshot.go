@@ -12,6 +12,7 @@ import (
 // them into a policy that is new.
 func (p *Policy) CodeHeader(x *document.Coder) {
 	document.SomeBool(x, "secured", &p.Required)
+	document.SomeBool(x, "encrypted", &p.Encrypted)
 	document.SomeNumber(x, "epoch", &p.Epoch, math.MaxUint64)
 }
 

@@ -73,6 +73,8 @@ type EnrollReply struct {
 	Required bool              `json:"required"`
 	Believed []dfs.Fingerprint `json:"believed" dfs:"max=4"`
 	Dropped  []dfs.Fingerprint `json:"dropped,omitempty" dfs:"max=256"`
+
+	EncryptTraffic bool `json:"encrypt_traffic,omitempty"` // it is to refuse requests without TLS
 }
 
 // NodeKeyRequest is the body of POST /nodes/allow and POST /nodes/revoke.
@@ -95,6 +97,8 @@ type SecurityReply struct {
 	NameNodes []GuardedMember `json:"namenodes"`
 	DataNodes []GuardedNode   `json:"datanodes"`
 	CA        string          `json:"ca,omitempty"` // the root certificates of the secrets, in PEM
+
+	EncryptTraffic bool `json:"encrypt_traffic,omitempty"` // chunks travel only over TLS
 }
 
 // GuardedMember says how a NameNode guards itself. It answers GET /cluster/security/member.

@@ -83,7 +83,7 @@ func (g *Guard) follow(last *Keyring, file credential.Secrets) (*Keyring, error)
 		return nil, err
 	}
 	k.Mint = k.newMint()
-	stamp := sha256.Sum256(fmt.Append(nil, k.Policy.Epoch, k.Policy.Required, believed))
+	stamp := sha256.Sum256(fmt.Append(nil, k.Policy.Epoch, k.Policy.Required, k.Policy.Encrypted, believed))
 	k.Stamp = hex.EncodeToString(stamp[:8])
 	return k, nil
 }

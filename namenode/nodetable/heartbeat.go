@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -29,7 +30,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
-	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request), t.checkLevel(&request)); err != nil {
+	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request), t.checkLevel(&request), t.checkEncrypted(request.URL)); err != nil {
 		return calls.Reply{}, err
 	}
 	num, err := t.registered(c.Context(), l, &request)
@@ -84,6 +85,16 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		answer.Stamp = t.Stamp(request.ID, request.Stamp)
 	}
 	return calls.OK(answer), nil
+}
+
+// checkEncrypted refuses an address to which clients would send chunks in the clear.
+func (t *Table) checkEncrypted(url string) error {
+	var required bool
+	t.State.Read(func(s *fsm.State) { required = s.EncryptsTraffic() })
+	if address, plain := strings.CutPrefix(url, "http://"); required && plain {
+		return dfs.Errorf(dfs.Conflict, "this cluster encrypts its chunk traffic, so a DataNode cannot be at %s; set its -self to https://%s", url, address)
+	}
+	return nil
 }
 
 func checkHeartbeat(request *protocol.HeartbeatRequest) (err error) {

@@ -1,6 +1,7 @@
 package nodetable
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -138,7 +139,7 @@ func (t *Table) Readdress(ctx context.Context, request *protocol.ReaddressReques
 	if err != nil {
 		return err
 	}
-	if err := l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-self": request.URL}); err != nil {
+	if err := cmp.Or(t.checkEncrypted(request.URL), l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-self": request.URL})); err != nil {
 		return err
 	}
 	s := contacts.Subject{URL: request.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}}

@@ -29,7 +29,7 @@ func (s *Security) getSecurity(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	k := s.Guard.Keyring()
-	reply := protocol.SecurityReply{Required: k.Policy.Required, Secret: k.Policy.InUse(), NameNodes: members, DataNodes: s.describeNodes(k.Policy)}
+	reply := protocol.SecurityReply{Required: k.Policy.Required, Secret: k.Policy.InUse(), NameNodes: members, DataNodes: s.describeNodes(k.Policy), EncryptTraffic: k.Policy.Encrypted}
 	for _, secret := range k.Issuer.Secrets {
 		root, err := secret.Endorse(secret)
 		if err != nil {

@@ -49,6 +49,7 @@ type Cluster struct {
 	admin.Group // without a Leader if there is none, and then nothing else is known
 	DataNodes   []admin.Node
 	Enrolled    []string // IDs that DataNodes have used
+	Encrypted   bool     // its chunk traffic is
 
 	access client.Config
 }
@@ -79,6 +80,7 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	if err != nil {
 		return nil, err
 	}
+	cluster.Encrypted = security.EncryptTraffic
 	for _, node := range security.DataNodes {
 		cluster.Enrolled = append(cluster.Enrolled, node.ID)
 	}

@@ -142,6 +142,9 @@ func printSecurity(run *verb.Run, security admin.Security) error {
 			notes = append(notes, fmt.Sprintf("key %s is waiting for approval as %s: dfs admin node allow %[2]s --key %[1]s", short(key), n.ID))
 		}
 	}
+	if security.EncryptTraffic {
+		notes = append(notes, "Chunk traffic is encrypted: DataNodes refuse plain HTTP.")
+	}
 	if security.Required {
 		verdict = "This cluster is secured, with secret " + short(security.Secret) + "."
 	}
