@@ -2,7 +2,6 @@ package namenode
 
 import (
 	"net/http"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -39,7 +38,7 @@ func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.
 
 // Admit judges who has made a request, and counts and audits a refusal, as for any call.
 func (s Site) Admit(r *http.Request) error {
-	route := protocol.Route{Method: r.Method, Pattern: pagePrefix, Permission: protocol.Known, Rule: protocol.AnyNode}
+	route := protocol.Route{Method: r.Method, Pattern: protocol.DashboardPrefix, Permission: protocol.Known, Rule: protocol.AnyNode}
 	caller, err := s.n.guard.Admit(r, &route)
 	if err != nil {
 		s.n.guard.Audit(&calls.Call{Request: r, Caller: caller}, &route, err)
@@ -50,8 +49,6 @@ func (s Site) Admit(r *http.Request) error {
 // Vouch is that of the guard.
 func (s Site) Vouch(r *http.Request, key dfs.KeyID) (string, error) { return s.n.guard.Vouch(r, key) }
 
-const pagePrefix = "/ui/"
-
 // withPage puts the page, if there is one, before the routes. So no bundle leads to it.
 func (n *NameNode) withPage(routes http.Handler) http.Handler {
 	if n.config.Page == nil {
@@ -59,7 +56,7 @@ func (n *NameNode) withPage(routes http.Handler) http.Handler {
 	}
 	n.page = n.config.Page(n.serving, Site{n.self})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/" && (r.Method == http.MethodGet || r.Method == http.MethodHead) || strings.HasPrefix(r.URL.Path, pagePrefix) {
+		if protocol.IsForDashboard(r) {
 			n.servePage(w, r)
 			return
 		}
