@@ -2,13 +2,8 @@ package sftp
 
 import (
 	"context"
-	"crypto/ed25519"
-	"encoding/pem"
 	"errors"
-	"io/fs"
 	"net"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -18,10 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/durable"
-	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -79,45 +71,6 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 		sessions: admission.NewPlaces("sessions", maxSessions), handles: admission.NewPlaces("open files and directories", maxHandles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
 	}, nil
-}
-
-// CheckHostKey tells whether New could read or create the host key in a file. It creates nothing.
-func CheckHostKey(file string) error {
-	text, err := credential.ReadPEM(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return owner.CanUseDir(filepath.Dir(file))
-	}
-	if err == nil {
-		_, err = ssh.ParsePrivateKey(text)
-	}
-	return err
-}
-
-func loadHostKey(file string) (ssh.Signer, error) {
-	text, err := credential.ReadPEM(file)
-	if errors.Is(err, fs.ErrNotExist) && file != "" {
-		text, err = makeHostKey(file)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return ssh.ParsePrivateKey(text)
-}
-
-func makeHostKey(file string) ([]byte, error) {
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return nil, err
-	}
-	block, err := ssh.MarshalPrivateKey(key, "dfs gateway")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return nil, err
-	}
-	text := pem.EncodeToMemory(block)
-	return text, durable.Replace(file, text)
 }
 
 // Serve answers until ctx ends, and closes the listener. What is open then is given up.

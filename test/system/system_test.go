@@ -119,6 +119,9 @@ func newRun(t *testing.T, seed uint64) *run {
 	for i := range servers {
 		servers[i] = randomServer(r.random)
 	}
+	if seed%3 == 0 { // the first server alone is told; the others learn it
+		servers[0].Flags = []string{"--encrypt-traffic"}
+	}
 	r.cluster = newCluster(t, newHistory(t, seed), servers)
 	createUsersAndAreas(r)
 	r.settle()

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
 	"github.com/dfs-go/dfs-go/cmd/internal/entry"
 	"github.com/dfs-go/dfs-go/cmd/internal/members"
+	"github.com/dfs-go/dfs-go/cmd/internal/relay"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -45,7 +46,9 @@ type server struct {
 	roles               // the DataNode, then the gateway
 	dataNode *datanode.DataNode
 	nameNode *namenode.NameNode // nil while this machine has none
-	serving  bool               // the gateway is running
+	relay    *relay.Relay       // serves the dashboard in its place; may be nil
+	began    time.Time
+	serving  bool // the gateway is running
 	access   access
 
 	stopRounds context.CancelFunc
@@ -60,6 +63,7 @@ type server struct {
 func (s *server) Open(ctx context.Context) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.began = time.Now()
 	if err := s.openRoles(ctx); err != nil {
 		return errors.Join(err, s.closeRoles(ctx))
 	}
@@ -155,7 +159,7 @@ func (s *server) Close(ctx context.Context) error {
 }
 
 func (s *server) closeRoles(ctx context.Context) error {
-	err := errors.Join(s.stop(ctx), s.stopNameNode(ctx))
+	err := errors.Join(s.stopRelay(), s.stop(ctx), s.stopNameNode(ctx))
 	s.watchers.Wait()
 	if s.client != nil {
 		s.client.Close()
@@ -213,8 +217,9 @@ func (s *server) round(ctx context.Context) (time.Duration, error) {
 	if err = errors.Join(s.dropRemoved(ctx), err); err == nil {
 		err = s.follow(ctx, group)
 	}
+	err = errors.Join(err, s.serveFront(ctx, err))
 	switch {
-	case !s.serving || !s.record.Welcomed:
+	case !s.serving || !s.access.known || !s.record.Welcomed:
 		return startingPause, err
 	case len(group.Members) < s.record.Voters:
 		return growingPause, err
@@ -244,21 +249,27 @@ func (s *server) follow(ctx context.Context, group admin.Group) error {
 		err = s.fillVacancy(ctx, group)
 	}
 	// Each step is made whatever the others do: a full disk must not keep the gateway from serving.
-	err = errors.Join(err, s.dir.Write(serverdir.Members, members.Format(urls)), s.renewAccess(ctx), s.startGateway(ctx))
+	err = errors.Join(err, s.dir.Write(serverdir.Members, members.Format(urls)), s.renewAccess(ctx), s.startGateway(ctx, true))
 	if placed || r.Welcomed {
 		err = errors.Join(err, s.publish(ctx))
 	}
 	return err
 }
 
-func (s *server) startGateway(ctx context.Context) (err error) {
+func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	if s.serving {
 		return nil
 	}
 	if err := s.applySeed(ctx); err != nil {
 		return err
 	}
+	if hasLeader {
+		if err := s.fetchHostKey(ctx); err != nil {
+			return fmt.Errorf("fetch the host key for SFTP: %w", err)
+		}
+	}
 	gateway := s.plan.gateway
+	gateway.gate.Secured = !hasLeader
 	if gateway.gate.CertFile == "" {
 		gateway.gate.CertFile, gateway.gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}

@@ -132,6 +132,9 @@ func (s *server) furnish(ctx context.Context, status *health.Status) error {
 	if !status.Servers {
 		return dfs.Errorf(dfs.Unavailable, "the leader has not marked the cluster as one of servers yet")
 	}
+	if err := s.awaitEncryption(ctx); err != nil {
+		return err
+	}
 	if _, err := operator.AddKey(ctx, admin.Key{ID: firstKey, Grants: []string{"admin"}}); err != nil && !errors.Is(err, client.ErrExists) {
 		return err
 	}
@@ -168,7 +171,7 @@ func (s *server) writeEnv() error {
 		{Name: arguments.ServerIDVariable, Value: strings.Join(slices.Compact([]string{string(s.record.NameNodeID), string(s.record.DataNodeID)}), ",")},
 		{Name: arguments.SecretFileVariable, Value: s.secretFile()},
 		{Name: "DFS_KEY", Value: s.access.key},
-		{Name: "AWS_ENDPOINT_URL", Value: s.plan.s3URL},
+		{Name: "AWS_ENDPOINT_URL", Value: s.plan.s3Endpoint},
 		{Name: "AWS_ACCESS_KEY_ID", Value: name},
 		{Name: "AWS_SECRET_ACCESS_KEY", Value: s.access.key},
 		{Name: "AWS_REGION", Value: cmp.Or(s.plan.gateway.s3Config.Region, "us-east-1")},
@@ -184,10 +187,10 @@ func (s *server) welcome(status *health.Status, token admin.Token) {
 		dashboard = s.plan.self.URL()
 	}
 	if s.flags.quiet {
-		s.logger.Info("this server is ready", "id", s.record.DataNodeID, "s3", s.plan.s3URL, "dashboard", dashboard+"/", "env", s.dir.File(serverdir.Env))
+		s.logger.Info("this server is ready", "id", s.record.DataNodeID, "s3", s.plan.s3Endpoint, "dashboard", dashboard+"/", "env", s.dir.File(serverdir.Env))
 		return
 	}
-	text := fmt.Sprintf("\nServer %s is ready. Machines in its cluster: %d.\n\n  S3          %s\n", s.record.DataNodeID, len(status.DataNodes), s.plan.s3URL)
+	text := fmt.Sprintf("\nServer %s is ready. Machines in its cluster: %d.\n\n  S3          %s\n", s.record.DataNodeID, len(status.DataNodes), s.plan.s3Endpoint)
 	if s.record.Founder {
 		text += fmt.Sprintf("  access key  %s\n  secret key  %s\n  bucket      %s\n", firstKey, s.access.key, firstBucket)
 	}

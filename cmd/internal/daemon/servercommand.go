@@ -52,6 +52,7 @@ type serverFlags struct {
 	init, quiet                       bool
 
 	dropDirs []string
+	encrypt  bool
 
 	token *credential.Token // of --join
 	peers []entry.Peer
@@ -90,6 +91,7 @@ func (c *Console) server() *cobra.Command {
 	f.StringVar(&flags.Config, "config", "", configUsage+" of the roles (default: DIR/config.yaml, if it exists)")
 	f.StringVar(&flags.logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	f.StringVar(&flags.logFormat, "log-format", "text", logFormatUsage)
+	flags.addFrontFlags(f)
 	command.MarkFlagsMutuallyExclusive("init", "join", "join-file", "peers")
 	return command
 }
@@ -126,6 +128,7 @@ func (f *serverFlags) check(set *pflag.FlagSet) (err error) {
 		}
 	}
 	return firstOf(
+		f.checkFront(),
 		checkLogFormat("--log-format", f.logFormat), checkEach("--id", dfs.ParseNodeID, f.id),
 		normalize("--advertise", entry.ParseHost, &f.Host), normalizeAll("--tls-name", entry.ParseHost, f.TLSNames),
 		normalize("--secret-file", filepath.Abs, &f.SecretFile), normalize("--config", filepath.Abs, &f.Config),
@@ -153,6 +156,7 @@ func (f *serverFlags) over(s serverdir.Settings) serverdir.Settings {
 	override(f.given("secret-file"), &s.SecretFile, f.SecretFile)
 	override(f.given("config"), &s.Config, f.Config)
 	override(f.given("tls-name"), &s.TLSNames, f.TLSNames)
+	f.overFront(&s)
 	override(f.given("voters"), &s.Voters, f.Voters)
 	return s
 }

@@ -20,13 +20,14 @@ const GatewayTimeout = 20 * time.Second
 
 // serverPlan is the configuration of a server's roles, but for their IDs and whom they call.
 type serverPlan struct {
-	nameNode namenode.Config
-	dataNode datanode.Config
-	gateway  faces
-	self     entry.Peer
-	s3URL    string
-	ports    []entry.Port
-	settings map[settings.Role]*settings.Flags // which were set, and where
+	nameNode   namenode.Config
+	dataNode   datanode.Config
+	gateway    faces
+	self       entry.Peer
+	s3URL      string
+	s3Endpoint string // s3URL under a name that the certificate has
+	ports      []entry.Port
+	settings   map[settings.Role]*settings.Flags // which were set, and where
 }
 
 const serverHost = "dfs server"
@@ -92,6 +93,9 @@ func (s *serverSetup) makePlan() (err error) {
 		if port.Listen != "" {
 			p.ports = append(p.ports, port)
 		}
+	}
+	if err := firstOf(s.planFront(p), s.planEncryption(p)); err != nil {
+		return err
 	}
 	s.plan = p
 	return firstOf(flags.Locate(g.check()), CheckOverlap(Description{Dirs: append([]string{n.MetaDir, s.dir.Path}, d.DataDirs...)}))

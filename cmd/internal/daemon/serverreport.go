@@ -51,7 +51,7 @@ func (s *server) report(problem string) {
 		report.NameNode = s.reporter.nameNodeID
 	}
 	g := &s.plan.gateway
-	report.Gateways = []health.Gateway{{Protocol: "s3", URL: s.plan.s3URL, Region: g.s3Config.Region, Problem: problem}}
+	report.Gateways = []health.Gateway{{Protocol: "s3", URL: s.plan.s3Endpoint, Region: g.s3Config.Region, Problem: problem}}
 	if g.webdav != "" {
 		report.Gateways = append(report.Gateways, health.Gateway{Protocol: "webdav", URL: s.urlAt("https", g.webdav), Problem: problem})
 	}

@@ -89,6 +89,9 @@ func (s *serverSetup) resume(ctx context.Context) error {
 	if f.id != "" && dfs.NodeID(f.id) != r.DataNodeID && dfs.NodeID(f.id) != r.NameNodeID {
 		return arguments.Errorf("%s belongs to the server %s, and an ID cannot be changed; leave --id out", s.dir.Path, r.DataNodeID)
 	}
+	if err := s.checkEncryption(); err != nil {
+		return err
+	}
 	r.Settings = f.over(before)
 	if err := s.readSeed(); err != nil {
 		return err
@@ -240,7 +243,7 @@ func (s *serverSetup) isPeer() bool {
 // settle chooses addresses and IDs, checks them, and writes the directory.
 func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, found *entry.Cluster) error {
 	r := s.record
-	if err := s.chooseHost(found); err != nil {
+	if err := firstOf(s.chooseEncryption(found), s.chooseHost(found)); err != nil {
 		return err
 	}
 	if err := s.makePlan(); err != nil {

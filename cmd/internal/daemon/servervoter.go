@@ -22,6 +22,9 @@ func (s *server) hasNameNode() bool {
 }
 
 func (s *server) startNameNode(ctx context.Context) error {
+	if err := s.stopRelay(); err != nil {
+		return err
+	}
 	node, err := s.newNameNode(*s.members.Load())
 	if err == nil {
 		err = node.Open(ctx)

@@ -28,6 +28,10 @@ type Settings struct {
 	Config     string   `json:"config,omitempty"`
 	TLSNames   []string `json:"tls_names,omitempty"`
 	Voters     int      `json:"voters"`
+
+	TLSCert        string   `json:"tls_cert,omitempty"`
+	TLSKey         string   `json:"tls_key,omitempty"`
+	TrustedProxies []string `json:"trusted_proxies,omitempty"`
 }
 
 // Record is server.json.
@@ -48,6 +52,8 @@ type Record struct {
 	// Dropped is --drop-data-dir of the last start. While the flag stays, it is not applied again.
 	Dropped []string `json:"dropped_data_dirs,omitempty"`
 	Backups bool     `json:"backups,omitempty"` // namespace backups go to backups/ by default
+	// Encrypted says that the cluster's chunk traffic uses TLS.
+	Encrypted bool `json:"encrypted,omitempty"`
 	Settings
 }
 
