@@ -156,6 +156,7 @@ port() {
     7000) port=$raft_base ;;
     9000) port=$data_base ;;
     9100) port=$((http_base + 500)) ;;
+    9101) port=$((http_base + 600)) ;;
     *) fail "port $2 has no place in the drills" ;;
   esac
   port=$((port + ${1#host} - 1))
