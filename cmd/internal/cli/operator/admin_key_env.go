@@ -96,7 +96,7 @@ func (a userAccess) script() string {
 	if a.Endpoint == "" {
 		return text.String()
 	}
-	text.WriteString("# Before version 2.13, aws needs: aws --endpoint-url \"$AWS_ENDPOINT_URL\" s3 ls\n")
+	text.WriteString("# Older versions of aws need: aws --endpoint-url \"$AWS_ENDPOINT_URL\" s3 ls\n")
 	export("AWS_ENDPOINT_URL", a.Endpoint)
 	export("AWS_ACCESS_KEY_ID", a.Name)
 	export("AWS_SECRET_ACCESS_KEY", a.Key)
