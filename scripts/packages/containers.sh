@@ -89,7 +89,7 @@ use() {
 # What the operator gives to a new cluster: in the shell of compose, and in a Secret.
 given='{"DFS_INIT_ACCESS_KEY": "first", "DFS_INIT_SECRET_KEY": "first-secret", "DFS_INIT_BUCKETS": "photos,logs", "accessKey": "first", "secretKey": "first-secret"}'
 
-# seeded NAME makes sure that S3 has those from the moment that its port is open.
+# seeded NAME makes sure that S3 has those from the moment that it responds.
 seeded() {
   await curl -s --noproxy '*' -o /dev/null "http://${address[$1]}:9100/"
   curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user first:first-secret -H x-amz-content-sha256:UNSIGNED-PAYLOAD \

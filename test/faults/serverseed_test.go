@@ -4,7 +4,6 @@ package faults
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,12 +30,12 @@ func TestServerNeedsNoSecondStep(t *testing.T) {
 	}
 	b.StartServer(id, "--init", "--quiet")
 	s3 := strings.TrimPrefix(b.S3URL(id), "https://")
-	b.WaitUntil("S3 has its port", func() bool {
-		conn, err := net.Dial("tcp", s3)
-		return err == nil && conn.Close() == nil
-	})
 	const curl = `curl -fsS --noproxy '*' -H x-amz-content-sha256:UNSIGNED-PAYLOAD `
 	laptop := serverShell{t: t, b: b, env: `for v in $(env | grep -oE '^(DFS|AWS)_[A-Z_]*'); do unset $v; done`, cache: t.TempDir()}
+	b.WaitUntil("S3 responds", func() bool {
+		_, code := laptop.run("curl -s --noproxy '*' http://" + s3)
+		return code == 0
+	})
 	laptop.expect(0, "", curl+"--aws-sigv4 aws:amz:eu-west-1:s3 -u app:first-secret -X PUT -d hello http://"+s3+"/logs/file")
 
 	operator := shellOf(t, b, id)

@@ -80,7 +80,11 @@ func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets,
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	defer server.Close() // and with it the listeners
-	for _, listener := range listeners {
+	for i, listener := range listeners {
+		if ports[i].Dial == "" { // a client that waits for S3 must not take the stand-in for it
+			_ = listener.Close() // it has shown that the port is free
+			continue
+		}
 		serving.Go(func() { _ = server.Serve(tls.NewListener(listener, credential.ServerConfig(party, "http/1.1"))) })
 	}
 	own := party()
