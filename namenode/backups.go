@@ -90,8 +90,12 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 }
 
 // cluster is the ID in the state. After a start the meta-dir knows it before the log is applied,
-// when there is nothing to back up yet.
+// when there is nothing to back up yet. Nor is there while a NameNode that joins installs its first
+// snapshot: it has the state before it knows the members.
 func (b *backups) cluster() (id dfs.ClusterID) {
+	if _, err := b.group.Members(); err != nil {
+		return ""
+	}
 	b.machine.Read(func(s *fsm.State) { id = s.ClusterID() })
 	return id
 }
