@@ -67,7 +67,7 @@ func (t *renewalTarget) close() {
 func serverOf(metaDir string) string {
 	dir, name := filepath.Split(filepath.Clean(metaDir))
 	dir = filepath.Clean(dir)
-	if name != serverdir.Meta || !serverdir.Exists(dir) {
+	if name != serverdir.Meta || !serverdir.IsServer(dir) {
 		return ""
 	}
 	return dir

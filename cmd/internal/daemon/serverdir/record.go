@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
@@ -55,12 +53,6 @@ type Record struct {
 	// Encrypted says that the cluster's chunk traffic uses TLS.
 	Encrypted bool `json:"encrypted,omitempty"`
 	Settings
-}
-
-// Exists tells whether a directory is that of a server.
-func Exists(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, recordFile))
-	return err == nil
 }
 
 // Load returns the record, nil if the directory has none.
