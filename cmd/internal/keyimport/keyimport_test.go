@@ -41,7 +41,7 @@ func TestPairsAsPeopleSaveThem(t *testing.T) {
 		"Access key ID,Secret access key\r\napp,@\r\n,\r\n":         1,
 		"Access key\tSecret key\napp\t@\nAccess key\tSecret key":    2,
 		`"user";"password"` + "\n" + `"app";"@";`:                   1,
-		`"app" "@"`: 0, `app '@' app`: 0, "app “@”": 0, "app, @, app": 0, "app\u00a0@": 0, string(wide): 0,
+		`"app" "@"`: 0, `app '@' app`: 0, "app “@”": 0, "app, @, app": 0, "ID SECRET\rapp @\r": 1, "app\u00a0@": 0, string(wide): 0,
 	} {
 		users, skipped, err := Read([]byte(strings.ReplaceAll(text, "@", secret)))
 		if err != nil || len(users) != 1 || len(skipped) != titleLines || len(users[0].Credentials) != 1 {
@@ -64,7 +64,8 @@ func TestPairsAsPeopleSaveThem(t *testing.T) {
 	for text, cause := range map[string]string{
 		"User,Access key,Secret key\nann,app,@": "line 1: this looks like a title", "SECRET_KEY ACCESS_KEY\n@ app": "line 1: this looks like a title",
 		"Production credentials\napp @": "line 1: this looks like a title", "accesskey secretkey": "only column titles",
-		"\napp \"@": "line 2: a quote is not closed", "app,@ ann": "line 1: a field has a space", "app,,@": "line 1: a secret access key",
+		"\napp \"@": "line 2: a quote is not closed", "app,@ ann": "line 1: a field has a space", "app ,@ ,ann": "line 1: a field begins with a separator",
+		"Backup machines\nID SECRET\napp @": "line 2: these are column titles", "app,,@": "line 1: a secret access key",
 	} {
 		_, _, err := Read([]byte(strings.ReplaceAll(text, "@", secret)))
 		if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {

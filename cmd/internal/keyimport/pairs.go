@@ -43,7 +43,7 @@ func Read(data []byte) ([]User, []Skipped, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return readPairs(text)
+	return readPairs(strings.ReplaceAll(text, "\r", "\n"))
 }
 
 // readPairs reads lines of ACCESS_KEY_ID SECRET [KEY], below their titles if they have any. One bad
@@ -65,6 +65,9 @@ func readPairs(text string) (users []User, skipped []Skipped, _ error) {
 			if isTitles, err = isTitleLine(line); err != nil {
 				return refuse(err)
 			}
+		}
+		if users != nil && titles == "" && expectedTitles.MatchString(titlesOf(line)) {
+			return refuse(errors.New("these are column titles, so the lines above are no pairs; begin those with #"))
 		}
 		if isTitles {
 			titles = line

@@ -79,5 +79,8 @@ func cutField(line, ends string) (field, rest string, _ error) {
 	if strings.ContainsAny(field, " \t") {
 		return "", "", dfs.Errorf(dfs.Invalid, "a field has a space in it; use one kind of separator, or put the field in quotes")
 	}
+	if strings.IndexAny(field, ",;") == 0 {
+		return "", "", dfs.Errorf(dfs.Invalid, "a field begins with a separator; remove the space before it, or put the field in quotes")
+	}
 	return field, line[end:], nil
 }
