@@ -55,7 +55,11 @@ func start(t *testing.T, config inproc.Config) *site {
 	t.Parallel()
 	leaks := leak.NewWatch(t)
 	config.Dir, config.Logger = t.TempDir(), leaks.Logger()
+	change := config.Change
 	config.Change = func(c *namenode.Config) {
+		if change != nil {
+			change(c)
+		}
 		c.Page = func(ctx context.Context, host namenode.Site) namenode.Page {
 			return disguising{dashboard.New(ctx, host, c.Logger)}
 		}

@@ -138,6 +138,7 @@ func TestServersShareOneName(t *testing.T) {
 		shell.expect(0, "https://"+v.address(id, toDataNode), "dfs nodes --json")
 		v.await("401", "use https://", "http://"+v.address(id, toDataNode)+"/chunks/0000000000000001")
 	}
+	shell.expect(1, "encrypts its chunk traffic", "dfs admin readdress "+spare+" http://"+v.address(spare, toDataNode))
 	shell.expect(2, "cannot be turned off", "dfs server --dir "+b.Path("other")+" --encrypt-traffic=false --join "+b.ServerFile(first, "join-token"))
 
 	t.Log("a server without a NameNode relays the dashboard, and nothing else")
