@@ -179,4 +179,14 @@ func TestServersShareOneName(t *testing.T) {
 	if v.hostKey(first) == hostKey || v.hostKey(spare) != hostKey {
 		t.Error("a restart has changed a host key")
 	}
+
+	t.Log("a server forgets the certificate")
+	b.Kill(second)
+	b.StartServer(second, "--tls-cert", "none")
+	v.roots = x509.NewCertPool()
+	v.roots.AppendCertsFromPEM([]byte(b.ServerFile(second, "ca.pem")))
+	b.WaitUntil("it shows the cluster's certificate", func() bool {
+		conn, err := tls.Dial("tcp", v.address(second, toS3), &tls.Config{RootCAs: v.roots})
+		return err == nil && conn.Close() == nil
+	})
 }

@@ -28,15 +28,24 @@ import (
 // leaderGrace is how long a starting server waits for a leader before it opens its gateway without one.
 const leaderGrace = 3 * time.Second
 
+// forget is the value that clears a remembered flag. An empty one may be an unset variable of a script.
+const forget = "none"
+
 func (f *serverFlags) addFrontFlags(set *pflag.FlagSet) {
-	set.StringVar(&f.TLSCert, "tls-cert", "", "`FILE` with your own certificate in PEM, for S3, WebDAV and the dashboard; reloaded when it changes; \"\" for none")
+	set.StringVar(&f.TLSCert, "tls-cert", "", "`FILE` with your own certificate in PEM, for S3, WebDAV and the dashboard; reloaded when it changes; 'none' forgets it")
 	set.StringVar(&f.TLSKey, "tls-key", "", "`FILE` with the key of that certificate")
-	set.StringArrayVar(&f.TrustedProxies, trustedProxyFlag, nil, trustedProxyUsage+"; \"\" for none")
+	set.StringArrayVar(&f.TrustedProxies, trustedProxyFlag, nil, trustedProxyUsage+"; 'none' forgets them")
 	set.BoolVar(&f.encrypt, "encrypt-traffic", false, "with --init: use TLS for all chunk traffic of the cluster")
 }
 
 func (f *serverFlags) checkFront() error {
-	if (f.TLSCert == "") != (f.TLSKey == "") || f.given("tls-key") && !f.given("tls-cert") {
+	if f.TLSCert == forget {
+		f.TLSCert = ""
+	}
+	if slices.Equal(f.TrustedProxies, []string{forget}) {
+		f.TrustedProxies = nil
+	}
+	if (f.TLSCert == "") != (f.TLSKey == "") {
 		return arguments.Errorf("--tls-cert and --tls-key must be given together")
 	}
 	absolute := func(path string) (string, error) {
