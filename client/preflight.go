@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -42,7 +43,7 @@ func (c *Client) Preflight(ctx context.Context) *Preflight {
 	return p
 }
 
-// Approximate tells whether a NameNode was older than 0.7.0. Then only grants were checked, and
+// Approximate tells whether a NameNode was too old for a check. Then only grants were checked, and
 // each put by itself against the quotas that the caller can read.
 func (p *Preflight) Approximate() bool { return p.guessed.Load() }
 
@@ -63,7 +64,8 @@ func (p *Preflight) send(changes []dfs.Planned) []error {
 			results[i] = &dfs.Error{Code: refusal.Code, Message: refusal.Message}
 		}
 	}
-	if dfs.CodeOf(err) == dfs.NotFound { // the route
+	byKey := slices.ContainsFunc(changes, func(c dfs.Planned) bool { return c.Op == dfs.PlanS3 })
+	if dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.Invalid && byKey { // the route, or those fields
 		p.guessed.Store(true)
 	}
 	return results

@@ -20,6 +20,9 @@ func (c *Client) guessRefusal(ctx context.Context, change dfs.Planned) error {
 	if err := c.names.Call(ctx, protocol.Whoami, leader.Call{Out: &who}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
 		return err
 	}
+	if change.Op == dfs.PlanS3 {
+		return demandGrant(who.Key, guessRight(change), dfs.KeyPath(change.Path, change.Key))
+	}
 	_, missing := c.Lstat(ctx, change.Path.String())
 	right, target := dfs.RightWrite, cmp.Or(change.To, change.Path)
 	switch {
@@ -38,6 +41,19 @@ func (c *Client) guessRefusal(ctx context.Context, change dfs.Planned) error {
 		}
 		return nil
 	})
+}
+
+// guessRight returns what a request by bucket and key needs.
+func guessRight(change dfs.Planned) dfs.Right {
+	switch action := change.Action; {
+	case action == dfs.PlanGetObject, action == dfs.PlanListVersions:
+		return dfs.RightRead
+	case action == dfs.PlanCreateBucket, action == dfs.PlanPutObject && !change.Replace:
+		return dfs.RightAdd
+	case action == dfs.PlanSuspendVersioning, action == dfs.PlanSetObjectLock, action == dfs.PlanSetPolicy, change.Bypass:
+		return dfs.RightOwn
+	}
+	return dfs.RightWrite
 }
 
 // demandGrant takes nil for a caller who is not checked.

@@ -12,6 +12,12 @@ type Planned struct {
 	Recursive bool   `json:"recursive,omitempty"`
 	Permanent bool   `json:"permanent,omitempty"` // what is deleted, or what a put replaces, bypasses the trash
 	Emptied   int    `json:"emptied,omitempty"`   // names that earlier changes have removed from a directory to delete
+
+	// For PlanS3, whose Path is a bucket.
+	Action    string    `json:"action,omitempty"`
+	Key       string    `json:"key,omitempty"` // or the prefix of a listing
+	VersionID VersionID `json:"version_id,omitempty"`
+	Bypass    bool      `json:"bypass,omitempty"` // of a retention in governance mode
 }
 
 // The values of Planned.Op.
@@ -23,6 +29,21 @@ const (
 	PlanMkdir  = "mkdir" // rights only, like the rest
 	PlanEdit   = "edit"  // change content or attributes in place
 	PlanStage  = "stage" // make a file, and then rename or replace it
+	PlanS3     = "s3"    // a request by bucket and key
+)
+
+// The values of Planned.Action. Only rights are checked, and for a deletion also the lock.
+const (
+	PlanGetObject         = "get-object"
+	PlanPutObject         = "put-object"
+	PlanDeleteObject      = "delete-object"
+	PlanListVersions      = "list-versions"
+	PlanCreateBucket      = "create-bucket"
+	PlanEnableVersioning  = "enable-versioning"
+	PlanSuspendVersioning = "suspend-versioning"
+	PlanSetObjectLock     = "set-object-lock"
+	PlanSetLifecycle      = "set-lifecycle"
+	PlanSetPolicy         = "set-policy"
 )
 
 // Growth is what planned changes add to a directory with a quota.

@@ -455,11 +455,12 @@ func (d *dealer) change(route protocol.Route) map[string]any {
 	path, token, yes := d.path(), d.IntN(999), d.IntN(2) > 0
 	id, snapshot := fmt.Sprintf("%016x", token), map[string]any{"path": path, "name": d.of("s", "t", "a/b", "")}
 	return map[protocol.Route]map[string]any{
-		protocol.Delete:          {"path": path, "recursive": true, "permanent": yes, "prune": true},
-		protocol.Copy:            {"from": path + d.of("", "/.snapshot/s"), "to": d.path(), "recursive": true, "replace_all": yes, "job": token * d.IntN(2)},
-		protocol.SetAttributes:   {"path": path, "set": map[string]string{d.of("k", "mode", "symlink"): d.of("7", "x")}, "if": map[string]any{"unlocked": yes}},
-		protocol.Symlink:         {"path": path, "target": d.path(), "overwrite": yes},
-		protocol.Preflight:       {"room": path, "changes": []map[string]any{{"op": []string{"delete", "rename", "copy", "put", "mkdir", "edit", "stage", "x"}[d.IntN(8)], "path": path, "to": d.path(), "replace": yes}}},
+		protocol.Delete:        {"path": path, "recursive": true, "permanent": yes, "prune": true},
+		protocol.Copy:          {"from": path + d.of("", "/.snapshot/s"), "to": d.path(), "recursive": true, "replace_all": yes, "job": token * d.IntN(2)},
+		protocol.SetAttributes: {"path": path, "set": map[string]string{d.of("k", "mode", "symlink"): d.of("7", "x")}, "if": map[string]any{"unlocked": yes}},
+		protocol.Symlink:       {"path": path, "target": d.path(), "overwrite": yes},
+		protocol.Preflight: {"room": path, "changes": []map[string]any{{"op": []string{"delete", "rename", "copy", "put", "mkdir", "edit", "stage", "x"}[d.IntN(8)], "path": path, "to": d.path(), "replace": yes},
+			{"op": "s3", "action": []string{"get-object", "put-object", "delete-object", "set-lifecycle", "x"}[d.IntN(5)], "path": path, "key": "a", "bypass": yes}}},
 		protocol.SetQuota:        {"path": path, "files": d.IntN(9) - 1},
 		protocol.AddSnapshot:     snapshot,
 		protocol.RemoveSnapshot:  snapshot,

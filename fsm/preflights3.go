@@ -1,0 +1,62 @@
+package fsm
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// PreflightS3 is Preflight for a request by bucket and key. Now and release are what the leader
+// would stamp into the command.
+func (v View) PreflightS3(c dfs.Planned, now time.Time, release Release) error {
+	switch c.Action {
+	case dfs.PlanGetObject, dfs.PlanPutObject, dfs.PlanDeleteObject:
+		return v.preflightObject(c, now, release)
+	case dfs.PlanListVersions:
+		_, err := v.Objects(c.Path, ObjectQuery{Prefix: c.Key, Delimiter: "/", Versions: true}, func(Object) bool { return false })
+		return err
+	case dfs.PlanCreateBucket:
+		return v.Permit(&CreateBucket{Path: c.Path})
+	case dfs.PlanEnableVersioning:
+		return v.Permit(&SetBucket{c.Path, dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	case dfs.PlanSuspendVersioning:
+		return v.Permit(&SetBucket{c.Path, dfs.BucketConfig{Versioning: dfs.VersioningSuspended}})
+	case dfs.PlanSetObjectLock:
+		return v.Permit(&SetBucket{c.Path, dfs.BucketConfig{ObjectLock: true}})
+	case dfs.PlanSetLifecycle:
+		return v.Permit(&SetAttributes{Target: Target{Path: c.Path}, Remove: []string{dfs.AttrLifecycle}})
+	case dfs.PlanSetPolicy:
+		return v.Permit(&SetBucketAccess{Path: c.Path, Setting: iam.SettingPolicy, Value: "{}"}) // any but the empty one
+	}
+	return dfs.Errorf(dfs.Invalid, "%.40q is no action on a bucket or an object; docs/http-api.md lists them", c.Action)
+}
+
+func (v View) preflightObject(c dfs.Planned, now time.Time, release Release) error {
+	if err := dfs.CheckKey(c.Key); err != nil {
+		return err
+	}
+	ref := ObjectRef{Bucket: c.Path, Key: c.Key, Version: c.VersionID}
+	if c.Action == dfs.PlanGetObject {
+		_, err := v.Object(ref)
+		return err
+	}
+	slot, noBucket := v.state.tree.Locate(c.Path, c.Key)
+	if c.Action == dfs.PlanPutObject {
+		put := &PutFile{Path: c.Path, Overwrite: c.Replace, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: c.Key}}}
+		return cmp.Or(v.Permit(put), noBucket)
+	}
+	if err := cmp.Or(v.Permit(&DeleteObject{ObjectRef: ref, Release: release}), noBucket); err != nil {
+		return err
+	}
+	n := v.state.tree.Version(&slot, ref.Version)
+	if n == nil || ref.Version == 0 { // in a bucket with locks, that only adds a delete marker
+		return nil
+	}
+	// The clock of the state moves only with entries, so a copy gets the time that the command would bring.
+	then := &tables{position: v.state.position}
+	then.clock = max(then.clock, now.UnixMilli())
+	tx := &transaction{tables: then, acting: v, stamp: now.UnixMilli()}
+	return tx.checkDestruction(&ref, n.Lock(), release)
+}
