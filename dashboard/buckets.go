@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"io"
 	"math"
 	"path"
 	"slices"
@@ -27,6 +26,7 @@ func refused(err error) bool {
 type bucketRow struct {
 	Name   string               `json:"name"`
 	Config *client.BucketConfig `json:"config"` // nil if the viewer may not know
+	Size   *int64               `json:"size"`   // likewise
 }
 
 // listBuckets returns a page of the buckets in a directory, which need not exist yet.
@@ -38,14 +38,35 @@ func listBuckets(c *call) (any, error) {
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
 	}
-	for i, row := range buckets.Rows {
-		if config, err := c.client.Bucket(path.Join(c.path(), row.Name)).Config(c.ctx); err == nil {
-			buckets.Rows[i].Config = &config
+	err = eachRow(buckets.Rows, func(row *bucketRow) error {
+		dir := path.Join(c.path(), row.Name)
+		config, err := c.client.Bucket(dir).Config(c.ctx)
+		if err == nil {
+			row.Config = &config
 		} else if !refused(err) {
-			return nil, err
+			return err
 		}
+		row.Size, err = c.sizeOf(dir)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return buckets, nil
+	checks := c.checks()
+	mayCreate := checks.pass(checks.ChangeBucket(path.Join(c.path(), anyName), client.BucketCreate))
+	return struct {
+		page[bucketRow]
+		MayCreate bool `json:"may_create"`
+	}{buckets, mayCreate}, checks.failure()
+}
+
+// sizeOf returns the bytes in a directory, earlier versions included; nil if the viewer may not know.
+func (c *call) sizeOf(dir string) (*int64, error) {
+	used, err := c.client.Usage(c.ctx, dir)
+	if refused(err) {
+		return nil, nil
+	}
+	return &used.Bytes, err
 }
 
 func createBucket(c *call) (any, error) {
@@ -59,10 +80,11 @@ func createBucket(c *call) (any, error) {
 // bucketSettings returns all that the page of a bucket shows besides its objects.
 func bucketSettings(c *call) (any, error) {
 	var settings struct {
-		Config    client.BucketConfig `json:"config"`
-		Lifecycle []dfs.LifecycleRule `json:"lifecycle"`
-		Policy    string              `json:"policy"`
-		NoPolicy  string              `json:"no_policy,omitempty"` // why it is not shown
+		Config    client.BucketConfig          `json:"config"`
+		Lifecycle []dfs.LifecycleRule          `json:"lifecycle"`
+		Policy    string                       `json:"policy"`
+		NoPolicy  string                       `json:"no_policy,omitempty"` // why it is not shown
+		May       map[client.BucketChange]bool `json:"may"`
 	}
 	var err error
 	if _, settings.Lifecycle, err = c.lifecycle(); err != nil {
@@ -75,7 +97,14 @@ func bucketSettings(c *call) (any, error) {
 	if settings.Policy = access.Value; refused(err) || errors.Is(err, client.ErrConflict) { // the latter below its feature level
 		settings.NoPolicy, err = dfs.MessageOf(err), nil
 	}
-	return settings, err
+	checks := c.checks()
+	settings.May = make(map[client.BucketChange]bool)
+	for _, change := range []client.BucketChange{
+		client.BucketEnableVersioning, client.BucketSuspendVersioning, client.BucketSetObjectLock, client.BucketSetLifecycle, client.BucketSetPolicy,
+	} {
+		settings.May[change] = checks.pass(checks.ChangeBucket(c.path(), change))
+	}
+	return settings, cmp.Or(err, checks.failure())
 }
 
 func setVersioning(c *call) (any, error) {
@@ -104,16 +133,8 @@ func (c *call) days(name string) (uint16, error) {
 
 // setBucketPolicy takes the policy as the body; an empty one removes it.
 func setBucketPolicy(c *call) (any, error) {
-	body, err := pace.Body(c.w, c.r, iam.MaxBucketPolicy, nil, 0)
+	policy, err := c.body(iam.MaxBucketPolicy)
 	if err != nil {
-		return nil, err
-	}
-	policy, err := io.ReadAll(&body)
-	if err != nil {
-		return nil, err
-	}
-	c.unread = false
-	if err := body.Finish(c.w); err != nil {
 		return nil, err
 	}
 	return nil, c.admin.SetBucketAccess(c.ctx, c.path(), "policy", strings.TrimSpace(string(policy)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"embed"
+	"io"
 	"net/http"
 	"net/url"
 	"path"
@@ -27,9 +28,9 @@ import (
 const (
 	maxCalls     = 32
 	maxStreams   = 64
-	maxTransfers = 6  // of transferBytes each
-	maxClients   = 64 // keys that keep their connections
-	maxTickets   = 1024
+	maxTransfers = 6   // of transferBytes each
+	maxClients   = 64  // keys that keep their connections
+	maxTickets   = 256 // each may hold a selection of maxSelection bytes
 
 	placePatience = 5 * time.Second  // that a request waits for its turn
 	retryTimeout  = 15 * time.Second // of one call to the leader: longer than an election
@@ -63,7 +64,7 @@ type Dashboard struct {
 	ctx     context.Context
 	routes  map[string]route // by method and name
 	clients *lru.Cache[[sha256.Size]byte, *client.Client]
-	tickets *lru.Cache[string, ticket]
+	tickets *lru.Cache[string, *ticket]
 
 	calls, streams, transfers *admission.Places
 
@@ -87,7 +88,7 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 	}
 	// They fail only for a size below 1.
 	d.clients, _ = lru.NewWithEvict(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
-	d.tickets, _ = lru.New[string, ticket](maxTickets)
+	d.tickets, _ = lru.New[string, *ticket](maxTickets)
 	d.routes = map[string]route{
 		"GET session": {d.calls, d.session},
 		"GET live":    {d.streams, d.live},
@@ -99,11 +100,11 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"POST rename": {d.calls, rename},
 		"POST delete": {d.calls, moveToTrash},
 
-		"GET layout":    {d.transfers, layout}, // that of a large file takes as much memory
-		"GET content":   {d.transfers, preview},
-		"PUT content":   {d.transfers, upload},
-		"POST download": {d.calls, d.issueTicket},
-		"GET download":  {d.transfers, download},
+		"GET layout":           {d.transfers, layout}, // that of a large file takes as much memory
+		"GET content":          {d.transfers, preview},
+		"PUT content":          {d.transfers, upload},
+		"POST download":        {d.calls, d.offerFile},
+		"GET download/outcome": {d.calls, d.downloadOutcome},
 
 		"GET trash":              {d.calls, listTrash},
 		"POST trash/restore":     {d.calls, restoreTrash},
@@ -126,10 +127,18 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"PUT bucket/policy":        {d.calls, setBucketPolicy},
 		"POST bucket/rules":        {d.calls, addRule},
 		"POST bucket/rules/remove": {d.calls, removeRule},
-		"GET objects":              {d.calls, listObjects},
-		"GET versions":             {d.calls, listVersions},
-		"POST versions/restore":    {d.transfers, restoreVersion},
-		"POST presign":             {d.calls, presign},
+
+		"GET folder":            {d.calls, describeFolder},
+		"GET objects":           {d.calls, listObjects},
+		"GET objects/below":     {d.calls, listKeysBelow},
+		"GET object/upload":     {d.calls, planUpload},
+		"PUT object":            {d.transfers, uploadObject},
+		"POST object/delete":    {d.calls, deleteObject},
+		"POST object/download":  {d.calls, d.offerObject},
+		"PUT objects/download":  {d.calls, d.offerArchive},
+		"GET versions":          {d.calls, listVersions},
+		"POST versions/restore": {d.transfers, restoreVersion},
+		"POST presign":          {d.calls, presign},
 
 		"GET credentials":         {d.calls, listCredentials},
 		"POST credentials/remove": {d.calls, removeCredential},
@@ -165,6 +174,20 @@ type call struct {
 }
 
 func (c *call) path() string { return c.query.Get("path") }
+
+// body returns all of a small body.
+func (c *call) body(limit int64) ([]byte, error) {
+	body, err := pace.Body(c.w, c.r, limit, nil, 0)
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(&body)
+	if err != nil {
+		return nil, err
+	}
+	c.unread = false
+	return content, body.Finish(c.w)
+}
 
 // begin sends the status, and returns the writer of a body that has to be taken at a pace.
 func (c *call) begin(contentType string) *admission.Answer {
@@ -240,8 +263,9 @@ func (d *Dashboard) serve(c *call) (any, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the query cannot be read: %w", err)
 	}
 	if name == "GET download" {
-		err = d.redeemTicket(c)
-	} else if err = d.checkOrigin(c); err == nil {
+		return nil, d.download(c)
+	}
+	if err = d.checkOrigin(c); err == nil {
 		switch {
 		case c.r.Method == http.MethodOptions:
 			return nil, preflight(c)

@@ -7,6 +7,8 @@
 //   - viewer.go: who may ask, from which origin, and the client that acts for them
 //   - live.go: the session, and the stream of server-sent events
 //   - files.go, buckets.go, objects.go, storage.go, keys.go: calls of the library as JSON
-//   - transfer.go: uploads, previews and downloads
+//   - checks.go: what the page may offer to a key
+//   - transfer.go, objecttransfer.go, archive.go: uploads and downloads of files, objects and selections
+//   - tickets.go: the link of a download, and its outcome
 //   - static/: the page itself, as browsers take it; app.js is where it begins
 package dashboard

@@ -108,8 +108,8 @@ func moveToTrash(c *call) (any, error) {
 }
 
 // modestFile refuses a file whose list of chunks is too long for the memory of a NameNode.
-func (c *call) modestFile() (client.Entry, error) {
-	file, err := c.client.Stat(c.ctx, c.path())
+func (c *call) modestFile(name string) (client.Entry, error) {
+	file, err := c.client.Stat(c.ctx, name)
 	if err == nil && file.Chunks > maxChunks {
 		err = dfs.Errorf(dfs.TooLarge, "%s has more than %d chunks, too many for the dashboard; use 'dfs get' and 'dfs admin locate'", file.Path, maxChunks)
 	}
@@ -122,7 +122,7 @@ func layout(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.modestFile(); err != nil {
+	if _, err := c.modestFile(c.path()); err != nil {
 		return nil, err
 	}
 	file, err := c.client.Layout(c.ctx, c.path())

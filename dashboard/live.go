@@ -39,13 +39,41 @@ type news struct {
 	Members []string            `json:"members"`
 	Led     bool                `json:"led"`               // a NameNode leads
 	Status  *health.Status      `json:"status,omitempty"`  // for a key with the grant metrics
+	Servers []server            `json:"servers,omitempty"` // none for separate daemons
 	History *health.History     `json:"history,omitempty"` // what may be new of it
 	Error   *protocol.ErrorBody `json:"error,omitempty"`
+}
+
+// server names the nodes of the status that make up one.
+type server struct {
+	Name     string `json:"name"`
+	Host     string `json:"host"`
+	Votes    bool   `json:"votes"`
+	DataNode string `json:"datanode,omitempty"`
+	NameNode string `json:"namenode,omitempty"`
+}
+
+func serversOf(status *health.Status) (servers []server) {
+	if !status.Servers {
+		return nil
+	}
+	for _, s := range status.ServerList() {
+		row := server{Name: s.Name, Host: s.Host, Votes: s.Votes()}
+		if s.DataNode != nil {
+			row.DataNode = s.DataNode.ID
+		}
+		if s.NameNode != nil {
+			row.NameNode = s.NameNode.ID
+		}
+		servers = append(servers, row)
+	}
+	return servers
 }
 
 // live sends news until the viewer leaves. All of it is asked for with the viewer's key each
 // time, so a key that is removed sees no more.
 func (d *Dashboard) live(c *call) (any, error) {
+	c.w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the events back
 	w := c.begin("text/event-stream")
 	ticker := time.NewTicker(newsInterval)
 	defer ticker.Stop()
@@ -95,6 +123,7 @@ func (r *reporter) gather(c *call, n *news) error {
 		status, err := c.admin.Status(ctx)
 		if err == nil {
 			n.Status, n.Led = &status, status.Leader != ""
+			n.Servers = serversOf(&status)
 			n.History = r.history(ctx, c.admin, &status)
 			return nil
 		}

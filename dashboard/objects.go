@@ -19,16 +19,61 @@ const maxLinkSeconds = 7 * 24 * 60 * 60 // as in S3
 type object struct {
 	Key          string            `json:"key"`
 	VersionID    string            `json:"version_id"`
-	Size         int64             `json:"size"`
+	Size         *int64            `json:"size"` // of a prefix, nil if it is not known
 	MTime        time.Time         `json:"mtime"`
 	Latest       bool              `json:"latest"`
 	DeleteMarker bool              `json:"delete_marker"`
 	Prefix       bool              `json:"prefix"`
 	Lock         client.ObjectLock `json:"lock"`
+	May          actions           `json:"may"`
+}
+
+// actions are what the page offers for a row.
+type actions struct {
+	Download bool `json:"download"`
+	Delete   bool `json:"delete"`
+	Bypass   bool `json:"bypass,omitempty"` // Delete works only by bypassing a retention
+	Restore  bool `json:"restore,omitempty"`
+	Link     bool `json:"link,omitempty"`
 }
 
 func objectOf(o client.Object) object {
-	return object{o.Key, cmp.Or(o.VersionID, "null"), o.Size, o.MTime, o.Latest, o.DeleteMarker, o.Prefix, o.Lock}
+	return object{o.Key, cmp.Or(o.VersionID, "null"), &o.Size, o.MTime, o.Latest, o.DeleteMarker, o.Prefix, o.Lock, actions{}}
+}
+
+func keyOf(o client.Object) string { return o.Key }
+
+// describeFolder tells what the page of a prefix shows besides its objects. It also serves a key that may not list them.
+func describeFolder(c *call) (any, error) {
+	var folder struct {
+		Size       *int64 `json:"size"`
+		Versioning string `json:"versioning"`
+		MayUpload  bool   `json:"may_upload"`
+		MayList    bool   `json:"may_list_versions"`
+	}
+	prefix, checks := c.query.Get("prefix"), c.checks()
+	folder.MayUpload = checks.pass(checks.PutObject(c.path(), prefix+anyName, false))
+	folder.MayList = checks.pass(checks.ListVersions(c.path(), prefix))
+	config, err := c.bucket().Config(c.ctx)
+	if err != nil && !refused(err) {
+		return nil, err
+	}
+	folder.Versioning = config.Versioning
+	folder.Size, err = c.sizeBelow(prefix)
+	return folder, cmp.Or(err, checks.failure())
+}
+
+// sizeBelow is sizeOf for a prefix. The cluster keeps no totals for one that is no directory, like "a//".
+func (c *call) sizeBelow(prefix string) (*int64, error) {
+	bucket, err := dfs.ParsePath(c.path())
+	if err != nil {
+		return nil, err
+	}
+	dir, rest := dfs.SplitKey(bucket, prefix)
+	if rest != "" {
+		return nil, nil
+	}
+	return c.sizeOf(dir.String())
 }
 
 // listObjects returns a page of what is directly below a prefix; with "deleted", also the keys
@@ -36,9 +81,54 @@ func objectOf(o client.Object) object {
 func listObjects(c *call) (any, error) {
 	deleted := c.query.Has("deleted")
 	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), Delimiter: "/", After: c.query.Get("after"), Versions: deleted})
-	return collect(objects, searchNames, func(o client.Object) string { return o.Key }, func(o client.Object) (object, bool) {
+	listed, err := collect(objects, searchNames, keyOf, func(o client.Object) (object, bool) {
 		return objectOf(o), !deleted || o.Latest || o.Prefix
 	})
+	if err != nil {
+		return nil, err
+	}
+	checks := c.checks()
+	err = eachRow(listed.Rows, func(row *object) (err error) {
+		key := row.Key
+		if row.Prefix { // its first object stands for all
+			if row.Size, err = c.sizeBelow(row.Key); err != nil {
+				return err
+			}
+			if key, err = c.firstKey(row.Key); err != nil {
+				return err
+			}
+		}
+		if key != "" && !row.DeleteMarker {
+			row.May.Download = checks.pass(checks.GetObject(c.path(), key, ""))
+			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), key, client.DeleteObjectOptions{}))
+		}
+		return nil
+	})
+	return listed, cmp.Or(err, checks.failure())
+}
+
+// firstKey returns the first key with a prefix; "" if there is none, or if the viewer may not list them.
+func (c *call) firstKey(prefix string) (string, error) {
+	for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: prefix, Page: 1}) {
+		if refused(err) {
+			break
+		}
+		return o.Key, err
+	}
+	return "", nil
+}
+
+// listKeysBelow returns a page of all keys with a prefix, at any depth.
+func listKeysBelow(c *call) (any, error) {
+	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: pageSize + 1})
+	return collect(objects, pageSize, keyOf, func(o client.Object) (string, bool) { return o.Key, true })
+}
+
+// deleteObject destroys a version. Without one it adds a delete marker, or else uses the trash.
+func deleteObject(c *call) (any, error) {
+	version := c.query.Get("version")
+	options := client.DeleteObjectOptions{VersionID: version, BypassGovernance: c.query.Has("bypass"), Trash: version == ""}
+	return c.bucket().Delete(c.ctx, c.query.Get("key"), options)
 }
 
 // listVersions returns a page of the versions of a key, the newest first.
@@ -58,19 +148,50 @@ func listVersions(c *call) (any, error) {
 			}
 		}
 	}
-	return collect(versions, pageSize, func(o client.Object) string { return objectOf(o).VersionID }, func(o client.Object) (object, bool) { return objectOf(o), true })
+	listed, err := collect(versions, pageSize, func(o client.Object) string { return objectOf(o).VersionID }, func(o client.Object) (object, bool) { return objectOf(o), true })
+	if err != nil {
+		return nil, err
+	}
+	checks := c.checks()
+	mayReplace := checks.pass(checks.PutObject(c.path(), key, true))
+	mayGetCurrent := checks.pass(checks.GetObject(c.path(), key, ""))
+	err = eachRow(listed.Rows, func(row *object) error {
+		may, deletion := &row.May, client.DeleteObjectOptions{VersionID: row.VersionID}
+		may.Delete = checks.pass(checks.DeleteObject(c.path(), key, deletion))
+		if !may.Delete && row.Lock.Mode == client.Governance {
+			deletion.BypassGovernance = true
+			may.Bypass = checks.pass(checks.DeleteObject(c.path(), key, deletion))
+			may.Delete = may.Bypass
+		}
+		if row.DeleteMarker {
+			return nil
+		}
+		may.Download = checks.pass(checks.GetObject(c.path(), key, row.VersionID))
+		if row.Latest { // its link names no version
+			may.Link = mayGetCurrent
+		} else {
+			may.Link, may.Restore = may.Download, may.Download && mayReplace
+		}
+		return nil
+	})
+	return listed, cmp.Or(err, checks.failure())
+}
+
+// modestObject is modestFile for a version of an object.
+func (c *call) modestObject(bucket client.Bucket, key, version string) error {
+	o, err := bucket.Stat(c.ctx, key, version)
+	if err == nil && o.Chunks > maxChunks {
+		return dfs.Errorf(dfs.TooLarge, "this version has more than %d chunks, too many for the dashboard; use 'dfs versions' or an S3 client", maxChunks)
+	}
+	return err
 }
 
 func restoreVersion(c *call) (any, error) {
 	key, version := c.query.Get("key"), c.query.Get("version")
-	o, err := c.bucket().Stat(c.ctx, key, version)
-	if err == nil && o.Chunks > maxChunks {
-		err = dfs.Errorf(dfs.TooLarge, "this version has more than %d chunks, too many for the dashboard; use 'dfs versions'", maxChunks)
-	}
-	if err != nil {
+	if err := c.modestObject(c.bucket(), key, version); err != nil {
 		return nil, err
 	}
-	_, err = c.bucket().Restore(c.ctx, key, version)
+	_, err := c.bucket().Restore(c.ctx, key, version)
 	return nil, err
 }
 

@@ -19,12 +19,8 @@ import (
 // checkOrigin refuses what a web page asks, unless a member of the group has served it.
 func (d *Dashboard) checkOrigin(c *call) error {
 	origin, site := c.r.Header.Get("Origin"), c.r.Header.Get("Sec-Fetch-Site")
-	own := "http://" + c.r.Host
-	if c.r.TLS != nil {
-		own = "https://" + c.r.Host
-	}
 	switch {
-	case origin == own, origin == "" && (site == "" || site == "none" || site == "same-origin"):
+	case origin == ownOrigin(c.r), origin == "" && (site == "" || site == "none" || site == "same-origin"):
 		return nil
 	case origin != "" && slices.ContainsFunc(d.host.Members(), func(member string) bool { return samePort(origin, member) }):
 		c.w.Header().Set("Access-Control-Allow-Origin", origin)
@@ -32,6 +28,14 @@ func (d *Dashboard) checkOrigin(c *call) error {
 		return nil
 	}
 	return dfs.Errorf(dfs.Forbidden, "a web page of another origin has made this request; open the dashboard at the URL that 'dfs admin members' shows")
+}
+
+// ownOrigin is that of the page which a request would have come from.
+func ownOrigin(r *http.Request) string {
+	if r.TLS != nil {
+		return "https://" + r.Host
+	}
+	return "http://" + r.Host
 }
 
 // samePort tells whether two base URLs lead to one port. A NameNode has http and https on
@@ -65,9 +69,12 @@ func preflight(c *call) error {
 }
 
 // origins returns where the page that r is of can go on when its NameNode is gone. A key
-// leaves the machine only over TLS.
+// leaves the machine only over TLS. The members refuse a page that came by another name, such as a proxy's.
 func (d *Dashboard) origins(r *http.Request) []string {
 	origins := d.host.Members()
+	if !slices.ContainsFunc(origins, func(member string) bool { return samePort(ownOrigin(r), member) }) {
+		return []string{}
+	}
 	for i, member := range origins {
 		_, address, _ := strings.Cut(member, "://")
 		if r.TLS != nil || d.host.Mode() == dfs.ModeSecured && !dfs.IsLoopback(member) {

@@ -17,8 +17,15 @@ export const through = () => new URL(base).host;
 export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
 const failure = ({ code, message }) => Object.assign(new Error(message), { code });
-const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not respond. Try again: the page is looking for another one.` });
+const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not respond. Try again${members.length > 1 ? ': the page is looking for another one' : ''}.` });
 const authorization = () => key.get() ? { Authorization: `Bearer ${key.get()}` } : {};
+
+// refusal makes an error of a response. One without our JSON is from a proxy.
+function refusal(status, body) {
+  if (body?.error?.code) return failure(body.error);
+  if ([502, 503, 504].includes(status)) return gone();
+  return failure({ code: 'proxy', message: `A proxy in front of the cluster has refused this with the status ${status}${status === 413 ? ': it limits the size of uploads' : ''}.` });
+}
 
 function url(route, query) {
   const pairs = Object.entries(query).flatMap(([name, values]) => [values].flat().filter(Boolean).map(value => [name, value]));
@@ -29,7 +36,7 @@ function url(route, query) {
 export async function request(method, route, query = {}, signal, body) {
   const response = await fetch(url(route, query), { method, headers: authorization(), signal, body }).catch(() => { throw gone(); });
   if (response.ok) return response;
-  throw await response.json().then(body => failure(body.error), gone);
+  throw refusal(response.status, await response.json().catch(() => null));
 }
 
 export const get = async (route, query) => (await request('GET', route, query)).json();
@@ -42,24 +49,32 @@ export async function session() {
   return answer;
 }
 
-// download leaves the bytes to the browser, which writes them to disk as they come.
-export async function download(path) {
+// download leaves the bytes to the browser, which writes them to disk as they come. It takes the
+// request for a link, and resolves at the end to the failures, as {key, message}.
+export async function download(askForLink, stop) {
   const from = base;
-  const { url } = await post('download', { path });
+  const { url, ticket, failed } = await askForLink();
+  if (failed) return failed;
   // To another origin the link is a navigation, and a refusal must not take the place of the page.
   const target = from === location.origin ? '' : '_blank';
   Object.assign(document.createElement('a'), { href: from + url, download: '', target, rel: 'noopener' }).click();
+  for (;;) {
+    await pause(1000);
+    if (stop.aborted) return [];
+    const outcome = await get('download/outcome', { ticket });
+    if (outcome.done) return outcome.failed ?? [];
+  }
 }
 
 // upload uses XMLHttpRequest because fetch tells no progress.
-export function upload(query, file, progress, signal) {
+export function upload(route, query, file, progress, signal) {
   return new Promise((resolve, reject) => {
     const xhr = new XMLHttpRequest();
-    xhr.open('PUT', url('content', query));
+    xhr.open('PUT', url(route, query));
     xhr.responseType = 'json';
     for (const header of Object.entries(authorization())) xhr.setRequestHeader(...header);
     xhr.upload.onprogress = event => progress(event.loaded);
-    xhr.onload = () => xhr.status === 200 ? resolve() : reject(xhr.response ? failure(xhr.response.error) : gone());
+    xhr.onload = () => xhr.status === 200 ? resolve() : reject(refusal(xhr.status, xhr.response));
     xhr.onerror = () => reject(gone());
     xhr.onabort = () => reject(failure({ code: 'cancelled', message: 'Cancelled.' }));
     signal.onabort = () => xhr.abort();

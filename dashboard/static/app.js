@@ -6,11 +6,14 @@ import { h, draw, icon, iconButton, button, field, sentence, empty } from './dom
 import { clock } from './format.js';
 import { state, learn, has, redraw, dismiss } from './state.js';
 import { overview, nodes, problems, events, states } from './cluster.js';
+import { servers } from './servers.js';
 import { charts } from './charts.js';
 import { files, file, trash, snapshots } from './files.js';
-import { buckets, bucket, object } from './buckets.js';
+import { buckets } from './buckets.js';
+import { bucket, object } from './objects.js';
 import { storage } from './storage.js';
 import { keys, quotas } from './access.js';
+import { jobs } from './jobs.js';
 import { uploads } from './uploads.js';
 
 const watches = () => has('metrics') || Boolean(state.status);
@@ -18,6 +21,7 @@ const anybody = () => true;
 
 const views = {
   overview: { title: 'Overview', open: overview, listed: watches, live: true },
+  servers: { title: 'Servers', open: servers, listed: () => state.servers.length > 0, live: true },
   nodes: { title: 'Nodes', open: nodes, listed: watches, live: true },
   problems: { title: 'Problems', open: problems, listed: watches, live: true },
   charts: { title: 'Charts', open: charts, listed: watches, live: true },
@@ -44,6 +48,7 @@ function navigate() {
   if (!state.identity) return;
   const [, wanted, query] = /^#?([^?]*)\??(.*)$/s.exec(location.hash);
   const id = Object.hasOwn(views, wanted) ? wanted : watches() ? 'overview' : 'files';
+  state.view = {};
   current = { id, key: location.hash, show: views[id].open(new URLSearchParams(query)) };
   render();
 }
@@ -94,7 +99,7 @@ function page() {
       h('p.note.old', Boolean(view.live && status && !(news.status && news.led)) && 'No leader has confirmed these figures: they may be stale.'),
       h('div.view', { 'data-key': current.key, 'data-view': current.id }, view.live && !status ? waiting() : current.show()),
       h('p.note.through', { 'data-through': api.through() }, `Through ${api.through()}`, news?.status && ` · as of ${clock(status.time)} · cluster ${status.cluster_id.slice(0, 8)}`),
-      h('div.corner', uploads(),
+      h('div.corner', uploads(), jobs(),
         h('div', { role: 'status' }, message && h('div.toast', { 'data-tone': message.tone }, h('span', message.text), iconButton('close', 'Dismiss', dismiss))))));
 }
 
@@ -157,7 +162,7 @@ function logOut(why) {
   // Who renews their own key is logged out by that, and still has to see the new one.
   document.querySelector('dialog:not(:has([name=made], [type=submit][aria-disabled]))')?.close();
   dispatchEvent(new Event('logout'));
-  Object.assign(state, { identity: null, news: null, status: null, message: null, history: { events: [], traffic: [], usage: [] } });
+  Object.assign(state, { identity: null, news: null, status: null, servers: [], message: null, view: {}, history: { events: [], traffic: [], usage: [] } });
   refusal = typeof why === 'string' ? why : '';
   history.replaceState(null, '', '/');
   render();

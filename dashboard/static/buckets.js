@@ -1,30 +1,17 @@
-// The views of S3: the buckets, one bucket with its settings, and the versions of an object.
+// The list of buckets, and the settings of one. They offer what the cluster says the key may do.
 
 import { get, post, put } from './api.js';
-import { h, ask, badge, button, card, empty, facts, icon, join, link, name, note, parentOf, sub, table } from './dom.js';
-import { day, moment, plural, size } from './format.js';
-import { Loaded, Pages, say } from './state.js';
+import { h, ask, badge, button, card, empty, facts, icon, join, link, name, sub, table } from './dom.js';
+import { day, plural, size } from './format.js';
+import { Loaded, Pages, after } from './state.js';
 
-const base = path => path.slice(path.lastIndexOf('/') + 1);
 const days = (name, label, hint) => ({ name, label, hint, type: 'number', min: 1, max: 36500 });
-const after = (loaded, text) => done => { if (done) { say(text); loaded.load(); } };
 
 const versioning = config => config.versioning ? badge(config.versioning === 'enabled' ? 'good' : 'busy', config.versioning) : 'off';
 
 function objectLock({ object_lock, default_retention: r }) {
   if (!object_lock) return 'off';
   return [badge('good', 'enabled'), r?.mode && sub(`${r.mode} for ${r.years ? plural(r.years, 'year') : plural(r.days, 'day')}`)];
-}
-
-// trail leads from the buckets to each prefix of a key.
-function trail(path, key) {
-  const parts = key.match(/[^/]*\/|[^/]+$/g) ?? [];
-  const steps = [
-    ['Buckets', link('buckets', { path: parentOf(path) })], [base(path), link('bucket', { path })],
-    ...parts.map((part, i) => [part.replace(/(.)\/$/s, '$1'), link('bucket', { path, prefix: parts.slice(0, i + 1).join('') })]),
-  ];
-  return h('nav.crumbs', { 'aria-label': 'Path' }, h('ol', steps.map(([text, href], i) =>
-    h('li', i === steps.length - 1 ? h('span', { 'aria-current': 'location' }, name(text)) : h('a', { href }, name(text))))));
 }
 
 export function buckets(query) {
@@ -38,8 +25,9 @@ export function buckets(query) {
     title: 'Directory of the buckets', confirm: 'Show', fields: [{ name: 'path', label: 'Directory', value: path, required: true, hint: 'The --s3-root of the gateways' }],
     act: values => { location.hash = link('buckets', values); },
   });
-  return () => card(`In ${path}`, [button('Other directory', elsewhere), button('New bucket', create, '.primary')], pages.rows('There is no bucket that your key may see.', rows => table([
+  return () => card(`In ${path}`, [button('Other directory', elsewhere), pages.value?.may_create && button('New bucket', create, '.primary')], pages.rows('There is no bucket that your key may see.', rows => table([
     ['Name', b => h('a.entry', { href: link('bucket', { path: join(path, b.name) }), 'data-type': 'directory' }, icon('buckets'), name(b.name)), 'lead'],
+    ['Size', b => b.size === null ? '–' : size(b.size), 'number'],
     ['Versioning', b => b.config ? versioning(b.config) : '–'],
     ['Object lock', b => b.config ? objectLock(b.config) : '–'],
   ], rows, b => b.name)));
@@ -59,9 +47,10 @@ const scope = r => [
   r.min_size > 0 && sub(`from ${size(r.min_size)}`), r.size_below > 0 && sub(`below ${size(r.size_below)}`),
 ];
 
-function settingsOf(path) {
+// settingsOf tells of each change by calling changed.
+export function settingsOf(path, changed) {
   const settings = new Loaded(() => get('bucket', { path }));
-  const change = (text, dialog) => () => ask(dialog).then(after(settings, text));
+  const change = (text, dialog) => () => ask(dialog).then(after(settings, text)).then(changed);
   const switchVersioning = enabled => change(`Versioning is ${enabled ? 'enabled' : 'suspended'}.`, {
     title: `${enabled ? 'Enable' : 'Suspend'} versioning?`, confirm: enabled ? 'Enable' : 'Suspend',
     text: enabled ? 'What is replaced or deleted is kept as an earlier version, and uses space until a lifecycle rule removes it.' : 'Existing versions stay. Later writes replace each other.',
@@ -92,78 +81,20 @@ function settingsOf(path) {
     act: values => put('bucket/policy', { path }, values.policy),
   });
   settings.load();
-  return () => settings.show(({ config, lifecycle, policy, no_policy }) => [
+  return () => settings.show(({ config, lifecycle, policy, no_policy, may }) => [
     card('Protection', [
-      config.versioning !== 'enabled' ? button('Enable versioning', switchVersioning(true)) : !config.object_lock && button('Suspend versioning', switchVersioning(false)),
-      config.versioning === 'enabled' && button('Set object lock', lock(config)),
+      config.versioning !== 'enabled' && may['enable-versioning'] && button('Enable versioning', switchVersioning(true)),
+      config.versioning === 'enabled' && !config.object_lock && may['suspend-versioning'] && button('Suspend versioning', switchVersioning(false)),
+      config.versioning === 'enabled' && may['set-object-lock'] && button('Set object lock', lock(config)),
     ], facts([['Versioning', versioning(config)], ['Object lock', objectLock(config)]])),
-    card('Lifecycle', button('New rule', addRule), lifecycle?.length ? table([
+    card('Lifecycle', may['set-lifecycle'] && button('New rule', addRule), lifecycle?.length ? table([
       ['Rule', r => [h('strong', name(r.id ?? 'unnamed')), r.disabled && [' ', badge('plain', 'disabled')]], 'lead'],
       ['For', scope],
       ['Effect', effects, 'wide'],
-      ['Actions', r => button('Remove', removeRule(r)), 'actions'],
+      ['Actions', r => may['set-lifecycle'] && button('Remove', removeRule(r)), 'actions'],
     ], lifecycle, JSON.stringify) : empty('Nothing expires.')),
-    card('Policy', !no_policy && button('Edit the policy', editPolicy(policy)), policy
+    card('Policy', !no_policy && may['set-policy'] && button('Edit the policy', editPolicy(policy)), policy
       ? h('pre.preview', { tabindex: 0, role: 'region', 'aria-label': 'Text of the policy' }, policy)
       : empty(no_policy ?? 'There is none, so the grants of each key decide.')),
   ]);
-}
-
-export function bucket(query) {
-  const path = query.get('path') ?? '', prefix = query.get('prefix') ?? '';
-  const pages = new Pages('objects', { path, prefix });
-  const settings = !prefix && settingsOf(path);
-  const toggle = () => pages.begin('objects', { path, prefix, deleted: !pages.query.deleted });
-  const entry = o => h('a.entry', { href: o.prefix ? link('bucket', { path, prefix: o.key }) : link('object', { path, key: o.key }), 'data-type': o.prefix ? 'directory' : 'file' },
-    icon(o.prefix ? 'directory' : 'file'), name(o.key.slice(prefix.length) || o.key));
-  return () => [
-    h('div.toolbar', trail(path, prefix), h('div.tools',
-      h('a.button', { href: link('files', { path }) }, 'As files'), h('a.button', { href: link('storage', { path }) }, 'Storage policy'))),
-    card('Objects', button(pages.query.deleted ? 'Hide deleted' : 'Show deleted', toggle), pages.rows('There is no object here.', rows => table([
-      ['Key', o => [entry(o), o.delete_marker && [' ', badge('plain', 'deleted')]], 'lead'],
-      ['Size', o => !o.prefix && !o.delete_marker && size(o.size), 'number'],
-      ['Changed', o => !o.prefix && moment(o.mtime), 'number'],
-    ], rows, o => o.key))),
-    settings && settings(),
-  ];
-}
-
-// usualEndpoint is where the server that serves this page has S3.
-const usualEndpoint = () => `${location.protocol}//${location.hostname}:${!location.port || location.port === '8000' ? 9100 : Number(location.port) + 3}`;
-
-async function share(path, { key, version_id, latest }) {
-  const made = await ask({
-    title: 'Create a link', confirm: 'Create the link', text: 'Whoever has the link can download this with your rights, until it expires or your key is renewed.',
-    fields: [
-      { name: 'seconds', label: 'Valid for', value: '86400', options: [['900', '15 minutes'], ['3600', '1 hour'], ['86400', '1 day'], ['604800', '7 days']] },
-      { name: 'endpoint', label: 'Address of the S3 gateway', value: localStorage.getItem('endpoint') ?? usualEndpoint(), required: true },
-      { name: 'region', label: 'Region', value: localStorage.getItem('region') ?? 'us-east-1', required: true },
-    ],
-    act: async values => {
-      const answer = await post('presign', { path, key, version: !latest && version_id, ...values });
-      for (const setting of ['endpoint', 'region']) localStorage.setItem(setting, values[setting]);
-      return answer;
-    },
-  });
-  if (made) await ask({ title: 'The link', confirm: 'Done', fields: [{ name: 'link', label: 'Presigned URL', value: made.url, rows: 7, readonly: true }] });
-}
-
-export function object(query) {
-  const path = query.get('path') ?? '', key = query.get('key') ?? '';
-  const pages = new Pages('versions', { path, key });
-  const restore = v => ask({
-    title: 'Restore this version?', text: `A copy of the version of ${moment(v.mtime)} becomes the current one.`, confirm: 'Restore',
-    act: () => post('versions/restore', { path, key, version: v.version_id }),
-  }).then(after(pages, 'The version is restored.'));
-  const locks = ({ lock }) => h('div.chips', lock.mode && badge('plain', `${lock.mode} until ${day(lock.until)}`), lock.hold && badge('busy', 'legal hold'), !lock.mode && !lock.hold && 'none');
-  return () => [
-    h('div.toolbar', trail(path, key)),
-    card('Versions, newest first', null, pages.rows('There is no such object.', rows => table([
-      ['Version', v => [h('code', v.version_id), ' ', v.latest && badge('good', 'current'), ' ', v.delete_marker && badge('plain', 'delete marker')], 'lead'],
-      ['Size', v => !v.delete_marker && size(v.size), 'number'],
-      ['Written', v => moment(v.mtime)],
-      ['Lock', v => !v.delete_marker && locks(v), 'wide'],
-      ['Actions', v => !v.delete_marker && [!v.latest && button('Restore', () => restore(v)), button('Link', () => share(path, v))], 'actions'],
-    ], rows, v => v.version_id)), note('A link to the current version follows later changes of the object.')),
-  ];
 }

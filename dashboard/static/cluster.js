@@ -1,9 +1,9 @@
 // The views of how the cluster is. They judge nothing: words and advice are those of `dfs status`.
 
 import { get } from './api.js';
-import { h, badge, bar, button, card, empty, facts, fullness, link, name, note, sentence, sub, table } from './dom.js';
+import { h, badge, bar, button, card, empty, facts, fullness, link, name, note, sentence, sub, table, trouble } from './dom.js';
 import { ago, clock, count, day, duration, known, plural, size } from './format.js';
-import { Loaded, has, pager, redraw, state } from './state.js';
+import { Loaded, has, joinedServers, pager, redraw, state } from './state.js';
 import { trafficCharts } from './charts.js';
 
 export const states = {
@@ -13,7 +13,7 @@ export const states = {
   no_quorum: { word: 'No quorum', tone: 'bad' },
 };
 
-const words = text => text.replaceAll('_', ' ');
+export const words = text => text.replaceAll('_', ' ');
 const more = (view, text) => h('a', { href: `#${view}` }, text);
 
 function findings({ findings }) {
@@ -50,22 +50,25 @@ const offsite = ({ offsite }) => offsite?.length > 0 && card('Off-site copies', 
   ['Lag', c => c.point ? duration(c.lag_seconds) : `no restore point after ${duration(c.lag_seconds)}`],
 ], offsite, c => `${c.dir} ${c.target}`));
 
-const dataNodeTone = n => n.state === 'down' ? 'bad' : n.state === 'up' && n.writable ? 'good' : n.state === 'drained' ? 'plain' : 'busy';
+export const dataNodeTone = n => n.state === 'down' ? 'bad' : n.state === 'up' && n.writable ? 'good' : n.state === 'drained' ? 'plain' : 'busy';
 const dots = (all, tone) => h('div.dots', { 'aria-hidden': 'true' }, all.map(n => h('span', { 'data-tone': tone(n), title: n.id })));
 
 export const overview = () => () => {
   const { status, history } = state;
   const nameNodes = status.namenodes ?? [], dataNodes = status.datanodes ?? [];
   const of = (some, all) => [count(some.length), h('small', ` of ${count(all.length)} up`)];
+  const servers = joinedServers(), voters = servers.filter(s => s.votes).map(s => s.namenode);
+  const deciding = servers.length ? voters : nameNodes;
+  const leader = servers.find(s => s.namenode?.id === status.leader)?.name ?? status.leader;
   const busy = (status.queues ?? []).filter(q => q.chunks > 0);
   return [
     findings(status),
     h('div.tiles',
       room(status),
       tile('Stored', size(status.totals.bytes), note(plural(status.totals.names, 'name'), h('br'), plural(status.totals.chunks, 'chunk'))),
-      tile('NameNodes', of(nameNodes.filter(n => n.reachable), nameNodes), dots(nameNodes, n => n.reachable ? 'good' : 'bad'),
-        note(status.leader ? `${status.leader} is the leader` : 'No leader', h('br'), backup(status))),
-      tile('DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(dataNodes, dataNodeTone),
+      tile(servers.length ? 'Voters' : 'NameNodes', of(deciding.filter(n => n.reachable), deciding), dots(deciding, n => n.reachable ? 'good' : 'bad'),
+        note(status.leader ? `${leader} is the leader` : 'No leader', h('br'), backup(status))),
+      tile(servers.length ? 'Servers' : 'DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(dataNodes, dataNodeTone),
         note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} accept writes`))),
     busy.length > 0 && queues(busy),
     offsite(status),
@@ -77,7 +80,6 @@ export const overview = () => () => {
 export const nodes = () => () => {
   const { namenodes, datanodes, time, level } = state.status;
   const said = cell => n => n.reachable ? cell(n) : '–';
-  const trouble = text => text && h('span.sub.trouble', text);
   const skew = n => trouble(Math.abs(n.clock_offset_seconds) >= 1 && `clock ${duration(Math.abs(n.clock_offset_seconds))} ${n.clock_offset_seconds > 0 ? 'ahead' : 'behind'}`);
   return [
     card('NameNodes', sub(`The cluster is at feature level ${level}`), table([
@@ -106,7 +108,7 @@ export const nodes = () => () => {
 };
 
 // disks shows how full each is, also with what is not ours.
-const disks = node => (node.disks?.length ? node.disks : [node]).map(d => h('div.disk',
+export const disks = node => (node.disks?.length ? node.disks : [node]).map(d => h('div.disk',
   d.reason ? bar(d.capacity - d.free, d.capacity, 'Used', 'bad') : fullness(d.capacity - d.free, d.capacity, 'Used'),
   sub(`${size(d.free)} free of ${size(d.capacity)}`, d.dir && d.reason && h('span.trouble', ` · ${words(d.reason)}`)),
   d.dir && (node.disks.length > 1 || d.reason) && sub(d.dir)));

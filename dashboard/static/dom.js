@@ -46,12 +46,14 @@ function patch(old, fresh) {
     else old.setAttribute(name, value);
   }
   for (const name of handlers) old[name] = fresh[name];
+  if (old.type === 'checkbox') old.checked = fresh.checked; // after a click the attribute no longer counts
   draw(old, [...fresh.childNodes]);
 }
 
 const icons = {
   overview: 'M3 12h4l3-8 4 16 3-8h4',
-  nodes: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
+  servers: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
+  nodes: 'M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4',
   problems: 'M12 4 2.5 20h19zM12 10v4M12 17h.01',
   charts: 'M4 4v16h16M8 15l4-5 3 3 5-6',
   events: 'M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18M12 7v5l3 2',
@@ -77,8 +79,8 @@ const icons = {
 export const icon = name => h('svg.icon', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, h('path', { d: icons[name] }));
 
 // name shows what users have named. It cannot turn the text around it, and a character that
-// would turn its own, as in a program that poses as a picture, is written out.
-export const name = text => h('bdi', text.replace(/[\u202a-\u202e\u2066-\u2069]/g, c => `\\u${c.charCodeAt(0).toString(16)}`));
+// would turn its own, as in a program that poses as a picture, is written out. So are control characters.
+export const name = text => h('bdi', text.replace(/[\0-\x08\v-\x1f\x7f\u202a-\u202e\u2066-\u2069]/g, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`));
 
 // sentence shows what stands between backticks as code.
 export const sentence = text => text.split('`').map((part, i) => i % 2 ? h('code', part) : part);
@@ -87,8 +89,11 @@ export const badge = (tone, text) => h('span.badge', { 'data-tone': tone }, text
 export const note = (...text) => h('p.note', text);
 export const empty = (...text) => h('p.empty', text);
 export const sub = (...text) => h('span.sub', text);
+export const trouble = text => text && h('span.sub.trouble', text);
 export const button = (label, onclick, kind = '') => h(`button${kind}`, { type: 'button', onclick }, label);
 export const iconButton = (symbol, label, onclick) => h('button.quiet.square', { type: 'button', onclick, 'aria-label': label, title: label }, icon(symbol));
+
+export const checkbox = (label, checked, onchange) => h('input', { type: 'checkbox', 'aria-label': label, checked, onchange });
 
 export const card = (title, tools, ...content) =>
   h('section.card', { 'data-key': title }, h('div.card-head', h('h2', title), tools && h('div.tools', tools)), content);
@@ -104,7 +109,7 @@ export const fullness = (part, whole, label) => bar(part, whole, label, part >= 
 // table takes columns of [title, cell of a row, class], and becomes a list of cards on a phone.
 export function table(columns, rows, key) {
   return h('table',
-    h('thead', h('tr', columns.map(([title, , kind]) => h('th', { scope: 'col', class: kind }, kind === 'actions' ? h('span.unseen', title) : title)))),
+    h('thead', h('tr', columns.map(([title, , kind]) => h('th', { scope: 'col', class: kind }, kind === 'actions' || kind === 'pick' ? h('span.unseen', title) : title)))),
     h('tbody', rows.map(row => h('tr', { 'data-key': key(row) },
       columns.map(([title, cell, kind]) => h('td', { class: kind, 'data-label': title }, cell(row)))))));
 }
@@ -113,6 +118,7 @@ export const facts = pairs => h('dl.facts', pairs.map(([term, value]) => h('div'
 
 export const link = (view, query = {}) => `#${view}?${new URLSearchParams(query)}`;
 export const join = (dir, rest) => `${dir === '/' ? '' : dir}/${rest}`;
+export const base = path => path.slice(path.lastIndexOf('/') + 1);
 export const parentOf = path => path.slice(0, path.lastIndexOf('/')) || '/';
 
 // crumbs leads to each directory above path in a view.

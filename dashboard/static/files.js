@@ -1,30 +1,23 @@
 // The views of the namespace: a directory, a file, the trash, and snapshots.
 
-import { download, get, post, request } from './api.js';
-import { h, ask, badge, button, card, crumbs, empty, facts, icon, iconButton, join, link, name, note, parentOf, sub, table } from './dom.js';
+import { get, post, request } from './api.js';
+import { h, ask, badge, base, button, card, crumbs, empty, facts, icon, iconButton, join, link, name, note, parentOf, sub, table } from './dom.js';
 import { count, moment, plural, size } from './format.js';
-import { Loaded, Pages, attempt, has, pager, say } from './state.js';
-import { dropped, enqueue } from './uploads.js';
+import { Loaded, Pages, has, pager, say, state } from './state.js';
+import { startDownload } from './jobs.js';
+import { uploadButton } from './uploads.js';
 
 const pathOf = query => query.get('path') || '/';
 const frozen = path => path.split('/').includes('.snapshot');
-const base = path => path.slice(path.lastIndexOf('/') + 1);
+const download = path => startDownload(path, () => post('download', { path }));
 
-let shown = null; // the directory that was opened last: {path, pages}
-const takesDrops = () => document.querySelector('[data-view=files]') && !frozen(shown.path);
-
-addEventListener('uploaded', () => shown?.pages.load());
-addEventListener('logout', () => { shown = null; });
-addEventListener('dragover', event => {
-  event.preventDefault(); // or a drop beside the list would open the file in the place of the page
-  event.dataTransfer.dropEffect = takesDrops() ? 'copy' : 'none';
-  document.body.classList.toggle('dragging', Boolean(takesDrops()));
-});
-addEventListener('dragleave', event => { if (!event.relatedTarget) document.body.classList.remove('dragging'); });
-addEventListener('drop', event => {
-  event.preventDefault();
-  document.body.classList.remove('dragging');
-  if (takesDrops()) attempt(async () => enqueue(shown.path, await dropped(event.dataTransfer)));
+const uploadTarget = dir => ({
+  route: 'content',
+  nameOf: rest => join(dir, rest),
+  query: rest => ({ path: join(dir, rest) }),
+  // Who may not list just tries.
+  exists: rest => get('list', { path: dir, prefix: rest }).then(page => page.rows[0]?.name === rest, () => false),
+  replacing: 'Its current content will be lost permanently.',
 });
 
 const rename = path => ask({
@@ -41,16 +34,12 @@ const moveToTrash = path => ask({
 export function files(query) {
   const path = pathOf(query);
   const pages = new Pages('list', { path });
-  shown = { path, pages };
+  state.view = { reload: () => pages.load(), uploadTarget: () => !frozen(path) && uploadTarget(path) };
   const reload = done => done && pages.load();
   const mkdir = () => ask({
     title: 'New directory', confirm: 'Create', fields: [{ name: 'name', label: 'Name', required: true }],
     act: values => post('mkdir', { path: join(path, values.name) }),
   }).then(reload);
-  const choose = event => {
-    enqueue(path, [...event.target.files].map(file => [file.name, file]));
-    event.target.value = '';
-  };
   let typing;
   const oninput = ({ target }) => {
     clearTimeout(typing);
@@ -65,7 +54,7 @@ export function files(query) {
   const actions = e => {
     const full = join(path, e.name);
     return [
-      e.type === 'file' && iconButton('download', `Download ${e.name}`, () => attempt(() => download(full))),
+      e.type === 'file' && iconButton('download', `Download ${e.name}`, () => download(full)),
       !frozen(path) && [iconButton('rename', `Rename ${e.name}`, () => rename(full).then(reload)), iconButton('trash', `Move ${e.name} to the trash`, () => moveToTrash(full).then(reload))],
     ];
   };
@@ -77,8 +66,7 @@ export function files(query) {
     h('div.toolbar', crumbs('files', path), frozen(path) ? badge('plain', 'snapshot, read-only') : h('div.tools',
       h('a.button', { href: link('snapshots', { path }) }, 'Snapshots'),
       button('New directory', mkdir),
-      button([icon('upload'), 'Upload'], () => document.getElementById('chooser').click(), '.primary'),
-      h('input', { id: 'chooser', type: 'file', multiple: true, hidden: true, onchange: choose }))),
+      uploadButton())),
     h('section.card.listing', { 'aria-label': 'Names', 'aria-busy': pages.busy && 'true' },
       h('form.search', { role: 'search', onsubmit },
         h('input', { type: 'search', name: 'text', 'aria-label': 'Name', placeholder: 'Name begins with…', autocomplete: 'off', autocapitalize: 'off', oninput }),
@@ -131,7 +119,7 @@ export function file(query) {
   return () => [
     h('div.toolbar', crumbs('files', path), h('div.tools',
       !frozen(path) && [button('Rename', () => rename(path).then(leave)), button('Move to the trash', () => moveToTrash(path).then(leave))],
-      button([icon('download'), 'Download'], () => attempt(() => download(path)), '.primary'))),
+      button([icon('download'), 'Download'], () => download(path), '.primary'))),
     layout.show(f => {
       if (!preview.busy && !preview.value && !preview.error) preview.load();
       return [

@@ -7,9 +7,18 @@ export const state = {
   identity: null, // of the viewer; null before the login
   news: null, // the latest
   status: null, // the latest that came, which is old while news has an error
+  servers: [], // of that status; none for separate daemons
   history: { events: [], traffic: [], usage: [] },
   message: null, // {text, tone} of what was just done
+  view: {}, // what the open one lets others do: reload(), and uploadTarget() for dropped files
 };
+
+// joinedServers returns the servers with their nodes of the status, which may be undefined.
+export const joinedServers = () => state.servers.map(server => ({
+  ...server,
+  datanode: state.status.datanodes?.find(n => n.id === server.datanode),
+  namenode: state.status.namenodes?.find(n => n.id === server.namenode),
+}));
 
 // redraw asks for the page to be drawn again, once for all that changes in a frame.
 export const redraw = () => dispatchEvent(new Event('redraw'));
@@ -17,7 +26,7 @@ export const redraw = () => dispatchEvent(new Event('redraw'));
 // learn takes in news. Histories overlap, and a new leader may know less than the page does.
 export function learn(news) {
   state.news = news;
-  state.status = news.status ?? state.status;
+  if (news.status) Object.assign(state, { status: news.status, servers: news.servers ?? [] });
   for (const [list, most] of Object.entries(news.history ? { events: 1000, traffic: 360, usage: 168 } : {})) {
     const all = new Map([...state.history[list], ...news.history[list] ?? []].map(item => [item.time + (item.message ?? ''), item]));
     state.history[list] = [...all.values()].sort((a, b) => Date.parse(a.time) - Date.parse(b.time)).slice(-most);
@@ -36,6 +45,9 @@ export function dismiss() {
   state.message = null;
   redraw();
 }
+
+// after is for the end of a dialog that changes what a view has loaded.
+export const after = (loaded, text) => done => { if (done) { say(text); loaded.load(); } };
 
 // attempt does something that has no dialog to show its failure in.
 export const attempt = work => work().catch(error => say(error.message, 'bad'));

@@ -1,42 +1,57 @@
 // Uploads, one after the other. They go on while the viewer looks at other views.
+//
+// A target says where files go: {route, query(rest, file), nameOf(rest), exists(rest), replacing}.
+// Rest is the path of a file below the target, and replacing tells what becomes of one that exists.
 
-import { get, pause, upload } from './api.js';
-import { h, ask, bar, button, iconButton, join, name, sub } from './dom.js';
+import { pause, upload } from './api.js';
+import { h, ask, bar, button, icon, iconButton, name, sub } from './dom.js';
 import { count, plural, size } from './format.js';
-import { redraw } from './state.js';
+import { failures } from './jobs.js';
+import { attempt, redraw, state } from './state.js';
 
-let waiting = []; // of {dir, rest, path, file, sent}; the first is under way, and has abort
-let failed = []; // of {path, message}
+let waiting = []; // of {target, rest, path, file, sent}; the first is under way, and has abort
+let failed = []; // of {key, message}
 let stored = 0;
 
-// enqueue takes [path from dir on, File] pairs.
-export function enqueue(dir, files) {
+// enqueue takes [rest, File] pairs.
+function enqueue(target, files) {
   const idle = !waiting.length;
-  waiting = waiting.concat(files.map(([rest, file]) => ({ dir, rest, path: join(dir, rest), file, sent: 0 })));
+  waiting = waiting.concat(files.map(([rest, file]) => ({ target, rest, path: target.nameOf(rest), file, sent: 0 })));
   if (idle) work();
+}
+
+export function uploadButton() {
+  const onchange = event => {
+    enqueue(state.view.uploadTarget(), [...event.target.files].map(file => [file.name, file]));
+    event.target.value = '';
+  };
+  return [
+    button([icon('upload'), 'Upload'], () => document.getElementById('chooser').click(), '.primary'),
+    h('input', { id: 'chooser', type: 'file', multiple: true, hidden: true, onchange }),
+  ];
 }
 
 async function work() {
   for (let item; (item = waiting[0]); waiting.shift()) {
     redraw();
-    await send(item).then(() => stored++, error => failed.push({ path: item.path, message: error.message }));
+    await send(item).then(() => stored++, error => failed.push({ key: item.path, message: error.message }));
   }
-  dispatchEvent(new Event('uploaded'));
+  state.view.reload?.();
   redraw();
 }
 
 async function send(item) {
-  const { dir, rest, path, file } = item;
+  const { target, rest, path, file } = item;
   item.abort = new AbortController();
-  // A refusal would come only when the browser has sent much of the file. Who may not list just tries.
-  const overwrite = await get('list', { path: dir, prefix: rest }).then(page => page.rows[0]?.name === rest, () => false);
-  if (overwrite && !await ask({ title: 'Replace the file?', text: [name(path), ' exists. Its current content will be lost permanently.'], confirm: 'Replace', danger: true, act() {} })) {
+  // A refusal would come only when the browser has sent much of the file.
+  const overwrite = await target.exists(rest);
+  if (overwrite && !await ask({ title: 'Replace the file?', text: [name(path), ` exists. ${target.replacing}`], confirm: 'Replace', danger: true, act() {} })) {
     throw new Error('It exists, and was left as it is.');
   }
   for (let tries = 1; ; tries++) {
     if (item.abort.signal.aborted) throw new Error('Cancelled.');
     try {
-      return await upload({ path, overwrite }, file, sent => { item.sent = sent; redraw(); }, item.abort.signal);
+      return await upload(target.route, { ...target.query(rest, file), overwrite }, file, sent => { item.sent = sent; redraw(); }, item.abort.signal);
     } catch (error) {
       if (error.code !== 'unreachable' || tries === 3) throw error;
       await pause(2000); // the page turns to another NameNode meanwhile
@@ -45,7 +60,7 @@ async function send(item) {
 }
 
 function cancel() {
-  waiting.splice(1);
+  failed = failed.concat(waiting.splice(1).map(item => ({ key: item.path, message: 'Cancelled.' })));
   waiting[0]?.abort.abort();
 }
 
@@ -56,7 +71,7 @@ function clear() {
 }
 
 // dropped returns the files of a drop as pairs for enqueue, those in directories included.
-export async function dropped(transfer) {
+async function dropped(transfer) {
   const pairs = [];
   const visit = async entry => {
     if (entry.isFile) return pairs.push([entry.fullPath.slice(1), await new Promise((...settle) => entry.file(...settle))]);
@@ -79,8 +94,21 @@ export function uploads() {
       h('strong', { role: 'status' }, now ? `Uploading, ${count(waiting.length)} to go` : `${plural(stored, 'file')} uploaded${failed.length ? `, ${count(failed.length)} not` : ''}`),
       now ? button('Cancel', cancel, '.quiet') : iconButton('close', 'Dismiss the uploads', clear)),
     now && h('div', name(now.path), bar(now.sent, now.file.size, 'Sent'), sub(`${size(now.sent)} of ${size(now.file.size)}`)),
-    failed.slice(-3).map(({ path, message }) => h('div', name(path), h('span.sub.trouble', message))));
+    failures(failed));
 }
 
+addEventListener('dragover', event => {
+  event.preventDefault(); // or a drop beside the list would open the file in the place of the page
+  const takesDrops = Boolean(state.view.uploadTarget?.());
+  event.dataTransfer.dropEffect = takesDrops ? 'copy' : 'none';
+  document.body.classList.toggle('dragging', takesDrops);
+});
+addEventListener('dragleave', event => { if (!event.relatedTarget) document.body.classList.remove('dragging'); });
+addEventListener('drop', event => {
+  event.preventDefault();
+  document.body.classList.remove('dragging');
+  const target = state.view.uploadTarget?.();
+  if (target) attempt(async () => enqueue(target, await dropped(event.dataTransfer)));
+});
 addEventListener('logout', () => { cancel(); clear(); });
 addEventListener('beforeunload', event => { if (waiting.length) event.preventDefault(); });

@@ -1,0 +1,138 @@
+package dashboard
+
+import (
+	"archive/zip"
+	"cmp"
+	"encoding/json"
+	"io"
+	"io/fs"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	maxSelection = 128 << 10 // bytes of its JSON
+	maxArchived  = 10_000    // objects
+)
+
+// selection is some rows of one page of a bucket.
+type selection struct {
+	Keys     []string `json:"keys"`
+	Prefixes []string `json:"prefixes"` // stand for all objects below them
+}
+
+// offerArchive takes a selection as the body, and offers it as one ZIP file. That is all or nothing:
+// an archive that lacks objects would pass for complete.
+func (d *Dashboard) offerArchive(c *call) (any, error) {
+	body, err := c.body(maxSelection)
+	if err != nil {
+		return nil, err
+	}
+	var selected selection
+	if err := json.Unmarshal(body, &selected); err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "the selection cannot be read: %w", err)
+	}
+	if rows := len(selected.Keys) + len(selected.Prefixes); rows == 0 || rows > pageSize {
+		return nil, dfs.Errorf(dfs.Invalid, "select 1 to %d objects and folders", pageSize)
+	}
+	dir := c.path()
+	keys, err := c.keysOf(dir, selected)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]objectError, len(keys))
+	for i, key := range keys {
+		rows[i].Key = key
+	}
+	checks := c.checks()
+	err = eachRow(rows, func(row *objectError) error {
+		refusal := checks.GetObject(dir, row.Key, "")
+		if !checks.pass(refusal) {
+			row.Message = dfs.MessageOf(refusal)
+		}
+		return nil
+	})
+	if err := cmp.Or(err, checks.failure()); err != nil {
+		return nil, err
+	}
+	if failed := slices.DeleteFunc(rows, func(row objectError) bool { return row.Message == "" }); len(failed) > 0 {
+		return offer{Failed: failed[:min(len(failed), pageSize)]}, nil
+	}
+	return d.issueTicket(c, func(c *call) error { return c.sendArchive(dir, selected) }), nil
+}
+
+func (c *call) keysOf(dir string, selected selection) ([]string, error) {
+	keys := slices.Clone(selected.Keys)
+	for _, prefix := range selected.Prefixes {
+		for o, err := range c.client.Bucket(dir).List(c.ctx, client.ListObjectsOptions{Prefix: prefix}) {
+			if err != nil {
+				return nil, err
+			}
+			if len(keys) == maxArchived {
+				return nil, dfs.Errorf(dfs.TooLarge, "the selection has more than %d objects; use 'dfs get -r' or an S3 client", maxArchived)
+			}
+			keys = append(keys, o.Key)
+		}
+	}
+	return keys, nil
+}
+
+// sendArchive lists the selection again, because a ticket is too cheap to hold all its keys.
+func (c *call) sendArchive(dir string, selected selection) error {
+	keys, err := c.keysOf(dir, selected)
+	if err != nil {
+		return err
+	}
+	archive := zip.NewWriter(c.beginAttachment(path.Base(dir) + ".zip"))
+	for _, key := range keys {
+		if err := c.addToArchive(archive, c.client.Bucket(dir), key); err != nil {
+			return objectError{key, dfs.MessageOf(err)} // without its directory, no tool takes the archive for whole
+		}
+	}
+	return archive.Close()
+}
+
+func (c *call) addToArchive(archive *zip.Writer, bucket client.Bucket, key string) error {
+	if err := c.modestObject(bucket, key, ""); err != nil {
+		return err
+	}
+	file, o, err := bucket.Open(c.ctx, key, "")
+	if err != nil {
+		return err
+	}
+	if file != nil {
+		defer file.Close() // only read from
+	}
+	entry, err := archive.CreateHeader(&zip.FileHeader{Name: archivedName(key, o.Size), Modified: o.MTime, Method: zip.Store})
+	if err != nil || o.Size == 0 {
+		return err
+	}
+	content, stop := read(file, o.Size)
+	defer stop()
+	_, err = io.Copy(entry, content)
+	return err
+}
+
+// archivedName is the key if that is a plain relative path, or an empty folder. Any other key is
+// escaped as in a URL to one name, so that it unpacks inside the target directory on every system.
+func archivedName(key string, size int64) string {
+	name := key
+	if size == 0 {
+		name = strings.TrimSuffix(key, "/")
+	}
+	hasDrive := len(name) > 1 && name[1] == ':'
+	if fs.ValidPath(name) && name != "." && !hasDrive && !strings.Contains(name, `\`) && !strings.ContainsFunc(name, unicode.IsControl) {
+		return key
+	}
+	escaped := strings.ReplaceAll(url.PathEscape(key), ":", "%3A")
+	if rest, dotted := strings.CutPrefix(escaped, "."); dotted {
+		return "%2E" + rest
+	}
+	return escaped
+}

@@ -1,0 +1,58 @@
+package dashboard
+
+import (
+	"cmp"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+const (
+	anyName    = "any" // stands for a name that the viewer has yet to choose
+	rowsAtOnce = 16
+)
+
+// checks asks the cluster what the viewer may do. It is safe for concurrent use.
+type checks struct {
+	*client.Preflight
+
+	mu     sync.Mutex
+	failed error
+}
+
+func (c *call) checks() *checks { return &checks{Preflight: c.client.Preflight(c.ctx)} }
+
+// pass takes the result of a check. An error that is no refusal is kept for failure: an outage
+// must not look like a lack of rights.
+func (k *checks) pass(err error) bool {
+	if err == nil {
+		return true
+	}
+	switch client.CodeOf(err) {
+	case client.ErrForbidden, client.ErrRetained, client.ErrInvalid, client.ErrNotDirectory,
+		client.ErrNotFound, client.ErrNoSuchBucket, client.ErrNoSuchKey, client.ErrNoSuchVersion:
+		return false
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.failed = cmp.Or(k.failed, err)
+	return false
+}
+
+func (k *checks) failure() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.failed
+}
+
+// eachRow completes several rows at a time, so that their requests travel in batches.
+func eachRow[T any](rows []T, complete func(*T) error) error {
+	var group errgroup.Group
+	group.SetLimit(rowsAtOnce)
+	for i := range rows {
+		group.Go(func() error { return complete(&rows[i]) })
+	}
+	return group.Wait()
+}

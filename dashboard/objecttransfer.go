@@ -1,0 +1,102 @@
+package dashboard
+
+import (
+	"cmp"
+	"crypto/md5"
+	"encoding/hex"
+	"errors"
+	"io"
+	"mime"
+	"path"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+)
+
+// planUpload tells the page what an upload would meet, before the browser sends the file.
+func planUpload(c *call) (any, error) {
+	var plan struct {
+		Exists  bool   `json:"exists"` // false for a key that may not list
+		Refusal string `json:"refusal,omitempty"`
+	}
+	key := c.query.Get("key")
+	if err := dfs.CheckKey(key); err != nil {
+		return nil, err
+	}
+	first, err := c.firstKey(key)
+	if err != nil {
+		return nil, err
+	}
+	plan.Exists = first == key
+	checks := c.checks()
+	refusal := checks.PutObject(c.path(), key, plan.Exists)
+	if !checks.pass(refusal) {
+		plan.Refusal = dfs.MessageOf(refusal)
+	}
+	return plan, checks.failure()
+}
+
+// uploadObject stores the body as S3's PutObject would: with its MD5 as the ETag, and with a type.
+func uploadObject(c *call) (any, error) {
+	metadata := s3meta.Metadata{}
+	if contentType := c.query.Get("type"); contentType != "" {
+		parsed, _, err := mime.ParseMediaType(contentType)
+		if err != nil || len(parsed) > dfs.MaxNameLength {
+			return nil, dfs.Errorf(dfs.Invalid, "%.80q is no media type like text/plain", contentType)
+		}
+		metadata[s3meta.AttrType] = parsed
+	}
+	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0)
+	if err != nil {
+		return nil, err
+	}
+	sum := md5.New()
+	options := client.PutObjectOptions{UploadOptions: c.uploadOptions()}
+	options.Describe = func() (client.Attributes, error) {
+		metadata[dfs.AttrETag] = hex.EncodeToString(sum.Sum(nil))
+		return client.NewAttributes(metadata.Stored())
+	}
+
+	// Put may leave a Read behind when it fails, which a pipe can take and the body of a request cannot.
+	out, in := io.Pipe()
+	var storing sync.WaitGroup
+	var result client.UploadResult
+	var notStored error
+	storing.Go(func() {
+		result, notStored = c.bucket().Put(c.ctx, c.query.Get("key"), out, options)
+		out.CloseWithError(notStored)
+	})
+	_, err = io.Copy(io.MultiWriter(sum, in), &body)
+	if err == nil {
+		c.unread = false
+		err = body.Finish(c.w)
+	}
+	if err == nil {
+		in.Close()
+	} else {
+		in.CloseWithError(errors.New("the upload has broken off")) // err may be one that passes for the end
+	}
+	storing.Wait()
+	return result, cmp.Or(err, notStored)
+}
+
+// offerObject is offerFile for a version of an object.
+func (d *Dashboard) offerObject(c *call) (any, error) {
+	dir, key, version := c.path(), c.query.Get("key"), c.query.Get("version")
+	if err := c.modestObject(c.bucket(), key, version); err != nil {
+		return nil, err
+	}
+	return d.issueTicket(c, func(c *call) error {
+		file, _, err := c.client.Bucket(dir).Open(c.ctx, key, version)
+		if err != nil {
+			return err
+		}
+		if file == nil { // an empty object whose key ends in a slash
+			return c.send(nil, path.Base(key), 0)
+		}
+		defer file.Close() // only read from
+		return c.send(file, path.Base(key), file.Size())
+	}), nil
+}

@@ -1,0 +1,76 @@
+// Deletions and downloads. They go on while the viewer looks at other views, and a failure stays
+// on the page, object by object, until it is dismissed.
+
+import { download, post } from './api.js';
+import { h, button, iconButton, name, sub } from './dom.js';
+import { count, plural } from './format.js';
+import { redraw, state } from './state.js';
+
+const mostShown = 1000; // failures of one job
+
+let shown = []; // of {title(), failed, running, stop}
+let session = new AbortController();
+
+export const failures = failed => failed.length > 0 && h('ul.failures', { tabindex: 0, 'aria-label': 'Failures' },
+  failed.slice(0, mostShown).map(({ key, version, message }) => h('li', key && name(key), version && sub(`version ${version}`), h('span.sub.trouble', message))),
+  failed.length > mostShown && h('li', `and ${count(failed.length - mostShown)} more`));
+
+// startDownload takes the request for a link. The browser shows the progress, and the page what has failed.
+export async function startDownload(label, askForLink) {
+  const { signal } = session;
+  const failed = await download(askForLink, signal).catch(error => [{ message: error.message }]);
+  if (!failed.length || signal.aborted) return;
+  shown.push({ title: () => [name(label), ' is not downloaded'], failed });
+  redraw();
+}
+
+// startDeletion takes an iterable of {key, version, bypass}, which may be asynchronous and may fail.
+export async function startDeletion(path, noun, deletions) {
+  let deleted = 0, refused = 0, ending = '';
+  const job = {
+    failed: [], running: true,
+    stop() { ending = '; stopped before the end'; },
+    title: () => `${job.running ? 'Deleting: ' : ''}${plural(deleted, noun)} deleted${refused ? `, ${count(refused)} not` : ''}${ending}`,
+  };
+  shown = [...shown.filter(other => other.running || other.failed.length), job];
+  redraw();
+  try {
+    for await (const deletion of deletions) {
+      if (ending) break;
+      try {
+        await post('object/delete', { path, ...deletion });
+        deleted++;
+      } catch (error) {
+        refused++;
+        job.failed.push({ ...deletion, message: error.message });
+        if (['unreachable', 'unavailable', 'timeout', 'unknown_outcome'].includes(error.code)) job.stop(); // the rest would only wait
+      }
+      redraw();
+    }
+  } catch (error) {
+    job.stop();
+    job.failed.push({ message: `The objects cannot be listed: ${error.message}` });
+  }
+  job.running = false;
+  state.view.reload?.();
+  redraw();
+}
+
+function dismiss(job) {
+  shown = shown.filter(other => other !== job);
+  redraw();
+}
+
+export const jobs = () => h('div', shown.map(job => h('div.card.job', { 'data-done': !job.running, 'data-failed': job.failed.length > 0 },
+  h('div.card-head',
+    h('strong', { role: 'status' }, job.title()),
+    job.running ? button('Stop', job.stop, '.quiet') : iconButton('close', 'Dismiss', () => dismiss(job))),
+  failures(job.failed))));
+
+addEventListener('logout', () => {
+  session.abort();
+  session = new AbortController();
+  for (const job of shown) job.stop?.();
+  shown = [];
+});
+addEventListener('beforeunload', event => { if (shown.some(job => job.running)) event.preventDefault(); });

@@ -1,0 +1,243 @@
+// The objects of a bucket, and the versions of one. They offer what the cluster says the key may do.
+
+import { get, post, put } from './api.js';
+import { settingsOf } from './buckets.js';
+import { h, ask, badge, base, button, card, checkbox, icon, iconButton, link, name, note, parentOf, sub, table } from './dom.js';
+import { count, day, moment, plural, size } from './format.js';
+import { startDeletion, startDownload } from './jobs.js';
+import { Loaded, Pages, after, redraw, state } from './state.js';
+import { uploadButton } from './uploads.js';
+
+// trail leads from the buckets to each prefix of a key.
+function trail(path, key) {
+  const parts = key.match(/[^/]*\/|[^/]+$/g) ?? [];
+  const steps = [
+    ['Buckets', link('buckets', { path: parentOf(path) })], [base(path), link('bucket', { path })],
+    ...parts.map((part, i) => [part.replace(/(.)\/$/s, '$1'), link('bucket', { path, prefix: parts.slice(0, i + 1).join('') })]),
+  ];
+  return h('nav.crumbs', { 'aria-label': 'Path' }, h('ol', steps.map(([text, href], i) =>
+    h('li', i === steps.length - 1 ? h('span', { 'aria-current': 'location' }, name(text)) : h('a', { href }, name(text))))));
+}
+
+// Selection is the ticked rows of the page that is shown. A row that has left the page is not ticked.
+class Selection {
+  #ids = new Set();
+
+  constructor(pages, idOf, selectable) {
+    Object.assign(this, { pages, idOf, selectable });
+  }
+
+  #candidates() {
+    return this.pages.value?.rows.filter(this.selectable) ?? [];
+  }
+
+  rows() {
+    const rows = this.#candidates().filter(row => this.#ids.has(this.idOf(row)));
+    this.#ids = new Set(rows.map(this.idOf));
+    return rows;
+  }
+
+  set(rows, ticked) {
+    for (const row of rows) this.#ids[ticked ? 'add' : 'delete'](this.idOf(row));
+    redraw();
+  }
+
+  columns(labelOf) {
+    const cell = row => this.selectable(row) && checkbox(`Select ${labelOf(row)}`, this.#ids.has(this.idOf(row)), event => this.set([row], event.target.checked));
+    return this.#candidates().length ? [['Selected', cell, 'pick']] : [];
+  }
+
+  // bar takes the function that returns the buttons for some rows.
+  bar(tools) {
+    const all = this.#candidates(), rows = this.rows();
+    const bytes = rows.every(row => row.size !== null) && `, ${size(rows.reduce((sum, row) => sum + row.size, 0))}`;
+    return all.length > 0 && h('div.selection',
+      h('label', checkbox(null, rows.length === all.length, event => this.set(all, event.target.checked)), 'Select all'),
+      h('span.note', { role: 'status' }, rows.length > 0 && [`${count(rows.length)} selected`, bytes]),
+      h('div.tools', rows.length > 0 && tools(rows)));
+  }
+}
+
+// What becomes of an object that is deleted or replaced, by the versioning of its bucket.
+const deleting = {
+  enabled: 'Each object gets a delete marker. Its versions stay, and can be restored.',
+  suspended: 'Each object gets a delete marker. What was written while versioning was suspended goes into the trash.',
+  '': 'Each object goes into the trash.',
+};
+const replacing = versioning => versioning === 'enabled' ? 'Its current content stays as an earlier version.' : 'Its current content may be lost permanently.';
+
+const uploadTarget = (path, prefix, versioning) => ({
+  route: 'object',
+  nameOf: rest => prefix + rest,
+  query: (rest, file) => ({ path, key: prefix + rest, type: file.type }),
+  async exists(rest) {
+    const plan = await get('object/upload', { path, key: prefix + rest });
+    if (plan.refusal) throw new Error(plan.refusal);
+    return plan.exists;
+  },
+  replacing: replacing(versioning),
+});
+
+const downloadObject = (path, key, version) => startDownload(key, () => post('object/download', { path, key, version }));
+
+function downloadRows(path, rows) {
+  if (rows.length === 1 && !rows[0].prefix) return downloadObject(path, rows[0].key);
+  const keysOf = prefix => rows.filter(row => row.prefix === prefix).map(row => row.key);
+  startDownload(`${base(path)}.zip`, () => put('objects/download', { path }, JSON.stringify({ keys: keysOf(false), prefixes: keysOf(true) })));
+}
+
+async function* keysBelow(path, prefix) {
+  for (let after = ''; after !== undefined;) {
+    const page = await get('objects/below', { path, prefix, after });
+    yield* page.rows;
+    after = page.next;
+  }
+}
+
+// deletionsOf yields the objects of some rows. A directory that did not come through S3 is listed
+// only once it is empty, so each folder is listed until no new one appears.
+async function* deletionsOf(path, rows) {
+  for (const row of rows) {
+    if (!row.prefix) {
+      yield { key: row.key };
+      continue;
+    }
+    const folders = new Set();
+    for (let round = 0, again = true; again; round++) {
+      again = round === 0;
+      for await (const key of keysBelow(path, row.key)) {
+        const isFolder = key.endsWith('/');
+        if (isFolder ? folders.has(key) : round > 0) continue;
+        if (isFolder) folders.add(key);
+        again = true;
+        yield { key };
+      }
+    }
+  }
+}
+
+function describe(rows) {
+  if (rows.length === 1) return [name(rows[0].key), rows[0].prefix && ', with all objects below it'];
+  const folders = rows.filter(row => row.prefix).length, objects = rows.length - folders;
+  return [objects > 0 && plural(objects, 'object'), folders > 0 && `all objects in ${plural(folders, 'folder')}`].filter(Boolean).join(' and ');
+}
+
+export function bucket(query) {
+  const path = query.get('path') ?? '', prefix = query.get('prefix') ?? '';
+  const pages = new Pages('objects', { path, prefix });
+  const folder = new Loaded(() => get('folder', { path, prefix }));
+  const settings = !prefix && settingsOf(path, () => folder.load());
+  const selection = new Selection(pages, o => o.key, o => o.may.download || o.may.delete);
+  state.view = {
+    reload() { pages.load(); folder.load(); },
+    uploadTarget: () => folder.value?.may_upload && uploadTarget(path, prefix, folder.value.versioning),
+  };
+  const toggle = () => pages.begin('objects', { path, prefix, deleted: !pages.query.deleted });
+  const remove = rows => ask({
+    title: 'Delete?', text: [h('strong.block', describe(rows)), deleting[folder.value?.versioning]], confirm: 'Delete', danger: true,
+    act() {
+      selection.set(rows, false);
+      startDeletion(path, 'object', deletionsOf(path, rows));
+    },
+  });
+  const shortName = o => o.key.slice(prefix.length) || o.key;
+  const entry = o => {
+    const href = o.prefix ? link('bucket', { path, prefix: o.key }) : folder.value?.may_list_versions && link('object', { path, key: o.key });
+    const type = o.prefix ? 'directory' : 'file';
+    return h(href ? 'a.entry' : 'span.entry', { href, 'data-type': type }, icon(type), name(shortName(o)));
+  };
+  const tools = rows => [
+    rows.every(o => o.may.download) && button('Download', () => downloadRows(path, rows)),
+    rows.every(o => o.may.delete) && button('Delete', () => remove(rows)),
+  ];
+  folder.load();
+  return () => {
+    const { size: total = null, versioning, may_upload, may_list_versions } = folder.value ?? {};
+    return [
+      h('div.toolbar', trail(path, prefix), h('div.tools',
+        !prefix && total !== null && [h('a.button', { href: link('files', { path }) }, 'As files'), h('a.button', { href: link('storage', { path }) }, 'Storage policy')],
+        may_upload && uploadButton())),
+      h('section.card.listing.objects', { 'aria-label': 'Objects', 'aria-busy': (pages.busy || folder.busy) && 'true' },
+        h('div.card-head',
+          h('div', h('h2', 'Objects'), total !== null && sub(`${size(total)} in all`, versioning && '. Totals include earlier versions.')),
+          h('div.tools', Boolean(versioning) && may_list_versions && button(pages.query.deleted ? 'Hide deleted' : 'Show deleted', toggle))),
+        folder.error && !pages.error && folder.show(),
+        selection.bar(tools),
+        pages.rows(may_upload ? 'There is no object here. Drop files on this page to upload them.' : 'There is no object here.', rows => table([
+          ...selection.columns(shortName),
+          ['Key', o => [entry(o), o.delete_marker && [' ', badge('plain', 'deleted')]], 'lead'],
+          ['Size', o => !o.delete_marker && o.size !== null && size(o.size), 'number'],
+          ['Changed', o => !o.prefix && moment(o.mtime), 'number'],
+          ['Actions', o => [
+            o.may.download && iconButton('download', `Download ${shortName(o)}`, () => downloadRows(path, [o])),
+            o.may.delete && iconButton('trash', `Delete ${shortName(o)}`, () => remove([o])),
+          ], 'actions'],
+        ], rows, o => o.key))),
+      settings && settings(),
+    ];
+  };
+}
+
+// usualEndpoint is where the server that serves this page has S3.
+const usualEndpoint = () => `${location.protocol}//${location.hostname}:${!location.port || location.port === '8000' ? 9100 : Number(location.port) + 3}`;
+
+async function share(path, { key, version_id, latest }) {
+  const made = await ask({
+    title: 'Create a link', confirm: 'Create the link', text: 'Whoever has the link can download this with your rights, until it expires or your key is renewed.',
+    fields: [
+      { name: 'seconds', label: 'Valid for', value: '86400', options: [['900', '15 minutes'], ['3600', '1 hour'], ['86400', '1 day'], ['604800', '7 days']] },
+      { name: 'endpoint', label: 'Address of the S3 gateway', value: localStorage.getItem('endpoint') ?? usualEndpoint(), required: true },
+      { name: 'region', label: 'Region', value: localStorage.getItem('region') ?? 'us-east-1', required: true },
+    ],
+    act: async values => {
+      const answer = await post('presign', { path, key, version: !latest && version_id, ...values });
+      for (const setting of ['endpoint', 'region']) localStorage.setItem(setting, values[setting]);
+      return answer;
+    },
+  });
+  if (made) await ask({ title: 'The link', confirm: 'Done', fields: [{ name: 'link', label: 'Presigned URL', value: made.url, rows: 7, readonly: true }] });
+}
+
+export function object(query) {
+  const path = query.get('path') ?? '', key = query.get('key') ?? '';
+  const pages = new Pages('versions', { path, key });
+  const selection = new Selection(pages, v => v.version_id, v => v.may.delete);
+  state.view = { reload: () => pages.load() };
+  const restore = v => ask({
+    title: 'Restore this version?', text: `A copy of the version of ${moment(v.mtime)} becomes the current one.`, confirm: 'Restore',
+    act: () => post('versions/restore', { path, key, version: v.version_id }),
+  }).then(after(pages, 'The version is restored.'));
+  const destroy = versions => {
+    const retained = versions.filter(v => v.may.bypass).length;
+    return ask({
+      title: 'Delete permanently?', confirm: retained ? 'Bypass the retention and delete' : 'Delete permanently', danger: true,
+      text: [
+        `${plural(versions.length, 'version')} of `, name(key), ' cannot be restored afterwards.',
+        versions.some(v => v.latest) && ' The newest version that remains becomes the current one.',
+        retained > 0 && h('strong.block', `${plural(retained, 'version is', 'versions are')} under a retention in governance mode.`),
+      ],
+      act() {
+        selection.set(versions, false);
+        // The oldest goes first, so that none becomes the current one on its way out.
+        startDeletion(path, 'version', versions.toReversed().map(v => ({ key, version: v.version_id, bypass: v.may.bypass })));
+      },
+    });
+  };
+  const locks = ({ lock }) => h('div.chips', lock.mode && badge('plain', `${lock.mode} until ${day(lock.until)}`), lock.hold && badge('busy', 'legal hold'), !lock.mode && !lock.hold && 'none');
+  return () => [
+    h('div.toolbar', trail(path, key)),
+    card('Versions, newest first', null, selection.bar(versions => button('Delete', () => destroy(versions))), pages.rows('There is no such object.', rows => table([
+      ...selection.columns(v => `version ${v.version_id}`),
+      ['Version', v => [h('code', v.version_id), ' ', v.latest && badge('good', 'current'), ' ', v.delete_marker && badge('plain', 'delete marker')], 'lead'],
+      ['Size', v => !v.delete_marker && size(v.size), 'number'],
+      ['Written', v => moment(v.mtime)],
+      ['Lock', v => !v.delete_marker && locks(v), 'wide'],
+      ['Actions', v => [
+        v.may.restore && button('Restore', () => restore(v)),
+        v.may.link && button('Link', () => share(path, v)),
+        v.may.download && iconButton('download', `Download version ${v.version_id}`, () => downloadObject(path, key, v.version_id)),
+        v.may.delete && iconButton('trash', `Delete version ${v.version_id}`, () => destroy([v])),
+      ], 'actions'],
+    ], rows, v => v.version_id)), pages.value?.rows.some(v => v.latest && v.may.link) && note('A link to the current version follows later changes of the object.')),
+  ];
+}

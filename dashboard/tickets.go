@@ -1,0 +1,114 @@
+package dashboard
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const ticketLife = 30 * time.Second
+
+// ticket stands in for a key in the URL of one download. A browser writes to its disk only what
+// it fetches by a link, and a link has no header for a key.
+type ticket struct {
+	key     string
+	address string // of the viewer
+	expires time.Time
+
+	mu      sync.Mutex
+	send    func(*call) error // nil once it is redeemed
+	outcome outcome
+}
+
+// outcome tells the page how a download has gone: a browser does not.
+type outcome struct {
+	Done   bool          `json:"done"`
+	Failed []objectError `json:"failed,omitempty"`
+}
+
+// objectError is a failure, and the key of its object if it has one.
+type objectError struct {
+	Key     string `json:"key,omitempty"`
+	Message string `json:"message"`
+}
+
+func (e objectError) Error() string { return e.Message }
+
+func failedWith(message string) outcome {
+	return outcome{Done: true, Failed: []objectError{{Message: message}}}
+}
+
+// offer is a download for the page to start, unless some of it has failed already.
+type offer struct {
+	URL    string        `json:"url,omitempty"`
+	Ticket string        `json:"ticket,omitempty"`
+	Failed []objectError `json:"failed,omitempty"`
+}
+
+// issueTicket keeps send for a later call, so send must not hold on to this one.
+func (d *Dashboard) issueTicket(c *call, send func(*call) error) offer {
+	id := rand.Text()
+	d.tickets.Add(id, &ticket{key: c.key, address: admission.Address(c.r.RemoteAddr), expires: time.Now().Add(ticketLife), send: send})
+	return offer{URL: apiPrefix + "download?ticket=" + id, Ticket: id}
+}
+
+// redeem returns nil for a ticket that is not valid. Its URL stays in the history of the browser, so it works once.
+func (t *ticket) redeem(address string) func(*call) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	send := t.send
+	t.send = nil
+	if send != nil && (t.address != address || time.Now().After(t.expires)) {
+		t.outcome = failedWith("the link of the download was used too late, or from another address")
+		return nil
+	}
+	return send
+}
+
+// download serves a call as that of whoever got the ticket.
+func (d *Dashboard) download(c *call) error {
+	var send func(*call) error
+	t, known := d.tickets.Peek(c.query.Get("ticket"))
+	if known {
+		send = t.redeem(admission.Address(c.r.RemoteAddr))
+	}
+	if send == nil {
+		return dfs.Errorf(dfs.Forbidden, "this link works once, for %s, and for the browser that asked for it; download the file again from the dashboard", ticketLife)
+	}
+	c.key = t.key
+	_, err := d.serveInPlace(c, route{d.transfers, func(c *call) (any, error) { return nil, send(c) }})
+
+	result := outcome{Done: true}
+	var failed objectError
+	switch {
+	case err == nil:
+	case c.r.Context().Err() != nil:
+		result = failedWith("the download was cancelled, or its connection was lost")
+	case errors.As(err, &failed):
+		result.Failed = []objectError{failed}
+	default:
+		result = failedWith(dfs.MessageOf(err))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.outcome = result
+	return err
+}
+
+func (d *Dashboard) downloadOutcome(c *call) (any, error) {
+	t, known := d.tickets.Get(c.query.Get("ticket"))
+	if !known || subtle.ConstantTimeCompare([]byte(t.key), []byte(c.key)) != 1 {
+		return failedWith("this NameNode does not know how the download has ended; see the browser's list of downloads"), nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.send != nil && time.Now().After(t.expires) {
+		return failedWith("the browser did not start the download; allow downloads and pop-ups for this page"), nil
+	}
+	return t.outcome, nil
+}
