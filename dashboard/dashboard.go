@@ -130,7 +130,7 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 
 		"GET folder":            {d.calls, describeFolder},
 		"GET objects":           {d.calls, listObjects},
-		"GET objects/below":     {d.calls, listKeysBelow},
+		"GET objects/keys":      {d.calls, listObjectKeys},
 		"GET object/upload":     {d.calls, planUpload},
 		"PUT object":            {d.transfers, uploadObject},
 		"POST object/delete":    {d.calls, deleteObject},

@@ -73,7 +73,6 @@ func serversOf(status *health.Status) (servers []server) {
 // live sends news until the viewer leaves. All of it is asked for with the viewer's key each
 // time, so a key that is removed sees no more.
 func (d *Dashboard) live(c *call) (any, error) {
-	c.w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the events back
 	w := c.begin("text/event-stream")
 	ticker := time.NewTicker(newsInterval)
 	defer ticker.Stop()

@@ -46,21 +46,29 @@ func keyOf(o client.Object) string { return o.Key }
 // describeFolder tells what the page of a prefix shows besides its objects. It also serves a key that may not list them.
 func describeFolder(c *call) (any, error) {
 	var folder struct {
-		Size       *int64 `json:"size"`
-		Versioning string `json:"versioning"`
-		MayUpload  bool   `json:"may_upload"`
-		MayList    bool   `json:"may_list_versions"`
+		Size       *int64  `json:"size"`
+		Versioning *string `json:"versioning"`
+		MayUpload  bool    `json:"may_upload"`
+		MayList    bool    `json:"may_list_versions"`
 	}
 	prefix, checks := c.query.Get("prefix"), c.checks()
 	folder.MayUpload = checks.pass(checks.PutObject(c.path(), prefix+anyName, false))
 	folder.MayList = checks.pass(checks.ListVersions(c.path(), prefix))
-	config, err := c.bucket().Config(c.ctx)
-	if err != nil && !refused(err) {
+	var err error
+	if folder.Versioning, err = c.versioning(); err != nil {
 		return nil, err
 	}
-	folder.Versioning = config.Versioning
 	folder.Size, err = c.sizeBelow(prefix)
 	return folder, cmp.Or(err, checks.failure())
+}
+
+// versioning returns that of the bucket; nil if the viewer may not know.
+func (c *call) versioning() (*string, error) {
+	config, err := c.bucket().Config(c.ctx)
+	if refused(err) {
+		return nil, nil
+	}
+	return &config.Versioning, err
 }
 
 // sizeBelow is sizeOf for a prefix. The cluster keeps no totals for one that is no directory, like "a//".
@@ -87,6 +95,11 @@ func listObjects(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	versioning, err := c.versioning()
+	if err != nil {
+		return nil, err
+	}
+	unversioned := versioning != nil && *versioning == ""
 	checks := c.checks()
 	err = eachRow(listed.Rows, func(row *object) (err error) {
 		key := row.Key
@@ -98,7 +111,10 @@ func listObjects(c *call) (any, error) {
 				return err
 			}
 		}
-		if key != "" && !row.DeleteMarker {
+		switch {
+		case key == "" && unversioned && row.Size != nil: // an empty directory
+			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), row.Key, client.DeleteObjectOptions{}))
+		case key != "" && !row.DeleteMarker:
 			row.May.Download = checks.pass(checks.GetObject(c.path(), key, ""))
 			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), key, client.DeleteObjectOptions{}))
 		}
@@ -118,10 +134,10 @@ func (c *call) firstKey(prefix string) (string, error) {
 	return "", nil
 }
 
-// listKeysBelow returns a page of all keys with a prefix, at any depth.
-func listKeysBelow(c *call) (any, error) {
-	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: pageSize + 1})
-	return collect(objects, pageSize, keyOf, func(o client.Object) (string, bool) { return o.Key, true })
+// listObjectKeys is listObjects without sizes and checks.
+func listObjectKeys(c *call) (any, error) {
+	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), Delimiter: "/", After: c.query.Get("after"), Page: pageSize + 1})
+	return collect(objects, pageSize, keyOf, func(o client.Object) (object, bool) { return objectOf(o), true })
 }
 
 // deleteObject destroys a version. Without one it adds a delete marker, or else uses the trash.

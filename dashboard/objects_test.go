@@ -127,7 +127,12 @@ func TestObjectsByKey(t *testing.T) {
 		t.Fatalf("the trash has %+v", trashed)
 	}
 	s.expect(200, "", "POST trash/restore?id="+trashed[0].ID+"&to="+url.QueryEscape(trashed[0].Path), nil, writer)
-	s.expect(200, `"rows":["a//b"]`, "GET objects/below"+at+"&prefix=a/", nil, writer)
+	s.expect(200, `"rows":[{"key":"a//b",`, "GET objects/keys"+at+"&prefix=a//", nil, writer)
+
+	must(t, s.operator.MkdirAll(t.Context(), "/s3/odd/by/path"))
+	if got := s.offered("GET objects"+at+"&prefix=by/", writer); !slices.Equal(got, []string{"delete"}) {
+		t.Errorf("an empty directory offers %q", got)
+	}
 }
 
 func TestOnlyWhatIsAllowedIsOffered(t *testing.T) {

@@ -24,7 +24,7 @@ export async function startDownload(label, askForLink) {
   redraw();
 }
 
-// startDeletion takes an iterable of {key, version, bypass}, which may be asynchronous and may fail.
+// startDeletion takes an iterable of {key, version, bypass, uncounted}, which may be asynchronous and may fail.
 export async function startDeletion(path, noun, deletions) {
   let deleted = 0, refused = 0, ending = '';
   const job = {
@@ -35,11 +35,11 @@ export async function startDeletion(path, noun, deletions) {
   shown = [...shown.filter(other => other.running || other.failed.length), job];
   redraw();
   try {
-    for await (const deletion of deletions) {
+    for await (const { uncounted, ...deletion } of deletions) {
       if (ending) break;
       try {
         await post('object/delete', { path, ...deletion });
-        deleted++;
+        if (!uncounted) deleted++;
       } catch (error) {
         refused++;
         job.failed.push({ ...deletion, message: error.message });

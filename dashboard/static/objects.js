@@ -86,33 +86,20 @@ function downloadRows(path, rows) {
   startDownload(`${base(path)}.zip`, () => put('objects/download', { path }, JSON.stringify({ keys: keysOf(false), prefixes: keysOf(true) })));
 }
 
-async function* keysBelow(path, prefix) {
+async function* rowsBelow(path, prefix) {
   for (let after = ''; after !== undefined;) {
-    const page = await get('objects/below', { path, prefix, after });
+    const page = await get('objects/keys', { path, prefix, after });
     yield* page.rows;
     after = page.next;
   }
 }
 
-// deletionsOf yields the objects of some rows. A directory that did not come through S3 is listed
-// only once it is empty, so each folder is listed until no new one appears.
-async function* deletionsOf(path, rows) {
-  for (const row of rows) {
-    if (!row.prefix) {
-      yield { key: row.key };
-      continue;
-    }
-    const folders = new Set();
-    for (let round = 0, again = true; again; round++) {
-      again = round === 0;
-      for await (const key of keysBelow(path, row.key)) {
-        const isFolder = key.endsWith('/');
-        if (isFolder ? folders.has(key) : round > 0) continue;
-        if (isFolder) folders.add(key);
-        again = true;
-        yield { key };
-      }
-    }
+// deletionsOf yields the objects of some rows. A directory that did not come through S3 outlasts its
+// objects, so its key follows them; with versioning, that would only add a delete marker.
+async function* deletionsOf(path, rows, versioning) {
+  for await (const { key, prefix } of rows) {
+    if (prefix) yield* deletionsOf(path, rowsBelow(path, key), versioning);
+    if (!prefix || versioning === '') yield { key, uncounted: prefix };
   }
 }
 
@@ -134,10 +121,10 @@ export function bucket(query) {
   };
   const toggle = () => pages.begin('objects', { path, prefix, deleted: !pages.query.deleted });
   const remove = rows => ask({
-    title: 'Delete?', text: [h('strong.block', describe(rows)), deleting[folder.value?.versioning]], confirm: 'Delete', danger: true,
+    title: 'Delete?', text: [h('strong.block', describe(rows)), deleting[folder.value?.versioning] ?? 'Each object gets a delete marker, or goes into the trash if the bucket has no versioning.'], confirm: 'Delete', danger: true,
     act() {
       selection.set(rows, false);
-      startDeletion(path, 'object', deletionsOf(path, rows));
+      startDeletion(path, 'object', deletionsOf(path, rows, folder.value?.versioning));
     },
   });
   const shortName = o => o.key.slice(prefix.length) || o.key;

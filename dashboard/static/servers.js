@@ -25,7 +25,7 @@ function gateway({ protocol, url, problem }, node) {
 }
 
 function certificate({ file, not_after, managed }) {
-  return h('div', known(not_after) ? `until ${day(not_after)}` : 'unreadable', sub(managed ? 'renews itself' : name(file)));
+  return h('div', known(not_after) ? ['until ', h('time', { datetime: not_after }, day(not_after))] : 'unreadable', sub(managed ? 'renews itself' : name(file)));
 }
 
 function certificates(server) {
@@ -48,8 +48,8 @@ export const servers = () => () => {
     ['Vote', vote],
     ['Disks', s => s.datanode?.capacity ? disks(s.datanode) : '–', 'long'],
     ['Gateways', reported('gateways', gateway), 'long'],
-    ['Certificates', certificates],
+    ['Certificates', certificates, 'long'],
     ['Version', s => s.datanode?.version || s.namenode?.version || '–'],
-    ...(judged ? [['May stop', mayStop]] : []),
+    ...(judged ? [['May stop', mayStop, 'long']] : []),
   ], all, s => s.name), judged && note('"May stop" holds for one server at a time, while all others keep running.'));
 };
