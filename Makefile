@@ -107,7 +107,7 @@ mount-programs: ## git, go, SQLite and PostgreSQL on mounts, while nodes are kil
 
 BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -parallel 3 -timeout 30m -v
 
-browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also takes screenshots, with cwebp
+browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also retakes the pictures of the manual, with cwebp
 	$(GO) build -o bin/ ./cmd/dfs
 	cd test/browser && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet .
 	export DFS_BROWSER_SHOTS=$(abspath $(SHOTS)); $(BROWSER_TEST) .

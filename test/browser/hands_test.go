@@ -25,13 +25,13 @@ func TestMain(m *testing.M) {
 	os.Exit(faults.Main(m))
 }
 
-// click moves the mouse to the link or button that has a text or a label, and clicks there.
+// click moves the mouse to the link or control that has a text or a label, and clicks there.
 func (b *Tab) click(within, label string) {
 	b.t.Helper()
 	var at []float64
 	b.waitUntil(label+" in "+within, func() bool {
 		at = eval[[]float64](b, `(label => {
-			const e = [...document.querySelectorAll(%s + ' :is(a, button)')].find(e => (e.ariaLabel ?? e.textContent) === label);
+			const e = [...document.querySelectorAll(%s + ' :is(a, button, label, input)')].find(e => (e.ariaLabel ?? e.textContent) === label);
 			e?.scrollIntoView({block: 'center'});
 			const box = e?.getBoundingClientRect();
 			return box ? [box.x + box.width / 2, box.y + box.height / 2] : [];
@@ -57,7 +57,12 @@ func (b *Tab) answer(confirm string, fields ...string) {
 func (b *Tab) visit(fragment string) {
 	b.t.Helper()
 	eval[string](b, `location.hash = %s`, fragment)
-	b.waitUntil(fragment, func() bool {
+	b.settle()
+}
+
+func (b *Tab) settle() {
+	b.t.Helper()
+	b.waitUntil("the view to load", func() bool {
 		return eval[bool](b, `document.querySelector('.view').dataset.key === location.hash && !document.querySelector('[aria-busy]')`)
 	})
 }
@@ -82,21 +87,43 @@ func (b *Tab) drop(files ...string) {
 func (b *Tab) download(name string, want []byte) {
 	b.t.Helper()
 	b.click(".listing", "Download "+name)
-	var got []byte
-	local := filepath.Join(b.downloads, name)
-	b.waitUntil("the download of "+name, func() bool {
-		got, _ = os.ReadFile(local) // it gets its name when it is whole
-		return len(got) > 0
-	})
-	if b.must(os.Remove(local)); !bytes.Equal(got, want) {
+	if got := b.downloaded(name); !bytes.Equal(got, want) {
 		b.t.Errorf("%s came back as %d other bytes", name, len(got))
 	}
 }
 
-// shotsVariable names a directory for screenshots, which cwebp makes small.
-const shotsVariable = "DFS_BROWSER_SHOTS"
+// downloaded waits for a file of the browser that is not empty, and takes it away.
+func (b *Tab) downloaded(name string) (content []byte) {
+	b.t.Helper()
+	local := filepath.Join(b.downloads, name)
+	b.waitUntil("the download of "+name, func() bool {
+		content, _ = os.ReadFile(local) // it gets its name when it is whole
+		return len(content) > 0
+	})
+	b.must(os.Remove(local))
+	return content
+}
 
-// inspect holds what is shown to axe-core, in both themes and both widths, and photographs it if asked to.
+// Each of these variables names a directory for screenshots.
+const (
+	shotsVariable  = "DFS_BROWSER_SHOTS"  // those that docs/dashboard.md shows
+	reviewVariable = "DFS_BROWSER_REVIEW" // all that are inspected, to look at after a change
+)
+
+// photograph takes the picture of a view, if the manual shows it. cwebp makes it small.
+func (b *Tab) photograph(dir, name string) {
+	b.t.Helper()
+	manual, err := os.ReadFile("../../docs/dashboard.md")
+	b.must(err)
+	if !bytes.Contains(manual, []byte("(dashboard/"+name+".webp)")) {
+		return
+	}
+	shrink := exec.Command("cwebp", "-quiet", "-q", "72", "-m", "3", "-o", filepath.Join(dir, name+".webp"), "--", "-")
+	shrink.Stdin = bytes.NewReader(run(b, chromedp.FullScreenshot(100)))
+	b.must(shrink.Run())
+}
+
+// inspect holds what is shown to axe-core, dark on a phone and light on a desktop.
 func (b *Tab) inspect(name string) {
 	b.t.Helper()
 	if !eval[bool](b, `'axe' in window`) {
@@ -109,12 +136,7 @@ func (b *Tab) inspect(name string) {
 	for _, look := range []struct {
 		theme, width string
 		pixels       int64
-		judged       bool // each theme and each width once
-	}{{"light", "narrow", 390, false}, {"dark", "narrow", 390, true}, {"dark", "wide", 1360, false}, {"light", "wide", 1360, true}} {
-		dir := os.Getenv(shotsVariable)
-		if !look.judged && dir == "" {
-			continue
-		}
+	}{{"dark", "narrow", 390}, {"light", "wide", 1360}} {
 		_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: look.theme}}})
 		b.must(err)
 		run(b, chromedp.EmulateViewport(look.pixels, 800))
@@ -122,17 +144,15 @@ func (b *Tab) inspect(name string) {
 		if eval[bool](b, `scrollTo(0, 0), document.documentElement.scrollWidth > innerWidth`) {
 			b.t.Errorf("%s is wider than the screen", title)
 		}
-		if dir != "" {
-			shrink := exec.Command("cwebp", "-quiet", "-q", "72", "-m", "3", "-o", filepath.Join(dir, title+".webp"), "--", "-")
-			shrink.Stdin = bytes.NewReader(run(b, chromedp.FullScreenshot(100)))
-			b.must(shrink.Run())
-		}
-		if !look.judged {
-			continue
+		if dir := os.Getenv(reviewVariable); dir != "" {
+			b.must(os.WriteFile(filepath.Join(dir, title+".png"), run(b, chromedp.FullScreenshot(100)), 0o600))
 		}
 		for _, violation := range eval[[]string](b, `axe.run({preload: false, resultTypes: ['violations'], rules: {'target-size': {enabled: true}}}).then(r =>
 			r.violations.map(v => v.id + ': ' + v.nodes[0].html + ' ' + v.nodes[0].failureSummary))`) {
 			b.t.Errorf("%s: %s", title, violation)
 		}
+	}
+	if dir := os.Getenv(shotsVariable); dir != "" {
+		b.photograph(dir, name)
 	}
 }

@@ -36,7 +36,8 @@ type Tab struct {
 
 	mu       sync.Mutex // guards what follows
 	faults   []string
-	mayFail  []string // origins
+	mayAsk   []string // origins
+	mayFail  []string // likewise
 	loads    int      // of the page
 	requests int
 }
@@ -56,12 +57,11 @@ func open(t *testing.T, bed *faults.Bed, scheme string) *Tab {
 		options = append(options, chromedp.Flag(flag, true))
 	}
 	tab := &Tab{t: t, bed: bed, downloads: t.TempDir(), scheme: scheme}
-	var members []string
 	for _, id := range bed.NameNodes() {
-		members = append(members, tab.origin(id)+"/")
+		tab.mayAsk = append(tab.mayAsk, tab.origin(id)+"/")
 	}
 	allocator, endAllocator := chromedp.NewExecAllocator(context.Background(), options...)
-	ctx, end := chromedp.NewContext(allocator, chromedp.WithListener(func(event any) { tab.note(event, members) }))
+	ctx, end := chromedp.NewContext(allocator, chromedp.WithListener(tab.note))
 	tab.ctx = ctx
 	t.Cleanup(func() {
 		end()
@@ -93,7 +93,7 @@ func NewKey(t *testing.T, bed *faults.Bed, name string, grants ...string) string
 
 func (b *Tab) origin(id string) string { return strings.Replace(b.bed.URL(id), "http:", b.scheme, 1) }
 
-func (b *Tab) note(event any, members []string) {
+func (b *Tab) note(event any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at := func(url string, origins []string) bool {
@@ -101,7 +101,7 @@ func (b *Tab) note(event any, members []string) {
 	}
 	switch e := event.(type) {
 	case *network.EventRequestWillBeSent:
-		if b.requests++; !at(e.Request.URL, members) && !strings.HasPrefix(e.Request.URL, "data:") {
+		if b.requests++; !at(e.Request.URL, b.mayAsk) && !strings.HasPrefix(e.Request.URL, "data:") {
 			b.faults = append(b.faults, "a request left the cluster: "+e.Request.URL)
 		}
 	case *page.EventLoadEventFired:

@@ -1,0 +1,77 @@
+//go:build linux
+
+package browser
+
+import (
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+// TestServers works with three 'dfs server', directly and then behind nginx.
+func TestServers(t *testing.T) {
+	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 3)})
+	key, reader := NewKey(t, bed, "ops", "own:/s3", "metrics"), NewKey(t, bed, "reader", "read:/s3")
+	large := []byte(strings.Repeat(rand.Text(), 350_000))
+
+	t.Run("directly", func(t *testing.T) {
+		p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: key, large: large}
+		p.LogIn("s1", key)
+		p.seesServers("renews itself")
+		p.inspect("servers")
+		p.worksWithObjects("photos", p.inspect)
+		p.worksWithVersions("contracts", p.inspect)
+		p.isOfferedOnlyReading(reader, "contracts")
+	})
+
+	t.Run("behind nginx", func(t *testing.T) {
+		nginx := startNginx(t, bed)
+		p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: key, large: large}
+		p.mu.Lock()
+		p.mayAsk = []string{nginx.origin + "/"} // and no server, also when one fails
+		p.mu.Unlock()
+		run(p.Tab, chromedp.Navigate(nginx.origin+"/"))
+		p.enter(key)
+		p.seesServers("cert.pem")
+		p.worksWithObjects("proxied", func(string) {})
+
+		p.mu.Lock()
+		p.mayFail = p.mayAsk
+		p.mu.Unlock()
+		p.visit("#servers")
+		serving := nginx.lastUpstream(t, bed)
+		bed.Kill(serving)
+		p.waitFor(fmt.Sprintf("tr[data-key=%q] [data-label=Vote]", serving), "no response")
+		p.waitForTexts(`[data-label="May stop"] .badge`, "no", "no")
+		p.inspect("server-down")
+		p.visit("#bucket?path=/s3/proxied")
+		p.drop(p.local(t.TempDir(), "after.tar", large))
+		p.uploaded("1 file uploaded")
+		p.download("after.tar", large)
+	})
+}
+
+func (p *person) seesServers(certificate string) {
+	p.click("nav", "Servers")
+	p.WaitForState("healthy")
+	for _, id := range p.bed.Servers() {
+		for _, cell := range [][2]string{
+			{"Server", p.bed.Address(id)}, {"State", "up"}, {"Disks", "free of"}, {"Gateways", "S3 https://"}, {"Gateways", "SFTP"},
+			{"Certificates", certificate}, {"Version", dfs.Version}, {"May stop", "yes"},
+		} {
+			p.waitFor(fmt.Sprintf("tr[data-key=%q] [data-label=%q]", id, cell[0]), cell[1])
+		}
+	}
+	p.waitUntil("three votes", func() bool {
+		votes := p.texts("[data-label=Vote]")
+		slices.Sort(votes)
+		return slices.Equal(votes, []string{"leader", "voter", "voter"})
+	})
+}
