@@ -183,6 +183,14 @@ func (g *Gate) HasCredential() bool {
 	return err == nil && (party.Certificate != nil || len(party.Bearer) > 0)
 }
 
+// ReloadCertificate reads the certificate and its key at once. After an error the earlier ones stay in use.
+func (g *Gate) ReloadCertificate() error {
+	if g.certificate == nil {
+		return nil
+	}
+	return g.certificate.Replace()
+}
+
 func (g *Gate) register() {
 	g.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_requests_total", Help: "Requests served."}, []string{"face", "operation", "code"})
 	g.bytes = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_bytes_total", Help: "Bytes of bodies, in and out."}, []string{"face", "direction"})

@@ -180,7 +180,8 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 func (n *NameNode) openHandlers() {
 	n.security = security.New(security.Config{
 		Guard: n.guard, State: n.proposals, Peers: n.peers, Members: n.memberTargets, Leads: n.leads, WaitApplied: n.waitApplied,
-		Epoch: n.config.Epoch, Logger: n.logger,
+		LeaderTerm: func() uint64 { return n.group.LeaderTerm() }, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
+		IsServer: n.config.Server, Epoch: n.config.Epoch, Logger: n.logger,
 	})
 	n.webhooks = webhooks.New(webhooks.Config{State: n.proposals, Keyring: n.guard.Keyring, Leads: n.leads, AllowLinkLocal: n.config.AllowLinkLocal, Logger: n.logger})
 	n.namespace = namespace.New(namespace.Config{

@@ -24,12 +24,12 @@ func TestClasses(t *testing.T) {
 		"GET /cluster/kept": protocol.ClientClass, "GET /nodes": protocol.ClientClass, "GET /whoami": protocol.ClientClass, "GET /keys": protocol.ClientClass,
 		"POST /cluster/enroll": protocol.ProbeClass, "GET /cluster/security/member": protocol.NodeClass, "GET /keys/{id}/secret": protocol.ClientClass,
 		"GET /status/member": protocol.NodeClass, "POST /stripes": protocol.NodeClass,
-		"POST /cluster/tokens": protocol.ProbeClass, "POST /cluster/tokens/revoke": protocol.ProbeClass,
+		"POST /cluster/tokens": protocol.ProbeClass, "POST /cluster/tokens/revoke": protocol.ProbeClass, "POST /cluster/secret/sync": protocol.ProbeClass,
 	}
 	for _, name := range []string{
 		"GET /status", "GET /events/cluster",
 		"POST /keys", "POST /keys/renew", "POST /keys/remove", "POST /keys/grants", "POST /nodes/allow", "POST /nodes/revoke", "GET /cluster/security",
-		"POST /cluster/security", "POST /cluster/secret/use", "POST /cluster/secret/drop", "GET /nodes/{id}/metrics", "GET /nodes/{id}/health",
+		"POST /cluster/security", "POST /cluster/secret/use", "POST /cluster/secret/drop", "POST /cluster/secret/rotate", "GET /nodes/{id}/metrics", "GET /nodes/{id}/health",
 	} {
 		want[name] = protocol.WaitingClass
 	}

@@ -59,6 +59,7 @@ var sent = []any{
 	protocol.CreateBucketRequest{}, protocol.BucketAccessRequest{}, protocol.BucketAccessReply{}, protocol.ImportRequest{}, protocol.KeyPolicyReply{}, protocol.CredentialsReply{},
 	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{}, protocol.SkipEventRequest{},
 	protocol.TokenRequest{}, protocol.TokensReply{}, protocol.RevokeTokenRequest{}, protocol.RedeemRequest{}, protocol.RedeemReply{}, protocol.StopCheckReply{},
+	protocol.RotateRequest{}, protocol.RotateReply{}, protocol.SyncSecretRequest{}, protocol.SyncSecretReply{},
 	health.Status{}, health.History{},
 }
 

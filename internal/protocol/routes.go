@@ -171,6 +171,8 @@ var (
 	MemberSecurity = add(Route{get, "/cluster/security/member", nameNode, NameNode, AnyNode, NodeClass, noBody, usualAnswer, Parameters{QueryAtLeast}, 0})
 	UseSecret      = add(Route{post, "/cluster/secret/use", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 	DropSecret     = add(Route{post, "/cluster/secret/drop", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	RotateSecret   = add(Route{post, "/cluster/secret/rotate", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow | Harmless})
+	SyncSecretFile = add(Route{post, "/cluster/secret/sync", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, Lenient | Harmless})
 	AddToken       = add(Route{post, "/cluster/tokens", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0})
 	ListTokens     = add(Route{get, "/cluster/tokens", nameNode, Admin, Linearizable, ClientClass, noBody, usualAnswer, staleQuery, 0})
 	RevokeToken    = add(Route{post, "/cluster/tokens/revoke", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0})

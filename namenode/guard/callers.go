@@ -70,7 +70,8 @@ func (g *Guard) Audit(c *calls.Call, route *protocol.Route, err error) {
 	}
 	code := dfs.CodeOf(err)
 	routine := route.Server == "" && route.Permission != protocol.Admin || route.Class == protocol.NodeClass ||
-		*route == protocol.GetLeader || *route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed)
+		*route == protocol.GetLeader || *route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed) ||
+		*route == protocol.SyncSecretFile && c.Subject == "" // it has a subject when a secret is sent
 	unproved := c.Peer.Role == "" && c.By.Generation == 0
 	if code == dfs.NotLeader || err == nil && routine || err != nil && unproved && !g.callers.at(c.RemoteAddr).lines.Allow() {
 		return

@@ -129,7 +129,7 @@ func (g *Guard) checkFile(k *Keyring, file credential.Secrets) error {
 
 // Lacks says that the secret in use is not in the file.
 func (g *Guard) Lacks(inUse dfs.Fingerprint) error {
-	return dfs.Errorf(dfs.Invalid, "the cluster uses secret %s, which is not in %s; copy the whole file from another NameNode; if that secret is lost everywhere, start all NameNodes with a new one and -adopt-secret", inUse.Short(), g.SecretFile)
+	return dfs.Errorf(dfs.Invalid, "the cluster uses secret %s, which is not in %s; copy the whole file from another NameNode, or after a restore add that secret from secret-history in a server's directory; if that secret is lost everywhere, start all NameNodes with a new one and -adopt-secret", inUse.Short(), g.SecretFile)
 }
 
 // Keyring returns the keyring of the policy that was applied last.

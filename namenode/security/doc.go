@@ -4,6 +4,7 @@
 //   - security.go: what the handlers need, their routes, and the leader's duty
 //   - keys.go: the keys of users; warnings.go: grants that cannot apply
 //   - nodes.go: the enrolment of DataNodes
-//   - secrets.go: rotation, and the step from open to secured
+//   - secrets.go: the steps of a manual rotation, and that from open to secured
+//   - rotation.go: the whole rotation on servers; servers.go: what they report, and are sent
 //   - spread.go: waiting until the other daemons know a change
 package security

@@ -115,10 +115,10 @@ func (s *Security) named(c *calls.Call, k *guard.Keyring) (dfs.Fingerprint, erro
 	return "", dfs.Errorf(dfs.NotFound, "NameNode %s, the leader, does not have that secret: its file had %d when it was read; add the line on every NameNode, send each SIGHUP, and name the secret by its number or its fingerprint", s.Guard.ID, lines)
 }
 
-// useCommand has the secret that signs at the moment vouch for the next.
-func useCommand(k *guard.Keyring, next credential.Secret) (*fsm.UseSecret, error) {
-	der, err := k.Issuer.Secrets[0].Endorse(next)
-	return &fsm.UseSecret{Fingerprint: next.Fingerprint(), Previous: k.Policy.InUse(), Certificate: base64.StdEncoding.EncodeToString(der)}, err
+// useCommand puts next in the place of previous. The signer vouches for it.
+func useCommand(signer, next credential.Secret, previous dfs.Fingerprint) (*fsm.UseSecret, error) {
+	der, err := signer.Endorse(next)
+	return &fsm.UseSecret{Fingerprint: next.Fingerprint(), Previous: previous, Certificate: base64.StdEncoding.EncodeToString(der)}, err
 }
 
 func (s *Security) useSecret(c *calls.Call) (calls.Reply, error) {
@@ -131,8 +131,8 @@ func (s *Security) useSecret(c *calls.Call) (calls.Reply, error) {
 	if !believed {
 		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "secret %s was dropped; make another with 'dfs secret new'", name.Short())
 	}
-	command, err := useCommand(k, next)
-	if err := cmp.Or(err, s.allHave(c.Context(), name)); err != nil {
+	command, err := useCommand(k.Issuer.Secrets[0], next, k.Policy.InUse())
+	if err := cmp.Or(err, s.allHave(c.Context(), name), s.serversHave(c.Context(), name)); err != nil {
 		return calls.Reply{}, err
 	}
 	s.awaitNodes(c.Context()) // they are to have its keys before the first ticket comes
@@ -149,7 +149,8 @@ func (s *Security) dropSecret(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	// A NameNode may have joined since, with a file of before.
-	if err := s.allHave(c.Context(), s.Guard.Keyring().Policy.InUse()); err != nil {
+	inUse := s.Guard.Keyring().Policy.InUse()
+	if err := cmp.Or(s.allHave(c.Context(), inUse), s.serversHave(c.Context(), inUse)); err != nil {
 		return calls.Reply{}, err
 	}
 	// The leader that began the rotation may have died in the middle of it.

@@ -31,6 +31,9 @@ type Config struct {
 	Peers       *peer.Client
 	Members     func() ([]protocol.Target, error) // of the group, this NameNode included
 	Leads       func() bool
+	LeaderTerm  func() uint64 // 0 while this NameNode does not lead
+	Nodes       func() protocol.NodesReply
+	IsServer    bool // this NameNode is part of 'dfs server'
 	WaitApplied func(ctx context.Context, index uint64) error
 	Epoch       time.Duration
 	Logger      hclog.Logger
@@ -40,6 +43,10 @@ type Config struct {
 type Security struct {
 	Config
 	stamps sync.Map // by dfs.NodeID, the string that an enrolled DataNode has reported last
+
+	changingTerm sync.Mutex // guards term and servers
+	term         uint64
+	servers      *servers
 }
 
 // New returns a Security; Run does its duty.
@@ -74,6 +81,8 @@ func (s *Security) Endpoints() []calls.Endpoint {
 		{Route: protocol.RestoreKey, Serve: s.secured(s.restoreKey)},
 		{Route: protocol.UseSecret, Serve: s.secured(s.useSecret)},
 		{Route: protocol.DropSecret, Serve: s.secured(s.dropSecret)},
+		{Route: protocol.RotateSecret, Serve: s.secured(s.rotateSecret)},
+		{Route: protocol.SyncSecretFile, Serve: s.secured(s.syncSecret)},
 	}
 }
 
@@ -119,7 +128,7 @@ func (s *Security) Establish(ctx context.Context) error {
 			s.Guard.Fatal(err)
 			return err
 		}
-		use, err := useCommand(k, k.Issuer.Secrets[unused])
+		use, err := useCommand(k.Issuer.Secrets[0], k.Issuer.Secrets[unused], inUse)
 		if err != nil {
 			return err
 		}

@@ -46,19 +46,21 @@ var (
 // byOperators are routes that change the cluster when the request is right. So
 // only requests that do not are made up.
 var byOperators = map[protocol.Route][]string{
-	protocol.JoinCluster:  {`{"id":"nobody","raft_addr":"127.0.0.1:1","url":"http://127.0.0.1:1"}`, `{"id":"nobody"}`, `{"id":"no body"}`, `{"id":`, `[]`},
-	protocol.RemoveMember: {`{"id":"nobody"}`, `{}`, `{"id":null}`, `{"id":7}`, `[`},
-	protocol.TransferLead: {`{"id":"nobody"}`, `{"id":"no body"}`, `{"id":[]}`, `[]`, `{`},
-	protocol.Readdress:    {`{"id":"nobody","url":"http://127.0.0.1:1"}`, `{"id":"nobody","url":"no URL"}`, `{}`, `"x"`, `{`},
-	protocol.ForgetNode:   {`{"id":"nobody"}`, `{"id":"nobody","lose":-1}`, `{"id":"nobody","lose":1e99}`, `{}`, `[`},
-	protocol.AllowNode:    {`{"id":"nobody"}`, `{"id":"nobody","key":"x"}`, `{"id":7}`, `{}`, `{`},
-	protocol.RevokeNode:   {`{"id":"nobody"}`, `{"id":"no body"}`, `{"id":null}`, `{}`, `[`},
-	protocol.UseSecret:    {`{"secret":"99"}`, `{"secret":"none"}`, `{"secret":1}`, `{}`, `{`},
-	protocol.DropSecret:   {`{"secret":"99"}`, `{"secret":"-1"}`, `{"secret":[]}`, `{}`, `[`},
-	protocol.Require:      {`"x"`, `7`, `[]`, `[`, `{`},
-	protocol.DrainNode:    {`{"id":"nobody"}`, `{"id":""}`, `{}`, `{"id":{}}`, `{`},
-	protocol.Finalize:     {`{"no":1}`, `[`, `[]`, `7`, `{`},
-	protocol.TakeSnapshot: {`{"at_least":1}`, `{"at_least":-1}`, `{"at_least":"x"}`, `{"at_least":1e99}`, `[`}, // one far ahead waits for a minute
+	protocol.JoinCluster:    {`{"id":"nobody","raft_addr":"127.0.0.1:1","url":"http://127.0.0.1:1"}`, `{"id":"nobody"}`, `{"id":"no body"}`, `{"id":`, `[]`},
+	protocol.RemoveMember:   {`{"id":"nobody"}`, `{}`, `{"id":null}`, `{"id":7}`, `[`},
+	protocol.TransferLead:   {`{"id":"nobody"}`, `{"id":"no body"}`, `{"id":[]}`, `[]`, `{`},
+	protocol.Readdress:      {`{"id":"nobody","url":"http://127.0.0.1:1"}`, `{"id":"nobody","url":"no URL"}`, `{}`, `"x"`, `{`},
+	protocol.ForgetNode:     {`{"id":"nobody"}`, `{"id":"nobody","lose":-1}`, `{"id":"nobody","lose":1e99}`, `{}`, `[`},
+	protocol.AllowNode:      {`{"id":"nobody"}`, `{"id":"nobody","key":"x"}`, `{"id":7}`, `{}`, `{`},
+	protocol.RevokeNode:     {`{"id":"nobody"}`, `{"id":"no body"}`, `{"id":null}`, `{}`, `[`},
+	protocol.UseSecret:      {`{"secret":"99"}`, `{"secret":"none"}`, `{"secret":1}`, `{}`, `{`},
+	protocol.DropSecret:     {`{"secret":"99"}`, `{"secret":"-1"}`, `{"secret":[]}`, `{}`, `[`},
+	protocol.RotateSecret:   {`{"old":"x"}`, `{"old":7}`, `{"new_ca":1}`, `[]`, `{`},
+	protocol.SyncSecretFile: {`{"id":"nobody"}`, `{"id":"nobody","held":["","","","",""]}`, `{"id":7}`, `{}`, `[`},
+	protocol.Require:        {`"x"`, `7`, `[]`, `[`, `{`},
+	protocol.DrainNode:      {`{"id":"nobody"}`, `{"id":""}`, `{}`, `{"id":{}}`, `{`},
+	protocol.Finalize:       {`{"no":1}`, `[`, `[]`, `7`, `{`},
+	protocol.TakeSnapshot:   {`{"at_least":1}`, `{"at_least":-1}`, `{"at_least":"x"}`, `{"at_least":1e99}`, `[`}, // one far ahead waits for a minute
 
 	protocol.SetLogLevel: wrongLevels, protocol.NodeSetLogLevel: wrongLevels,
 	protocol.BeginScrub: wrongScrubs, protocol.NodeBeginScrub: wrongScrubs,

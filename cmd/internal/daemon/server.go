@@ -50,6 +50,7 @@ type server struct {
 	began    time.Time
 	serving  bool // the gateway is running
 	access   access
+	secret   secretState
 
 	stopRounds context.CancelFunc
 	tasks      sync.WaitGroup // rounds, reports and watchdog
@@ -219,7 +220,7 @@ func (s *server) round(ctx context.Context) (time.Duration, error) {
 	}
 	err = errors.Join(err, s.serveFront(ctx, err))
 	switch {
-	case !s.serving || !s.access.known || !s.record.Welcomed:
+	case !s.serving || !s.access.known || !s.record.Welcomed || s.secret.leader.Rotating:
 		return startingPause, err
 	case len(group.Members) < s.record.Voters:
 		return growingPause, err
@@ -249,7 +250,7 @@ func (s *server) follow(ctx context.Context, group admin.Group) error {
 		err = s.fillVacancy(ctx, group)
 	}
 	// Each step is made whatever the others do: a full disk must not keep the gateway from serving.
-	err = errors.Join(err, s.dir.Write(serverdir.Members, members.Format(urls)), s.renewAccess(ctx), s.startGateway(ctx, true))
+	err = errors.Join(err, s.dir.Write(serverdir.Members, members.Format(urls)), s.followSecret(ctx), s.renewAccess(ctx), s.startGateway(ctx, true))
 	if placed || r.Welcomed {
 		err = errors.Join(err, s.publish(ctx))
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -39,18 +38,11 @@ func (s *server) renewAccess(ctx context.Context) error {
 	if time.Since(s.access.renewed) < renewInterval {
 		return nil
 	}
-	secrets, err := credential.ReadSecrets(s.secretFile())
-	if err != nil {
-		return err
-	}
-	if len(secrets.All) == 0 {
-		return fmt.Errorf("%s has no secret", s.secretFile())
-	}
 	hosts := slices.Concat([]string{s.record.Host, "localhost", "127.0.0.1", "::1"}, s.record.TLSNames)
 	if domain := s.plan.gateway.s3Config.Domain; domain != "" {
 		hosts = append(hosts, domain, "*."+domain)
 	}
-	if err := errors.Join(s.dir.WriteCertificates(secrets.All, hosts), s.lookUpKey(ctx)); err != nil {
+	if err := errors.Join(s.writeCertificates(hosts), s.lookUpKey(ctx)); err != nil {
 		return err
 	}
 	s.access.renewed = time.Now()

@@ -37,6 +37,15 @@ func Load(certFile, keyFile string) (*Pair, error) {
 	return p, nil
 }
 
+// Replace reads the files at once, for a caller that has just written them.
+func (p *Pair) Replace() error {
+	next, err := Load(p.certFile, p.keyFile)
+	if err == nil {
+		p.current.Store(next.current.Load())
+	}
+	return err
+}
+
 // Get is for tls.Config.GetCertificate.
 func (p *Pair) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) { return p.current.Load(), nil }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync"
 	"testing"
 
@@ -99,4 +100,16 @@ func rotate(t *testing.T, cluster *inproc.Cluster) {
 	if _, err := operator.DropSecret(t.Context(), "1"); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestSeparateDaemonsAreRotatedByHand(t *testing.T) {
+	t.Parallel()
+	cluster, c := inproc.Run(t, 1, 1)
+	_, err := admin.New(c).RotateSecret(t.Context(), admin.RotateOptions{})
+	if dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), "separate daemons") {
+		t.Errorf("the rotation gives: %v", err)
+	}
+	// This route sends new secrets, so not even an admin's key may use it.
+	boss := visitor{bearer: inproc.NewKey(t, c, "boss", "admin")}
+	boss.expect(t, dfs.Forbidden, "POST", cluster.URLs()[0]+"/cluster/secret/sync", `{"id":"dn1"}`)
 }

@@ -64,11 +64,12 @@ re-replicates its chunks. If its join token was stolen too, rotate the secret.
 }
 
 func adminSecret(run *verb.Run) *cobra.Command {
-	return verb.Family("secret", "Rotate the secret of the cluster", &cobra.Command{
+	return verb.Family("secret", "Rotate the secret of the cluster", adminRotate(run), &cobra.Command{
 		Use:   "use NUMBER | FINGERPRINT",
 		Short: "Make another secret of the secret file the signing secret",
 		Long: `Make another secret of the secret file the signing secret. First append it to the file
-on every NameNode, and send each SIGHUP. Keys and DataNodes keep working.`,
+on every server and every separate NameNode, and send each NameNode SIGHUP. Keys and
+separate DataNodes keep working. On servers, 'dfs admin secret rotate' does all steps.`,
 		Example: "  dfs admin secret use 2",
 		Args:    cobra.ExactArgs(1),
 		RunE:    changing(run, (*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' revokes the previous one"),

@@ -2,6 +2,7 @@
 //
 //	server.json   who this server is, and the flags that it remembers; written last at the first start
 //	secret        of the cluster, unless --secret-file names another file
+//	secret-history  every secret that a rotation has added or removed, for older backups
 //	meta/, data/  of the NameNode and the DataNode, as for separate daemons
 //	backups/      of the namespace, unless backup-dir names another place
 //	members       base URLs of the NameNodes
@@ -13,5 +14,5 @@
 // The last five are derived, and are written again when they are missing or outdated, except for the token.
 //
 // dir.go claims a directory, user.go refuses the wrong user, backups.go bounds backups/,
-// record.go is server.json, and files.go writes the rest.
+// record.go is server.json, secrets.go follows rotations, and files.go writes the rest.
 package serverdir

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -18,15 +17,16 @@ import (
 
 // Names in the directory.
 const (
-	Secret      = "secret"
-	Meta        = "meta"
-	Data        = "data"
-	Backups     = "backups"
-	Members     = "members"
-	Env         = "env"
-	JoinToken   = "join-token"
-	CA          = "ca.pem"
-	Certificate = "gateway.pem"
+	Secret        = "secret"
+	SecretHistory = "secret-history"
+	Meta          = "meta"
+	Data          = "data"
+	Backups       = "backups"
+	Members       = "members"
+	Env           = "env"
+	JoinToken     = "join-token"
+	CA            = "ca.pem"
+	Certificate   = "gateway.pem"
 )
 
 // Write replaces a file by one of mode 0600, unless it has that content already.
@@ -62,9 +62,10 @@ func (d *Dir) WriteEnv(variables []Variable) error {
 func Quote(text string) string { return arguments.Quote(text) }
 
 // WriteCertificates writes the CAs of all secrets, and a new certificate for the gateway under the first.
-func (d *Dir) WriteCertificates(secrets []credential.Secret, hosts []string) error {
+// Its lineage follows the certificate, for clients that trust an earlier CA.
+func (d *Dir) WriteCertificates(issuer credential.Issuer, hosts []string) error {
 	var authorities []byte
-	for _, secret := range secrets {
+	for _, secret := range issuer.Secrets {
 		der, err := secret.Endorse(secret)
 		if err != nil {
 			return err
@@ -72,7 +73,7 @@ func (d *Dir) WriteCertificates(secrets []credential.Secret, hosts []string) err
 		authorities = append(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
 	// The role is none that a daemon accepts.
-	issued, err := credential.Issuer{Secrets: secrets[:1], Now: time.Now()}.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
+	issued, err := credential.Issuer{Secrets: issuer.Secrets[:1], Now: issuer.Now}.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
 	if err != nil {
 		return err
 	}
@@ -83,7 +84,9 @@ func (d *Dir) WriteCertificates(secrets []credential.Secret, hosts []string) err
 	if err := d.Write(CA, authorities); err != nil {
 		return err
 	}
-	return d.Write(Certificate, slices.Concat(
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issued.Certificate[0]}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	var chain []byte
+	for _, der := range slices.Concat(issued.Certificate[:1], issuer.Lineage) {
+		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return d.Write(Certificate, append(chain, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...))
 }

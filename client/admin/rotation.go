@@ -1,0 +1,98 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+const (
+	rotationPoll = 200 * time.Millisecond
+	// rotationStall is how long a step may wait for the same servers. The leader explains a silent
+	// one before that.
+	rotationStall = 90 * time.Second
+)
+
+// RotateOptions are those of RotateSecret.
+type RotateOptions struct {
+	// NewCA breaks the chain of CAs: every ca.pem and every key from before stops verifying the cluster.
+	NewCA bool
+	// ExpireOldest accepts that this happens to those from before the last seven rotations.
+	ExpireOldest bool
+	// Progress, when set, is told each step, and again when it waits for other servers.
+	Progress func(step string, waiting []string)
+}
+
+// The steps of RotateSecret, in their order. After a failover it may go back.
+const (
+	RotationCheck      = "check"
+	RotationDistribute = "distribute"
+	RotationSwitch     = "switch"
+	RotationRetire     = "retire"
+)
+
+// Rotation is the result of RotateSecret. It names secrets by their fingerprints.
+type Rotation struct {
+	Old     string `json:"old"`
+	New     string `json:"new"`
+	NewCA   bool   `json:"new_ca"`
+	Resumed bool   `json:"resumed"` // an earlier, interrupted call has made the new secret
+}
+
+// RotateSecret replaces the secret on all servers, or completes a rotation that was interrupted.
+// Errors: client.ErrConflict when that would lock somebody out.
+func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotation, error) {
+	request := protocol.RotateRequest{NewCA: options.NewCA, ExpireOldest: options.ExpireOldest}
+	used, err := c.Fingerprints(ctx)
+	if err != nil {
+		return Rotation{}, err
+	}
+	var last protocol.RotateReply
+	for moved := time.Now(); ; {
+		var reply protocol.RotateReply
+		if err := c.session.Call(ctx, protocol.RotateSecret, leader.Call{Body: request, Out: &reply}); err != nil {
+			return Rotation{}, c.session.Outcome(explainRotation(err, last))
+		}
+		if reply.Step == protocol.RotationDone {
+			return Rotation{Old: string(reply.Old), New: string(reply.InUse), NewCA: reply.NewCA, Resumed: slices.Contains(used, string(reply.InUse))}, nil
+		}
+		var waiting []string
+		for _, id := range reply.Waiting {
+			waiting = append(waiting, string(id))
+		}
+		if reply.Step != last.Step || !slices.Equal(reply.Waiting, last.Waiting) {
+			moved = time.Now()
+			if options.Progress != nil {
+				options.Progress(reply.Step, waiting)
+			}
+		}
+		if time.Since(moved) > rotationStall {
+			return Rotation{}, c.session.Outcome(dfs.Errorf(dfs.Timeout, "the rotation does not get past the step %s on %s; see the log there, and repeat this", reply.Step, strings.Join(waiting, ", ")))
+		}
+		request.Old, last = reply.Old, reply
+		select {
+		case <-ctx.Done():
+			return Rotation{}, c.session.Outcome(dfs.Errorf(dfs.Timeout, "the rotation is interrupted; repeat it: %w", ctx.Err()))
+		case <-time.After(rotationPoll):
+		}
+	}
+}
+
+// explainRotation adds what an error means after the last response.
+func explainRotation(err error, last protocol.RotateReply) error {
+	switch code := dfs.CodeOf(err); {
+	case code == dfs.NotFound:
+		return dfs.Errorf(dfs.Conflict, "the leader runs an earlier version, which cannot distribute a secret; upgrade all servers, or rotate by hand, as docs/runbooks/secret.md says")
+	case last.InUse == last.Old:
+		return err
+	case code == dfs.Unauthenticated:
+		return dfs.Errorf(code, "the credential of this command has ended with the old secret; on a server, 'dfs admin secure status --secret-file DIR/secret' shows whether only %s is left: %w", last.InUse.Short(), err)
+	default:
+		return dfs.Errorf(code, "the new secret is in use, but the rotation is not complete: %w", err)
+	}
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package serverdir
+
+func (*Dir) isLostAtRestart(string) bool { return false }

@@ -1,0 +1,23 @@
+package entry
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/internal/rpc/session"
+)
+
+type (
+	// SecretReport is what a server says of its secret file.
+	SecretReport = protocol.SyncSecretRequest
+	// SecretReply is what the leader says that the file should have.
+	SecretReply = protocol.SyncSecretReply
+)
+
+// SyncSecret reports to the leader. Errors: dfs.NotFound from one of an earlier version.
+func SyncSecret(ctx context.Context, c *client.Client, report SecretReport) (reply SecretReply, err error) {
+	err = c.Session().(*session.Session).Call(ctx, protocol.SyncSecretFile, leader.Call{Body: report, Out: &reply})
+	return reply, err
+}
