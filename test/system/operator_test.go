@@ -9,8 +9,10 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/health"
 )
 
@@ -224,13 +226,20 @@ func rotateSecret(r *run) {
 	}
 	r.rotations++
 	r.troubled = true
-	before := r.bed.ServerFile(r.bed.Servers()[0], "ca.pem")
-	r.bed.RotateSecret(func() {
-		r.bed.WaitUntil("ca.pem has the new CA", func() bool { return r.bed.ServerFile(r.bed.Servers()[0], "ca.pem") != before })
-		r.http = r.bed.GatewayClient()
-		r.work(6)
+	r.bed.WhileSecretChanges(func(following *client.Client) {
+		r.library = following
+		var err error
+		var rotating sync.WaitGroup
+		defer rotating.Wait() // also when the work ends the run
+		rotating.Go(func() { _, err = r.operate("admin", "secret", "rotate") })
+		r.work(18)
+		rotating.Wait()
+		if err != nil {
+			r.abort(convergence, "the operator cannot rotate the secret: %v", err)
+		}
 	})
-	r.reconnect()
+	r.library = r.bed.Client() // S3 clients keep the ca.pem that they have
+	r.work(6)
 }
 
 func recreateBucket(r *run) {

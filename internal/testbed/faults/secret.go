@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -31,7 +32,7 @@ func (b *Bed) writeSecret(secret credential.Secret) {
 	}
 }
 
-// RotateSecret replaces the secret in the steps of the manual, and calls between after each. The
+// RotateSecret replaces the secret of separate daemons in the steps of the manual, and calls between after each. The
 // clients that the bed has made before are of no use afterwards.
 func (b *Bed) RotateSecret(between func()) {
 	b.t.Helper()
@@ -40,11 +41,6 @@ func (b *Bed) RotateSecret(between func()) {
 	reload := func(lines string) {
 		if err := os.WriteFile(b.Path("secret"), []byte(lines), 0o600); err != nil {
 			b.t.Fatal(err)
-		}
-		for _, id := range b.Servers() {
-			if err := writeSynced(filepath.Join(b.Dir(id), "secret"), lines); err != nil {
-				b.t.Fatal(err)
-			}
 		}
 		for _, id := range b.ids(func(n *node) bool { return !n.isDataNode() }) {
 			b.Signal(id, syscall.SIGHUP)
@@ -58,6 +54,26 @@ func (b *Bed) RotateSecret(between func()) {
 	}
 	b.secret = next
 	reload(next.Text() + "\n")
+}
+
+// WhileSecretChanges has the operator's commands and one client follow the secret file of the
+// first server, as they would on that machine, until rotate returns.
+func (b *Bed) WhileSecretChanges(rotate func(following *client.Client)) {
+	b.t.Helper()
+	first, file := b.Servers()[0], b.Path("secret")
+	if err := errors.Join(os.Symlink(filepath.Join(b.Dir(first), "secret"), file+".new"), os.Rename(file+".new", file)); err != nil {
+		b.t.Fatal(err)
+	}
+	following, err := client.New(client.Config{NameNodes: b.nameNodeURLs(), Credential: b.credential(), SecretFile: file, Patience: b.options.Patience})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.t.Cleanup(following.Close)
+	rotate(following)
+	if err := writeSynced(file, b.ServerFile(first, "secret")); err != nil {
+		b.t.Fatal(err)
+	}
+	b.UseSecretOf(first)
 }
 
 // writeSynced replaces a file atomically, and so that it survives a power cut.
