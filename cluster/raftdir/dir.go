@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,10 @@ type Dir struct {
 	path  string
 	check func() error
 	files owner.Opened
+
+	// snapshotsDir stays open, because overlayfs gives a directory that nobody uses a new inode
+	// number at any time. Check would take it for another one.
+	snapshotsDir *os.File
 }
 
 // Open opens the directory of a member, and makes it when there is none. All
@@ -68,7 +73,7 @@ func Open(c Config) (*Dir, error) {
 	d.Incoming = NewIncoming(c.Path)
 	d.Incoming.free, d.Incoming.full, d.Incoming.verify = store.room.free, store.room.full.Load, c.Verify
 	if err := d.read(c); err != nil {
-		store.Close() // why it cannot be used has been found before
+		d.Close() // why it cannot be used has been found before
 		return nil, err
 	}
 	return d, nil
@@ -88,6 +93,9 @@ func (d *Dir) read(c Config) (err error) {
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(d.path, retainedSnapshots, c.Logger)
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "cannot use %s: %w", filepath.Join(d.path, snapshotsName), err)
+	}
+	if d.snapshotsDir, err = os.Open(filepath.Join(d.path, snapshotsName)); err != nil {
+		return dfs.Errorf(dfs.Internal, "cannot use %s: %w", d.path, err)
 	}
 	if err := d.remember(snapshotsName); err != nil {
 		return err
@@ -195,7 +203,12 @@ func (d *Dir) Broken() bool { return d.Store.broken.Load() }
 func (d *Dir) StopWriting() { d.Store.broken.Store(true) }
 
 // Close is to be called when raft has ended.
-func (d *Dir) Close() error { return d.Store.Close() }
+func (d *Dir) Close() error {
+	if d.snapshotsDir != nil {
+		defer d.snapshotsDir.Close() // it was only held
+	}
+	return d.Store.Close()
+}
 
 // remember takes note of files in the directory.
 func (d *Dir) remember(names ...string) error {

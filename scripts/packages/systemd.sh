@@ -24,8 +24,7 @@ find_init() { pgrep --parent "$nspawn" --exact systemd; }
 
 boot() {
   mkdir -p /run/{upper,scratch} "$root" "$work"/{disk,backup}
-  # Without xino a directory gets another inode number when it leaves the cache, and a NameNode takes it for replaced.
-  mount -t overlay overlay -o xino=on,lowerdir=/,upperdir=/run/upper,workdir=/run/scratch "$root"
+  mount -t overlay overlay -o lowerdir=/,upperdir=/run/upper,workdir=/run/scratch "$root"
   # What images for Docker have, to start no service and to unpack no manual; and what would stand in for the package.
   rm -f "$root"/usr/sbin/policy-rc.d "$root"/etc/dpkg/dpkg.cfg.d/* "$root"/usr/local/bin/dfs "$root"/etc/fstab "$root"/root/.config/dfs/config.yaml
   rm -rf "$root"/etc/systemd/system/*
