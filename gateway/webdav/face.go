@@ -181,11 +181,14 @@ func (c *call) local(text string) (string, error) {
 	if err != nil || !strings.HasPrefix(u.Path, "/") && (u.Path != "" || u.Host == "") {
 		return "", dfs.Errorf(dfs.Invalid, "%.200q is neither a URL nor a path that begins with a slash", text)
 	}
-	// A proxy in front may have another port.
-	if u.Host == "" || strings.EqualFold(u.Hostname(), (&url.URL{Host: c.Request.Host}).Hostname()) {
-		return u.Path, nil
+	// A proxy in front may have another port, or tell of another name. It need not be trusted for
+	// that: the client could have named the path without a host.
+	for _, host := range []string{c.Request.Host, c.header("X-Forwarded-Host")} {
+		if u.Host == "" || strings.EqualFold(u.Hostname(), (&url.URL{Host: host}).Hostname()) {
+			return u.Path, nil
+		}
 	}
-	return "", refuse(http.StatusBadGateway, "%.200q is on another server; name a path on this one, or give the gateway --trusted-proxy if that is a proxy's name", text)
+	return "", refuse(http.StatusBadGateway, "%.200q is on another server; name a path on this one", text)
 }
 
 // href returns the URL of a path of the face. Nothing in it needs to be escaped in XML or HTML.

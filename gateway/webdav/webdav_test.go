@@ -225,6 +225,7 @@ func TestBadRequests(t *testing.T) {
 	s.want(403, "MOVE", "/dir", "", "Destination", "/dir/below")
 	s.want(403, "COPY", "/file", "", "Destination", "/")
 	s.want(502, "COPY", "/file", "", "Destination", "http://elsewhere.example/file")
+	s.want(412, "COPY", "/file", "", "Destination", "http://proxy.example/dir", "X-Forwarded-Host", "proxy.example", "Overwrite", "F")
 	s.want(413, "PROPFIND", "/", strings.Repeat(" ", maxBody+1), "Depth", "0")
 	s.contains(s.want(403, "PROPFIND", "/", "").body, "propfind-finite-depth")
 	if locks, err := s.Operator.Locks(t.Context(), "/"); len(locks) > 0 || err != nil {
