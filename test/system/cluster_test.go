@@ -239,7 +239,7 @@ func (c *cluster) converged() error {
 	return nil
 }
 
-var removalAdvice = regexp.MustCompile("`dfs (admin server remove (s[0-9]+))`")
+var removalAdvice = regexp.MustCompile("`dfs (admin (?:server remove|remove|forget) (s[0-9]+))`")
 
 // followAdvice runs the commands that the status prints: for servers that are gone for good, and
 // for a backup that is out of date.

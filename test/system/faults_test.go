@@ -34,7 +34,7 @@ var damages = []row{
 	{"corrupt one replica", corruptOneReplica, lossy},
 	{"corrupt another block of each replica", corruptScattered, lossy},
 	{"corrupt all replicas", corruptAllReplicas, 0},
-	{"break and replace a disk", breakDisk, lossy},
+	{"break and replace a disk", breakDisk, lossy | since070},
 	{"lose and replace a server", loseServer, lossy},
 	{"fill the cluster with files", fillCluster, 0},
 }

@@ -28,10 +28,11 @@ var settings = []row{
 // procedures are the operator's runbooks. Users work meanwhile.
 var procedures = []row{
 	{"set a tight quota", tightQuota, 0},
-	{"add or drain a server", resize, 0},
+	{"sync under a quota", syncUnderQuota, 0},
+	{"add or drain a server", resize, since070},
 	{"add a disk", addDisk, 0},
 	{"restart the servers one by one", rollingRestart, 0},
-	{"rotate the secret", rotateSecret, 0},
+	{"rotate the secret", rotateSecret, since070},
 	{"delete a bucket and create it again", recreateBucket, 0},
 	{"restore a snapshot", restoreSnapshot, 0},
 	{"restore a namespace backup", restoreBackup, 0},

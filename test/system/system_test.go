@@ -8,6 +8,7 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -67,6 +68,7 @@ const (
 	additive                   // it neither deletes nor overwrites
 	calmOnly                   // it needs a cluster without faults
 	lossy                      // it destroys replicas, so it needs files with more than one
+	since070                   // it uses commands that 0.6.0 lacks
 )
 
 // run is one history. Its steps follow each other; the cluster's background work, the faults and
@@ -103,6 +105,9 @@ func chooseFeatures(t *testing.T, seed uint64) *run {
 	if only := os.Getenv(onlyVariable); only != "" {
 		r.events = filter(events, func(e row) bool { return regexp.MustCompile(only).MatchString(e.name) })
 	}
+	if runs060(t) {
+		r.events = filter(r.events, func(e row) bool { return e.traits&since070 == 0 })
+	}
 	if r.random.IntN(4) == 0 {
 		r.redundancies = append(r.redundancies, redundancy{"1", 0})
 		r.events = filter(r.events, func(e row) bool { return e.traits&lossy == 0 })
@@ -113,13 +118,27 @@ func chooseFeatures(t *testing.T, seed uint64) *run {
 	return r
 }
 
+// runs060 tells whether the build under test is the release 0.6.0. Its version cannot tell: that is
+// raised only at the next release.
+func runs060(t *testing.T) bool {
+	binary := os.Getenv(faults.BinaryVariable)
+	if binary == "" {
+		return false
+	}
+	help, err := exec.Command(binary, "server", "--help").Output()
+	if err != nil {
+		t.Fatalf("%s server --help: %v", binary, err)
+	}
+	return !strings.Contains(string(help), "--drop-data-dir")
+}
+
 func newRun(t *testing.T, seed uint64) *run {
 	r := chooseFeatures(t, seed)
 	servers := make([]faults.Server, 3+r.random.IntN(3))
 	for i := range servers {
 		servers[i] = randomServer(r.random)
 	}
-	if seed%3 == 0 { // the first server alone is told; the others learn it
+	if seed%3 == 0 && !runs060(t) { // the first server alone is told; the others learn it
 		servers[0].Flags = []string{"--encrypt-traffic"}
 	}
 	r.cluster = newCluster(t, newHistory(t, seed), servers)

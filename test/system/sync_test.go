@@ -1,0 +1,48 @@
+//go:build linux
+
+package system
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// syncUnderQuota repeats a sync job whose quota holds four versions of its file. The job must go
+// on, and must leave in the trash what a person has put there.
+func syncUnderQuota(r *run) {
+	const size = 100_000
+	r.names++
+	dir := fmt.Sprintf("/users/job%d", r.names)
+	deleted, synced := dir+"/deleted", dir+"/synced"
+	source := r.t.TempDir()
+	do := func(input string, args ...string) {
+		r.insist(fmt.Sprint("run as alice ", args), func() error { return errorOf(r.as(alice).dfs(input, args...)) })
+	}
+	r.must("mkdir", "-p", dir)
+	r.must("quota", "set", dir, "--bytes", fmt.Sprint(4*size))
+	kept := r.randomBytes(size)
+	do(kept, "put", "-f", "-", deleted)
+	do("", "rm", "-f", deleted)
+
+	var last string
+	for range 5 {
+		last = r.randomBytes(size)
+		if err := os.WriteFile(filepath.Join(source, "synced"), []byte(last), 0o644); err != nil {
+			r.t.Fatal(err)
+		}
+		do("", "sync", "--checksum", source, "dfs:"+dir)
+	}
+	do("", "trash", "restore", deleted)
+	for name, want := range map[string]string{deleted: kept, synced: last} {
+		var got string
+		r.insist("read "+name, func() (err error) {
+			got, err = cliProtocol.read(r.as(alice), name)
+			return err
+		})
+		if got != want {
+			r.violate(durability, name, "after syncs under a quota, %s has %s, want %s", name, describe(got), describe(want))
+		}
+	}
+	r.must("rm", "-r", "-f", "--permanent", dir)
+}
