@@ -56,11 +56,11 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 
 Files are split into chunks, which DataNodes store. NameNodes hold the metadata
 and replicate it with Raft.`)
+	addGroup(root, "Serve", a.console.Server())
 	a.addClientVerbs(root)
 	args = a.addMountVerbs(root, args)
-	root.AddCommand(a.console.Commands(&a.Verbose)...)
-	root.AddCommand(verb.OwnChecks(a.console.Gateway(a.connectGateway))...)
-	root.AddCommand(a.config(), a.doctor())
+	addGroup(root, "Separate daemons", append(a.console.Daemons(), verb.OwnChecks(a.console.Gateway(a.connectGateway))...)...)
+	root.AddCommand(a.config(), a.doctor(), a.console.Dev(&a.Verbose))
 	return a.run(ctx, root, args)
 }
 
@@ -98,14 +98,17 @@ func newApp(name string, stdin io.Reader, stdout, stderr io.Writer) *app {
 	return a
 }
 
-func (a *app) addClientVerbs(root *cobra.Command) {
-	add := func(title string, verbs ...*cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, command := range endingAtHangup(verbs...) {
-			command.GroupID = title
-			root.AddCommand(command)
-		}
+// addGroup adds commands that the help lists under a title, below the groups so far.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, command := range commands {
+		command.GroupID = title
+		root.AddCommand(command)
 	}
+}
+
+func (a *app) addClientVerbs(root *cobra.Command) {
+	add := func(title string, verbs ...*cobra.Command) { addGroup(root, title, endingAtHangup(verbs...)...) }
 	add("Move data", append(verb.OwnChecks(files.Moving(a.Run)...), sites.Import(a.Run))...)
 	add("Inspect", verb.OwnChecks(files.Looking(a.Run)...)...)
 	add("Change", verb.OwnChecks(files.Changing(a.Run)...)...)

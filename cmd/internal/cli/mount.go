@@ -28,11 +28,7 @@ const mountThreads = 8
 // addMountVerbs returns the arguments, in the words of dfs mount if they are those of mount(8).
 func (a *app) addMountVerbs(root *cobra.Command, args []string) []string {
 	args = fromFstab(args)
-	root.AddGroup(&cobra.Group{ID: "Mount", Title: "Mount:"})
-	for _, command := range endingAtHangup(a.mount(args), a.umount()) {
-		command.GroupID = "Mount"
-		root.AddCommand(command)
-	}
+	addGroup(root, "Mount", endingAtHangup(a.mount(args), a.umount())...)
 	return args
 }
 

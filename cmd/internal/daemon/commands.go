@@ -7,10 +7,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Commands are those of dfs that run daemons. Verbose is asked when one begins.
-func (c *Console) Commands(verbose *bool) []*cobra.Command {
-	return []*cobra.Command{c.server(), c.nameNode(), c.dataNode(), c.dev(verbose)}
-}
+// Server is the command that runs all roles of a machine.
+func (c *Console) Server() *cobra.Command { return c.server() }
+
+// Daemons are the commands that run a NameNode or a DataNode alone.
+func (c *Console) Daemons() []*cobra.Command { return []*cobra.Command{c.nameNode(), c.dataNode()} }
+
+// Dev is the command that runs a whole cluster. Verbose is asked when it begins.
+func (c *Console) Dev(verbose *bool) *cobra.Command { return c.dev(verbose) }
 
 // Manual returns the help of the command namenode or datanode, whose flags cobra does not know;
 // "" for any other.
