@@ -36,6 +36,15 @@ build: ## build bin/dfs and the three classic commands
 test: ## all that needs no other process; vet is part of lint
 	$(GO) test -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./...
 
+.PHONY: reference tutorial
+reference tutorial: export GOFLAGS := $(CHECK_FLAGS)
+reference: ## write docs/reference from what --help prints
+	$(GO) test -vet=off -count=1 -run ReferenceIsCurrent ./cmd/internal/cli -reference
+
+tutorial: ## run docs/tutorial.md, and compare what it prints; needs aws and fusermount3
+	$(GO) build -o bin/ ./cmd/dfs
+	scripts/tutorial.sh bin/dfs
+
 race: ## the same with the race detector; half an hour on two cores
 	$(GO) test -race -timeout 30m ./...
 
