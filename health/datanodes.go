@@ -101,12 +101,12 @@ func diskAdvice(p process, cause Cause, dirs []string) []string {
 		}
 		return []string{
 			on + "check `dmesg`, mount the disk, and run " + p.systemctl("restart") + ".",
-			"If the disk is lost, add `" + strings.Join(drop, " ") + "` to FLAGS in /etc/default/dfs for that restart; docs/runbooks/disks.md also says how to add a new one.",
+			"If the disk is lost, put `" + strings.Join(drop, " ") + "` into FLAGS in /etc/default/dfs for that restart, in place of its --data-dir; docs/runbooks/disks.md also says how to add a new one.",
 		}
 	case DiskSilent:
 		return []string{on + "check `dmesg`. After five minutes its chunks are re-replicated; then replace the disk."}
 	case DiskReadOnly:
-		return []string{on + "check `dmesg`, repair the file system, and remount it read-write: `mount -o remount,rw MOUNTPOINT`."}
+		return []string{on + "check `dmesg`. Run " + p.systemctl("stop") + ", unmount, repair and mount the file system, and run " + p.systemctl("start") + "."}
 	case DiskInodes:
 		return []string{on + df("-i", dirs...) + " shows the file system, and `du --inodes -x -d 2 MOUNTPOINT` what uses them."}
 	case DiskQuota:

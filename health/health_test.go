@@ -101,7 +101,7 @@ var cases = []struct {
 	{DiskBroken, AtRisk, disk("broken"), "dn2, the disk of /disk2"},
 	{DiskBroken, AtRisk, func(s *Status) { s.DataNodes[1].Disks, s.DataNodes[1].Reason = nil, "broken" }, "dn2, a disk"},
 	{DiskSilent, AtRisk, disk("silent"), "dmesg"},
-	{DiskReadOnly, AtRisk, disk("read_only"), "remount,rw"},
+	{DiskReadOnly, AtRisk, disk("read_only"), "repair and mount"},
 	{DiskFull, Healthy, disk("full"), "df -h /disk2"},
 	{DiskInodes, Healthy, disk("inodes"), "df -i /disk2"},
 	{DiskQuota, Healthy, disk("quota"), "quota -s"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path"
 	"slices"
 	"time"
 )
@@ -75,8 +76,11 @@ func (j *judge) recovery() string {
 	}
 	p := j.ofNameNode(own)
 	command := fmt.Sprintf("dfs namenode recover -id %s -meta-dir %s", own.ID, shellWord(cmp.Or(own.MetaDir, "DIR")))
+	if p.server != "" {
+		command = "runuser -u dfs -- dfs namenode recover -dir " + shellWord(path.Dir(cmp.Or(own.MetaDir, "/var/lib/dfs/meta")))
+	}
 	return fmt.Sprintf("Only if their disks are permanently lost, continue from %s, as docs/runbooks/recovery.md describes. On %s, run %s, `%s` and %s.",
-		own.ID, p.host, p.systemctl("stop"), p.either("runuser -u dfs -- "+command, command), p.systemctl("start"))
+		own.ID, p.host, p.systemctl("stop"), command, p.systemctl("start"))
 }
 
 // spareVotes is how many more voters may fail.

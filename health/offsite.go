@@ -39,7 +39,7 @@ func (j *judge) offsite() {
 		}
 		if c.Interval > 0 && c.Lag > lateOffsite*c.Interval {
 			j.add(OffsiteLate, AtRisk, subject, fmt.Sprintf("The off-site copy of %s to %s is late: %s.", c.Dir, c.Target, c.Progress()),
-				fmt.Sprintf("Check that its `dfs offsite run` is running, and read its log. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
+				fmt.Sprintf("Check that its runner, the unit dfs-offsite@NAME, is running, and read its log. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
 		}
 	}
 }

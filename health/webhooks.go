@@ -31,7 +31,7 @@ func (j *judge) webhooks() {
 		}
 		if w.Dropped > 0 {
 			j.add(WebhookDropped, Healthy, w.Name, fmt.Sprintf("Webhook %s has missed %s, because its queue was full.", w.Name, counted(w.Dropped, "event", "events")),
-				"Have the receiver list its buckets. Adding the webhook again with `dfs admin webhook add` resets the count.")
+				fmt.Sprintf("Have the receiver list its buckets. Adding the webhook again with `dfs admin webhook add %s URL` resets the count.", shellWord(w.Name)))
 		}
 	}
 }
