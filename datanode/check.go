@@ -76,7 +76,7 @@ func readDir(dir string) (document identity.Document, err error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return document, err
 	case content.HasChunks():
-		return document, dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir", dir, identity.File)
+		return document, dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir (on a server, give it up with --drop-data-dir)", dir, identity.File)
 	}
 	return document, errNewDir
 }

@@ -273,7 +273,7 @@ func listen(ctx context.Context, addr string) (net.Listener, error) {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, dfs.Errorf(dfs.Conflict, "the address %s is in use by another process; stop that, or choose another with -addr", addr)
+		return nil, dfs.Errorf(dfs.Conflict, "the address %s is in use by another process; stop that, or choose another with -addr (on a server, --port-base)", addr)
 	case err != nil:
 		return nil, dfs.Errorf(dfs.Invalid, "the address %s cannot be listened on: %w", addr, err)
 	}

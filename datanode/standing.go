@@ -72,7 +72,7 @@ func inOwnWords(refusal error) error {
 	case dfs.WrongCluster:
 		why = "the NameNodes refuse this DataNode: it belongs to another cluster; its log says more"
 	case dfs.Unreachable:
-		why = "the NameNodes do not reach this DataNode at its advertised address: set -self; its log says more"
+		why = "the NameNodes do not reach this DataNode at its advertised address: set -self (on a server, --advertise); its log says more"
 	}
 	return dfs.Errorf(code, "%s%w", why, dfs.Private(refusal, ""))
 }

@@ -207,7 +207,7 @@ func (n *NameNode) listen() (net.Listener, error) {
 	}
 	listener, err := net.Listen("tcp", n.config.Addr)
 	if err != nil {
-		return nil, dfs.Errorf(dfs.Conflict, "the HTTP port cannot be opened: %w; choose another -addr or stop what uses it", err)
+		return nil, dfs.Errorf(dfs.Conflict, "the HTTP port cannot be opened: %w; choose another -addr (on a server, --port-base) or stop what uses it", err)
 	}
 	return listener, nil
 }

@@ -318,7 +318,7 @@ func (v *volume) checkUnused() error {
 			return disk.Unreadable(v.Dir, err)
 		}
 		if len(entries) > 0 {
-			return dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir", v.Dir, identity.File)
+			return dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir (on a server, give it up with --drop-data-dir)", v.Dir, identity.File)
 		}
 	}
 	return nil

@@ -47,7 +47,7 @@ func (s *identityState) SetClusterID(id dfs.ClusterID) error {
 		return nil
 	case "":
 	default:
-		return dfs.Errorf(dfs.WrongCluster, "the data directory %s belongs to cluster %s, the NameNode to cluster %s; correct the NameNode addresses, or choose another -data-dir",
+		return dfs.Errorf(dfs.WrongCluster, "the data directory %s belongs to cluster %s, the NameNode to cluster %s; correct the NameNode addresses, or choose another -data-dir (on a server, give it up with --drop-data-dir)",
 			s.dirs.volumes[0].Dir, bound.ClusterID, id)
 	}
 	if _, err := dfs.ParseClusterID(string(id)); err != nil {

@@ -84,7 +84,7 @@ func Open(config Config) (*Enrolment, error) {
 		e.key, err = ecdsa.ParseRawPrivateKey(elliptic.P256(), e.trust.NodeKey)
 	}
 	if err != nil {
-		return nil, dfs.Errorf(dfs.Corrupt, "the key of this DataNode in identity.json is damaged (%w); put back the file that was there, or choose another -data-dir", err)
+		return nil, dfs.Errorf(dfs.Corrupt, "the key of this DataNode in identity.json is damaged (%w); put back the file that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", err)
 	}
 	// NameNodes know a DataNode by its key, so until one has certified it any CA will do.
 	nobody := credential.Issuer{Secrets: []credential.Secret{credential.NewSecret()}, Now: time.Now()}

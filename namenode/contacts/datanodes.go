@@ -243,7 +243,7 @@ func (c *DataNodes) refuse(k *contact, seen *Sightings) {
 	if seen.own == "" {
 		why = listed(seen.deniedBy) + " cannot reach it there"
 	}
-	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach", k.claim.URL, why)
+	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
 	if news {
 		c.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
 	}
@@ -277,7 +277,7 @@ func (c *DataNodes) Superseded(request *protocol.HeartbeatRequest) error {
 	if url == "" || url == request.URL || k == nil || k.claim.Instance != request.Instance || k.claim.Incarnation != request.Incarnation {
 		return nil
 	}
-	return dfs.Errorf(dfs.Conflict, "DataNode %s was readdressed to %s; start it again with -self %s, or readdress it back", request.ID, url, url)
+	return dfs.Errorf(dfs.Conflict, "DataNode %s was readdressed to %s; start it again with -self %s (on a server, --advertise with that host), or readdress it back", request.ID, url, url)
 }
 
 // Round dials all DataNodes that count, and judges those that nobody reaches.

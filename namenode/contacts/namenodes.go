@@ -177,7 +177,7 @@ func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
 	if f.correctGuess(witnesses, self.URL) || successor == "" {
 		return
 	}
-	f.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; set -advertise to a URL that all NameNodes, DataNodes and clients reach", "url", self.URL, "to", successor)
+	f.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", "url", self.URL, "to", successor)
 	if err := f.peers.HandOver(f.ctx, successor); err != nil && !errors.Is(err, context.Canceled) {
 		f.Logger.Warn("leadership could not be transferred", "to", successor, "error", err)
 	}

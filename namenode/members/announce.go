@@ -159,7 +159,7 @@ func (m *Members) urlOfMember(ctx context.Context, l *Leadership, request *proto
 	}
 	seen, _ := l.Contacts.See(ctx, contacts.Subject{URL: request.URL, Want: want})
 	if !seen.Admits() {
-		return recorded, dfs.Errorf(dfs.Unreachable, "NameNode %s advertises %s, but %s; set -advertise to a URL that all NameNodes, DataNodes and clients reach", request.ID, request.URL, seen.Problem(request.URL))
+		return recorded, dfs.Errorf(dfs.Unreachable, "NameNode %s advertises %s, but %s; set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", request.ID, request.URL, seen.Problem(request.URL))
 	}
 	return request.URL, nil
 }

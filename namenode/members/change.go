@@ -99,7 +99,7 @@ func (m *Members) checkVacancy(id dfs.NodeID, limit int) error {
 func notThere(member *fsm.SeatMember, err error) error {
 	switch code := dfs.CodeOf(err); code {
 	case dfs.Unavailable:
-		return proposals.Final{Err: dfs.Errorf(code, "%s cannot be added, as no NameNode responds at %s: start it with -join first, secured or open like the others, at an address that the other NameNodes can reach%w", member.ID, member.RaftAddr, dfs.Private(err, ""))}
+		return proposals.Final{Err: dfs.Errorf(code, "%s cannot be added, as no NameNode responds at %s: open that port, or correct its address; if it is a separate NameNode, start it with -join first, secured or open like the others%w", member.ID, member.RaftAddr, dfs.Private(err, ""))}
 	case dfs.Unauthenticated:
 		return dfs.Errorf(dfs.WrongCluster, "%s cannot be added: the process at %s has another secret; give it the secret file of the other NameNodes%w", member.ID, member.RaftAddr, dfs.Private(err, ""))
 	case dfs.WrongCluster:

@@ -120,7 +120,7 @@ func Unreadable(dir string, err error) error {
 	if IsShortage(err) {
 		return dfs.Errorf(dfs.Internal, "the data directory %s cannot be opened now: %w; raise the limit of open files, or free memory, and start again", dir, Cause(err))
 	}
-	return dfs.Errorf(dfs.Invalid, "the data directory %s cannot be used: %w; give this user the right to read and write it, or choose another with -data-dir", dir, Cause(err))
+	return dfs.Errorf(dfs.Invalid, "the data directory %s cannot be used: %w; give this user the right to read and write it, or choose another with -data-dir (on a server, give it up with --drop-data-dir)", dir, Cause(err))
 }
 
 // IsDamage tells whether err is of the content of a file rather than of the disk.

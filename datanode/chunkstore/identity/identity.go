@@ -81,13 +81,13 @@ func Read(dir string) (Document, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return Document{}, err
 	case dfs.CodeOf(err) == dfs.Corrupt:
-		return Document{}, dfs.Errorf(dfs.Corrupt, "%w; put back the one that was there, or choose another -data-dir", err)
+		return Document{}, dfs.Errorf(dfs.Corrupt, "%w; put back the one that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", err)
 	case err != nil:
 		return Document{}, disk.Unreadable(dir, err)
 	}
 	found, err := decode(content)
 	if err != nil {
-		return Document{}, dfs.Errorf(dfs.Corrupt, "%s is damaged (%w); put back the one that was there, or choose another -data-dir", filepath.Join(dir, File), err)
+		return Document{}, dfs.Errorf(dfs.Corrupt, "%s is damaged (%w); put back the one that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", filepath.Join(dir, File), err)
 	}
 	return found, nil
 }

@@ -139,7 +139,7 @@ func (d *Directory) ForNameNode() error {
 func (d *Directory) ForDataNode() error {
 	alien := d.raft || d.copied == filesDocument || d.copied == nodesDocument
 	if d.Role == dfs.RoleNameNode || d.strange() || d.Role == "" && d.raft || !d.Identified && alien {
-		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; choose another -data-dir", d)
+		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; choose another -data-dir (on a server, give it up with --drop-data-dir)", d)
 	}
 	return nil
 }
