@@ -17,12 +17,13 @@ import (
 func TestTroubles(t *testing.T) {
 	troubles.Run(t, func(t *testing.T, bed *faults.Bed, keyless bool) func() (health.State, []health.Finding) {
 		var tab *Tab
+		first := bed.NameNodes()[0]
 		if keyless {
 			tab = open(t, bed, "http:")
-			run(tab, chromedp.Navigate(tab.origin("nn1")+"/"))
+			run(tab, chromedp.Navigate(tab.origin(first)+"/"))
 		} else {
 			tab = Open(t, bed)
-			tab.LogIn("nn1", NewKey(t, bed, "viewer", "metrics"))
+			tab.LogIn(first, NewKey(t, bed, "viewer", "metrics"))
 		}
 		tab.WaitForState("healthy")
 		tab.MayFail(bed.NameNodes()...)

@@ -3,15 +3,13 @@
 package troubles
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // samples are the values of series, which are written as Prometheus does.
@@ -27,28 +25,43 @@ func rulesFile() string {
 	return absolute
 }
 
-// scrape reads the metrics of all daemons that answer, and has promtool judge their names.
+// metricURLs returns the base URLs of the running nodes, by the name of the instance.
+func (s *scene) metricURLs() map[string]string {
+	urls := make(map[string]string)
+	for _, id := range s.NameNodes() {
+		if s.Running(id) {
+			urls["namenode-"+id] = s.URL(id)
+		}
+	}
+	for _, n := range s.last.DataNodes {
+		// A DataNode on another machine shows its metrics through a NameNode only.
+		if n.State == "up" && strings.Contains(n.URL, "//127.") {
+			urls["datanode-"+n.ID] = n.URL
+		}
+	}
+	return urls
+}
+
+// scrape reads the metrics that the rules use from all nodes that answer. At first it has promtool judge the names of all.
 func (s *scene) scrape() samples {
 	s.t.Helper()
 	all := make(samples)
-	for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
-		// A DataNode on another machine shows its metrics through a NameNode only.
-		if !s.Running(id) || s.network == faults.Namespaces && slices.Contains(s.DataNodes(), id) {
-			continue
-		}
-		text, err := s.admin.Metrics(s.t.Context(), s.URL(id))
+	rules, err := os.ReadFile(rulesFile())
+	s.must(err)
+	for id, url := range s.metricURLs() {
+		text, err := s.admin.Metrics(s.t.Context(), url)
 		if err != nil {
 			s.t.Logf("no metrics of %s: %v", id, err)
 			continue
 		}
-		if id == "nn1" || id == "dn1" {
+		if s.well == nil && strings.HasSuffix(id, "1") {
 			if output, err := s.promtool(text, "check", "metrics"); err != nil {
 				s.t.Errorf("the metrics of %s: %v: %s", id, err, output)
 			}
 		}
 		for line := range strings.Lines(text) {
 			space := strings.LastIndexByte(line, ' ')
-			if name, labels, _ := strings.Cut(line[:max(space, 0)], "{"); strings.HasPrefix(name, "dfs_") && !strings.HasSuffix(name, "_bucket") {
+			if name, labels, _ := strings.Cut(line[:max(space, 0)], "{"); strings.HasPrefix(name, "dfs_") && bytes.Contains(rules, []byte(name)) {
 				all[fmt.Sprintf(`%s{instance=%q,%s}`, name, id, strings.TrimSuffix(labels, "}"))] = strings.TrimSpace(line[space:])
 			}
 		}
@@ -62,7 +75,7 @@ func (s *scene) scrape() samples {
 func (s *scene) checkAlerts(before samples, alerts []string) samples {
 	s.t.Helper()
 	// The metrics of the leader are those of its last round, and a scrape may fall into an election.
-	for deadline := time.Now().Add(time.Minute); ; {
+	for deadline := time.Now().Add(time.Minute); ; s.status() {
 		now := s.scrape()
 		if alerts == nil {
 			before = now

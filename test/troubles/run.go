@@ -3,18 +3,12 @@
 package troubles
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
@@ -24,14 +18,8 @@ import (
 // tells what the page shows at the moment, without a reload.
 type Page func(t *testing.T, b *faults.Bed, open bool) (shown func() (health.State, []health.Finding))
 
-// scene is a cluster that troubles befall.
-type scene struct {
-	*faults.Bed
-	t       *testing.T
-	client  *client.Client
-	admin   *admin.Client
-	network faults.Network
-}
+// statusPause is the time between two looks at the status, each of which asks all NameNodes.
+const statusPause = 200 * time.Millisecond
 
 // Run brings about every trouble. Without a page, the rest is checked.
 func Run(t *testing.T, page Page) {
@@ -42,142 +30,156 @@ func Run(t *testing.T, page Page) {
 			if page == nil || series.options.Network != faults.Namespaces {
 				t.Parallel()
 			}
-			options := series.options
-			options.NameNodeFlags = []string{"-heartbeat", "500ms", "-suspect-after", "3s", "-down-after", "5s", "-reclaim-grace", "1s", "-trim-delay", "2s"}
-			options.DataNodeFlags = []string{"-heartbeat", "500ms", "-reserve", "1MiB"}
-			s := &scene{Bed: faults.New(t, options), t: t, network: options.Network}
-			s.client = s.Client()
-			s.admin = admin.New(s.client)
-			s.store("/thrice", 1<<20, 3)
-			s.waitHealthy()
-			well := s.checkAlerts(nil, nil)
-			var shown func() (health.State, []health.Finding)
-			if page != nil {
-				shown = page(t, s.Bed, options.Open)
+			s := newScene(t, &series)
+			if page != nil && series.page {
+				s.waitHealthy()
+				s.shown = page(t, s.Bed, series.options.Open)
 			}
 			for i := range series.troubles {
-				s.suffer(&series.troubles[i], well, shown)
+				s.suffer(&series.troubles[i])
 			}
 		})
 	}
 }
 
-// firedAlerts returns those that some trouble fires.
-func firedAlerts() (names []string) {
-	for _, series := range allSeries() {
-		for _, trouble := range series.troubles {
-			names = append(names, trouble.alerts...)
-		}
+func newScene(t *testing.T, series *series) *scene {
+	options := series.options
+	if series.binary != nil {
+		options.Binary = series.binary(t)
 	}
-	return names
+	s := &scene{Bed: faults.New(t, options), t: t, words: make(map[string]string)}
+	s.client = s.Client()
+	s.admin = admin.New(s.client)
+	s.store("/file", 1<<20, min(3, len(s.DataNodes())))
+	if slices.ContainsFunc(series.troubles, func(tr trouble) bool { return tr.alerts != nil }) {
+		s.waitHealthy()
+		s.well = s.checkAlerts(nil, nil)
+	}
+	return s
 }
 
-func (s *scene) suffer(tr *trouble, well samples, shown func() (health.State, []health.Finding)) {
-	began := time.Now()
-	cure := tr.bring(s)
-	var status health.Status
+func (s *scene) suffer(tr *trouble) {
 	defer func() {
 		if s.t.Failed() {
-			s.t.Logf("the last status was %s: %+v", status.State, status.Findings)
+			s.t.Logf("%s: the last status was %s: %+v", tr.name, s.last.State, s.last.Findings)
 		}
 	}()
-	s.WaitUntil(tr.name+": the cluster knows", func() bool {
-		status, _ = s.admin.Status(s.t.Context()) // none fits nothing
-		return tr.fits(status.State, status.Findings)
-	})
-	s.WaitUntil(tr.name+": dfs status says so", func() bool { return s.printed(tr) })
-	if shown != nil {
-		s.WaitUntil(tr.name+": the page says so", func() bool { return tr.fits(shown()) })
-	}
-	if tr.alerts != nil {
-		s.checkAlerts(well, tr.alerts)
-	}
-	s.t.Logf("%s: %s, %s (%s)", tr.name, tr.cause, status.Reason, time.Since(began).Round(time.Second))
-	if cure != nil {
-		cure()
+	if !tr.follows {
 		s.waitHealthy()
 	}
+	began := time.Now()
+	if tr.bring != nil {
+		tr.bring(s)
+	}
+	var found []health.Finding
+	s.waitForStatus(tr.name+": the cluster knows", func(status *health.Status) bool {
+		found = s.match(tr, status.Findings)
+		return found != nil
+	})
+	s.WaitUntil(tr.name+": dfs status says so", func() bool { return s.printed(tr) })
+	if s.shown != nil {
+		s.WaitUntil(tr.name+": the page says so", func() bool { return s.onPage(tr) })
+	}
+	if tr.alerts != nil {
+		s.checkAlerts(s.well, tr.alerts)
+	}
+	told := time.Now()
+	s.follow(tr, found)
+	s.waitForStatus(tr.name+": the findings go", func(status *health.Status) bool {
+		stays := func(f health.Finding) bool {
+			return slices.ContainsFunc(found, func(was health.Finding) bool { return f.Cause == was.Cause && f.Subject == was.Subject })
+		}
+		return s.seesAll(status) && !slices.ContainsFunc(status.Findings, stays)
+	})
+	s.t.Logf("%s: %s (%s and %s)", tr.name, found[0].Reason, told.Sub(began).Round(time.Second), time.Since(told).Round(time.Second))
 }
 
-// fits tells whether a verdict is the right one.
-func (tr *trouble) fits(state health.State, findings []health.Finding) bool {
-	if state != health.Healthy {
-		findings = findings[:min(1, len(findings))]
+// seesAll tells whether a status is complete: a finding also goes when its server falls silent.
+func (s *scene) seesAll(status *health.Status) bool {
+	for _, id := range s.Servers() {
+		heard := func(n health.DataNode) bool {
+			return n.ID == id && n.State != admin.StateDown && n.State != admin.StateSuspect && n.Reason != "reading" && len(n.Disks) > 0
+		}
+		if !s.Running(id) || !slices.ContainsFunc(status.DataNodes, heard) {
+			return false
+		}
 	}
-	return state == tr.state && slices.ContainsFunc(findings, func(f health.Finding) bool {
-		return f.Cause == tr.cause && strings.Contains(f.Reason, tr.names) && strings.Contains(f.Reason+strings.Join(f.Advice, " "), tr.command)
-	})
+	return status.Leader != "" && status.Chunks.Surveyed
+}
+
+// match returns the findings that a trouble must have, nil unless all are there.
+func (s *scene) match(tr *trouble, findings []health.Finding) (found []health.Finding) {
+	for _, want := range tr.finds {
+		i := slices.IndexFunc(findings, func(f health.Finding) bool {
+			return f.Cause == want.cause && f.State == want.state && strings.Contains(f.Reason, s.fill(want.names))
+		})
+		if i < 0 {
+			return nil
+		}
+		found = append(found, findings[i])
+	}
+	return found
 }
 
 // printed runs dfs status for programs and for people.
 func (s *scene) printed(tr *trouble) bool {
-	exit := 1
-	if tr.state == health.Healthy {
-		exit = 0
-	}
-	run := func(args ...string) ([]byte, bool) {
-		command := s.Command(args...)
-		output, _ := command.Output() // the exit code says it
-		return output, command.ProcessState.ExitCode() == exit
-	}
+	output, _ := s.Command("status", "--json").Output() // a failure leaves no JSON
 	var status health.Status
-	if output, ok := run("status", "--json"); !ok || json.Unmarshal(output, &status) != nil || !tr.fits(status.State, status.Findings) {
+	if json.Unmarshal(output, &status) != nil {
 		return false
 	}
-	text, ok := run("status")
-	word := strings.ToUpper(strings.ReplaceAll(string(tr.state), "_", " "))
-	return ok && bytes.HasPrefix(text, []byte(word)) && bytes.Contains(text, []byte(tr.names)) && bytes.Contains(text, []byte(tr.command))
+	found := s.match(tr, status.Findings)
+	if found == nil {
+		return false
+	}
+	command := s.Command("status")
+	output, _ = command.Output() // the exit code says it
+	text := string(output)
+	word := strings.ToUpper(strings.ReplaceAll(string(status.State), "_", " "))
+	fits := strings.HasPrefix(text, word) && (command.ProcessState.ExitCode() == 0) == (status.State == health.Healthy)
+	fits = fits && strings.Contains(text, "May stop   "+tr.mayStop)
+	for i, f := range found {
+		fits = fits && strings.Contains(text, s.fill(tr.finds[i].names)) && strings.Contains(text, f.Advice[0])
+	}
+	return fits
+}
+
+// onPage tells whether the page shows the state, the findings and their advice as the status has them.
+func (s *scene) onPage(tr *trouble) bool {
+	status := s.status()
+	found := s.match(tr, status.Findings)
+	state, shown := s.shown()
+	for i, f := range found {
+		same := func(on health.Finding) bool {
+			return on.Cause == f.Cause && strings.Contains(on.Reason, s.fill(tr.finds[i].names)) && slices.Equal(on.Advice, f.Advice)
+		}
+		if !slices.ContainsFunc(shown, same) {
+			return false
+		}
+	}
+	return found != nil && state == status.State
+}
+
+// status is the zero one, which fits nothing, while no NameNode responds.
+func (s *scene) status() *health.Status {
+	time.Sleep(statusPause)
+	status, err := s.admin.Status(s.t.Context())
+	if err != nil {
+		return new(health.Status)
+	}
+	s.last = status
+	return &status
+}
+
+func (s *scene) waitForStatus(what string, fits func(*health.Status) bool) {
+	s.t.Helper()
+	s.WaitUntil(what, func() bool { return fits(s.status()) })
 }
 
 func (s *scene) waitHealthy() {
 	s.t.Helper()
 	s.WaitReady()
-	s.WaitUntil("the cluster is healthy", func() bool {
-		status, err := s.admin.Status(s.t.Context())
-		return err == nil && status.State == health.Healthy && !status.Has(health.DataNodeHealed) && !status.Has(health.DiskFull) && !status.Has(health.DiskInodes)
+	s.waitForStatus("the cluster is healthy", func(status *health.Status) bool {
+		return status.State == health.Healthy && !status.Has(health.DataNodeHealed)
 	})
-}
-
-func (s *scene) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *scene) lead(id string) {
-	s.t.Helper()
-	s.WaitUntil(id+" leads", func() bool { return s.Leader() == id || s.admin.Transfer(s.t.Context(), id) == nil && s.Leader() == id })
-}
-
-func (s *scene) store(path string, size int64, replication int) {
-	s.t.Helper()
-	_, err := s.client.Upload(s.t.Context(), path, bytes.NewReader(make([]byte, size)), client.UploadOptions{Size: size, Replication: &replication})
-	s.must(err)
-}
-
-// holder returns a DataNode that has the first chunk of a file, and that chunk.
-func (s *scene) holder(path string) (node, chunk string) {
-	s.t.Helper()
-	layout, err := s.client.Layout(s.t.Context(), path)
-	s.must(err)
-	first := layout.Chunks[0]
-	return first.Locations[0].ID, fmt.Sprint(first.ID)
-}
-
-// damage flips a bit of a replica, and has it verified.
-func (s *scene) damage(node, chunk string) {
-	s.t.Helper()
-	paths, err := filepath.Glob(filepath.Join(s.Dir(node), "chunks", "*", chunk+"*"))
-	if err != nil || len(paths) != 1 {
-		s.t.Fatalf("the files of chunk %s on %s: %v, %v", chunk, node, paths, err)
-	}
-	f, err := os.OpenFile(paths[0], os.O_WRONLY, 0)
-	s.must(err)
-	_, err = io.WriteString(f, "\x01")
-	s.must(err)
-	s.must(f.Close())
-	if output, err := s.Command("admin", "scrub", node).CombinedOutput(); err != nil {
-		s.t.Fatalf("dfs admin scrub: %v: %s", err, output)
-	}
 }

@@ -3,204 +3,95 @@
 package troubles
 
 import (
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
-	"syscall"
-	"time"
+	"testing"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
-// trouble is a fault, and what must be said of it.
+// trouble is a fault, what must be said of it, and what ends it.
 type trouble struct {
 	name    string
-	bring   func(*scene) (cure func()) // nil for one that stays
-	state   health.State
-	cause   health.Cause // that comes first, unless the state is Healthy
-	names   string       // what the reason says
-	command string       // that the advice has
-	alerts  []string     // that fire when it lasts
+	follows bool         // it begins where the last one ended, which need not be healthy
+	bring   func(*scene) // nil if it is there already
+	finds   []finding
+	mayStop string   // what that line of the status begins with; "" for anything
+	alerts  []string // that fire when it lasts
+	remedy  []step   // after which the findings go
+}
+
+// finding is one that the status must have.
+type finding struct {
+	cause health.Cause
+	state health.State
+	names string // what the reason says
 }
 
 // series is troubles that befall one cluster, one after the other.
 type series struct {
 	name     string
 	options  faults.Options
+	binary   func(testing.TB) string // that the servers run at first; nil for the product
+	page     bool                    // the dashboard is open meanwhile, so the NameNodes stay the same
 	troubles []trouble
 }
 
+// previousRelease is the commit of the release that clusters are upgraded from.
+const previousRelease = "649bd596"
+
+var (
+	// quick servers miss each other within seconds.
+	quick = []string{
+		"DFS_NAMENODE_HEARTBEAT=500ms", "DFS_NAMENODE_SUSPECT_AFTER=3s", "DFS_NAMENODE_DOWN_AFTER=5s", "DFS_NAMENODE_RECLAIM_GRACE=1s",
+		"DFS_NAMENODE_TRIM_DELAY=2s", "DFS_DATANODE_HEARTBEAT=500ms", "DFS_DATANODE_RESERVE=1MiB", "DFS_DATANODE_TRASH_KEEP=0",
+	}
+	smallDisk = faults.Disk{Kind: faults.Ext4, Size: 320 << 20} // a new server needs 256 MiB
+)
+
+// patient keeps a server that has stopped from counting as down.
+const patient = "DFS_NAMENODE_DOWN_AFTER=1h"
+
+func voter(env ...string) faults.Server { return faults.Server{Env: slices.Concat(quick, env)} }
+
+// spare is a server that never gets a NameNode.
+func spare(env ...string) faults.Server {
+	return faults.Server{Env: slices.Concat(quick, env), Flags: []string{"--voters", "0"}}
+}
+
+func withDisks(server faults.Server, dataDisks int) faults.Server {
+	server.SystemDisk = smallDisk
+	server.DataDisks = slices.Repeat([]faults.Disk{smallDisk}, dataDisks)
+	return server
+}
+
+func servers(all ...faults.Server) faults.Options { return faults.Options{Servers: all} }
+
+func thrice(server faults.Server) faults.Options { return servers(server, server, server) }
+
 func allSeries() []series {
-	small := func(kind faults.DiskKind, mib int64) faults.Disk {
-		return faults.Disk{Kind: kind, Size: mib << 20}
+	inRack := func(rack string) faults.Server { // with room for about 40 MiB
+		return withDisks(voter("DFS_DATANODE_RACK="+rack, "DFS_DATANODE_RESERVE=250MiB", "DFS_TEST_DAY=12s", "DFS_NAMENODE_RECODE_AFTER=1s"), 1)
 	}
+	twoDisks := spare()
+	twoDisks.DataDisks = []faults.Disk{{Kind: faults.Tmpfs, Size: smallDisk.Size}, smallDisk} // a tmpfs can have few inodes
 	return []series{
-		{"NameNodes", faults.Options{NameNodes: 3, DataNodes: 3}, nameNodeTroubles()},
-		{"DataNodes", faults.Options{NameNodes: 1, DataNodes: 4}, dataNodeTroubles()},
-		{"disks", faults.Options{NameNodes: 1, DataNodes: 3, DataDirs: 2, DataNodeDisk: small(faults.Ext4, 48)}, diskTroubles()},
-		{"room", faults.Options{NameNodes: 3, DataNodes: 3, NameNodeDisk: small(faults.Tmpfs, 64), DataNodeDisk: small(faults.Tmpfs, 64)}, roomTroubles()},
-		{"network", faults.Options{NameNodes: 3, DataNodes: 4, Network: faults.Namespaces}, networkTroubles()},
-		{"open", faults.Options{NameNodes: 1, DataNodes: 3, Open: true}, openTroubles()},
+		{name: "network", options: faults.Options{Servers: []faults.Server{voter(), voter()}, Network: faults.Namespaces}, troubles: networkTroubles()},
+		{name: "thresholds", options: thrice(withDisks(voter(patient, "DFS_NAMENODE_MEMORY=1GiB", "DFS_NAMENODE_DISK_TIMEOUT=10h"), 0)), binary: withLowThresholds, troubles: thresholdTroubles()},
+		{name: "room", options: servers(inRack("a"), inRack("a"), inRack("b")), page: true, troubles: roomTroubles()},
+		{name: "replicas", options: servers(voter(), spare(), spare(), spare()), page: true, troubles: replicaTroubles()},
+		{name: "votes", options: thrice(voter(patient)), page: true, troubles: voteTroubles()},
+		{name: "disks", options: servers(voter(), twoDisks), page: true, troubles: diskTroubles()},
+		{name: "growth", options: servers(voter()), troubles: growthTroubles()},
+		{name: "services", options: servers(voter(patient), spare()), troubles: serviceTroubles()},
+		{name: "upgrade", options: servers(voter(), spare()), binary: func(t testing.TB) string { return faults.Earlier(t, previousRelease) }, troubles: upgradeTroubles()},
+		{name: "open", options: faults.Options{NameNodes: 1, DataNodes: 2, Open: true}, page: true, troubles: openTroubles()}, // a server never is
 	}
 }
 
-func kill(ids ...string) func(*scene) func() {
-	return func(s *scene) func() {
-		s.Kill(ids...)
-		return s.StartAll
+func allTroubles() (all []trouble) {
+	for _, series := range allSeries() {
+		all = append(all, series.troubles...)
 	}
-}
-
-func nameNodeTroubles() []trouble {
-	return []trouble{
-		{"a follower dies", func(s *scene) func() { s.lead("nn1"); return kill("nn2")(s) },
-			health.AtRisk, health.NameNodeDown, "nn2", "systemctl start dfs-namenode", []string{"DFSNameNodeDown", "DFSAtRisk"}},
-		{"the leader dies", func(s *scene) func() { s.lead("nn1"); return kill("nn1")(s) },
-			health.AtRisk, health.NameNodeDown, "nn1", "dfs admin remove nn1", nil},
-		{"a follower hangs", func(s *scene) func() {
-			s.lead("nn2")
-			s.Pause("nn3")
-			return func() { s.Continue("nn3") }
-		}, health.AtRisk, health.NameNodeDown, "nn3", "journalctl -u dfs-namenode", nil},
-		{"two of three die", kill("nn1", "nn3"),
-			health.NoQuorum, health.MajorityDown, "nn1 and nn3", "dfs namenode recover -id nn2", []string{"DFSNoLeader"}},
-		{"the clock of the leader is wrong", func(s *scene) func() {
-			set := func(offset string) { s.SetEnv("nn3", "DFS_TEST_CLOCK_OFFSET="+offset); s.Restart("nn3") }
-			set("-1h")
-			s.lead("nn3")
-			return func() { set("0s") }
-		}, health.AtRisk, health.ClockWrong, "nn3 is 60 minutes behind", "timedatectl set-ntp true", []string{"DFSClockWrong"}},
-		{"backups cannot be written", func(s *scene) func() {
-			s.SetFlag("nn1", "-backup-dir", s.Path("backups"))
-			s.SetFlag("nn1", "-backup-interval", "1s")
-			s.Restart("nn1")
-			s.WaitUntil("a backup is written", func() bool {
-				written, _ := filepath.Glob(s.Path("backups/*.dfsbackup")) // the pattern is good
-				return len(written) > 0
-			})
-			if strings.Contains(s.Log("nn1"), "a backup failed") {
-				s.t.Error("the first backup after a start was tried before the log was applied")
-			}
-			s.WaitUntil("the directory has given way to a file", func() bool {
-				return os.RemoveAll(s.Path("backups")) == nil && os.WriteFile(s.Path("backups"), nil, 0o600) == nil
-			})
-			return func() { s.must(os.Remove(s.Path("backups"))) }
-		}, health.AtRisk, health.BackupFailing, "not a directory", "dfs admin backup", []string{"DFSBackupFailing"}},
-		{"the runner of an off-site copy is dead", func(s *scene) func() {
-			s.must(s.client.ReportOffsite(s.t.Context(), "/", client.OffsiteReport{Target: "s3://far/away", Every: time.Second}))
-			return func() { s.must(s.client.ForgetOffsite(s.t.Context(), "/", "s3://far/away")) }
-		}, health.AtRisk, health.OffsiteLate, "s3://far/away", "dfs offsite forget", []string{"DFSOffsiteLate"}},
-	}
-}
-
-func dataNodeTroubles() []trouble {
-	return []trouble{
-		{"a disk flips a bit", func(s *scene) func() {
-			s.damage(s.holder("/thrice"))
-			return func() {}
-		}, health.Healthy, health.ReplicasDamaged, "1 damaged replica", "dfs admin scrub", []string{"DFSReplicasDamaged"}},
-		{"one of four dies", kill("dn2"),
-			health.Healthy, health.DataNodeHealed, "dn2", "dfs admin forget dn2", []string{"DFSDataNodeDown"}},
-		{"two of four die", func(s *scene) func() {
-			s.store("/everywhere", 1<<20, 4) // one that holds nothing counts as healed, and speaks for no partition
-			s.Kill("dn1", "dn4")
-			return func() { s.StartAll(); s.must(s.client.Remove(s.t.Context(), "/everywhere")) }
-		}, health.AtRisk, health.Partition, "dn1 and dn4", "dfs nodes", []string{"DFSPartition"}},
-		{"the only holder dies", func(s *scene) func() {
-			s.store("/once", 1<<20, 1)
-			id, _ := s.holder("/once")
-			s.Kill(id)
-			return func() { s.StartAll(); s.must(s.client.Remove(s.t.Context(), "/once")) }
-		}, health.AtRisk, health.ChunksMissing, "1 chunk", "dfs fsck", []string{"DFSChunksMissing"}},
-		{"one is drained and forgotten about", func(s *scene) func() {
-			_, err := s.admin.Drain(s.t.Context(), "dn3")
-			s.must(err)
-			return nil
-		}, health.Healthy, health.DataNodeDrained, "dn3", "dfs admin undrain dn3", nil},
-		{"one of three dies", func(s *scene) func() { s.Kill("dn1"); return nil },
-			health.AtRisk, health.RepairStuck, "dn1", "systemctl start dfs-datanode", []string{"DFSRepairStuck", "DFSRepairSlow"}},
-	}
-}
-
-func diskTroubles() []trouble {
-	reseat := func(s *scene, id string) func() {
-		return func() { s.Kill(id); s.PutBackDisk(id); s.Start(id) }
-	}
-	return []trouble{
-		{"others fill a disk", func(s *scene) func() { return s.Fill("dn1") },
-			health.Healthy, health.DiskFull, "dn1", "df -h", nil},
-		{"a disk has no inodes", func(s *scene) func() {
-			filler := filepath.Join(s.Dir("dn2"), "filler")
-			err := os.Mkdir(filler, 0o700)
-			for i := 0; err == nil; i++ {
-				err = os.WriteFile(filepath.Join(filler, fmt.Sprint(i)), nil, 0o600)
-			}
-			if !errors.Is(err, syscall.ENOSPC) {
-				s.t.Fatal(err)
-			}
-			return func() { s.must(os.RemoveAll(filler)) }
-		}, health.Healthy, health.DiskInodes, "dn2", "df -i", nil},
-		{"a disk hangs", func(s *scene) func() {
-			s.Freeze("dn3")
-			return func() { s.Thaw("dn3") }
-		}, health.AtRisk, health.DiskSilent, "dn3", "dmesg", nil},
-		{"a disk fails", func(s *scene) func() { s.BreakDisk("dn1"); return reseat(s, "dn1") },
-			health.AtRisk, health.DiskBroken, "dn1", "systemctl restart dfs-datanode", []string{"DFSDiskFailed"}},
-		{"a disk is not mounted at the start", func(s *scene) func() {
-			s.Kill("dn2")
-			s.PullDisk("dn2")
-			s.Start("dn2")
-			return reseat(s, "dn2")
-		}, health.AtRisk, health.DiskBroken, "dn2", "mount or replace", nil},
-	}
-}
-
-func roomTroubles() []trouble {
-	return []trouble{
-		{"the disk of a NameNode is full", func(s *scene) func() { return s.Fill("nn2") },
-			health.AtRisk, health.MetaDirFull, "nn2", "df -h", []string{"DFSMetaDirFull"}},
-		{"all DataNodes are full", func(s *scene) func() {
-			undo := []func(){s.Fill("dn1"), s.Fill("dn2"), s.Fill("dn3")}
-			return func() { undo[0](); undo[1](); undo[2]() }
-		}, health.AtRisk, health.ClusterFull, "full", "dfs trash empty", []string{"DFSFull"}},
-		{"files take nine tenths", func(s *scene) func() {
-			s.store("/large", 54<<20, 3)
-			return nil
-		}, health.AtRisk, health.ClusterNearFull, "at 3 replicas", "dfs du", []string{"DFSNearlyFull"}},
-	}
-}
-
-func networkTroubles() []trouble {
-	return []trouble{
-		{"a DataNode is heard and not reached", func(s *scene) func() {
-			s.UseSecond("dn1")
-			s.Restart("dn1")
-			s.WaitReady()
-			s.TakeSecond("dn1")
-			return func() { s.GiveSecond("dn1") }
-		}, health.AtRisk, health.DataNodeCutOff, "dn1", "-self", []string{"DFSDataNodeCutOff"}},
-		{"a NameNode is cut off from the others", func(s *scene) func() {
-			s.Cut("nn1", "nn2")
-			s.Cut("nn1", "nn3")
-			return func() { s.Heal("nn1", "nn2"); s.Heal("nn1", "nn3") }
-		}, health.AtRisk, health.NameNodeDown, "nn1", "journalctl -u dfs-namenode", nil},
-	}
-}
-
-func openTroubles() []trouble {
-	return []trouble{
-		{"everybody is let in", func(s *scene) func() {
-			for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
-				s.SetMode(id, dfs.ModeOpen)
-				s.Restart(id)
-			}
-			return func() {}
-		}, health.Healthy, health.ClusterOpen, "OPEN", "dfs admin secure status", []string{"DFSOpen"}},
-	}
+	return all
 }

@@ -4,6 +4,7 @@ package troubles
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -25,10 +26,49 @@ func TestEveryAlertHasATrouble(t *testing.T) {
 	for _, match := range regexp.MustCompile(`- alert: (\w+)`).FindAllSubmatch(rules, -1) {
 		declared = append(declared, string(match[1]))
 	}
-	fired := firedAlerts()
+	var fired []string
+	for _, trouble := range allTroubles() {
+		fired = append(fired, trouble.alerts...)
+	}
 	slices.Sort(declared)
 	slices.Sort(fired)
 	if !slices.Equal(declared, slices.Compact(fired)) {
 		t.Errorf("the rules have %v, and the troubles fire %v", declared, fired)
 	}
 }
+
+// TestEveryCauseHasATrouble: with Run, this holds each command that the status prints to a test.
+func TestEveryCauseHasATrouble(t *testing.T) {
+	var found []string
+	for _, trouble := range allTroubles() {
+		for _, f := range trouble.finds {
+			found = append(found, string(f.cause))
+		}
+	}
+	files, err := filepath.Glob("../../health/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var declared []string
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range regexp.MustCompile(`Cause = "(\w+)"`).FindAllSubmatch(source, -1) {
+			declared = append(declared, string(match[1]))
+		}
+	}
+	for _, cause := range declared {
+		if !slices.Contains(found, cause) {
+			t.Errorf("no trouble brings about %s", cause)
+		}
+	}
+	for _, cause := range found {
+		if !slices.Contains(declared, cause) {
+			t.Errorf("the declaration of %s was not found, so others may be missed", cause)
+		}
+	}
+}
+
+func TestThresholdsCanBeLowered(t *testing.T) { writeOverlay(t) }

@@ -45,6 +45,12 @@ func (n *node) dirs() []string {
 // Dirs returns all data directories of a node.
 func (b *Bed) Dirs(id string) []string { return b.node(id).dirs() }
 
+// UnlistDataDisk leaves the last --data-dir of a server out of its later command lines.
+func (b *Bed) UnlistDataDisk(id string) {
+	n := b.node(id)
+	n.more = n.more[:len(n.more)-1]
+}
+
 // lastDisk is the disk of the last data directory, which is the one to be harmed
 // when the node is to go on.
 func (b *Bed) lastDisk(id string) *disk {

@@ -1,0 +1,193 @@
+//go:build linux
+
+package troubles
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+func kill(ids ...string) func(*scene) { return func(s *scene) { s.Kill(ids...) } }
+
+var startAll = byHand(func(s *scene) { s.StartAll() })
+
+// voteTroubles befall three voters.
+func voteTroubles() []trouble {
+	return []trouble{{
+		name:    "a follower dies",
+		bring:   func(s *scene) { s.lead("s1"); s.Kill("s2") },
+		finds:   []finding{{health.NameNodeDown, health.AtRisk, "s2"}, {health.DataNodeSilent, health.Repairing, "s2"}},
+		mayStop: "no server: 1 of 3 voting NameNodes would remain, and a majority is 2; down or behind: s2",
+		alerts:  []string{"DFSNameNodeDown", "DFSAtRisk"},
+		remedy:  []step{look("journalctl -u dfs", "s2"), run("systemctl start dfs")},
+	}, {
+		name:   "the leader hangs",
+		bring:  func(s *scene) { s.lead("s3"); s.Pause("s3") },
+		finds:  []finding{{health.NameNodeDown, health.AtRisk, "s3"}},
+		remedy: []step{look("journalctl -u dfs", "s3"), byHand(kill("s3")), run("systemctl start dfs")},
+	}, {
+		name:    "two of three die",
+		bring:   kill("s1", "s3"),
+		finds:   []finding{{health.MajorityDown, health.NoQuorum, "s1 and s3"}},
+		mayStop: "no server: there is no leader",
+		alerts:  []string{"DFSNoLeader"},
+		remedy:  []step{run("systemctl start dfs")},
+	}, {
+		name:    "the clock of the leader is wrong",
+		bring:   func(s *scene) { s.setClock("s3", "-1h"); s.lead("s3") },
+		finds:   []finding{{health.ClockWrong, health.AtRisk, "s3 is 60 minutes behind"}},
+		mayStop: "any one server",
+		alerts:  []string{"DFSClockWrong"},
+		remedy:  []step{run("timedatectl set-ntp true")},
+	}}
+}
+
+// growthTroubles befall a cluster that begins with one server.
+func growthTroubles() []trouble {
+	twoNeedEachOther := func(s *scene) {
+		s.do("dfs status | grep 'May stop   no server: 1 of 2 voting' && ! dfs admin upgrade-check s2 && dfs admin upgrade-check s2 --allow-outage")
+	}
+	return []trouble{{
+		name:    "there is one machine",
+		follows: true,
+		finds:   []finding{{health.FewDataNodes, health.AtRisk, "one machine"}, {health.FewNameNodes, health.Healthy, "1 voting"}},
+		mayStop: "no server: 0 of 1 voting",
+		remedy:  slices.Concat(addMachine(voter()), []step{byHand(twoNeedEachOther)}, addMachine(voter())),
+	}, {
+		name: "a voter is lost",
+		bring: func(s *scene) {
+			s.must(s.client.SetReplication(s.t.Context(), "/file", 3))
+			s.WaitUntil("the file has three replicas", func() bool { return len(s.chunksOf("/file")[0].Locations) == 3 })
+			s.Retire("s2")
+			s.do("! dfs admin upgrade-check s1 --allow-outage")
+		},
+		finds:  []finding{{health.NameNodeDown, health.AtRisk, "s2"}, {health.DataNodeDown, health.Repairing, "s2"}, {health.RepairStuck, health.AtRisk, "s2"}},
+		remedy: append(addMachine(voter()), run("dfs admin server remove")),
+	}, {
+		name: "two voters are lost",
+		bring: func(s *scene) {
+			s.waitForStatus("three vote again", func(status *health.Status) bool { return !status.Has(health.FewNameNodes) })
+			s.Retire("s3")
+			s.Retire("s4")
+		},
+		finds:  []finding{{health.MajorityDown, health.NoQuorum, "s3 and s4"}},
+		remedy: []step{run("systemctl stop dfs"), look("runuser -u dfs -- dfs namenode recover", "systemctl start dfs"), run("systemctl start dfs")},
+	}, {
+		name:    "the last server is drained",
+		follows: true,
+		bring: func(s *scene) {
+			s.do("dfs admin drain --force --no-wait s1")
+			s.waitForStatus("the others count as down", func(status *health.Status) bool { return len(status.DataNodes) == 3 && status.Has(health.DataNodeDown) })
+			s.do("dfs admin drain --force --no-wait s3 && dfs admin drain --force --no-wait s4")
+		},
+		finds:  []finding{{health.NoDataNodes, health.AtRisk, "no DataNode"}},
+		remedy: addMachine(voter()),
+	}}
+}
+
+// networkTroubles befall two voters and the third that joins them, each behind a link of its own.
+func networkTroubles() []trouble {
+	closePort := func(port faults.Port, ids ...string) func(*scene) {
+		return func(s *scene) {
+			s.lead("s1")
+			for _, id := range ids {
+				s.later(s.ClosePort(id, port))
+			}
+		}
+	}
+	return []trouble{{
+		name: "the third server joins through a slow link",
+		bring: func(s *scene) {
+			s.must(s.addLinks("/links", 500))
+			s.do("dfs admin token -q > %s", s.Path("token"))
+			id := s.NewServer(voter())
+			s.Limit(id, 200_000)
+			s.later(func() { s.Unlimit(id) })
+			s.StartServer(id, "--join-file", s.Path("token"), "--quiet")
+		},
+		finds:   []finding{{health.NameNodeJoining, health.Healthy, "s3"}, {health.FewNameNodes, health.Healthy, "2 voting"}},
+		mayStop: "one server, but not s1 and s2: 1 of 2 voting NameNodes would remain, and a majority is 2; no vote yet: s3",
+		remedy:  []step{look("dfs admin members", "s3"), removeCause},
+	}, {
+		name: "replicas are copied through a slow link",
+		bring: func(s *scene) {
+			s.store("/large", 32<<20, 2)
+			for _, id := range s.Servers() {
+				s.Limit(id, 4_000_000)
+				s.later(func() { s.Unlimit(id) })
+			}
+			s.must(s.client.SetReplication(s.t.Context(), "/large", 3))
+		},
+		finds:  []finding{{health.UnderReplicated, health.Repairing, "re-replicating"}},
+		remedy: []step{look("dfs top", "To repair"), look("dfs fsck", "/large"), removeCause},
+	}, {
+		name:   "a firewall closes the port of a DataNode",
+		bring:  closePort(faults.DataNodePort, "s3"),
+		finds:  []finding{{health.DataNodeCutOff, health.AtRisk, "s3"}},
+		alerts: []string{"DFSDataNodeCutOff"},
+		remedy: []step{look("dfs nodes", "s3"), removeCause},
+	}, {
+		name:   "it closes the Raft port of a follower",
+		bring:  closePort(faults.RaftPort, "s3"),
+		finds:  []finding{{health.NameNodeCutOff, health.AtRisk, "s3"}},
+		remedy: []step{look("dfs admin members", "s3 follows no leader"), removeCause},
+	}, {
+		name:   "it closes all Raft ports",
+		bring:  closePort(faults.RaftPort, "s1", "s2", "s3"),
+		finds:  []finding{{health.NoElection, health.NoQuorum, "3 of 3"}},
+		remedy: []step{look("dfs admin members", "no leader"), removeCause},
+	}, {
+		name: "the other NameNodes do not reach the leader's URL",
+		bring: func(s *scene) {
+			s.lead("s1")
+			s.later(s.ClosePort("s1", faults.NameNodePort))
+			for _, id := range s.Others("s1") { // or it would hand over to one of them
+				s.later(s.ClosePortTo(id, faults.NameNodePort, "s1"))
+			}
+		},
+		finds:  []finding{{health.LeaderMute, health.AtRisk, "s1"}},
+		remedy: []step{look("dfs admin members", "s1"), removeCause},
+	}}
+}
+
+// upgradeTroubles befall two servers of the previous release.
+func upgradeTroubles() []trouble {
+	upgrade := func(id string) func(*scene) {
+		return func(s *scene) {
+			s.SetBinary(id, "")
+			s.restart(id)
+		}
+	}
+	return []trouble{{
+		name:   "one server is upgraded",
+		bring:  upgrade("s1"),
+		finds:  []finding{{health.MixedVersions, health.Healthy, dfs.Version}},
+		remedy: []step{look("dfs admin upgrade status", "s2"), byHand(upgrade("s2"))},
+	}, {
+		name:   "all are",
+		finds:  []finding{{health.UpgradeOpen, health.Healthy, "feature level"}},
+		remedy: []step{run("dfs admin upgrade finalize")},
+	}}
+}
+
+// openTroubles befall separate daemons.
+func openTroubles() []trouble {
+	restartAs := func(mode dfs.Mode) func(*scene) {
+		return func(s *scene) {
+			for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
+				s.SetMode(id, mode)
+				s.Restart(id)
+			}
+		}
+	}
+	return []trouble{{
+		name:   "everybody is let in",
+		bring:  restartAs(dfs.ModeOpen),
+		finds:  []finding{{health.ClusterOpen, health.Healthy, "OPEN"}},
+		alerts: []string{"DFSOpen"},
+		remedy: []step{look("dfs admin secure status", "nn1"), byHand(restartAs(dfs.ModeLocal))},
+	}}
+}

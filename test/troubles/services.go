@@ -1,0 +1,245 @@
+//go:build linux
+
+package troubles
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+)
+
+// serviceTroubles befall the gateways and backups of one voter and one other server.
+func serviceTroubles() []trouble {
+	renew := byHand(func(s *scene) { s.writeCertificate(90 * 24 * time.Hour) })
+	return []trouble{{
+		name: "a server has another secret",
+		bring: func(s *scene) {
+			file, right := filepath.Join(s.Dir("s2"), "secret"), s.ServerFile("s2", "secret")
+			s.must(os.WriteFile(file, []byte(credential.NewSecret().Text()), 0o600))
+			s.later(func() { s.must(os.WriteFile(file, []byte(right), 0o600)) })
+			s.restart("s2")
+			s.WaitUntil("it has stopped hoping for a late leader", func() bool { return strings.Contains(s.Log("s2"), "this server retries") })
+		},
+		finds:  []finding{{health.GatewayDown, health.AtRisk, "s2 does not serve https://"}},
+		alerts: []string{"DFSGatewayDown"},
+		remedy: []step{look("dfs admin server ls", "s2"), look("journalctl -u dfs", "secret"), removeCause, run("systemctl restart dfs")},
+	}, {
+		name: "the operator's certificate ends soon",
+		bring: func(s *scene) {
+			s.words["DATE"] = time.Now().Add(72 * time.Hour).UTC().Format("2006-01")
+			file := s.writeCertificate(72 * time.Hour)
+			s.restart("s2", "--tls-cert", file, "--tls-key", file)
+		},
+		finds:  []finding{{health.CertificateExpiring, health.Healthy, "operator.pem of server s2 expires in 3 days"}},
+		alerts: []string{"DFSCertificateExpiring"},
+		remedy: []step{look("dfs admin server ls", "DATE"), renew},
+	}, {
+		name:   "it has ended",
+		bring:  func(s *scene) { s.writeCertificate(time.Second) },
+		finds:  []finding{{health.CertificateExpired, health.AtRisk, "operator.pem of server s2"}},
+		alerts: []string{"DFSCertificateExpired"},
+		remedy: []step{look("dfs admin server ls", "s2"), renew},
+	}, {
+		name: "the scrub is too slow",
+		bring: func(s *scene) {
+			s.store("/large", 8<<20, 2)
+			s.reconfigure("s2", "datanode: {scrub-interval: 1s, scrub-rate: 1KiB}")
+		},
+		finds:  []finding{{health.ScrubOverdue, health.Healthy, "s2"}},
+		remedy: []step{byHand(func(s *scene) { s.configure("s2", "datanode: {scrub-interval: 168h}") }), run("systemctl restart dfs")},
+	}, {
+		name:  "backups are turned off",
+		bring: func(s *scene) { s.reconfigure("s1", "namenode: {backup-interval: 0}") },
+		finds: []finding{{health.NoBackups, health.Healthy, "No NameNode"}},
+		remedy: []step{
+			byHand(func(s *scene) {
+				s.configure("s1", "namenode: {backup-dir: %s, backup-interval: 1s}", s.Path("backups"))
+			}),
+			run("systemctl restart dfs"),
+		},
+	}, {
+		name: "they cannot be written",
+		bring: func(s *scene) {
+			dir := s.Path("backups")
+			s.words["FILE"] = s.Path("by-hand.dfsbackup")
+			s.WaitUntil("the directory has given way to a file", func() bool { return os.RemoveAll(dir) == nil && os.WriteFile(dir, nil, 0o600) == nil })
+			s.later(func() { s.must(os.Remove(dir)) })
+		},
+		finds:  []finding{{health.BackupFailing, health.AtRisk, "not a directory"}},
+		alerts: []string{"DFSBackupFailing"},
+		remedy: []step{run("dfs admin backup"), removeCause},
+	}, {
+		name: "the runner of an off-site copy is dead",
+		bring: func(s *scene) {
+			s.must(s.client.ReportOffsite(s.t.Context(), "/", client.OffsiteReport{Target: "s3://far/away", Every: time.Second}))
+		},
+		finds:  []finding{{health.OffsiteLate, health.AtRisk, "s3://far/away"}},
+		alerts: []string{"DFSOffsiteLate"},
+		remedy: []step{run("dfs offsite forget")},
+	}, {
+		name: "an off-site run fails",
+		bring: func(s *scene) {
+			s.do("echo a | dfs put - /docs/a && dfs offsite run /docs '%[1]s' && dfs rm --permanent /docs/a && ! dfs offsite run /docs '%[1]s'", s.Path("it is far"))
+		},
+		finds:  []finding{{health.OffsiteFailed, health.Healthy, "vanished"}},
+		remedy: []step{run("dfs offsite forget")},
+	}, {
+		name: "the namespace is restored while a server is off",
+		bring: func(s *scene) {
+			s.store("/later", 1<<20, 2)
+			s.words["LATER"] = fmt.Sprint(s.chunksOf("/later")[0].ID)
+			s.Stop("s1", "s2")
+			s.must(os.RemoveAll(s.MetaDir("s1")))
+			s.do("dfs namenode restore -dir %s %s | grep 'systemctl start dfs'", s.Dir("s1"), s.words["FILE"])
+			s.Start("s1")
+		},
+		finds:  []finding{{health.NotSurveyed, health.Repairing, "s2"}},
+		remedy: []step{run("systemctl start dfs")},
+	}, {
+		name:   "chunks of later files are left",
+		bring:  func(s *scene) { s.words["N"] = fmt.Sprint(s.status().Chunks.KeptAside) },
+		finds:  []finding{{health.KeptAside, health.Healthy, "retained after a restore"}},
+		remedy: []step{look("dfs admin kept$", "LATER"), run("dfs admin kept --delete")},
+	}}
+}
+
+// thresholdTroubles befall three voters that have lowThresholds.
+func thresholdTroubles() []trouble { return append(slowNameNodeTroubles(), boundTroubles()...) }
+
+func slowNameNodeTroubles() []trouble {
+	return []trouble{{
+		name: "the disk of a follower hangs, which also takes the leader's backups",
+		bring: func(s *scene) {
+			s.words["FILE"] = s.Path("by-hand.dfsbackup")
+			s.reconfigure("s1", "namenode: {backup-dir: %s/backups, backup-interval: 1s}", s.systemDisk("s3"))
+			s.lead("s1")
+			s.waitForStatus("s1 has a backup", func(status *health.Status) bool {
+				return status.Leader == "s1" && !status.NameNodes[0].Backup.At.IsZero()
+			})
+			s.freeze(s.systemDisk("s3"))
+			s.must(s.addLinks("/lag", 30))
+		},
+		finds:  []finding{{health.NameNodeBehind, health.Repairing, "s3"}, {health.BackupOld, health.AtRisk, "s1"}},
+		remedy: []step{look("dfs admin members", "s3"), run("dfs admin backup"), removeCause, shellStep("dfs rm -r --permanent /lag")},
+	}, {
+		name: "it hangs for longer",
+		bring: func(s *scene) {
+			s.reconfigure("s1", "namenode: {snapshot-threshold: 8, snapshot-interval: 200ms}") // for the next trouble
+			s.SetEnv("s3", "DFS_NAMENODE_DISK_TIMEOUT=10m")
+			s.restart("s3")
+			s.lead("s1")
+			s.waitHealthy()
+			s.freeze(s.systemDisk("s3"))
+			s.do("dfs mkdir /stalls")
+		},
+		finds:  []finding{{health.NameNodeStalled, health.AtRisk, "s3"}},
+		remedy: []step{look("journalctl -u dfs", "stalled"), removeCause},
+	}, {
+		name: "snapshots cannot be written",
+		bring: func(s *scene) {
+			dir := filepath.Join(s.MetaDir("s1"), "raft", "snapshots")
+			s.do("chattr +i %s && for i in $(seq 10); do dfs mkdir /dir$i; done", dir)
+			s.later(func() { s.do("chattr -i %s", dir) })
+		},
+		finds:  []finding{{health.SnapshotOverdue, health.AtRisk, "s1"}},
+		remedy: []step{look("dfs admin snapshot", "s1"), removeCause, run("dfs admin snapshot")},
+	}, {
+		name: "the disk of a follower is slow",
+		bring: func(s *scene) {
+			s.lead("s1")
+			s.slowDown("s2")
+			s.waitForStatus("its fsyncs are slow", func(status *health.Status) bool {
+				s.do("dfs mkdir /slow && dfs rm -r --permanent /slow")
+				return status.Has(health.MetaDirSlow)
+			})
+		},
+		finds:  []finding{{health.MetaDirSlow, health.Healthy, "s2"}},
+		remedy: []step{look("iostat -x", "loop"), removeCause, byHand(func(s *scene) { s.restart("s2") })},
+	}, {
+		name: "the leader changes again and again",
+		bring: func(s *scene) {
+			for range 2 {
+				next := s.Others(s.Leader())[0]
+				since := time.Now()
+				s.lead(next)
+				s.WaitUntil("it has noted its election", func() bool {
+					history, err := s.admin.History(s.t.Context(), since)
+					time.Sleep(statusPause)
+					return err == nil && slices.ContainsFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Elected })
+				})
+			}
+		},
+		finds:  []finding{{health.LeaderUnstable, health.Healthy, "times"}},
+		remedy: []step{look("dfs admin events", "leads in term")}, // and it is left alone
+	}}
+}
+
+func boundTroubles() []trouble {
+	freeMemory := []step{shellStep("dfs rm -r /links"), run("dfs trash empty")}
+	return []trouble{{
+		name: "a webhook refuses its events",
+		bring: func(s *scene) {
+			receiveEvents(s, http.StatusInternalServerError)
+			s.do("dfs admin webhook add hook %s", s.words["URL"])
+			const rule = `[{"id":"r","kind":"Queue","arn":"arn:dfs:sqs::hook:webhook","events":["s3:ObjectCreated:*"]}]`
+			s.must(s.admin.SetBucketAccess(s.t.Context(), "/s3/data", "notifications", rule))
+			s.do("for i in $(seq 6); do echo $i | dfs put - /s3/data/$i; done")
+		},
+		finds:  []finding{{health.WebhookBehind, health.Healthy, "hook"}, {health.WebhookDropped, health.Healthy, "hook"}},
+		remedy: []step{look("dfs admin webhook ls", "hook"), byHand(func(s *scene) { receiveEvents(s, http.StatusOK) }), run("dfs admin webhook add")},
+	}, {
+		name: "the dedup index is full",
+		bring: func(s *scene) {
+			s.words["DIR"] = "/unique"
+			s.do("dfs mkdir /unique && dfs policy set /unique --dedup on && for i in $(seq 6); do head -c 200000 /dev/urandom | dfs put - /unique/$i; done")
+		},
+		finds:  []finding{{health.DedupIndexFull, health.Healthy, "dedup"}},
+		remedy: []step{look("dfs policy show", "/unique"), run("dfs policy set")},
+	}, {
+		name: "files grow fast",
+		bring: func(s *scene) {
+			s.waitForStatus("the growth is seen", func(status *health.Status) bool {
+				s.do("head -c 500000 /dev/urandom | dfs put - /bulk/$RANDOM$RANDOM")
+				return status.Has(health.ClusterFilling) && status.Capacity.RawUsed > 20<<20
+			})
+		},
+		finds:  []finding{{health.ClusterFilling, health.Healthy, "is full in"}},
+		remedy: []step{look("dfs du -h /", "/bulk"), shellStep("dfs rm -r /bulk"), run("dfs trash empty")},
+	}, {
+		name: "the namespace takes most of its memory",
+		bring: func(s *scene) {
+			s.waitForStatus("it takes nine tenths", func(status *health.Status) bool {
+				memory := status.Limits[0]
+				s.must(s.addLinks("/links", int((memory.Max*93/100-memory.Used)/6000)))
+				return memory.Used >= memory.Max*90/100
+			})
+		},
+		finds:  []finding{{health.LimitNear, health.AtRisk, "memory"}},
+		remedy: freeMemory,
+	}, {
+		name: "it takes all",
+		bring: func(s *scene) {
+			if s.addLinks("/links", 500) == nil {
+				s.t.Fatal("no link was refused")
+			}
+		},
+		finds:  []finding{{health.LimitReached, health.AtRisk, "memory"}},
+		remedy: freeMemory,
+	}}
+}
+
+// receiveEvents starts a receiver that always responds with one status, which is URL from now on.
+func receiveEvents(s *scene, status int) {
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	s.t.Cleanup(receiver.Close)
+	s.words["URL"] = receiver.URL
+}
