@@ -180,3 +180,18 @@ func TestStripesThatCannotFinishDissolvingAreTakenBack(t *testing.T) {
 	w.want("4+2:6", 2, 1.5)
 	w.wantWaiting("/d")
 }
+
+// A chunk that a replicated directory shares with a coded one keeps only the coded one waiting.
+func TestAReplicatedCopyWaitsForNoCode(t *testing.T) {
+	w := newWorld(t, 1)
+	for range 4 {
+		w.addNode("")
+	}
+	w.setPolicy("/d", "encode-after=0s redundancy=2+1")
+	w.setPolicy("/copies", "redundancy=3")
+	w.write("/copies/f", 2*chunkSize)
+	w.must(&fsm.Copy{From: w.path("/copies/f"), To: w.path("/d/f"), Limit: 1000})
+	w.settle()
+	w.wantWaiting("/d", "replication")
+	w.wantWaiting("/copies")
+}

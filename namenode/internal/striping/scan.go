@@ -19,6 +19,8 @@ type demand struct {
 	known   bool           // one of them has a policy: it is not in the trash or the like
 	due     bool           // one that lies under a code has been unchanged for long enough
 	focused bool           // one of them is accounted for
+
+	focusedCode bool // one that is accounted for lies under a code
 }
 
 func (d demand) with(other demand) demand {
@@ -27,6 +29,7 @@ func (d demand) with(other demand) demand {
 	}
 	d.wanted = max(d.wanted, other.wanted)
 	d.known, d.due, d.focused = d.known || other.known, d.due || other.due, d.focused || other.focused
+	d.focusedCode = d.focusedCode || other.focusedCode
 	return d
 }
 
@@ -132,6 +135,7 @@ func (s *scanner) demandOf(file *fsm.File) demand {
 	d := s.policy
 	d.wanted, d.due = uint8(file.Replication), d.code.Coded() && s.State.Clock().Sub(file.MTime) >= d.after
 	d.focused = s.account != nil && s.account.note(file)
+	d.focusedCode = d.focused && d.code.Coded()
 	return d
 }
 
@@ -184,7 +188,7 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 		return nodesDown
 	case live > wanted:
 		return trimming
-	case !s.fit(d.code).Coded():
+	case !d.focusedCode, !s.fit(d.code).Coded():
 		return none
 	case !dfs.Codable(c.Size):
 		return uncodable
