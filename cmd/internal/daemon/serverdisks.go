@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
+	"github.com/dfs-go/dfs-go/cmd/internal/members"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 )
@@ -164,6 +165,9 @@ func (s *serverSetup) changeDisks() error {
 	if len(storesOn(disks)) == 0 && len(storesOn(lookAtDisks(drop))) > 0 {
 		return arguments.Errorf("--drop-data-dir would drop every working disk at once; add the new one first and drop the old one at a later start, or copy the old one into it")
 	}
+	if err := s.checkSoleCopies(drop, disks); err != nil {
+		return err
+	}
 	if err := s.prepareDisks(disks[len(kept):]); err != nil {
 		return err
 	}
@@ -179,6 +183,26 @@ func (s *serverSetup) changeDisks() error {
 	}
 	for _, dir := range added {
 		s.logger.Info("this data directory is added", "dir", dir)
+	}
+	for _, disk := range disks {
+		if disk.fault != nil && slices.Contains(s.flags.dropDirs, disk.Dir) && !slices.Contains(drop, disk.Dir) {
+			s.logger.Warn("--drop-data-dir is ignored, because the last start applied it; to replace this disk again, start once without the flag, and then with it", "dir", disk.Dir)
+		}
+	}
+	return nil
+}
+
+// checkSoleCopies refuses to drop a working disk of the only server, unless its store has moved to
+// one of the remaining disks. A server knows only the voters before its start, and takes one for all.
+func (s *serverSetup) checkSoleCopies(drop []string, remaining []dataDisk) error {
+	if s.record.Voters < 2 || len(members.Read(s.dir.File(serverdir.Members))) != 1 {
+		return nil
+	}
+	for _, dropped := range storesOn(lookAtDisks(drop)) {
+		isCopy := func(store identity.Found) bool { return store.Volume == dropped.Volume }
+		if !slices.ContainsFunc(storesOn(remaining), isCopy) {
+			return arguments.Errorf("--drop-data-dir: %s works, and no other server has its chunks; nothing was changed; copy it with 'cp -a' and name the copy with --data-dir, or unmount it to give its chunks up", dropped.Dir)
+		}
 	}
 	return nil
 }

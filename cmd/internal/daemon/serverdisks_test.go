@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/serverdir"
+	"github.com/dfs-go/dfs-go/cmd/internal/members"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 )
 
@@ -30,7 +31,7 @@ func newDiskBed(t *testing.T, names string) diskBed {
 	}
 	t.Cleanup(func() { dir.Close() })
 	b := diskBed{t, dir}
-	record := &serverdir.Record{NameNodeID: "s", DataNodeID: "s", Welcomed: true, Settings: serverdir.Settings{Host: "127.0.0.1", DataDirs: b.paths(names)}}
+	record := &serverdir.Record{NameNodeID: "s", DataNodeID: "s", Welcomed: true, Settings: serverdir.Settings{Host: "127.0.0.1", Voters: 3, DataDirs: b.paths(names)}}
 	b.openAndSave(record)
 	return b
 }
@@ -140,6 +141,21 @@ func TestDisksOfAServer(t *testing.T) {
 			b.expect(test.remembered, test.stores)
 		})
 	}
+}
+
+func TestTheOnlyServerDropsNoWorkingDisk(t *testing.T) {
+	b := newDiskBed(t, "a b")
+	if err := b.dir.Write(serverdir.Members, members.Format([]string{"https://127.0.0.1:8000"})); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.start("", "a"); err == nil || !strings.Contains(err.Error(), "no other server has its chunks") {
+		t.Fatalf("dropping the only replicas: %v", err)
+	}
+	b.expect("a b", "a b")
+	if err := firstOf(os.CopyFS("c", os.DirFS("a")), b.start("c", "a")); err != nil {
+		t.Fatal(err)
+	}
+	b.expect("b c", "b c")
 }
 
 func TestListsOfDirectories(t *testing.T) {
