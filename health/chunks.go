@@ -18,7 +18,8 @@ func (j *judge) lostChunks() {
 	if absent := j.absent(); len(absent) > 0 {
 		j.add(ChunksMissing, AtRisk, "", reason, fmt.Sprintf("Bring back %s; do not %s in the meantime. `dfs fsck` names the files.", listed(absent), j.either("wipe or remove any server", "wipe or forget any DataNode")))
 	} else {
-		j.add(ChunksMissing, AtRisk, "", reason, "`dfs fsck` names the files and what happened to their replicas. Restore the files from another copy, or delete them.")
+		j.add(ChunksMissing, AtRisk, "", reason, "`dfs fsck` names the files and what happened to their replicas.",
+			"If a disk is not mounted or was dropped, bring it back first: it may still have them. Otherwise restore the files from another copy, or delete them.")
 	}
 }
 

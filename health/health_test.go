@@ -132,6 +132,7 @@ var cases = []struct {
 	{CertificateExpiring, Healthy, reports(Server{Certificates: []Certificate{{"/late.pem", noon.Add(13 * day), false}, {"/a.pem", noon.Add(3 * day), false}}}), "/a.pem of server dn2 expires in 3 days, on 2026-02-03"},
 	{CertificateExpired, AtRisk, reports(Server{Certificates: []Certificate{{"/a.pem", noon, false}}}), "replace that file"},
 	{CertificateExpired, AtRisk, reports(Server{Certificates: []Certificate{{"/a.pem", noon.Add(-day), true}}}), "failed to renew"},
+	{RotationOpen, Healthy, func(s *Status) { s.Servers, s.Rotating = true, true }, "dfs admin secret rotate"},
 	{ClusterOpen, Healthy, func(s *Status) { s.Open = true }, "dfs admin secure status"},
 }
 

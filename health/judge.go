@@ -33,6 +33,7 @@ const (
 	ClockWrong       Cause = "clock_wrong"
 	MixedVersions    Cause = "mixed_versions"
 	UpgradeOpen      Cause = "upgrade_open"
+	RotationOpen     Cause = "rotation_open"
 	NoDataNodes      Cause = "no_datanodes"
 	FewDataNodes     Cause = "few_datanodes"
 	DataNodeSilent   Cause = "datanode_silent"
@@ -88,6 +89,7 @@ func (s *Status) Judge() {
 		j.backupLoss()
 		j.offsite()
 		j.versions()
+		j.rotation()
 	}
 	if s.Open {
 		j.add(ClusterOpen, Healthy, "", "The cluster is OPEN: anyone who can reach it can read, change and delete everything.",

@@ -215,6 +215,13 @@ func (j *judge) clocks() {
 	}
 }
 
+func (j *judge) rotation() {
+	if j.Rotating && j.Servers {
+		j.add(RotationOpen, Healthy, "", "A rotation of the secret is not finished: the old secret still works, and no server can join.",
+			"Unless it is still running, finish it with `dfs admin secret rotate`.")
+	}
+}
+
 func (j *judge) versions() {
 	versions := make(map[string]bool)
 	level := uint64(math.MaxUint64)

@@ -32,6 +32,8 @@ type Status struct {
 	Elections  int       `json:"elections"`         // within the last ElectionWindow
 	Servers    bool      `json:"servers,omitempty"` // the cluster is run by `dfs server`
 
+	Rotating bool `json:"rotating,omitempty"` // it accepts more than one secret
+
 	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
 	// one is, and nil until the leader has met a chunk.
 	Margin *int `json:"margin"`

@@ -57,6 +57,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	}
 	s := &health.Status{AnsweredBy: string(o.ID), Open: o.Open(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
 	s.Time = o.Now().UTC()
+	s.Rotating = o.Rotating != nil && o.Rotating()
 	replication := o.readState(s)
 	l := o.Leading()
 	s.DataNodes = o.dataNodes(l)

@@ -41,7 +41,10 @@ type Config struct {
 	Group func() ([]protocol.Member, error)
 	Self  func() health.NameNode
 	Open  func() bool // everybody on the network may do everything
-	Ask   func(ctx context.Context, call peer.Call, question, answer any) error
+
+	Rotating func() bool // more than one secret is accepted; nil for never
+
+	Ask func(ctx context.Context, call peer.Call, question, answer any) error
 	// Load and Store keep the history over a restart. Load returns nil when there is none.
 	Load   func() ([]byte, error)
 	Store  func([]byte) error

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
@@ -161,6 +163,10 @@ func (s *scene) execute(machine, command string) (output string, err error) {
 	case command == "dfs admin token":
 		output, err = s.shell(command)
 		s.words["TOKEN"] = serverToken.FindString(output)
+	case command == "dfs admin secret rotate":
+		s.WhileSecretChanges(func(*client.Client) { output, err = s.shell(command) })
+		s.client = s.Client()
+		s.admin = admin.New(s.client)
 	case command == "dfs top":
 		return s.shell(command + " --count 1") // instead of Ctrl-C
 	case slices.Contains([]string{"dfs", "df", "du", "dmesg", "iostat", "quota"}, words[0]):

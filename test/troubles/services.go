@@ -3,6 +3,7 @@
 package troubles
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 )
@@ -109,6 +111,26 @@ func serviceTroubles() []trouble {
 		bring:  func(s *scene) { s.words["N"] = fmt.Sprint(s.status().Chunks.KeptAside) },
 		finds:  []finding{{health.KeptAside, health.Healthy, "retained after a restore"}},
 		remedy: []step{look("dfs admin kept$", "LATER"), run("dfs admin kept --delete")},
+	}}
+}
+
+func rotationTroubles() []trouble {
+	return []trouble{{
+		name: "a rotation is interrupted",
+		bring: func(s *scene) {
+			ctx, interrupt := context.WithCancel(s.t.Context())
+			defer interrupt()
+			_, err := s.admin.RotateSecret(ctx, admin.RotateOptions{Progress: func(step string, _ []string) {
+				if step == admin.RotationSwitch {
+					interrupt()
+				}
+			}})
+			if ctx.Err() == nil {
+				s.t.Fatalf("the rotation has ended before it was interrupted: %v", err)
+			}
+		},
+		finds:  []finding{{health.RotationOpen, health.Healthy, "not finished"}},
+		remedy: []step{run("dfs admin secret rotate")},
 	}}
 }
 
