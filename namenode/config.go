@@ -249,7 +249,7 @@ func (c *Config) checkBackupDir() error {
 	}
 	within, err := filepath.Rel(meta, backups)
 	if err == nil && (within == "." || filepath.IsLocal(within)) {
-		return dfs.Errorf(dfs.Invalid, "the backups would be lost together with the meta-dir %s: choose a backup-dir outside of it, best on another disk or machine", c.MetaDir)
+		return dfs.Errorf(dfs.Invalid, "the backups would be lost together with the meta-dir %s: choose a -backup-dir outside of it, best on another disk or machine", c.MetaDir)
 	}
 	return nil
 }

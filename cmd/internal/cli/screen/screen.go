@@ -113,7 +113,7 @@ func (s *Screen) summary(status *health.Status) {
 		rows = append(rows, []string{"May stop", mayStop})
 	}
 	if status.Margin != nil && status.Totals.Coded > 0 {
-		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; margin %d", health.Size(status.Totals.Coded), *status.Margin)})
+		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d", health.Size(status.Totals.Coded), *status.Margin)})
 	}
 	for _, c := range status.Offsite {
 		rows = append(rows, []string{"Off-site", fmt.Sprintf("%s to %s: %s", c.Dir, c.Target, c.Progress())})
