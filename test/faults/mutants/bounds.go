@@ -231,8 +231,8 @@ func ofLeaderTables() []Mutant {
 			Name: "all-room-for-begun-uploads",
 			Edits: []Edit{{
 				File: "namenode/duties/flights.go",
-				Old:  "return min(f.moving+min(f.idle, free/4), free/4*3)",
-				New:  "return f.moving + f.idle",
+				Old:  "return copying + min(f.moving+min(f.idle, free/4), free/4*3)",
+				New:  "return copying + f.moving + f.idle",
 			}},
 			Scenario: "TestBegunUploadsKeepNoRoom", Package: "namenode", Symptom: `no_space`,
 		},
