@@ -81,6 +81,15 @@ func TestPowerCutLosesWhatWasNotSynced(t *testing.T) {
 	write("safe", true, true)
 	write("nameless", true, false)
 	write("lost", false, false)
+	elsewhere := t.TempDir() // as in the mount namespace of another program
+	if err := run("mount", "--bind", b.Dir("nn1"), elsewhere); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := unmountDead(elsewhere); err != nil {
+			t.Error(err)
+		}
+	})
 	b.PowerCut()
 	is := func(name string) string {
 		data, err := os.ReadFile(filepath.Join(b.Dir("nn1"), name))

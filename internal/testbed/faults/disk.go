@@ -105,6 +105,19 @@ func makeImage(path string, size int64) error {
 
 func copySparse(from, to string) error { return run("cp", "--sparse=always", from, to) }
 
+// detachImage moves the image to a new file if a loop device still has it. A mount namespace that
+// another program has made meanwhile keeps the file system alive, and mount would return that one,
+// which may be shut down.
+func (d *disk) detachImage() error {
+	if !isAttached(d.image) {
+		return nil
+	}
+	if err := copySparse(d.image, d.image+".new"); err != nil {
+		return err
+	}
+	return os.Rename(d.image+".new", d.image)
+}
+
 func (d *disk) mount() error {
 	args := []string{"-t", "ext4", "-o", "loop,noatime,commit=3600", d.image, d.point}
 	if d.Kind == Tmpfs {
@@ -194,6 +207,9 @@ func (b *Bed) PowerCut(ids ...string) {
 	}
 	for _, d := range disks {
 		if err := d.unmount(); err != nil {
+			b.t.Fatal(err)
+		}
+		if err := d.detachImage(); err != nil {
 			b.t.Fatal(err)
 		}
 		if err := d.mount(); err != nil {
