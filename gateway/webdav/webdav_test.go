@@ -58,6 +58,23 @@ func TestDirectoryOutlivesItsLastFile(t *testing.T) {
 	s.want(207, "PROPFIND", "/folder", "", "Depth", "0")
 }
 
+// Tools like rclone keep the time and the hash of an object's content in its user metadata.
+func TestPutDropsWhatDescribedTheOldContent(t *testing.T) {
+	s := newSite(t)
+	old, err := client.NewAttributes(map[string]string{"x-amz-meta-mtime": "1000", "etag": "old", "x-amz-meta-uid": "7", "colour": "red"})
+	s.must(err)
+	_, err = s.Operator.Upload(t.Context(), "/file", strings.NewReader("old"), client.UploadOptions{Attributes: old})
+	s.must(err)
+	s.want(204, "PUT", "/file", "new")
+	entry, err := s.Operator.Stat(t.Context(), "/file")
+	s.must(err)
+	for name, want := range map[string]bool{"x-amz-meta-mtime": false, "etag": false, "x-amz-meta-uid": true, "colour": true} {
+		if _, kept := entry.Attributes.Get(name); kept != want {
+			t.Errorf("%s is kept: %v, want %v", name, kept, want)
+		}
+	}
+}
+
 // beginPut returns when the gateway has judged the request and waits for its body.
 func (s site) beginPut(path, headers string) (*net.TCPConn, func() int) {
 	s.t.Helper()

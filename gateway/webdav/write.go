@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,7 +72,7 @@ func lasting(attributes client.Attributes, mtime string) (client.Attributes, err
 	if err != nil {
 		return client.Attributes{}, err
 	}
-	for _, name := range packed.OfContent() {
+	for _, name := range slices.Concat(packed.OfContent(), packed.OfUpload()) {
 		delete(all, name)
 	}
 	if mtime != "" {
