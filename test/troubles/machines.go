@@ -4,6 +4,7 @@ package troubles
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -99,14 +100,17 @@ func networkTroubles() []trouble {
 		}
 	}
 	return []trouble{{
-		name: "the third server joins through a slow link",
+		name: "the third server joins, and its disk is too slow to catch up",
 		bring: func(s *scene) {
 			s.must(s.addLinks("/links", 500))
 			s.do("dfs admin token -q > %s", s.Path("token"))
-			id := s.NewServer(voter())
-			s.Limit(id, 200_000)
-			s.later(func() { s.Unlimit(id) })
+			id := s.NewServer(withDisks(voter("DFS_NAMENODE_DISK_TIMEOUT=10h"), 1))
+			// The slow link holds the entries back only until the disk does. It would also delay heartbeats.
+			s.Limit(id, 1_000_000)
 			s.StartServer(id, "--join-file", s.Path("token"), "--quiet")
+			s.WaitUntil("it has stored the leader's term", func() bool { return strings.Contains(s.Log(id), "failed to get previous log") })
+			s.freeze(s.systemDisk(id))
+			s.Unlimit(id)
 		},
 		finds:   []finding{{health.NameNodeJoining, health.Healthy, "s3"}, {health.FewNameNodes, health.Healthy, "2 voting"}},
 		mayStop: "one server, but not s1 and s2: 1 of 2 voting NameNodes would remain, and a majority is 2; no vote yet: s3",
