@@ -126,6 +126,8 @@ var kinds = [...]kind{
 	117: of[AnnounceReads](8),
 	121: of[TrashExpendable](8),
 	126: of[EncryptTraffic](8),
+
+	140: of[OpenExclusiveSession](SessionLevel),
 }
 
 // kind is what all commands of a number have in common.

@@ -100,6 +100,7 @@ func everyCommand(t testing.TB) []Command {
 		&ReportOffsite{path(t, "/a"), "s3://b/ü", 3600, "p", 1 << 40, true},
 		&TrashExpendable{Path: path(t, "/a")}, &TrashExpendable{path(t, "/a"), path(t, "/b"), dfs.Condition{Version: 7}},
 		&EncryptTraffic{},
+		&OpenExclusiveSession{path(t, "/a"), "host:/mnt", 30},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, slices.Concat(editCommands(t), storageCommands(t), mountCommands(t), namespaceCommands(t), anchoredCommands(t), accessCommands(t), archiveCommands(t))...)
 }
@@ -166,7 +167,7 @@ func TestUnknownEntriesHalt(t *testing.T) {
 	unknownCommand = append(unknownCommand, 0, 0, 1, 2, 3)
 	for name, entry := range map[string][]byte{
 		"command": unknownCommand,
-		"format":  {envelope.ContextFormat + 1, 2, 3},
+		"format":  {envelope.SessionFormat + 1, 2, 3},
 		"level":   Encode(&RaiseLevel{Level: MaxLevel + 1, Needs: "9.8.7, please upgrade"}, "", epoch),
 		"command in a group": EncodeGroup([][]byte{
 			Encode(&Mkdir{Path: path(t, "/first")}, "", epoch), unknownCommand,

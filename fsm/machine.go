@@ -148,6 +148,9 @@ func (m *Machine) apply(e *entry) (Result, error) {
 	}
 	view, err := s.view(e.Caller, GrantsLevel)
 	if err == nil {
+		err = view.checkFence()
+	}
+	if err == nil {
 		err = view.Permit(e.command)
 	}
 	if err != nil {

@@ -196,6 +196,9 @@ func (d *driver) namespace(s *State) Command {
 		all = append(all, d.mount(s, l.Token), d.mount(s, l.Token), d.mount(s, l.Token), d.mount(s, l.Token))
 		all = append(all, &ScheduleSnapshots{from, sometimes(d, 2, dfs.Schedule{Seconds: 60, Keep: d.rng.Int64N(3)})}, &ReportOffsite{from, name, 60, sometimes(d, 2, name), d.rng.Int64(), d.chance(4)})
 	}
+	if s.level >= SessionLevel {
+		all = append(all, &OpenExclusiveSession{from, "host", 9})
+	}
 	if s.level >= archiveLevel {
 		all = append(all, &ReportOutcome{from, name, sometimes(d, 2, name), sometimes(d, 2, l.Token)}, &RestoreSettings{Path: from, Modified: d.rng.Int64N(3)})
 	}

@@ -13,7 +13,7 @@ import (
 
 // ownSession refuses a token that is no session of the caller.
 func (tx *transaction) ownSession(session uint64) error {
-	if l, ok := tx.leases.Get(session); !ok || l.Key != tx.acting.Key() || !l.Path.IsZero() || !l.Source.IsZero() {
+	if l, ok := tx.leases.Get(session); !ok || l.Key != tx.acting.Key() || !l.IsSession() {
 		return lease.Gone(session)
 	}
 	return nil

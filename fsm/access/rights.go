@@ -15,6 +15,7 @@ type Caller struct {
 	Generation uint64      // of the credential, if there is one
 	Credential string      // the S3 credential that was shown in the place of the key; from level 6 on
 	Context    iam.Context // likewise
+	Session    dfs.Session // of a mount, as it says; from level 8 on
 }
 
 // Rights is what a caller may do in one state. The zero Rights allows nothing.
@@ -25,16 +26,17 @@ type Rights struct {
 	privateSnapshots   bool // see WithPrivateSnapshots
 	session            KeyPolicy
 	context            iam.Context
+	mount              dfs.Session
 	lock               *dfs.ObjectLock // see WithLock
 }
 
 // RightsOf finds the rights of a caller. Errors: dfs.Unauthenticated when the key was
 // removed or renewed.
 func (k *Keys) RightsOf(by Caller) (Rights, error) {
-	if by == (Caller{}) {
-		return Rights{admin: true}, nil
+	if by == (Caller{Session: by.Session}) {
+		return Rights{admin: true, mount: by.Session}, nil
 	}
-	r := Rights{id: by.Key, public: k.Get(dfs.Anonymous), context: by.Context}
+	r := Rights{id: by.Key, public: k.Get(dfs.Anonymous), context: by.Context, mount: by.Session}
 	if by.Key == dfs.Anonymous {
 		return r, nil
 	}
@@ -51,6 +53,9 @@ func (k *Keys) RightsOf(by Caller) (Rights, error) {
 	r.admin, r.maker = r.own.has(dfs.RightAdmin, dfs.Root) && r.session.Policy == nil, k.Get(r.own.Maker)
 	return r, nil
 }
+
+// Session returns the session that the caller has named. It may have ended, or be another's.
+func (r Rights) Session() dfs.Session { return r.mount }
 
 // Unknown refuses a key. It does not tell whether there is one of this name.
 func Unknown(id dfs.KeyID) error {

@@ -18,6 +18,7 @@ const (
 	AskedFormat   = 3 // from level 2 on
 	KeyedFormat   = 4 // from level 3 on
 	ContextFormat = 5 // from level 6 on: KeyedFormat with a credential and a context
+	SessionFormat = 6 // from level 8 on: ContextFormat with a session
 )
 
 // ErrUnknown means that the log was written by a newer version: going
@@ -50,10 +51,21 @@ func (h *Head) code(x *codec.Coder, format byte) {
 		x.Uint64(&h.Digest)
 		x.KeyID(&h.Caller.Key)
 		x.Uint(&h.Caller.Generation)
+	case SessionFormat:
+		x.Uint64(&h.Digest)
+		codec.Text(x, &h.Caller.Key, dfs.MaxNodeIDLength) // the operator has none
+		x.Uint(&h.Caller.Generation)
 	}
-	if format == ContextFormat {
+	if format == ContextFormat || format == SessionFormat {
 		codec.Text(x, &h.Caller.Credential, dfs.MaxAccessKeyID)
 		codec.Text(x, &h.Caller.Context, iam.MaxContext)
+	}
+	if format == SessionFormat {
+		x.Uint(&h.Caller.Session.Token)
+		x.Bool(&h.Caller.Session.Exclusive)
+		if h.Caller.Session.Token == 0 {
+			x.Fail()
+		}
 	}
 }
 
@@ -61,7 +73,9 @@ func (h *Head) code(x *codec.Coder, format byte) {
 // are to be written next.
 func (h *Head) Begin() *codec.Coder {
 	format := byte(PlainFormat)
-	if h.Caller.Credential != "" || h.Caller.Context != "" {
+	if h.Caller.Session != (dfs.Session{}) {
+		format = SessionFormat
+	} else if h.Caller.Credential != "" || h.Caller.Context != "" {
 		format = ContextFormat
 	} else if h.Caller != (access.Caller{}) {
 		format = KeyedFormat
@@ -100,5 +114,5 @@ func NumberOf(data []byte) (number uint64, ok bool) {
 
 // isSingle tells whether an entry of a format asks for one command.
 func isSingle(format byte) bool {
-	return format == PlainFormat || format == AskedFormat || format == KeyedFormat || format == ContextFormat
+	return format == PlainFormat || format == AskedFormat || format == KeyedFormat || format == ContextFormat || format == SessionFormat
 }

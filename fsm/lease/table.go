@@ -29,7 +29,11 @@ type Lease struct {
 	Lock
 	Pins   []Pin
 	Source dfs.Path // of a copy
+	Root   uint64   // of an exclusive session: the inode of the directory that it has locked
 }
+
+// IsSession tells whether the lease can have open files and their locks.
+func (l *Lease) IsSession() bool { return l.Root != 0 || l.Path.IsZero() && l.Source.IsZero() }
 
 // Lock is a claim to a path, whatever stands there or does not.
 type Lock struct {
@@ -164,6 +168,7 @@ func (l *Lease) code(x *document.Coder) {
 		document.SomeBool(x, "deep", &l.Deep)
 		document.SomeBool(x, "shared", &l.Shared)
 		document.Path(x, "source", &l.Source)
+		document.SomeNumber(x, "root", &l.Root, math.MaxUint64)
 		document.List(x, "pins", &l.Pins, (*Pin).code)
 	}
 }

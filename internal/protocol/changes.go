@@ -121,6 +121,8 @@ type LeaseRequest struct {
 	Deep    bool   `json:"deep,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
 	Seconds int    `json:"seconds" dfs:"required"`
+
+	Exclusive bool `json:"exclusive,omitempty"` // a session that locks the directory at Path; from level 8 on
 }
 
 // Token names a lease. It is the body of POST /leases/renew and POST /leases/end.

@@ -38,6 +38,7 @@ var statuses = []struct {
 	{dfs.IsDirectory, http.StatusConflict},
 	{dfs.NotDirectory, http.StatusConflict},
 	{dfs.Conflict, http.StatusPreconditionFailed},
+	{dfs.Fenced, http.StatusPreconditionFailed},
 	{dfs.WrongCluster, http.StatusMisdirectedRequest},
 	{dfs.TooLarge, http.StatusRequestEntityTooLarge},
 	{dfs.OverLimit, http.StatusTooManyRequests},

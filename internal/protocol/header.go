@@ -9,11 +9,14 @@ import (
 
 const headerRange = "Range"
 
+// HeaderSession names the session of the mount that makes a request. It is the text of a dfs.Session.
+const HeaderSession = "X-Dfs-Session"
+
 // ofRequests are the headers of a request that say what is meant. Of the others
 // that begin like ours none is known here: a later version may send them.
 var ofRequests = [...]string{
 	HeaderRequestID, HeaderRequestAge, HeaderClusterID, HeaderNodeID, HeaderChecksum, HeaderPipeline, HeaderWantBlocks, headerRange,
-	HeaderGrant, HeaderDigest, HeaderAuthorization, HeaderOnBehalf,
+	HeaderGrant, HeaderDigest, HeaderAuthorization, HeaderOnBehalf, HeaderSession,
 }
 
 // CheckHeader refuses a header with two values, of which one reader would take the first

@@ -38,6 +38,7 @@ var allCodes = map[dfs.Code]int{
 	dfs.NoSuchVersion:    404,
 	dfs.ACLsDisabled:     400,
 	dfs.TooLate:          410,
+	dfs.Fenced:           412,
 	dfs.Locked:           423,
 	dfs.OverQuota:        507,
 	dfs.Conflict:         412,

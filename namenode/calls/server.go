@@ -269,6 +269,9 @@ func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
 	if err := protocol.CheckHeader(c.Header); err != nil {
 		return err
 	}
+	if c.By.Session, err = dfs.ParseSession(c.Header.Get(protocol.HeaderSession)); err != nil {
+		return err
+	}
 	if c.Delegated { // a batch and its retry must have the same digest
 		c.URL.RawQuery = strings.TrimSuffix(strings.TrimSuffix(c.URL.RawQuery, protocol.OnBehalfMark), "&")
 	}

@@ -123,6 +123,12 @@ func takeLeaseCommand(p *parser, r *protocol.LeaseRequest) fsm.Command {
 	if r.Path != "" {
 		lock.Path = p.path(r.Path)
 	}
+	if r.Exclusive {
+		if r.Path == "" || r.Shared {
+			p.err = cmp.Or(p.err, dfs.Errorf(dfs.Invalid, "an exclusive session needs a path, and cannot be shared"))
+		}
+		return &fsm.OpenExclusiveSession{Path: lock.Path, Owner: lock.Owner, Seconds: r.Seconds}
+	}
 	return &fsm.TakeLease{Lock: lock, Seconds: r.Seconds}
 }
 

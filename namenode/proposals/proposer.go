@@ -167,6 +167,12 @@ func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.R
 	if err := checkLevel(level, fsm.LevelOf(command)); err != nil {
 		return nil, fsm.Result{}, err
 	}
+	if level < fsm.SessionLevel { // earlier versions could not read it
+		if request.By.Session.Exclusive {
+			return nil, fsm.Result{}, checkLevel(level, fsm.SessionLevel)
+		}
+		request.By.Session = dfs.Session{}
+	}
 	if level < fsm.AskedLevel { // earlier versions could not read what was asked
 		request.Digest = 0
 	}

@@ -80,6 +80,7 @@ type Caller struct {
 	setting    string
 	notice     func(reason string)
 	relayed    bool
+	session    ownSession
 }
 
 // New makes a Caller. It does not call anybody yet. Errors: dfs.Invalid.

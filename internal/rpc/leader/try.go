@@ -44,6 +44,9 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		return verdict{err: err, final: true}
 	}
 	defer x.End()
+	if session := c.Session(); session.Token != 0 {
+		x.Header.Set(protocol.HeaderSession, session.String())
+	}
 	response, err := x.Send()
 	if err != nil {
 		v := c.noAnswer(ctx, t, baseURL, x, err)
@@ -134,6 +137,9 @@ func (c *Caller) refusal(response *http.Response) verdict {
 		v.maybe = true
 	case dfs.Timeout:
 		v.maybe = true
+	case dfs.Fenced: // an item of a batch gets here with its retry
+		v.final = true
+		c.session.noteFenced()
 	case dfs.Unavailable, dfs.OverLimit:
 		// Without Retry-After nothing will be different soon: too few
 		// DataNodes, say.
