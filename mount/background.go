@@ -40,6 +40,9 @@ func (fs *fileSystem) background() {
 	slots := make(chan struct{}, maxTending)
 	fs.every(func(round int) { fs.tend(slots, round%restRounds == 0) })
 	fs.every(func(int) { fs.prune() })
+	if fs.config.Exclusive {
+		fs.running.Go(fs.awaitFence)
+	}
 	if fs.config.Writeback {
 		fs.every(func(int) { fs.unqueueOld() })
 	}

@@ -25,6 +25,9 @@ type Config struct {
 	// Writeback lets close return before a small new file is stored, in directories that this mount has
 	// just made. See docs/connect/mount.md for what is given up.
 	Writeback bool
+	// Exclusive locks Root against other exclusive mounts, or fails with client.ErrLocked. A mount that loses its
+	// lease fails all calls from then on. Give it a client of its own: see client.Inodes.NewExclusiveSession.
+	Exclusive bool
 	// AllowDevices and AllowSetID lift nodev and nosuid, which only root may do. Whoever can write to
 	// the mounted directory, through any client, can then become root on this machine.
 	AllowDevices, AllowSetID bool

@@ -13,6 +13,7 @@
 //   - nodeTable (table.go, node.go): nodes, their names and attributes, and whether those are current
 //   - file (file.go): the draft and the locks of a node, which one request at a time uses
 //   - session (session.go): the lease, and the files that it pins
+//   - fence (exclusive.go): whether an exclusive mount has lost its lease
 //   - queue (queue.go, writeback.go): new files that are not stored yet
 //   - uploader (uploads.go): new files of a key that may upload but not edit
 //   - losses (losses.go): write-back errors that are not reported yet

@@ -34,6 +34,7 @@ type fileSystem struct {
 	owner   fuse.Owner // of all that names none
 	shared  bool       // the cluster was at level 6 or above when it was mounted
 	scratch *client.Scratch
+	fenced  <-chan struct{} // closed when an exclusive mount has lost its lease
 
 	// These are set before the first request.
 	kernel       *fuse.Server
@@ -95,7 +96,9 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	host, _ := os.Hostname() // it is only for people
 	fs.nodes = newNodeTable(root, fs.shared, config.AttrTimeout)
 	fs.session = newSession(c, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%.64s:%.200s", host, config.Dir))
-	fs.session.renew(ctx)
+	if err := fs.openSession(ctx); err != nil {
+		return nil, err
+	}
 	return fs, nil
 }
 

@@ -42,7 +42,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		return err
 	}
 	defer fs.close()
-	server, err := fuse.NewServer(&uploader{fileSystem: fs}, config.Dir, config.options(fs.shared && fs.session.current() != 0))
+	server, err := fuse.NewServer(fs.withFence(&uploader{fileSystem: fs}), config.Dir, config.options(fs.shared && fs.session.current() != 0))
 	if err != nil {
 		const needs = "that needs /dev/fuse; a user other than root also needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
 		return dfs.Errorf(dfs.Unavailable, "%s cannot be mounted (%s); %s", config.Dir, strings.TrimSpace(err.Error()), needs)

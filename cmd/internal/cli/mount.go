@@ -92,6 +92,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 	f.StringVar(&m.Root, "root", "/", "the `PATH` in the cluster to mount")
 	f.BoolVarP(&m.foreground, "foreground", "f", false, "stay in the foreground, and log to standard error")
 	f.BoolVar(&m.ReadOnly, "read-only", false, "refuse all changes")
+	f.BoolVar(&m.Exclusive, "exclusive", false, "lock --root against other exclusive mounts, or exit with code 4; after losing the lock, fail all calls")
 	f.BoolVar(&m.NoExec, "noexec", false, "refuse to run programs")
 	f.BoolVar(&m.AllowOther, "allow-other", false, "give other local users access, with your key and subject to file modes")
 	f.BoolVar(&m.AllowDevices, "allow-devices", false, "let device nodes work; whoever can write to the directory can then become root here")
@@ -136,7 +137,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 
 // remount cannot refuse the settings that it leaves alone: mount(8) repeats all those of /etc/fstab.
 func (a *app) remount(command *cobra.Command, m mountFlags) error {
-	for _, name := range strings.Fields("attr-timeout commit-interval writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid") {
+	for _, name := range strings.Fields("exclusive attr-timeout commit-interval writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid") {
 		if command.Flags().Changed(name) {
 			fmt.Fprintf(a.Stderr, "a remount leaves %s as it is; to change it, unmount first\n", name)
 		}
@@ -186,13 +187,17 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	}
 	defer c.Close()
 	m.Standalone = true
-	return mount.Serve(ctx, c, m.Config, func() {
+	err = mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.
 		if err := errors.Join(os.Chdir("/"), announce()); err != nil {
 			m.Logger.Warn("the mount works, but its process could not detach", "error", err)
 		}
 		m.Logger.Info("mounted", "root", m.Root, "at", m.Dir)
 	})
+	if m.Exclusive && errors.Is(err, client.ErrLocked) {
+		return verb.Held(err)
+	}
+	return err
 }
 
 func (a *app) umount() *cobra.Command {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -53,7 +54,11 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 	if ended := child.Wait(); err != nil {
 		return dfs.Errorf(dfs.Internal, "the mount process exited before the mount was ready (%v); try --foreground", ended)
 	}
-	return errors.New(strings.TrimSpace(line))
+	err = errors.New(strings.TrimSpace(line))
+	if child.ProcessState.ExitCode() == verb.ExitHeld {
+		return verb.Held(err)
+	}
+	return err
 }
 
 func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {

@@ -15,6 +15,7 @@ const (
 	exitFailed   = 1 // of a status: somebody has to look
 	exitUsage    = 2
 	exitNoAnswer = 3 // of a status: nobody could be asked
+	ExitHeld     = 4 // of an exclusive mount: somebody else holds its root
 )
 
 // ErrReported fails a run whose errors have been printed already.
@@ -31,6 +32,15 @@ type noAnswerError struct{ cause error }
 func (e *noAnswerError) Error() string { return e.cause.Error() }
 
 func (e *noAnswerError) Unwrap() error { return e.cause }
+
+// Held marks an error as meaning that somebody else holds a lock, which has the exit code ExitHeld.
+func Held(cause error) error { return &heldError{cause} }
+
+type heldError struct{ cause error }
+
+func (e *heldError) Error() string { return e.cause.Error() }
+
+func (e *heldError) Unwrap() error { return e.cause }
 
 // ChildExit ends a run with the exit code of a command that it has run.
 type ChildExit int
@@ -50,6 +60,9 @@ func (r *Run) ExitCode(err error) int {
 	case errors.As(err, new(*noAnswerError)):
 		r.Complain(err)
 		return exitNoAnswer
+	case errors.As(err, new(*heldError)):
+		r.Complain(err)
+		return ExitHeld
 	case errors.As(err, &child):
 		return int(child)
 	case errors.Is(err, ErrReported):
