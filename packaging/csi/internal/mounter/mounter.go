@@ -1,0 +1,296 @@
+//go:build linux
+
+package mounter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/mounts"
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
+)
+
+const (
+	requestTimeout = 10 * time.Second // for the header of a request to arrive
+	stopGrace      = 15 * time.Second // for the last commits when the mounter stops
+	firstPause     = 100 * time.Millisecond
+	longestPause   = 5 * time.Second // between two attempts to mount again
+)
+
+// Config is that of a mounter.
+type Config struct {
+	Socket   string
+	StateDir string
+	Program  string // dfs, which finds the cluster and the key in the environment
+	Log      hclog.Logger
+}
+
+type mounter struct {
+	Config
+	life    context.Context
+	boot    string // changes when the machine starts
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	volumes map[string]*volume       // by staging path
+	turns   map[string]chan struct{} // likewise, those that are taken; closed at their end
+}
+
+// Run mounts again what an earlier mounter had, and serves until ctx ends. It then ends its mounts.
+func Run(ctx context.Context, config Config) error {
+	lock, err := lockStateDir(config.StateDir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close() // nothing was written
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return err
+	}
+	life, end := context.WithCancel(ctx)
+	defer end()
+	m := &mounter{Config: config, life: life, boot: string(boot), volumes: make(map[string]*volume), turns: make(map[string]chan struct{})}
+	recorded, err := m.load()
+	if err != nil {
+		return err
+	}
+	listener, err := plugin.Listen(config.Socket)
+	if err != nil {
+		return err
+	}
+	for _, v := range recorded {
+		m.adopt(v)
+	}
+	routes := http.NewServeMux()
+	routes.Handle("POST "+stageRoute, handler(m.stage))
+	routes.Handle("POST "+unstageRoute, handler(m.unstage))
+	server := &http.Server{Handler: routes, ReadHeaderTimeout: requestTimeout}
+	m.running.Go(func() {
+		<-life.Done()
+		_ = server.Close() // there is nothing to flush
+	})
+	m.Log.Info("serving", "socket", config.Socket, "volumes", len(recorded))
+	err = server.Serve(listener)
+	end()
+	m.shutDown()
+	if errors.Is(err, http.ErrServerClosed) {
+		return nil
+	}
+	return err
+}
+
+func lockStateDir(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s cannot be locked (%w); only one mounter can use it", dir, err), lock.Close())
+	}
+	return lock, nil
+}
+
+// turn waits until nobody else works on a staging path, and returns the volume there, or nil. A caller
+// that has hung up gets no turn: its request may have been overtaken by the opposite one.
+func (m *mounter) turn(ctx context.Context, staging string) (v *volume, done func(), err error) {
+	for {
+		m.mu.Lock()
+		if ctx.Err() != nil || m.life.Err() != nil {
+			m.mu.Unlock()
+			return nil, nil, status.Error(codes.Unavailable, "the mounter is stopping, or the call has ended")
+		}
+		other, taken := m.turns[staging]
+		if !taken {
+			break
+		}
+		m.mu.Unlock()
+		select {
+		case <-other:
+		case <-ctx.Done():
+		}
+	}
+	defer m.mu.Unlock()
+	ended := make(chan struct{})
+	m.turns[staging] = ended
+	m.running.Add(1)
+	return m.volumes[staging], func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.turns, staging)
+		close(ended)
+		m.running.Done()
+	}, nil
+}
+
+// stage does not give up when the caller does: its next call finds the mount.
+func (m *mounter) stage(ctx context.Context, r Request) error {
+	if r.Volume == "" || !filepath.IsAbs(r.Staging) || !filepath.IsAbs(r.Root) {
+		return plugin.Invalid("staging needs a volume, and absolute paths for its root and the mount")
+	}
+	r.Staging = mounts.Resolve(r.Staging)
+	v, done, err := m.turn(ctx, r.Staging)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if v != nil {
+		if !reflect.DeepEqual(v.Request, r) {
+			return status.Errorf(codes.AlreadyExists, "the volume %s is staged at %s with another path, access mode or mount options", v.Volume, r.Staging)
+		}
+		return v.mount(m.life)
+	}
+	if err := checkFree(r); err != nil {
+		return err
+	}
+	v = m.newVolume(record{Request: r, Boot: m.boot})
+	if err := v.mount(m.life); err != nil {
+		if left := v.discard(); left != nil {
+			v.log.Error("a failed mount cannot be cleaned up", "error", left)
+		}
+		return err
+	}
+	m.adopt(v)
+	return nil
+}
+
+// checkFree refuses a staging path with a mount, unless that is a dead one of the same directory.
+func checkFree(r Request) error {
+	table, err := mounts.Read()
+	if err != nil {
+		return err
+	}
+	old, mounted := table.At(r.Staging)
+	if mounted && (old.Root != r.Root || !errors.Is(old.Check(), mounts.ErrDead)) {
+		return status.Errorf(codes.AlreadyExists, "something that the mounter has not made is mounted at %s", r.Staging)
+	}
+	return nil
+}
+
+func (m *mounter) unstage(ctx context.Context, r Request) error {
+	staging := mounts.Resolve(r.Staging)
+	v, done, err := m.turn(ctx, staging)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if v == nil {
+		return detachDead(staging)
+	}
+	if v.Volume != r.Volume {
+		return nil // that volume is not staged here
+	}
+	if err := v.checkUnpublished(); err != nil {
+		return err
+	}
+	if err := v.unmount(ctx); err != nil {
+		return err
+	}
+	lost := v.process.await(exitGrace)
+	if err := v.discard(); err != nil {
+		return err
+	}
+	v.abandon()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.volumes, staging)
+	return lost
+}
+
+// detachDead removes a mount whose record has been lost.
+func detachDead(staging string) error {
+	table, err := mounts.Read()
+	if err != nil {
+		return err
+	}
+	old, _ := table.At(staging)
+	if !old.IsDFS() {
+		return nil
+	}
+	if !errors.Is(old.Check(), mounts.ErrDead) {
+		return status.Errorf(codes.FailedPrecondition, "the mounter has not made the mount at %s; end it with 'dfs umount'", staging)
+	}
+	return mounts.Detach(staging)
+}
+
+// adopt keeps a volume mounted until it is abandoned.
+func (m *mounter) adopt(v *volume) {
+	ctx, abandon := context.WithCancel(m.life)
+	v.abandon = abandon
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.volumes[v.Staging] = v
+	m.running.Go(func() { m.supervise(ctx, v) })
+}
+
+func (m *mounter) supervise(ctx context.Context, v *volume) {
+	pause, lastFailure := firstPause, ""
+	for {
+		_, done, err := m.turn(ctx, v.Staging)
+		if err != nil {
+			return
+		}
+		err = v.mount(ctx)
+		p := v.process
+		done()
+		if err != nil && err.Error() != lastFailure {
+			v.log.Warn("the volume cannot be mounted again yet", "error", plugin.Status(err).Message())
+			lastFailure = err.Error()
+		}
+		if err == nil {
+			lastFailure = ""
+			select {
+			case <-p.ended:
+			case <-ctx.Done():
+			}
+			if time.Since(p.started) > time.Minute {
+				pause = firstPause
+			}
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+		pause = min(2*pause, longestPause)
+	}
+}
+
+// shutDown commits what pods have written, and ends the mounts. Their records stay.
+func (m *mounter) shutDown() {
+	m.mu.Lock() // whoever gets the mutex from now on takes no turn
+	count := len(m.volumes)
+	m.mu.Unlock()
+	m.Log.Info("stopping", "volumes", count)
+	m.running.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), stopGrace)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, v := range m.volumes {
+		all.Go(func() {
+			defer v.process.kill()
+			published := v.checkUnpublished() != nil
+			err := v.unmount(ctx)
+			if err == nil && !published { // with targets it would go on serving them
+				err = v.process.await(exitGrace)
+			}
+			if err != nil {
+				v.log.Error("writes may be lost", "error", plugin.Status(err).Message())
+			}
+		})
+	}
+	all.Wait()
+}

@@ -1,0 +1,168 @@
+//go:build linux
+
+package mounter
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	startTimeout = time.Minute
+	// exitGrace is how long a process may go on after its unmount. Then another mount namespace has a copy of the mount.
+	exitGrace = 10 * time.Second
+	maxLine   = 4096 // bytes of a line of its log; a longer one is split
+)
+
+// Exit codes of 'dfs mount'.
+const (
+	exitUsage = 2
+	exitHeld  = 4 // another exclusive mount has the directory
+)
+
+// process is one run of 'dfs mount'. Nil is one that has ended well.
+type process struct {
+	command *exec.Cmd
+	started time.Time
+	ended   chan struct{}
+
+	// These are set before ended is closed.
+	err      error
+	lastLine string
+}
+
+// startMount returns when the mount works. The process tells that as it would tell systemd.
+func startMount(ctx context.Context, program string, args []string, log hclog.Logger) (*process, error) {
+	address := &net.UnixAddr{Name: "@dfs-csi-" + rand.Text(), Net: "unixgram"}
+	notices, err := net.ListenUnixgram(address.Net, address)
+	if err != nil {
+		return nil, err
+	}
+	var listening sync.WaitGroup
+	defer listening.Wait()
+	defer notices.Close() // it was only read
+	ready := make(chan struct{})
+	listening.Go(func() {
+		if _, err := notices.Read(make([]byte, 64)); err == nil {
+			close(ready)
+		}
+	})
+
+	command := exec.Command(program, args...)
+	command.Env = append(os.Environ(), "NOTIFY_SOCKET="+address.Name)
+	// It dies with the mounter, as in a container, and signals of a terminal go to the mounter alone.
+	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	p := &process{command: command, started: time.Now(), ended: make(chan struct{})}
+	started := make(chan error)
+	go p.run(started, log)
+	if err := <-started; err != nil {
+		return nil, fmt.Errorf("%s cannot be started: %w", program, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	select {
+	case <-ready:
+		return p, nil
+	case <-p.ended:
+		return nil, p.failure()
+	case <-ctx.Done():
+		p.kill()
+		return nil, status.Errorf(codes.Unavailable, "dfs mount did not get ready: %s", p.lastLine)
+	}
+}
+
+// run lasts as long as the process, and passes its log on.
+func (p *process) run(started chan<- error, log hclog.Logger) {
+	runtime.LockOSThread() // Pdeathsig is sent when the thread ends
+	defer runtime.UnlockOSThread()
+	defer close(p.ended)
+	output, err := p.command.StderrPipe()
+	if err == nil {
+		err = p.command.Start()
+	}
+	started <- err
+	if err != nil {
+		return
+	}
+	p.forward(output, log)
+	p.err = p.command.Wait()
+	if p.err != nil {
+		log.Warn("dfs mount has ended", "how", p.err)
+	}
+}
+
+func (p *process) forward(output io.Reader, log hclog.Logger) {
+	lines := bufio.NewReaderSize(output, maxLine)
+	for {
+		line, _, err := lines.ReadLine()
+		if err != nil {
+			return
+		}
+		if text := strings.TrimSpace(string(line)); text != "" {
+			p.lastLine = text
+			log.Info(text)
+		}
+	}
+}
+
+// failure says why a process has ended.
+func (p *process) failure() error {
+	switch p.command.ProcessState.ExitCode() {
+	case exitUsage:
+		return status.Error(codes.InvalidArgument, p.lastLine)
+	case exitHeld:
+		return status.Error(codes.FailedPrecondition, p.lastLine)
+	}
+	return status.Errorf(codes.Internal, "%s (%v)", p.lastLine, p.command.ProcessState)
+}
+
+func (p *process) running() bool {
+	if p == nil {
+		return false
+	}
+	select {
+	case <-p.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// await gives a process that was unmounted time to end, and returns its complaint about the last writes.
+func (p *process) await(limit time.Duration) error {
+	if p == nil {
+		return nil
+	}
+	select {
+	case <-p.ended:
+	case <-time.After(limit):
+		return nil
+	}
+	if p.err != nil {
+		return p.failure()
+	}
+	return nil
+}
+
+// kill returns when the process has ended.
+func (p *process) kill() {
+	if p != nil {
+		_ = p.command.Process.Kill() // it may have ended
+		<-p.ended
+	}
+}

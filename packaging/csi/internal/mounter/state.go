@@ -1,0 +1,78 @@
+//go:build linux
+
+package mounter
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+)
+
+// Each staged volume has a directory in the state directory, with these in it.
+const (
+	volumePrefix = "volume-"
+	recordFile   = "mount.json"
+	spoolDir     = "spool"
+)
+
+// record is what the next mounter needs, which may be of a later release.
+type record struct {
+	Request
+	Boot    string   `json:"boot"`
+	Device  uint64   `json:"device,omitempty"`  // of the latest mount, until its targets are noted
+	Targets []string `json:"targets,omitempty"` // that show a dead mount, and are yet to be covered
+}
+
+func (m *mounter) newVolume(r record) *volume {
+	sum := sha256.Sum256([]byte(r.Staging))
+	dir := filepath.Join(m.StateDir, fmt.Sprintf("%s%x", volumePrefix, sum[:16]))
+	return &volume{record: r, dir: dir, program: m.Program, log: m.Log.With("volume", r.Volume)}
+}
+
+func (v *volume) save() error {
+	text, err := json.Marshal(v.record)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(v.dir, spoolDir), 0o700); err != nil {
+		return err
+	}
+	return durable.Replace(filepath.Join(v.dir, recordFile), text)
+}
+
+// load returns the volumes that are still staged. After a reboot none is: their pods may have moved, and an
+// exclusive mount would lock them out.
+func (m *mounter) load() (staged []*volume, err error) {
+	entries, err := os.ReadDir(m.StateDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		if ours, _ := filepath.Match(volumePrefix+"*", entry.Name()); !ours || !entry.IsDir() {
+			continue
+		}
+		dir := filepath.Join(m.StateDir, entry.Name())
+		var r record
+		text, err := os.ReadFile(filepath.Join(dir, recordFile))
+		if err == nil {
+			err = json.Unmarshal(text, &r)
+		}
+		switch {
+		case err != nil && !errors.Is(err, fs.ErrNotExist): // that must not keep the others from their mounts
+			m.Log.Error("a record cannot be read, so its volume is not mounted again", "directory", dir, "error", err)
+		case r.Boot == m.boot:
+			staged = append(staged, m.newVolume(r))
+		default:
+			if err := os.RemoveAll(dir); err != nil {
+				m.Log.Error("an outdated record cannot be removed", "error", err)
+			}
+		}
+	}
+	return staged, nil
+}

@@ -1,0 +1,89 @@
+//go:build linux
+
+package mounts
+
+import (
+	"errors"
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// Bind shows a mount at target as well, on top of what is there. It fails if the mount has left its path
+// since the table was read, so it never binds the bare directory.
+//
+// The bind mount gets its flags before it is attached, because a later remount would not propagate out of
+// the container. It is no peer of its source, or what covers one target would cover them all.
+func Bind(source Mount, target string, flags Flags) error {
+	tree, err := unix.OpenTree(unix.AT_FDCWD, source.Path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_SYMLINK_NOFOLLOW)
+	if err != nil {
+		return bindError(source, target, err)
+	}
+	defer unix.Close(tree) // unless it was attached, that unmounts it
+	var found unix.Statx_t
+	if err := unix.Statx(tree, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, 0, &found); err != nil {
+		return bindError(source, target, err)
+	}
+	if unix.Mkdev(found.Dev_major, found.Dev_minor) != source.Device {
+		return bindError(source, target, ErrDead)
+	}
+	attributes := unix.MountAttr{Propagation: unix.MS_PRIVATE}
+	if flags.ReadOnly {
+		attributes.Attr_set |= unix.MOUNT_ATTR_RDONLY
+	}
+	if flags.NoExec {
+		attributes.Attr_set |= unix.MOUNT_ATTR_NOEXEC
+	}
+	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attributes); err != nil {
+		return bindError(source, target, err)
+	}
+	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return bindError(source, target, err)
+	}
+	return nil
+}
+
+func bindError(source Mount, target string, err error) error {
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
+		err = fmt.Errorf("%w; that needs Linux 5.12 or later, and a privileged container", err)
+	}
+	return fmt.Errorf("%s cannot be bound at %s: %w", source.Path, target, err)
+}
+
+// Cover is Bind for a target whose mount is dead. The lowest dead mount stays, so that the directory is
+// never bare. One above it goes, so that mounts do not pile up.
+func (t Table) Cover(source Mount, target string, flags Flags) error {
+	if len(t.layers(target)) > 1 {
+		if err := detach(target); err != nil {
+			return err
+		}
+	}
+	return Bind(source, target, flags)
+}
+
+// Detach removes all mounts of the cluster from a path. Files that are open stay so.
+func Detach(path string) error {
+	for {
+		table, err := Read()
+		if err != nil {
+			return err
+		}
+		m, mounted := table.At(path)
+		if !mounted {
+			return nil
+		}
+		if !m.IsDFS() {
+			return fmt.Errorf("another file system is mounted at %s, and is left alone", path)
+		}
+		if err := detach(path); err != nil {
+			return err
+		}
+	}
+}
+
+func detach(path string) error {
+	if err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
+		return fmt.Errorf("%s cannot be unmounted: %w", path, err)
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+//go:build linux
+
+package mounts
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	patience = 5 * time.Second
+	// aliveAttribute is an extended attribute about which a mount does not ask the cluster.
+	aliveAttribute = "security.alive"
+)
+
+var (
+	// ErrDead says that the process of a mount has ended.
+	ErrDead = errors.New("the mount has died")
+	// ErrSilent says that a mount has not responded in time.
+	ErrSilent = fmt.Errorf("the mount has not responded for %s", patience)
+)
+
+// probes are the system calls under way. One cannot be cancelled, so callers share it: a mount that
+// hangs costs one thread, however often it is asked.
+var probes singleflight.Group
+
+func probe(kind string, m Mount, call func() (any, error)) (any, error) {
+	results := probes.DoChan(fmt.Sprint(kind, " ", m.Device, " ", m.Path), func() (any, error) {
+		for {
+			value, err := call()
+			if errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED) {
+				return nil, ErrDead
+			}
+			if !errors.Is(err, unix.EINTR) {
+				return value, err
+			}
+		}
+	})
+	select {
+	case result := <-results:
+		return result.Val, result.Err
+	case <-time.After(patience):
+		return nil, ErrSilent
+	}
+}
+
+// Check returns ErrDead or ErrSilent unless the process of the mount responds. The cluster may be away.
+func (m Mount) Check() error {
+	_, err := probe("check", m, func() (any, error) { return unix.Lgetxattr(m.Path, aliveAttribute, nil) })
+	if errors.Is(err, ErrDead) || errors.Is(err, ErrSilent) {
+		return err
+	}
+	return nil // the response is that there is no such attribute
+}
+
+// Statfs returns within five seconds.
+func (m Mount) Statfs() (unix.Statfs_t, error) {
+	value, err := probe("statfs", m, func() (any, error) {
+		var stats unix.Statfs_t
+		err := unix.Statfs(m.Path, &stats)
+		return stats, err
+	})
+	stats, _ := value.(unix.Statfs_t) // there are none after an error
+	return stats, err
+}

@@ -1,0 +1,145 @@
+//go:build linux
+
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/mounter"
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/mounts"
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/options"
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/volumes"
+)
+
+// maxVolumes is how many the scheduler may put on a node. Each is a process.
+const maxVolumes = 100
+
+// Service implements csi.NodeServer.
+type Service struct {
+	csi.UnimplementedNodeServer
+	id      string
+	cluster *client.Client
+	store   *volumes.Store
+	mounter *mounter.Client
+
+	binding sync.Mutex // held from a look at the targets to their change
+}
+
+// New returns the service of a node.
+func New(id string, cluster *client.Client, store *volumes.Store, m *mounter.Client) *Service {
+	return &Service{id: id, cluster: cluster, store: store, mounter: m}
+}
+
+// NodeGetInfo implements csi.NodeServer.
+func (s *Service) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
+	return &csi.NodeGetInfoResponse{NodeId: s.id, MaxVolumesPerNode: maxVolumes}, nil
+}
+
+// NodeGetCapabilities implements csi.NodeServer.
+func (s *Service) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequest) (*csi.NodeGetCapabilitiesResponse, error) {
+	response := new(csi.NodeGetCapabilitiesResponse)
+	for _, kind := range []csi.NodeServiceCapability_RPC_Type{
+		csi.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME,
+		csi.NodeServiceCapability_RPC_GET_VOLUME_STATS,
+		csi.NodeServiceCapability_RPC_SINGLE_NODE_MULTI_WRITER,
+	} {
+		rpc := &csi.NodeServiceCapability_Rpc{Rpc: &csi.NodeServiceCapability_RPC{Type: kind}}
+		response.Capabilities = append(response.Capabilities, &csi.NodeServiceCapability{Type: rpc})
+	}
+	return response, nil
+}
+
+func checkPath(field, path string) error {
+	if path != "" && (!filepath.IsAbs(path) || strings.ContainsRune(path, 0)) {
+		return plugin.Invalid("%s is %.200q, which is no absolute path", field, path)
+	}
+	return plugin.Required(field, path)
+}
+
+// rootOf returns the directory of the cluster that a volume shows.
+func (s *Service) rootOf(id string, attributes map[string]string) (root string, static bool, err error) {
+	root, err = options.StaticPath(attributes)
+	if err != nil || root != "" {
+		return root, true, err
+	}
+	root, err = s.store.DataDir(id)
+	return root, false, err
+}
+
+// NodeStageVolume implements csi.NodeServer.
+func (s *Service) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
+	capability, err := options.ParseCapability(r.VolumeCapability)
+	err = cmp.Or(plugin.Required("volume_id", r.VolumeId), checkPath("staging_target_path", r.StagingTargetPath), err)
+	if err != nil {
+		return nil, err
+	}
+	root, static, err := s.rootOf(r.VolumeId, r.VolumeContext)
+	if err != nil {
+		return nil, err
+	}
+	if static {
+		err = s.checkStatic(ctx, root)
+	} else {
+		_, err = s.store.Get(ctx, r.VolumeId)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = s.mounter.Stage(ctx, mounter.Request{Volume: r.VolumeId, Staging: r.StagingTargetPath, Root: root, Mount: capability.Mount})
+	return &csi.NodeStageVolumeResponse{}, err
+}
+
+func (s *Service) checkStatic(ctx context.Context, root string) error {
+	entry, err := s.cluster.Stat(ctx, root)
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || err == nil && !entry.IsDir() {
+		return status.Errorf(codes.NotFound, "there is no directory %s, or the key of the nodes has no grant on it", root)
+	}
+	return err
+}
+
+// NodeUnstageVolume implements csi.NodeServer.
+func (s *Service) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolumeRequest) (*csi.NodeUnstageVolumeResponse, error) {
+	if err := cmp.Or(plugin.Required("volume_id", r.VolumeId), checkPath("staging_target_path", r.StagingTargetPath)); err != nil {
+		return nil, err
+	}
+	return &csi.NodeUnstageVolumeResponse{}, s.mounter.Unstage(ctx, r.VolumeId, r.StagingTargetPath)
+}
+
+// NodeGetVolumeStats implements csi.NodeServer.
+func (s *Service) NodeGetVolumeStats(_ context.Context, r *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
+	if err := cmp.Or(plugin.Required("volume_id", r.VolumeId), plugin.Required("volume_path", r.VolumePath)); err != nil {
+		return nil, err
+	}
+	table, err := mounts.Read()
+	if err != nil {
+		return nil, err
+	}
+	m, _ := table.At(mounts.Resolve(r.VolumePath))
+	if !m.IsDFS() {
+		return nil, status.Errorf(codes.NotFound, "no volume is mounted at %.200q", r.VolumePath)
+	}
+	stats, err := m.Statfs()
+	if err != nil {
+		return nil, unavailable(m, err)
+	}
+	block := int64(stats.Frsize)
+	return &csi.NodeGetVolumeStatsResponse{Usage: []*csi.VolumeUsage{
+		{Unit: csi.VolumeUsage_BYTES, Total: int64(stats.Blocks) * block, Used: int64(stats.Blocks-stats.Bfree) * block, Available: int64(stats.Bavail) * block},
+		{Unit: csi.VolumeUsage_INODES, Total: int64(stats.Files), Used: int64(stats.Files - stats.Ffree), Available: int64(stats.Ffree)},
+	}}, nil
+}
+
+func unavailable(m mounts.Mount, err error) error {
+	return status.Errorf(codes.Unavailable, "%s: %v; the log of the mounter says why", m.Path, err)
+}

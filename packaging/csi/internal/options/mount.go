@@ -1,0 +1,110 @@
+package options
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/container-storage-interface/spec/lib/go/csi"
+
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
+)
+
+// defaultTimeout lets pods wait through an outage that a person at a shell would not.
+const defaultTimeout = "10m"
+
+// valued are the mount options that pass to the flags of 'dfs mount' with the same names, which judges their values.
+var valued = []string{"attr-timeout", "commit-interval", "cache-size", "spool-size", "timeout"}
+
+// Mount says how a volume is mounted. It travels to the mounter and is stored there, so its fields keep their meaning.
+type Mount struct {
+	ReadOnly  bool              `json:"read_only,omitempty"`
+	NoExec    bool              `json:"noexec,omitempty"`
+	Exclusive bool              `json:"exclusive,omitempty"`
+	Writeback bool              `json:"writeback,omitempty"`
+	Values    map[string]string `json:"values,omitempty"` // by the names in valued
+}
+
+// Capability is a parsed csi.VolumeCapability.
+type Capability struct {
+	Mount
+	OneTarget bool // only one pod of a node may have the volume
+}
+
+// ParseCapability refuses what the driver cannot provide.
+func ParseCapability(capability *csi.VolumeCapability) (c Capability, err error) {
+	mount := capability.GetMount()
+	switch {
+	case capability == nil:
+		return c, plugin.Invalid("volume_capability is missing")
+	case capability.GetBlock() != nil:
+		return c, plugin.Invalid("block mode is not supported; use volumeMode: Filesystem")
+	case mount == nil:
+		return c, plugin.Invalid("the volume capability has no access type")
+	case !slices.Contains([]string{"", "dfs", "fuse.dfs"}, mount.FsType):
+		return c, plugin.Invalid("a volume cannot have the file system type %.40q; leave fsType out", mount.FsType)
+	}
+	for option := range strings.SplitSeq(strings.Join(mount.MountFlags, ","), ",") {
+		if err := c.add(strings.TrimSpace(option)); err != nil {
+			return c, err
+		}
+	}
+	switch mode := capability.GetAccessMode().GetMode(); mode {
+	case csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER:
+	case csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY:
+		c.ReadOnly = true
+	case csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY:
+		c.ReadOnly, c.OneTarget = true, true
+	case csi.VolumeCapability_AccessMode_SINGLE_NODE_MULTI_WRITER:
+		c.Exclusive = !c.ReadOnly
+	case csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER, csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER:
+		c.Exclusive, c.OneTarget = !c.ReadOnly, true
+	default: // staging does not say which node is the writer of MULTI_NODE_SINGLE_WRITER
+		return c, plugin.Invalid("the access mode %s is not supported", mode)
+	}
+	return c, nil
+}
+
+// add names an option that it refuses, but not its value, which may be secret.
+func (m *Mount) add(option string) error {
+	name, value, _ := strings.Cut(option, "=")
+	switch {
+	case option == "":
+	case option == "ro":
+		m.ReadOnly = true
+	case option == "noexec":
+		m.NoExec = true
+	case option == "writeback":
+		m.Writeback = true
+	case name == "ro" || name == "noexec" || name == "writeback":
+		return plugin.Invalid("the mount option %s takes no value", name)
+	case !slices.Contains(valued, name):
+		return plugin.Invalid("unknown mount option %.80q; there are ro, noexec, writeback, %s", name, strings.Join(valued, ", "))
+	case value == "":
+		return plugin.Invalid("the mount option %s needs a value: %[1]s=VALUE", name)
+	case m.Values == nil:
+		m.Values = map[string]string{name: value}
+	default:
+		m.Values[name] = value
+	}
+	return nil
+}
+
+// Flags returns those of 'dfs mount'.
+func (m Mount) Flags() (flags []string, err error) {
+	for flag, set := range map[string]bool{"--read-only": m.ReadOnly, "--noexec": m.NoExec, "--exclusive": m.Exclusive, "--writeback": m.Writeback} {
+		if set {
+			flags = append(flags, flag)
+		}
+	}
+	values := map[string]string{"timeout": defaultTimeout}
+	maps.Copy(values, m.Values)
+	for name, value := range values {
+		if !slices.Contains(valued, name) {
+			return nil, plugin.Invalid("the mounter does not know the mount option %.80q; upgrade it", name)
+		}
+		flags = append(flags, "--"+name+"="+value)
+	}
+	slices.Sort(flags)
+	return flags, nil
+}
