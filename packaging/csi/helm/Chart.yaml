@@ -1,0 +1,7 @@
+apiVersion: v2
+name: dfs-csi
+description: ReadWriteMany volumes on DFS-Go
+type: application
+version: 0.7.0
+appVersion: 0.7.0
+home: https://github.com/dfs-go/dfs-go
