@@ -1,4 +1,4 @@
-# The image is the binary of a release on a base without a shell. From the root of the repository:
+# The image is the binaries of a release on a base without a shell. From the root of the repository:
 #   make release && docker build -f packaging/container/Dockerfile -t dfs-go .
 # One server, with S3 credentials and a bucket:
 #   docker run --hostname dfs -v dfs:/var/lib/dfs -p 9100:9100 -e DFS_INIT_ACCESS_KEY -e DFS_INIT_SECRET_KEY \
@@ -11,6 +11,8 @@ LABEL org.opencontainers.image.title="DFS-Go" \
       org.opencontainers.image.source="https://github.com/dfs-go/dfs-go" \
       org.opencontainers.image.licenses="MIT"
 COPY dist/dfs-linux-${TARGETARCH} /usr/bin/dfs
+# The CSI driver. It runs as root, and so mounts without fusermount3.
+COPY dist/dfs-csi-linux-${TARGETARCH} /usr/bin/dfs-csi
 COPY dist/LICENSES.txt /usr/share/doc/dfs-go/copyright
 # A new volume gets the owner of this directory.
 COPY --chown=65532:65532 packaging/container/state /var/lib/dfs

@@ -9,21 +9,10 @@ set -euo pipefail
 can "the image and its clusters" root buildah yq unshare nsenter ip curl || exit 0
 isolate
 
-image=$work/image
 declare -A address=() options=() supervisor=()
 
 build() {
-  local buildah=(buildah --root "$work/storage" --runroot /run/storage --storage-driver vfs) container
-  mkdir -p "$work/context/"{dist,packaging} "$image"
-  cp -r .dockerignore "$work/context"
-  cp -r packaging/container "$work/context/packaging"
-  cp "$dfs" "$dist/LICENSES.txt" "$work/context/dist"
-  # On scratch, which needs no registry and has less than the usual base.
-  "${buildah[@]}" build --quiet --isolation chroot --build-arg BASE=scratch --build-arg TARGETARCH="${dfs##*-}" \
-    -f packaging/container/Dockerfile -t dfs-go "$work/context" >/dev/null
-  container=$("${buildah[@]}" from --pull-never dfs-go)
-  mount --bind "$("${buildah[@]}" mount "$container")" "$image"
-  read -r user entrypoint < <("${buildah[@]}" inspect --type image dfs-go | jq -r '.OCIv1.config | "\(.User) \(.Entrypoint[0])"')
+  build_image
   mkdir -p "$image"/{etc/dfs,run/dfs,mnt,tmp,proc,dev} # as a runtime does
   touch "$image"/{etc/hosts,dev/null}
   ip link add bridge type bridge

@@ -33,3 +33,20 @@ isolate() {
   mount -t tmpfs run /run
   ip link set lo up
 }
+
+# build_image mounts the root of the image at $image, and sets user and entrypoint. It comes after isolate.
+# shellcheck disable=SC2034,SC2154 # for the caller; run.sh exports them
+build_image() {
+  local buildah=(buildah --root "$work/storage" --runroot /run/storage --storage-driver vfs) container
+  image=$work/image
+  mkdir -p "$work/context/"{dist,packaging} "$image"
+  cp -r .dockerignore "$work/context"
+  cp -r packaging/container "$work/context/packaging"
+  cp "$dfs" "$csi" "$dist/LICENSES.txt" "$work/context/dist"
+  # On scratch, which needs no registry and has less than the usual base.
+  "${buildah[@]}" build --quiet --isolation chroot --build-arg BASE=scratch --build-arg TARGETARCH="${dfs##*-}" \
+    -f packaging/container/Dockerfile -t dfs-go "$work/context" >/dev/null
+  container=$("${buildah[@]}" from --pull-never dfs-go)
+  mount --bind "$("${buildah[@]}" mount "$container")" "$image"
+  read -r user entrypoint < <("${buildah[@]}" inspect --type image dfs-go | jq -r '.OCIv1.config | "\(.User) \(.Entrypoint[0])"')
+}

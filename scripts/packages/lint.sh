@@ -10,9 +10,13 @@ set -euo pipefail
 step "versions and SBOM"
 [[ $("$dfs" version --json | jq -r .version) == "$version" ]] || fail "the binary is not version $version"
 grep -q "newTag: $version\$" packaging/kubernetes/kustomization.yaml || fail "kustomization.yaml does not name version $version"
-grep -q "^appVersion: $version\$" packaging/helm/Chart.yaml || fail "Chart.yaml does not name version $version"
+for chart in packaging/{helm,csi/helm}/Chart.yaml; do
+  [[ $(grep -cxE "(version|appVersion): $version" "$chart") == 2 ]] || fail "$chart does not name version $version"
+done
 grep -q "^## .*$version" CHANGELOG.md || fail "CHANGELOG.md has no section for $version"
 sbom "$dfs" | jq -e 'any(.components[]; .purl | startswith("pkg:golang/github.com/hashicorp/raft@v"))' >/dev/null || fail "the SBOM does not list Raft"
+sbom "$csi" | jq -e '["google.golang.org/grpc", "github.com/dfs-go/dfs-go"] - [.components[].name] == []' >/dev/null || fail "the driver's SBOM lacks gRPC or DFS-Go"
+grep -q '^==== google.golang.org/grpc@' "$dist/LICENSES.txt" || fail "the licenses lack those of the driver"
 
 if can "the lint of scripts" shellcheck; then
   step shellcheck
@@ -40,4 +44,5 @@ fi
 if can "the lint of the Helm chart" helm; then
   step "helm lint"
   helm lint --quiet --strict packaging/helm
+  helm lint --quiet --strict packaging/csi/helm --set namenodes=https://host1:8000
 fi

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Tests the Debian package, the units, the image, the compose file, the Helm chart and the manifests.
+# Tests the Debian package, the units, the image, the compose file, the Helm charts and the manifests.
 #
-#   run.sh        of this tree; the binary is linked from Go's ordinary cache, which saves minutes
+#   run.sh        of this tree; the binaries are linked from Go's ordinary cache, which saves minutes
 #   run.sh DIR    of the release in DIR
 #
 # PARTS chooses among: lint servers systemd containers kubernetes. What needs root or a program that is
@@ -30,10 +30,11 @@ else
   [[ $("$GO" env CGO_ENABLED) == 0 ]] || flags+=' -linkmode external -extldflags -static'
   # The linker warns of names that a static glibc cannot look up; Go looks them up itself.
   said=$("$GO" build -ldflags "$flags" -o "$dist/dfs-linux-$arch" ./cmd/dfs 2>&1) || fail "$said"
-  licenses "$dist/dfs-linux-$arch" >"$dist/LICENSES.txt"
+  said=$("$GO" -C packaging/csi build -ldflags "$flags" -o "$dist/dfs-csi-linux-$arch" ./cmd/dfs-csi 2>&1) || fail "$said"
+  licenses "$dist"/dfs{,-csi}-linux-"$arch" >"$dist/LICENSES.txt"
   COMPRESSION=1 deb "$dist" "$arch" "$dist/dfs-linux-$arch"
 fi
-export dist version dfs=$dist/dfs-linux-$arch package=$dist/dfs-go_${version}_$arch.deb
+export dist version dfs=$dist/dfs-linux-$arch csi=$dist/dfs-csi-linux-$arch package=$dist/dfs-go_${version}_$arch.deb
 
 # Side by side, as they mostly wait. Each has a directory of its own.
 declare -A running=()

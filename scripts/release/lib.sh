@@ -8,14 +8,21 @@ SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC
 umask 022
 
+# dependencies BINARY prints each module of others that is linked into it, with its version and its directory.
+dependencies() {
+  local home=. modules
+  [[ ${1##*/} != dfs-csi-* ]] || home=packaging/csi
+  mapfile -t modules < <("$GO" version -m "$1" | awk '$1 == "dep" && $2 != "github.com/dfs-go/dfs-go" { print $2 }')
+  "$GO" -C "$home" list -m -f '{{.Path}}@{{.Version}} {{.Dir}}' "${modules[@]}"
+}
+
 # licenses BINARY... prints our license, and those of all that is linked into the binaries.
 licenses() {
-  local modules module dir file
+  local module dir file
   cat LICENSE
   printf '\n\n==== The Go standard library\n\n'
   cat "$("$GO" env GOROOT)/LICENSE"
-  mapfile -t modules < <("$GO" version -m "$@" | awk '$1 == "dep" { print $2 }' | sort -u)
-  "$GO" list -m -f '{{.Path}}@{{.Version}} {{.Dir}}' "${modules[@]}" | while read -r module dir; do
+  for file; do dependencies "$file"; done | sort -u | while read -r module dir; do
     printf '\n\n==== %s\n' "$module"
     find "$dir" -maxdepth 1 -type f \( -iname '*licen[sc]e*' ! -name '*.go' -o -iname 'copying*' -o -iname 'notice*' \) | sort | while read -r file; do
       echo

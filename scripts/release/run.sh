@@ -10,10 +10,12 @@ for tool in jq dpkg-deb; do
   command -v "$tool" >/dev/null || { echo "a release needs $tool: install it" >&2; exit 1; }
 done
 
-# build OS ARCH COMMAND FILE, whatever the environment of Go says.
+# build OS ARCH DIRECTORY FILE, whatever the environment of Go says.
 build() {
   CGO_ENABLED=0 GOOS=$1 GOARCH=$2 GOAMD64=v1 GOARM64=v8.0 GOFLAGS=-mod=readonly \
-    "$GO" build -trimpath -buildvcs=auto -ldflags '-s -w' -o "$4" "./cmd/$3"
+    "$GO" -C "$3" build -trimpath -buildvcs=auto -ldflags '-s -w' -o "$PWD/$4" .
+  sbom "$4" >"$4.cdx.json"
+  binaries+=("$4")
 }
 
 rm -rf dist
@@ -21,12 +23,13 @@ mkdir dist
 binaries=()
 for target; do
   echo "building for $target"
-  command=client # the daemons and the mount are for Linux
-  [[ $target != linux/* ]] || command=dfs
-  binary=dist/$command-${target/\//-}
-  build "${target%/*}" "${target#*/}" "$command" "$binary"
-  sbom "$binary" >"$binary.cdx.json"
-  binaries+=("$binary")
+  os=${target%/*} arch=${target#*/}
+  if [[ $os == linux ]]; then
+    build "$os" "$arch" cmd/dfs "dist/dfs-$os-$arch"
+    build "$os" "$arch" packaging/csi/cmd/dfs-csi "dist/dfs-csi-$os-$arch"
+  else # the daemons and the mount are for Linux
+    build "$os" "$arch" cmd/client "dist/client-$os-$arch"
+  fi
 done
 licenses "${binaries[@]}" >dist/LICENSES.txt
 

@@ -3,8 +3,11 @@ def component($type):
   "pkg:golang/\(.Path)@\(.Version | @uri)" as $purl
   | {type: $type, "bom-ref": $purl, name: .Path, version: .Version, purl: $purl};
 
+# The CSI driver takes the main module from the same tree.
+def dependency: if .Path == "github.com/dfs-go/dfs-go" then {Path, Version: "v\($version)"} else .Replace // . end;
+
 ({Path: .Main.Path, Version: "v\($version)"} | component("application")) as $program
-| [({Path: "stdlib", Version: (.GoVersion | ltrimstr("go"))}, (.Deps[] | .Replace // .)) | component("library")] as $libraries
+| [({Path: "stdlib", Version: (.GoVersion | ltrimstr("go"))}, (.Deps[] | dependency)) | component("library")] as $libraries
 | {
     bomFormat: "CycloneDX", specVersion: "1.6", version: 1,
     metadata: {
