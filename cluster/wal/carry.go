@@ -56,9 +56,7 @@ func (l *Log) tidy() error {
 func (l *Log) carry() error {
 	l.carrying.Lock()
 	defer l.carrying.Unlock()
-	l.mu.RLock()
-	batch := slices.Clip(l.pending)
-	l.mu.RUnlock()
+	batch := l.durablePending()
 	if len(batch) == 0 {
 		return nil
 	}
@@ -103,11 +101,7 @@ func (l *Log) settle(limit uint64) error {
 // may be used without a journal then. Only the first call of Close or Stop does
 // anything.
 func (l *Log) Close() error {
-	return l.end(func() error {
-		l.changes.Lock()
-		defer l.changes.Unlock()
-		return l.settle(math.MaxUint64)
-	})
+	return l.end(func() error { return l.settle(math.MaxUint64) })
 }
 
 // Stop closes the journal as it is, after a failure. What it holds is carried when
@@ -118,6 +112,8 @@ func (l *Log) end(finish func() error) error {
 	l.closing.Do(func() {
 		close(l.stop)
 		<-l.ended
+		l.changes.Lock() // a background sync may still use the file
+		defer l.changes.Unlock()
 		l.closed = errors.Join(finish(), l.file.storage.Close())
 	})
 	return l.closed

@@ -7,6 +7,8 @@
 //   - An entry is in the journal or in the store behind, mostly in both. It is
 //     durable in one of them before StoreLogs returns, and readable from memory
 //     until it is in the store behind.
+//   - StartLogs returns before the fdatasync, which goes on in the background. Until
+//     that has ended, no other change begins and its entries are not carried.
 //   - The journal holds appends only, each entry after the one before it. All
 //     else (deleting, storing what does not follow the last entry) is done by the
 //     store behind, after everything was carried there and the journal was
@@ -45,11 +47,11 @@
 //
 // # Lock order
 //
-//	Log.changes   one change at a time; held while the journal is written
+//	Log.changes   one change at a time; held while the journal is written and synced
 //	Log.carrying  one transaction of the store behind at a time
 //	Log.mu        the pending entries; never held while writing
 //
 // Files: record.go (the format), scan.go (reading a journal that may be torn or
-// damaged), file.go (writing it), log.go (the raft.LogStore), carry.go (the
-// mover), open.go (what the last process left).
+// damaged), file.go (writing it), log.go (the raft.LogStore), background.go
+// (StartLogs), carry.go (the mover), open.go (what the last process left).
 package wal

@@ -49,6 +49,14 @@ func (f *file) capacity() int64 { return f.head.size - recordsFrom - recordHead 
 
 // append makes a record of entries, for which there must be room, durable.
 func (f *file) append(entries []*raft.Log) error {
+	if err := f.writeRecord(entries); err != nil {
+		return err
+	}
+	return f.syncRecord()
+}
+
+// writeRecord is the first half of append. After it nothing but syncRecord may follow.
+func (f *file) writeRecord(entries []*raft.Log) error {
 	record := f.head.appendRecord(f.buffer[:0], f.end, entries)
 	end := f.end + int64(len(record))
 	b := record
@@ -63,11 +71,16 @@ func (f *file) append(entries []*raft.Log) error {
 	if err := f.write(b, f.end); err != nil {
 		return err
 	}
+	f.written = max(f.written, f.end+int64(len(b)))
+	f.end = end
+	return nil
+}
+
+// syncRecord is the second half of append. A failure of it is final.
+func (f *file) syncRecord() error {
 	if err := f.sync(); err != nil {
 		return err
 	}
-	f.written = max(f.written, f.end+int64(len(b)))
-	f.end = end
 	return f.mark()
 }
 

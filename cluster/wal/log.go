@@ -15,14 +15,15 @@ type Log struct {
 	settings settings
 
 	// Locks are taken in this order.
-	changes  sync.Mutex // one change at a time, for as long as it takes
+	changes  sync.Mutex // one change at a time, for as long as it takes, a background sync included
 	file     *file      // under changes
 	carrying sync.Mutex // one transaction at a time
 	failed   error      // of base, for good; under carrying
 	mu       sync.RWMutex
-	pending  []*raft.Log // in the journal, one after the other, and not yet in base
-	bytes    int64       // of pending
-	last     uint64      // entry; 0 in an empty log
+	pending  []*raft.Log  // in the journal, one after the other, and not yet in base
+	bytes    int64        // of pending
+	last     uint64       // entry; 0 in an empty log
+	unsynced *pendingSync // of the last entries of pending; nil when all are durable
 
 	wake, hurry chan struct{} // one token each: something is pending; much is
 	stop, ended chan struct{} // of the mover
@@ -77,30 +78,46 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	}
 	l.changes.Lock()
 	defer l.changes.Unlock()
-	length := payload(entries)
-	size := sizeOf(length)
-	if !l.follow(entries) || size > l.file.capacity() {
+	if !l.fitJournal(entries) {
 		return l.storeBehind(entries)
 	}
-	if l.file.used()+size > l.file.capacity() {
-		if err := l.settle(l.last); err != nil {
-			return err
-		}
+	if err := l.makeRoom(entries); err != nil {
+		return err
 	}
 	if err := l.file.append(entries); err != nil {
 		return err
 	}
+	l.publish(entries, nil)
+	return nil
+}
+
+// fitJournal tells whether an empty journal could take entries.
+func (l *Log) fitJournal(entries []*raft.Log) bool {
+	return l.follow(entries) && sizeOf(payload(entries)) <= l.file.capacity()
+}
+
+// makeRoom empties the journal if it is too full for entries.
+func (l *Log) makeRoom(entries []*raft.Log) error {
+	if l.file.used()+sizeOf(payload(entries)) <= l.file.capacity() {
+		return nil
+	}
+	return l.settle(l.last)
+}
+
+// publish makes entries that are in the journal readable. unsynced is nil if they
+// are durable.
+func (l *Log) publish(entries []*raft.Log, unsynced *pendingSync) {
 	l.mu.Lock()
 	l.pending = append(l.pending, entries...)
-	l.bytes += length
+	l.bytes += payload(entries)
 	l.last = entries[len(entries)-1].Index
+	l.unsynced = unsynced
 	much := l.bytes >= l.settings.gathered
 	l.mu.Unlock()
 	signal(l.wake)
 	if much {
 		signal(l.hurry)
 	}
-	return nil
 }
 
 // follow tells whether entries go on where the log ends. An empty log begins

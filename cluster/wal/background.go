@@ -1,0 +1,95 @@
+package wal
+
+import (
+	"context"
+
+	"github.com/hashicorp/raft"
+)
+
+// pendingSync is the fdatasync of the journal's last record, which runs in the
+// background or has failed. There is at most one.
+type pendingSync struct {
+	first uint64        // index of the record's first entry
+	count int           // of its entries
+	done  chan struct{} // closed at its end, after the Guard has reported a failure
+	err   error         // set before done is closed
+}
+
+// StartLogs is StoreLogs, but may return before the entries are durable: they can be
+// read then, and a power cut can still take them. AwaitDurable tells when that is over.
+// Every other change of the log waits for it.
+func (l *Log) StartLogs(entries []*raft.Log) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	l.changes.Lock()
+	pending, err := l.writeLogs(entries)
+	if pending == nil {
+		l.changes.Unlock()
+		return err
+	}
+	go func() {
+		defer l.changes.Unlock()
+		l.finishSync(pending)
+	}()
+	return nil
+}
+
+// writeLogs returns the sync that entries still need, or nil. The caller holds changes.
+func (l *Log) writeLogs(entries []*raft.Log) (*pendingSync, error) {
+	if !l.fitJournal(entries) {
+		return nil, l.storeBehind(entries)
+	}
+	if err := l.makeRoom(entries); err != nil {
+		return nil, err
+	}
+	if err := l.file.writeRecord(entries); err != nil {
+		return nil, err
+	}
+	pending := &pendingSync{first: entries[0].Index, count: len(entries), done: make(chan struct{})}
+	l.publish(entries, pending)
+	return pending, nil
+}
+
+// finishSync carries out a pending sync. One that fails stays pending for ever, so
+// that its entries never count as durable. The caller holds changes.
+func (l *Log) finishSync(pending *pendingSync) {
+	defer close(pending.done)
+	pending.err = l.guard("log entries", l.file.syncRecord)
+	if pending.err != nil {
+		_ = l.file.giveUp(pending.err) // also if the guard refused: no record may follow this one
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unsynced = nil
+}
+
+// AwaitDurable returns nil once the entries up to index, as far as the log has them
+// now, are durable. It returns an error if they never will be, or when ctx ends.
+func (l *Log) AwaitDurable(ctx context.Context, index uint64) error {
+	l.mu.RLock()
+	pending := l.unsynced
+	l.mu.RUnlock()
+	if pending == nil || index < pending.first {
+		return nil
+	}
+	select {
+	case <-pending.done:
+		return pending.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// durablePending returns the pending entries that are durable in the journal. Only
+// these may be carried: Open refuses a store that reaches further than its journal.
+func (l *Log) durablePending() []*raft.Log {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	count := len(l.pending)
+	if l.unsynced != nil {
+		count -= l.unsynced.count
+	}
+	return l.pending[:count:count]
+}
