@@ -69,6 +69,8 @@
 //   - Encryption of the connections between members: raftport/socket.go, through
 //     which all of them pass before their first byte.
 //   - Compression of snapshots: raftdir/snapshots.go, through which all their bytes pass.
+//   - When a leader may replicate before its fsync: maySyncLater in raftdir/store.go. What
+//     makes that safe is accept in raftport/transport.go.
 //   - How fast a new leader is elected: Timing in config.go, with its defaults.
 //   - What a NameNode says of itself to others: member.Info, wire/preamble.go, and
 //     introduction in view.go.

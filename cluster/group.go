@@ -106,7 +106,7 @@ func (g *Group) dirConfig() raftdir.Config {
 	return raftdir.Config{
 		Path: g.cfg.Dir, Timeout: g.cfg.DiskTimeout, Report: g.fatal, Leads: g.leads,
 		Check: g.cfg.Check, Moved: g.cfg.Moved, Verify: g.cfg.VerifySnapshot, Foresee: g.cfg.Foresee, Free: g.cfg.freeBytes,
-		Synced: g.cfg.Synced, KeepLog: g.cfg.keepLog,
+		Synced: g.cfg.Synced, KeepLog: g.cfg.keepLog, Replicates: g.replicates,
 		Logger: quiet(g.cfg.Logger.Named("snapshots"), g.cfg.closing),
 	}
 }

@@ -23,6 +23,10 @@ func (s *raftState) leads() bool {
 	return r != nil && r.State() == raft.Leader
 }
 
+// replicates tells whether raft leads and needs the response of another voter to commit.
+// Raft's main loop gets an exact answer, because only it changes role and configuration.
+func (s *raftState) replicates() bool { return s.leads() && len(s.otherVoters("")) > 0 }
+
 // servers is the latest configuration, nil before raft runs.
 func (s *raftState) servers() []raft.Server {
 	r := s.running.Load()

@@ -22,7 +22,7 @@ import (
 // from files that no name leads to any more is lost with the next start.
 const watchInterval = time.Second
 
-// Config is what Open needs. Free, Leads, Moved and Synced may be left out.
+// Config is what Open needs. Free, Leads, Moved, Replicates and Synced may be left out.
 type Config struct {
 	Path    string
 	Timeout time.Duration // a write that takes longer is reported
@@ -39,6 +39,11 @@ type Config struct {
 
 	// KeepLog keeps the entries since the older of the two snapshots, whatever raft asks.
 	KeepLog bool
+
+	// Replicates tells whether this member leads and needs another voter's response to
+	// commit. Then Store.StoreLogs returns before its fsync, and the caller must keep
+	// responses from raft until Store.AwaitDurable returns.
+	Replicates func() bool
 }
 
 // Dir is the directory of a member that runs.
@@ -68,7 +73,7 @@ func Open(c Config) (*Dir, error) {
 	if c.Free != nil {
 		store.room.free = c.Free
 	}
-	store.leads = c.Leads
+	store.leads, store.replicates = c.Leads, c.Replicates
 	d := &Dir{Store: store, path: c.Path, check: c.Check}
 	d.Incoming = NewIncoming(c.Path)
 	d.Incoming.free, d.Incoming.full, d.Incoming.verify = store.room.free, store.room.full.Load, c.Verify

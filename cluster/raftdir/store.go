@@ -1,6 +1,7 @@
 package raftdir
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +53,9 @@ type Store struct {
 	leads   func() bool // nil: not yet
 	votes   *votes
 	stats   stats
+
+	replicates func() bool // see Config.Replicates; nil: never
+	reporting  sync.Once
 }
 
 // OpenStore opens the store in dir and makes it when there is none. report is
@@ -237,11 +242,12 @@ func (s *Store) Close() error {
 	return errors.Join(unsettled, err, s.bolt.Close())
 }
 
-// fail reports err once and stops all writing.
+// fail stops all writing and reports err, unless it is not the first. Either way it
+// returns only after the report, which cuts this member off: raft goes on after some
+// failures as if there were none.
 func (s *Store) fail(err error) error {
-	if !s.broken.Swap(true) {
-		s.report(err)
-	}
+	s.broken.Store(true)
+	s.reporting.Do(func() { s.report(err) })
 	return err
 }
 
@@ -328,7 +334,24 @@ func (s *Store) storeLogs(entries []*raft.Log) error {
 	for i, entry := range entries {
 		sealed[i] = seal(entry)
 	}
-	return s.attempt("log entries", func() error { return s.log.StoreLogs(sealed) })
+	store := s.log.StoreLogs
+	if s.maySyncLater(entries) {
+		store = s.log.StartLogs
+	}
+	return s.attempt("log entries", func() error { return store(sealed) })
+}
+
+// maySyncLater tells whether raft may go on before entries are durable. Raft counts them
+// as stored here at once, so their commit must depend on a response that waits for
+// AwaitDurable. A new configuration may leave this member as the only voter.
+func (s *Store) maySyncLater(entries []*raft.Log) bool {
+	return s.replicates != nil && s.replicates() && !slices.ContainsFunc(entries, isConfiguration)
+}
+
+// AwaitDurable returns nil once the entries up to index, as far as the log has them now,
+// are durable. It returns an error if they never will be, or when ctx ends.
+func (s *Store) AwaitDurable(ctx context.Context, index uint64) error {
+	return s.log.AwaitDurable(ctx, index)
 }
 
 // DeleteRange is part of raft.LogStore. Appends wait while entries are deleted, so a

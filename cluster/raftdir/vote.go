@@ -1,7 +1,9 @@
 package raftdir
 
 import (
+	"context"
 	"errors"
+	"math"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -201,13 +203,22 @@ func (s *Store) SetUint64(key []byte, value uint64) error {
 	case string(keyVoteTerm):
 		s.votes.setVoteTerm(value)
 	case string(keyCurrentTerm):
-		if err := s.votes.setTerm(value); err != nil {
+		if err := s.enterTerm(value); err != nil {
 			_ = s.fail(err) // reported
 		}
 	default:
 		return s.write("a key", func() error { return s.bolt.SetUint64(key, value) })
 	}
 	return nil
+}
+
+// enterTerm first waits for the entries that this member appended as leader. The next
+// leader may send the same ones, and raft acknowledges those without storing them again.
+func (s *Store) enterTerm(term uint64) error {
+	if err := s.AwaitDurable(context.Background(), math.MaxUint64); err != nil { // the watchdog bounds it
+		return err
+	}
+	return s.votes.setTerm(term)
 }
 
 // Get is part of raft.StableStore.

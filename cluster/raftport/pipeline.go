@@ -1,11 +1,10 @@
 package raftport
 
 import (
+	"context"
 	"sync"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // AppendEntriesPipeline is part of raft.Transport.
@@ -15,9 +14,11 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		return nil, err
 	}
 	changes := t.changes(id) // the connection is with whoever has the seat now, or closed
+	ctx, cancel := context.WithCancel(t.receiver.ctx)
 	p := newPipeline(inner, func(args *raft.AppendEntriesRequest) error {
-		return t.seats.Remember(dfs.NodeID(id), changes, appended(args))
+		return t.accept(ctx, id, changes, args)
 	})
+	p.cancel = cancel
 	p.believes = func(term uint64) error { return t.terms.check(term, nil) }
 	t.addLine(p, line{id, changes})
 	p.closed = func() { t.removeLine(p) }
@@ -32,6 +33,7 @@ type pipeline struct {
 	raft.AppendPipeline
 	note     func(*raft.AppendEntriesRequest) error // told what was acknowledged; an error when that does not count
 	believes func(term uint64) error                // nil for all terms
+	cancel   func()                                 // makes note return, if it waits
 	answers  chan raft.AppendFuture
 	ended    chan struct{} // closed by Close
 	closed   func()        // told of Close; nil for nobody
@@ -40,7 +42,7 @@ type pipeline struct {
 }
 
 func newPipeline(inner raft.AppendPipeline, note func(*raft.AppendEntriesRequest) error) *pipeline {
-	p := &pipeline{AppendPipeline: inner, note: note, answers: make(chan raft.AppendFuture), ended: make(chan struct{})}
+	p := &pipeline{AppendPipeline: inner, note: note, cancel: func() {}, answers: make(chan raft.AppendFuture), ended: make(chan struct{})}
 	return p
 }
 
@@ -62,7 +64,8 @@ func (p *pipeline) passOn() {
 		select {
 		case answer := <-p.AppendPipeline.Consumer():
 			request, response := answer.Request(), answer.Response()
-			good := answer.Error() == nil && response.Success && response.Term <= request.Term
+			// Raft does not look at answer.Error: it believes a response that broke off, too.
+			good := response.Success && response.Term <= request.Term
 			if p.believes != nil && p.believes(response.Term) != nil || good && p.note(request) != nil {
 				_ = p.AppendPipeline.Close() // raft notices when it sends the next one
 				return
@@ -88,6 +91,7 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 // Close is part of raft.AppendPipeline.
 func (p *pipeline) Close() error {
 	p.once.Do(func() { close(p.ended) })
+	p.cancel()
 	err := p.AppendPipeline.Close()
 	p.relay.Wait()
 	if p.closed != nil {

@@ -2,6 +2,7 @@ package raftport
 
 import (
 	"errors"
+	"io"
 	"sync"
 	"testing"
 	"time"
@@ -33,9 +34,10 @@ func countAll(*raft.AppendEntriesRequest) error { return nil }
 type appendAnswer struct {
 	request  raft.AppendEntriesRequest
 	response raft.AppendEntriesResponse
+	err      error
 }
 
-func (a *appendAnswer) Error() error { return nil }
+func (a *appendAnswer) Error() error { return a.err }
 
 func (a *appendAnswer) Start() time.Time { return time.Time{} }
 
@@ -57,7 +59,7 @@ func TestPipelineLetsGoOfTheSender(t *testing.T) {
 			sent <- err
 		}()
 		for _, response := range []raft.AppendEntriesResponse{{Term: 2, Success: true}, last} {
-			inner.consumer <- &appendAnswer{raft.AppendEntriesRequest{Term: 2}, response}
+			inner.consumer <- &appendAnswer{request: raft.AppendEntriesRequest{Term: 2}, response: response}
 			if got := <-p.Consumer(); got.Response().Term != response.Term {
 				t.Errorf("%s: another answer was passed on", name)
 			}
@@ -85,5 +87,18 @@ func TestPipelineClosedWithAnswersLeft(t *testing.T) {
 	}
 	if err := p.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestPipelineChecksAResponseThatBrokeOff: raft would count it if Success was read.
+func TestPipelineChecksAResponseThatBrokeOff(t *testing.T) {
+	inner := &stuckPipeline{consumer: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := newPipeline(inner, func(*raft.AppendEntriesRequest) error { return errors.New("not durable") }).begin()
+	defer p.Close()
+	inner.consumer <- &appendAnswer{response: raft.AppendEntriesResponse{Success: true}, err: io.ErrUnexpectedEOF}
+	select {
+	case <-p.Consumer():
+		t.Error("raft saw a success that was not checked")
+	case <-inner.closed:
 	}
 }

@@ -1,6 +1,7 @@
 package raftport
 
 import (
+	"context"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -19,7 +20,7 @@ const (
 	rpcTimeout           = 10 * time.Second
 )
 
-// Transport is raft's own, with seven changes. One is in pipeline.go.
+// Transport is raft's own, with eight changes. One is in pipeline.go.
 //
 // The accepting side is another. See receiver.
 //
@@ -40,6 +41,9 @@ const (
 //
 // It remembers what each peer has acknowledged and voted for, and does not count
 // the answer of a process in whose place there is another one by now. See seats.
+//
+// Raft sees no acknowledgement of an entry before that is durable on this node. See
+// accept.
 type Transport struct {
 	*raft.NetworkTransport
 	seats    *seat.Table
@@ -104,11 +108,27 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if err != nil || !resp.Success || resp.Term > args.Term {
 		return err
 	}
-	if err := t.seats.Remember(dfs.NodeID(id), changes, appended(args)); err != nil {
+	if err := t.accept(t.receiver.ctx, id, changes, args); err != nil {
 		return err
 	}
 	t.acknowledge(id, ack{term: args.Term, sent: sent})
 	return nil
+}
+
+// accept returns nil when raft may see that a follower has carried out args.
+//
+// A leader syncs its log while it replicates, and raft counts its copy from the start. But
+// each commit needs a follower's response, too: held back here, it keeps "committed"
+// meaning durable on a majority and on the leader. A heartbeat names no entry, and passes.
+// A snapshot holds only what is committed.
+func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64, args *raft.AppendEntriesRequest) error {
+	acked := appended(args)
+	if await := t.receiver.view.AwaitDurable; await != nil {
+		if err := await(ctx, acked.Index); err != nil {
+			return err
+		}
+	}
+	return t.seats.Remember(dfs.NodeID(id), changes, acked)
 }
 
 // InstallSnapshot is part of raft.Transport.

@@ -1,6 +1,7 @@
 package raftport
 
 import (
+	"context"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -24,6 +25,10 @@ type View struct {
 	EntryTerm  func(index uint64) (term uint64, ok bool) // of an entry of the log
 	Known      func(id dfs.NodeID) (member.Known, bool)  // what the replicated state says of a member
 	CheckEntry func(data []byte) error                   // whether the state machine can read a command
+
+	// AwaitDurable alone may wait: until the entries up to index are durable on this node.
+	// It is nil for a log that stores synchronously.
+	AwaitDurable func(ctx context.Context, index uint64) error
 }
 
 // noView is that of a node that knows nothing.
