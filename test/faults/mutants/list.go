@@ -23,6 +23,7 @@ type Mutant struct {
 func All() []Mutant {
 	return slices.Concat(
 		ofDurability(),
+		ofLeaderSync(),
 		ofNameNodes(),
 		ofDeletion(),
 		ofIdentity(),
