@@ -33,6 +33,7 @@ func (fs *fileSystem) background() {
 	})
 	fs.every(func(int) {
 		fs.retries.expire(retryTime)
+		fs.prefetcher.expire()
 		fs.pinReaders()
 		fs.releaseOrphans()
 		fs.session.unpinIdle(fs.ctx)

@@ -41,6 +41,7 @@ type Config struct {
 	maxNodes   int           // 0 means defaultMaxNodes
 	byPath     bool          // act as below level 6 at any level
 	counted    *atomic.Int64 // unless nil, gets the number of nodes in each round
+	prefetched *atomic.Int64 // unless nil, counts the reads of prefetched files
 }
 
 // DefaultSpoolSize is in bytes.

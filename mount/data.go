@@ -82,6 +82,9 @@ func (fs *fileSystem) read(h *handle, l *loan, offset int64, size int) error {
 		return err
 	}
 	fs.nodes.caching(h.node) // also a direct handle can be mapped
+	if l.data = fs.readPrefetched(h.file, offset, size); l.data != nil {
+		return nil
+	}
 	draft := h.draft
 	err := fs.edited(h.file, noEdit, l.fill(offset, size))
 	if h.draft != draft { // appends that had to be committed first were dropped; that is their writer's error

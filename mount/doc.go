@@ -20,6 +20,7 @@
 //   - quotas (quota.go): how much fits into directories
 //   - registry (registry.go): open files and listings by their handles
 //   - offsetCache (offsets.go): which name each offset of a directory stands for
+//   - prefetcher (prefetch.go): small files that a program is about to read
 //   - orphans (orphans.go): deleted files that can still be opened
 //   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
 //

@@ -23,3 +23,6 @@ func (c *Config) SetMaxNodes(count int) func() int {
 
 // SetByPath has the mount act as it does below level 6.
 func (c *Config) SetByPath(byPath bool) { c.byPath = byPath }
+
+// CountPrefetched has the mount count the reads that it answers with a prefetched file.
+func (c *Config) CountPrefetched(reads *atomic.Int64) { c.prefetched = reads }

@@ -41,6 +41,8 @@ type fileSystem struct {
 	mounted      mounted
 	mapsUncached bool // the kernel can map a file whose reads it does not cache
 
+	prefetcher *prefetcher
+
 	cluster  namespace
 	nodes    *nodeTable
 	session  *session
@@ -77,6 +79,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		log:           config.Logger,
 		owner:         fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
 		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, maxStreams),
+		prefetcher:    newPrefetcher(),
 	}
 	root, err := c.Inodes().Stat(ctx, client.Ref{Name: entry.Path})
 	if config.byPath {

@@ -164,6 +164,7 @@ func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
 		if page.Dir.IsDir() {
 			fs.nodes.refresh(l.dir, page.Dir, asked)
 		}
+		fs.prefetcher.listed(l.dir, page.Inodes)
 		for _, info := range page.Inodes {
 			l.count++
 			offset := l.offsets.of(info.Name, l.count)

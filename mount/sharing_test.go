@@ -25,6 +25,7 @@ func TestTwoMounts(t *testing.T) {
 	b.run("hot", hotFile)
 	b.run("create-against-rename", createAgainstRename)
 	b.run("long-reader", longReader)
+	b.run("prefetch", prefetching)
 }
 
 // TestBelowLevel6 is the mount of a cluster whose upgrade is not finalized.
