@@ -61,12 +61,17 @@ func (c *AddKey) apply(tx *transaction) (Result, error) {
 	if err := tx.keys.Add(key); err != nil {
 		return Result{}, err
 	}
-	for _, g := range c.Grants {
+	tx.makeWritable(c.Grants)
+	return Result{}, nil
+}
+
+// makeWritable makes the directories in which a new key may write.
+func (tx *transaction) makeWritable(grants []dfs.Grant) {
+	for _, g := range grants {
 		if g.Right != dfs.RightRead {
 			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(tx) // where a file stands, the grant is for that
 		}
 	}
-	return Result{}, nil
 }
 
 // RenewKey gives a key a new secret. The earlier one is worthless from then on.
@@ -124,6 +129,23 @@ func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	defer tx.endLeasesOfRemovedKeys()
 	defer tx.disownBuckets()
 	return Result{}, tx.keys.Remove(c.ID)
+}
+
+// DisableKey suspends a key, or ends its suspension.
+type DisableKey struct {
+	ID       dfs.KeyID
+	Disabled bool
+}
+
+func (c *DisableKey) code(x *codec.Coder) {
+	x.KeyID(&c.ID)
+	x.Bool(&c.Disabled)
+}
+
+func (c *DisableKey) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
+
+func (c *DisableKey) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.keys.Disable(c.ID, c.Disabled)
 }
 
 // ChangeGrants takes grants from a key, and then gives it others.

@@ -233,6 +233,13 @@ type RestoreKey struct {
 	Policy  string
 	Buckets dfs.Path // the directory of those that the policy names
 	Forms   []access.KeyForm
+	Status  *KeyStatus // nil for an ordinary key that is enabled
+}
+
+// KeyStatus is what a restored key has from IdentityLevel on.
+type KeyStatus struct {
+	Disabled bool
+	User     *dfs.FederatedUser
 }
 
 func (c *RestoreKey) code(x *codec.Coder) {
@@ -244,6 +251,10 @@ func (c *RestoreKey) code(x *codec.Coder) {
 		x.Fingerprint(&form.CA)
 		x.Uint(&form.Generation)
 	})
+	codec.Tail(x, IdentityLevel, &c.Status, func(x *codec.Coder, s *KeyStatus) {
+		x.Bool(&s.Disabled)
+		codec.Optional(x, &s.User, codeUser)
+	})
 }
 
 func (*RestoreKey) grows() bool { return true }
@@ -254,5 +265,8 @@ func (c *RestoreKey) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	key := access.Key{ID: c.Key.ID, Generation: tx.applied, Secret: c.Key.Secret, Maker: dfs.KeyID(c.Maker), Root: c.Key.Root, Grants: c.Key.Grants, Forms: c.Forms}
+	if c.Status != nil {
+		key.Disabled, key.User = c.Status.Disabled, c.Status.User
+	}
 	return Result{}, tx.keys.Restore(key, policy)
 }

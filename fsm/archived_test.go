@@ -21,7 +21,7 @@ func archiveCommands(t testing.TB) []Command {
 	return []Command{
 		&RestoreVersion{a, "ü//k", dfs.ArchivedVersion{Serial: 9, Null: true, Since: 5, Lock: lock}, path(t, "/s3/b/.multipart/x"), "private", true},
 		&RestoreSettings{a, "private", 7, bucket, true},
-		&RestoreKey{key, "maker", "{}", a, []access.KeyForm{{CA: ca, Generation: 3}}},
+		&RestoreKey{key, "maker", "{}", a, []access.KeyForm{{CA: ca, Generation: 3}}, nil},
 		&ReportOutcome{a, "s3://b/ü", "it failed", 4},
 	}
 }

@@ -127,6 +127,16 @@ var kinds = [...]kind{
 	121: of[TrashExpendable](8),
 	126: of[EncryptTraffic](8),
 
+	127: of[SetProvider](IdentityLevel),
+	128: of[RemoveProvider](IdentityLevel),
+	129: of[ChangeRule](IdentityLevel),
+	130: of[ResealProvider](IdentityLevel),
+	131: of[LogIn](IdentityLevel),
+	132: of[AssumeRole](IdentityLevel),
+	133: of[EndTemporary](IdentityLevel),
+	134: of[ExpireTemporary](IdentityLevel),
+	135: of[DisableKey](IdentityLevel),
+
 	140: of[OpenExclusiveSession](SessionLevel),
 }
 

@@ -100,6 +100,20 @@ func everyCommand(t testing.TB) []Command {
 		&ReportOffsite{path(t, "/a"), "s3://b/ü", 3600, "p", 1 << 40, true},
 		&TrashExpendable{Path: path(t, "/a")}, &TrashExpendable{path(t, "/a"), path(t, "/b"), dfs.Condition{Version: 7}},
 		&EncryptTraffic{},
+		&SetProvider{Settings: dfs.ProviderSettings{
+			Name: "corp", Issuer: "https://id.example", ClientID: "dfs", Audience: "a", CA: "ca", JWKS: "{}", Scopes: []string{"groups"}, NameClaim: "n", GroupsClaim: "g", MaxTTLSeconds: 60,
+		}, ClientSecret: access.Sealed{Text: "sealed", By: "f"}},
+		&RemoveProvider{Name: "corp"},
+		&ChangeRule{Provider: "corp", Rule: access.Rule{Group: "g", Subject: "s", Grants: []dfs.Grant{{Right: dfs.RightRead, Path: dfs.Root}}}, Revoke: true},
+		&ResealProvider{Name: "corp", Old: "old", New: access.Sealed{Text: "sealed", By: "f"}},
+		&LogIn{
+			Provider: "corp", Generation: 7, Claims: access.Claims{Subject: "1", Name: "alice", Groups: []string{"g"}}, Key: "corp.alice",
+			Secret: access.Sealed{Text: "sealed", By: "f"}, Lost: true, Credential: NewTemporary{ID: 9, Expires: 1000}, Login: true,
+		},
+		&AssumeRole{NewTemporary{ID: 1 << 63, Expires: 1000, Name: "job", Policy: "{}", Buckets: dfs.Root}},
+		&EndTemporary{ID: 9},
+		&ExpireTemporary{IDs: []dfs.TemporaryID{9, 1 << 63}},
+		&DisableKey{ID: "alice", Disabled: true},
 		&OpenExclusiveSession{path(t, "/a"), "host:/mnt", 30},
 		&RenameWithTrash{path(t, "/a"), path(t, "/ü b"), dfs.Placing{If: dfs.Condition{Version: 7, Tokens: []uint64{1}}, ReplaceAll: true}},
 	}, slices.Concat(editCommands(t), storageCommands(t), mountCommands(t), namespaceCommands(t), anchoredCommands(t), accessCommands(t), archiveCommands(t))...)

@@ -70,6 +70,8 @@ func TestNoCommandDestroysALockedVersion(t *testing.T) {
 			command = d.object(before)
 		} else if before.level >= archiveLevel && d.chance(20) {
 			command = d.restoreOrSync(before, bucket)
+		} else if before.level >= IdentityLevel && d.chance(10) {
+			command = d.identity(before)
 		}
 		d.now = d.now.Add(time.Duration(d.rng.IntN(2000)) * time.Millisecond)
 		stamp, asked := d.now, Asked{}

@@ -97,6 +97,9 @@ func (d *driver) command() Command {
 	if s.level >= ObjectsLevel && d.chance(10) {
 		return d.object(s)
 	}
+	if s.level >= IdentityLevel && d.chance(30) {
+		return d.identity(s)
+	}
 	switch d.rng.IntN(29) {
 	case 27, 28:
 		return d.access(s)

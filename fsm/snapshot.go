@@ -119,6 +119,10 @@ func (s snapshotCodec) codeNodes(x *document.Coder) {
 		s.buckets.Code(x)
 		s.outbox.Code(x)
 	}
+	if s.level >= IdentityLevel {
+		s.keys.CodeProviders(x)
+		s.keys.CodeTemporary(x)
+	}
 	s.store.CodeReplicas(x, s.now())
 }
 

@@ -84,6 +84,7 @@ func (s *Status) Judge() {
 		j.repair()
 		j.belowPolicy()
 		j.webhooks()
+		j.providers()
 		j.clocks()
 		j.backups()
 		j.backupLoss()

@@ -43,6 +43,7 @@ type Status struct {
 	Chunks    Chunks     `json:"chunks"`
 	Queues    []Queue    `json:"queues"`
 	Webhooks  []Webhook  `json:"webhooks,omitempty"`
+	Providers []Provider `json:"providers,omitempty"` // known to the leader only
 	NameNodes []NameNode `json:"namenodes"`
 	DataNodes []DataNode `json:"datanodes"`
 	Offsite   []Offsite  `json:"offsite,omitempty"`

@@ -78,6 +78,8 @@ type Config struct {
 	AuditSize      int64         // bytes at which it is rotated; default 64 MiB
 
 	CertFile, KeyFile string // PEM, for those who ask for a name in it (SNI); "" for none
+	// DashboardURL is where browsers reach the dashboard. Identity providers send them back there.
+	DashboardURL string
 	// TrustedProxies are the networks whose X-Forwarded-For, -Proto and -Host count.
 	TrustedProxies []netip.Prefix
 
@@ -189,6 +191,11 @@ func (c *Config) validate() error {
 	if c.Advertise != "" {
 		url, err := dfs.ParseBaseURL(c.Advertise)
 		c.Advertise = url
+		faults = append(faults, err)
+	}
+	if c.DashboardURL != "" {
+		url, err := dfs.ParseDashboardURL(c.DashboardURL)
+		c.DashboardURL = url
 		faults = append(faults, err)
 	}
 	c.Join = slices.Clone(c.Join)

@@ -182,6 +182,7 @@ func (n *NameNode) openHandlers() {
 		Guard: n.guard, State: n.proposals, Peers: n.peers, Members: n.memberTargets, Leads: n.leads, WaitApplied: n.waitApplied,
 		LeaderTerm: func() uint64 { return n.group.LeaderTerm() }, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
 		IsServer: n.config.Server, Epoch: n.config.Epoch, Logger: n.logger,
+		DashboardURL: n.config.DashboardURL, AllowLinkLocal: n.config.AllowLinkLocal,
 	})
 	n.webhooks = webhooks.New(webhooks.Config{State: n.proposals, Keyring: n.guard.Keyring, Leads: n.leads, AllowLinkLocal: n.config.AllowLinkLocal, Logger: n.logger})
 	n.namespace = namespace.New(namespace.Config{

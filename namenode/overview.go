@@ -15,7 +15,8 @@ func (n *NameNode) newOverview() *overview.Overview {
 		Open:  func() bool { return n.guard.Party().Mode.IsOpen() },
 		Load:  func() ([]byte, error) { return n.meta.History(overview.MaxHistoryBytes) },
 		Store: n.meta.SetHistory, StateBytes: n.config.StateBytes,
-		Rotating: func() bool { return len(n.guard.Keyring().Issuer.Secrets) > 1 },
+		Rotating:  func() bool { return len(n.guard.Keyring().Issuer.Secrets) > 1 },
+		Providers: n.security.ProviderHealth,
 		Leading: func() *overview.Leadership {
 			if l := n.lead.Load(); l != nil {
 				return &overview.Leadership{Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term}

@@ -33,6 +33,9 @@ func (s Site) Members() []string {
 	return urls
 }
 
+// DashboardURL is Config.DashboardURL; without one nobody can sign in at a provider here.
+func (s Site) DashboardURL() string { return s.n.config.DashboardURL }
+
 // CheckLocal is edge.CheckLocal with the names of the NameNode.
 func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.guard.Hosts) }
 

@@ -18,6 +18,9 @@ type Key struct {
 	Maker  string   `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
 	Lost   bool     `json:"lost,omitempty"`   // the secret of the cluster was lost: it has to be renewed
 	Policy bool     `json:"policy,omitempty"` // it has one: see KeyPolicy
+
+	Disabled bool  `json:"disabled,omitempty"`
+	User     *User `json:"user,omitempty"` // in Keys, for whom it stands; such a key has no text
 }
 
 // Anonymous is the ID of the key whose grants everybody has.
@@ -37,6 +40,9 @@ type Identity struct {
 	Mode string `json:"mode"`           // of the NameNode that answered: local, open, mixed or secured
 	Role string `json:"role,omitempty"` // "operator" for whoever has the secret
 	Key  *Key   `json:"key,omitempty"`
+
+	User      *User                `json:"user,omitempty"`      // for whom Key stands
+	Temporary *TemporaryCredential `json:"temporary,omitempty"` // that was shown in the place of Key
 }
 
 // Open tells whether everybody on the network may do everything.
@@ -95,6 +101,17 @@ func (c *Client) RenewKey(ctx context.Context, id string, now bool) (Change, err
 // RemoveKey ends a key, and the keys that it has made. Now and errors are as in RenewKey.
 func (c *Client) RemoveKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.RemoveKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
+}
+
+// DisableKey suspends a key, its credentials and the keys that it has made, until EnableKey. It needs
+// feature level 8. Now and errors are as in RenewKey.
+func (c *Client) DisableKey(ctx context.Context, id string, now bool) (Change, error) {
+	return c.change(ctx, protocol.DisableKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
+}
+
+// EnableKey undoes DisableKey. Errors: client.ErrNotFound.
+func (c *Client) EnableKey(ctx context.Context, id string) (Change, error) {
+	return c.change(ctx, protocol.EnableKey, protocol.KeyRequest{ID: dfs.KeyID(id)})
 }
 
 // Grant gives a key more grants. Errors: client.ErrNotFound, client.ErrForbidden.

@@ -75,6 +75,13 @@ type Signer struct {
 	Secret   string `json:"secret"`
 	Key      string `json:"key"`
 	OnBehalf string `json:"on_behalf"` // names the key to the NameNodes, for the gateway
+
+	Token       string    `json:"session_token,omitempty"` // that the request must carry; "" for none
+	Expires     time.Time `json:"expires,omitzero"`
+	Credential  string    `json:"credential,omitempty"` // its ID, unless the key itself signs
+	Issuer      string    `json:"issuer,omitempty"`     // with Subject, of a federated user
+	Subject     string    `json:"sub,omitempty"`
+	SessionName string    `json:"session_name,omitempty"`
 }
 
 // Signers returns the secrets of an access key ID, which is that of a credential or the name of a

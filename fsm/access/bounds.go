@@ -5,6 +5,8 @@ func (k *Keys) Bounds(report func(name string, used, limit int)) {
 	report("keys", k.byID.Len(), maxKeys)
 	report("s3_credentials", k.credentials.Len(), maxCredentials)
 	report("bytes_of_key_policies", int(k.policyBytes), maxPolicyBytes)
+	report("temporary_credentials", k.temporary.byID.Len(), MaxTemporary)
+	report("bytes_of_session_policies", k.temporary.policyBytes, maxSessionBytes)
 }
 
 // Bounds reports how full the table is.

@@ -50,7 +50,7 @@ func (k *Keys) Credential(id string) *Credential {
 func (k *Keys) Credentials() []*Credential { return k.credentials.Values() }
 
 // HasPolicies tells whether any key or credential has a policy.
-func (k *Keys) HasPolicies() bool { return k.policyBytes > 0 }
+func (k *Keys) HasPolicies() bool { return k.policyBytes+k.temporary.policyBytes > 0 }
 
 // CheckAttach tells why Attach would fail for a key, which need not exist yet. Errors: dfs.Invalid,
 // dfs.Exists, dfs.OverLimit.

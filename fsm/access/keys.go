@@ -25,6 +25,9 @@ type Key struct {
 	Grants     []dfs.Grant // never changed, only replaced
 	Policy     KeyPolicy   // from level 6 on
 	Forms      []KeyForm   // of a restored key, until it is renewed; from level 8 on
+
+	Disabled bool               // with the keys that it has made; from level 8 on
+	User     *dfs.FederatedUser // nobody is told its secret, and rules give its grants; from level 8 on
 }
 
 // Sealed is the secret of a key as a secret of the cluster has encrypted it.
@@ -37,16 +40,20 @@ type Sealed struct {
 type Keys struct {
 	byID        ordered.Map[dfs.KeyID, *Key]
 	credentials ordered.Map[string, *Credential]
-	policyBytes int // of both
+	policyBytes int         // of both
+	providers   []*Provider // by name; never changed, only replaced
+	temporary   temporaries
 }
 
 // NewKeys returns Keys without any.
 func NewKeys() *Keys {
-	return &Keys{byID: ordered.NewMap[dfs.KeyID, *Key](), credentials: ordered.NewMap[string, *Credential]()}
+	return &Keys{byID: ordered.NewMap[dfs.KeyID, *Key](), credentials: ordered.NewMap[string, *Credential](), temporary: newTemporaries()}
 }
 
 // Copy returns keys that later changes of k do not reach.
-func (k *Keys) Copy() *Keys { return &Keys{k.byID.Copy(), k.credentials.Copy(), k.policyBytes} }
+func (k *Keys) Copy() *Keys {
+	return &Keys{k.byID.Copy(), k.credentials.Copy(), k.policyBytes, k.providers, k.temporary.copy()}
+}
 
 // Get returns a key, which must not be changed; nil when there is none.
 func (k *Keys) Get(id dfs.KeyID) *Key {
@@ -83,6 +90,7 @@ func (k *Keys) Reseal(id dfs.KeyID, generation uint64, secret Sealed) error {
 	key := *old
 	if generation != key.Generation {
 		key.Forms = nil
+		k.temporary.removeIf(func(t *Temporary) bool { return t.Key == id })
 	}
 	key.Generation, key.Secret = generation, secret
 	k.byID.Set(id, &key)
@@ -100,6 +108,23 @@ func (k *Keys) Remove(id dfs.KeyID) error {
 		k.byID.Delete(made.ID)
 	}
 	k.forget(append(removed, key))
+	k.temporary.removeIf(func(t *Temporary) bool { return k.Get(t.Key) == nil })
+	return nil
+}
+
+// Disable suspends a key, its credentials and the keys that it has made, or ends that.
+// Errors: dfs.NotFound, dfs.Invalid.
+func (k *Keys) Disable(id dfs.KeyID, disabled bool) error {
+	if id == dfs.Anonymous {
+		return dfs.Errorf(dfs.Invalid, "%s cannot be disabled; revoke its grants", id)
+	}
+	old := k.Get(id)
+	if old == nil {
+		return noKey(id)
+	}
+	key := *old
+	key.Disabled = disabled
+	k.byID.Set(id, &key)
 	return nil
 }
 
@@ -110,6 +135,9 @@ func (k *Keys) Change(id dfs.KeyID, revoked, given []dfs.Grant) error {
 		key = *old
 	} else if id != dfs.Anonymous {
 		return noKey(id)
+	}
+	if key.User != nil {
+		return dfs.Errorf(dfs.Conflict, "the grants of %s come from the rules of its provider; change them with 'dfs admin oidc grant %s' and 'dfs admin oidc revoke %[2]s'", id, key.User.Provider)
 	}
 	for _, g := range revoked {
 		if !slices.Contains(key.Grants, g) {
@@ -132,15 +160,19 @@ func (k *Keys) give(key Key, given []dfs.Grant) error {
 			key.Grants = append(key.Grants, g)
 		}
 	}
-	size := 0
-	for _, g := range key.Grants {
-		size += len(g.Path.String())
-	}
-	if len(key.Grants) > maxGrants || size > maxGrantBytes {
+	if !grantsFit(key.Grants) {
 		return dfs.Errorf(dfs.TooLarge, "a key has at most %d grants, with %d bytes of paths; grant a directory above them", maxGrants, maxGrantBytes)
 	}
 	k.byID.Set(key.ID, &key)
 	return nil
+}
+
+func grantsFit(grants []dfs.Grant) bool {
+	size := 0
+	for _, g := range grants {
+		size += len(g.Path.String())
+	}
+	return len(grants) <= maxGrants && size <= maxGrantBytes
 }
 
 func noKey(id dfs.KeyID) error {

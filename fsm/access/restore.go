@@ -33,6 +33,11 @@ func (k *Keys) Restore(key Key, policy KeyPolicy) error {
 	if err := k.CheckAttach(key.ID, &policy, nil); err != nil {
 		return err
 	}
+	if key.User != nil {
+		if err := k.prepareRestoredUser(&key); err != nil {
+			return err
+		}
+	}
 	unbound := key
 	unbound.Maker = ""
 	if err := k.Add(unbound); err != nil {

@@ -13,9 +13,15 @@ import (
 type Caller struct {
 	Key        dfs.KeyID
 	Generation uint64      // of the credential, if there is one
-	Credential string      // the S3 credential that was shown in the place of the key; from level 6 on
+	Credential string      // the S3 or temporary credential that was shown in the place of the key; from level 6 on
 	Context    iam.Context // likewise
 	Session    dfs.Session // of a mount, as it says; from level 8 on
+}
+
+// Covers tells whether the caller has proved as much as a key, or one of its credentials, would. A
+// credential does not stand for its key, which outlives it.
+func (c Caller) Covers(key dfs.KeyID, credential string) bool {
+	return c.Key == key && (c.Credential == "" || c.Credential == credential)
 }
 
 // Rights is what a caller may do in one state. The zero Rights allows nothing.
@@ -25,6 +31,7 @@ type Rights struct {
 	own, maker, public *Key // each may be nil
 	privateSnapshots   bool // see WithPrivateSnapshots
 	session            KeyPolicy
+	limited            bool // the credential expires, or has a session policy
 	context            iam.Context
 	mount              dfs.Session
 	lock               *dfs.ObjectLock // see WithLock
@@ -44,18 +51,36 @@ func (k *Keys) RightsOf(by Caller) (Rights, error) {
 		return Rights{}, Unknown(by.Key)
 	}
 	if by.Credential != "" {
-		c := k.Credential(by.Credential)
-		if c == nil || c.Key != by.Key || c.Generation != by.Generation {
+		session, expires, found := k.SessionOf(by)
+		if !found && dfs.IsTemporaryID(by.Credential) {
+			return Rights{}, Ended(by.Credential)
+		}
+		if !found {
 			return Rights{}, dfs.Errorf(dfs.Unauthenticated, "the S3 credential %.128s was removed or replaced", by.Credential)
 		}
-		r.session = c.Session
+		r.session = session
+		r.limited = expires != 0 || session.Policy != nil
 	}
 	r.admin, r.maker = r.own.has(dfs.RightAdmin, dfs.Root) && r.session.Policy == nil, k.Get(r.own.Maker)
+	if r.own.Disabled || r.maker != nil && r.maker.Disabled {
+		return Rights{}, dfs.Errorf(dfs.Unauthenticated, "key %s, or the key that made it, is disabled; ask an operator", by.Key)
+	}
 	return r, nil
 }
 
 // Session returns the session that the caller has named. It may have ended, or be another's.
 func (r Rights) Session() dfs.Session { return r.mount }
+
+// SessionOf returns the session policy and the expiry of the credential that a caller has shown.
+func (k *Keys) SessionOf(by Caller) (session KeyPolicy, expires int64, found bool) {
+	if t := k.Temporary(dfs.ParseTemporaryID(by.Credential)); t != nil && t.Key == by.Key && t.Generation == by.Generation {
+		return t.Session, t.Expires, true
+	}
+	if c := k.Credential(by.Credential); c != nil && c.Key == by.Key && c.Generation == by.Generation {
+		return c.Session, c.Expires, true
+	}
+	return KeyPolicy{}, 0, false
+}
 
 // Unknown refuses a key. It does not tell whether there is one of this name.
 func Unknown(id dfs.KeyID) error {
@@ -75,6 +100,9 @@ func (k *Key) has(right dfs.Right, path dfs.Path) bool {
 
 // Key returns the ID of the caller's key, "" for the operator.
 func (r Rights) Key() dfs.KeyID { return r.id }
+
+// Limited tells whether the caller's credential expires, or has a session policy.
+func (r Rights) Limited() bool { return r.limited }
 
 // Admin tells whether the caller may do everything.
 func (r Rights) Admin() bool { return r.admin }

@@ -55,11 +55,21 @@ func section[T any](x *document.Coder, name string, list *[]T, most int, fields 
 	})
 }
 
+// codeTexts is a list of records that have one text each.
+func codeTexts(x *document.Coder, list, field string, texts *[]string) {
+	document.List(x, list, texts, func(text *string, x *document.Coder) {
+		for x.Fields() {
+			document.Text(x, field, text)
+		}
+	})
+}
+
 // keyRecord is a key with its paths as text.
 type keyRecord struct {
 	Key
 	root    string
 	granted []string
+	user    dfs.FederatedUser
 	policy  policyRecord
 }
 
@@ -67,7 +77,11 @@ type keyRecord struct {
 func (k *Keys) Code(x *document.Coder) {
 	var records []keyRecord
 	for _, key := range k.All() {
-		records = append(records, keyRecord{*key, key.Root.String(), dfs.FormatGrants(key.Grants), key.Policy.record()})
+		record := keyRecord{Key: *key, root: key.Root.String(), granted: dfs.FormatGrants(key.Grants), policy: key.Policy.record()}
+		if key.User != nil {
+			record.user = *key.User
+		}
+		records = append(records, record)
 	}
 	section(x, "keys", &records, maxKeys+1, func(r *keyRecord) { // and dfs.Anonymous
 		document.Text(x, "id", &r.ID)
@@ -76,11 +90,7 @@ func (k *Keys) Code(x *document.Coder) {
 		document.SomeText(x, "sealed_by", &r.Secret.By)
 		document.SomeText(x, "maker", &r.Maker)
 		document.Text(x, "root", &r.root)
-		document.List(x, "grants", &r.granted, func(grant *string, x *document.Coder) {
-			for x.Fields() {
-				document.Text(x, "grant", grant)
-			}
-		})
+		codeTexts(x, "grants", "grant", &r.granted)
 		r.policy.code(x)
 		document.List(x, "forms", &r.Forms, func(form *KeyForm, x *document.Coder) {
 			for x.Fields() {
@@ -88,6 +98,11 @@ func (k *Keys) Code(x *document.Coder) {
 				document.Number(x, "generation", &form.Generation, math.MaxUint64)
 			}
 		})
+		document.SomeBool(x, "disabled", &r.Disabled)
+		document.SomeText(x, "provider", &r.user.Provider)
+		document.SomeText(x, "issuer", &r.user.Issuer)
+		document.SomeText(x, "sub", &r.user.Subject)
+		codeTexts(x, "groups", "group", &r.user.Groups)
 	})
 	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ {
 		if err := k.take(records[i]); err != nil {
@@ -109,6 +124,9 @@ func (k *Keys) take(r keyRecord) (err error) {
 	}
 	if key.Policy, err = ParseKeyPolicy(r.policy.text, r.policy.root); err != nil {
 		return err
+	}
+	if r.user.Provider != "" {
+		key.User = new(r.user)
 	}
 	k.policyBytes += key.Policy.bytes()
 	if _, twice := k.byID.Set(key.ID, &key); twice {

@@ -186,6 +186,15 @@ func (x *Coder) Section(name string, write func(), read func() error) {
 	x.record = record{}
 }
 
+// Optional tells whether to go through a section that is left out when it is not needed.
+func (x *Coder) Optional(name string, needed bool) bool {
+	if !x.reads {
+		return needed
+	}
+	x.nextKey()
+	return string(x.key) == name
+}
+
 // named makes sure of the name of what comes next in the document.
 func (x *Coder) named(name string) {
 	if x.nextKey(); x.err == nil && string(x.key) != name {

@@ -55,6 +55,7 @@ type ArchivedAccess struct {
 	Keys        []ArchivedKey        `json:"keys"`
 	Credentials []ArchivedCredential `json:"credentials,omitempty"`
 	Webhooks    []ArchivedWebhook    `json:"webhooks,omitempty"`
+	Providers   []ArchivedProvider   `json:"providers,omitempty"`
 	Lost        []string             `json:"lost,omitempty"` // those whose secret the cluster cannot unseal
 }
 
@@ -69,6 +70,16 @@ type ArchivedKey struct {
 	Grants  []string `json:"grants,omitempty"`
 	Policy  string   `json:"policy,omitempty"`
 	Buckets string   `json:"buckets,omitempty"` // the directory of those that the policy names
+
+	Disabled bool           `json:"disabled,omitempty"`
+	User     *FederatedUser `json:"user,omitempty"` // such a key has no texts, and its grants come from rules
+}
+
+// ArchivedProvider is an identity provider with its client secret and its rules.
+type ArchivedProvider struct {
+	ProviderSettings
+	ClientSecret string         `json:"client_secret,omitempty"`
+	Rules        []ProviderRule `json:"rules,omitempty"`
 }
 
 // ArchivedCredential is an S3 access key pair that stands for a key.

@@ -21,6 +21,9 @@ type ListedKey struct {
 	Maker  dfs.KeyID `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
 	Lost   bool      `json:"lost,omitempty"`   // sealed by a secret that is gone: it has to be renewed
 	Policy bool      `json:"policy,omitempty"` // it has one
+
+	Disabled bool               `json:"disabled,omitempty"`
+	User     *dfs.FederatedUser `json:"user,omitempty"`
 }
 
 // KeysReply answers GET /keys with those that the caller may change.
@@ -35,9 +38,12 @@ type WhoamiReply struct {
 	Key  *Key     `json:"key,omitempty"`
 	// Fingerprints are those of the secrets that the cluster has used, the current one first.
 	Fingerprints []dfs.Fingerprint `json:"fingerprints,omitempty"`
+
+	User      *dfs.FederatedUser   `json:"user,omitempty"`      // for whom Key stands
+	Temporary *TemporaryCredential `json:"temporary,omitempty"` // that was shown in the place of Key
 }
 
-// KeyRequest is the body of POST /keys/renew and POST /keys/remove.
+// KeyRequest is the body of POST /keys/renew, /keys/remove, /keys/disable and /keys/enable.
 type KeyRequest struct {
 	ID  dfs.KeyID `json:"id" dfs:"required"`
 	Now bool      `json:"now,omitempty"` // also end all tickets that were given out, to anybody

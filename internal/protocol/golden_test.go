@@ -58,6 +58,8 @@ var sent = []any{
 	protocol.KeepOpenRequest{}, protocol.KeepOpenReply{}, protocol.LockFileRequest{}, protocol.InvalidationPage{},
 	protocol.CreateBucketRequest{}, protocol.BucketAccessRequest{}, protocol.BucketAccessReply{}, protocol.ImportRequest{}, protocol.KeyPolicyReply{}, protocol.CredentialsReply{},
 	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{}, protocol.SkipEventRequest{},
+	protocol.Session{}, protocol.TemporaryReply{}, protocol.Issued{}, protocol.LoginOptions{}, protocol.AuthorizeRequest{}, protocol.AuthorizeReply{}, protocol.CodeRequest{},
+	protocol.JWTRequest{}, protocol.ProviderRequest{}, protocol.ProvidersReply{}, protocol.RuleRequest{}, protocol.CheckRequest{}, protocol.CheckReply{},
 	protocol.TokenRequest{}, protocol.TokensReply{}, protocol.RevokeTokenRequest{}, protocol.RedeemRequest{}, protocol.RedeemReply{}, protocol.StopCheckReply{},
 	protocol.RotateRequest{}, protocol.RotateReply{}, protocol.SyncSecretRequest{}, protocol.SyncSecretReply{},
 	health.Status{}, health.History{},

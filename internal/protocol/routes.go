@@ -162,6 +162,22 @@ var (
 	RemoveKey    = add(Route{post, "/keys/remove", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 	ChangeGrants = add(Route{post, "/keys/grants", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 
+	DisableKey     = add(Route{post, "/keys/disable", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	EnableKey      = add(Route{post, "/keys/enable", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	AssumeRole     = add(Route{post, "/credentials/temporary", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Harmless})
+	ListTemporary  = add(Route{get, "/credentials/temporary", nameNode, Known, Linearizable, ClientClass, noBody, Answer{64 << 20, "credentials", 1 << 16}, Parameters{QueryKey, QueryConsistency}, 0})
+	EndTemporary   = add(Route{post, "/credentials/temporary/remove", nameNode, Known, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	ListProviders  = add(Route{get, "/oidc/providers", nameNode, Admin, Linearizable, ClientClass, noBody, longAnswer, staleQuery, 0})
+	SetProvider    = add(Route{post, "/oidc/providers", nameNode, Admin, LeaderOnly, WaitingClass, attributeBody, usualAnswer, noQuery, Slow})
+	RemoveProvider = add(Route{post, "/oidc/providers/remove", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	ChangeRule     = add(Route{post, "/oidc/rules", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	CheckToken     = add(Route{post, "/oidc/check", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow | Harmless})
+	// The handlers of these authenticate the user, by what the provider has signed.
+	GetLoginOptions = add(Route{get, "/login", nameNode, Public, AnyNode, ClientClass, noBody, smallAnswer, noQuery, 0})
+	BeginLogin      = add(Route{post, "/login/authorize", nameNode, Public, LeaderOnly, ClientClass, smallBody, smallAnswer, noQuery, Slow | Harmless})
+	LoginWithCode   = add(Route{post, "/login/code", nameNode, Public, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow | Harmless})
+	LoginWithToken  = add(Route{post, "/login/token", nameNode, Public, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow | Harmless})
+
 	// Enroll is judged by its handler: by the key of the connection, and the join string.
 	Enroll         = add(Route{post, "/cluster/enroll", nameNode, Joining, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, Lenient | Harmless})
 	AllowNode      = add(Route{post, "/nodes/allow", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})

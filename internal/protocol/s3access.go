@@ -122,6 +122,13 @@ type S3Signer struct {
 	Secret string    `json:"secret"`
 	Key    dfs.KeyID `json:"key"`
 	Behalf string    `json:"on_behalf"` // a Behalf without a Context
+
+	Token       string    `json:"session_token,omitempty"` // that a request must carry
+	Expires     time.Time `json:"expires,omitzero"`
+	Credential  string    `json:"credential,omitempty"` // its ID, unless the key itself signs
+	Issuer      string    `json:"issuer,omitempty"`
+	Subject     string    `json:"sub,omitempty"`
+	SessionName string    `json:"session_name,omitempty"`
 }
 
 // SignersReply answers GET /credentials/signers.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -35,6 +36,8 @@ type Caller struct {
 
 	Delegated bool      // a gateway calls on behalf of By
 	Gateway   dfs.KeyID // its key; "" for the operator
+
+	Expires time.Time // of the credential, by this process's clock; zero for never
 }
 
 // Claimant is the key to which preallocated chunks are handed out. The users of a gateway share them.

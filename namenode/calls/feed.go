@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -43,6 +44,9 @@ func (s *Server) sendFeed(c *Call, next Feed) error {
 	c.w.WriteHeader(http.StatusOK)
 	for s.Serving.Err() == nil && c.Method != http.MethodHead {
 		page, failure := next(s.Serving)
+		if !c.Expires.IsZero() && !time.Now().Before(c.Expires) {
+			failure = access.Ended(c.By.Credential)
+		}
 		// Even a page without events is sent, which shows when the caller has left.
 		if _, err := admission.Calls.Answer(c.w).Write(formatEvents(&page, failure)); cmp.Or(err, controller.Flush(), failure) != nil {
 			break

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
@@ -54,6 +55,8 @@ type Call struct {
 	Subject string        // likewise: the key, node or secret that it is about
 	Object  string        // likewise: the key of an object in the bucket that Paths names
 	Version dfs.VersionID // likewise: the version that it has read, made or deleted
+	Person  audit.Person  // likewise: who logs in, or the credential that is issued
+	Reason  string        // likewise: why a login is refused
 }
 
 // Reply is what a handler answers with when there is no error.

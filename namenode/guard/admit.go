@@ -26,6 +26,7 @@ const (
 	badKey         = "bad_key"
 	badCertificate = "bad_certificate"
 	badJoin        = "bad_join_string"
+	badLogin       = "bad_login"
 	noPermission   = "no_permission"
 	tooOften       = "too_often"
 )
@@ -53,6 +54,10 @@ func (g *Guard) RefuseJoin(r *http.Request) error {
 func (g *Guard) RefuseToken(r *http.Request, why string) error {
 	return g.refuse(r, badJoin, dfs.Errorf(dfs.Unauthenticated, "%s; make a new one on a server with 'dfs admin token'", why))
 }
+
+// CountBadLogin counts a token or a code that proved nobody. Its address is not slowed down: that is
+// usually one of a gateway or a dashboard.
+func (g *Guard) CountBadLogin() { g.failures.WithLabelValues(badLogin).Inc() }
 
 // refuse counts a refusal. An address that shows wrong credentials too often is told to
 // wait; right ones from there are served all the same, so nobody can be locked out.
@@ -127,7 +132,7 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.
 			caller.By.Context = caller.By.Context.At(g.Now())
 		}
 		var view fsm.View
-		if view, err = s.As(caller.By); err == nil {
+		if view, err = g.viewOf(s, caller); err == nil {
 			permitted = permits(route.Permission, caller, view)
 		}
 	})
@@ -250,7 +255,7 @@ func (g *Guard) byKey(k *Keyring, r *http.Request, caller *calls.Caller) error {
 			return dfs.Errorf(dfs.Unauthenticated, "the key cannot be used: %w", err)
 		}
 		caller.By.Key = shown.ID // for the audit log, should it be refused
-		known, err := g.findKey(r.Context(), shown)
+		known, login, err := g.findKey(r.Context(), shown)
 		if err != nil {
 			return err
 		}
@@ -261,10 +266,14 @@ func (g *Guard) byKey(k *Keyring, r *http.Request, caller *calls.Caller) error {
 			}
 		}
 		right, err := now.Open(known)
+		p.by = access.Caller{Key: known.ID, Generation: known.Generation}
+		if login != nil {
+			right = right.Temporary(login.ID, login.Generation)
+			p.by = login.Caller()
+		}
 		if err != nil || !right.Secret.Equal(shown.Secret) {
 			return cmp.Or(err, access.Unknown(shown.ID))
 		}
-		p.by = access.Caller{Key: known.ID, Generation: known.Generation}
 		if !known.Root.IsRoot() {
 			p.root = known.Root
 		}
@@ -272,20 +281,51 @@ func (g *Guard) byKey(k *Keyring, r *http.Request, caller *calls.Caller) error {
 	})
 }
 
-// findKey looks a key up. One that is newer than this NameNode's state is left to the leader.
-func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *access.Key, err error) {
+// findKey looks a key up, or a login with its key. One that is newer than this NameNode's state is
+// left to the leader.
+func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *access.Key, login *access.Temporary, err error) {
 	behind := false
-	look := func(s *fsm.State) { known, behind = s.Key(shown.ID), s.AppliedIndex() < shown.Generation }
+	look := func(s *fsm.State) {
+		known, login = s.Key(shown.ID), nil
+		if t := s.Temporary(string(shown.ID)); t != nil && t.Login {
+			known, login = s.Key(t.Key), t
+		}
+		behind = s.AppliedIndex() < shown.Generation
+	}
 	if g.Machine.Read(look); behind {
 		if err := g.Current(ctx); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		g.Machine.Read(look)
 	}
-	if known == nil {
-		return nil, access.Unknown(shown.ID)
+	if known == nil && dfs.IsTemporaryID(string(shown.ID)) {
+		return nil, nil, access.Ended(string(shown.ID))
 	}
-	return known, nil
+	if known == nil {
+		return nil, nil, access.Unknown(shown.ID)
+	}
+	return known, login, nil
+}
+
+// viewOf is fsm.State.As, which knows no time, with a look at the expiry of the caller's credential.
+func (g *Guard) viewOf(s *fsm.State, caller *calls.Caller) (fsm.View, error) {
+	view, err := s.As(caller.By)
+	if err != nil || !view.Limited() {
+		return view, err
+	}
+	expires := s.ExpiryOf(caller.By)
+	if expires == 0 {
+		return view, nil
+	}
+	left := time.UnixMilli(expires).Sub(g.Now())
+	switch {
+	case left > 0:
+		caller.Expires = time.Now().Add(left)
+		return view, nil
+	case dfs.IsTemporaryID(caller.By.Credential):
+		return view, access.Ended(caller.By.Credential)
+	}
+	return view, dfs.Errorf(dfs.Unauthenticated, "the S3 credential %s has expired", caller.By.Credential)
 }
 
 // stampLevel is the feature level from which the facts of a request have its time.

@@ -21,8 +21,8 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 		return err
 	case len(behalf.Context) > iam.MaxContext:
 		return dfs.Errorf(dfs.TooLarge, "the context of a request has at most %d bytes", iam.MaxContext)
-	case iam.Context(behalf.Context).Get(sealer) != "" && behalf.Key == caller.By.Key:
-		g.unseal(iam.Context(behalf.Context), caller)
+	case iam.Context(behalf.Context).Get(sealer) != "" && (behalf.Key == caller.By.Key || string(behalf.Key) == caller.By.Credential):
+		g.unseal(behalf, caller)
 		return nil
 	case route.Permission != protocol.Read && route.Permission != protocol.Write && *route != protocol.Whoami:
 		return dfs.Errorf(dfs.Forbidden, "%s %s cannot be called on behalf of another key", route.Method, route.Pattern)
@@ -45,23 +45,20 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 }
 
 func (g *Guard) actFor(s *fsm.State, behalf protocol.Behalf, caller *calls.Caller) error {
-	gateway, err := s.As(caller.By)
+	gateway, err := g.viewOf(s, caller)
 	if err != nil {
 		return err
 	}
 	key := s.Key(behalf.Key)
-	if behalf.Key != dfs.Anonymous && behalf.Key != caller.By.Key && !gateway.Manages(key) {
+	if behalf.Key != dfs.Anonymous && !caller.By.Covers(behalf.Key, behalf.Credential) && !gateway.Manages(key) {
 		return access.Unknown(behalf.Key)
 	}
 	by := access.Caller{Key: behalf.Key, Generation: behalf.Generation, Credential: behalf.Credential}
 	if by.Key == dfs.Anonymous {
 		by = access.Caller{Key: dfs.Anonymous}
 	}
-	if _, err := s.As(by); err != nil {
+	if _, err := g.viewOf(s, &calls.Caller{By: by}); err != nil {
 		return err
-	}
-	if c := s.Credential(by.Credential); c != nil && c.Expires != 0 && c.Expires <= g.Now().UnixMilli() {
-		return dfs.Errorf(dfs.Unauthenticated, "the S3 credential %s has expired", c.ID)
 	}
 	// Whoever has own can make a key and be its gateway, and could claim any address for it.
 	if gateway.Admin() && s.NeedsContext() {
@@ -105,8 +102,9 @@ func (g *Guard) Vouch(r *http.Request, key dfs.KeyID) (string, error) {
 }
 
 // unseal gives a caller the facts that Vouch has sealed. Those that cannot be opened are unknown.
-func (g *Guard) unseal(vouched iam.Context, caller *calls.Caller) {
-	facts, _ := g.Keyring().OpenText(contextLabel(caller.By.Key), access.Sealed{Text: vouched.Get(sealedFacts), By: dfs.Fingerprint(vouched.Get(sealer))})
+func (g *Guard) unseal(behalf protocol.Behalf, caller *calls.Caller) {
+	vouched := iam.Context(behalf.Context)
+	facts, _ := g.Keyring().OpenText(contextLabel(behalf.Key), access.Sealed{Text: vouched.Get(sealedFacts), By: dfs.Fingerprint(vouched.Get(sealer))})
 	caller.By.Context = iam.Context(facts)
 	caller.Delegated = true
 	caller.Gateway = caller.By.Key

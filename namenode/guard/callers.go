@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -70,7 +71,8 @@ func (g *Guard) Audit(c *calls.Call, route *protocol.Route, err error) {
 	}
 	code := dfs.CodeOf(err)
 	routine := route.Server == "" && route.Permission != protocol.Admin || route.Class == protocol.NodeClass ||
-		*route == protocol.GetLeader || *route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed) ||
+		*route == protocol.GetLeader || *route == protocol.GetLoginOptions || *route == protocol.BeginLogin ||
+		*route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed) ||
 		*route == protocol.SyncSecretFile && c.Subject == "" // it has a subject when a secret is sent
 	unproved := c.Peer.Role == "" && c.By.Generation == 0
 	if code == dfs.NotLeader || err == nil && routine || err != nil && unproved && !g.callers.at(c.RemoteAddr).lines.Allow() {
@@ -78,11 +80,28 @@ func (g *Guard) Audit(c *calls.Call, route *protocol.Route, err error) {
 	}
 	record := audit.Record{
 		Time: g.Now().UTC(), Key: c.By.Key, Peer: c.Peer.String(), Address: c.RemoteAddr, Route: route.Method + " " + route.Pattern,
-		Paths: c.Paths, Subject: c.Subject, Code: cmp.Or(code, "ok"), RequestID: c.Asked().ID,
+		Paths: c.Paths, Subject: c.Subject, Code: cmp.Or(code, "ok"), RequestID: c.Asked().ID, Person: c.Person, Reason: c.Reason,
 	}
 	if c.Object != "" || c.Version != 0 {
 		record.Objects = []audit.Object{{Key: strings.Clone(c.Object), VersionID: c.Version.String()}}
 	}
-	g.Machine.Read(func(s *fsm.State) { record.Index = s.AppliedIndex() })
+	g.Machine.Read(func(s *fsm.State) {
+		record.Index = s.AppliedIndex()
+		if record.Person == (audit.Person{}) && !unproved {
+			record.Person = personOf(s, c.By)
+		}
+	})
 	g.audit.Add(record)
+}
+
+// personOf returns who stands behind a caller.
+func personOf(s *fsm.State, by access.Caller) audit.Person {
+	person := audit.Person{Credential: strings.Clone(by.Credential)}
+	if key := s.Key(by.Key); key != nil && key.User != nil {
+		person.Issuer, person.Sub = key.User.Issuer, key.User.Subject
+	}
+	if t := s.Temporary(by.Credential); t != nil {
+		person.SessionName = t.Name
+	}
+	return person
 }

@@ -65,6 +65,9 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		s.Leader = string(o.ID)
 		o.readRepair(s, l.Duties)
 	}
+	if o.Providers != nil {
+		s.Providers = o.Providers()
+	}
 	var usage []health.Usage
 	usage, s.Elections = o.history.trends(s.Time)
 	s.Capacity = health.CapacityOf(s.DataNodes, replication, usage, s.Time)

@@ -42,7 +42,8 @@ type Config struct {
 	Self  func() health.NameNode
 	Open  func() bool // everybody on the network may do everything
 
-	Rotating func() bool // more than one secret is accepted; nil for never
+	Rotating  func() bool              // more than one secret is accepted; nil for never
+	Providers func() []health.Provider // may be nil
 
 	Ask func(ctx context.Context, call peer.Call, question, answer any) error
 	// Load and Store keep the history over a restart. Load returns nil when there is none.

@@ -114,68 +114,40 @@ func (s *Security) removeCredential(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(answer), err
 }
 
-// getSigners gives a gateway the secrets that may sign for an access key ID: that of a credential,
-// and the key of this name as it was printed under each secret of the cluster.
-func (s *Security) getSigners(c *calls.Call) (calls.Reply, error) {
-	id := c.Query.Get(protocol.QueryAccessKey)
-	if err := cmp.Or(s.State.Reached(fsm.GrantsLevel), dfs.CheckAccessKeyID(id)); err != nil {
-		return calls.Reply{}, err
-	}
-	c.Subject = id
-	var key *access.Key
-	var imported *access.Credential
-	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
-		serves := func(key *access.Key) bool {
-			return key != nil && key.ID != dfs.Anonymous && (key.ID == c.By.Key || v.Manages(key))
-		}
-		if found := state.Key(dfs.KeyID(id)); serves(found) {
-			key = found
-		}
-		if found := state.Credential(id); found != nil && serves(state.Key(found.Key)) {
-			imported = found
-		}
-		return nil
-	})
-	k, reply := s.Guard.Keyring(), protocol.SignersReply{}
-	if imported != nil {
-		if secret, err := k.OpenText(credentialLabel(id), imported.Secret); err == nil { // else it is listed as lost
-			behalf := protocol.Behalf{Key: imported.Key, Generation: imported.Generation, Credential: id}
-			reply.Signers = append(reply.Signers, protocol.S3Signer{Secret: secret, Key: imported.Key, Behalf: behalf.String()})
-		}
-	}
-	if key != nil {
-		for _, text := range textsOf(k, key) {
-			reply.Signers = append(reply.Signers, protocol.S3Signer{Secret: text, Key: key.ID, Behalf: protocol.Behalf{Key: key.ID, Generation: key.Generation}.String()})
-		}
-	}
-	if err == nil && reply.Signers == nil {
-		err = dfs.Errorf(dfs.NotFound, "there is no key or S3 credential %s that this gateway may serve", id)
-	}
-	return calls.OK(reply), err
-}
-
-// resealTexts is reseal for credentials and the tokens of webhooks.
+// resealTexts is reseal for credentials, the tokens of webhooks, and the client secrets of providers.
 func (s *Security) resealTexts(ctx context.Context, k *guard.Keyring, tasks *errgroup.Group) {
 	var credentials []*access.Credential
 	var webhooks []fsm.Webhook
-	s.State.Read(func(state *fsm.State) { credentials, webhooks = state.Credentials(), state.Webhooks() })
-	reseal := func(command fsm.ResealText, label string, old access.Sealed) {
+	var providers []*access.Provider
+	s.State.Read(func(state *fsm.State) {
+		credentials, webhooks, providers = state.Credentials(), state.Webhooks(), state.Providers()
+	})
+	reseal := func(label string, old access.Sealed, command func(access.Sealed) fsm.Command) {
 		text, err := k.OpenText(label, old)
 		if err != nil || text == "" || old.By == k.Policy.InUse() {
 			return // what cannot be opened is lost, with or without this rotation
 		}
-		tasks.Go(func() (err error) {
-			command.Old = old.Text
-			if command.New, err = k.SealText(label, text); err == nil {
-				_, err = s.State.Propose(ctx, &command, fsm.Asked{})
+		tasks.Go(func() error {
+			sealed, err := k.SealText(label, text)
+			if err == nil {
+				_, err = s.State.Propose(ctx, command(sealed), fsm.Asked{})
 			}
 			return err
 		})
 	}
 	for _, c := range credentials {
-		reseal(fsm.ResealText{Name: c.ID}, credentialLabel(c.ID), c.Secret)
+		reseal(credentialLabel(c.ID), c.Secret, func(sealed access.Sealed) fsm.Command {
+			return &fsm.ResealText{Name: c.ID, Old: c.Secret.Text, New: sealed}
+		})
 	}
 	for _, w := range webhooks {
-		reseal(fsm.ResealText{Webhook: true, Name: w.Name}, guard.WebhookLabel(w.Name), w.Token)
+		reseal(guard.WebhookLabel(w.Name), w.Token, func(sealed access.Sealed) fsm.Command {
+			return &fsm.ResealText{Webhook: true, Name: w.Name, Old: w.Token.Text, New: sealed}
+		})
+	}
+	for _, p := range providers {
+		reseal(providerLabel(p.Name), p.ClientSecret, func(sealed access.Sealed) fsm.Command {
+			return &fsm.ResealProvider{Name: p.Name, Old: p.ClientSecret.Text, New: sealed}
+		})
 	}
 }

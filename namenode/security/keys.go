@@ -24,6 +24,10 @@ func (s *Security) whoami(c *calls.Call) (calls.Reply, error) {
 	err := s.State.ReadAs(c.By, func(_ fsm.View, state *fsm.State) error {
 		if key := state.Key(c.By.Key); key != nil {
 			answer.Key = new(shown(key))
+			answer.User = key.User
+		}
+		if t := state.Temporary(c.By.Credential); t != nil {
+			answer.Temporary = new(shownTemporary(t))
 		}
 		return nil
 	})
@@ -40,7 +44,10 @@ func (s *Security) listKeys(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
 		return e.Object(protocol.KeysReply{Keys: []protocol.ListedKey{}}, "keys", len(keys), func(i int) any {
 			_, usable := k.Secret(keys[i].Secret.By)
-			return protocol.ListedKey{Key: shown(keys[i]), Maker: keys[i].Maker, Lost: !usable && keys[i].ID != dfs.Anonymous, Policy: keys[i].Policy.Policy != nil}
+			return protocol.ListedKey{
+				Key: shown(keys[i]), Maker: keys[i].Maker, Lost: !usable && keys[i].ID != dfs.Anonymous, Policy: keys[i].Policy.Policy != nil,
+				Disabled: keys[i].Disabled, User: keys[i].User,
+			}
 		})
 	}}), err
 }
@@ -61,6 +68,9 @@ func (s *Security) revealKey(c *calls.Call) (calls.Reply, error) {
 	})
 	if err != nil {
 		return calls.Reply{}, err
+	}
+	if known.User != nil {
+		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "key %s has no secret: its user signs in at provider %s", id, known.User.Provider)
 	}
 	key, err := s.Guard.Keyring().Open(known)
 	return calls.OK(protocol.AccessReply{ID: id, Key: key.Text()}), err
@@ -103,6 +113,9 @@ func (s *Security) textOf(id dfs.KeyID, made fsm.Result) (string, error) {
 	if known == nil || known.Generation != made.Index {
 		return "", dfs.Errorf(dfs.Conflict, "somebody has renewed or removed key %s meanwhile", id)
 	}
+	if known.User != nil {
+		return "", nil
+	}
 	key, err := s.Guard.Keyring().Open(known)
 	return key.Text(), err
 }
@@ -132,6 +145,17 @@ func (s *Security) removeKey(c *calls.Call) (calls.Reply, error) {
 	}
 	_, answer, err := s.change(c, &fsm.RemoveKey{ID: request.ID}, request.Now)
 	return calls.OK(answer), err
+}
+
+func (s *Security) disableKey(disabled bool) calls.Handler {
+	return func(c *calls.Call) (calls.Reply, error) {
+		var request protocol.KeyRequest
+		if err := decodeAbout(c, &request, &request.ID); err != nil {
+			return calls.Reply{}, err
+		}
+		_, answer, err := s.change(c, &fsm.DisableKey{ID: request.ID, Disabled: disabled}, request.Now)
+		return calls.OK(answer), err
+	}
 }
 
 func (s *Security) changeGrants(c *calls.Call) (calls.Reply, error) {

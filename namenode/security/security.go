@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/guard"
+	"github.com/dfs-go/dfs-go/namenode/internal/federation"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 
@@ -37,12 +38,16 @@ type Config struct {
 	WaitApplied func(ctx context.Context, index uint64) error
 	Epoch       time.Duration
 	Logger      hclog.Logger
+
+	DashboardURL   string // "" for none
+	AllowLinkLocal bool   // identity providers may have such addresses
 }
 
 // Security answers the calls for keys, enrolments and secrets.
 type Security struct {
 	Config
-	stamps sync.Map // by dfs.NodeID, the string that an enrolled DataNode has reported last
+	stamps    sync.Map // by dfs.NodeID, the string that an enrolled DataNode has reported last
+	providers *federation.Providers
 
 	changingTerm sync.Mutex // guards term and servers
 	term         uint64
@@ -50,7 +55,9 @@ type Security struct {
 }
 
 // New returns a Security; Run does its duty.
-func New(config Config) *Security { return &Security{Config: config} }
+func New(config Config) *Security {
+	return &Security{Config: config, providers: federation.New(config.AllowLinkLocal, func() time.Time { return config.Guard.Now() })}
+}
 
 // Endpoints says which calls are answered here.
 func (s *Security) Endpoints() []calls.Endpoint {
@@ -62,6 +69,20 @@ func (s *Security) Endpoints() []calls.Endpoint {
 		{Route: protocol.RenewKey, Serve: s.secured(s.renewKey)},
 		{Route: protocol.RemoveKey, Serve: s.secured(s.removeKey)},
 		{Route: protocol.ChangeGrants, Serve: s.secured(s.changeGrants)},
+		{Route: protocol.DisableKey, Serve: s.secured(s.disableKey(true))},
+		{Route: protocol.EnableKey, Serve: s.secured(s.disableKey(false))},
+		{Route: protocol.AssumeRole, Serve: s.secured(s.assumeRole)},
+		{Route: protocol.ListTemporary, Serve: s.secured(s.listTemporary)},
+		{Route: protocol.EndTemporary, Serve: s.secured(s.endTemporary)},
+		{Route: protocol.ListProviders, Serve: s.secured(s.listProviders)},
+		{Route: protocol.SetProvider, Serve: s.secured(s.setProvider)},
+		{Route: protocol.RemoveProvider, Serve: s.secured(s.removeProvider)},
+		{Route: protocol.ChangeRule, Serve: s.secured(s.changeRule)},
+		{Route: protocol.CheckToken, Serve: s.secured(s.checkToken)},
+		{Route: protocol.GetLoginOptions, Serve: s.loginOptions},
+		{Route: protocol.BeginLogin, Serve: s.loginStep(s.beginLogin)},
+		{Route: protocol.LoginWithCode, Serve: s.loginStep(s.loginWithCode)},
+		{Route: protocol.LoginWithToken, Serve: s.loginStep(s.loginWithToken)},
 		{Route: protocol.ImportKey, Serve: s.secured(s.importKey)},
 		{Route: protocol.GetKeyPolicy, Serve: s.secured(s.getKeyPolicy)},
 		{Route: protocol.ListCredentials, Serve: s.secured(s.listCredentials)},
@@ -147,7 +168,12 @@ func (s *Security) Establish(ctx context.Context) error {
 
 // Run settles the guard and, while this NameNode leads, advances the epoch, until ctx ends.
 // Followers time the epoch too, so that tickets expire however often the leader changes.
+// The leader also deletes expired credentials, and probes the identity providers.
 func (s *Security) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { s.deleteExpired(ctx) })
+	tasks.Go(func() { s.probeProviders(ctx) })
 	epoch, since, failing := uint64(0), time.Now(), false
 	_ = duties.Every(ctx, roundInterval, func() { // ends only with ctx
 		err := s.Guard.Settle()

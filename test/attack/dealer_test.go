@@ -78,6 +78,18 @@ var byOperators = map[protocol.Route][]string{
 	protocol.RemoveWebhook:    {`{"name":"nobody"}`, `{"name":""}`, `{"name":[]}`, `{}`, `{`},
 	protocol.Assemble:         {`{"id":"0000000000000001","size":0}`, `{"id":"0000000000000001","size":1,"ranges":[{}]}`, `{"size":1}`, `{}`, `[`},
 
+	protocol.DisableKey:     {`{"id":"nobody"}`, `{"id":"anonymous"}`, `{"id":7}`, `{}`, `[`},
+	protocol.EnableKey:      {`{"id":"nobody"}`, `{"id":""}`, `{"id":7}`, `{}`, `[`},
+	protocol.AssumeRole:     {`{"ttl_seconds":-1}`, `{"ttl_seconds":9223372036854775807}`, `{"session_policy":"{"}`, `{"buckets":"x"}`, `[`},
+	protocol.EndTemporary:   {`{"name":"ASIA0000000000000001"}`, `{"name":""}`, `{"name":7}`, `{}`, `{`},
+	protocol.SetProvider:    {`{"name":"a.b","issuer":"x"}`, `{"name":"a","issuer":"x","audience":"y","jwks":"{}"}`, `{"name":7}`, `{}`, `[`},
+	protocol.RemoveProvider: {`{"name":"nobody"}`, `{"name":""}`, `{"name":7}`, `{}`, `{`},
+	protocol.ChangeRule:     {`{"provider":"nobody","group":"g","grants":["admin"]}`, `{"provider":"a","grants":["x"]}`, `{"grants":7}`, `{}`, `[`},
+	protocol.CheckToken:     {`{"provider":"nobody","token":"a.b.c"}`, `{"provider":""}`, `{"token":7}`, `{}`, `[`},
+	protocol.BeginLogin:     {`{"provider":"nobody","dashboard_url":"x","state":"s","nonce":"n","challenge":"c"}`, `{"provider":""}`, `{"state":7}`, `{}`, `[`},
+	protocol.LoginWithCode:  {`{"provider":"nobody","dashboard_url":"x","code":"c","nonce":"n","verifier":"v"}`, `{"provider":""}`, `{"code":7}`, `{}`, `[`},
+	protocol.LoginWithToken: {`{"token":"a.b.c"}`, `{"token":"eyJhbGciOiJub25lIn0.e30."}`, `{"token":7}`, `{}`, `[`},
+
 	protocol.DropKept: {`{"lose":-5}`, `{"lose":99999999}`, `{}`, `{"lose":"x"}`, `[`},
 }
 

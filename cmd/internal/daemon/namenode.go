@@ -108,6 +108,7 @@ func (c *Console) loadNameNode(from source) (namenode.Config, *settings.Flags, e
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
 	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reloads", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
 	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "replace a lost cluster secret with the one in -secret-file")
+	f.StringVar(&config.DashboardURL, "dashboard-url", "", "`URL` at which browsers reach the dashboard; needed to sign in at an identity provider")
 	f.StringVar(&config.CertFile, "tls-cert", "", "`file` with a certificate in PEM, for browsers that ask for a name in it; reloaded when it changes")
 	f.StringVar(&config.KeyFile, "tls-key", "", "`file` with the key of that certificate")
 	f.StringVar(&proxies, trustedProxyFlag, "", trustedProxyUsage)

@@ -40,6 +40,18 @@ type Record struct {
 	RequestID dfs.RequestID `json:"request_id,omitempty"`
 	Index     uint64        `json:"index"`             // how far the log was applied at the answer
 	Dropped   uint64        `json:"dropped,omitempty"` // records that are missing before this one
+
+	Person
+	RoleARN string `json:"role_arn,omitempty"` // that a call of STS has named
+	Reason  string `json:"reason,omitempty"`   // why a login was refused
+}
+
+// Person is who stands behind a key, as far as that is known.
+type Person struct {
+	Credential  string `json:"credential,omitempty"` // that was shown in the place of the key, or issued
+	Issuer      string `json:"issuer,omitempty"`
+	Sub         string `json:"sub,omitempty"`
+	SessionName string `json:"session_name,omitempty"`
 }
 
 // Object is one that a call names by bucket and key.

@@ -63,6 +63,7 @@ func readUpTo(length int, prefix, what, text string) ([]byte, error) {
 func kindOf(text string) string {
 	for prefix, what := range map[string]string{
 		secretPrefix: "the secret of a cluster", joinPrefix: "a join token", keyPrefix: "the key of a user", tokenPrefix: "a server token",
+		sessionPrefix: "a session token of S3",
 	} {
 		if strings.HasPrefix(text, prefix) {
 			return what

@@ -143,7 +143,7 @@ func inBundle(t *testing.T, r *http.Request, body string) *http.Request {
 // is let in is told "invalid", and nothing is done.
 func (v visitor) walk(t *testing.T, name, baseURL string, route protocol.Route, want dfs.Code) {
 	t.Helper()
-	if want == dfs.Invalid && slices.Contains([]protocol.Route{protocol.Health, protocol.Ready, protocol.Metrics, protocol.GetLeader}, route) {
+	if want == dfs.Invalid && slices.Contains([]protocol.Route{protocol.Health, protocol.Ready, protocol.Metrics, protocol.GetLeader, protocol.GetLoginOptions}, route) {
 		want = "" // probes may add what they like
 	}
 	for _, v.bundled = range []bool{false, true} {
@@ -162,9 +162,13 @@ func TestWhoMayCallANameNode(t *testing.T) {
 	secret, stolen := inproc.SecretOf(t, cluster), nodeKey(t, cluster, "dn1")
 	const admins, users = "admin operator namenode ", "none read add write own metrics "
 	allowed := map[string]string{ // by route; what is not listed is for admins
-		"/health /ready":         admins + users + "nothing datanode",
-		"/leader /whoami /level": admins + users + "datanode",
-		"/cluster/tokens/redeem": admins + users + "nothing datanode",
+		"/health /ready":                                                                         admins + users + "nothing datanode",
+		"/leader /whoami /level":                                                                 admins + users + "datanode",
+		"/cluster/tokens/redeem":                                                                 admins + users + "nothing datanode",
+		"/login /login/authorize /login/code /login/token":                                       admins + users + "nothing datanode",
+		"POST/credentials/temporary":                                                             admins + users,
+		"GET/credentials/temporary /credentials/temporary/remove":                                admins + users + "datanode",
+		"/keys/disable /keys/enable":                                                             admins + "own",
 		"/files /stat /list /mkdir /rename /replication /nodes/unreachable":                      admins + users,
 		"/uploads/{id} /uploads/{id}/chunks /uploads/{id}/commit /uploads/{id}/holders":          admins + users,
 		"/snapshots/schedule /offsite /settings /aliases":                                        admins + users,

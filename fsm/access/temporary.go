@@ -1,0 +1,173 @@
+package access
+
+import (
+	"math"
+
+	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds of temporary credentials.
+const (
+	MaxTemporary       = 65536
+	maxTemporaryPerKey = MaxTemporary / 4
+	maxSessionBytes    = 32 << 20 // of all their policies
+)
+
+// Temporary is a credential that stands for a key until it expires. Its secrets are derived from
+// that of the key, and it is removed when that changes.
+type Temporary struct {
+	ID         dfs.TemporaryID
+	Key        dfs.KeyID
+	Generation uint64 // log index of the entry that issued it
+	Created    int64  // Unix milliseconds
+	Expires    int64  // likewise. The NameNode that admits a request looks.
+	Login      bool   // it is accepted wherever a key is; else by S3 only
+	Name       string // of the session, for the audit log
+	Session    KeyPolicy
+}
+
+// Caller returns whoever shows the credential.
+func (t *Temporary) Caller() Caller {
+	return Caller{Key: t.Key, Generation: t.Generation, Credential: t.ID.String()}
+}
+
+// Ended refuses a temporary credential. Expired ones are deleted, so the two causes look alike.
+func Ended(id string) error {
+	return dfs.Errorf(dfs.Unauthenticated, "the temporary credential %s has expired or was ended; sign in again", id)
+}
+
+// temporaries is the table of temporary credentials. perKey and policyBytes follow from byID.
+type temporaries struct {
+	byID        ordered.Map[dfs.TemporaryID, *Temporary]
+	perKey      ordered.Map[dfs.KeyID, int]
+	policyBytes int
+}
+
+func newTemporaries() temporaries {
+	return temporaries{byID: ordered.NewMap[dfs.TemporaryID, *Temporary](), perKey: ordered.NewMap[dfs.KeyID, int]()}
+}
+
+func (all *temporaries) copy() temporaries {
+	return temporaries{all.byID.Copy(), all.perKey.Copy(), all.policyBytes}
+}
+
+// admit tells why a credential cannot be added. Errors: dfs.Conflict, dfs.OverQuota.
+func (all *temporaries) admit(t *Temporary) error {
+	_, taken := all.byID.Get(t.ID)
+	count, _ := all.perKey.Get(t.Key)
+	switch {
+	case taken || t.ID == 0:
+		return dfs.Errorf(dfs.Conflict, "the ID %s is taken; try again", t.ID)
+	case count >= maxTemporaryPerKey:
+		return dfs.Errorf(dfs.OverQuota, "key %s has %d temporary credentials, which is its share; use each until it expires", t.Key, count)
+	case all.byID.Len() >= MaxTemporary, all.policyBytes+t.Session.bytes() > maxSessionBytes:
+		return dfs.Errorf(dfs.OverQuota, "a cluster has at most %d temporary credentials, with %d bytes of session policies; wait until some have expired", MaxTemporary, maxSessionBytes)
+	}
+	return nil
+}
+
+func (all *temporaries) add(t *Temporary) {
+	all.byID.Set(t.ID, t)
+	count, _ := all.perKey.Get(t.Key)
+	all.perKey.Set(t.Key, count+1)
+	all.policyBytes += t.Session.bytes()
+}
+
+func (all *temporaries) remove(t *Temporary) {
+	all.byID.Delete(t.ID)
+	if count, _ := all.perKey.Get(t.Key); count > 1 {
+		all.perKey.Set(t.Key, count-1)
+	} else {
+		all.perKey.Delete(t.Key)
+	}
+	all.policyBytes -= t.Session.bytes()
+}
+
+func (all *temporaries) find(wanted func(*Temporary) bool) (found []*Temporary) {
+	all.byID.Scan(func(_ dfs.TemporaryID, t *Temporary) bool {
+		if wanted(t) {
+			found = append(found, t)
+		}
+		return true
+	})
+	return found
+}
+
+func (all *temporaries) removeIf(wanted func(*Temporary) bool) {
+	for _, t := range all.find(wanted) {
+		all.remove(t)
+	}
+}
+
+// Temporary returns a temporary credential, which must not be changed; nil when there is none.
+func (k *Keys) Temporary(id dfs.TemporaryID) *Temporary {
+	t, _ := k.temporary.byID.Get(id)
+	return t
+}
+
+// FindTemporary returns the temporary credentials that are wanted, by ID. They must not be changed.
+func (k *Keys) FindTemporary(wanted func(*Temporary) bool) []*Temporary {
+	return k.temporary.find(wanted)
+}
+
+// AddTemporary gives a key a temporary credential. Errors: dfs.NotFound, dfs.Conflict, dfs.OverQuota.
+func (k *Keys) AddTemporary(t Temporary) error {
+	key := k.Get(t.Key)
+	if key == nil || key.ID == dfs.Anonymous {
+		return noKey(t.Key)
+	}
+	t.Key = key.ID // shares its bytes
+	if err := k.temporary.admit(&t); err != nil {
+		return err
+	}
+	k.temporary.add(&t)
+	return nil
+}
+
+// MayEnd tells whether the caller may see and end a temporary credential.
+func (k *Keys) MayEnd(r Rights, t *Temporary) bool { return t.Key == r.id || r.Manages(k.Get(t.Key)) }
+
+// EndTemporary removes a temporary credential, and tells whether there was one.
+func (k *Keys) EndTemporary(id dfs.TemporaryID) bool {
+	t := k.Temporary(id)
+	if t != nil {
+		k.temporary.remove(t)
+	}
+	return t != nil
+}
+
+// EndAllTemporary removes all temporary credentials.
+func (k *Keys) EndAllTemporary() { k.temporary = newTemporaries() }
+
+// CodeTemporary writes the section of the temporary credentials, or reads it after that of the keys.
+func (k *Keys) CodeTemporary(x *document.Coder) {
+	const name = "temporary_credentials"
+	if !x.Optional(name, k.temporary.byID.Len() > 0) {
+		return
+	}
+	type record struct {
+		Temporary
+		session policyRecord
+	}
+	document.Records(x, name, func(yield func(*record) bool) {
+		k.temporary.byID.Scan(func(_ dfs.TemporaryID, t *Temporary) bool { return yield(&record{*t, t.Session.record()}) })
+	}, func(r *record, x *document.Coder) {
+		for x.Fields() {
+			document.Hex(x, "id", &r.ID, 16)
+			document.Text(x, "key", &r.Key)
+			document.Number(x, "generation", &r.Generation, math.MaxUint64)
+			document.Int(x, "created_ms", &r.Created)
+			document.Int(x, "expires_ms", &r.Expires)
+			document.SomeBool(x, "login", &r.Login)
+			document.SomeText(x, "session_name", &r.Name)
+			r.session.code(x)
+		}
+	}, func(r *record) (err error) {
+		if r.Session, err = ParseKeyPolicy(r.session.text, r.session.root); err != nil {
+			return err
+		}
+		return k.AddTemporary(r.Temporary)
+	})
+}

@@ -1,0 +1,291 @@
+package fsm
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The commands for identity providers and temporary credentials. Their rules are in package access.
+// They carry what a NameNode has verified, and never a token.
+
+// IdentityLevel is the level from which there are identity providers, temporary credentials and disabled keys.
+const IdentityLevel uint64 = 8
+
+// MaxExpiredCredentials is how many one ExpireTemporary may name.
+const MaxExpiredCredentials = 1024
+
+func codeProviderName(x *codec.Coder, name *string) { codec.Text(x, name, dfs.MaxProviderName) }
+
+func codeTexts(x *codec.Coder, texts *[]string, count, length int) {
+	codec.List(x, texts, func(text *string, x *codec.Coder) { codec.Text(x, text, length) })
+	if x.Reads() && len(*texts) > count {
+		x.Fail()
+	}
+}
+
+func codeUser(x *codec.Coder, u *dfs.FederatedUser) {
+	codeProviderName(x, &u.Provider)
+	codec.Text(x, &u.Issuer, dfs.MaxProviderText)
+	codec.Text(x, &u.Subject, dfs.MaxClaimValue)
+	codeTexts(x, &u.Groups, access.MaxRules, dfs.MaxClaimValue)
+}
+
+// SetProvider adds an identity provider, or replaces its settings.
+type SetProvider struct {
+	Settings     dfs.ProviderSettings
+	ClientSecret access.Sealed // zero for none
+}
+
+func (c *SetProvider) code(x *codec.Coder) {
+	s := &c.Settings
+	codeProviderName(x, &s.Name)
+	for _, text := range []*string{&s.Issuer, &s.ClientID, &s.Audience, &s.NameClaim, &s.GroupsClaim} {
+		codec.Text(x, text, dfs.MaxProviderText)
+	}
+	codec.Text(x, &s.CA, dfs.MaxProviderFile)
+	codec.Text(x, &s.JWKS, dfs.MaxProviderFile)
+	codeTexts(x, &s.Scopes, dfs.MaxProviderScopes, dfs.MaxProviderText)
+	x.Int(&s.MaxTTLSeconds)
+	codeSealedText(&c.ClientSecret, x)
+}
+
+func (c *SetProvider) apply(tx *transaction) (Result, error) {
+	if c.ClientSecret != (access.Sealed{}) {
+		if err := tx.checkSealed(c.ClientSecret); err != nil {
+			return Result{}, err
+		}
+	}
+	return Result{}, tx.keys.SetProvider(access.Provider{ProviderSettings: c.Settings, ClientSecret: c.ClientSecret, Generation: tx.applied})
+}
+
+// RemoveProvider ends an identity provider, its rules, and the credentials of its users.
+type RemoveProvider struct{ Name string }
+
+func (c *RemoveProvider) code(x *codec.Coder) { codeProviderName(x, &c.Name) }
+
+func (c *RemoveProvider) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.keys.RemoveProvider(c.Name)
+}
+
+// ChangeRule gives grants to a group or to subjects of a provider, or revokes them.
+type ChangeRule struct {
+	Provider string
+	Rule     access.Rule
+	Revoke   bool
+}
+
+func (c *ChangeRule) code(x *codec.Coder) {
+	codeProviderName(x, &c.Provider)
+	codec.Text(x, &c.Rule.Group, dfs.MaxClaimValue)
+	codec.Text(x, &c.Rule.Subject, dfs.MaxClaimValue)
+	x.Grants(&c.Rule.Grants)
+	x.Bool(&c.Revoke)
+}
+
+func (c *ChangeRule) apply(tx *transaction) (Result, error) {
+	return Result{}, tx.keys.ChangeRule(c.Provider, c.Rule, c.Revoke)
+}
+
+// ResealProvider is ResealText for the client secret of a provider.
+type ResealProvider struct {
+	Name string
+	Old  string
+	New  access.Sealed
+}
+
+func (c *ResealProvider) code(x *codec.Coder) {
+	codeProviderName(x, &c.Name)
+	codec.Text(x, &c.Old, maxSealedText)
+	codeSealedText(&c.New, x)
+}
+
+func (c *ResealProvider) apply(tx *transaction) (Result, error) {
+	if err := tx.checkSealed(c.New); err != nil {
+		return Result{}, err
+	}
+	tx.keys.ResealProvider(c.Name, c.Old, c.New)
+	return Result{}, nil
+}
+
+// NewTemporary is a temporary credential in the log.
+type NewTemporary struct {
+	ID      dfs.TemporaryID // random
+	Expires int64           // Unix milliseconds
+	Name    string
+	Policy  string   // "" for none
+	Buckets dfs.Path // the directory of those that the policy names
+}
+
+func (n *NewTemporary) code(x *codec.Coder) {
+	x.Uint64((*uint64)(&n.ID))
+	x.Int(&n.Expires)
+	codec.Text(x, &n.Name, dfs.MaxSessionName)
+	codec.Text(x, &n.Policy, dfs.MaxSessionPolicy)
+	x.SomePath(&n.Buckets)
+}
+
+func (n *NewTemporary) record(tx *transaction) (access.Temporary, error) {
+	if n.Expires <= 0 {
+		return access.Temporary{}, dfs.Errorf(dfs.Invalid, "a temporary credential must expire")
+	}
+	session, err := access.ParseKeyPolicy(n.Policy, n.Buckets)
+	return access.Temporary{ID: n.ID, Generation: tx.applied, Created: tx.stamp, Expires: n.Expires, Name: n.Name, Session: session}, err
+}
+
+// LogIn records the groups of a federated user, and issues a temporary credential, whose ID is the
+// result's. The first login makes the user's key and its directories. If no rule matches any more, the
+// user loses all grants, and the ID is 0.
+type LogIn struct {
+	Provider   string
+	Generation uint64 // of the provider's settings, by which the claims were verified
+	Claims     access.Claims
+	Key        dfs.KeyID     // that the leader expects, and has sealed Secret for
+	Secret     access.Sealed // taken if the key is new, or its secret is lost
+	Lost       bool          // the leader cannot open the key's secret
+	Credential NewTemporary
+	Login      bool // see access.Temporary
+}
+
+func (c *LogIn) code(x *codec.Coder) {
+	codeProviderName(x, &c.Provider)
+	x.Uint(&c.Generation)
+	codec.Text(x, &c.Claims.Subject, dfs.MaxClaimValue)
+	codec.Text(x, &c.Claims.Name, dfs.MaxClaimValue)
+	codeTexts(x, &c.Claims.Groups, access.MaxRules, dfs.MaxClaimValue)
+	x.KeyID(&c.Key)
+	codeSealed(&c.Secret, x)
+	x.Bool(&c.Lost)
+	c.Credential.code(x)
+	x.Bool(&c.Login)
+}
+
+func (*LogIn) grows() bool { return true }
+
+func (c *LogIn) apply(tx *transaction) (Result, error) {
+	provider, err := tx.keys.Provider(c.Provider)
+	if err != nil {
+		return Result{}, err
+	}
+	key, err := tx.keys.UserFor(provider, c.Claims)
+	if err != nil {
+		return Result{}, err
+	}
+	if provider.Generation != c.Generation || key.ID != c.Key {
+		return Result{}, dfs.Errorf(dfs.Conflict, "provider %s or its users have just changed; try again", c.Provider)
+	}
+	first := tx.keys.Get(key.ID) == nil
+	if len(key.Grants) == 0 && first {
+		return Result{}, nil
+	}
+	if len(key.Grants) == 0 {
+		return Result{}, tx.keys.LogIn(key, nil)
+	}
+	if first || c.Lost && key.Secret.By != tx.policy.InUse() {
+		if err := tx.checkSealed(c.Secret); err != nil {
+			return Result{}, err
+		}
+		key.Generation, key.Secret = tx.applied, c.Secret
+	}
+	issued, err := c.Credential.record(tx)
+	if err != nil {
+		return Result{}, err
+	}
+	issued.Login = c.Login
+	if err := tx.keys.LogIn(key, &issued); err != nil {
+		return Result{}, err
+	}
+	if first {
+		tx.makeWritable(key.Grants)
+	}
+	return Result{ID: uint64(issued.ID)}, nil
+}
+
+// AssumeRole issues a temporary credential for S3 to the caller's key. Its ID is the result's.
+type AssumeRole struct{ Credential NewTemporary }
+
+func (c *AssumeRole) code(x *codec.Coder) { c.Credential.code(x) }
+
+func (*AssumeRole) permit(View) error { return nil } // apply judges, since its rules bind admins too
+
+func (*AssumeRole) grows() bool { return true }
+
+func (c *AssumeRole) apply(tx *transaction) (Result, error) {
+	switch key := tx.acting.Key(); {
+	case key == "" || key == dfs.Anonymous:
+		return Result{}, dfs.Errorf(dfs.Forbidden, "a temporary credential stands for a key, and this request was made without one")
+	case tx.acting.Limited():
+		return Result{}, dfs.Errorf(dfs.Forbidden, "a credential that expires or has a session policy cannot get another one")
+	}
+	issued, err := c.Credential.record(tx)
+	if err != nil {
+		return Result{}, err
+	}
+	issued.Key = tx.acting.Key()
+	return Result{ID: uint64(issued.ID)}, tx.keys.AddTemporary(issued)
+}
+
+// EndTemporary ends a temporary credential of the caller's key, or of one that it manages.
+type EndTemporary struct{ ID dfs.TemporaryID }
+
+func (c *EndTemporary) code(x *codec.Coder) { x.Uint64((*uint64)(&c.ID)) }
+
+func (c *EndTemporary) permit(v View) error {
+	if t := v.state.keys.Temporary(c.ID); t == nil || !v.state.keys.MayEnd(v.Rights, t) {
+		return c.notFound()
+	}
+	return nil
+}
+
+func (c *EndTemporary) notFound() error {
+	return dfs.Errorf(dfs.NotFound, "there is no temporary credential %s; 'dfs admin credential ls --temporary' lists them", c.ID)
+}
+
+func (c *EndTemporary) apply(tx *transaction) (Result, error) {
+	if !tx.keys.EndTemporary(c.ID) {
+		return Result{}, c.notFound()
+	}
+	return Result{}, nil
+}
+
+// ExpireTemporary deletes temporary credentials that the leader has found expired.
+type ExpireTemporary struct{ IDs []dfs.TemporaryID }
+
+func (c *ExpireTemporary) code(x *codec.Coder) {
+	codec.ListUpTo(x, &c.IDs, MaxExpiredCredentials, func(id *dfs.TemporaryID, x *codec.Coder) { x.Uint64((*uint64)(id)) })
+}
+
+func (c *ExpireTemporary) apply(tx *transaction) (Result, error) {
+	for _, id := range c.IDs {
+		tx.keys.EndTemporary(id)
+	}
+	return Result{}, nil
+}
+
+// Providers returns the identity providers by name. They must not be changed.
+func (s *State) Providers() []*access.Provider { return s.keys.Providers() }
+
+// Provider is access.Keys.Provider.
+func (s *State) Provider(name string) (*access.Provider, error) { return s.keys.Provider(name) }
+
+// UserFor is access.Keys.UserFor.
+func (s *State) UserFor(p *access.Provider, claims access.Claims) (access.Key, error) {
+	return s.keys.UserFor(p, claims)
+}
+
+// Temporary returns the temporary credential with an access key ID, which must not be changed; nil
+// when there is none. It may have expired.
+func (s *State) Temporary(id string) *access.Temporary {
+	return s.keys.Temporary(dfs.ParseTemporaryID(id))
+}
+
+// ExpiryOf returns when the credential of a caller expires, in Unix milliseconds; 0 for never.
+func (s *State) ExpiryOf(by access.Caller) int64 {
+	_, expires, _ := s.keys.SessionOf(by)
+	return expires
+}
+
+// Temporary returns the temporary credentials that are wanted, of those that the caller may end.
+func (v View) Temporary(wanted func(*access.Temporary) bool) []*access.Temporary {
+	return v.state.keys.FindTemporary(func(t *access.Temporary) bool { return wanted(t) && v.state.keys.MayEnd(v.Rights, t) })
+}

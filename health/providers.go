@@ -1,0 +1,22 @@
+package health
+
+import "fmt"
+
+// ProviderDown is the cause about identity providers.
+const ProviderDown Cause = "provider_down"
+
+// Provider is an identity provider.
+type Provider struct {
+	Name    string `json:"name"`
+	Problem string `json:"problem,omitempty"` // why the leader's last request to it failed
+}
+
+// providers are no reason to call the cluster at risk: keys and issued credentials go on working.
+func (j *judge) providers() {
+	for _, p := range j.Providers {
+		if p.Problem != "" {
+			j.add(ProviderDown, Healthy, p.Name, fmt.Sprintf("Identity provider %s does not respond as it should, so new logins may fail.", p.Name),
+				"`dfs admin oidc ls` shows why.")
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package federation
+
+import (
+	"context"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func (r *Remote) oauth(found *metadata, redirectURI, secret string) *oauth2.Config {
+	scopes := []string{oidc.ScopeOpenID, oidc.ScopeProfile}
+	if r.settings.NameClaim == "email" {
+		scopes = append(scopes, oidc.ScopeEmail)
+	}
+	for _, scope := range r.settings.Scopes {
+		if !slices.Contains(scopes, scope) {
+			scopes = append(scopes, scope)
+		}
+	}
+	// Left to itself, the library would send a refused code a second time.
+	style := oauth2.AuthStyleInHeader
+	onlyPost := slices.Contains(found.AuthMethods, "client_secret_post") && !slices.Contains(found.AuthMethods, "client_secret_basic")
+	if secret == "" || onlyPost {
+		style = oauth2.AuthStyleInParams
+	}
+	return &oauth2.Config{
+		ClientID: r.settings.ClientID, ClientSecret: secret, RedirectURL: redirectURI, Scopes: scopes,
+		Endpoint: oauth2.Endpoint{AuthURL: found.AuthURL, TokenURL: found.TokenURL, AuthStyle: style},
+	}
+}
+
+// AuthorizationURL returns where a browser signs in. The challenge is one of PKCE, with the method S256.
+func (r *Remote) AuthorizationURL(ctx context.Context, redirectURI, state, nonce, challenge string) (string, error) {
+	found, _, err := r.known(ctx)
+	if err != nil {
+		return "", err
+	}
+	// A browser that is sent to a provider that is down shows no helpful page.
+	if r.Problem() != "" {
+		if err := r.refresh(ctx, r.mayRetry); err != nil {
+			return "", err
+		}
+	}
+	endpoint, err := url.Parse(found.AuthURL)
+	if err == nil {
+		err = checkEndpoint(endpoint, isPlain(&r.settings)) // the page navigates to it
+	}
+	if err != nil {
+		return "", r.unreachable(fmt.Errorf("its authorization endpoint: %w", err))
+	}
+	return r.oauth(found, redirectURI, "").AuthCodeURL(state, oidc.Nonce(nonce),
+		oauth2.SetAuthURLParam("code_challenge", challenge), oauth2.SetAuthURLParam("code_challenge_method", "S256")), nil
+}
+
+// Code is an authorization code with all that its redemption needs.
+type Code struct {
+	Code, Verifier, Nonce     string
+	RedirectURI, ClientSecret string
+}
+
+// Redeem exchanges a code for an ID token, and verifies that (OpenID Connect Core 1.0, section 3.1.3.7).
+func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
+	found, _, err := r.known(ctx)
+	if err != nil {
+		return Verified{}, err
+	}
+	done, err := r.await()
+	if err != nil {
+		return Verified{}, err
+	}
+	defer done()
+	config := r.oauth(found, code.RedirectURI, code.ClientSecret)
+	tokens, err := config.Exchange(oidc.ClientContext(ctx, r.client), code.Code, oauth2.VerifierOption(code.Verifier))
+	if err != nil {
+		return Verified{}, r.exchangeFailed(ctx, err, code.Code)
+	}
+	raw, _ := tokens.Extra("id_token").(string)
+	if raw == "" {
+		return Verified{}, r.unreachable(errors.New("it has sent no ID token"))
+	}
+	token, claims, err := r.verify(ctx, raw, true) // the code is spent
+	if err != nil {
+		return Verified{}, err
+	}
+	if subtle.ConstantTimeCompare([]byte(token.Nonce), []byte(code.Nonce)) != 1 {
+		return Verified{}, invalid("its nonce is that of another login")
+	}
+	if party := claims.text("azp"); party != "" && party != r.settings.ClientID {
+		return Verified{}, invalid("it was issued to the client %.80q", party)
+	}
+	incomplete := claims.find(r.settings.NameClaim) == nil || claims.find(r.settings.GroupsClaim) == nil
+	if incomplete && found.UserInfoURL != "" {
+		if err := r.addUserInfo(ctx, found.UserInfoURL, tokens.AccessToken, claims); err != nil {
+			return Verified{}, err
+		}
+	}
+	return r.identify(claims)
+}
+
+func (r *Remote) exchangeFailed(ctx context.Context, err error, code string) error {
+	var refusal *oauth2.RetrieveError
+	if !errors.As(err, &refusal) {
+		return r.failed(ctx, err)
+	}
+	if status := refusal.Response.StatusCode; status >= http.StatusInternalServerError || refusal.ErrorCode == "" {
+		return r.failed(ctx, fmt.Errorf("its token endpoint responds with status %d", status))
+	}
+	description := strings.ReplaceAll(refusal.ErrorDescription, code, "...")
+	return dfs.Errorf(dfs.Unauthenticated, "identity provider %s refuses the login: %.40q %.200q", r.settings.Name, refusal.ErrorCode, description)
+}
+
+// addUserInfo adds the claims that an ID token lacks. They count only for the same subject (section 5.3.2).
+func (r *Remote) addUserInfo(ctx context.Context, address, accessToken string, claims claimSet) error {
+	body, err := r.get(ctx, address, accessToken)
+	if err != nil {
+		return r.failed(ctx, err)
+	}
+	if !json.Valid(body) { // some clients are registered for a signed response
+		if body, err = r.verifySignature(ctx, strings.TrimSpace(string(body)), false); err != nil {
+			return err
+		}
+	}
+	var more claimSet
+	if err := json.Unmarshal(body, &more); err != nil {
+		return r.unreachable(errors.New("its UserInfo is no JSON object"))
+	}
+	if more.text("sub") != claims.text("sub") {
+		return invalid("UserInfo is about another subject")
+	}
+	for name, value := range more {
+		if claims.find(name) == nil {
+			claims[name] = value
+		}
+	}
+	return nil
+}

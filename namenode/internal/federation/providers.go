@@ -1,0 +1,114 @@
+package federation
+
+import (
+	"crypto"
+	"crypto/x509"
+	"net/http"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Providers keeps what was fetched from the providers. It is safe for concurrent use.
+type Providers struct {
+	allowLinkLocal bool
+	now            func() time.Time
+
+	mu      sync.Mutex
+	remotes map[uint64][]*Remote // by generation, which commands in one log entry share; guarded by mu
+}
+
+// New returns Providers that judge the dates of tokens by a clock.
+func New(allowLinkLocal bool, now func() time.Time) *Providers {
+	return &Providers{allowLinkLocal: allowLinkLocal, now: now, remotes: make(map[uint64][]*Remote)}
+}
+
+// Remote is one provider with one set of settings. It is safe for concurrent use.
+type Remote struct {
+	settings dfs.ProviderSettings
+	now      func() time.Time
+	client   *http.Client
+
+	waiting   *semaphore.Weighted // requests that wait for the provider
+	fetching  *semaphore.Weighted // one at a time
+	refetches *rate.Limiter       // for signatures that no known key has made
+
+	mu        sync.Mutex
+	metadata  *metadata // guarded by mu, as is the rest; nil before the first success, and with fixed keys
+	keys      []crypto.PublicKey
+	fetched   time.Time // when the last fetch ended
+	problem   error     // of the last request
+	nextProbe time.Time
+}
+
+// Of returns the Remote for a provider whose settings have passed Check.
+func (all *Providers) Of(p *access.Provider) *Remote {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, r := range all.remotes[p.Generation] {
+		if reflect.DeepEqual(r.settings, p.ProviderSettings) {
+			return r
+		}
+	}
+	r := &Remote{
+		settings: p.ProviderSettings, now: all.now, client: newClient(&p.ProviderSettings, all.allowLinkLocal),
+		waiting: semaphore.NewWeighted(maxWaiting), fetching: semaphore.NewWeighted(1), refetches: rate.NewLimiter(rate.Every(refetchInterval), 1),
+	}
+	if p.JWKS != "" {
+		r.keys, r.problem = parseKeys([]byte(p.JWKS))
+	}
+	all.remotes[p.Generation] = append(all.remotes[p.Generation], r)
+	return r
+}
+
+// Retain forgets all other providers and earlier settings, and closes their idle connections.
+func (all *Providers) Retain(current []*access.Provider) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for generation, remotes := range all.remotes {
+		if slices.ContainsFunc(current, func(p *access.Provider) bool { return p.Generation == generation }) {
+			continue
+		}
+		for _, r := range remotes {
+			r.client.CloseIdleConnections()
+		}
+		delete(all.remotes, generation)
+	}
+}
+
+// Check validates settings without a request. Errors: dfs.Invalid, dfs.TooLarge.
+func Check(settings *dfs.ProviderSettings) error {
+	if err := settings.Check(); err != nil {
+		return err
+	}
+	if settings.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(settings.CA)) {
+		return dfs.Errorf(dfs.Invalid, "the CA file of the provider has no certificate in PEM")
+	}
+	if settings.JWKS == "" {
+		return nil
+	}
+	if _, err := parseKeys([]byte(settings.JWKS)); err != nil {
+		return dfs.Errorf(dfs.Invalid, "the file of signing keys cannot be used: %w", err)
+	}
+	if hasPrivateKey([]byte(settings.JWKS)) {
+		return dfs.Errorf(dfs.Invalid, "the file of signing keys has a private or symmetric key; give only what the provider publishes")
+	}
+	return nil
+}
+
+// Problem tells why the last request to the provider failed; "" if it did not.
+func (r *Remote) Problem() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.problem == nil {
+		return ""
+	}
+	return dfs.MessageOf(r.problem)
+}

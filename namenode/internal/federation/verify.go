@@ -1,0 +1,205 @@
+package federation
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	jose "github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// clockSkew is how far the clock of a provider may be ahead.
+const clockSkew = time.Minute
+
+// algorithms are asymmetric only: with a symmetric one, whoever can verify can also sign.
+var algorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA}
+
+// Verified is what a valid token says.
+type Verified struct {
+	access.Claims
+	Raw json.RawMessage // all claims
+}
+
+func invalid(format string, args ...any) error {
+	return dfs.Errorf(dfs.Unauthenticated, "the token is not valid: "+format, args...)
+}
+
+// peek reads the registered claims of a token without verifying it.
+func peek(token string) (claims jwt.Claims, _ error) {
+	if len(token) > dfs.MaxJWT {
+		return claims, dfs.Errorf(dfs.TooLarge, "a token has at most %d bytes, not %d", dfs.MaxJWT, len(token))
+	}
+	var allowed []jose.SignatureAlgorithm
+	for _, name := range algorithms {
+		allowed = append(allowed, jose.SignatureAlgorithm(name))
+	}
+	parsed, err := jwt.ParseSigned(token, allowed)
+	var unexpected *jose.ErrUnexpectedSignatureAlgorithm
+	switch {
+	case errors.As(err, &unexpected):
+		return claims, invalid("its algorithm is %.20q, and must be an asymmetric one such as RS256", unexpected.Got)
+	case err != nil:
+		return claims, invalid("it is not a signed JWT")
+	case parsed.UnsafeClaimsWithoutVerification(&claims) != nil:
+		return claims, invalid("its claims are malformed")
+	}
+	return claims, nil
+}
+
+// Choose returns the provider whose issuer and audience a token claims.
+func Choose(providers []*access.Provider, token string) (*access.Provider, error) {
+	claims, err := peek(token)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range providers {
+		if p.Issuer == claims.Issuer && claims.Audience.Contains(p.TokenAudience()) {
+			return p, nil
+		}
+	}
+	return nil, invalid("no identity provider has the issuer %.200q and an audience among %.80q", claims.Issuer, firstFew(claims.Audience))
+}
+
+func firstFew(texts []string) []string { return texts[:min(len(texts), 4)] }
+
+// Verify returns what a token says, if the provider has signed it for this cluster and it is current.
+func (r *Remote) Verify(ctx context.Context, token string) (Verified, error) {
+	_, claims, err := r.verify(ctx, token, false)
+	if err != nil {
+		return Verified{}, err
+	}
+	return r.identify(claims)
+}
+
+// verify checks a token. A patient caller waits until keys may be fetched again, if none fits.
+func (r *Remote) verify(ctx context.Context, token string, patient bool) (*oidc.IDToken, claimSet, error) {
+	// The library checks issuer and audience, too. Doing it first spares requests, and names the cause.
+	stated, err := peek(token)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case stated.Issuer != r.settings.Issuer:
+		return nil, nil, invalid("its issuer is %.200q, not %q", stated.Issuer, r.settings.Issuer)
+	case !stated.Audience.Contains(r.settings.TokenAudience()):
+		return nil, nil, invalid("its audience is %.80q, not %q", firstFew(stated.Audience), r.settings.TokenAudience())
+	case stated.Expiry == nil:
+		return nil, nil, invalid("it has no expiry")
+	case stated.NotBefore != nil && stated.NotBefore.Time().After(r.now().Add(clockSkew)):
+		return nil, nil, invalid("it may not be used before %s; compare the clocks", stated.NotBefore.Time().UTC().Format(time.RFC3339))
+	}
+	keys := &keySet{remote: r, patient: patient}
+	config := &oidc.Config{ClientID: r.settings.TokenAudience(), SupportedSigningAlgs: algorithms, Now: r.now}
+	verified, err := oidc.NewVerifier(r.settings.Issuer, keys, config).Verify(ctx, token)
+	var expired *oidc.TokenExpiredError
+	switch {
+	case keys.err != nil:
+		return nil, nil, keys.err
+	case errors.As(err, &expired):
+		return nil, nil, dfs.Errorf(dfs.TooLate, "the token expired at %s", expired.Expiry.UTC().Format(time.RFC3339))
+	case err != nil:
+		return nil, nil, invalid("%.200s", dfs.Printable(err.Error()))
+	}
+	var claims claimSet
+	if err := verified.Claims(&claims); err != nil {
+		return nil, nil, invalid("its claims are malformed")
+	}
+	return verified, claims, nil
+}
+
+// keySet is the oidc.KeySet of one verification. The library's own fetches after every bad signature,
+// and keeps only the text of an error.
+type keySet struct {
+	remote  *Remote
+	patient bool
+	err     error
+}
+
+// VerifySignature implements oidc.KeySet.
+func (s *keySet) VerifySignature(ctx context.Context, token string) (payload []byte, _ error) {
+	payload, s.err = s.remote.verifySignature(ctx, token, s.patient)
+	return payload, s.err
+}
+
+func (r *Remote) verifySignature(ctx context.Context, token string, patient bool) ([]byte, error) {
+	for refetched := r.settings.JWKS != ""; ; refetched = true {
+		_, keys, err := r.known(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if payload, err := (&oidc.StaticKeySet{PublicKeys: keys}).VerifySignature(ctx, token); err == nil {
+			return payload, nil
+		}
+		if refetched {
+			return nil, invalid("no signing key of provider %s has made its signature", r.settings.Name)
+		}
+		if err := r.refetch(ctx, patient); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// refetch looks for a new signing key, at most once in refetchInterval.
+func (r *Remote) refetch(ctx context.Context, patient bool) error {
+	if patient {
+		missing := 1 - r.refetches.Tokens()
+		select {
+		case <-time.After(time.Duration(missing*float64(refetchInterval)) + time.Millisecond):
+		case <-ctx.Done():
+			return r.unreachable(ctx.Err())
+		}
+	}
+	return r.refresh(ctx, r.refetches.Allow)
+}
+
+// claimSet is the claims of a token or of UserInfo.
+type claimSet map[string]json.RawMessage
+
+// find returns a claim, or nil. A name with dots that no claim has is a path into nested objects.
+func (c claimSet) find(name string) json.RawMessage {
+	if value, found := c[name]; found && string(value) != "null" {
+		return value
+	}
+	outer, inner, nested := strings.Cut(name, ".")
+	var inside claimSet
+	if !nested || json.Unmarshal(c[outer], &inside) != nil {
+		return nil
+	}
+	return inside.find(inner)
+}
+
+// text returns "" for a claim that is missing or no string.
+func (c claimSet) text(name string) (text string) {
+	_ = json.Unmarshal(c.find(name), &text)
+	return text
+}
+
+// identify picks the claims that the cluster keeps. A user without a usable name is named by the subject.
+func (r *Remote) identify(claims claimSet) (Verified, error) {
+	var v Verified
+	v.Subject = claims.text("sub")
+	if err := dfs.CheckClaimValue("its subject", v.Subject); err != nil {
+		return Verified{}, invalid("%s", dfs.MessageOf(err))
+	}
+	v.Name = claims.text(r.settings.NameClaim)
+	if dfs.CheckClaimValue("its name", v.Name) != nil {
+		v.Name = v.Subject
+	}
+	if raw := claims.find(r.settings.GroupsClaim); raw != nil {
+		var groups jwt.Audience // a string, or a list of strings
+		if json.Unmarshal(raw, &groups) != nil {
+			return Verified{}, invalid("its claim %q is not a list of strings", r.settings.GroupsClaim)
+		}
+		v.Groups = slices.Clip(groups)
+	}
+	var err error
+	v.Raw, err = json.Marshal(claims)
+	return v, err
+}

@@ -1,0 +1,159 @@
+package security
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/duties"
+)
+
+// How long temporary credentials last.
+const (
+	defaultS3TTL    = time.Hour
+	defaultLoginTTL = 12 * time.Hour
+	maxAssumedTTL   = 12 * time.Hour
+)
+
+const expiryInterval = 5 * time.Second
+
+func shownTemporary(t *access.Temporary) protocol.TemporaryCredential {
+	return protocol.TemporaryCredential{
+		ID: t.ID.String(), Key: t.Key, Created: time.UnixMilli(t.Created).UTC(), Expires: time.UnixMilli(t.Expires).UTC(),
+		Login: t.Login, SessionPolicy: t.Session.Policy != nil, SessionName: t.Name,
+	}
+}
+
+// chooseTTL returns the life that was asked for, or else the usual one. Errors: dfs.Invalid.
+func chooseTTL(seconds int64, usual, longest time.Duration) (time.Duration, error) {
+	if seconds < 0 || seconds > int64(longest/time.Second) {
+		return 0, dfs.Errorf(dfs.Invalid, "this credential can last for up to %d seconds (%s), not %d", longest/time.Second, longest, seconds)
+	}
+	return cmp.Or(time.Duration(seconds)*time.Second, min(usual, longest)), nil
+}
+
+// newTemporary checks what is asked of a credential, and gives it an ID and an expiry.
+func (s *Security) newTemporary(session protocol.Session, usual, longest time.Duration) (fsm.NewTemporary, error) {
+	if len(session.Policy) > dfs.MaxSessionPolicy {
+		return fsm.NewTemporary{}, dfs.Errorf(dfs.TooLarge, "a session policy has at most %d bytes, not %d", dfs.MaxSessionPolicy, len(session.Policy))
+	}
+	ttl, badTTL := chooseTTL(session.TTLSeconds, usual, longest)
+	buckets, badBuckets := dfs.ParsePath(cmp.Or(session.Buckets, dfs.BucketsDir))
+	if err := cmp.Or(badTTL, badBuckets, dfs.CheckSessionName(session.Name), checkKeyPolicy(&session.Policy)); err != nil {
+		return fsm.NewTemporary{}, err
+	}
+	if len(session.Buckets) > dfs.MaxNameLength { // it is kept with each credential
+		return fsm.NewTemporary{}, dfs.Errorf(dfs.TooLarge, "with a session policy, the directory of the buckets has at most %d bytes", dfs.MaxNameLength)
+	}
+	var random [8]byte
+	_, _ = rand.Read(random[:]) // never fails: see crypto/rand
+	// STS tells whole seconds. Rounding down would end a credential of one second at once.
+	expires := s.Guard.Now().Add(ttl).Round(time.Second)
+	return fsm.NewTemporary{
+		ID: dfs.TemporaryID(binary.BigEndian.Uint64(random[:])), Expires: expires.UnixMilli(), Name: session.Name, Policy: session.Policy, Buckets: buckets,
+	}, nil
+}
+
+// issued returns the credential that a command has made, with its secrets. It goes by the state: the
+// call may be a retry, whose own ID was not used.
+func (s *Security) issued(c *calls.Call, made fsm.Result) (protocol.Issued, error) {
+	id := dfs.TemporaryID(made.ID).String()
+	var t *access.Temporary
+	var key *access.Key
+	s.State.Read(func(state *fsm.State) {
+		if t = state.Temporary(id); t != nil {
+			key = state.Key(t.Key)
+		}
+	})
+	if t == nil {
+		return protocol.Issued{}, dfs.Errorf(dfs.Conflict, "the temporary credential %s has ended meanwhile", id)
+	}
+	opened, err := s.Guard.Keyring().Open(key)
+	if err != nil {
+		return protocol.Issued{}, err
+	}
+	derived := opened.Temporary(t.ID, t.Generation)
+	reply := protocol.Issued{TemporaryCredential: shownTemporary(t), SecretAccessKey: derived.S3Secret(), User: key.User}
+	reply.SessionToken = derived.SessionToken(reply.Expires)
+	if t.Login {
+		reply.Text = derived.Text()
+	}
+	c.Person.Credential, c.Person.SessionName = id, t.Name
+	return reply, nil
+}
+
+func (s *Security) assumeRole(c *calls.Call) (calls.Reply, error) {
+	var request protocol.Session
+	if err := c.Decode(&request); err != nil {
+		return calls.Reply{}, err
+	}
+	wanted, err := s.newTemporary(request, defaultS3TTL, maxAssumedTTL)
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	made, err := s.State.Propose(c.Context(), &fsm.AssumeRole{Credential: wanted}, c.Asked())
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	reply, err := s.issued(c, made)
+	return calls.Created(reply), err
+}
+
+func (s *Security) listTemporary(c *calls.Call) (calls.Reply, error) {
+	only, now := dfs.KeyID(c.Query.Get(protocol.QueryKey)), s.Guard.Now().UnixMilli()
+	var all []*access.Temporary
+	err := s.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		all = v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && (only == "" || t.Key == only) })
+		return nil
+	})
+	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
+		return e.Object(protocol.TemporaryReply{Credentials: []protocol.TemporaryCredential{}}, "credentials", len(all), func(i int) any {
+			return shownTemporary(all[i])
+		})
+	}}), err
+}
+
+func (s *Security) endTemporary(c *calls.Call) (calls.Reply, error) {
+	var request protocol.NameRequest
+	if err := c.Decode(&request); err != nil {
+		return calls.Reply{}, err
+	}
+	id := dfs.ParseTemporaryID(request.Name)
+	if id == 0 { // it is not repeated: it may be a secret
+		return calls.Reply{}, dfs.Errorf(dfs.NotFound, "that is not the ID of a temporary credential; 'dfs admin credential ls --temporary' lists them")
+	}
+	c.Subject = request.Name
+	_, answer, err := s.change(c, &fsm.EndTemporary{ID: id}, false)
+	return calls.OK(answer), err
+}
+
+// deleteExpired frees the space of expired credentials while this NameNode leads, until ctx ends.
+func (s *Security) deleteExpired(ctx context.Context) {
+	_ = duties.Every(ctx, expiryInterval, func() { // ends only with ctx
+		if !s.Leads() {
+			return
+		}
+		now := s.Guard.Now().UnixMilli()
+		var expired []dfs.TemporaryID
+		_ = s.State.ReadAs(access.Caller{}, func(v fsm.View, _ *fsm.State) error { // the cluster itself is never refused
+			for _, t := range v.Temporary(func(t *access.Temporary) bool { return t.Expires <= now }) {
+				expired = append(expired, t.ID)
+			}
+			return nil
+		})
+		for batch := range slices.Chunk(expired, fsm.MaxExpiredCredentials) {
+			if _, err := s.State.Propose(ctx, &fsm.ExpireTemporary{IDs: batch}, fsm.Asked{}); err != nil {
+				s.Logger.Debug("expired credentials are deleted later", "error", err)
+				return
+			}
+		}
+	})
+}
