@@ -218,6 +218,9 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if c.unread {
 		admission.TurnAway(w)
+		if r.ProtoMajor > 1 {
+			w.Header().Del("Connection") // only this stream ends: the page's other requests share the connection
+		}
 		defer admission.Linger(w, r)
 	}
 	c.allowWriting(time.Now().Add(pace.Idle))

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 
@@ -262,6 +263,22 @@ func TestTransfers(t *testing.T) {
 		t.Error("an upload that broke off was answered")
 	}
 	s.expect(200, "", "PUT content?path=/cut", strings.NewReader("whole"), boss) // the name is free
+}
+
+// Ending it would fail an upload that begins at that moment, since a body cannot be sent twice.
+func TestRefusedUploadKeepsTheConnection(t *testing.T) {
+	s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1})
+	var dials atomic.Int64
+	s.browser.Transport.(*http.Transport).DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	for range 5 {
+		s.expect(401, "unauthenticated", "PUT content?path=/a", strings.NewReader("unread"))
+	}
+	if dials.Load() != 1 {
+		t.Errorf("five refusals took %d connections", dials.Load())
+	}
 }
 
 func TestListsComeInPages(t *testing.T) {
