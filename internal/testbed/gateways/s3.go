@@ -105,6 +105,14 @@ func (a Answer) Outcome() string {
 	return strings.TrimSpace(fmt.Sprint(a.Status, " ", a.Field("Code")))
 }
 
+// OK returns an error unless the status is 200.
+func (a Answer) OK() error {
+	if a.Status != http.StatusOK {
+		return fmt.Errorf("the answer is %s", a)
+	}
+	return nil
+}
+
 func (a Answer) String() string { return fmt.Sprintf("%d %.400q %v", a.Status, a.Body, a.Err) }
 
 // Do makes a Request and sends it.
