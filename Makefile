@@ -13,12 +13,13 @@ RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
 SLOW_PACKAGES = ./namenode ./internal/testbed/inproc ./datanode ./cluster ./cmd/internal/cli ./mount ./fsm
+WORKLOAD_TARGETS = bench-curves bench-coding bench-scale bench-offsite bench-reduction bench-dedup-index
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/serve/bundle ./internal/rpc/transport ./internal/rpc/leader ./cmd/internal/daemon/logsink ./internal/rpc/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
 .PHONY: race race-quick race-compile browser browser-scale
-.PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-start bench-listing bench-cluster bench-curves drills drills-daemons release packages clean
+.PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-start bench-listing bench-cluster drills drills-daemons release packages clean
 
 # Checks need no data for debuggers, which takes a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -gcflags=github.com/dfs-go/...=-dwarf=false -ldflags=-w
@@ -182,30 +183,15 @@ bench-start: ## how soon a DataNode's store serves after a crash; FILES=1000000 
 bench-listing: ## a page of a bucket with a hundred thousand and with a million keys, aliases or delete markers
 	$(GO) test -run '^$$' -bench ObjectPage -timeout 30m ./fsm
 
-bench-cluster: ## a cluster beside the raw disk, nginx and etcd; BENCH=quick in minutes; see docs/performance.md
-	(cd scripts/reference && $(GO) test -timeout 10m .)
+bench-cluster: ## servers beside other systems, for hours; BENCH="quick s3" selects; see scripts/bench.sh --help
 	scripts/bench.sh $(BENCH)
 
-bench-curves: ## how speed changes with concurrency and sizes, as plots in docs/performance; BENCH=quick in minutes
-	scripts/bench.sh curves $(BENCH)
+.PHONY: bench-peers $(WORKLOAD_TARGETS)
+bench-peers: ## S3 and the mount beside the other systems that are installed; needs root
+	scripts/bench.sh $(BENCH) $(or $(ONLY),s3 mount)
 
-.PHONY: bench-peers
-bench-peers: ## S3 and the mount beside those of minio, weed, garage and MooseFS that are installed; RUNS=3; ONLY=s3 or mount; needs root
-	$(GO) build -o bin/ ./cmd/dfs
-	TMPDIR=$${TMPDIR:-/var/tmp} DFS_FAULTS=1s DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -run '^$$' -bench 'Peers/$(ONLY)' -benchtime 1x -timeout 2h \
-	-exec "unshare -n sh -c 'ip link set lo up && exec \"\$$@\"' -" ./test/faces
-
-.PHONY: bench-coding
-bench-coding: ## erasure coding beside replicas, the library and the disk; CODING_MIB=1024 in each of three files
-	DFS_CODING_MIB=$(or $(CODING_MIB),1024) $(GO) test -count=1 -timeout 2h -v -run '^TestCodingFigures$$' ./test/scale
-
-SCALE_FILES ?= 10000000
-SCALE_FIRST ?= 1000000
-SCALE_FILL ?= 24h
-SCALE_MEMORY ?= 6GiB
-.PHONY: bench-scale
-bench-scale: ## a cluster at SCALE_FIRST and at SCALE_FILES files, or what SCALE_FILL allows for each; needs four times SCALE_MEMORY
-	DFS_SCALE_FILES="$(SCALE_FIRST) $(SCALE_FILES)" DFS_SCALE_FILL=$(SCALE_FILL) DFS_SCALE_MEMORY=$(SCALE_MEMORY) $(GO) test -count=1 -timeout 0 -v ./test/scale
+$(WORKLOAD_TARGETS):
+	scripts/bench.sh $(BENCH) $(@:bench-%=%)
 
 .PHONY: import-stores
 import-stores: ## imports from those of minio, weed and garage that are installed; needs root
@@ -213,21 +199,9 @@ import-stores: ## imports from those of minio, weed and garage that are installe
 	DFS_OTHER_STORES=1 DFS_FAULTS=1s DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -v -run ImportFromOtherStores \
 	-exec "unshare -n sh -c 'ip link set lo up && exec \"\$$@\"' -" ./test/faces
 
-.PHONY: bench-offsite drill-import
-bench-offsite: ## off-site copies and imports beside rclone and restic; needs minio. MIB=2048 of large files, FILES="100000 1000000" small ones
-	$(GO) build -o bin/ ./cmd/dfs
-	scripts/bench-offsite.sh bin/dfs $(or $(MIB),2048) $(or $(FILES),100000 1000000)
-
+.PHONY: drill-import
 drill-import: ## the drill move-in, with OBJECTS=100000; needs minio
 	DFS_IMPORT_OBJECTS=$(or $(OBJECTS),100000) scripts/drills/run.sh move-in
 
 clean: ## remove what was built, and the local cluster's data
 	rm -rf bin run dist
-
-.PHONY: bench-reduction
-bench-reduction: ## compression and dedup beside restic, on source, database dumps and releases
-	scripts/bench-reduction.sh
-
-.PHONY: bench-dedup-index
-bench-dedup-index: ## the leader's memory and failover with CHUNKS=1048576 deduplicated chunks, with and without their index
-	DFS_DEDUP_CHUNKS=$(or $(CHUNKS),1048576) $(GO) test -count=1 -timeout 1h -v -run '^TestDedupIndexFigures$$' ./test/scale

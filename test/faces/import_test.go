@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/peers"
 )
 
 // TestImportFromOtherStores: a client sees the same objects after it has changed only its endpoint.
@@ -17,11 +17,11 @@ func TestImportFromOtherStores(t *testing.T) {
 	if os.Getenv("DFS_OTHER_STORES") == "" {
 		t.Skip("run by 'make import-stores', in a network namespace of its own")
 	}
-	for name, start := range map[string]func(testing.TB) *gateways.S3{"MinIO": startMinIO, "SeaweedFS": startSeaweedFS, "Garage": startGarage} {
+	for name, start := range map[string]func(testing.TB) *peers.Store{"MinIO": peers.MinIO, "SeaweedFS": peers.SeaweedFS, "Garage": peers.Garage} {
 		t.Run(name, func(t *testing.T) {
 			source := start(t)
 			b := faults.New(t, faults.Options{Servers: make([]faults.Server, 1)})
-			there := []string{"AWS_ENDPOINT_URL=" + source.URL, "AWS_ACCESS_KEY_ID=" + peerKey, "AWS_SECRET_ACCESS_KEY=" + peerSecret}
+			there := []string{"AWS_ENDPOINT_URL=" + source.URL, "AWS_ACCESS_KEY_ID=" + source.Name, "AWS_SECRET_ACCESS_KEY=" + source.Key}
 			here := []string{"AWS_ENDPOINT_URL=" + b.S3URL("s1"), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY=" + b.Key("alice", "own:/s3"), "AWS_CA_BUNDLE=" + b.Dir("s1") + "/ca.pem"}
 			run := func(cmd *exec.Cmd, store []string, want string) string {
 				t.Helper()

@@ -33,7 +33,7 @@ func TestHugeDownloadTakesLittleMemory(t *testing.T) {
 	r, err := caller.Request(t.Context(), "GET", "/box/huge", nil)
 	check(t, err)
 	a := caller.Send(r, got)
-	check(t, expect(a))
+	check(t, a.OK())
 	if t.Logf("%.0f MiB", g.peakMiB()); a.Header.Get("Content-Length") != fmt.Sprint(int64(8<<30)) || got.Sum32() != want || g.peakMiB()*mib > 100e6 {
 		t.Errorf("%v, checksum %x; want %x, and at most 100 MB", a.Header, got.Sum32(), want)
 	}

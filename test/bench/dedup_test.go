@@ -1,9 +1,8 @@
 //go:build linux
 
-package scale
+package bench
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -12,7 +11,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -35,56 +33,48 @@ const (
 // indexBench is three NameNodes with many deduplicated files in /d. Their chunks lie on DataNodes
 // that exist only in the state, and count as suspect. A few more files are real; the index reaches them last.
 type indexBench struct {
-	run
+	*run
 	c      *client.Client
 	probes int
 }
 
-// TestDedupIndexFigures measures one state with and without its index.
-func TestDedupIndexFigures(t *testing.T) {
-	if os.Getenv("DFS_DEDUP_CHUNKS") == "" {
-		t.Skip("the index is measured with 'make bench-dedup-index'")
-	}
-	bed := faults.New(t, faults.Options{NameNodes: 1, DataNodes: 3, Open: true, NameNodeFlags: []string{"-down-after", "2h", "-balance=false"}})
-	files := int64(faults.Count(t, "DFS_DEDUP_CHUNKS", 0) / chunksPerFile)
-	b := &indexBench{run: run{Bed: bed, t: t, http: &http.Client{Timeout: time.Minute}, began: time.Now(), size: files}, c: bed.Client()}
-	b.must(b.c.MkdirAll(t.Context(), "/d"))
+// indexChunks measures one state with and without its index. Separate daemons show a NameNode's own memory.
+func indexChunks(t *turn) {
+	c := t.start(faults.Options{NameNodes: 1, DataNodes: 3, Open: true, NameNodeFlags: []string{"-down-after", "2h", "-balance=false"}})
+	b := &indexBench{run: newRun(c), c: c.Client()}
+	b.size = int64(t.size("CHUNKS", 1<<20, 1<<18) / chunksPerFile)
+	t.record("deduplicated chunks", float64(b.size*chunksPerFile))
+	b.t.must(b.c.MkdirAll(t.Context(), "/d"))
 	b.dedup("on")
 	for i := range realFiles {
 		b.upload("/d/last/", i)
 	}
 	b.grow()
 	b.indexMemory()
-	var with, without, matched []time.Duration
+	var with, without, matched []float64
 	for range failovers {
 		b.dedup("on")
 		b.until("the index is built", b.matches)
 		change, match := b.killLeader(true)
-		with, matched = append(with, change), append(matched, match)
+		with, matched = append(with, change.Seconds()), append(matched, match.Seconds())
 		b.dedup("off")
 		change, _ = b.killLeader(false)
-		without = append(without, change)
+		without = append(without, change.Seconds())
 	}
-	b.row("failover without the index", "%v", slices.Sorted(slices.Values(without)))
-	b.row("failover with the index", "%v", slices.Sorted(slices.Values(with)))
-	b.row("then until an upload is matched", "%v", slices.Sorted(slices.Values(matched)))
-}
-
-func (b *indexBench) must(errs ...error) {
-	if b.t.Helper(); errors.Join(errs...) != nil {
-		b.t.Fatal(errors.Join(errs...))
-	}
+	t.record("failover without the index, median of 5, s", median(without))
+	t.record("failover with the index, s", median(with))
+	t.record("from then until an upload is matched, s", median(matched))
 }
 
 func (b *indexBench) dedup(setting string) {
 	_, err := b.c.SetPolicy(b.t.Context(), "/d", client.PolicyChange{Set: map[string]string{client.SettingDedup: setting}})
-	b.must(err)
+	b.t.must(err)
 }
 
 // upload stores real file number i, and returns how many bytes were sent.
 func (b *indexBench) upload(dir string, i int) (sent int64) {
 	result, err := b.c.Upload(b.t.Context(), fmt.Sprint(dir, i), strings.NewReader(fmt.Sprint("content ", i)), client.UploadOptions{})
-	b.must(err)
+	b.t.must(err)
 	return result.Sent
 }
 
@@ -101,7 +91,7 @@ func (b *indexBench) matches() bool {
 func (b *indexBench) grow() {
 	var header backup.Header
 	m := fsm.New(nil)
-	b.must(admin.New(b.c).Backup(b.t.Context(), "", func(r io.Reader) (err error) {
+	b.t.must(admin.New(b.c).Backup(b.t.Context(), "", func(r io.Reader) (err error) {
 		var state *fsm.State
 		if header, state, err = backup.Read(r); err == nil {
 			m.Replace(state)
@@ -112,9 +102,9 @@ func (b *indexBench) grow() {
 	b.Wipe("nn1")
 	b.addFiles(m)
 	file, err := os.Create(b.Path("grown.dfsbackup"))
-	b.must(err)
+	b.t.must(err)
 	_, err = backup.Write(file, m.Freeze(), header)
-	b.must(err, file.Close())
+	b.t.must(err, file.Close())
 	if out, err := b.Command("namenode", "restore", "-id", "nn1", "-meta-dir", b.Dir("nn1"), file.Name()).CombinedOutput(); err != nil {
 		b.t.Fatalf("%v: %s", err, out)
 	}
@@ -132,8 +122,8 @@ func (b *indexBench) addFiles(m *fsm.Machine) {
 	index := m.Freeze().AppliedIndex()
 	apply := func(c fsm.Command) fsm.Result {
 		index++
-		result, err := m.Apply(index, fsm.Encode(c, "", b.began))
-		b.must(err)
+		result, err := m.Apply(index, fsm.Encode(c, "", time.Now()))
+		b.t.must(err)
 		return result
 	}
 	var nodes []fsm.NodeNum
@@ -148,7 +138,7 @@ func (b *indexBench) addFiles(m *fsm.Machine) {
 	random, report := rand.NewChaCha8([32]byte{}), fsm.NodeReport{Incarnation: 1, Capacity: 1 << 50, Free: 1 << 49}
 	for file := range b.size {
 		path, err := dfs.ParsePath(fmt.Sprintf("/d/%04d/%d", file/1000, file))
-		b.must(err)
+		b.t.must(err)
 		begun := apply(&fsm.BeginUpload{Path: path, Replication: 3, ChunkSize: dfs.DefaultChunkSize, Targets: slices.Repeat([][]fsm.NodeNum{nodes}, chunksPerFile)})
 		contents, commit := new(fsm.RecordContents), &fsm.Commit{Upload: begun.Upload, Final: true}
 		report.Seq, report.Count, report.Added = report.Seq+1, report.Count+chunksPerFile, nil
@@ -169,18 +159,14 @@ func (b *indexBench) addFiles(m *fsm.Machine) {
 	}
 }
 
-func (b *indexBench) resident(id string) float64 {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.PID(id)))
-	b.must(err)
-	return 1024 * field(string(status), "VmRSS:")
-}
+func (b *indexBench) resident(id string) float64 { return mib * b.t.memoryMiB("VmRSS", b.PID(id)) }
 
 // liveHeap is the least of several looks, because the leader's scans come and go.
 func (b *indexBench) liveHeap(id string) float64 {
 	var looks []float64
 	for range 3 {
 		text, err := b.get(b.URL(id) + "/debug/pprof/heap?debug=1&gc=1")
-		b.must(err)
+		b.t.must(err)
 		looks = append(looks, field(text, "# HeapAlloc ="))
 	}
 	return slices.Min(looks)
@@ -193,16 +179,17 @@ func (b *indexBench) indexMemory() {
 	built := time.Since(began)
 	with, resident := b.liveHeap(leader), b.resident(leader)
 	index, bound := with-before, float64(b.size*(chunksPerFile*indexPerChunk+indexPerFile))
-	b.row("index", "%.1f MiB, %.0f bytes a chunk, built in %.2f s; the bound is %.1f MiB", index/mib, index/float64(b.size*chunksPerFile), built.Seconds(), bound/mib)
+	b.t.record("the index, bytes per chunk", index/float64(b.size*chunksPerFile))
+	b.t.record("time to build it, s", built.Seconds())
 	if !(index > 0 && index <= bound) {
 		b.t.Error("the index is not within its bound")
 	}
 	b.dedup("off")
-	began, peak := time.Now(), b.resident(leader)
 	b.WaitUntil("the system has the memory back", func() bool { return b.resident(leader) < resident-0.9*index })
-	returned, after := time.Since(began), b.liveHeap(leader)
-	b.row("leader's live heap", "%.1f MiB before, %.1f with the index, %.1f with dedup off", before/mib, with/mib, after/mib)
-	b.row("leader's resident memory", "%.0f MiB with the index, %.0f when dedup is switched off, %.0f after %.0f s", resident/mib, peak/mib, b.resident(leader)/mib, returned.Seconds())
+	after := b.liveHeap(leader)
+	b.t.record("leader's live heap without the index, MiB", before/mib)
+	b.t.record("leader's resident memory with the index, MiB", resident/mib)
+	b.t.record("the same after `--dedup off`, MiB", b.resident(leader)/mib)
 	if after > before+0.1*index {
 		b.t.Error("the index is not freed")
 	}
@@ -221,5 +208,5 @@ func (b *indexBench) killLeader(indexed bool) (change, match time.Duration) {
 	index := b.metric(b.Leader(), applied)
 	b.Start(old)
 	b.until(old+" has caught up", func() bool { return b.metric(old, applied) >= index })
-	return change.Round(10 * time.Millisecond), match.Round(10 * time.Millisecond)
+	return change, match
 }

@@ -1,0 +1,214 @@
+//go:build linux
+
+package bench
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/peers"
+)
+
+var objectStores = []system{
+	ours(func(t *turn) {
+		c := t.servers(3)
+		useObjects(t, c.s3(c.follower()), c.pids())
+	}),
+	objectPeer("MinIO", peers.MinIO),
+	objectPeer("SeaweedFS", peers.SeaweedFS),
+	objectPeer("Garage", peers.Garage),
+}
+
+func objectPeer(name string, start func(testing.TB) *peers.Store) system {
+	return peer(name, func(t *turn) {
+		store := start(t)
+		useObjects(t, store.S3, store.PIDs())
+	})
+}
+
+// follower is a voter that does not lead, like two servers in three.
+func (c *cluster) follower() string { return c.Others(c.Leader())[0] }
+
+// s3 is alice at a server, without TLS as the peers are. The bucket "box" exists.
+func (c *cluster) s3(id string) *gateways.S3 {
+	caller := gateways.NewS3(strings.Replace(c.S3URL(id), "https:", "http:", 1), "alice", c.key)
+	c.t.Cleanup(caller.Close)
+	c.t.must(caller.Do(c.t.Context(), "PUT", "/box", nil).OK())
+	return caller
+}
+
+const (
+	smallClients, largeClients = 16, 4
+	smallSize, largeSize       = 4 * kib, 64 * mib
+
+	smallPuts = "PUT 4 KiB, 16 clients, per second"
+	smallGets = "GET 4 KiB, 16 clients, per second"
+	largePuts = "PUT 64 MiB, 4 clients, MiB/s"
+	largeGets = "GET 64 MiB, 4 clients, MiB/s"
+)
+
+func useObjects(t *turn, c *gateways.S3, pids []int) {
+	smalls, larges := t.size("OBJECTS", 3000, 1000), t.size("LARGE_OBJECTS", 8, 4)
+	small, large := noise(smallSize), noise(largeSize)
+	t.together(smallClients, 200, putUnique(c, small, smallClients, smalls+larges)) // to warm up
+	t.record(smallPuts, t.together(smallClients, smalls, putUnique(c, small, smallClients, larges)), timesPeer(2.5))
+	t.record(smallGets, t.replay(c, "box", larges+1, smalls, "GET", nil), timesPeer(2))
+	t.record("keys listed per second", 1000*t.together(1, 20, func(ctx context.Context, _ int) error {
+		page := c.Do(ctx, "GET", "/box?list-type=2&max-keys=1000", nil)
+		if page.Field("KeyCount") != "1000" {
+			return fmt.Errorf("not a full page: %s", page)
+		}
+		return nil
+	}))
+	t.record(largePuts, largeSize/mib*t.together(largeClients, larges, putUnique(c, large, largeClients, 0)), timesPeer(1))
+	t.record(largeGets, largeSize/mib*t.together(largeClients, larges, get(c, largeSize)))
+	t.record("peak memory of all processes, MiB", t.memoryMiB("VmHWM", pids...), belowPeer)
+}
+
+func put(c *gateways.S3, data []byte) func(context.Context, int) error {
+	return func(ctx context.Context, i int) error { return c.Do(ctx, "PUT", fmt.Sprint("/box/", i), data).OK() }
+}
+
+// putUnique is put for the keys after first, with no 64 KiB alike, which some would deduplicate.
+func putUnique(c *gateways.S3, data []byte, clients, first int) func(context.Context, int) error {
+	bodies := make(chan []byte, clients)
+	for range clients {
+		bodies <- slices.Clone(data)
+	}
+	return func(ctx context.Context, i int) error {
+		body := <-bodies
+		defer func() { bodies <- body }()
+		for block := range slices.Chunk(body, 64*kib) {
+			copy(block, fmt.Sprintf("%8d", first+i))
+		}
+		return put(c, body)(ctx, first+i)
+	}
+}
+
+func get(c *gateways.S3, size int) func(context.Context, int) error {
+	return func(ctx context.Context, i int) error {
+		r, err := c.Request(ctx, "GET", fmt.Sprint("/box/", i), nil)
+		if err != nil {
+			return err
+		}
+		a := c.Send(r, io.Discard)
+		if a.Header.Get("Content-Length") != strconv.Itoa(size) {
+			return fmt.Errorf("not %d bytes: %s", size, a)
+		}
+		return a.OK()
+	}
+}
+
+// replay returns how many requests smallClients connections get answered in a second. They are
+// signed before, and sent without net/http: this machine's processors are also those of the cluster.
+func (t *turn) replay(c *gateways.S3, bucket string, first, count int, method string, body []byte) float64 {
+	requests := make([]bytes.Buffer, count)
+	for i := range requests {
+		r, err := c.Request(t.Context(), method, fmt.Sprint("/", bucket, "/", first+i), body)
+		t.must(err)
+		t.must(r.Write(&requests[i]))
+	}
+	idle := make(chan *bufio.ReadWriter, smallClients)
+	for range smallClients {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(c.URL, "http://"))
+		t.must(err)
+		defer conn.Close()
+		idle <- bufio.NewReadWriter(bufio.NewReaderSize(conn, 8*kib), bufio.NewWriterSize(conn, 8*kib))
+	}
+	return t.together(smallClients, count, func(_ context.Context, i int) error {
+		conn := <-idle
+		defer func() { idle <- conn }()
+		_, err := requests[i-1].WriteTo(conn)
+		if err = cmp.Or(err, conn.Flush()); err != nil {
+			return err
+		}
+		response, err := http.ReadResponse(conn.Reader, nil)
+		if err != nil {
+			return err
+		}
+		if _, err = io.Copy(io.Discard, response.Body); err != nil {
+			return err
+		}
+		return gateways.Answer{Status: response.StatusCode}.OK()
+	})
+}
+
+func throughGateway(t *turn) {
+	c := t.servers(3)
+	s3, count := c.s3(c.follower()), t.size("OBJECTS", 5000, 1000)
+	t.must(s3.Do(t.Context(), "PUT", "/versioned", nil).OK())
+	t.must(s3.Do(t.Context(), "PUT", "/versioned?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")).OK())
+	small := noise(smallSize)
+	plain := t.replay(s3, "box", 0, count, "PUT", small)
+	t.record(smallPuts, plain)
+	t.record(smallGets, t.replay(s3, "box", 0, count, "GET", nil))
+	t.record("PUT 4 KiB into a versioned bucket, over a plain one", t.replay(s3, "versioned", 0, count, "PUT", small)/plain)
+	larges := t.size("LARGE_OBJECTS", 8, 4)
+	t.record(largePuts, largeSize/mib*t.together(largeClients, larges, put(s3, noise(largeSize))))
+	t.record(largeGets, largeSize/mib*t.together(largeClients, larges, get(s3, largeSize)))
+}
+
+func withoutGateway(t *turn) {
+	c := t.servers(3)
+	small := c.bench("small --size %d --concurrency %d --duration %s", smallSize, smallClients, t.duration())
+	t.record(smallPuts, small["put small"].Rate)
+	t.record(smallGets, small["get small"].Rate)
+	larges := t.size("LARGE_OBJECTS", 8, 4)
+	t.record(largePuts, c.bench("put --size %d --concurrency %d --count %d", largeSize, largeClients, larges)["put"].mibRate())
+	t.record(largeGets, c.bench("get --size %d --concurrency %d --count %d", largeSize, largeClients, larges)["get"].mibRate())
+}
+
+// listLargeBucket has keys in 1,000 directories, with every printable byte.
+func listLargeBucket(t *turn) {
+	c := t.servers(3)
+	s3 := c.s3(c.follower())
+	keys := make([]string, t.size("FILES", 1_000_000, 20_000))
+	for i := range keys {
+		keys[i] = fmt.Sprintf("d%c%d/f%c%d", ' '+i%1000%95, i%1000, ' '+i/1000%95, i/1000)
+	}
+	native := c.Client() // faster than PUT, with the attributes that it would give
+	attributes, err := client.NewAttributes(map[string]string{"etag": "d41d8cd98f00b204e9800998ecf8427e", "checksum-crc64nvme": "AAAAAAAAAAA="})
+	t.must(err)
+	t.together(256, len(keys), func(ctx context.Context, i int) error {
+		_, err := native.Upload(ctx, "/s3/box/"+keys[i-1], http.NoBody, client.UploadOptions{Attributes: attributes})
+		return err
+	})
+	slices.Sort(keys)
+
+	query := url.Values{"list-type": {"2"}}
+	pages := make([]gateways.Answer, (len(keys)+999)/1000)
+	rate := t.together(1, len(pages), func(ctx context.Context, i int) error {
+		pages[i-1] = s3.Do(ctx, "GET", "/box?"+query.Encode(), nil)
+		query.Set("continuation-token", pages[i-1].Field("NextContinuationToken"))
+		return pages[i-1].OK()
+	})
+	var listed []string
+	for _, page := range pages {
+		listing, err := page.Listing()
+		t.must(err)
+		listed = append(listed, listing.Keys...)
+	}
+	if !slices.Equal(listed, keys) {
+		t.Fatal("the listing differs from the sorted keys")
+	}
+	t.record("keys in the bucket", float64(len(keys)))
+	t.record("S3: keys listed per second", rate*float64(len(keys))/float64(len(pages)))
+
+	m := c.mount()
+	walk := t.shell(m.dir, `test "$(find s3/box -type f -size 0 -printf . | wc -c)" = "$1"`, strconv.Itoa(len(keys)))
+	t.record("mount: files per second for `find -size`", float64(len(keys))/walk.seconds)
+	t.record("mount: peak memory, MiB", t.memoryMiB("VmHWM", m.pid))
+}

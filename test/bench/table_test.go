@@ -1,0 +1,61 @@
+package bench
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestCells(t *testing.T) {
+	for _, test := range []struct {
+		aim           aim
+		ours, one, of []float64 // the turns of the product and of two peers
+		want          string
+	}{
+		{timesPeer(0.8), []float64{90, 80, 10}, []float64{100, 100}, []float64{5}, "80 (0.80)|100|5|≥ 0.8 ×: met"},
+		{timesPeer(0.8), []float64{90, 68}, []float64{100}, nil, "79 (0.79)|100||≥ 0.8 ×: missed"},
+		{timesPeer(2), []float64{1234567.4}, nil, nil, "1,234,567|||≥ 2 ×: no peer"},
+		{belowPeer, []float64{300}, []float64{400}, []float64{200}, "300 (1.50)|400|200|≤ 1 ×: missed"},
+		{atMost(64), []float64{64}, nil, nil, "64|||≤ 64: met"},
+		{atLeast(0.9), []float64{0.8444}, []float64{0.7}, nil, "0.844 (1.21)|0.7||≥ 0.9: missed"},
+		{lessIsBetter, nil, []float64{0.001}, nil, "|0||"},
+	} {
+		var r results
+		for column, values := range map[string][]float64{"ours": test.ours, "one": test.one, "other": test.of} {
+			for _, value := range values {
+				r.Figures = append(r.Figures, figure{Row: "row", Column: column, Peer: column != "ours", Value: value, Aim: test.aim})
+			}
+		}
+		if got := strings.Join(r.cells("row", []string{"ours", "one", "other"})[1:], "|"); got != test.want {
+			t.Errorf("%s; want %s", got, test.want)
+		}
+	}
+}
+
+func TestTablesReplaceTheirPlaces(t *testing.T) {
+	dir := t.TempDir()
+	document := filepath.Join(dir, "page.md")
+	if err := os.WriteFile(document, []byte("before\n<!-- table: a -->\nold\n<!-- end -->\nafter\n<!-- table: failed -->\n<!-- end -->\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	figures := []figure{{Row: "speed", Column: "ours", Value: 5}}
+	for _, r := range []results{
+		{Workload: "a", Commit: "abc", Machine: "small", Turns: 3, Complete: true, Figures: figures},
+		{Workload: "failed", Figures: figures},
+		{Workload: "placeless", Complete: true, Figures: figures},
+	} {
+		if err := r.save(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"a", "a", "failed", "placeless", "missing"} {
+		if err := publish(document, []string{filepath.Join(dir, name+".json")}); (err == nil) != (name == "a") {
+			t.Errorf("publish %s: %v", name, err)
+		}
+	}
+	want := "before\n<!-- table: a -->\nCommit abc, small; medians of 3 turns.\n\n|  | ours |\n|---|---|\n| speed | 5 |\n<!-- end -->\nafter\n<!-- table: failed -->\n<!-- end -->\n"
+	if got, err := os.ReadFile(document); err != nil || string(got) != want {
+		t.Errorf("%q, %v; want %q", got, err, want)
+	}
+}
