@@ -54,7 +54,7 @@ func (b *Bed) Dialer(id string) func(ctx context.Context, network, address strin
 		}
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		if stuck := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); stuck != nil {
-			panic(fmt.Sprintf("a thread cannot leave the network of %s: %v", id, stuck))
+			b.t.Errorf("a thread cannot leave the network of %s: %v", id, stuck)
 		}
 		return conn, err
 	}
