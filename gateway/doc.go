@@ -4,6 +4,8 @@
 //
 //   - gate.go: the cluster, TLS, metrics and the audit log of one process
 //   - users.go: from a key, or the name of one, to a client
+//   - signers.go: from an access key ID to its secrets, and to calls on its behalf
+//   - lookups.go: the budget for names that are not known yet
 //   - keyforms.go: the texts that one key has after rotations of the secret
 //   - health.go: whether the gateway can serve
 //   - quorum.go: when requests no longer wait for a leader

@@ -176,7 +176,8 @@ func (x *Exchange) Defer(undo func()) { x.cleanup = append(x.cleanup, undo) }
 
 // Admit says who asks. The connection of somebody with a key is not closed to make room for others.
 func (x *Exchange) Admit(user User) {
-	if x.Key = user.Name; x.Key != "" || x.gate.Keyless() {
+	x.Key, x.Person = user.Name, user.Person
+	if x.Key != "" || x.gate.Keyless() {
 		admission.ConnectionOf(x.Context).Busy()
 		x.Expect()
 	}

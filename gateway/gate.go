@@ -62,10 +62,12 @@ type Gate struct {
 	users   *lru.Cache[[sha256.Size]byte, User] // by the hash of the key
 	keys    *lru.Cache[string, revealed]        // by name
 	signers *lru.Cache[string, signers]         // by access key ID
+	ended   *lru.Cache[string, time.Time]       // when the ID of a temporary credential was not found
 	lookups singleflight.Group
 	strange *semaphore.Weighted // lookups of keys that are not known yet
 
-	unknownNames *rate.Limiter
+	unknownNames, unknownTemporary *rate.Limiter // see lookups.go
+
 	fingerprints atomic.Pointer[[]string] // of the cluster's secrets, the current one first
 	trusted      bool                     // the NameNodes believe what it says of a connection
 	onBehalf     atomic.Bool              // see OnBehalf
@@ -94,7 +96,8 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	config.Client.Notice, config.Client.Relayed = nil, true
 	g := &Gate{
 		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
-		strange: semaphore.NewWeighted(maxLookups), wide: semaphore.NewWeighted(wideBytes), auditStrangers: rate.NewLimiter(10, 500), unknownNames: rate.NewLimiter(10, maxUsers),
+		strange: semaphore.NewWeighted(maxLookups), wide: semaphore.NewWeighted(wideBytes), auditStrangers: rate.NewLimiter(10, 500),
+		unknownNames: newLookupBudget(), unknownTemporary: newLookupBudget(),
 		connections: admission.NewConnections(maxConnections), budget: admission.NewBudget(budgetBytes), transfers: admission.NewPlaces("transfers", maxTransfers),
 	}
 	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))
@@ -102,6 +105,7 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	g.users, _ = lru.NewWithEvict(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
 	g.keys, _ = lru.New[string, revealed](maxUsers)
 	g.signers, _ = lru.New[string, signers](maxSigners)
+	g.ended, _ = lru.New[string, time.Time](maxSigners)
 	g.register()
 	if err := g.open(ctx); err != nil {
 		g.Close()
@@ -220,6 +224,9 @@ type Record struct {
 	Began            time.Time
 	In, Out          int64 // bytes
 	Err              error
+
+	Person          audit.Person // behind Key
+	RoleARN, Reason string       // of STS: the role that was asked for, and why the request was refused
 }
 
 // Note counts and logs a request that is over. A failure that is not the caller's is a warning.
@@ -240,6 +247,7 @@ func (g *Gate) note(r *Record, objects []audit.Object) {
 	if g.audit != nil && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // a stranger is not to flush the log
 		g.audit.Add(audit.Record{
 			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Face + " " + r.Operation, Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
+			Person: r.Person, RoleARN: r.RoleARN, Reason: r.Reason,
 		})
 	}
 }

@@ -2,10 +2,12 @@ package gateway
 
 import (
 	"context"
+	"crypto/subtle"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -25,6 +27,13 @@ type Signer struct {
 	secret string
 	behalf string // a protocol.Behalf without a context; "" below level 6
 	login  string // below level 6, the text of the key
+	token  string // the session token of a temporary credential
+	person audit.Person
+}
+
+// HasToken tells whether a request of the signer has the right session token. For a key that is "".
+func (s Signer) HasToken(token string) bool {
+	return subtle.ConstantTimeCompare([]byte(s.token), []byte(token)) == 1
 }
 
 type signers struct {
@@ -68,6 +77,10 @@ func (g *Gate) FindSigner(accessKey string, signs func(secret string) bool) (_ S
 // ForgetSigner is for an access key ID that the NameNodes have refused.
 func (g *Gate) ForgetSigner(accessKey string) { g.signers.Remove(accessKey) }
 
+// ExpectSigner is for the access key ID of a credential that was just issued. Its first use here
+// then works even if strangers have spent the budget for lookups.
+func (g *Gate) ExpectSigner(accessKey string) { g.signers.Add(accessKey, signers{}) }
+
 func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, error) {
 	last, known := g.signers.Get(accessKey)
 	if known && time.Since(last.at) < maxAge {
@@ -75,6 +88,9 @@ func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, erro
 	}
 	if err := dfs.CheckAccessKeyID(accessKey); err != nil {
 		return nil, dfs.Errorf(dfs.NotFound, "%w", err)
+	}
+	if at, ended := g.ended.Get(accessKey); ended && time.Since(at) < signersFor {
+		return nil, dfs.Errorf(dfs.NotFound, "there is no temporary credential %s", accessKey)
 	}
 	if onBehalf, err := g.OnBehalf(); err != nil {
 		return nil, err
@@ -88,23 +104,27 @@ func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, erro
 			g.signers.Add(accessKey, signers{all, time.Now()})
 		} else if dfs.CodeOf(err) == dfs.NotFound {
 			g.signers.Remove(accessKey)
+			if dfs.IsTemporaryID(accessKey) { // it never comes back, and its program may go on trying
+				g.ended.Add(accessKey, time.Now())
+			}
 		}
 		return all, err
 	})
 	return all.([]Signer), err
 }
 
-func (g *Gate) askSigners(accessKey string, known bool) (all []Signer, _ error) {
+func (g *Gate) askSigners(accessKey string, known bool) (all []Signer, err error) {
 	if !known {
-		done, err := g.admitLookup()
-		if err != nil {
-			return nil, err
+		done, refusal := g.admitLookup(accessKey)
+		if refusal != nil {
+			return nil, refusal
 		}
-		defer done()
+		defer func() { done(err) }()
 	}
 	found, err := admin.New(g.Own.Client).Signers(g.ctx, accessKey)
 	for _, s := range found {
-		all = append(all, Signer{Key: s.Key, secret: s.Secret, behalf: s.OnBehalf})
+		person := audit.Person{Credential: s.Credential, Issuer: s.Issuer, Sub: s.Subject, SessionName: s.SessionName}
+		all = append(all, Signer{Key: s.Key, secret: s.Secret, behalf: s.OnBehalf, token: s.Token, person: person})
 	}
 	return all, err
 }
@@ -126,7 +146,7 @@ var nobody = protocol.Behalf{Key: dfs.Anonymous}.String()
 func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context.Context, User, error) {
 	switch {
 	case signer.behalf != "":
-		return dfs.OnBehalf(ctx, signer.behalf+facts), User{g.Own.Client, signer.Key}, nil
+		return dfs.OnBehalf(ctx, signer.behalf+facts), User{Client: g.Own.Client, Name: signer.Key, Person: signer.person}, nil
 	case signer.login != "":
 		user, err := g.Login(ctx, signer.login)
 		return ctx, user, err
@@ -156,7 +176,7 @@ func (g *Gate) Vouch(ctx context.Context, user User, password, remote string, en
 		return ctx, user, err
 	}
 	// The generation in the password proves nothing: that of the signer belongs to this very secret.
-	signer, found, err := g.FindSigner(user.Name, func(text string) bool {
+	signer, found, err := g.FindSigner(string(shown.ID), func(text string) bool {
 		known, err := credential.ParseKey(text)
 		return err == nil && known.Secret.Equal(shown.Secret)
 	})

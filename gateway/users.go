@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -16,7 +17,6 @@ import (
 const (
 	maxUsers   = 256  // that keep their connections
 	maxSigners = 4096 // access key IDs whose secrets are cached
-	maxLookups = 64   // of unknown keys, at once
 	// revealedFor is how long a renewed key may not work yet. The earlier one stops at once, since
 	// each call shows it to the NameNodes.
 	revealedFor = time.Second
@@ -25,14 +25,15 @@ const (
 // User makes calls with somebody's key.
 type User struct {
 	*client.Client
-	Name string // of the key; "" without one
+	Name   string       // of the key; "" without one
+	Person audit.Person // what else the audit log says of the user
 }
 
 func (g *Gate) newUser(name, proof string) (User, error) {
 	config := g.config.Client
 	config.Credential = proof
 	c, err := client.New(config)
-	return User{c, name}, err
+	return User{Client: c, Name: name}, err
 }
 
 // Login returns the user who has a key. Errors: dfs.Unauthenticated, and those of any call.
@@ -56,15 +57,29 @@ func (g *Gate) Login(ctx context.Context, text string) (User, error) {
 	if err != nil {
 		return User{}, err
 	}
-	if _, err := admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
+	who, err := admin.New(user.Client).Whoami(ctx, admin.Current)
+	if err != nil {
 		user.Close()
 		return User{}, err
+	}
+	if who.Temporary != nil { // its text has its own ID, and not the name of its key
+		user.Name = who.Temporary.Key
+		user.Person = PersonOf(*who.Temporary, who.User)
 	}
 	if earlier, there, _ := g.users.PeekOrAdd(hash, user); there {
 		user.Close()
 		return earlier, nil
 	}
 	return user, nil
+}
+
+// PersonOf returns what the audit log says of a temporary credential. The user may be nil.
+func PersonOf(c admin.TemporaryCredential, user *admin.User) audit.Person {
+	person := audit.Person{Credential: c.ID, SessionName: c.SessionName}
+	if user != nil {
+		person.Issuer, person.Sub = user.Issuer, user.Subject
+	}
+	return person
 }
 
 type revealed struct {
@@ -91,7 +106,7 @@ func (g *Gate) KeyOf(name string) (string, error) {
 	return text.(string), err
 }
 
-func (g *Gate) reveal(name string, known bool) (string, error) {
+func (g *Gate) reveal(name string, known bool) (text string, err error) {
 	if own, err := credential.ParseKey(credential.Clean(g.config.Client.Credential)); err == nil && string(own.ID) == name {
 		return own.Text(), g.learnFingerprints()
 	}
@@ -99,13 +114,13 @@ func (g *Gate) reveal(name string, known bool) (string, error) {
 		return "", dfs.Errorf(dfs.NotFound, "%w", err)
 	}
 	if !known {
-		done, err := g.admitLookup()
-		if err != nil {
-			return "", err
+		done, refusal := g.admitLookup(name)
+		if refusal != nil {
+			return "", refusal
 		}
-		defer done()
+		defer func() { done(err) }()
 	}
-	text, err := admin.New(g.Own.Client).RevealKey(g.ctx, name)
+	text, err = admin.New(g.Own.Client).RevealKey(g.ctx, name)
 	if errors.Is(err, client.ErrForbidden) {
 		err = dfs.Errorf(dfs.NotFound, "this gateway serves only its own key: %w", err)
 	}
@@ -113,13 +128,4 @@ func (g *Gate) reveal(name string, known bool) (string, error) {
 		err = g.learnFingerprints()
 	}
 	return text, err
-}
-
-// admitLookup bounds the lookups of unknown names: each goes into the audit log of a NameNode, under
-// the name of the gateway.
-func (g *Gate) admitLookup() (done func(), _ error) {
-	if !g.unknownNames.Allow() || !g.strange.TryAcquire(1) {
-		return nil, dfs.Errorf(dfs.OverLimit, "this gateway is asked for too many keys that it does not know yet; try again")
-	}
-	return func() { g.strange.Release(1) }, nil
 }

@@ -163,7 +163,8 @@ func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfi
 	admit := func(who ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
 		record := gateway.Record{Face: face, Operation: "login", Address: c.remote, Began: time.Now()}
 		err := c.login(ctx, conn, who.User(), string(password))
-		record.Key, record.Code, record.Err = c.user.Name, codeOf(err), err
+		record.Key, record.Person = c.user.Name, c.user.Person
+		record.Code, record.Err = codeOf(err), err
 		if c.gate.Note(&record); err != nil {
 			return nil, &ssh.BannerError{Err: err, Message: dfs.Printable(dfs.MessageOf(err)) + "\n"}
 		}

@@ -119,7 +119,7 @@ func do[T any](s *session, operation, subject string, serve func(context.Context
 
 func (s *session) begin(operation, subject string) (context.Context, *gateway.Record) {
 	ctx, id := dfs.WithTrace(s.ctx)
-	return ctx, &gateway.Record{Face: face, Operation: operation, ID: id, Key: s.user.Name, Address: s.remote, Subject: subject, Began: time.Now()}
+	return ctx, &gateway.Record{Face: face, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
 }
 
 // note returns what the library is to be told.
