@@ -75,7 +75,8 @@ func (g *Guard) Audit(c *calls.Call, route *protocol.Route, err error) {
 		*route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed) ||
 		*route == protocol.SyncSecretFile && c.Subject == "" // it has a subject when a secret is sent
 	unproved := c.Peer.Role == "" && c.By.Generation == 0
-	if code == dfs.NotLeader || err == nil && routine || err != nil && unproved && !g.callers.at(c.RemoteAddr).lines.Allow() {
+	ofStranger := unproved || *route == protocol.LoginWithToken // a gateway passes on anybody's token
+	if code == dfs.NotLeader || err == nil && routine || err != nil && ofStranger && !g.callers.at(c.RemoteAddr).lines.Allow() {
 		return
 	}
 	record := audit.Record{
