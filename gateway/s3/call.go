@@ -54,6 +54,9 @@ func (c *call) serve() (err error) {
 	if c.isHealthProbe() {
 		return c.serveHealth()
 	}
+	if c.isSTS() {
+		return c.serveSTS()
+	}
 	if err := c.CheckQuorum(); err != nil {
 		return err
 	}

@@ -109,6 +109,9 @@ func (c *call) deleteObjects() error {
 		if failures[i] = err; err != nil && gateway.Status(err) == http.StatusServiceUnavailable {
 			return err // each of the others would wait as long
 		}
+		if dfs.CodeOf(err) == dfs.Unauthenticated {
+			return err // the credential has ended, for the others too
+		}
 		return nil
 	})
 	for i, o := range list.Objects {

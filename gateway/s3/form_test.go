@@ -44,6 +44,9 @@ func (c *caller) postForm(bucket, key string, content []byte) gateways.Answer {
 	now := time.Now().Add(-48 * time.Hour).UTC() // only the expiration counts
 	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
 	fields := []string{"key", key, "x-amz-algorithm", "AWS4-HMAC-SHA256", "x-amz-credential", c.Name + "/" + scope, "x-amz-date", now.Format(stampLayout)}
+	if c.Token != "" {
+		fields = append(fields, "x-amz-security-token", c.Token)
+	}
 	conditions := fmt.Sprintf(`{"bucket":%q}`, bucket)
 	for i := 1; i < len(fields); i += 2 {
 		conditions += fmt.Sprintf(`,{%q:%q}`, fields[i-1], fields[i])

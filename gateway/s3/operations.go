@@ -231,8 +231,6 @@ func (c *call) checkMisuse(sub, source string) error {
 		return s3err.InvalidRequest("Key is not expected for the GET method ?uploads subresource")
 	case method == http.MethodGet && on == onObject && sub == "versions":
 		return s3err.InvalidRequest("There is no such thing as the ?versions sub-resource for a key")
-	case on == onService && (c.query.Has("Action") || method == http.MethodPost && strings.HasPrefix(c.header.Get("Content-Type"), "application/x-www-form-urlencoded")):
-		return s3err.NotImplemented("STS, IAM or a login by OIDC")
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func TestRefusedRequestsChangeNothing(t *testing.T) {
 		{"501 NotImplemented", "DELETE", "/box?website", ""},
 		{"501 NotImplemented", "PUT", "/box/k?renameObject", ""},
 		{"501 NotImplemented", "PUT", "/box/k", "x", "X-Amz-Write-Offset-Bytes", "4"},
-		{"501 NotImplemented", "POST", "/", "Action=AssumeRole", "Content-Type", "application/x-www-form-urlencoded"},
+		{"400 InvalidAction", "POST", "/", "Action=CreateUser", "Content-Type", "application/x-www-form-urlencoded"},
 		{"400 InvalidArgument", "PUT", "/box/k?partNumber=1", ""},
 		{"400 InvalidArgument", "PUT", "/box/k?tagging&acl", someTags},
 		{"400 InvalidArgument", "GET", "/box?prefix=a&prefix=b", ""},

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -11,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/sts"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -66,14 +68,22 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 	if c.signed.AccessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
 		f.gate.ForgetSigner(c.signed.AccessKey)
 	}
-	return err
+	if c.isSTS() {
+		return err
+	}
+	return c.signed.ExplainExpiry(err)
 }
 
 // Refuse implements gateway.Face.
 func (f *Face) Refuse(x *gateway.Exchange, err error) {
-	answer := s3err.From(err)
 	x.Header().Set("X-Amz-Request-Id", x.ID)
 	x.Header().Set("X-Amz-Id-2", x.ID)
+	if refusal, ok := errors.AsType[*sts.Error](err); ok {
+		x.Header().Set("X-Amzn-Requestid", x.ID)
+		x.Reply(refusal.Status, sts.ContentType, refusal.Document(x.ID))
+		return
+	}
+	answer := s3err.From(err)
 	for _, h := range answer.Headers {
 		x.Header().Set(h.Name, h.Value)
 	}

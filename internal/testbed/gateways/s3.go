@@ -23,6 +23,7 @@ const unsigned = "UNSIGNED-PAYLOAD"
 type S3 struct {
 	URL       string
 	Name, Key string        // without a name nothing is signed
+	Token     string        // of a temporary credential
 	Skew      time.Duration // of the clock that signs
 
 	http   *http.Client
@@ -32,8 +33,9 @@ type S3 struct {
 // NewS3 returns a caller. Its Close is to follow.
 func NewS3(url, name, key string) *S3 {
 	return &S3{
-		url, name, key, 0, &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}},
-		v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }),
+		URL: url, Name: name, Key: key,
+		http:   &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}},
+		signer: v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }),
 	}
 }
 
@@ -50,7 +52,7 @@ func (s *S3) Close() { s.http.CloseIdleConnections() }
 func Escape(path string) string { return httpbinding.EscapePath(path, false) }
 
 func (s *S3) credentials() aws.Credentials {
-	return aws.Credentials{AccessKeyID: s.Name, SecretAccessKey: s.Key}
+	return aws.Credentials{AccessKeyID: s.Name, SecretAccessKey: s.Key, SessionToken: s.Token}
 }
 
 // Request returns one that is signed, but for its body. Target is an escaped path with its query,
@@ -121,10 +123,7 @@ func (s *S3) Do(ctx context.Context, method, target string, body []byte, headers
 	if err != nil {
 		return Answer{Err: err}
 	}
-	var got bytes.Buffer
-	a := s.Send(r, &got)
-	a.Body = got.Bytes()
-	return a
+	return s.Fetch(r)
 }
 
 // Send writes the body of the answer to w.

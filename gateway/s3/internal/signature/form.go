@@ -162,7 +162,7 @@ func (r *Request) verifyFormV4(f *Form) error {
 	}
 	policy, algorithm, credential, stamp, signature := v[0], v[1], v[2], v[3], v[4]
 	var s signatureV4
-	mistake := s.parseCredential(credential)
+	mistake := s.parseCredential(credential, r.service())
 	switch _, err := time.Parse(stampLayout, stamp); {
 	case algorithm != scheme:
 		return s3err.InvalidArgument("Only AWS4-HMAC-SHA256 is supported", "X-Amz-Algorithm", algorithm)

@@ -12,12 +12,12 @@ import (
 func FuzzAuthorization(f *testing.F) {
 	f.Add("AWS4-HMAC-SHA256 Credential=a/b/20300101/us-east-1/s3/aws4_request, SignedHeaders=host;x-amz-date,Signature=00")
 	f.Fuzz(func(t *testing.T, text string) {
-		s, err := parseAuthorization(text)
+		s, err := parseAuthorization(text, "s3")
 		if err != nil {
 			return
 		}
 		written := fmt.Sprintf("%s Credential=%s/%s/%s/s3/aws4_request,SignedHeaders=%s,Signature=%s", scheme, s.accessKey, s.day, s.region, s.headers, s.value)
-		if again, err := parseAuthorization(written); err != nil || again != s {
+		if again, err := parseAuthorization(written, "s3"); err != nil || again != s {
 			t.Errorf("%+v, then %+v, %v", s, again, err)
 		}
 	})

@@ -30,14 +30,14 @@ const (
 // signatureV4 is what a header, a URL or a form says of one.
 type signatureV4 struct {
 	accessKey, day, region string
-	scope                  string // DAY/REGION/s3/aws4_request
+	scope                  string // DAY/REGION/SERVICE/aws4_request
 	stamp                  string
 	headers                string // names, with semicolons between
 	value                  string
 }
 
 // parseCredential returns what is wrong with the text, or "". An access key may have slashes.
-func (s *signatureV4) parseCredential(text string) (mistake string) {
+func (s *signatureV4) parseCredential(text, service string) (mistake string) {
 	var parts [4]string
 	s.accessKey = text
 	for i := len(parts) - 1; i >= 0; i-- {
@@ -52,8 +52,8 @@ func (s *signatureV4) parseCredential(text string) (mistake string) {
 	switch {
 	case badDay != nil && strings.Contains(s.accessKey, "/"):
 		return malformedCredential
-	case parts[2] != "s3":
-		return fmt.Sprintf(`incorrect service %q. This endpoint belongs to "s3".`, parts[2])
+	case parts[2] != service:
+		return fmt.Sprintf(`incorrect service %q. This endpoint belongs to %q.`, parts[2], service)
 	case parts[3] != "aws4_request":
 		return fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, parts[3])
 	case badDay != nil:
@@ -66,7 +66,7 @@ const malformedCredential = `the Credential is mal-formed; expecting "<YOUR-AKID
 
 // regionMistake returns what is wrong with the region of a signature, or "".
 func (r *Request) regionMistake(region string) string {
-	anyWillDo := r.region == "" || r.gate.Keyless()
+	anyWillDo := r.region == "" || r.gate.Keyless() || r.stsBody != ""
 	if len(region) > maxRegion {
 		return fmt.Sprintf("a region has at most %d characters", maxRegion)
 	}
@@ -80,7 +80,7 @@ func malformedHeader(mistake string) s3err.Error {
 	return s3err.New(http.StatusBadRequest, "AuthorizationHeaderMalformed", "The authorization header is malformed; "+mistake)
 }
 
-func parseAuthorization(text string) (s signatureV4, _ error) {
+func parseAuthorization(text, service string) (s signatureV4, _ error) {
 	algorithm, rest, ok := strings.Cut(text, " ")
 	switch {
 	case !ok:
@@ -111,14 +111,14 @@ func parseAuthorization(text string) (s signatureV4, _ error) {
 	case s.value:
 		return s, malformedHeader("missing Signature.")
 	}
-	if mistake := s.parseCredential(credential); mistake != "" {
+	if mistake := s.parseCredential(credential, service); mistake != "" {
 		return s, malformedHeader(mistake)
 	}
 	return s, nil
 }
 
 func (r *Request) verifyHeaderV4(authorization string) error {
-	s, err := parseAuthorization(authorization)
+	s, err := parseAuthorization(authorization, r.service())
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (r *Request) verifyHeaderV4(authorization string) error {
 	if s.stamp = at.UTC().Format(stampLayout); s.stamp[:len(dayLayout)] != s.day {
 		return malformedHeader("Invalid credential date. Date is not the same as X-Amz-Date.")
 	}
-	hash := r.Header.Get("X-Amz-Content-Sha256")
+	hash := cmp.Or(r.stsBody, r.Header.Get("X-Amz-Content-Sha256"))
 	if hash == "" {
 		if r.HTTP.ContentLength != 0 {
 			return s3err.InvalidRequest("Missing required header for this request: x-amz-content-sha256")
@@ -169,7 +169,7 @@ func (r *Request) verifyQueryV4() error {
 	case slices.Contains([]string{algorithm, get("X-Amz-Credential"), get("X-Amz-Expires"), s.stamp, s.headers, s.value}, ""):
 		return badQuery("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
 	}
-	mistake := s.parseCredential(get("X-Amz-Credential"))
+	mistake := s.parseCredential(get("X-Amz-Credential"), r.service())
 	if mistake = cmp.Or(mistake, r.regionMistake(s.region)); mistake != "" {
 		return badQuery("Error parsing the X-Amz-Credential parameter; " + mistake)
 	}
@@ -183,6 +183,9 @@ func (r *Request) verifyQueryV4() error {
 	hashes := []string{unsignedPayload} // some presigners sign the hash that they are given, others never do
 	if hash := r.Header.Get("X-Amz-Content-Sha256"); hash != "" && hash != unsignedPayload {
 		hashes = append(hashes, hash)
+	}
+	if r.stsBody != "" {
+		hashes = []string{r.stsBody}
 	}
 	_, err := r.verifyV4(&s, hashes...)
 	return err

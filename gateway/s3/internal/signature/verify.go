@@ -68,6 +68,17 @@ type Request struct {
 	Payload   Payload
 
 	AuthType, Algorithm string // as policies name them; "" without a signature
+
+	stsBody string    // the SHA-256 of the body of a request to STS; "" for S3
+	expires time.Time // of the session token; zero without one
+}
+
+// service returns the one that the request must be signed for.
+func (r *Request) service() string {
+	if r.stsBody != "" {
+		return "sts"
+	}
+	return "s3"
 }
 
 const (
@@ -124,6 +135,16 @@ func (r *Request) Verify() (err error) {
 	}
 	r.Payload.Hash = r.Header.Get("X-Amz-Content-Sha256")
 	return cmp.Or(err, checkPayloadHash(r.Payload.Hash))
+}
+
+// VerifySTS is Verify for STS, whose parameters are in the body: the signature must be of Version 4,
+// and cover the body's SHA-256. Any region will do, since clients take STS for a global service.
+func (r *Request) VerifySTS(bodyHash string) error {
+	if isPresignedV2(r.Query) || strings.HasPrefix(r.HTTP.Header.Get("Authorization"), "AWS ") {
+		return s3err.InvalidRequest("STS needs Signature Version 4.")
+	}
+	r.stsBody = bodyHash
+	return r.Verify()
 }
 
 func checkPayloadHash(hash string) error {
@@ -229,17 +250,24 @@ func (r *Request) dropEmptyCRC32() {
 
 // identify sets the identity if one of the secrets of an access key ID signs the request.
 func (r *Request) identify(accessKey string, signs func(secret string) bool) (bool, error) {
-	if r.Header.Get("X-Amz-Security-Token") != "" || r.Query.Get("X-Amz-Security-Token") != "" {
-		return false, s3err.New(http.StatusBadRequest, "InvalidToken", "The provided token is malformed or otherwise invalid.")
+	token, err := r.sessionToken()
+	if err != nil {
+		return false, err
 	}
 	signer, found, err := r.gate.FindSigner(accessKey, signs)
 	if dfs.CodeOf(err) == dfs.NotFound {
 		err = s3err.New(http.StatusForbidden, "InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.").With("AWSAccessKeyId", accessKey)
 	}
-	if found {
+	switch {
+	case !found:
+		return false, err
+	case signer.HasToken(token):
 		r.AccessKey, r.Signer = accessKey, signer
+		return true, nil
+	case token == "":
+		return false, errMissingToken
 	}
-	return found, err
+	return false, errInvalidToken
 }
 
 type field struct{ name, value string }

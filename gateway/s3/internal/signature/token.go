@@ -1,0 +1,51 @@
+package signature
+
+import (
+	"cmp"
+	"net/http"
+	"time"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const tokenName = "X-Amz-Security-Token"
+
+var (
+	errInvalidToken = s3err.New(http.StatusBadRequest, "InvalidToken", "The provided token is malformed or otherwise invalid.")
+	errMissingToken = s3err.New(http.StatusBadRequest, "InvalidToken", "This access key ID is that of a temporary credential, which needs its session token.")
+	errExpiredToken = s3err.New(http.StatusBadRequest, "ExpiredToken", "The provided token has expired.")
+	// errExpiredMidway has a status that clients retry, and they renew the credential to do so.
+	errExpiredMidway = s3err.New(http.StatusServiceUnavailable, "ExpiredToken", "The provided token has expired during the request. Repeat it with a new one.")
+)
+
+// sessionToken returns that of the request, or "", and sets r.expires. An expired one is refused
+// without a lookup: the NameNodes may have deleted its credential.
+func (r *Request) sessionToken() (string, error) {
+	token := cmp.Or(r.Header.Get(tokenName), r.Query.Get(tokenName))
+	if token == "" {
+		return "", nil
+	}
+	expires, err := credential.SessionExpiry(token)
+	if err != nil {
+		return "", errInvalidToken
+	}
+	if !time.Now().Before(expires) {
+		return "", errExpiredToken
+	}
+	r.expires = expires
+	return token, nil
+}
+
+// expirySkew is how far the clock of a NameNode may be ahead for its refusal to be recognized.
+const expirySkew = 2 * time.Second
+
+// ExplainExpiry replaces the NameNodes' refusal of a temporary credential that was valid when the
+// request began. Amazon would finish that request, so clients use a credential up to its last second.
+func (r *Request) ExplainExpiry(err error) error {
+	if !r.expires.IsZero() && dfs.CodeOf(err) == dfs.Unauthenticated && time.Until(r.expires) < expirySkew {
+		return errExpiredMidway
+	}
+	return err
+}
