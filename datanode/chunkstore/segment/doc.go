@@ -9,7 +9,8 @@
 // to the last segment: it takes all that wait, writes them, makes
 // them durable with one fdatasync, has them held and lets those who wait go. An
 // index (index.go) lists the records of a segment that is full, so that a
-// start need not read it; without one, it is scanned (scan.go, load.go).
+// start need not read it; without one, it is scanned (scan.go, load.go). The last segment
+// may end in zeros that were written ahead of its records; a scan passes over them.
 //
 // A removal changes the checksum of the record into its complement, in the index
 // if there is one (mark.go). Segments in which much has been removed are

@@ -14,6 +14,14 @@ import (
 // logBuffer is how much is written to a segment at a time.
 const logBuffer = 1 << 20 // bytes
 
+// A write of up to smallWrite bytes that makes its segment longer is followed by zerosAhead bytes
+// of zeros. The next ones overwrite those, so their fdatasync commits neither a size nor an
+// extent. For larger writes the zeros would cost more than they save.
+const (
+	smallWrite = 32 << 10
+	zerosAhead = 256 << 10
+)
+
 // Write is a chunk on its way into a segment.
 type Write struct {
 	ID     dfs.ChunkID
@@ -44,6 +52,7 @@ type logWriter struct {
 	tail      *segment // nil when a new one is needed
 	file      *os.File // of tail
 	allocated int64    // bytes of tail
+	written   int64    // length of its file: records, and then zeros
 	buffer    []byte
 }
 
@@ -249,10 +258,15 @@ func (g *Segments) append(writes []*Write, size int64) error {
 		at = r.end()
 		records = append(records, r)
 		w.At = Place{l.tail.number, r.At}
+		if at == durable+size && at > l.written && size <= smallWrite {
+			ahead := min(zerosAhead, l.allocated-at, g.Limit-at) // only space that is the segment's already
+			buffer = append(buffer, make([]byte, max(0, ahead))...)
+		}
 		if len(buffer) >= logBuffer || at == durable+size {
 			if err := d.WriteAt(l.file, buffer, from); err != nil {
 				return &disk.Fault{What: "write", Err: err}
 			}
+			l.written = max(l.written, from+int64(len(buffer)))
 			buffer, from = buffer[:0], at
 		}
 	}
@@ -324,7 +338,7 @@ func (g *Segments) endTail() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.log.tail.sealed = true
-	g.log.tail, g.log.file, g.log.allocated = nil, nil, 0
+	g.log.tail, g.log.file, g.log.allocated, g.log.written = nil, nil, 0, 0
 }
 
 // writeIndex writes the index of a segment that is sealed. It is checked when it
