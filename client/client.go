@@ -37,7 +37,7 @@ type Config struct {
 	StallTimeout time.Duration // how long a DataNode may make no progress; 0 means 10 s. A replica that lags behind the others gets a tenth of it, and at least 1 s
 	Patience     time.Duration // how long a transfer waits for a chunk that nobody can give, or a DataNode that is busy; 0 means 30 s
 	CacheSize    int64         // bytes of memory for blocks that were read; 0 means no cache
-	HedgeAfter   time.Duration // at the earliest, a slow read also asks another replica; 0 means 0.5 s, negative never
+	HedgeAfter   time.Duration // at the earliest, a read that lags behind others also asks another replica; 0 means 0.5 s, negative never
 	Logger       hclog.Logger  // nil logs nothing
 	// Credential says who calls a secured cluster: a key ("dfs-key-1-..."), or the content
 	// of the secret file for the operator. Either also says which cluster to believe. A
@@ -50,8 +50,15 @@ type Config struct {
 	SecretFile string
 	// Relayed says that the program serves users elsewhere, as a gateway does. Policies then take
 	// the address and the encryption of its connections for unknown, not for those of the user.
-	// Such a client also keeps chunk IDs for small files in stock through pauses.
+	// It implies LongRunning.
 	Relayed bool
+	// LongRunning says that the program runs for long, as a mount does. The client then spends some
+	// requests in the background to save round trips: it keeps chunk IDs for small files in stock
+	// through pauses, and finds the DataNodes on this machine by their addresses.
+	LongRunning bool
+	// LocalDataNode is the ID of the DataNode on this machine, if the program knows it. Where that is
+	// among the DataNodes of a chunk, it is written to and read from first.
+	LocalDataNode string
 
 	// Remembered, when set, returns the base URLs of further NameNodes, such as the members that an
 	// earlier run has seen. They are tried when those of NameNodes do not respond, and one that has
@@ -118,9 +125,15 @@ func newClient(config Config) (*Client, error) {
 	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics}
 	c.names = namenodes.New(c.session, c.crew, log)
 	c.data = datanodes.New(names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
+	longRunning := config.LongRunning || config.Relayed
+	if config.LocalDataNode != "" {
+		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))
+	} else if longRunning {
+		c.data.Local = datanodes.LocalByAddress(c.crew)
+	}
 	c.uploads = upload.New(upload.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Start: c.crew.Start,
-		Parallelism: parallelism, Timeout: timeout, Patience: patience, Warm: config.Relayed,
+		Parallelism: parallelism, Timeout: timeout, Patience: patience, Warm: longRunning,
 	})
 	c.downloads = download.New(download.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,

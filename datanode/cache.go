@@ -6,8 +6,8 @@ type Cache string
 
 // The values of Cache.
 const (
-	// CacheFirst keeps those for which this DataNode is the first of the pipeline. That is
-	// where the NameNodes send the readers of a new file.
+	// CacheFirst keeps those for which this DataNode is the first of the pipeline. That is the
+	// writer's local one, or else where the NameNodes send the readers of a new file.
 	CacheFirst Cache = "first"
 	// CacheAll leaves it to the kernel.
 	CacheAll Cache = "all"

@@ -71,7 +71,7 @@ func (l locator) file(c *calls.Call, file *fsm.File) protocol.File {
 
 // chunk says where a chunk of a file can be read. Readers spread over the replicas by lot. The
 // small chunks of a batch share one, so that few requests fetch them. A large chunk of a new
-// file is read where its pipeline began: only that DataNode has kept it in memory.
+// file is read where its pipeline was to begin: only the first DataNode keeps it in memory.
 func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.LocatedChunk {
 	c, lot := &file.Contents[i], l.lot
 	switch {

@@ -76,6 +76,13 @@ func liveVoters(s *health.Status) (ids []string) {
 	return ids
 }
 
+// localGets reads an object of 6 bytes 20 times, and prints how many bytes a DataNode has sent meanwhile.
+const localGets = `fetch() { curl -fsS --noproxy '*' --cacert "$AWS_CA_BUNDLE" "$@"; }
+sent() { fetch -H "Authorization: Bearer $DFS_KEY" "${DFS_NAMENODES%%%%,*}/nodes/%s/metrics" | awk '$1 == "dfs_datanode_sent_bytes_total" { print $2 }'; }
+before=$(sent)
+fetch -H x-amz-content-sha256:UNSIGNED-PAYLOAD --aws-sigv4 aws:amz:us-east-1:s3 -u "admin:$DFS_KEY" $(yes "$AWS_ENDPOINT_URL/data/small" | head -n 20) >/dev/null
+awk -v before="$before" -v after="$(sent)" 'BEGIN { print after - before }'`
+
 func TestServersGrowAndShrink(t *testing.T) {
 	b, ids := newMachines(t, 4)
 	first, others := ids[0], ids[1:]
@@ -108,6 +115,11 @@ func TestServersGrowAndShrink(t *testing.T) {
 			}
 		}
 		return s.State == health.Healthy && len(liveVoters(s)) == 3 && len(s.DataNodes) == 4
+	})
+	early.expect(0, "", "dfs cp /small /s3/data/small")
+	b.WaitUntil("GETs through a server are all served by its own DataNode", func() bool { // under load one may be hedged
+		out, _ := early.run(fmt.Sprintf(localGets, first))
+		return out == "120\n"
 	})
 	early.expect(0, first+" can be stopped now", "dfs admin upgrade-check")
 	early.expect(1, "1 of 3 voting", "dfs admin upgrade-check "+b.Address(first)+" "+voter)

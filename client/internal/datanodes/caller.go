@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -36,7 +37,8 @@ const (
 // Caller speaks with DataNodes. It makes one try at a time; what to do about
 // a failure is the business of those who call it.
 type Caller struct {
-	Slow *SlowNodes
+	Slow  *SlowNodes
+	Local *Local // may be nil; set before any transfer
 
 	peers     *peer.Client
 	sightings *sightings
@@ -163,8 +165,13 @@ func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Ta
 // verified bytes. It fails with a MismatchError when the node sends something
 // else than the namespace says it should.
 func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte) error {
+	return d.GetCounted(ctx, target, p, buffer, new(atomic.Int64))
+}
+
+// GetCounted is Get that adds bytes to received as they arrive, unless they come in a batch.
+func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte, received *atomic.Int64) error {
 	if p.ID.IsDecompressed() && p.Whole() {
-		return d.getCompressed(ctx, target, p.LocatedChunk, buffer)
+		return d.getCompressed(ctx, target, p.LocatedChunk, buffer, received)
 	}
 	if p.Size <= frame.MaxChunk {
 		if err := d.getSmall(ctx, target, p, buffer); !errors.Is(err, frame.ErrAlone) {
@@ -192,7 +199,7 @@ func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece,
 	if err != nil {
 		return &MismatchError{err}
 	}
-	body := x.Guard.Paced(response.Body, readPace)
+	body := x.Guard.Paced(counted{response.Body, received}, readPace)
 	for n := 0; n < len(buffer); {
 		got, err := body.Read(buffer[n:min(n+readStep, len(buffer))])
 		if bad := proof.Add(buffer[n : n+got]); bad != nil {
@@ -211,6 +218,19 @@ func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece,
 		return &MismatchError{dfs.Errorf(dfs.Corrupt, "it sends more than %d bytes of its replica", len(buffer))}
 	}
 	return nil
+}
+
+// counted is a response body whose progress others watch.
+type counted struct {
+	body     io.Reader
+	received *atomic.Int64
+}
+
+// Read implements io.Reader.
+func (c counted) Read(p []byte) (int, error) {
+	n, err := c.body.Read(p)
+	c.received.Add(int64(n))
+	return n, err
 }
 
 func pipelineOf(targets []protocol.Target) string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -16,7 +17,7 @@ import (
 )
 
 // getCompressed is Get for all of a compressed chunk, which travels as it is stored.
-func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chunk protocol.LocatedChunk, buffer []byte) error {
+func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chunk protocol.LocatedChunk, buffer []byte, received *atomic.Int64) error {
 	id := chunk.ID.Stored()
 	stored, err := []byte(nil), frame.ErrAlone
 	if chunk.Size <= dfs.BlockSize { // then it probably fits into a batch
@@ -24,7 +25,7 @@ func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chun
 		stored, err = d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, id, target.Ticket})
 	}
 	if errors.Is(err, frame.ErrAlone) {
-		stored, err = d.getStored(ctx, target, id, chunk.Size)
+		stored, err = d.getStored(ctx, target, id, chunk.Size, received)
 	}
 	if err != nil {
 		return err
@@ -43,7 +44,7 @@ func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chun
 }
 
 // getStored fetches a chunk of less than limit bytes, without verifying it.
-func (d *Caller) getStored(ctx context.Context, target protocol.Target, id dfs.ChunkID, limit int64) ([]byte, error) {
+func (d *Caller) getStored(ctx context.Context, target protocol.Target, id dfs.ChunkID, limit int64, received *atomic.Int64) ([]byte, error) {
 	x, err := d.peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(id.String()), Patience: d.stall})
 	if err != nil {
 		return nil, err
@@ -62,7 +63,7 @@ func (d *Caller) getStored(ctx context.Context, target protocol.Target, id dfs.C
 		return nil, &MismatchError{dfs.Errorf(dfs.Corrupt, "it sends %d bytes for a compressed chunk that holds %d", response.ContentLength, limit)}
 	}
 	stored := make([]byte, response.ContentLength)
-	if _, err := io.ReadFull(x.Guard.Paced(response.Body, readPace), stored); err != nil {
+	if _, err := io.ReadFull(x.Guard.Paced(counted{response.Body, received}, readPace), stored); err != nil {
 		return nil, x.Failure(err)
 	}
 	return stored, nil

@@ -3,7 +3,8 @@
 // packages upload and download.
 //
 // Start reading at caller.go. batches.go lets small chunks share requests, sightings.go tells the
-// NameNodes who cannot be reached, and record.go leaves those out for a while.
+// NameNodes who cannot be reached, and record.go leaves those out for a while. local.go puts the
+// DataNode on the client's machine first.
 //
 // A DataNode is slow only by comparison: with the other replicas of the same chunk, and with what
 // is usual for this client. So a slow client or a uniformly slow cluster costs no replica.

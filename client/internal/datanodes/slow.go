@@ -33,7 +33,7 @@ type SlowNodes struct {
 
 	mu     sync.Mutex
 	writes map[dfs.NodeID]*slowNode // also those that have recovered; guarded by mu
-	reads  map[dfs.NodeID]time.Time // when they lost a hedged read; guarded by mu
+	reads  map[dfs.NodeID]time.Time // when they lost a hedged read, or were local and did not respond; guarded by mu
 }
 
 type slowNode struct {
@@ -120,7 +120,7 @@ func (s *SlowNodes) Among(targets []protocol.Target) (slow []protocol.Target) {
 	return slow
 }
 
-// MarkRead notes that another replica was read faster than that of a DataNode.
+// MarkRead has a DataNode read from last for a while.
 func (s *SlowNodes) MarkRead(id dfs.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

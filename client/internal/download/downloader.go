@@ -10,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 )
 
 // Config is what a Downloader works with.
@@ -36,7 +35,7 @@ type Downloader struct {
 
 	downloads atomic.Int32 // under way, of more than one chunk
 	cache     *blockCache
-	hedging   hedging
+	hedging   *hedging
 }
 
 // New makes a Downloader.
@@ -47,6 +46,6 @@ func New(config Config) *Downloader {
 		ReportTimeout: defaultReportTimeout,
 		ReportGrace:   defaultReportGrace,
 		cache:         newBlockCache(config.CacheSize),
-		hedging:       hedging{least: cmp.Or(config.HedgeAfter, defaultHedgeAfter), places: make(waiting.Turns, maxHedges)},
+		hedging:       newHedging(cmp.Or(config.HedgeAfter, defaultHedgeAfter), config.Data.Local),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
@@ -68,7 +69,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error
 // tryReplicas asks every location once, those that failed before last.
 func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
 	failures := make(datanodes.Failures)
-	good, bad := v.nodes.Split(v.d.Data.Slow.Last(v.locationsOf(p.ID)))
+	good, bad := v.nodes.Split(v.d.Data.Slow.Last(v.d.Data.Local.FirstToRead(v.locationsOf(p.ID))))
 	targets := slices.Concat(good, bad)
 	for i, target := range targets {
 		err := v.hedged(ctx, targets[i:], p, buffer)
@@ -81,6 +82,9 @@ func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte)
 		}
 		v.d.Log.Warn("a replica could not be read", "chunk", p.ID, "node", target.ID, "url", target.URL, "error", err)
 		v.nodes.Fail(target.ID, time.Now())
+		if waiting.Passes(err) && v.d.Data.Local.Has(target) { // else each download would begin with it
+			v.d.Data.Slow.MarkRead(target.ID)
+		}
 		var mismatch *datanodes.MismatchError
 		if errors.As(err, &mismatch) {
 			v.reports.tell(p.ID, target)
@@ -88,6 +92,20 @@ func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte)
 		failures[target.ID] = err
 	}
 	return failures, v.unreadable(p.ID, failures)
+}
+
+// hedged fetches a piece from the first of the targets, or from another if that lags.
+func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece.Piece, buffer []byte) error {
+	rescued, err := v.d.hedging.fetch(ctx, targets, buffer, func(ctx context.Context, from protocol.Target, into []byte, received *atomic.Int64) error {
+		return v.d.Data.GetCounted(ctx, from, p, into, received)
+	})
+	if rescued {
+		v.nodes.Fail(targets[0].ID, time.Now()) // the next pieces ask it last
+		v.d.Data.Slow.MarkRead(targets[0].ID)   // and so do other downloads
+	} else if err == nil {
+		v.nodes.Succeed(targets[0].ID)
+	}
+	return err
 }
 
 func (v *Version) unreadable(id dfs.ChunkID, failures datanodes.Failures) error {

@@ -43,6 +43,7 @@ type placement struct {
 // fine. A node that is busy is waited for: it is there, and what it lacks
 // another chunk would not find either.
 func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
+	chunk.Targets = u.by.Data.Local.FirstToWrite(chunk.Targets)
 	p := &placement{
 		u: u, chunk: chunk, write: datanodes.Chunk{ID: chunk.ID, Data: data, Sum: sum, Needed: 1},
 		untried: chunk.Targets, failures: make(datanodes.Failures), busy: make(map[dfs.NodeID]protocol.Target),

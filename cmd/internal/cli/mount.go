@@ -177,6 +177,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
 	c, err := a.Client(func(config *client.Config) {
 		config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger
+		config.LongRunning = true
 		config.Patience = config.Timeout / 2 // the kernel tries a failed read twice
 		if covers(m.Dir, config.SecretFile) {
 			config.SecretFile = "" // to read it again, the mount would wait for itself

@@ -271,6 +271,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	}
 	gateway := s.plan.gateway
 	gateway.gate.Secured = !hasLeader
+	gateway.gate.Client.LocalDataNode = string(s.record.DataNodeID)
 	if gateway.gate.CertFile == "" {
 		gateway.gate.CertFile, gateway.gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}

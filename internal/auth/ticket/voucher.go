@@ -41,6 +41,13 @@ func Voucher(header http.Header) string {
 	return ""
 }
 
+// ReadsReplica tells whether a ticket is for reading a replica, and not one of Decoders.
+func ReadsReplica(t protocol.Ticket) bool {
+	operation, rest, _ := strings.Cut(string(t), ".")
+	_, rest, _ = strings.Cut(rest, ".")
+	return operation == string(Read) && strings.HasPrefix(rest, "0.")
+}
+
 // CheckVoucher refuses what Decoders has not made for this DataNode and chunk, in this epoch or the
 // one before. A cluster that requires no credentials requires no voucher. Errors: ErrExpired.
 func (m *Mint) CheckVoucher(voucher string, node dfs.NodeID, chunk dfs.ChunkID) error {
