@@ -33,6 +33,9 @@ func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
 		for i, err := range s.store.PutTogether(admitted) {
 			outcomes[i].Answer = protocol.ChunkInfo{ID: chunks[i].ID, Size: int64(len(chunks[i].Data)), CRC32C: chunks[i].CRC32C}
 			outcomes[i].Err = cmp.Or(outcomes[i].Err, err)
+			if outcomes[i].Err == nil {
+				s.arrivals.stored(chunks[i].ID)
+			}
 		}
 		return nil
 	})

@@ -46,5 +46,5 @@
 // directory.asking (one request for the DataNodes' addresses at a time) is held during that
 // request, and while directory.mu is taken. slots.mu is held while the deadline of a
 // connection is set. Nothing is taken or called under directory.mu, gate.mu, standing.mu and
-// tail.mu.
+// tail.mu. Under arrivals.mu only contexts are canceled.
 package datanode

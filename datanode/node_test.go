@@ -196,11 +196,15 @@ func TestStatChunks(t *testing.T) {
 	if strings.TrimSpace(string(a.body)) != want {
 		t.Errorf("got %s, want %s", a.body, want)
 	}
+	if a := ask(`{"ids":["0000000000000001"],"await":true}`); !strings.Contains(string(a.body), `"size":10`) {
+		t.Errorf("got %s", a.body)
+	}
 	if a := ask(`{"ids":[]}`); strings.TrimSpace(string(a.body)) != `{"chunks":[]}` {
 		t.Errorf("got %s", a.body)
 	}
 	for body, code := range map[string]dfs.Code{
 		"": dfs.Invalid, "{": dfs.Invalid, `{"ids":["1"]}`: dfs.Invalid, `{"id":[]}`: dfs.Invalid, `{"ids":[]}{}`: dfs.Invalid,
+		`{"ids":[],"await":true}`: dfs.Invalid, `{"ids":["0000000000000001"],"await":true,"verify":true}`: dfs.Invalid,
 		`{"ids":[` + strings.Repeat(`"0000000000000001",`, dfs.MaxChunksPerReport) + `"0000000000000001"]}`: dfs.TooLarge,
 	} {
 		if got := ask(body).code(t); got != code {

@@ -195,6 +195,7 @@ func (s *server) putSmall(r *http.Request, up upload, body *intake) (outcome, er
 	down := s.forward.send(r.Context(), up, data)
 	var below outcome
 	if _, err = s.store.Put(up.id, data, up.crc); err == nil {
+		s.arrivals.stored(up.id)
 		below = down.wait()
 	}
 	down.stop()

@@ -67,6 +67,7 @@ type server struct {
 	writes        [dfs.MaxReplication]*slots // by how many nodes come behind
 	reads         *slots
 	decodes       *slots
+	arrivals      arrivals
 	gathering     *admission.Places
 	confirmations *slots
 	questions     *slots

@@ -24,6 +24,15 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	if len(request.IDs) > dfs.MaxChunksPerReport {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(request.IDs), dfs.MaxChunksPerReport)
 	}
+	if request.Await && (request.Verify || len(request.IDs) != 1) {
+		return dfs.Errorf(dfs.Invalid, "await takes exactly one chunk, and cannot be combined with verify")
+	}
+	if request.Await { // without a slot, which other commits need
+		s.arrivals.await(r.Context(), request.IDs[0], func() bool {
+			_, held := s.store.Stat(request.IDs[0])
+			return held
+		})
+	}
 	if request.Verify {
 		return s.confirmChunks(w, r, request.IDs, request.Lately)
 	}

@@ -19,9 +19,18 @@ const statTimeout = 5 * time.Second // for one DataNode to answer for up to MaxC
 func (n *NameNode) statChunks(node fsm.Node, ids []dfs.ChunkID) (namespace.Holding, error) {
 	ctx, cancel := context.WithTimeout(n.ctx, statTimeout)
 	defer cancel()
+	return n.askHolding(ctx, node, protocol.StatChunksRequest{IDs: ids})
+}
+
+// awaitChunk asks a DataNode whether it holds a chunk that may still be on its way.
+func (n *NameNode) awaitChunk(ctx context.Context, node fsm.Node, id dfs.ChunkID) (namespace.Holding, error) {
+	return n.askHolding(ctx, node, protocol.StatChunksRequest{IDs: []dfs.ChunkID{id}, Await: true})
+}
+
+func (n *NameNode) askHolding(ctx context.Context, node fsm.Node, request protocol.StatChunksRequest) (namespace.Holding, error) {
 	var answer protocol.StatChunksReply
 	call := peer.Call{Route: protocol.StatChunks, To: protocol.Target{ID: node.ID, URL: node.URL}}
-	if err := n.peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: ids}, &answer); err != nil {
+	if err := n.peers.Ask(ctx, call, request, &answer); err != nil {
 		return nil, err
 	}
 	held := make(namespace.Holding, len(answer.Chunks))

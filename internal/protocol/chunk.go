@@ -1,6 +1,10 @@
 package protocol
 
-import "github.com/dfs-go/dfs-go/internal/dfs"
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
 
 // ChunkReply answers PUT /chunks/{id}: which nodes of the pipeline hold the
 // chunk durably (the answering node first), and what went wrong on the others.
@@ -28,7 +32,13 @@ type StatChunksRequest struct {
 	Verify bool          `json:"verify,omitempty" dfs:"nullable"`
 	// Lately lets a reading of the last seconds count, so that one serves all who trim a stripe.
 	Lately bool `json:"lately,omitempty"`
+	// Await has the DataNode wait for a single chunk that is on its way, MaxAwait at most. It needs
+	// feature level 8.
+	Await bool `json:"await,omitempty"`
 }
+
+// MaxAwait is how long a DataNode waits for the chunk of an early commit.
+const MaxAwait = time.Second
 
 // MaxVerifiedChunks bounds what a DataNode is asked to read again at once.
 const MaxVerifiedChunks = 16

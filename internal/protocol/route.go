@@ -174,6 +174,7 @@ const (
 	HeaderBackground    = "X-Dfs-Background"    // "1" with a read for a repair: the DataNode does not count it as a client's
 	HeaderForwarded     = "X-Dfs-Forwarded"     // "1" with a PUT that another DataNode passes on
 	HeaderHedged        = "X-Dfs-Hedged"        // "1" with a PUT of a chunk that is also on its way through a pipeline
+	HeaderEarly         = "X-Dfs-Early"         // "1" with the commit of a small chunk that is still on its way to the DataNodes
 	HeaderWantBlocks    = "X-Dfs-Want-Blocks"   // "1" with GET of a chunk asks for HeaderBlocks
 	HeaderBlocks        = "X-Dfs-Block-Crc32c"  // of each block of a chunk, as FormatBlocks writes it
 	HeaderGrant         = "X-Dfs-Grant"         // to DataNodes: a ticket, or signatures made with tickets

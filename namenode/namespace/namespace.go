@@ -25,6 +25,9 @@ type Config struct {
 	// Holds asks a DataNode which of at most MaxChunksPerReport chunks it holds. It ends
 	// by itself, in bounded time.
 	Holds func(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
+	// Awaits is Holds for one chunk that the DataNode is to wait for. Without it, an early commit
+	// is verified like any other.
+	Awaits func(ctx context.Context, node fsm.Node, id dfs.ChunkID) (Holding, error)
 	// Contents has a DataNode read chunks. It ends in bounded time.
 	Contents func(context.Context, fsm.Node, protocol.ContentRequest) (protocol.ContentReply, error)
 	// NoteRead is told of reads that a notification rule wants. It may be nil.

@@ -115,7 +115,7 @@ func (f *smallFile) reply() (protocol.PutReply, error) {
 func (n *Namespace) putFile(c *calls.Call) (calls.Reply, error) {
 	files := []smallFile{{call: c, asked: new(protocol.PutRequest)}}
 	files[0].Err = c.Decode(files[0].asked)
-	n.put(c.Context(), c.Context(), files)
+	n.put(c.Context(), c.Context(), n.askerFor(c), files)
 	reply, err := files[0].reply()
 	return calls.OK(reply), err
 }
@@ -131,7 +131,7 @@ func (n *Namespace) putFiles(c *calls.Call, items []calls.Item[frame.File, proto
 	}
 	asking, cancel := context.WithTimeout(c.Context(), batchPatience)
 	defer cancel()
-	n.put(c.Context(), asking, files)
+	n.put(c.Context(), asking, n.askNodes, files)
 	for i := range items {
 		items[i].Answer, items[i].Err = files[i].reply()
 	}
@@ -161,7 +161,7 @@ func putCommand(c *calls.Call, request *protocol.PutRequest) (*fsm.PutFile, erro
 // Callers take a refusal as the end of the request, and upload the file in another way. So
 // what another try may find otherwise is refused by Apply alone, which remembers it: a try
 // that is still on its way must not succeed after that.
-func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
+func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFile) {
 	open := make([]*smallFile, 0, len(files))
 	var chunks []protocol.CommittedChunk
 	var needed []int // replicas of each
@@ -176,7 +176,7 @@ func (n *Namespace) put(ctx, asking context.Context, files []smallFile) {
 			chunks, needed = append(chunks, *f.asked.Chunk), append(needed, dfs.MinReplicas(n.durable(f.command.Replication, nil)))
 		}
 	}
-	seen := n.askNodes(asking, nodes, chunks, func(i int) int { return needed[i] })
+	seen := ask(asking, nodes, chunks, func(i int) int { return needed[i] })
 	for id, node := range nodes {
 		if node.Service == fsm.Drained { // the chunk came late, and the operator was told that the node may go
 			delete(seen.held, id)

@@ -302,7 +302,7 @@ func (n *Namespace) commit(c *calls.Call, id dfs.UploadID, asked *protocol.Commi
 	if chunks == nil && len(upload.Allocated) > 0 {
 		return fsm.Result{}, dfs.Errorf(dfs.Invalid, `the field "chunks" is missing, and upload %s has allocated chunks: list them, or send [] to store an empty file`, id)
 	}
-	stored, err := n.verify(ctx, n.durable(upload.Replication, &upload), nodes, chunks)
+	stored, err := n.verify(ctx, n.askNodes, n.durable(upload.Replication, &upload), nodes, chunks)
 	if err != nil {
 		return fsm.Result{}, err
 	}

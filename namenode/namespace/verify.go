@@ -35,13 +35,13 @@ func (n *Namespace) committing(c *calls.Call, id dfs.UploadID, chunks []protocol
 // commit, durably and with the size and checksum that the commit says. A
 // client's word is not enough: what is acknowledged must be there. Nodes that do
 // not confirm are left out.
-func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk) ([]fsm.StoredChunk, error) {
+func (n *Namespace) verify(ctx context.Context, ask asker, replication int, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk) ([]fsm.StoredChunk, error) {
 	stored, fresh, at := splitShared(chunks)
 	if err := n.checkForms(fresh); err != nil {
 		return nil, err
 	}
 	needed := func(int) int { return dfs.MinReplicas(replication) }
-	inventory := n.askNodes(ctx, nodes, fresh, needed)
+	inventory := ask(ctx, nodes, fresh, needed)
 	for i := range fresh {
 		var err error
 		if stored[at[i]], err = inventory.confirm(&fresh[i], replication); err != nil {

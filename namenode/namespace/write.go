@@ -127,7 +127,7 @@ func (n *Namespace) attachUpload(c *calls.Call, command *fsm.Write, chunks []pro
 	if err != nil {
 		return false, err
 	}
-	stored, err := n.verify(c.Context(), n.durable(upload.Replication, &upload), nodes, chunks)
+	stored, err := n.verify(c.Context(), n.askNodes, n.durable(upload.Replication, &upload), nodes, chunks)
 	if err != nil {
 		return false, err
 	}
@@ -165,7 +165,7 @@ func (n *Namespace) attachReserved(c *calls.Call, command *fsm.Write, request *p
 		// A drained DataNode may be switched off, so its replica does not count.
 		chunk.Nodes = slices.DeleteFunc(chunk.Nodes, func(id dfs.NodeID) bool { return nodes[id].Service == fsm.Drained })
 		var stored []fsm.StoredChunk
-		if stored, err = n.verify(c.Context(), n.durable(replication, nil), nodes, request.Chunks); err == nil {
+		if stored, err = n.verify(c.Context(), n.askerFor(c), n.durable(replication, nil), nodes, request.Chunks); err == nil {
 			command.Chunks = stored
 			return len(stored[0].Nodes) < replication, nil
 		}

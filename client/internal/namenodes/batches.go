@@ -87,6 +87,12 @@ func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, patience 
 	})
 }
 
+// PutEarly is Put for a chunk that is still on its way to the DataNodes.
+func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, patience time.Duration) (reply protocol.PutReply, err error) {
+	err = c.Call(ctx, protocol.PutFile, leader.Call{Body: request, Out: &reply, Patience: patience, Early: true})
+	return reply, err
+}
+
 // Reserve asks once for count chunks for small files of a replication, 0 for the default.
 func (c *Caller) Reserve(replication, count int) []frame.Outcome[frame.Reserved] {
 	return c.ids.Carry(c.crew.Context(), slices.Repeat([]int{replication}, count))

@@ -20,7 +20,10 @@ const ObjectsLevel = 6
 const levelAge = time.Second
 
 // knownLevel is the feature level of the cluster, as it was last seen.
-type knownLevel struct{ last atomic.Pointer[levelSighting] }
+type knownLevel struct {
+	last   atomic.Pointer[levelSighting]
+	asking atomic.Bool // in the background
+}
 
 type levelSighting struct {
 	level uint64
@@ -34,6 +37,23 @@ func (c *Caller) Reached(ctx context.Context, level uint64) (bool, error) {
 	}
 	now, err := c.askLevel(ctx)
 	return now >= level, err
+}
+
+// KnownToHave is Reached without a wait: what is not known yet is false, and is asked in the background.
+func (c *Caller) KnownToHave(level uint64) bool {
+	last := c.level.last.Load()
+	if last != nil && (last.level >= level || time.Since(last.at) < levelAge) {
+		return last.level >= level
+	}
+	if c.level.asking.CompareAndSwap(false, true) {
+		c.crew.Start(func() {
+			defer c.level.asking.Store(false)
+			if _, err := c.askLevel(c.crew.Context()); err != nil {
+				c.log.Debug("cannot learn the feature level", "error", err)
+			}
+		})
+	}
+	return false
 }
 
 // Needs refuses a feature unless the cluster has a level of 6 or above.

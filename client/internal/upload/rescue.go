@@ -41,7 +41,7 @@ func (u *Upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (
 
 func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
 	if u.write != nil {
-		return u.sendWrite(ctx, chunks, nil)
+		return u.sendWrite(ctx, chunks, nil, false)
 	}
 	var reply protocol.CommitReply
 	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Call{

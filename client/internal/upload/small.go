@@ -110,24 +110,21 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 	if options.ChunkSize != 0 {
 		request.ChunkSize = &options.ChunkSize
 	}
-	var chunks []protocol.CommittedChunk
-	if len(data) > 0 {
-		encoded, form := data, protocol.Form("")
-		if u.write == nil {
-			encoded, form = u.encode(data)
-		}
-		stored, failures := u.storeOnce(ctx, allocated{AllocatedChunk: u.allocator.queue[0]}, encoded)
-		if stored.Form = form; len(stored.Nodes) < u.minReplicas {
-			return Result{}, ctx.Err() == nil, NotStored(ctx, u.path, u.tooFewNodes(stored.Nodes, failures))
-		}
-		request.Chunk, chunks = &stored, []protocol.CommittedChunk{stored}
+	var commit smallCommit
+	switch {
+	case len(data) == 0:
+		commit = u.commitSmall(ctx, request, nil, false)
+	case u.write != nil:
+		commit = u.storeAndCommit(ctx, request, data, "")
+	default:
+		encoded, form := u.encode(data)
+		commit = u.storeAndCommit(ctx, request, encoded, form)
 	}
-	if err := u.check(); err != nil {
-		return Result{}, false, NotStored(ctx, u.path, err)
+	if commit.unsent != nil {
+		return Result{}, commit.again, NotStored(ctx, u.path, commit.unsent)
 	}
-	request.Terms = u.terms
-	until := time.Now().Add(u.by.Timeout)
-	reply, err := u.sendPut(ctx, request, chunks)
+	reply, chunks, err := commit.reply, commit.chunks, commit.err
+	until := commit.began.Add(u.by.Timeout)
 	switch code := dfs.CodeOf(err); {
 	case err == nil:
 		u.replication = reply.Replication
@@ -142,6 +139,39 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 		again = stale || slices.Contains(helped(), code)
 	}
 	return Result{}, again, NotStored(ctx, u.path, err)
+}
+
+// smallCommit is what came of a small file or write.
+type smallCommit struct {
+	unsent error // why there was no commit
+	again  bool  // then: another way may do
+
+	chunks []protocol.CommittedChunk
+	began  time.Time
+	reply  protocol.PutReply
+	err    error
+}
+
+// commitSmall makes a small file, or sends a small write. The chunk is nil for an empty file.
+func (u *Upload) commitSmall(ctx context.Context, request protocol.PutRequest, chunk *protocol.CommittedChunk, early bool) smallCommit {
+	if err := u.check(); err != nil {
+		return smallCommit{unsent: err}
+	}
+	request.Terms = u.terms
+	c := smallCommit{began: time.Now()}
+	if chunk != nil {
+		request.Chunk, c.chunks = chunk, []protocol.CommittedChunk{*chunk}
+	}
+	switch {
+	case u.write != nil:
+		c.reply.Replication = u.replication
+		c.reply.CommitReply, c.err = u.sendWrite(ctx, c.chunks, request.Replication, early)
+	case early:
+		c.reply, c.err = u.by.Names.PutEarly(ctx, request, u.by.RescueAfter)
+	default:
+		c.reply, c.err = u.by.Names.Put(ctx, request, u.by.RescueAfter)
+	}
+	return c
 }
 
 // helped lists the refusals of a put that an upload from the beginning may not

@@ -28,7 +28,7 @@ type Config struct {
 	Parallelism int               // chunks in flight in each upload
 	Timeout     time.Duration     // of one metadata call with all its retries
 	Patience    time.Duration     // with a DataNode that is busy
-	Warm        bool              // keep chunks in stock through pauses, for a program that runs for long
+	Warm        bool              // for a program that runs for long: keep chunks in stock through pauses, and commit early
 }
 
 // Uploader is what the uploads of one client share. It is safe for concurrent use; its fields
@@ -41,6 +41,7 @@ type Uploader struct {
 
 	stocks   [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 	policies policies
+	early    earlyCommits
 }
 
 // New makes an Uploader.

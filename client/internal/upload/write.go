@@ -19,12 +19,12 @@ type Write struct {
 
 // SendWrite sends a write that has no payload.
 func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
-	return up.callWrite(ctx, w, w.Request)
+	return up.callWrite(ctx, w, w.Request, false)
 }
 
-func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest) error {
+func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, early bool) error {
 	for {
-		err := up.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: &w.Reply, Patience: up.RescueAfter})
+		err := up.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: &w.Reply, Patience: up.RescueAfter, Early: early})
 		if dfs.CodeOf(err) != dfs.Conflict || request.Session == 0 || w.Reclaim == nil {
 			return err
 		}
@@ -37,20 +37,11 @@ func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.Wr
 }
 
 // sendWrite ends the upload, or uses its chunk in stock, with the write.
-func (u *Upload) sendWrite(ctx context.Context, chunks []protocol.CommittedChunk, replication *int) (protocol.CommitReply, error) {
+func (u *Upload) sendWrite(ctx context.Context, chunks []protocol.CommittedChunk, replication *int, early bool) (protocol.CommitReply, error) {
 	request, reply := u.write.Request, &u.write.Reply
 	if request.Upload, request.Chunks = u.id, chunks; u.id == 0 {
 		request.Pool, request.Claim, request.Replication = u.pool, u.claim, replication
 	}
-	err := u.by.callWrite(ctx, u.write, request)
+	err := u.by.callWrite(ctx, u.write, request, early)
 	return protocol.CommitReply{Path: request.Path, Size: reply.Size, Version: reply.Version}, err
-}
-
-// sendPut makes a small file, or sends a small write.
-func (u *Upload) sendPut(ctx context.Context, request protocol.PutRequest, chunks []protocol.CommittedChunk) (protocol.PutReply, error) {
-	if u.write == nil {
-		return u.by.Names.Put(ctx, request, u.by.RescueAfter)
-	}
-	reply, err := u.sendWrite(ctx, chunks, request.Replication)
-	return protocol.PutReply{CommitReply: reply, Replication: u.replication}, err
 }

@@ -69,6 +69,8 @@ type Call struct {
 	// one with a try that may have been carried out goes on. 0 means that there
 	// is no end but that of the context.
 	Patience time.Duration
+	// Early sends protocol.HeaderEarly. Such a call goes into no batch.
+	Early bool
 }
 
 // Caller calls NameNodes. It is safe for concurrent use.

@@ -27,7 +27,7 @@ func (c Changes) Do(ctx context.Context, route protocol.Route, call Call) error 
 	if err != nil {
 		return err
 	}
-	if !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
+	if call.Early || !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
 		return caller.do(ctx, t)
 	}
 	if c.lane.Directly(func() { err = caller.do(ctx, t) }) {

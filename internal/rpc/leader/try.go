@@ -202,6 +202,7 @@ type task struct {
 	stale      bool
 	behalf     string // for whom it is made; "" for the caller itself
 	relayed    bool
+	early      bool
 	impatience int // tries that ended because nobody answered in time
 
 	failures []failure // the last one of each endpoint
@@ -238,7 +239,7 @@ func (t *task) lastReason() string {
 }
 
 func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (*task, error) {
-	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, begun: time.Now()}
+	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, early: call.Early, begun: time.Now()}
 	if call.Read != nil {
 		t.read = func(body io.Reader, _ int64) error { return call.Read(body) }
 	}
@@ -312,6 +313,9 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	}
 	if t.route == protocol.GetFile || t.route == protocol.PutFile || t.route == frame.Put.Route {
 		x.Header.Set(protocol.HeaderExtents, "1")
+	}
+	if t.early {
+		x.Header.Set(protocol.HeaderEarly, "1")
 	}
 	if t.requestID != "" {
 		x.Header.Set(protocol.HeaderRequestID, string(t.requestID))

@@ -1,0 +1,68 @@
+package upload
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	earlyLevel = 8 // the feature level from which DataNodes wait for a chunk
+	// earlyPause is how long commits come after their chunks once an early one was refused. Each
+	// refusal may have cost protocol.MaxAwait, and a log entry.
+	earlyPause = time.Minute
+)
+
+// earlyCommits decides whether the commit of a small chunk leaves together with the chunk. That
+// saves a program that waits for each write one round trip.
+type earlyCommits struct {
+	puts    atomic.Int32 // of small chunks, under way
+	refused atomic.Pointer[time.Time]
+}
+
+// mayCommitEarly is false for a put with company, which gains more from batches.
+func (u *Upload) mayCommitEarly(chunk allocated, size int) bool {
+	up := u.by
+	if !up.Warm || size > up.FanOut || up.early.puts.Load() > 1 {
+		return false
+	}
+	if at := up.early.refused.Load(); at != nil && time.Since(*at) < earlyPause {
+		return false
+	}
+	return len(chunk.Targets) >= u.minReplicas && len(up.Data.Slow.Among(chunk.Targets)) == 0 && up.Names.KnownToHave(earlyLevel)
+}
+
+// storeAndCommit stores the chunk of a small file or write, and commits it.
+func (u *Upload) storeAndCommit(ctx context.Context, request protocol.PutRequest, data []byte, form protocol.Form) smallCommit {
+	u.by.early.puts.Add(1)
+	defer u.by.early.puts.Add(-1)
+	chunk := allocated{AllocatedChunk: u.allocator.queue[0]}
+	var early chan smallCommit
+	if u.mayCommitEarly(chunk, len(data)) {
+		expected := protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data), Form: form}
+		for _, target := range chunk.Targets {
+			expected.Nodes = append(expected.Nodes, target.ID)
+		}
+		early = make(chan smallCommit, 1)
+		go func() { early <- u.commitSmall(ctx, request, &expected, true) }()
+	}
+	stored, failures := u.storeOnce(ctx, chunk, data)
+	stored.Form = form
+	if early != nil {
+		// The leader refuses as invalid unless all targets hold the chunk. Apply remembers that, so
+		// no try of the early commit can succeed later.
+		commit := <-early
+		if dfs.CodeOf(commit.err) != dfs.Invalid {
+			return commit
+		}
+		u.by.early.refused.Store(new(time.Now()))
+		u.by.Log.Debug("an early commit was refused", "chunk", chunk.ID, "error", commit.err)
+	}
+	if len(stored.Nodes) < u.minReplicas {
+		return smallCommit{unsent: u.tooFewNodes(stored.Nodes, failures), again: ctx.Err() == nil}
+	}
+	return u.commitSmall(ctx, request, &stored, false)
+}
