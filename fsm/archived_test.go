@@ -31,11 +31,11 @@ func archiveCommands(t testing.TB) []Command {
 func TestEveryTableIsArchivedOrLeftOut(t *testing.T) {
 	fates := map[string]string{
 		"archived":                  "inodes buckets bucket_access quotas schedules directory_times",
-		"archived with --with-keys": "keys credentials webhooks",
+		"archived with --with-keys": "keys credentials webhooks identity_providers",
 
 		"left out, as runs and restores say":      "snapshots past trash uploads",
 		"left out: a restore writes data anew":    "chunks stripes lost pages orphans unconfirmed arrivals",
-		"left out: of clients that are connected": "leases requests events copies pools outbox open_files file_locks expired_file_locks",
+		"left out: of clients that are connected": "leases requests events copies pools outbox open_files file_locks expired_file_locks temporary_credentials",
 		"left out: of the machines of a cluster":  "nodes members secrets enrolments tokens offsite",
 	}
 	known := strings.Fields(strings.Join(slices.Collect(maps.Values(fates)), " "))

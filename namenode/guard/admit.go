@@ -301,7 +301,7 @@ func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *acces
 	if known == nil && dfs.IsTemporaryID(string(shown.ID)) {
 		return nil, nil, access.Ended(string(shown.ID))
 	}
-	if known == nil {
+	if known == nil || known.User != nil && login == nil { // a user's secret only serves to derive others
 		return nil, nil, access.Unknown(shown.ID)
 	}
 	return known, login, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 )
 
 // serviceTroubles befall the gateways and backups of one voter and one other server.
@@ -218,6 +219,16 @@ func boundTroubles() []trouble {
 		},
 		finds:  []finding{{health.WebhookBehind, health.Healthy, "hook"}, {health.WebhookDropped, health.Healthy, "hook"}},
 		remedy: []step{look("dfs admin webhook ls", "hook"), byHand(func(s *scene) { receiveEvents(s, http.StatusOK) }), run("dfs admin webhook add")},
+	}, {
+		name: "an identity provider is down",
+		bring: func(s *scene) {
+			provider := idp.Start(s.t)
+			provider.SetDown(true)
+			s.later(func() { provider.SetDown(false) })
+			s.do("dfs admin oidc set corp --issuer %s --audience dfs", provider.URL)
+		},
+		finds:  []finding{{health.ProviderDown, health.Healthy, "corp"}},
+		remedy: []step{look("dfs admin oidc ls", "status 503"), removeCause},
 	}, {
 		name: "the dedup index is full",
 		bring: func(s *scene) {

@@ -175,7 +175,9 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		level = hclog.Debug
 	}
 	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
+	var proof string
 	c, err := a.Client(func(config *client.Config) {
+		proof = config.Credential
 		config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger
 		config.LongRunning = true
 		config.Patience = config.Timeout / 2 // the kernel tries a failed read twice
@@ -187,6 +189,12 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		return err
 	}
 	defer c.Close()
+	expires, err := expiryOf(ctx, c, proof)
+	if err != nil {
+		return err
+	}
+	stopWarning := warnOfExpiry(expires, m.Logger)
+	defer stopWarning()
 	m.Standalone = true
 	err = mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -23,13 +24,21 @@ const backgroundVariable = "DFS_MOUNT_BACKGROUND"
 
 // startInBackground runs this program again in a session of its own, and waits for its word.
 func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string) error {
-	c, err := a.Client()
+	var proof string
+	c, err := a.Client(func(config *client.Config) { proof = config.Credential })
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	if _, err := c.Stat(ctx, m.Root); err != nil { // here the user is told what is waited for
 		return err
+	}
+	expires, err := expiryOf(ctx, c, proof)
+	if err != nil {
+		return err
+	}
+	if !expires.IsZero() {
+		a.Notice("warning: " + expiryWarning(expires))
 	}
 	logFile, err := os.OpenFile(cmp.Or(m.logFile, os.DevNull), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/settings"
 	"github.com/dfs-go/dfs-go/cmd/internal/relay"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 )
 
@@ -35,12 +36,16 @@ func (f *serverFlags) addFrontFlags(set *pflag.FlagSet) {
 	set.StringVar(&f.TLSCert, "tls-cert", "", "`FILE` with your own certificate in PEM, for S3, WebDAV and the dashboard; reloaded when it changes; 'none' forgets it")
 	set.StringVar(&f.TLSKey, "tls-key", "", "`FILE` with the key of that certificate")
 	set.StringArrayVar(&f.TrustedProxies, trustedProxyFlag, nil, trustedProxyUsage+"; 'none' forgets them")
+	set.StringVar(&f.DashboardURL, "dashboard-url", "", "`URL` at which browsers reach the dashboard; needed to sign in at an identity provider; 'none' forgets it")
 	set.BoolVar(&f.encrypt, "encrypt-traffic", false, "with --init: use TLS for all chunk traffic of the cluster")
 }
 
 func (f *serverFlags) checkFront() error {
 	if f.TLSCert == forget {
 		f.TLSCert = ""
+	}
+	if f.DashboardURL == forget {
+		f.DashboardURL = ""
 	}
 	if slices.Equal(f.TrustedProxies, []string{forget}) {
 		f.TrustedProxies = nil
@@ -56,12 +61,14 @@ func (f *serverFlags) checkFront() error {
 	}
 	f.TrustedProxies = arguments.SplitList(strings.Join(f.TrustedProxies, ","))
 	_, err := parseProxies("--"+trustedProxyFlag, f.TrustedProxies...)
-	return firstOf(err, normalize("--tls-cert", absolute, &f.TLSCert), normalize("--tls-key", absolute, &f.TLSKey))
+	return firstOf(err, normalize("--tls-cert", absolute, &f.TLSCert), normalize("--tls-key", absolute, &f.TLSKey),
+		normalize("--dashboard-url", dfs.ParseDashboardURL, &f.DashboardURL))
 }
 
 func (f *serverFlags) overFront(s *serverdir.Settings) {
 	override(f.given("tls-cert"), &s.TLSCert, f.TLSCert)
 	override(f.given("tls-cert"), &s.TLSKey, f.TLSKey)
+	override(f.given("dashboard-url"), &s.DashboardURL, f.DashboardURL)
 	override(f.given(trustedProxyFlag), &s.TrustedProxies, f.TrustedProxies)
 }
 
@@ -69,6 +76,7 @@ func (f *serverFlags) overFront(s *serverdir.Settings) {
 // the server's flags, or else those of the gateway's settings. The NameNode may have its own.
 func (s *serverSetup) planFront(p *serverPlan) error {
 	gate, nameNode := &p.gateway.gate, &p.nameNode
+	nameNode.DashboardURL = cmp.Or(s.record.DashboardURL, nameNode.DashboardURL)
 	if s.record.TLSCert != "" {
 		gate.CertFile, gate.KeyFile = s.record.TLSCert, s.record.TLSKey
 	}
@@ -128,7 +136,7 @@ func (s *server) canServeAlone() bool {
 // startRelay serves the dashboard without a NameNode, if the servers are set up to share a name.
 func (s *server) startRelay() error {
 	n, managed := &s.plan.nameNode, s.dir.File(serverdir.Certificate)
-	shared := n.CertFile != "" || len(n.TrustedProxies) > 0 || len(s.record.TLSNames) > 0
+	shared := n.CertFile != "" || len(n.TrustedProxies) > 0 || len(s.record.TLSNames) > 0 || n.DashboardURL != ""
 	if !shared || !s.serving || s.nameNode != nil || s.relay != nil {
 		return nil
 	}

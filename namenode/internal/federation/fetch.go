@@ -50,11 +50,14 @@ type boundedTransport struct {
 	plain bool
 }
 
-func newClient(settings *dfs.ProviderSettings, allowLinkLocal bool) *http.Client {
-	dialer := new(net.Dialer)
-	if !allowLinkLocal {
-		dialer.Control = peer.RefuseLinkLocal
+func newDialer(allowLinkLocal bool) *net.Dialer {
+	if allowLinkLocal {
+		return new(net.Dialer)
 	}
+	return &net.Dialer{Control: peer.RefuseLinkLocal}
+}
+
+func newClient(settings *dfs.ProviderSettings, dialer *net.Dialer) *http.Client {
 	secure := &tls.Config{MinVersion: tls.VersionTLS12}
 	if settings.CA != "" {
 		secure.RootCAs = x509.NewCertPool()

@@ -58,7 +58,7 @@ func (all *Providers) Of(p *access.Provider) *Remote {
 		}
 	}
 	r := &Remote{
-		settings: p.ProviderSettings, now: all.now, client: newClient(&p.ProviderSettings, all.allowLinkLocal),
+		settings: p.ProviderSettings, now: all.now, client: newClient(&p.ProviderSettings, newDialer(all.allowLinkLocal)),
 		waiting: semaphore.NewWeighted(maxWaiting), fetching: semaphore.NewWeighted(1), refetches: rate.NewLimiter(rate.Every(refetchInterval), 1),
 	}
 	if p.JWKS != "" {

@@ -250,12 +250,16 @@ func printPolicy(ctx context.Context, run *verb.Run, c *admin.Client, name strin
 }
 
 func adminCredential(run *verb.Run) *cobra.Command {
-	return verb.Family("credential", "List and remove imported S3 credentials", &cobra.Command{
+	var temporary bool
+	list := &cobra.Command{
 		Use:     "ls",
-		Short:   "List the S3 credentials, without their secrets",
-		Example: "  dfs admin credential ls",
+		Short:   "List the imported S3 credentials, without their secrets",
+		Example: "  dfs admin credential ls\n  dfs admin credential ls --temporary",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			if temporary {
+				return listTemporary(ctx, run, c)
+			}
 			all, err := c.Credentials(ctx)
 			if err != nil {
 				return err
@@ -265,14 +269,16 @@ func adminCredential(run *verb.Run) *cobra.Command {
 			}
 			return printCredentials(run, all)
 		}),
-	}, &cobra.Command{
+	}
+	list.Flags().BoolVar(&temporary, "temporary", false, "list logins and the credentials of STS instead; users see their own")
+	return verb.Family("credential", "List and remove imported and temporary credentials", list, &cobra.Command{
 		Use:     "rm ACCESS_KEY_ID",
-		Short:   "Remove an S3 credential",
-		Long:    "Remove an S3 credential. It stops working at once; its key stays.",
+		Short:   "Remove an imported or a temporary credential",
+		Long:    "Remove a credential. It stops working at once; its key stays. Users may remove their own\ntemporary credentials.",
 		Example: "  dfs admin credential rm AKIAEXAMPLE",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			change, err := c.RemoveCredential(ctx, args[0])
+			change, err := removeCredential(ctx, c, args[0])
 			return printChange(run, change, err, "credential %s is removed", args[0])
 		}, inquiry.Unannounced),
 	})

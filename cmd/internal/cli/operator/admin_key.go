@@ -48,7 +48,7 @@ func adminKey(run *verb.Run) *cobra.Command {
 			}
 			return printKeys(run, keys...)
 		}),
-	}, keyShow(run), keyRenew(run), keyRemove(run), keyImport(run), keyPolicy(run))
+	}, keyShow(run), keyRenew(run), keyRemove(run), keyDisable(run), keyEnable(run), keyImport(run), keyPolicy(run))
 }
 
 func keyShow(run *verb.Run) *cobra.Command {
@@ -111,7 +111,10 @@ func printKeys(run *verb.Run, keys ...admin.Key) error {
 		if k.Policy {
 			withPolicy++
 		}
-		if k.Lost {
+		if k.Disabled {
+			notes = append(notes, fmt.Sprintf("%s is disabled: dfs admin key enable %[1]s", k.ID))
+		}
+		if k.Lost && k.User == nil { // a user only signs in again
 			notes = append(notes, fmt.Sprintf("%s does not work since the secret was lost: dfs admin key renew %[1]s", k.ID))
 		}
 	}
@@ -187,7 +190,7 @@ func keyRenew(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "renew NAME | --all",
 		Short:   "Give a key a new secret and print it",
-		Long:    "Give a key a new secret and print it. The earlier one stops working. With --all,\neach line has a name and a key.",
+		Long:    "Give a key a new secret and print it. The earlier one stops working, and so do its\ntemporary credentials. With --all, each line has a name and a key.",
 		Example: "  dfs admin key renew alice > alice.key\n  dfs admin key renew --all > keys.txt",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -204,6 +207,9 @@ func keyRenew(run *verb.Run) *cobra.Command {
 				return err
 			}
 			change, err := c.RenewKey(ctx, args[0], now)
+			if err == nil && change.Key == "" {
+				return printChange(run, change, nil, "the credentials of user %s are ended", args[0])
+			}
 			return printChange(run, change, err, "%s", change.Key)
 		}, inquiry.Unannounced),
 	}
@@ -228,6 +234,10 @@ func renewAll(ctx context.Context, run *verb.Run, c *admin.Client, now bool) err
 	}
 	for i, key := range keys {
 		change, err := c.RenewKey(ctx, key.ID, now && i == len(keys)-1)
+		if err == nil && key.User != nil {
+			run.Notice("the credentials of user " + key.ID + " are ended")
+			continue
+		}
 		if err := printChange(run, change, err, "%s %s", key.ID, change.Key); err != nil {
 			return err
 		}
@@ -251,6 +261,40 @@ func keyRemove(run *verb.Run) *cobra.Command {
 			return printChange(run, change, err, "key %s is removed", args[0])
 		}, inquiry.Unannounced),
 	}, &now)
+}
+
+func keyDisable(run *verb.Run) *cobra.Command {
+	var now bool
+	return nowFlag(&cobra.Command{
+		Use:     "disable NAME",
+		Short:   "Suspend a key or a user",
+		Long:    "Suspend a key at once, with its credentials and the keys that it created. A disabled user\ncannot sign in.",
+		Example: "  dfs admin key disable corp.alice",
+		Args:    cobra.ExactArgs(1),
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			change, err := c.DisableKey(ctx, args[0], now)
+			return printChange(run, change, err, "key %s is disabled", args[0])
+		}, inquiry.Unannounced),
+	}, &now)
+}
+
+func keyEnable(run *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:     "enable NAME",
+		Short:   "Let a disabled key and its credentials work again",
+		Example: "  dfs admin key enable corp.alice",
+		Args:    cobra.ExactArgs(1),
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			if err := checkKey(args); err != nil {
+				return err
+			}
+			change, err := c.EnableKey(ctx, args[0])
+			return printChange(run, change, err, "key %s is enabled", args[0])
+		}),
+	}
 }
 
 func adminGrant(run *verb.Run) *cobra.Command {

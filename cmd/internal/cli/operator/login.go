@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -25,41 +27,98 @@ const (
 	maxKeyInput    = 4 << 10 // bytes
 )
 
+// loginFlags say where the credential of a login comes from; by default, from standard input.
+type loginFlags struct {
+	oidc      bool
+	tokenFile string
+	ttl       time.Duration
+}
+
 func loginCommand(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:   "login URL",
-		Short: "Save a key for a cluster",
+		Short: "Save a key for a cluster, or sign in",
 		Long: `Read a key from standard input, verify it with the NameNode at URL, and save it in
 ~/.config/dfs/config.yaml with the addresses of all NameNodes. Later commands go to
 that cluster. --cluster gives it a name, so that you can be logged in to several.
 
+--oidc first prints a link at which you sign in with your team's provider and get a
+credential to paste. --token-file signs in with the JWT of a workload; set DFS_KEY to the
+fingerprint of the cluster for this one command. Both give a credential that expires.
+
 Scripts need no login: they set DFS_KEY_FILE or DFS_KEY, and DFS_NAMENODES.`,
-		Example: "  dfs login https://host1:8000 < alice.key\n  dfs login --cluster lab https://lab1:8000 < lab.key",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(command *cobra.Command, args []string) error {
-			file, err := logins.Read()
-			if err != nil {
-				return err
-			}
-			key, err := readKey(command.Context(), run)
-			if err != nil {
-				return err
-			}
-			nameNodes, err := tryKey(command.Context(), run, arguments.SplitList(args[0]), key)
-			if err != nil {
-				return err
-			}
-			file.Current = cmp.Or(run.Cluster, defaultCluster)
-			file.Clusters[file.Current] = logins.Cluster{NameNodes: nameNodes, Key: key.Text()}
-			if err := file.Write(); err != nil {
-				return err
-			}
-			if run.JSON {
-				return run.PrintJSON(map[string]string{"cluster": file.Current, "id": string(key.ID)})
-			}
-			return run.Say("logged in to cluster %q as %s", file.Current, key.ID)
-		},
+		Example: `  dfs login https://host1:8000 < alice.key
+  dfs login --cluster lab https://lab1:8000 < lab.key
+  dfs login --oidc https://host1:8000
+  DFS_KEY=FINGERPRINT dfs login --token-file token.jwt https://host1:8000`,
+		Args: cobra.ExactArgs(1),
 	}
+	var flags loginFlags
+	f := command.Flags()
+	f.BoolVar(&flags.oidc, "oidc", false, "sign in with a browser, on any machine")
+	f.StringVar(&flags.tokenFile, "token-file", "", "sign in with the JWT in `FILE`; - for standard input")
+	f.DurationVar(&flags.ttl, "ttl", 0, "how long such a login lasts (default 12h, or the provider's --max-ttl if less)")
+	command.MarkFlagsMutuallyExclusive("oidc", "token-file")
+	command.RunE = func(command *cobra.Command, args []string) error {
+		if f.Changed("token-file") && flags.tokenFile == "" {
+			return arguments.Empty("--token-file")
+		}
+		if f.Changed("ttl") && (flags.ttl <= 0 || !flags.oidc && flags.tokenFile == "") {
+			return arguments.Errorf("--ttl must be above zero, and needs --oidc or --token-file")
+		}
+		return flags.logIn(command.Context(), run, arguments.SplitList(args[0]))
+	}
+	return command
+}
+
+func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) error {
+	file, err := logins.Read()
+	if err != nil {
+		return err
+	}
+	for i := range urls {
+		if urls[i], err = arguments.Named("URL", dfs.ParseBaseURL, urls[i]); err != nil {
+			return err
+		}
+	}
+	key, err := f.obtain(ctx, run, urls, file.At(urls))
+	if err != nil {
+		return err
+	}
+	who, nameNodes, err := tryKey(ctx, run, urls, key)
+	if err != nil {
+		return err
+	}
+	file.Current = cmp.Or(run.Cluster, defaultCluster)
+	file.Clusters[file.Current] = logins.Cluster{NameNodes: nameNodes, Key: key.Text()}
+	if err := file.Write(); err != nil {
+		return err
+	}
+	result := map[string]string{"cluster": file.Current, "id": who.Key.ID}
+	until := ""
+	if who.Temporary != nil {
+		result["expires"] = who.Temporary.Expires.Format(time.RFC3339)
+		until = " until " + display.Time(who.Temporary.Expires)
+	}
+	if _, set := arguments.LookupEnv("DFS_KEY"); set && who.Temporary != nil {
+		run.Notice("later commands use this login only where DFS_KEY is not set, or with --cluster " + file.Current)
+	}
+	if run.JSON {
+		return run.PrintJSON(result)
+	}
+	return run.Say("logged in to cluster %q as %s%s", file.Current, who.Key.ID, until)
+}
+
+func (f *loginFlags) obtain(ctx context.Context, run *verb.Run, urls []string, saved logins.Cluster) (credential.Key, error) {
+	if f.tokenFile != "" {
+		return exchangeToken(ctx, run, urls, saved, f.tokenFile, f.ttl)
+	}
+	if f.oidc {
+		if err := printLoginLink(ctx, run, urls, f.ttl); err != nil {
+			return credential.Key{}, err
+		}
+	}
+	return readKey(ctx, run)
 }
 
 // readKey reads the first line of standard input that is not blank.
@@ -84,21 +143,16 @@ func readKey(ctx context.Context, run *verb.Run) (credential.Key, error) {
 	return arguments.Named("standard input", credential.ParseKey, line)
 }
 
-// tryKey makes sure that the cluster knows the key, and returns all its NameNodes.
-func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Key) (_ []string, err error) {
-	for i := range urls {
-		if urls[i], err = arguments.Named("URL", dfs.ParseBaseURL, urls[i]); err != nil {
-			return nil, err
-		}
-	}
-	c, err := client.New(client.Config{NameNodes: urls, Credential: key.Text(), Timeout: run.Timeout, Notice: run.Notice})
+// tryKey makes sure that the cluster knows the key, and returns whose it is and all NameNodes.
+func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Key) (who admin.Identity, _ []string, _ error) {
+	c, err := connect(run, urls, key.Text())
 	if err != nil {
-		return nil, arguments.Errorf("%s", err)
+		return who, nil, err
 	}
 	defer c.Close()
-	who, err := admin.New(c).Whoami(ctx, admin.Current)
+	who, err = admin.New(c).Whoami(ctx, admin.Current)
 	if err != nil || who.Key == nil {
-		return nil, cmp.Or(err, dfs.Errorf(dfs.Conflict, "this cluster has no secret, so it uses no keys"))
+		return who, nil, cmp.Or(err, dfs.Errorf(dfs.Conflict, "this cluster has no secret, so it uses no keys"))
 	}
 	group, err := admin.New(c).Leader(ctx)
 	for _, m := range group.Members {
@@ -106,25 +160,27 @@ func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Ke
 			urls = append(urls, m.URL)
 		}
 	}
-	return urls, err
+	return who, urls, err
 }
 
 func logoutCommand(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "logout",
 		Short:   "Delete the saved key for a cluster",
-		Long:    "Delete the key that login saved. The key stays valid until 'dfs admin key rm'.",
+		Long:    "Delete the key that login saved. The key stays valid until 'dfs admin key rm'.\nA credential from --oidc or --token-file is also ended.",
 		Example: "  dfs logout\n  dfs logout --cluster lab",
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(command *cobra.Command, _ []string) error {
 			file, err := logins.Read()
 			if err != nil {
 				return err
 			}
 			name := cmp.Or(run.Cluster, file.Current, defaultCluster)
-			if _, err := file.Find(name); err != nil {
+			saved, err := file.Find(name)
+			if err != nil {
 				return err
 			}
+			endLogin(command.Context(), run, saved)
 			if delete(file.Clusters, name); file.Current == name {
 				file.Current = ""
 			}
@@ -140,24 +196,30 @@ func logoutCommand(run *verb.Run) *cobra.Command {
 }
 
 func whoamiCommand(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	var forS3 bool
+	var proof string
+	command := &cobra.Command{
 		Use:     "whoami",
 		Short:   "Show your identity and grants",
-		Example: "  dfs whoami",
+		Example: "  dfs whoami\n  export $(dfs whoami --s3)",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			who, err := c.Whoami(ctx, admin.Current)
 			switch {
 			case err != nil:
 				return err
+			case forS3:
+				return printOwnS3(ctx, run, c, who, proof)
 			case run.JSON:
 				return run.PrintJSON(who)
 			case who.Key != nil:
-				return printKeys(run, *who.Key)
+				return printIdentity(run, who)
 			case who.Role != "":
 				return run.Say("%s: you have the secret of the cluster, and may do everything", who.Role)
 			}
 			return run.Say("anybody: this cluster asks for no credentials")
-		}),
+		}, func(config *client.Config) { proof = config.Credential }),
 	}
+	command.Flags().BoolVar(&forS3, "s3", false, "print the three AWS variables of a temporary credential: your login's, or for a key a new one for an hour")
+	return command
 }

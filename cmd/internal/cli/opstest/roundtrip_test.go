@@ -22,6 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
@@ -91,6 +92,37 @@ func (s *served) configure(app *gateways.S3) {
 	for _, dir := range []string{"/", "/s3/versioned/files"} {
 		_, err = s.near.SetPolicy(ctx, dir, client.PolicyChange{Set: map[string]string{dfs.SettingCompression: "zstd"}})
 		s.must(err)
+	}
+}
+
+// federate lets ann and then bob sign in under one name, and disables bob and an ordinary key.
+func (s *served) federate(provider *idp.Provider) (logins []admin.Issued) {
+	s.dfs(0, "", "admin", "oidc", "set", "corp", "--issuer", provider.URL, "--audience", idp.Audience, "--name-claim", "name")
+	s.dfs(0, "", "admin", "oidc", "grant", "corp", "--group", "staff", "read:/home/{user}")
+	for _, sub := range []string{"ann", "bob"} {
+		issued, err := s.signIn(provider, sub)
+		s.must(err)
+		logins = append(logins, issued)
+	}
+	s.bed.Key("retired", "read:/")
+	s.dfs(0, "", "admin", "key", "disable", "retired")
+	s.dfs(0, "", "admin", "key", "disable", logins[1].Key)
+	return logins
+}
+
+func (s *served) signIn(provider *idp.Provider, sub string) (admin.Issued, error) {
+	return admin.New(s.near).LoginWithToken(s.Context(), provider.Token(idp.Claims{"sub": sub, "name": "smith", "groups": "staff"}), 0)
+}
+
+func (s *served) expectUsers(provider *idp.Provider, logins []admin.Issued) {
+	if _, err := s.bed.Gate().Login(s.Context(), logins[0].Text); dfs.CodeOf(err) != dfs.Unauthenticated {
+		s.Errorf("a login of the lost site: %v", err)
+	}
+	if again, err := s.signIn(provider, "ann"); err != nil || again.Key != logins[0].Key {
+		s.Errorf("%s has become %s, %v", logins[0].Key, again.Key, err)
+	}
+	if _, err := s.signIn(provider, "bob"); dfs.CodeOf(err) != dfs.Forbidden {
+		s.Errorf("a disabled user: %v", err)
 	}
 }
 
@@ -170,7 +202,7 @@ func (s *served) sight(app *gateways.S3) map[string]string {
 		seen[e.Path] = fmt.Sprint(n.Type, n.Size, n.Holes, n.Links, n.MTime, n.Replication, attributes)
 	}
 	seen["files"] = s.picture("/data")
-	for _, command := range []string{"admin key ls", "admin credential ls", "admin webhook ls", "snapshot schedule /data"} {
+	for _, command := range []string{"admin key ls", "admin credential ls", "admin webhook ls", "admin oidc ls", "snapshot schedule /data"} {
 		seen[command] = s.dfs(0, "", strings.Fields(command)...)
 	}
 	return seen
@@ -200,13 +232,16 @@ func TestALostSiteComesBack(t *testing.T) {
 			t.Chdir(t.TempDir())
 			(&served{sites: far}).put(far.farKey("vault", "own:/s3"), "/vault", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 			far.dfs(0, "", "offsite", "keygen", "offsite.key")
+			provider := idp.Start(t)
 			var secret string
+			var logins []admin.Issued
 			var want map[string]string
 			if !t.Run("the site that is lost", func(t *testing.T) {
 				s := far.serve(t)
 				secret = s.bed.Key("app", "buckets:/s3")
 				app, runner := s.as("app", secret), strings.TrimSpace(s.dfs(0, "", newKey...))
 				s.configure(app)
+				logins = s.federate(provider)
 				s.live(app, rng, 70)
 				s.dfs(0, "restore point", run...)
 				s.live(app, rng, 70)
@@ -225,6 +260,7 @@ func TestALostSiteComesBack(t *testing.T) {
 				s.dfs(0, words, restore...)
 				s.expectSight(s.sight(app), want)
 			}
+			s.expectUsers(provider, logins)
 			s.put(s.as("AKIAOLD", "an old secret"), "/locked/new", "")
 			_, err := s.bed.Gate().Login(t.Context(), secret) // as WebDAV and SFTP do
 			s.must(err)

@@ -51,7 +51,7 @@ out, with exit code 1.`,
 	flags.Var((*arguments.Bandwidth)(&reach.bandwidth), "bwlimit", "average `RATE` per second to the target, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
 	addReplicationFlag(command, &reach.replication, "in a dfs:// target, keep `N` replicas (default: its cluster's)")
 	flags.StringArrayVar(&runner.Exclude, "exclude", nil, "leave out what matches `PATTERN`, as in 'dfs sync'; repeatable")
-	flags.BoolVar(&runner.WithKeys, "with-keys", false, "also keep all keys, S3 credentials and webhooks; needs DIR /, --encryption-key and the grant backup-keys")
+	flags.BoolVar(&runner.WithKeys, "with-keys", false, "also keep all keys, S3 credentials, webhooks and identity providers; needs DIR /, --encryption-key and the grant backup-keys")
 	sameCluster := flags.Bool("allow-same-cluster", false, "accept a TARGET in this very cluster, outside DIR")
 	addMaxDelete(command, &runner.Options.MaxDelete)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {

@@ -111,6 +111,22 @@ func (r *Run) destination() (config client.Config, err error) {
 	return config, err
 }
 
+// Fingerprint returns the CA that the credential of this run, or else a saved login, believes; "" for none.
+func (r *Run) Fingerprint(login logins.Cluster) (dfs.Fingerprint, error) {
+	proof, source, _, err := r.credential(login)
+	if err != nil {
+		return "", arguments.Errorf("%s", err)
+	}
+	party, err := credential.ParseParty(proof)
+	if err != nil {
+		return "", arguments.Errorf("%s cannot be used: %s", source, err)
+	}
+	if len(party.Believed) == 0 {
+		return "", nil
+	}
+	return party.Believed[0], nil
+}
+
 // credential returns the text of the credential, "" for none, and where it comes from. The first
 // source that is set counts, and is refused when it is empty: the next one may be the operator's.
 func (r *Run) credential(login logins.Cluster) (text, source string, isFile bool, err error) {

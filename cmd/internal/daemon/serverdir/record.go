@@ -30,6 +30,7 @@ type Settings struct {
 	TLSCert        string   `json:"tls_cert,omitempty"`
 	TLSKey         string   `json:"tls_key,omitempty"`
 	TrustedProxies []string `json:"trusted_proxies,omitempty"`
+	DashboardURL   string   `json:"dashboard_url,omitempty"`
 }
 
 // Record is server.json.

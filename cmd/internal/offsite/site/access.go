@@ -44,6 +44,10 @@ func (d *Destination) RestoreAccess(ctx context.Context, point *archive.Point, f
 		r.restored[key.ID] = err == nil
 		note("key", string(key.ID), err)
 	}
+	// Only now can users sign in: each has their name again, and those who were disabled are.
+	for _, p := range point.Access.Providers {
+		note("identity provider", p.Name, r.provider(ctx, p))
+	}
 	for _, pair := range point.Access.Credentials {
 		note("S3 credential", pair.ID, r.credential(ctx, pair))
 	}
@@ -65,6 +69,7 @@ type accessRestore struct {
 	admin       *admin.Client
 	restored    map[dfs.KeyID]bool
 	credentials map[string]string // the keys of those in the cluster, once they are known
+	keys        []admin.Key       // likewise
 }
 
 func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
@@ -78,8 +83,50 @@ func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 		return dfs.Errorf(dfs.NotFound, "the key %.80q, which made it, is not restored", key.Maker)
 	}
 	err := call(ctx, r.Client, protocol.RestoreKey, leader.Call{Body: key})
-	if dfs.CodeOf(err) == dfs.Exists {
-		return r.namesake(ctx, key)
+	switch {
+	case dfs.CodeOf(err) != dfs.Exists:
+		return err
+	case key.User != nil:
+		return r.sameUser(ctx, key, err)
+	}
+	return r.namesake(ctx, key)
+}
+
+// provider adds one that is missing, and the rules that it lacks, so that a restore can be repeated.
+func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider) error {
+	present, err := r.admin.Providers(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(present, func(other admin.Provider) bool { return other.Name == p.Name })
+	if i < 0 {
+		request := protocol.ProviderRequest{ProviderSettings: p.ProviderSettings, ClientSecret: p.ClientSecret}
+		err = call(ctx, r.Client, protocol.SetProvider, leader.Call{Body: request})
+	} else if present[i].Issuer != p.Issuer { // the rules would be for other people
+		err = dfs.Errorf(dfs.Exists, "the cluster has a provider of this name with another issuer; remove that, and repeat the restore")
+	}
+	for i := 0; i < len(p.Rules) && err == nil; i++ {
+		_, err = r.admin.GrantRule(ctx, p.Name, admin.Rule(p.Rules[i]))
+	}
+	return err
+}
+
+// sameUser accepts a key of this name that stands for the same person, and else returns taken. A user
+// who has signed in before the restore is disabled again.
+func (r *accessRestore) sameUser(ctx context.Context, key dfs.ArchivedKey, taken error) (err error) {
+	if r.keys == nil {
+		if r.keys, err = r.admin.Keys(ctx); err != nil {
+			return err
+		}
+	}
+	i := slices.IndexFunc(r.keys, func(k admin.Key) bool {
+		return k.ID == string(key.ID) && k.User != nil && k.User.Issuer == key.User.Issuer && k.User.Subject == key.User.Subject
+	})
+	if i < 0 {
+		return taken
+	}
+	if key.Disabled && !r.keys[i].Disabled {
+		_, err = r.admin.DisableKey(ctx, string(key.ID), false)
 	}
 	return err
 }
@@ -104,7 +151,7 @@ func (r *accessRestore) namesake(ctx context.Context, key dfs.ArchivedKey) error
 	isEqualAdmin := func(k admin.Key) bool {
 		return k.ID == id && k.Root == key.Root && slices.Contains(k.Grants, "admin") && slices.Contains(key.Grants, "admin")
 	}
-	if !slices.ContainsFunc(all, isEqualAdmin) {
+	if key.Disabled || !slices.ContainsFunc(all, isEqualAdmin) {
 		return dfs.Errorf(dfs.Exists, "the cluster has another key of this name; remove that, and repeat the restore")
 	}
 	r.Warn(fmt.Sprintf("key %s keeps its new secret; the archived one works for S3 until 'dfs admin credential rm %[1]s'", id))

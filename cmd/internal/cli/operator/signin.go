@@ -1,0 +1,176 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// This file is what the command line does with temporary credentials.
+
+// logoutTimeout bounds how long a logout waits for a cluster that may be gone.
+const logoutTimeout = 10 * time.Second
+
+// connect makes a client for exactly these NameNodes and this credential.
+func connect(run *verb.Run, urls []string, proof string) (*client.Client, error) {
+	c, err := client.New(client.Config{NameNodes: urls, Credential: proof, Timeout: run.Timeout, Notice: run.Notice})
+	if err != nil {
+		return nil, arguments.Errorf("%s", err)
+	}
+	return c, nil
+}
+
+// printLoginLink tells where to sign in. The credential from there names the cluster's CA, so no
+// fingerprint is needed.
+func printLoginLink(ctx context.Context, run *verb.Run, urls []string, ttl time.Duration) error {
+	c, err := connect(run, urls, "")
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	options, err := admin.New(c).LoginOptions(ctx)
+	switch {
+	case err != nil && dfs.CodeOf(err) != dfs.NotFound:
+		return err
+	case len(options.Providers) == 0:
+		return dfs.Errorf(dfs.NotFound, "this cluster has no identity provider for people; an operator adds one with 'dfs admin oidc set'")
+	case options.DashboardURL == "":
+		return dfs.Errorf(dfs.NotFound, "this cluster does not know the URL of its dashboard; an operator gives the servers --dashboard-url")
+	}
+	link := options.DashboardURL + "/#/cli-login"
+	if ttl > 0 {
+		link += fmt.Sprintf("?ttl=%d", max(1, ttl/time.Second))
+	}
+	_, err = fmt.Fprintf(run.Stderr, "Open this link in a browser, sign in, and paste the credential here:\n\n  %s\n\n", display.Line(link))
+	return err
+}
+
+// exchangeToken gets a login for a JWT. It shows the token only to a cluster whose CA is known.
+func exchangeToken(ctx context.Context, run *verb.Run, urls []string, saved logins.Cluster, file string, ttl time.Duration) (credential.Key, error) {
+	fingerprint, err := run.Fingerprint(saved)
+	if err != nil {
+		return credential.Key{}, err
+	}
+	if fingerprint == "" {
+		return credential.Key{}, arguments.Errorf("a token is shown only to a cluster that proves who it is: set DFS_KEY to what 'dfs secret show --fingerprint' prints on a server")
+	}
+	token, err := readJWT(ctx, run, file)
+	if err != nil {
+		return credential.Key{}, err
+	}
+	c, err := connect(run, urls, string(fingerprint))
+	if err != nil {
+		return credential.Key{}, err
+	}
+	defer c.Close()
+	issued, err := admin.New(c).LoginWithToken(ctx, token, ttl)
+	if err != nil {
+		return credential.Key{}, err
+	}
+	return credential.ParseKey(issued.Text)
+}
+
+// endLogin ends a saved credential if it is a temporary one. A failure does not prevent the logout.
+func endLogin(ctx context.Context, run *verb.Run, saved logins.Cluster) {
+	key, err := credential.ParseKey(credential.Clean(saved.Key))
+	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, logoutTimeout)
+	defer cancel()
+	c, err := connect(run, saved.NameNodes, saved.Key)
+	if err == nil {
+		defer c.Close()
+		_, err = admin.New(c).EndTemporaryCredential(ctx, string(key.ID))
+	}
+	if err != nil && dfs.CodeOf(err) != dfs.Unauthenticated { // that one has ended already
+		run.Notice(fmt.Sprintf("warning: credential %s stays valid until it expires or 'dfs admin credential rm %[1]s': %s", key.ID, dfs.MessageOf(err)))
+	}
+}
+
+// printOwnS3 prints the S3 form of a login, or else a new temporary credential of the caller's key.
+func printOwnS3(ctx context.Context, run *verb.Run, c *admin.Client, who admin.Identity, proof string) error {
+	if who.Key == nil || who.Key.ID == admin.Anonymous {
+		return dfs.Errorf(dfs.Conflict, "credentials for S3 stand for a key, and you use none; log in with 'dfs login'")
+	}
+	if err := run.MakeOutputPrivate(); err != nil {
+		return err
+	}
+	s3, err := ownS3(ctx, c, who, proof)
+	if err != nil {
+		return err
+	}
+	if run.JSON {
+		return run.PrintJSON(map[string]any{"access_key_id": s3.ID, "secret_access_key": s3.SecretAccessKey, "session_token": s3.SessionToken, "expires": s3.Expires})
+	}
+	return run.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + s3.ID, "AWS_SECRET_ACCESS_KEY=" + s3.SecretAccessKey, "AWS_SESSION_TOKEN=" + s3.SessionToken})
+}
+
+func ownS3(ctx context.Context, c *admin.Client, who admin.Identity, proof string) (admin.Issued, error) {
+	if who.Temporary == nil {
+		return c.AssumeRole(ctx, admin.Session{})
+	}
+	login, err := credential.ParseKey(credential.Clean(proof))
+	return admin.Issued{TemporaryCredential: *who.Temporary, SecretAccessKey: login.S3Secret(), SessionToken: login.SessionToken(who.Temporary.Expires)}, err
+}
+
+// printIdentity shows the caller's key, and who stands behind it.
+func printIdentity(run *verb.Run, who admin.Identity) error {
+	var notes []string
+	if who.User != nil {
+		notes = append(notes, fmt.Sprintf("signed in at %s as subject %s", who.User.Issuer, who.User.Subject))
+	}
+	if who.Temporary != nil {
+		notes = append(notes, fmt.Sprintf("credential %s expires at %s", who.Temporary.ID, display.Time(who.Temporary.Expires)))
+	}
+	return cmp.Or(printKeys(run, *who.Key), run.PrintLines(notes))
+}
+
+func listTemporary(ctx context.Context, run *verb.Run, c *admin.Client) error {
+	all, err := c.TemporaryCredentials(ctx, "")
+	if err != nil {
+		return err
+	}
+	if run.JSON {
+		return run.PrintJSON(map[string][]admin.TemporaryCredential{"credentials": all})
+	}
+	t := display.NewTable(run.Stdout)
+	t.Row("ACCESS KEY ID", "KEY", "KIND", "SESSION", "CREATED", "EXPIRES")
+	for _, c := range all {
+		kind := "S3"
+		if c.Login {
+			kind = "login"
+		} else if c.SessionPolicy {
+			kind = "S3, with policy"
+		}
+		t.Row(c.ID, c.Key, kind, c.SessionName, display.Time(c.Created), display.Time(c.Expires))
+	}
+	return t.Flush()
+}
+
+// removeCredential ends a temporary or an imported credential. The ID of an imported one may have any form.
+func removeCredential(ctx context.Context, c *admin.Client, id string) (admin.Change, error) {
+	if !dfs.IsTemporaryID(id) {
+		return c.RemoveCredential(ctx, id)
+	}
+	change, err := c.EndTemporaryCredential(ctx, id)
+	if err == nil {
+		return change, nil
+	}
+	if code := dfs.CodeOf(err); code == dfs.NotFound || code == dfs.Conflict { // Conflict: the feature level has none
+		if change, other := c.RemoveCredential(ctx, id); other == nil {
+			return change, nil
+		}
+	}
+	return change, err
+}
