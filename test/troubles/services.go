@@ -24,6 +24,16 @@ import (
 func serviceTroubles() []trouble {
 	renew := byHand(func(s *scene) { s.writeCertificate(90 * 24 * time.Hour) })
 	return []trouble{{
+		name: "an identity provider is down",
+		bring: func(s *scene) {
+			provider := idp.Start(s.t)
+			provider.SetDown(true)
+			s.later(func() { provider.SetDown(false) })
+			s.do("dfs admin oidc set corp --issuer %s --audience dfs", provider.URL)
+		},
+		finds:  []finding{{health.ProviderDown, health.Healthy, "corp"}},
+		remedy: []step{look("dfs admin oidc ls", "status 503"), removeCause},
+	}, {
 		name: "a server has another secret",
 		bring: func(s *scene) {
 			file, right := filepath.Join(s.Dir("s2"), "secret"), s.ServerFile("s2", "secret")
@@ -219,16 +229,6 @@ func boundTroubles() []trouble {
 		},
 		finds:  []finding{{health.WebhookBehind, health.Healthy, "hook"}, {health.WebhookDropped, health.Healthy, "hook"}},
 		remedy: []step{look("dfs admin webhook ls", "hook"), byHand(func(s *scene) { receiveEvents(s, http.StatusOK) }), run("dfs admin webhook add")},
-	}, {
-		name: "an identity provider is down",
-		bring: func(s *scene) {
-			provider := idp.Start(s.t)
-			provider.SetDown(true)
-			s.later(func() { provider.SetDown(false) })
-			s.do("dfs admin oidc set corp --issuer %s --audience dfs", provider.URL)
-		},
-		finds:  []finding{{health.ProviderDown, health.Healthy, "corp"}},
-		remedy: []step{look("dfs admin oidc ls", "status 503"), removeCause},
 	}, {
 		name: "the dedup index is full",
 		bring: func(s *scene) {
