@@ -90,6 +90,14 @@ func (f *fence) GetAttr(interrupted <-chan struct{}, in *fuse.GetAttrIn, out *fu
 	return f.RawFileSystem.GetAttr(interrupted, in, out)
 }
 
+// GetXAttr implements fuse.RawFileSystem. It lets a supervisor tell a fenced mount from one that waits for the cluster.
+func (f *fence) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
+	if name == aliveAttribute && isClosed(f.fenced) {
+		return 0, fuse.EIO
+	}
+	return f.RawFileSystem.GetXAttr(interrupted, in, name, dest)
+}
+
 // SetAttr implements fuse.RawFileSystem.
 func (f *fence) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	if isClosed(f.fenced) {
