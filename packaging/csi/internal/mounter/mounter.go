@@ -25,8 +25,6 @@ import (
 const (
 	requestTimeout = 10 * time.Second // for the header of a request to arrive
 	stopGrace      = 15 * time.Second // for the last commits when the mounter stops
-	firstPause     = 100 * time.Millisecond
-	longestPause   = 5 * time.Second // between two attempts to mount again
 )
 
 // Config is that of a mounter.
@@ -225,48 +223,6 @@ func detachDead(staging string) error {
 		return status.Errorf(codes.FailedPrecondition, "the mounter has not made the mount at %s; end it with 'dfs umount'", staging)
 	}
 	return mounts.Detach(staging)
-}
-
-// adopt keeps a volume mounted until it is abandoned.
-func (m *mounter) adopt(v *volume) {
-	ctx, abandon := context.WithCancel(m.life)
-	v.abandon = abandon
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.volumes[v.Staging] = v
-	m.running.Go(func() { m.supervise(ctx, v) })
-}
-
-func (m *mounter) supervise(ctx context.Context, v *volume) {
-	pause, lastFailure := firstPause, ""
-	for {
-		_, done, err := m.turn(ctx, v.Staging)
-		if err != nil {
-			return
-		}
-		err = v.mount(ctx)
-		p := v.process
-		done()
-		if err != nil && err.Error() != lastFailure {
-			v.log.Warn("the volume cannot be mounted again yet", "error", plugin.Status(err).Message())
-			lastFailure = err.Error()
-		}
-		if err == nil {
-			lastFailure = ""
-			select {
-			case <-p.ended:
-			case <-ctx.Done():
-			}
-			if time.Since(p.started) > time.Minute {
-				pause = firstPause
-			}
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
-		pause = min(2*pause, longestPause)
-	}
 }
 
 // shutDown commits what pods have written, and ends the mounts. Their records stay.

@@ -107,6 +107,7 @@ func (p *process) run(started chan<- error, log hclog.Logger) {
 }
 
 func (p *process) forward(output io.Reader, log hclog.Logger) {
+	relay := log.StandardLogger(&hclog.StandardLoggerOptions{InferLevels: true, InferLevelsWithTimestamp: true})
 	lines := bufio.NewReaderSize(output, maxLine)
 	for {
 		line, _, err := lines.ReadLine()
@@ -115,7 +116,7 @@ func (p *process) forward(output io.Reader, log hclog.Logger) {
 		}
 		if text := strings.TrimSpace(string(line)); text != "" {
 			p.lastLine = text
-			log.Info(text)
+			relay.Print(text)
 		}
 	}
 }

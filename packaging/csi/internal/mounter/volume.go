@@ -41,13 +41,14 @@ func (v *volume) live(table mounts.Table) bool {
 	return v.process.running() && mounted && m.Device == v.Device
 }
 
-// mount sees to it that the volume is mounted, and that its targets show that mount.
+// mount sees to it that the volume is mounted, and that its targets show that mount. It also replaces a mount that
+// is fenced, or half a minute without network would break the volume for as long as it has pods on this node.
 func (v *volume) mount(ctx context.Context) error {
 	table, err := mounts.Read()
 	if err != nil {
 		return err
 	}
-	if !v.live(table) {
+	if !v.live(table) || v.Mount.Exclusive && errors.Is(v.latest().Check(), mounts.ErrFenced) {
 		if err := v.clear(); err != nil {
 			return err
 		}
@@ -122,8 +123,11 @@ func (v *volume) cover(target string) error {
 		return err
 	}
 	old, _ := table.At(target)
-	if old.Root != v.Root || !errors.Is(old.Check(), mounts.ErrDead) {
-		return nil // the node plugin has unpublished or covered it
+	if old.Root != v.Root {
+		return nil // the node plugin has unpublished it
+	}
+	if err := old.Check(); !errors.Is(err, mounts.ErrDead) {
+		return err // none if the node plugin has covered it
 	}
 	if err := table.Cover(v.latest(), target, old.Flags); err != nil {
 		return err

@@ -51,7 +51,8 @@ func bindError(source Mount, target string, err error) error {
 }
 
 // Cover is Bind for a target whose mount is dead. The lowest dead mount stays, so that the directory is
-// never bare. One above it goes, so that mounts do not pile up.
+// never bare. One above it goes, so that mounts do not pile up. Only the mounter calls it: two processes
+// could each remove one.
 func (t Table) Cover(source Mount, target string, flags Flags) error {
 	if len(t.layers(target)) > 1 {
 		if err := detach(target); err != nil {

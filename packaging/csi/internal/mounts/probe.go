@@ -20,6 +20,8 @@ const (
 var (
 	// ErrDead says that the process of a mount has ended.
 	ErrDead = errors.New("the mount has died")
+	// ErrFenced says that an exclusive mount has lost its lease, and will never work again.
+	ErrFenced = errors.New("the exclusive mount has lost its lease")
 	// ErrSilent says that a mount has not responded in time.
 	ErrSilent = fmt.Errorf("the mount has not responded for %s", patience)
 )
@@ -48,9 +50,12 @@ func probe(kind string, m Mount, call func() (any, error)) (any, error) {
 	}
 }
 
-// Check returns ErrDead or ErrSilent unless the process of the mount responds. The cluster may be away.
+// Check returns ErrDead, ErrFenced or ErrSilent unless the mount works, or only waits for the cluster.
 func (m Mount) Check() error {
 	_, err := probe("check", m, func() (any, error) { return unix.Lgetxattr(m.Path, aliveAttribute, nil) })
+	if errors.Is(err, unix.EIO) {
+		return ErrFenced
+	}
 	if errors.Is(err, ErrDead) || errors.Is(err, ErrSilent) {
 		return err
 	}

@@ -80,7 +80,7 @@ func (s *Service) bind(source mounts.Mount, target string, flags mounts.Flags, o
 		return err
 	}
 	if old, mounted := table.At(target); mounted {
-		return rebind(table, source, old, flags)
+		return rebind(source, old, flags)
 	}
 	if others := table.Targets(source); oneTarget && len(others) > 0 {
 		return status.Errorf(codes.FailedPrecondition, "the access mode allows one target, and the volume is published at %s", slices.Min(others))
@@ -96,7 +96,7 @@ func (s *Service) bind(source mounts.Mount, target string, flags mounts.Flags, o
 }
 
 // rebind is for a target that has a mount already.
-func rebind(table mounts.Table, source, old mounts.Mount, flags mounts.Flags) error {
+func rebind(source, old mounts.Mount, flags mounts.Flags) error {
 	switch {
 	case old.Root != source.Root:
 		return status.Errorf(codes.AlreadyExists, "something else is mounted at %s", old.Path)
@@ -107,7 +107,7 @@ func rebind(table mounts.Table, source, old mounts.Mount, flags mounts.Flags) er
 	case !errors.Is(old.Check(), mounts.ErrDead):
 		return status.Errorf(codes.AlreadyExists, "another mount of %s is published at %s", old.Root, old.Path)
 	}
-	return table.Cover(source, old.Path, flags)
+	return mounts.Bind(source, old.Path, flags)
 }
 
 // NodeUnpublishVolume implements csi.NodeServer.

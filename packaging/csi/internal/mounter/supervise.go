@@ -1,0 +1,87 @@
+//go:build linux
+
+package mounter
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/mounts"
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
+)
+
+const (
+	firstPause   = 100 * time.Millisecond
+	longestPause = 5 * time.Second // between two attempts to mount again
+	steady       = time.Minute     // a mount that has lasted so long is not in a loop of crashes
+	fencePoll    = 2 * time.Second
+)
+
+// adopt keeps a volume mounted until it is abandoned.
+func (m *mounter) adopt(v *volume) {
+	ctx, abandon := context.WithCancel(m.life)
+	v.abandon = abandon
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.volumes[v.Staging] = v
+	m.running.Go(func() { m.supervise(ctx, v) })
+}
+
+func (m *mounter) supervise(ctx context.Context, v *volume) {
+	pause, lastFailure := firstPause, ""
+	for {
+		_, done, err := m.turn(ctx, v.Staging)
+		if err != nil {
+			return
+		}
+		err = v.mount(ctx)
+		p, mount := v.process, v.latest()
+		done()
+		if err == nil {
+			lastFailure = ""
+			m.watch(ctx, p, mount, v.Mount.Exclusive)
+			if time.Since(p.started) > steady {
+				pause = firstPause
+			}
+		} else if failure := plugin.Status(err).Message(); failure != lastFailure {
+			lastFailure = failure
+			v.log.Warn("the volume cannot be mounted again yet", "error", failure)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+		pause = min(2*pause, longestPause)
+	}
+}
+
+// watch returns when the process has ended, the mount is fenced, or ctx has ended.
+func (m *mounter) watch(ctx context.Context, p *process, mount mounts.Mount, exclusive bool) {
+	var polls <-chan time.Time
+	if exclusive {
+		polls = time.Tick(fencePoll)
+	}
+	for {
+		select {
+		case <-p.ended:
+			return
+		case <-ctx.Done():
+			return
+		case <-polls:
+			if m.fenced(ctx, mount) {
+				return
+			}
+		}
+	}
+}
+
+// fenced takes the turn, because a mount is busy while it is asked, and then cannot be unmounted.
+func (m *mounter) fenced(ctx context.Context, mount mounts.Mount) bool {
+	_, done, err := m.turn(ctx, mount.Path)
+	if err != nil {
+		return false
+	}
+	defer done()
+	return errors.Is(mount.Check(), mounts.ErrFenced)
+}
