@@ -63,6 +63,8 @@ lint: ## formatting, vet, staticcheck
 	$(GO) tool staticcheck ./...
 	cd test/outside && $(GO) vet ./...
 	cd test/apidiff && $(GO) vet ./...
+	cd packaging/csi && $(GO) vet ./...
+	staticcheck=$$($(GO) tool -n staticcheck) && cd packaging/csi && $$staticcheck ./...
 
 vulnerabilities: ## govulncheck; skipped with a message where VULNDB cannot be reached
 	@if curl -fsS --max-time 20 -o /dev/null $(VULNDB)/index/db.json; then \
@@ -97,6 +99,20 @@ faces: ## gateways and the mount, with other people's tools and suites, and FACE
 outages: export GOFLAGS := $(CHECK_FLAGS)
 outages: ## every protocol against every failure that a cluster cannot hide; needs root
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 7 -timeout 20m ./test/outage
+
+CSI_TEST = cd packaging/csi && DFS_FAULT_BINARY=$(CURDIR)/bin/dfs DFS_CSI_BINARY=$(CURDIR)/bin/dfs-csi $(GO) test -vet=off -count=1 -timeout 20m -v ./test
+
+.PHONY: build-csi csi bench-csi
+csi: export GOFLAGS := $(CHECK_FLAGS)
+build-csi: ## build bin/dfs and the CSI driver bin/dfs-csi
+	$(GO) build -o bin/ ./cmd/dfs
+	cd packaging/csi && $(GO) build -o $(CURDIR)/bin/ ./cmd/dfs-csi
+
+csi: build-csi ## the CSI driver with real mounts: the sanity suite, kills, fio and PostgreSQL; ONLY=REGEXP; needs root
+	$(CSI_TEST) -run 'TestDriver/$(ONLY)'
+
+bench-csi: build-csi ## the time to create and mount a volume, and what VOLUMES=100 idle ones cost; needs root
+	export TMPDIR=$${TMPDIR:-/var/tmp} DFS_CSI_VOLUMES=$(or $(VOLUMES),100); $(CSI_TEST) -run TestFigures
 
 .PHONY: s3-tests s3-clients
 s3-tests: ## ceph/s3-tests from the checkout S3_TESTS, or those of its tests that the pytest expression ONLY selects; minutes

@@ -1,0 +1,211 @@
+//go:build linux
+
+package test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const notConnected = "Transport endpoint is not connected"
+
+// nodePluginKilled: a pod that writes and verifies notices nothing.
+func nodePluginKilled(s *site) {
+	if _, err := exec.LookPath("fio"); err != nil {
+		s.t.Skip("fio is not installed")
+	}
+	s.create("v", 64*mib, nil)
+	k := s.newNode("n")
+	v, target := k.mount("v", capability(rwx))
+	mount := k.mountProcess()
+	p := s.startPod(target, `echo ready; round=0
+until read -t 0; do
+	fio --name=f --size=2m --bs=16k --rw=randwrite --fsync=32 --rate_iops=200 --randseed=$((++round)) --verify=crc32c --verify_fatal=1 --verify_state_save=0 --minimal
+	mkdir round-$round
+done`)
+	rounds := func() int {
+		usage, err := s.admin.Usage(s.ctx, s.data("v"))
+		check(s.t, err)
+		return int(usage.Directories)
+	}
+	goesOn := func() {
+		before := rounds()
+		s.waitUntil("fio verifies again", func() bool { return rounds() > before })
+	}
+	goesOn()
+	k.plugin.kill()
+	s.controller.kill()
+	goesOn()
+	for range 2 {
+		k.plugin.restart()
+		check(s.t, v.stage()) // as a kubelet may
+		check(s.t, v.publish("pod", false))
+		goesOn()
+	}
+	p.succeed()
+	if now := k.mountProcess(); now != mount {
+		s.t.Errorf("the mount was process %d, and is %d", mount, now)
+	}
+	v.unmount()
+	k.expectClean()
+}
+
+// awaitRepair starts containers until one can read the file.
+func (s *site) awaitRepair(target, file string) {
+	s.t.Helper()
+	s.waitUntil("a new container reads "+file, func() bool {
+		said, err := s.try(target, "cat "+file)
+		if strings.Contains(said, "No such file") {
+			s.t.Fatalf("a container has seen the bare directory: %s", said)
+		}
+		return err == nil
+	})
+}
+
+// mounterKilled: synced data survives, new containers work, and none ever gets the bare directory.
+func mounterKilled(s *site) {
+	s.create("v", 8*mib, nil)
+	k := s.newNode("n")
+	v, target := k.mount("v", capability(rwx, "commit-interval=0s"))
+	check(s.t, v.publish("reader", true))
+	check(s.t, v.publish("leaving", false))
+	sum := s.run(target, `head -c 3M /dev/urandom > closed; sha256sum < closed`)
+	s.startPod(target, `exec perl -MIO::Handle -e '$| = 1; open(F, ">", "synced") && syswrite(F, "still open") && F->sync or die $!; print "ready\n"; <STDIN>'`)
+	old := s.startPod(target, `echo ready; read; echo more > late`)
+
+	k.mounter.kill()
+	s.waitUntil("the mount is dead", func() bool { return failure(v.stats()) != nil })
+	s.refused(failure(v.stats()), codes.Unavailable, "died")
+	s.refused(v.publish("new", false), codes.Unavailable, "died")
+	s.refused(v.stage(), codes.Unavailable, "mounter")
+	s.expectFailure(target, `touch file`, notConnected)
+	check(s.t, v.unpublish("leaving"))
+	k.plugin.kill() // the mounter needs nobody
+	k.mounter.start()
+	s.awaitRepair(target, "synced")
+	if said, err := old.finish(); err == nil || !strings.Contains(said, notConnected) {
+		s.t.Errorf("the old container: %v, %q", err, said)
+	}
+
+	for range 2 {
+		s.awaitRepair(v.target("reader"), "synced")
+		check(s.t, syscall.Kill(k.mountProcess(), syscall.SIGKILL))
+		s.awaitRepair(target, "synced")
+	}
+	s.awaitRepair(v.target("reader"), "synced")
+	s.expectOutput(target, `touch file; sha256sum < closed`, sum)
+	s.expectOutput(target, `cat synced`, "still open")
+	s.expectFailure(v.target("reader"), `touch file`, "Read-only file system")
+	if layers, left := s.mountsAt(target), s.mountsAt(v.target("leaving")); layers != 2 || left != 0 {
+		s.t.Errorf("a target has %d mounts, and one that was unpublished %d", layers, left)
+	}
+	k.plugin.restart()
+	check(s.t, v.publish("pod", false))
+
+	s.delete("v") // so the next death is final
+	check(s.t, syscall.Kill(k.mountProcess(), syscall.SIGKILL))
+	s.waitUntil("the mounter has tried again", func() bool { return s.mountsAt(v.staging) == 0 })
+	s.expectFailure(target, `touch file`, notConnected)
+	check(s.t, v.unpublish("reader"))
+	v.unmount()
+	k.expectClean()
+}
+
+// mounterRestarts: SIGTERM commits what is open, and after a reboot nothing is mounted unasked.
+func mounterRestarts(s *site) {
+	s.create("v", mib, nil)
+	k := s.newNode("n")
+	v, target := k.mount("v", capability(rwx, "commit-interval=0s"))
+	s.startPod(target, holding("open", "unsynced"))
+	s.expectFile(s.data("v")+"/open", "")
+	k.mounter.stop()
+	s.expectFile(s.data("v")+"/open", "unsynced")
+	s.expectFailure(target, `touch file`, notConnected)
+	s.refused(v.publish("new", false), codes.FailedPrecondition, "not mounted")
+	k.mounter.start()
+	s.awaitRepair(target, "open")
+
+	check(s.t, v.unpublish("pod"))
+	k.mounter.stop()
+	records, err := filepath.Glob(k.state + "/*/mount.json")
+	if err != nil || len(records) != 1 {
+		s.t.Fatalf("the records are %q: %v", records, err)
+	}
+	record, err := os.ReadFile(records[0])
+	check(s.t, err)
+	check(s.t, os.WriteFile(records[0], []byte(strings.Replace(string(record), `"boot":"`, `"boot":"before `, 1)), 0o600))
+	k.mounter.start()
+	k.expectClean()
+	check(s.t, v.unstage())
+}
+
+// takeover freezes an exclusive mount until another node has the volume. Thawed, it changes nothing.
+func takeover(s *site) {
+	s.create("v", mib, nil)
+	a, b := s.newNode("a"), s.newNode("b")
+	old, oldTarget := a.mount("v", capability(rwo, "commit-interval=0s"))
+	check(s.t, old.publish("neighbor", false))
+	check(s.t, old.unpublish("neighbor"))
+	p := s.startPod(oldTarget, holding("file", "from the old node"))
+	successor := b.volume("v", capability(rwop))
+	host, err := os.Hostname()
+	check(s.t, err)
+	s.refused(successor.stage(), codes.FailedPrecondition, host+":"+old.staging)
+	b.expectClean()
+	s.snapshot("snap", "v") // the controller's locks do not meet that of the mount
+
+	frozen := a.mountProcess()
+	s.bed.PauseProcess(frozen)
+	s.refused(failure(old.stats()), codes.Unavailable, "not responded")
+	s.waitUntil("the other node takes over", func() bool {
+		err := successor.stage()
+		if status.Code(err) != codes.FailedPrecondition {
+			check(s.t, err)
+		}
+		return err == nil
+	})
+	check(s.t, successor.publish("pod", false))
+	s.refused(successor.publish("neighbor", false), codes.FailedPrecondition, "one target")
+	s.run(successor.target("pod"), `printf new > file`)
+
+	s.bed.ContinueProcess(frozen)
+	if said := p.succeed(); !strings.HasPrefix(said, "ended with") {
+		s.t.Errorf("the old pod says %q", said)
+	}
+	s.expectFailure(oldTarget, `mkdir dir`, "")
+	check(s.t, old.unpublish("pod"))
+	if err := old.unstage(); err != nil { // it tells of the lost write, unless the mounter has ended the mount
+		check(s.t, old.unstage())
+	}
+	a.expectClean()
+	s.expectFile(s.data("v")+"/file", "new")
+	s.expectTree(s.data("v"), "file")
+
+	successor.unmount() // hands over at once
+	check(s.t, old.stage())
+}
+
+// fencedMountRecovers: a node that has lost its lease to nobody mounts again.
+func fencedMountRecovers(s *site) {
+	s.create("v", mib, nil)
+	k := s.newNode("n")
+	v, target := k.mount("v", capability(rwo))
+	s.run(target, `touch before`)
+	locks, err := s.admin.Locks(s.ctx, s.data("v"))
+	if err != nil || len(locks) != 1 {
+		s.t.Fatalf("the locks are %v: %v", locks, err)
+	}
+	check(s.t, s.admin.Release(s.ctx, locks[0].Token))
+	s.waitUntil("a new container can write", func() bool { return failure(s.try(target, `mkdir after`)) == nil })
+	if _, err := s.admin.Stat(s.ctx, s.data("v")+"/after"); err != nil {
+		s.t.Errorf("it has written elsewhere: %v", err)
+	}
+	v.unmount()
+	k.expectClean()
+}
