@@ -22,6 +22,8 @@ import (
 // Timing is how fast a group notices that its leader is gone. With pre-vote, a follower
 // votes only after it has missed the leader itself, so a failover takes one to two
 // heartbeat timeouts. The first two timeouts are stretched while elections keep failing.
+// A peer that is merely silent gets a short grace period besides, which grows with this
+// node's own scheduling delay.
 type Timing struct {
 	HeartbeatTimeout time.Duration // a follower that hears nothing for this long looks for a new leader
 	ElectionTimeout  time.Duration // a candidate that is not elected for this long tries again

@@ -31,6 +31,7 @@
 //	identity           which process acts as each member              identity.go
 //	electionTimeouts   raft's timeouts and their backoff              elections.go
 //	leadership         the current reign, leadership transfer         lead.go, transfer.go
+//	leaderLease        when a leader steps down                       silence.go
 //	readIndex          leadership confirmation for reads              read.go
 //	spaceWatch         the reaction to a full disk                    room.go
 //	snapshotter        when a snapshot is taken                       snapshot.go
@@ -41,6 +42,7 @@
 //	membershipChanges.changes  held while waiting for raft and for other members; then any below
 //	readRounds.mu              then lifecycle.mu
 //	electionTimeouts.mu        taken by raft's main loop; then raftdir's statistics
+//	patientTransport.mu        held during a grace period; then raftport's contacts
 //
 // All other locks of this package are leaves. No callback of Config is called under
 // a lock, with these exceptions. ClusterID, Generation, Level and Known may be called
@@ -71,7 +73,8 @@
 //   - Compression of snapshots: raftdir/snapshots.go, through which all their bytes pass.
 //   - When a leader may replicate before its fsync: maySyncLater in raftdir/store.go. What
 //     makes that safe is accept in raftport/transport.go.
-//   - How fast a new leader is elected: Timing in config.go, with its defaults.
+//   - How fast a new leader is elected: Timing in config.go, with its defaults, and the
+//     grace periods in silence.go.
 //   - What a NameNode says of itself to others: member.Info, wire/preamble.go, and
 //     introduction in view.go.
 //   - What the leader does for the group itself: Group.lead.

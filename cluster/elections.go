@@ -68,6 +68,9 @@ func (e *electionTimeouts) update(change func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	change()
+	// Raft's own lease is only a backstop to keepLease. ReloadConfig would refuse it.
+	setRaftLease(r, e.configured.LeaderLease)
+	defer setRaftLease(r, max(e.configured.LeaderLease, e.limit))
 	c := r.ReloadableConfig()
 	c.HeartbeatTimeout, c.ElectionTimeout = e.configured.stretched(e.terms, e.syncTime(), e.limit)
 	if err := r.ReloadConfig(c); err != nil {

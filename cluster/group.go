@@ -25,6 +25,7 @@ type Group struct {
 	*raftState         // read-only queries
 	*identity          // which process acts as each member
 	*leadership        // the current reign, leadership transfer
+	*leaderLease       // when a leader steps down
 	*readIndex         // leadership confirmation for reads
 	*spaceWatch        // a full disk
 	*snapshotter       // when snapshots are taken
@@ -115,7 +116,8 @@ func (g *Group) dirConfig() raftdir.Config {
 // damage that stands in the way comes back as an error.
 func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) {
 	defer raftdir.DamageAsError(&err)()
-	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.dir.Snapshots, g.transport)
+	transport := &patientTransport{Transport: g.transport, ctx: g.ctx}
+	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.dir.Snapshots, transport)
 	if err == nil && g.dir.Broken() {
 		err = dfs.Errorf(dfs.Internal, "the Raft log failed while it was read")
 		r.Shutdown()
@@ -155,6 +157,7 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
 	}
 	g.leadership = &leadership{life: life, state: state, raft: g.raft, port: g.port, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
+	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: c.Logger}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
 	g.spaceWatch = &spaceWatch{state: state, leader: g.leadership, port: g.port, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
 	g.snapshotter = &snapshotter{life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval}

@@ -35,6 +35,8 @@ type duties interface {
 	prepareToLead(ctx context.Context) error
 	// lead returns when ctx ends or a leader task fails.
 	lead(ctx context.Context) error
+	// keepLease runs beside both, until ctx ends.
+	keepLease(ctx context.Context)
 }
 
 // reign is one stretch of leadership.
@@ -95,6 +97,7 @@ func (l *leadership) beginReign(d duties) *reign {
 	r.ctx, r.cancel = context.WithCancel(l.life.ctx)
 	l.reign.Store(r)
 	r.tasks.Go(func() { l.rule(r, d) })
+	r.tasks.Go(func() { d.keepLease(r.ctx) })
 	return r
 }
 

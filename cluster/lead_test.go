@@ -26,6 +26,8 @@ func (d scriptedDuties) lead(ctx context.Context) error {
 	return nil
 }
 
+func (d scriptedDuties) keepLease(context.Context) {}
+
 // TestReignFollowsRaft drives a leadership of its own beside a raft that leads.
 func TestReignFollowsRaft(t *testing.T) {
 	t.Parallel()

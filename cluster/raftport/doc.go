@@ -21,7 +21,7 @@
 //	outgoing.go     each piece has to be taken, and answered, in time
 //
 // A Port asks who is where by itself, too (probe.go). What it has to know of its own
-// member it is told by a View (view.go).
+// member it is told by a View (view.go). contact.go records when it last heard from whom.
 //
 // Deadlines and bounds are constants at the top of the file that uses them. How
 // fast a group elects is cluster.Timing.
@@ -29,5 +29,5 @@
 // # Lock order
 //
 // connections.mu is taken last: under terms.mu, seat.Table.mu and raftdir's
-// Incoming.mu. It, Transport.mu, addresses.mu and vouching.mu are leaves.
+// Incoming.mu. It, Transport.mu, addresses.mu, contacts.mu and vouching.mu are leaves.
 package raftport

@@ -39,6 +39,7 @@ type receiver struct {
 	view     *View
 	header   raft.RPCHeader // of this node
 	terms    *terms
+	contacts contacts
 	incoming *raftdir.Incoming
 	large    chan struct{} // one token for each message beyond MaxMessage
 	logger   hclog.Logger
@@ -69,6 +70,7 @@ type sender struct {
 // serve reads messages from a connection until it ends.
 func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 	defer conn.Close()
+	defer rc.contacts.noteEnd(conn)
 	from := &sender{id: h.ID, vouched: conn.vouched}
 	paced := &pacedReader{conn: conn}
 	limit := wire.MaxMessage
@@ -139,6 +141,9 @@ func (c *carried) next() error {
 		return errors.Join(c.answer(raft.RPCResponse{Error: refusal}), errAnswered)
 	case refusal != nil:
 		return c.answer(raft.RPCResponse{Error: refusal})
+	}
+	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() {
+		c.contacts.noteLeader(c.conn)
 	}
 	answer, err := c.ask(raft.RPC{Command: m.Command})
 	if err != nil {

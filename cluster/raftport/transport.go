@@ -122,6 +122,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 // meaning durable on a majority and on the leader. A heartbeat names no entry, and passes.
 // A snapshot holds only what is committed.
 func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64, args *raft.AppendEntriesRequest) error {
+	t.receiver.contacts.noteFollower(id)
 	acked := appended(args)
 	if await := t.receiver.view.AwaitDurable; await != nil {
 		if err := await(ctx, acked.Index); err != nil {

@@ -1,0 +1,76 @@
+package raftport
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// contacts records when this node last heard from its leader, or as leader from each
+// follower. That decides how long a leader lasts, and never what is read or committed.
+type contacts struct {
+	mu         sync.Mutex
+	leader     time.Time    // zero when leaderConn has ended
+	leaderConn *trackedConn // of the leader's last message
+	followers  map[raft.ServerID]time.Time
+}
+
+func (c *contacts) noteLeader(conn *trackedConn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leader, c.leaderConn = time.Now(), conn
+}
+
+func (c *contacts) noteEnd(conn *trackedConn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leaderConn == conn {
+		c.leader, c.leaderConn = time.Time{}, nil
+	}
+}
+
+func (c *contacts) noteFollower(id raft.ServerID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.followers == nil {
+		c.followers = make(map[raft.ServerID]time.Time)
+	}
+	c.followers[id] = time.Now()
+}
+
+// LeaderContact returns when a leader's message last arrived, whether or not raft has
+// seen it. It returns the zero time if there was none, or if its connection has ended,
+// as that of a killed process does.
+func (t *Transport) LeaderContact() time.Time {
+	c := &t.receiver.contacts
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leader
+}
+
+// QuorumContact returns the latest time since which enough of the other voters have
+// responded to make a majority with this node.
+func (t *Transport) QuorumContact(otherVoters []raft.Server) time.Time {
+	times := []time.Time{time.Now()}
+	c := &t.receiver.contacts
+	c.mu.Lock()
+	for _, voter := range otherVoters {
+		times = append(times, c.followers[voter.ID])
+	}
+	c.mu.Unlock()
+	slices.SortFunc(times, func(a, b time.Time) int { return b.Compare(a) })
+	return times[len(times)/2]
+}
+
+// StepDown makes raft a follower if it leads in term. Raft has no call for that, but
+// yields to a heartbeat of its own term; this one names no leader.
+func (t *Transport) StepDown(ctx context.Context, term uint64) {
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
+	select {
+	case t.receiver.consume <- raft.RPC{Command: heartbeat, RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"context"
+	"reflect"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/raftport"
+)
+
+// Raft's timeouts go by the clock, so a node that is paused or short of processor time
+// blames its peers for its own delay. Here a timeout only begins a grace period, which is
+// counted in steps that this process has to run for. A step takes graceStep on an idle
+// machine, and a scheduling delay longer on a busy one. A pause of any length is one step.
+const (
+	graceStep     = 10 * time.Millisecond
+	followerGrace = 20 // steps
+	leaderGrace   = 40 // steps; a follower's grace begins later, and an election follows it
+)
+
+// staysSilent waits for so many steps, and tells whether contact has not changed from last
+// by then. It returns false when ctx ends.
+func staysSilent(ctx context.Context, steps int, last time.Time, contact func() time.Time) bool {
+	for range steps {
+		if !contact().Equal(last) || !sleep(ctx, graceStep) {
+			return false
+		}
+		runtime.Gosched() // a timer jumps the run queue, in which a message has to wait
+	}
+	return contact().Equal(last)
+}
+
+// leaderLease decides, in the place of raft, when a leader has lost its majority.
+type leaderLease struct {
+	state     *raftState
+	raft      *raft.Raft
+	transport *raftport.Transport
+	length    time.Duration
+	logger    hclog.Logger
+}
+
+// keepLease is part of duties. It steps down when no majority has responded for the lease
+// and the grace period.
+func (l *leaderLease) keepLease(ctx context.Context) {
+	contact := func() time.Time { return l.transport.QuorumContact(l.state.otherVoters("")) }
+	for wait := l.length; sleep(ctx, wait); {
+		last := contact()
+		wait = l.length - time.Since(last)
+		if wait > 0 || !staysSilent(ctx, leaderGrace, last, contact) {
+			continue
+		}
+		if term := termLed(l.raft); term != 0 {
+			l.logger.Warn("no majority of the NameNodes responds; stepping down", "term", term)
+			l.transport.StepDown(ctx, term)
+		}
+		wait = l.length
+	}
+}
+
+// patientTransport holds a follower's pre-vote back for the grace period. Without a
+// pre-vote it enters no term, and follows again at the leader's next message.
+type patientTransport struct {
+	*raftport.Transport
+	ctx context.Context
+
+	mu      sync.Mutex // held during a grace period
+	givenUp time.Time  // the last contact with a leader whose grace period is over
+}
+
+// RequestPreVote is part of raft.WithPreVote.
+func (t *patientTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if !t.leaderIsGone() {
+		*resp = raft.RequestPreVoteResponse{Term: args.Term} // not granted
+		return nil
+	}
+	return t.Transport.RequestPreVote(id, target, args, resp)
+}
+
+// leaderIsGone waits once for each silence, because raft may have given up on an attempt
+// by then. A leader whose connection has ended gets no grace.
+func (t *patientTransport) leaderIsGone() bool {
+	last := t.LeaderContact()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if last.IsZero() || last.Equal(t.givenUp) || staysSilent(t.ctx, followerGrace, last, t.LeaderContact) {
+		t.givenUp = last
+		return true
+	}
+	return t.LeaderContact().IsZero()
+}
+
+// setRaftLease changes the lease of a running raft, so that keepLease can come first.
+// Raft neither reloads its lease nor accepts one beyond the heartbeat timeout, so this goes
+// to its private field. With a version that lacks the field, raft's lease stays as configured.
+// The caller must exclude ReloadConfig.
+func setRaftLease(r *raft.Raft, lease time.Duration) {
+	field := reflect.ValueOf(r).Elem().FieldByName("conf")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[atomic.Value]() {
+		return
+	}
+	live := (*atomic.Value)(field.Addr().UnsafePointer())
+	if config, ok := live.Load().(raft.Config); ok {
+		config.LeaderLeaseTimeout = lease
+		live.Store(config)
+	}
+}
