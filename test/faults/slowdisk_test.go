@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
@@ -42,23 +41,13 @@ func TestLeaderStaysThroughStalls(t *testing.T) {
 	// The lease is well below a stall, and above the hiccups of a busy machine.
 	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: []string{"-heartbeat-timeout", "1500ms", "-election-timeout", "1500ms"}})
 	h := record(t, b, faults.Random(t), "stalls")
-	term := func() (highest uint64) {
-		status, err := admin.New(b.Client()).Status(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, n := range status.NameNodes {
-			highest = max(highest, n.Term)
-		}
-		return highest
-	}
-	leader, before := b.LeaderAmong(b.NameNodes()...), term()
+	leader, before := b.LeaderAmong(b.NameNodes()...), highestTerm(t, b)
 	for _, stalled := range [][]string{b.Others(leader), {leader}, b.NameNodes()} {
 		syncs := b.SlowSyncs(2*time.Second, stalled...)
 		b.WaitUntil("each has stalled", syncs.AllDelayed)
 		syncs.Stop()
 		h.goOn()
-		if now := term(); now != before {
+		if now := highestTerm(t, b); now != before {
 			t.Fatalf("a stall of %v deposed %s: term %d became %d", stalled, leader, before, now)
 		}
 	}

@@ -24,6 +24,7 @@ func All() []Mutant {
 	return slices.Concat(
 		ofDurability(),
 		ofLeaderSync(),
+		ofSilence(),
 		ofNameNodes(),
 		ofDeletion(),
 		ofIdentity(),
