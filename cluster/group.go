@@ -157,7 +157,7 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
 	}
 	g.leadership = &leadership{life: life, state: state, raft: g.raft, port: g.port, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
-	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: c.Logger}
+	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: quiet(c.Logger, c.closing)}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
 	g.spaceWatch = &spaceWatch{state: state, leader: g.leadership, port: g.port, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
 	g.snapshotter = &snapshotter{life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval}
