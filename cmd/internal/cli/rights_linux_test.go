@@ -22,6 +22,7 @@ import (
 	sftpgateway "github.com/dfs-go/dfs-go/gateway/sftp"
 	"github.com/dfs-go/dfs-go/gateway/webdav"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/mount"
 )
@@ -33,9 +34,13 @@ type entrance struct{ put, remove func(path string) error }
 type rightsSite struct {
 	*gateways.Bed
 	s3, webdav, sftp string
+	provider         *idp.Provider // of federated users; nil where users have keys
 }
 
 const oldContent, newContent = "old", "new, and too long for the quota"
+
+// allowAll is a session policy that must change nothing.
+const allowAll = `{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
 
 func succeed(t *testing.T, errs ...error) {
 	t.Helper()
@@ -51,7 +56,41 @@ func newRightsSite(t *testing.T) rightsSite {
 	dav, errDAV := webdav.New(gate, webdav.Config{})
 	server, errSFTP := sftpgateway.New(gate, sftpgateway.Config{HostKeyFile: filepath.Join(t.TempDir(), "key")})
 	succeed(t, errS3, errDAV, errSFTP)
-	return rightsSite{bed, bed.Serve(gate, "s3", objects), bed.Serve(gate, "webdav", dav), bed.Listen(server.Serve)}
+	return rightsSite{bed, bed.Serve(gate, "s3", objects), bed.Serve(gate, "webdav", dav), bed.Listen(server.Serve), nil}
+}
+
+// addUser returns the name of a new user, and its key or login.
+func (s rightsSite) addUser(t *testing.T, name, grant string) (user, key string) {
+	if s.provider == nil {
+		return name, s.Key(name, strings.ReplaceAll(grant, "{user}", name))
+	}
+	operator := admin.New(s.Operator)
+	_, err := operator.GrantRule(t.Context(), "ci", admin.Rule{Subject: name, Grants: []string{grant}})
+	succeed(t, err)
+	login, err := operator.LoginWithToken(t.Context(), s.provider.Token(idp.Claims{"sub": name}), 0)
+	succeed(t, err)
+	return login.Key, login.Text
+}
+
+// s3Caller signs with a credential from STS if it is to have a session policy, or if the user has no key.
+func (s rightsSite) s3Caller(t *testing.T, user, key string, withPolicy bool) *gateways.S3 {
+	caller := gateways.NewS3(s.s3, user, key)
+	var issued gateways.Answer
+	switch {
+	case s.provider != nil:
+		token := s.provider.Token(idp.Claims{"sub": strings.TrimPrefix(user, "ci.")})
+		parameters := []string{"WebIdentityToken", token}
+		if withPolicy {
+			parameters = append(parameters, "Policy", allowAll)
+		}
+		issued = caller.STS(t.Context(), "AssumeRoleWithWebIdentity", parameters...)
+	case withPolicy:
+		issued = caller.STS(t.Context(), "AssumeRole", "Policy", allowAll)
+	default:
+		return caller
+	}
+	succeed(t, failureOf(issued))
+	return caller.Using(issued)
 }
 
 func (s rightsSite) enter(t *testing.T, way, user, key string) entrance {
@@ -86,8 +125,8 @@ func (s rightsSite) enter(t *testing.T, way, user, key string) entrance {
 				return command("sync", "--delete", empty, "dfs:"+filepath.Dir(p))
 			},
 		}
-	case "s3", "multipart":
-		return s.overS3(t, gateways.NewS3(s.s3, user, key), way == "multipart")
+	case "s3", "multipart", "session", "session-multipart":
+		return s.overS3(t, s.s3Caller(t, user, key, strings.HasPrefix(way, "session")), strings.HasSuffix(way, "multipart"))
 	case "webdav":
 		caller := gateways.NewS3(strings.Replace(s.webdav, "//", "//"+user+":"+key+"@", 1), "", "")
 		t.Cleanup(caller.Close)
@@ -175,8 +214,18 @@ func (s rightsSite) mounted(t *testing.T, root, key string) entrance {
 }
 
 func TestRightsAreTheSameEverywhere(t *testing.T) {
-	site := newRightsSite(t)
-	ways := strings.Fields("command dry-command tree sync dry-sync s3 multipart webdav sftp mount")
+	t.Run("key", func(t *testing.T) { checkRights(t, newRightsSite(t)) })
+	t.Run("login", func(t *testing.T) {
+		site := newRightsSite(t)
+		site.provider = idp.Start(t)
+		_, err := admin.New(site.Operator).SetProvider(t.Context(), admin.Provider{Name: "ci", Issuer: site.provider.URL, Audience: idp.Audience})
+		succeed(t, err)
+		checkRights(t, site)
+	})
+}
+
+func checkRights(t *testing.T, site rightsSite) {
+	ways := strings.Fields("command dry-command tree sync dry-sync s3 multipart session session-multipart webdav sftp mount")
 	const fromHere = `,"Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/8"},"Null":{"aws:SecureTransport":"false"}}`
 	for _, row := range []struct {
 		name, grant, statement string
@@ -189,9 +238,10 @@ func TestRightsAreTheSameEverywhere(t *testing.T) {
 		{"allow-put", "metrics", `"Effect":"Allow","Action":"s3:PutObject"`, true, false},
 		{"deny", "write:/s3", `"Effect":"Deny","Action":["s3:PutObject","s3:DeleteObject"]`, false, false},
 		{"deny-delete", "write:/s3", `"Effect":"Deny","Action":"s3:DeleteObject"`, true, false},
-		{"quota", "write:/s3/quota", "", false, true},
+		{"quota", "write:/s3/{user}", "", false, true},
 	} {
-		key, bucket, creator := site.Key(row.name, row.grant), "/s3/"+row.name, site.Operator
+		user, key := site.addUser(t, row.name, row.grant)
+		bucket, creator := "/s3/"+user, site.Operator
 		if row.name == "owner" {
 			creator = inproc.ClientWith(t, site.Cluster, key)
 		}
@@ -199,7 +249,7 @@ func TestRightsAreTheSameEverywhere(t *testing.T) {
 			succeed(t, admin.New(creator).CreateBucket(t.Context(), bucket, nil, "", ""))
 		}
 		if row.statement != "" {
-			policy := fmt.Sprintf(`{"Statement":[{%s,"Principal":{"AWS":"%s"},"Resource":["arn:aws:s3:::%[2]s","arn:aws:s3:::%[2]s/*"]}]}`, row.statement, row.name)
+			policy := fmt.Sprintf(`{"Statement":[{%s,"Principal":{"AWS":"%s"},"Resource":["arn:aws:s3:::%[2]s","arn:aws:s3:::%[2]s/*"]}]}`, row.statement, user)
 			succeed(t, admin.New(site.Operator).SetBucketAccess(t.Context(), bucket, "policy", policy))
 		}
 		for _, way := range ways {
@@ -207,9 +257,9 @@ func TestRightsAreTheSameEverywhere(t *testing.T) {
 				dir := bucket + "/" + way
 				inproc.Put(t, site.Operator, dir+"/old", []byte(oldContent))
 				if row.name == "quota" {
-					site.leaveRoom(t, key, 5)
+					site.leaveRoom(t, bucket, key, 5)
 				}
-				in := site.enter(t, way, row.name, key)
+				in := site.enter(t, way, user, key)
 				check := func(change func(string) error, name string, allowed bool, result string) {
 					t.Helper()
 					err := change(dir + name)
@@ -232,10 +282,10 @@ func TestRightsAreTheSameEverywhere(t *testing.T) {
 }
 
 // leaveRoom sets a quota on /s3, above the grant of a key.
-func (s rightsSite) leaveRoom(t *testing.T, key string, free int64) {
+func (s rightsSite) leaveRoom(t *testing.T, bucket, key string, free int64) {
 	usage, err := s.Operator.Usage(t.Context(), "/s3")
 	succeed(t, err, s.Operator.SetQuota(t.Context(), "/s3", client.Quota{Bytes: usage.Bytes + usage.Trash.Bytes + free}))
-	room, err := inproc.ClientWith(t, s.Cluster, key).Room(t.Context(), "/s3/quota")
+	room, err := inproc.ClientWith(t, s.Cluster, key).Room(t.Context(), bucket)
 	if err != nil || room.QuotaBytes != free || room.ClusterBytes == math.MaxInt64 {
 		t.Errorf("%+v, %v; want %d bytes free", room, err, free)
 	}
