@@ -22,7 +22,7 @@ var shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 
 // tools are what each page needs.
 var tools = map[string][]string{
-	"aws": {"aws", "curl"}, "boto3": {"aws"}, "rclone": {"rclone"}, "restic": {"restic"}, "s3cmd": {"s3cmd"}, "curl": {"curl"}, "webdav": {"curl"},
+	"aws": {"aws", "curl"}, "boto3": {"aws"}, "sts": {"aws"}, "rclone": {"rclone"}, "restic": {"restic"}, "s3cmd": {"s3cmd"}, "curl": {"curl"}, "webdav": {"curl"},
 	"davfs2": {"/dev/fuse", "mount.davfs"}, "sshfs": {"/dev/fuse", "sshfs", "sftp"}, "mount": {"/dev/fuse", "fio"},
 	"s3fs": {"/dev/fuse", "s3fs"}, // in juicedata/juicefs#3373, mkdir through it gave EIO
 }
