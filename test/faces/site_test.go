@@ -172,13 +172,15 @@ func (g *gateway) caller() *gateways.S3 {
 }
 
 // environment is that of alice's shell, in a home of her own.
-func (g *gateway) environment(home string) []string {
-	dfs := g.site.Command()
-	bin := g.site.t.TempDir()
-	check(g.site.t, os.Symlink(dfs.Path, filepath.Join(bin, "dfs")))
+func (g *gateway) environment(home string) []string { return g.site.environment(home) }
+
+func (s *site) environment(home string) []string {
+	dfs := s.Command()
+	bin := s.t.TempDir()
+	check(s.t, os.Symlink(dfs.Path, filepath.Join(bin, "dfs")))
 	return append(slices.DeleteFunc(dfs.Env, func(v string) bool { return strings.HasPrefix(v, "DFS_SECRET_FILE=") }),
-		"HOME="+home, "PATH="+bin+":/usr/bin:/usr/sbin:"+os.Getenv("PATH"), "DFS_KEY_FILE="+g.site.Path("alice.key"),
-		"AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+g.site.key, "AWS_EC2_METADATA_DISABLED=true")
+		"HOME="+home, "PATH="+bin+":/usr/bin:/usr/sbin:"+os.Getenv("PATH"), "DFS_KEY_FILE="+s.Path("alice.key"),
+		"AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+s.key, "AWS_EC2_METADATA_DISABLED=true")
 }
 
 type mount struct {
