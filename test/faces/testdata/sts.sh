@@ -7,7 +7,7 @@ assume() {
   local issued
   issued=$(aws sts "$@" --role-arn arn:aws:iam:::role/any --role-session-name cli --query 'Credentials.[AccessKeyId,SecretAccessKey,SessionToken]')
   read -r AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN <<<"$issued"
-  export AWS_SESSION_TOKEN
+  export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN
 }
 
 assume assume-role --duration-seconds 900
