@@ -142,7 +142,7 @@ type LogIn struct {
 	Claims     access.Claims
 	Key        dfs.KeyID     // that the leader expects, and has sealed Secret for
 	Secret     access.Sealed // taken if the key is new, or its secret is lost
-	Lost       bool          // the leader cannot open the key's secret
+	Lost       bool          // the key has no secret that the leader can open, as a new one has not
 	Credential NewTemporary
 	Login      bool // see access.Temporary
 }
@@ -160,7 +160,8 @@ func (c *LogIn) code(x *codec.Coder) {
 	x.Bool(&c.Login)
 }
 
-func (*LogIn) grows() bool { return true }
+// grows lets known users sign in when the namespace is full: they may have come to delete something.
+func (c *LogIn) grows() bool { return c.Lost }
 
 func (c *LogIn) apply(tx *transaction) (Result, error) {
 	provider, err := tx.keys.Provider(c.Provider)
@@ -207,8 +208,6 @@ type AssumeRole struct{ Credential NewTemporary }
 func (c *AssumeRole) code(x *codec.Coder) { c.Credential.code(x) }
 
 func (*AssumeRole) permit(View) error { return nil } // apply judges, since its rules bind admins too
-
-func (*AssumeRole) grows() bool { return true }
 
 func (c *AssumeRole) apply(tx *transaction) (Result, error) {
 	switch key := tx.acting.Key(); {

@@ -1,8 +1,11 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"os"
+	"reflect"
 	"regexp"
 	"runtime"
 	"slices"
@@ -279,13 +282,13 @@ func TestNoCredentialExceedsItsKey(t *testing.T) {
 
 // fillWithCredentials gives four keys their shares. Policies take what their bound allows.
 func fillWithCredentials(r *rig, session string) (keys []access.Caller) {
-	bytes := 0
+	size := 0
 	for k := range 4 {
 		keys = append(keys, r.key(dfs.KeyID(fmt.Sprint("key", k))))
 		for range access.MaxTemporary / 4 {
 			wanted := r.newTemporary("")
 			wanted.Name = strings.Repeat("n", dfs.MaxSessionName)
-			if bytes += len(session); bytes <= 32<<20 {
+			if size += len(session); size <= 32<<20 {
 				wanted.Policy = session
 			}
 			if _, err := r.applyAsked(Asked{By: keys[k]}, &AssumeRole{wanted}); err != nil {
@@ -345,5 +348,37 @@ func BenchmarkTemporaryCredentials(b *testing.B) {
 				b.ReportMetric(used/access.MaxTemporary, "bytes/credential")
 			}
 		})
+	}
+}
+
+// The golden snapshot of level 8 is older than these sections, and never changes.
+func TestGoldenIdentity(t *testing.T) {
+	const file = "testdata/level-8/identity.tar"
+	r := identityRig(t)
+	workloads := dfs.ProviderSettings{Name: "ci", Issuer: issuer, Audience: "dfs", CA: "ca", JWKS: "{}", NameClaim: "sub", GroupsClaim: "groups", MaxTTLSeconds: 60}
+	r.must(&SetProvider{Settings: workloads})
+	r.must(r.rule("", "a*", "read:/pub"))
+	login := r.holder(r.must(r.login("ab", "alice", "staff")))
+	assumed := r.holder(r.as(r.key("app"), "", &AssumeRole{r.newTemporary(policy("Allow - s3:GetObject b/*"))}))
+	r.must(&DisableKey{"app", true})
+	want := r.m.Freeze()
+	if _, err := os.Stat(file); err != nil && *goldenFlag {
+		if err := os.WriteFile(file, snapshotOf(t, want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stored, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := ReadSnapshot(bytes.NewReader(stored))
+	if err != nil {
+		t.Fatal(err)
+	}
+	picture := func(s *State) []any {
+		return []any{s.Providers(), s.Key(login.Key), s.Key("app"), s.Temporary(login.Credential), s.Temporary(assumed.Credential)}
+	}
+	if !reflect.DeepEqual(picture(got), picture(want)) {
+		t.Errorf("%s is read as %+v", file, picture(got))
 	}
 }

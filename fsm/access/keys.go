@@ -40,19 +40,22 @@ type Sealed struct {
 type Keys struct {
 	byID        ordered.Map[dfs.KeyID, *Key]
 	credentials ordered.Map[string, *Credential]
-	policyBytes int         // of both
-	providers   []*Provider // by name; never changed, only replaced
+	policyBytes int // of both
+	providers   ordered.Map[string, *Provider]
 	temporary   temporaries
 }
 
 // NewKeys returns Keys without any.
 func NewKeys() *Keys {
-	return &Keys{byID: ordered.NewMap[dfs.KeyID, *Key](), credentials: ordered.NewMap[string, *Credential](), temporary: newTemporaries()}
+	return &Keys{
+		byID: ordered.NewMap[dfs.KeyID, *Key](), credentials: ordered.NewMap[string, *Credential](),
+		providers: ordered.NewMap[string, *Provider](), temporary: newTemporaries(),
+	}
 }
 
 // Copy returns keys that later changes of k do not reach.
 func (k *Keys) Copy() *Keys {
-	return &Keys{k.byID.Copy(), k.credentials.Copy(), k.policyBytes, k.providers, k.temporary.copy()}
+	return &Keys{k.byID.Copy(), k.credentials.Copy(), k.policyBytes, k.providers.Copy(), k.temporary.copy()}
 }
 
 // Get returns a key, which must not be changed; nil when there is none.

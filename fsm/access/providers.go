@@ -64,25 +64,14 @@ func (p *Provider) NamedGroups(groups []string) (named []string) {
 }
 
 // Providers returns all by name. They must not be changed.
-func (k *Keys) Providers() []*Provider { return k.providers }
+func (k *Keys) Providers() []*Provider { return k.providers.Values() }
 
 // Provider returns one, which must not be changed. Errors: dfs.NotFound.
 func (k *Keys) Provider(name string) (*Provider, error) {
-	for _, p := range k.providers {
-		if p.Name == name {
-			return p, nil
-		}
+	if p, found := k.providers.Get(name); found {
+		return p, nil
 	}
 	return nil, dfs.Errorf(dfs.NotFound, "there is no identity provider %.40q; 'dfs admin oidc ls' lists them", name)
-}
-
-func (k *Keys) providersWithout(name string) []*Provider {
-	return slices.DeleteFunc(slices.Clone(k.providers), func(p *Provider) bool { return p.Name == name })
-}
-
-func (k *Keys) putProvider(p *Provider) {
-	k.providers = append(k.providersWithout(p.Name), p)
-	slices.SortFunc(k.providers, func(a, b *Provider) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // SetProvider adds a provider, or replaces its settings and keeps its rules. With another issuer it has
@@ -91,7 +80,7 @@ func (k *Keys) SetProvider(p Provider) error {
 	if err := dfs.CheckProviderName(p.Name); err != nil {
 		return err
 	}
-	others := k.providersWithout(p.Name)
+	others := slices.DeleteFunc(k.Providers(), func(other *Provider) bool { return other.Name == p.Name })
 	if len(others) >= maxProviders {
 		return dfs.Errorf(dfs.TooLarge, "a cluster has at most %d identity providers", maxProviders)
 	}
@@ -106,7 +95,7 @@ func (k *Keys) SetProvider(p Provider) error {
 	if err := k.regrant(&p); err != nil {
 		return err
 	}
-	k.putProvider(&p)
+	k.providers.Set(p.Name, &p)
 	k.endLoginsOfFormerUsers(&p)
 	return nil
 }
@@ -121,7 +110,7 @@ func (k *Keys) RemoveProvider(name string) error {
 	if err := k.regrant(gone); err != nil {
 		return err
 	}
-	k.providers = k.providersWithout(name)
+	k.providers.Delete(name)
 	k.endLoginsOfFormerUsers(gone)
 	return nil
 }
@@ -138,7 +127,7 @@ func (k *Keys) ResealProvider(name, sealed string, secret Sealed) {
 	if old, err := k.Provider(name); err == nil && old.ClientSecret.Text == sealed {
 		p := *old
 		p.ClientSecret = secret
-		k.putProvider(&p)
+		k.providers.Set(p.Name, &p)
 	}
 }
 
@@ -180,12 +169,12 @@ func (k *Keys) ChangeRule(provider string, change Rule, revoke bool) error {
 	if err := k.regrant(&p); err != nil {
 		return err
 	}
-	k.putProvider(&p)
+	k.providers.Set(p.Name, &p)
 	return nil
 }
 
 func (k *Keys) countRules() (count int) {
-	for _, p := range k.providers {
+	for _, p := range k.Providers() {
 		count += len(p.Rules)
 	}
 	return count
@@ -194,14 +183,13 @@ func (k *Keys) countRules() (count int) {
 // CodeProviders writes the section of the providers, or reads it into Keys that have none.
 func (k *Keys) CodeProviders(x *document.Coder) {
 	const name = "identity_providers"
-	if !x.Optional(name, len(k.providers) > 0) {
+	if !x.Optional(name, k.providers.Len() > 0) {
 		return
 	}
-	document.Records(x, name, slices.Values(k.providers), (*Provider).code, func(p *Provider) error {
-		if _, err := k.Provider(p.Name); err == nil {
+	document.Records(x, name, slices.Values(k.Providers()), (*Provider).code, func(p *Provider) error {
+		if _, twice := k.providers.Set(p.Name, p); twice {
 			return document.ErrTwice
 		}
-		k.putProvider(p)
 		return dfs.CheckProviderName(p.Name)
 	})
 }

@@ -263,9 +263,7 @@ func providerDown(f *federated) {
 	f.provider.SetDown(true)
 	_, err := f.signIn("erin", "erin", "staff")
 	f.expect("a new login", dfs.Unreachable, err)
-	if !reported() {
-		f.Error("the status does not report the provider")
-	}
+	inproc.WaitUntil(f.T, "the status reports the provider", reported)
 	inproc.Put(f.T, erin, "/home/corp.erin/f", []byte("still"))
 	f.must(admin.New(f.stranger).LoginWithToken(f.Context(), f.provider.Token(idp.Claims{"sub": "job:2"}), 0)) // its keys are known
 	f.provider.SetDown(false)
