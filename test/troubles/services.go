@@ -20,10 +20,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 )
 
-// serviceTroubles befall the gateways and backups of one voter and one other server.
-func serviceTroubles() []trouble {
-	renew := byHand(func(s *scene) { s.writeCertificate(90 * 24 * time.Hour) })
-	return []trouble{{
+func providerTrouble() trouble {
+	return trouble{
 		name: "an identity provider is down",
 		bring: func(s *scene) {
 			provider := idp.Start(s.t)
@@ -33,7 +31,13 @@ func serviceTroubles() []trouble {
 		},
 		finds:  []finding{{health.ProviderDown, health.Healthy, "corp"}},
 		remedy: []step{look("dfs admin oidc ls", "status 503"), removeCause},
-	}, {
+	}
+}
+
+// serviceTroubles befall the gateways and backups of one voter and one other server.
+func serviceTroubles() []trouble {
+	renew := byHand(func(s *scene) { s.writeCertificate(90 * 24 * time.Hour) })
+	return []trouble{providerTrouble(), {
 		name: "a server has another secret",
 		bring: func(s *scene) {
 			file, right := filepath.Join(s.Dir("s2"), "secret"), s.ServerFile("s2", "secret")
