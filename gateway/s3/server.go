@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"sync/atomic"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -36,6 +37,7 @@ type Face struct {
 
 	verifier   *signature.Verifier
 	lifecycles *lru.Cache[string, cachedRules] // by bucket
+	streams    atomic.Int32                    // large bodies that are being received
 }
 
 // New returns the face. Errors: dfs.Invalid.

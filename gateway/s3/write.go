@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -158,6 +159,11 @@ func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64)
 		}
 		source, to.Size = whole, body.count
 	} else {
+		streams := c.face.streams.Add(1)
+		defer c.face.streams.Add(-1)
+		if int(streams) < runtime.GOMAXPROCS(0) { // else no processor is left for it
+			body.md5 = hashBeside(body.md5)
+		}
 		to.Size, to.Describe = body.size, func() (client.Attributes, error) { return body.describe(m) }
 	}
 	made, err = c.bucket.put(to, source)

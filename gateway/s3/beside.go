@@ -1,0 +1,84 @@
+package s3
+
+import (
+	"hash"
+	"sync"
+)
+
+const (
+	besideBlock  = 128 << 10 // bytes
+	besideBlocks = 3         // of one body that wait for the hash
+)
+
+var besideBuffers = sync.Pool{New: func() any { return new([besideBlock]byte) }}
+
+// besideHash hashes on another processor while the next bytes arrive. MD5 takes longer than all
+// else that is done with a large body. Its goroutines wait only for each other, and Sum for them.
+type besideHash struct {
+	inner  hash.Hash
+	block  *[besideBlock]byte // being filled; nil when used is 0
+	used   int
+	queued chan struct{} // holds a token for each block that is not hashed yet
+	last   chan struct{} // closed when the latest of them is
+}
+
+func hashBeside(inner hash.Hash) *besideHash {
+	h := &besideHash{inner: inner, queued: make(chan struct{}, besideBlocks), last: make(chan struct{})}
+	close(h.last)
+	return h
+}
+
+// Write implements hash.Hash. It keeps a copy of p.
+func (h *besideHash) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		if h.block == nil {
+			h.block = besideBuffers.Get().(*[besideBlock]byte)
+		}
+		n := copy(h.block[h.used:], rest)
+		h.used += n
+		rest = rest[n:]
+		if h.used == besideBlock {
+			h.flush()
+		}
+	}
+	return len(p), nil
+}
+
+func (h *besideHash) flush() {
+	if h.block == nil {
+		return
+	}
+	block, used, before, done := h.block, h.used, h.last, make(chan struct{})
+	h.block, h.used, h.last = nil, 0, done
+	h.queued <- struct{}{}
+	go func() {
+		<-before
+		h.inner.Write(block[:used])
+		besideBuffers.Put(block)
+		<-h.queued
+		close(done)
+	}()
+}
+
+// Sum implements hash.Hash.
+func (h *besideHash) Sum(b []byte) []byte {
+	h.settle()
+	return h.inner.Sum(b)
+}
+
+// Reset implements hash.Hash.
+func (h *besideHash) Reset() {
+	h.settle()
+	h.inner.Reset()
+}
+
+// Size implements hash.Hash.
+func (h *besideHash) Size() int { return h.inner.Size() }
+
+// BlockSize implements hash.Hash.
+func (h *besideHash) BlockSize() int { return h.inner.BlockSize() }
+
+func (h *besideHash) settle() {
+	h.flush()
+	<-h.last
+}
