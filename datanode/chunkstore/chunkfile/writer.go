@@ -21,7 +21,7 @@ type Writer struct {
 	file  *os.File // nil when closed
 
 	written int64
-	crc     dfs.Checksum
+	crc     dfs.Checksum // of the blocks that are complete
 	block   dfs.Checksum // of the block being filled
 	blocks  []dfs.Checksum
 	ended   bool // the disk does not expect it any more
@@ -87,7 +87,7 @@ func (w *Writer) failed(fault *disk.Fault) error {
 	return fault.ForChunk(w.id)
 }
 
-// Info describes the chunk as far as it is written.
+// Info describes the chunk, once all of it is written.
 func (w *Writer) Info() Info { return Info{ID: w.id, Size: w.size, CRC32C: w.crc} }
 
 // Write appends data. It fails with Invalid for bytes beyond the announced
@@ -115,13 +115,13 @@ func (w *Writer) Write(p []byte) (int, error) {
 		w.Abort()
 		return 0, err
 	}
-	w.crc = w.crc.Update(p)
 	for rest := p; len(rest) > 0; {
 		n := min(int64(len(rest)), dfs.BlockSize-w.written%dfs.BlockSize)
 		w.block = w.block.Update(rest[:n])
 		w.written += n
 		rest = rest[n:]
 		if w.written%dfs.BlockSize == 0 || w.written == w.size {
+			w.crc = dfs.Combine(w.crc, w.block, w.written-int64(len(w.blocks))*dfs.BlockSize)
 			w.blocks = append(w.blocks, w.block)
 			w.block = 0
 		}
