@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -60,6 +61,10 @@ func (d *Caller) hedge(ctx context.Context, c Chunk, targets []protocol.Target, 
 	if d.Slow.knowsUsual(len(c.Data)) { // it is late by this client's own standard, moving or not
 		pause = 0
 	}
+	var local dfs.NodeID
+	if d.Local.Has(targets[0]) && !d.Local.Has(targets[1]) {
+		local = targets[0].ID
+	}
 	for sending.awaitPause(ctx, pause) {
 		select {
 		case d.hedges <- struct{}{}:
@@ -73,7 +78,7 @@ func (d *Caller) hedge(ctx context.Context, c Chunk, targets []protocol.Target, 
 		lastMove := sending.lastMove()
 		hedging, cancel := context.WithCancel(ctx)
 		errs := d.race(race{
-			targets: targets, needed: c.Needed, cancel: cancel, callOff: sending.moved,
+			targets: targets, needed: c.Needed, cancel: cancel, callOff: sending.moved, local: local,
 			began: time.Now(), grace: time.Since(sending.began), // those that hold the chunk may have needed that long
 			put: func(i int) error {
 				_, err := d.put(hedging, c, targets[i:i+1], putOptions{hedged: true})

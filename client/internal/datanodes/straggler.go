@@ -24,6 +24,8 @@ type race struct {
 	began   time.Time
 	grace   time.Duration   // from began: the least that a DataNode gets, unless it is known to be slow
 	callOff <-chan struct{} // ends the race while nobody holds the chunk; may be nil
+	// local is a target whose speed is no standard for the others, as its bytes cross no link; may be "".
+	local dfs.NodeID
 }
 
 // race runs the puts, and returns their errors when all have ended. Stragglers get ErrSlow and
@@ -42,7 +44,7 @@ func (d *Caller) race(r race) []error {
 	}
 	errs := make([]error, len(r.targets))
 	var deadline <-chan time.Time
-	stored, gaveUp, calledOff := 0, false, false
+	stored, witnesses, gaveUp, calledOff := 0, 0, false, false
 	for left := len(r.targets); left > 0; {
 		select {
 		case <-r.callOff:
@@ -58,11 +60,14 @@ func (d *Caller) race(r race) []error {
 			switch errs[got.at] = got.err; {
 			case got.err == nil:
 				stored, r.callOff = stored+1, nil
+				if id != r.local {
+					witnesses++
+				}
 			case gaveUp:
 				errs[got.at] = ErrSlow
 				d.Slow.mark(id)
 			}
-			if deadline == nil && left > 0 && stored >= max(r.needed, left) {
+			if deadline == nil && left > 0 && stored >= r.needed && witnesses >= left {
 				took := time.Since(r.began)
 				grace := max(r.grace, stragglerFactor*took)
 				if d.Slow.hasAll(pending) {

@@ -18,6 +18,7 @@ func TestWhoIsAStraggler(t *testing.T) {
 		delays []time.Duration
 		needed int
 		known  bool // that dn0 is slow
+		local  dfs.NodeID
 		took   time.Duration
 		slow   []int
 	}{
@@ -29,6 +30,9 @@ func TestWhoIsAStraggler(t *testing.T) {
 		"it is needed":               {delays: []time.Duration{9 * s, fails, ms}, needed: 2, took: 9 * s},
 		"the chunk can go elsewhere": {delays: []time.Duration{9 * s, ms}, needed: 1, took: s, slow: []int{0}},
 		"it is the only one":         {delays: []time.Duration{9 * s}, needed: 1, took: 9 * s},
+		"only the local one is fast": {delays: []time.Duration{ms, 9 * s}, needed: 1, local: "dn0", took: 9 * s},
+		"a remote one is fast, too":  {delays: []time.Duration{ms, 9 * s, ms}, needed: 2, local: "dn0", took: s, slow: []int{1}},
+		"the local one is frozen":    {delays: []time.Duration{9 * s, ms}, needed: 1, local: "dn0", took: s, slow: []int{0}},
 		"two of five are frozen":     {delays: []time.Duration{9 * s, ms, 9 * s, ms, ms}, needed: 2, took: s, slow: []int{0, 2}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -43,7 +47,7 @@ func TestWhoIsAStraggler(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			began := time.Now()
-			errs := d.race(race{targets: targets, needed: c.needed, began: began, grace: d.Slow.limit(1), cancel: cancel, put: func(i int) error {
+			errs := d.race(race{targets: targets, needed: c.needed, local: c.local, began: began, grace: d.Slow.limit(1), cancel: cancel, put: func(i int) error {
 				if c.delays[i] == fails {
 					return dfs.Errorf(dfs.NoSpace, "full")
 				}
