@@ -32,6 +32,8 @@ type caller struct {
 	user   user
 	server string        // whose gateways it uses
 	limit  time.Duration // after which it gives up
+
+	credential *gateways.Answer // the temporary one that signs its S3 requests; nil for the key
 }
 
 // transientText matches errors that a cluster without faults may give on a slow machine.
@@ -92,7 +94,12 @@ func (c caller) s3(method, target, body string, headers ...string) (gateways.Ans
 	defer cancel()
 	sum := md5.Sum([]byte(body))
 	headers = append(headers, "Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	answer := gateways.NewS3(c.bed.S3URL(c.server), string(c.user), c.keys[c.user]).Over(c.http).Do(ctx, method, target, []byte(body), headers...)
+	signer := gateways.NewS3(c.bed.S3URL(c.server), string(c.user), c.keys[c.user]).Over(c.http)
+	if c.credential != nil {
+		signer = signer.Using(*c.credential)
+		c.note("%s signs %s %s with the temporary credential %s", c.user, method, target, signer.Name)
+	}
+	answer := signer.Do(ctx, method, target, []byte(body), headers...)
 	if answer.Status == http.StatusOK && method != http.MethodGet && answer.Field("Code") != "" {
 		return answer, statusError(http.StatusServiceUnavailable, answer.Body) // S3 may fail after its header
 	}

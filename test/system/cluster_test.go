@@ -19,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 )
 
 // Periods are short, but in the order of the defaults.
@@ -81,6 +82,9 @@ type cluster struct {
 	turn    int            // of the servers, as gateways
 	backups int            // of the namespace, so far
 
+	temporary temporaryCredentials
+	ended     *gateways.Answer // a temporary credential from before the last restore
+
 	troubled bool     // a fault is active, or the cluster has not converged since
 	undo     []func() // ends the active faults
 }
@@ -112,7 +116,11 @@ func (c *cluster) as(u user) caller {
 	if c.troubled {
 		limit = 4 * time.Second
 	}
-	return caller{c, u, servers[c.turn%len(servers)], limit}
+	who := caller{cluster: c, user: u, server: servers[c.turn%len(servers)], limit: limit}
+	if c.turn/len(servers)%2 == 1 {
+		who.credential = c.temporary.of[u]
+	}
+	return who
 }
 
 func (c *cluster) running() []string { return filter(c.bed.Servers(), c.bed.Running) }

@@ -24,6 +24,7 @@ var invariants = []row{
 	{"what was acknowledged stays", checkDurability, 0},
 	{"all protocols agree", checkProtocolsAgree, 0},
 	{"nobody reads what is denied", checkAccess, 0},
+	{"temporary credentials keep their limits", checkTemporaryCredentials, 0},
 	{"the reports of space are true", checkSpaceReports, 0},
 }
 

@@ -70,6 +70,7 @@ func restoreBackup(r *run) {
 	}
 	r.must("namenode", "restore", "-id", first, "-meta-dir", r.bed.MetaDir(first), backup)
 	r.model = saved
+	r.endTemporaryCredentials()
 	others := filter(r.bed.Servers(), func(id string) bool { return id != first })
 	started := append(sample(r.random, others, len(others)-min(r.weakest, r.random.IntN(2))), first)
 	r.bed.Start(started...)

@@ -144,6 +144,7 @@ func newRun(t *testing.T, seed uint64) *run {
 	r.cluster = newCluster(t, newHistory(t, seed), servers)
 	createUsersAndAreas(r)
 	r.settle()
+	renewTemporaryCredentials(r)
 	return r
 }
 
