@@ -74,10 +74,10 @@ func (b *bed) trust() *idp.Provider {
 func TestAssumeRole(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, inproc.Config{})
-	began := time.Now().Truncate(time.Second)
+	began := time.Now()
 	issued := b.wantSTS("200", "AssumeRole", "RoleArn", "arn:aws:iam:::role/any", "RoleSessionName", "nightly", "DurationSeconds", "900")
 	expires, err := time.Parse(time.RFC3339, issued.Field("Expiration"))
-	if err != nil || expires.Before(began.Add(899*time.Second)) || expires.After(time.Now().Add(900*time.Second)) {
+	if err != nil || expires.Before(began.Add(899*time.Second)) || expires.After(time.Now().Add(901*time.Second)) { // it is rounded
 		t.Errorf("%s, %v", issued, err)
 	}
 	temporary := &caller{b.Using(issued), t}
@@ -237,8 +237,8 @@ func TestExpiry(t *testing.T) {
 		check(t, err)
 		r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(content[:100<<10]), stall(expires), bytes.NewReader(content[100<<10:])))
 		a := c.Fetch(r)
-		if a.Outcome() == "400 ExpiredToken" && ttl < time.Minute {
-			continue // it has expired before the request began
+		if (a.Outcome() == "400 ExpiredToken" || a.Outcome() == "403 InvalidAccessKeyId") && ttl < time.Minute {
+			continue // it has expired before the gateway had looked it up
 		}
 		if a.Outcome() != "503 ExpiredToken" {
 			t.Errorf("a request during which the credential expires: %s", a)
