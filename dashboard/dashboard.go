@@ -94,11 +94,12 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"GET live":    {d.streams, d.live},
 		"GET fsck":    {d.calls, func(c *call) (any, error) { return c.admin.Fsck(c.ctx) }},
 
-		"GET list":    {d.calls, list},
-		"GET search":  {d.calls, search},
-		"POST mkdir":  {d.calls, mkdir},
-		"POST rename": {d.calls, rename},
-		"POST delete": {d.calls, moveToTrash},
+		"GET directory": {d.calls, mayAdd},
+		"GET list":      {d.calls, list},
+		"GET search":    {d.calls, search},
+		"POST mkdir":    {d.calls, mkdir},
+		"POST rename":   {d.calls, rename},
+		"POST delete":   {d.calls, moveToTrash},
 
 		"GET layout":           {d.transfers, layout}, // that of a large file takes as much memory
 		"GET content":          {d.transfers, preview},

@@ -67,10 +67,45 @@ type entry struct {
 	Size   int64     `json:"size"`
 	MTime  time.Time `json:"mtime"`
 	Target string    `json:"target,omitempty"`
+	May    changes   `json:"may,omitzero"`
+}
+
+// changes are what the page offers for a name.
+type changes struct {
+	Rename bool `json:"rename,omitempty"`
+	Delete bool `json:"delete,omitempty"`
+}
+
+func (c *call) changesOf(checks *checks, name string) changes {
+	if checks.pass(checks.Stage(name)) {
+		return changes{Rename: true, Delete: true}
+	}
+	// Deletions of one series are checked one after the other, so each gets its own.
+	return changes{Delete: checks.pass(c.client.Preflight(c.ctx).Delete(name, client.DeleteOptions{Recursive: true}))}
+}
+
+// withChanges completes a page of entries, if the query asks for that.
+func (c *call) withChanges(listed page[entry], err error) (any, error) {
+	if err != nil || !c.query.Has("changes") {
+		return listed, err
+	}
+	checks := c.checks()
+	err = eachRow(listed.Rows, func(row *entry) error {
+		row.May = c.changesOf(checks, path.Join(c.path(), row.Name))
+		return nil
+	})
+	return listed, cmp.Or(err, checks.failure())
+}
+
+// mayAdd tells whether the viewer may add to a directory. It also serves a key that may not list it.
+func mayAdd(c *call) (any, error) {
+	checks := c.checks()
+	may := checks.pass(checks.Mkdir(path.Join(c.path(), anyName)))
+	return map[string]bool{"may_add": may}, checks.failure()
 }
 
 func entryOf(e client.Entry) (entry, bool) {
-	return entry{strings.TrimSuffix(e.Name, "/"), e.Type, e.Size, e.MTime, e.Target()}, true
+	return entry{strings.TrimSuffix(e.Name, "/"), e.Type, e.Size, e.MTime, e.Target(), changes{}}, true
 }
 
 func nameOf(e client.Entry) string { return e.Name }
@@ -82,7 +117,7 @@ func (c *call) children(page int) iter.Seq2[client.Entry, error] {
 
 func list(c *call) (any, error) {
 	if !c.query.Has("directories") {
-		return collect(c.children(pageSize+1), pageSize, nameOf, entryOf)
+		return c.withChanges(collect(c.children(pageSize+1), pageSize, nameOf, entryOf))
 	}
 	return collect(c.children(0), usageNames, nameOf, func(e client.Entry) (entry, bool) {
 		row, _ := entryOf(e)
@@ -93,10 +128,11 @@ func list(c *call) (any, error) {
 // search finds the names below a directory that hold a text, in either case.
 func search(c *call) (any, error) {
 	text := strings.ToLower(c.query.Get("text"))
-	return collect(c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after"), GrantedOnly: true}), searchNames, nameOf, func(e client.Entry) (entry, bool) {
+	names := c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after"), GrantedOnly: true})
+	return c.withChanges(collect(names, searchNames, nameOf, func(e client.Entry) (entry, bool) {
 		row, _ := entryOf(e)
 		return row, strings.Contains(strings.ToLower(path.Base(row.Name)), text)
-	})
+	}))
 }
 
 func mkdir(c *call) (any, error) { return nil, c.client.Mkdir(c.ctx, c.path()) }
@@ -137,10 +173,13 @@ func layout(c *call) (any, error) {
 			chunk.Locations[i].Ticket = "" // it would outlive the key, and the page has no use for it
 		}
 	}
+	checks := c.checks()
+	may := c.changesOf(checks, c.path())
 	return struct {
 		client.Layout
-		Count int64 `json:"count"`
-	}{file, count}, nil
+		Count int64   `json:"count"`
+		May   changes `json:"may"`
+	}{file, count, may}, checks.failure()
 }
 
 func listTrash(c *call) (any, error) {

@@ -33,8 +33,11 @@ const moveToTrash = path => ask({
 
 export function files(query) {
   const path = pathOf(query);
-  const pages = new Pages('list', { path });
-  state.view = { reload: () => pages.load(), uploadTarget: () => !frozen(path) && uploadTarget(path) };
+  const pages = new Pages('list', { path, changes: true });
+  const directory = new Loaded(() => get('directory', { path }));
+  directory.load();
+  const mayAdd = () => !frozen(path) && Boolean(directory.value?.may_add ?? directory.error); // who cannot ask just tries
+  state.view = { reload: () => pages.load(), uploadTarget: () => mayAdd() && uploadTarget(path) };
   const reload = done => done && pages.load();
   const mkdir = () => ask({
     title: 'New directory', confirm: 'Create', fields: [{ name: 'name', label: 'Name', required: true }],
@@ -43,31 +46,33 @@ export function files(query) {
   let typing;
   const oninput = ({ target }) => {
     clearTimeout(typing);
-    typing = setTimeout(() => pages.begin('list', { path, prefix: target.value }), 150);
+    typing = setTimeout(() => pages.begin('list', { path, changes: true, prefix: target.value }), 150);
   };
   const onsubmit = event => {
     event.preventDefault();
     clearTimeout(typing);
     const text = new FormData(event.target).get('text');
-    pages.begin(text ? 'search' : 'list', { path, text });
+    pages.begin(text ? 'search' : 'list', { path, changes: true, text });
   };
   const actions = e => {
     const full = join(path, e.name);
     return [
       e.type === 'file' && iconButton('download', `Download ${e.name}`, () => download(full)),
-      !frozen(path) && [iconButton('rename', `Rename ${e.name}`, () => rename(full).then(reload)), iconButton('trash', `Move ${e.name} to the trash`, () => moveToTrash(full).then(reload))],
+      e.may?.rename && iconButton('rename', `Rename ${e.name}`, () => rename(full).then(reload)),
+      e.may?.delete && iconButton('trash', `Move ${e.name} to the trash`, () => moveToTrash(full).then(reload)),
     ];
   };
   const nothing = () => {
     if (pages.route === 'search') return pages.value?.next ? `No match among these ${count(pages.value.seen)} names. Next continues the search.` : 'No more names below here have that text.';
-    return pages.query.prefix ? 'No name here begins like that. "Search below" looks further.' : frozen(path) ? 'This directory was empty.' : 'Nothing is here yet. Drop files on this page to upload them.';
+    if (pages.query.prefix) return 'No name here begins like that. "Search below" looks further.';
+    if (frozen(path)) return 'This directory was empty.';
+    return mayAdd() ? 'Nothing is here yet. Drop files on this page to upload them.' : 'Nothing is here.';
   };
   return () => [
     h('div.toolbar', crumbs('files', path), frozen(path) ? badge('plain', 'snapshot, read-only') : h('div.tools',
       h('a.button', { href: link('snapshots', { path }) }, 'Snapshots'),
-      button('New directory', mkdir),
-      uploadButton())),
-    h('section.card.listing', { 'aria-label': 'Names', 'aria-busy': pages.busy && 'true' },
+      mayAdd() && [button('New directory', mkdir), uploadButton()])),
+    h('section.card.listing', { 'aria-label': 'Names', 'aria-busy': (pages.busy || directory.busy) && 'true' },
       h('form.search', { role: 'search', onsubmit },
         h('input', { type: 'search', name: 'text', 'aria-label': 'Name', placeholder: 'Name begins with…', autocomplete: 'off', autocapitalize: 'off', oninput }),
         h('button', { type: 'submit' }, 'Search below')),
@@ -118,7 +123,8 @@ export function file(query) {
   layout.load();
   return () => [
     h('div.toolbar', crumbs('files', path), h('div.tools',
-      !frozen(path) && [button('Rename', () => rename(path).then(leave)), button('Move to the trash', () => moveToTrash(path).then(leave))],
+      layout.value?.may.rename && button('Rename', () => rename(path).then(leave)),
+      layout.value?.may.delete && button('Move to the trash', () => moveToTrash(path).then(leave)),
       button([icon('download'), 'Download'], () => download(path), '.primary'))),
     layout.show(f => {
       if (!preview.busy && !preview.value && !preview.error) preview.load();

@@ -192,4 +192,6 @@ func (p *person) isOfferedOnlyReading(reader, name string) {
 			p.t.Errorf("a reader is offered %q", control)
 		}
 	}
+	p.visit("#files?path=/s3/" + name)
+	p.waitForTexts(".view button", "Search below", "Download lease.txt")
 }
