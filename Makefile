@@ -131,7 +131,7 @@ mount-suites: ## pjdfstest, fsx and xfstests on mounts, from the checkouts PJDFS
 mount-programs: ## git, go, SQLite and PostgreSQL on mounts, while nodes are killed; needs root
 	DFS_FAULTS=$(FAULT_TIME) DFS_PROGRAMS=1 $(GO) test -vet=off -count=1 -parallel 1 -timeout 1h -v -run TestProgram ./test/faces
 
-BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -parallel 3 -timeout 30m -v
+BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -parallel 8 -timeout 30m -v
 
 browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also retakes the pictures of the manual, with cwebp
 	$(GO) build -o bin/ ./cmd/dfs

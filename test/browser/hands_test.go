@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/chromedp/cdproto/emulation"
@@ -23,6 +24,15 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	os.Exit(faults.Main(m))
+}
+
+var turn sync.Mutex
+
+// takeTurn is for tests that keep a browser busy. They run one at a time, beside TestTroubles, which mostly waits.
+func takeTurn(t *testing.T) {
+	t.Parallel()
+	turn.Lock()
+	t.Cleanup(turn.Unlock)
 }
 
 // click moves the mouse to the link or control that has a text or a label, and clicks there.

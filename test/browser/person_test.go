@@ -29,6 +29,7 @@ type person struct {
 }
 
 func TestAPersonAtThePage(t *testing.T) {
+	takeTurn(t)
 	bed := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: []string{"-heartbeat", "1s", "-suspect-after", "4s", "-down-after", "8s"}})
 	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: NewKey(t, bed, "ops", "admin"), large: []byte(strings.Repeat(rand.Text(), 350_000))}
 	p.must(p.cluster.MkdirAll(t.Context(), "/projects/atlas"))
@@ -102,6 +103,7 @@ func (p *person) movesFiles() {
 	p.click(".listing", "projects")
 	p.click(".listing", "atlas")
 	p.waitFor(".crumbs [aria-current]", "atlas")
+	p.settle()
 	dir := p.t.TempDir()
 	run(p.Tab, chromedp.SetUploadFiles(chromedp.CSS("#chooser"), []string{p.local(dir, "survey.tar", p.large), p.local(dir, "notes.md", []byte("draft"))}))
 	p.uploaded("2 files uploaded")
@@ -127,6 +129,7 @@ func (p *person) tidiesUp() {
 	p.click("main", "Take a snapshot")
 	p.answer("Take it", "name", "before-cleanup")
 	p.click("main", "Back to the files")
+	p.settle()
 	p.click("main", "New directory")
 	p.answer("Create", "name", "reports")
 	p.waitFor(".entry", "reports")

@@ -17,6 +17,7 @@ import (
 
 // TestServers works with three 'dfs server', directly and then behind nginx.
 func TestServers(t *testing.T) {
+	takeTurn(t)
 	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 3)})
 	key, reader := NewKey(t, bed, "ops", "own:/s3", "metrics"), NewKey(t, bed, "reader", "read:/s3")
 	large := []byte(strings.Repeat(rand.Text(), 350_000))

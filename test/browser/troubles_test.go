@@ -15,6 +15,7 @@ import (
 // TestTroubles: the page, which is never loaded again, names the cause and the command of each
 // fault, as dfs status and the alerts do.
 func TestTroubles(t *testing.T) {
+	t.Parallel()
 	troubles.Run(t, func(t *testing.T, bed *faults.Bed, keyless bool) func() (health.State, []health.Finding) {
 		var tab *Tab
 		first := bed.NameNodes()[0]

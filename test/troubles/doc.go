@@ -5,6 +5,7 @@
 //
 //   - table.go: the clusters; machines.go, storage.go, services.go: their troubles
 //   - run.go: the course of one trouble
+//   - isolate.go: keeps the links of a cluster from a browser
 //   - advice.go: runs a command as the advice prints it
 //   - scene.go: what troubles are brought about with
 //   - thresholds.go: a build in which the troubles of hours and millions come at once

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,24 +22,39 @@ type Page func(t *testing.T, b *faults.Bed, open bool) (shown func() (health.Sta
 // statusPause is the time between two looks at the status, each of which asks all NameNodes.
 const statusPause = 200 * time.Millisecond
 
-// Run brings about every trouble. Without a page, the rest is checked.
+// clustersAtOnce suits two cores: troubles wait more than they work.
+const clustersAtOnce = 4
+
+// Run brings about every trouble. Without a page, the rest is checked. The series start in the order
+// of the table, which t.Parallel would not keep.
 func Run(t *testing.T, page Page) {
 	faults.Duration(t)
+	var running sync.WaitGroup
+	slots := make(chan struct{}, clustersAtOnce)
 	for _, series := range allSeries() {
-		t.Run(series.name, func(t *testing.T) {
-			// They wait more than they work. But a browser drops its requests when a bridge comes or goes.
-			if page == nil || series.options.Network != faults.Namespaces {
-				t.Parallel()
-			}
-			s := newScene(t, &series)
-			if page != nil && series.page {
-				s.waitHealthy()
-				s.shown = page(t, s.Bed, series.options.Open)
-			}
-			for i := range series.troubles {
-				s.suffer(&series.troubles[i])
-			}
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(series.name, func(t *testing.T) {
+				if page != nil && series.options.Network == faults.Namespaces {
+					isolate(t, func(t *testing.T) { series.run(t, page) })
+					return
+				}
+				series.run(t, page)
+			})
 		})
+	}
+	running.Wait()
+}
+
+func (series *series) run(t *testing.T, page Page) {
+	s := newScene(t, series)
+	if page != nil && series.page {
+		s.waitHealthy()
+		s.shown = page(t, s.Bed, series.options.Open)
+	}
+	for i := range series.troubles {
+		s.suffer(&series.troubles[i])
 	}
 }
 

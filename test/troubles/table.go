@@ -69,6 +69,7 @@ func servers(all ...faults.Server) faults.Options { return faults.Options{Server
 
 func thrice(server faults.Server) faults.Options { return servers(server, server, server) }
 
+// allSeries has the longest first, so that all end at about the same time.
 func allSeries() []series {
 	inRack := func(rack string) faults.Server { // with room for about 40 MiB
 		return withDisks(voter("DFS_DATANODE_RACK="+rack, "DFS_DATANODE_RESERVE=250MiB", "DFS_TEST_DAY=12s", "DFS_NAMENODE_RECODE_AFTER=1s"), 1)
@@ -76,14 +77,14 @@ func allSeries() []series {
 	twoDisks := spare()
 	twoDisks.DataDisks = []faults.Disk{{Kind: faults.Tmpfs, Size: smallDisk.Size}, smallDisk} // a tmpfs can have few inodes
 	return []series{
-		{name: "network", options: faults.Options{Servers: []faults.Server{voter(), voter()}, Network: faults.Namespaces}, troubles: networkTroubles()},
 		{name: "thresholds", options: thrice(withDisks(voter(patient, "DFS_NAMENODE_MEMORY=1GiB", "DFS_NAMENODE_DISK_TIMEOUT=10h"), 0)), binary: withLowThresholds, troubles: thresholdTroubles()},
+		{name: "network", options: faults.Options{Servers: []faults.Server{voter(), voter()}, Network: faults.Namespaces}, troubles: networkTroubles()},
 		{name: "room", options: servers(inRack("a"), inRack("a"), inRack("b")), page: true, troubles: roomTroubles()},
 		{name: "replicas", options: servers(voter(), spare(), spare(), spare()), page: true, troubles: replicaTroubles()},
-		{name: "votes", options: thrice(voter(patient)), page: true, troubles: voteTroubles()},
 		{name: "disks", options: servers(voter(), twoDisks), page: true, troubles: diskTroubles()},
-		{name: "growth", options: servers(voter()), troubles: growthTroubles()},
 		{name: "services", options: servers(voter(patient), spare()), troubles: serviceTroubles()},
+		{name: "votes", options: thrice(voter(patient)), page: true, troubles: voteTroubles()},
+		{name: "growth", options: servers(voter()), troubles: growthTroubles()},
 		{name: "rotation", options: servers(voter(), spare()), troubles: rotationTroubles()},
 		{name: "upgrade", options: servers(voter(), spare()), binary: func(t testing.TB) string { return faults.Earlier(t, previousRelease) }, troubles: upgradeTroubles()},
 		{name: "open", options: faults.Options{NameNodes: 1, DataNodes: 2, Open: true}, page: true, troubles: openTroubles()}, // a server never is
