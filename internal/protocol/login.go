@@ -72,6 +72,7 @@ type CodeRequest struct {
 	Verifier     string `json:"verifier" dfs:"required"`
 	Nonce        string `json:"nonce" dfs:"required"`
 	TTLSeconds   int64  `json:"ttl_seconds,omitempty"`
+	Issuer       string `json:"issuer,omitempty"` // the parameter iss that came with the code (RFC 9207)
 }
 
 // JWTRequest is the body of POST /login/token.

@@ -92,6 +92,9 @@ func (s *Security) loginWithCode(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	c.Person.Issuer = p.Issuer
+	if request.Issuer != "" && request.Issuer != p.Issuer { // a provider must not get another's code
+		return calls.Reply{}, dfs.Errorf(dfs.Unauthenticated, "the code is from the issuer %.200q, and not from that of provider %s", request.Issuer, p.Name)
+	}
 	secret, err := s.Guard.Keyring().OpenText(providerLabel(p.Name), p.ClientSecret)
 	if err != nil {
 		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "%w; an operator must repeat 'dfs admin oidc set %s'", err, p.Name)

@@ -47,9 +47,12 @@ func (r *Remote) AuthorizationURL(ctx context.Context, redirectURI, state, nonce
 	}
 	// A browser that is sent to a provider that is down shows no helpful page.
 	if r.Problem() != "" {
-		if err := r.refresh(ctx, r.mayRetry); err != nil {
-			return "", err
-		}
+		err = r.refresh(ctx, r.mayRetry)
+	} else {
+		err = r.ping(ctx)
+	}
+	if err != nil {
+		return "", err
 	}
 	endpoint, err := url.Parse(found.AuthURL)
 	if err == nil {

@@ -121,11 +121,28 @@ func (r *Remote) get(ctx context.Context, address, accessToken string) ([]byte, 
 	return body, err
 }
 
+func (r *Remote) discoveryURL() string {
+	return strings.TrimSuffix(r.settings.Issuer, "/") + "/.well-known/openid-configuration"
+}
+
+// ping finds out whether the provider responds now. It leaves metadata and keys as they are.
+func (r *Remote) ping(ctx context.Context) error {
+	done, err := r.await()
+	if err != nil {
+		return err
+	}
+	defer done()
+	if _, err := r.get(ctx, r.discoveryURL(), ""); err != nil {
+		return r.failed(ctx, err)
+	}
+	return nil
+}
+
 // download asks for the metadata and the signing keys.
 func (r *Remote) download(ctx context.Context) (*metadata, []crypto.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	address := strings.TrimSuffix(r.settings.Issuer, "/") + "/.well-known/openid-configuration"
+	address := r.discoveryURL()
 	body, err := r.get(ctx, address, "")
 	if err != nil {
 		return nil, nil, err
