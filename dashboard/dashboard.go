@@ -27,6 +27,7 @@ import (
 // What all viewers of one NameNode may have at once. It runs the cluster; they only look.
 const (
 	maxCalls     = 32
+	maxSignIns   = 16 // apart from calls, which a slow provider must not hold up
 	maxStreams   = 64
 	maxTransfers = 6   // of transferBytes each
 	maxClients   = 64  // keys that keep their connections
@@ -66,7 +67,7 @@ type Dashboard struct {
 	clients *lru.Cache[[sha256.Size]byte, *client.Client]
 	tickets *lru.Cache[string, *ticket]
 
-	calls, streams, transfers *admission.Places
+	calls, signIns, streams, transfers *admission.Places
 
 	serving sync.RWMutex // held for reading by each request
 }
@@ -83,6 +84,7 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 	d := &Dashboard{
 		host: host, logger: logger, ctx: ctx,
 		calls:     admission.NewPlaces("dashboard requests", maxCalls),
+		signIns:   admission.NewPlaces("sign-ins", maxSignIns),
 		streams:   admission.NewPlaces("open dashboards", maxStreams),
 		transfers: admission.NewPlaces("dashboard transfers", maxTransfers),
 	}
@@ -93,6 +95,13 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"GET session": {d.calls, d.session},
 		"GET live":    {d.streams, d.live},
 		"GET fsck":    {d.calls, func(c *call) (any, error) { return c.admin.Fsck(c.ctx) }},
+
+		"GET signin/providers": {d.signIns, listProviders},
+		"PUT signin/authorize": {d.signIns, d.authorize},
+		"PUT signin/redeem":    {d.signIns, d.redeem},
+		"POST logout":          {d.calls, d.logOut},
+		"GET temporary":        {d.transfers, listTemporary}, // the whole list takes as much memory
+		"POST temporary/end":   {d.calls, endTemporary},
 
 		"GET directory": {d.calls, mayAdd},
 		"GET list":      {d.calls, list},
@@ -148,6 +157,8 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"POST keys":               {d.calls, addKey},
 		"POST keys/renew":         {d.calls, renewKey},
 		"POST keys/remove":        {d.calls, removeKey},
+		"POST keys/disable":       {d.calls, disableKey},
+		"POST keys/enable":        {d.calls, enableKey},
 		"POST keys/grant":         {d.calls, grant},
 		"POST keys/revoke":        {d.calls, revoke},
 	}
@@ -167,7 +178,7 @@ type call struct {
 	w        http.ResponseWriter
 	r        *http.Request
 	query    url.Values
-	key      string // the viewer's; "" where none is needed
+	key      string // the viewer's; "" where none is needed; the cluster's fingerprint during a sign-in
 	client   *client.Client
 	admin    *admin.Client
 	unread   bool // some of the body has not come
@@ -274,9 +285,12 @@ func (d *Dashboard) serve(c *call) (any, error) {
 		case c.r.Method == http.MethodOptions:
 			return nil, preflight(c)
 		case name == "GET session" && d.lacksKey(c.r):
-			return session{Login: true}, nil // no refusal: browsers report each as an error
+			return session{Login: true, SignInURL: d.signInURL()}, nil // no refusal: browsers report each as an error
+		case d.routes[name].places == d.signIns:
+			err = d.admitStranger(c)
+		default:
+			err = d.admit(c)
 		}
-		err = d.admit(c)
 	}
 	if err != nil {
 		return nil, err
@@ -303,7 +317,7 @@ func (d *Dashboard) serveInPlace(c *call, route route) (any, error) {
 	if err := d.connect(c); err != nil {
 		return nil, err
 	}
-	if route.places == d.calls {
+	if route.places == d.calls || route.places == d.signIns {
 		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 		defer cancel()
 		c.ctx = ctx
@@ -332,7 +346,7 @@ func (d *Dashboard) serveFile(c *call) error {
 		}
 	}
 	name := strings.TrimPrefix(c.r.URL.Path, "/ui/")
-	if name == "/" {
+	if name == "/" || c.r.URL.Path == protocol.CallbackPath {
 		name = "index.html"
 	}
 	content, err := static.ReadFile("static/" + name)

@@ -5,6 +5,7 @@
 //
 //   - dashboard.go: the table of routes, and the way of one request
 //   - viewer.go: who may ask, from which origin, and the client that acts for them
+//   - signin.go: the steps of a sign-in at a provider, and temporary credentials
 //   - live.go: the session, and the stream of server-sent events
 //   - files.go, buckets.go, objects.go, storage.go, keys.go: calls of the library as JSON
 //   - checks.go: what the page may offer to a key

@@ -35,6 +35,10 @@ func renewKey(c *call) (any, error) { return c.admin.RenewKey(c.ctx, c.query.Get
 
 func removeKey(c *call) (any, error) { return c.admin.RemoveKey(c.ctx, c.query.Get("id"), false) }
 
+func disableKey(c *call) (any, error) { return c.admin.DisableKey(c.ctx, c.query.Get("id"), false) }
+
+func enableKey(c *call) (any, error) { return c.admin.EnableKey(c.ctx, c.query.Get("id")) }
+
 func grant(c *call) (any, error) { return c.admin.Grant(c.ctx, c.query.Get("id"), c.query["grant"]...) }
 
 func revoke(c *call) (any, error) {

@@ -23,15 +23,16 @@ const (
 
 // session is what the page has to know before it shows anything.
 type session struct {
-	Login    bool           `json:"login,omitempty"` // a key is needed, and nothing else is told
-	Identity admin.Identity `json:"identity,omitzero"`
-	Members  []string       `json:"members,omitempty"`
+	Login     bool           `json:"login,omitempty"` // a key is needed, and only SignInURL is told
+	Identity  admin.Identity `json:"identity,omitzero"`
+	Members   []string       `json:"members,omitempty"`
+	SignInURL string         `json:"sign_in_url,omitempty"`
 }
 
 // session needs no leader: people come to look when there is none.
 func (d *Dashboard) session(c *call) (any, error) {
 	who, err := c.admin.Whoami(c.ctx, admin.Stale)
-	return session{Identity: who, Members: d.origins(c.r)}, err
+	return session{Identity: who, Members: d.origins(c.r), SignInURL: d.signInURL()}, err
 }
 
 // news is one server-sent event.

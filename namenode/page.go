@@ -36,6 +36,14 @@ func (s Site) Members() []string {
 // DashboardURL is Config.DashboardURL; without one nobody can sign in at a provider here.
 func (s Site) DashboardURL() string { return s.n.config.DashboardURL }
 
+// Fingerprint names the CA of the cluster; "" if it has no secret.
+func (s Site) Fingerprint() dfs.Fingerprint {
+	if believed := s.n.guard.Party().Believed; len(believed) > 0 {
+		return believed[0]
+	}
+	return ""
+}
+
 // CheckLocal is edge.CheckLocal with the names of the NameNode.
 func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.guard.Hosts) }
 

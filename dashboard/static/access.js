@@ -1,12 +1,14 @@
-// The views of who may do what, and how much: keys and quotas.
+// The views of who may do what, and how much: keys, temporary credentials and quotas.
 
 import { post } from './api.js';
-import { h, ask, badge, button, card, crumbs, fullness, icon, iconButton, link, name, note, sub, table } from './dom.js';
+import { h, ask, badge, button, card, crumbs, facts, fullness, icon, iconButton, link, name, note, sub, table } from './dom.js';
 import { count, exactSize, moment, parseSize, size } from './format.js';
-import { Pages, attempt, has, say } from './state.js';
+import { Pages, after, attempt, has, say, state } from './state.js';
 
 const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, metrics or admin' };
 const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
+
+const fixedChip = grant => h('span.chip.fixed', name(grant)); // of a rule, which `dfs admin oidc` changes
 
 async function showForS3(id) {
   const { key } = await post('keys/reveal', { id });
@@ -30,8 +32,14 @@ function imported() {
   ], rows, c => c.id)));
 }
 
+// origin tells where a federated user comes from. All of it is the provider's text.
+const origin = ({ provider, sub: subject, groups }) => [
+  sub(`signs in with ${provider} as `, name(subject)),
+  groups?.length > 0 && sub('in ', groups.map((group, i) => [i > 0 && ', ', name(group)])),
+];
+
 export function keys() {
-  const credentials = has('admin') && imported();
+  const accessKeys = has('admin') && imported();
   const pages = new Pages('keys', {});
   const changed = async change => {
     if (!change) return;
@@ -53,20 +61,62 @@ export function keys() {
   const chip = ({ id }, grant) => h('span.chip', name(grant), iconButton('close', `Revoke ${grant} from ${id}`, change({
     title: 'Revoke the grant?', text: [`${id} loses `, name(grant), '.'], confirm: 'Revoke', danger: true, act: () => post('keys/revoke', { id, grant }),
   })));
-  const actions = ({ id }) => [
+  const toggle = ({ id, disabled }) => disabled
+    ? button('Enable', change({ title: `Enable ${id}?`, text: 'It works again, with the grants that it has.', confirm: 'Enable', act: () => post('keys/enable', { id }) }))
+    : button('Disable', change({
+      title: `Disable ${id}?`, text: 'It stops working until you enable it, and so do its credentials and the keys that it created.', confirm: 'Disable', danger: true, act: () => post('keys/disable', { id }),
+    }));
+  const userActions = ({ id, disabled }) => [
+    h('a.button', { href: link('credentials', { key: id }) }, 'Credentials'),
+    toggle({ id, disabled }),
+    button('Remove', change({
+      title: `Remove ${id}?`, text: 'Its credentials end, and so do the keys that it created. The user can sign in again: to prevent that, disable it instead.',
+      confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }),
+    })),
+  ];
+  const keyActions = ({ id, disabled }) => [
     button('Grant', change({ title: `Add grants to ${id}`, confirm: 'Grant', fields: [grantsField], act: ({ grants }) => post('keys/grant', { id, grant: lines(grants) }) })),
     id !== 'anonymous' && [
       button('S3 credentials', () => attempt(() => showForS3(id))),
       button('Renew', change({ title: `Renew ${id}?`, text: 'Its holder gets a new key, and the old one stops working.', confirm: 'Renew', danger: true, act: () => post('keys/renew', { id }) })),
+      toggle({ id, disabled }),
       button('Remove', change({ title: `Remove ${id}?`, text: 'It stops working, and so do the keys that it created.', confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }) })),
     ],
   ];
   return () => [card('Keys and their grants', button('New key', add, '.primary'), pages.rows('Your key may not manage any key.', rows => table([
-    ['Name', k => [h('strong', k.id), k.id === 'anonymous' && sub('applies to everyone'), k.maker && sub(`created by ${k.maker}`), k.lost && badge('bad', 'has to be renewed')], 'lead'],
-    ['Grants', k => k.grants?.length ? h('div.chips', k.grants.map(grant => chip(k, grant))) : 'none', 'wide'],
+    ['Name', k => [
+      h('strong', name(k.id)), k.id === 'anonymous' && sub('applies to everyone'), k.maker && sub(`created by ${k.maker}`), k.user && origin(k.user),
+      k.lost && badge('bad', 'has to be renewed'), k.disabled && h('div', badge('bad', 'disabled')),
+    ], 'lead'],
+    ['Grants', k => k.grants?.length ? h('div.chips', k.grants.map(grant => k.user ? fixedChip(grant) : chip(k, grant))) : 'none', 'wide'],
     ['Root', k => name(k.root || '/')],
-    ['Actions', actions, 'actions'],
-  ], rows, k => k.id))), credentials && credentials()];
+    ['Actions', k => k.user ? userActions(k) : keyActions(k), 'actions'],
+  ], rows, k => k.id))), accessKeys && accessKeys()];
+}
+
+export function credentials(query) {
+  const { key, user, temporary } = state.identity;
+  const of = query.get('key');
+  const pages = new Pages('temporary', { key: of });
+  const end = ({ id }) => ask({
+    title: 'End the credential?', text: `${id} stops working at once.`, confirm: 'End it', danger: true, act: () => post('temporary/end', { id }),
+  }).then(after(pages, 'The credential has ended.'));
+  const use = c => [c.login ? 'login' : 'S3 only', c.session_name && sub(name(c.session_name)), c.session_policy && sub('has a session policy')];
+  return () => [
+    !of && user && card('You', null, facts([
+      ['User', [name(key.id), origin(user)]],
+      ['Grants', h('div.chips', (key.grants ?? []).map(fixedChip))],
+    ])),
+    card(of ? `Temporary credentials of ${of}` : 'Temporary credentials', user && h('a.button', { href: '#/cli-login' }, 'Get one for the command line'), pages.rows('There are none.', rows => table([
+      ['ID', c => [h('code', c.id), c.id === temporary?.id && [' ', badge('good', 'this tab')]], 'lead'],
+      ['Acts as', c => name(c.key)],
+      ['For', use],
+      ['Issued', c => moment(c.created)],
+      ['Expires', c => moment(c.expires)],
+      ['Actions', c => c.id !== temporary?.id && button('End', () => end(c)), 'actions'],
+    ], rows, c => c.id))),
+    note('Each sign-in with a provider gets one, and so does each call of STS.'),
+  ];
 }
 
 export function quotas(query) {

@@ -2,9 +2,11 @@
 // is a function of the query behind "#name?" that returns the function which draws it.
 
 import * as api from './api.js';
-import { h, draw, icon, iconButton, button, field, sentence, empty } from './dom.js';
-import { clock } from './format.js';
-import { state, learn, has, redraw, dismiss } from './state.js';
+import * as signin from './signin.js';
+import { h, draw, icon, iconButton, button, sentence, empty } from './dom.js';
+import { clock, moment } from './format.js';
+import { state, learn, has, redraw, say, dismiss } from './state.js';
+import { commandLine, entrance, findProviders, isForCommandLine, login, report } from './login.js';
 import { overview, nodes, problems, events, states } from './cluster.js';
 import { servers } from './servers.js';
 import { charts } from './charts.js';
@@ -12,7 +14,7 @@ import { files, file, trash, snapshots } from './files.js';
 import { buckets } from './buckets.js';
 import { bucket, object } from './objects.js';
 import { storage } from './storage.js';
-import { keys, quotas } from './access.js';
+import { credentials, keys, quotas } from './access.js';
 import { jobs } from './jobs.js';
 import { uploads } from './uploads.js';
 
@@ -36,16 +38,23 @@ const views = {
   quotas: { title: 'Quotas', open: quotas, listed: anybody },
   storage: { title: 'Storage', open: storage, listed: anybody },
   keys: { title: 'Keys', open: keys, listed: () => Boolean(state.identity.key) && has('own') },
+  credentials: { title: 'Credentials', open: credentials, listed: () => Boolean(state.identity.key) },
 };
 
 const root = document.getElementById('app');
 let current; // {id, show}
-let refusal = ''; // of the last login
 let following;
 let frame = 0;
 
+const showsViews = () => Boolean(state.identity && current) && !isForCommandLine();
+
 function navigate() {
-  if (!state.identity) return;
+  if (!isForCommandLine()) entrance.issued = null;
+  if (!state.identity || isForCommandLine()) {
+    state.view = {};
+    findProviders();
+    return render();
+  }
   const [, wanted, query] = /^#?([^?]*)\??(.*)$/s.exec(location.hash);
   const id = Object.hasOwn(views, wanted) ? wanted : watches() ? 'overview' : 'files';
   state.view = {};
@@ -55,8 +64,8 @@ function navigate() {
 
 function render() {
   frame = 0;
-  draw(root, state.identity ? page() : login());
-  document.title = state.identity ? `${verdict().word} · ${views[current.id].title} · DFS-Go` : 'Log in · DFS-Go';
+  draw(root, showsViews() ? page() : isForCommandLine() ? commandLine() : login(useKey));
+  document.title = showsViews() ? `${verdict().word} · ${views[current.id].title} · DFS-Go` : 'Log in · DFS-Go';
 }
 
 // verdict is the headline: the cluster's own word, or else what the page can tell.
@@ -90,15 +99,16 @@ function page() {
       h('nav', { 'aria-label': 'Views' }, Object.entries(views).filter(([, v]) => v.listed?.()).map(([id, v]) =>
         h('a', { href: `#${id}`, 'aria-current': id === (view.under ?? current.id) && 'page' }, icon(v.icon ?? id), v.title))),
       h('div.viewer',
-        h('span.who', identity.key?.id ?? 'No key needed'),
+        h('span.who', { title: identity.key?.id }, identity.key?.id ?? 'No key needed'),
         iconButton('theme', 'Switch between light and dark', switchTheme),
-        identity.key && button('Log out', logOut, '.quiet'))),
+        identity.key && button('Log out', leave, '.quiet'))),
     h('main',
       headline(),
       h('h1', { tabindex: -1 }, view.title),
       h('p.note.old', Boolean(view.live && status && !(news.status && news.led)) && 'No leader has confirmed these figures: they may be stale.'),
       h('div.view', { 'data-key': current.key, 'data-view': current.id }, view.live && !status ? waiting() : current.show()),
-      h('p.note.through', { 'data-through': api.through() }, `Through ${api.through()}`, news?.status && ` · as of ${clock(status.time)} · cluster ${status.cluster_id.slice(0, 8)}`),
+      h('p.note.through', { 'data-through': api.through() }, `Through ${api.through()}`, news?.status && ` · as of ${clock(status.time)} · cluster ${status.cluster_id.slice(0, 8)}`,
+        identity.temporary && ` · signed in until ${moment(identity.temporary.expires)}`),
       h('div.corner', uploads(), jobs(),
         h('div', { role: 'status' }, message && h('div.toast', { 'data-tone': message.tone }, h('span', message.text), iconButton('close', 'Dismiss', dismiss))))));
 }
@@ -106,39 +116,45 @@ function page() {
 const waiting = () => state.news ? empty('There is nothing to show: the line above says why.') : h('p.empty', { 'aria-busy': 'true' }, 'Loading…');
 const focusContent = () => root.querySelector('h1').focus({ preventScroll: true });
 
-function login() {
-  const onsubmit = event => {
-    event.preventDefault();
-    const text = new FormData(event.target).get('key').replace(/[\s\p{Cf}\p{Quotation_Mark}]/gu, ''); // what pasting adds
-    // Whatever else was pasted, the secret of the cluster above all, is not to leave the browser.
-    if (/^dfs-key-[!-~]+$/i.test(text)) {
-      api.key.set(text);
-      return begin();
-    }
-    refusal = 'That is not a key. A key is one line that begins with dfs-key-.';
-    render();
-  };
-  return h('main.login', { 'data-key': 'login' }, h('form.card', { onsubmit },
-    h('img', { src: '/ui/icon.svg', alt: '', width: 44, height: 44 }),
-    h('h1', 'Log in to DFS-Go'),
-    field({ label: 'Key', name: 'key', type: 'password', required: true, autofocus: true, autocomplete: 'current-password', hint: 'It stays in this tab, until you log out or close it.' }),
-    h('p.failure', { role: 'alert' }, refusal),
-    h('button.primary', { type: 'submit' }, 'Log in'),
-    h('p.note', sentence('Ask an administrator for a key. Administrators create their own with `dfs admin key new NAME --grant admin`.'))));
+function useKey(text) {
+  api.key.set(text);
+  return begin();
 }
 
-async function begin() {
+// begin finds out who the viewer is. It tries so many times while no NameNode can tell.
+async function begin(tries = 1) {
   try {
     const session = await api.session();
     state.identity = session.login ? null : session.identity;
-    refusal = '';
+    entrance.signInURL = session.sign_in_url ?? '';
+    if (state.identity && !isForCommandLine()) report('');
   } catch (error) {
-    if (error.code === 'unauthenticated') api.key.forget();
-    refusal = error.message;
+    if (tries > 1 && ['unavailable', 'unreachable'].includes(error.code)) return api.pause(500).then(() => begin(tries - 1));
+    report('', error.message);
+    if (error.code === 'unauthenticated' && api.key.get()) {
+      api.key.forget();
+      return begin(); // to learn where to sign in
+    }
   }
-  if (!state.identity) return render();
   navigate();
   follow();
+}
+
+// comeBack finishes a sign-in at a provider.
+async function comeBack() {
+  report('Signing in…');
+  try {
+    const issued = await signin.finish();
+    if (isForCommandLine()) entrance.issued = issued;
+    else api.key.set(issued.credential);
+    await begin(20); // this NameNode may not have heard of the credential yet
+    report('', entrance.failure);
+  } catch (error) {
+    await begin();
+    const failure = error.code ? `The sign-in has failed: ${error.message}` : error.message;
+    if (state.identity && !isForCommandLine()) say(failure, 'bad');
+    else report('', failure);
+  }
 }
 
 // follow listens only while somebody can see the page: a forgotten tab costs the cluster nothing.
@@ -147,25 +163,47 @@ function follow() {
   if (document.hidden || !state.identity) return;
   following = new AbortController();
   api.follow(news => {
-    if (news.error?.code === 'unauthenticated') return logOut(news.error.message);
+    if (news.error?.code === 'unauthenticated') return expel(news.error.message);
     learn(news);
     redraw();
   }, following.signal);
 }
 
+// leave is the viewer's own logout, which ends a temporary credential in the cluster, too.
+async function leave() {
+  const { temporary } = state.identity;
+  const ended = temporary && api.post('logout');
+  logOut('/');
+  if (!ended) return report('');
+  try {
+    report('Logging out…');
+    await ended;
+    report('You are logged out of the cluster, but not of your provider.');
+  } catch (error) {
+    if (error.code === 'unauthenticated') return report(''); // it had ended already
+    report('', `This tab has forgotten your credential, but it may stay valid until ${moment(temporary.expires)}: ${error.message}`);
+  }
+}
+
+// expel is for a viewer whom the cluster refuses. Who signs in again gets the same view.
+function expel(why) {
+  const { temporary } = state.identity;
+  logOut(temporary ? `/${location.hash}` : '/');
+  report('', temporary ? `Your sign-in has ended: ${why}` : why);
+}
+
 // logOut leaves nothing of what the key has seen for the next one.
-function logOut(why) {
+function logOut(address) {
   api.key.forget();
-  following.abort();
+  following?.abort();
   // The cluster was secured since the page was loaded: a reload leads to HTTPS before anybody types a key.
   if (location.protocol === 'http:' && !isSecureContext) return location.reload();
   // Who renews their own key is logged out by that, and still has to see the new one.
   document.querySelector('dialog:not(:has([name=made], [type=submit][aria-disabled]))')?.close();
   dispatchEvent(new Event('logout'));
   Object.assign(state, { identity: null, news: null, status: null, servers: [], message: null, view: {}, history: { events: [], traffic: [], usage: [] } });
-  refusal = typeof why === 'string' ? why : '';
-  history.replaceState(null, '', '/');
-  render();
+  history.replaceState(null, '', address);
+  navigate();
 }
 
 function switchTheme() {
@@ -180,7 +218,8 @@ addEventListener('redraw', () => { frame ||= requestAnimationFrame(render); });
 addEventListener('hashchange', () => {
   navigate();
   scrollTo(0, 0);
-  if (state.identity) focusContent();
+  if (showsViews()) focusContent();
 });
 document.addEventListener('visibilitychange', follow);
-begin();
+if (signin.isBack()) comeBack();
+else begin();

@@ -62,6 +62,7 @@ const icons = {
   symlink: 'M5 19v-5a4 4 0 0 1 4-4h10M15 6l4 4-4 4',
   trash: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13',
   keys: 'M8 12a4 4 0 1 0 0 8 4 4 0 0 0 0-8M11 13l9-9M17 7l3 3',
+  credentials: 'M3 6h18v13H3zM9 10a1.5 1.5 0 1 0 0 3 1.5 1.5 0 0 0 0-3M6.5 16h5M15 11h3M15 14h3',
   quotas: 'M12 3a9 9 0 1 0 9 9h-9zM16 3.5a9 9 0 0 1 4.5 4.5H16z',
   buckets: 'M4 6c0-3 16-3 16 0l-2 13c0 2-12 2-12 0zM4 6c0 3 16 3 16 0',
   storage: 'M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5',

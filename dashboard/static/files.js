@@ -123,8 +123,8 @@ export function file(query) {
   layout.load();
   return () => [
     h('div.toolbar', crumbs('files', path), h('div.tools',
-      layout.value?.may.rename && button('Rename', () => rename(path).then(leave)),
-      layout.value?.may.delete && button('Move to the trash', () => moveToTrash(path).then(leave)),
+      layout.value?.may?.rename && button('Rename', () => rename(path).then(leave)),
+      layout.value?.may?.delete && button('Move to the trash', () => moveToTrash(path).then(leave)),
       button([icon('download'), 'Download'], () => download(path), '.primary'))),
     layout.show(f => {
       if (!preview.busy && !preview.value && !preview.error) preview.load();

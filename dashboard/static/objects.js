@@ -169,8 +169,10 @@ export function bucket(query) {
 const usualEndpoint = () => `${location.protocol}//${location.hostname}:${!location.port || location.port === '8000' ? 9100 : Number(location.port) + 3}`;
 
 async function share(path, { key, version_id, latest }) {
+  const { temporary } = state.identity;
   const made = await ask({
-    title: 'Create a link', confirm: 'Create the link', text: 'Whoever has the link can download this with your rights, until it expires or your key is renewed.',
+    title: 'Create a link', confirm: 'Create the link',
+    text: `Whoever has the link can download this with your rights, until it expires or ${temporary ? `your sign-in ends: when you log out, and at ${moment(temporary.expires)} at the latest` : 'your key is renewed'}.`,
     fields: [
       { name: 'seconds', label: 'Valid for', value: '86400', options: [['900', '15 minutes'], ['3600', '1 hour'], ['86400', '1 day'], ['604800', '7 days']] },
       { name: 'endpoint', label: 'Address of the S3 gateway', value: localStorage.getItem('endpoint') ?? usualEndpoint(), required: true },

@@ -33,7 +33,7 @@ export function learn(news) {
   }
 }
 
-export const has = grant => !state.identity.key || state.identity.key.grants.some(own => own === 'admin' || own.split(':')[0] === grant);
+export const has = grant => !state.identity.key || (state.identity.key.grants ?? []).some(own => own === 'admin' || own.split(':')[0] === grant);
 
 export function say(text, tone = 'good') {
   const message = state.message = { text, tone };

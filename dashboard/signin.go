@@ -1,0 +1,116 @@
+package dashboard
+
+import (
+	"errors"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/signin"
+)
+
+const maxSignInBody = 16 << 10
+
+// signInHost is a Host at which people can sign in with a provider.
+type signInHost interface {
+	// DashboardURL is where providers send browsers back to; "" turns sign-in off.
+	DashboardURL() string
+	// Fingerprint names the CA of the cluster.
+	Fingerprint() dfs.Fingerprint
+}
+
+// signInURL is that of the page at which people sign in, or "".
+func (d *Dashboard) signInURL() string {
+	host, ok := d.host.(signInHost)
+	if !ok || d.host.Mode() != dfs.ModeSecured {
+		return ""
+	}
+	return host.DashboardURL()
+}
+
+// admitStranger is admit for the steps of a sign-in, which are made without a key.
+func (d *Dashboard) admitStranger(c *call) error {
+	if d.signInURL() == "" {
+		return dfs.Errorf(dfs.Conflict, "nobody can sign in with a provider here: that needs a secured cluster, and servers with --dashboard-url")
+	}
+	if c.r.TLS == nil && d.host.CheckLocal(without(c.r, "Origin", "Sec-Fetch-Site")) != nil {
+		return dfs.Errorf(dfs.Forbidden, "a credential is not sent in the clear; sign in at %s", d.signInURL())
+	}
+	c.key = string(d.host.(signInHost).Fingerprint()) // so that the code goes to no other cluster
+	return nil
+}
+
+// signInStep is what the page sends before it goes to a provider, or when it is back. The leader checks it.
+type signInStep struct {
+	Provider   string `json:"provider"`
+	Nonce      string `json:"nonce"`
+	TTLSeconds int64  `json:"ttl_seconds"`
+
+	State     string `json:"state"`
+	Challenge string `json:"challenge"`
+
+	Code     string `json:"code"`
+	Issuer   string `json:"issuer"`
+	Verifier string `json:"verifier"`
+}
+
+// signInStep comes in a body, because proxies log queries.
+func (c *call) signInStep() (step signInStep, err error) {
+	body, err := c.body(maxSignInBody)
+	if err == nil {
+		err = protocol.Decode(body, true, &step)
+	}
+	return step, err
+}
+
+func listProviders(c *call) (any, error) { return c.admin.LoginOptions(c.ctx) }
+
+// authorize returns the URL at the provider that the page goes to. Nothing is kept of it.
+func (d *Dashboard) authorize(c *call) (any, error) {
+	step, err := c.signInStep()
+	if err != nil {
+		return nil, err
+	}
+	url, err := signin.Begin(c.ctx, c.client, protocol.AuthorizeRequest{
+		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
+		State: step.State, Challenge: step.Challenge,
+	})
+	return map[string]string{"url": url}, err
+}
+
+// redeem turns the code that the browser has brought back into a credential.
+func (d *Dashboard) redeem(c *call) (any, error) {
+	step, err := c.signInStep()
+	if err != nil {
+		return nil, err
+	}
+	issued, err := signin.Redeem(c.ctx, c.client, protocol.CodeRequest{
+		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
+		Code: step.Code, Issuer: step.Issuer, Verifier: step.Verifier,
+	})
+	return map[string]any{"credential": issued.Text, "user": issued.Key, "expires": issued.Expires}, err
+}
+
+// logOut ends the viewer's credential, also when the tab is closed meanwhile. A key stays valid.
+func (d *Dashboard) logOut(c *call) (any, error) {
+	own, err := credential.ParseKey(c.key)
+	if err != nil || !dfs.IsTemporaryID(string(own.ID)) {
+		return nil, dfs.Errorf(dfs.Invalid, "only a temporary credential can be ended, and this is none")
+	}
+	return c.admin.EndTemporaryCredential(d.ctx, string(own.ID))
+}
+
+// listTemporary returns a page of the temporary credentials that the viewer may end, or of those of one "key".
+func listTemporary(c *call) (any, error) {
+	all, err := c.admin.TemporaryCredentials(c.ctx, c.query.Get("key"))
+	if err != nil && !errors.Is(err, client.ErrConflict) { // below their feature level there are none
+		return nil, err
+	}
+	return pageOf(all, c.query.Get("after"), func(c admin.TemporaryCredential) string { return c.ID })
+}
+
+func endTemporary(c *call) (any, error) {
+	return c.admin.EndTemporaryCredential(c.ctx, c.query.Get("id"))
+}
