@@ -35,7 +35,7 @@ function imported() {
 // origin tells where a federated user comes from. All of it is the provider's text.
 const origin = ({ provider, sub: subject, groups }) => [
   sub(`signs in with ${provider} as `, name(subject)),
-  groups?.length > 0 && sub('in ', groups.map((group, i) => [i > 0 && ', ', name(group)])),
+  groups?.length > 0 && sub('groups: ', groups.map((group, i) => [i > 0 && ', ', name(group)])),
 ];
 
 export function keys() {
@@ -64,13 +64,13 @@ export function keys() {
   const toggle = ({ id, disabled }) => disabled
     ? button('Enable', change({ title: `Enable ${id}?`, text: 'It works again, with the grants that it has.', confirm: 'Enable', act: () => post('keys/enable', { id }) }))
     : button('Disable', change({
-      title: `Disable ${id}?`, text: 'It stops working until you enable it, and so do its credentials and the keys that it created.', confirm: 'Disable', danger: true, act: () => post('keys/disable', { id }),
+      title: `Disable ${id}?`, text: 'It stops working until you enable it, and so do its credentials and the keys that are listed as created by it.', confirm: 'Disable', danger: true, act: () => post('keys/disable', { id }),
     }));
   const userActions = ({ id, disabled }) => [
     h('a.button', { href: link('credentials', { key: id }) }, 'Credentials'),
     toggle({ id, disabled }),
     button('Remove', change({
-      title: `Remove ${id}?`, text: 'Its credentials end, and so do the keys that it created. The user can sign in again: to prevent that, disable it instead.',
+      title: `Remove ${id}?`, text: 'Its credentials end, and so do the keys that are listed as created by it. The user can sign in again: to prevent that, disable it instead.',
       confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }),
     })),
   ];

@@ -145,10 +145,9 @@ async function comeBack() {
   report('Signing in…');
   try {
     const issued = await signin.finish();
-    if (isForCommandLine()) entrance.issued = issued;
+    if (isForCommandLine()) Object.assign(entrance, { issued, progress: '' });
     else api.key.set(issued.credential);
     await begin(20); // this NameNode may not have heard of the credential yet
-    report('', entrance.failure);
   } catch (error) {
     await begin();
     const failure = error.code ? `The sign-in has failed: ${error.message}` : error.message;
