@@ -16,7 +16,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -67,6 +66,8 @@ func startNginx(t *testing.T, bed *faults.Bed) proxy {
 		t.Fatal("the runbook has no configuration of nginx")
 	}
 	dir, host := t.TempDir(), bed.Address("s1")
+	address := net.JoinHostPort(host, "8443")
+	started := proxy{"https://" + address, filepath.Join(dir, "upstreams.log")}
 	writeCertificate(t, dir)
 	bed.Stop(bed.Servers()...)
 	changes := []string{
@@ -74,48 +75,22 @@ func startNginx(t *testing.T, bed *faults.Bed) proxy {
 		"listen 443", "listen " + host + ":7443", "dfs-443", "dfs-7443", "listen ", "listen " + host + ":",
 	}
 	for i, id := range bed.Servers() {
-		bed.StartServer(id, "--tls-cert", dir+"/cert.pem", "--tls-key", dir+"/key.pem", "--trusted-proxy", "127.0.0.1")
+		bed.StartServer(id, "--tls-cert", dir+"/cert.pem", "--tls-key", dir+"/key.pem", "--trusted-proxy", "127.0.0.1", "--dashboard-url", started.origin)
 		for port, url := range map[int]string{8000: bed.URL(id), 9100: bed.S3URL(id), 9101: bed.WebDAVURL(id)} {
 			changes = append(changes, fmt.Sprintf("host%d:%d", i+1, port), hostPort(url))
 		}
 	}
 	bed.WaitReady()
-	address := net.JoinHostPort(host, "8443")
-	started := proxy{"https://" + address, filepath.Join(dir, "upstreams.log")}
 	site := strings.NewReplacer(changes...).Replace(string(block[1]))
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		site += fmt.Sprintf("%s_temp_path %s/%[1]s;\n", kind, dir)
 	}
-	config, log := filepath.Join(dir, "nginx.conf"), filepath.Join(dir, "error.log")
+	config := filepath.Join(dir, "nginx.conf")
 	must(t, os.WriteFile(config, fmt.Appendf(nil, "daemon off; master_process off; pid %s/pid; events {}\n"+
 		"http { log_format upstream $upstream_addr; access_log %s upstream;\n%s}\n", dir, started.upstreams, site), 0o600))
 
-	process := exec.Command(nginx, "-c", config, "-e", log)
-	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, process.Start())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = process.Wait() // it is killed, or else its log says why it has ended
-	}()
-	t.Cleanup(func() {
-		_ = process.Process.Kill() // fails only if it has ended
-		<-ended
-		if text, _ := os.ReadFile(log); t.Failed() {
-			t.Logf("the log of nginx:\n%s", text)
-		}
-	})
-	for {
-		if connection, err := net.Dial("tcp", address); err == nil {
-			connection.Close()
-			return started
-		}
-		select {
-		case <-ended:
-			t.Fatal("nginx has ended")
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	startProgram(t, address, exec.Command(nginx, "-c", config, "-e", "stderr"))
+	return started
 }
 
 // writeCertificate makes a self-signed cert.pem and its key.pem. The browser accepts any.

@@ -14,8 +14,8 @@ import (
 // isolatedVariable is set in the process that isolate starts.
 const isolatedVariable = "DFS_TROUBLES_ISOLATED"
 
-// isolate runs the body of a test in a process with a network namespace of its own, which must have
-// no other subtest to run. A browser drops its requests whenever it sees a link come or go.
+// isolate runs the body of a test in a process with a network namespace of its own: a browser drops
+// its requests whenever it sees a link come or go.
 func isolate(t *testing.T, body func(*testing.T)) {
 	if os.Getenv(isolatedVariable) != "" {
 		if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
