@@ -73,6 +73,7 @@ type Config struct {
 
 // Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
+	config    Config
 	session   *session.Session
 	crew      *batch.Crew // of all batches
 	names     *namenodes.Caller
@@ -119,7 +120,7 @@ func newClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{crew: batch.NewCrew(), notice: config.Notice}
+	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice}
 	log := config.Logger.Named("client")
 	parallelism, patience := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultPatience)
 	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics}

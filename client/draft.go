@@ -39,6 +39,7 @@ type Draft struct {
 	writer  uint64 // makes all its commits one version in a versioned bucket; drawn by the first
 
 	reclaim  func(context.Context) uint64 // see OnFenced; may be nil
+	around   upload.Around                // see Around; may be nil
 	saving   bool                         // see BeginSave
 	finished bool                         // the cluster needs no FinishSave for the last commit
 

@@ -77,7 +77,7 @@ func (d *Draft) newWrite(ctx context.Context, edits []dfs.Edit, attributes Attri
 	if d.saving {
 		request.Unfinished, err = d.c.names.Reached(ctx, savesLevel)
 	}
-	return &upload.Write{Request: request, Reclaim: d.reclaim}, err
+	return &upload.Write{Request: request, Reclaim: d.reclaim, Around: d.around}, err
 }
 
 func (d *Draft) ref() protocol.FileRef {

@@ -72,16 +72,16 @@ func setNumber(query url.Values, name string, value uint64) {
 	}
 }
 
-// read returns at least one inode, and the cursor of a listing.
-func (i Inodes) read(ctx context.Context, route protocol.Route, query url.Values) ([]Inode, string, error) {
+// read returns at least one inode, and the whole reply.
+func (i Inodes) read(ctx context.Context, route protocol.Route, query url.Values) ([]Inode, *protocol.Inodes, error) {
 	var reply protocol.Inodes
 	if err := i.c.names.Call(ctx, route, leader.Call{Query: query, Out: &reply}); err != nil {
-		return nil, "", outcome(err)
+		return nil, nil, outcome(err)
 	}
 	if len(reply.Inodes) == 0 {
-		return nil, "", outcome(dfs.Errorf(dfs.Internal, "the NameNode has responded without an inode"))
+		return nil, nil, outcome(dfs.Errorf(dfs.Internal, "the NameNode has responded without an inode"))
 	}
-	return inodesOf(&reply), reply.Cursor, nil
+	return inodesOf(&reply), &reply, nil
 }
 
 // Stat returns what a Ref leads to.
@@ -98,6 +98,8 @@ type InodePage struct {
 	Dir    Inode
 	Inodes []Inode
 	More   bool
+	// Replication is that of new files in the directory. It is 0 unless the Client acts as a session.
+	Replication int
 }
 
 // List returns the entries of a directory that follow the name after; "" for the first.
@@ -106,7 +108,7 @@ func (i Inodes) List(ctx context.Context, dir Ref, after string) (InodePage, err
 	if after != "" {
 		query.Set(protocol.QueryCursor, after)
 	}
-	all, cursor, err := i.read(ctx, protocol.ListInodes, query)
+	all, reply, err := i.read(ctx, protocol.ListInodes, query)
 	if err != nil {
 		return InodePage{}, err
 	}
@@ -116,7 +118,7 @@ func (i Inodes) List(ctx context.Context, dir Ref, after string) (InodePage, err
 		}
 		after = n.Name
 	}
-	return InodePage{Dir: all[0], Inodes: all[1:], More: cursor != "" && len(all) > 1}, nil
+	return InodePage{Dir: all[0], Inodes: all[1:], More: reply.Cursor != "" && len(all) > 1, Replication: reply.Replication}, nil
 }
 
 // change refuses names that JSON would alter.

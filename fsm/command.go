@@ -138,6 +138,9 @@ var kinds = [...]kind{
 	135: of[DisableKey](IdentityLevel),
 
 	140: of[OpenExclusiveSession](SessionLevel),
+
+	143: of[Delegate](delegationLevel),
+	144: of[ApplyOperations](delegationLevel),
 }
 
 // kind is what all commands of a number have in common.

@@ -18,7 +18,8 @@
 //     write.go, edit.go, link.go, compact.go, upload.go, pool.go, copy.go, trash.go,
 //     objects.go, leases.go, access.go, node.go and member.go.
 //     Policies and ACLs: policies.go and policypermit.go ask, bucketaccess.go, objectacl.go and
-//     credentials.go change; notify.go queues events for webhooks.
+//     credentials.go change; notify.go queues events for webhooks. delegations.go leases subtrees
+//     to mounts, and footprints.go keeps the commands of others out of them.
 //   - snapshotCodec writes, reads and validates files.json and nodes.json (snapshot.go,
 //     validate.go). Package document has their syntax, and package snapshot their frame.
 //

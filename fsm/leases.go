@@ -49,7 +49,7 @@ func (c *RenewLease) apply(tx *transaction) (Result, error) {
 // renewLease also makes a change to the lease, unless that is nil.
 func (tx *transaction) renewLease(token uint64, change func(*lease.Lease) error) error {
 	old, ok := tx.leases.Get(token)
-	if !ok {
+	if !ok || old.IsDelegation() { // the leader alone knows of its renewals
 		return lease.Gone(token)
 	}
 	l := *old
@@ -79,6 +79,9 @@ func (c *EndLease) apply(tx *transaction) (Result, error) {
 func (tx *transaction) endLease(token uint64) bool {
 	tx.tree.EndCopy(token)
 	l, ok := tx.leases.Delete(token)
+	if ok && l.IsDelegation() {
+		tx.unindexDelegation(token)
+	}
 	for _, p := range orZero(l).Pins {
 		tx.tree.Unpin(p.Inode)
 	}

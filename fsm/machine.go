@@ -153,6 +153,9 @@ func (m *Machine) apply(e *entry) (Result, error) {
 	if err == nil {
 		err = view.Permit(e.command)
 	}
+	if err == nil {
+		err = s.checkDelegations(e.command, e.Caller)
+	}
 	if err != nil {
 		return Result{}, err
 	}

@@ -78,7 +78,15 @@ func (d *driver) entry() []byte {
 	if key := d.m.Freeze().Key(d.keyID()); key != nil && d.chance(8) {
 		asked.By = access.Caller{Key: key.ID, Generation: key.Generation}
 	}
-	entry := EncodeAsked(d.command(), asked, d.now)
+	command := d.command()
+	if _, delegates := command.(*Delegate); delegates {
+		for l := range d.m.Freeze().Leases {
+			if l.IsSession() && l.Key == asked.By.Key {
+				asked.By.Session.Token = l.Token
+			}
+		}
+	}
+	entry := EncodeAsked(command, asked, d.now)
 	if d.chance(100) {
 		odd := bytes.Clone(entry)
 		odd[2+d.rng.IntN(len(odd)-2)] ^= 1 << d.rng.IntN(8)
@@ -201,6 +209,7 @@ func (d *driver) namespace(s *State) Command {
 	}
 	if s.level >= SessionLevel {
 		all = append(all, &OpenExclusiveSession{from, "host", 9})
+		all = append(all, d.delegations(s, from, l.Token)...)
 	}
 	if s.level >= archiveLevel {
 		all = append(all, &ReportOutcome{from, name, sometimes(d, 2, name), sometimes(d, 2, l.Token)}, &RestoreSettings{Path: from, Modified: d.rng.Int64N(3)})

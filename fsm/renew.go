@@ -56,7 +56,11 @@ func (s *State) Renew(r Renewal) {
 	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)} // every watcher is too late
 	s.outbox.Sequence += counterJump                                                       // receivers have seen those of the lost history
 	s.members.Renew(r.Member)
-	s.keys.EndAllTemporary() // some may have been ended in the lost history
+	s.keys.EndAllTemporary()          // some may have been ended in the lost history
+	for _, d := range s.delegations { // their holders know the lost history
+		s.leases.Delete(d.Token)
+	}
+	s.delegations = nil
 }
 
 // Unreported returns the DataNodes of a restored or recovered cluster that have yet to confirm

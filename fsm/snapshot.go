@@ -185,5 +185,10 @@ func (s snapshotCodec) complete(progress func()) error {
 		return dfs.Errorf(dfs.Corrupt, "the snapshot does not fit together: %w", err)
 	}
 	s.tree.Recount()
+	for _, l := range s.leases.Scan {
+		if l.IsDelegation() {
+			s.indexDelegation(l)
+		}
+	}
 	return nil
 }

@@ -39,6 +39,8 @@ type tables struct {
 	policy   *access.Policy
 	buckets  buckets.Table
 	outbox   outbox.Table
+
+	delegations []Delegation // follows from leases; replaced, never changed
 }
 
 // position says whose state this is, and how far it has come.

@@ -155,7 +155,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if n.group, err = n.openGroup(ctx); err != nil {
 		return err
 	}
-	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.config.Now})
+	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.config.Now, Recall: n.recall})
 	n.openHandlers()
 	close(n.opened)
 	n.serveHTTP(listener)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
@@ -36,15 +37,29 @@ func (n *NameNode) newCalls() *calls.Server {
 		ReadIndex: func(ctx context.Context) error { return n.group.ReadIndex(ctx) },
 		CheckAge:  func(request dfs.RequestID, age string) error { return n.proposals.CheckAge(request, age) },
 		Memory:    n.config.Memory, Serving: n.serving, Guard: n.guard, Logger: n.logger,
-		Observe: n.observe,
+		Observe: n.observe, Delegations: n.delegations, Recall: n.recall,
 	})
+}
+
+func (n *NameNode) delegations() (all []fsm.Delegation) {
+	n.machine.Read(func(s *fsm.State) { all = s.Delegations() })
+	return all
+}
+
+// recall returns when delegations have ended.
+func (n *NameNode) recall(ctx context.Context, tokens []uint64) error {
+	l := n.leading()
+	if l == nil {
+		return calls.NotLeader()
+	}
+	return l.Delegations.Recall(ctx, tokens)
 }
 
 // observe measures a call that is over. Those that wait for events say nothing of how fast others are.
 func (n *NameNode) observe(route *protocol.Route, status int, took time.Duration) {
 	n.metrics.observe(route, status, took)
 	if route.Class == protocol.ClientClass && route.Pattern != protocol.Events.Pattern && route.Pattern != protocol.NextEvents.Pattern &&
-		route.Pattern != protocol.Invalidations.Pattern && route.Pattern != protocol.LockFile.Pattern {
+		route.Pattern != protocol.Invalidations.Pattern && route.Pattern != protocol.LockFile.Pattern && route.Pattern != protocol.RenewDelegation.Pattern {
 		n.overview.Called(took)
 	}
 }

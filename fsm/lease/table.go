@@ -30,10 +30,27 @@ type Lease struct {
 	Pins   []Pin
 	Source dfs.Path // of a copy
 	Root   uint64   // of an exclusive session: the inode of the directory that it has locked
+
+	Delegation Delegation // zero unless it is one
 }
 
+// Delegation is a subtree that the session of a mount holds.
+type Delegation struct {
+	Dir     dfs.Path
+	Session uint64
+	Write   bool
+	Applied uint64 // operations of the holder
+	// The numbers from NextInode up to, and without, EndInode are reserved for new inodes.
+	NextInode, EndInode uint64
+}
+
+// IsDelegation tells whether the lease is one.
+func (l *Lease) IsDelegation() bool { return !l.Delegation.Dir.IsZero() }
+
 // IsSession tells whether the lease can have open files and their locks.
-func (l *Lease) IsSession() bool { return l.Root != 0 || l.Path.IsZero() && l.Source.IsZero() }
+func (l *Lease) IsSession() bool {
+	return l.Root != 0 || l.Path.IsZero() && l.Source.IsZero() && !l.IsDelegation()
+}
 
 // Lock is a claim to a path, whatever stands there or does not.
 type Lock struct {
@@ -169,6 +186,12 @@ func (l *Lease) code(x *document.Coder) {
 		document.SomeBool(x, "shared", &l.Shared)
 		document.Path(x, "source", &l.Source)
 		document.SomeNumber(x, "root", &l.Root, math.MaxUint64)
+		document.Path(x, "delegated", &l.Delegation.Dir)
+		document.SomeNumber(x, "holder", &l.Delegation.Session, math.MaxUint64)
+		document.SomeBool(x, "write", &l.Delegation.Write)
+		document.SomeNumber(x, "applied", &l.Delegation.Applied, math.MaxUint64)
+		document.SomeNumber(x, "next_inode", &l.Delegation.NextInode, math.MaxUint64)
+		document.SomeNumber(x, "end_inode", &l.Delegation.EndInode, math.MaxUint64)
 		document.List(x, "pins", &l.Pins, (*Pin).code)
 	}
 }

@@ -211,6 +211,11 @@ func (t *Tree) CheckDeparture(n *Inode, path dfs.Path) error {
 	return nil
 }
 
+// HoldsBucket tells whether a directory is or holds a versioned bucket.
+func (t *Tree) HoldsBucket(dir *Inode) bool {
+	return t.holdsBucket(dir, func(*bucket) bool { return true })
+}
+
 // HoldsVersions tells whether a directory is or holds a versioned bucket that is not empty.
 func (t *Tree) HoldsVersions(dir *Inode) bool { return t.holdsBucket(dir, t.hasVersions) }
 

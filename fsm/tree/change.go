@@ -116,7 +116,7 @@ func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
 	t.accounts.charge(&t.index, parent, inside)
 	for _, name := range at.Missing {
 		// The name is cloned so that its path need not stay in memory.
-		dir := &Inode{ID: t.NewID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.history.epoch}
+		dir := &Inode{ID: t.newInodeID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.history.epoch}
 		if t.measured {
 			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))}
 			dir.Below = below

@@ -8,7 +8,7 @@ import "strconv"
 // Link gives a new inode its number and puts it into the tree. The caller has retained its
 // chunks.
 func (t *Tree) Link(n *Inode) *Inode {
-	n.ID = t.NewID()
+	n.ID = t.newInodeID()
 	t.insert(n)
 	return n
 }

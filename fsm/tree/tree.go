@@ -58,6 +58,7 @@ type Tree struct {
 	times     dirTimes
 	arrivals  ordered.Map[uint64, int64] // see arrivals.go
 	moment    Moment
+	reserved  uint64 // see UseReservedID
 }
 
 // New returns a tree with an empty root.
@@ -86,6 +87,18 @@ func (t *Tree) Copy(refs References) Tree {
 func (t *Tree) NewID() uint64 {
 	t.NextID++
 	return t.NextID - 1
+}
+
+// UseReservedID gives the next new inode a number below NextID that nothing has had. 0 takes that back.
+func (t *Tree) UseReservedID(id uint64) { t.reserved = id }
+
+func (t *Tree) newInodeID() uint64 {
+	id := t.reserved
+	if id == 0 {
+		return t.NewID()
+	}
+	t.reserved = 0
+	return id
 }
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names.

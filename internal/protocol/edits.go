@@ -62,6 +62,8 @@ type WriteRequest struct {
 	// These need feature level 8.
 	Unfinished bool `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
 	Finish     bool `json:"finish,omitempty"`     // the file is whole; the request has no edits
+	// Before are operations of a delegation that come first, in the same commit.
+	Before *Operations `json:"before,omitempty"`
 
 	Upload      dfs.UploadID     `json:"upload,omitempty"`
 	Pool        dfs.UploadID     `json:"pool,omitempty"`
@@ -78,6 +80,10 @@ type WriteReply struct {
 	Entry   *Entry `json:"entry,omitempty"`   // as it is by now, if the caller can still find it
 
 	AwaitsFinish bool `json:"awaits_finish,omitempty"` // after an unfinished write: a Finish would have an effect
+
+	// These are for a caller that names a session.
+	Applied uint64  `json:"applied,omitempty"` // as in an OperationsReply, if it has sent some
+	File    *Inodes `json:"file,omitempty"`    // like Entry
 }
 
 // LinkRequest is the body of POST /link.

@@ -56,6 +56,7 @@ var sent = []any{
 	protocol.PolicyRequest{}, protocol.PolicyReply{}, protocol.StripeRequest{},
 	protocol.Inodes{}, protocol.MakeNodeRequest{}, protocol.LinkNameRequest{}, protocol.RemoveNameRequest{}, protocol.MoveNameRequest{}, protocol.ChangeNodeRequest{},
 	protocol.KeepOpenRequest{}, protocol.KeepOpenReply{}, protocol.LockFileRequest{}, protocol.InvalidationPage{},
+	protocol.DelegateRequest{}, protocol.Delegation{}, protocol.DelegationState{}, protocol.Operations{}, protocol.OperationsReply{},
 	protocol.CreateBucketRequest{}, protocol.BucketAccessRequest{}, protocol.BucketAccessReply{}, protocol.ImportRequest{}, protocol.KeyPolicyReply{}, protocol.CredentialsReply{},
 	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{}, protocol.SkipEventRequest{},
 	protocol.Session{}, protocol.TemporaryReply{}, protocol.Issued{}, protocol.LoginOptions{}, protocol.AuthorizeRequest{}, protocol.AuthorizeReply{}, protocol.CodeRequest{},

@@ -18,6 +18,8 @@ type Inodes struct {
 	Index  uint64  `json:"index"`            // of the log entry up to which they are current
 	Cursor string  `json:"cursor,omitempty"` // of a listing that goes on
 	Inode  uint64  `json:"inode,omitempty"`  // that a change has made, or that has lost its name
+	// Replication is that of new files in a directory that a session lists.
+	Replication int `json:"replication,omitempty"`
 	// Conflict is what keeps POST /inodes/lock from succeeding.
 	Conflict *dfs.FileLock `json:"conflict,omitempty"`
 }

@@ -51,6 +51,9 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) err
 		}
 		took := time.Since(c.w.started)
 		for i := range items {
+			if !kind.Alone.Mutates() {
+				c.reads = append(append(c.reads, items[i].Paths...), items[i].reads...)
+			}
 			c.server.itemEnded(&items[i].Call, i, outcomes[i].Err, took)
 		}
 		return OK(Bytes{frame.ContentType, answer}), nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/batch"
@@ -42,10 +43,11 @@ type Call struct {
 	Query     protocol.Query
 	requestID dfs.RequestID // of a mutation; made up when the caller gave none
 	body      []byte
-	given     bool   // the caller gave the request ID
-	digest    uint64 // of what was asked, once it is needed
-	batched   bool   // it is an item of a batch, and Request is that of the batch
-	status    int    // of an item that succeeded; 0 means 200
+	given     bool       // the caller gave the request ID
+	digest    uint64     // of what was asked, once it is needed
+	batched   bool       // it is an item of a batch, and Request is that of the batch
+	status    int        // of an item that succeeded; 0 means 200
+	reads     []dfs.Path // see Reads
 	server    *Server
 	route     *protocol.Route
 	Account   admission.Account // of what the body and the answer take
@@ -96,6 +98,9 @@ type Config struct {
 	Observe func(route *protocol.Route, status int, took time.Duration)
 	Logger  hclog.Logger
 	Guard   Guard
+
+	Delegations func() []fsm.Delegation                          // may be nil
+	Recall      func(ctx context.Context, tokens []uint64) error // returns when they have ended
 }
 
 // Server receives calls, has them answered, and decides which are served.
@@ -264,7 +269,7 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 	if err := s.CheckAge(c.requestID, c.Header.Get(protocol.HeaderRequestAge)); err != nil {
 		return Reply{}, err
 	}
-	return serve(c)
+	return s.serveCurrent(c, route, serve)
 }
 
 // admit checks the header and the query.

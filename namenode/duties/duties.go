@@ -97,6 +97,7 @@ type Duties struct {
 	reclaim  *reclaimer
 	progress *progress
 
+	Delegations *Delegations
 	PlainCopies *PlainCopies
 	compactor   *compactor
 }
@@ -109,6 +110,7 @@ func New(ctx context.Context, o Options) *Duties {
 		Reports: newReports(g), Liveness: newLiveness(g, o.Config, o.Down), Stock: newStock(g, o.Config.UploadExpiry/2),
 		uploads: newUploads(g), healed: newHealed(g), reclaim: newReclaimer(g, o.Config, o.Deleting), progress: &progress{group: g, members: o.Members},
 	}
+	d.Delegations = newDelegations(g)
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
@@ -144,6 +146,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(d.config.HeartbeatInterval/4, d.Liveness.judge)
 	every(min(d.config.UploadExpiry/10, expiryTick), func() { d.uploads.expire(d.config.UploadExpiry, d.Stock.has) })
 	every(leaseInterval, (&leases{group: d.group}).round)
+	every(delegationInterval, d.Delegations.round)
 	every(trashInterval, (&trash{group: d.group, keep: d.config.TrashExpiry}).round)
 	every(d.config.LifecycleInterval, (&lifecycle{group: d.group, day: d.config.LifecycleDay}).round)
 	every(scheduleInterval, (&schedules{group: d.group}).round)

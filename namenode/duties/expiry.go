@@ -28,6 +28,9 @@ func (d *leases) expire(clock func() time.Time) {
 	d.Read(func(s *fsm.State) {
 		now := clock() // not before the state is at hand
 		for l := range s.Leases {
+			if l.IsDelegation() { // Delegations ends those
+				continue
+			}
 			sign := fsm.ExpireLease{Token: l.Token, Renewals: l.Renewals}
 			if seen[sign] = cmp.Or(d.seen[sign], now); now.Sub(seen[sign]) > time.Duration(l.Seconds)*time.Second {
 				over = append(over, sign)

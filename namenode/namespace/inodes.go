@@ -47,8 +47,11 @@ func (n *Namespace) getInode(c *calls.Call) (calls.Reply, error) {
 	}
 	var answer protocol.Inodes
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
-		if path, err := v.Locate(ref); err == nil && c.Shown(path.String()) == "" {
-			return outsideRoot()
+		if path, err := v.Locate(ref); err == nil {
+			if c.Shown(path.String()) == "" {
+				return outsideRoot()
+			}
+			c.Reads(path)
 		}
 		found, err := v.Inode(ref)
 		answer = protocol.Inodes{Inodes: []protocol.Inode{inodeOf(c, found)}, Index: s.AppliedIndex()}
@@ -75,12 +78,17 @@ func (n *Namespace) listInodes(c *calls.Call) (calls.Reply, error) {
 		if err != nil || c.Shown(path.String()) == "" {
 			return cmp.Or(err, outsideRoot())
 		}
+		c.Reads(path)
 		dir, err := v.Inode(ref)
 		if err != nil {
 			return err
 		}
 		entries, more, err := listUpTo(v, path, c.Query.Get(protocol.QueryCursor), protocol.DefaultListLimit, shortPage)
 		answer = protocol.Inodes{Inodes: append(make([]protocol.Inode, 0, 1+len(entries)), inodeOf(c, dir)), Index: s.AppliedIndex()}
+		if c.By.Session.Token != 0 {
+			policy, _ := s.PolicyIn(dir.Inode)
+			answer.Replication = policy.Redundancy().Replication()
+		}
 		for _, inode := range v.InodesIn(path, entries) {
 			answer.Inodes = append(answer.Inodes, inodeOf(c, inode))
 		}

@@ -132,6 +132,7 @@ func (n *Namespace) object(c *calls.Call, wanted *frame.WantedObject, chunks int
 	if p.err != nil {
 		return protocol.Object{}, p.err
 	}
+	c.Reads(dfs.KeyPath(ref.Bucket, ref.Key))
 	var found fsm.Object
 	var file fsm.File
 	var read *fsm.ObjectRead

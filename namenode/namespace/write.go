@@ -26,7 +26,7 @@ func writeCommand(c *calls.Call, r *protocol.WriteRequest) (*fsm.Write, error) {
 	if r.Unfinished {
 		command.Unfinished = new(fsm.Unfinished)
 	}
-	if r.Finish && (r.Unfinished || len(r.Edits) > 0 || r.Pool != 0 || r.Upload != 0 || r.Attributes != "") {
+	if r.Finish && (r.Unfinished || len(r.Edits) > 0 || r.Pool != 0 || r.Upload != 0 || r.Attributes != "" || r.Before != nil) {
 		return nil, dfs.Errorf(dfs.Invalid, "a write that finishes a file changes nothing else; send the edits first")
 	}
 	if r.Source != nil {
@@ -69,7 +69,8 @@ func (n *Namespace) write(c *calls.Call) (calls.Reply, error) {
 		}
 	}
 	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
-	_ = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { // the write has happened, whatever became of the file since
+	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error { // the write has happened, whatever became of the file since
+		completeForHolder(c, v, s, &request, command.Target, &reply)
 		reply.AwaitsFinish = request.Unfinished && v.AwaitsFinish(command.Target)
 		entry, err := v.Entry(command.Target)
 		if entry.Path = c.Shown(entry.Path); err == nil {
@@ -110,7 +111,7 @@ func (n *Namespace) proposeWrite(c *calls.Call, command *fsm.Write, request *pro
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	result, err := n.State.Propose(c.Context(), command, c.Asked())
+	result, err := n.proposeAfter(c, request.Before, command)
 	if short || command.Source != nil {
 		n.unsettle()
 	}

@@ -35,6 +35,8 @@ type Config struct {
 	Machine    *fsm.Machine     // under that group
 	StateBytes int64            // of memory that the state may take before it must not grow
 	Now        func() time.Time // that changes are stamped with
+	// Recall returns when delegations have ended. With nil, a command that conflicts with one is refused.
+	Recall func(ctx context.Context, tokens []uint64) error
 }
 
 // Proposer is the way of every change into the log, and what has to be known of
@@ -132,8 +134,36 @@ type Proposal struct {
 	fsm.Outcome
 }
 
-// ProposeAll is Propose for commands that enter the log at once. Each gets its own outcome.
+// ProposeAll is Propose for commands that enter the log at once. Each gets its own outcome. Those that
+// conflict with delegations are proposed again when these have been recalled.
 func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
+	for len(all) > 0 {
+		p.proposeOnce(ctx, all)
+		all = p.recallFor(ctx, all)
+	}
+}
+
+// recallFor returns the proposals that are worth another try.
+func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Proposal) {
+	var tokens []uint64
+	for _, proposal := range all {
+		if conflict, ok := proposal.Err.(*fsm.Delegated); ok && p.config.Recall != nil {
+			again, tokens = append(again, proposal), append(tokens, conflict.Tokens...)
+		}
+	}
+	if again == nil {
+		return nil
+	}
+	if err := p.config.Recall(ctx, tokens); err != nil {
+		for _, proposal := range again {
+			proposal.Err = err
+		}
+		return nil
+	}
+	return again
+}
+
+func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 	entries, admitted := make([][]byte, 0, len(all)), make([]*Proposal, 0, len(all))
 	for _, proposal := range all {
 		var entry []byte

@@ -69,6 +69,10 @@ func (d *dealer) editBody(route protocol.Route) any {
 		return object{"at": d.ref(), "remove": []string{"mode"}}
 	case protocol.KeepOpen:
 		return object{"session": d.IntN(999), "unpin": []int{d.IntN(999)}, "pin": []any{d.ref()}}
+	case protocol.Delegate:
+		return object{"path": d.path(), "write": d.IntN(2) > 0, "inodes": d.IntN(999)}
+	case protocol.ApplyOperations:
+		return object{"delegation": 1 + d.IntN(999), "operations": []any{object{"kind": d.of("create", "mkdir", "unlink", "rmdir", "setattr"), "at": d.ref()}}}
 	case protocol.LockFile:
 		return object{"at": d.ref(), "lock": object{"session": d.IntN(999), "kind": d.of("shared", "exclusive", "none"), "start": d.IntN(9), "end": d.IntN(9)}}
 	}

@@ -15,7 +15,11 @@ type Write struct {
 	// Reclaim, unless nil, is called when a write with a session meets a conflict. If it returns another
 	// session, the write is repeated with that.
 	Reclaim func(context.Context) uint64
+	Around  Around // may be nil
 }
+
+// Around makes each request of a Write, by calling send with the operations that come before it, or nil.
+type Around func(ctx context.Context, send func(before *protocol.Operations) (*protocol.WriteReply, error)) error
 
 // SendWrite sends a write that has no payload.
 func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
@@ -24,7 +28,7 @@ func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
 
 func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, early bool) error {
 	for {
-		err := up.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: &w.Reply, Patience: up.RescueAfter, Early: early})
+		err := up.callWriteOnce(ctx, w, request, early)
 		if dfs.CodeOf(err) != dfs.Conflict || request.Session == 0 || w.Reclaim == nil {
 			return err
 		}
@@ -34,6 +38,18 @@ func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.Wr
 		}
 		request.Session = w.Request.Session
 	}
+}
+
+func (up *Uploader) callWriteOnce(ctx context.Context, w *Write, request protocol.WriteRequest, early bool) error {
+	send := func(before *protocol.Operations) (*protocol.WriteReply, error) {
+		request.Before = before
+		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: &w.Reply, Patience: up.RescueAfter, Early: early})
+	}
+	if w.Around != nil {
+		return w.Around(ctx, send)
+	}
+	_, err := send(nil)
+	return err
 }
 
 // sendWrite ends the upload, or uses its chunk in stock, with the write.

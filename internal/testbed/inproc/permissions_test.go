@@ -178,6 +178,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		"/trash /trash/restore /trash/empty /tree /usage /events /events/page":                   admins + users,
 		"/inodes /inodes/list /inodes/changes /inodes/make /inodes/link /inodes/remove":          admins + users,
 		"/inodes/move /inodes/attributes /inodes/open /inodes/lock":                              admins + users,
+		"/inodes/delegation /inodes/operations":                                                  admins + users,
 		"/leases /leases/renew /leases/end /locks /pins /pins/remove":                            admins + users,
 		"/write /link /preflight":                                                                admins + users,
 		"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":                          admins + "own",

@@ -1,0 +1,362 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// A delegation is a lease on a subtree for the session of a mount. No command of anybody else changes the
+// subtree while it lasts, and none reads it under a write delegation: see footprints.go. EndLease returns
+// it, and ExpireLease revokes it.
+
+const (
+	delegationLevel uint64 = 8
+	// maxDelegations is few enough for each command to look at all. A key has a quarter of them.
+	maxDelegations = 1024
+	// maxReservedInodes bounds the numbers that one delegation reserves.
+	maxReservedInodes = 1 << 16
+	// maxOperations bounds an ApplyOperations.
+	maxOperations = 128
+)
+
+// Delegation is what never changes of a lease that is one.
+type Delegation struct {
+	Token   uint64
+	Key     dfs.KeyID
+	Session uint64
+	Dir     dfs.Path // nobody else can move it
+	Write   bool
+}
+
+// HeldBy tells whether a caller is the holder.
+func (d *Delegation) HeldBy(by access.Caller) bool {
+	return d.Key == by.Key && d.Session == by.Session.Token
+}
+
+// Overlaps tells whether a path lies in the subtree, or above it.
+func (d *Delegation) Overlaps(path dfs.Path) bool {
+	return !path.IsZero() && (path.Within(d.Dir) || d.Dir.Within(path))
+}
+
+// Delegations returns all, by token. The result never changes, and must not be changed.
+func (s *State) Delegations() []Delegation { return s.delegations }
+
+// indexDelegation comes after the lease of a delegation was added.
+func (s *tables) indexDelegation(l *lease.Lease) {
+	d := Delegation{Token: l.Token, Key: l.Key, Session: l.Delegation.Session, Dir: l.Delegation.Dir, Write: l.Delegation.Write}
+	s.delegations = append(slices.Clip(s.delegations), d)
+}
+
+func (s *tables) unindexDelegation(token uint64) {
+	s.delegations = slices.DeleteFunc(slices.Clone(s.delegations), func(d Delegation) bool { return d.Token == token })
+}
+
+// OperationsApplied returns how many operations of one of the caller's delegations were applied.
+// Errors: dfs.Conflict when it has ended.
+func (v View) OperationsApplied(token uint64) (uint64, error) {
+	l, err := v.ownDelegation(token)
+	if err != nil {
+		return 0, err
+	}
+	return l.Delegation.Applied, nil
+}
+
+func (v View) ownDelegation(token uint64) (*lease.Lease, error) {
+	l, ok := v.state.leases.Get(token)
+	if !ok || l.Key != v.Key() || !l.IsDelegation() {
+		return nil, dfs.Errorf(dfs.Conflict, "delegation %d was returned or revoked", token)
+	}
+	return l, nil
+}
+
+// Delegate grants a delegation to the session that the caller has named. A write delegation reserves numbers
+// for new inodes, which follow its token. Errors: dfs.Locked where none can be granted.
+type Delegate struct {
+	Dir    dfs.Path
+	Write  bool
+	Inodes int
+}
+
+func (c *Delegate) code(x *codec.Coder) {
+	x.Path(&c.Dir)
+	x.Bool(&c.Write)
+	codec.UpTo(x, &c.Inodes, maxReservedInodes)
+}
+
+// permit wants the same rights in the whole subtree, because the holder does not ask for each file.
+func (c *Delegate) permit(v View) error {
+	if err := v.Rights.Demand(dfs.RightRead, c.Dir); err != nil {
+		return err
+	}
+	if c.Write {
+		if err := v.Rights.Demand(dfs.RightWrite, c.Dir); err != nil {
+			return err
+		}
+	}
+	subtree := Delegation{Dir: c.Dir}
+	denies := v.HasPolicy()
+	for dir := range v.state.buckets.Denying {
+		denies = denies || subtree.Overlaps(v.state.pathOfDirectory(dir))
+	}
+	if denies {
+		return notDelegated(c.Dir, "a policy may deny something in it")
+	}
+	return nil
+}
+
+func notDelegated(dir dfs.Path, why string) error {
+	return dfs.Errorf(dfs.Locked, "%s is not delegated: %s", dir, why)
+}
+
+// pathOfDirectory returns the zero Path for one that is deleted.
+func (s *tables) pathOfDirectory(id uint64) dfs.Path {
+	text, there := s.tree.PathOf(id)
+	if !there {
+		return dfs.Path{}
+	}
+	path, _ := dfs.ParsePath(cmp.Or(text, "/")) // it is zero if it is too long
+	return path
+}
+
+// MayDelegate judges a Delegate as Apply would.
+func (v View) MayDelegate(c *Delegate) error {
+	s := v.state
+	if err := v.Permit(c); err != nil {
+		return err
+	}
+	session := v.Session().Token
+	if l, ok := s.leases.Get(session); !ok || l.Key != v.Key() || !l.IsSession() {
+		return lease.Gone(session)
+	}
+	dir, err := s.tree.Directory(c.Dir)
+	if err != nil {
+		return err
+	}
+	ofKey := 0
+	for _, d := range s.delegations {
+		if d.Key == v.Key() {
+			ofKey++
+		}
+		if d.Session != session && (d.Write || c.Write) && d.Overlaps(c.Dir) {
+			return notDelegated(c.Dir, "another mount holds it")
+		}
+	}
+	if len(s.delegations) >= maxDelegations || v.Key() != "" && ofKey >= maxDelegations/4 {
+		return notDelegated(c.Dir, "there are too many delegations")
+	}
+	if !c.Write {
+		return nil
+	}
+	for above, ok := dir, true; ok; above, ok = s.tree.DirectoryByID(above.Parent) {
+		if s.tree.QuotaOf(above).Files != 0 {
+			return notDelegated(c.Dir, "a quota on files applies")
+		}
+	}
+	switch {
+	case s.tree.Versioned(dir.ID) || s.tree.HoldsBucket(dir) || s.tree.FoldersBelow(dir.ID) > 0:
+		return notDelegated(c.Dir, "it is in a versioned bucket, or holds one")
+	case s.tree.HasQuotaBelow(dir):
+		return notDelegated(c.Dir, "a directory in it has a quota")
+	case len(c.Dir.String()) > dfs.MaxPathLength/2 || len(c.Dir.Names()) > dfs.MaxPathDepth/2: // a key with a root does not see all of it
+		return notDelegated(c.Dir, "its path is too long")
+	}
+	return nil
+}
+
+func (c *Delegate) apply(tx *transaction) (Result, error) {
+	if err := tx.acting.MayDelegate(c); err != nil {
+		return Result{}, err
+	}
+	l := &lease.Lease{Key: tx.acting.Key(), Seconds: lease.MaxSeconds}
+	if tx.leases.Admit(l, tx.tenant) != nil {
+		return Result{}, notDelegated(c.Dir, "there are too many leases")
+	}
+	l.Token = tx.tree.NewID()
+	l.Delegation = lease.Delegation{Dir: c.Dir, Session: tx.acting.Session().Token, Write: c.Write}
+	if c.Write {
+		l.Delegation.NextInode = tx.tree.NextID
+		tx.tree.NextID += uint64(c.Inodes)
+		l.Delegation.EndInode = tx.tree.NextID
+	}
+	tx.leases.Set(l.Token, l)
+	tx.indexDelegation(l)
+	return Result{ID: l.Token}, nil
+}
+
+// DelegationTerms is what can still make a change fail in a subtree that is delegated.
+type DelegationTerms struct {
+	Quota     bool // one on bytes applies
+	Snapshots bool // some directory has one, and cannot be removed
+}
+
+// DelegationTerms returns those of a subtree that has just been delegated to the caller for writing.
+func (v View) DelegationTerms(path dfs.Path) DelegationTerms {
+	dir, err := v.state.tree.Directory(path)
+	if err != nil {
+		return DelegationTerms{}
+	}
+	terms := DelegationTerms{Snapshots: v.state.tree.CheckDiscard(dir, path) != nil}
+	for ok := true; ok; dir, ok = v.state.tree.DirectoryByID(dir.Parent) {
+		terms.Quota = terms.Quota || v.state.tree.QuotaOf(dir) != dfs.Quota{}
+	}
+	return terms
+}
+
+// OperationKind says what an Operation does.
+type OperationKind uint8
+
+// The kinds of an Operation. Their numbers are in the log.
+const (
+	OperationCreate OperationKind = iota
+	OperationMkdir
+	OperationUnlink
+	OperationRmdir
+	OperationSetattr
+)
+
+// Operation is a change that the holder of a write delegation has queued.
+type Operation struct {
+	Kind       OperationKind
+	At         dfs.Ref // the Inode of something new is a reserved one
+	Attributes dfs.Attributes
+	Session    uint64 // pins a file that is made or unlinked, unless the session is over or full
+}
+
+func (o *Operation) code(x *codec.Coder) {
+	codec.UpTo(x, &o.Kind, uint64(OperationSetattr))
+	codeRef(&o.At, x)
+	x.Attributes(&o.Attributes)
+	x.Uint(&o.Session)
+}
+
+func (o *Operation) makes() bool { return o.Kind == OperationCreate || o.Kind == OperationMkdir }
+
+// ApplyOperations applies operations in their order, up to the first that fails. It skips those that were
+// applied before, so the cluster always holds a prefix of the holder's queue. It is refused only if it changes
+// nothing. The ID of the result is how many operations of the delegation were applied in all.
+type ApplyOperations struct {
+	Delegation uint64
+	After      uint64 // how many operations come before these
+	Operations []Operation
+}
+
+func (c *ApplyOperations) code(x *codec.Coder) {
+	x.Uint(&c.Delegation)
+	x.Uint(&c.After)
+	codec.ListUpTo(x, &c.Operations, maxOperations, (*Operation).code)
+}
+
+// permit leaves each operation to be authorized when its turn comes.
+func (c *ApplyOperations) permit(v View) error {
+	_, err := v.ownDelegation(c.Delegation)
+	return err
+}
+
+func (c *ApplyOperations) grows() bool {
+	return slices.ContainsFunc(c.Operations, func(o Operation) bool { return o.makes() || o.Kind == OperationSetattr })
+}
+
+// settleACL refuses an ACL of S3, which no mount sets.
+func (c *ApplyOperations) settleACL(*transaction) error {
+	for _, o := range c.Operations {
+		if _, wished := o.Attributes.Get(dfs.AttrACL); wished {
+			return dfs.Errorf(dfs.Invalid, "a queued operation cannot set the ACL of an object")
+		}
+	}
+	return nil
+}
+
+func (c *ApplyOperations) apply(tx *transaction) (Result, error) {
+	old, err := tx.acting.ownDelegation(c.Delegation)
+	if err != nil {
+		return Result{}, err
+	}
+	l := *old
+	d := &l.Delegation
+	if !d.Write || c.After > d.Applied {
+		return Result{}, dfs.Errorf(dfs.Invalid, "delegation %d is for reading, or lacks operations that come before these", l.Token)
+	}
+	for _, o := range c.Operations[min(d.Applied-c.After, uint64(len(c.Operations))):] {
+		if err = tx.applyOperation(d, &o); err != nil {
+			break
+		}
+		d.Applied++
+	}
+	if d.Applied == old.Delegation.Applied && err != nil {
+		return Result{}, err
+	}
+	tx.leases.Set(l.Token, &l)
+	return Result{ID: d.Applied}, nil
+}
+
+func (tx *transaction) applyOperation(d *lease.Delegation, o *Operation) error {
+	if err := tx.checkOperation(d, o); err != nil {
+		return err
+	}
+	command := tx.commandFor(o)
+	if err := tx.acting.Permit(command); err != nil {
+		return err
+	}
+	if !o.makes() {
+		_, err := command.apply(tx)
+		return err
+	}
+	tx.tree.UseReservedID(o.At.Inode)
+	defer tx.tree.UseReservedID(0)
+	if _, err := command.apply(tx); err != nil {
+		return err
+	}
+	d.NextInode = o.At.Inode + 1
+	return nil
+}
+
+// checkOperation keeps an operation within its delegation.
+func (tx *transaction) checkOperation(d *lease.Delegation, o *Operation) error {
+	if o.At.Name != "" || o.Kind != OperationSetattr {
+		if err := dfs.CheckName(o.At.Name); err != nil {
+			return err
+		}
+	}
+	dir, err := tx.locate(tx.acting, dfs.Ref{Dir: o.At.Dir})
+	switch {
+	case err != nil:
+		return err
+	case !dir.Within(d.Dir) || tx.tree.Versioned(o.At.Dir):
+		return dfs.Errorf(dfs.Invalid, "directory %d is outside the delegation", o.At.Dir)
+	case o.makes() && (o.At.Inode < d.NextInode || o.At.Inode >= d.EndInode):
+		return dfs.Errorf(dfs.Invalid, "the number %d is used up, or was not reserved for an inode", o.At.Inode)
+	case o.makes() || o.At.Name == "" && o.At.Inode == o.At.Dir:
+		return nil
+	}
+	if n := tx.tree.Child(o.At.Dir, o.At.Name); n == nil || n.ID != o.At.Inode {
+		return staleRef(o.At.Inode)
+	}
+	return nil
+}
+
+// commandFor returns the command that a mount without a delegation would have sent.
+func (tx *transaction) commandFor(o *Operation) Command {
+	switch o.Kind {
+	case OperationUnlink, OperationRmdir:
+		return &RemoveName{At: o.At, Directory: o.Kind == OperationRmdir, Keep: Keeping{o.Session, o.At.Inode}}
+	case OperationSetattr:
+		return &ChangeNode{At: o.At, Set: o.Attributes}
+	}
+	c := &MakeNode{At: dfs.Ref{Dir: o.At.Dir, Name: o.At.Name}, Directory: o.Kind == OperationMkdir, Attributes: o.Attributes}
+	if c.Directory {
+		return c
+	}
+	c.Unfinished = new(Unfinished)
+	if policy, _ := tx.policyIn(o.At.Dir); policy != nil {
+		c.Replication = policy.Redundancy().Replication()
+	}
+	if tx.admitOpen(o.Session, 1) == nil {
+		c.Session = o.Session
+	}
+	return c
+}

@@ -1,0 +1,262 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Delegated is the refusal of a command that conflicts with delegations. It is not remembered: the leader
+// recalls them, and proposes the command again.
+type Delegated struct{ Tokens []uint64 }
+
+var errDelegated = dfs.Errorf(dfs.OverLimit, "a mount holds a delegation there, which is being recalled; try again")
+
+// Error implements error.
+func (d *Delegated) Error() string { return errDelegated.Error() }
+
+// Unwrap gives it the code dfs.OverLimit.
+func (d *Delegated) Unwrap() error { return errDelegated }
+
+// footprint is what a command may touch of all that a holder relies on. Each path stands for all below it.
+type footprint struct {
+	changes, reads []dfs.Path
+	key            dfs.KeyID // whose rights it may lessen
+	everything     bool
+}
+
+func changing(paths ...dfs.Path) footprint { return footprint{changes: paths} }
+func reading(paths ...dfs.Path) footprint  { return footprint{reads: paths} }
+
+// checkDelegations is the one place that keeps the commands of others out of delegated subtrees.
+func (s *State) checkDelegations(command Command, by access.Caller) error {
+	foreign := func(d Delegation) bool { return !d.HeldBy(by) }
+	if !slices.ContainsFunc(s.delegations, foreign) {
+		return nil
+	}
+	f, _ := s.footprintOf(command)
+	var tokens []uint64
+	for _, d := range s.delegations {
+		if foreign(d) && s.conflicts(&f, &d) {
+			tokens = append(tokens, d.Token)
+		}
+	}
+	if tokens != nil {
+		return &Delegated{tokens}
+	}
+	return nil
+}
+
+func (s *tables) conflicts(f *footprint, d *Delegation) bool {
+	if f.key != "" && d.Key != "" {
+		return f.key == d.Key || f.key == dfs.Anonymous || f.key == orZero(s.keys.Get(d.Key)).Maker
+	}
+	return f.everything || slices.ContainsFunc(f.changes, d.Overlaps) || d.Write && slices.ContainsFunc(f.reads, d.Overlaps)
+}
+
+// footprintOf lists every command. One that it does not know conflicts with all delegations.
+func (s *tables) footprintOf(command Command) (_ footprint, known bool) {
+	switch c := command.(type) {
+	case *Mkdir:
+		return changing(c.Path), true
+	case *Symlink:
+		return changing(c.Path), true
+	case *Delete:
+		return changing(c.Path), true
+	case *TrashExpendable:
+		return changing(c.Path, c.Replacement), true
+	case *Restore:
+		return changing(c.To), true
+	case *Rename:
+		return changing(c.From, c.To), true
+	case *RenameWithTrash:
+		return changing(c.From, c.To), true
+	case *Copy:
+		return footprint{changes: []dfs.Path{c.To}, reads: []dfs.Path{c.From}}, true
+	case *Link:
+		return changing(c.Source.Path, s.pathNow(c.Source), c.To), true
+	case *SetAttributes:
+		return changing(c.Path, s.pathNow(c.Target)), true
+	case *SetReplication:
+		return changing(c.Path), true
+	case *SetQuota:
+		return changing(c.Path), true
+
+	case *PutFile:
+		return changing(s.pathsOfUpload(c.Path, c.Terms)...), true
+	case *putFileOwn:
+		return s.footprintOf(&c.PutFile)
+	case *BeginUpload:
+		if c.Terms != nil { // it makes no parents
+			return reading(s.pathsOfUpload(c.Path, c.Terms)...), true
+		}
+		return changing(c.Path), true
+	case *beginUploadOwn:
+		return s.footprintOf(&c.BeginUpload)
+	case *Commit:
+		return changing(s.pathsOfCommit(c)...), true
+	case *Adopt:
+		return reading(c.Source.Path, s.pathNow(c.Source)), true
+	case *Write:
+		f := changing(c.Path, s.pathNow(c.Target))
+		if c.Source != nil {
+			f.reads = []dfs.Path{c.Source.Path, s.pathNow(*c.Source)}
+		}
+		return f, true
+	case *FinishSave:
+		return changing(s.pathNow(c.Target)), true
+
+	case *MakeNode:
+		if c.At.Name == "" { // it appears nowhere
+			return footprint{}, true
+		}
+		return changing(s.pathsOfRefs(c.At)...), true
+	case *RemoveName:
+		return changing(s.pathsOfRefs(c.At)...), true
+	case *ChangeNode:
+		return changing(s.pathsOfRefs(c.At)...), true
+	case *MoveName:
+		return changing(s.pathsOfRefs(c.From, c.To)...), true
+	case *ExchangeNames:
+		return changing(s.pathsOfRefs(c.A, c.B)...), true
+	case *LinkName:
+		return changing(s.pathsOfRefs(c.Source, c.To)...), true
+	case *Pin:
+		return reading(c.Path), true
+	case *KeepOpen:
+		return reading(s.pathsOfRefs(c.Pin...)...), true
+	case *LockFile:
+		if c.Lock.Kind == dfs.LockNone {
+			return footprint{}, true
+		}
+		return reading(s.pathsOfRefs(c.At)...), true
+	case *ReclaimLocks:
+		return reading(s.pathsOfRefs(c.At)...), true
+	case *OpenExclusiveSession:
+		return reading(c.Path), true
+	case *TakeSnapshot:
+		return reading(c.Path), true
+	}
+	return s.footprintOfS3(command)
+}
+
+// footprintOfS3 goes on with the commands for buckets, objects and keys.
+func (s *tables) footprintOfS3(command Command) (_ footprint, known bool) {
+	switch c := command.(type) {
+	case *CreateBucket:
+		return changing(c.Path), true
+	case *SetBucket:
+		return changing(c.Path), true
+	case *SetBucketAccess:
+		return changing(c.Path), true
+	case *RestoreSettings:
+		return changing(c.Path), true
+	case *DeleteObject:
+		return changing(dfs.KeyPath(c.Bucket, c.Key)), true
+	case *UpdateObject:
+		return changing(dfs.KeyPath(c.Bucket, c.Key)), true
+	case *RestoreVersion:
+		return changing(dfs.KeyPath(c.Bucket, c.Key), c.Staged), true
+
+	case *RenewKey:
+		return footprint{key: c.ID}, true
+	case *RemoveKey:
+		return footprint{key: c.ID}, true
+	case *ChangeGrants:
+		return footprint{key: c.ID}, true
+	case *ImportKey:
+		return footprint{key: c.ID}, true
+	case *RestoreKey:
+		return footprint{key: c.Key.ID}, true
+	case *DisableKey:
+		return footprint{key: c.ID}, true
+	case *LogIn: // the user may have left groups
+		return footprint{key: c.Key}, true
+	case *EndTemporary:
+		return footprint{key: orZero(s.keys.Temporary(c.ID)).Key}, true
+	case *RequireCredentials, *SetProvider, *RemoveProvider, *ChangeRule:
+		return footprint{everything: true}, true
+	}
+	if leavesNamespace(command) {
+		return footprint{}, true
+	}
+	return footprint{everything: true}, false
+}
+
+// leavesNamespace lists the commands that change no name, attribute, content or right that a holder relies on.
+// A holder keeps no layouts, so it does not matter how and where content is stored.
+func leavesNamespace(command Command) bool {
+	switch command.(type) {
+	case *Delegate, *ApplyOperations: // they are checked against the delegations themselves
+	case *TakeLease, *RenewLease, *EndLease, *ExpireLease, *Unpin:
+	case *AddChunks, *AbortUpload, *ExpireUploads, *ReserveChunks, *RecordContents, *ClaimChunk:
+	case *Compact, *Flatten, *ApplyPolicy, *Purge, *EmptyTrash, *DropLost:
+	case *BeginStripe, *SealStripe, *DissolveStripe, *DropStripe, *AdoptStripe, *ReplaceStripe:
+	case *DeleteSnapshot, *ScheduleSnapshots, *ReportOffsite, *ReportOutcome, *NoteBackups:
+	case *SetWebhook, *RemoveWebhook, *AcknowledgeEvents, *AnnounceReads:
+	case *RegisterNode, *Heartbeats, *SetLiveness, *SetService, *ForgetNode, *SweepNode, *SettleNode, *MarkServers:
+	case *InitCluster, *SetMember, *RemoveMember, *SeatMember, *NoteProgress, *RaiseLevel:
+	case *AddKey, *ResealKey, *ResealText, *RemoveCredential, *AddToken, *RemoveToken:
+	case *ResealProvider, *AssumeRole, *ExpireTemporary:
+	case *EnrollNode, *AllowNode, *RevokeNode, *AdvanceEpoch, *UseSecret, *DropSecret, *EncryptTraffic:
+	default:
+		return false
+	}
+	return true
+}
+
+// pathNow returns where a Target is; the zero Path if it is deleted or missing.
+func (s *tables) pathNow(t Target) dfs.Path {
+	_, path, _ := s.tree.Find(t.Path, t.Inode) // the command meets the error itself
+	return path
+}
+
+// pathsOfRefs returns the paths that refs name, and those of the inodes that they mean.
+func (s *tables) pathsOfRefs(refs ...dfs.Ref) (paths []dfs.Path) {
+	for _, ref := range refs {
+		named := s.pathOfDirectory(ref.Dir)
+		if ref.Name != "" {
+			named = below(named, ref.Name)
+		}
+		paths = append(paths, named)
+		if ref.Inode != 0 {
+			paths = append(paths, s.pathNow(Target{cmp.Or(named, dfs.Root), ref.Inode}))
+		}
+	}
+	return paths
+}
+
+// below returns the zero Path unless a relative path leads from dir to something.
+func below(dir dfs.Path, relative string) dfs.Path {
+	if dir.IsZero() {
+		return dir
+	}
+	text := dir.String()
+	if !dir.IsRoot() {
+		text += "/"
+	}
+	path, _ := dfs.ParsePath(text + relative) // the command meets the error itself
+	return path
+}
+
+// pathsOfUpload returns where a file may appear, and what goes when it does.
+func (s *tables) pathsOfUpload(path dfs.Path, terms *dfs.Terms) []dfs.Path {
+	t := orZero(terms)
+	if t.Object != nil {
+		return []dfs.Path{dfs.KeyPath(path, t.Object.Key), t.Consume}
+	}
+	return []dfs.Path{path, s.pathNow(Target{path, t.Inode}), t.Consume}
+}
+
+func (s *tables) pathsOfCommit(c *Commit) []dfs.Path {
+	u, err := s.store.Open.Get(c.Upload)
+	switch {
+	case err != nil || !c.Final:
+		return nil
+	case u.Late.IsZero():
+		return s.pathsOfRefs(dfs.Ref{Dir: u.Parent, Name: u.Name})
+	}
+	return s.pathsOfUpload(u.Late, termsOf(u, c.Terms))
+}

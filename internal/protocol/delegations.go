@@ -1,0 +1,49 @@
+package protocol
+
+import "github.com/dfs-go/dfs-go/internal/dfs"
+
+// QueryDelegation is the token of a delegation.
+const QueryDelegation = "delegation"
+
+// DelegateRequest is the body of POST /inodes/delegation. The header HeaderSession names the holder.
+type DelegateRequest struct {
+	Path   string `json:"path" dfs:"required"`
+	Write  bool   `json:"write,omitempty"`
+	Inodes int    `json:"inodes,omitempty"` // numbers to reserve for a write delegation
+}
+
+// Delegation answers POST /inodes/delegation. POST /leases/end returns it.
+type Delegation struct {
+	Token      uint64 `json:"token"`
+	Index      uint64 `json:"index"`                 // of the log entry that has granted it
+	FirstInode uint64 `json:"first_inode,omitempty"` // of those that are reserved
+	Quota      bool   `json:"quota,omitempty"`       // a quota on bytes applies
+	Snapshots  bool   `json:"snapshots,omitempty"`   // some directory in it has one
+	Recalled   bool   `json:"recalled,omitempty"`
+}
+
+// DelegationState answers GET /inodes/delegation.
+type DelegationState struct {
+	Recalled bool `json:"recalled"`
+}
+
+// Operation is a change that the holder of a write delegation has queued. The Inode of At is a reserved one for
+// "create" and "mkdir", and else the one that has the name.
+type Operation struct {
+	Kind       string         `json:"kind" dfs:"required"` // create, mkdir, unlink, rmdir or setattr
+	At         dfs.Ref        `json:"at" dfs:"required"`
+	Attributes dfs.Attributes `json:"attributes,omitempty"`
+	Session    uint64         `json:"session,omitempty"` // pins a file that is made or unlinked, if it can
+}
+
+// Operations is the body of POST /inodes/operations.
+type Operations struct {
+	Delegation uint64      `json:"delegation" dfs:"required"`
+	After      uint64      `json:"after,omitempty"` // how many operations of the delegation come before these
+	Operations []Operation `json:"operations" dfs:"required,max=128"`
+}
+
+// OperationsReply says how many operations of the delegation were applied in all.
+type OperationsReply struct {
+	Applied uint64 `json:"applied"`
+}

@@ -1,0 +1,170 @@
+package duties
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// revokeAfter is how long a holder must be silent. It relies on a delegation for two seconds from when it has
+	// sent a renewal; the third is for clocks that run at different rates.
+	revokeAfter = 3 * time.Second
+	// returnWithin is how long a holder that still asks may take to store its queue.
+	returnWithin = 10 * time.Second
+	// abandonedAfter ends the delegation of a silent holder that is in nobody's way. Until then its queue survives.
+	abandonedAfter = time.Hour
+	// coolDown is how long a subtree that was recalled is not granted, nor one above it.
+	coolDown = time.Minute
+	// recallLead is the time that a request has for its next try, before new delegations can be in its way.
+	recallLead = 250 * time.Millisecond
+	// maxRecalling is how many requests may wait, so that holders find a concurrency slot.
+	maxRecalling = 512
+
+	delegationInterval = 100 * time.Millisecond
+)
+
+// Delegations renews, recalls and revokes those of mounts. It measures on this leader's monotonic clock, and takes
+// each holder to have renewed at the election.
+type Delegations struct {
+	*group
+	elected time.Time
+
+	mu       sync.Mutex
+	holders  map[uint64]*holder // by token
+	cooling  map[dfs.Path]time.Time
+	waiting  int
+	lastWait time.Time
+}
+
+type holder struct {
+	heard    time.Time
+	recalled time.Time     // zero until it is
+	notice   chan struct{} // closed then
+}
+
+func newDelegations(g *group) *Delegations {
+	return &Delegations{group: g, elected: time.Now(), holders: make(map[uint64]*holder), cooling: make(map[dfs.Path]time.Time)}
+}
+
+func (d *Delegations) all() (all []fsm.Delegation) {
+	d.Read(func(s *fsm.State) { all = s.Delegations() })
+	return all
+}
+
+// holderOf is for who holds mu.
+func (d *Delegations) holderOf(token uint64) *holder {
+	if d.holders[token] == nil {
+		d.holders[token] = &holder{heard: d.elected, notice: make(chan struct{})}
+	}
+	return d.holders[token]
+}
+
+// Admit refuses a subtree that others have just wanted. Errors: dfs.Locked.
+func (d *Delegations) Admit(dir dfs.Path) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.waiting > 0 || time.Since(d.lastWait) < recallLead {
+		return dfs.Errorf(dfs.Unavailable, "%s is not delegated while a request waits for a recall", dir)
+	}
+	for recalled := range d.cooling {
+		if recalled.Within(dir) {
+			return dfs.Errorf(dfs.Locked, "%s is not delegated: it was recalled within the last minute", dir)
+		}
+	}
+	return nil
+}
+
+// Renew notes a sign of life, and returns a channel that is closed by a recall. The holder may rely on the
+// delegation only if the channel is open and, after a look at that, the state still has the delegation.
+func (d *Delegations) Renew(token uint64) (recalled <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	h := d.holderOf(token)
+	h.heard = time.Now()
+	return h.notice
+}
+
+// Recall asks for delegations back, and waits until they have ended.
+func (d *Delegations) Recall(ctx context.Context, tokens []uint64) error {
+	wanted := func(delegation fsm.Delegation) bool { return slices.Contains(tokens, delegation.Token) }
+	if err := d.beginRecall(wanted); err != nil {
+		return err
+	}
+	defer d.endRecall()
+	for pause := time.Millisecond; slices.ContainsFunc(d.all(), wanted); pause = min(2*pause, delegationInterval/4) {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return dfs.Errorf(dfs.Timeout, "the request timed out while the delegation of a mount was recalled: %w", ctx.Err())
+		case <-d.ctx.Done():
+			return notLeader()
+		}
+	}
+	return nil
+}
+
+func (d *Delegations) beginRecall(wanted func(fsm.Delegation) bool) error {
+	all, now := d.all(), time.Now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, delegation := range all {
+		if wanted(delegation) {
+			d.holderOf(delegation.Token).recall(now)
+			d.cooling[delegation.Dir] = now
+		}
+	}
+	if d.waiting >= maxRecalling {
+		return dfs.Errorf(dfs.OverLimit, "%d requests wait for mounts to return their delegations; try again", d.waiting)
+	}
+	d.waiting++
+	return nil
+}
+
+func (d *Delegations) endRecall() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.waiting--
+	d.lastWait = time.Now()
+}
+
+func (h *holder) recall(now time.Time) {
+	if h.recalled.IsZero() {
+		h.recalled = now
+		close(h.notice)
+	}
+}
+
+func (d *Delegations) round() {
+	for _, delegation := range d.overdue(time.Now()) {
+		if _, ok := d.Try("revocation of a delegation", &fsm.ExpireLease{Token: delegation.Token}); !ok {
+			return
+		}
+		d.logger.Warn("a mount has not returned its delegation, which is revoked", "path", delegation.Dir, "session", delegation.Session, "write", delegation.Write)
+	}
+}
+
+// overdue returns the delegations to revoke. All are recalled, so none can be renewed meanwhile.
+func (d *Delegations) overdue(now time.Time) (over []fsm.Delegation) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	kept := make(map[uint64]*holder)
+	for _, delegation := range d.all() { // under mu, or a renewal of one that is newer could be forgotten
+		h := d.holderOf(delegation.Token)
+		kept[delegation.Token] = h
+		if now.Sub(h.heard) > abandonedAfter {
+			h.recall(now)
+		}
+		if !h.recalled.IsZero() && (now.Sub(h.heard) > revokeAfter || now.Sub(h.recalled) > returnWithin) {
+			over = append(over, delegation)
+		}
+	}
+	d.holders = kept
+	maps.DeleteFunc(d.cooling, func(_ dfs.Path, since time.Time) bool { return now.Sub(since) > coolDown })
+	return over
+}

@@ -1,0 +1,72 @@
+package duties
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func TestWhenADelegationIsRevoked(t *testing.T) {
+	f := newFakeGroup(t)
+	f.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
+	dir, _ := dfs.Root.Join("a")
+	below, _ := dir.Join("b")
+	f.apply(&fsm.Mkdir{Path: below, Parents: true})
+	holder := access.Caller{Session: dfs.Session{Token: f.apply(&fsm.TakeLease{Seconds: 1}).ID}}
+	granted, err := f.Propose(t.Context(), &fsm.Delegate{Dir: dir}, fsm.Asked{By: holder})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var d *Delegations
+	revoked := func(when string, now time.Time, want bool) {
+		t.Helper()
+		if got := len(d.overdue(now)) > 0; got != want {
+			t.Errorf("%s: revoked is %t", when, got)
+		}
+	}
+	recall := func() {
+		impatient, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := d.Recall(impatient, []uint64{granted.ID}); dfs.CodeOf(err) != dfs.Timeout {
+			t.Errorf("a recall that nobody answers: %v", err)
+		}
+	}
+
+	d = newDelegations(f.group())
+	revoked("in nobody's way", d.elected.Add(abandonedAfter), false)
+	recall()
+	revoked("within the time after an election", d.elected.Add(revokeAfter), false)
+	revoked("after that", d.elected.Add(revokeAfter+1), true)
+
+	d = newDelegations(f.group())
+	notice := d.Renew(granted.ID)
+	recall()
+	<-notice
+	h := d.holders[granted.ID]
+	revoked("within the time after a renewal", h.heard.Add(revokeAfter), false)
+	h.heard = h.recalled.Add(returnWithin)
+	revoked("while the holder stores its queue", h.heard, false)
+	revoked("when it takes too long", h.heard.Add(1), true)
+
+	d.lastWait = time.Time{}
+	if d.Admit(dir) == nil || d.Admit(dfs.Root) == nil || d.Admit(below) != nil {
+		t.Error("after a recall, exactly the subtree and those above it must be refused")
+	}
+	d.overdue(h.recalled.Add(coolDown + 1))
+	if err := d.Admit(dir); err != nil {
+		t.Error(err)
+	}
+
+	d = newDelegations(f.group())
+	revoked("abandoned", d.elected.Add(abandonedAfter+1), true)
+	expiry, now := &leases{group: f.group()}, time.Now()
+	expiry.expire(func() time.Time { return now })
+	expiry.expire(func() time.Time { return now.Add(100 * time.Hour) })
+	if len(d.all()) != 1 {
+		t.Error("a delegation has expired like another lease, although its holder may rely on it")
+	}
+}
