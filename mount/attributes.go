@@ -227,13 +227,7 @@ func (fs *fileSystem) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, o
 		out.Attr = fs.attrIn(v)
 		out.SetTimeout(v.valid)
 	}()
-	if fs.setAttrQueued(in) {
-		return fuse.OK
-	}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		if err := fs.drain(ctx, f.node); err != nil { // or they would change the time of their directory again
-			return err
-		}
 		return fs.inTurn(ctx, f, func() error { return fs.setAttr(ctx, f, &request) })
 	})
 }
@@ -243,7 +237,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) 
 	set := changesOf(in, info.Entry)
 	size, resized := in.GetSize()
 	if resized {
-		if err := fs.mayWrite(ctx, fs.nodes.info(f.node).Path); err != nil {
+		if err := fs.mayWrite(ctx, f.node); err != nil {
 			return err
 		}
 		if in.Valid&fuse.FATTR_MTIME_NOW != 0 { // the truncation sets it

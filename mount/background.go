@@ -34,7 +34,7 @@ func (fs *fileSystem) background() {
 	fs.every(func(int) {
 		fs.retries.expire(retryTime)
 		fs.prefetcher.expire()
-		fs.pinReaders()
+		fs.pinReaders(fs.config.round)
 		fs.releaseOrphans()
 		fs.session.unpinIdle(fs.ctx)
 	})
@@ -44,8 +44,8 @@ func (fs *fileSystem) background() {
 	if fs.config.Exclusive {
 		fs.running.Go(fs.awaitFence)
 	}
-	if fs.config.Writeback {
-		fs.every(func(int) { fs.unqueueOld() })
+	if fs.delegator != nil {
+		fs.running.Go(fs.delegator.run)
 	}
 	if fs.shared && fs.config.CommitInterval > 0 {
 		fs.running.Go(fs.commitMappings)
@@ -99,15 +99,15 @@ func (fs *fileSystem) watch() {
 	}
 }
 
-// pinReaders pins the files that stay open. To pin each at its open would cost an entry in the log
-// of the cluster.
-func (fs *fileSystem) pinReaders() {
+// pinReaders pins the files that have been open for some time. To pin each at its open would cost an entry
+// in the log of the cluster.
+func (fs *fileSystem) pinReaders(openFor time.Duration) {
 	open, token := fs.nodes.openNodes(), fs.session.current()
 	var refs []client.Ref
 	for _, n := range open {
 		at := fs.nodes.placeOf(n)
 		asked, _ := fs.session.state(at.Inode)
-		if age, _, _ := fs.nodes.ages(n); asked || age < fs.config.round || at.inSnapshot() {
+		if age, _, _ := fs.nodes.ages(n); asked || age < openFor || at.inSnapshot() {
 			continue
 		}
 		if fs.shared {

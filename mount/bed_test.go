@@ -28,13 +28,14 @@ type bed struct {
 	*gateways.Bed
 	t      *testing.T
 	byPath bool // its mounts act as below level 6
+	eager  bool // its mounts ask for a delegation at their first operation
 }
 
 func newBed(t *testing.T, nameNodes int) bed {
 	t.Helper()
 	needFUSE(t)
 	t.Parallel()
-	return bed{gateways.New(t, inproc.Config{NameNodes: nameNodes, DataNodes: 2}), t, false}
+	return bed{gateways.New(t, inproc.Config{NameNodes: nameNodes, DataNodes: 2}), t, false, false}
 }
 
 // needFUSE tries the system call itself, so that no fault of the package passes for a lack of rights.
@@ -57,7 +58,7 @@ func needFUSE(t *testing.T) {
 func (b bed) run(name string, test func(b bed, root string)) {
 	b.t.Run(name, func(t *testing.T) {
 		must(t, b.Operator.Mkdir(t.Context(), name))
-		test(bed{b.Bed, t, b.byPath}, "/"+name)
+		test(bed{b.Bed, t, b.byPath, b.eager}, "/"+name)
 	})
 }
 
@@ -81,6 +82,10 @@ func (b bed) mountUntil(ctx context.Context, root string, change ...func(*setup)
 		client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
 	}
 	s.SetByPath(b.byPath)
+	if b.eager {
+		s.Delegations = true
+		s.SetAskAfter(1)
+	}
 	for _, f := range change {
 		f(&s)
 	}

@@ -15,6 +15,7 @@ const maxRecent = 8192
 type stream struct {
 	epoch     uint64    // rises when everything is invalidated; 0 before the first response
 	floor     uint64    // what is older than this log index may have changed unnoticed
+	latest    uint64    // the highest log index that it has taken in
 	confirmed time.Time // every change before it has been taken in
 	// The latest changes by inode, also of inodes that have no node yet.
 	recent, earlier map[uint64]uint64
@@ -49,6 +50,7 @@ func (t *nodeTable) invalidate(changes []client.Invalidation, before time.Time) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, change := range changes {
+		t.stream.latest = max(t.stream.latest, change.Index)
 		if change.Inode == 0 {
 			t.stream.epoch++
 			t.stream.floor = max(t.stream.floor, change.Index)
@@ -63,6 +65,12 @@ func (t *nodeTable) invalidate(changes []client.Invalidation, before time.Time) 
 	}
 	t.stream.confirmed = before
 	return ids
+}
+
+func (t *nodeTable) latestIndex() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stream.latest
 }
 
 // validFor returns how much longer the attributes of a node may be shown. The caller holds mu.

@@ -64,7 +64,7 @@ func (fs *fileSystem) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.
 	if h == nil {
 		return fuse.EBADF
 	}
-	if h.idle() || fs.ifQueued(in.NodeId, func(*file, *queued) bool { return true }) {
+	if h.idle() || fs.closeLater(h) {
 		return fuse.OK
 	}
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
@@ -97,7 +97,10 @@ func (fs *fileSystem) flush(h *handle) error {
 	if err := h.check(); err != nil {
 		return err
 	}
-	return fs.commit(h.file)
+	if err := fs.commit(h.file); err != nil {
+		return err
+	}
+	return fs.storeQueue(h.file)
 }
 
 // Release implements fuse.RawFileSystem. It follows the last close or munmap of a handle, which does not wait for it.
@@ -107,6 +110,13 @@ func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 		return
 	}
 	id := in.Fh
+	if late := h.late.Load(); late != nil { // to ask for the turn would hurry it
+		fs.running.Go(func() {
+			<-late.done
+			_ = fs.release(fs.ctx, id, h) // it fails only when the mount has ended
+		})
+		return
+	}
 	_ = fs.await(nil, 0, func(ctx context.Context) error { return fs.release(ctx, id, h) }) // it goes on after a timeout
 }
 
@@ -116,10 +126,6 @@ func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
 		fs.handles.remove(id)
 		h.handles.remove(h)
 		h.released = true
-		if h.draft == nil {
-			fs.releaseQueued(h.file)
-			return nil
-		}
 		defer fs.exit(h.file)
 		var committed error
 		if h.commits() || h.opens == 1 {
@@ -141,6 +147,9 @@ func (fs *fileSystem) finishSave(f *file) error {
 		return nil
 	}
 	f.unfinished = false
+	if err := fs.delegator.flushInode(fs.ctx, f.draft.Entry().Inode); err != nil {
+		return err
+	}
 	return fs.edited(f, noEdit, f.draft.FinishSave())
 }
 
@@ -156,15 +165,26 @@ func (fs *fileSystem) Fsync(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.
 			if err := h.check(); err != nil {
 				return err
 			}
-			return fs.commit(h.file)
+			if err := fs.commit(h.file); err != nil {
+				return err
+			}
+			return fs.storeQueue(h.file)
 		})
 		if kept {
 			err = cmp.Or(err, h.unreported, fs.takeLoss(h.node))
 			h.unreported = nil
 			h.give()
 		}
-		return cmp.Or(err, fs.drain(ctx, nil))
+		return fs.endSync(ctx, err)
 	})
+}
+
+// endSync returns the outcome of an fsync, which also waits for all that a delegation has put off.
+func (fs *fileSystem) endSync(ctx context.Context, err error) error {
+	if given := fs.delegator.drain(ctx); given != nil || ctx.Err() != nil { // a loss stays for who is still there to hear
+		return cmp.Or(err, given)
+	}
+	return cmp.Or(err, fs.losses.takeQueue())
 }
 
 // FsyncDir implements fuse.RawFileSystem. The kernel does not pass
@@ -173,7 +193,7 @@ func (fs *fileSystem) FsyncDir(interrupted <-chan struct{}, in *fuse.FsyncIn) fu
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		switch {
 		case in.NodeId != rootID:
-			return fs.settle(ctx, fs.nodes.get(in.NodeId))
+			return fs.endSync(ctx, fs.settle(ctx, fs.nodes.get(in.NodeId)))
 		case programOf(in.Pid) == "sync":
 			return fs.syncAll(ctx, syncCommand)
 		}
@@ -183,7 +203,7 @@ func (fs *fileSystem) FsyncDir(interrupted <-chan struct{}, in *fuse.FsyncIn) fu
 
 // syncAll stores all that was written, and reports what was lost since the audience has last asked.
 func (fs *fileSystem) syncAll(ctx context.Context, who audience) error {
-	err := fs.drain(ctx, nil)
+	err := fs.delegator.drain(ctx)
 	for _, n := range fs.nodes.openNodes() {
 		f := fs.nodes.fileOf(n)
 		_, dirty, _ := fs.nodes.ages(n)
@@ -196,13 +216,13 @@ func (fs *fileSystem) syncAll(ctx context.Context, who audience) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return cmp.Or(fs.losses.report(who), err)
+	return cmp.Or(fs.losses.report(who), fs.losses.takeQueue(), err)
 }
 
 // settle stores the queue and a node, which may be nil or closed, and fails if the node has lost changes.
 // It comes before a node gets another name. The caller does not have the turn.
 func (fs *fileSystem) settle(ctx context.Context, n *node) error {
-	if err := fs.drain(ctx, nil); err != nil || n == nil {
+	if err := fs.delegator.drain(ctx); err != nil || n == nil {
 		return err
 	}
 	if !fs.nodes.isOpen(n) {
@@ -227,7 +247,7 @@ func (fs *fileSystem) settle(ctx context.Context, n *node) error {
 // finish is for the end of the mount, at which the kernel may drop the last releases. It waits for the commits
 // that are under way, and returns what no program was told.
 func (fs *fileSystem) finish(ctx context.Context) error {
-	err := fs.drain(ctx, nil)
+	err := fs.delegator.drain(ctx)
 	for _, n := range fs.nodes.openNodes() {
 		f := fs.nodes.fileOf(n)
 		err = errors.Join(err, fs.inTurn(ctx, f, func() error {
@@ -243,5 +263,6 @@ func (fs *fileSystem) finish(ctx context.Context) error {
 			return fs.finishSave(f)
 		}))
 	}
-	return errors.Join(err, fs.losses.unreported())
+	_, suspended := fs.delegator.suspend(ctx) // for good
+	return errors.Join(err, suspended, fs.losses.unreported())
 }

@@ -22,8 +22,10 @@ type Config struct {
 	// CommitInterval is how long changes of a file that stays open wait for their commit; 0 means
 	// DefaultCommitInterval, and a negative one until close or fsync.
 	CommitInterval time.Duration
-	// Writeback lets close return before a small new file is stored, in directories that this mount has
-	// just made. See docs/connect/mount.md for what is given up.
+	// Delegations lets the mount hold a subtree that nobody else uses, and open, make and delete files there
+	// without asking the cluster. See docs/connect/mount.md for what is given up.
+	Delegations bool
+	// Writeback implies Delegations, and under one lets close return before a small new file is stored.
 	Writeback bool
 	// Exclusive locks Root against other exclusive mounts, or fails with client.ErrLocked. A mount that loses its
 	// lease fails all calls from then on. Give it a client of its own: see client.Inodes.NewExclusiveSession.
@@ -38,6 +40,9 @@ type Config struct {
 
 	round      time.Duration // of the background tasks; 0 means defaultRound
 	sessionTTL time.Duration // 0 means defaultSessionTTL
+	queueDelay time.Duration // 0 means defaultQueueDelay
+	askAfter   int           // 0 means defaultAskAfter
+	probe      *atomic.Value // unless nil, gets the delegator
 	maxNodes   int           // 0 means defaultMaxNodes
 	byPath     bool          // act as below level 6 at any level
 	counted    *atomic.Int64 // unless nil, gets the number of nodes in each round

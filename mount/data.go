@@ -142,15 +142,6 @@ type pendingWrite struct {
 
 // Write implements fuse.RawFileSystem. Below level 6 the kernel has chosen the offset of an append.
 func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
-	if fs.writeNeedsDrain(in) {
-		status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return fs.drain(ctx, nil) })
-		if !status.Ok() {
-			return 0, status
-		}
-	}
-	if fs.writeQueued(in, data) {
-		return uint32(len(data)), fuse.OK
-	}
 	h := fs.handles.get(in.Fh)
 	if h == nil {
 		return 0, fuse.EBADF
@@ -303,7 +294,7 @@ func (fs *fileSystem) CopyFileRange(interrupted <-chan struct{}, in *fuse.CopyFi
 		return 0, fuse.ENOSYS
 	case source == nil || target == nil:
 		return 0, fuse.EBADF
-	case min(length, fs.nodes.info(source.node).Size-from) < minClone || fs.nodes.queuedFile(in.NodeIdOut) != nil || snapshotOf(fs.nodes.info(source.node).Path) != "":
+	case min(length, fs.nodes.info(source.node).Size-from) < minClone || snapshotOf(fs.nodes.info(source.node).Path) != "":
 		return 0, fuse.Status(syscall.EOPNOTSUPP)
 	}
 	first, second := source.file, target.file

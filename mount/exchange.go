@@ -28,7 +28,11 @@ func (fs *fileSystem) exchange(ctx context.Context, a, b name) error {
 		return err
 	}
 	asked := time.Now()
-	outcome, err := fs.c.Inodes().Exchange(ctx, placeA.Ref, placeB.Ref)
+	var outcome client.Touched
+	err := fs.delegator.alone(ctx, func() (err error) {
+		outcome, err = fs.c.Inodes().Exchange(ctx, placeA.Ref, placeB.Ref)
+		return err
+	})
 	if err != nil {
 		return fs.failedIn(ctx, a.dir, fs.failedIn(ctx, b.dir, err))
 	}

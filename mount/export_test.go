@@ -9,6 +9,12 @@ import (
 // SetRound changes how often open files are looked after.
 func (c *Config) SetRound(round time.Duration) { c.round = round }
 
+// SetQueueDelay changes how long queued operations wait when nothing needs them.
+func (c *Config) SetQueueDelay(delay time.Duration) { c.queueDelay = delay }
+
+// SetAskAfter changes after how many operations a delegation is asked for.
+func (c *Config) SetAskAfter(operations int) { c.askAfter = operations }
+
 // SetSessionTTL changes how long the session lasts without a renewal.
 func (c *Config) SetSessionTTL(ttl time.Duration) { c.sessionTTL = ttl }
 

@@ -23,10 +23,11 @@ import (
 type file struct {
 	node       *node
 	turn       chan struct{}
-	tending    atomic.Bool   // a background task is at it
-	everMapped atomic.Bool   // the kernel has written back a mapped page since it was opened
-	collected  atomic.Bool   // its pages were dropped since then, to have them written back
-	fence      atomic.Uint64 // the session of its locks; 0 without any. It changes only in a turn
+	tending    atomic.Bool               // a background task is at it
+	everMapped atomic.Bool               // the kernel has written back a mapped page since it was opened
+	collected  atomic.Bool               // its pages were dropped since then, to have them written back
+	fence      atomic.Uint64             // the session of its locks; 0 without any. It changes only in a turn
+	late       atomic.Pointer[lateClose] // that has the turn; may be nil
 	handles    handleSet
 
 	draft      *client.Draft // nil unless it is open
@@ -37,8 +38,9 @@ type file struct {
 	kernelSize int64 // the kernel takes it to be at least this long
 	failure    error // why no handle can use it any more
 
-	holders map[lockHolder]*holding // that may have locks
-	pinning uint64                  // below level 6: the session that a background task has tried to pin it with
+	holders          map[lockHolder]*holding // that may have locks
+	lossesBeforeLock uint64                  // delegator.lossCount when the first of those came
+	pinning          uint64                  // below level 6: the session that a background task has tried to pin it with
 }
 
 // handle is a file that a program has opened.
@@ -126,6 +128,9 @@ func (h *handle) idle() bool {
 func (f *file) take(ctx context.Context) error {
 	if f.tryTake() {
 		return nil
+	}
+	if late := f.late.Load(); late != nil {
+		late.group.start()
 	}
 	select {
 	case f.turn <- struct{}{}:
@@ -250,6 +255,11 @@ func (fs *fileSystem) newDraft(f *file, entry client.Entry, opened *client.File)
 	draft, err := fs.c.EditShared(fs.persistent(), entry, opened, fs.scratch)
 	if err != nil {
 		return nil, err
+	}
+	if fs.delegator != nil {
+		draft.Around(func(ctx context.Context, send func(client.Operations) (client.Committed, error)) error {
+			return fs.delegator.commit(ctx, entry.Inode, send)
+		})
 	}
 	draft.BeginSave()
 	draft.Fence(f.fence.Load())

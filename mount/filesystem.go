@@ -42,6 +42,7 @@ type fileSystem struct {
 	mapsUncached bool // the kernel can map a file whose reads it does not cache
 
 	prefetcher *prefetcher
+	delegator  *delegator // nil without Config.Delegations; else it is also the cluster
 
 	cluster  namespace
 	nodes    *nodeTable
@@ -51,7 +52,6 @@ type fileSystem struct {
 	offsets  offsetCache
 	orphans  orphans
 	retries  retries
-	queue    queue
 	quotas   quotas
 	losses   losses
 	outages  outage.Monitor
@@ -95,10 +95,13 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	default:
 		return nil, err
 	}
-	fs.config.Writeback = config.Writeback && fs.shared
 	host, _ := os.Hostname() // it is only for people
 	fs.nodes = newNodeTable(root, fs.shared, config.AttrTimeout)
 	fs.session = newSession(c, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%.64s:%.200s", host, config.Dir))
+	if config.Delegations && fs.shared {
+		fs.delegator = newDelegator(fs)
+		fs.cluster, fs.session.delegator = fs.delegator, fs.delegator
+	}
 	if err := fs.openSession(ctx); err != nil {
 		return nil, err
 	}

@@ -22,18 +22,9 @@ const (
 
 var errTimedOut = dfs.Errorf(dfs.Timeout, "the cluster has been unavailable for --timeout; accepted writes are kept, and committed when it is back")
 
-// serve answers a request of the kernel with the error of do. A queued file is uploaded first.
+// serve answers a request of the kernel with the error of do.
 func (fs *fileSystem) serve(interrupted <-chan struct{}, in *fuse.InHeader, do func(context.Context) error) fuse.Status {
-	return fs.status(fs.await(interrupted, in.Pid, func(ctx context.Context) error {
-		if fs.config.Writeback {
-			if f := fs.nodes.queuedFile(in.NodeId); f != nil {
-				if err := fs.unqueue(ctx, f); err != nil {
-					return err
-				}
-			}
-		}
-		return do(ctx)
-	}))
+	return fs.status(fs.await(interrupted, in.Pid, do))
 }
 
 // await calls do with a context that ends when the thread gives up, or when it has waited through an outage

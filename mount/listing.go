@@ -51,7 +51,7 @@ func (l *listing) advance(offset uint64) bool {
 	return l.at == offset
 }
 
-// OpenDir implements fuse.RawFileSystem. Every listing asks the cluster: that is close-to-open.
+// OpenDir implements fuse.RawFileSystem. Every listing asks the cluster, or a delegation: that is close-to-open.
 func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	fs.retries.take(in.Pid).drop()
 	out.Fh = fs.listings.add(&listing{dir: fs.nodes.get(in.NodeId)})
@@ -123,9 +123,6 @@ func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error
 		return nil
 	}
 	l.end()
-	if err := fs.drain(ctx, l.dir); err != nil {
-		return err
-	}
 	at := fs.nodes.placeOf(l.dir)
 	if !at.attached {
 		return syscall.ESTALE

@@ -81,6 +81,9 @@ func (fs *fileSystem) GetLk(interrupted <-chan struct{}, in *fuse.LkIn, out *fus
 		if err := fs.awaitCloses(ctx, fs.nodes.fileOf(fs.nodes.get(in.NodeId)), wanted); err != nil {
 			return err
 		}
+		if err := fs.delegator.flush(ctx); err != nil {
+			return err
+		}
 		wanted.Session = fs.session.current()
 		other, err := fs.c.Inodes().TestLock(ctx, at.Ref, wanted)
 		if other.Kind != client.LockNone && other.Session != wanted.Session {
@@ -157,7 +160,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 
 // beforeLock stores what a new lock must not overtake, and tells whether others on this mount have locks on the file.
 func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.FileLock, thread uint32) (contended bool, _ error) {
-	if err := fs.drain(ctx, nil); err != nil {
+	if err := fs.delegator.drain(ctx); err != nil {
 		return false, err
 	}
 	if err := h.take(ctx); err != nil {
@@ -250,6 +253,9 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLoc
 			return syscall.EBADF
 		}
 		failure := fs.restoreLocks(fs.persistent(), h.file)
+		if len(h.holders) == 0 {
+			h.lossesBeforeLock = fs.delegator.lossCount()
+		}
 		h.hold(wanted, granted)
 		if h.released {
 			return fs.unlock(h.file, holderOf(wanted).unlock())
@@ -341,7 +347,10 @@ func (fs *fileSystem) unlock(f *file, l client.FileLock) error {
 	if held == nil {
 		return nil
 	}
-	lost := cmp.Or(fs.commit(f), fs.drain(fs.ctx, nil))
+	lost := cmp.Or(fs.commit(f), fs.delegator.drain(fs.ctx))
+	if lost == nil && fs.delegator.lossCount() != f.lossesBeforeLock { // SQLite commits by unlinking its journal
+		lost = syscall.EIO
+	}
 	if err := fs.sendUnlock(f, l); err != nil {
 		return cmp.Or(lost, err)
 	}

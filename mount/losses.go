@@ -29,6 +29,7 @@ type losses struct {
 	mu      sync.Mutex
 	byInode map[uint64]error
 	pending [audiences]error // the first since each has asked
+	queue   error            // see takeQueue
 	untold  error            // the first of a closed file since any has asked
 }
 
@@ -92,7 +93,7 @@ func (fs *fileSystem) takeLoss(n *node) error { return fs.losses.take(inodeOf(fs
 func (fs *fileSystem) fail(f *file, cause error) error {
 	err := aboutContent(cause)
 	gone := client.CodeOf(err) == client.ErrConflict
-	if f.fence.Load() != 0 && errors.Is(cause, client.ErrConflict) || cause == errLocksLost {
+	if f.fence.Load() != 0 && errors.Is(cause, client.ErrConflict) || cause == errLocksLost || fs.delegator.wasLost(fs.nodes.info(f.node).Inode) {
 		err = syscall.EIO
 	}
 	if _, dirty, _ := fs.nodes.ages(f.node); dirty > 0 || f.draft != nil && f.draft.Changed() {

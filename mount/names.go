@@ -25,13 +25,10 @@ const attrNone = "dfs-none"
 // Lookup implements fuse.RawFileSystem. That a name is missing is never cached.
 func (fs *fileSystem) Lookup(interrupted <-chan struct{}, in *fuse.InHeader, text string, out *fuse.EntryOut) fuse.Status {
 	at, retrying := name{fs.nodes.get(in.NodeId), text}, fs.retries.looksUp(in.Pid, text)
-	if !retrying {
+	if !retrying && !fs.delegator.knows(at.dir) {
 		if n, valid := fs.nodes.cached(at); n != nil {
 			fs.tellEntry(n, valid, out)
 			return fuse.OK
-		}
-		if fs.config.Writeback && fs.nodes.justMade(at.dir) && fs.nodes.knownMissing(at) {
-			return fuse.ENOENT
 		}
 	}
 	return fs.serve(interrupted, in, func(ctx context.Context) (err error) {
@@ -132,9 +129,6 @@ func (fs *fileSystem) arrive(ctx context.Context, at name, out *fuse.EntryOut, d
 	}
 	asked := time.Now()
 	outcome, err := do(p)
-	if errors.Is(err, client.ErrExists) {
-		fs.nodes.setOwn(at.dir, false)
-	}
 	if err != nil {
 		return nil, fs.failedIn(ctx, at.dir, err)
 	}
@@ -150,10 +144,7 @@ func (fs *fileSystem) arrive(ctx context.Context, at name, out *fuse.EntryOut, d
 
 func (fs *fileSystem) serveAdd(interrupted <-chan struct{}, in *fuse.InHeader, name string, what newNode, out *fuse.EntryOut) fuse.Status {
 	return fs.serve(interrupted, in, func(ctx context.Context) error {
-		n, err := fs.add(ctx, in, name, what, out)
-		if err == nil && what.mode&syscall.S_IFMT == syscall.S_IFDIR {
-			fs.nodes.setOwn(n, fs.mayQueueIn(ctx, n))
-		}
+		_, err := fs.add(ctx, in, name, what, out)
 		return err
 	})
 }
@@ -267,9 +258,6 @@ func (fs *fileSystem) survives(ctx context.Context, n *node) bool {
 func (fs *fileSystem) remove(interrupted <-chan struct{}, in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{fs.nodes.get(in.NodeId), text}
 	return fs.serve(interrupted, in, func(ctx context.Context) error {
-		if err := fs.drain(ctx, nil); err != nil {
-			return err
-		}
 		return fs.displace(ctx, at, func(keep client.Keep) (outcome client.Touched, err error) {
 			defer fs.holdPaths()()
 			p, err := fs.writablePlace(at)
@@ -367,7 +355,10 @@ func (fs *fileSystem) move(ctx context.Context, from, to name, replace bool, kee
 	target, bad := fs.writablePlace(to)
 	asked := time.Now()
 	if err = cmp.Or(err, bad); err == nil {
-		outcome, err = fs.cluster.move(ctx, source, target, replace, keep)
+		err = fs.moveUnder(ctx, fs.nodes.child(from), func() (err error) {
+			outcome, err = fs.cluster.move(ctx, source, target, replace, keep)
+			return err
+		})
 	}
 	if err != nil {
 		return outcome, fs.failedIn(ctx, to.dir, fs.failedAt(ctx, from, asked, err))
@@ -375,4 +366,16 @@ func (fs *fileSystem) move(ctx context.Context, from, to name, replace bool, kee
 	fs.nodes.touched(outcome, asked, from.dir, to.dir)
 	fs.nodes.moved(from, to, outcome)
 	return outcome, nil
+}
+
+// moveUnder calls move for a node, which may be nil, when a delegation allows that.
+func (fs *fileSystem) moveUnder(ctx context.Context, n *node, move func() error) error {
+	switch {
+	case fs.delegator == nil || n == nil:
+	case fs.nodes.info(n).IsDir():
+		return fs.delegator.alone(ctx, move)
+	case fs.nodes.isOpen(n): // its reader may have yet to ask for the layout
+		fs.pinReaders(0)
+	}
+	return move()
 }

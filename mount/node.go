@@ -28,9 +28,7 @@ type node struct {
 	known     time.Time    // a response to an earlier request may be older than info
 	changedAt uint64       // the log index of the latest change that is known
 	changed   time.Time    // of a directory: when this mount has last changed a name in it
-	own       bool         // of a directory: this mount has made it, and children has all that it has put there
-	made      time.Time    // of a directory that is own
-	queued    bool         // the cluster does not have it yet; of a directory: its attributes
+	queued    bool         // the uploader has it, and the cluster not yet
 	ino       uint64       // the st_ino that it was given then; else 0
 	missing   bool         // the cluster does not find it any more
 
@@ -112,7 +110,6 @@ func (n *node) free(at name) {
 // freeNames lets other nodes have the names, and remembers them.
 func (n *node) freeNames() {
 	for _, at := range n.names {
-		at.dir.own = at.dir.own && at.dir.children[at.name].node != n
 		n.free(at)
 	}
 }
@@ -154,15 +151,20 @@ func (n *node) expire() { n.stamp, n.asked = stamp{}, time.Time{} }
 
 // setAttributes makes a change to info that is in the cluster, or is going to be.
 func (n *node) setAttributes(set map[string]string, remove []string) {
-	all := maps.Collect(n.info.Attributes.All())
+	n.info = withAttributes(n.info, set, remove)
+}
+
+func withAttributes(info client.Inode, set map[string]string, remove []string) client.Inode {
+	all := maps.Collect(info.Attributes.All())
 	for _, name := range remove {
 		delete(all, name)
 	}
 	maps.Copy(all, set)
 	if changed, err := client.NewAttributes(all); err == nil { // else the cluster refuses them, too
-		n.info.Attributes = changed
+		info.Attributes = changed
 	}
 	if mtime, err := time.Parse(time.RFC3339Nano, set[dfs.AttrMTime]); err == nil {
-		n.info.MTime = mtime
+		info.MTime = mtime
 	}
+	return info
 }

@@ -94,6 +94,9 @@ func (s *retries) expire(age time.Duration) {
 // openPath opens what is at a path for as long as the mount lasts, but waits only until ctx ends.
 // It returns neither a file nor an error when something else is there, or nothing.
 func (fs *fileSystem) openPath(ctx context.Context, path string) (*client.File, error) {
+	if err := fs.delegator.flush(ctx); err != nil {
+		return nil, err
+	}
 	life, cancel := context.WithCancel(context.WithoutCancel(fs.ctx))
 	stop := context.AfterFunc(ctx, cancel)
 	opened, err := fs.c.Open(life, path)
@@ -138,22 +141,23 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, thread uint32, at name) 
 	return nil, time.Time{}, syscall.ESTALE
 }
 
-// Open implements fuse.RawFileSystem. It always asks the cluster: that is close-to-open.
+// Open implements fuse.RawFileSystem. It asks the cluster, unless a delegation covers the file: that is close-to-open.
 func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		f := fs.nodes.fileOf(fs.nodes.get(in.NodeId))
 		if writes(in.Flags) {
-			if err := fs.mayWrite(ctx, fs.nodes.info(f.node).Path); err != nil {
+			if err := fs.mayWrite(ctx, f.node); err != nil {
 				return err
 			}
 		}
 		if err := f.take(ctx); err != nil {
 			return err
 		}
-		opened, err := fs.openAgain(ctx, f, in.Pid)
+		opened, done, err := fs.openCurrent(ctx, f, in.Pid)
 		if err == nil {
 			err = fs.open(ctx, f, opened, opening{in.Caller, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
 		}
+		done()
 		if err == nil && fs.nodes.takeResized(f.node) {
 			fs.tellSize(f)
 		}
@@ -191,6 +195,20 @@ func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32,
 }
 
 func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != 0 }
+
+// openCurrent brings the node of a file up to date. Its result is nil if that has not taken an open in the cluster.
+// The caller calls done once the file is open.
+func (fs *fileSystem) openCurrent(ctx context.Context, f *file, thread uint32) (_ *client.File, done func(), _ error) {
+	if fs.delegator != nil {
+		if entry, done := fs.delegator.open(ctx, fs.nodes.placeOf(f.node)); done != nil {
+			fs.retries.take(thread).drop()
+			fs.nodes.opened(f.node, entry)
+			return nil, done, nil
+		}
+	}
+	opened, err := fs.openAgain(ctx, f, thread)
+	return opened, func() {}, err
+}
 
 // openAgain is current, unless a retry has opened the file already. The result may then be nil.
 func (fs *fileSystem) openAgain(ctx context.Context, f *file, thread uint32) (*client.File, error) {
@@ -287,7 +305,7 @@ func (fs *fileSystem) pin(ctx context.Context, f *file) (err error) {
 }
 
 // Create implements fuse.RawFileSystem. The file appears at once, empty, so that O_EXCL holds
-// among all clients.
+// among all clients. Under a write delegation, that is before anybody else can look.
 func (fs *fileSystem) Create(interrupted <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	fs.retries.take(in.Pid).drop()
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
@@ -312,9 +330,6 @@ func (fs *fileSystem) Tmpfile(interrupted <-chan struct{}, in *fuse.CreateIn, ou
 }
 
 func (fs *fileSystem) create(ctx context.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
-	if done, err := fs.enqueue(ctx, in, name, out); done {
-		return err
-	}
 	n, err := fs.add(ctx, &in.InHeader, name, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask, pinned: fs.shared}, &out.EntryOut)
 	if err != nil {
 		return err
@@ -325,7 +340,9 @@ func (fs *fileSystem) create(ctx context.Context, in *fuse.CreateIn, name string
 		err = fs.open(ctx, f, nil, opening{by: in.Caller, flags: flags}, &out.OpenOut)
 		f.made = err == nil && fs.shared && out.Size == 0
 		if err == nil {
-			fs.handles.get(out.Fh).noteSave()
+			h := fs.handles.get(out.Fh)
+			h.noteSave()
+			h.wrote = fs.delegator != nil // its name may be queued
 		}
 		f.give()
 	}

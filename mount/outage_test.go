@@ -45,7 +45,7 @@ func (b bed) timeOut(calls map[string]func() error) {
 func TestNoQuorumDropsNothing(t *testing.T) {
 	b := newBed(t, 1)
 	b.put("/cut", "kept")
-	dir, other := b.mount("/", impatient, writesBack), b.mount("/")
+	dir, other := b.mount("/", impatient), b.mount("/")
 	open := func(name string, flags int) *os.File { return b.openInsisting(dir+name, os.O_WRONLY|flags) }
 	synced, closed, log, cut := open("/synced", 0), open("/closed", 0), open("/log", os.O_APPEND), open("/cut", 0)
 	locked, top, large := open("/locked", 0), b.open(dir, os.O_RDONLY), random(200<<10)
@@ -77,7 +77,7 @@ func TestNoQuorumDropsNothing(t *testing.T) {
 
 func TestNoDataNodesDropsNothing(t *testing.T) {
 	b := newBed(t, 1)
-	dir, other := b.mount("/", impatient, writesBack), b.mount("/")
+	dir, other := b.mount("/", impatient), b.mount("/")
 	contents := map[string]string{"/small": "line", "/medium": random(200 << 10), "/streamed": random(9 << 20)}
 	files := make(map[string]*os.File)
 	for name := range contents {
@@ -91,13 +91,16 @@ func TestNoDataNodesDropsNothing(t *testing.T) {
 		calls["close of "+name] = f.Close
 	}
 	b.insist("mkdir", func() error { return os.MkdirAll(dir+"/d", 0o755) })
+	late := b.mount("/d", impatient, writesBack, func(s *setup) { s.SetAskAfter(1) })
+	b.insist("working", func() error { return errors.Join(os.MkdirAll(late+"/probe", 0o755), os.Remove(late+"/probe")) })
 	contents["/d/queued"] = "queued"
 	calls["sync of a queued file"] = func() error {
-		return errors.Join(writeFile(dir+"/d/queued", "queued"), b.open(dir+"/d", os.O_RDONLY).Sync())
+		return errors.Join(writeFile(late+"/queued", "queued"), b.sync(late))
 	}
 	b.timeOut(calls)
 	must(t, b.StartDataNode(t.Context(), "dn1"), b.StartDataNode(t.Context(), "dn2"), b.WaitReady(t.Context()))
 	b.insist("sync", b.open(dir, os.O_RDONLY).Sync)
+	b.insist("sync", b.open(late, os.O_RDONLY).Sync)
 	for name, content := range contents {
 		b.shows(other+name, content)
 	}

@@ -52,7 +52,7 @@ func TestPosixCases(t *testing.T) {
 // other test may run meanwhile. Its thousands of calls are faster without TLS.
 func TestPosix(t *testing.T) {
 	needFUSE(t)
-	b := bed{gateways.New(t, inproc.Config{Open: true, DataNodes: 2}), t, false}
+	b := bed{gateways.New(t, inproc.Config{Open: true, DataNodes: 2}), t, false, false}
 	page, err := os.ReadFile("../docs/connect/mount.md")
 	must(t, err)
 	want := make(map[string]string)

@@ -55,7 +55,6 @@ func TestPromises(t *testing.T) {
 	b.runPair("metadata", saveDropsMetadata)
 	b.runPair("full-quota", writeFailsAtAFullQuota)
 	b.runPair("loss", lossIsReported)
-	b.runPair("queued-loss", queuedLossIsReported, writesBack, noRounds)
 	b.runPair("foreign-name", foreignNameInOwnDirectory, writesBack, uncached)
 }
 
@@ -346,16 +345,6 @@ func (p pair) wantLossOnce() {
 	if err := mount.Unmount(p.one, false); dfs.CodeOf(err) != dfs.Conflict {
 		p.t.Errorf("the second umount should only find the mount in use: %v", err)
 	}
-}
-
-func queuedLossIsReported(p pair) {
-	unrelated := p.open(p.one+"/unrelated", os.O_CREATE|os.O_RDWR)
-	must(p.t, os.MkdirAll(p.one+"/tree/full", 0o755), writeFile(p.one+"/tree/full/f", "too much"))
-	must(p.t, p.Operator.SetQuota(p.t.Context(), p.root+"/tree", client.Quota{Bytes: 2}))
-	must(p.t, unrelated.Sync(), flock(unrelated, syscall.LOCK_EX), flock(unrelated, syscall.LOCK_UN), os.Rename(unrelated.Name(), p.one+"/renamed"))
-	p.refused("publishing the tree", os.Rename(p.one+"/tree", p.one+"/done"), syscall.EDQUOT)
-	p.refused("the name on the other mount", syscall.Access(p.two+"/done", 0), syscall.ENOENT)
-	p.wantLossOnce()
 }
 
 func foreignNameInOwnDirectory(p pair) {

@@ -3,101 +3,329 @@
 package mount
 
 import (
-	"maps"
+	"context"
 	"slices"
-	"sync"
+	"syscall"
 	"time"
 
-	"golang.org/x/sync/singleflight"
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// queued is a file that the cluster does not have yet, or attributes of a directory. The turn of
-// the file guards data, handle and what is in attributes.
-type queued struct {
-	at         name // zero for a directory
-	since      time.Time
-	data       []byte
-	handle     *handle           // nil after the close
-	attributes map[string]string // nil for a file
-}
+const (
+	defaultQueueDelay = 25 * time.Millisecond // an operation waits for twice that at most
+	maxQueued         = 4 * client.MaxOperations
+)
 
-// queue holds what Config.Writeback has yet to store. The zero value is empty.
+var errQueueLost = dfs.Errorf(dfs.Conflict, "the file was made under a delegation, and the cluster has not stored that")
+
+// queue is the operations of a write delegation that the cluster has not confirmed, in order. It always holds a
+// prefix of them. They travel in batches, or with the commit of a file that they concern. delegator.mu guards it.
 type queue struct {
-	locating singleflight.Group // by the node of a directory
-	// The room that quotas leave once the queue is stored.
-	byteQuotas, fileQuotas quotas
+	operations          []client.Operation
+	applied             uint64 // operations before those
+	nextInode, endInode uint64 // of the numbers that are reserved
 
-	mu    sync.Mutex
-	files map[*file]*queued
-	batch []*file // that are complete, and wait for more to be sent with
+	sending  int  // requests under way with operations
+	timed    bool // a timer looks after them
+	urgent   chan struct{}
+	progress chan struct{} // closed and replaced when a request has ended
 }
 
-// complete adds a file to the next batch, and tells whether that is full.
-func (q *queue) complete(f *file) (full bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.batch = append(q.batch, f)
-	return len(q.batch) >= queueBatch
-}
-
-func (q *queue) inBatch(f *file) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return slices.Contains(q.batch, f)
-}
-
-func (q *queue) takeBatch() (batch []*file) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	batch, q.batch = q.batch, nil
-	return batch
-}
-
-// get returns nil for a file that is not queued.
-func (q *queue) get(f *file) *queued {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.files[f]
-}
-
-func (q *queue) empty() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.files) == 0
-}
-
-func (q *queue) all() map[*file]*queued {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return maps.Clone(q.files)
-}
-
-// oldest returns the file that has waited longest if the queue is full, else nil.
-func (q *queue) oldest() (oldest *file) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.files) < maxQueued {
-		return nil
+func newQueue(firstInode uint64, inodes int) queue {
+	return queue{
+		nextInode: firstInode, endInode: firstInode + uint64(inodes),
+		urgent: make(chan struct{}, 1), progress: make(chan struct{}),
 	}
-	for f, item := range q.files {
-		if oldest == nil || item.since.Before(q.files[oldest].since) {
-			oldest = f
+}
+
+// kick has a batch sent.
+func (q *queue) kick() {
+	select {
+	case q.urgent <- struct{}{}:
+	default:
+	}
+}
+
+// end returns the count of operations that were ever queued.
+func (q *queue) end() uint64 { return q.applied + uint64(len(q.operations)) }
+
+// concerning returns how many operations there are up to the last of an inode.
+func (q *queue) concerning(inode uint64) int {
+	for i, o := range slices.Backward(q.operations) {
+		if o.At.Inode == inode {
+			return i + 1
 		}
 	}
-	return oldest
+	return 0
 }
 
-func (q *queue) add(f *file, item *queued) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.files == nil {
-		q.files = make(map[*file]*queued)
+// begin returns the next batch, for a request that is followed by finish.
+func (g *delegation) begin() client.Operations {
+	g.sending++
+	return client.Operations{Delegation: g.Token, After: g.applied, List: slices.Clone(g.operations[:min(len(g.operations), client.MaxOperations)])}
+}
+
+func (q *queue) finish(applied uint64) {
+	if applied > q.applied && applied <= q.end() {
+		q.operations, q.applied = q.operations[applied-q.applied:], applied
 	}
-	q.files[f] = item
+	q.sending--
+	close(q.progress)
+	q.progress = make(chan struct{})
 }
 
-func (q *queue) remove(f *file) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	delete(q.files, f)
+// schedule sees to it that operations which nobody waits for are sent. The caller holds mu.
+func (d *delegator) schedule(g *delegation) {
+	if len(g.operations) >= client.MaxOperations {
+		g.kick()
+	}
+	if g.timed || len(g.operations) == 0 || d.fs.ctx.Err() != nil {
+		return
+	}
+	g.timed = true
+	due := g.end()
+	time.AfterFunc(d.fs.config.queueDelay, func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if g.applied < due {
+			g.kick()
+		}
+		g.timed = false
+		d.schedule(g)
+	})
+}
+
+// send sends batches for as long as a delegation is held. It outlasts an outage.
+func (d *delegator) send(g *delegation) {
+	for {
+		select {
+		case <-g.urgent:
+		case <-g.retired:
+			return
+		}
+		d.mu.Lock()
+		batch := g.begin()
+		d.mu.Unlock()
+		var applied uint64
+		var err error
+		if len(batch.List) > 0 {
+			applied, err = d.fs.c.Inodes().Apply(d.fs.persistent(), batch)
+		}
+		d.mu.Lock()
+		if err != nil && !passing(err) {
+			d.lose(g, err)
+		}
+		g.finish(applied)
+		d.mu.Unlock()
+		if passing(err) {
+			sleep(d.fs.ctx, renewalPause)
+		}
+	}
+}
+
+// lose drops the queue after a refusal, and reports that. The caller holds mu.
+func (d *delegator) lose(g *delegation, cause error) {
+	lost := g.operations
+	g.operations = nil
+	d.retire(g)
+	if len(lost) == 0 { // a commit has carried them
+		return
+	}
+	d.fs.log.Error("changes that were queued under a delegation are lost", "path", g.top, "count", len(lost), "first", lost[0].Kind+" "+lost[0].At.Name, "error", cause)
+	if len(d.lostInodes) > maxLosses {
+		clear(d.lostInodes)
+	}
+	d.lostQueues++
+	var inodes []uint64
+	for _, o := range lost {
+		made := o.Kind == client.OperationCreate || o.Kind == client.OperationMkdir
+		if made {
+			d.lostInodes[o.At.Inode] = true
+		}
+		inodes = append(append(inodes, o.At.Inode, o.At.Dir), d.fs.nodes.notStored(o.At, made)...)
+	}
+	d.fs.losses.recordQueue(inodes)
+}
+
+// await has batches sent until a condition holds, which it looks at with mu.
+func (d *delegator) await(ctx context.Context, g *delegation, done func() bool) error {
+	for {
+		d.mu.Lock()
+		progress, over := g.progress, done()
+		d.mu.Unlock()
+		if over {
+			return nil
+		}
+		g.kick()
+		select {
+		case <-progress:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// flush waits until all that is queued now is stored, or reported as lost.
+func (d *delegator) flush(ctx context.Context) error {
+	return d.flushSome(ctx, func(g *delegation) int { return len(g.operations) })
+}
+
+// flushInode is flush up to the last operation of an inode.
+func (d *delegator) flushInode(ctx context.Context, inode uint64) error {
+	return d.flushSome(ctx, func(g *delegation) int { return g.concerning(inode) })
+}
+
+func (d *delegator) flushSome(ctx context.Context, count func(*delegation) int) error {
+	if d == nil {
+		return nil
+	}
+	d.mu.Lock()
+	g := d.held
+	if g == nil {
+		d.mu.Unlock()
+		return nil
+	}
+	due := g.applied + uint64(count(g))
+	d.mu.Unlock()
+	return d.await(ctx, g, func() bool { return g.applied >= due || len(g.operations) == 0 })
+}
+
+// commit makes a request that commits a file: see client.Draft.Around. The request carries the operations that
+// it must follow, so that the name, the content and the attributes of a new file are one commit.
+func (d *delegator) commit(ctx context.Context, inode uint64, send func(client.Operations) (client.Committed, error)) error {
+	carried, batch, err := d.board(ctx, inode)
+	if err != nil {
+		return err
+	}
+	committed, err := send(batch)
+	d.mu.Lock()
+	if carried != nil {
+		carried.finish(committed.Applied)
+	}
+	d.doubt(ctx, err)
+	switch g := d.held; {
+	case g == nil || err != nil:
+	case committed.File.Inode == 0 || g.concerning(inode) > 0: // the subtree cannot follow
+		d.retire(g)
+	default:
+		g.absorb(committed.File)
+	}
+	d.mu.Unlock()
+	if carried != nil {
+		_ = d.flushInode(ctx, inode) // if any are left, this finds out why; it fails only when the mount has ended
+	}
+	return err
+}
+
+// board returns the operations that the commit of an inode is to carry, and their delegation; or none, when all of
+// that inode are stored.
+func (d *delegator) board(ctx context.Context, inode uint64) (*delegation, client.Operations, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for {
+		g := d.held
+		switch {
+		case d.lostInodes[inode]:
+			return nil, client.Operations{}, errQueueLost
+		case g == nil || g.concerning(inode) == 0:
+			return nil, client.Operations{}, nil
+		case g.sending == 0 && g.concerning(inode) <= client.MaxOperations:
+			return g, g.begin(), nil
+		case g.sending == 0:
+			g.kick()
+		}
+		progress := g.progress
+		d.mu.Unlock()
+		select {
+		case <-progress:
+		case <-ctx.Done():
+		}
+		d.mu.Lock()
+		if ctx.Err() != nil {
+			return nil, client.Operations{}, ctx.Err()
+		}
+	}
+}
+
+// wasLost tells whether an inode was made under a delegation, and never stored.
+func (d *delegator) wasLost(inode uint64) bool {
+	if d == nil {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.lostInodes[inode]
+}
+
+// lossCount returns how often a queue was lost.
+func (d *delegator) lossCount() uint64 {
+	if d == nil {
+		return 0
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.lostQueues
+}
+
+// storeQueue waits for the queue, and fails a file that was lost with it. The caller has the turn.
+func (fs *fileSystem) storeQueue(f *file) error {
+	if fs.delegator == nil {
+		return nil
+	}
+	if err := fs.delegator.flush(fs.ctx); err != nil {
+		return err
+	}
+	if fs.delegator.wasLost(fs.nodes.info(f.node).Inode) {
+		return fs.fail(f, errQueueLost)
+	}
+	return nil
+}
+
+// recordQueue notes that operations on some inodes, or below them, were lost.
+func (l *losses) recordQueue(inodes []uint64) {
+	l.record(syscall.EIO, true, inodes...)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queue = syscall.EIO
+}
+
+// takeQueue tells the next fsync, of whatever file, that a queue was lost.
+func (l *losses) takeQueue() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.queue
+	l.queue = nil
+	return err
+}
+
+// notStored undoes what the nodes have learned of a lost operation. It returns the lineage of its directory.
+func (t *nodeTable) notStored(at client.Ref, made bool) []uint64 {
+	t.mu.Lock()
+	n, dir := t.byInode[at.Inode], t.byInode[at.Dir]
+	if n != nil {
+		n.distrust()
+		n.expire()
+		if made {
+			t.abandon(n)
+		}
+	}
+	if dir != nil {
+		dir.expire()
+	}
+	t.mu.Unlock()
+	if dir == nil {
+		return nil
+	}
+	return t.lineage(dir)
+}
+
+// lineage returns the inodes of a directory and of those above it, without the root.
+func (t *nodeTable) lineage(dir *node) (inodes []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for ; len(dir.names) > 0 && len(inodes) < dfs.MaxPathDepth; dir = dir.names[0].dir {
+		inodes = append(inodes, dir.info.Inode)
+	}
+	return inodes
 }

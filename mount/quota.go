@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hanwen/go-fuse/v2/fuse"
-
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -56,17 +54,15 @@ func (q *quotas) learn(dir string, free int64, age time.Duration) {
 	q.byDir[dir] = allowance{free, q.written, time.Now().Add(age)}
 }
 
-func (q *quotas) forget() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	clear(q.byDir)
-}
-
 // askRoom returns the room in a directory and how long to believe it. Without a response there is no limit.
 func (fs *fileSystem) askRoom(dir string) (client.Room, time.Duration) {
 	ctx, cancel := context.WithTimeout(fs.ctx, quotaWait)
 	defer cancel()
-	room, err := fs.c.Room(ctx, dir)
+	var room client.Room
+	err := fs.delegator.flush(ctx)
+	if err == nil {
+		room, err = fs.c.Room(ctx, dir)
+	}
 	if err != nil {
 		return client.Room{QuotaBytes: math.MaxInt64, QuotaFiles: math.MaxInt64}, quotaBackoff
 	}
@@ -91,7 +87,11 @@ func (fs *fileSystem) checkQuota(f *file, growth int64) error {
 		return nil
 	}
 	growth = min(growth, maxGrowth)
-	dir := path.Dir(fs.nodes.info(f.node).Path)
+	info := fs.nodes.info(f.node)
+	if covered, quota := fs.delegator.writable(info.Inode); covered && !quota {
+		return nil
+	}
+	dir := path.Dir(info.Path)
 	if fs.quotas.spend(dir, growth) {
 		return nil
 	}
@@ -110,36 +110,4 @@ func leastCharge(f *file, more int64) int64 {
 	stored := f.draft.Entry()
 	bytes := more + min(f.draft.Size()-stored.Size, f.draft.Allocated()-(stored.Size-stored.Holes))
 	return max(0, bytes) * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication
-}
-
-// fitsBesideQueue tells whether a directory has room for more, even if all that is queued counts against its quotas.
-// If not, the caller drains the queue and goes on without it, so that an accepted file never loses its room to a later one.
-func (fs *fileSystem) fitsBesideQueue(dir string, bytes, files int64) bool {
-	for f, item := range fs.queue.all() { // before the request: a file that is stored meanwhile must not be missed
-		if item.attributes == nil {
-			bytes += fs.nodes.info(f.node).Size
-			files++
-		}
-	}
-	room, age := fs.askRoom(dir)
-	fs.queue.byteQuotas.learn(dir, room.QuotaBytes-bytes, age)
-	fs.queue.fileQuotas.learn(dir, room.QuotaFiles-files, age)
-	fits := bytes <= room.QuotaBytes && files <= room.QuotaFiles
-	if !fits {
-		fs.quotas.forget() // it was learned without the queued files
-	}
-	return fits
-}
-
-// writeNeedsDrain tells whether a write is so near a quota that the queue must be stored first.
-func (fs *fileSystem) writeNeedsDrain(in *fuse.WriteIn) bool {
-	if !fs.config.Writeback || in.WriteFlags&fuse.WRITE_CACHE != 0 {
-		return false
-	}
-	dir := path.Dir(fs.nodes.info(fs.nodes.get(in.NodeId)).Path)
-	if fs.queue.byteQuotas.spend(dir, int64(in.Size)) || fs.queue.empty() {
-		return false
-	}
-	uncommittedAtMost := min(int64(in.Offset)+int64(in.Size), maxGrowth)
-	return !fs.fitsBesideQueue(dir, uncommittedAtMost, 0)
 }

@@ -24,6 +24,9 @@ func (fs *fileSystem) StatFs(interrupted <-chan struct{}, in *fuse.InHeader, out
 }
 
 func (fs *fileSystem) statFs(ctx context.Context, out *fuse.StatfsOut) error {
+	if err := fs.delegator.flush(ctx); err != nil {
+		return err
+	}
 	room, err := fs.c.Room(ctx, fs.nodes.info(fs.nodes.root).Path)
 	if err != nil {
 		return err
@@ -39,9 +42,16 @@ func (fs *fileSystem) statFs(ctx context.Context, out *fuse.StatfsOut) error {
 }
 
 // mayWrite refuses at the open what the cluster would refuse at the close, where a shell does not look.
-func (fs *fileSystem) mayWrite(ctx context.Context, name string) error {
-	if snapshotOf(name) != "" {
+func (fs *fileSystem) mayWrite(ctx context.Context, n *node) error {
+	info := fs.nodes.info(n)
+	if snapshotOf(info.Path) != "" {
 		return syscall.EROFS
 	}
-	return fs.c.Preflight(ctx).Edit(name)
+	if covered, _ := fs.delegator.writable(info.Inode); covered {
+		return nil
+	}
+	if err := fs.delegator.flush(ctx); err != nil {
+		return err
+	}
+	return fs.c.Preflight(ctx).Edit(info.Path)
 }

@@ -27,13 +27,26 @@ const (
 	typeName    = "dfs"     // the kernel shows it as fuse.dfs
 	maxRequest  = 1 << 20   // bytes of one read or write; the kernel allows no more
 	maxInFlight = 128 << 20 // bytes of all requests that are being served
+	// drainAttribute is an extended attribute of the root whose reader waits for all writes.
+	drainAttribute = "security.dfs-drain"
 )
+
+// drainErrors are those with which drainAttribute tells of a lost file. Others come from the kernel.
+var drainErrors = []error{syscall.EIO, syscall.EDQUOT, syscall.ENOSPC, syscall.EINTR}
 
 // Serve mounts, calls ready, and returns when the mount is gone. When ctx ends the directory is
 // unmounted at once, and files that are open are served until they are closed.
 func Serve(ctx context.Context, c *client.Client, config Config, ready func()) error {
 	if err := config.prepare(); err != nil {
 		return err
+	}
+	if config.Delegations && !config.Exclusive { // other uses of the client must not count as the holder's
+		own, err := c.Fork()
+		if err != nil {
+			return err
+		}
+		defer own.Close()
+		c = own
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -42,6 +55,9 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		return err
 	}
 	defer fs.close()
+	if config.probe != nil {
+		config.probe.Store(fs.delegator)
+	}
 	server, err := fuse.NewServer(fs.withFence(&uploader{fileSystem: fs}), config.Dir, config.options(fs.shared && fs.session.current() != 0))
 	if err != nil {
 		const needs = "that needs /dev/fuse; a user other than root also needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
@@ -95,6 +111,8 @@ func (fs *fileSystem) leave() {
 func (c *Config) prepare() (err error) {
 	c.Root, c.SpoolSize, c.round = cmp.Or(c.Root, "/"), cmp.Or(c.SpoolSize, DefaultSpoolSize), cmp.Or(c.round, defaultRound)
 	c.CommitInterval, c.maxNodes = cmp.Or(c.CommitInterval, DefaultCommitInterval), cmp.Or(c.maxNodes, defaultMaxNodes)
+	c.Delegations, c.queueDelay = c.Delegations || c.Writeback, cmp.Or(c.queueDelay, defaultQueueDelay)
+	c.askAfter = cmp.Or(c.askAfter, defaultAskAfter)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

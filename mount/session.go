@@ -31,6 +31,8 @@ type session struct {
 	ttl   time.Duration
 	label string
 
+	delegator *delegator // whose queue may have files to pin; may be nil
+
 	calls chan struct{} // held while the lease is renewed or replaced
 
 	mu      sync.Mutex
@@ -98,6 +100,9 @@ func (s *session) set(token uint64, renewed time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.token, s.renewed = token, renewed
+	if s.delegator != nil {
+		s.c.Inodes().ActAs(token)
+	}
 }
 
 // with calls do with the token, and again with that of the next session if this one was over.
@@ -173,6 +178,9 @@ func (s *session) state(inode uint64) (asked, held bool) {
 
 // pin pins at most dfs.MaxPinsPerRequest files that are in use, and tells whether it has found all.
 func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err error) {
+	if err := s.delegator.flush(ctx); err != nil {
+		return false, err
+	}
 	err = s.with(ctx, func(token uint64) error {
 		if token == 0 {
 			return nil
@@ -193,7 +201,7 @@ func (s *session) unpinIdle(ctx context.Context) {
 		token, inodes, leaving := s.pickIdle()
 		var err error
 		if len(inodes) > 0 {
-			_, err = s.c.Inodes().KeepOpen(ctx, token, inodes, nil)
+			err = s.unpin(ctx, token, inodes)
 		}
 		s.mu.Lock()
 		for _, inode := range inodes {
@@ -205,6 +213,16 @@ func (s *session) unpinIdle(ctx context.Context) {
 		close(leaving)
 		more = err == nil && len(inodes) == dfs.MaxPinsPerRequest
 	}
+}
+
+func (s *session) unpin(ctx context.Context, token uint64, inodes []uint64) error {
+	for _, inode := range inodes {
+		if err := s.delegator.flushInode(ctx, inode); err != nil { // or a queued operation would pin it afterwards
+			return err
+		}
+	}
+	_, err := s.c.Inodes().KeepOpen(ctx, token, inodes, nil)
+	return err
 }
 
 func (s *session) pickIdle() (token uint64, inodes []uint64, leaving chan struct{}) {

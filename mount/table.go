@@ -143,7 +143,7 @@ func (t *nodeTable) stampOf(info client.Inode) stamp {
 
 // take makes info that of the node, unless the node has something newer.
 func (t *nodeTable) take(n *node, info client.Inode, asked time.Time) {
-	older := n.known.After(asked) && (!t.shared || info.Index < n.info.Index)
+	older := n.known.After(asked) && (!t.shared || info.Index <= n.info.Index)
 	if older || !info.IsDir() && (info.Version < n.info.Version || !t.shared && info.Version != n.info.Version) {
 		return
 	}
@@ -238,11 +238,14 @@ func (t *nodeTable) touched(outcome client.Touched, asked time.Time, dirs ...*no
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range dirs {
-		dir.own, dir.changed = dir.stillOwn(), time.Now()
+		dir.changed = time.Now()
 		dir.expire()
 	}
 	for _, info := range outcome.Inodes {
 		if n := t.byInode[info.Inode]; n != nil && t.standsFor(n, info) {
+			if info.Index == n.info.Index { // a change that is queued under a delegation has no index of its own
+				n.known = time.Time{}
+			}
 			t.take(n, info, asked)
 		}
 	}

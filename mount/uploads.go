@@ -21,7 +21,7 @@ import (
 
 // uploader serves the new files of a key that may upload them but not edit them, and passes all other
 // requests on. Such a file is written to the local disk, and uploaded once: at its first fsync or its
-// last close. Its node is a queued one that is in no queue, and it has no handle in the registry.
+// last close. Its node is a queued one, and it has no handle in the registry.
 type uploader struct {
 	*fileSystem
 	open    sync.Map     // of *upload, by node ID
@@ -235,13 +235,17 @@ func (u *uploader) send(up *upload) error {
 		return up.err
 	}
 	up.sent = true
-	if err := u.locate(up.at.dir); err != nil {
+	if err := u.restat(u.persistent(), up.at.dir); err != nil { // after a rename above it, another may have its old path
 		return u.abandon(up, err)
 	}
 	info := u.nodes.info(up.file.node)
 	target := path.Join(u.nodes.info(up.at.dir).Path, info.Name)
 	options := client.UploadOptions{Size: up.size, Anchor: 1, Overwrite: up.overwrite, Attributes: info.Attributes}
-	if _, err := u.c.Upload(u.persistent(), target, io.NewSectionReader(up.spool, 0, up.size), options); err != nil {
+	err := u.delegator.alone(u.ctx, func() error {
+		_, err := u.c.Upload(u.persistent(), target, io.NewSectionReader(up.spool, 0, up.size), options)
+		return err
+	})
+	if err != nil {
 		return u.abandon(up, err)
 	}
 	return nil
@@ -263,4 +267,34 @@ func (u *uploader) Release(interrupted <-chan struct{}, in *fuse.ReleaseIn) {
 		return cmp.Or(err, up.spool.Close())
 	}
 	_ = u.await(nil, 0, func(ctx context.Context) error { return u.eventually(ctx, up.file, end) }) // send has recorded a loss
+}
+
+// provisionalInode marks the st_ino of a file that is not uploaded yet. Its node keeps that.
+const provisionalInode = 1 << 62
+
+// addQueued makes the node of an upload. It counts one lookup for the kernel, and for the
+// uploader one of the file and one of its directory.
+func (t *nodeTable) addQueued(at name, entry client.Entry) *node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastID++
+	n := &node{id: t.lastID, lookups: 2, info: plainInode(entry), queued: true, ino: provisionalInode | t.lastID}
+	t.byID[n.id], n.pages.cached, at.dir.changed = n, true, time.Now()
+	at.dir.lookups++
+	n.attach(at, stamp{})
+	return n
+}
+
+func (t *nodeTable) editQueued(n *node, size int64, set map[string]string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.info.Size, n.info.CTime = size, time.Now()
+	n.setAttributes(set, nil)
+}
+
+func (t *nodeTable) dropQueued(n *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.queued = false
+	t.abandon(n)
 }

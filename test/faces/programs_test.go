@@ -45,11 +45,11 @@ func built(t *testing.T, variable, program string) string {
 	return strings.TrimSpace(found)
 }
 
-// TestPjdfstest wants 99 % of its tests to pass.
+// TestPjdfstest wants 99 % of its tests to pass. Its mount gets DFS_MOUNT_FLAGS.
 func TestPjdfstest(t *testing.T) {
 	build := filepath.Dir(built(t, "DFS_PJDFSTEST", "pjdfstest"))
 	need(t, "prove")
-	m := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3}).openMount()
+	m := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3}).openMount(strings.Fields(os.Getenv("DFS_MOUNT_FLAGS"))...)
 	output, _ := bash(t, m.dir, `prove -j 8 -r "$1/tests"`, build) // it fails with any test
 	_, summary, _ := strings.Cut(output, "Test Summary Report")
 	total := regexp.MustCompile(`Files=\d+, Tests=(\d+)`).FindStringSubmatch(output)
@@ -126,12 +126,16 @@ func TestProgramGitAndGo(t *testing.T) {
 	}
 }
 
-func TestProgramSQLite(t *testing.T) {
+func TestProgramSQLite(t *testing.T) { sqliteAcrossMounts(t) }
+
+func TestProgramSQLiteWithDelegations(t *testing.T) { sqliteAcrossMounts(t, "--writeback") }
+
+func sqliteAcrossMounts(t *testing.T, flags ...string) {
 	given(t, "DFS_PROGRAMS")
 	need(t, "sqlite3")
 	const rows = 60
 	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 4})
-	mounts := []*mount{site.mount(), site.mount()}
+	mounts := []*mount{site.mount(flags...), site.mount(flags...)}
 	query := func(m *mount, sql string) (string, error) {
 		return bash(t, m.dir, `sqlite3 -cmd '.timeout 120000' db "$1"`, sql)
 	}

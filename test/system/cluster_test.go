@@ -85,6 +85,8 @@ type cluster struct {
 	temporary temporaryCredentials
 	ended     *gateways.Answer // a temporary credential from before the last restore
 
+	delegations bool // the mounts ask for them
+
 	troubled bool     // a fault is active, or the cluster has not converged since
 	undo     []func() // ends the active faults
 }
@@ -198,9 +200,13 @@ func (c *cluster) killMounts() {
 }
 
 func (c *cluster) startMounts() {
+	flags := []string{"--timeout", "3s"}
+	if c.delegations {
+		flags = append(flags, "--delegations")
+	}
 	for _, u := range mountUsers {
 		if _, runs := c.mounts[u]; !runs {
-			dir, kill := c.bed.Mount(c.keys[u], "--timeout", "3s")
+			dir, kill := c.bed.Mount(c.keys[u], flags...)
 			c.mounts[u] = mountPoint{dir, kill}
 		}
 	}

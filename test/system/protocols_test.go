@@ -231,6 +231,7 @@ var sftpProtocol = protocol{
 
 func mountWrite(c caller, name string, flags int, data string, offsets []int) error {
 	return c.mounted(func(top string) error {
+		c.workIn(top, name)
 		f, err := os.OpenFile(top+name, os.O_WRONLY|flags, 0o644)
 		if err != nil {
 			return err
@@ -298,6 +299,26 @@ var mountProtocol = protocol{
 		return c.mounted(func(top string) error { return os.Link(reopened(top+from), top+to) })
 	},
 	remove: func(c caller, name string) error {
-		return c.mounted(func(top string) error { return syscall.Unlink(reopened(top + name)) })
+		return c.mounted(func(top string) error {
+			if err := syscall.Unlink(reopened(top + name)); err != nil || !c.delegations {
+				return err
+			}
+			dir, err := os.Open(top + path.Dir(name)) // a mount that is killed loses what it has only queued
+			if err != nil {
+				return err
+			}
+			return cmp.Or(dir.Sync(), dir.Close())
+		})
 	},
+}
+
+// workIn makes enough calls in the directory of a file for a mount to ask for a write delegation.
+func (c caller) workIn(top, name string) {
+	if !c.delegations {
+		return
+	}
+	probe := top + path.Dir(name) + "/probe"
+	for range 7 {
+		_ = syscall.Access(probe, 0) // there is none
+	}
 }

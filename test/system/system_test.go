@@ -142,6 +142,7 @@ func newRun(t *testing.T, seed uint64) *run {
 		servers[0].Flags = []string{"--encrypt-traffic"}
 	}
 	r.cluster = newCluster(t, newHistory(t, seed), servers)
+	r.delegations = (seed%4 == 1 || seed%4 == 2) && !runs060(t)
 	createUsersAndAreas(r)
 	r.settle()
 	renewTemporaryCredentials(r)

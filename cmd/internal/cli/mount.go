@@ -100,7 +100,8 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 	f.BoolVar(&m.remount, "remount", false, "apply --read-only and --noexec, or their absence, to the existing mount at DIR")
 	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
 	f.DurationVar(&m.CommitInterval, "commit-interval", mount.DefaultCommitInterval, "commit writes to a file that stays open after this time; 0s waits for close or fsync")
-	f.BoolVar(&m.Writeback, "writeback", false, "store small files in new directories after their close; for unpacking and building")
+	f.BoolVar(&m.Delegations, "delegations", false, "open, make and delete files without asking the cluster, in a subtree that nobody else uses")
+	f.BoolVar(&m.Writeback, "writeback", false, "like --delegations, and store small new files after their close; for unpacking and building")
 	f.Var(&m.cacheSize, "cache-size", "memory for caching blocks that were read, in addition to the kernel's cache (default none)")
 	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that buffers non-sequential writes (default $TMPDIR or /tmp)")
 	verb.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
@@ -137,7 +138,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 
 // remount cannot refuse the settings that it leaves alone: mount(8) repeats all those of /etc/fstab.
 func (a *app) remount(command *cobra.Command, m mountFlags) error {
-	for _, name := range strings.Fields("exclusive attr-timeout commit-interval writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid") {
+	for _, name := range strings.Fields("exclusive attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid") {
 		if command.Flags().Changed(name) {
 			fmt.Fprintf(a.Stderr, "a remount leaves %s as it is; to change it, unmount first\n", name)
 		}

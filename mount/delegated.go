@@ -1,0 +1,383 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
+)
+
+// These methods make the delegator a namespace. They queue only what the cluster is certain to accept.
+// What they answer themselves is current, so it gets the highest index that the mount knows.
+
+const (
+	maxQueuedAttributes = 1 << 10 // bytes of one operation, so that a batch fits into a request
+	maxPinsForQueue     = 1 << 14 // beyond which the cluster is to say whether the session has room
+)
+
+// queuedAttributes are those that a queued setattr may have.
+var queuedAttributes = []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.AttrMTime, dfs.AttrATime}
+
+func (d *delegator) fillAround(ctx context.Context, at place) {
+	if at.Name != "" && !at.inSnapshot() {
+		d.fill(ctx, at.Dir, path.Dir(at.path))
+	}
+}
+
+func (d *delegator) stat(ctx context.Context, at place) (client.Inode, error) {
+	lookup := at.Inode == 0
+	if lookup {
+		d.fillAround(ctx, at)
+	}
+	info, found, err := d.statLocally(at)
+	if !found && err == nil {
+		if err = d.flush(ctx); err == nil {
+			info, err = d.remote.stat(ctx, at)
+		}
+	}
+	if lookup && errors.Is(err, client.ErrNotFound) {
+		d.note(at, false)
+	}
+	return info, err
+}
+
+func (d *delegator) statLocally(at place) (info client.Inode, found bool, err error) {
+	latest := d.fs.nodes.latestIndex() // first, so that a change which follows never has a lower one
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if g := d.usable(); g != nil && !at.inSnapshot() {
+		info, found, err = g.find(at.Ref)
+		info.Index = max(latest, g.index)
+	}
+	return info, found, err
+}
+
+// knows tells whether all names of a directory can be answered without the cluster.
+func (d *delegator) knows(dir *node) bool {
+	if d == nil {
+		return false
+	}
+	id := d.fs.nodes.info(dir).Inode
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.usable()
+	return g != nil && g.dirs[id] != nil
+}
+
+// open returns the file that the path of a place leads to, if that is its inode and the cluster need not be asked.
+// The delegation is not returned before done is called. That is nil if the cluster must be asked.
+func (d *delegator) open(ctx context.Context, at place) (_ client.Entry, done func()) {
+	if d == nil || !at.attached || at.inSnapshot() || at.Name == "" {
+		return client.Entry{}, nil
+	}
+	d.note(at, false)
+	d.fillAround(ctx, at)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.usable()
+	if g == nil || d.changing[at.Dir] > 0 {
+		return client.Entry{}, nil
+	}
+	info, found, _ := g.find(at.Ref)
+	if !found || info.Path != at.path {
+		return client.Entry{}, nil
+	}
+	g.users.Add(1)
+	return info.Entry, g.users.Done
+}
+
+// writable tells whether an inode is under a write delegation, and whether a quota applies to it.
+func (d *delegator) writable(inode uint64) (covered, quota bool) {
+	if d == nil {
+		return false, false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.usable()
+	if g == nil || !g.write {
+		return false, false
+	}
+	_, covered = g.inode(inode)
+	return covered, g.Quota
+}
+
+func (d *delegator) list(dir place, after string) pager {
+	return &delegatedPager{d: d, dir: dir, after: after}
+}
+
+// delegatedPager gives a directory of the subtree as one page.
+type delegatedPager struct {
+	d      *delegator
+	dir    place
+	after  string
+	remote pager // nil until the cluster is asked
+}
+
+func (p *delegatedPager) next(ctx context.Context) (client.InodePage, error) {
+	if p.remote == nil {
+		p.d.fill(ctx, p.dir.Dir, p.dir.path)
+		if page, known := p.d.listLocally(p.dir, p.after); known {
+			return page, nil
+		}
+		p.remote = p.d.remote.list(p.dir, p.after)
+	}
+	if err := p.d.flush(ctx); err != nil {
+		return client.InodePage{}, err
+	}
+	return p.remote.next(ctx)
+}
+
+func (p *delegatedPager) stop() {}
+
+func (d *delegator) listLocally(dir place, after string) (page client.InodePage, known bool) {
+	latest := d.fs.nodes.latestIndex()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.usable()
+	if g == nil || dir.inSnapshot() {
+		return page, false
+	}
+	page, known = g.page(dir.Dir, after)
+	page.Dir.Index = max(latest, g.index)
+	for i := range page.Inodes {
+		page.Inodes[i].Index = page.Dir.Index
+	}
+	return page, known
+}
+
+// dated raises the indexes of an outcome to those of all answers before it.
+func (d *delegator) dated(outcome client.Touched, index uint64) client.Touched {
+	index = max(index, d.fs.nodes.latestIndex())
+	for i := range outcome.Inodes {
+		outcome.Inodes[i].Index = max(outcome.Inodes[i].Index, index)
+	}
+	return outcome
+}
+
+// tryQueue has plan make a change in the subtree and queue it, or else return the zero Touched.
+func (d *delegator) tryQueue(ctx context.Context, at place, plan func(*delegation) client.Touched) (_ client.Touched, queued bool) {
+	d.note(at, true)
+	d.fillAround(ctx, at)
+	d.mu.Lock()
+	g := d.usable()
+	d.mu.Unlock()
+	if g == nil || !g.write || d.await(ctx, g, func() bool { return len(g.operations) < maxQueued }) != nil {
+		return client.Touched{}, false
+	}
+	var outcome client.Touched
+	d.mu.Lock()
+	if d.usable() == g {
+		outcome = plan(g)
+		d.schedule(g)
+	}
+	index := g.index
+	d.mu.Unlock()
+	return d.dated(outcome, index), outcome.Inode != 0
+}
+
+// change makes one in the cluster, after all that is queued. Then follow changes the names of the subtree, in
+// some directories. The kernel lets no other change of names happen in those meanwhile.
+func (d *delegator) change(ctx context.Context, dirs []uint64, do func() (client.Touched, error), follow func(*delegation, client.Touched)) (client.Touched, error) {
+	if err := d.flush(ctx); err != nil {
+		return client.Touched{}, err
+	}
+	d.mu.Lock()
+	d.countChanges(dirs, 1)
+	d.mu.Unlock()
+	outcome, err := do()
+	var index uint64
+	d.mu.Lock()
+	d.countChanges(dirs, -1)
+	d.doubt(ctx, err)
+	switch g := d.held; {
+	case g == nil || err != nil:
+	case len(outcome.Inodes) == 0: // it is not known what has become of them
+		d.retire(g)
+	default:
+		follow(g, outcome)
+		g.absorb(outcome.Inodes...)
+		index = g.index
+	}
+	d.mu.Unlock()
+	return d.dated(outcome, index), err
+}
+
+func (d *delegator) countChanges(dirs []uint64, by int) {
+	for _, id := range dirs {
+		d.changing[id] += by
+		if d.changing[id] == 0 {
+			delete(d.changing, id)
+		}
+	}
+	if d.held != nil {
+		d.held.spoil(dirs)
+	}
+}
+
+func (d *delegator) create(ctx context.Context, at place, what client.MakeOptions) (client.Touched, error) {
+	if at.Name == "" { // it changes no name, and the kernel does not lock the directory for it
+		if err := d.flush(ctx); err != nil {
+			return client.Touched{}, err
+		}
+		return d.remote.create(ctx, at, what)
+	}
+	mayQueue := what.Directory || what.Unfinished && d.fs.session.pinCount() < maxPinsForQueue
+	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched {
+		if !mayQueue {
+			return client.Touched{}
+		}
+		return d.queueCreate(g, at.Ref, what)
+	})
+	if queued {
+		return outcome, nil
+	}
+	return d.change(ctx, []uint64{at.Dir},
+		func() (client.Touched, error) { return d.remote.create(ctx, at, what) },
+		func(g *delegation, outcome client.Touched) { g.setName(at.Ref, outcome.Inode) })
+}
+
+func (d *delegator) queueCreate(g *delegation, at client.Ref, what client.MakeOptions) client.Touched {
+	dir, now := g.dirs[at.Dir], time.Now().Round(0)
+	if _, known := g.inode(at.Dir); !known || dir == nil || dir.names[at.Name] != 0 || dfs.CheckName(at.Name) != nil {
+		return client.Touched{}
+	}
+	info := client.Inode{
+		Entry: client.Entry{Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeDirectory, MTime: now, Inode: g.nextInode, Attributes: what.Attributes},
+		CTime: now,
+	}
+	// An upload that begins before the queue is stored must not meet something of the other type on its path.
+	kind, otherRemoval, subdirectories := client.OperationMkdir, client.OperationUnlink, 1
+	if !what.Directory {
+		kind, otherRemoval, subdirectories = client.OperationCreate, client.OperationRmdir, 0
+		info.Type, info.Version, info.Replication, info.ChunkSize = client.TypeFile, info.Inode, dir.replication, dfs.DefaultChunkSize
+		info = withAttributes(info, map[string]string{dfs.AttrMTime: dfs.FormatTime(now)}, nil) // or it would be the time of the commit
+	}
+	// A key with a root does not see the whole path. The grant leaves half of the limits to what it sees.
+	tooLong := len(info.Path) > dfs.MaxPathLength/2 || strings.Count(info.Path, "/") > dfs.MaxPathDepth/2
+	changesType := slices.ContainsFunc(g.operations, func(o client.Operation) bool {
+		return o.Kind == otherRemoval && o.At.Dir == at.Dir && o.At.Name == at.Name
+	})
+	if tooLong || changesType || sizeOf(info.Attributes) > maxQueuedAttributes {
+		return client.Touched{}
+	}
+	if g.nextInode == g.endInode || len(g.inodes) > maxSubtreeInodes {
+		d.reservation = min(4*d.reservation, maxReservation)
+		d.retire(g)
+		return client.Touched{}
+	}
+	g.nextInode++
+	at.Inode = info.Inode
+	g.operations = append(g.operations, client.Operation{Kind: kind, At: at, Attributes: info.Attributes, Session: what.Session})
+	g.inodes[info.Inode] = info
+	g.setName(at, info.Inode)
+	if what.Directory {
+		g.dirs[info.Inode] = &directory{path: info.Path, replication: dir.replication, names: make(map[string]uint64)}
+	}
+	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{info, g.touchDirectory(at.Dir, subdirectories, now)}}
+}
+
+func sizeOf(attributes client.Attributes) (bytes int) {
+	for name, value := range attributes.All() {
+		bytes += len(name) + len(value)
+	}
+	return bytes
+}
+
+func (d *delegator) remove(ctx context.Context, at place, directory bool, keep client.Keep) (client.Touched, error) {
+	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched { return g.queueRemove(at.Ref, directory, keep) })
+	if queued {
+		return outcome, nil
+	}
+	return d.change(ctx, []uint64{at.Dir},
+		func() (client.Touched, error) { return d.remote.remove(ctx, at, directory, keep) },
+		func(g *delegation, outcome client.Touched) {
+			g.setName(at.Ref, 0)
+			g.forget(outcome.Inode)
+		})
+}
+
+func (g *delegation) queueRemove(at client.Ref, directory bool, keep client.Keep) client.Touched {
+	info, found, _ := g.find(at)
+	if _, known := g.inode(at.Dir); !known || !found || info.IsDir() != directory {
+		return client.Touched{}
+	}
+	at.Inode = info.Inode
+	operation, subdirectories := client.Operation{Kind: client.OperationUnlink, At: at}, 0
+	if directory {
+		if inside := g.dirs[info.Inode]; inside == nil || len(inside.names) > 0 || g.Snapshots {
+			return client.Touched{}
+		}
+		operation.Kind, subdirectories = client.OperationRmdir, -1
+	} else if keep.Inode == info.Inode {
+		operation.Session = keep.Session
+	}
+	g.operations = append(g.operations, operation)
+	g.setName(at, 0)
+	g.forget(info.Inode)
+	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{g.touchDirectory(at.Dir, subdirectories, time.Now())}}
+}
+
+func (d *delegator) setAttributes(ctx context.Context, at place, set client.Attributes, remove []string) (client.Touched, error) {
+	// A commit may run beside a rename of its file, which would overtake a queued operation.
+	if len(remove) == 0 && !outage.Persistent(ctx) {
+		outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched { return g.queueSetAttributes(at.Ref, set) })
+		if queued {
+			return outcome, nil
+		}
+	}
+	return d.change(ctx, nil,
+		func() (client.Touched, error) { return d.remote.setAttributes(ctx, at, set, remove) },
+		func(*delegation, client.Touched) {})
+}
+
+func (g *delegation) queueSetAttributes(at client.Ref, set client.Attributes) client.Touched {
+	info, found, _ := g.find(at)
+	_, hasACL := info.Attributes.Get(dfs.AttrAccessACL)
+	if !found || hasACL || sizeOf(info.Attributes) > maxQueuedAttributes {
+		return client.Touched{}
+	}
+	for name := range set.All() {
+		if !slices.Contains(queuedAttributes, name) {
+			return client.Touched{}
+		}
+	}
+	info = withAttributes(info, maps.Collect(set.All()), nil)
+	info.CTime = time.Now()
+	at.Inode = info.Inode
+	g.operations = append(g.operations, client.Operation{Kind: client.OperationSetattr, At: at, Attributes: set})
+	g.inodes[info.Inode] = info
+	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{info}}
+}
+
+func (d *delegator) link(ctx context.Context, source, to place) (client.Touched, error) {
+	return d.change(ctx, []uint64{source.Dir, to.Dir},
+		func() (client.Touched, error) { return d.remote.link(ctx, source, to) },
+		func(g *delegation, outcome client.Touched) { g.setName(to.Ref, outcome.Inode) })
+}
+
+// move follows a file. The caller moves a directory alone, unless the kernel has taken it for a file.
+func (d *delegator) move(ctx context.Context, from, to place, replace bool, keep client.Keep) (client.Touched, error) {
+	return d.change(ctx, []uint64{from.Dir, to.Dir},
+		func() (client.Touched, error) { return d.remote.move(ctx, from, to, replace, keep) },
+		func(g *delegation, outcome client.Touched) {
+			i := slices.IndexFunc(outcome.Inodes, func(info client.Inode) bool {
+				return info.Name == to.Name && info.Inode != outcome.Inode && !info.IsDir() && !info.Deleted
+			})
+			if i < 0 || outcome.Inodes[i].Links > 0 { // a rename between two names of one file changes nothing
+				d.retire(g)
+				return
+			}
+			g.setName(from.Ref, 0)
+			g.setName(to.Ref, outcome.Inodes[i].Inode)
+			g.forget(outcome.Inode)
+		})
+}

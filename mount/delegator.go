@@ -1,0 +1,359 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"errors"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+const (
+	defaultAskAfter = 8                // operations in a row that no delegation covers
+	demandGap       = time.Second      // after which operations are not in a row any more
+	refusedFor      = 10 * time.Second // until a subtree is asked for again
+	idleFor         = 10 * time.Second // after which a delegation is returned
+	renewalWait     = 500 * time.Millisecond
+	renewalPause    = 100 * time.Millisecond
+	// doubtFor is how long a change may still happen after its caller has given it up.
+	doubtFor = time.Minute
+
+	firstReservation, maxReservation = 1 << 10, 1 << 16 // inode numbers
+)
+
+// delegator is the namespace of a mount with Config.Delegations. It holds one delegation at a time, and answers
+// from what it knows of that subtree. All else it passes on, once its queue is stored. The methods that others than
+// the namespace call also work on nil, and do nothing then.
+type delegator struct {
+	fs     *fileSystem
+	remote byInode
+	wishes chan demand
+
+	mu          sync.Mutex
+	held        *delegation    // until its queue is empty for good; may be nil
+	changing    map[uint64]int // requests under way that change names, by directory
+	suspended   int            // changes under way that a subtree cannot follow
+	doubted     time.Time      // when the outcome of a change was last unknown
+	demand      demand
+	reservation int
+	lostInodes  map[uint64]bool // that were made and never stored
+	lostQueues  uint64
+}
+
+// delegation is one that was granted. delegator.mu guards what changes.
+type delegation struct {
+	client.Delegation
+	wish
+	subtree
+	queue
+	closing map[*file]*lateClose
+	group   *closeGroup // that the next late close joins; may be nil
+
+	until    time.Duration // of bootTime
+	used     time.Time
+	retiring bool
+	users    sync.WaitGroup // opens and closes that rely on it
+	retired  chan struct{}  // closed when it is no longer held
+	returned chan struct{}
+}
+
+// wish is a delegation to ask for.
+type wish struct {
+	top   string
+	write bool
+}
+
+// demand is the latest operations that no delegation has covered.
+type demand struct {
+	wish
+	count         int
+	dir           string // of the last
+	began, latest time.Time
+}
+
+func newDelegator(fs *fileSystem) *delegator {
+	return &delegator{
+		fs: fs, remote: byInode{fs.c}, wishes: make(chan demand, 1), reservation: firstReservation,
+		changing: make(map[uint64]int), lostInodes: make(map[uint64]bool),
+	}
+}
+
+// bootTime also counts while the machine is suspended.
+func bootTime() time.Duration {
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every Linux that Go supports has it
+	return time.Duration(now.Nano())
+}
+
+func within(name, top string) bool {
+	return top == "/" || name == top || strings.HasPrefix(name, top+"/")
+}
+
+func commonAncestor(a, b string) string {
+	for !within(b, a) {
+		a = path.Dir(a)
+	}
+	return a
+}
+
+// usable returns the delegation if it can be relied on now, else nil. The caller holds mu.
+func (d *delegator) usable() *delegation {
+	if g := d.held; g != nil && !g.retiring && bootTime() < g.until {
+		return g
+	}
+	return nil
+}
+
+// note counts an operation that a delegation would make faster.
+func (d *delegator) note(at place, write bool) {
+	dir, now := at.path, time.Now()
+	if at.Name != "" {
+		dir = path.Dir(dir)
+	}
+	if !at.attached || at.inSnapshot() || !path.IsAbs(dir) {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if g := d.held; g != nil && !g.retiring && within(dir, g.top) {
+		g.used = now
+		if g.write || !write {
+			return
+		}
+	}
+	m := &d.demand
+	if m.count == 0 || now.Sub(m.latest) > demandGap {
+		*m = demand{began: now}
+	}
+	if m.count <= d.fs.config.askAfter/2 { // the first ones often lead to where the work is
+		m.top = dir
+	}
+	m.top, m.write, m.dir, m.latest = commonAncestor(m.top, dir), m.write || write, dir, now
+	m.count++
+	if m.count == d.fs.config.askAfter {
+		select {
+		case d.wishes <- *m:
+		default:
+		}
+		m.count = 0
+	}
+}
+
+// choices returns what to ask for, the best first. Work that moves on widens the delegation.
+func (d *delegator) choices(m demand) (all []wish) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.suspended > 0 || time.Since(d.doubted) < doubtFor {
+		return nil
+	}
+	if g := d.held; g != nil && !g.retiring {
+		if within(m.top, g.top) && (g.write || !m.write) {
+			return nil
+		}
+		if time.Since(g.used) < demandGap {
+			all = append(all, wish{commonAncestor(g.top, m.top), g.write || m.write})
+		}
+		switch inUse := g.used.After(m.began); {
+		case inUse && m.write && !g.write:
+			return append(all, m.wish, wish{m.dir, true})
+		case inUse:
+			return all
+		}
+	}
+	return append(all, m.wish, wish{m.dir, m.write}, wish{m.top, false})
+}
+
+// run asks for delegations until the mount ends.
+func (d *delegator) run() {
+	refused := make(map[wish]time.Time)
+	for {
+		select {
+		case <-d.fs.ctx.Done():
+			return
+		case m := <-d.wishes:
+			if d.askForOne(d.choices(m), refused) {
+				continue
+			}
+			sleep(d.fs.ctx, demandGap)
+			for w, since := range refused {
+				if time.Since(since) > refusedFor {
+					delete(refused, w)
+				}
+			}
+		}
+	}
+}
+
+// askForOne returns false if the cluster has granted none of some choices.
+func (d *delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
+	asked := false
+	for _, w := range choices {
+		if time.Since(refused[w]) < refusedFor {
+			continue
+		}
+		asked = true
+		err := d.ask(w)
+		if err == nil {
+			return true
+		}
+		d.fs.log.Debug("a delegation was not granted", "path", w.top, "write", w.write, "error", err)
+		if unanswered(err) {
+			break
+		}
+		refused[w] = time.Now()
+	}
+	return !asked
+}
+
+func sleep(ctx context.Context, pause time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(pause):
+	}
+}
+
+// ask replaces the delegation that is held by a new one.
+func (d *delegator) ask(w wish) error {
+	d.mu.Lock()
+	inodes := d.reservation
+	d.mu.Unlock()
+	sent := bootTime()
+	granted, err := d.fs.c.Inodes().Delegate(d.fs.ctx, w.top, w.write, inodes)
+	if err != nil {
+		return err
+	}
+	g := &delegation{
+		Delegation: granted, wish: w, subtree: newSubtree(granted.Index), queue: newQueue(granted.FirstInode, inodes),
+		closing: make(map[*file]*lateClose), until: sent + client.DelegationTime, used: time.Now(), retired: make(chan struct{}), returned: make(chan struct{}),
+	}
+	d.fs.running.Go(func() { d.renew(g) })
+	d.mu.Lock()
+	old := d.retire(d.held)
+	d.mu.Unlock()
+	if old != nil {
+		<-old.retired
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if g.Recalled || g.retiring || d.suspended > 0 || time.Since(d.doubted) < doubtFor {
+		d.retire(g)
+		return nil
+	}
+	d.held = g
+	d.fs.log.Debug("a delegation was granted", "path", w.top, "write", w.write)
+	if g.write {
+		d.fs.running.Go(func() { d.send(g) })
+	}
+	return nil
+}
+
+// renew goes on while a delegation is being returned: the leader waits longer for a holder that it hears from.
+func (d *delegator) renew(g *delegation) {
+	for d.fs.ctx.Err() == nil && !isClosed(g.returned) {
+		sent := bootTime()
+		recalled, err := d.fs.c.Inodes().RenewDelegation(d.fs.ctx, g.Token, renewalWait)
+		ended := err != nil && !passing(err)
+		d.mu.Lock()
+		if err == nil && !recalled {
+			g.until = sent + client.DelegationTime
+		}
+		if recalled || ended || time.Since(g.used) > idleFor {
+			d.retire(g)
+		}
+		d.mu.Unlock()
+		if ended {
+			return
+		}
+		if recalled || err != nil {
+			sleep(d.fs.ctx, renewalPause)
+		}
+	}
+}
+
+// passing tells whether the same request may succeed later.
+func passing(err error) bool { return unanswered(err) || errors.Is(err, client.ErrOverLimit) }
+
+// retire stops all use of a delegation, which may be nil, and begins to return it. The caller holds mu.
+func (d *delegator) retire(g *delegation) *delegation {
+	if g == nil || g.retiring {
+		return g
+	}
+	g.retiring = true
+	g.kick()
+	g.group.start()
+	d.fs.running.Go(func() {
+		defer close(g.returned)
+		g.users.Wait()
+		_ = d.await(d.fs.ctx, g, func() bool { return len(g.operations) == 0 }) // it fails only when the mount has ended
+		d.mu.Lock()
+		if d.held == g {
+			d.held = nil
+		}
+		d.mu.Unlock()
+		d.fs.pinReaders(0) // files that were opened without asking have no layout yet
+		close(g.retired)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(d.fs.ctx), farewell)
+		defer cancel()
+		_ = d.fs.c.Release(ctx, g.Token) // else it is revoked when somebody needs that
+	})
+	return g
+}
+
+// suspend returns the delegation, and takes none until resume is called. It comes before a change that a
+// subtree cannot follow.
+func (d *delegator) suspend(ctx context.Context) (resume func(), _ error) {
+	if d == nil {
+		return func() {}, nil
+	}
+	resume = func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.suspended--
+	}
+	d.mu.Lock()
+	d.suspended++
+	g := d.retire(d.held)
+	d.mu.Unlock()
+	if g == nil {
+		return resume, nil
+	}
+	select {
+	case <-g.retired:
+		return resume, nil
+	case <-ctx.Done():
+		resume()
+		return nil, ctx.Err()
+	}
+}
+
+// doubt is told of each error of a change. One that may still happen would count as the holder's own, and no
+// subtree would hear of it. The caller holds mu.
+func (d *delegator) doubt(ctx context.Context, err error) {
+	if err != nil && (unanswered(err) || ctx.Err() != nil || errors.Is(err, client.ErrInternal)) {
+		d.doubted = time.Now()
+		d.retire(d.held)
+	}
+}
+
+// alone makes a change while no delegation is held.
+func (d *delegator) alone(ctx context.Context, change func() error) error {
+	resume, err := d.suspend(ctx)
+	if err != nil {
+		return err
+	}
+	defer resume()
+	err = change()
+	if d != nil {
+		d.mu.Lock()
+		d.doubt(ctx, err)
+		d.mu.Unlock()
+	}
+	return err
+}

@@ -1,0 +1,214 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	maxListedPages   = 16      // of one directory; a longer one is left to the cluster
+	maxSubtreeInodes = 1 << 17 // after which the delegation is returned
+)
+
+// errNoName is what the cluster would say.
+var errNoName = dfs.Errorf(dfs.NotFound, "%w", client.ErrNotFound)
+
+// subtree is what is known below the top of a delegation, with all changes of this mount, queued or stored.
+// Nobody else changes it, so what it has stays true. It may lack any directory and any inode.
+type subtree struct {
+	index   uint64 // the highest that it has seen
+	inodes  map[uint64]client.Inode
+	dirs    map[uint64]*directory // nil for one that is left to the cluster
+	listing map[uint64]*filling
+}
+
+// directory is all the names in one, as they are stored.
+type directory struct {
+	path        string
+	replication int // of new files
+	names       map[string]uint64
+}
+
+// filling is a directory that is being listed.
+type filling struct {
+	done    chan struct{}
+	spoiled bool // a change may have overtaken the listing
+}
+
+func newSubtree(index uint64) subtree {
+	return subtree{index: index, inodes: make(map[uint64]client.Inode), dirs: make(map[uint64]*directory), listing: make(map[uint64]*filling)}
+}
+
+// inode returns nothing for a file with hard links, which others may change under another name.
+func (s *subtree) inode(id uint64) (client.Inode, bool) {
+	info, known := s.inodes[id]
+	return info, known && info.Links == 0
+}
+
+// find tells what a Ref leads to: an inode, errNoName, or, with neither, that the cluster must be asked.
+func (s *subtree) find(ref client.Ref) (_ client.Inode, found bool, _ error) {
+	if ref.Name == "" {
+		info, known := s.inode(ref.Dir)
+		return info, known && (ref.Inode == 0 || ref.Inode == ref.Dir), nil
+	}
+	dir := s.dirs[ref.Dir]
+	if dir == nil {
+		return client.Inode{}, false, nil
+	}
+	id := dir.names[ref.Name]
+	if id == 0 && ref.Inode == 0 {
+		return client.Inode{}, false, errNoName
+	}
+	info, known := s.inode(id)
+	info.Name, info.Path = ref.Name, path.Join(dir.path, ref.Name)
+	return info, known && (ref.Inode == 0 || ref.Inode == id), nil
+}
+
+// page returns all of a directory that follows a name, if all is known.
+func (s *subtree) page(id uint64, after string) (page client.InodePage, known bool) {
+	dir := s.dirs[id]
+	if page.Dir, known = s.inode(id); dir == nil || !known {
+		return page, false
+	}
+	for _, name := range slices.Sorted(maps.Keys(dir.names)) {
+		if name <= after {
+			continue
+		}
+		info, found, _ := s.find(client.Ref{Dir: id, Name: name})
+		if !found {
+			return page, false
+		}
+		page.Inodes = append(page.Inodes, info)
+	}
+	return page, true
+}
+
+// setName gives a name to an inode, or for 0 frees it.
+func (s *subtree) setName(at client.Ref, inode uint64) {
+	switch dir := s.dirs[at.Dir]; {
+	case dir == nil:
+	case inode == 0:
+		delete(dir.names, at.Name)
+	default:
+		dir.names[at.Name] = inode
+	}
+}
+
+func (s *subtree) forget(inode uint64) {
+	delete(s.inodes, inode)
+	delete(s.dirs, inode)
+}
+
+// touchDirectory notes a queued change of a name, and returns the directory.
+func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) client.Inode {
+	dir := s.inodes[id]
+	dir.MTime, dir.CTime = now, now
+	if dir.Subdirectories >= 0 {
+		dir.Subdirectories += subdirectories
+	}
+	s.inodes[id] = dir
+	return dir
+}
+
+// absorb takes in what the cluster has said after a change by this mount. None of those inodes has a queued
+// operation: the queue was stored before, and the kernel or the turn of the file has kept others away since.
+func (g *delegation) absorb(inodes ...client.Inode) {
+	for _, info := range inodes {
+		g.index = max(g.index, info.Index)
+		switch {
+		case info.Index < max(g.Index, g.inodes[info.Inode].Index):
+		case info.Deleted || !within(info.Path, g.top):
+			delete(g.inodes, info.Inode)
+		default:
+			g.inodes[info.Inode] = info
+		}
+	}
+}
+
+// spoil keeps listings that are under way from being believed.
+func (s *subtree) spoil(dirs []uint64) {
+	for _, id := range dirs {
+		if f := s.listing[id]; f != nil {
+			f.spoiled = true
+		}
+	}
+}
+
+// fill has the subtree learn a directory, if that is in it. After a failure the caller asks the cluster, and is told.
+func (d *delegator) fill(ctx context.Context, id uint64, dirPath string) {
+	d.mu.Lock()
+	g := d.usable()
+	if g == nil || !within(dirPath, g.top) || snapshotOf(dirPath) != "" || d.changing[id] > 0 {
+		d.mu.Unlock()
+		return
+	}
+	_, known := g.dirs[id]
+	f, begun := g.listing[id]
+	if !known && !begun {
+		f = &filling{done: make(chan struct{})}
+		g.listing[id] = f
+	}
+	d.mu.Unlock()
+	switch {
+	case known:
+	case begun:
+		select {
+		case <-f.done:
+		case <-ctx.Done():
+		}
+	default:
+		all, err := d.listWhole(ctx, id)
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(g.listing, id)
+		close(f.done)
+		if err == nil && !f.spoiled {
+			g.learn(id, all)
+		}
+		if len(g.inodes) > maxSubtreeInodes {
+			d.retire(g)
+		}
+	}
+}
+
+// listWhole needs no stored queue: nothing is queued in a directory that the subtree lacks.
+func (d *delegator) listWhole(ctx context.Context, id uint64) (client.InodePage, error) {
+	pages := d.remote.list(place{Ref: client.Ref{Dir: id}}, "")
+	all, err := pages.next(ctx)
+	for count := 1; err == nil && all.More && count < maxListedPages; count++ {
+		var page client.InodePage
+		page, err = pages.next(ctx)
+		all.Inodes, all.More = append(all.Inodes, page.Inodes...), page.More
+	}
+	return all, err
+}
+
+// learn keeps the inodes that it has: they may have queued changes.
+func (g *delegation) learn(id uint64, all client.InodePage) {
+	// A new file can displace the alias of an S3 key.
+	hasAlias := slices.ContainsFunc(all.Inodes, func(info client.Inode) bool { return strings.HasPrefix(info.Name, dfs.AliasPrefix) })
+	if all.More || hasAlias || all.Replication == 0 || !within(all.Dir.Path, g.top) {
+		g.dirs[id] = nil
+		return
+	}
+	dir := &directory{path: all.Dir.Path, replication: all.Replication, names: make(map[string]uint64, len(all.Inodes))}
+	for _, info := range all.Inodes {
+		dir.names[info.Name] = info.Inode
+	}
+	for _, info := range append(all.Inodes, all.Dir) {
+		if _, known := g.inodes[info.Inode]; !known {
+			g.inodes[info.Inode] = info
+			g.index = max(g.index, info.Index)
+		}
+	}
+	g.dirs[id] = dir
+}
