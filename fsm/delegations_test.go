@@ -23,7 +23,8 @@ func (r *rig) recalls(by access.Caller, c Command, tokens ...uint64) {
 	r.t.Helper()
 	_, err := r.applyAsked(Asked{By: by}, c)
 	conflict := new(Delegated)
-	if errors.As(err, &conflict); !slices.Equal(conflict.Tokens, tokens) {
+	errors.As(err, &conflict)
+	if !slices.Equal(conflict.Tokens, tokens) {
 		r.t.Errorf("%T %+v recalls %v, want %v: %v", c, c, conflict.Tokens, tokens, err)
 	}
 }
@@ -161,7 +162,8 @@ func TestClusterHoldsAPrefixOfTheQueue(t *testing.T) {
 	send(dfs.Invalid, 3, Operation{Kind: OperationCreate, At: dfs.Ref{Dir: top, Inode: last}, Session: holder.Session.Token})
 	send(dfs.Conflict, 3, Operation{Kind: OperationUnlink, At: dfs.Ref{Dir: dir, Name: "f", Inode: last}})
 	send(dfs.Exists, 3, Operation{Kind: OperationMkdir, At: dfs.Ref{Dir: top, Name: "d", Inode: last}})
-	if r.mkdir("/v/other/next"); r.stat("/v/other/next").Inode <= last {
+	r.mkdir("/v/other/next")
+	if r.stat("/v/other/next").Inode <= last {
 		t.Error("a reserved number was given to another inode")
 	}
 	r.as(r.mounting(r.key("other", "write:/v")), dfs.Conflict, &ApplyOperations{token, 3, queue[4:]})

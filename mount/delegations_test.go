@@ -456,7 +456,8 @@ func againstALocalTree(b bed, root string, flag func(*setup)) {
 		var got, want syscall.Errno
 		failure := calls[i](h.dir)
 		errors.As(failure, &got)
-		if errors.As(calls[i](local), &want); got != want {
+		errors.As(calls[i](local), &want)
+		if got != want {
 			b.t.Fatalf("step %d, call %d of %s and %s: %v, want %v", step, i, one, two, failure, want)
 		}
 		if step%25 == 0 && !maps.Equal(treeOf(b.t, h.dir), treeOf(b.t, local)) {

@@ -177,7 +177,8 @@ func TestDelegationsKeepHistoriesLinearizable(t *testing.T) {
 		site.WaitReady()
 	}
 	check(t, history.Check())
-	if t.Logf("%d calls were answered", answered.Load()); answered.Load() < 60 {
+	t.Logf("%d calls were answered", answered.Load())
+	if answered.Load() < 60 {
 		t.Error("that is too few to tell")
 	}
 }

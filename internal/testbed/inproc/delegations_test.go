@@ -131,7 +131,8 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 		if ended(q) {
 			t.Errorf("the delegation for %s was recalled by a read elsewhere", route.Pattern)
 		}
-		if reads[route](q); !ended(q) {
+		reads[route](q)
+		if !ended(q) {
 			t.Errorf("%s %s has responded without a recall", route.Method, route.Pattern)
 		}
 	}
@@ -139,7 +140,8 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 	if _, err := holder.Lstat(ctx, file(untouched)); !errors.Is(err, client.ErrNotFound) || ended(untouched) {
 		t.Errorf("a read of the holder, or one further up, has recalled a delegation: %v", err)
 	}
-	if get(protocol.Fsck, func(queueing) url.Values { return nil })(untouched); !ended(untouched) {
+	get(protocol.Fsck, func(queueing) url.Values { return nil })(untouched)
+	if !ended(untouched) {
 		t.Error("fsck has responded without a recall")
 	}
 }
