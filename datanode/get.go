@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"strconv"
@@ -157,43 +156,10 @@ func parseRange(header http.Header, size int64) (byteRange, error) {
 	if !isBytes || header.Get("If-Range") != "" || strings.Contains(text, ",") {
 		return whole, nil
 	}
-	bad := dfs.Errorf(dfs.Invalid, "%.60q is not a range of the chunk's %d bytes", text, size)
-	from, to, hasDash := strings.Cut(strings.TrimSpace(text), "-")
-	if !hasDash {
-		return whole, bad
+	wanted, ok := dfs.ParseByteRange(header.Get("Range"))
+	start, length := wanted.Within(size)
+	if !ok || length == 0 {
+		return whole, dfs.Errorf(dfs.Invalid, "%.60q is not a range of the chunk's %d bytes", text, size)
 	}
-	if from == "" {
-		n, ok := parseOffset(to)
-		if !ok || n == 0 {
-			return whole, bad
-		}
-		n = min(n, size)
-		return byteRange{start: size - n, length: n, partial: true}, nil
-	}
-	start, ok := parseOffset(from)
-	if !ok || start >= size {
-		return whole, bad
-	}
-	end := size - 1
-	if to != "" {
-		last, ok := parseOffset(to)
-		if !ok || last < start {
-			return whole, bad
-		}
-		end = min(last, end)
-	}
-	return byteRange{start: start, length: end - start + 1, partial: true}, nil
-}
-
-// parseOffset accepts digits only. A number that is too large stands for any
-// position beyond the end.
-func parseOffset(text string) (int64, bool) {
-	if text == "" || strings.Trim(text, "0123456789") != "" {
-		return 0, false
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil { // of digits, only too many are wrong
-		return math.MaxInt64, true
-	}
-	return n, true
+	return byteRange{start: start, length: length, partial: true}, nil
 }

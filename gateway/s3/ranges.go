@@ -1,14 +1,12 @@
 package s3
 
 import (
-	"errors"
-	"math"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -26,43 +24,21 @@ func (s span) status() int {
 	return http.StatusOK
 }
 
-// splitRange reads "bytes=FIRST-LAST". An end that is left out is -1.
-func splitRange(text string) (first, last int64, ok bool) {
-	position := func(digits string) (int64, bool) {
-		n, err := strconv.ParseUint(digits, 10, 63)
-		if errors.Is(err, strconv.ErrRange) {
-			return math.MaxInt64, strings.Trim(digits, "0123456789") == ""
-		}
-		if digits == "" {
-			return -1, true
-		}
-		return int64(n), err == nil
-	}
-	text, inBytes := strings.CutPrefix(text, "bytes=")
-	from, to, dash := strings.Cut(text, "-")
-	first, good := position(from)
-	last, fine := position(to)
-	return first, last, inBytes && dash && good && fine && (first >= 0 || last >= 0) && (last < 0 || first <= last)
-}
-
 // parseRange ignores a header that it cannot read, or that has several ranges, as S3 does.
 func parseRange(text string, size int64) (span, error) {
 	if text == "" {
 		return span{length: size}, nil
 	}
-	first, last, ok := splitRange(text)
+	wanted, ok := dfs.ParseByteRange(text)
+	offset, length := wanted.Within(size)
 	switch {
-	case !ok, first < 0 && last > 0 && size == 0:
+	case !ok, wanted.First < 0 && wanted.Last > 0 && size == 0:
 		return span{length: size}, nil
-	case first >= size, first < 0 && last == 0:
+	case length == 0:
 		return span{}, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "The requested range is not satisfiable").
 			With("RangeRequested", text).With("ActualObjectSize", size).WithHeader("Content-Range", "bytes */"+strconv.FormatInt(size, 10))
-	case first < 0:
-		first, last = max(size-last, 0), size-1
-	case last < 0 || last >= size:
-		last = size - 1
 	}
-	return span{offset: first, length: last - first + 1, partial: true}, nil
+	return span{offset: offset, length: length, partial: true}, nil
 }
 
 // parseCopyRange reads x-amz-copy-source-range, which must lie within the source.
@@ -70,16 +46,15 @@ func parseCopyRange(text string, size int64) (span, error) {
 	if text == "" {
 		return span{length: size}, nil
 	}
-	first, last, ok := splitRange(text)
+	wanted, ok := dfs.ParseByteRange(text)
 	switch {
-	case !ok || first < 0:
+	case !ok || wanted.First < 0:
 		return span{}, s3err.InvalidArgument("The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy", "x-amz-copy-source-range", text)
-	case first >= size || last >= size:
+	case wanted.First >= size || wanted.Last >= size:
 		return span{}, s3err.InvalidArgument("Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10), "x-amz-copy-source-range", text)
-	case last < 0:
-		last = size - 1
 	}
-	return span{offset: first, length: last - first + 1}, nil
+	offset, length := wanted.Within(size)
+	return span{offset: offset, length: length}, nil
 }
 
 // spanOfPart takes an object that was not uploaded in parts for one part.

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"path"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -83,27 +82,15 @@ func (c *call) send(file *client.File) error {
 
 // parseRange answers anything but one range of bytes with the whole file, as RFC 9110 allows.
 func parseRange(header string, size int64) (offset, length int64, status int) {
-	spec, inBytes := strings.CutPrefix(header, "bytes=")
-	from, to, dash := strings.Cut(strings.TrimSpace(spec), "-")
-	first, badFirst := strconv.ParseUint(from, 10, 63)
-	last, badLast := strconv.ParseUint(to, 10, 63)
-	end := size
-	switch {
-	case !inBytes || !dash:
-		return 0, size, http.StatusOK
-	case from == "" && badLast == nil:
-		offset = max(0, size-int64(last))
-	case badFirst == nil && to == "":
-		offset = int64(first)
-	case badFirst == nil && badLast == nil && first <= last:
-		offset, end = int64(first), min(size-1, int64(last))+1
-	default:
+	wanted, ok := dfs.ParseByteRange(header)
+	if !ok {
 		return 0, size, http.StatusOK
 	}
-	if offset >= end {
+	offset, length = wanted.Within(size)
+	if length == 0 {
 		return 0, 0, http.StatusRequestedRangeNotSatisfiable
 	}
-	return offset, end - offset, http.StatusPartialContent
+	return offset, length, http.StatusPartialContent
 }
 
 func httpTime(t time.Time) string { return t.UTC().Format(http.TimeFormat) }
