@@ -45,3 +45,15 @@ func ParseMode(text string) fs.FileMode {
 	}
 	return mode
 }
+
+// CopiedMode returns the mode of a local copy of a file. As with cp -p, a copy with another owner or
+// group than the original loses the set-ID bit: a user's program must not run as root after a restore.
+func CopiedMode(mode fs.FileMode, sameOwner, sameGroup bool) fs.FileMode {
+	if !sameOwner {
+		mode &^= fs.ModeSetuid
+	}
+	if !sameGroup {
+		mode &^= fs.ModeSetgid
+	}
+	return mode
+}

@@ -42,21 +42,14 @@ type Preserved struct {
 	Owner   Owner // of the original
 }
 
-// ModeFor returns the mode of a local copy. As with cp -p, a file that has another owner or group
-// than the original loses the set-ID bit: a user's program must not run as root after a restore.
+// ModeFor returns the mode of a local copy.
 func (p Preserved) ModeFor(copied fs.FileInfo) fs.FileMode {
 	mode := p.Mode & dfs.ModeBits
 	if copied.IsDir() || mode&(fs.ModeSetuid|fs.ModeSetgid) == 0 {
 		return mode
 	}
 	owner := OwnerOf(copied)
-	if owner.UID != p.Owner.UID {
-		mode &^= fs.ModeSetuid
-	}
-	if owner.GID != p.Owner.GID {
-		mode &^= fs.ModeSetgid
-	}
-	return mode
+	return dfs.CopiedMode(mode, owner.UID == p.Owner.UID, owner.GID == p.Owner.GID)
 }
 
 func (p Preserved) apply(f *os.File) error {

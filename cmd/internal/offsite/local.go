@@ -225,18 +225,13 @@ func (l *Local) describe(name string, e *archive.Entry) error {
 	if !stored || e.Type == archive.Symlink {
 		return nil
 	}
-	if e.Type == archive.File && mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 { // as with cp -p, a program must not run as somebody else
+	if e.Type == archive.File && mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 {
 		info, err := l.root.Lstat(name)
 		if err != nil {
 			return err
 		}
 		owner := info.Sys().(*syscall.Stat_t)
-		if int(owner.Uid) != uid {
-			mode &^= fs.ModeSetuid
-		}
-		if int(owner.Gid) != gid {
-			mode &^= fs.ModeSetgid
-		}
+		mode = dfs.CopiedMode(mode, int(owner.Uid) == uid, int(owner.Gid) == gid)
 	}
 	return l.root.Chmod(name, mode)
 }
