@@ -25,18 +25,11 @@ type Memory int64
 // ParseMemory reads a number of bytes, with or without a unit, like 512MiB or 2GB.
 // Errors: dfs.Invalid.
 func ParseMemory(text string) (Memory, error) {
-	number, unit := strings.TrimSpace(text), 1.0
-	for _, suffix := range []struct {
-		name  string
-		bytes float64
-	}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}} {
-		if rest, found := strings.CutSuffix(number, suffix.name); found {
-			number, unit = rest, suffix.bytes
-			break
-		}
+	size, err := dfs.ParseSize(text)
+	bytes := float64(size)
+	if err != nil { // templates write a large number like 1.073741824e+09
+		bytes, err = strconv.ParseFloat(strings.TrimSpace(text), 64)
 	}
-	value, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	bytes := value * unit
 	if err != nil || math.IsNaN(bytes) || bytes < float64(MinMemory) || bytes > 1<<50 {
 		return 0, dfs.Errorf(dfs.Invalid, "%.40q is not a valid memory size: give 128MiB or more, like 512MiB or 2GiB", text)
 	}

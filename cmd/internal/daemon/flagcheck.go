@@ -25,7 +25,7 @@ func (f *daemonFlags) adapt(one *flag.Flag) {
 	}
 }
 
-// memoryFlag takes what arguments.ParseSize reads, besides what admission.Memory does.
+// memoryFlag takes what dfs.ParseSize reads, besides what admission.Memory does.
 type memoryFlag struct{ *admission.Memory }
 
 func (m *memoryFlag) Set(text string) error {
@@ -33,7 +33,7 @@ func (m *memoryFlag) Set(text string) error {
 	if refusal == nil {
 		return nil
 	}
-	if size, err := arguments.ParseSize(text); err != nil || m.Memory.Set(strconv.FormatInt(size, 10)) != nil {
+	if size, err := dfs.ParseSize(text); err != nil || m.Memory.Set(strconv.FormatInt(size, 10)) != nil {
 		return refusal
 	}
 	return nil

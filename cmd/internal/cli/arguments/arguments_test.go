@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func TestSizes(t *testing.T) {
@@ -14,7 +16,7 @@ func TestSizes(t *testing.T) {
 		"1.5G": 3 << 29, ".5k": 512, "4.0 MiB": 4 << 20, " 4\u00a0MiB\r\n": 4 << 20, "1.1k": 1127, "0.0001k": 1,
 		"4611686018427387903": 1<<62 - 1,
 	} {
-		if got, err := ParseSize(text); err != nil || got != want {
+		if got, err := dfs.ParseSize(text); err != nil || got != want {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
 	}

@@ -23,7 +23,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	sum := new(big.Int)
 	for more := rest != "0"; more; more = rest != "" {
-		number, name, after := cutQuantity(rest)
+		number, name, after := dfs.CutQuantity(rest)
 		unit := durationUnit(strings.ToLower(name))
 		switch {
 		case number != nil && name == "" && after == "":
@@ -33,7 +33,7 @@ func ParseDuration(text string) (time.Duration, error) {
 		case number == nil || unit == 0:
 			return 0, dfs.Errorf(dfs.Invalid, "%.40q is not a duration: write it like 90s, 15m, 24h or 30d", text)
 		}
-		sum.Add(sum, scale(number, int64(unit)))
+		sum.Add(sum, dfs.Scale(number, int64(unit)))
 		rest = after
 	}
 	if !sum.IsInt64() {

@@ -16,7 +16,7 @@ func FuzzParseSize(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		n, err := ParseSize(text)
+		n, err := dfs.ParseSize(text)
 		if err != nil {
 			if dfs.CodeOf(err) != dfs.Invalid || n != 0 {
 				t.Fatalf("%q: %d, %v", text, n, err)

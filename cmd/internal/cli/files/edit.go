@@ -112,7 +112,7 @@ cut off does not go to the trash.`,
 		Args: cobra.MinimumNArgs(2),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		size, err := arguments.Named("SIZE", arguments.ParseSize, args[0])
+		size, err := arguments.Named("SIZE", dfs.ParseSize, args[0])
 		if err != nil {
 			return err
 		}

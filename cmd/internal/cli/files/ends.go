@@ -50,7 +50,7 @@ func (f extentFlag) Set(text string) (err error) {
 	if strings.HasPrefix(text, "+") || strings.HasPrefix(text, "-") {
 		f.sign, text = text[0], text[1:]
 	}
-	if f.count, err = arguments.ParseSize(text); err != nil && !f.bytes {
+	if f.count, err = dfs.ParseSize(text); err != nil && !f.bytes {
 		err = arguments.Errorf("it must be a number of lines, like 20")
 	}
 	return err

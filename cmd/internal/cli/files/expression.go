@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // term is a test, an operator or an action of find, with the name of its flag.
@@ -145,7 +146,7 @@ func typeTest(t term) (predicate, error) {
 }
 
 func sizeTest(t term) (predicate, error) {
-	size, err := arguments.Named(t.String(), arguments.ParseSize, t.value)
+	size, err := arguments.Named(t.String(), dfs.ParseSize, t.value)
 	if t.name == "larger" {
 		return func(e *client.Entry) bool { return e.Size > size }, err
 	}
