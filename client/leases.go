@@ -9,7 +9,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -87,7 +86,7 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 		return work(ctx)
 	})
 	group.Go(func() error {
-		for waiting.Sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil {
+		for dfs.Sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil {
 			if err := renew(renewing); err != nil && renewing.Err() == nil {
 				return outcome(dfs.Errorf(dfs.Conflict, "the lease is lost: %w", err))
 			}

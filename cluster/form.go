@@ -102,7 +102,7 @@ func (f *formation) formWithPeers(ctx context.Context) error {
 			f.logger.Info("waiting for the other NameNodes", "silent", found.silent, "empty", found.empty, "settling", found.settling)
 			logged = time.Now()
 		}
-		if !sleep(ctx, surveyInterval) {
+		if dfs.Sleep(ctx, surveyInterval) != nil {
 			return nil
 		}
 	}
@@ -187,7 +187,7 @@ func (f *formation) seekAdmission(ctx context.Context, id dfs.ClusterID) error {
 			return dfs.Errorf(dfs.CodeOf(err), "this NameNode may not take part in cluster %s with an empty directory: %w", id, err)
 		}
 		f.logger.Warn("not admitted to the Raft group yet", "cluster", id, "error", err, "retry_in", delay)
-		if !sleep(ctx, delay) {
+		if dfs.Sleep(ctx, delay) != nil {
 			return nil
 		}
 		delay = min(2*delay, admitRetryMax)

@@ -117,7 +117,7 @@ func (l *leadership) rule(r *reign, d duties) {
 		if err := l.Transfer(r.ctx, ""); err != nil && r.ctx.Err() == nil {
 			l.logger.Warn("cannot transfer leadership; retrying the leader's background tasks", "error", err)
 		}
-		sleep(r.ctx, retryDuties)
+		_ = dfs.Sleep(r.ctx, retryDuties)
 	}
 }
 

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"time"
 )
 
 // AskLoop returns when raft's main loop has taken a question and answered it, or
@@ -22,17 +21,5 @@ func (g *Group) AskLoop(ctx context.Context) {
 	case <-answered:
 	case <-ctx.Done():
 	case <-g.lost:
-	}
-}
-
-// sleep waits for d or for the end of ctx, and tells whether ctx still lives.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -116,7 +116,7 @@ func (m *membershipChanges) UpdateAddress(ctx context.Context, id dfs.NodeID, ra
 func (m *membershipChanges) awaitHangUp(ctx context.Context, id raft.ServerID) {
 	ctx, cancel := context.WithTimeout(ctx, hangUpTimeout)
 	defer cancel()
-	for m.transport.HoldsOldLine(id) && sleep(ctx, 5*time.Millisecond) {
+	for m.transport.HoldsOldLine(id) && dfs.Sleep(ctx, 5*time.Millisecond) == nil {
 	}
 }
 
@@ -287,7 +287,7 @@ func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 // moved.
 func (m *membershipChanges) correctOwnAddress(ctx context.Context) {
 	reported := ""
-	for ok := m.identity.AddressSaid(); ok; ok = sleep(ctx, addressInterval) {
+	for ok := m.identity.AddressSaid(); ok; ok = dfs.Sleep(ctx, addressInterval) == nil {
 		if !m.identity.NeedsAddressUpdate() {
 			continue
 		}

@@ -20,7 +20,7 @@ const (
 // not would only make it harder to find a majority.
 func (m *membershipChanges) promoteNonvoters(ctx context.Context) {
 	var caughtUp map[raft.ServerID]int
-	for sleep(ctx, promoteInterval) {
+	for dfs.Sleep(ctx, promoteInterval) == nil {
 		caughtUp = m.promoteCaughtUp(ctx, caughtUp)
 	}
 }

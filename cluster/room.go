@@ -47,7 +47,7 @@ func (w *spaceWatch) Room() error {
 // watchRoom looks after the room until ctx ends.
 func (w *spaceWatch) watchRoom(ctx context.Context) {
 	var next time.Time // attempt to hand over, at the earliest
-	for sleep(ctx, roomInterval) {
+	for dfs.Sleep(ctx, roomInterval) == nil {
 		before := w.dir.Full()
 		now := w.dir.LookForRoom()
 		switch {

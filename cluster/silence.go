@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/raftport"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Raft's timeouts go by the clock, so a node that is paused or short of processor time
@@ -28,7 +29,7 @@ const (
 // by then. It returns false when ctx ends.
 func staysSilent(ctx context.Context, steps int, last time.Time, contact func() time.Time) bool {
 	for range steps {
-		if !contact().Equal(last) || !sleep(ctx, graceStep) {
+		if !contact().Equal(last) || dfs.Sleep(ctx, graceStep) != nil {
 			return false
 		}
 		runtime.Gosched() // a timer jumps the run queue, in which a message has to wait
@@ -49,7 +50,7 @@ type leaderLease struct {
 // and the grace period.
 func (l *leaderLease) keepLease(ctx context.Context) {
 	contact := func() time.Time { return l.transport.QuorumContact(l.state.otherVoters("")) }
-	for wait := l.length; sleep(ctx, wait); {
+	for wait := l.length; dfs.Sleep(ctx, wait) == nil; {
 		last := contact()
 		wait = l.length - time.Since(last)
 		if wait > 0 || !staysSilent(ctx, leaderGrace, last, contact) {

@@ -81,7 +81,7 @@ func (s *snapshotter) backlog() backlog {
 // takeSnapshots runs until ctx ends. Its random waits keep the members from all
 // writing at the same moment.
 func (s *snapshotter) takeSnapshots(ctx context.Context) {
-	for sleep(ctx, s.interval+rand.N(s.interval)) {
+	for dfs.Sleep(ctx, s.interval+rand.N(s.interval)) == nil {
 		if s.backlog().due(s.threshold) {
 			_ = s.life.await(ctx, func() raft.Future { return s.raft.Snapshot() }) // raft logs a failure
 		}

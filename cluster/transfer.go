@@ -28,7 +28,7 @@ func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
 	l.timeouts.refresh() // raft gives the successor one election timeout
 	err = l.life.await(ctx, func() raft.Future { return l.raft.LeadershipTransferToServer(target.ID, target.Address) })
 	for err == nil && l.raft.State() == raft.Leader {
-		if !sleep(ctx, 5*time.Millisecond) { // raft answers just before it steps down
+		if dfs.Sleep(ctx, 5*time.Millisecond) != nil { // raft answers just before it steps down
 			err = ctx.Err()
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // limiter bounds the average bandwidth of all files of a transfer. The nil limiter does not.
@@ -45,7 +45,7 @@ func (l *limiter) wait(ctx context.Context, bytes int64) error {
 	if l == nil {
 		return nil
 	}
-	return waiting.Sleep(ctx, l.reserve(time.Now(), bytes))
+	return dfs.Sleep(ctx, l.reserve(time.Now(), bytes))
 }
 
 // pause is wait for a download, which notices the end of ctx by itself.

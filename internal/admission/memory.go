@@ -112,24 +112,12 @@ func relieve(ctx context.Context, bytes, connections <-chan struct{}, delay, pau
 		case <-bytes:
 		case <-connections:
 		}
-		if !sleep(ctx, delay) {
+		if dfs.Sleep(ctx, delay) != nil {
 			return
 		}
 		free()
-		if !sleep(ctx, pause) {
+		if dfs.Sleep(ctx, pause) != nil {
 			return
 		}
-	}
-}
-
-// sleep returns false when ctx ends.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

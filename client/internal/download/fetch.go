@@ -52,7 +52,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) error
 				v.d.Notice(fmt.Sprintf("%s; trying for %gs", v.unreadable(p.ID, failures), v.d.Patience.Seconds()))
 			})
 		}
-		if err := waiting.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
+		if err := dfs.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
 			return err
 		}
 		if err := v.refresh(ctx, refreshes, until); dfs.CodeOf(err) == dfs.Unauthenticated {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -68,7 +67,7 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 			return p.durable, p.failures
 		}
 		wait := max(pause, p.wait)
-		if waiting.Sleep(ctx, wait+rand.N(wait/2)) != nil {
+		if dfs.Sleep(ctx, wait+rand.N(wait/2)) != nil {
 			return p.durable, p.failures
 		}
 		p.retryBusy()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -71,7 +70,7 @@ func (u *Upload) store(ctx context.Context, chunk allocated, data []byte) (proto
 		if replaced == maxReplacements {
 			return protocol.CommittedChunk{}, u.tooFewNodes(stored.Nodes, failures)
 		}
-		if err := waiting.Sleep(ctx, pause/2+rand.N(pause)); err != nil {
+		if err := dfs.Sleep(ctx, pause/2+rand.N(pause)); err != nil {
 			return protocol.CommittedChunk{}, err
 		}
 		pause *= 2

@@ -5,20 +5,9 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
-
-// Sleep waits for a time. It fails only when ctx ends before.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
 
 // Interruptibly reads or writes a stream of the caller. It returns when ctx ends, and leaves a
 // call that blocks (a terminal, a pipe) to end by itself. That takes a goroutine, which is

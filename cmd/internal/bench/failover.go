@@ -82,7 +82,7 @@ func outages(name string, silences []time.Duration, seconds float64) Result {
 
 // failovers returns the outages of writes, and of reads.
 func failovers(ctx context.Context, c *client.Client, plan FailoverPlan, faults Faults, writes, reads *pulse) (silences [2][]time.Duration, err error) {
-	if err := pause(ctx, plan.WarmUp); err != nil {
+	if err := dfs.Sleep(ctx, plan.WarmUp); err != nil {
 		return silences, err
 	}
 	began := time.Now()
@@ -95,7 +95,7 @@ func failovers(ctx context.Context, c *client.Client, plan FailoverPlan, faults 
 			return silences, err
 		}
 		// At no moment that has to do with heartbeats or with the last round.
-		if err := pause(ctx, time.Second/4+rand.N(time.Second)); err != nil {
+		if err := dfs.Sleep(ctx, time.Second/4+rand.N(time.Second)); err != nil {
 			return silences, err
 		}
 		silence, err := loseLeader(ctx, c, victim, faults, [2]*pulse{writes, reads})
@@ -162,7 +162,7 @@ func wholeGroup(ctx context.Context, c *client.Client) (leader string, err error
 				return group.Leader.ID, nil
 			}
 		}
-		if waiting := pause(ctx, poll); waiting != nil {
+		if waiting := dfs.Sleep(ctx, poll); waiting != nil {
 			return "", dfs.Errorf(dfs.Unavailable, "the NameNodes do not follow one leader (%s is missing, if any); see 'dfs admin members': %w", missing, waiting)
 		}
 	}

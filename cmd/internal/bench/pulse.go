@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // afterError is how long a pulse waits after an error, so that one that comes
@@ -63,7 +65,7 @@ func (p *pulse) run(ctx context.Context) {
 		if err != nil {
 			wait = max(wait, afterError)
 		}
-		if wait > 0 && pause(ctx, wait) != nil {
+		if wait > 0 && dfs.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
@@ -116,14 +118,4 @@ func (p *pulse) outage(ctx context.Context) (time.Duration, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.longest, nil
-}
-
-// pause waits, or returns why not.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

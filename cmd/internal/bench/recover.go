@@ -159,7 +159,7 @@ func letIn(ctx context.Context, operator *admin.Client, id string) error {
 	}
 	for {
 		_, err := operator.AllowNode(ctx, id, "")
-		if !errors.Is(err, client.ErrNotFound) || pause(ctx, poll) != nil {
+		if !errors.Is(err, client.ErrNotFound) || dfs.Sleep(ctx, poll) != nil {
 			return err
 		}
 	}
@@ -206,7 +206,7 @@ func healthyCluster(ctx context.Context, c *client.Client) ([]admin.Node, error)
 		if current {
 			return nodes, nil
 		}
-		if waiting := pause(ctx, poll); waiting != nil {
+		if waiting := dfs.Sleep(ctx, poll); waiting != nil {
 			return nil, dfs.Errorf(dfs.Unavailable, "not all DataNodes that are up send heartbeats: %w", waiting)
 		}
 	}
@@ -220,7 +220,7 @@ func waitState(ctx context.Context, c *client.Client, id string, state string) e
 				return nil
 			}
 		}
-		if waiting := pause(ctx, poll); waiting != nil {
+		if waiting := dfs.Sleep(ctx, poll); waiting != nil {
 			return dfs.Errorf(dfs.Unavailable, "%s is not %s: %w", id, state, waiting)
 		}
 	}
@@ -235,7 +235,7 @@ func waitHealthy(ctx context.Context, c *client.Client) error {
 		if err == nil && report.Healthy {
 			return nil
 		}
-		if waiting := pause(ctx, max(poll, 10*time.Since(asked))); waiting != nil {
+		if waiting := dfs.Sleep(ctx, max(poll, 10*time.Since(asked))); waiting != nil {
 			return dfs.Errorf(dfs.Unavailable, "the files are not healthy, %d chunks lack replicas and %d have none; see 'dfs fsck': %w", report.UnderReplicated, report.Missing, waiting)
 		}
 	}

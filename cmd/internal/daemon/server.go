@@ -188,7 +188,7 @@ func (s *server) run(ctx context.Context) {
 		if late {
 			wait = max(wait, growingPause)
 		}
-		if !pause(ctx, wait) {
+		if dfs.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
@@ -310,7 +310,7 @@ func (s *server) keepAlive(ctx context.Context, within time.Duration) {
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	for ok := true; ok; ok = pause(ctx, within/6) {
+	for ok := true; ok; ok = dfs.Sleep(ctx, within/6) == nil {
 		asking, cancel := context.WithTimeout(ctx, within/6)
 		if entry.Responds(asking, "http://"+net.JoinHostPort(host, port)) {
 			s.notify(sdnotify.Alive)

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -30,7 +31,7 @@ type reporter struct {
 // keepReporting renews the report until ctx ends.
 func (s *server) keepReporting(ctx context.Context) {
 	worked := time.Now()
-	for pause(ctx, reportPause) {
+	for dfs.Sleep(ctx, reportPause) == nil {
 		problem := "it has not started; the log of the server says why"
 		if gate := s.reporter.gate.Load(); gate != nil {
 			problem = gate.Problem()

@@ -199,7 +199,7 @@ func (s *serverSetup) awaitToken(ctx context.Context) error {
 		case !told:
 			s.logger.Info("waiting for the token", "file", string(credential.Redact([]byte(s.flags.joinFile))))
 		}
-		if !pause(ctx, setupPause) {
+		if dfs.Sleep(ctx, setupPause) != nil {
 			return errors.New("stopped before the file of --join-file appeared")
 		}
 	}
@@ -229,7 +229,7 @@ func (s *serverSetup) findCluster(ctx context.Context, secrets credential.Secret
 		case !told:
 			s.logger.Info("waiting for the cluster; to found it, --advertise must be one of --peers", "namenodes", urls)
 		}
-		if !pause(ctx, setupPause) {
+		if dfs.Sleep(ctx, setupPause) != nil {
 			return nil, errors.New("stopped before the cluster responded")
 		}
 	}
@@ -388,14 +388,4 @@ const maxJoinURLs = 15 // as for -join
 func (s *serverSetup) wasRemoved() bool {
 	meta, err := metadir.ReadIdentity(s.plan.nameNode.MetaDir)
 	return err == nil && meta.Removed
-}
-
-// pause waits, and tells whether ctx has lasted.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

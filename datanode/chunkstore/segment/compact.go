@@ -216,7 +216,8 @@ func (g *Segments) compact(ctx context.Context, seg *segment) error {
 			copied += r.length()
 		}
 		rest = rest[n:]
-		if !pause(ctx, time.Until(began.Add(time.Duration(float64(copied)/compactRate*float64(time.Second))))) {
+		due := began.Add(time.Duration(float64(copied) / compactRate * float64(time.Second)))
+		if dfs.Sleep(ctx, time.Until(due)) != nil {
 			return ctx.Err()
 		}
 	}
@@ -262,21 +263,6 @@ func (g *Segments) setAside(seg *segment) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	seg.failed = true
-}
-
-// pause waits, and tells whether ctx has not ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }
 
 // moveRecords copies those of some records that are held. It returns the old places of those that

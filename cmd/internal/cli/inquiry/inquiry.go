@@ -125,22 +125,12 @@ func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) 
 		if err == nil && status.Chunks.Surveyed || err != nil && !Silent(err) {
 			return status, err
 		}
-		if time.Since(begun) > Patience || !Pause(ctx, lookInterval) {
+		if time.Since(begun) > Patience || dfs.Sleep(ctx, lookInterval) != nil {
 			if err != nil {
 				return status, verb.NoAnswer(err)
 			}
 			return status, nil
 		}
-	}
-}
-
-// Pause waits, and tells whether ctx has lasted.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -96,7 +96,7 @@ func (r *removal) carryOut(ctx context.Context) error {
 		case !passing || time.Since(progressed) > r.Timeout:
 			return err
 		}
-		if !inquiry.Pause(ctx, removalPoll) {
+		if dfs.Sleep(ctx, removalPoll) != nil {
 			return ctx.Err()
 		}
 	}
@@ -191,7 +191,7 @@ func (r *removal) drain(ctx context.Context, node *health.DataNode) error {
 		if err != nil || done != "" || node.State == admin.StateDown {
 			return err
 		}
-		if !inquiry.Pause(ctx, drainPoll) {
+		if dfs.Sleep(ctx, drainPoll) != nil {
 			return ctx.Err()
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/screen"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func statusCommand(run *verb.Run) *cobra.Command {
@@ -86,7 +87,7 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 			if err := showFrame(ctx, run, c, &history, live); err != nil {
 				return err
 			}
-			if frame == *count || !inquiry.Pause(ctx, *interval) {
+			if frame == *count || dfs.Sleep(ctx, *interval) != nil {
 				return nil
 			}
 		}
@@ -178,7 +179,7 @@ For changes of files use 'dfs watch'; the audit log shows who made them.`,
 					return err
 				}
 			}
-			if told = history.Events; !*follow || !inquiry.Pause(ctx, 2*time.Second) {
+			if told = history.Events; !*follow || dfs.Sleep(ctx, 2*time.Second) != nil {
 				return nil
 			}
 		}
