@@ -206,7 +206,8 @@ func TestMemoryIsGivenBackAfterABurst(t *testing.T) {
 func TestParseMemory(t *testing.T) {
 	for text, want := range map[string]Memory{
 		"512MiB": 512 << 20, "2GB": 2e9, "1.5GiB": 3 << 29, "536870912": 512 << 20, " 512 MiB ": 512 << 20, "300000KB": 3e8, "134217728B": 128 << 20,
-		"": 0, "0": 0, "-1GiB": 0, "127MiB": 0, "many": 0, "NaN": 0, "1e99": 0, "InfGiB": 0, "MiB": 0, "512mib": 0,
+		"": 0, "0": 0, "-1GiB": 0, "127MiB": 0, "many": 0, "NaN": 0, "1e99": 0, "InfGiB": 0, "MiB": 0, "1XB": 0, "NaN GiB": 0,
+		"512mib": 512 << 20, "2G": 2 << 30, "1.073741824e+09": 1 << 30,
 	} {
 		got, err := ParseMemory(text)
 		if got != want || (err != nil) != (want == 0) {

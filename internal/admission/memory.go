@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -25,12 +26,12 @@ type Memory int64
 // ParseMemory reads a number of bytes, with or without a unit, like 512MiB or 2GB.
 // Errors: dfs.Invalid.
 func ParseMemory(text string) (Memory, error) {
-	size, err := dfs.ParseSize(text)
-	bytes := float64(size)
-	if err != nil { // templates write a large number like 1.073741824e+09
-		bytes, err = strconv.ParseFloat(strings.TrimSpace(text), 64)
-	}
-	if err != nil || math.IsNaN(bytes) || bytes < float64(MinMemory) || bytes > 1<<50 {
+	trimmed := strings.TrimSpace(text)
+	number := strings.TrimRightFunc(trimmed, unicode.IsLetter)
+	unit, badUnit := dfs.ParseSize("1" + trimmed[len(number):])
+	value, badNumber := strconv.ParseFloat(strings.TrimSpace(number), 64) // templates write 1.073741824e+09
+	bytes := value * float64(unit)
+	if badUnit != nil || badNumber != nil || math.IsNaN(bytes) || bytes < float64(MinMemory) || bytes > 1<<50 {
 		return 0, dfs.Errorf(dfs.Invalid, "%.40q is not a valid memory size: give 128MiB or more, like 512MiB or 2GiB", text)
 	}
 	return Memory(bytes), nil

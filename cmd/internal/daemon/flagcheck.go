@@ -4,39 +4,21 @@ import (
 	"flag"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
-	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// adapt makes a flag read sizes and durations as every subcommand does, and notice a list that is
+// adapt makes a flag read durations as every subcommand does, and notice a list that is
 // given twice.
 func (f *daemonFlags) adapt(one *flag.Flag) {
 	if duration, ok := arguments.AsDuration(one.Value); ok {
 		one.Value = duration
-	} else if memory, ok := one.Value.(*admission.Memory); ok {
-		one.Value = &memoryFlag{memory}
 	} else if slices.Contains(f.settings.Lists, one.Name) {
 		one.Value = &arguments.Text{Value: one.Value}
 	}
-}
-
-// memoryFlag takes what dfs.ParseSize reads, besides what admission.Memory does.
-type memoryFlag struct{ *admission.Memory }
-
-func (m *memoryFlag) Set(text string) error {
-	refusal := m.Memory.Set(text)
-	if refusal == nil {
-		return nil
-	}
-	if size, err := dfs.ParseSize(text); err != nil || m.Memory.Set(strconv.FormatInt(size, 10)) != nil {
-		return refusal
-	}
-	return nil
 }
 
 // checkGiven refuses what was given for a flag and makes no sense for any of its

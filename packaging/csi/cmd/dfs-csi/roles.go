@@ -126,7 +126,7 @@ func runMounter(ctx context.Context, flags *pflag.FlagSet, args []string, log hc
 	config := mounter.Config{Log: log}
 	flags.StringVar(&config.Socket, "listen", "", "serve the node plugin at `SOCKET`")
 	flags.StringVar(&config.StateDir, "state-dir", "", "the `DIR` for the records and spools of mounts; it must outlive the container")
-	flags.StringVar(&config.Program, "dfs", "", "the `PROGRAM` that mounts (default: dfs beside this one, or on $PATH)")
+	flags.StringVar(&config.Program, "dfs", "", "the `PROGRAM` that mounts (default: the one beside this program, or on $PATH)")
 	if err := parse(flags, args, "listen", "state-dir"); err != nil {
 		return err
 	}
