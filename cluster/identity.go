@@ -70,14 +70,14 @@ func (n *identity) Incarnation() member.Incarnation { return n.incarnation }
 // meetMembers asks members of which it is not known which process they are, so
 // that an election need not wait for that.
 func (n *identity) meetMembers() {
-	for sleep(n.life.ctx, meetInterval) {
+	for dfs.Sleep(n.life.ctx, meetInterval) == nil {
 		n.port.ProbeAll(n.life.ctx, n.unmet())
 	}
 }
 
 // findMoved keeps looking for members on other hosts than those of the configuration.
 func (n *identity) findMoved(hosts []string) {
-	for sleep(n.life.ctx, meetInterval) {
+	for dfs.Sleep(n.life.ctx, meetInterval) == nil {
 		n.port.FindMoved(hosts)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -181,7 +182,7 @@ func (d *delegator) run() {
 			if d.askForOne(d.choices(m), refused) {
 				continue
 			}
-			sleep(d.fs.ctx, demandGap)
+			_ = dfs.Sleep(d.fs.ctx, demandGap)
 			for w, since := range refused {
 				if time.Since(since) > refusedFor {
 					delete(refused, w)
@@ -210,13 +211,6 @@ func (d *delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
 		refused[w] = time.Now()
 	}
 	return !asked
-}
-
-func sleep(ctx context.Context, pause time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(pause):
-	}
 }
 
 // ask replaces the delegation that is held by a new one.
@@ -272,7 +266,7 @@ func (d *delegator) renew(g *delegation) {
 			return
 		}
 		if recalled || err != nil {
-			sleep(d.fs.ctx, renewalPause)
+			_ = dfs.Sleep(d.fs.ctx, renewalPause)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func (d *delegator) send(g *delegation) {
 		g.finish(applied)
 		d.mu.Unlock()
 		if passing(err) {
-			sleep(d.fs.ctx, renewalPause)
+			_ = dfs.Sleep(d.fs.ctx, renewalPause)
 		}
 	}
 }

@@ -20,8 +20,8 @@ func TestSizes(t *testing.T) {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
 	}
-	refused(t, ParseSize, "is not a size", "", " ", "-1", "++1", "m", ".", "4x", "4mm", "1.5", "1,5G", "1,000", "1.2.3k", "1e3", "0x10", "1/2k", "1G512M", "4 4", "NaN", "10Mbit")
-	refused(t, ParseSize, "too large", "99999999999999999999", "9999999999g", "4.1E", "4611686018427387905")
+	refused(t, dfs.ParseSize, "is not a size", "", " ", "-1", "++1", "m", ".", "4x", "4mm", "1.5", "1,5G", "1,000", "1.2.3k", "1e3", "0x10", "1/2k", "1G512M", "4 4", "NaN", "10Mbit")
+	refused(t, dfs.ParseSize, "too large", "99999999999999999999", "9999999999g", "4.1E", "4611686018427387905")
 }
 
 func TestDurations(t *testing.T) {
