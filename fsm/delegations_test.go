@@ -106,6 +106,8 @@ func TestWhatRecallsADelegation(t *testing.T) {
 	r.recalls(operator, &SetQuota{r.path("/v"), dfs.Quota{Files: 9}}, token)
 	r.recalls(operator, &ChangeGrants{ID: "k", Revoked: grants(t, "write:/v")}, token)
 	r.recalls(operator, &RemoveKey{"k"}, token)
+	r.recalls(operator, &AddKey{ID: "new", Secret: sealed, Root: dfs.Root, Grants: grants(t, "write:/v/data/home")}, token)
+	r.recalls(operator, &AddKey{ID: "new", Secret: sealed, Root: dfs.Root, Grants: grants(t, "write:/")})
 	r.recalls(stranger, inside)
 	r.recalls(operator, &RemoveKey{"stranger"})
 	r.recalls(operator, &Mkdir{Path: r.path("/v/data2")})

@@ -50,8 +50,8 @@ func (s *State) checkDelegations(command Command, by access.Caller) error {
 }
 
 func (s *tables) conflicts(f *footprint, d *Delegation) bool {
-	if f.key != "" && d.Key != "" {
-		return f.key == d.Key || f.key == dfs.Anonymous || f.key == orZero(s.keys.Get(d.Key)).Maker
+	if f.key != "" && d.Key != "" && (f.key == d.Key || f.key == dfs.Anonymous || f.key == orZero(s.keys.Get(d.Key)).Maker) {
+		return true
 	}
 	return f.everything || slices.ContainsFunc(f.changes, d.Overlaps) || d.Write && slices.ContainsFunc(f.reads, d.Overlaps)
 }
@@ -160,6 +160,8 @@ func (s *tables) footprintOfS3(command Command) (_ footprint, known bool) {
 	case *RestoreVersion:
 		return changing(dfs.KeyPath(c.Bucket, c.Key), c.Staged), true
 
+	case *AddKey:
+		return changing(s.madeFor(c.Grants)...), true
 	case *RenewKey:
 		return footprint{key: c.ID}, true
 	case *RemoveKey:
@@ -167,13 +169,13 @@ func (s *tables) footprintOfS3(command Command) (_ footprint, known bool) {
 	case *ChangeGrants:
 		return footprint{key: c.ID}, true
 	case *ImportKey:
-		return footprint{key: c.ID}, true
+		return footprint{key: c.ID, changes: s.madeFor(c.Grants)}, true
 	case *RestoreKey:
 		return footprint{key: c.Key.ID}, true
 	case *DisableKey:
 		return footprint{key: c.ID}, true
 	case *LogIn: // the user may have left groups
-		return footprint{key: c.Key}, true
+		return footprint{key: c.Key, changes: s.madeFor(s.firstGrants(c))}, true
 	case *EndTemporary:
 		return footprint{key: orZero(s.keys.Temporary(c.ID)).Key}, true
 	case *RequireCredentials, *SetProvider, *RemoveProvider, *ChangeRule:
@@ -198,13 +200,39 @@ func leavesNamespace(command Command) bool {
 	case *SetWebhook, *RemoveWebhook, *AcknowledgeEvents, *AnnounceReads:
 	case *RegisterNode, *Heartbeats, *SetLiveness, *SetService, *ForgetNode, *SweepNode, *SettleNode, *MarkServers:
 	case *InitCluster, *SetMember, *RemoveMember, *SeatMember, *NoteProgress, *RaiseLevel:
-	case *AddKey, *ResealKey, *ResealText, *RemoveCredential, *AddToken, *RemoveToken:
+	case *ResealKey, *ResealText, *RemoveCredential, *AddToken, *RemoveToken:
 	case *ResealProvider, *AssumeRole, *ExpireTemporary:
 	case *EnrollNode, *AllowNode, *RevokeNode, *AdvanceEpoch, *UseSecret, *DropSecret, *EncryptTraffic:
 	default:
 		return false
 	}
 	return true
+}
+
+// madeFor returns the directories that makeWritable would make or change.
+func (s *tables) madeFor(grants []dfs.Grant) (paths []dfs.Path) {
+	for _, g := range grants {
+		if g.Right == dfs.RightRead || g.Path.IsZero() {
+			continue
+		}
+		if dir, err := s.tree.Directory(g.Path); err != nil || dir.Implicit {
+			paths = append(paths, g.Path)
+		}
+	}
+	return paths
+}
+
+// firstGrants returns those of a user's key, if this login makes it.
+func (s *tables) firstGrants(c *LogIn) []dfs.Grant {
+	provider, err := s.keys.Provider(c.Provider)
+	if err != nil || s.keys.Get(c.Key) != nil {
+		return nil
+	}
+	key, err := s.keys.UserFor(provider, c.Claims)
+	if err != nil {
+		return nil
+	}
+	return key.Grants
 }
 
 // pathNow returns where a Target is; the zero Path if it is deleted or missing.
