@@ -34,8 +34,8 @@ help: ## this list
 build: ## build bin/dfs and the three classic commands
 	$(GO) build -o bin/ ./cmd/...
 
-test: ## all that needs no other process; vet is part of lint
-	$(GO) test -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./...
+test: ## all that needs no other process, and a list of what was skipped; vet is part of lint
+	$(GO) run ./test/summary $(GO) test -json -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./...
 
 .PHONY: reference tutorial
 reference tutorial: export GOFLAGS := $(CHECK_FLAGS)
