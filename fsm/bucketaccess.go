@@ -59,7 +59,7 @@ func (c *CreateBucket) permit(v View) error {
 		return v.refusal(inner)
 	}
 	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
-	err := v.demand(q)
+	err := cmp.Or(v.demand(q), v.demandImpliedByBucket(c))
 	b := &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key()), Ownership: c.Ownership}
 	q.Right, q.Above = dfs.RightOwn, append(q.Above, access.Scope{Dir: c.Path, Bucket: b})
 	if _, q.Action = iam.SettingACL.Actions(); c.ACL != "" {

@@ -46,7 +46,7 @@ func (v View) demandMultipart(c *Mkdir) (begins bool, _ error) {
 	bucket := c.Path.Parent().Parent()
 	_, missing := v.state.tree.Lookup(c.Path)
 	begins = missing != nil && orZero(terms.Anchor) == 2 && !terms.Attributes.HasSettings()
-	return begins, cmp.Or(v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.demandTags(terms.Attributes, bucket, key))
+	return begins, cmp.Or(v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.demandTags(terms.Attributes, bucket, key), v.demandImpliedByUpload(terms.Attributes, bucket, key))
 }
 
 // demandUploadAction refuses what a policy denies about the multipart upload that has a directory.

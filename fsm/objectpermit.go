@@ -77,6 +77,7 @@ func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Terms) (er
 		demand("s3:PutObjectLegalHold", dfs.RightWrite)
 	}
 	err = cmp.Or(err, v.demandTags(t.Attributes, path, t.Object.Key), v.demandFolder(path, t.Object.Key, t.Attributes))
+	err = cmp.Or(err, v.demandImplied(t.Attributes, path, t.Object.Key))
 	if t.Attributes.HasSettings() {
 		at := dfs.KeyPath(path, t.Object.Key)
 		err = cmp.Or(err, v.Demand(dfs.RightWrite, at), v.demandSettings(at, t.Attributes))

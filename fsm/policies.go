@@ -201,6 +201,8 @@ func (v View) refusal(q *access.Request) error {
 	switch {
 	case v.Key() == dfs.Anonymous:
 		return cmp.Or(err, dfs.Errorf(dfs.Unauthenticated, "a policy denies %s on %s to callers without a key; log in with 'dfs login'", q.Action, q.Path))
+	case v.narrowed(q) && (dfs.CodeOf(err) != dfs.NotFound || v.knowsOf(q)):
+		return sessionRefusal(q.Action, q.Path)
 	case err == nil:
 		return dfs.Errorf(dfs.Forbidden, "a policy denies %s on %s to key %s, or may deny it below", cmp.Or(q.Action, "this"), q.Path, v.Key())
 	case dfs.CodeOf(err) != dfs.NotFound || !v.knowsOf(q):

@@ -168,7 +168,11 @@ func (v View) operation() iam.Meaning { return v.Context().Meaning() }
 // bucket is shown for another reason.
 func (v View) demandOperation(bucket dfs.Path) error {
 	if action := v.operation().BucketRead; action != "" {
-		return v.undenied(v.request(action, dfs.RightRead, bucket, ""))
+		q := v.request(action, dfs.RightRead, bucket, "")
+		return cmp.Or(v.undenied(q), v.demandOfSession(q))
+	}
+	if v.Strict() && v.Context().Get(iam.Operation) == "HeadBucket" {
+		return v.demandOfSession(v.request(iam.ListBucket, dfs.RightRead, bucket, "/"))
 	}
 	return nil
 }
@@ -209,7 +213,7 @@ func (v View) objectRefusal(q *access.Request, bucket dfs.Path) error {
 	if _, err := v.state.tree.Bucket(bucket); err != nil && v.Allows(v.request(iam.CreateBucket, dfs.RightWrite, bucket, "")) {
 		return err
 	}
-	if q.Versions && v.Rights.May(q.Right, q.Path) && !v.Denies(q) {
+	if q.Versions && v.Rights.May(q.Right, q.Path) && !v.Denies(q) && !v.narrowed(q) {
 		return dfs.Errorf(dfs.Forbidden, "the versions of objects are not public; this needs a key with %s:%s", q.Right, q.Path)
 	}
 	return v.refusal(q)

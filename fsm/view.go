@@ -141,6 +141,12 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 
 // List is State.List. A directory on the way to grants shows the names that lead to them.
 func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
+	if v.Strict() && v.operation().ListsBuckets {
+		if !v.SessionListsBuckets(path) {
+			return nil, false, sessionRefusal(iam.ListAllMyBuckets, path)
+		}
+		v.Rights = v.WithoutSession()
+	}
 	if v.May(dfs.RightRead, path) {
 		return v.state.List(path, after, limit)
 	}

@@ -52,7 +52,7 @@ func (r Rights) Allows(q *Request) bool {
 	if r.admin {
 		return true
 	}
-	if r.Denies(q) || r.session.Policy != nil && !r.session.allows(q, r.ask(q, r.own)) {
+	if r.Denies(q) || r.OutsideSession(q) {
 		return false
 	}
 	if q.Versions {
@@ -274,6 +274,9 @@ func (r Rights) BucketRoots() (dirs []dfs.Path) {
 // KnowsBucket tells whether the caller may know that the directory at the end of scopes, or else
 // at dir, exists: a policy allows it something there, or lets it list all buckets.
 func (r Rights) KnowsBucket(dir dfs.Path, scopes []Scope) bool {
+	if r.strict && !dir.IsRoot() && dir.Parent() == r.session.Root && (r.May(dfs.RightRead, dir) || r.May(dfs.RightAdd, dir)) {
+		return true // a grant above the bucket shows no less than one on it
+	}
 	asked := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
 	if r.own != nil && r.own.Policy.knows(dir, asked) {
 		return r.session.Policy == nil || r.session.knows(dir, asked)

@@ -31,6 +31,7 @@ type Rights struct {
 	own, maker, public *Key // each may be nil
 	privateSnapshots   bool // see WithPrivateSnapshots
 	session            KeyPolicy
+	strict             bool // see Strict
 	limited            bool // the credential expires, or has a session policy
 	context            iam.Context
 	mount              dfs.Session
@@ -59,6 +60,7 @@ func (k *Keys) RightsOf(by Caller) (Rights, error) {
 			return Rights{}, dfs.Errorf(dfs.Unauthenticated, "the S3 credential %.128s was removed or replaced", by.Credential)
 		}
 		r.session = session
+		r.strict = session.Policy != nil && k.Temporary(dfs.ParseTemporaryID(by.Credential)) != nil
 		r.limited = expires != 0 || session.Policy != nil
 	}
 	r.admin, r.maker = r.own.has(dfs.RightAdmin, dfs.Root) && r.session.Policy == nil, k.Get(r.own.Maker)

@@ -40,10 +40,11 @@ func formOf(t *testing.T, content []byte, fields ...string) []byte {
 }
 
 // postForm uploads as a browser does, with a policy that the caller has signed.
-func (c *caller) postForm(bucket, key string, content []byte) gateways.Answer {
+func (c *caller) postForm(bucket, key string, content []byte, more ...string) gateways.Answer {
 	now := time.Now().Add(-48 * time.Hour).UTC() // only the expiration counts
 	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
 	fields := []string{"key", key, "x-amz-algorithm", "AWS4-HMAC-SHA256", "x-amz-credential", c.Name + "/" + scope, "x-amz-date", now.Format(stampLayout)}
+	fields = append(fields, more...)
 	if c.Token != "" {
 		fields = append(fields, "x-amz-security-token", c.Token)
 	}

@@ -72,6 +72,9 @@ func (c *call) facts() iam.Context {
 		With(iam.Operation, c.op.name).With(iam.Revision, "2").
 		With(iam.AuthType, c.signed.AuthType).With(iam.SignatureVersion, c.signed.Algorithm).
 		With(iam.UserAgent, c.Request.UserAgent()).With(iam.MaxKeys, c.query.Get("max-keys")).With(iam.Location, c.constraint)
+	if c.asksForBucketLock() {
+		all = all.With(iam.BucketLock, "true")
+	}
 	if state := c.Request.TLS; state != nil {
 		all = all.With(iam.TLSVersion, strings.TrimPrefix(tls.VersionName(state.Version), "TLS "))
 	}

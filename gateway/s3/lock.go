@@ -96,7 +96,7 @@ func bypassesGovernance(h http.Header) bool {
 // lockNewBucket gives the bucket that CreateBucket has just made object lock, if that is asked for.
 // A bucket that cannot have it does not stay.
 func (c *call) lockNewBucket() error {
-	if !strings.EqualFold(c.header.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true") {
+	if !c.asksForBucketLock() {
 		return nil
 	}
 	err := c.bucket.objects().SetVersioning(c.Context, true)
@@ -110,6 +110,10 @@ func (c *call) lockNewBucket() error {
 		return dfs.Errorf(dfs.CodeOf(err), "the bucket was made, and may have no object lock: %w", err)
 	}
 	return c.bucket.stateError(err)
+}
+
+func (c *call) asksForBucketLock() bool {
+	return strings.EqualFold(c.header.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true")
 }
 
 func (c *call) getObjectLockConfiguration() error {

@@ -26,6 +26,8 @@ const (
 	Revision  = "v"         // "2" from a gateway that tells the facts of feature level 8
 	Truncated = "truncated" // the facts of an S3 request did not fit
 
+	BucketLock = "bucket-lock" // "true" when CreateBucket asks for object lock
+
 	// These are named like their condition keys.
 	TLSVersion       = "tlsversion"
 	UserAgent        = "useragent"

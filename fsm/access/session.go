@@ -1,0 +1,36 @@
+package access
+
+import (
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// Strict tells whether the caller has a temporary credential with a session policy. That must allow
+// every action that a request implies. For the policies of keys and of imported credentials, it
+// suffices that some of those are not denied.
+func (r Rights) Strict() bool { return r.strict }
+
+// OutsideSession tells whether there is a session policy that does not allow a request.
+func (r Rights) OutsideSession(q *Request) bool {
+	return r.session.Policy != nil && !r.session.allows(q, r.ask(q, r.own))
+}
+
+// SessionPermits tells whether a session policy allows a request and does not deny it, or there is none.
+func (r Rights) SessionPermits(q *Request) bool {
+	return !r.OutsideSession(q) && !r.session.denies(q, r.ask(q, r.own))
+}
+
+// SessionListsBuckets tells whether the session policy of a Strict caller allows listing the buckets in dir.
+func (r Rights) SessionListsBuckets(dir dfs.Path) bool {
+	asked := r.ask(&Request{Action: iam.ListAllMyBuckets}, r.own)
+	asked.Resource = "*"
+	return dir == r.session.Root && r.session.Policy.Allows(&asked) && !r.session.Policy.Denies(&asked)
+}
+
+// WithoutSession returns the rights of the caller's key.
+func (r Rights) WithoutSession() Rights {
+	r.session = KeyPolicy{}
+	r.strict = false
+	r.admin = r.admin || r.own.has(dfs.RightAdmin, dfs.Root)
+	return r
+}

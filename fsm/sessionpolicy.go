@@ -1,0 +1,108 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// The actions that only the session policy of a temporary credential has to allow: see access.Rights.Strict.
+
+func sessionRefusal(action string, path dfs.Path) error {
+	return dfs.Errorf(dfs.Forbidden, "the session policy of this credential does not allow %s on %s", cmp.Or(action, "this"), path)
+}
+
+// narrowed tells whether a request fails only for lack of an allow in the session policy.
+func (v View) narrowed(q *access.Request) bool {
+	return v.OutsideSession(q) && !v.Denies(q) && v.WithoutSession().Allows(q)
+}
+
+func (v View) demandOfSession(q *access.Request) error {
+	if v.Strict() && !v.SessionPermits(q) {
+		return sessionRefusal(q.Action, q.Path)
+	}
+	return nil
+}
+
+// The attributes in which a multipart upload keeps the lock that its object is to get.
+const (
+	uploadLockMode  = "x-amz-object-lock-mode"
+	uploadLockUntil = "x-amz-object-lock-retain-until-date"
+	uploadLockHold  = "x-amz-object-lock-legal-hold"
+)
+
+// lockOfUpload reads them for the conditions of a policy.
+func lockOfUpload(attributes dfs.Attributes) *dfs.ObjectLock {
+	mode, _ := attributes.Get(uploadLockMode)
+	date, _ := attributes.Get(uploadLockUntil)
+	hold, _ := attributes.Get(uploadLockHold)
+	lock := &dfs.ObjectLock{Hold: hold == "ON"}
+	until, err := time.Parse(time.RFC3339Nano, date)
+	if err == nil { // else it has no retention, or cannot be completed
+		lock.Retention = dfs.Retention{Mode: strings.ToLower(mode), Until: until.UnixMilli()}
+	}
+	return lock
+}
+
+// demandImpliedByUpload is demandImplied for the start of a multipart upload.
+func (v View) demandImpliedByUpload(attributes dfs.Attributes, bucket dfs.Path, key string) error {
+	if v.Strict() {
+		v.Rights = v.WithLock(lockOfUpload(attributes))
+	}
+	return v.demandImplied(attributes, bucket, key)
+}
+
+// impliedAction returns the action that an attribute of a new object or multipart upload stands for, or "".
+func impliedAction(name, value string) string {
+	switch {
+	case value == "":
+		return ""
+	case name == dfs.AttrTags:
+		return iam.PutObjectTagging
+	case name == dfs.AttrACL && !strings.HasSuffix(value, ":"+iam.Private): // the default
+		return iam.PutObjectACL
+	case name == uploadLockMode:
+		return "s3:PutObjectRetention"
+	case name == uploadLockHold && value == "ON":
+		return "s3:PutObjectLegalHold"
+	}
+	return ""
+}
+
+// demandImplied is for the attributes that come with an object.
+func (v View) demandImplied(attributes dfs.Attributes, bucket dfs.Path, key string) (err error) {
+	if !v.Strict() {
+		return nil
+	}
+	for name, value := range attributes.All() {
+		action := impliedAction(name, value)
+		if action == "" {
+			continue
+		}
+		q := v.objectRequest(action, dfs.RightAdd, bucket, key, v.versionOf(&ObjectRef{Bucket: bucket, Key: key}))
+		q.NewTags, _ = attributes.Get(dfs.AttrTags)
+		err = cmp.Or(err, v.demandOfSession(q))
+	}
+	return err
+}
+
+// demandImpliedByBucket is for the tags of a new bucket, and for its object lock. Later commands
+// enable that, and their refusal would leave a bucket without it.
+func (v View) demandImpliedByBucket(c *CreateBucket) (err error) {
+	var actions []string
+	tags, _ := c.Attributes.Get(dfs.AttrTags)
+	if tags != "" {
+		actions = append(actions, "s3:PutBucketTagging")
+	}
+	if v.Context().Get(iam.BucketLock) != "" {
+		actions = append(actions, "s3:PutBucketVersioning", "s3:PutBucketObjectLockConfiguration")
+	}
+	for _, action := range actions {
+		err = cmp.Or(err, v.demandOfSession(v.request(action, dfs.RightWrite, c.Path, "")))
+	}
+	return err
+}
