@@ -84,7 +84,9 @@ func TestSignIn(t *testing.T) {
 	s.expect(200, "", "POST keys/enable?id=team.alice", nil, boss)
 
 	s.expect(400, "only a temporary", "POST logout", nil, boss)
+	s.expect(200, "", "POST keys/disable?id=team.alice", nil, boss)
 	s.expect(200, "", "POST logout", nil, alice)
+	s.expect(200, "", "POST keys/enable?id=team.alice", nil, boss)
 	s.expect(401, "", "GET list?path=/", nil, alice)
 	s.expect(200, `"seen":1}`, "GET temporary?key=team.alice", nil, boss)
 

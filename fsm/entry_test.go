@@ -107,7 +107,7 @@ func everyCommand(t testing.TB) []Command {
 		&ChangeRule{Provider: "corp", Rule: access.Rule{Group: "g", Subject: "s", Grants: []dfs.Grant{{Right: dfs.RightRead, Path: dfs.Root}}}, Revoke: true},
 		&ResealProvider{Name: "corp", Old: "old", New: access.Sealed{Text: "sealed", By: "f"}},
 		&LogIn{
-			Provider: "corp", Generation: 7, Claims: access.Claims{Subject: "1", Name: "alice", Groups: []string{"g"}}, Key: "corp.alice",
+			Provider: "corp", Generation: 7, Claims: access.Claims{Subject: "1", Name: "alice", Groups: []string{"g"}, Issued: 1000, Live: true}, Key: "corp.alice",
 			Secret: access.Sealed{Text: "sealed", By: "f"}, Lost: true, Credential: NewTemporary{ID: 9, Expires: 1000}, Login: true,
 		},
 		&AssumeRole{NewTemporary{ID: 1 << 63, Expires: 1000, Name: "job", Policy: "{}", Buckets: dfs.Root}},

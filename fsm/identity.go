@@ -31,7 +31,8 @@ func codeUser(x *codec.Coder, u *dfs.FederatedUser) {
 	codeTexts(x, &u.Groups, access.MaxRules, dfs.MaxClaimValue)
 }
 
-// SetProvider adds an identity provider, or replaces its settings.
+// SetProvider adds an identity provider, or replaces its settings. The result counts the credentials
+// that another issuer has ended.
 type SetProvider struct {
 	Settings     dfs.ProviderSettings
 	ClientSecret access.Sealed // zero for none
@@ -56,7 +57,9 @@ func (c *SetProvider) apply(tx *transaction) (Result, error) {
 			return Result{}, err
 		}
 	}
-	return Result{}, tx.keys.SetProvider(access.Provider{ProviderSettings: c.Settings, ClientSecret: c.ClientSecret, Generation: tx.applied})
+	before := tx.keys.CountTemporary()
+	err := tx.keys.SetProvider(access.Provider{ProviderSettings: c.Settings, ClientSecret: c.ClientSecret, Generation: tx.applied})
+	return Result{Count: before - tx.keys.CountTemporary()}, err
 }
 
 // RemoveProvider ends an identity provider, its rules, and the credentials of its users.
@@ -153,6 +156,9 @@ func (c *LogIn) code(x *codec.Coder) {
 	codec.Text(x, &c.Claims.Subject, dfs.MaxClaimValue)
 	codec.Text(x, &c.Claims.Name, dfs.MaxClaimValue)
 	codeTexts(x, &c.Claims.Groups, access.MaxRules, dfs.MaxClaimValue)
+	x.Uint(&c.Claims.Issued)
+	x.Bool(&c.Claims.Live)
+	x.Bool(&c.Claims.GroupsUnknown)
 	x.KeyID(&c.Key)
 	codeSealed(&c.Secret, x)
 	x.Bool(&c.Lost)

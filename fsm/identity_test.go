@@ -165,6 +165,36 @@ func TestGrantsFollowRules(t *testing.T) {
 	r.wantGrants("corp.job", "read:/later")
 }
 
+func TestOnlyNewerClaimsChangeGroups(t *testing.T) {
+	r := identityRig(t)
+	login := func(issued uint64, groups ...string) *LogIn {
+		c := r.login("1", "alice", groups...)
+		c.Claims.Issued = issued
+		return c
+	}
+	const home = "write:/home/corp.alice"
+	r.must(login(1000, "staff"))
+	r.must(login(999))
+	silent := login(5000)
+	silent.Claims.GroupsUnknown = true
+	r.refused(dfs.Forbidden, silent)
+	r.wantGrants("corp.alice", home)
+
+	r.must(login(2000))
+	r.m = restored(t, r.m)
+	r.must(silent)
+	r.must(login(1000, "staff"))
+	r.wantGrants("corp.alice")
+	r.must(login(3000, "staff"))
+	r.wantGrants("corp.alice", home)
+
+	live := login(2500) // the provider's clock is ahead
+	live.Claims.Live = true
+	r.must(live)
+	r.must(login(3000, "staff"))
+	r.wantGrants("corp.alice")
+}
+
 func TestWhatEndsTemporaryCredentials(t *testing.T) {
 	for name, test := range map[string]struct {
 		do         func(*rig)
@@ -358,7 +388,9 @@ func TestGoldenIdentity(t *testing.T) {
 	workloads := dfs.ProviderSettings{Name: "ci", Issuer: issuer, Audience: "dfs", CA: "ca", JWKS: "{}", NameClaim: "sub", GroupsClaim: "groups", MaxTTLSeconds: 60}
 	r.must(&SetProvider{Settings: workloads})
 	r.must(r.rule("", "a*", "read:/pub"))
-	login := r.holder(r.must(r.login("ab", "alice", "staff")))
+	dated := r.login("ab", "alice", "staff")
+	dated.Claims.Issued = 1000
+	login := r.holder(r.must(dated))
 	assumed := r.holder(r.as(r.key("app"), "", &AssumeRole{r.newTemporary(policy("Allow - s3:GetObject b/*"))}))
 	r.must(&DisableKey{"app", true})
 	want := r.m.Freeze()

@@ -50,6 +50,9 @@ func (s Site) CheckLocal(r *http.Request) error { return edge.CheckLocal(r, s.n.
 // Admit judges who has made a request, and counts and audits a refusal, as for any call.
 func (s Site) Admit(r *http.Request) error {
 	route := protocol.Route{Method: r.Method, Pattern: protocol.DashboardPrefix, Permission: protocol.Known, Rule: protocol.AnyNode}
+	if r.Method == http.MethodPost && r.URL.Path == protocol.DashboardPrefix+"api/logout" {
+		route = protocol.EndTemporary // which a disabled user may call, too
+	}
 	caller, err := s.n.guard.Admit(r, &route)
 	if err != nil {
 		s.n.guard.Audit(&calls.Call{Request: r, Caller: caller}, &route, err)

@@ -28,6 +28,7 @@ type Key struct {
 
 	Disabled bool               // with the keys that it has made; from level 8 on
 	User     *dfs.FederatedUser // nobody is told its secret, and rules give its grants; from level 8 on
+	GroupsAt uint64             // the Claims.Issued that the groups of User are from
 }
 
 // Sealed is the secret of a key as a secret of the cluster has encrypted it.

@@ -103,6 +103,7 @@ func (k *Keys) Code(x *document.Coder) {
 		document.SomeText(x, "issuer", &r.user.Issuer)
 		document.SomeText(x, "sub", &r.user.Subject)
 		codeTexts(x, "groups", "group", &r.user.Groups)
+		document.SomeNumber(x, "groups_ms", &r.GroupsAt, math.MaxUint64)
 	})
 	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ {
 		if err := k.take(records[i]); err != nil {

@@ -107,6 +107,9 @@ func (k *Keys) Temporary(id dfs.TemporaryID) *Temporary {
 	return t
 }
 
+// CountTemporary returns how many temporary credentials there are.
+func (k *Keys) CountTemporary() int { return k.temporary.byID.Len() }
+
 // FindTemporary returns the temporary credentials that are wanted, by ID. They must not be changed.
 func (k *Keys) FindTemporary(wanted func(*Temporary) bool) []*Temporary {
 	return k.temporary.find(wanted)

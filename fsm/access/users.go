@@ -19,6 +19,9 @@ const userVariable = "{user}"
 type Claims struct {
 	Subject, Name string
 	Groups        []string
+	Issued        uint64 // Unix milliseconds; 0 for a token that does not say
+	Live          bool   // the provider has just been asked, so these are newer than all that are recorded
+	GroupsUnknown bool   // the token is silent about them, and the provider may tell them elsewhere
 }
 
 // grantsFor returns the union of the rules that match a user. Errors: dfs.TooLarge, dfs.Invalid.
@@ -100,7 +103,7 @@ func (k *Keys) nameUser(user *dfs.FederatedUser, name string) (dfs.KeyID, error)
 
 // UserFor returns the key that a login leaves, without changing anything. A new key has generation 0
 // and no secret. It has no grants if no rule matches. Errors: dfs.Forbidden for a user who is
-// disabled, dfs.Exists, dfs.TooLarge, dfs.Invalid.
+// disabled or has groups about which the claims are silent, dfs.Exists, dfs.TooLarge, dfs.Invalid.
 func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 	user := &dfs.FederatedUser{Provider: p.Name, Issuer: p.Issuer, Subject: claims.Subject, Groups: p.NamedGroups(claims.Groups)}
 	if old := k.findUser(user); old != nil {
@@ -114,6 +117,19 @@ func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 	}
 	if key.Disabled {
 		return key, dfs.Errorf(dfs.Forbidden, "user %s is disabled; ask an operator", key.ID)
+	}
+	switch {
+	case claims.GroupsUnknown && key.User != nil && len(key.User.Groups) > 0:
+		return key, dfs.Errorf(dfs.Forbidden, "the token has no claim %q, so it does not show that %s is still in the groups of the last login; "+
+			"sign in with 'dfs login --oidc', or have the provider put that claim into its ID tokens", p.GroupsClaim, key.ID)
+	case claims.GroupsUnknown:
+		user.Groups = nil
+	case claims.Live:
+		key.GroupsAt = max(claims.Issued, key.GroupsAt+1)
+	case claims.Issued < key.GroupsAt && key.User != nil:
+		user.Groups = key.User.Groups
+	default:
+		key.GroupsAt = claims.Issued
 	}
 	key.User = user
 	key.Grants, err = p.grantsFor(key.ID, user)

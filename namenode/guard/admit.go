@@ -105,7 +105,19 @@ func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller
 			return noPermission, err // not badKey: the users of a gateway share its address
 		}
 	}
+	if *route == protocol.EndTemporary && g.isDisabledUser(caller.By) {
+		return "", nil // may log out; the state machine refuses to end any other credential
+	}
 	return g.authorize(r, route, caller)
+}
+
+// isDisabledUser tells whether a caller has shown the login of a user who is disabled.
+func (g *Guard) isDisabledUser(by access.Caller) (disabled bool) {
+	g.Machine.Read(func(s *fsm.State) {
+		t := s.Temporary(by.Credential)
+		disabled = t != nil && t.Login && t.Key == by.Key && t.Generation == by.Generation && s.Key(t.Key).Disabled
+	})
+	return disabled
 }
 
 // authorize holds a caller against the permission of a route.

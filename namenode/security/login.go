@@ -148,7 +148,16 @@ func (s *Security) userFor(p *access.Provider, claims access.Claims) (next acces
 	return next, old, err
 }
 
-func noRule(p *access.Provider, claims access.Claims) error {
+// noRule says why claims give no grants.
+func (s *Security) noRule(p *access.Provider, claims access.Claims) error {
+	if claims.GroupsUnknown {
+		return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q, and the token has no claim %q; if the provider tells groups only through UserInfo, sign in with 'dfs login --oidc'",
+			p.Name, claims.Subject, p.GroupsClaim)
+	}
+	_, old, err := s.userFor(p, claims)
+	if err == nil && old != nil && !claims.Live && claims.Issued < old.GroupsAt {
+		return dfs.Errorf(dfs.Forbidden, "the token is older than the last login of %s, whose groups no rule of provider %s matches; get a new token", old.ID, p.Name)
+	}
 	return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q or its groups %.60q; an operator adds one with 'dfs admin oidc grant %[1]s'",
 		p.Name, claims.Subject, claims.Groups[:min(len(claims.Groups), 8)])
 }
@@ -176,7 +185,7 @@ func (s *Security) logIn(c *calls.Call, p *access.Provider, claims access.Claims
 		return calls.Reply{}, err
 	}
 	if made.ID == 0 {
-		return calls.Reply{}, noRule(p, claims)
+		return calls.Reply{}, s.noRule(p, claims)
 	}
 	reply, err := s.issued(c, made)
 	reply.Audience = p.TokenAudience()
@@ -189,7 +198,7 @@ func (s *Security) proposeLogin(c *calls.Call, p *access.Provider, command *fsm.
 	if old != nil || len(key.Grants) > 0 {
 		c.Subject = string(key.ID)
 	}
-	if err != nil || len(key.Grants) == 0 && (old == nil || slices.Equal(old.User.Groups, key.User.Groups)) {
+	if err != nil || len(key.Grants) == 0 && (old == nil || old.GroupsAt == key.GroupsAt && slices.Equal(old.User.Groups, key.User.Groups)) {
 		return fsm.Result{}, err
 	}
 	k := s.Guard.Keyring()

@@ -3,6 +3,7 @@ package security
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -67,9 +68,20 @@ func (s *Security) setProvider(c *calls.Call) (calls.Reply, error) {
 		}
 		command.ClientSecret = sealed
 	}
-	_, answer, err := s.change(c, command, false)
+	old, missing := s.provider(request.Name)
+	otherIssuer := missing == nil && old.Issuer != request.Issuer
+	if otherIssuer {
+		if err := s.providers.CheckIssuer(c.Context(), request.ProviderSettings); err != nil {
+			return calls.Reply{}, err
+		}
+	}
+	ended, answer, err := s.change(c, command, false)
 	if err != nil {
 		return calls.Reply{}, err
+	}
+	if otherIssuer {
+		answer.Warnings = append(answer.Warnings, fmt.Sprintf("the issuer was %q: the change has ended all credentials of its users (%d), and their keys have no grants until it is set again",
+			old.Issuer, ended.Count))
 	}
 	if p, err := s.provider(request.Name); err == nil { // else it was removed meanwhile
 		if err := s.providers.Of(p).Probe(c.Context()); err != nil {
@@ -128,8 +140,11 @@ func (s *Security) checkToken(c *calls.Call) (calls.Reply, error) {
 	}
 	key, _, err := s.userFor(p, verified.Claims)
 	reply := protocol.CheckReply{Claims: string(verified.Raw), Key: key.ID, Groups: p.NamedGroups(verified.Groups), Grants: dfs.FormatGrants(key.Grants)}
+	if err == nil {
+		reply.Groups = key.User.Groups // those of a later login, if the token is older
+	}
 	if err == nil && len(key.Grants) == 0 {
-		err = noRule(p, verified.Claims)
+		err = s.noRule(p, verified.Claims)
 	}
 	if err != nil {
 		reply.Problem = dfs.MessageOf(err)

@@ -131,6 +131,10 @@ func (s *Security) endTemporary(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, dfs.Errorf(dfs.NotFound, "that is not the ID of a temporary credential; 'dfs admin credential ls --temporary' lists them")
 	}
 	c.Subject = request.Name
+	if holder := c.By; holder.Credential == request.Name { // a logout needs no rights, and a disabled user has none
+		c.By = access.Caller{}
+		defer func() { c.By = holder }() // for the audit log
+	}
 	_, answer, err := s.change(c, &fsm.EndTemporary{ID: id}, false)
 	return calls.OK(answer), err
 }

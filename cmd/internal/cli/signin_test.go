@@ -77,11 +77,14 @@ func TestSignInCommands(t *testing.T) {
 	expect(0, "is enabled", "", operator+"key enable ci.job")
 
 	// The saved login names the CA, so the next one needs no fingerprint.
-	expect(0, "as ci.job", token, "login --token-file - "+url)
+	expect(0, "end it with 'dfs admin credential rm "+who.Temporary.ID, token, "login --token-file - "+url)
+	expect(1, "it calls itself", "", operator+"oidc set ci --audience dfs --issuer "+provider.URL+"/")
 	expect(0, who.Temporary.ID, "", "admin credential ls --temporary")
 	expect(0, "is removed", "", "admin credential rm "+who.Temporary.ID)
 	expect(1, "no temporary credential", "", "admin credential rm "+who.Temporary.ID)
+	expect(0, "is disabled", "", operator+"key disable ci.job")
 	expect(0, "logged out", "", "logout")
+	expect(0, "is enabled", "", operator+"key enable ci.job")
 	expect(0, `"credentials": []`, "", operator+"--json credential ls --temporary")
 
 	pasted, err := admin.New(c).LoginWithToken(t.Context(), token, 0)
@@ -95,5 +98,9 @@ func TestSignInCommands(t *testing.T) {
 
 	expect(0, "as app", inproc.NewKey(t, c, "app"), "login "+url)
 	expect(0, "AWS_SESSION_TOKEN=dfs-session-1-", "", "whoami --s3")
+	if _, err := admin.New(c).LoginWithToken(t.Context(), token, 0); err != nil {
+		t.Fatal(err)
+	}
+	expect(0, "ended all credentials of its users (1)", "", operator+"oidc set ci --audience dfs --jwks-file jwks --issuer other")
 	expect(0, "is removed", "", operator+"oidc rm ci")
 }

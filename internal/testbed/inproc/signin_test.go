@@ -116,6 +116,7 @@ func TestSignIn(t *testing.T) {
 	f := federate(t, 1)
 	f.run("a login has the grants of its groups", loginHasGrants)
 	f.run("a refused login creates nothing", refusedLogin)
+	f.run("a silent or older token leaves the groups", tokensAndGroups)
 	f.run("disabling, renewing and logging out act at once", loginsEnd)
 	f.run("a credential for S3 opens only S3", credentialForS3)
 	f.run("a login cannot act for its key", loginIsNotItsKey)
@@ -167,9 +168,32 @@ func refusedLogin(f *federated) {
 	}
 }
 
+func tokensAndGroups(f *federated) {
+	refused := func(says string, age time.Duration, groups any) {
+		f.Helper()
+		token := f.provider.Token(idp.Claims{"sub": "gina", "aud": idp.ClientID, "iat": time.Now().Add(-age).Unix(), "groups": groups})
+		_, err := admin.New(f.stranger).LoginWithToken(f.Context(), token, 0)
+		if err == nil || !strings.Contains(err.Error(), says) {
+			f.Fatalf("%v; want %q", err, says)
+		}
+	}
+	refused(`no claim "groups"`, 0, nil)
+	_, gina := f.staff("gina")
+	refused(`no claim "groups"`, 0, nil)
+	refused("compare the clocks", -time.Hour, []string{})
+	f.must(gina.Stat(f.Context(), "/home/corp.gina"))
+
+	_, err := f.signIn("gina", "gina", "chess")
+	f.expect("a login without the group", dfs.Forbidden, err)
+	refused("older than the last login", 10*time.Minute, "staff")
+	_, err = gina.Stat(f.Context(), "/home/corp.gina")
+	f.expect("her directory", dfs.NotFound, err)
+}
+
 func loginsEnd(f *federated) {
 	first, bob := f.staff("bob")
 	_, laptop := f.staff("bob")
+	third, leaving := f.staff("bob")
 	_, carol := f.staff("carol")
 	made := inproc.ClientWith(f.T, f.cluster, inproc.NewKey(f.T, bob, "bobs-job", "read:/home/corp.bob"))
 	f.must(nil, f.whoami(made))
@@ -179,7 +203,12 @@ func loginsEnd(f *federated) {
 	f.expect("the key that he made", dfs.Unauthenticated, f.whoami(made))
 	_, err := f.signIn("bob", "bob", "staff")
 	f.expect("a new login", dfs.Forbidden, err)
+	_, err = admin.New(leaving).EndTemporaryCredential(f.Context(), first.ID)
+	f.expect("ending another while disabled", dfs.Unauthenticated, err)
+	f.must(admin.New(leaving).EndTemporaryCredential(f.Context(), third.ID))
+	f.awaitAudit(`"key":"corp.bob"`, `"subject":"`+third.ID, `"code":"ok"`)
 	f.must(f.admin.EnableKey(f.Context(), "corp.bob"))
+	f.expect("after a logout while disabled", dfs.Unauthenticated, f.whoami(leaving))
 
 	if own, err := admin.New(bob).TemporaryCredentials(f.Context(), ""); err != nil || len(own) != 2 {
 		f.Fatalf("his credentials: %+v, %v", own, err)

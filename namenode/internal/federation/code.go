@@ -107,7 +107,10 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 			return Verified{}, err
 		}
 	}
-	return r.identify(claims)
+	v, err := r.identify(claims)
+	v.Issued = issuedAt(r.now())
+	v.Live = true
+	return v, err
 }
 
 func (r *Remote) exchangeFailed(ctx context.Context, err error, code string) error {

@@ -130,7 +130,7 @@ func TestClaims(t *testing.T) {
 		{idp.Claims{"sub": "1", "email": 7, "realm.roles": "x"}, "{1 1 [x]}"},
 		{idp.Claims{"sub": "1", "realm": "x", "groups": []string{"x"}}, "{1 1 []}"},
 	} {
-		if got, err := r.Verify(t.Context(), p.Token(test.claims)); err != nil || fmt.Sprint(got.Claims) != test.want {
+		if got, err := r.Verify(t.Context(), p.Token(test.claims)); err != nil || fmt.Sprintf("{%s %s %s}", got.Subject, got.Name, got.Groups) != test.want {
 			t.Errorf("%v: %v, %v; want %s", test.claims, got.Claims, err, test.want)
 		}
 	}

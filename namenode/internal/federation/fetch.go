@@ -138,6 +138,8 @@ func (r *Remote) ping(ctx context.Context) error {
 	return nil
 }
 
+var errOtherIssuer = errors.New("the issuer must be exactly that")
+
 // download asks for the metadata and the signing keys.
 func (r *Remote) download(ctx context.Context) (*metadata, []crypto.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
@@ -152,7 +154,7 @@ func (r *Remote) download(ctx context.Context) (*metadata, []crypto.PublicKey, e
 		return nil, nil, fmt.Errorf("%s is no discovery document: %w", address, err)
 	}
 	if found.IssuerURL != r.settings.Issuer {
-		return nil, nil, fmt.Errorf("it calls itself %.200q, and the issuer must be exactly that", found.IssuerURL)
+		return nil, nil, fmt.Errorf("it calls itself %.200q, and %w", found.IssuerURL, errOtherIssuer)
 	}
 	if body, err = r.get(ctx, found.JWKSURL, ""); err != nil {
 		return nil, nil, err

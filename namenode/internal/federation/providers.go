@@ -1,8 +1,10 @@
 package federation
 
 import (
+	"context"
 	"crypto"
 	"crypto/x509"
+	"errors"
 	"net/http"
 	"reflect"
 	"slices"
@@ -66,6 +68,21 @@ func (all *Providers) Of(p *access.Provider) *Remote {
 	}
 	all.remotes[p.Generation] = append(all.remotes[p.Generation], r)
 	return r
+}
+
+// CheckIssuer refuses settings whose discovery document names another issuer. A provider that does not
+// respond, or has fixed keys, contradicts nothing. Errors: dfs.Invalid.
+func (all *Providers) CheckIssuer(ctx context.Context, settings dfs.ProviderSettings) error {
+	if settings.JWKS != "" {
+		return nil
+	}
+	r := &Remote{settings: settings, client: newClient(&settings, newDialer(all.allowLinkLocal))}
+	defer r.client.CloseIdleConnections()
+	_, _, err := r.download(ctx)
+	if errors.Is(err, errOtherIssuer) {
+		return dfs.Errorf(dfs.Invalid, "provider %s is left as it was, because the issuer %q is wrong: %w", settings.Name, settings.Issuer, err)
+	}
+	return nil
 }
 
 // Retain forgets all other providers and earlier settings, and closes their idle connections.

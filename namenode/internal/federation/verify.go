@@ -72,11 +72,22 @@ func firstFew(texts []string) []string { return texts[:min(len(texts), 4)] }
 
 // Verify returns what a token says, if the provider has signed it for this cluster and it is current.
 func (r *Remote) Verify(ctx context.Context, token string) (Verified, error) {
-	_, claims, err := r.verify(ctx, token, false)
+	verified, claims, err := r.verify(ctx, token, false)
 	if err != nil {
 		return Verified{}, err
 	}
-	return r.identify(claims)
+	if verified.IssuedAt.After(r.now().Add(clockSkew)) { // it would outrank the tokens that follow it
+		return Verified{}, invalid("it was issued at %s; compare the clocks", verified.IssuedAt.UTC().Format(time.RFC3339))
+	}
+	v, err := r.identify(claims)
+	v.Issued = issuedAt(verified.IssuedAt)
+	v.GroupsUnknown = r.settings.ClientID != "" && claims.find(r.settings.GroupsClaim) == nil
+	return v, err
+}
+
+// issuedAt returns an access.Claims.Issued. It has whole seconds, as tokens do.
+func issuedAt(t time.Time) uint64 {
+	return uint64(max(0, t.Unix())) * 1000
 }
 
 // verify checks a token. A patient caller waits until keys may be fetched again, if none fits.

@@ -90,9 +90,13 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 		return err
 	}
 	file.Current = cmp.Or(run.Cluster, defaultCluster)
+	replaced := file.Clusters[file.Current]
 	file.Clusters[file.Current] = logins.Cluster{NameNodes: nameNodes, Key: key.Text()}
 	if err := file.Write(); err != nil {
 		return err
+	}
+	if replaced.Key != key.Text() {
+		mentionReplaced(ctx, run, replaced)
 	}
 	result := map[string]string{"cluster": file.Current, "id": who.Key.ID}
 	until := ""

@@ -98,6 +98,32 @@ func endLogin(ctx context.Context, run *verb.Run, saved logins.Cluster) {
 	}
 }
 
+// mentionReplaced tells of a temporary credential that a login has replaced. It is not ended, because
+// a mount may be using it.
+func mentionReplaced(ctx context.Context, run *verb.Run, saved logins.Cluster) {
+	key, err := credential.ParseKey(credential.Clean(saved.Key))
+	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, logoutTimeout)
+	defer cancel()
+	var who admin.Identity
+	c, err := connect(run, saved.NameNodes, saved.Key)
+	if err == nil {
+		defer c.Close()
+		who, err = admin.New(c).Whoami(ctx, admin.Current)
+	}
+	if dfs.CodeOf(err) == dfs.Unauthenticated {
+		endLogin(ctx, run, saved) // that of a disabled user could come back
+		return
+	}
+	until := "it expires"
+	if who.Temporary != nil {
+		until = display.Time(who.Temporary.Expires)
+	}
+	run.Notice(fmt.Sprintf("the earlier login stays valid until %s, for mounts that use it, and also after 'dfs logout'; end it with 'dfs admin credential rm %s'", until, key.ID))
+}
+
 // printOwnS3 prints the S3 form of a login, or else a new temporary credential of the caller's key.
 func printOwnS3(ctx context.Context, run *verb.Run, c *admin.Client, who admin.Identity, proof string) error {
 	if who.Key == nil || who.Key.ID == admin.Anonymous {
