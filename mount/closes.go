@@ -19,8 +19,10 @@ const (
 )
 
 // lateClose is the commit of a file whose close has returned. It has the turn of the file from the start, so
-// whoever uses that next waits for it.
+// whoever uses that next waits for it. It is fenced by its delegation: after a revocation, others may have
+// opened the file without this content, and written their own.
 type lateClose struct {
+	token uint64 // of the delegation
 	group *closeGroup
 	done  chan struct{}
 }
@@ -61,9 +63,11 @@ func (fs *fileSystem) closeLater(h *handle) bool {
 		if h.draft.Changed() {
 			<-late.group.started
 		}
+		h.draft.Fence(late.token)
 		if err := fs.commit(h.file); err != nil {
 			fs.losses.record(err, true, dirs...)
 		}
+		h.draft.Fence(h.fence.Load())
 		fs.delegator.endClose(g, h.file)
 		h.give()
 	})
@@ -90,7 +94,7 @@ func (d *delegator) beginClose(f *file, inode uint64) (*delegation, *lateClose) 
 		g.kick() // the names are stored while the content travels
 		g.group.start()
 	}
-	late := &lateClose{group: g.group, done: make(chan struct{})}
+	late := &lateClose{token: g.Token, group: g.group, done: make(chan struct{})}
 	g.closing[f] = late
 	f.late.Store(late)
 	g.users.Add(1)

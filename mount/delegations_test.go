@@ -75,6 +75,7 @@ func TestDelegations(t *testing.T) {
 	b.run("quotas", delegationsRespectQuotas)
 	b.run("revocation", revocation)
 	b.run("loss-after-close", lossAfterClose)
+	b.run("overtaken-close", overtakenClose)
 	b.run("exclusive-mount", exclusiveHolder)
 }
 
@@ -333,6 +334,39 @@ func lossAfterClose(b bed, root string) {
 	b.t.Logf("the close: %v", <-closed)
 	b.refused("sync", b.sync(h.dir), syscall.EIO)
 	b.lists(h.dir + "/d")
+}
+
+// overtakenClose is lossAfterClose for a file whose name is stored, and which another mount then rewrites.
+func overtakenClose(b bed, root string) {
+	var link cable
+	must(b.t, b.Operator.Mkdir(b.t.Context(), root+"/d"))
+	h, other := b.holder(root, noRounds, writesBack, link.carries(b)), b.mount(root)
+	var name string
+	tries := 0
+	b.WaitUntil("a close returns before its commit", func() bool { // not if the delegation lapses first
+		tries++
+		name = fmt.Sprint("/d/", tries)
+		h.acquire("/d", true)
+		f := b.open(h.dir+name, os.O_CREATE|os.O_EXCL|os.O_WRONLY)
+		inode := b.stat(f.Name()).Ino
+		b.WaitUntil("the name is stored", func() bool { return !h.probe.Queued(inode) })
+		must(b.t, write(f, "late"))
+		closed := make(chan error, 1)
+		link.Lock()
+		go func() { closed <- f.Close() }()
+		b.WaitUntil("the close returns, or the delegation lapses", func() bool { return len(closed) > 0 || !h.probe.Covers(root+"/d", true) })
+		late := len(closed) > 0
+		var rewritten error
+		if late {
+			rewritten = writeFile(other+name, "newer content") // waits for the revocation
+		}
+		link.Unlock()
+		must(b.t, rewritten, <-closed)
+		return late
+	})
+	b.refused("sync", b.sync(h.dir), syscall.EIO)
+	b.stored(root+name, "newer content")
+	b.shows(h.dir+name, "newer content")
 }
 
 func exclusiveHolder(b bed, root string) {

@@ -93,7 +93,8 @@ func (fs *fileSystem) takeLoss(n *node) error { return fs.losses.take(inodeOf(fs
 func (fs *fileSystem) fail(f *file, cause error) error {
 	err := aboutContent(cause)
 	gone := client.CodeOf(err) == client.ErrConflict
-	if f.fence.Load() != 0 && errors.Is(cause, client.ErrConflict) || cause == errLocksLost || fs.delegator.wasLost(fs.nodes.info(f.node).Inode) {
+	fenced := f.fence.Load() != 0 || f.late.Load() != nil
+	if fenced && errors.Is(cause, client.ErrConflict) || cause == errLocksLost || fs.delegator.wasLost(fs.nodes.info(f.node).Inode) {
 		err = syscall.EIO
 	}
 	if _, dirty, _ := fs.nodes.ages(f.node); dirty > 0 || f.draft != nil && f.draft.Changed() {
