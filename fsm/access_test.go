@@ -86,8 +86,9 @@ func TestKeyWithoutGrantsChangesNothing(t *testing.T) {
 	r.key("alice", "write:/")
 	v := r.view(r.key("nobody"))
 	for _, c := range everyCommand(t) {
-		if v.Permit(c) == nil {
-			t.Errorf("it may ask for %T", c)
+		_, own := c.(*AssumeRole) // a credential of the same key, which a bucket policy may name
+		if permitted := v.Permit(c) == nil; permitted != own {
+			t.Errorf("it may ask for %T: %t", c, permitted)
 		}
 	}
 }

@@ -330,7 +330,7 @@ func TestCheckGroup(t *testing.T) {
 		want dfs.Code
 	}{
 		"good":                       {good, ""},
-		"command of a later version": {[]byte{1, 127, 0, 0}, ""},
+		"command of a later version": {[]byte{1, 0xff, 0x7f, 0, 0}, ""},
 		"format of a later version":  {[]byte{99, 1}, ""},
 		"nothing":                    {nil, dfs.Invalid},
 		"cut off":                    {good[:len(good)-1], dfs.Invalid},

@@ -35,13 +35,15 @@ func TestClasses(t *testing.T) {
 	}
 	for _, name := range []string{
 		"GET /replicas", "GET /policy", "POST /policy", "GET /cluster/stop-check", "POST /cluster/tokens/redeem", "POST /keys/import", "POST /credentials/remove",
-		"GET /export/access",
+		"GET /export/access", "POST /keys/disable", "POST /keys/enable", "POST /credentials/temporary/remove",
+		"POST /oidc/providers", "POST /oidc/providers/remove", "POST /oidc/rules",
 	} {
 		want[name] = protocol.WaitingClass
 	}
 	for _, name := range []string{
 		"GET /level", "GET /cluster/tokens", "GET /keys/{id}/policy", "GET /credentials", "GET /credentials/signers", "GET /webhooks", "POST /webhooks", "POST /webhooks/remove", "POST /webhooks/skip",
 		"POST /restore/version", "POST /restore/settings", "POST /restore/key",
+		"GET /credentials/temporary", "GET /oidc/providers", "POST /oidc/check", "GET /login", "POST /login/authorize", "POST /login/code", "POST /login/token",
 	} {
 		want[name] = protocol.ClientClass
 	}

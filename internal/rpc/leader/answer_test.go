@@ -122,6 +122,7 @@ func TestBounds(t *testing.T) {
 		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage),
 		protocol.ListObjects: new(protocol.ObjectPage), protocol.ListCredentials: new(protocol.CredentialsReply),
 		protocol.GetSettings: new(protocol.SettingsReply), protocol.ListAliases: new(protocol.AliasesReply),
+		protocol.ListTemporary: new(protocol.TemporaryReply),
 	}
 	for _, route := range protocol.Routes() {
 		if out := outs[route]; (out != nil) != (route.Answer.List != "") {
