@@ -299,7 +299,8 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		nodes, err := admin.New(caller).Nodes(ctx)
 		up := 0
 		for _, node := range nodes {
-			takes := node.Writable || node.Free < dfs.DefaultChunkSize // a node that is still reading its directories has room
+			reported := node.Capacity > 0 || node.Reason != "" && node.Reason != "reading" // it is up from its registration on
+			takes := node.Writable || reported && node.Free < dfs.DefaultChunkSize         // a node that is still reading its directories has room
 			if node.State == "up" && takes && c.dataNodes[dfs.NodeID(node.ID)] != nil {
 				up++
 			}
