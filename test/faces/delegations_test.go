@@ -106,6 +106,7 @@ func throughCommands(site *site, binary string) registers {
 // TestDelegationsKeepHistoriesLinearizable has a mount take a new directory in each round. Then something happens
 // to it or to the leader, and another mount, S3 and the last release use the same files.
 func TestDelegationsKeepHistoriesLinearizable(t *testing.T) {
+	faults.Duration(t)
 	need(t, "/dev/fuse")
 	released := faults.Earlier(t, "649bd596")
 	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 2})
