@@ -156,7 +156,7 @@ func parseRange(header http.Header, size int64) (byteRange, error) {
 	if !isBytes || header.Get("If-Range") != "" || strings.Contains(text, ",") {
 		return whole, nil
 	}
-	wanted, ok := dfs.ParseByteRange(header.Get("Range"))
+	wanted, ok := dfs.ParseByteRange("bytes=" + strings.TrimSpace(text))
 	start, length := wanted.Within(size)
 	if !ok || length == 0 {
 		return whole, dfs.Errorf(dfs.Invalid, "%.60q is not a range of the chunk's %d bytes", text, size)

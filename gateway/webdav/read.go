@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"path"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -82,7 +83,8 @@ func (c *call) send(file *client.File) error {
 
 // parseRange answers anything but one range of bytes with the whole file, as RFC 9110 allows.
 func parseRange(header string, size int64) (offset, length int64, status int) {
-	wanted, ok := dfs.ParseByteRange(header)
+	unit, positions, _ := strings.Cut(header, "=")
+	wanted, ok := dfs.ParseByteRange(unit + "=" + strings.TrimSpace(positions))
 	if !ok {
 		return 0, size, http.StatusOK
 	}

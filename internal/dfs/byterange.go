@@ -11,10 +11,10 @@ import (
 type ByteRange struct{ First, Last int64 }
 
 // ParseByteRange reads "bytes=FIRST-LAST". A number that is too large stands for any position
-// beyond the end. Several ranges, and other units, are not ok.
+// beyond the end. Several ranges, other units and spaces are not ok.
 func ParseByteRange(header string) (r ByteRange, ok bool) {
 	text, inBytes := strings.CutPrefix(header, "bytes=")
-	from, to, hasDash := strings.Cut(strings.TrimSpace(text), "-")
+	from, to, hasDash := strings.Cut(text, "-")
 	if !inBytes || !hasDash || from+to == "" || strings.Trim(from+to, "0123456789") != "" {
 		return r, false
 	}
