@@ -64,7 +64,7 @@ func (f *Flights) placeable() []placement.Node {
 
 // view is placeable for those who hold mu.
 func (f *Flights) view() []placement.Node {
-	copying := f.orders.totals.Load().incoming
+	ordered := f.orders.totals.Load()
 	var nodes []placement.Node
 	f.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
@@ -74,7 +74,7 @@ func (f *Flights) view() []placement.Node {
 				Serving:  node.Service == fsm.InService,
 				Writable: node.Writable && node.URL != "",
 				Free:     node.Free,
-				InFlight: f.inFlight[node.Num].kept(node.Free, copying[node.Num]),
+				InFlight: f.inFlight[node.Num].kept(node.Free, ordered.stillToCopy(&node, s.Chunk)),
 			})
 		}
 	})

@@ -31,6 +31,27 @@ type orders struct {
 type orderTotals struct {
 	copies, trims int
 	incoming      map[fsm.NodeNum]int64 // bytes of the copies
+	ongoing       []repair.Copy
+}
+
+// stillToCopy returns the bytes that copies will yet take of a DataNode's free space. One that is reported
+// stays in the totals until the next round of planning, but is no longer part of the free space. That is
+// looked up only where it could make the node seem full.
+func (t *orderTotals) stillToCopy(node *fsm.Node, chunkOf func(dfs.ChunkID) (fsm.Chunk, bool)) int64 {
+	bytes := t.incoming[node.Num]
+	if 2*bytes <= node.Free {
+		return bytes
+	}
+	for i := range t.ongoing {
+		c := &t.ongoing[i]
+		if c.Target != node.Num {
+			continue
+		}
+		if chunk, _ := chunkOf(c.Chunk.ID); slices.Contains(chunk.Replicas, node.Num) {
+			bytes -= c.Chunk.Size
+		}
+	}
+	return bytes
 }
 
 func newOrders(config Config) *orders {
@@ -41,7 +62,7 @@ func newOrders(config Config) *orders {
 
 // publish updates the totals after a change. The caller holds mu.
 func (o *orders) publish() {
-	totals := &orderTotals{trims: o.trims.Outstanding()}
+	totals := &orderTotals{trims: o.trims.Outstanding(), ongoing: o.copies.Ongoing()}
 	totals.copies, totals.incoming = o.copies.Incoming()
 	o.totals.Store(totals)
 }
