@@ -43,8 +43,8 @@ func (b *Bed) Dialer(id string) func(ctx context.Context, network, address strin
 		b.t.Fatal(err)
 	}
 	b.t.Cleanup(func() {
-		_, _ = namespace.Close(), home.Close()          // only read from
-		b.undo("ip", "link", "del", b.linked(id).netns) // a lingering socket keeps the namespace, and so the link's name
+		_, _ = namespace.Close(), home.Close() // only read from
+		dropLink(b.linked(id).netns)
 	})
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		runtime.LockOSThread()
@@ -58,6 +58,11 @@ func (b *Bed) Dialer(id string) func(ctx context.Context, network, address strin
 		}
 		return conn, err
 	}
+}
+
+// dropLink frees the name of a link for the next bed. A lingering socket would keep the namespace, and so the link.
+func dropLink(name string) {
+	_ = run("ip", "link", "del", name) // it may be dropped already
 }
 
 // Shape is Limit for a fast link, which buffers packets for no longer than queue.
@@ -106,6 +111,7 @@ func (b *Bed) Lag() (set func(time.Duration)) {
 		b.t.Cleanup(func() {
 			_, _ = toNode.Close(), toBridge.Close() // that ends the relays
 			relays.Wait()
+			dropLink(link)
 		})
 	}
 	return func(d time.Duration) { lag.Store(int64(d)) }
