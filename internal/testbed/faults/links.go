@@ -42,10 +42,7 @@ func (b *Bed) Dialer(id string) func(ctx context.Context, network, address strin
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.t.Cleanup(func() {
-		_, _ = namespace.Close(), home.Close() // only read from
-		dropLink(b.linked(id).netns)
-	})
+	b.t.Cleanup(func() { _, _ = namespace.Close(), home.Close() }) // only read from
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread() // the end of a thread would kill the nodes that it has started
@@ -58,11 +55,6 @@ func (b *Bed) Dialer(id string) func(ctx context.Context, network, address strin
 		}
 		return conn, err
 	}
-}
-
-// dropLink frees the name of a link for the next bed. A lingering socket would keep the namespace, and so the link.
-func dropLink(name string) {
-	_ = run("ip", "link", "del", name) // it may be dropped already
 }
 
 // Shape is Limit for a fast link, which buffers packets for no longer than queue.
@@ -111,7 +103,6 @@ func (b *Bed) Lag() (set func(time.Duration)) {
 		b.t.Cleanup(func() {
 			_, _ = toNode.Close(), toBridge.Close() // that ends the relays
 			relays.Wait()
-			dropLink(link)
 		})
 	}
 	return func(d time.Duration) { lag.Store(int64(d)) }

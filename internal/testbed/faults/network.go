@@ -46,6 +46,8 @@ func (b *Bed) layLink(n *node) {
 	b.t.Cleanup(func() { b.undo("ip", "netns", "del", name) })
 	n.netns = name
 	b.system("ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", name)
+	// A lingering socket would keep the namespace, and with it the name of the link from the next bed.
+	b.t.Cleanup(func() { _ = run("ip", "link", "del", name) }) // else it goes with the namespace
 	b.withoutIPv6(name)
 	b.system("ip", "link", "set", name, "master", b.stake.name(), "up")
 	b.system("ip", "-n", name, "addr", "add", n.address+"/24", "dev", "eth0")
