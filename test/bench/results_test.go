@@ -211,7 +211,7 @@ func publish(document string, files []string) error {
 		before, rest, _ := strings.Cut(text, begin)
 		_, after, found := strings.Cut(rest, end)
 		if !found {
-			return fmt.Errorf("%s lacks the lines %q and %q", document, begin, end)
+			return fmt.Errorf("%s has no place for this table: add the lines %q and %q", document, begin, end)
 		}
 		text = before + begin + r.table() + end + after
 	}
