@@ -122,10 +122,11 @@ func (w workload) run(t *testing.T) {
 			w.systems[0].measure(t)
 		}})
 	}
-	for range all.Turns {
+	for round := range all.Turns {
 		for _, s := range systems {
 			syscall.Sync()
-			t.Run(s.name, func(t *testing.T) { s.measure(&turn{T: t, column: s.name, peer: s.peer, results: all}) })
+			name := fmt.Sprint(s.name, "-", round) // a repeated name would put a # into paths, which MinIO refuses
+			t.Run(name, func(t *testing.T) { s.measure(&turn{T: t, column: s.name, peer: s.peer, results: all}) })
 		}
 		slices.Reverse(systems)
 	}
