@@ -44,6 +44,12 @@ Other systems, mounts and links need root. What cannot run is skipped with a mes
 EOF
 }
 
+if [[ ${SECURE:-0} != 0 ]]; then
+  echo "bench.sh: servers are always secured; unset SECURE, and run the workload security to compare" >&2
+  exit 2
+fi
+if [[ -n ${CODING_MIB:-} ]]; then export MIB=$CODING_MIB; fi # its name in 'make bench-coding'
+
 test=TestMeasure quick=false workloads=()
 IFS=, read -ra words <<<"${ROWS:-}"
 for word in "$@" "${words[@]}"; do
