@@ -40,7 +40,7 @@ func countWaits(t *turn, flags ...string) {
 	t.need("strace")
 	c := t.start(faults.Options{Servers: make([]faults.Server, 3), Network: faults.Namespaces})
 	s3 := gateways.NewS3(strings.Replace(c.S3URL(c.follower()), "https:", "http:", 1), "alice", c.key)
-	pids, urls := c.pids(), c.dfs().Env
+	servers, urls := c.Servers(), c.dfs().Env
 	laptop := c.NewServer(faults.Server{}) // never started
 	s3.Over(&http.Client{Transport: &http.Transport{DialContext: c.Dialer(laptop)}})
 	t.Cleanup(s3.Close)
@@ -76,7 +76,7 @@ func countWaits(t *turn, flags ...string) {
 	setLag(tripDelay / 2)
 	lagged := fastest()
 	setLag(0)
-	delayFsyncs(t, c, pids)
+	defer c.SlowSyncs(fsyncDelay, servers...).Stop()
 	synced := fastest()
 	for i, o := range operations {
 		t.record(o.name+": round trips", math.Round(max(0, float64(lagged[i]-plain[i])/float64(tripDelay))))
@@ -102,26 +102,5 @@ func fileOperations(t *turn, dir string) []operation {
 			return err
 		}},
 		{name: "unlink", fsyncs: atMost(1), do: func(i int) error { return os.Remove(name(i)) }},
-	}
-}
-
-// delayFsyncs lasts until the end of the turn.
-func delayFsyncs(t *turn, c *cluster, pids []int) {
-	for _, pid := range pids {
-		inject := fmt.Sprintf("inject=fsync,fdatasync:delay_exit=%d", fsyncDelay.Microseconds())
-		tracer := t.command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", inject, "-p", fmt.Sprint(pid))
-		t.must(tracer.Start())
-		t.Cleanup(func() { _ = tracer.Wait() }) // it is killed
-		c.WaitUntil("strace has attached", func() bool {
-			threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
-			t.must(err)
-			for _, thread := range threads {
-				status, _ := os.ReadFile(thread) // it may have ended
-				if field(string(status), "TracerPid:") == 0 {
-					return false
-				}
-			}
-			return true
-		})
 	}
 }
