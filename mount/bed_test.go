@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,7 +22,8 @@ import (
 )
 
 // The tests serve the mounts that they use. So none may map a file, or start a program while one is
-// open: both can stop all goroutines while a request waits.
+// open: both can stop all goroutines while a request waits. A new program also closes its copies of
+// the descriptors of every running test, and each close commits what that test has written.
 
 // bed is a cluster, with a test that uses it.
 type bed struct {
@@ -33,9 +35,21 @@ type bed struct {
 
 func newBed(t *testing.T, nameNodes int) bed {
 	t.Helper()
-	needFUSE(t)
 	t.Parallel()
-	return bed{gateways.New(t, inproc.Config{NameNodes: nameNodes, DataNodes: 2}), t, false, false}
+	return newSerialBed(t, inproc.Config{NameNodes: nameNodes, DataNodes: 2})
+}
+
+// newSerialBed is for a test that starts programs. No other test runs beside it.
+func newSerialBed(t *testing.T, config inproc.Config) bed {
+	t.Helper()
+	needFUSE(t)
+	return bed{gateways.New(t, config), t, false, false}
+}
+
+// program prepares a program of a test with a serial bed.
+func (b bed) program(name string, args ...string) *exec.Cmd {
+	b.t.Setenv("LC_ALL", "C") // panics in a parallel test
+	return exec.CommandContext(b.t.Context(), name, args...)
 }
 
 // needFUSE tries the system call itself, so that no fault of the package passes for a lack of rights.

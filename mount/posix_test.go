@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
@@ -48,11 +46,10 @@ func TestPosixCases(t *testing.T) {
 	}
 }
 
-// TestPosix wants exactly those cases not to pass that the page lists. It starts a program, so no
-// other test may run meanwhile. Its thousands of calls are faster without TLS.
+// TestPosix wants exactly those cases not to pass that the page lists. Its thousands of calls are
+// faster without TLS.
 func TestPosix(t *testing.T) {
-	needFUSE(t)
-	b := bed{gateways.New(t, inproc.Config{Open: true, DataNodes: 2}), t, false, false}
+	b := newSerialBed(t, inproc.Config{Open: true, DataNodes: 2})
 	page, err := os.ReadFile("../docs/connect/mount.md")
 	must(t, err)
 	want := make(map[string]string)
@@ -62,7 +59,7 @@ func TestPosix(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (FAIL|SKIP) \\|").FindAllStringSubmatch(string(page), -1) {
 		want[row[1]] = row[2]
 	}
-	cases := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestPosixCases$", "-test.v")
+	cases := b.program(os.Args[0], "-test.run=^TestPosixCases$", "-test.v")
 	cases.Env = append(os.Environ(), posixDirVariable+"="+b.mount("/", func(s *setup) { s.AttrTimeout = time.Second }))
 	output, _ := cases.CombinedOutput() // some fail
 	got := make(map[string]string)

@@ -5,15 +5,15 @@ package mount_test
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"syscall"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 func TestAKeyThatOnlyAdds(t *testing.T) {
-	all := newBed(t, 1)
+	all := newSerialBed(t, inproc.Config{NameNodes: 1, DataNodes: 2})
 	for name, grants := range map[string][]string{"blind": {"add:/blind"}, "reading": {"add:/reading", "read:/reading"}} {
 		all.run(name, func(b bed, root string) {
 			ctx := b.t.Context()
@@ -25,7 +25,7 @@ func TestAKeyThatOnlyAdds(t *testing.T) {
 			large := random(1<<20 + 1) // too large for the queue
 			must(b.t, os.Mkdir(dir+"/d", 0o755), writeFile(dir+"/d/large", large))
 			b.stored(root+"/d/large", large)
-			must(b.t, exec.Command("sh", "-c", `{ /bin/echo one; echo two; } >"$0"`, dir+"/shell").Run())
+			must(b.t, b.program("sh", "-c", `{ /bin/echo one; echo two; } >"$0"`, dir+"/shell").Run())
 			b.refused("replacing", writeFile(dir+"/d/large", "x"), syscall.EACCES)
 
 			f := b.open(dir+"/synced", os.O_WRONLY|os.O_CREATE)
