@@ -10,6 +10,7 @@ FAULT_ROUNDS ?= 50
 FACE_ROUNDS ?= 20
 FAULT_MUTANTS ?= all
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+BUILD_DFS = $(GO) build $(BUILD_FLAGS) -o bin/ ./cmd/dfs
 VULNDB ?= https://vuln.go.dev
 # They begin first, so that they wait while the others are compiled and linked.
 SLOW_PACKAGES = ./namenode ./internal/testbed/inproc ./datanode ./cluster ./cmd/internal/cli ./mount ./fsm
@@ -36,7 +37,7 @@ build: ## build bin/dfs and the three classic commands
 
 test: ## all that needs no other process, and a list of what was skipped; vet is part of lint
 	cd test/summary && $(GO) test -vet=off .
-	cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./...
+	cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./... $(TEST_FLAGS)
 
 .PHONY: reference tutorial
 reference tutorial: export GOFLAGS := $(CHECK_FLAGS)
@@ -44,7 +45,7 @@ reference: ## write docs/reference from what --help prints
 	$(GO) test -vet=off -count=1 -run ReferenceIsCurrent ./cmd/internal/cli -reference
 
 tutorial: ## run docs/tutorial.md, and compare what it prints; needs aws and fusermount3
-	$(GO) build -o bin/ ./cmd/dfs
+	$(BUILD_DFS)
 	scripts/tutorial.sh bin/dfs
 
 race: ## the same with the race detector; half an hour on two cores
@@ -56,6 +57,11 @@ race-quick: ## the race detector on the small concurrent packages, the client, a
 
 race-compile: ## compile what race-quick needs, ahead of time
 	$(GO) list -race -export -test -f '{{""}}' $(RACE_PACKAGES) ./internal/testbed/inproc
+
+.PHONY: coverage
+coverage: export GOFLAGS := $(CHECK_FLAGS)
+coverage: ## the statements that all suites reach together, or those in SUITES; needs root, and about 40 minutes
+	scripts/coverage.sh $(SUITES)
 
 lint: ## formatting, vet, staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
@@ -74,7 +80,7 @@ vulnerabilities: ## govulncheck; skipped with a message where VULNDB cannot be r
 
 compat: ## the Go API, subcommands, flags, scripts and stored data of earlier releases; needs the git history
 	cd test/apidiff && $(GO) test -vet=off -count=1 .
-	$(GO) build -o bin/ ./cmd/dfs
+	$(BUILD_DFS)
 	$(GO) test -vet=off -count=1 -parallel 8 ./test/compat -binary $(CURDIR)/bin/dfs
 	$(GO) test -vet=off -count=1 -parallel 4 -run ReleasedScripts ./cmd/internal/cli -released-scripts
 
@@ -106,7 +112,7 @@ CSI_TEST = cd packaging/csi && DFS_FAULT_BINARY=$(CURDIR)/bin/dfs DFS_CSI_BINARY
 .PHONY: build-csi csi bench-csi
 csi: export GOFLAGS := $(CHECK_FLAGS)
 build-csi: ## build bin/dfs and the CSI driver bin/dfs-csi
-	$(GO) build -o bin/ ./cmd/dfs
+	$(BUILD_DFS)
 	cd packaging/csi && $(GO) build -o $(CURDIR)/bin/ ./cmd/dfs-csi
 
 csi: build-csi ## the CSI driver with real mounts: the sanity suite, kills, fio and PostgreSQL; ONLY=REGEXP; needs root
@@ -135,12 +141,12 @@ mount-programs: ## git, go, SQLite and PostgreSQL on mounts, while nodes are kil
 BROWSER_TEST = cd test/browser && DFS_FAULTS=$(FAULT_TIME) DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -parallel 8 -timeout 30m -v
 
 browser: ## the dashboard in chromium, with axe-core from npm; SHOTS=docs/dashboard also retakes the pictures of the manual, with cwebp
-	$(GO) build -o bin/ ./cmd/dfs
+	$(BUILD_DFS)
 	cd test/browser && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet .
 	export DFS_BROWSER_SHOTS=$(abspath $(SHOTS)); $(BROWSER_TEST) .
 
 browser-scale: ## the dashboard with 50 DataNodes and a million files, and what it costs the leader; minutes
-	$(GO) build -o bin/ ./cmd/dfs
+	$(BUILD_DFS)
 	export DFS_BROWSER_SCALE=1; $(BROWSER_TEST) -run Scale .
 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
@@ -212,7 +218,7 @@ $(WORKLOAD_TARGETS):
 
 .PHONY: import-stores
 import-stores: ## imports from those of minio, weed and garage that are installed; needs root
-	$(GO) build -o bin/ ./cmd/dfs
+	$(BUILD_DFS)
 	DFS_OTHER_STORES=1 DFS_FAULTS=1s DFS_FAULT_BINARY=$(CURDIR)/bin/dfs $(GO) test -vet=off -count=1 -v -run ImportFromOtherStores \
 	-exec "unshare -n sh -c 'ip link set lo up && exec \"\$$@\"' -" ./test/faces
 

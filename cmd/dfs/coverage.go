@@ -1,0 +1,46 @@
+//go:build coverage
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"runtime/coverage"
+	"time"
+)
+
+// coverageDir is set by scripts/coverage.sh when it links, since tests clear the environment.
+var coverageDir string
+
+// Variables are initialized before the runtime looks for the directory.
+var _ = os.Setenv("GOCOVERDIR", coverageDir)
+
+// The runtime saves its counters only at an exit, and tests kill most of their processes.
+func init() {
+	go func() {
+		time.Sleep(time.Second)
+		dir, err := os.MkdirTemp(coverageDir, "running")
+		for err == nil {
+			err = saveCounters(dir)
+			time.Sleep(time.Second)
+		}
+		println("coverage:", err.Error())
+	}()
+}
+
+// saveCounters replaces the counters in a directory.
+func saveCounters(dir string) error {
+	older, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	if err := coverage.WriteCountersDir(dir); err != nil {
+		return err
+	}
+	for _, entry := range older {
+		if err := os.Remove(filepath.Join(dir, entry.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Measures which statements the suites reach together, also in the processes that they start.
+# The arguments are make targets. `go tool cover -html run/coverage.txt` shows the result.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+suites=("$@")
+((${#suites[@]})) || suites=(test faults faces outages csi system-ci compat tutorial drills browser attack)
+
+# Some tests run the program as another user.
+work=$(mktemp -d)
+trap 'rm -rf "$work" bin/dfs' EXIT
+chmod 755 "$work"
+mkdir -m 1777 "$work/tests" "$work/processes"
+
+product=$(go list -deps -f '{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}' ./cmd/dfs | paste -sd,)
+build_flags=(-tags=coverage -covermode=atomic "-coverpkg=$product" "-ldflags=-X=main.coverageDir=$work/processes")
+export DFS_FAULT_BINARY=$work/dfs DFS_BINARY=$work/dfs
+go build "${build_flags[@]}" -o "$work/dfs" ./cmd/dfs
+
+failed=()
+for suite in "${suites[@]}"; do
+  echo "==== $suite (${SECONDS}s)"
+  make "$suite" BUILD_FLAGS="${build_flags[*]}" TEST_FLAGS="-coverpkg=$product -args -test.gocoverdir=$work/tests" 2>&1 |
+    sed -E 's/\s+coverage: .*//' | scripts/failures.sh || failed+=("$suite")
+done
+
+find "$work/processes" -mindepth 2 -name 'covcounters.*' -exec mv -t "$work/processes" {} +
+for kind in tests processes; do
+  go tool covdata textfmt -i "$work/$kind" -o "$work/$kind.txt"
+done
+
+# A line of a profile is: block, statements, count.
+mkdir -p run
+{
+  echo "mode: set"
+  awk 'NF == 3 { reached[$1 " " $2] += $3 } END { for (block in reached) print block, (reached[block] > 0) }' "$work"/*.txt | sort
+} >run/coverage.txt
+awk 'NF == 3 { package = $1; sub("/[^/]*$", "", package); all[package] += $2; all["total"] += $2; hit[package] += $2 * $3; hit["total"] += $2 * $3 }
+  END { for (package in all) if (all[package]) printf "%5.1f %% of %6d  %s\n", 100 * hit[package] / all[package], all[package], package }' run/coverage.txt | sort -k5
+
+echo "==== done; failed: ${failed[*]:-nothing} (${SECONDS}s)"
+((${#failed[@]} == 0))
