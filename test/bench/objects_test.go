@@ -75,7 +75,7 @@ func useObjects(t *turn, c *gateways.S3, pids []int) {
 	}))
 	t.record(largePuts, largeSize/mib*t.together(largeClients, larges, putUnique(c, large, largeClients, 0)), timesPeer(1))
 	t.record(largeGets, largeSize/mib*t.together(largeClients, larges, get(c, largeSize)))
-	t.record("peak memory of all processes, MiB", t.memoryMiB("VmHWM", pids...), belowPeer)
+	t.record("peak memory of all processes, MiB", t.memoryMiB("VmHWM", pids...), below("MinIO"))
 }
 
 func put(c *gateways.S3, data []byte) func(context.Context, int) error {

@@ -37,17 +37,16 @@ type figure struct {
 type aim struct {
 	Bound    float64 `json:"bound,omitempty"`    // 0: there is none
 	Relative bool    `json:"relative,omitempty"` // the bound is for the ratio to the best peer
+	Peer     string  `json:"peer,omitempty"`     // or to this one
 	Less     bool    `json:"less,omitempty"`     // less is better, and the bound is an upper one
 }
 
 func atLeast(bound float64) aim   { return aim{Bound: bound} }
 func atMost(bound float64) aim    { return aim{Bound: bound, Less: true} }
 func timesPeer(ratio float64) aim { return aim{Bound: ratio, Relative: true} }
+func below(peer string) aim       { return aim{Bound: 1, Relative: true, Peer: peer, Less: true} }
 
-var (
-	lessIsBetter = aim{Less: true}
-	belowPeer    = aim{Bound: 1, Relative: true, Less: true}
-)
+var lessIsBetter = aim{Less: true}
 
 func (r *results) save(dir string) error {
 	text, err := json.MarshalIndent(r, "", " ")
@@ -149,6 +148,12 @@ func (r *results) cells(row string, columns []string) []string {
 			text += fmt.Sprintf(" (%.2f)", ratio)
 		}
 		cells = append(cells, text)
+		if f.Aim.Peer != "" {
+			ratio = math.NaN()
+			if named, found := r.cell(row, f.Aim.Peer); found {
+				ratio = f.Value / named.Value
+			}
+		}
 		if !f.Peer && f.Aim.Bound > 0 {
 			verdicts = append(verdicts, f.Aim.verdict(f.Value, ratio))
 		}
@@ -162,7 +167,7 @@ func (a aim) verdict(value, ratio float64) string {
 		text = fmt.Sprintf("≤ %g", a.Bound)
 	}
 	if a.Relative {
-		text, value = text+" ×", ratio
+		text, value = strings.TrimSpace(text+" × "+a.Peer), ratio
 	}
 	switch {
 	case math.IsNaN(value):
