@@ -136,7 +136,7 @@ func MinIO(b testing.TB) *Store {
 
 // DistributedMinIO runs on the three machines of a bed, and codes 3+3 over two directories of each.
 func DistributedMinIO(b testing.TB, bed *faults.Bed) (callers []*gateways.S3) {
-	p := newPeer(b, "minio")
+	p := newPeer(b, "minio", "curl")
 	var disks []string
 	for _, id := range bed.Servers() {
 		disk := fmt.Sprintf("http://%s:9100%s/%s", bed.Address(id), p.dir, id)
@@ -148,6 +148,8 @@ func DistributedMinIO(b testing.TB, bed *faults.Bed) (callers []*gateways.S3) {
 		p.start(cmd)
 	}
 	for _, id := range bed.Servers() {
+		// This fails until the machine sees the drives of both others.
+		p.run("curl -fsS -m 10 --noproxy '*' 'http://%s:9100/minio/health/cluster?maintenance=true'", bed.Address(id))
 		callers = append(callers, p.bucket(bed.Address(id)+":9100").S3)
 	}
 	return callers
