@@ -25,11 +25,12 @@ Workloads:
   curves         rates and latency over the number of clients
   memory         idle servers, a busy gateway, and the client
   bucket         listing FILES=1000000 keys
+  trees          commands on TREE_FILES=10000 files, and on a hundred copies of them
   scale          SCALE_FIRST=1000000 and SCALE_FILES=10000000 files; SCALE_FILL=24h bounds each filling;
                  needs three times SCALE_MEMORY=6GiB
   deletion       clients' throughput while FILES=1000000 are deleted
   coding         erasure coding, with files of MIB=1024
-  reduction      compression and dedup, beside restic
+  reduction      compression and dedup, beside restic; OLD_TAR and NEW_TAR: absolute paths of two releases
   dedup-index    the leader with an index of CHUNKS=1048576
   offsite        off-site copies and imports, beside rclone and restic; needs minio
   offsite-scale  an off-site copy of FILES=1000000; needs minio
@@ -49,10 +50,25 @@ if [[ ${SECURE:-0} != 0 ]]; then
   exit 2
 fi
 if [[ -n ${CODING_MIB:-} ]]; then export MIB=$CODING_MIB; fi # its name in 'make bench-coding'
+if [[ -n ${WEED:-} ]]; then PATH=$(dirname "$WEED"):$PATH; fi
+
+# Deprecated: the names of rows, and the workloads that have them.
+declare -A rows=(
+  [put]=disk [put4]=disk [get]=reads [get8]=reads [small]="disk reads" [weed]=s3 [processes]=curves
+  [mkdir]=metadata [create]=metadata [stat]=metadata [list]="metadata bucket" [failover]=failures [recover]=failures
+  [files]=scale [chunks]=scale [concurrency]=curves [size]="disk reads" [names]=metadata [large]=gateway
+  [faces]="gateway mount memory bucket"
+)
 
 test=TestMeasure quick=false workloads=()
 IFS=, read -ra words <<<"${ROWS:-}"
 for word in "$@" "${words[@]}"; do
+  if [[ -n $word && -n ${rows[$word]:-} ]]; then
+    echo "bench.sh: the name $word is deprecated; measuring the workloads ${rows[$word]}" >&2
+    read -ra named <<<"${rows[$word]}"
+    workloads+=("${named[@]}")
+    continue
+  fi
   case $word in
     -h | --help | help) usage; exit 0 ;;
     quick) quick=true ;;

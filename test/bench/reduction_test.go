@@ -51,11 +51,15 @@ func makeSeries(t *turn) []series {
 	}
 	source, err := filepath.EvalSymlinks(source)
 	t.must(err)
-	t.shell("../..", `git archive d605056 >"$1/old.tar"; git archive HEAD >"$1/new.tar"`, dir)
+	releases := []string{os.Getenv("OLD_TAR"), os.Getenv("NEW_TAR")}
+	if slices.Contains(releases, "") {
+		t.shell("../..", `git archive d605056 >"$1/old.tar"; git archive HEAD >"$1/new.tar"`, dir)
+		releases = []string{dir + "/old.tar", dir + "/new.tar"}
+	}
 	const both = "--compression zstd --dedup on"
 	all := []series{
 		{"Go's source tree, compressed", "--compression zstd", []string{source}},
-		{"two releases of this program as tar files, both", both, []string{dir + "/old.tar", dir + "/new.tar"}},
+		{"two releases of a program as tar files, both", both, releases},
 		{"random data, plain", "--compression off", []string{whole}},
 		{"random data, compressed", "--compression zstd", []string{whole}},
 		{"the same twice, deduplicated", "--dedup on", []string{whole, whole}},

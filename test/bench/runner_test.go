@@ -63,6 +63,7 @@ var workloads = []workload{
 	{name: "curves", systems: curves(), once: true},
 	{name: "memory", systems: []system{ours(weighProcesses)}, once: true},
 	{name: "bucket", systems: []system{ours(listLargeBucket)}, once: true},
+	{name: "trees", systems: []system{ours(useTrees)}, once: true},
 	{name: "scale", systems: []system{ours(growNamespace)}, once: true},
 	{name: "deletion", systems: []system{ours(deleteLargeTree)}, once: true},
 	{name: "coding", systems: []system{ours(codeFiles)}, once: true},
@@ -103,7 +104,9 @@ func choose(list string) (chosen []workload, err error) {
 		if at < 0 {
 			return nil, fmt.Errorf("there is no workload %q; choose among: %s", name, strings.Join(known, " "))
 		}
-		chosen = append(chosen, workloads[at])
+		if !slices.ContainsFunc(chosen, func(w workload) bool { return w.name == name }) {
+			chosen = append(chosen, workloads[at])
+		}
 	}
 	return chosen, nil
 }
