@@ -22,7 +22,7 @@ failed=()
 for suite in "${suites[@]}"; do
   echo "==== $suite (${SECONDS}s)"
   make "$suite" BUILD_FLAGS="${build_flags[*]}" TEST_FLAGS="-coverpkg=$product -args -test.gocoverdir=$work/tests" 2>&1 |
-    sed -E 's/\s+coverage: .*//' | scripts/failures.sh || failed+=("$suite")
+    sed -E -e 's/\s+coverage: .*//' -e '\|, github.com/|d' | scripts/failures.sh || failed+=("$suite")
 done
 
 find "$work/processes" -mindepth 2 -name 'covcounters.*' -exec mv -t "$work/processes" {} +

@@ -3,10 +3,13 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime/coverage"
 	"time"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 )
 
 // coverageDir is set by scripts/coverage.sh when it links, since tests clear the environment.
@@ -15,17 +18,20 @@ var coverageDir string
 // Variables are initialized before the runtime looks for the directory.
 var _ = os.Setenv("GOCOVERDIR", coverageDir)
 
-// The runtime saves its counters only at an exit, and tests kill most of their processes.
-func init() {
-	go func() {
+func main() {
+	go keepSaving()
+	os.Exit(cli.Execute(cli.Main))
+}
+
+// keepSaving is needed because the runtime saves its counters only at an exit, and tests kill most of their processes.
+func keepSaving() {
+	time.Sleep(time.Second)
+	dir, err := os.MkdirTemp(coverageDir, "running")
+	for err == nil {
+		err = saveCounters(dir)
 		time.Sleep(time.Second)
-		dir, err := os.MkdirTemp(coverageDir, "running")
-		for err == nil {
-			err = saveCounters(dir)
-			time.Sleep(time.Second)
-		}
-		println("coverage:", err.Error())
-	}()
+	}
+	fmt.Fprintln(os.Stderr, "coverage:", err)
 }
 
 // saveCounters replaces the counters in a directory.

@@ -1,3 +1,5 @@
+//go:build !coverage
+
 // Command dfs is the whole of DFS-Go in one binary: daemons, client and tools.
 package main
 
