@@ -12,8 +12,8 @@ FAULT_MUTANTS ?= all
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 BUILD_DFS = $(GO) build $(BUILD_FLAGS) -o bin/ ./cmd/dfs
 VULNDB ?= https://vuln.go.dev
-# They begin first, so that they wait while the others are compiled and linked.
-SLOW_PACKAGES = ./namenode ./internal/testbed/inproc ./datanode ./cluster ./cmd/internal/cli ./mount ./fsm
+# They begin first. fsm computes while the others wait.
+SLOW_PACKAGES = ./internal/testbed/inproc ./namenode ./fsm ./datanode ./cmd/internal/cli ./cluster ./mount
 WORKLOAD_TARGETS = bench-curves bench-coding bench-scale bench-offsite bench-reduction bench-dedup-index
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/serve/bundle ./internal/rpc/transport ./internal/rpc/leader ./cmd/internal/daemon/logsink ./internal/rpc/peer
@@ -68,6 +68,8 @@ lint: ## formatting, vet, staticcheck
 	if [ -n "$$unformatted" ]; then echo "gofmt -w is needed for:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
+	$(GO) vet -tags coverage ./cmd/dfs
+	$(GO) tool staticcheck -tags coverage ./cmd/dfs
 	cd test/outside && $(GO) vet ./...
 	cd test/apidiff && $(GO) vet ./...
 	staticcheck=$$($(GO) tool -n staticcheck) && for module in packaging/csi test/summary; do \
