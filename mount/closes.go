@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/batch/stack"
@@ -22,9 +23,10 @@ const (
 // whoever uses that next waits for it. It is fenced by its delegation: after a revocation, others may have
 // opened the file without this content, and written their own.
 type lateClose struct {
-	token uint64 // of the delegation
-	group *closeGroup
-	done  chan struct{}
+	token  uint64 // of the delegation
+	group  *closeGroup
+	done   chan struct{}
+	failed bool // set before done is closed
 }
 
 // closeGroup is late closes that begin together, so that they share batches and log entries. They do when the
@@ -66,6 +68,7 @@ func (fs *fileSystem) closeLater(h *handle) bool {
 		h.draft.Fence(late.token)
 		if err := fs.commit(h.file); err != nil {
 			fs.losses.record(err, true, dirs...)
+			late.failed = true
 		}
 		h.draft.Fence(h.fence.Load())
 		fs.delegator.endClose(g, h.file)
@@ -112,8 +115,25 @@ func (d *delegator) endClose(g *delegation, f *file) {
 
 // drain waits for the commits that no close has waited for, and for the queue.
 func (d *delegator) drain(ctx context.Context) error {
+	if _, err := d.storeCloses(ctx); err != nil {
+		return err
+	}
+	return d.flush(ctx)
+}
+
+// beforeRemove keeps an original until its copy is stored, as for gzip: the close of that copy could not report a failure.
+func (d *delegator) beforeRemove(ctx context.Context) error {
+	failed, err := d.storeCloses(ctx)
+	if failed {
+		return syscall.EIO
+	}
+	return err
+}
+
+// storeCloses waits for the commits that no close has waited for, and tells whether one of them has failed.
+func (d *delegator) storeCloses(ctx context.Context) (failed bool, _ error) {
 	if d == nil {
-		return nil
+		return false, nil
 	}
 	var closing []*lateClose
 	d.mu.Lock()
@@ -125,9 +145,10 @@ func (d *delegator) drain(ctx context.Context) error {
 	for _, late := range closing {
 		select {
 		case <-late.done:
+			failed = failed || late.failed
 		case <-ctx.Done():
-			return ctx.Err()
+			return false, ctx.Err()
 		}
 	}
-	return d.flush(ctx)
+	return failed, nil
 }

@@ -76,6 +76,7 @@ func TestDelegations(t *testing.T) {
 	b.run("revocation", revocation)
 	b.run("loss-after-close", lossAfterClose)
 	b.run("overtaken-close", overtakenClose)
+	b.run("unlink-after-close", unlinkAfterClose)
 	b.run("exclusive-mount", exclusiveHolder)
 }
 
@@ -367,6 +368,35 @@ func overtakenClose(b bed, root string) {
 	b.refused("sync", b.sync(h.dir), syscall.EIO)
 	b.stored(root+name, "newer content")
 	b.shows(h.dir+name, "newer content")
+}
+
+// closeLate writes a new file in the root, whose commit then waits until something needs it.
+func (h holder) closeLate(name, text string) {
+	h.WaitUntil("a close returns before its commit", func() bool { // not while the delegation has lapsed
+		_ = os.Remove(h.dir + name) // of an earlier try
+		h.acquire("", true)
+		must(h.t, writeFile(h.dir+name, text))
+		return h.probe.Closing() > 0
+	})
+}
+
+// unlinkAfterClose is gzip, which removes its input once it has closed its output.
+func unlinkAfterClose(b bed, root string) {
+	b.put(root+"/1", "original")
+	b.put(root+"/2", "original")
+	h := b.holder(root, keepsQueue, noRounds, writesBack)
+	h.closeLate("/1.gz", "copy")
+	must(b.t, os.Remove(h.dir+"/1"))
+	if h.probe.Closing() > 0 {
+		b.t.Error("the original was removed before its copy was stored")
+	}
+
+	h.closeLate("/2.gz", "copy")
+	h.probe.FenceCloses()
+	b.refused("removing the original of a lost copy", syscall.Unlink(h.dir+"/2"), syscall.EIO)
+	b.refused("sync", b.sync(h.dir), syscall.EIO)
+	b.stored(root+"/1.gz", "copy")
+	b.stored(root+"/2", "original")
 }
 
 func exclusiveHolder(b bed, root string) {

@@ -259,6 +259,9 @@ func (fs *fileSystem) remove(interrupted <-chan struct{}, in *fuse.InHeader, tex
 	at := name{fs.nodes.get(in.NodeId), text}
 	return fs.serve(interrupted, in, func(ctx context.Context) error {
 		return fs.displace(ctx, at, func(keep client.Keep) (outcome client.Touched, err error) {
+			if err := fs.delegator.beforeRemove(ctx); err != nil {
+				return outcome, err
+			}
 			defer fs.holdPaths()()
 			p, err := fs.writablePlace(at)
 			asked := time.Now()

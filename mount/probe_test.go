@@ -2,7 +2,10 @@
 
 package mount
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // Probe looks at the delegation of a mount.
 type Probe struct{ delegator atomic.Value }
@@ -37,4 +40,25 @@ func (p *Probe) Token() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.held.Token
+}
+
+// Closing returns how many closes have returned before their commits, which have not ended yet.
+func (p *Probe) Closing() int {
+	d := p.delegator.Load().(*delegator)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.held == nil {
+		return 0
+	}
+	return len(d.held.closing)
+}
+
+// FenceCloses has the cluster refuse those commits, as after a revocation that the mount has not heard of.
+func (p *Probe) FenceCloses() {
+	d := p.delegator.Load().(*delegator)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, late := range d.held.closing {
+		late.token = math.MaxInt64
+	}
 }
