@@ -77,6 +77,7 @@ func TestDelegations(t *testing.T) {
 	b.run("loss-after-close", lossAfterClose)
 	b.run("overtaken-close", overtakenClose)
 	b.run("unlink-after-close", unlinkAfterClose)
+	b.run("expired-session", closeOutlivesItsSession)
 	b.run("exclusive-mount", exclusiveHolder)
 }
 
@@ -397,6 +398,22 @@ func unlinkAfterClose(b bed, root string) {
 	b.refused("sync", b.sync(h.dir), syscall.EIO)
 	b.stored(root+"/1.gz", "copy")
 	b.stored(root+"/2", "original")
+}
+
+// closeOutlivesItsSession is a mount that was cut off for longer than its session lasts, while nobody wanted its subtree.
+func closeOutlivesItsSession(b bed, root string) {
+	h := b.holder(root, keepsQueue, noRounds, writesBack)
+	h.closeLate("/f", "kept")
+	expired := h.probe.Session()
+	must(b.t, b.Operator.Release(b.t.Context(), expired))
+	next := h.probe.RenewSession(b.t.Context())
+	if next == 0 || next == expired {
+		b.t.Fatalf("session %d is followed by %d", expired, next)
+	}
+	must(b.t, b.sync(h.dir))
+	b.WaitUntil("requests name the new session", func() bool { return h.probe.Session() == next })
+	h.acquire("", true)
+	b.stored(root+"/f", "kept")
 }
 
 func exclusiveHolder(b bed, root string) {

@@ -46,6 +46,8 @@ type delegator struct {
 	reservation int
 	lostInodes  map[uint64]bool // that were made and never stored
 	lostQueues  uint64
+	session     uint64 // of the mount
+	acting      uint64 // the session that its requests name
 }
 
 // delegation is one that was granted. delegator.mu guards what changes.
@@ -296,8 +298,36 @@ func (d *delegator) retire(g *delegation) *delegation {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(d.fs.ctx), farewell)
 		defer cancel()
 		_ = d.fs.c.Release(ctx, g.Token) // else it is revoked when somebody needs that
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.followSession()
 	})
 	return g
+}
+
+// setSession is told of the mount's session, or of 0 for none.
+func (d *delegator) setSession(token uint64) {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.session = token
+	d.followSession()
+}
+
+// followSession has requests name a new session, once the delegation of the old one is returned. Before that a
+// late close would wait for the recall of the delegation that waits for it, and be lost. The caller holds mu.
+func (d *delegator) followSession() {
+	if d.acting == d.session {
+		return
+	}
+	if d.held != nil {
+		d.retire(d.held)
+		return
+	}
+	d.acting = d.session
+	d.fs.c.Inodes().ActAs(d.session)
 }
 
 // suspend returns the delegation, and takes none until resume is called. It comes before a change that a

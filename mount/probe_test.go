@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"context"
 	"math"
 	"sync/atomic"
 )
@@ -61,4 +62,17 @@ func (p *Probe) FenceCloses() {
 	for _, late := range d.held.closing {
 		late.token = math.MaxInt64
 	}
+}
+
+// Session returns the one that the mount names in its requests.
+func (p *Probe) Session() uint64 {
+	d := p.delegator.Load().(*delegator)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.acting
+}
+
+// RenewSession does so now, and returns the token that the mount has then.
+func (p *Probe) RenewSession(ctx context.Context) uint64 {
+	return p.delegator.Load().(*delegator).fs.session.renew(ctx)
 }

@@ -98,11 +98,9 @@ func (s *session) renew(ctx context.Context) uint64 {
 
 func (s *session) set(token uint64, renewed time.Time) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.token, s.renewed = token, renewed
-	if s.delegator != nil {
-		s.c.Inodes().ActAs(token)
-	}
+	s.mu.Unlock()
+	s.delegator.setSession(token)
 }
 
 // with calls do with the token, and again with that of the next session if this one was over.
