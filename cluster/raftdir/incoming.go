@@ -3,6 +3,7 @@ package raftdir
 import (
 	"bufio"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -59,12 +60,12 @@ func NewIncoming(dir string) *Incoming {
 // snapshots.
 func (in *Incoming) clear() error {
 	for _, pattern := range []string{incomingPattern, filepath.Join(snapshotsName, "*.tmp")} {
-		left, err := filepath.Glob(filepath.Join(in.dir, pattern))
+		left, err := fs.Glob(os.DirFS(in.dir), pattern) // the path of the directory is no pattern
 		if err != nil {
 			return err
 		}
 		for _, path := range left {
-			if err := os.RemoveAll(path); err != nil {
+			if err := os.RemoveAll(filepath.Join(in.dir, path)); err != nil {
 				return dfs.Errorf(dfs.Internal, "cannot remove the rest of a snapshot: %w", err)
 			}
 		}

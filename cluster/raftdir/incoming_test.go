@@ -77,3 +77,28 @@ func TestIncoming(t *testing.T) {
 		}
 	}
 }
+
+// The path of the directory is no pattern: what is left in it goes, and nothing of a neighbour.
+func TestClearTakesItsPathLiterally(t *testing.T) {
+	for _, name := range []string{"nn[1]", "nn[", "nn*", `nn\1`} {
+		root := t.TempDir()
+		stays := make(map[string]bool)
+		for _, dir := range []string{name, "nn1"} {
+			for _, left := range []string{"incoming-7.tmp", filepath.Join(snapshotsName, "2-7-1.tmp")} {
+				path := filepath.Join(root, dir, left)
+				if err := os.MkdirAll(path, 0o700); err != nil {
+					t.Fatal(err)
+				}
+				stays[path] = dir != name
+			}
+		}
+		if err := NewIncoming(filepath.Join(root, name)).clear(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		for path, want := range stays {
+			if _, err := os.Stat(path); (err == nil) != want {
+				t.Errorf("after a start in %s, %s is there: %t", name, path, err == nil)
+			}
+		}
+	}
+}
