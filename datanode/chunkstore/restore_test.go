@@ -96,6 +96,41 @@ func TestWantedChunkCannotBeRead(t *testing.T) {
 	}
 }
 
+// The list goes after one start, so no line of it may be lost to the editor that saved it.
+func TestListAsEditorsSaveIt(t *testing.T) {
+	const text = "0000000000000001\r\n00000000000000ff\r\n0000000000000002" // ff was never here
+	for name, c := range map[string]struct {
+		content string
+		refused bool
+	}{
+		"UTF-8 with a mark": {content: "\ufeff" + text},
+		"UTF-16":            {content: "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"},
+		"broken UTF-16":     {content: "\xff\xfe0", refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			list := removedChunks(t, dir, 2)
+			if err := os.WriteFile(list, []byte(c.content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			s, err := Open(Config{Dirs: []string{dir}, NodeID: "dn1", Reserve: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer shutdown(t, s)
+			err = s.WaitLoaded(t.Context())
+			_, gone := os.Stat(list)
+			if (err != nil) != c.refused || (gone == nil) != c.refused {
+				t.Fatalf("the start: %v; the list: %v", err, gone)
+			}
+			if !c.refused {
+				checkBytes(t, s, 1, 1000)
+				checkBytes(t, s, 2, 1000)
+			}
+		})
+	}
+}
+
 // A list that is too long is refused: nothing of it is forgotten.
 func TestListOfTooManyChunks(t *testing.T) {
 	dir := t.TempDir()

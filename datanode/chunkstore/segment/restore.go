@@ -1,12 +1,11 @@
 package segment
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -39,21 +38,28 @@ func (g *Segments) wanted() (map[dfs.ChunkID]struct{}, error) {
 	if stat.Size() > maxRestoreFile {
 		return nil, dfs.Errorf(dfs.Invalid, "the list %s has more than %d bytes; bring back some of the chunks at a time", f.Name(), maxRestoreFile)
 	}
+	content, err := io.ReadAll(io.LimitReader(f, maxRestoreFile))
+	if err != nil {
+		return nil, err
+	}
+	text, err := dfs.DecodeText(content)
+	if err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "the list %s cannot be read: %w", f.Name(), err)
+	}
 	wanted := make(map[dfs.ChunkID]struct{})
-	lines := bufio.NewScanner(io.LimitReader(f, maxRestoreFile))
-	for lines.Scan() {
-		line := bytes.TrimSpace(lines.Bytes())
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
 		if len(line) == 0 {
 			continue
 		}
-		id, err := dfs.ParseChunkID(string(line))
+		id, err := dfs.ParseChunkID(line)
 		if err != nil {
-			g.disk.Log.Warn("a line of the list of chunks to restore is not an ID", "line", string(line[:min(len(line), 40)]))
+			g.disk.Log.Warn("a line of the list of chunks to restore is not an ID", "line", line[:min(len(line), 40)])
 			continue
 		}
 		wanted[id] = struct{}{}
 	}
-	return wanted, lines.Err()
+	return wanted, nil
 }
 
 // bringBack makes a chunk file of a removed record, as if it had been put there
