@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -250,4 +251,21 @@ func TestDirectoriesForTheGivenUpAreMissing(t *testing.T) {
 	if err := os.Remove(v.files.Path(1)); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
+}
+
+// Of two removals that find trash/ missing, one makes it. The chunk of the other goes there too.
+func TestTrashIsMadeByAnotherRemoval(t *testing.T) {
+	var races atomic.Bool
+	s := openTrash(t, func(op disk.Op, path string) error {
+		if op == disk.OpMkdir && races.Load() {
+			return os.Mkdir(path, 0o700)
+		}
+		return nil
+	}, t.TempDir())
+	keepChunk(t, s, 1, 10)
+	races.Store(true)
+	if err := errors.Join(os.Remove(s.volumes[0].TrashDir()), s.Remove(1)); err != nil {
+		t.Fatal(err)
+	}
+	checkTrash(t, s, 10)
 }

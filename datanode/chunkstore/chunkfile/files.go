@@ -154,7 +154,8 @@ func (c *Files) putAside(id dfs.ChunkID, dir, name string) error {
 	if _, missing := os.Lstat(from); missing != nil {
 		return err
 	}
-	if made := c.disk.Mkdir(dir); made != nil {
+	made := c.disk.Mkdir(dir)
+	if _, missing := os.Stat(dir); made != nil && missing != nil { // another removal may have been quicker
 		return made
 	}
 	return c.disk.Replace(from, to)
