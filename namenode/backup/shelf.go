@@ -4,11 +4,14 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
@@ -55,7 +58,14 @@ func (d Directory) List(_ context.Context, prefix string) (names []string, err e
 
 // Open is part of Shelf.
 func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
-	return owner.OpenFile(d.path(name), MaxSize)
+	file, err := owner.OpenFile(d.path(name), MaxSize)
+	switch {
+	case err == nil:
+		return file, nil
+	case errors.Is(err, fs.ErrNotExist), dfs.CodeOf(err) == dfs.Corrupt:
+		return nil, err
+	}
+	return nil, fmt.Errorf("%w%w", err, dfs.Private(ErrUnreachable, "")) // it may be another user's, and good
 }
 
 // Put is part of Shelf. The file gets its name only after the check.
