@@ -1,6 +1,8 @@
 package raftdir
 
 import (
+	"errors"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -44,5 +46,62 @@ func TestRebase(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// faultyStores are a log and a list of snapshots. Of all calls to them, one fails.
+type faultyStores struct {
+	raft.LogStore
+	raft.SnapshotStore
+	snapshots []*raft.SnapshotMeta
+	left      int // calls until then
+}
+
+func (f *faultyStores) do(call func() error) error {
+	f.left--
+	if f.left == 0 {
+		return syscall.EIO
+	}
+	return call()
+}
+
+func (f *faultyStores) GetLog(index uint64, entry *raft.Log) error {
+	return f.do(func() error { return f.LogStore.GetLog(index, entry) })
+}
+
+func (f *faultyStores) DeleteRange(first, last uint64) error {
+	return f.do(func() error { return f.LogStore.DeleteRange(first, last) })
+}
+
+func (f *faultyStores) List() ([]*raft.SnapshotMeta, error) {
+	return f.snapshots, f.do(func() error { return nil })
+}
+
+// What cannot be read is not taken for missing: the failure is reported, and no entry goes.
+func TestNoEntryGoesAfterAFailure(t *testing.T) {
+	for name, c := range map[string]struct {
+		do    func(*Log) error
+		first uint64 // of the log, from 1 to 20, when nothing fails
+	}{
+		"compaction":                    {func(l *Log) error { return l.DeleteRange(1, 15) }, 11},
+		"a snapshot of another log":     {func(l *Log) error { return l.rebase(snapshotEnd{5, 2}) }, 6},
+		"a start after such a snapshot": {func(l *Log) error { return l.rebaseAtStart(l.keepFor) }, 0},
+	} {
+		for at, failed := 1, true; failed; at++ {
+			f := &faultyStores{LogStore: raft.NewInmemStore(), left: at}
+			f.snapshots = []*raft.SnapshotMeta{{Index: 20, Term: 2}, {Index: 10, Term: 1}}
+			if err := f.StoreLogs(entriesUpTo(20)); err != nil {
+				t.Fatal(err)
+			}
+			err := c.do(&Log{LogStore: f, keepFor: f})
+			failed = f.left <= 0
+			wantFirst, wantErr := c.first, error(nil)
+			if failed {
+				wantFirst, wantErr = 1, syscall.EIO
+			}
+			if first, _ := f.FirstIndex(); first != wantFirst || !errors.Is(err, wantErr) {
+				t.Errorf("%s, call %d fails: the log begins at %d, error %v", name, at, first, err)
+			}
+		}
 	}
 }

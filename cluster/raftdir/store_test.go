@@ -362,3 +362,17 @@ func TestTermThatCannotBeSaved(t *testing.T) {
 	wantCode(t, s.Set([]byte(keyVoteCandidate), []byte("nn2")), dfs.Internal)
 	wantCode(t, s.StoreLog(&raft.Log{Index: 1, Term: 10}), dfs.Internal)
 }
+
+// A journal that raft.db does not know is replaced only if it is known to be empty.
+func TestUnreadableJournalIsNotReplaced(t *testing.T) {
+	dir := t.TempDir()
+	path, content := filepath.Join(dir, journalName), []byte("what is left of a journal")
+	if err := errors.Join(createStore(dir), os.WriteFile(path, content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := OpenStore(dir, patience, func(err error) { t.Error(err) })
+	wantCode(t, err, dfs.Corrupt)
+	if got, err := os.ReadFile(path); !bytes.Equal(got, content) {
+		t.Errorf("the journal has %d bytes, %v", len(got), err)
+	}
+}

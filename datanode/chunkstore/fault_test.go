@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -148,6 +149,34 @@ func TestOneFailingOperation(t *testing.T) {
 			mustPut(t, s, 2, content(2, 1000)) // a new start is a new chance
 		})
 	}
+}
+
+// A chunk that cannot get its name is refused, and a file that has the name is not written over.
+func TestPlaceOfAChunkCannotBeCleared(t *testing.T) {
+	f, c, s := faulty(t)
+	taken := chunkPath(c.Dirs[0], 1)
+	write(t, taken, []byte("a stranger"))
+	must(t, os.Remove(filepath.Dir(chunkPath(c.Dirs[0], 2))))
+	f.reset(func(_ int, op disk.Op, path string) error {
+		if op == disk.OpMkdir || filepath.Base(filepath.Dir(path)) == "quarantine" {
+			return syscall.EACCES
+		}
+		return nil
+	})
+	for _, id := range []dfs.ChunkID{1, 2} {
+		checkCode(t, put(s, id, content(id, 1000)), dfs.Internal)
+		checkHeldNot(t, s, id)
+	}
+	checkNoTemp(t, c.Dirs[0])
+	if got, err := os.ReadFile(taken); string(got) != "a stranger" {
+		t.Errorf("the file in the way has %.20q, %v", got, err)
+	}
+	f.reset(nil)
+	for _, id := range []dfs.ChunkID{1, 2} {
+		mustPut(t, s, id, content(id, 1000))
+		checkHolds(t, s, id, content(id, 1000))
+	}
+	checkQuarantine(t, c.Dirs[0], 1)
 }
 
 // The process may die before any operation. Afterwards every acknowledged chunk

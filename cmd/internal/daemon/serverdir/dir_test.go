@@ -1,6 +1,7 @@
 package serverdir
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -74,6 +75,52 @@ func TestBackupsAreBounded(t *testing.T) {
 		}
 		if got, err := shelf.List(t.Context(), ""); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("after backup %d there are %q, %v; want %q", i, got, err, want)
+		}
+	}
+}
+
+// A disk that does not tell its free space is not taken for a full one, and only backups make room.
+func TestWhatMayNotMakeRoomForABackup(t *testing.T) {
+	dir, unknown := t.TempDir(), errors.New("statfs has failed")
+	all := []string{"a note", backup.Name("c", "n", 1), backup.Name("c", "n", 2)}
+	for _, name := range all {
+		if err := os.WriteFile(dir+"/"+name, []byte("x"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct {
+		fault error
+		left  int
+	}{{unknown, 3}, {nil, 2}} {
+		shelf := boundedShelf{backup.Directory(dir), func(string) (free, size int64, err error) { return 0, 0, step.fault }}
+		err := shelf.Put(t.Context(), backup.Name("c", "n", 3), func(w io.Writer) error {
+			_, err := io.WriteString(w, "x")
+			return err
+		}, func(io.Reader) error { return nil })
+		if err == nil || step.fault != nil && !errors.Is(err, step.fault) {
+			t.Errorf("error %v", err)
+		}
+		if got, err := shelf.List(t.Context(), ""); err != nil || len(got) != step.left || got[0] != "a note" {
+			t.Errorf("with the fault %v there are %q, %v", step.fault, got, err)
+		}
+	}
+}
+
+// A record that cannot be used is never taken for a missing one, which would found a new cluster.
+func TestUnusableRecordIsRefused(t *testing.T) {
+	for content, says := range map[string]string{
+		`{"format": 2, "namenode_id": "a", "datanode_id": "a"}`: "upgrade this server",
+		`{"format": 1, "namenode_id": "a", "datan`:              "is damaged",
+		`{"format": 1, "namenode_id": "a"}`:                     "is damaged",
+		``:                                                      "is damaged",
+		strings.Repeat(" ", maxFile+1):                          "cannot be used",
+	} {
+		d := &Dir{Path: t.TempDir()}
+		if err := d.Write(recordFile, []byte(content)); err != nil {
+			t.Fatal(err)
+		}
+		if record, err := d.Load(); record != nil || err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%.60q: %+v, %v", content, record, err)
 		}
 	}
 }

@@ -79,3 +79,36 @@ func TestSecretFileFollowsTheLeader(t *testing.T) {
 		})
 	}
 }
+
+// The secret file changes only when the history has its secrets, and else stays whole.
+func TestSecretFileStaysWhenARotationFails(t *testing.T) {
+	old, next := credential.NewSecret(), credential.NewSecret()
+	for name, test := range map[string]struct{ blocked, offered, says string }{
+		"the history cannot be read":    {serverdir.SecretHistory, next.Text(), "cannot be used"},
+		"the history cannot be written": {serverdir.SecretHistory + ".tmp", next.Text(), "cannot be used"},
+		"the file cannot be written":    {serverdir.Secret + ".tmp", next.Text(), "cannot be written"},
+		"the new secret is cut off":     {"other", next.Text()[:20], "cannot be read"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := &serverdir.Dir{Path: t.TempDir()}
+			path, before := dir.File(serverdir.Secret), old.Text()+"\n"
+			if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.MkdirAll(filepath.Join(dir.File(test.blocked), "in the way"), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			leader := entry.SecretReply{Active: []dfs.Fingerprint{old.Fingerprint()}, Next: next.Fingerprint(), NextText: test.offered}
+			held, err := dir.FollowRotation(path, leader)
+			if err == nil || !strings.Contains(err.Error(), test.says) {
+				t.Errorf("error %v", err)
+			}
+			if len(held.All) != 1 || held.Added != "" { // the leader is told what is held
+				t.Errorf("it claims to hold %v", held.Fingerprints())
+			}
+			if got, err := credential.ReadPrivate(path); got != before {
+				t.Errorf("the file has changed, %v", err)
+			}
+		})
+	}
+}
