@@ -61,3 +61,49 @@ func TestForAllValuesKeepsNoStrangerOut(t *testing.T) {
 		t.Error("it holds for a caller without a name, and must count as public")
 	}
 }
+
+// Where a fact is unknown, an allow does not apply and a deny does.
+func TestConditionsOnCallersVersionsAndHolds(t *testing.T) {
+	const no, unknown, yes = "no", "unknown", "yes"
+	const user, version = `"StringEquals":{"aws:PrincipalType":"User"}`, `"StringEquals":{"s3:VersionId":"null"}`
+	const creates, release = `"Bool":{"s3:ObjectCreationOperation":true}`, `"StringEquals":{"s3:object-lock-legal-hold":"OFF"}`
+	const agent, folders = `"StringEqualsIgnoreCase":{"aws:UserAgent":"Rclone"}`, `"StringEquals":{"s3:delimiter":"/"}`
+	const hold = "s3:PutObjectLegalHold"
+	overlong := Context("address=10.0.0.1&tls=true&operation=PutObject").With("referer", strings.Repeat("x", MaxContext)).At(time.Unix(1, 0))
+	for i, c := range []struct {
+		condition string
+		request   Request
+		want      string
+	}{
+		{user, Request{Action: GetObject, Principal: "ann"}, yes},
+		{user, Request{Action: GetObject}, no},
+		{`"StringEquals":{"aws:PrincipalType":"Anonymous"}`, Request{Action: GetObject}, yes},
+		{`"StringEquals":{"aws:userid":"ann"}`, Request{Action: GetObject, Principal: "ann"}, yes},
+		{`"StringLike":{"aws:username":"*"}`, Request{Action: GetObject}, no},
+		{agent, Request{Action: GetObject, Context: "operation=GetObject&v=2&useragent=RCLONE"}, yes},
+		{agent, Request{Action: GetObject, Context: "operation=GetObject&v=2&useragent=mc"}, no},
+		{folders, Request{Action: ListBucket, Listing: true, Delimiter: "/"}, yes},
+		{folders, Request{Action: ListBucket, Listing: true, Prefix: "/"}, no},
+		{version, Request{Action: GetObjectVersion, Version: dfs.NullVersion}, yes},
+		{version, Request{Action: GetObjectVersion, Version: 77}, no},
+		{version, Request{Action: GetObjectVersion}, unknown},
+		{version, Request{Action: GetObject, Version: dfs.NullVersion}, no},
+		{creates, Request{Action: PutObject, Context: "operation=PutObject"}, yes},
+		{creates, Request{Action: PutObject, Context: "operation=UploadPart"}, no},
+		{creates, Request{Action: PutObject, Context: "operation=CompleteMultipartUpload"}, yes},
+		{creates, Request{Action: PutObject, Context: "time=1&tls=true"}, yes},
+		{creates, Request{Action: PutObject}, unknown},
+		{release, Request{Action: hold, Lock: &dfs.ObjectLock{}}, yes},
+		{release, Request{Action: hold, Lock: &dfs.ObjectLock{Hold: true}}, no},
+		{release, Request{Action: PutObject, Lock: &dfs.ObjectLock{}}, no},
+		// A header that is too long must not make the others look absent.
+		{`"StringEquals":{"s3:x-amz-acl":"public-read"}`, Request{Action: PutObject, Context: overlong}, unknown},
+		{`"IpAddress":{"aws:SourceIp":"10.0.0.0/8"},"Bool":{"aws:SecureTransport":true}`, Request{Action: PutObject, Context: overlong}, yes},
+	} {
+		rest := toAll + `"Action":"*","Resource":"*","Condition":{` + c.condition + `}`
+		p := mustParse(t, allow+rest, deny+rest)
+		if allows, denies := p.Allows(&c.request), p.Denies(&c.request); allows != (c.want == yes) || denies != (c.want != no) {
+			t.Errorf("case %d, %s: allows %t, denies %t; want %s", i, c.condition, allows, denies, c.want)
+		}
+	}
+}
