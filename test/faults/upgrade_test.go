@@ -37,6 +37,14 @@ type rollout struct {
 	phases int
 }
 
+// TestEarlierReleasesBuild leaves them in bin/. Run ahead of the suites, it spares those the wait.
+func TestEarlierReleasesBuild(t *testing.T) {
+	faults.Duration(t)
+	for _, revision := range []string{previousRelease, beforeExtents} {
+		faults.Earlier(t, revision)
+	}
+}
+
 // TestUpgrade: every process of a cluster of the release before is replaced, one
 // by one, in a random order; they are taken back, and replaced again; then the
 // upgrade is finalized. No call fails, what clients see can be explained by one
