@@ -22,6 +22,7 @@ const (
 // not with "it exists already" or "there is no such thing".
 func TestLostAnswers(t *testing.T) {
 	faults.Duration(t)
+	t.Parallel()
 	b := faults.New(t, faults.Options{NameNodes: 3, Network: faults.Namespaces})
 	c := b.Client()
 	l := newLedger(t, b)

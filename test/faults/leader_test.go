@@ -62,6 +62,7 @@ func (a asker) ask(method, address, body string) (status int, answer []byte) {
 // yet that it was replaced. It must not deny it.
 func TestStoppedLeaderWakes(t *testing.T) {
 	faults.Duration(t)
+	t.Parallel()
 	b := faults.New(t, faults.Options{NameNodes: 3})
 	c := b.Client()
 	a := newAsker(b, askTimeout)
@@ -122,6 +123,7 @@ func askAtOnce(b *faults.Bed, a asker, id, path string, between func()) map[int]
 // it did something nor that it knows something, and nothing acknowledged is lost.
 func TestIsolatedLeader(t *testing.T) {
 	faults.Duration(t)
+	t.Parallel()
 	random := faults.Random(t)
 	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, Network: faults.Namespaces})
 	c := b.Client()
@@ -185,11 +187,12 @@ func denyIsolated(t *testing.T, b *faults.Bed, l *ledger, old, name string) {
 // sameEverywhere waits until all NameNodes know the same.
 func sameEverywhere(t *testing.T, b *faults.Bed) {
 	t.Helper()
+	a := newAsker(b, askTimeout)
 	var views []string
 	b.WaitUntil("all NameNodes know the same", func() bool {
 		views = nil
 		for _, id := range b.NameNodes() {
-			views = append(views, staleView(t, b, id, "/"))
+			views = append(views, staleView(t, a, b.URL(id), "/"))
 		}
 		slices.Sort(views)
 		return len(slices.Compact(views)) == 1 && views[0] != ""
@@ -198,29 +201,30 @@ func sameEverywhere(t *testing.T, b *faults.Bed) {
 
 // staleView returns what one NameNode knows of a directory and below, as text;
 // "" when it does not answer.
-func staleView(t *testing.T, b *faults.Bed, id, dir string) string {
+func staleView(t *testing.T, a asker, baseURL, dir string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), askTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		b.URL(id)+protocol.List.Pattern+"?limit=10000&consistency=stale&path="+url.QueryEscape(dir), nil)
+		baseURL+protocol.List.Pattern+"?limit=10000&consistency=stale&path="+url.QueryEscape(dir), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := newAsker(b, askTimeout).http.Do(request)
+	response, err := a.http.Do(request)
 	if err != nil {
 		return ""
 	}
-	defer response.Body.Close() // read by the decoder
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body) // to its end, which frees the connection for the next directory
 	var listing protocol.Listing
-	if response.StatusCode != http.StatusOK || json.NewDecoder(response.Body).Decode(&listing) != nil {
+	if err != nil || response.StatusCode != http.StatusOK || json.Unmarshal(body, &listing) != nil {
 		return ""
 	}
 	text := ""
 	for _, entry := range listing.Entries {
 		text += fmt.Sprintf("%s %s %d %s\n", entry.Path, entry.Type, entry.Size, entry.MTime)
 		if entry.Type == protocol.TypeDirectory {
-			text += staleView(t, b, id, entry.Path)
+			text += staleView(t, a, baseURL, entry.Path)
 		}
 	}
 	return text

@@ -162,6 +162,8 @@ func (r *rotationBed) interrupt(step string, old credential.Secret) *exec.Cmd {
 	return command
 }
 
+// TestSecretRotationSurvivesKills takes most of the time that all parallel tests have together. Go resumes the
+// first of those first, and the others in no fixed order, so this file's name has to sort before all others.
 func TestSecretRotationSurvivesKills(t *testing.T) {
 	faults.Duration(t)
 	t.Parallel()
