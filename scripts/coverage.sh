@@ -18,10 +18,13 @@ build_flags=(-tags=coverage -covermode=atomic "-coverpkg=$product" "-ldflags=-X=
 export DFS_FAULT_BINARY=$work/dfs DFS_BINARY=$work/dfs
 go build "${build_flags[@]}" -o "$work/dfs" ./cmd/dfs
 
+# The scripts of the command line run their test's program again, which goes by the variable.
+test_flags="-coverpkg=$product -exec='env GOCOVERDIR=$work/tests' -args -test.gocoverdir=$work/tests"
+
 failed=()
 for suite in "${suites[@]}"; do
   echo "==== $suite (${SECONDS}s)"
-  make "$suite" BUILD_FLAGS="${build_flags[*]}" TEST_FLAGS="-coverpkg=$product -args -test.gocoverdir=$work/tests" 2>&1 |
+  make "$suite" BUILD_FLAGS="${build_flags[*]}" TEST_FLAGS="$test_flags" 2>&1 |
     sed -E -e 's/\s+coverage: .*//' -e '\|, github.com/|d' | scripts/failures.sh || failed+=("$suite")
 done
 
