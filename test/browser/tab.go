@@ -114,7 +114,11 @@ func (b *Tab) note(event any) {
 	case *runtime.EventConsoleAPICalled:
 		b.faults = append(b.faults, fmt.Sprintf("the page called console.%s", e.Type))
 	case *log.EventEntryAdded:
-		if entry := e.Entry; (entry.Level == "error" || entry.Level == "warning") && !(entry.Source == "network" && at(entry.URL, b.mayFail)) {
+		entry := e.Entry
+		// A NameNode that has just started does not know the other members yet, and refuses their pages.
+		target, refused := strings.CutPrefix(entry.Text, "Access to fetch at '")
+		expected := entry.Source == "network" && at(entry.URL, b.mayFail) || refused && at(target, b.mayFail)
+		if (entry.Level == "error" || entry.Level == "warning") && !expected {
 			b.faults = append(b.faults, fmt.Sprintf("in the console: %s (%s)", entry.Text, entry.URL))
 		}
 	}
