@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // syncUnderQuota repeats a sync job whose quota holds four versions of its file. The job must go
@@ -23,6 +24,7 @@ func syncUnderQuota(r *run) {
 	r.must("quota", "set", dir, "--bytes", fmt.Sprint(4*size))
 	kept := r.randomBytes(size)
 	do(kept, "put", "-f", "-", deleted)
+	expires := time.Now().Add(day)
 	do("", "rm", "-f", deleted)
 
 	var last string
@@ -33,8 +35,16 @@ func syncUnderQuota(r *run) {
 		}
 		do("", "sync", "--checksum", source, "dfs:"+dir)
 	}
-	do("", "trash", "restore", deleted)
-	for name, want := range map[string]string{deleted: kept, synced: last} {
+	contents := map[string]string{deleted: kept, synced: last}
+	r.insist("restore "+deleted, func() error {
+		err := errorOf(r.as(alice).dfs("", "trash", "restore", deleted))
+		if err != nil && time.Now().After(expires) { // the syncs took longer than the trash keeps it
+			delete(contents, deleted)
+			return nil
+		}
+		return err
+	})
+	for name, want := range contents {
 		var got string
 		r.insist("read "+name, func() (err error) {
 			got, err = cliProtocol.read(r.as(alice), name)
