@@ -47,6 +47,8 @@ type Config struct {
 	byPath     bool          // act as below level 6 at any level
 	counted    *atomic.Int64 // unless nil, gets the number of nodes in each round
 	prefetched *atomic.Int64 // unless nil, counts the reads of prefetched files
+
+	delegationTime time.Duration // 0 means client.DelegationTime
 }
 
 // DefaultSpoolSize is in bytes.

@@ -36,6 +36,9 @@ func noRounds(s *setup) { s.SetRound(time.Hour) }
 // keepsQueue keeps operations queued until something waits for them.
 func keepsQueue(s *setup) { s.SetQueueDelay(time.Hour) }
 
+// neverLapses has a mount rely on its delegation also while a slow machine holds up the renewals.
+func neverLapses(s *setup) { s.SetDelegationTime(time.Hour) }
+
 // holder is a mount with delegations.
 type holder struct {
 	bed
@@ -122,10 +125,10 @@ func (b bed) requests(do func()) map[string]int {
 }
 
 // countedRequests does what tar x, grep -r and rm -r do. Without a delegation, each file takes one of each of the
-// requests that are to be rare. A slow machine lets the delegation lapse now and then, which takes a few.
+// requests that are to be rare.
 func countedRequests(b bed, root string) {
 	const dirs, each = 3, 40
-	h, then := b.holder(root, keepsQueue), time.Unix(1e9, 0)
+	h, then := b.holder(root, keepsQueue, neverLapses), time.Unix(1e9, 0)
 	rare := func(what string, counts map[string]int, routes ...string) {
 		b.t.Logf("%s: %v", what, counts)
 		for _, route := range routes {
@@ -151,7 +154,7 @@ func countedRequests(b bed, root string) {
 		b.t.Error("a close has returned without a commit")
 	}
 	must(b.t, b.sync(h.dir))
-	other := b.holder(root)
+	other := b.holder(root, neverLapses)
 	for name, mode := range map[string]uint32{"/1": 0o750, "/1/1": 0o640} {
 		if st := b.stat(other.dir + name); st.Mode&0o777 != mode || st.Mtim.Sec != then.Unix() || st.Ino != b.stat(h.dir+name).Ino {
 			b.t.Errorf("%s is %+v", name, st)

@@ -227,7 +227,7 @@ func (d *delegator) ask(w wish) error {
 	}
 	g := &delegation{
 		Delegation: granted, wish: w, subtree: newSubtree(granted.Index), queue: newQueue(granted.FirstInode, inodes),
-		closing: make(map[*file]*lateClose), until: sent + client.DelegationTime, used: time.Now(), retired: make(chan struct{}), returned: make(chan struct{}),
+		closing: make(map[*file]*lateClose), until: sent + d.fs.config.delegationTime, used: time.Now(), retired: make(chan struct{}), returned: make(chan struct{}),
 	}
 	d.fs.running.Go(func() { d.renew(g) })
 	d.mu.Lock()
@@ -258,7 +258,7 @@ func (d *delegator) renew(g *delegation) {
 		ended := err != nil && !passing(err)
 		d.mu.Lock()
 		if err == nil && !recalled {
-			g.until = sent + client.DelegationTime
+			g.until = sent + d.fs.config.delegationTime
 		}
 		if recalled || ended || time.Since(g.used) > idleFor {
 			d.retire(g)

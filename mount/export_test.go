@@ -15,6 +15,9 @@ func (c *Config) SetQueueDelay(delay time.Duration) { c.queueDelay = delay }
 // SetAskAfter changes after how many operations a delegation is asked for.
 func (c *Config) SetAskAfter(operations int) { c.askAfter = operations }
 
+// SetDelegationTime changes how long a delegation is relied on without a renewal.
+func (c *Config) SetDelegationTime(length time.Duration) { c.delegationTime = length }
+
 // SetSessionTTL changes how long the session lasts without a renewal.
 func (c *Config) SetSessionTTL(ttl time.Duration) { c.sessionTTL = ttl }
 

@@ -113,6 +113,7 @@ func (c *Config) prepare() (err error) {
 	c.CommitInterval, c.maxNodes = cmp.Or(c.CommitInterval, DefaultCommitInterval), cmp.Or(c.maxNodes, defaultMaxNodes)
 	c.Delegations, c.queueDelay = c.Delegations || c.Writeback, cmp.Or(c.queueDelay, defaultQueueDelay)
 	c.askAfter = cmp.Or(c.askAfter, defaultAskAfter)
+	c.delegationTime = cmp.Or(c.delegationTime, client.DelegationTime)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}
