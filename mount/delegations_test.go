@@ -76,6 +76,7 @@ func TestDelegations(t *testing.T) {
 	b.run("hard-links", linksAreNotCovered)
 	b.run("exclusive-create", exclusiveCreateUnderDelegations)
 	b.run("quotas", delegationsRespectQuotas)
+	b.run("room-of-a-queued-unlink", roomOfAQueuedUnlink)
 	b.run("revocation", revocation)
 	b.run("loss-after-close", lossAfterClose)
 	b.run("overtaken-close", overtakenClose)
@@ -288,6 +289,18 @@ func delegationsRespectQuotas(b bed, root string) {
 		b.stored(root+sub+"/1", "fits")
 		b.stored(root+sub+"/3", "fits")
 	}
+}
+
+// roomOfAQueuedUnlink commits a write that fits only without a file that was removed since.
+func roomOfAQueuedUnlink(b bed, root string) {
+	b.put(root+"/removed", "full")
+	b.put(root+"/open", "")
+	must(b.t, b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 10}))
+	h := b.holder(root, keepsQueue, noRounds, neverLapses)
+	h.acquire("", true)
+	f := b.open(h.dir+"/open", os.O_WRONLY)
+	must(b.t, write(f, "fits"), writeFile(h.dir+"/closed", "fits"), os.Remove(h.dir+"/removed"), f.Close())
+	b.stored(root+"/open", "fits")
 }
 
 // queueFile returns a new file that has content, and is only in the queue.

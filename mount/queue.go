@@ -60,6 +60,19 @@ func (q *queue) concerning(inode uint64) int {
 	return 0
 }
 
+// freeing returns how many operations there are up to the last that may make room under a quota.
+func (g *delegation) freeing() int {
+	if !g.Quota {
+		return 0
+	}
+	for i, o := range slices.Backward(g.operations) {
+		if o.Kind == client.OperationUnlink {
+			return i + 1
+		}
+	}
+	return 0
+}
+
 // begin returns the next batch, for a request that is followed by finish.
 func (g *delegation) begin() client.Operations {
 	g.sending++
@@ -194,6 +207,9 @@ func (d *delegator) flushSome(ctx context.Context, count func(*delegation) int) 
 // commit makes a request that commits a file: see client.Draft.Around. The request carries the operations that
 // it must follow, so that the name, the content and the attributes of a new file are one commit.
 func (d *delegator) commit(ctx context.Context, inode uint64, send func(client.Operations) (client.Committed, error)) error {
+	if err := d.flushSome(ctx, (*delegation).freeing); err != nil {
+		return err
+	}
 	carried, batch, err := d.board(ctx, inode)
 	if err != nil {
 		return err
