@@ -94,9 +94,9 @@ func TestNoDataNodesDropsNothing(t *testing.T) {
 	late := b.mount("/d", impatient, writesBack, func(s *setup) { s.SetAskAfter(1) })
 	b.insist("working", func() error { return errors.Join(os.MkdirAll(late+"/probe", 0o755), os.Remove(late+"/probe")) })
 	contents["/d/queued"] = "queued"
-	calls["sync of a queued file"] = func() error {
-		return errors.Join(writeFile(late+"/queued", "queued"), b.sync(late))
-	}
+	queued := b.openInsisting(late+"/queued", os.O_WRONLY)
+	must(t, write(queued, "queued"))
+	calls["sync of a queued file"] = func() error { return errors.Join(queued.Close(), b.sync(late)) }
 	b.timeOut(calls)
 	must(t, b.StartDataNode(t.Context(), "dn1"), b.StartDataNode(t.Context(), "dn2"), b.WaitReady(t.Context()))
 	b.insist("sync", b.open(dir, os.O_RDONLY).Sync)
