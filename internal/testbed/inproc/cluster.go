@@ -234,10 +234,17 @@ func (c *Cluster) StartDataNode(ctx context.Context, id dfs.NodeID) error {
 	if c.config.ChangeDataNode != nil {
 		c.config.ChangeDataNode(&config)
 	}
-	d, err := datanode.New(config)
-	if err == nil {
+	var d *datanode.DataNode
+	err := whenPortIsFree(ctx, func() (err error) {
+		if d, err = datanode.New(config); err != nil {
+			return err
+		}
 		err = d.Open(ctx)
-	}
+		if err != nil && strings.Contains(err.Error(), address+" is in use") { // it does not wrap the cause
+			return errors.Join(err, syscall.EADDRINUSE)
+		}
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("start DataNode %s: %w", id, err)
 	}
