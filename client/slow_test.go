@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -139,12 +140,13 @@ func TestSlowReplicaIsRememberedAcrossDownloads(t *testing.T) {
 	f := newFakeCluster(t, 3)
 	storeChunk(t, f.client(), "/file")
 	freeze(t, f.nodes[0])
-	f.nodes[1].Close() // the hedge goes on to the third
+	f.nodes[1].setBefore(refuse(dfs.Unavailable)) // the hedge goes on to the third
 	c := impatient(f, 0)
 	for range 5 {
 		if _, err := c.Download(t.Context(), "/file", io.Discard, client.DownloadOptions{}); err != nil {
 			t.Fatal(err)
 		}
+		f.nodes[1].setBefore(nil) // or the hedge of a late read could only go to the frozen one
 	}
 	if _, gets := f.nodes[0].counts(); gets > 1 {
 		t.Errorf("the frozen DataNode was asked %d times", gets)
