@@ -36,8 +36,8 @@ func (p *replacement) hold(it *item, step Step) {
 // removeObsolete is the last phase of a run, and the only one that deletes.
 func (r *run) removeObsolete(ctx context.Context, p *plan) {
 	// What could not be read looks deleted, and what was renamed may have its last good copy here.
-	safe := !r.unsafe || r.IgnoreErrors
-	if safe {
+	safe := func() bool { return !r.unsafe || r.IgnoreErrors }
+	if safe() {
 		r.each(ctx, p.replacements, manySmall, func(ctx context.Context, it *item) error { return r.replace(ctx, it, p.files[it.key]) })
 	}
 	for _, it := range p.replacements {
@@ -46,7 +46,7 @@ func (r *run) removeObsolete(ctx context.Context, p *plan) {
 			r.fail(ctx, r.target.path(it.key), dfs.Errorf(dfs.Exists, "%s is not replaced, because something has failed", r.target.path(it.key)))
 		}
 	}
-	if !safe {
+	if !safe() { // also if a replacement has just failed
 		if len(p.surplus) > 0 && ctx.Err() == nil {
 			r.notice(r.target.path(top), errors.New("nothing is deleted, because something has failed; --ignore-errors deletes all the same"))
 		}
