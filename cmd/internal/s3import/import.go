@@ -185,7 +185,7 @@ func (m *importer) importBucket(ctx context.Context, name, dir, created string) 
 // importKeys works on all keys of the source, and adds them to seen unless that is nil.
 func (b *bucket) importKeys(ctx context.Context, seen *keySet) (err error) {
 	workers, working := offsite.NewWorkers(ctx)
-	for versions, failure := range b.list(working, b.versioned) {
+	for versions, failure := range b.list(working, b.Prefix, b.versioned) {
 		if err = sourceError("s3://"+b.name+" cannot be listed", failure); err != nil {
 			break
 		}
@@ -204,12 +204,12 @@ func (b *bucket) importKeys(ctx context.Context, seen *keySet) (err error) {
 }
 
 // list yields the versions of one key after the other, the oldest first.
-func (b *bucket) list(ctx context.Context, versioned bool) iter.Seq2[[]s3client.Version, error] {
+func (b *bucket) list(ctx context.Context, prefix string, versioned bool) iter.Seq2[[]s3client.Version, error] {
 	if versioned {
-		return s3client.Versions(ctx, b.s3, b.name, b.Prefix)
+		return s3client.Versions(ctx, b.s3, b.name, prefix)
 	}
 	return func(yield func([]s3client.Version, error) bool) {
-		for v, err := range s3client.Objects(ctx, b.s3, b.name, b.Prefix) {
+		for v, err := range s3client.Objects(ctx, b.s3, b.name, prefix) {
 			if !yield([]s3client.Version{v}, err) {
 				return
 			}

@@ -111,6 +111,9 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 	for _, v := range missing {
 		err := b.add(ctx, v, replaces)
 		if errors.Is(err, errVanished) {
+			if err := b.confirmVanished(ctx, v); err != nil {
+				return b.outcome(v, err)
+			}
 			b.warn("%.300q was deleted during the import", b.url(v))
 			continue
 		} else if err != nil {
@@ -119,6 +122,18 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 		replaces = client.ObjectMatch{ETag: v.ETag}
 	}
 	return b.outcome(versions[0], nil)
+}
+
+// confirmVanished asks the listing, in which a key comes before those that begin with it. A proxy
+// that has lost its backend also responds with 404.
+func (b *bucket) confirmVanished(ctx context.Context, v s3client.Version) error {
+	for versions, err := range b.list(ctx, v.Key, b.versioned) {
+		if slices.ContainsFunc(versions, func(listed s3client.Version) bool { return listed.Key == v.Key && listed.ID == v.ID }) {
+			return differs("the source lists it, but does not find it; run the command again")
+		}
+		return sourceError("it is not found, and cannot be listed", err)
+	}
+	return nil
 }
 
 // add writes a version, unless a client has changed the current one since it was looked at.

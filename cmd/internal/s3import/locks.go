@@ -38,13 +38,15 @@ func (b *bucket) sourceLock(ctx context.Context, v s3client.Version) (lock clien
 // lockError drops the errors that say that there is no lock. A denial fails the run, and lets the
 // version be copied: a later import brings its lock.
 func (b *bucket) lockError(v s3client.Version, err error) error {
+	code := s3client.Code(err)
+	fromStore := code != "" && code != "NotFound" // the SDK makes up the latter, as for the page of a proxy
 	switch status := s3client.Status(err); {
 	case status == http.StatusForbidden:
 		b.locksDenied.Do(func() {
 			b.fail(dfs.Errorf(dfs.Forbidden, "the key may not read retention or legal holds in s3://%s, such as those of %.200q; allow it s3:GetObjectRetention and s3:GetObjectLegalHold, and import again", b.name, v.Key))
 		})
 		return nil
-	case status == http.StatusNotFound, s3client.Code(err) == "NoSuchObjectLockConfiguration":
+	case status == http.StatusNotFound && fromStore, code == "NoSuchObjectLockConfiguration":
 		return nil
 	}
 	return objectError(err)

@@ -15,6 +15,9 @@ import (
 // setting as it was last imported, which tells a change at the source from a change here.
 const attrImported = "imported-settings"
 
+// wasSuspended is a pair in attrImported while an import has enabled versioning that was suspended.
+const wasSuspended = "was-suspended"
+
 // setting is one of a bucket, on both sides. The empty text stands for none.
 type setting struct {
 	name         string
@@ -68,6 +71,11 @@ func (b *bucket) prepare(ctx context.Context, s *settings) error {
 	if err != nil || !b.versioned {
 		return err
 	}
+	if b.before.Versioning == client.VersioningSuspended && b.Prefix == "" {
+		if err := b.noteSuspension(ctx); err != nil {
+			return err
+		}
+	}
 	if b.before.Versioning != client.VersioningEnabled {
 		err = b.to.SetVersioning(ctx, true)
 	}
@@ -77,14 +85,30 @@ func (b *bucket) prepare(ctx context.Context, s *settings) error {
 	return err
 }
 
-// mergeSettings brings the settings that have changed at the source, unless they have here too.
-func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
+// importRecord returns the directory, and what its attrImported says.
+func (b *bucket) importRecord(ctx context.Context) (client.Entry, url.Values, error) {
 	dir, err := b.cluster.Stat(ctx, b.dir)
+	record, _ := dir.Attributes.Get(attrImported)
+	imported, _ := url.ParseQuery(record) // a damaged pair counts as never imported
+	return dir, imported, err
+}
+
+// noteSuspension lets the next import suspend versioning again if this one does not get that far.
+func (b *bucket) noteSuspension(ctx context.Context) error {
+	dir, imported, err := b.importRecord(ctx)
 	if err != nil {
 		return err
 	}
-	record, _ := dir.Attributes.Get(attrImported)
-	imported, _ := url.ParseQuery(record) // a damaged pair counts as never imported
+	imported.Set(wasSuspended, "1")
+	return b.setAttributes(ctx, dir, s3meta.Metadata{attrImported: imported.Encode()})
+}
+
+// mergeSettings brings the settings that have changed at the source, unless they have here too.
+func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
+	dir, imported, err := b.importRecord(ctx)
+	if err != nil {
+		return err
+	}
 	for _, one := range b.pairSettings(ctx, s, dir) {
 		last := imported.Get(one.name)
 		changedHere := one.here != one.source && digestOf(one.here) != last
@@ -101,7 +125,11 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 		versioning := s.versioning
 		if imported.Get("versioning") == digestOf(s.versioning) && !b.Overwrite {
 			versioning = b.before.Versioning
+			if imported.Has(wasSuspended) {
+				versioning = client.VersioningSuspended
+			}
 		}
+		imported.Del(wasSuspended)
 		if versioning == client.VersioningSuspended { // prepare has enabled it
 			if err := b.to.SetVersioning(ctx, false); err != nil {
 				return err

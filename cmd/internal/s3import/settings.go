@@ -66,7 +66,7 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	if s.versioning != "" && !b.Versions {
 		b.leave("versioning, noncurrent versions and object locks; --versions brings them")
 	}
-	for _, err := range b.list(ctx, b.Versions && s.versioning != "") {
+	for _, err := range b.list(ctx, b.Prefix, b.Versions && s.versioning != "") {
 		return s, sourceError("s3://"+b.name+" cannot be listed", err)
 	}
 	if b.Prefix != "" {
