@@ -76,6 +76,14 @@ var faults = map[string]fault{
 		}
 		relay(w, forward(), math.MaxInt)
 	},
+	"no list of versions": func(w http.ResponseWriter, r *http.Request, _ int, forward func() *httptest.ResponseRecorder) {
+		if r.URL.Query().Has("versions") {
+			w.WriteHeader(http.StatusNotImplemented)
+			fmt.Fprint(w, "<Error><Code>NotImplemented</Code></Error>")
+			return
+		}
+		relay(w, forward(), math.MaxInt)
+	},
 	"cut responses": func(w http.ResponseWriter, _ *http.Request, n int, forward func() *httptest.ResponseRecorder) {
 		relay(w, forward(), []int{0, 100, 8 << 10}[min(n-1, 2)])
 	},
@@ -207,5 +215,37 @@ func exercise(t *testing.T, near *client.Client, s store, content []byte) {
 	lose(archive.Points)
 	if _, err := runner.Run(ctx, a); err == nil || !strings.Contains(err.Error(), "lacks restore point") {
 		t.Errorf("a run to the emptied target: %v", err)
+	}
+}
+
+// What passes for missing is sent again, or counts as deleted.
+func TestALocalTargetTellsItsFailuresApart(t *testing.T) {
+	ctx, s := t.Context(), target.Local{Dir: filepath.Join(t.TempDir(), "archive")}
+	o, data := archive.Object{Dir: archive.Packs, Name: "pack"}, make([]byte, 1<<20+1)
+	check(t, s.Create(ctx))
+	broken := s
+	broken.Throttle = func(_ context.Context, bytes int64) error {
+		if bytes == 1 {
+			return context.Canceled
+		}
+		return nil
+	}
+	errPut := broken.Put(ctx, o, data, time.Time{})
+	if left, err := s.List(ctx, o.Dir); errPut == nil || err != nil || len(left) > 0 {
+		t.Errorf("an interrupted write ends with %v, and leaves %v, %v", errPut, left, err)
+	}
+
+	check(t, s.Put(ctx, o, data[:10], time.Time{}))
+	if _, err := s.Get(ctx, o, 5, 6); dfs.CodeOf(err) != dfs.Corrupt {
+		t.Errorf("reading a truncated object: %v", err)
+	}
+
+	check(t, os.RemoveAll(s.Dir)) // as when its disk is unmounted
+	_, errList := s.List(ctx, o.Dir)
+	_, errGet := s.Get(ctx, o, 0, 1)
+	for what, err := range map[string]error{"list": errList, "get": errGet, "put": s.Put(ctx, o, data, time.Time{}), "delete": s.Delete(ctx, o)} {
+		if dfs.CodeOf(err) != dfs.Unavailable {
+			t.Errorf("%s without the directory: %v", what, err)
+		}
 	}
 }
