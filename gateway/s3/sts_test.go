@@ -129,6 +129,19 @@ func TestSessionPolicyOnlyNarrows(t *testing.T) {
 	wide := b.user("reader", "read:/s3").assume("AssumeRole", "Policy", string(statements(`"Effect":"Allow","Action":"s3:*","Resource":"*"`)))
 	wide.want("200", "GET", "/box/in/k", nil)
 	wide.want("403 AccessDenied", "PUT", "/box/in/k", nil)
+
+	// For a key with a root, the policy names the buckets that the key sees.
+	policy := statements(`"Effect":"Allow","Action":"s3:*","Resource":"*"`, `"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::own/private/*"`)
+	for name, root := range map[string]string{"outside": "/home/tenant", "inside": "/s3/box/tenant"} {
+		t.Run(name, func(t *testing.T) {
+			check(t, b.Operator.MkdirAll(t.Context(), root+"/s3/own"))
+			made, err := admin.New(b.Operator).AddKey(t.Context(), admin.Key{ID: name, Root: root, Grants: []string{"write:" + root}})
+			check(t, err)
+			tenant := newCaller(t, b.URL, name, made.Key).assume("AssumeRole", "Policy", string(policy))
+			tenant.want("200", "PUT", "/own/k", nil)
+			tenant.want("403 AccessDenied", "PUT", "/own/private/k", nil)
+		})
+	}
 }
 
 func TestSignaturesOfSTS(t *testing.T) {

@@ -95,6 +95,13 @@ func (s *Security) assumeRole(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
+	if request.Policy != "" { // it names the buckets that the key sees, below its root
+		buckets, err := c.ParsePath(cmp.Or(request.Buckets, dfs.BucketsDir))
+		if err != nil {
+			return calls.Reply{}, err
+		}
+		request.Buckets = buckets.String()
+	}
 	wanted, err := s.newTemporary(request, defaultS3TTL, maxAssumedTTL)
 	if err != nil {
 		return calls.Reply{}, err
