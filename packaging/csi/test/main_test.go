@@ -84,6 +84,7 @@ func TestDriver(t *testing.T) {
 		"lifecycle":    lifecycle,
 		"publishing":   publishing,
 		"static":       staticVolume,
+		"deleted":      deletedWhileStaged,
 		"lost-writes":  lostWrites,
 		"node-killed":  nodePluginKilled,
 		"mount-killed": mounterKilled,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/dfs-go/dfs-go/client"
 )
@@ -135,8 +136,9 @@ func publishing(s *site) {
 func staticVolume(s *site) {
 	s.put("/s3/static-photos/cat.jpg", "cat")
 	s.put("/s3/static-private/key", "key")
+	s.put("/s3/static-manuals/page", "page")
 	check(s.t, os.Remove(s.dir+"/node.key"))
-	s.newKey("wide", "write:"+s.root+"/volumes", "write:/s3/static-photos")
+	s.newKey("wide", "write:"+s.root+"/volumes", "write:/s3/static-photos", "read:/s3/static-manuals")
 	check(s.t, os.Symlink("wide.key", s.dir+"/node.key"))
 	k := s.newNode("n")
 	v := k.volume("photos", capability(rwx))
@@ -155,6 +157,30 @@ func staticVolume(s *site) {
 	s.delete("photos")
 	s.delete("/s3/static-photos")
 	s.expectFile("/s3/static-photos/dog.jpg", "dog")
+
+	readable := k.volume("manuals", capability(rwo))
+	readable.attributes = map[string]string{"path": "/s3/static-manuals"}
+	s.refused(readable.stage(), codes.PermissionDenied, "write:/s3/static-manuals")
+}
+
+// deletedWhileStaged must not look like an empty volume.
+func deletedWhileStaged(s *site) {
+	s.create("v", mib, nil)
+	k := s.newNode("n")
+	v, target := k.mount("v", capability(rwx))
+	stats := func() (err error) {
+		s.waitUntil("the statistics come within their time limit", func() bool {
+			err = failure(v.stats())
+			return status.Code(err) != codes.Unavailable
+		})
+		return err
+	}
+	check(s.t, stats())
+	s.run(target, `echo text > file`)
+	s.delete("v")
+	s.refused(stats(), codes.NotFound, s.data("v"))
+	v.unmount()
+	k.expectClean()
 }
 
 // lostWrites has the cluster refuse what a pod has written without checking close. Unstaging says so, once.

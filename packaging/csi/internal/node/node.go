@@ -89,9 +89,12 @@ func (s *Service) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeReq
 		return nil, err
 	}
 	if static {
-		err = s.checkStatic(ctx, root)
+		err = s.checkDir(ctx, root)
 	} else {
 		_, err = s.store.Get(ctx, r.VolumeId)
+	}
+	if err == nil && capability.Exclusive { // the exit code of 'dfs mount' does not tell that a grant is missing
+		err = s.cluster.Preflight(ctx).Edit(root)
 	}
 	if err != nil {
 		return nil, err
@@ -100,7 +103,7 @@ func (s *Service) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeReq
 	return &csi.NodeStageVolumeResponse{}, err
 }
 
-func (s *Service) checkStatic(ctx context.Context, root string) error {
+func (s *Service) checkDir(ctx context.Context, root string) error {
 	entry, err := s.cluster.Stat(ctx, root)
 	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || err == nil && !entry.IsDir() {
 		return status.Errorf(codes.NotFound, "there is no directory %s, or the key of the nodes has no grant on it", root)
@@ -117,7 +120,7 @@ func (s *Service) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolum
 }
 
 // NodeGetVolumeStats implements csi.NodeServer.
-func (s *Service) NodeGetVolumeStats(_ context.Context, r *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
+func (s *Service) NodeGetVolumeStats(ctx context.Context, r *csi.NodeGetVolumeStatsRequest) (*csi.NodeGetVolumeStatsResponse, error) {
 	if err := cmp.Or(plugin.Required("volume_id", r.VolumeId), plugin.Required("volume_path", r.VolumePath)); err != nil {
 		return nil, err
 	}
@@ -132,6 +135,12 @@ func (s *Service) NodeGetVolumeStats(_ context.Context, r *csi.NodeGetVolumeStat
 	stats, err := m.Statfs()
 	if err != nil {
 		return nil, unavailable(m, err)
+	}
+	// A directory that is gone looks empty. Only then is the cluster asked, since that recalls delegations.
+	if stats.Ffree == stats.Files {
+		if err := s.checkDir(ctx, m.Root); err != nil {
+			return nil, err
+		}
 	}
 	block := int64(stats.Frsize)
 	return &csi.NodeGetVolumeStatsResponse{Usage: []*csi.VolumeUsage{
