@@ -17,6 +17,8 @@ const (
 	revokeAfter = 3 * time.Second
 	// returnWithin is how long a holder that still asks may take to store its queue.
 	returnWithin = 10 * time.Second
+	// stalledAfter is a gap between two rounds in which the leader may not have heard renewals.
+	stalledAfter = time.Second
 	// abandonedAfter ends the delegation of a silent holder that is in nobody's way. Until then its queue survives.
 	abandonedAfter = time.Hour
 	// coolDown is how long a subtree that was recalled is not granted, nor one above it.
@@ -34,6 +36,7 @@ const (
 type Delegations struct {
 	*group
 	elected time.Time
+	awake   time.Time // when a round last found the leader able to serve renewals
 
 	mu       sync.Mutex
 	holders  map[uint64]*holder // by token
@@ -49,7 +52,8 @@ type holder struct {
 }
 
 func newDelegations(g *group) *Delegations {
-	return &Delegations{group: g, elected: time.Now(), holders: make(map[uint64]*holder), cooling: make(map[dfs.Path]time.Time)}
+	now := time.Now()
+	return &Delegations{group: g, elected: now, awake: now, holders: make(map[uint64]*holder), cooling: make(map[dfs.Path]time.Time)}
 }
 
 func (d *Delegations) all() (all []fsm.Delegation) {
@@ -141,11 +145,43 @@ func (h *holder) recall(now time.Time) {
 }
 
 func (d *Delegations) round() {
-	for _, delegation := range d.overdue(time.Now()) {
+	if d.anyRecalled() && d.ReadIndex(d.ctx) != nil { // renewals wait for the same
+		return
+	}
+	now := time.Now()
+	d.excuseStall(now)
+	for _, delegation := range d.overdue(now) {
 		if _, ok := d.Try("revocation of a delegation", &fsm.ExpireLease{Token: delegation.Token}); !ok {
 			return
 		}
 		d.logger.Warn("a mount has not returned its delegation, which is revoked", "path", delegation.Dir, "session", delegation.Session, "write", delegation.Write)
+	}
+}
+
+func (d *Delegations) anyRecalled() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, h := range d.holders {
+		if !h.recalled.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// excuseStall takes each holder to have renewed at the end of the leader's own stall, as at an election.
+func (d *Delegations) excuseStall(now time.Time) {
+	gap := now.Sub(d.awake)
+	d.awake = now
+	if gap <= stalledAfter {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, h := range d.holders {
+		if h.heard.Before(now) {
+			h.heard = now
+		}
 	}
 }
 
