@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
-// cluster is one NameNode and one DataNode of the binary. It is secured when its directory has
-// a secret.
+// cluster is one NameNode and one DataNode of the binary, as daemons or as a server. It is secured
+// when its directory has a secret.
 type cluster struct {
 	t         *testing.T
 	dir       string
@@ -33,6 +33,15 @@ func start(t *testing.T, dir string, nameNodeFlags ...string) *cluster {
 		nameNode, dataNode = append(nameNode, "-secret-file", "secret"), append(dataNode, "-secret-file", "join")
 		c.env = append(c.env, "DFS_SECRET_FILE=secret")
 	}
+	c.launch(nil, nameNode, dataNode)
+	c.waitFor(dataAddr, "nodes")
+	return c
+}
+
+// launch starts a process for each list of arguments, with these variables.
+func (c *cluster) launch(env []string, commands ...[]string) {
+	t := c.t
+	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
 		t.Fatal(err)
@@ -44,16 +53,14 @@ func start(t *testing.T, dir string, nameNodeFlags ...string) *cluster {
 		}
 		log.Close()
 	})
-	for _, args := range [][]string{nameNode, dataNode} {
+	for _, args := range commands {
 		cmd := exec.Command(*binary, args...)
-		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, c.env[:1], log, log
+		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = c.dir, append(c.env[:1:1], env...), log, log
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
 		c.processes = append(c.processes, cmd)
 	}
-	c.waitFor(dataAddr, "nodes")
-	return c
 }
 
 // kill leaves the directories as a crash does, with a journal and an open segment.

@@ -50,31 +50,40 @@ func levelOf(t *testing.T, version string) uint64 {
 // writeData runs a cluster of the binary at its highest level, and returns its directories.
 func writeData(t *testing.T, version string) []byte {
 	level, dir := levelOf(t, version), t.TempDir()
-	save := func(name, content string) {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
 	if level >= fsm.AccessLevel {
 		offline := cluster{t: t, dir: dir, env: []string{"DFS_SECRET_FILE=secret"}}
-		save("secret", offline.dfs("secret", "new"))
-		save("join", offline.dfs("secret", "join"))
+		offline.save("secret", offline.dfs("secret", "new"))
+		offline.save("join", offline.dfs("secret", "join"))
 	}
 	c := start(t, dir)
 	if level > fsm.MinLevel {
 		c.waitFor("", "admin", "upgrade", "finalize")
 	}
+	c.writeHalves(level)
+	c.kill()
+	return pack(t, dir)
+}
+
+func pack(t *testing.T, dir string) []byte {
+	return []byte(output(t, exec.Command("tar", "-cz", "--sparse", "--owner=0", "--group=0", "-C", dir, ".")))
+}
+
+func (c *cluster) save(name, content string) {
+	if err := os.WriteFile(filepath.Join(c.dir, name), []byte(content), 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) writeHalves(level uint64) {
 	for i, half := range halves {
 		c.writeFiles(half, level)
 		if level >= fsm.AccessLevel {
-			save(half[1:]+".key", c.dfs("admin", "key", "new", half[1:], "--grant", "read:"+half))
+			c.save(half[1:]+".key", c.dfs("admin", "key", "new", half[1:], "--grant", "read:"+half))
 		}
 		if i == 0 {
 			c.dfs("admin", "snapshot")
 		}
 	}
-	c.kill()
-	return []byte(output(t, exec.Command("tar", "-cz", "--sparse", "--owner=0", "--group=0", "-C", dir, ".")))
 }
 
 func (c *cluster) writeFiles(dir string, level uint64) {

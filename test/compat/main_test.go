@@ -2,7 +2,9 @@ package compat
 
 import (
 	"bytes"
+	"errors"
 	"flag"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -41,15 +43,27 @@ func TestRecord(t *testing.T) {
 	if *record == "" {
 		t.Skip("run by 'make compat-record'")
 	}
+	writers := map[string]func() []byte{
+		commandsFile: func() []byte { return formatCommands(readCommands(t)) },
+		dataFile:     func() []byte { return writeData(t, *record) },
+	}
+	if hasServers(t, *record) {
+		writers[serverFile] = func() []byte { return writeServer(t, *record) }
+	}
 	dir := filepath.Join("testdata", *record)
-	if _, err := os.Stat(dir); err == nil {
+	missing := make(map[string][]byte)
+	for name, write := range writers {
+		if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
+			missing[name] = write()
+		}
+	}
+	if len(missing) == 0 {
 		t.Fatalf("%s is recorded already", dir)
 	}
-	commands, data := formatCommands(readCommands(t)), writeData(t, *record)
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for name, content := range map[string][]byte{commandsFile: commands, dataFile: data} {
+	for name, content := range missing {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
 			t.Fatal(err)
 		}
