@@ -38,6 +38,12 @@ func fullQuota(b bed, root string) {
 	if must(b.t, syscall.Statfs(dir, &room)); room.Blocks*uint64(room.Bsize) != 1<<20 || room.Bavail != room.Blocks-1 || room.Files != 2 || room.Ffree != 0 {
 		b.t.Errorf("statfs says %+v", room)
 	}
+	var below syscall.Statfs_t
+	must(b.t, os.Mkdir(dir+"/sub", 0o755))
+	must(b.t, syscall.Statfs(b.mount(root+"/sub"), &below))
+	if below.Bavail != room.Bavail || below.Ffree != 0 {
+		b.t.Errorf("a mount below the quota says %+v; want %d blocks and no file free", below, room.Bavail)
+	}
 }
 
 func fullSpool(b bed, root string) {

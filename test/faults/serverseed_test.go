@@ -63,6 +63,8 @@ func TestServerNeedsNoSecondStep(t *testing.T) {
 	}
 	operator.expect(2, "may not be mounted", fmt.Sprintf("touch '%s/config.yaml'; dfs config check '%[1]s/config.yaml'", b.Dir(id)))
 	operator.expect(1, "may not be mounted", "dfs --timeout 1s doctor")
+	operator.expect(1, `no setting "s3-regoin"`, fmt.Sprintf("echo 'gateway: {s3-regoin: x}' > '%s/config.yaml'; dfs --timeout 1s doctor", b.Dir(id)))
+	operator.expect(0, "", fmt.Sprintf("rm '%s/config.yaml'", b.Dir(id)))
 	refused("may not be mounted", "--init")
 
 	b.RemoveDir(id)
