@@ -31,7 +31,7 @@ const (
 	mostInSockets = 768 << 20        // that the kernel may hold for both ends of all connections
 	slowest       = time.Second      // of 99 of 100 honest calls
 	fewestCalls   = 40               // honest ones in an attack, or else it says nothing
-	usualCalls    = 40               // honest ones before an attack, after which is measured what is usual
+	usualTime     = time.Second      // in which is measured what is usual
 	recoveryTime  = 10 * time.Second // after which everything is as usual
 	watchInterval = 50 * time.Millisecond
 	probeInterval = 500 * time.Millisecond
@@ -218,7 +218,7 @@ func (f *field) begin(t *testing.T) *siege {
 		s.work.Go(func() { h.work(going) })
 	}
 	s.work.Go(func() { s.watch.memory(going) })
-	s.usual = f.usual(t)
+	s.usual = f.usual(t, s.watch)
 	s.work.Go(func() { s.watch.sockets(going) })
 	for _, d := range f.daemons {
 		s.work.Go(func() { s.watch.probe(going, d) })
@@ -270,19 +270,16 @@ func slowestDeeds(sorted []deed) string {
 }
 
 // usual returns what the daemons use while only honest clients are there.
-func (f *field) usual(t *testing.T) map[string]usage {
+func (f *field) usual(t *testing.T, w *watch) map[string]usage {
 	t.Helper()
-	f.bed.WaitUntil("honest clients are at work", f.diary.hasUsualWork)
+	time.Sleep(usualTime) // nothing is waited for: this much is measured
 	usual := make(map[string]usage)
 	for _, d := range f.daemons {
 		u, err := usageOf(d)
 		if err != nil {
 			t.Fatal(err)
 		}
-		u.memory, err = statusOf(d.pid, "VmHWM:") // since newWatch
-		if err != nil {
-			t.Fatal(err)
-		}
+		u.memory = w.most(d)
 		usual[d.id] = u
 	}
 	return usual

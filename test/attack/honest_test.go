@@ -26,8 +26,8 @@ const (
 	honestSize    = 16 << 10              // bytes of a small file at most
 	honestPause   = 15 * time.Millisecond // between two calls: the machine has other work
 	movedSize     = 16 << 20
-	movePause     = 1500 * time.Millisecond // so that two moves begin in the shortest attack
-	callTimeout   = 45 * time.Second        // a call that takes longer has failed
+	movePause     = 2 * time.Second
+	callTimeout   = 45 * time.Second // a call that takes longer has failed
 )
 
 // deed is one call of an honest client.
@@ -54,13 +54,6 @@ func (d *diary) note(moved bool, done deed) {
 		return
 	}
 	d.deeds = append(d.deeds, done)
-}
-
-// hasUsualWork tells whether enough calls have ended, and a large file has gone both ways.
-func (d *diary) hasUsualWork() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.deeds) >= usualCalls && len(d.moves) >= 2
 }
 
 // since returns what was begun between two moments, the quickest first.
