@@ -154,6 +154,11 @@ browser-scale: ## the dashboard with 50 DataNodes and a million files, and what 
 faults: ## faults against real processes, as root in part; mixed ones for FAULT_TIME
 	DFS_FAULTS=$(FAULT_TIME) $(GO) test -vet=off -count=1 -parallel 6 -timeout 30m -v ./internal/testbed/faults ./test/faults
 
+.PHONY: earlier-releases
+earlier-releases: export GOFLAGS := $(CHECK_FLAGS)
+earlier-releases: ## build the releases that 'make faults' upgrades from, ahead of time
+	DFS_FAULTS=1s $(GO) test -vet=off -count=1 -timeout 1h -run '^TestEarlierReleasesBuild$$' ./test/faults
+
 faults-long: ## everything of 'make faults' for longer, about 35 minutes on two cores; needs root
 	DFS_FAULTS=$(FAULT_LONG_TIME) DFS_FAULT_ROUNDS=$(FAULT_LONG_ROUNDS) DFS_FAULT_SLOW_ROUNDS=$(FAULT_LONG_SLOW_ROUNDS) \
 	DFS_FAULT_KILLS=$(FAULT_LONG_KILLS) DFS_FAULT_NAMES=100000 \
