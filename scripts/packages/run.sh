@@ -4,8 +4,9 @@
 #   run.sh        of this tree; the binaries are linked from Go's ordinary cache, which saves minutes
 #   run.sh DIR    of the release in DIR
 #
-# PARTS chooses among: lint servers systemd containers kubernetes. What needs root or a program that is
-# missing is skipped with a message. Nothing is installed on this machine.
+# PARTS chooses among: lint servers systemd containers kubernetes install. The last takes minutes to compile,
+# so by default only a release gets it. What needs root or a program that is missing is skipped with a message.
+# Nothing is installed on this machine.
 set -euo pipefail
 dist=${1:+$(realpath "$1")}
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -21,7 +22,9 @@ chmod 755 "$work"
 arch=$("$GO" env GOHOSTARCH)
 unset "${!DFS_@}"
 
+parts="lint servers systemd containers kubernetes"
 if [[ $dist ]]; then
+  parts+=" install"
   (cd "$dist" && sha256sum --check --quiet SHA256SUMS)
 else
   step "build"
@@ -38,7 +41,7 @@ export dist version dfs=$dist/dfs-linux-$arch csi=$dist/dfs-csi-linux-$arch pack
 
 # Side by side, as they mostly wait. Each has a directory of its own.
 declare -A running=()
-for part in ${PARTS:-lint servers systemd containers kubernetes}; do
+for part in ${PARTS:-$parts}; do
   mkdir "$work/$part"
   env work="$work/$part" "scripts/packages/$part.sh" >"$work/$part.out" 2>&1 &
   running[$part]=$!
