@@ -47,7 +47,7 @@ func (g *Guard) Admit(r *http.Request, route *protocol.Route) (calls.Caller, err
 
 // RefuseJoin counts a DataNode without a valid join string, and returns what to tell it.
 func (g *Guard) RefuseJoin(r *http.Request) error {
-	return g.refuse(r, badJoin, dfs.Errorf(dfs.Unauthenticated, "the join token is of another cluster, or of a secret that was dropped; make a new one on a NameNode with 'dfs secret join'"))
+	return g.refuse(r, badJoin, dfs.Errorf(dfs.Unauthenticated, "the DataNode token is of another cluster, or of a secret that was dropped; make a new one on a NameNode with 'dfs secret join'"))
 }
 
 // RefuseToken counts a server without a valid token, and returns what to tell it.

@@ -74,7 +74,7 @@ func (g *Guard) readFile() (credential.Secrets, error) {
 	}
 	file, err := credential.ReadSecrets(g.SecretFile)
 	if err == nil && len(file.All) == 0 {
-		err = dfs.Errorf(dfs.Invalid, "%s has a join token, which is for DataNodes; a NameNode needs the secret itself", g.SecretFile)
+		err = dfs.Errorf(dfs.Invalid, "%s has a DataNode token; a NameNode needs the secret itself", g.SecretFile)
 	}
 	return file, err
 }

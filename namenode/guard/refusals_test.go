@@ -123,8 +123,8 @@ func TestSecuredNameNodeNeedsTheSecretItself(t *testing.T) {
 	if err := os.WriteFile(r.SecretFile, []byte(secret.Join().Text()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.Reload(); err == nil || !strings.Contains(err.Error(), "has a join token") || len(g.Party().Believed) != 1 {
-		t.Errorf("a join token for the secret: %v; it believes %v", err, g.Party().Believed)
+	if err := g.Reload(); err == nil || !strings.Contains(err.Error(), "has a DataNode token") || len(g.Party().Believed) != 1 {
+		t.Errorf("a DataNode token for the secret: %v; it believes %v", err, g.Party().Believed)
 	}
 	r.SecretFile = ""
 	r.Insecure = true

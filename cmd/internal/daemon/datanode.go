@@ -67,7 +67,7 @@ func (c *Console) loadDataNode(from source) (datanode.Config, *settings.Flags, e
 	f.Var(&scrubRate, "scrub-rate", "`size` per second at which the node verifies its chunks; auto paces each disk by -scrub-interval and yields to clients; 0 turns scrubbing off")
 	f.DurationVar(&config.ScrubInterval, "scrub-interval", 168*time.Hour, "time between the starts of two scrub passes; a pass that takes longer is reported as overdue")
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
-	f.access("a join token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	f.access("a DataNode token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
 	if err := f.parse(*c.Stdout, c.Version, "trash-keep"); err != nil {
 		return config, f.settings, err
 	}

@@ -58,7 +58,7 @@ func ParseSecrets(text string) (s Secrets, err error) {
 	case len(s.Joins) == 0:
 		return Secrets{}, dfs.Errorf(dfs.Invalid, "it is empty; 'dfs secret new' makes a secret")
 	case len(s.All) > 0 && len(s.All) < len(s.Joins):
-		return Secrets{}, dfs.Errorf(dfs.Invalid, "it has secrets and join tokens; one kind is enough")
+		return Secrets{}, dfs.Errorf(dfs.Invalid, "it has secrets and DataNode tokens; one kind is enough")
 	}
 	return s, nil
 }

@@ -118,7 +118,7 @@ func (p *Party) Verify(chain []*x509.Certificate, want Identity) (Identity, erro
 	}
 	switch {
 	case !certified || who.Role == "":
-		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the two sides have no secret in common: a key, a join token or a secret file is of another cluster, or of a secret that was dropped or lost; compare 'dfs secret show --fingerprint'")
+		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the two sides have no secret in common: a key, a DataNode token or a secret file is of another cluster, or of a secret that was dropped or lost; compare 'dfs secret show --fingerprint'")
 	case want.Role != "" && who.Role != want.Role, want.ID != "" && who.ID != want.ID:
 		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the certificate is that of %s, where %s was expected", who, want)
 	}

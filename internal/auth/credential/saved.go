@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Clean undoes what saving and pasting do to keys, secrets and join tokens: it drops byte order
+// Clean undoes what saving and pasting do to keys, secrets and DataNode tokens: it drops byte order
 // marks, the zero bytes of UTF-16, invisible characters, and the white space and quotes around the
 // text. Credentials are ASCII and carry a checksum, so this is safe, and unlike dfs.DecodeText it
 // also reads a file to which PowerShell has appended a line in another encoding.

@@ -68,7 +68,7 @@ func (j Join) Proves(proof string, node dfs.NodeID, key dfs.Fingerprint) bool {
 }
 
 // Format implements fmt.Formatter.
-func (Join) Format(f fmt.State, _ rune) { conceal(f, "a join token") }
+func (Join) Format(f fmt.State, _ rune) { conceal(f, "a DataNode token") }
 
 // Key is what a user is given: who they are, how they prove it, and which cluster they
 // are to believe.

@@ -62,7 +62,7 @@ func readUpTo(length int, prefix, what, text string) ([]byte, error) {
 // kindOf says what a text is that is not what was asked for.
 func kindOf(text string) string {
 	for prefix, what := range map[string]string{
-		secretPrefix: "the secret of a cluster", joinPrefix: "a join token", keyPrefix: "the key of a user", tokenPrefix: "a server token",
+		secretPrefix: "the secret of a cluster", joinPrefix: "a DataNode token", keyPrefix: "the key of a user", tokenPrefix: "a server token",
 		sessionPrefix: "a session token of S3",
 	} {
 		if strings.HasPrefix(text, prefix) {
@@ -94,7 +94,7 @@ func (j Join) Text() string { return write(joinPrefix, j.proof[:], bytesOf(j.CA)
 
 // ParseJoin reads what Text writes.
 func ParseJoin(text string) (Join, error) {
-	content, err := read(joinPrefix, "a join token", text)
+	content, err := read(joinPrefix, "a DataNode token", text)
 	if err != nil {
 		return Join{}, err
 	}

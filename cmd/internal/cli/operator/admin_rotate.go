@@ -70,7 +70,7 @@ func describeRotation(r admin.Rotation) []string {
 	}
 	return append(lines,
 		clients,
-		"  ended          join tokens, and copies of the secret file on other machines; update your safe copy from DIR/secret",
+		"  ended          server and DataNode tokens, and copies of the secret file on other machines; update your safe copy from DIR/secret",
 		fmt.Sprintf("  older backups  need secret %s, which each server keeps in DIR/secret-history; take a new one with 'dfs admin backup'", old),
 		"  not protected  Whoever had the old secret and reached the cluster during the rotation may have the new one.",
 		"                 The old secret still opens the keys in older backups, and can pose as the cluster to clients from before.",

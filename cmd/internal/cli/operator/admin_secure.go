@@ -55,7 +55,7 @@ key, and the log of the DataNode shows its own.`,
 		Use:   "forget NODE",
 		Short: "Lock a DataNode out",
 		Long: `Revoke the key of a DataNode. The cluster then rejects it, sends no client to it, and
-re-replicates its chunks. If its join token was stolen too, rotate the secret.
+re-replicates its chunks. If its DataNode token was stolen too, rotate the secret.
 'dfs admin forget' removes it from the cluster once it is down.`,
 		Example: "  dfs admin node forget dn7",
 		Args:    cobra.ExactArgs(1),
@@ -76,7 +76,7 @@ separate DataNodes keep working. On servers, 'dfs admin secret rotate' does all 
 	}, &cobra.Command{
 		Use:     "drop NUMBER | FINGERPRINT",
 		Short:   "Revoke a previous secret",
-		Long:    "Revoke a previous secret and all before it, with their join tokens.",
+		Long:    "Revoke a previous secret and all before it, with their DataNode tokens.",
 		Example: "  dfs admin secret drop 1",
 		Args:    cobra.ExactArgs(1),
 		RunE:    changing(run, (*admin.Client).DropSecret, "secret %s is dropped; remove its line from the secret files, take a new backup, and if it was stolen run 'dfs admin key renew --all --now'"),

@@ -15,7 +15,7 @@ import (
 )
 
 func secretCommand(run *verb.Run) *cobra.Command {
-	return verb.Family("secret", "Create the secret of a cluster and its join token", &cobra.Command{
+	return verb.Family("secret", "Create the secret of a cluster and its DataNode token", &cobra.Command{
 		Use:   "new",
 		Short: "Print a new secret",
 		Long: `Print a new secret. Copy it to every NameNode, and start each with -secret-file.
@@ -25,8 +25,8 @@ Whoever can read it is the operator. A file that it is printed into gets mode 06
 		RunE:    func(*cobra.Command, []string) error { return printPrivate(run, credential.NewSecret().Text()) },
 	}, &cobra.Command{
 		Use:   "join",
-		Short: "Print the join token, for machines with only a DataNode",
-		Long: `Print the join token. A DataNode takes it as -secret-file. It does not give the rights
+		Short: "Print the DataNode token, for machines with only a DataNode",
+		Long: `Print the DataNode token. A DataNode takes it as -secret-file. It does not give the rights
 of a NameNode or of the operator.`,
 		Example: "  dfs secret join > join",
 		Args:    cobra.NoArgs,
@@ -86,7 +86,7 @@ func secretShow(run *verb.Run) *cobra.Command {
 
 func printCAs(run *verb.Run, secrets []credential.Secret) error {
 	if len(secrets) == 0 {
-		return dfs.Errorf(dfs.Invalid, "a join token has no CA; run this on a NameNode")
+		return dfs.Errorf(dfs.Invalid, "a DataNode token has no CA; run this on a NameNode")
 	}
 	for _, secret := range secrets {
 		der, err := secret.Endorse(secret)
