@@ -14,7 +14,7 @@ BUILD_DFS = $(GO) build $(BUILD_FLAGS) -o bin/ ./cmd/dfs
 VULNDB ?= https://vuln.go.dev
 # They begin first. fsm computes while the others wait.
 SLOW_PACKAGES = ./internal/testbed/inproc ./namenode ./fsm ./datanode ./cmd/internal/cli ./cluster ./mount
-WORKLOAD_TARGETS = bench-curves bench-coding bench-scale bench-offsite bench-reduction bench-dedup-index
+WORKLOAD_TARGETS = bench-curves bench-coding bench-scale bench-reduction bench-dedup-index
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/serve/bundle ./internal/rpc/transport ./internal/rpc/leader ./cmd/internal/daemon/logsink ./internal/rpc/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
@@ -222,6 +222,11 @@ bench-peers: ## S3 and the mount beside the other systems that are installed; ne
 
 $(WORKLOAD_TARGETS):
 	scripts/bench.sh $(BENCH) $(@:bench-%=%)
+
+.PHONY: bench-offsite
+bench-offsite: ## off-site copies and imports beside rclone and restic; then for each number in FILES; needs minio
+	scripts/bench.sh $(BENCH) offsite
+	for files in $(or $(FILES),100000 1000000); do FILES=$$files scripts/bench.sh $(BENCH) offsite-scale || exit; done
 
 .PHONY: import-stores
 import-stores: ## imports from those of minio, weed and garage that are installed; needs root

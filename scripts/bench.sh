@@ -50,6 +50,9 @@ if [[ ${SECURE:-0} != 0 ]]; then
   exit 2
 fi
 if [[ -n ${CODING_MIB:-} ]]; then export MIB=$CODING_MIB; fi # its name in 'make bench-coding'
+for unused in BENCH_PORT BENCH_INSTALL; do
+  if [[ -n ${!unused:-} ]]; then echo "bench.sh: $unused has no effect: clusters choose their ports, and nothing is installed" >&2; fi
+done
 if [[ -n ${WEED:-} ]]; then PATH=$(dirname "$WEED"):$PATH; fi
 
 # Deprecated: the names of rows, and the workloads that have them.
@@ -80,6 +83,8 @@ if [[ $test == TestPublish ]] && ((${#workloads[@]})); then usage >&2; exit 2; f
 
 command -v go >/dev/null || { echo "bench.sh: Go is not installed; see https://go.dev/dl" >&2; exit 1; }
 mkdir -p "$home/results" "$home/data"
+exec 9>"$home/lock"
+flock -n 9 || { echo "bench.sh: another run uses $home; wait for it" >&2; exit 1; }
 cd "$root/test/bench"
 go test -c -vet=off -o "$home/bench" .
 isolate=()
