@@ -103,6 +103,9 @@ func noteIn(dir string) (*renewalNote, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, dfs.Errorf(dfs.Invalid, "the meta-dir cannot be read: %w; it must be readable and writable for this user", err)
+	}
 	if err != nil && dfs.CodeOf(err) != dfs.Corrupt {
 		return nil, dfs.Errorf(dfs.Invalid, "the meta-dir cannot be read: %w", err)
 	}
