@@ -13,7 +13,12 @@ RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 BUILD_DFS = $(GO) build $(BUILD_FLAGS) -o bin/ ./cmd/dfs
 VULNDB ?= https://vuln.go.dev
 # They begin first. fsm computes while the others wait.
-SLOW_PACKAGES = ./internal/testbed/inproc ./namenode ./fsm ./datanode ./cmd/internal/cli ./cluster ./mount
+SLOW_PACKAGES = ./namenode ./fsm ./datanode ./cmd/internal/cli ./cluster ./mount
+# Long scenarios, sweeps and simulations. Without them, and with less garbage collection in the compiler, a first
+# 'make test' takes under ten minutes on two cores.
+LONG_PACKAGES = ./internal/testbed/inproc ./cmd/internal/cli/opstest ./cmd/internal/cli/synctest ./datanode/chunkstore \
+	./namenode/repair ./namenode/internal/striping ./test/...
+SUMMARIZED_TEST = cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m
 WORKLOAD_TARGETS = bench-curves bench-coding bench-scale bench-reduction bench-dedup-index
 RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/calls ./namenode/contacts ./namenode/duties ./namenode/proposals \
 	./internal/admission ./internal/batch ./internal/serve/bundle ./internal/rpc/transport ./internal/rpc/leader ./cmd/internal/daemon/logsink ./internal/rpc/peer
@@ -35,9 +40,15 @@ help: ## this list
 build: ## build bin/dfs and the three classic commands
 	$(GO) build -o bin/ ./cmd/...
 
-test: ## all that needs no other process, and a list of what was skipped; vet is part of lint
+test: ## the tests that need no other process, and a list of what was skipped; ALL=1 adds the long packages
 	cd test/summary && $(GO) test -vet=off .
-	cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./... $(TEST_FLAGS)
+ifdef ALL
+	$(SUMMARIZED_TEST) ./internal/testbed/inproc $(SLOW_PACKAGES) ./... $(TEST_FLAGS)
+else
+	export GOGC=400; $(SUMMARIZED_TEST) $(SLOW_PACKAGES) $$(cd ../.. && $(GO) list ./... | grep -vxF "$$($(GO) list $(LONG_PACKAGES))") $(TEST_FLAGS)
+	@echo "Also skipped, since they take minutes more; 'make test ALL=1' runs them:"
+	@printf '  %s\n' $(LONG_PACKAGES)
+endif
 
 .PHONY: reference tutorial
 reference tutorial: export GOFLAGS := $(CHECK_FLAGS)

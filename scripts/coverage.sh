@@ -24,7 +24,7 @@ test_flags="-coverpkg=$product -exec='env GOCOVERDIR=$work/tests' -args -test.go
 failed=()
 for suite in "${suites[@]}"; do
   echo "==== $suite (${SECONDS}s)"
-  make "$suite" BUILD_FLAGS="${build_flags[*]}" TEST_FLAGS="$test_flags" 2>&1 |
+  make "$suite" ALL=1 BUILD_FLAGS="${build_flags[*]}" TEST_FLAGS="$test_flags" 2>&1 |
     sed -E -e 's/\s+coverage: .*//' -e '\|, github.com/|d' | scripts/failures.sh || failed+=("$suite")
 done
 
