@@ -84,7 +84,7 @@ if [[ $test == TestPublish ]] && ((${#workloads[@]})); then usage >&2; exit 2; f
 command -v go >/dev/null || { echo "bench.sh: Go is not installed; see https://go.dev/dl" >&2; exit 1; }
 mkdir -p "$home/results" "$home/data"
 exec 9>"$home/lock"
-flock -n 9 || { echo "bench.sh: another run uses $home; wait for it" >&2; exit 1; }
+flock -n 9 || { echo "bench.sh: another run, or a server of one, uses $home; wait for it" >&2; exit 1; }
 cd "$root/test/bench"
 go test -c -vet=off -o "$home/bench" .
 isolate=()
