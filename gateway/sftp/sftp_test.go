@@ -444,8 +444,17 @@ func TestKeys(t *testing.T) {
 	s.put(carol, "/file", []byte("carol"))
 	s.holds("/home/carol/file", []byte("carol"))
 
+	unsynced := s.begin(alice, "/unsynced", anew, []byte("alice"))
 	s.must(second(admin.New(s.Operator).RemoveKey(t.Context(), "alice", true)))
-	s.fails(second(alice.Stat("/file")), fs.ErrPermission)
+	for what, err := range map[string]error{ // a sync tool must not take any of them for a missing file
+		"stat": second(alice.Stat("/file")), "lstat": second(alice.Lstat("/file")), "list": second(alice.ReadDir("/")),
+		"open": second(alice.Open("/file")), "create": second(alice.Create("/new")), "readlink": second(alice.ReadLink("/file")),
+		"rename": alice.Rename("/file", "/new"), "rmdir": alice.RemoveDirectory("/drop/box"), "fsync": unsynced.Sync(),
+	} {
+		if !errors.Is(err, fs.ErrPermission) {
+			t.Errorf("%s with a key that was removed: %v", what, err)
+		}
+	}
 	s.fails(second(s.dial("alice", s.key)), nil)
 }
 

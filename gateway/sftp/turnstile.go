@@ -2,6 +2,7 @@ package sftp
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"slices"
 
@@ -143,7 +144,9 @@ func statusOf(request packet, err error) packet {
 		Message, Language string
 	}
 	if err != nil {
-		status.Code, status.Message = uint32(sftp.ErrSSHFxFailure), refusalOf(err).Error()
+		refused, code := refusalOf(err), sftp.ErrSSHFxFailure
+		errors.As(refused, &code) // as the library finds it
+		status.Code, status.Message = uint32(code), refused.Error()
 	}
 	return slices.Concat(packet{kindStatus}, request[1:5], ssh.Marshal(status))
 }
