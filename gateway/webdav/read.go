@@ -119,7 +119,8 @@ func (c *call) members(visit func(name string, e client.Entry) error) error {
 		name := path.Join(dir, e.Name)
 		if e.Type == client.TypeSymlink {
 			target, err := c.find(name, true)
-			if err != nil && gateway.Status(err) >= http.StatusInternalServerError {
+			keyEnded := c.user.Name != "" && dfs.CodeOf(err) == dfs.Unauthenticated
+			if keyEnded || err != nil && gateway.Status(err) >= http.StatusInternalServerError {
 				return err
 			} else if !target.exists {
 				continue

@@ -390,6 +390,38 @@ func TestRootAndLinks(t *testing.T) {
 	s.holds("/secret", "secret")
 }
 
+// visiting lists the root, and calls a function for each entry.
+type visiting struct {
+	*Face
+	visit func(string, client.Entry) error
+}
+
+func (v visiting) Serve(x *gateway.Exchange) (err error) {
+	c := &call{Exchange: x, face: v.Face, resource: resource{path: dfs.Root}}
+	if c.user, err = v.login(x); err != nil {
+		return err
+	}
+	x.Admit(c.user)
+	return c.members(v.visit)
+}
+
+// A listing without the links would tell a sync tool that they are gone.
+func TestListingFailsWhenItsKeyIsRemoved(t *testing.T) {
+	s := newSite(t)
+	s.want(201, "PUT", "/file", "")
+	s.must(s.Operator.Symlink(t.Context(), "file", "/link", client.SymlinkOptions{}))
+	gate := s.Gate()
+	face, err := New(gate, Config{})
+	s.must(err)
+	interrupted := s
+	interrupted.url = s.Serve(gate, "webdav", visiting{face, func(string, client.Entry) error {
+		_, err := admin.New(s.Operator).RemoveKey(t.Context(), "alice", true)
+		return err
+	}})
+	interrupted.want(401, "PROPFIND", "/", "")
+	s.want(401, "PROPFIND", "/file", "", "Depth", "0")
+}
+
 func TestBrowsersRunNothing(t *testing.T) {
 	s := newSite(t)
 	name := href(`/<script>"&'#?.html`, false)
