@@ -60,8 +60,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}
 	server, err := fuse.NewServer(fs.withFence(&uploader{fileSystem: fs}), config.Dir, config.options(fs.shared && fs.session.current() != 0))
 	if err != nil {
-		const needs = "that needs /dev/fuse; a user other than root also needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
-		return dfs.Errorf(dfs.Unavailable, "%s cannot be mounted (%s); %s", config.Dir, strings.TrimSpace(err.Error()), needs)
+		return notMounted(config.Dir, err, tryDevice())
 	}
 	fs.kernel = server
 	fs.mounted, _ = mountedAt(config.Dir)
@@ -94,6 +93,28 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}
 	running.Wait()
 	return cmp.Or(err, lost)
+}
+
+// tryDevice finds what the library does not tell: of a failed mount it has only the exit code of fusermount3,
+// which opens the device with the rights of its user.
+func tryDevice() error {
+	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	return device.Close()
+}
+
+// notMounted explains a failure of the library, given the outcome of tryDevice.
+func notMounted(dir string, failure, device error) error {
+	advice := "a user other than root needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
+	switch {
+	case errors.Is(device, os.ErrPermission):
+		advice = "have root run `chmod 666 /dev/fuse`, or give the container that device"
+	case device != nil:
+		advice = "have root run `modprobe fuse`, or give the container that device"
+	}
+	return dfs.Errorf(dfs.Unavailable, "%s cannot be mounted (%s); %s", dir, strings.TrimSpace(cmp.Or(device, failure).Error()), advice)
 }
 
 // leave unmounts, unless somebody else has: then what is at the directory is not this mount.
