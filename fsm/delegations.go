@@ -109,6 +109,9 @@ func (c *Delegate) permit(v View) error {
 	return nil
 }
 
+// grows keeps a mount from queueing new names while there is no memory for them.
+func (c *Delegate) grows() bool { return c.Write }
+
 func notDelegated(dir dfs.Path, why string) error {
 	return dfs.Errorf(dfs.Locked, "%s is not delegated: %s", dir, why)
 }

@@ -49,6 +49,7 @@ type Config struct {
 	prefetched *atomic.Int64 // unless nil, counts the reads of prefetched files
 
 	delegationTime time.Duration // 0 means client.DelegationTime
+	roomWait       time.Duration // 0 means defaultRoomWait
 }
 
 // DefaultSpoolSize is in bytes.

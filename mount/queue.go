@@ -3,7 +3,9 @@
 package mount
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"syscall"
 	"time"
@@ -15,6 +17,9 @@ import (
 const (
 	defaultQueueDelay = 25 * time.Millisecond // an operation waits for twice that at most
 	maxQueued         = 4 * client.MaxOperations
+	// defaultRoomWait is how long a queue is kept while the NameNodes are full. It has an end because nearly all
+	// calls wait for the queue, also those that would delete files.
+	defaultRoomWait = 30 * time.Second
 )
 
 var errQueueLost = dfs.Errorf(dfs.Conflict, "the file was made under a delegation, and the cluster has not stored that")
@@ -109,8 +114,9 @@ func (d *delegator) schedule(g *delegation) {
 	})
 }
 
-// send sends batches for as long as a delegation is held. It outlasts an outage.
+// send sends batches for as long as a delegation is held. It outlasts an outage, and a short lack of space.
 func (d *delegator) send(g *delegation) {
+	var full time.Time // when the NameNodes first had no space
 	for {
 		select {
 		case <-g.urgent:
@@ -125,13 +131,19 @@ func (d *delegator) send(g *delegation) {
 		if len(batch.List) > 0 {
 			applied, err = d.fs.c.Inodes().Apply(d.fs.persistent(), batch)
 		}
+		again := passing(err)
 		d.mu.Lock()
-		if err != nil && !passing(err) {
+		if errors.Is(err, client.ErrNoSpace) {
+			d.retire(g) // nothing more is queued
+			full = cmp.Or(full, time.Now())
+			again = time.Since(full) < d.fs.config.roomWait
+		}
+		if err != nil && !again {
 			d.lose(g, err)
 		}
 		g.finish(applied)
 		d.mu.Unlock()
-		if passing(err) {
+		if again {
 			_ = dfs.Sleep(d.fs.ctx, renewalPause)
 		}
 	}

@@ -135,6 +135,7 @@ func (c *Config) prepare() (err error) {
 	c.Delegations, c.queueDelay = c.Delegations || c.Writeback, cmp.Or(c.queueDelay, defaultQueueDelay)
 	c.askAfter = cmp.Or(c.askAfter, defaultAskAfter)
 	c.delegationTime = cmp.Or(c.delegationTime, client.DelegationTime)
+	c.roomWait = cmp.Or(c.roomWait, defaultRoomWait)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

@@ -1,0 +1,80 @@
+//go:build linux
+
+package mount_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/namenode"
+)
+
+func TestHolderAndAFullNameNode(t *testing.T) {
+	t.Parallel()
+	b := newSerialBed(t, inproc.Config{Change: func(c *namenode.Config) { c.StateBytes = 256 << 10 }})
+	b.run("for-a-while", fullForAWhile)
+	b.run("for-good", fullForGood)
+}
+
+// ballast makes a file with several names, each of which has its own copy of the attributes. So one change, fill,
+// takes the namespace from well below its limit to well above it.
+func (b bed) ballast() (fill func()) {
+	heavy, err := client.NewAttributes(map[string]string{"ballast": strings.Repeat("x", 60<<10)})
+	must(b.t, err)
+	b.put("/ballast/f", "")
+	for i := range 4 {
+		must(b.t, b.Operator.Link(b.t.Context(), "/ballast/f", fmt.Sprint("/ballast/", i), client.LinkOptions{}))
+	}
+	return func() {
+		must(b.t, b.Operator.SetAttributes(b.t.Context(), "/ballast/f", client.AttributeChange{Set: heavy}))
+	}
+}
+
+func fullForAWhile(b bed, root string) {
+	b.put(root+"/removed", "")
+	fill := b.ballast()
+	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetRoomWait(2 * time.Minute) })
+	top, synced := b.open(h.dir, os.O_RDONLY), make(chan error, 1)
+	h.acquire("", true)
+	must(b.t, os.Mkdir(h.dir+"/made", 0o755), os.Remove(h.dir+"/removed"))
+	fill()
+	go func() { synced <- top.Sync() }()
+	b.WaitUntil("the queue is refused, unless an idle holder has stored it before", func() bool {
+		metrics, err := admin.New(b.Operator).Metrics(b.t.Context(), b.URLs()[0])
+		return err == nil && strings.Contains(metrics, `route="/inodes/operations",status="507"`) || len(synced) > 0
+	})
+	must(b.t, b.Operator.Delete(b.t.Context(), "/ballast", client.DeleteOptions{Recursive: true, Permanent: true}))
+	must(b.t, <-synced)
+	b.lists(h.dir, "made")
+}
+
+// fullForGood must not keep the mount from deleting files, nor have it queue again what cannot be stored.
+func fullForGood(b bed, root string) {
+	b.put(root+"/removed", "")
+	fill := b.ballast()
+	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetRoomWait(time.Nanosecond) })
+	h.acquire("", true)
+	must(b.t, b.sync(h.dir)) // what acquire has queued is not to be lost
+	fill()
+	if errors.Join(os.Mkdir(h.dir+"/made", 0o755), b.sync(h.dir)) == nil {
+		b.t.Error("a lost directory was reported as stored")
+	}
+	must(b.t, os.Remove(h.dir+"/removed"), b.sync(h.dir))
+	b.lists(h.dir)
+
+	inodes := inproc.ClientWith(b.t, b.Cluster, b.Credential()).Inodes()
+	session, err := inodes.NewSession(b.t.Context(), time.Hour, "another mount")
+	must(b.t, err)
+	inodes.ActAs(session.Token)
+	if _, err := inodes.Delegate(b.t.Context(), "/ballast", true, 1); !errors.Is(err, client.ErrNoSpace) {
+		b.t.Errorf("asking for a write delegation: %v", err)
+	}
+	must(b.t, errorOf(inodes.Delegate(b.t.Context(), "/ballast", false, 0)))
+}
