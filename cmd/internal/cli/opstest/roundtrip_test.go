@@ -272,6 +272,41 @@ func TestALostSiteComesBack(t *testing.T) {
 	}
 }
 
+func TestARestoreAdmitsNoUserWithoutTheirRestrictions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ctx, provider := t.Context(), idp.Start(t)
+	lost := new(sites).serve(t)
+	logins := lost.federate(provider)
+	ann, bob := logins[0].Key, logins[1].Key
+	deny := `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::payroll/*"}]}`
+	_, err := admin.New(lost.near).ImportKey(ctx, admin.KeyImport{ID: ann, Policy: &deny})
+	lost.must(err)
+	lost.must(lost.near.MkdirAll(ctx, "/s3/payroll"))
+	lost.dfs(0, "", "offsite", "keygen", "key")
+	lost.dfs(0, "", "offsite", "run", "/", "archive", "--with-keys", "--encryption-key", "key")
+
+	s := new(sites).serve(t)
+	restore := []string{"offsite", "restore", "archive", "dfs:/", "--encryption-key", "key"}
+	s.bed.Key(bob, "read:/")
+	s.dfs(1, fmt.Sprintf("key %q is not restored", bob), restore...)
+	if issued, err := s.signIn(provider, "bob"); err == nil {
+		t.Errorf("a disabled user whose name is taken has signed in as %s", issued.Key)
+		s.dfs(0, "", "admin", "key", "rm", issued.Key)
+	}
+	s.dfs(0, "", "admin", "key", "rm", bob)
+	s.dfs(0, "", restore...)
+	s.expectUsers(provider, logins)
+
+	// As if she had signed in before the restore.
+	s.dfs(0, "", "admin", "key", "rm", ann)
+	_, err = s.signIn(provider, "ann")
+	s.must(err)
+	s.dfs(0, "", restore...)
+	if policy, _, err := admin.New(s.near).KeyPolicy(ctx, ann); err != nil || !strings.Contains(policy, "payroll") {
+		t.Errorf("%s has the policy %q, %v", ann, policy, err)
+	}
+}
+
 func (s *served) expectSight(got, want map[string]string) {
 	s.Helper()
 	all := maps.Clone(got)

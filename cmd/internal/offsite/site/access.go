@@ -39,13 +39,22 @@ func (d *Destination) RestoreAccess(ctx context.Context, point *archive.Point, f
 		}
 	}
 	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) }
+	missingUser := make(map[string]dfs.KeyID) // by provider
 	for _, key := range slices.SortedStableFunc(slices.Values(point.Access.Keys), makersFirst) {
 		err := r.key(ctx, key)
 		r.restored[key.ID] = err == nil
 		note("key", string(key.ID), err)
+		if err != nil && key.User != nil {
+			missingUser[key.User.Provider] = key.ID
+		}
 	}
-	// Only now can users sign in: each has their name again, and those who were disabled are.
+	// Only now can users sign in. One whose key is missing would get a new one, which is not disabled,
+	// has no policy, and may have another name than the denies of buckets know.
 	for _, p := range point.Access.Providers {
+		if user, missing := missingUser[p.Name]; missing {
+			note("identity provider", p.Name, dfs.Errorf(dfs.NotFound, "its user %.80q is not restored, and could sign in without their restrictions; fix that, and repeat the restore", user))
+			continue
+		}
 		note("identity provider", p.Name, r.provider(ctx, p))
 	}
 	for _, pair := range point.Access.Credentials {
@@ -112,7 +121,7 @@ func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider) er
 }
 
 // sameUser accepts a key of this name that stands for the same person, and else returns taken. A user
-// who has signed in before the restore is disabled again.
+// who has signed in before the restore is disabled again, and gets their policy unless they have one.
 func (r *accessRestore) sameUser(ctx context.Context, key dfs.ArchivedKey, taken error) (err error) {
 	if r.keys == nil {
 		if r.keys, err = r.admin.Keys(ctx); err != nil {
@@ -127,6 +136,9 @@ func (r *accessRestore) sameUser(ctx context.Context, key dfs.ArchivedKey, taken
 	}
 	if key.Disabled && !r.keys[i].Disabled {
 		_, err = r.admin.DisableKey(ctx, string(key.ID), false)
+	}
+	if err == nil && key.Policy != "" && !r.keys[i].Policy {
+		_, err = r.admin.ImportKey(ctx, admin.KeyImport{ID: string(key.ID), Buckets: key.Buckets, Policy: &key.Policy})
 	}
 	return err
 }
