@@ -71,7 +71,7 @@ func (b *bucket) prepare(ctx context.Context, s *settings) error {
 	if err != nil || !b.versioned {
 		return err
 	}
-	if b.before.Versioning == client.VersioningSuspended && b.Prefix == "" {
+	if b.before.Versioning == client.VersioningSuspended {
 		if err := b.noteSuspension(ctx); err != nil {
 			return err
 		}
@@ -95,6 +95,10 @@ func (b *bucket) importRecord(ctx context.Context) (client.Entry, url.Values, er
 
 // noteSuspension lets the next import suspend versioning again if this one does not get that far.
 func (b *bucket) noteSuspension(ctx context.Context) error {
+	resolved, err := b.cluster.RealPath(ctx, b.dir)
+	if err != nil || resolved != b.before.Path { // below a suspended bucket, versioning cannot be enabled
+		return err
+	}
 	dir, imported, err := b.importRecord(ctx)
 	if err != nil {
 		return err
@@ -109,6 +113,7 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 	if err != nil {
 		return err
 	}
+	recorded := len(imported) > 0
 	for _, one := range b.pairSettings(ctx, s, dir) {
 		last := imported.Get(one.name)
 		changedHere := one.here != one.source && digestOf(one.here) != last
@@ -121,25 +126,38 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 		}
 		imported.Set(one.name, digestOf(one.source))
 	}
-	if b.versioned && b.Prefix == "" {
-		versioning := s.versioning
-		if imported.Get("versioning") == digestOf(s.versioning) && !b.Overwrite {
-			versioning = b.before.Versioning
-			if imported.Has(wasSuspended) {
-				versioning = client.VersioningSuspended
-			}
+	if b.versioned {
+		if err := b.settleVersioning(ctx, s, imported); err != nil {
+			return err
 		}
-		imported.Del(wasSuspended)
-		if versioning == client.VersioningSuspended { // prepare has enabled it
-			if err := b.to.SetVersioning(ctx, false); err != nil {
-				return err
-			}
-		}
-		imported.Set("versioning", digestOf(s.versioning))
 	}
 	created := s.attributes[s3meta.AttrCreated]
 	if created != "" {
 		imported.Set("created", digestOf(created))
 	}
+	if recorded && len(imported) == 0 { // setAttributes skips an empty value
+		return b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Remove: []string{attrImported}, Inode: dir.Inode})
+	}
 	return b.setAttributes(ctx, dir, s3meta.Metadata{attrImported: imported.Encode(), s3meta.AttrCreated: created})
+}
+
+// settleVersioning suspends versioning again, which prepare has enabled, and updates imported. Only
+// the import of a whole bucket follows a change at the source.
+func (b *bucket) settleVersioning(ctx context.Context, s *settings, imported url.Values) error {
+	suspend := b.before.Versioning == client.VersioningSuspended || imported.Has(wasSuspended)
+	if suspend && (s.locked || b.before.ObjectLock) {
+		b.warn("versioning of %s stays enabled, because object lock needs it", b.dir)
+		suspend = false
+	}
+	if b.Prefix == "" {
+		if imported.Get("versioning") != digestOf(s.versioning) || b.Overwrite {
+			suspend = s.versioning == client.VersioningSuspended
+		}
+		imported.Set("versioning", digestOf(s.versioning))
+	}
+	imported.Del(wasSuspended)
+	if !suspend {
+		return nil
+	}
+	return b.to.SetVersioning(ctx, false)
 }

@@ -27,6 +27,7 @@ func TestImportFromAFailingSource(t *testing.T) {
 		"each request":  func(s *sites) { s.failEachRequest(source) },
 		"deleted":       (*sites).deleteDuringImport,
 		"suspended":     (*sites).interruptSuspendedImport,
+		"prefix":        (*sites).importPrefixIntoSuspended,
 		"foreign rules": (*sites).importForeignRules,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -132,6 +133,46 @@ func (s *sites) interruptSuspendedImport() {
 			s.Errorf("versioning is %s after it was set to %t", config.Versioning, step.enabled)
 		}
 	}
+}
+
+// A prefix leaves versioning as it was, unless it brings object lock.
+func (s *sites) importPrefixIntoSuspended() {
+	ctx := s.Context()
+	inproc.Put(s.T, s.far.Operator, "/s3/years/2030/k", []byte("data"))
+	there, here := s.far.Operator.Bucket("/s3/years"), s.near.Bucket("/year")
+	s.must(there.SetVersioning(ctx, true))
+	s.must(s.near.MkdirAll(ctx, "/year"))
+	var listings atomic.Int64 // that succeed before one fails
+	listings.Store(-1)
+	s.interceptSource(func(r *http.Request) int {
+		if r.URL.Query().Has("versions") && listings.Add(-1) == -1 {
+			return http.StatusGone
+		}
+		return 0
+	})
+	expect := func(dir, when, want string) {
+		s.dfs(0, "", "import", "s3://years/2030", dir, "--versions")
+		if config, err := here.Config(ctx); err != nil || config.Versioning != want {
+			s.Errorf("%s, versioning is %s: %v", when, config.Versioning, err)
+		}
+	}
+	s.must(here.SetVersioning(ctx, false))
+	expect("/year", "after an import", client.VersioningSuspended)
+
+	s.must(here.SetVersioning(ctx, false))
+	listings.Store(1)
+	s.dfs(1, "cannot be listed", "import", "s3://years/2030", "/year", "--versions")
+	expect("/year", "after an import that was interrupted and repeated", client.VersioningSuspended)
+
+	s.must(here.SetVersioning(ctx, false))
+	s.dfs(1, "do not nest", "import", "s3://years/2030", "/year/below", "--versions")
+	s.must(here.SetVersioning(ctx, true))
+	expect("/year", "after it was enabled here", client.VersioningEnabled)
+	expect("/year/below", "after an import below the bucket", client.VersioningEnabled)
+
+	s.must(here.SetVersioning(ctx, false))
+	s.must(there.SetObjectLock(ctx, client.DefaultRetention{}))
+	s.dfs(0, "stays enabled", "import", "s3://years/2030", "/year", "--versions")
 }
 
 // No imported rule may delete more than it does at the source.
