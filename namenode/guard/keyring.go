@@ -45,8 +45,16 @@ func (k *Keyring) Open(key *access.Key) (credential.Key, error) {
 	return credential.Key{ID: key.ID, Secret: secret, CA: k.Party.Believed[0], Generation: key.Generation}, err
 }
 
-// Seal encrypts the secret of a key with the secret of the cluster that is in use.
+// noSecret refuses to seal. While a cluster is being secured, a NameNode without the secret can lead.
+func noSecret() error {
+	return dfs.Errorf(dfs.Conflict, "the leader does not have the cluster's secret: start all NameNodes with -secret-file, as docs/security.md says")
+}
+
+// Seal encrypts the secret of a key with the secret of the cluster that is in use. Errors: dfs.Conflict.
 func (k *Keyring) Seal(id dfs.KeyID, secret credential.KeySecret) (access.Sealed, error) {
+	if len(k.Issuer.Secrets) == 0 {
+		return access.Sealed{}, noSecret()
+	}
 	text, err := k.Issuer.Secrets[0].Seal(id, secret)
 	return access.Sealed{Text: text, By: k.Party.Believed[0]}, err
 }
@@ -157,6 +165,9 @@ func (k *Keyring) newMint() *ticket.Mint {
 
 // SealText is Seal for any text. The label says whose it is, and must be the same for OpenText.
 func (k *Keyring) SealText(label, text string) (access.Sealed, error) {
+	if len(k.Issuer.Secrets) == 0 {
+		return access.Sealed{}, noSecret()
+	}
 	sealed, err := k.Issuer.Secrets[0].SealText(label, text)
 	return access.Sealed{Text: sealed, By: k.Party.Believed[0]}, err
 }

@@ -117,6 +117,27 @@ func TestNameNodeWithOnlyDroppedSecretsBelievesNobody(t *testing.T) {
 	}
 }
 
+// While a cluster is being secured, such a NameNode may lead, and be given the token of a webhook.
+func TestNameNodeWithoutTheSecretSealsNothing(t *testing.T) {
+	r, secret := newRig(t), credential.NewSecret()
+	r.Insecure = true
+	r.start(t, secret.Text(), use(t, secret, secret, ""))
+	r.SecretFile = ""
+	g, err := guard.New(r.Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Open(nil, nil); err != nil || g.Keyring().Policy.InUse() == "" {
+		t.Fatalf("it does not run beside one that has the secret: %v", err)
+	}
+	if _, err := g.Keyring().SealText(guard.WebhookLabel("hook"), "token"); dfs.CodeOf(err) != dfs.Conflict {
+		t.Errorf("a text: %v", err)
+	}
+	if _, err := g.Keyring().Seal("ann", credential.NewKeySecret()); dfs.CodeOf(err) != dfs.Conflict {
+		t.Errorf("a key: %v", err)
+	}
+}
+
 func TestSecuredNameNodeNeedsTheSecretItself(t *testing.T) {
 	r, secret := newRig(t), credential.NewSecret()
 	g := r.start(t, secret.Text(), use(t, secret, secret, ""), new(fsm.RequireCredentials))
