@@ -345,14 +345,48 @@ func TestBoundsOfIdentity(t *testing.T) {
 
 	keys := fillWithCredentials(r, "")
 	r.as(keys[0], dfs.OverQuota, &AssumeRole{r.newTemporary("")})
-	if _, err := r.apply(r.login("1", "alice", "staff")); dfs.CodeOf(err) != dfs.OverQuota || r.m.Freeze().Key("corp.alice") != nil {
-		t.Errorf("a login with a full table: %v, or it has created its key", err)
-	}
 	all := r.view(keys[1]).Temporary(func(*access.Temporary) bool { return true })
 	r.must(&ExpireTemporary{[]dfs.TemporaryID{all[0].ID, all[1].ID}})
 	r.as(keys[0], dfs.OverQuota, &AssumeRole{r.newTemporary("")}) // its share
 	r.as(keys[1], "", &AssumeRole{r.newTemporary("")})
-	r.must(r.login("1", "alice", "staff"))
+	r.as(keys[1], "", &AssumeRole{r.newTemporary("")})
+
+	twice := r.login("1", "alice", "staff")
+	twice.Credential.ID = all[2].ID
+	if _, err := r.apply(twice); dfs.CodeOf(err) != dfs.Conflict || r.m.Freeze().Key("corp.alice") != nil {
+		t.Errorf("a login that gets no credential: %v, or it has created its key", err)
+	}
+
+	// The table is full, and each other key has its reserve.
+	fifth := r.key("fifth")
+	for range 4 {
+		r.must(r.login("1", "alice", "staff"))
+		r.as(fifth, "", &AssumeRole{r.newTemporary("")})
+	}
+	r.as(fifth, dfs.OverQuota, &AssumeRole{r.newTemporary("")})
+	if _, err := r.apply(r.login("1", "alice", "staff")); dfs.CodeOf(err) != dfs.OverQuota {
+		t.Errorf("a login beyond the reserve: %v", err)
+	}
+	if n := restored(t, r.m).Freeze().keys.CountTemporary(); n != access.MaxTemporary+8 {
+		t.Errorf("a snapshot has %d credentials", n)
+	}
+}
+
+func TestOneKeyCannotTakeAllRoomForSessionPolicies(t *testing.T) {
+	r := identityRig(t)
+	busy, other := r.key("busy"), r.key("other")
+	largest := policy("Allow - s3:GetObject b/PAD")
+	largest = strings.Replace(largest, "PAD", strings.Repeat("p", dfs.MaxSessionPolicy-len(largest)+len("PAD")), 1)
+	for range 32 << 20 / dfs.MaxSessionPolicy {
+		if _, err := r.applyAsked(Asked{By: busy}, &AssumeRole{r.newTemporary(largest)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 4 {
+		r.as(other, "", &AssumeRole{r.newTemporary(largest)})
+	}
+	r.as(other, dfs.OverQuota, &AssumeRole{r.newTemporary(largest)})
+	r.as(other, "", &AssumeRole{r.newTemporary("")})
 }
 
 // BenchmarkTemporaryCredentials reports the memory of a full table.

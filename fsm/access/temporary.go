@@ -15,6 +15,14 @@ const (
 	maxSessionBytes    = 32 << 20 // of all their policies
 )
 
+// The reserve lies beyond those bounds, and is for keys with few credentials, so that some busy keys
+// cannot keep everybody else from signing in.
+const (
+	reservedPerKey    = 4
+	reservedTemporary = maxKeys * reservedPerKey
+	reservedBytes     = maxKeys * dfs.MaxSessionPolicy
+)
+
 // Temporary is a credential that stands for a key until it expires. Its secrets are derived from
 // that of the key, and it is removed when that changes.
 type Temporary struct {
@@ -53,17 +61,24 @@ func (all *temporaries) copy() temporaries {
 	return temporaries{all.byID.Copy(), all.perKey.Copy(), all.policyBytes}
 }
 
-// admit tells why a credential cannot be added. Errors: dfs.Conflict, dfs.OverQuota.
-func (all *temporaries) admit(t *Temporary) error {
+// admit tells why a credential cannot be added. One from a snapshot may always use the reserve, since
+// those do not come in the order in which they were issued. Errors: dfs.Conflict, dfs.OverQuota.
+func (all *temporaries) admit(t *Temporary, fromSnapshot bool) error {
 	_, taken := all.byID.Get(t.ID)
 	count, _ := all.perKey.Get(t.Key)
+	maxCount, maxBytes := MaxTemporary, maxSessionBytes
+	if count < reservedPerKey || fromSnapshot {
+		maxCount += reservedTemporary
+		maxBytes += reservedBytes
+	}
 	switch {
 	case taken || t.ID == 0:
 		return dfs.Errorf(dfs.Conflict, "the ID %s is taken; try again", t.ID)
 	case count >= maxTemporaryPerKey:
 		return dfs.Errorf(dfs.OverQuota, "key %s has %d temporary credentials, which is its share; use each until it expires", t.Key, count)
-	case all.byID.Len() >= MaxTemporary, all.policyBytes+t.Session.bytes() > maxSessionBytes:
-		return dfs.Errorf(dfs.OverQuota, "a cluster has at most %d temporary credentials, with %d bytes of session policies; wait until some have expired", MaxTemporary, maxSessionBytes)
+	case all.byID.Len() >= maxCount, t.Session.Policy != nil && all.policyBytes+t.Session.bytes() > maxBytes:
+		return dfs.Errorf(dfs.OverQuota, "the cluster has reached its limit of %d temporary credentials or %d bytes of session policies, and key %s has %d; end some, or wait until they have expired",
+			MaxTemporary, maxSessionBytes, t.Key, count)
 	}
 	return nil
 }
@@ -116,13 +131,15 @@ func (k *Keys) FindTemporary(wanted func(*Temporary) bool) []*Temporary {
 }
 
 // AddTemporary gives a key a temporary credential. Errors: dfs.NotFound, dfs.Conflict, dfs.OverQuota.
-func (k *Keys) AddTemporary(t Temporary) error {
+func (k *Keys) AddTemporary(t Temporary) error { return k.addTemporary(t, false) }
+
+func (k *Keys) addTemporary(t Temporary, fromSnapshot bool) error {
 	key := k.Get(t.Key)
 	if key == nil || key.ID == dfs.Anonymous {
 		return noKey(t.Key)
 	}
 	t.Key = key.ID // shares its bytes
-	if err := k.temporary.admit(&t); err != nil {
+	if err := k.temporary.admit(&t, fromSnapshot); err != nil {
 		return err
 	}
 	k.temporary.add(&t)
@@ -171,6 +188,6 @@ func (k *Keys) CodeTemporary(x *document.Coder) {
 		if r.Session, err = ParseKeyPolicy(r.session.text, r.session.root); err != nil {
 			return err
 		}
-		return k.AddTemporary(r.Temporary)
+		return k.addTemporary(r.Temporary, true)
 	})
 }

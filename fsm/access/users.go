@@ -145,7 +145,7 @@ func (k *Keys) LogIn(key Key, t *Temporary) error {
 	}
 	if t != nil {
 		t.Key = key.ID
-		if err := k.temporary.admit(t); err != nil {
+		if err := k.temporary.admit(t, false); err != nil {
 			return err
 		}
 	}
