@@ -14,6 +14,7 @@ mkdir "$work/bin"
 ln -s "$(realpath "$1")" "$work/bin/dfs"
 unset "${!AWS_@}" "${!DFS_@}" "${!XDG_@}"
 export HOME=$work PATH=$work/bin:/usr/bin:$PATH AWS_EC2_METADATA_DISABLED=true
+export DFS_STALL_TIMEOUT=100s # or an upload to a busy disk may report a replica that it did not wait for
 cd "$work" || exit
 
 clean_up() {

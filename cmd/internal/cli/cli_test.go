@@ -26,6 +26,7 @@ func TestMain(m *testing.M) {
 	if program := programs[os.Getenv(programVariable)]; program != nil {
 		os.Exit(cli.Execute(program))
 	}
+	inproc.SetStallTimeout()
 	goleak.VerifyTestMain(m)
 }
 

@@ -47,7 +47,7 @@ func New(t testing.TB, config inproc.Config) *Bed {
 		b.must(cluster.Close())
 		leaks.Files(cluster.MetaDir("nn*"))
 	})
-	b.Operator, err = client.New(client.Config{NameNodes: b.URLs(), Credential: b.Credential(), SecretFile: b.SecretFile(), Logger: config.Logger.Named("client")})
+	b.Operator, err = client.New(client.Config{NameNodes: b.URLs(), Credential: b.Credential(), SecretFile: b.SecretFile(), StallTimeout: inproc.StallTimeout, Logger: config.Logger.Named("client")})
 	b.must(err)
 	t.Cleanup(b.Operator.Close)
 	return b
@@ -94,7 +94,7 @@ func (b *Bed) Logger(name string) hclog.Logger {
 func (b *Bed) Gate(change ...func(*gateway.Config)) *gateway.Gate {
 	b.t.Helper()
 	config := gateway.Config{
-		Client: client.Config{NameNodes: b.URLs(), Credential: b.Credential(), SecretFile: b.SecretFile()},
+		Client: client.Config{NameNodes: b.URLs(), Credential: b.Credential(), SecretFile: b.SecretFile(), StallTimeout: inproc.StallTimeout},
 		Logger: b.Logger("gateway"),
 	}
 	for _, f := range change {

@@ -289,9 +289,13 @@ func (c *Cluster) URLs() []string {
 	return urls
 }
 
+// StallTimeout is that of the tests' clients. With the default, a write leaves out a replica whose
+// fsync takes a second, as one may on a busy disk, and a test that counts replicas would fail.
+const StallTimeout = 100 * time.Second
+
 // Client returns a client that knows the NameNodes the cluster began with.
 func (c *Cluster) Client() (*client.Client, error) {
-	return client.New(client.Config{NameNodes: c.URLs(), Credential: c.secret, Logger: c.config.Logger.Named("client")})
+	return client.New(client.Config{NameNodes: c.URLs(), Credential: c.secret, StallTimeout: StallTimeout, Logger: c.config.Logger.Named("client")})
 }
 
 // WaitReady waits until a leader answers and says that all running DataNodes

@@ -266,7 +266,7 @@ func TestServerSentEvents(t *testing.T) {
 }
 
 func cachingClient(t testing.TB, cluster *inproc.Cluster, size int64) *client.Client {
-	c, err := client.New(client.Config{NameNodes: cluster.URLs(), Credential: cluster.Credential(), CacheSize: size, Patience: time.Millisecond})
+	c, err := client.New(client.Config{NameNodes: cluster.URLs(), Credential: cluster.Credential(), CacheSize: size, StallTimeout: inproc.StallTimeout, Patience: time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -111,7 +111,7 @@ func OnDataNodes(change func(*datanode.Config)) func(*Config) {
 // ClientWith returns a client with a credential, which is closed when the test ends.
 func ClientWith(t *testing.T, cluster *Cluster, credential string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{NameNodes: cluster.URLs(), Credential: credential})
+	c, err := client.New(client.Config{NameNodes: cluster.URLs(), Credential: credential, StallTimeout: StallTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,5 +210,13 @@ func WaitUntil(t *testing.T, what string, done func() bool) {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain until %s", what)
 		}
+	}
+}
+
+// SetStallTimeout gives StallTimeout to the commands that this process runs. It is for TestMain.
+func SetStallTimeout() {
+	err := os.Setenv("DFS_STALL_TIMEOUT", StallTimeout.String())
+	if err != nil {
+		panic(err)
 	}
 }

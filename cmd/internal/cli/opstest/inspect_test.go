@@ -35,7 +35,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	inproc.SetStallTimeout()
+	goleak.VerifyTestMain(m)
+}
 
 func decoded[T any](t *testing.T, text string) (v T) {
 	t.Helper()

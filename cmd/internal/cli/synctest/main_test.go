@@ -19,6 +19,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(programVariable) != "" {
 		os.Exit(cli.Execute(cli.ClientMain))
 	}
+	inproc.SetStallTimeout()
 	os.Exit(m.Run())
 }
 

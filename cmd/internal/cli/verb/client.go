@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
@@ -24,6 +25,9 @@ const (
 	KeyFileVariable = "DFS_KEY_FILE"
 	UsualSecretFile = "/etc/dfs/secret"
 )
+
+// StallTimeoutVariable sets client.Config.StallTimeout.
+const StallTimeoutVariable = "DFS_STALL_TIMEOUT"
 
 // With runs a verb with a client of its own, whose configuration change may adapt.
 func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
@@ -56,6 +60,10 @@ func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 		return nil, arguments.Errorf("%s", err)
 	}
 	config.Timeout, config.Notice = r.Timeout, r.Notice
+	config.StallTimeout, err = stallTimeout()
+	if err != nil {
+		return nil, err
+	}
 	if r.Verbose {
 		config.Logger = hclog.New(&hclog.LoggerOptions{Name: r.Name, Level: hclog.Debug, Output: r.Stderr})
 	}
@@ -67,6 +75,19 @@ func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 		return nil, arguments.Errorf("%s: %s", r.nameNodesFrom(), err)
 	}
 	return c, nil
+}
+
+// stallTimeout returns the one in the environment, or 0 for the client's default.
+func stallTimeout() (time.Duration, error) {
+	text, set := arguments.LookupEnv(StallTimeoutVariable)
+	if !set {
+		return 0, nil
+	}
+	timeout, err := arguments.ParseDuration(text)
+	if err != nil || timeout <= 0 {
+		return 0, arguments.Errorf("$%s is %q; it must be a time above zero, like 60s", StallTimeoutVariable, text)
+	}
+	return timeout, nil
 }
 
 // nameNodesFrom is where the addresses of the NameNodes were given.
