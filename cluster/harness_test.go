@@ -295,7 +295,7 @@ func newGroup(t *testing.T, count int, configure ...func(*Config)) []*node {
 	return nodes
 }
 
-// elect has a member of a group that was just formed stand for election at once,
+// elect has the first of nodes stand for election at once,
 // as a leader does that hands over: calmTiming would take its time.
 func elect(t *testing.T, nodes []*node) {
 	t.Helper()

@@ -250,6 +250,7 @@ func TestAnswersFromBeforeAPauseConfirmNothing(t *testing.T) {
 	for _, l := range links {
 		l.swallowQuestions()
 	}
+	elect(t, nodes[1:]) // left to their timeouts, they may need longer than the old leader believes in itself
 	apply(t, nodes[1:], "a")
 	result := make(chan error, 1)
 	go func() { result <- old.ReadIndex(ctx) }()
