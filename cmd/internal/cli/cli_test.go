@@ -26,7 +26,10 @@ func TestMain(m *testing.M) {
 	if program := programs[os.Getenv(programVariable)]; program != nil {
 		os.Exit(cli.Execute(program))
 	}
-	inproc.SetStallTimeout()
+	err := os.Setenv("DFS_STALL_TIMEOUT", inproc.StallTimeout.String())
+	if err != nil {
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 

@@ -212,11 +212,3 @@ func WaitUntil(t *testing.T, what string, done func() bool) {
 		}
 	}
 }
-
-// SetStallTimeout gives StallTimeout to the commands that this process runs. It is for TestMain.
-func SetStallTimeout() {
-	err := os.Setenv("DFS_STALL_TIMEOUT", StallTimeout.String())
-	if err != nil {
-		panic(err)
-	}
-}

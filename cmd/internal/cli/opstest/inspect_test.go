@@ -36,7 +36,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	inproc.SetStallTimeout()
+	err := os.Setenv("DFS_STALL_TIMEOUT", inproc.StallTimeout.String())
+	if err != nil {
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 

@@ -19,7 +19,10 @@ func TestMain(m *testing.M) {
 	if os.Getenv(programVariable) != "" {
 		os.Exit(cli.Execute(cli.ClientMain))
 	}
-	inproc.SetStallTimeout()
+	err := os.Setenv("DFS_STALL_TIMEOUT", inproc.StallTimeout.String())
+	if err != nil {
+		panic(err)
+	}
 	os.Exit(m.Run())
 }
 

@@ -26,8 +26,8 @@ const (
 	UsualSecretFile = "/etc/dfs/secret"
 )
 
-// StallTimeoutVariable sets client.Config.StallTimeout.
-const StallTimeoutVariable = "DFS_STALL_TIMEOUT"
+// stallTimeoutVariable sets client.Config.StallTimeout.
+const stallTimeoutVariable = "DFS_STALL_TIMEOUT"
 
 // With runs a verb with a client of its own, whose configuration change may adapt.
 func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
@@ -79,13 +79,13 @@ func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 
 // stallTimeout returns the one in the environment, or 0 for the client's default.
 func stallTimeout() (time.Duration, error) {
-	text, set := arguments.LookupEnv(StallTimeoutVariable)
+	text, set := arguments.LookupEnv(stallTimeoutVariable)
 	if !set {
 		return 0, nil
 	}
 	timeout, err := arguments.ParseDuration(text)
 	if err != nil || timeout <= 0 {
-		return 0, arguments.Errorf("$%s is %q; it must be a time above zero, like 60s", StallTimeoutVariable, text)
+		return 0, arguments.Errorf("$%s is %q; it must be a time above zero, like 60s", stallTimeoutVariable, text)
 	}
 	return timeout, nil
 }
