@@ -272,13 +272,16 @@ func reopenByInode(b bed, root string) {
 	b.shows(two+"/elsewhere/f", "edit")
 
 	held := b.open(one+"/replaced/f", unix.O_PATH)
-	must(b.t, os.Remove(two+"/replaced/f"))
-	b.WaitUntil("a file that another mount has deleted is stale", func() bool {
-		_, err := os.ReadFile(fmt.Sprint("/proc/self/fd/", held.Fd()))
-		return errors.Is(err, syscall.ESTALE)
-	})
+	entry, err := b.Operator.Stat(b.t.Context(), root+"/replaced/f")
+	must(b.t, err, os.Remove(two+"/replaced/f"))
+	// It is not read meanwhile: a slow read would pin it, and each further one would keep that pin.
+	b.WaitUntil("the other mount lets go of the file that it has deleted", func() bool { return !b.pinned(entry) })
+	_, err = os.ReadFile(fmt.Sprint("/proc/self/fd/", held.Fd()))
+	if !errors.Is(err, syscall.ESTALE) {
+		b.t.Errorf("a file that another mount has deleted gives %v, want ESTALE", err)
+	}
 
-	entry, err := b.Operator.Stat(b.t.Context(), root+"/deleted/new")
+	entry, err = b.Operator.Stat(b.t.Context(), root+"/deleted/new")
 	must(b.t, err, os.Remove(one+"/deleted/new"))
 	b.WaitUntil("a file that nothing holds is freed", func() bool { return !b.pinned(entry) })
 }
