@@ -14,10 +14,10 @@ import (
 )
 
 // TestSerialFsyncs holds how many fsyncs in a row a program on a mount waits for. Then the
-// leader's fsync fails, which must end it.
+// leader's fsync fails, which must end it. It is not parallel: beside other clusters, hardly any
+// count is undisturbed.
 func TestSerialFsyncs(t *testing.T) {
 	faults.Duration(t)
-	t.Parallel()
 	b := faults.New(t, faults.Options{Servers: make([]faults.Server, 3)})
 	shellOf(t, b, "s1").awaitStatus("three servers vote", func(s *health.Status) bool { return len(liveVoters(s)) == 3 })
 	dir, _ := b.Mount(b.Key("alice", "write:/"))
