@@ -12,6 +12,7 @@ import (
 
 // TestElectionOnSlowDisks: with 100 ms for every fsync, a leader that is killed gets a successor.
 func TestElectionOnSlowDisks(t *testing.T) {
+	faults.Duration(t)
 	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3})
 	h := record(t, b, faults.Random(t), "slow")
 	syncs := b.SlowSyncs(100*time.Millisecond, b.NameNodes()...)
@@ -38,6 +39,7 @@ func TestElectionOnSlowDisks(t *testing.T) {
 
 // TestLeaderStaysThroughStalls: fsyncs of 2 s delay changes, and depose nobody.
 func TestLeaderStaysThroughStalls(t *testing.T) {
+	faults.Duration(t)
 	// The lease is well below a stall, and above the hiccups of a busy machine.
 	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 3, NameNodeFlags: []string{"-heartbeat-timeout", "1500ms", "-election-timeout", "1500ms"}})
 	h := record(t, b, faults.Random(t), "stalls")
