@@ -151,18 +151,18 @@ func (h *histories) counts() (all, unknown int) {
 // warm makes sure that enough is going on for faults to mean something.
 func (h *histories) warm(length time.Duration) {
 	h.t.Helper()
-	before, _ := h.counts()
-	time.Sleep(warmUp) // the rate is what is measured
-	after, _ := h.counts()
 	least := leastRateShort
 	if length >= longRun {
 		least = leastRate
 	}
-	rate := float64(after-before) / warmUp.Seconds()
-	h.t.Logf("%s: %.0f calls a second", h.name, rate)
-	if rate < float64(least) {
-		h.t.Fatalf("the run is void: %.0f calls a second are fewer than %d", rate, least)
-	}
+	h.b.WaitUntil(fmt.Sprintf("there are %d calls a second", least), func() bool { // a stall of the disk can fill one measurement
+		before, _ := h.counts()
+		time.Sleep(warmUp) // the rate is what is measured
+		after, _ := h.counts()
+		rate := float64(after-before) / warmUp.Seconds()
+		h.t.Logf("%s: %.0f calls a second", h.name, rate)
+		return rate >= float64(least)
+	})
 }
 
 // goOn waits until calls are answered again.
