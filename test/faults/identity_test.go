@@ -199,11 +199,13 @@ func (m *imposture) clone(way cloning) {
 	if way.quiet {
 		m.work.quit()
 	}
-	if !way.running {
-		m.b.Stop(original)
+	halt, resume := m.b.Stop, m.b.Start
+	if way.running { // like a snapshot of its disk: a log and a journal of different moments are refused as damaged
+		halt, resume = m.b.Pause, m.b.Continue
 	}
+	halt(original)
 	dir := m.b.CopyDir(original)
-	m.b.Start(original)
+	resume(original)
 	m.b.WaitReady()
 	if way.early {
 		m.goOn(manyChanges)
