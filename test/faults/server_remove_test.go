@@ -51,7 +51,10 @@ func TestServerRemoval(t *testing.T) {
 	}
 
 	// The command and the leader are killed during the drain.
-	o.expect(0, "", "dfs admin transfer s2")
+	b.WaitUntil("s2 leads", func() bool { // another wins the election if its fsync is slow
+		_, code := o.run("dfs --timeout 10s admin transfer s2")
+		return code == 0
+	})
 	command := b.Command("admin", "server", "remove", "s1")
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
