@@ -279,8 +279,9 @@ func (r *rotationBed) restart(ids []string) {
 	}
 	r.WaitUntil("the cluster is whole", func() bool {
 		var status health.Status
+		// For so long the leader may repeat a status from before the kill.
+		time.Sleep(250 * time.Millisecond)
 		out, _ := r.CommandAs(r.admin, "--json", "status").Output() // it also fails for a warning
-		time.Sleep(200 * time.Millisecond)
 		return json.Unmarshal(out, &status) == nil && status.Leader != "" && len(liveVoters(&status)) == len(r.NameNodes()) &&
 			!slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool { return n.State != "up" })
 	})
