@@ -22,7 +22,23 @@ import (
 // programVariable makes the binary of this test one of the programs.
 const programVariable = "DFS_TEST_PROGRAM"
 
-var programs = map[string]cli.Program{"dfs": cli.Main, "lingers": lingers}
+var programs = map[string]cli.Program{"dfs": withoutWaiting, "lingers": lingers}
+
+// withoutWaiting is dfs without the notice of a request that takes two seconds, as any may on a
+// busy disk. Scripts and tests compare all that a process prints.
+func withoutWaiting(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return cli.Main(ctx, args, stdin, stdout, waitingFilter{stderr})
+}
+
+// waitingFilter relies on each notice being one write.
+type waitingFilter struct{ to io.Writer }
+
+func (f waitingFilter) Write(p []byte) (int, error) {
+	if len(waiting.Find(p)) == len(p) {
+		return len(p), nil
+	}
+	return f.to.Write(p)
+}
 
 // lingers says when it has begun and when its terminal has ended; then it stays
 // until its input is over.
