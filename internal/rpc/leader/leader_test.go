@@ -455,7 +455,7 @@ func TestForgotten(t *testing.T) {
 	n := newNameNode(t, inTurn(
 		func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		refuse(dfs.UnknownOutcome, "it is not known any more"), answer))
-	wantCode(t, mkdir(within(t, 30*time.Second), newImpatient(t, n.URL)), dfs.UnknownOutcome, "it is not known any more")
+	wantCode(t, mkdir(within(t, 30*time.Second), newCaller(t, n.URL)), dfs.UnknownOutcome, "it is not known any more")
 	if got := len(n.asked()); got != 2 {
 		t.Errorf("%d tries", got)
 	}
