@@ -49,7 +49,7 @@ func (f *follower) start(first bool) {
 	for _, id := range []string{"A", "B", "F"} {
 		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 		if id != "F" {
-			_, peer := raft.NewInmemTransport(raft.ServerAddress(id))
+			_, peer := raft.NewInmemTransportWithTimeout(raft.ServerAddress(id), patience) // a response waits for fsyncs
 			peer.Connect("F", transport)
 			f.peers[id] = peer
 		}
