@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,27 +70,21 @@ func TestCheckIsAsked(t *testing.T) {
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
 	for name, c := range map[string]struct {
-		check func() error
-		want  string
+		check   func() error
+		timeout time.Duration
+		want    string
 	}{
-		"error": {func() error { return gone }, gone.Error()},
-		"hangs": {func() error { <-release; return nil }, "has not responded for 2s"},
+		"error": {func() error { return gone }, patience, gone.Error()},
+		"hangs": {func() error { <-release; return nil }, 2 * time.Second, "has not responded for 2s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var harmed atomic.Pointer[node]
-			nodes := newGroup(t, 3, func(config *Config) {
-				id := config.ID
-				config.DiskTimeout = 2 * time.Second
-				config.Check = func() error {
-					if n := harmed.Load(); n != nil && n.cfg.ID == id {
-						return c.check()
-					}
-					return nil
-				}
-			})
+			nodes := newGroup(t, 3)
 			follower := others(nodes, leaderOf(t, nodes...))[0]
-			harmed.Store(follower)
+			// A short timeout also applies to every fsync, so it begins when nothing is left to write.
+			follower.stop()
+			follower.cfg.Check, follower.cfg.DiskTimeout = c.check, c.timeout
+			follower.start()
 			if err := awaitFatal(t, follower); !strings.Contains(err.Error(), c.want) {
 				t.Errorf("it ends with %v", err)
 			}
