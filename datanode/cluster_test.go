@@ -27,19 +27,20 @@ const (
 // nameNode is as much of a NameNode as a DataNode sees.
 type nameNode struct {
 	*httptest.Server
-	mu       sync.Mutex
-	cluster  dfs.ClusterID
-	nodes    map[dfs.NodeID]string            // addresses as heartbeats announced them
-	last     map[dfs.NodeID]heartbeat         // newest heartbeat of each node
-	override map[dfs.NodeID]string            // addresses that the test wants told instead
-	refuse   map[dfs.NodeID]error             // what heartbeats are answered with
-	want     map[dfs.NodeID]bool              // whose inventory is asked for, once
-	held     map[dfs.NodeID]map[uint64]bool   // what inventories and changes told
-	pages    map[dfs.NodeID][]inventoryResult // inventories as they came in
-	orders   map[dfs.NodeID][]protocol.Order  // for the next answer
-	corrupt  map[dfs.NodeID][]dfs.ChunkID     // what was reported so, ever
-	term     uint64
-	interval int64 // ms, that nodes are told
+	mu          sync.Mutex
+	cluster     dfs.ClusterID
+	nodes       map[dfs.NodeID]string            // addresses as heartbeats announced them
+	last        map[dfs.NodeID]heartbeat         // newest heartbeat of each node
+	override    map[dfs.NodeID]string            // addresses that the test wants told instead
+	refuse      map[dfs.NodeID]error             // what heartbeats are answered with
+	want        map[dfs.NodeID]bool              // whose inventory is asked for, once
+	held        map[dfs.NodeID]map[uint64]bool   // what inventories and changes told
+	pages       map[dfs.NodeID][]inventoryResult // inventories as they came in
+	orders      map[dfs.NodeID][]protocol.Order  // for the next answer
+	corrupt     map[dfs.NodeID][]dfs.ChunkID     // what was reported so, ever
+	inventories map[dfs.NodeID]int               // how many have come to their last page
+	term        uint64
+	interval    int64 // ms, that nodes are told
 }
 
 type (
@@ -52,7 +53,8 @@ func newNameNode(t testing.TB) *nameNode {
 		cluster: clusterA, nodes: map[dfs.NodeID]string{}, last: map[dfs.NodeID]heartbeat{},
 		override: map[dfs.NodeID]string{}, refuse: map[dfs.NodeID]error{}, want: map[dfs.NodeID]bool{},
 		held: map[dfs.NodeID]map[uint64]bool{}, pages: map[dfs.NodeID][]inventoryResult{},
-		orders: map[dfs.NodeID][]protocol.Order{}, corrupt: map[dfs.NodeID][]dfs.ChunkID{}, term: 1, interval: 20,
+		orders: map[dfs.NodeID][]protocol.Order{}, corrupt: map[dfs.NodeID][]dfs.ChunkID{},
+		inventories: map[dfs.NodeID]int{}, term: 1, interval: 20,
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /heartbeat", n.heartbeat)
@@ -105,6 +107,9 @@ func (n *nameNode) take(h heartbeat) {
 	}
 	if p := h.Inventory; p != nil {
 		n.pages[h.ID] = append(n.pages[h.ID], inventoryResult{uint64(len(p.Chunks)), p.After})
+		if p.Last {
+			n.inventories[h.ID]++
+		}
 		for id := range held {
 			if id > p.After && id <= p.Through {
 				delete(held, id)

@@ -245,7 +245,7 @@ func TestInventoryOnDemand(t *testing.T) {
 	}
 	n.heard(t, "dn1", "all chunks", func(h heartbeat) bool { return h.ChunkCount == 10 })
 	n.set(func(n *nameNode) { n.held["dn1"] = map[uint64]bool{3: true, 99: true}; n.want["dn1"] = true })
-	n.heard(t, "dn1", "the last page", func(h heartbeat) bool { return h.Inventory != nil && h.Inventory.Last })
+	n.heard(t, "dn1", "the last page", func(heartbeat) bool { return n.inventories["dn1"] > 0 })
 	n.set(func(n *nameNode) {
 		held, pages := n.held["dn1"], n.pages["dn1"]
 		if len(held) != 10 || held[99] || fmt.Sprint(pages) != "[{4 0} {4 4} {2 8}]" {
