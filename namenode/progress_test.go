@@ -68,13 +68,24 @@ func TestLeaderThatStandsStillHandsOver(t *testing.T) {
 	next.must(http.MethodPost, "/mkdir", `{"path":"/next"}`, nil)
 }
 
+// withImpatientFollower starts a group in which only one member, which never stands for election,
+// takes a second for a standstill. A leader that did so would hand over after a slow fsync.
+func withImpatientFollower(t *testing.T, endAfter time.Duration) (leader, follower *nameNode) {
+	t.Helper()
+	nodes := group(t, func(c *namenode.Config) {
+		if c.ID == "nn3" {
+			c.Timing = timing(patience)
+			c.SetStandstill(time.Second, endAfter)
+		}
+	})
+	return waitLeader(t, nodes[:2]), nodes[2]
+}
+
 // TestStandstillIsToldToProbes: /health tells of a standstill long before the NameNode
 // gives up for it.
 func TestStandstillIsToldToProbes(t *testing.T) {
 	t.Parallel() // it waits
-	nodes := group(t, func(c *namenode.Config) { c.SetStandstill(time.Second, time.Hour) })
-	leader := waitLeader(t, nodes)
-	follower := others(nodes, leader)[0]
+	leader, follower := withImpatientFollower(t, time.Hour)
 	release := follower.HoldState()
 	defer release()
 	leader.must(http.MethodPost, "/mkdir", `{"path":"/held"}`, nil)
@@ -85,12 +96,11 @@ func TestStandstillIsToldToProbes(t *testing.T) {
 // to probes, and leaves the group when that does not pass.
 func TestStandstillEndsTheProcess(t *testing.T) {
 	t.Parallel() // it waits
-	nodes := group(t, func(c *namenode.Config) { c.SetStandstill(time.Second, 3*time.Second) })
-	leader := waitLeader(t, nodes)
-	follower := others(nodes, leader)[0]
-	if response, _ := follower.raw(http.MethodGet, "/health", nil); response.StatusCode != http.StatusOK {
-		t.Errorf("/health answers %d while all goes on", response.StatusCode)
-	}
+	leader, follower := withImpatientFollower(t, 3*time.Second)
+	waitUntil(t, "/health says that all goes on", func() bool {
+		response, _ := follower.raw(http.MethodGet, "/health", nil)
+		return response.StatusCode == http.StatusOK
+	})
 	release := follower.HoldState()
 	defer release()
 	leader.must(http.MethodPost, "/mkdir", `{"path":"/held"}`, nil)
