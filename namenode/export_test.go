@@ -35,6 +35,13 @@ func (n *NameNode) NumberOf(id dfs.NodeID) (num fsm.NodeNum) {
 	return num
 }
 
+// NoteAlive has a leader count a DataNode's silence from now, as a heartbeat does.
+func (n *NameNode) NoteAlive(id dfs.NodeID) {
+	if l, num := n.lead.Load(), n.NumberOf(id); l != nil && num != 0 {
+		l.Liveness.Saw(num)
+	}
+}
+
 // SetFoundingTime changes for how long a new group may be raised to the highest
 // level at once.
 func (c *Config) SetFoundingTime(long time.Duration) { c.foundingTime = long }

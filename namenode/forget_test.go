@@ -80,7 +80,8 @@ func TestForgetAndReturn(t *testing.T) {
 		t.Errorf("%+v", failure)
 	}
 	f.mute[lost] = true
-	waitUntil(t, "it is suspect", func() bool { f.beat(); return f.n.node(lost).State == protocol.StateSuspect })
+	f.beat() // no further ones: one that waits for an fsync could outlast the suspicion
+	waitUntil(t, "it is suspect", func() bool { return f.n.node(lost).State == protocol.StateSuspect })
 	if failure := f.n.forget(lost, -1); failure.Code != dfs.Conflict || !strings.Contains(failure.Message, "is suspect: stop it first") {
 		t.Errorf("%+v", failure)
 	}

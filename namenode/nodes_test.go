@@ -203,8 +203,10 @@ func TestSilentDataNodes(t *testing.T) {
 	config.HeartbeatInterval, config.SuspectAfter, config.DownAfter = 200*time.Millisecond, 2*time.Second, 8*time.Second
 	n := open(t, config)
 	n.waitLeads()
+	alive := n.keepAlive("dn1", "dn2", "dn3")
 	nodes := register(t, n, "dn1", "dn2", "dn3")
 	n.upload(nodes, "/f", "data")
+	alive() // from here on only heartbeats count
 	silent := func(state string) func() bool {
 		return func() bool {
 			for _, id := range []dfs.NodeID{"dn1", "dn2"} {
@@ -212,7 +214,8 @@ func TestSilentDataNodes(t *testing.T) {
 					t.Fatalf("%+v", failure)
 				}
 			}
-			return n.node("dn3").State == state
+			// A heartbeat that waits long for its fsync leaves the others suspect until their next.
+			return n.node("dn3").State == state && n.node("dn1").State == protocol.StateUp && n.node("dn2").State == protocol.StateUp
 		}
 	}
 	waitUntil(t, "dn3 is suspect", silent(protocol.StateSuspect))

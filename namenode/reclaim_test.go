@@ -20,7 +20,7 @@ func quickReclaim(t *testing.T, grace time.Duration, ids ...dfs.NodeID) *fleet {
 	config.Timing, config.ReclaimGrace = quickTiming(), grace
 	n := open(t, config)
 	n.waitLeads()
-	return &fleet{n, register(t, n, ids...), make(map[dfs.NodeID]bool)}
+	return &fleet{n: n, nodes: register(t, n, ids...)}
 }
 
 type deletes = map[dfs.NodeID][]dfs.ChunkID
@@ -184,7 +184,7 @@ func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 	const grace = 2 * time.Second
 	nodes := group(t, func(c *namenode.Config) { c.ReclaimGrace = grace })
 	leader := waitLeader(t, nodes)
-	f := &fleet{leader, register(t, leader, "dn1", "dn2"), make(map[dfs.NodeID]bool)}
+	f := &fleet{n: leader, nodes: register(t, leader, "dn1", "dn2")}
 	chunk, _ := f.upload("/f")
 	leader.must(http.MethodDelete, "/files?path=/f", nil, nil)
 	told := make(deletes)
@@ -211,7 +211,7 @@ func TestLonelyLeaderOrdersNothing(t *testing.T) {
 	t.Parallel() // it waits
 	nodes := group(t, func(c *namenode.Config) { c.ReclaimGrace = time.Second })
 	leader := waitLeader(t, nodes)
-	f := &fleet{leader, register(t, leader, "dn1", "dn2"), make(map[dfs.NodeID]bool)}
+	f := &fleet{n: leader, nodes: register(t, leader, "dn1", "dn2")}
 	f.upload("/f")
 	leader.must(http.MethodDelete, "/files?path=/f", nil, nil)
 	for _, n := range others(nodes, leader) {

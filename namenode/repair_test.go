@@ -2,10 +2,12 @@ package namenode_test
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,11 +26,29 @@ func (n *nameNode) fsck() (report protocol.FsckReply) {
 type fleet struct {
 	n     *nameNode
 	nodes map[dfs.NodeID]*fakeDataNode
-	mute  map[dfs.NodeID]bool
+	mute  map[dfs.NodeID]bool // takes effect with the next beat
+	alive func(...dfs.NodeID) // of keepAlive; nil where nobody is taken for silent
 }
 
-// quickRepair starts a NameNode that soon takes silent DataNodes for dead, but not
-// those whose words a busy machine keeps back for a while.
+// keepAlive keeps DataNodes from being taken for silent while the test waits for an fsync
+// and so sends no heartbeats. The returned function replaces the list.
+func (n *nameNode) keepAlive(ids ...dfs.NodeID) (replace func(...dfs.NodeID)) {
+	var alive atomic.Pointer[[]dfs.NodeID]
+	alive.Store(&ids)
+	leader := n.NameNode
+	var running sync.WaitGroup
+	running.Go(func() {
+		for dfs.Sleep(n.t.Context(), 50*time.Millisecond) == nil {
+			for _, id := range *alive.Load() {
+				leader.NoteAlive(id)
+			}
+		}
+	})
+	n.t.Cleanup(running.Wait)
+	return func(ids ...dfs.NodeID) { alive.Store(&ids) }
+}
+
+// quickRepair starts a NameNode that soon takes mute DataNodes for dead, and no others.
 func quickRepair(t *testing.T, ids ...dfs.NodeID) *fleet {
 	t.Helper()
 	return quickFleet(t, func(*namenode.Config) {}, ids...)
@@ -43,22 +63,24 @@ func quickFleet(t *testing.T, change func(*namenode.Config), ids ...dfs.NodeID) 
 	change(&config)
 	n := open(t, config)
 	n.waitLeads()
-	return &fleet{n, register(t, n, ids...), make(map[dfs.NodeID]bool)}
+	alive := n.keepAlive(ids...)
+	return &fleet{n: n, nodes: register(t, n, ids...), mute: make(map[dfs.NodeID]bool), alive: alive}
 }
 
 // beat has every node that is not mute send a heartbeat, all at once, and
 // returns the orders that were given.
 func (f *fleet) beat() map[dfs.NodeID][]protocol.Order {
 	f.n.t.Helper()
+	speaking := slices.DeleteFunc(slices.Collect(maps.Keys(f.nodes)), func(id dfs.NodeID) bool { return f.mute[id] })
+	if f.alive != nil {
+		f.alive(speaking...)
+	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	orders := make(map[dfs.NodeID][]protocol.Order)
-	for id, d := range f.nodes {
-		if f.mute[id] {
-			continue
-		}
+	for _, id := range speaking {
 		wg.Go(func() {
-			reply, failure := d.beat(f.n)
+			reply, failure := f.nodes[id].beat(f.n)
 			if failure.Code != "" || reply.Term == 0 {
 				f.n.t.Errorf("heartbeat of %s: %+v %+v", id, failure, reply)
 			}

@@ -21,7 +21,7 @@ func TestRestoreWaitsForDataNodes(t *testing.T) {
 	config.Timing = quickTiming()
 	n := open(t, config)
 	n.waitLeads()
-	f := &fleet{n, register(t, n, "dn1", "dn2", "dn3"), nil}
+	f := &fleet{n: n, nodes: register(t, n, "dn1", "dn2", "dn3")}
 	f.upload("/f")
 	_, data := n.raw(http.MethodGet, "/cluster/backup?leader=true", nil)
 	file := filepath.Join(t.TempDir(), "x.dfsbackup")
