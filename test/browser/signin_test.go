@@ -90,7 +90,7 @@ func (m *member) follow(within, label string) {
 		return m.loads
 	}
 	before := loads()
-	m.click(within, label)
+	m.clickOnce(within, label)
 	m.waitUntil("the page behind "+label, func() bool { return loads() > before })
 }
 
