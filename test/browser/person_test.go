@@ -244,6 +244,7 @@ func (p *person) losesDataNode() {
 	// With a second one gone no DataNode can take the copies, so the page holds still.
 	second := layout.Chunks[0].Locations[1].ID
 	p.bed.Kill(second)
+	p.waitFor("[data-cause=datanode_down]", second) // an election puts the cluster at risk, too
 	p.WaitForState("at_risk")
 	p.waitUntil("the words of 'dfs status'", func() bool {
 		status, err := admin.New(p.cluster).Status(p.t.Context())
