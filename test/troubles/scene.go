@@ -210,11 +210,14 @@ func (s *scene) freeze(mountPoint string) {
 	s.later(thaw)
 }
 
-// slowDown adds 60 ms to each fsync of a server.
+const fsyncDelay = 60 * time.Millisecond
+
+// slowDown adds fsyncDelay to each fsync of a server.
 func (s *scene) slowDown(id string) {
 	s.t.Helper()
 	const calls = "fsync,fdatasync"
-	strace := exec.Command("strace", "-qf", "-o", os.DevNull, "-e", "trace="+calls, "-e", "inject="+calls+":delay_enter=60000", "-p", strconv.Itoa(s.PID(id)))
+	inject := fmt.Sprintf("inject=%s:delay_enter=%d", calls, fsyncDelay.Microseconds())
+	strace := exec.Command("strace", "-qf", "-o", os.DevNull, "-e", "trace="+calls, "-e", inject, "-p", strconv.Itoa(s.PID(id)))
 	s.must(strace.Start())
 	end := sync.OnceFunc(func() {
 		_ = strace.Process.Signal(os.Interrupt) // it may have ended with the server

@@ -194,9 +194,11 @@ func slowNameNodeTroubles() []trouble {
 		bring: func(s *scene) {
 			s.lead("s1")
 			s.slowDown("s2")
+			// The disks of the others may be slow by themselves.
+			slowed := func(n health.NameNode) bool { return n.ID == "s2" && n.FsyncMedian >= fsyncDelay.Seconds() }
 			s.waitForStatus("its fsyncs are slow", func(status *health.Status) bool {
 				s.do("dfs mkdir /slow && dfs rm -r --permanent /slow")
-				return status.Has(health.MetaDirSlow)
+				return slices.ContainsFunc(status.NameNodes, slowed)
 			})
 		},
 		finds:  []finding{{health.MetaDirSlow, health.Healthy, "s2"}},

@@ -25,6 +25,7 @@ var lowThresholds = []struct{ file, pattern, value string }{
 	{"health/webhooks.go", `(const webhookDelay = ).*`, "time.Second"},
 	{"fsm/internal/outbox/outbox.go", `(MaxEvents += ).*`, "4"},
 	{"cluster/snapshot.go", `(overdueAfter += ).*`, "time.Second"},
+	{"cluster/raftdir/stats.go", `(syncWindow += ).*`, "45 * time.Second"},
 	{"namenode/internal/dedup/index.go", `(MaxEntries = ).*`, "4"},
 	{"namenode/overview/history.go", `(usageInterval = ).*`, "time.Second"},
 	{"namenode/overview/history.go", `(usageSpan += ).*`, "25 * time.Second"},
