@@ -43,7 +43,8 @@ squeeze() { tr -s ' ' | sed 's/ $//'; }
 check() {
   local got pattern
   eval "$typed" >"$work/output" 2>&1 </dev/null
-  got=$(squeeze <"$work/output")
+  # Any command says so when a request takes two seconds, as on a busy disk.
+  got=$(sed '/^dfs: no NameNode responds yet /d' "$work/output" | squeeze)
   pattern=$(squeeze <<<"$shown" | sed 's/[][*?\\(|)]/\\&/g; s/\.\.\./*/g')
   # shellcheck disable=SC2053 # it is a pattern
   [[ $got == $pattern ]] && return
