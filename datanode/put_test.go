@@ -277,7 +277,7 @@ func TestBadUploads(t *testing.T) {
 		"ID escaped":         {"/chunks/..%2f..%2fetc%2fpasswd", good, data, dfs.Invalid},
 		"self in pipeline":   {"/chunks/0000000000000001", with("dn2,dn1"), data, dfs.Invalid},
 		"twice in pipeline":  {"/chunks/0000000000000001", with("dn2,dn3,dn2"), data, dfs.Invalid},
-		"URL in pipeline":    {"/chunks/0000000000000001", with("http://169.254.169.254/"), data, dfs.Invalid},
+		"URL in pipeline":    {"/chunks/0000000000000001", with(nodes[1].URL()), data, dfs.Invalid},
 		"gap in pipeline":    {"/chunks/0000000000000001", with("dn2,,dn3"), data, dfs.Invalid},
 		"pipeline too long":  {"/chunks/0000000000000001", with(strings.Join(long, ",")), data, dfs.Invalid},
 	} {

@@ -22,6 +22,10 @@ type way struct {
 }
 
 func (c *Client) newCarrier(handshake func(context.Context, net.Conn) (net.Conn, error)) *transport.Transport {
+	return transport.New(c.carrierConfig(handshake))
+}
+
+func (c *Client) carrierConfig(handshake func(context.Context, net.Conn) (net.Conn, error)) transport.Config {
 	config := transport.Config{
 		DialTimeout: c.config.DialTimeout, IdleTimeout: idleTimeout, IdlePerHost: c.config.IdlePerHost, MaxHead: c.config.MaxHead,
 		Handshake: handshake,
@@ -29,7 +33,7 @@ func (c *Client) newCarrier(handshake func(context.Context, net.Conn) (net.Conn,
 	if c.config.RefuseLinkLocal {
 		config.Control = RefuseLinkLocal
 	}
-	return transport.New(config)
+	return config
 }
 
 func (c *Client) newWay(under *transport.Transport, single http.RoundTripper) *way {

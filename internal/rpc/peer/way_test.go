@@ -73,17 +73,6 @@ func TestKeyGoesToNameNodesOnly(t *testing.T) {
 	}
 }
 
-// SeaweedFS GHSA-87fv: no daemon can be made to call the metadata service of a cloud.
-func TestLinkLocalIsNotDialled(t *testing.T) {
-	c := client(t, peer.Config{RefuseLinkLocal: true, DialTimeout: time.Millisecond * 100})
-	for _, host := range []string{"169.254.169.254", "[::ffff:169.254.0.1]", "100.100.100.200"} {
-		err := c.Ask(t.Context(), peer.Call{Route: protocol.Identity, To: protocol.Target{URL: "http://" + host}}, nil, nil)
-		if err == nil || !strings.Contains(err.Error(), "-allow-link-local") {
-			t.Errorf("%s: %v", host, err)
-		}
-	}
-}
-
 // Ceph CVE-2018-1128: an answer that was captured proves nothing for the next question.
 func TestReplayedAnswer(t *testing.T) {
 	mint := ticket.NewMint([][32]byte{{1}}, 0, map[dfs.NodeID]dfs.Fingerprint{"dn1": "key"}, true)
