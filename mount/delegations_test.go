@@ -420,12 +420,16 @@ func unlinkAfterClose(b bed, root string) {
 func closeOutlivesItsSession(b bed, root string) {
 	h := b.holder(root, keepsQueue, noRounds, writesBack)
 	h.closeLate("/f", "kept")
-	expired := h.probe.Session()
+	expired, delegation := h.probe.Session(), h.probe.Token()
 	must(b.t, b.Operator.Release(b.t.Context(), expired))
 	next := h.probe.RenewSession(b.t.Context())
 	if next == 0 || next == expired {
 		b.t.Fatalf("session %d is followed by %d", expired, next)
 	}
+	b.WaitUntil("the old delegation is returned", func() bool { // a recall would bar the next one for a minute
+		_, err := b.Operator.Inodes().RenewDelegation(b.t.Context(), delegation, 0)
+		return errors.Is(err, client.ErrConflict)
+	})
 	must(b.t, b.sync(h.dir))
 	b.WaitUntil("requests name the new session", func() bool { return h.probe.Session() == next })
 	h.acquire("", true)
