@@ -24,7 +24,7 @@ RACE_PACKAGES = ./client ./client/internal/... ./cluster/raftport ./datanode/upk
 	./internal/admission ./internal/batch ./internal/serve/bundle ./internal/rpc/transport ./internal/rpc/leader ./cmd/internal/daemon/logsink ./internal/rpc/peer
 RACE_CLUSTERS = Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents
 
-.PHONY: race race-quick race-compile browser browser-scale
+.PHONY: race race-quick race-packages race-clusters race-compile browser browser-scale
 .PHONY: all build test lint vulnerabilities compat compat-record fuzz fuzz-quick faces faults faults-long powercut faults-mutants chaos attack bench bench-start bench-listing bench-cluster drills drills-daemons release packages clean
 
 # Checks need no data for debuggers, which takes a third of the time of compiler and linker.
@@ -62,8 +62,12 @@ tutorial: ## run docs/tutorial.md, and compare what it prints; needs aws and fus
 race: ## the same with the race detector; half an hour on two cores
 	$(GO) test -race -timeout 30m ./...
 
-race-quick: ## the race detector on the small concurrent packages, the client, and whole clusters under faults
+race-quick: race-packages race-clusters ## the race detector on the small concurrent packages, the client, and whole clusters under faults
+
+race-packages:
 	$(GO) test -race -vet=off -p 3 -timeout 15m $(RACE_PACKAGES)
+
+race-clusters:
 	$(GO) test -race -vet=off -parallel 3 -timeout 15m -run '$(RACE_CLUSTERS)' ./internal/testbed/inproc
 
 race-compile: ## compile what race-quick needs, ahead of time
