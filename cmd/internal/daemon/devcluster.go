@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,8 +26,9 @@ type devCluster struct {
 	flags   devFlags
 	logger  hclog.Logger
 
-	urls    []string // of the NameNodes
-	gateway *faces
+	urls      []string // of the NameNodes
+	dataNodes []*datanode.DataNode
+	gateway   *faces
 }
 
 // open starts every role and returns when files can be stored. The caller stops the roles,
@@ -97,11 +99,13 @@ func (d *devCluster) startDataNodes(ctx context.Context) error {
 		if err := d.start(ctx, "DataNode "+id, node); err != nil {
 			return err
 		}
+		d.dataNodes = append(d.dataNodes, node)
 	}
 	return nil
 }
 
 // awaitDataNodes waits until the leader lists all DataNodes as up, and as writable unless they are full.
+// Each must also have heard that it is accepted, or it refuses chunks.
 func (d *devCluster) awaitDataNodes(ctx context.Context) error {
 	c, err := client.New(client.Config{NameNodes: d.urls, Logger: d.logger.Named("client")})
 	if err != nil {
@@ -116,7 +120,8 @@ func (d *devCluster) awaitDataNodes(ctx context.Context) error {
 				up++
 			}
 		}
-		if err == nil && up >= d.flags.dataNodes {
+		unaccepted := slices.ContainsFunc(d.dataNodes, func(n *datanode.DataNode) bool { return !n.Standing().Accepted })
+		if err == nil && up >= d.flags.dataNodes && !unaccepted {
 			return nil
 		}
 		select {

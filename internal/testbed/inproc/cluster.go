@@ -299,7 +299,8 @@ func (c *Cluster) Client() (*client.Client, error) {
 }
 
 // WaitReady waits until a leader answers and says that all running DataNodes
-// are up, and take chunks unless they are full.
+// are up, and take chunks unless they are full. A DataNode refuses chunks until
+// it has the response to that heartbeat, so it is asked too.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	caller, err := c.Client()
 	if err != nil {
@@ -312,7 +313,8 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		for _, node := range nodes {
 			reported := node.Capacity > 0 || node.Reason != "" && node.Reason != "reading" // it is up from its registration on
 			takes := node.Writable || reported && node.Free < dfs.DefaultChunkSize         // a node that is still reading its directories has room
-			if node.State == "up" && takes && c.dataNodes[dfs.NodeID(node.ID)] != nil {
+			running := c.dataNodes[dfs.NodeID(node.ID)]
+			if node.State == "up" && takes && running != nil && running.Standing().Accepted {
 				up++
 			}
 		}
