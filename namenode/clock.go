@@ -24,6 +24,20 @@ func (n *NameNode) clusterTime() time.Time {
 	return n.stateTime()
 }
 
+// credentialTime is what credentials are issued and expire by. Their holders go by the true time, so
+// it is the wall clock, unless this NameNode leads and the others do not confirm that clock.
+func (n *NameNode) credentialTime() (now time.Time, leads bool) {
+	clock := n.clock.Load()
+	if clock == nil {
+		return n.config.Now(), false
+	}
+	reading := clock.Read()
+	if reading.Uncontested {
+		return reading.Time.Add(-reading.Ahead), true
+	}
+	return reading.Time, true
+}
+
 // compareClocks calls look, which dials the other NameNodes, and takes their clocks as a vote on this one.
 func (l *leadership) compareClocks(look func()) {
 	l.clock.Compare(func() clustertime.Vote {

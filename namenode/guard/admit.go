@@ -136,15 +136,16 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.
 		return "", nil // without a look at the state, which may be what stands still
 	}
 	permitted := false
+	at := g.timeOfRequest(route)
 	g.Machine.Read(func(s *fsm.State) {
 		if s.NeedsContext() && caller.By.Key != "" && !caller.Delegated {
 			caller.By.Context = contextOf(r)
 		}
 		if s.NeedsContext() && caller.By.Key != "" && s.Level() >= dfs.StampLevel {
-			caller.By.Context = caller.By.Context.At(g.Now())
+			caller.By.Context = caller.By.Context.At(at.now)
 		}
 		var view fsm.View
-		if view, err = g.viewOf(s, caller); err == nil {
+		if view, err = viewOf(s, caller, at); err == nil {
 			permitted = permits(route.Permission, caller, view)
 		}
 	})
@@ -317,25 +318,4 @@ func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *acces
 		return nil, nil, access.Unknown(shown.ID)
 	}
 	return known, login, nil
-}
-
-// viewOf is fsm.State.As, which knows no time, with a look at the expiry of the caller's credential.
-func (g *Guard) viewOf(s *fsm.State, caller *calls.Caller) (fsm.View, error) {
-	view, err := s.As(caller.By)
-	if err != nil || !view.Limited() {
-		return view, err
-	}
-	expires := s.ExpiryOf(caller.By)
-	if expires == 0 {
-		return view, nil
-	}
-	left := time.UnixMilli(expires).Sub(g.Now())
-	switch {
-	case left > 0:
-		caller.Expires = time.Now().Add(left)
-		return view, nil
-	case dfs.IsTemporaryID(caller.By.Credential):
-		return view, access.Ended(caller.By.Credential)
-	}
-	return view, dfs.Errorf(dfs.Unauthenticated, "the S3 credential %s has expired", caller.By.Credential)
 }

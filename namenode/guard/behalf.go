@@ -28,9 +28,10 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 		return dfs.Errorf(dfs.Forbidden, "%s %s cannot be called on behalf of another key", route.Method, route.Pattern)
 	}
 	behind := false
+	at := g.timeOfRequest(route)
 	look := func(s *fsm.State) {
 		if behind = s.AppliedIndex() < behalf.Generation || s.Level() < fsm.GrantsLevel; !behind {
-			err = g.actFor(s, behalf, caller)
+			err = actFor(s, behalf, caller, at)
 		}
 	}
 	if g.Machine.Read(look); behind {
@@ -44,8 +45,8 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 	return err
 }
 
-func (g *Guard) actFor(s *fsm.State, behalf protocol.Behalf, caller *calls.Caller) error {
-	gateway, err := g.viewOf(s, caller)
+func actFor(s *fsm.State, behalf protocol.Behalf, caller *calls.Caller, at requestTime) error {
+	gateway, err := viewOf(s, caller, at)
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (g *Guard) actFor(s *fsm.State, behalf protocol.Behalf, caller *calls.Calle
 	if by.Key == dfs.Anonymous {
 		by = access.Caller{Key: dfs.Anonymous}
 	}
-	if _, err := g.viewOf(s, &calls.Caller{By: by}); err != nil {
+	if _, err := viewOf(s, &calls.Caller{By: by}, at); err != nil {
 		return err
 	}
 	// Whoever has own can make a key and be its gateway, and could claim any address for it.

@@ -36,8 +36,11 @@ type Config struct {
 	Keep         func(*dfs.Trust) error // durably, for Open at the next start
 	PartyChanged func()                 // connections have to be checked again
 	Fatal        func(error)
-	Now          func() time.Time
-	Logger       hclog.Logger
+	Now          func() time.Time // the wall clock
+	// LeaderTime returns the time by which credentials expire, and whether this NameNode leads.
+	// Without it, Now decides.
+	LeaderTime func() (now time.Time, leads bool)
+	Logger     hclog.Logger
 }
 
 // Guard is a calls.Guard. It is safe for concurrent use.

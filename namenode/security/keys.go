@@ -58,7 +58,7 @@ func addCredentialGrants(listed *protocol.ListedKey, credentials []*access.Key) 
 func (s *Security) listKeys(c *calls.Call) (calls.Reply, error) {
 	var keys []*access.Key
 	credentials := make(map[dfs.KeyID][]*access.Key)
-	now := s.Guard.Now().UnixMilli()
+	now := s.Guard.Time().UnixMilli()
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		keys = slices.DeleteFunc(state.Keys(), func(key *access.Key) bool { return !v.Manages(key) })
 		running := v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && state.Key(t.Key).User != nil })

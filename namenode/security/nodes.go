@@ -34,7 +34,7 @@ func (s *Security) enroll(c *calls.Call) (calls.Reply, error) {
 	}
 	// The certificate names no host: curl would take the DataNode for a NameNode there.
 	issuer := k.Issuer
-	issuer.Now = s.Guard.Now()
+	issuer.Now = s.Guard.Time()
 	certificates, err := issuer.Certify(who, chain[0].PublicKey)
 	return calls.OK(protocol.EnrollReply{
 		Stamp: k.Stamp, Chain: inBase64(certificates), Keys: inBase64(k.Mint.Keys(who.ID)), Epoch: k.Policy.Epoch,

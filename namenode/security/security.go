@@ -58,7 +58,7 @@ type Security struct {
 
 // New returns a Security; Run does its duty.
 func New(config Config) *Security {
-	return &Security{Config: config, providers: federation.New(config.Network, config.AllowLinkLocal, func() time.Time { return config.Guard.Now() })}
+	return &Security{Config: config, providers: federation.New(config.Network, config.AllowLinkLocal, config.Guard.Time)}
 }
 
 // Endpoints says which calls are answered here.

@@ -75,7 +75,7 @@ func (s *Security) newTemporary(session protocol.Session, usual, longest time.Du
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails: see crypto/rand
 	// STS tells whole seconds. Rounding down would end a credential of one second at once.
-	expires := s.Guard.Now().Add(ttl).Round(time.Second)
+	expires := s.Guard.Time().Add(ttl).Round(time.Second)
 	return fsm.NewTemporary{
 		ID: dfs.TemporaryID(binary.BigEndian.Uint64(random[:])), Expires: expires.UnixMilli(), Name: session.Name, Policy: session.Policy, Buckets: buckets,
 	}, nil
@@ -137,7 +137,7 @@ func (s *Security) assumeRole(c *calls.Call) (calls.Reply, error) {
 }
 
 func (s *Security) listTemporary(c *calls.Call) (calls.Reply, error) {
-	only, now := dfs.KeyID(c.Query.Get(protocol.QueryKey)), s.Guard.Now().UnixMilli()
+	only, now := dfs.KeyID(c.Query.Get(protocol.QueryKey)), s.Guard.Time().UnixMilli()
 	var all []*access.Temporary
 	var keys []*access.Key
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
@@ -181,7 +181,7 @@ func (s *Security) deleteExpired(ctx context.Context) {
 		if !s.Leads() {
 			return
 		}
-		now := s.Guard.Now().UnixMilli()
+		now := s.Guard.Time().UnixMilli()
 		var expired []dfs.TemporaryID
 		_ = s.State.ReadAs(access.Caller{}, func(v fsm.View, _ *fsm.State) error { // the cluster itself is never refused
 			for _, t := range v.Temporary(func(t *access.Temporary) bool { return t.Expires <= now }) {

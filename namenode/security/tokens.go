@@ -33,7 +33,7 @@ func (s *Security) addToken(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, dfs.Errorf(dfs.Forbidden, "a token gives away the secret of the cluster, so no key can make one: run this on a server, with --secret-file DIR/secret")
 	}
 	c.Subject = request.Hash.Short()
-	expires := s.Guard.Now().Add(time.Duration(request.Seconds) * time.Second).UnixMilli()
+	expires := s.Guard.Time().Add(time.Duration(request.Seconds) * time.Second).UnixMilli()
 	if _, err := s.State.Propose(c.Context(), &fsm.AddToken{Hash: request.Hash, Expires: expires}, c.Asked()); err != nil {
 		return calls.Reply{}, err
 	}
@@ -47,7 +47,7 @@ func (s *Security) addToken(c *calls.Call) (calls.Reply, error) {
 func (s *Security) listTokens(*calls.Call) (calls.Reply, error) {
 	reply := protocol.TokensReply{Tokens: []protocol.TokenInfo{}}
 	for _, token := range s.Guard.Keyring().Policy.Tokens {
-		if info := tokenInfo(token); info.Expires.After(s.Guard.Now()) {
+		if info := tokenInfo(token); info.Expires.After(s.Guard.Time()) {
 			reply.Tokens = append(reply.Tokens, info)
 		}
 	}
@@ -89,7 +89,7 @@ func (s *Security) redeemToken(c *calls.Call) (calls.Reply, error) {
 	switch {
 	case !there:
 		return calls.Reply{}, s.Guard.RefuseToken(c.Request, "the cluster does not know this token: it was revoked, or ended by a rotation of the secret")
-	case !info.Expires.After(s.Guard.Now()):
+	case !info.Expires.After(s.Guard.Time()):
 		return calls.Reply{}, s.Guard.RefuseToken(c.Request, "the token expired at "+info.Expires.Format(time.RFC3339))
 	case len(k.Issuer.Secrets) != 1: // whoever stole the old secret must not get the new one
 		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "no server can join while the secret is being rotated; finish that, and make a new token")

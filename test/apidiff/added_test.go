@@ -55,6 +55,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm", "SetClock State.ClockSetAt State.MayRetainByDefault", clusterTime},
 	{"fsm/fleet", "Table.CapHeartbeats", clusterTime},
 	{"namenode/contacts", "NameNodes.DialForClock NameNodes.OnlyVoter", clusterTime},
+	{"namenode/guard", "Config.LeaderTime Guard.LeaderTime Guard.Time", clusterTime},
 	{"namenode/overview", "Leadership.TimeAhead", clusterTime},
 	{"namenode/proposals", "Config.Check", clusterTime},
 

@@ -2,6 +2,7 @@ package inproc_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -95,6 +97,56 @@ func TestOneWrongClockMovesNoTime(t *testing.T) {
 		}
 		c.expect(0, true)
 	})
+}
+
+func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		leader, follower time.Duration
+		later            time.Duration // after which the credentials are used
+	}{
+		"a follower is ahead":                 {follower: year},
+		"the leader has just jumped ahead":    {leader: year},
+		"the leader has just jumped back":     {leader: -year},
+		"no two clocks agree":                 {leader: year, follower: 2 * year, later: 15 * time.Second},
+		"no two agree, and the leader's lags": {leader: -year, follower: year, later: 15 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtual.Run(t, func(t *testing.T) {
+				const life = time.Minute
+				f := federate(t, 3)
+				login := func() admin.Issued {
+					token := f.provider.Token(idp.Claims{"sub": "job:1"})
+					issued, err := admin.New(f.stranger).LoginWithToken(t.Context(), token, life)
+					f.must(nil, err)
+					return issued
+				}
+				leader := inproc.LeaderID(t, f.operator)
+				followers := slices.DeleteFunc([]dfs.NodeID{"nn1", "nn2", "nn3"}, func(id dfs.NodeID) bool { return id == leader })
+				// use asks the follower first.
+				use := func(issued admin.Issued) error {
+					config := f.cluster.ClientConfig()
+					config.Credential = issued.Text
+					config.NameNodes = append([]string{f.cluster.NameNode(followers[0]).URL()}, config.NameNodes...)
+					return inproc.NewClient(t, config).MkdirAll(t.Context(), "/s3/logs/a")
+				}
+				f.must(nil, f.operator.MkdirAll(t.Context(), "/s3/logs"))
+				before := login()
+				f.cluster.SetClock(leader, test.leader)
+				f.cluster.SetClock(followers[0], test.follower)
+				time.Sleep(test.later)
+				f.expect("a credential from before", "", use(before))
+				during := login()
+				if left := time.Until(during.Expires); (left - life).Abs() > 5*time.Second {
+					t.Errorf("a credential for %s lasts %s", life, left)
+				}
+				f.expect("a new credential", "", use(during))
+				time.Sleep(life + 5*time.Second)
+				f.expect("an expired credential", dfs.Unauthenticated, use(during))
+			})
+		})
+	}
 }
 
 func TestTheWayBackFromATimeThatIsAhead(t *testing.T) {

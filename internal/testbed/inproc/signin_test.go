@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,14 +33,12 @@ type federated struct {
 	admin    *admin.Client
 	stranger *client.Client
 	provider *idp.Provider
-	ahead    *atomic.Int64 // how far the clocks of the NameNodes are
-	audit    string        // the directory of their audit logs
+	audit    string // the directory of their audit logs
 }
 
 func federate(t *testing.T, nameNodes int) *federated {
-	f := &federated{T: t, provider: idp.Start(t), ahead: new(atomic.Int64), audit: t.TempDir()}
+	f := &federated{T: t, provider: idp.Start(t), audit: t.TempDir()}
 	f.cluster, f.operator = inproc.Run(t, nameNodes, 2, inproc.OnNameNodes(func(c *namenode.Config) {
-		c.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
 		c.AuditFile = filepath.Join(f.audit, string(c.ID))
 	}))
 	f.admin = admin.New(f.operator)
@@ -305,7 +302,7 @@ func loginExpires(f *federated) {
 	request, err := http.NewRequestWithContext(f.Context(), http.MethodGet, f.cluster.URLs()[0]+"/events?path=/home/corp.frank", nil)
 	f.must(nil, err)
 	request.Header.Set("Authorization", "Bearer "+issued.Text)
-	f.ahead.Store(int64(time.Until(issued.Expires) - 2*time.Second))
+	f.cluster.SetClock("nn1", time.Until(issued.Expires)-2*time.Second)
 	response, err := transport.RoundTrip(request)
 	f.must(nil, err)
 	defer response.Body.Close()
