@@ -7,6 +7,12 @@
 // ends with a disaster: machines are rolled back (rollback_test.go), or a namespace backup is
 // restored (restore_test.go). files_test.go has the model of what a file held at what time.
 //
+//   - With a minority of the NameNodes rolled back, nothing is lost that had a replica on another
+//     machine, and fsck names the rest.
+//   - With a majority, the status reports it unless a survivor leads. No garbage is collected, and a
+//     recovery from the survivor brings the same files back.
+//   - With all of them, or after a restore, the files are as they were in the images or the backup.
+//
 // A seed repeats the faults but not the scheduling, so a failure prints its history and the
 // end of the cluster's log. Repeat a seed with -count to meet a rare failure again.
 package sim

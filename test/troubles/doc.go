@@ -1,7 +1,7 @@
 // Package troubles is a table of faults, each with what an operator must be told of it, and with
 // the advised commands that end it. Run brings them about in clusters of real servers, and holds
 // `dfs status`, the alert rules and the page against the table. Only tests import it: test/browser
-// adds the page.
+// adds the page. Without Chromium, run: go test ./test/troubles -faults=20s -run WithoutABrowser/disks
 //
 //   - table.go: the clusters; machines.go, storage.go, services.go: their troubles
 //   - run.go: the course of one trouble
