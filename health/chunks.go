@@ -40,6 +40,8 @@ func (j *judge) repair() {
 	another := j.either(addMachine, "Add a DataNode with `systemctl start dfs-datanode` on another machine, or free space on the existing ones.")
 	if len(absent) > 0 {
 		another = fmt.Sprintf("Bring back %s, or add %s.", listed(absent), j.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode on another machine: `systemctl start dfs-datanode`"))
+	} else if diskless := j.diskless(); len(diskless) > 0 {
+		another = fmt.Sprintf("Mount or replace the failed disks of %s; repair then goes on by itself.", listed(diskless))
 	}
 	switch {
 	case c.Partition && len(absent) > 0:

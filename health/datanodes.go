@@ -102,8 +102,7 @@ func (d Disk) Fault() string {
 }
 
 // diskAdvice is for the directories of a DataNode that have one trouble. An earlier version names none.
-// Online says that its version has 'dfs admin disk'.
-func diskAdvice(p process, cause Cause, dirs []string, online bool) []string {
+func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 	on := "On " + p.host + ", "
 	switch cause {
 	case DiskBroken:
@@ -111,12 +110,16 @@ func diskAdvice(p process, cause Cause, dirs []string, online bool) []string {
 			return []string{on + "check `dmesg`, mount or replace the disk, and run " + p.systemctl("restart") + "."}
 		}
 		advice := []string{on + "check `dmesg`, mount the disk, and run " + p.systemctl("restart") + "."}
-		if online {
+		if n.Disks[0].Kind != "" { // its version has 'dfs admin disk'
 			var commands []string
 			for _, dir := range dirs {
 				commands = append(commands, "`dfs admin disk remove "+p.server+" "+shellWord(dir)+"`")
 			}
-			return append(advice, "If the disk is lost, run "+strings.Join(commands, " and ")+"; docs/runbooks/disks.md also says how to add a new one.")
+			remove := strings.Join(commands, " and ")
+			if len(dirs) == len(n.Disks) { // the removal is refused until another disk works
+				return append(advice, "If the disk is lost, mount a new one at another path, run `dfs admin disk add "+p.server+" DIRECTORY`, and then "+remove+"; docs/runbooks/disks.md also says how to keep the path.")
+			}
+			return append(advice, "If the disk is lost, run "+remove+"; docs/runbooks/disks.md also says how to add a new one.")
 		}
 		var drop []string
 		for _, dir := range dirs {
@@ -147,9 +150,9 @@ func (j *judge) disks(n *DataNode) {
 		}
 		switch {
 		case len(dirs) > 0:
-			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, the disk of %s %s.", n.ID, quoted(listed(dirs)), trouble.is), diskAdvice(p, trouble.cause, dirs, n.Disks[0].Kind != "")...)
+			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, the disk of %s %s.", n.ID, quoted(listed(dirs)), trouble.is), diskAdvice(p, n, trouble.cause, dirs)...)
 		case n.Reason == trouble.reason: // an earlier version does not name its disks
-			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, a disk %s.", n.ID, trouble.is), diskAdvice(p, trouble.cause, nil, false)...)
+			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, a disk %s.", n.ID, trouble.is), diskAdvice(p, n, trouble.cause, nil)...)
 		}
 	}
 	j.loading(n)
@@ -163,6 +166,17 @@ func (j *judge) disks(n *DataNode) {
 		j.add(ReplicasDamaged, Healthy, n.ID, fmt.Sprintf("DataNode %s has found %s since it started.", n.ID, counted(n.Quarantined, "damaged replica", "damaged replicas")),
 			fmt.Sprintf("The cluster replaces them from good replicas. A disk may be failing: check the rest with `dfs admin scrub %s --wait`.", n.ID))
 	}
+}
+
+// diskless returns the DataNodes that run, and take no chunks because their disks have failed.
+func (j *judge) diskless() (ids []string) {
+	for i := range j.DataNodes {
+		n := &j.DataNodes[i]
+		if n.answers() && n.Reason == "broken" {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
 }
 
 // loading reports a DataNode that is reading its directories. Until it has, the cluster does not

@@ -122,7 +122,10 @@ var cases = []struct {
 	{DiskBroken, AtRisk, func(s *Status) { s.DataNodes[1].Disks, s.DataNodes[1].Reason = nil, "broken" }, "dn2, a disk"},
 	{DiskBroken, AtRisk, func(s *Status) {
 		s.DataNodes[1].Server, s.DataNodes[1].Disks = new(Server), []Disk{{Dir: "/a b", Kind: "hdd", Reason: "broken"}}
-	}, "`dfs admin disk remove dn2 '/a b'`"},
+	}, "`dfs admin disk add dn2 DIRECTORY`, and then `dfs admin disk remove dn2 '/a b'`"},
+	{DiskBroken, AtRisk, func(s *Status) {
+		s.DataNodes[1].Server, s.DataNodes[1].Disks = new(Server), []Disk{{Dir: "/a", Kind: "hdd"}, {Dir: "/b", Kind: "hdd", Reason: "broken"}}
+	}, "is lost, run `dfs admin disk remove dn2 /b`"},
 	{NotSurveyed, Repairing, func(s *Status) { d := &s.DataNodes[1].Disks[1]; d.Loading, d.LoadedPercent = true, 40 }, "dn2 is loading /disk2: 40 %"},
 	{DataNodeDraining, Healthy, func(s *Status) { d := &s.DataNodes[1].Disks[1]; d.Draining, d.Chunks = true, 7 }, "/disk2 is being drained, and still holds 7"},
 	{DrainStuck, AtRisk, func(s *Status) { d := &s.DataNodes[1].Disks[1]; d.Draining, d.DrainProblem = true, "no room" }, "/disk2 is held up: no room"},

@@ -129,6 +129,21 @@ func (j *judge) machines() (machines []Machine) {
 	return machines
 }
 
+// writesWithout is the end of the line of MayStop when writes need every DataNode that takes chunks.
+func (s *Status) writesWithout() string {
+	var writable []string
+	for i := range s.DataNodes {
+		n := &s.DataNodes[i]
+		if n.answers() && n.Writable && n.Service == "in_service" {
+			writable = append(writable, n.ID)
+		}
+	}
+	if len(writable) != 2 { // a write with three replicas needs two
+		return ""
+	}
+	return ", but writes need both " + listed(writable)
+}
+
 // MayStop says in one line which machines may be stopped now; "" if the leader is of a version that
 // does not say.
 func (s *Status) MayStop() string {
@@ -152,7 +167,7 @@ func (s *Status) MayStop() string {
 	case len(s.Machines) == 0:
 		return ""
 	case len(needed) == 0:
-		return "any one " + kind
+		return "any one " + kind + s.writesWithout()
 	case len(free) == 0:
 		return "no " + kind + ": " + obstacle
 	}

@@ -35,6 +35,8 @@ func TestWhoMayStop(t *testing.T) {
 			"one server, but not dn1 and dn2: 1 of 3 voting NameNodes would remain, and a majority is 2; down or behind: nn3"},
 		"a voter is full": {func(s *Status) { s.NameNodes[1].MetaFull = true },
 			"one server, but not dn1 and dn3: 1 of 3 voting NameNodes would remain, and a majority is 2; down or behind: nn2"},
+		"two take chunks": {func(s *Status) { s.DataNodes = s.DataNodes[:3]; s.DataNodes[1].Writable = false },
+			"any one server, but writes need both dn1 and dn3"},
 		"no leader":          {func(s *Status) { s.Leader = "" }, "no server: there is no leader"},
 		"not counted":        {func(s *Status) { s.Chunks.Surveyed = false }, "no server: the replicas are not counted yet"},
 		"two replicas":       {func(s *Status) { s.Margin = new(1) }, "any one server"},
@@ -104,4 +106,16 @@ func TestADaemonAmongServersGetsItsOwnAdvice(t *testing.T) {
 	if !strings.Contains(advice, "dfs admin server remove dn3") || !strings.Contains(advice, "On host4, find the cause with `journalctl -u dfs-datanode") {
 		t.Error(advice)
 	}
+}
+
+func TestARepairThatWaitsForADiskAsksForNoMachine(t *testing.T) {
+	s := well()
+	s.DataNodes[1].Reason, s.Chunks.UnderReplicated, s.Chunks.Stuck = "broken", 9, true
+	s.Judge()
+	for _, f := range s.Findings {
+		if f.Cause == RepairStuck && strings.Contains(f.Advice[0], "failed disks of dn2") {
+			return
+		}
+	}
+	t.Errorf("%+v", s.Findings)
 }

@@ -109,7 +109,11 @@ func (s *Store) attachNew(ctx context.Context, v *volume, kind disk.Kind) error 
 
 func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
 	if v.Failure() != nil {
-		return dfs.Errorf(dfs.Conflict, "the data directory %s has failed; to put an empty disk in its place, remove it first; to use its chunks again, mount it and restart the server", v.Dir)
+		replace := "to put an empty disk in its place, remove it first"
+		if !slices.ContainsFunc(s.listed(), (*volume).Serves) { // so the removal would be refused
+			replace = "add the new disk at another path, or restart the server with both --drop-data-dir and --data-dir for this one"
+		}
+		return dfs.Errorf(dfs.Conflict, "the data directory %s has failed; %s; to use its chunks again, mount it and restart the server", v.Dir, replace)
 	}
 	if err := s.config.Registry.Add(ctx, v.Dir, kind); err != nil {
 		return err

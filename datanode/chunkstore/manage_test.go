@@ -439,6 +439,19 @@ func TestAFailedDirectoryIsReplaced(t *testing.T) {
 	})
 }
 
+func TestTheOnlyDirectoryIsReplacedAsAdvised(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newManaged(t, "a")
+		m.must(os.Rename(m.path("a"), m.path("unmounted")))
+		m.Probe()
+		m.refused(m.add("a"), dfs.Conflict, "add the new disk at another path")
+		m.must(m.add("b"))
+		m.must(m.RemoveDir(t.Context(), m.path("a"), true))
+		m.restart()
+		m.expect(0, "b")
+	})
+}
+
 func TestOnlyAnEmptyDirectoryOfOnesOwnIsAdded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, other := newManaged(t, "a"), newManaged(t, "a")

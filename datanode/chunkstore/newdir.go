@@ -43,7 +43,7 @@ func (s *Store) checkNewDir(dir string) error {
 	case !info.IsDir():
 		return errors.New("it is not a directory")
 	case !known || int(stat.Uid) != os.Geteuid():
-		return fmt.Errorf("it does not belong to the user that runs the server (ID %d); use chown", os.Geteuid())
+		return fmt.Errorf("it does not belong to the user that runs the server (ID %d); use chown, or if it is a mount point, create a directory in it for that user", os.Geteuid())
 	case info.Mode().Perm()&0o002 != 0:
 		return errors.New("everybody may write to it; use 'chmod o-w'")
 	}

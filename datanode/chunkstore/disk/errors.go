@@ -120,6 +120,9 @@ func Unreadable(dir string, err error) error {
 	if IsShortage(err) {
 		return dfs.Errorf(dfs.Internal, "the data directory %s cannot be opened now: %w; raise the limit of open files, or free memory, and start again", dir, Cause(err))
 	}
+	if isBroken(err) {
+		return dfs.Errorf(dfs.Invalid, "the data directory %s cannot be used: %w; check dmesg, and repair or replace its disk (on a server, give it up with --drop-data-dir)", dir, Cause(err))
+	}
 	return dfs.Errorf(dfs.Invalid, "the data directory %s cannot be used: %w; give this user the right to read and write it, or choose another with -data-dir (on a server, give it up with --drop-data-dir)", dir, Cause(err))
 }
 
