@@ -157,7 +157,7 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.
 	case route.Rule != protocol.AnyNode && (caller.By.Generation > 0 || route.Permission == protocol.Read) && g.Behind():
 		return "", calls.NotLeader() // which may know of a grant
 	case caller.IsStranger():
-		return noCredentials, dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with 'dfs login', set DFS_KEY_FILE or DFS_SECRET_FILE, or give a daemon -secret-file")
+		return noCredentials, dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with 'dfs login', source a server's env file ('. /var/lib/dfs/env'), set DFS_KEY_FILE or DFS_SECRET_FILE, or give a daemon -secret-file")
 	}
 	who := cmp.Or(caller.Peer.String(), "key "+string(caller.By.Key))
 	return noPermission, dfs.Errorf(dfs.Forbidden, "%s may not do this: %s %s needs the permission %q", who, route.Method, route.Pattern, route.Permission)

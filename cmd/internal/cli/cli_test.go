@@ -55,6 +55,7 @@ func TestWrongCommandLines(t *testing.T) {
 	}{
 		{"bogus", `unknown command "bogus"`},
 		{"lss", `unknown command "lss" for "dfs"; did you mean ln or ls?`},
+		{"login host1:8000", "like https://HOST:8000"},
 		{"admin bogus", `unknown command "bogus"`},
 		{"ls --bogus", "unknown flag: --bogus"},
 		{"upload one", "at least 2"},

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,6 +78,9 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 		return err
 	}
 	for i := range urls {
+		if !strings.Contains(urls[i], "://") {
+			return arguments.Errorf("URL: %.120q has no scheme; write it like https://HOST:8000", urls[i])
+		}
 		if urls[i], err = arguments.Named("URL", dfs.ParseBaseURL, urls[i]); err != nil {
 			return err
 		}

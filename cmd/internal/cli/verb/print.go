@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -57,7 +58,7 @@ func (r *Run) PrintLines(lines []string) error {
 // Notice tells, on one line, something that is no failure.
 func (r *Run) Notice(message string) {
 	if !r.Quiet {
-		r.printError(display.Sentence(message))
+		r.printError(r.withLoginAdvice(display.Sentence(message)))
 	}
 }
 
@@ -67,7 +68,16 @@ func (r *Run) Complain(err error) {
 	if r.Verbose && dfs.CodeOf(err) != "" {
 		code = fmt.Sprintf(" (%s)", display.Line(string(dfs.CodeOf(err))))
 	}
-	r.printError(fullAdvice(plainTime(display.Sentence(err.Error()))) + code)
+	r.printError(r.withLoginAdvice(fullAdvice(plainTime(display.Sentence(err.Error())))) + code)
+}
+
+// withLoginAdvice completes a failure to reach the default NameNodes, which is what a user sees
+// who has named no cluster.
+func (r *Run) withLoginAdvice(text string) string {
+	if r.NameNodes != arguments.DefaultNameNodes || !strings.Contains(text, "(http://localhost:800") {
+		return text
+	}
+	return text + "; if the cluster is elsewhere, run 'dfs login https://HOST:8000' first"
 }
 
 // fullAdvice completes the advice on a full quota. A NameNode cannot reword it, because its

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 )
 
 // Names from elsewhere must not play with the terminal in JSON, either, and stay
@@ -43,5 +46,26 @@ func TestPlainTime(t *testing.T) {
 	r.Complain(fmt.Errorf("http://host1:8000: %w", context.DeadlineExceeded))
 	if said.String() != "dfs: http://host1:8000: timed out\n" {
 		t.Errorf("got %q", said.String())
+	}
+}
+
+func TestOneWhoNamesNoClusterIsToldToLogIn(t *testing.T) {
+	const refused = "the NameNode did not respond (http://localhost:8000: connection refused)"
+	for _, c := range []struct {
+		nameNodes, failure string
+		advised            bool
+	}{
+		{arguments.DefaultNameNodes, refused, true},
+		{"http://localhost:8000", refused, false},
+		{arguments.DefaultNameNodes, "the NameNode did not respond (https://host1:8000: connection refused)", false}, // of a login
+		{arguments.DefaultNameNodes, "/a does not exist", false},
+	} {
+		var printed strings.Builder
+		r := Run{NameNodes: c.nameNodes, Stderr: &printed}
+		r.Notice(c.failure)
+		r.Complain(errors.New(c.failure))
+		if n := strings.Count(printed.String(), "dfs login"); c.advised && n != 2 || !c.advised && n != 0 {
+			t.Errorf("%+v: %s", c, &printed)
+		}
 	}
 }

@@ -100,6 +100,15 @@ func unusable(dir string, cause error) error {
 	return fmt.Errorf("the directory %s cannot be used: %w", dir, cause)
 }
 
+// unwritable is unusable for a new directory, which root may have to create for the server's user.
+func unwritable(dir string, cause error) error {
+	err := unusable(dir, cause)
+	if !errors.Is(cause, fs.ErrPermission) {
+		return err
+	}
+	return fmt.Errorf("%w; as root, run: install -d -o %s %s", err, userName(os.Geteuid()), Quote(dir))
+}
+
 // Close unlocks the directory.
 func (d *Dir) Close() error { return owner.UnlockAndClose(d.lock) }
 
@@ -129,7 +138,7 @@ func (d *Dir) Prepare(dir string) error {
 		return err
 	}
 	if err := d.mkdirAll(dir); err != nil {
-		return unusable(dir, err)
+		return unwritable(dir, err)
 	}
 	if dir != d.Path || !d.hasRoleState() {
 		if err := d.Keyring.Prepare(dir); err != nil {
@@ -138,7 +147,7 @@ func (d *Dir) Prepare(dir string) error {
 	}
 	probe := filepath.Join(dir, ".probe")
 	if err := durable.Replace(probe, make([]byte, 4096)); err != nil {
-		return unusable(dir, err)
+		return unwritable(dir, err)
 	}
 	free, _, err := diskSpace(dir)
 	if err := errors.Join(durable.Remove(probe), err); err != nil {

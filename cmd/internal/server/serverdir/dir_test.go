@@ -12,6 +12,16 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
 
+func TestAForbiddenDirectoryComesWithItsRemedy(t *testing.T) {
+	remedy := "install -d -o " + userName(os.Geteuid()) + " '/disk 1/dfs'"
+	if err := unwritable("/disk 1/dfs", &os.PathError{Op: "mkdir", Err: os.ErrPermission}); !strings.HasSuffix(err.Error(), remedy) {
+		t.Error(err)
+	}
+	if err := unwritable("/disk 1/dfs", io.ErrShortWrite); strings.Contains(err.Error(), "install") {
+		t.Error(err)
+	}
+}
+
 func TestAnotherUserIsRefused(t *testing.T) {
 	d := &Dir{Path: t.TempDir()}
 	me := os.Geteuid()
