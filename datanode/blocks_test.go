@@ -2,6 +2,7 @@ package datanode_test
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -52,10 +53,16 @@ func TestExactRanges(t *testing.T) {
 		ask := func(exact string) http.Header {
 			return http.Header{"Range": {"bytes=65536-131071"}, protocol.HeaderExactRange: {exact}}
 		}
-		a := get(t, chunkURL(d, 1), ask("bytes=70000-70009"))
-		outer := dfs.ChecksumOf(data[:70000]).String() + "," + dfs.ChecksumOf(data[70010:]).String()
-		if !bytes.Equal(a.body, data[70000:70010]) || a.header.Get(protocol.HeaderOuterChecksums) != outer {
-			t.Errorf("%d bytes came with %v", len(a.body), a.header)
+		const block = dfs.BlockSize
+		edges := []int{0, 1, block - 1, block, block + 1, 70000, 70010, 2 * block, 3*block - 1, 3 * block}
+		for i, from := range edges {
+			for _, to := range edges[i+1:] {
+				a := get(t, chunkURL(d, 1), http.Header{protocol.HeaderExactRange: {fmt.Sprintf("bytes=%d-%d", from, to-1)}})
+				outer := dfs.ChecksumOf(data[:from]).String() + "," + dfs.ChecksumOf(data[to:]).String()
+				if !bytes.Equal(a.body, data[from:to]) || a.header.Get(protocol.HeaderOuterChecksums) != outer {
+					t.Errorf("from %d to %d: %d bytes came with %v", from, to, len(a.body), a.header)
+				}
+			}
 		}
 		for _, bad := range []string{"x", "bytes=9-1", "bytes=65535-70000", "bytes=70000-", "bytes=999999-999999"} {
 			if a := get(t, chunkURL(d, 1), ask(bad)); a.status != http.StatusBadRequest {

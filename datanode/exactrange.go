@@ -30,14 +30,20 @@ func narrow(r *http.Request, part byteRange, size int64, blocks []dfs.Checksum, 
 	return byteRange{start: start, length: length, partial: true, outer: &outer}, err
 }
 
-// narrowStored is narrow for a chunk as it is stored.
-func (s *server) narrowStored(r *http.Request, part byteRange, chunk *chunkstore.Chunk) (byteRange, error) {
-	buffer := edgeBlocks.Get().(*[dfs.BlockSize]byte)
-	defer edgeBlocks.Put(buffer)
-	return narrow(r, part, chunk.Size, chunk.Blocks(), func(index int) ([]byte, error) {
-		start := int64(index) * dfs.BlockSize
-		block := buffer[:min(dfs.BlockSize, chunk.Size-start)]
+// narrowStored is narrow for a chunk as it is stored. If the exact range lies in a block that had to be
+// read into the buffer, it returns those bytes too.
+func (s *server) narrowStored(r *http.Request, part byteRange, chunk *chunkstore.Chunk, buffer *[dfs.BlockSize]byte) (exact byteRange, data []byte, err error) {
+	var block []byte // that was read last
+	var start int64
+	exact, err = narrow(r, part, chunk.Size, chunk.Blocks(), func(index int) ([]byte, error) {
+		start = int64(index) * dfs.BlockSize
+		block = buffer[:min(dfs.BlockSize, chunk.Size-start)]
 		_, err := watchedChunk{s, chunk}.ReadAt(block, start)
 		return block, err
 	})
+	from, to := exact.start-start, exact.start+exact.length-start
+	if err != nil || block == nil || from < 0 || to > int64(len(block)) {
+		return exact, nil, err
+	}
+	return exact, block[from:to], nil
 }

@@ -67,7 +67,15 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return nil
 	}
-	if part, err = s.narrowStored(r, part, chunk); err != nil {
+	buffer := edgeBlocks.Get().(*[dfs.BlockSize]byte)
+	part, data, err := s.narrowStored(r, part, chunk, buffer)
+	if data != nil {
+		defer edgeBlocks.Put(buffer)
+		writeHead(w, r, part, chunk.Size, chunk.Blocks())
+		return s.sendBytes(w, r, place, id, part, data)
+	}
+	edgeBlocks.Put(buffer)
+	if err != nil {
 		return err
 	}
 	if writeHead(w, r, part, chunk.Size, chunk.Blocks()); r.Method == http.MethodHead {
@@ -133,6 +141,20 @@ func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.Respon
 		if err != nil {
 			return sendError(chunk.ID, at, err)
 		}
+	}
+	return nil
+}
+
+// sendBytes sends a part that is in memory, in one write with the header. The deadline of the header covers it.
+func (s *server) sendBytes(w http.ResponseWriter, r *http.Request, place *slot, id dfs.ChunkID, part byteRange, data []byte) error {
+	if r.Method == http.MethodHead {
+		return nil
+	}
+	place.waits()
+	n, err := w.Write(data)
+	s.metrics.sent.Add(float64(n))
+	if err != nil {
+		return sendError(id, part.start+int64(n), err)
 	}
 	return nil
 }
