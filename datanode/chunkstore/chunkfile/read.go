@@ -67,7 +67,7 @@ func (c *Files) Check(f *os.File, foot Footer, moved func()) error {
 		case dfs.ChecksumOf(block) != want:
 			return disk.Damagef("the block at byte %d is not what was written", offset)
 		}
-		whole = whole.Update(block)
+		whole = dfs.Combine(whole, want, int64(len(block)))
 		moved()
 	}
 	if whole != foot.CRC32C {
