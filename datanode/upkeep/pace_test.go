@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -28,11 +29,16 @@ func (s *slowSource) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 func openDisks(t *testing.T, kinds ...disk.Kind) *chunkstore.Store {
-	config := chunkstore.Config{NodeID: "dn1", Reserve: 1, DirSettings: chunkstore.DirSettings{Kinds: make(map[string]disk.Kind)}}
+	config := chunkstore.Config{DirSettings: chunkstore.DirSettings{Kinds: make(map[string]disk.Kind)}}
 	for _, kind := range kinds {
 		dir := t.TempDir()
 		config.Dirs, config.Kinds[dir] = append(config.Dirs, dir), kind
 	}
+	return openStore(t, config)
+}
+
+func openStore(t *testing.T, config chunkstore.Config) *chunkstore.Store {
+	config.NodeID, config.Reserve = "dn1", 1
 	st, err := chunkstore.Open(config)
 	if err != nil {
 		t.Fatal(err)
@@ -88,6 +94,53 @@ func TestPaceOfRepair(t *testing.T) {
 				running.Wait()
 				if got := source.asked.Load(); got != test.copies {
 					t.Errorf("%d copies were begun, want %d", got, test.copies)
+				}
+			})
+		})
+	}
+}
+
+// A chunk takes a tenth of a second to open, so 11 fit into the time.
+func TestPaceOfARequestedScrub(t *testing.T) {
+	for name, test := range map[string]struct {
+		share int
+		busy  bool
+		read  int64
+	}{
+		"idle":            {50, false, 11},
+		"beside clients":  {50, true, 6},
+		"all of the time": {100, true, 11},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var slow atomic.Bool
+				st := openStore(t, chunkstore.Config{Dirs: []string{t.TempDir()}, Unpacked: true, Hook: func(op disk.Op, path string) error {
+					if slow.Load() && op == disk.OpOpen && strings.Contains(path, "/chunks/") {
+						time.Sleep(100 * time.Millisecond)
+					}
+					return nil
+				}})
+				for id := range dfs.ChunkID(20) {
+					store(t, st, id+1)
+				}
+				slow.Store(true)
+				u := New(Config{Self: "dn1", Copies: 1, RepairShare: test.share}, st, nil, hclog.NewNullLogger())
+				if test.busy {
+					u.ServedClient(time.Hour)
+				}
+				request := protocol.ScrubRequest{Name: dfs.NewRequestID(), All: true}
+				if _, err := u.Scrubs().Begin(request); err != nil {
+					t.Fatal(err)
+				}
+				ctx, cancel := context.WithCancel(t.Context())
+				var running sync.WaitGroup
+				running.Go(func() { u.scrubs.run(ctx, u.paceOfRepair(ctx)) })
+				time.Sleep(1150 * time.Millisecond)
+				state, err := u.Scrubs().State(request.Name)
+				cancel()
+				running.Wait()
+				if err != nil || state.Good != test.read {
+					t.Errorf("%d chunks were read, want %d: %v", state.Good, test.read, err)
 				}
 			})
 		})

@@ -16,8 +16,8 @@ import (
 // The list of one takes half a megabyte at most.
 const maxScrubs = 64
 
-// Scrubs are those that operators have asked for. Unlike the scrubber they read as fast as one
-// reader can, and past the page cache. They take turns chunk by chunk, so that the scrub of a
+// Scrubs are those that operators have asked for. Unlike the scrubber they read at the pace of a
+// repair, and past the page cache. They take turns chunk by chunk, so that the scrub of a
 // file does not wait for that of the whole node. They are kept in memory only. The methods
 // may be called concurrently.
 type Scrubs struct {
@@ -149,11 +149,11 @@ func (s *Scrubs) endFirst() {
 	s.log.Info("a scrub that an operator requested has finished", "name", job.name, "good", state.Good, "damaged", state.Damaged, "unreadable", state.Unreadable, "bytes", state.Bytes, "stopped", state.Stopped)
 }
 
-// run carries scrubs out until ctx ends.
-func (s *Scrubs) run(ctx context.Context) {
+// run carries scrubs out until ctx ends. Pace runs each step when it is due.
+func (s *Scrubs) run(ctx context.Context, pace func(step func())) {
 	for ctx.Err() == nil {
 		if job := s.first(); job != nil {
-			s.turn(job)
+			pace(func() { s.turn(job) })
 			continue
 		}
 		select {

@@ -72,16 +72,16 @@ func (u *Upkeep) Run(ctx context.Context, steps *watchdog.Steps) {
 	work.Go(func() { keepStore(ctx, u.store, steps) })
 	work.Go(func() { compactStore(ctx, u.store) })
 	work.Go(func() { u.orders.run(ctx) })
-	work.Go(func() { u.drainStore(ctx) })
+	work.Go(func() { u.store.DrainDirs(ctx, u.paceOfRepair(ctx)) })
 	work.Go(func() { u.suspicions.run(ctx) })
-	work.Go(func() { u.scrubs.run(ctx) })
+	work.Go(func() { u.scrubs.run(ctx, u.paceOfRepair(ctx)) })
 	work.Wait()
 }
 
-// drainStore empties the directories that are being removed, at the pace of a repair.
-func (u *Upkeep) drainStore(ctx context.Context) {
+// paceOfRepair returns a function that holds the steps of one job to Config.RepairShare.
+func (u *Upkeep) paceOfRepair(ctx context.Context) func(step func()) {
 	pace := &pacer{clients: &u.orders.clients}
-	u.store.DrainDirs(ctx, func(step func()) { pace.do(ctx, u.orders.largeRest, step) })
+	return func(step func()) { pace.do(ctx, u.orders.largeRest, step) }
 }
 
 // Scrub reads all chunks again, pass after pass, until ctx ends. The store has to be

@@ -40,7 +40,7 @@ func (c *Loader) LoadDataNode(from Source) (datanode.Config, *settings.Flags, er
 	f.Var(&reserve, "reserve", "`size` of each disk to leave free, like 10GiB (default: 128 MiB or 1 % of it, whichever is more)")
 	f.DurationVar(&config.HeartbeatInterval, "heartbeat", 2*time.Second, "interval of heartbeats, until a NameNode sets another")
 	f.Var(&scrubRate, "scrub-rate", "`size` per second at which the node verifies its chunks; auto paces each disk by -scrub-interval and yields to clients; 0 turns scrubbing off")
-	f.Var(&repairShare, "repair-share", "`percentage` of the time that repair and the drain of a disk get beside clients, from 5% to 100%; chunks without redundancy get all")
+	f.Var(&repairShare, "repair-share", "`percentage` of the time that repair, the drain of a disk and a requested scrub get beside clients, from 5% to 100%; chunks without redundancy get all")
 	f.Var(&scrubInterval, "scrub-interval", "`duration` between the starts of two scrub passes; auto is 7 days on an SSD and 30 on a hard disk; a pass that takes longer is reported as overdue")
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
 	f.access("a DataNode token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)

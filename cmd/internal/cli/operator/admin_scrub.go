@@ -29,8 +29,9 @@ cluster, those on one DataNode, or those of a file or a tree. Damaged replicas
 are quarantined and repaired as usual. A name without a slash is a DataNode
 if there is one of that name, and else a path.
 
-Each DataNode reads one chunk at a time, as fast as it can. It continues when
-this command exits or the leader changes, until it is done, restarted or stopped.
+Each DataNode reads one chunk at a time. While clients keep it busy, the scrub
+gets as much of its time as a repair does. It continues when this command exits
+or the leader changes, until it is done, restarted or stopped.
 
 The exit code is 1 when a DataNode could not start, and with --wait when anything
 was damaged or could not be checked.`,
