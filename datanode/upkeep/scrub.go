@@ -205,7 +205,8 @@ func (s *diskScrubber) run(ctx context.Context, passEnded func()) {
 
 // afterStart returns the moment that lies d after the start of the pass, as a deadline for timers.
 func (s *diskScrubber) afterStart(d time.Duration) time.Time {
-	return time.Now().Add(d - s.now().Sub(s.state.Started))
+	age := max(0, s.now().Sub(s.state.Started)) // the clock may have been set back since
+	return time.Now().Add(d - age)
 }
 
 // resume takes up the saved position.

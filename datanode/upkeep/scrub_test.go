@@ -80,6 +80,26 @@ func scrubFor(t *testing.T, st *chunkstore.Store, d time.Duration) *diskScrubber
 	return s.disks[0]
 }
 
+func TestScrubGoesOnAfterTheClockIsSetBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &scrubbed{}
+		st := openAt(t, t.TempDir(), disk.hook)
+		store(t, st, 1, 2)
+		disk.start()
+		corrected := time.Now().Add(time.Second) // during the first pass
+		now := func() time.Time {
+			if time.Now().Before(corrected) {
+				return time.Now().AddDate(1, 0, 0)
+			}
+			return time.Now()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Minute)
+		defer cancel()
+		newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour, Now: now}, st, newMetrics(), hclog.NewNullLogger()).run(ctx)
+		disk.check(t, "1212", 0, 4*time.Second, time.Hour+4*time.Second, time.Hour+8*time.Second)
+	})
+}
+
 func TestScrubIsPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &scrubbed{}
