@@ -20,6 +20,9 @@ const grace = 7 * 24 * time.Hour
 // that keeps local time.
 const clockTolerance = 24 * time.Hour
 
+// maxSilence is how old the newest point may be before this machine's clock is doubted.
+const maxSilence = 30 * 24 * time.Hour
+
 // PruneOptions are for Prune.
 type PruneOptions struct {
 	Now         time.Time
@@ -99,6 +102,7 @@ func (p *pruner) choose(ctx context.Context) error {
 		p.points, p.newest = append(p.points, &candidate{Listed: listed}), listed.Name
 	}
 	slices.SortStableFunc(p.points, func(a, b *candidate) int { return a.Stored.Compare(b.Stored) })
+	p.doubtNow()
 	months := p.KeepMonthly
 	for i, c := range slices.Backward(p.points) {
 		if c.Stored.IsZero() {
@@ -114,6 +118,19 @@ func (p *pruner) choose(ctx context.Context) error {
 	p.orderCopies()
 	p.keepComplete()
 	return nil
+}
+
+// doubtNow has ages count up to the newest point if that seems old. A clock that is ahead looks like
+// runs that have stopped, and would make every point due at once.
+func (p *pruner) doubtNow() {
+	if len(p.points) == 0 || p.KeepWithin == 0 {
+		return
+	}
+	newest := p.points[len(p.points)-1].Stored
+	if silence := p.Now.Sub(newest); !newest.IsZero() && silence > maxSilence {
+		p.Warn(fmt.Sprintf("the newest point seems %d days old: the runs have stopped, or this machine's clock is ahead; ages count only up to that point", silence/(24*time.Hour)))
+		p.Now = newest
+	}
 }
 
 // doubtAge says why the time at which a point was stored cannot be believed, or returns "". The points

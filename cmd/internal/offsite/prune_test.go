@@ -165,3 +165,14 @@ func TestPruneDoubtsAnAgeThatIsContradictedOrNegative(t *testing.T) {
 		})
 	}
 }
+
+func TestPruneWithAClockThatIsAheadKeepsYoungPoints(t *testing.T) {
+	r := agedRig(t) // with points 10 days apart
+	r.store.now = r.store.now.Add(365 * day)
+	var warnings []string
+	r.options.Warn = func(message string) { warnings = append(warnings, message) }
+	pruned := must(r.prune(PruneOptions{KeepWithin: 15 * day, MaxDelete: 100}))
+	if len(pruned.Points) != 1 || pruned.Kept != 2 || len(warnings) != 1 {
+		t.Errorf("%+v, with the warnings %q", pruned, warnings)
+	}
+}
