@@ -1,6 +1,10 @@
 package protocol
 
-import "github.com/dfs-go/dfs-go/internal/dfs"
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
 
 // RotateRequest is the body of POST /cluster/secret/rotate. Each request advances the rotation as
 // far as the servers have come, so the caller repeats it until the step is RotationDone.
@@ -48,4 +52,5 @@ type SyncSecretReply struct {
 	Next     dfs.Fingerprint `json:"next,omitempty"`      // the secret that a rotation is about to use
 	NextText string          `json:"next_text,omitempty"` // that secret itself, for a server that lacks it
 	Rotating bool            `json:"rotating,omitempty"`  // a command waits, so report again soon
+	Time     time.Time       `json:"time,omitzero"`       // at which certificates have to be valid, whatever the server's clock says
 }

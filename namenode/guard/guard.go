@@ -50,8 +50,9 @@ type Guard struct {
 	callers  callers
 	failures *prometheus.CounterVec
 
-	changing sync.Mutex // held while the next keyring is made
-	keyring  atomic.Pointer[Keyring]
+	changing    sync.Mutex // held while the next keyring is made
+	keyring     atomic.Pointer[Keyring]
+	clusterTime time.Time // zero until it is known; guarded by changing
 
 	settling sync.Mutex // taken before changing
 	settled  *Keyring   // guarded by settling
@@ -192,6 +193,7 @@ func (g *Guard) Reload() error {
 func (g *Guard) Settle() error {
 	g.settling.Lock()
 	defer g.settling.Unlock()
+	g.noteClusterTime()
 	k := g.refresh()
 	if k.Party != g.settled.Party {
 		g.PartyChanged()

@@ -120,3 +120,20 @@ func TestCertificateRenewsItself(t *testing.T) {
 		}
 	}
 }
+
+func TestCertificateOfAWrongClockIsValidAtTheClustersTime(t *testing.T) {
+	for _, years := range []int{1, -1, -30} {
+		r := newRig(t)
+		right := r.now
+		r.Now = func() time.Time { return right.AddDate(years, 0, 0) }
+		r.Behind = func() bool { return false }
+		g := r.start(t, credential.NewSecret().Text())
+		leaf := chainOf(t, g)[0]
+		if right.Before(leaf.NotBefore) || right.After(leaf.NotAfter) || leaf.NotAfter.Sub(leaf.NotBefore) > 825*24*time.Hour {
+			t.Errorf("with a clock %d years ahead it is valid from %s to %s", years, leaf.NotBefore, leaf.NotAfter)
+		}
+		if err := g.Settle(); err != nil || !chainOf(t, g)[0].Equal(leaf) {
+			t.Errorf("with a clock %d years ahead it is replaced again: %v", years, err)
+		}
+	}
+}

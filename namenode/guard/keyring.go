@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
@@ -133,20 +134,35 @@ func (g *Guard) certify(k, last *Keyring, believed []dfs.Fingerprint) error {
 	if err != nil {
 		return err
 	}
-	k.Issuer.Now = last.Issuer.Now
+	k.Issuer.Now, k.Issuer.ClusterTime = last.Issuer.Now, last.Issuer.ClusterTime
 	if mode == last.Party.Mode && slices.Equal(believed, last.Party.Believed) && len(k.Issuer.Lineage) == len(last.Issuer.Lineage) && !g.aged(last) {
 		return nil
 	}
-	k.Issuer.Now = g.Now().Round(0) // browsers go by the wall clock
+	k.Issuer.Now, k.Issuer.ClusterTime = g.Now().Round(0), g.clusterTime
 	own, err := k.Issuer.Issue(credential.Identity{Role: dfs.RoleNameNode, ID: g.ID}, g.Hosts...)
 	k.Party = &credential.Party{Mode: mode, Believed: believed, Certificate: own}
 	return err
 }
 
-// aged tells whether half the life of the certificate is over, or the clock was set back.
+// aged tells whether the dates of the certificate no longer fit.
 func (g *Guard) aged(k *Keyring) bool {
-	age := g.Now().Sub(k.Issuer.Now)
-	return k.Party.Certificate != nil && (age > credential.LeafLife/2 || age < -time.Hour)
+	present := credential.Issuer{Now: g.Now().Round(0), ClusterTime: g.clusterTime}
+	return k.Party.Certificate != nil && present.Outdates(k.Issuer)
+}
+
+// noteClusterTime keeps the time of the state for certificates, which are made without its lock.
+func (g *Guard) noteClusterTime() {
+	if g.Behind == nil || g.Behind() {
+		return
+	}
+	var now time.Time
+	g.Machine.Read(func(s *fsm.State) { now = s.Clock() })
+	if now.UnixMilli() == 0 { // no entry has been applied
+		return
+	}
+	g.changing.Lock()
+	defer g.changing.Unlock()
+	g.clusterTime = now
 }
 
 func (k *Keyring) newMint() *ticket.Mint {

@@ -87,10 +87,11 @@ func (s *Security) syncSecret(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	now := s.Guard.Time().UTC()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	policy := s.Guard.Keyring().Policy
-	reply := protocol.SyncSecretReply{Chain: chainOf(policy), Rotating: v.rotating()}
+	reply := protocol.SyncSecretReply{Chain: chainOf(policy), Rotating: v.rotating(), Time: now}
 	for _, used := range slices.Backward(policy.Secrets) {
 		if !used.Dropped {
 			reply.Active = append(reply.Active, used.Fingerprint)

@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -25,10 +26,11 @@ type accessFiles struct {
 	config *gatewayConfig
 	client *client.Client
 
-	key     string    // the text of firstKey; "" if the cluster has none
-	known   bool      // the cluster was asked for it
-	domain  string    // of S3, in the certificate
-	renewed time.Time // when the certificate was written, and the key looked up
+	key         string    // the text of firstKey; "" if the cluster has none
+	known       bool      // the cluster was asked for it
+	domain      string    // of S3, in the certificate
+	renewed     time.Time // when the certificate was written, and the key looked up
+	clusterTime time.Time // what the leader had said by then
 }
 
 // expire has the next round renew them.
@@ -39,7 +41,9 @@ func (a *accessFiles) expire() { a.renewed = time.Time{} }
 func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *secretFollower, gate *gateway.Gate) error {
 	// The age is that by the wall clock, so a certificate of a wrong date is replaced once the clock is set.
 	now, domain := a.plan.dataNode.Now().Round(0), a.config.S3().Domain
-	if age := now.Sub(a.renewed); age >= 0 && age < renewInterval && domain == a.domain {
+	present := credential.Issuer{Now: now, ClusterTime: secret.leader.Time}
+	outdated := present.Outdates(credential.Issuer{Now: a.renewed, ClusterTime: a.clusterTime})
+	if age := now.Sub(a.renewed); age >= 0 && age < renewInterval && domain == a.domain && !outdated {
 		return nil
 	}
 	reload := func() error {
@@ -51,7 +55,7 @@ func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *
 	if err := errors.Join(secret.writeCertificates(certificateHosts(of, domain), now, reload), a.lookUpKey(ctx)); err != nil {
 		return err
 	}
-	a.renewed, a.domain = now, domain
+	a.renewed, a.clusterTime, a.domain = now, present.ClusterTime, domain
 	return nil
 }
 

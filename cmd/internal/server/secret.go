@@ -92,7 +92,7 @@ func (f *secretFollower) writeCertificates(hosts []string, now time.Time, reload
 	if err != nil {
 		return err
 	}
-	issuer := credential.Issuer{Now: now}
+	issuer := credential.Issuer{Now: now, ClusterTime: f.leader.Time}
 	for _, secret := range file.All {
 		name := secret.Fingerprint()
 		if slices.Index(f.leader.Active, name) == 0 {

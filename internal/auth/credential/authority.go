@@ -1,6 +1,7 @@
 package credential
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -19,6 +20,9 @@ import (
 
 // LeafLife is how long browsers and curl take a certificate for valid.
 const LeafLife = 90 * 24 * time.Hour
+
+// maxValidity is the longest period that Apple's systems accept in a certificate of a private CA.
+const maxValidity = 824 * 24 * time.Hour
 
 // MaxLineage is how many CAs stand behind a leaf at most. A key of a user outlives one
 // rotation less than that.
@@ -94,16 +98,41 @@ type Issuer struct {
 	// the CA of that one, and so on. It may be empty.
 	Lineage [][]byte
 	Now     time.Time
+	// ClusterTime is zero if it is not known. It or Now may be wrong, so a certificate is valid at both.
+	ClusterTime time.Time
+}
+
+// validity is the period of a certificate. Of two times that are too far apart it covers the
+// later, because a clock that has lost its battery is in the past.
+func (i Issuer) validity() (from, until time.Time) {
+	earlier, later := i.Now, cmp.Or(i.ClusterTime, i.Now)
+	if later.Before(earlier) {
+		earlier, later = later, earlier
+	}
+	from, until = earlier.Add(-24*time.Hour), later.Add(LeafLife-24*time.Hour)
+	if until.Sub(from) > maxValidity {
+		from = until.Add(-maxValidity)
+	}
+	return from, until
+}
+
+// Outdates tells whether a certificate of an earlier Issuer is due to be replaced: half its life
+// is over, or it begins too late.
+func (i Issuer) Outdates(earlier Issuer) bool {
+	from, until := i.validity()
+	hasFrom, hasUntil := earlier.validity()
+	return until.Sub(hasUntil) > LeafLife/2 || hasFrom.Sub(from) > time.Hour
 }
 
 // Certify says that the holder of a key is who, and that browsers and curl may look for it
 // at hosts. The chain has a leaf of each secret, each followed by its CAs, so two daemons
 // that have any secret in common believe each other.
 func (i Issuer) Certify(who Identity, public crypto.PublicKey, hosts ...string) (chain [][]byte, err error) {
+	from, until := i.validity()
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: who.String()},
-		NotBefore:   i.Now.Add(-24 * time.Hour),
-		NotAfter:    i.Now.Add(LeafLife - 24*time.Hour),
+		NotBefore:   from,
+		NotAfter:    until,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		URIs:        []*url.URL{{Scheme: "dfs", Opaque: string(who.Role) + ":" + string(who.ID)}},

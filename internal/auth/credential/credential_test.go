@@ -90,7 +90,7 @@ func TestWhoIsBelieved(t *testing.T) {
 	first, second, stranger := NewSecret(), NewSecret(), NewSecret()
 	nn1, key := Identity{dfs.RoleNameNode, "nn1"}, NewPrivateKey()
 	chain := func(who Identity, key *ecdsa.PrivateKey, lineage [][]byte, secrets ...Secret) [][]byte {
-		all, err := Issuer{secrets, lineage, time.Now().AddDate(10, 0, 0)}.Certify(who, key.Public())
+		all, err := Issuer{Secrets: secrets, Lineage: lineage, Now: time.Now().AddDate(10, 0, 0)}.Certify(who, key.Public())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -75,7 +75,7 @@ func (d *Dir) WriteCertificates(issuer credential.Issuer, hosts []string) error 
 		authorities = append(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
 	// The role is none that a daemon accepts.
-	issued, err := credential.Issuer{Secrets: issuer.Secrets[:1], Now: issuer.Now}.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
+	issued, err := credential.Issuer{Secrets: issuer.Secrets[:1], Now: issuer.Now, ClusterTime: issuer.ClusterTime}.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
 	if err != nil {
 		return err
 	}
