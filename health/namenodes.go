@@ -241,9 +241,16 @@ func (j *judge) clocks() {
 			clocks, offsets = append(clocks, clock{"DataNode", n.ID, n.URL, n.ClockOffset}), append(offsets, n.ClockOffset)
 		}
 	}
+	if len(offsets) == 0 {
+		return
+	}
 	slices.Sort(offsets)
+	median := offsets[len(offsets)/2]
+	if lower := offsets[(len(offsets)-1)/2]; math.Abs(lower) < math.Abs(median) { // the time of the status breaks a tie
+		median = lower
+	}
 	for _, c := range clocks {
-		if off := c.offset - offsets[len(offsets)/2]; math.Abs(off) > maxOffset {
+		if off := c.offset - median; math.Abs(off) > maxOffset {
 			way := "ahead of"
 			if off < 0 {
 				way = "behind"

@@ -151,7 +151,7 @@ type NameNode struct {
 	AppliedIndex    uint64    `json:"applied_index"`
 	Version         string    `json:"version"`
 	Level           uint64    `json:"level"`                // the highest that it supports
-	ClockOffset     float64   `json:"clock_offset_seconds"` // ahead of the one that answers, beyond doubt
+	ClockOffset     float64   `json:"clock_offset_seconds"` // ahead of Status.Time, beyond doubt
 	MetaDir         string    `json:"meta_dir,omitempty"`
 	MetaFree        int64     `json:"meta_free"` // on the disk of its meta-dir
 	MetaFull        bool      `json:"meta_full"` // there is no room for more log
@@ -208,7 +208,7 @@ type DataNode struct {
 	Reason      string  `json:"reason,omitempty"`      // why it takes no chunks: full, inodes, quota, read_only, silent, broken or reading
 	Unreachable string  `json:"unreachable,omitempty"` // a sentence: who cannot reach it
 	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, and do not count for that
-	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of the leader, beyond doubt
+	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of Status.Time, beyond doubt
 	Unreported  bool    `json:"unreported,omitempty"`  // after a restore or a recovery: the chunks were counted before it had confirmed what it holds
 	Vitals
 }

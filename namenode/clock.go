@@ -10,6 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
 )
 
+// maxStateLag is far more than the time of a follower's state lags while the cluster is idle.
+const maxStateLag = time.Hour
+
 // stateTime is the time of the replicated state.
 func (n *NameNode) stateTime() (t time.Time) {
 	n.machine.Read(func(s *fsm.State) { t = s.Clock() })
@@ -24,12 +27,16 @@ func (n *NameNode) clusterTime() time.Time {
 	return n.stateTime()
 }
 
-// credentialTime is what credentials are issued and expire by. Their holders go by the true time, so
-// it is the wall clock, unless this NameNode leads and the others do not confirm that clock.
-func (n *NameNode) credentialTime() (now time.Time, leads bool) {
+// timeOfDay is the best guess at the true time, for credentials and the status. It is the wall clock,
+// unless the others do not confirm that of a leader, or that of a follower is far ahead of its state.
+func (n *NameNode) timeOfDay() (now time.Time, leads bool) {
 	clock := n.clock.Load()
 	if clock == nil {
-		return n.config.Now(), false
+		wall, state := n.config.Now(), n.stateTime()
+		if wall.Sub(state) > maxStateLag && !n.behind() {
+			return state, false
+		}
+		return wall, false
 	}
 	reading := clock.Read()
 	if reading.Uncontested {

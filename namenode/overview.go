@@ -16,6 +16,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 		Load:  func() ([]byte, error) { return n.meta.History(overview.MaxHistoryBytes) },
 		Store: n.meta.SetHistory, StateBytes: n.config.StateBytes,
 		Rotating:  func() bool { return len(n.guard.Keyring().Issuer.Secrets) > 1 },
+		TimeOfDay: n.guard.Time,
 		InServer:  n.config.Server,
 		Providers: n.security.ProviderHealth,
 		Settings:  n.settings.Observe,

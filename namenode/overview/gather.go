@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
 )
 
 // overlap is how much of another NameNode's history is fetched twice: an event gets its time
@@ -56,7 +57,8 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		return nil, err
 	}
 	s := &health.Status{AnsweredBy: string(o.ID), Open: o.Open(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
-	s.Time = o.Now().UTC()
+	s.Time = o.timeOfDay()
+	ownOffset := o.Now().Sub(s.Time)
 	s.Rotating = o.Rotating != nil && o.Rotating()
 	replication := o.readState(s)
 	if s.ClusterID == "" { // after a start, no entry is applied until there is a leader
@@ -64,6 +66,9 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	}
 	l := o.Leading()
 	s.DataNodes = o.dataNodes(l, s.Time.Add(timeAhead(l)))
+	if ownOffset.Abs() > clustertime.Tolerance {
+		addClockOffset(s, ownOffset.Seconds())
+	}
 	if l != nil {
 		s.Leader = string(o.ID)
 		o.readRepair(s, l.Duties)
@@ -83,6 +88,20 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	}
 	s.Judge()
 	return s, nil
+}
+
+// addClockOffset makes the offsets, which were measured by a wall clock that is off, relative to the time of the status.
+func addClockOffset(s *health.Status, seconds float64) {
+	for i := range s.NameNodes {
+		if n := &s.NameNodes[i]; n.Reachable {
+			n.ClockOffset += seconds
+		}
+	}
+	for i := range s.DataNodes {
+		if n := &s.DataNodes[i]; n.Version != "" { // it has been dialled
+			n.ClockOffset += seconds
+		}
+	}
 }
 
 // readState fills in the totals, and returns the replication in use.
@@ -249,9 +268,14 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	case err != nil:
 		return health.NameNode{Problem: dfs.MessageOf(err)}, time.Time{}
 	}
-	o.history.merge(reply.History, answered)
+	now := o.timeOfDay()
+	o.history.merge(reply.History, now)
 	reply.NameNode.Reachable, reply.NameNode.ClockOffset = true, probe.Skew(reply.Time, asked, answered).Seconds()
-	return reply.NameNode, reply.Time.Add(-overlap)
+	known := reply.Time
+	if known.After(now) { // its events may be dated by a better time than its clock
+		known = now
+	}
+	return reply.NameNode, known.Add(-overlap)
 }
 
 // Backups returns what each NameNode has last said of its backups.

@@ -52,8 +52,11 @@ type Config struct {
 	// Load and Store keep the history over a restart. Load returns nil when there is none.
 	Load   func() ([]byte, error)
 	Store  func([]byte) error
-	Now    func() time.Time
+	Now    func() time.Time // the wall clock
 	Logger hclog.Logger
+
+	// TimeOfDay dates the status and events. It differs from Now if that is in doubt; nil means Now.
+	TimeOfDay func() time.Time
 
 	StateBytes int64 // of memory that the namespace may take
 }
@@ -197,8 +200,15 @@ func (o *Overview) Noting(e calls.Endpoint) calls.Endpoint {
 	return e
 }
 
+func (o *Overview) timeOfDay() time.Time {
+	if o.TimeOfDay == nil {
+		return o.Now().UTC()
+	}
+	return o.TimeOfDay().UTC()
+}
+
 func (o *Overview) note(e health.Event) {
-	e.Time, e.Observer = o.Now().UTC(), string(o.ID)
+	e.Time, e.Observer = o.timeOfDay(), string(o.ID)
 	o.history.note(e)
 }
 

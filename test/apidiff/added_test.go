@@ -56,7 +56,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/fleet", "Table.CapHeartbeats", clusterTime},
 	{"namenode/contacts", "NameNodes.DialForClock NameNodes.OnlyVoter", clusterTime},
 	{"namenode/guard", "Config.LeaderTime Guard.LeaderTime Guard.Time", clusterTime},
-	{"namenode/overview", "Leadership.TimeAhead", clusterTime},
+	{"namenode/overview", "Config.TimeOfDay Leadership.TimeAhead Overview.TimeOfDay", clusterTime},
 	{"namenode/proposals", "Config.Check", clusterTime},
 
 	{"cluster", "EntryID HoldsConflict Group.Lacks Group.LastCommitted conflict.Preserve conflict.Preserved", rollbacks},

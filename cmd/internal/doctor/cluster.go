@@ -92,7 +92,9 @@ func (e *exam) cluster(ctx context.Context) {
 func newest(s *health.Status, what string, of func(*health.NameNode) time.Time) string {
 	var at time.Time
 	for i := range s.NameNodes {
-		if t := of(&s.NameNodes[i]); t.After(at) {
+		n := &s.NameNodes[i]
+		t := of(n).Add(-time.Duration(n.ClockOffset * float64(time.Second)))
+		if !of(n).IsZero() && t.After(at) {
 			at = t
 		}
 	}

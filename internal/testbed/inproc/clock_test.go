@@ -11,6 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	rpcleader "github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
@@ -99,6 +102,56 @@ func TestOneWrongClockMovesNoTime(t *testing.T) {
 	})
 }
 
+// With one NameNode down, the other two cannot outvote each other.
+func TestTheStatusBlamesTheWrongClockOfTwo(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		leads  bool
+		offset time.Duration
+	}{
+		"the leader is ahead": {true, year}, "the leader is behind": {true, -year}, "a follower is ahead": {false, year},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtual.Run(t, func(t *testing.T) {
+				cluster, c := inproc.Run(t, 3, 0)
+				wrong := inproc.LeaderID(t, c)
+				followers := slices.DeleteFunc([]dfs.NodeID{"nn1", "nn2", "nn3"}, func(id dfs.NodeID) bool { return id == wrong })
+				if !test.leads {
+					wrong = followers[1]
+				}
+				if err := cluster.Stop(followers[0]); err != nil {
+					t.Fatal(err)
+				}
+				cluster.SetClock(wrong, test.offset)
+				time.Sleep(15 * time.Second)
+				status, err := admin.New(c).Status(t.Context())
+				if err != nil || time.Since(status.Time).Abs() > time.Minute {
+					t.Fatalf("the status is of %s: %v", status.Time, err)
+				}
+				var blamed []string
+				for _, f := range status.Findings {
+					if f.Cause == health.ClockWrong {
+						blamed = append(blamed, f.Subject)
+					}
+				}
+				if !slices.Equal(blamed, []string{string(wrong)}) {
+					t.Errorf("the status blames %v, not %s", blamed, wrong)
+				}
+				history, err := admin.New(c).History(t.Context(), time.Time{})
+				if err != nil || !slices.ContainsFunc(history.Events, func(e health.Event) bool { return e.Cause == health.ClockWrong }) {
+					t.Fatalf("the events are %v: %v", history.Events, err)
+				}
+				for _, e := range history.Events {
+					if time.Since(e.Time).Abs() > time.Hour {
+						t.Errorf("%q is dated %s", e.Message, e.Time)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -137,6 +190,11 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 				f.cluster.SetClock(followers[0], test.follower)
 				time.Sleep(test.later)
 				f.expect("a credential from before", "", use(before))
+				config := f.cluster.ClientConfig()
+				config.Credential = before.Text
+				session := inproc.NewClient(t, config).Session().(*session.Session)
+				err := session.NameNodes.DoAt(t.Context(), f.cluster.NameNode(followers[0]).URL(), protocol.GetLeader, rpcleader.Call{})
+				f.expect("a call that the follower answers itself", "", err)
 				during := login()
 				if left := time.Until(during.Expires); (left - life).Abs() > 5*time.Second {
 					t.Errorf("a credential for %s lasts %s", life, left)

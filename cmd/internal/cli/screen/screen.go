@@ -179,16 +179,18 @@ func Capacity(c *health.Capacity, now time.Time) string {
 }
 
 func backup(status *health.Status) string {
-	var newest *health.NameNode
-	for i := range status.NameNodes {
-		if n := &status.NameNodes[i]; !n.Backup.At.IsZero() && (newest == nil || n.Backup.At.After(newest.Backup.At)) {
-			newest = n
+	var newest time.Time
+	keeper := ""
+	for _, n := range status.NameNodes {
+		at := n.Backup.At.Add(-time.Duration(n.ClockOffset * float64(time.Second)))
+		if !n.Backup.At.IsZero() && at.After(newest) {
+			newest, keeper = at, n.ID
 		}
 	}
-	if newest == nil {
+	if newest.IsZero() {
 		return "none"
 	}
-	return fmt.Sprintf("the newest is %s old, kept by %s", age(newest.Backup.At, status.Time), newest.ID)
+	return fmt.Sprintf("the newest is %s old, kept by %s", age(newest, status.Time), keeper)
 }
 
 func age(t, now time.Time) string { return health.Span(max(0, now.Sub(t).Seconds())) }
