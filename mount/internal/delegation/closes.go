@@ -18,6 +18,9 @@ const (
 	maxLateCloses  = 128     // files whose commit Config.Writeback does not wait for
 	maxLateSize    = 1 << 20 // bytes of each
 	closeGroupSize = 32
+	// minWindow is the window of a mount that has stored nothing lately. On a link of 1 Mbit/s, more would
+	// delay the renewals until the leader takes the mount for silent.
+	minWindow = 128 << 10
 )
 
 // LateClose is the commit of a file whose close has returned. The mount locks the file for it from the start, so
@@ -51,7 +54,7 @@ func (w *window) advance() {
 
 func (w *window) admit(size int64) bool {
 	w.advance()
-	if w.pending+size > max(maxLateSize, w.stored, w.before) {
+	if w.pending > 0 && w.pending+size > max(minWindow, w.stored, w.before) {
 		return false
 	}
 	w.pending += size

@@ -76,6 +76,11 @@ func TestLateClosesAreBoundedByTheSpeedOfTheLink(t *testing.T) {
 			w.t.Error("the window has stayed wide")
 		}
 		w.storesAll()
+		time.Sleep(2 * time.Second)
+		if !write(60<<10) || !write(60<<10) || write(60<<10) {
+			w.t.Error("on a link of unknown speed, what takes a second at 1 Mbit/s must be put off, and no more")
+		}
+		w.storesAll()
 	})
 }
 
