@@ -326,7 +326,7 @@ func (c *Client) replaceAttributes(ctx context.Context, name string, with Attrib
 // restorable leaves out the storage policy and the attributes that configure a bucket. They stay as they
 // are: a redundancy that was raised would drop, and a lifecycle rule that was removed would delete again.
 func restorable(a Attributes) Attributes {
-	return Attributes{a.packed.Without(dfs.AttrLifecycle).Without(dfs.AttrCORS).Without("s3-encryption").Without(dfs.AttrStorage)}
+	return Attributes{a.packed.Without(dfs.AttrLifecycle).Without(dfs.AttrCORS).Without(dfs.AttrEncryption).Without(dfs.AttrStorage)}
 }
 
 // onlyInRules tells whether two directories differ in nothing that is restorable.

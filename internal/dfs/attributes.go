@@ -25,6 +25,8 @@ const (
 	AttrMTime  = "mtime"   // RFC 3339; shown in place of the time of the commit
 	AttrTarget = "symlink" // where a symbolic link leads; nobody can set or remove it
 	AttrCORS   = "s3-cors" // of a bucket: which web pages may use it, as XML
+
+	AttrEncryption = "s3-encryption" // of a bucket: its default encryption
 )
 
 // boundToContent tells whether an attribute is wrong once the content has changed.

@@ -13,7 +13,7 @@ import (
 const (
 	AttrCreated           = "s3-created"            // of both; see dfs.FormatTime
 	AttrRegion            = "s3-region"             // the location constraint that a bucket was created with
-	AttrEncryption        = "s3-encryption"         // of a bucket
+	AttrEncryption        = dfs.AttrEncryption      // of a bucket
 	AttrChecksumAlgorithm = "s3-checksum-algorithm" // of an upload
 	AttrChecksumType      = "s3-checksum-type"      // of an upload
 )
