@@ -8,14 +8,14 @@ import (
 )
 
 // TestSuitesAreDocumented holds the table in docs/testing.md to the one that make and CI read.
-// The rows that measure are in docs/performance.md instead.
+// The rows that measure are in docs/benchmarks.md instead.
 func TestSuitesAreDocumented(t *testing.T) {
 	type row struct {
 		when string
 		root bool
 	}
 	table := readText(t, "../../test/suites.sh")
-	performance := readText(t, "../../docs/performance.md")
+	benchmarks := readText(t, "../../docs/benchmarks.md")
 	declared := make(map[string]row)
 	for _, match := range regexp.MustCompile(`(?m)^suite (\S+) (\S+) (\S+)`).FindAllStringSubmatch(table, -1) {
 		name, when, user := match[1], match[2], match[3]
@@ -28,8 +28,8 @@ func TestSuitesAreDocumented(t *testing.T) {
 		benchmark, measures := strings.CutPrefix(name, "bench-")
 		if !measures {
 			declared[name] = row{when, user == "root"}
-		} else if !strings.Contains(performance, "make bench NAME="+benchmark) {
-			t.Errorf("docs/performance.md lacks 'make bench NAME=%s'", benchmark)
+		} else if !strings.Contains(benchmarks, "make bench NAME="+benchmark) {
+			t.Errorf("docs/benchmarks.md lacks 'make bench NAME=%s'", benchmark)
 		}
 	}
 

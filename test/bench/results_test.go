@@ -82,7 +82,7 @@ func median(values []float64) float64 {
 
 // table is Markdown, with rows and columns in the order of their first figures. Aims are for
 // whoever measures; the manual has none.
-func (r *results) table(withAims bool) string {
+func (r *results) table(withAims, withOrigin bool) string {
 	var rows, columns []string
 	var hasPeers, hasAims bool
 	for _, f := range r.Figures {
@@ -99,7 +99,7 @@ func (r *results) table(withAims bool) string {
 	if withAims && hasAims {
 		header = append(header, "aim")
 	}
-	text := r.caption(hasPeers) + "\n\n" + tableLine(header) + "|" + strings.Repeat("---|", len(header)) + "\n"
+	text := r.caption(hasPeers, withOrigin) + "\n\n" + tableLine(header) + "|" + strings.Repeat("---|", len(header)) + "\n"
 	for _, row := range rows {
 		text += tableLine(r.cells(row, columns)[:len(header)])
 	}
@@ -108,12 +108,15 @@ func (r *results) table(withAims bool) string {
 
 func tableLine(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
-func (r *results) caption(hasPeers bool) string {
-	text := fmt.Sprintf("Commit %s, %s; ", r.Commit, r.Machine)
+func (r *results) origin() string { return fmt.Sprintf("commit %s, on %s", r.Commit, r.Machine) }
+
+func (r *results) caption(hasPeers, withOrigin bool) string {
+	text := "One run"
 	if r.Turns > 1 {
-		text += fmt.Sprintf("medians of %d turns", r.Turns)
-	} else {
-		text += "one turn"
+		text = fmt.Sprintf("Medians of %d runs", r.Turns)
+	}
+	if withOrigin {
+		text += " at " + r.origin()
 	}
 	if r.Quick {
 		text += ", with `quick`"
@@ -194,32 +197,62 @@ func number(value float64) string {
 	return digits
 }
 
-// publish replaces the tables of these results files in a document, or changes nothing.
-func publish(document string, files []string) error {
-	content, err := os.ReadFile(document)
-	if err != nil {
-		return err
-	}
-	text := string(content)
-	for _, file := range files {
-		stored, err := os.ReadFile(file)
+// publish replaces the tables of these results files in the pages that have their places, or changes nothing.
+func publish(pages, files []string) error {
+	texts := make([]string, len(pages))
+	for i, page := range pages {
+		content, err := os.ReadFile(page)
 		if err != nil {
 			return err
 		}
-		var r results
-		if err := json.Unmarshal(stored, &r); err != nil {
-			return fmt.Errorf("%s: %w", file, err)
-		}
-		if !r.Complete || len(r.Figures) == 0 {
-			return fmt.Errorf("%s is of a run that failed, was skipped or was interrupted: repeat it, or remove the file", file)
-		}
-		begin, end := "<!-- table: "+r.Workload+" -->\n", "<!-- end -->\n"
-		before, rest, _ := strings.Cut(text, begin)
-		_, after, found := strings.Cut(rest, end)
-		if !found {
-			return fmt.Errorf("%s has no place for this table: add the lines %q and %q", document, begin, end)
-		}
-		text = before + begin + r.table(false) + end + after
+		texts[i] = string(content)
 	}
-	return os.WriteFile(document, []byte(text), 0o644)
+	for _, file := range files {
+		r, err := loadComplete(file)
+		if err != nil {
+			return err
+		}
+		if !r.placeIn(texts) {
+			return fmt.Errorf("no page has a place for the table %s: add the lines %q and %q", r.Workload, r.marker(), endMarker)
+		}
+	}
+	for i, page := range pages {
+		if err := os.WriteFile(page, []byte(texts[i]), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func loadComplete(file string) (*results, error) {
+	stored, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	r := new(results)
+	if err := json.Unmarshal(stored, r); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if !r.Complete || len(r.Figures) == 0 {
+		return nil, fmt.Errorf("%s is of a run that failed, was skipped or was interrupted: repeat it, or remove the file", file)
+	}
+	return r, nil
+}
+
+const endMarker = "<!-- end -->\n"
+
+func (r *results) marker() string { return "<!-- table: " + r.Workload + " -->\n" }
+
+// placeIn replaces the table in the first text that has its place. The caption leaves out the
+// commit and the machine if the page names them above its first section.
+func (r *results) placeIn(texts []string) bool {
+	for i, text := range texts {
+		before, rest, _ := strings.Cut(text, r.marker())
+		if _, after, found := strings.Cut(rest, endMarker); found {
+			introduction, _, _ := strings.Cut(before, "\n## ")
+			texts[i] = before + r.marker() + r.table(false, !strings.Contains(introduction, r.origin())) + endMarker + after
+			return true
+		}
+	}
+	return false
 }

@@ -144,7 +144,7 @@ func (w workload) run(t *testing.T) {
 	if err := all.save(*resultsDir); err != nil {
 		t.Error(err)
 	}
-	fmt.Printf("\n%s\n%s\n", w.name, all.table(true))
+	fmt.Printf("\n%s\n%s\n", w.name, all.table(true, true))
 }
 
 func commit(t *testing.T) string {
@@ -174,7 +174,7 @@ func TestPublish(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%s has no results: %v", *resultsDir, err)
 	}
-	if err := publish("../../docs/performance.md", files); err != nil {
+	if err := publish([]string{"../../docs/performance.md", "../../docs/benchmarks.md"}, files); err != nil {
 		t.Fatal(err)
 	}
 }

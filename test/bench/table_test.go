@@ -41,9 +41,15 @@ func TestTablesReplaceTheirPlaces(t *testing.T) {
 	if err := os.WriteFile(document, []byte("before\n<!-- table: a -->\nold\n<!-- end -->\nafter\n<!-- table: failed -->\n<!-- end -->\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	dated := filepath.Join(dir, "dated.md")
+	const introduction = "All is of commit abc, on small.\n## One\n"
+	if err := os.WriteFile(dated, []byte(introduction+"<!-- table: b -->\n<!-- end -->\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	figures := []figure{{Row: "speed", Column: "ours", Value: 5, Aim: atLeast(1)}}
 	for _, r := range []results{
 		{Workload: "a", Commit: "abc", Machine: "small", Turns: 3, Complete: true, Figures: figures},
+		{Workload: "b", Commit: "abc", Machine: "small", Turns: 1, Complete: true, Figures: figures},
 		{Workload: "failed", Figures: figures},
 		{Workload: "placeless", Complete: true, Figures: figures},
 	} {
@@ -51,13 +57,18 @@ func TestTablesReplaceTheirPlaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"a", "a", "failed", "placeless", "missing"} {
-		if err := publish(document, []string{filepath.Join(dir, name+".json")}); (err == nil) != (name == "a") {
+	for _, name := range []string{"a", "a", "b", "failed", "placeless", "missing"} {
+		if err := publish([]string{dated, document}, []string{filepath.Join(dir, name+".json")}); (err == nil) != (name == "a" || name == "b") {
 			t.Errorf("publish %s: %v", name, err)
 		}
 	}
-	want := "before\n<!-- table: a -->\nCommit abc, small; medians of 3 turns.\n\n|  | ours |\n|---|---|\n| speed | 5 |\n<!-- end -->\nafter\n<!-- table: failed -->\n<!-- end -->\n"
-	if got, err := os.ReadFile(document); err != nil || string(got) != want {
-		t.Errorf("%q, %v; want %q", got, err, want)
+	const table = "\n\n|  | ours |\n|---|---|\n| speed | 5 |\n<!-- end -->\n"
+	for page, want := range map[string]string{
+		document: "before\n<!-- table: a -->\nMedians of 3 runs at commit abc, on small." + table + "after\n<!-- table: failed -->\n<!-- end -->\n",
+		dated:    introduction + "<!-- table: b -->\nOne run." + table,
+	} {
+		if got, err := os.ReadFile(page); err != nil || string(got) != want {
+			t.Errorf("%q, %v; want %q", got, err, want)
+		}
 	}
 }
