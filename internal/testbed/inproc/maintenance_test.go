@@ -52,11 +52,15 @@ func expectNoCopies(t *testing.T, c *client.Client, before map[string]int64) {
 	}
 }
 
-func holderOf(t *testing.T, c *client.Client, path string, replica int) dfs.NodeID {
+// holdersOf returns the DataNodes with the first chunk of a file. Their order differs from call to call.
+func holdersOf(t *testing.T, c *client.Client, path string) (ids []dfs.NodeID) {
 	t.Helper()
 	file, err := c.Layout(t.Context(), path)
 	noError(t, err)
-	return dfs.NodeID(file.Chunks[0].Locations[replica].ID)
+	for _, at := range file.Chunks[0].Locations {
+		ids = append(ids, dfs.NodeID(at.ID))
+	}
+	return ids
 }
 
 func TestMaintenanceDelaysRepairThroughAnElectionUntilItsEnd(t *testing.T) {
@@ -64,7 +68,7 @@ func TestMaintenanceDelaysRepairThroughAnElectionUntilItsEnd(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 4)
 		inproc.Put(t, c, "/f", inproc.Content(512<<10, 1))
 		_, before := chunksOnLiveNodes(t, c, 5*time.Second)
-		away := holderOf(t, c, "/f", 0)
+		away := holdersOf(t, c, "/f")[0]
 		_, err := admin.New(c).StartMaintenance(t.Context(), string(away), 80*time.Second)
 		noError(t, err, cluster.Stop(away), cluster.Stop(inproc.LeaderID(t, c)))
 		expectNoCopies(t, c, before)
@@ -79,7 +83,7 @@ func TestMaintenanceLeavesNoChunkWithoutAMargin(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 5)
 		inproc.Put(t, c, "/f", inproc.Content(1000, 1))
-		away := []dfs.NodeID{holderOf(t, c, "/f", 0), holderOf(t, c, "/f", 1)}
+		away := holdersOf(t, c, "/f")[:2]
 		for _, id := range away {
 			_, err := admin.New(c).StartMaintenance(t.Context(), string(id), time.Hour)
 			noError(t, err, cluster.Stop(id))
@@ -100,7 +104,7 @@ func TestARestartDelaysRepairOnlyOnce(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 4)
 		inproc.Put(t, c, "/f", inproc.Content(512<<10, 1))
 		_, before := chunksOnLiveNodes(t, c, 5*time.Second)
-		away := holderOf(t, c, "/f", 0)
+		away := holdersOf(t, c, "/f")[0]
 		request := protocol.MaintenanceRequest{ID: away, Seconds: 600, Restart: true}
 		noError(t, c.Session().(*session.Session).Call(t.Context(), protocol.SetMaintenance, leader.Call{Body: request}))
 		time.Sleep(3 * time.Second) // its last heartbeats do not end the wait
