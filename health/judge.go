@@ -11,7 +11,7 @@ import (
 // The causes; their comments become docs/reference/findings.md. Among findings of the same state,
 // the first found is the reason of the verdict: what is broken comes before what follows from it.
 const (
-	RolledBack       Cause = "rolled_back"       // at risk: one NameNode has committed changes that the others have lost; see docs/runbooks/recovery.md
+	RolledBack       Cause = "rolled_back"       // at risk: a node has proof that most NameNodes have lost committed changes; see docs/runbooks/recovery.md
 	MajorityDown     Cause = "majority_down"     // no quorum: most voters do not respond
 	NoElection       Cause = "no_election"       // no quorum: most voters respond, but elect no leader
 	LeaderMute       Cause = "leader_mute"       // at risk: the leader does not answer the request for the status

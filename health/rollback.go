@@ -1,6 +1,10 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // survivor returns the NameNode that has the changes which the others have lost; nil if none says so.
 // Of several, it is the one that has come furthest.
@@ -13,17 +17,58 @@ func (s *Status) survivor() (best *NameNode) {
 	return best
 }
 
+// witnesses returns the DataNodes that have followed a leader which the NameNodes have forgotten.
+func (s *Status) witnesses() (ids []string) {
+	for i := range s.DataNodes {
+		if s.DataNodes[i].LaterTerm {
+			ids = append(ids, s.DataNodes[i].ID)
+		}
+	}
+	return ids
+}
+
 func (j *judge) rolledBack() {
 	survivor := j.survivor()
 	if survivor == nil {
+		j.rolledBackWithoutSurvivor()
 		return
 	}
+	advice := fmt.Sprintf("Do not wipe or remove %s. Copy out what was written since the rollback, and continue from %s, as docs/runbooks/recovery.md describes:", survivor.ID, survivor.ID)
+	state := AtRisk
+	if j.Leader == "" {
+		state = NoQuorum // so that it comes before the finding that there is no leader
+	}
+	j.add(RolledBack, state, survivor.ID,
+		fmt.Sprintf("Acknowledged changes are MISSING: most NameNodes were rolled back to an earlier state, and only %s still has them. No garbage is collected.", survivor.ID),
+		append([]string{advice}, j.continueFrom(survivor)...)...)
+}
+
+func (j *judge) rolledBackWithoutSurvivor() {
+	witnesses := j.witnesses()
+	leader := slices.IndexFunc(j.NameNodes, func(n NameNode) bool { return n.ID == j.Leader })
+	if len(witnesses) == 0 || leader < 0 {
+		return
+	}
+	reason := fmt.Sprintf("Acknowledged changes may be MISSING: the NameNodes were rolled back to an earlier state. DataNodes that have followed a later leader take no commands from this one: %s. No garbage is collected.",
+		strings.Join(witnesses, ", "))
+	for i := range j.NameNodes {
+		if n := &j.NameNodes[i]; !n.Reachable {
+			j.add(RolledBack, AtRisk, n.ID, reason, fmt.Sprintf("Bring %s back, and do not wipe it: it may still have the changes. If it is lost for good, see docs/runbooks/recovery.md.", n.ID))
+			return
+		}
+	}
+	advice := "No NameNode has the changes. Restore a namespace backup if one is newer than this state, or else continue from it, as docs/runbooks/recovery.md describes:"
+	j.add(RolledBack, AtRisk, j.Leader, reason, append([]string{advice}, j.continueFrom(&j.NameNodes[leader])...)...)
+}
+
+// continueFrom returns the steps that make the state of one NameNode that of the cluster.
+func (j *judge) continueFrom(source *NameNode) []string {
 	var stop, rejoin []string
 	for i := range j.NameNodes {
 		n := &j.NameNodes[i]
 		p := j.ofNameNode(n)
 		stop = append(stop, fmt.Sprintf("On %s, run %s.", p.host, p.systemctl("stop")))
-		if n == survivor {
+		if n == source {
 			continue
 		}
 		move := "move its meta-dir away"
@@ -32,15 +77,7 @@ func (j *judge) rolledBack() {
 		}
 		rejoin = append(rejoin, fmt.Sprintf("Then on %s, %s and %s", p.host, move, p.either(p.systemctl("start")+".", "let it join as a new NameNode.")))
 	}
-	p := j.ofNameNode(survivor)
-	advice := []string{fmt.Sprintf("Do not wipe or remove %s. Copy out what was written since the rollback, and continue from %s, as docs/runbooks/recovery.md describes:", survivor.ID, survivor.ID)}
-	advice = append(advice, stop...)
-	advice = append(advice, fmt.Sprintf("Then on %s, run `%s` and %s.", p.host, j.recoverCommand(survivor), p.systemctl("start")))
-	state := AtRisk
-	if j.Leader == "" {
-		state = NoQuorum // so that it comes before the finding that there is no leader
-	}
-	j.add(RolledBack, state, survivor.ID,
-		fmt.Sprintf("Acknowledged changes are MISSING: most NameNodes were rolled back to an earlier state, and only %s still has them. No garbage is collected.", survivor.ID),
-		append(advice, rejoin...)...)
+	p := j.ofNameNode(source)
+	recovery := fmt.Sprintf("Then on %s, run `%s` and %s.", p.host, j.recoverCommand(source), p.systemctl("start"))
+	return slices.Concat(stop, []string{recovery}, rejoin)
 }

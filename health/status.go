@@ -210,6 +210,7 @@ type DataNode struct {
 	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, and do not count for that
 	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of Status.Time, beyond doubt
 	Unreported  bool    `json:"unreported,omitempty"`  // after a restore or a recovery: the chunks were counted before it had confirmed what it holds
+	LaterTerm   bool    `json:"later_term,omitempty"`  // it has followed a leader that the NameNodes have forgotten, and takes no commands
 	Vitals
 }
 

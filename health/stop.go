@@ -29,6 +29,9 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 	if survivor := s.survivor(); survivor != nil {
 		return "the cluster was rolled back, and must be recovered from " + survivor.ID, false
 	}
+	if len(s.witnesses()) > 0 {
+		return "the cluster was rolled back, and must be recovered", false
+	}
 	var voters, stopping, remaining int
 	var unfit, joining []string
 	for i := range s.NameNodes {

@@ -19,11 +19,12 @@ type Histories struct {
 	mu       sync.Mutex
 	asked    map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
 	deserted map[fsm.NodeNum]bool      // they have believed a leader of a later generation; guarded by mu
+	ahead    map[fsm.NodeNum]bool      // they have believed a later term than a quorum knows; guarded by mu
 }
 
 // NewHistories returns those of a leadership that begins.
 func NewHistories() *Histories {
-	return &Histories{asked: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool)}
+	return &Histories{asked: make(map[fsm.NodeNum]time.Time), deserted: make(map[fsm.NodeNum]bool), ahead: make(map[fsm.NodeNum]bool)}
 }
 
 // Forget has whoever gets the number of a DataNode begin anew.
@@ -32,6 +33,14 @@ func (h *Histories) Forget(num fsm.NodeNum) {
 	defer h.mu.Unlock()
 	delete(h.asked, num)
 	delete(h.deserted, num)
+	delete(h.ahead, num)
+}
+
+// KnowsLaterTerm tells whether a DataNode has proved that a majority of the NameNodes was rolled back.
+func (h *Histories) KnowsLaterTerm(num fsm.NodeNum) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.ahead[num]
 }
 
 // checkHistory looks whether a DataNode has believed a leader that this one,
@@ -55,11 +64,8 @@ func (t *Table) checkHistory(ctx context.Context, l *Leadership, num fsm.NodeNum
 	fault := func(ofGeneration, term uint64) error {
 		return dfs.Errorf(dfs.Conflict, "DataNode %s has followed a leader of generation %d and term %d, and NameNode %s leads in generation %d and term %d: its meta-dir is an old copy", request.ID, ofGeneration, term, t.ID, generation, l.Term)
 	}
-	if !alone && request.Generation == generation { // it may have heard of a new leader earlier than this one
-		t.futures.Do(func() {
-			t.Logger.Error("a DataNode knows a later leader", "error", fault(request.Generation, request.Term))
-		})
-		return nil
+	if !alone && request.Generation == generation {
+		return t.checkLaterTerm(ctx, l, num, request)
 	}
 	answer, err := t.askHistory(ctx, l, num, request)
 	switch {
@@ -76,6 +82,31 @@ func (t *Table) checkHistory(ctx context.Context, l *Leadership, num fsm.NodeNum
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with its meta-dir moved away", err))
 	}
 	return err
+}
+
+// checkLaterTerm is for a DataNode that names a later term of this generation. It may only have heard of
+// a new leader earlier than this NameNode. But if a quorum confirms this leader afterwards, that quorum has
+// forgotten an election.
+func (t *Table) checkLaterTerm(ctx context.Context, l *Leadership, num fsm.NodeNum, request *protocol.HeartbeatRequest) error {
+	h := l.Histories
+	if h.KnowsLaterTerm(num) {
+		return nil
+	}
+	answer, err := t.askHistory(ctx, l, num, request)
+	if confirmed := err == nil && answer.Generation == request.Generation && answer.Term > l.Term; !confirmed {
+		return nil // its next heartbeat says it again
+	}
+	if err := t.State.ReadIndex(ctx); err != nil {
+		return err
+	}
+	if t.Leading() != l { // the quorum has confirmed this NameNode's next term
+		return nil
+	}
+	t.Logger.Error("a DataNode knows a later leader, so the NameNodes were rolled back; see 'dfs status'", "id", request.ID, "its_term", answer.Term, "term", l.Term)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.ahead[num] = true
+	return nil
 }
 
 // replaced takes note that a DataNode has believed a later generation, and tells

@@ -1,8 +1,6 @@
 package nodetable
 
 import (
-	"sync"
-
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -39,7 +37,6 @@ type Leadership struct {
 // Table answers the calls of DataNodes, and those about them.
 type Table struct {
 	Config
-	futures sync.Once // that a DataNode knows a later leader is said once
 }
 
 // New returns a Table.

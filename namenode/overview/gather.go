@@ -199,6 +199,7 @@ func (o *Overview) dataNodes(l *Leadership, now time.Time) []health.DataNode {
 		}
 		if l != nil {
 			l.DataNodes.Describe(&node)
+			node.LaterTerm = l.KnowsLaterTerm != nil && l.KnowsLaterTerm(n.Num)
 		}
 		nodes = append(nodes, node)
 	}
@@ -248,7 +249,10 @@ func (o *Overview) conflicts() (ids []string) {
 }
 
 // RolledBack tells whether a member has proof that the cluster has lost acknowledged changes.
-func (o *Overview) RolledBack() bool { return len(o.conflicts()) > 0 }
+func (o *Overview) RolledBack() bool {
+	status := o.latest.Load()
+	return status != nil && status.Has(health.RolledBack)
+}
 
 // askMember returns how a member is, and up to when its history is known now. All of the
 // history is fetched again from one that did not answer: it may have learnt of older events.

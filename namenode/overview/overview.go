@@ -67,6 +67,8 @@ type Leadership struct {
 	DataNodes *contacts.DataNodes
 	Term      uint64
 	TimeAhead time.Duration // see health.Status.TimeAhead
+	// KnowsLaterTerm gives health.DataNode.LaterTerm; it may be nil.
+	KnowsLaterTerm func(fsm.NodeNum) bool
 }
 
 // Overview answers how the cluster is. It is safe for concurrent use.

@@ -63,7 +63,8 @@ var added = []struct{ pkg, names, reason string }{
 	{"cluster/raftport", "View.Contradicted View.Preserved View.Proven", rollbacks},
 	{"namenode/duties", "Options.RolledBack Options.Stat", rollbacks},
 	{"namenode/members", "Config.Lacks Members.Lacks", rollbacks},
-	{"namenode/overview", "Overview.RolledBack", rollbacks},
+	{"namenode/nodetable", "Histories.KnowsLaterTerm", rollbacks},
+	{"namenode/overview", "Leadership.KnowsLaterTerm Overview.RolledBack", rollbacks},
 	{"namenode", "NameNode.DoubtsLeader", rollbacks},
 	{"datanode", "Config.DoubtsLeader", rollbacks},
 

@@ -112,6 +112,8 @@ func (r *rollback) strike() {
 	case len(w.nameNodes) == 1 && w.cluster.NameNode(w.nameNodes[0]) == nil:
 		// A DataNode knows a later term, so the only NameNode has ended, and asks for a recovery.
 		w.recoverFrom(w.nameNodes[0])
+	case len(survivors) == 0:
+		r.followTheWitnesses()
 	}
 	w.expectWrite()
 	rolledBack := len(w.dataNodes) - len(r.spared(w.dataNodes))
@@ -198,6 +200,19 @@ func (r *rollback) followTheStatus(survivors []dfs.NodeID) {
 		return
 	}
 	w.recoverFrom(source)
+}
+
+// followTheWitnesses recovers if DataNodes know of an election that all NameNodes have forgotten.
+func (r *rollback) followTheWitnesses() {
+	w := r.w
+	status, err := w.admin.Status(w.t.Context())
+	w.must(err)
+	for _, finding := range status.Findings {
+		if finding.Cause == health.RolledBack {
+			w.note("the status says: %s", finding.Reason)
+			w.recoverFrom(dfs.NodeID(finding.Subject))
+		}
+	}
 }
 
 func (w *world) recoverFrom(source dfs.NodeID) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
@@ -146,4 +147,49 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The DataNodes are not rolled back, and know of elections that the NameNodes have forgotten.
+func TestDataNodesWitnessARollbackOfAllNameNodes(t *testing.T) {
+	t.Parallel()
+	virtual.Run(t, func(t *testing.T) {
+		cluster, c := inproc.Run(t, 3, 3)
+		data, copies := inproc.Content(100<<10, 1), t.TempDir()
+		inproc.Put(t, c, "/old", data)
+		time.Sleep(5 * time.Second)
+		for _, id := range nameNodeIDs {
+			noError(t, os.CopyFS(filepath.Join(copies, string(id)), os.DirFS(cluster.MetaDir(id))))
+		}
+		finding := func() health.Finding {
+			time.Sleep(10 * time.Second)
+			status, err := admin.New(c).Status(t.Context())
+			noError(t, err)
+			for _, f := range status.Findings {
+				if f.Cause == health.RolledBack {
+					return f
+				}
+			}
+			return health.Finding{}
+		}
+		for range 5 {
+			next := nameNodeIDs[(slices.Index(nameNodeIDs, inproc.LeaderID(t, c))+1)%len(nameNodeIDs)]
+			noError(t, admin.New(c).Transfer(t.Context(), string(next)))
+			if f := finding(); f.Cause != "" {
+				t.Fatalf("after an election: %+v", f)
+			}
+		}
+		for _, id := range nameNodeIDs {
+			noError(t, cluster.Crash(id), os.RemoveAll(cluster.MetaDir(id)), os.CopyFS(cluster.MetaDir(id), os.DirFS(filepath.Join(copies, string(id)))))
+		}
+		cluster.Heal()
+		noError(t, cluster.Start(t.Context(), "nn1"), cluster.Start(t.Context(), "nn2"))
+		if f := finding(); f.Subject != "nn3" || !strings.Contains(f.Reason, "dn1, dn2, dn3") || strings.Contains(fmt.Sprint(f.Advice), "namenode recover") {
+			t.Errorf("while a NameNode that may have the changes is away: %+v", f)
+		}
+		noError(t, cluster.Start(t.Context(), "nn3"))
+		if f := finding(); f.State != health.AtRisk || !strings.Contains(fmt.Sprint(f.Advice), "dfs namenode recover -id "+string(inproc.LeaderID(t, c))) {
+			t.Errorf("when none has them: %+v", f)
+		}
+		inproc.Expect(t, c, "/old", data)
+	})
 }
