@@ -52,8 +52,8 @@ func (j *judge) rolledBackWithoutSurvivor() {
 	reason := fmt.Sprintf("Acknowledged changes may be MISSING: the NameNodes were rolled back to an earlier state. DataNodes that have followed a later leader take no commands from this one: %s. No garbage is collected.",
 		strings.Join(witnesses, ", "))
 	for i := range j.NameNodes {
-		if n := &j.NameNodes[i]; !n.Reachable {
-			j.add(RolledBack, AtRisk, n.ID, reason, fmt.Sprintf("Bring %s back, and do not wipe it: it may still have the changes. If it is lost for good, see docs/runbooks/recovery.md.", n.ID))
+		if n := &j.NameNodes[i]; !n.Reachable || n.Follows != j.Leader {
+			j.add(RolledBack, AtRisk, n.ID, reason, fmt.Sprintf("Do not wipe %s: it may still have the changes. Start it, or restore its connection to the others. If it is lost for good, see docs/runbooks/recovery.md.", n.ID))
 			return
 		}
 	}

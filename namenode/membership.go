@@ -57,7 +57,7 @@ func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed 
 	err := caller.Do(ctx, protocol.Announce, leader.Call{Out: &reply, Body: protocol.AnnounceRequest{
 		ID: n.config.ID, Instance: n.meta.Current().Instance, URL: url, GuessedURL: guessed, RaftAddr: n.group.RaftAddr(),
 		Incarnation: n.incarnation.Count, Nonce: n.incarnation.Nonce, GuessedRaftAddr: !n.group.AddressSaid(),
-		Generation: n.meta.Current().Generation, CommittedIndex: committed.Index, CommittedTerm: committed.Term, CommittedCRC: committed.Checksum,
+		LastCommitted: n.describeCommitted(committed),
 	}})
 	if err != nil || reply.Conflict == "" || n.group.Preserved() {
 		return err
@@ -67,6 +67,10 @@ func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed 
 		n.logger.Error("the conflict could not be saved; do not restart this NameNode while the others run", "error", err)
 	}
 	return nil
+}
+
+func (n *self) describeCommitted(entry cluster.EntryID) protocol.LastCommitted {
+	return protocol.LastCommitted{Generation: n.meta.Current().Generation, CommittedIndex: entry.Index, CommittedTerm: entry.Term, CommittedCRC: entry.Checksum}
 }
 
 // lacks tells whether the log is of a generation and does not have an entry.

@@ -6,6 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/overview"
 )
 
@@ -15,11 +16,13 @@ func (n *NameNode) newOverview() *overview.Overview {
 		Open:  func() bool { return n.guard.Party().Mode.IsOpen() },
 		Load:  func() ([]byte, error) { return n.meta.History(overview.MaxHistoryBytes) },
 		Store: n.meta.SetHistory, StateBytes: n.config.StateBytes,
-		Rotating:  func() bool { return len(n.guard.Keyring().Issuer.Secrets) > 1 },
-		TimeOfDay: n.guard.Time,
-		InServer:  n.config.Server,
-		Providers: n.security.ProviderHealth,
-		Settings:  n.settings.Observe,
+		Rotating:      func() bool { return len(n.guard.Keyring().Issuer.Secrets) > 1 },
+		TimeOfDay:     n.guard.Time,
+		LastCommitted: func() protocol.LastCommitted { return n.describeCommitted(n.group.LastCommitted()) },
+		ConflictWith:  n.members.ConflictWith,
+		InServer:      n.config.Server,
+		Providers:     n.security.ProviderHealth,
+		Settings:      n.settings.Observe,
 		Leading: func() *overview.Leadership {
 			if l := n.lead.Load(); l != nil {
 				return &overview.Leadership{Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term, TimeAhead: l.timeAhead(), KnowsLaterTerm: l.nodes.Histories.KnowsLaterTerm}

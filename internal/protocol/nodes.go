@@ -272,7 +272,11 @@ type AnnounceRequest struct {
 	GuessedURL      bool `json:"guessed_url,omitempty"`
 	GuessedRaftAddr bool `json:"guessed_raft_addr,omitempty"`
 
-	// The last entry of its log that it knows to be committed, and the generation of that log.
+	LastCommitted
+}
+
+// LastCommitted is the last entry of a NameNode's log that it knows to be committed, and the generation of that log.
+type LastCommitted struct {
 	Generation     uint64 `json:"generation,omitempty"`
 	CommittedIndex uint64 `json:"committed_index,omitempty"`
 	CommittedTerm  uint64 `json:"committed_term,omitempty"`

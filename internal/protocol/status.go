@@ -12,4 +12,5 @@ type MemberStatusReply struct {
 	NameNode health.NameNode `json:"namenode"`
 	History  health.History  `json:"history"`
 	Time     time.Time       `json:"time"` // its wall clock
+	LastCommitted
 }

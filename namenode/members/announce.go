@@ -39,7 +39,7 @@ func (m *Members) announce(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	// Also one that is no member may hold the proof: a rolled-back majority may have replaced it, or never heard of it.
-	if conflict, err := m.conflictWith(c.Context(), &request); err != nil || conflict != "" {
+	if conflict, err := m.ConflictWith(c.Context(), request.ID, request.LastCommitted); err != nil || conflict != "" {
 		return calls.OK(protocol.AnnounceReply{Conflict: conflict}), err
 	}
 	if err != nil {
@@ -73,12 +73,12 @@ func (m *Members) announce(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(protocol.AnnounceReply{}), nil
 }
 
-// conflictWith returns a sentence if this leader lacks an entry that the member has seen committed.
+// ConflictWith returns a sentence if this leader lacks an entry that the member has seen committed.
 // A leader whose quorum is confirmed after the request has them all, unless a majority was rolled back.
-func (m *Members) conflictWith(ctx context.Context, request *protocol.AnnounceRequest) (string, error) {
-	entry := cluster.EntryID{Index: request.CommittedIndex, Term: request.CommittedTerm, Checksum: request.CommittedCRC}
+func (m *Members) ConflictWith(ctx context.Context, member dfs.NodeID, its protocol.LastCommitted) (string, error) {
+	entry := cluster.EntryID{Index: its.CommittedIndex, Term: its.CommittedTerm, Checksum: its.CommittedCRC}
 	lacks := func() bool {
-		return m.Lacks != nil && entry.Index > 0 && m.Lacks(request.Generation, entry)
+		return m.Lacks != nil && entry.Index > 0 && m.Lacks(its.Generation, entry)
 	}
 	if !lacks() {
 		return "", nil
@@ -86,7 +86,7 @@ func (m *Members) conflictWith(ctx context.Context, request *protocol.AnnounceRe
 	if err := m.State.ReadIndex(ctx); err != nil || !lacks() {
 		return "", err
 	}
-	return fmt.Sprintf("the leader %s lacks entry %d of term %d, which %s has seen committed", m.ID, entry.Index, entry.Term, request.ID), nil
+	return fmt.Sprintf("the leader %s lacks entry %d of term %d, which %s has seen committed", m.ID, entry.Index, entry.Term, member), nil
 }
 
 // announcedRaftAddr returns where peers are to dial a member that announces

@@ -272,6 +272,13 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	case err != nil:
 		return health.NameNode{Problem: dfs.MessageOf(err)}, time.Time{}
 	}
+	if !reply.NameNode.Conflict && o.ConflictWith != nil && o.Leading() != nil { // the member itself needs a moment to find it
+		conflict, err := o.ConflictWith(ctx, m.ID, reply.LastCommitted)
+		if err != nil { // no quorum confirms this leader, so the member may rightly be ahead
+			o.Logger.Debug("the log of a NameNode is compared later", "id", m.ID, "error", err)
+		}
+		reply.NameNode.Conflict = conflict != ""
+	}
 	now := o.timeOfDay()
 	o.history.merge(reply.History, now)
 	reply.NameNode.Reachable, reply.NameNode.ClockOffset = true, probe.Skew(reply.Time, asked, answered).Seconds()

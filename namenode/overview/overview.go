@@ -48,6 +48,10 @@ type Config struct {
 	// Settings reads the local settings of the nodes in a status, and adds those that differ. It may be nil.
 	Settings func(*health.Status)
 
+	// LastCommitted is that of this NameNode, and ConflictWith that of members.Members. Both may be nil.
+	LastCommitted func() protocol.LastCommitted
+	ConflictWith  func(context.Context, dfs.NodeID, protocol.LastCommitted) (string, error)
+
 	Ask func(ctx context.Context, call peer.Call, question, answer any) error
 	// Load and Store keep the history over a restart. Load returns nil when there is none.
 	Load   func() ([]byte, error)
@@ -162,8 +166,12 @@ func (o *Overview) isAdmin(c *calls.Call) (is bool) {
 
 func (o *Overview) memberStatus(c *calls.Call) (calls.Reply, error) {
 	since, err := sinceOf(c)
-	history := o.history.after(since)
-	return calls.OK(protocol.MemberStatusReply{NameNode: o.Self(), History: history, Time: o.Now().UTC()}), err
+	reply := protocol.MemberStatusReply{History: o.history.after(since), NameNode: o.Self()}
+	if o.LastCommitted != nil && reply.NameNode.Problem == "" { // else the state may stand still
+		reply.LastCommitted = o.LastCommitted()
+	}
+	reply.Time = o.Now().UTC()
+	return calls.OK(reply), err
 }
 
 func sinceOf(c *calls.Call) (since time.Time, err error) {

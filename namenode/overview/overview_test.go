@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -8,8 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
@@ -178,4 +183,41 @@ func FuzzHistory(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// The member still follows the leader by name, and has not found the conflict itself.
+func TestTheLeaderComparesTheLogOfEachMember(t *testing.T) {
+	for name, test := range map[string]struct {
+		committed     uint64
+		leads, quorum bool
+		conflict      bool
+	}{
+		"the leader has the entry":  {committed: 10, leads: true, quorum: true},
+		"the leader lacks it":       {committed: 11, leads: true, quorum: true, conflict: true},
+		"the leader may be deposed": {committed: 11, leads: true},
+		"a follower is behind":      {committed: 11, quorum: true},
+	} {
+		o := New(Config{
+			ID: "nn1", Now: time.Now, Logger: hclog.NewNullLogger(),
+			Leading: func() *Leadership { return map[bool]*Leadership{true: {}}[test.leads] },
+			Ask: func(_ context.Context, _ peer.Call, _, answer any) error {
+				reply := answer.(*protocol.MemberStatusReply)
+				reply.NameNode.Follows, reply.CommittedIndex = "nn1", test.committed
+				return nil
+			},
+			ConflictWith: func(_ context.Context, _ dfs.NodeID, its protocol.LastCommitted) (string, error) {
+				switch {
+				case its.CommittedIndex <= 10:
+					return "", nil
+				case !test.quorum:
+					return "", dfs.Errorf(dfs.Timeout, "no quorum")
+				}
+				return "it lacks the entry", nil
+			},
+		})
+		member, _ := o.askMember(t.Context(), protocol.Member{ID: "nn2", URL: "http://nn2"}, time.Time{})
+		if member.Conflict != test.conflict || !member.Reachable {
+			t.Errorf("%s: %+v", name, member)
+		}
+	}
 }

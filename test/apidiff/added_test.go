@@ -62,9 +62,9 @@ var added = []struct{ pkg, names, reason string }{
 	{"cluster", "EntryID HoldsConflict Group.Lacks Group.LastCommitted conflict.Preserve conflict.Preserved", rollbacks},
 	{"cluster/raftport", "View.Contradicted View.Preserved View.Proven", rollbacks},
 	{"namenode/duties", "Options.RolledBack Options.Stat", rollbacks},
-	{"namenode/members", "Config.Lacks Members.Lacks", rollbacks},
+	{"namenode/members", "Config.Lacks Members.ConflictWith Members.Lacks", rollbacks},
 	{"namenode/nodetable", "Histories.KnowsLaterTerm", rollbacks},
-	{"namenode/overview", "Leadership.KnowsLaterTerm Overview.RolledBack", rollbacks},
+	{"namenode/overview", "Config.ConflictWith Config.LastCommitted Leadership.KnowsLaterTerm Overview.ConflictWith Overview.LastCommitted Overview.RolledBack", rollbacks},
 	{"namenode", "NameNode.DoubtsLeader", rollbacks},
 	{"datanode", "Config.DoubtsLeader", rollbacks},
 

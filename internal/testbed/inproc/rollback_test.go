@@ -113,9 +113,16 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 				if test.survivorRestarts {
 					must(start("nn1"))
 				}
-				for range 150 { // before and after it has the proof
+				for i := range 150 { // before and after it has the proof
 					if !cluster.NameNode("nn1").DoubtsLeader() {
 						t.Fatal("nn1 trusts the leader")
+					}
+					if i < 20 {
+						status, err := admin.New(c).Status(t.Context())
+						must(err)
+						if status.State == health.Healthy || strings.Contains(fmt.Sprint(status.Advice), "No NameNode has the changes") {
+							t.Fatalf("%s: %s %q", status.State, status.Reason, status.Advice)
+						}
 					}
 					time.Sleep(100 * time.Millisecond)
 				}
