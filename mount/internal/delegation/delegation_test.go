@@ -77,7 +77,7 @@ func TestLateClosesAreBoundedByTheSpeedOfTheLink(t *testing.T) {
 		}
 		w.storesAll()
 		time.Sleep(2 * time.Second)
-		if !write(60<<10) || !write(60<<10) || write(60<<10) {
+		if !write(60<<10) || !write(68<<10) || write(1) {
 			w.t.Error("on a link of unknown speed, what takes a second at 1 Mbit/s must be put off, and no more")
 		}
 		w.storesAll()
