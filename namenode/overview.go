@@ -25,7 +25,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 		Settings:      n.settings.Observe,
 		Leading: func() *overview.Leadership {
 			if l := n.lead.Load(); l != nil {
-				return &overview.Leadership{Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term, TimeAhead: l.timeAhead(), KnowsLaterTerm: l.nodes.Histories.KnowsLaterTerm}
+				return &overview.Leadership{Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term, TimeAhead: l.timeAhead(), Histories: l.nodes.Histories}
 			}
 			return nil
 		},

@@ -199,7 +199,7 @@ func (o *Overview) dataNodes(l *Leadership, now time.Time) []health.DataNode {
 		}
 		if l != nil {
 			l.DataNodes.Describe(&node)
-			node.LaterTerm = l.KnowsLaterTerm != nil && l.KnowsLaterTerm(n.Num)
+			node.LaterTerm = l.Histories != nil && l.Histories.KnowsLaterTerm(n.Num)
 		}
 		nodes = append(nodes, node)
 	}

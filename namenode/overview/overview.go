@@ -19,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/nodetable"
 )
 
 const (
@@ -70,9 +71,8 @@ type Leadership struct {
 	Duties    *duties.Duties
 	DataNodes *contacts.DataNodes
 	Term      uint64
-	TimeAhead time.Duration // see health.Status.TimeAhead
-	// KnowsLaterTerm gives health.DataNode.LaterTerm; it may be nil.
-	KnowsLaterTerm func(fsm.NodeNum) bool
+	TimeAhead time.Duration        // see health.Status.TimeAhead
+	Histories *nodetable.Histories // may be nil
 }
 
 // Overview answers how the cluster is. It is safe for concurrent use.
