@@ -57,6 +57,9 @@ var cases = []struct {
 	{RolledBack, AtRisk, func(s *Status) { s.NameNodes[1].Conflict, s.NameNodes[1].Follows = true, "" }, "dfs namenode recover -id nn2"},
 	{RolledBack, AtRisk, func(s *Status) { s.NameNodes[1].Conflict, s.NameNodes[1].Reachable = true, false }, "Do not wipe or remove nn2"},
 	{RolledBack, NoQuorum, func(s *Status) {
+		s.Leader, s.NameNodes[0].Conflict, s.NameNodes[2].Conflict = "", true, true
+	}, "dfs namenode recover -id nn2"},
+	{RolledBack, NoQuorum, func(s *Status) {
 		s.Leader, s.NameNodes[2].Conflict = "", true
 	}, "only nn3 still has them"},
 	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},

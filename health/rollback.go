@@ -7,10 +7,26 @@ import (
 )
 
 // survivor returns the NameNode that has the changes which the others have lost; nil if none says so.
-// Of several, it is the one that has come furthest.
+// Of several, it is the one that has come furthest. Only a majority can forget, so if most of them report a
+// conflict, those are the ones that were rolled back: they went on by themselves, and then elected a survivor.
 func (s *Status) survivor() (best *NameNode) {
+	voters, conflicts := 0, 0
 	for i := range s.NameNodes {
-		if n := &s.NameNodes[i]; n.Conflict && (best == nil || n.AppliedIndex > best.AppliedIndex) {
+		if n := &s.NameNodes[i]; n.Role != "nonvoter" {
+			voters++
+			if n.Conflict {
+				conflicts++
+			}
+		}
+	}
+	reversed := 2*conflicts > voters && conflicts < voters
+	for i := range s.NameNodes {
+		n := &s.NameNodes[i]
+		hasChanges := n.Conflict
+		if reversed {
+			hasChanges = !n.Conflict && n.Role != "nonvoter"
+		}
+		if hasChanges && (best == nil || n.AppliedIndex > best.AppliedIndex) {
 			best = n
 		}
 	}
