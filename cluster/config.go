@@ -106,6 +106,12 @@ type Config struct {
 	// ID, or contradicts a committed entry: with dfs.Conflict, at most once a second. It must not block. That may be
 	// wrong, or out of date; the leader knows. Optional.
 	Refused func(error)
+	// NewLeader is told of the last committed entry before this member takes a message of another leader,
+	// or of another term. Raft does not notice if that leader has used the entry's index and term for
+	// another one after a rollback. It must not block. Optional.
+	NewLeader func(committed EntryID)
+	// DoubtsLeader tells whether such an entry is still to be compared with the leader's log. Optional.
+	DoubtsLeader func() bool
 	// Admit is asked before a member with an empty directory takes part in the
 	// group id that exists already. nil means that this ID has never been a
 	// member with another directory. Unavailable, NotLeader, Timeout and

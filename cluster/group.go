@@ -86,7 +86,10 @@ func (g *Group) open(ctx context.Context) error {
 	}
 	view := g.newView()
 	refused := &refusals{life: g.lifecycle, report: g.cfg.Refused}
-	view.Contradicted = refused.note
+	view.Contradicted, view.DoubtsLeader = refused.note, g.cfg.DoubtsLeader
+	if g.cfg.NewLeader != nil {
+		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
+	}
 	g.port = raftport.New(raftport.Config{
 		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger, Speaks: g.cfg.speaks,
 		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, Party: g.cfg.Party,

@@ -1,10 +1,8 @@
 package namenode
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/cluster"
@@ -117,7 +115,7 @@ type membershipWatch struct {
 	fatal   func(error)
 	outcast chan struct{} // a token when another member takes this process for none
 
-	checked atomic.Bool // unchecked was zero after the last look
+	doubts doubts
 
 	// What follows belongs to the goroutine of run.
 	member     bool   // was one at some time
@@ -125,9 +123,6 @@ type membershipWatch struct {
 	problem    string // why its announcement was refused
 	announced  uint64 // level of the state when it was last, in this run
 	lastLeader time.Time
-	// unchecked is the last committed entry from before a start, a refusal or a time without a leader. The next
-	// leader is asked for it: Raft does not notice a rolled-back one whose term is that of the entry.
-	unchecked cluster.EntryID
 }
 
 func newMembershipWatch(n *self, leads func() bool, fatal func(error)) *membershipWatch {
@@ -135,9 +130,9 @@ func newMembershipWatch(n *self, leads func() bool, fatal func(error)) *membersh
 }
 
 // DoubtsLeader tells whether the leader may be of a history that was rolled back: it lacks a committed
-// entry of this NameNode, or was not asked since this one started or had no leader. It may be called after Open.
+// entry of this NameNode, or was not asked since this one started or the leader changed. It may be called after Open.
 func (n *NameNode) DoubtsLeader() bool {
-	return !n.membership.checked.Load() || n.group.Preserved()
+	return n.membership.doubts.any() || n.group.Preserved()
 }
 
 // noteOutcast makes this NameNode ask the leader at once whether it may go on.
@@ -154,11 +149,10 @@ func (w *membershipWatch) noteOutcast(err error) {
 // it has to ask.
 func (w *membershipWatch) run(ctx context.Context) {
 	w.member, w.lastLeader = w.group.HasState(), time.Now()
-	w.unchecked = w.group.LastCommitted()
+	w.doubt()
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
 	for {
-		w.checked.Store(w.unchecked.Index == 0)
 		select {
 		case <-ctx.Done():
 			return
@@ -172,8 +166,9 @@ func (w *membershipWatch) run(ctx context.Context) {
 }
 
 func (w *membershipWatch) look(ctx context.Context) {
-	if w.leads() {
-		w.member, w.lastLeader, w.unchecked = true, time.Now(), cluster.EntryID{}
+	if doubted := w.doubts.all(); w.leads() {
+		w.member, w.lastLeader = true, time.Now()
+		w.doubts.settle(doubted...)
 		w.comparePeers()
 		return
 	}
@@ -193,10 +188,7 @@ func (w *membershipWatch) look(ctx context.Context) {
 }
 
 // doubt trusts no leader until one has confirmed that it has what is committed here.
-func (w *membershipWatch) doubt() {
-	w.unchecked = cmp.Or(w.unchecked, w.group.LastCommitted())
-	w.checked.Store(w.unchecked.Index == 0)
-}
+func (w *membershipWatch) doubt() { w.doubts.add(w.group.LastCommitted()) }
 
 // comparePeers says once, when the group is known, what -peers has wrong.
 func (w *membershipWatch) comparePeers() {
@@ -211,7 +203,7 @@ func (w *membershipWatch) comparePeers() {
 func (w *membershipWatch) announceOnce(ctx context.Context) {
 	level := w.level()
 	known := w.announced >= level || w.knownAsIs() && !w.group.NeedsAddressUpdate()
-	if known && w.unchecked.Index == 0 {
+	if known && !w.doubts.any() {
 		return
 	}
 	if w.announce(ctx) {
@@ -230,9 +222,8 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 	defer caller.Close()
 	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
-	switch err := w.announceTo(ctx, caller, cmp.Or(w.unchecked, w.group.LastCommitted())); {
+	switch err := w.announceWithDoubts(ctx, caller); {
 	case err == nil:
-		w.unchecked = cluster.EntryID{}
 		w.urlSettled.Store(true)
 		return true
 	case dfs.CodeOf(err) == dfs.Forbidden:
@@ -253,6 +244,21 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 		w.logger.Debug("the leader could not be told this NameNode's address yet", "error", err)
 	}
 	return false
+}
+
+// announceWithDoubts announces once for each entry that is in doubt, and at least once.
+func (w *membershipWatch) announceWithDoubts(ctx context.Context, caller *leader.Caller) error {
+	entries := w.doubts.all()
+	if len(entries) == 0 {
+		entries = append(entries, w.group.LastCommitted())
+	}
+	for _, entry := range entries {
+		if err := w.announceTo(ctx, caller, entry); err != nil {
+			return err
+		}
+		w.doubts.settle(entry)
+	}
+	return nil
 }
 
 // leaveForGood ends a NameNode that was removed.

@@ -257,6 +257,8 @@ func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
 		Known:             n.knownMember,
 		Foresee:           n.foresight.Read,
 		Refused:           n.membership.noteOutcast,
+		NewLeader:         n.membership.doubts.add,
+		DoubtsLeader:      n.membership.doubts.any,
 		Join:              len(n.config.Join) > 0,
 		FSM:               n.stateMachine(),
 		VerifySnapshot:    n.verifySnapshot,

@@ -39,6 +39,9 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 	}
 	switch q := m.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		if err := rc.judgeLeader(reign{from.id, q.Term}); err != nil {
+			return err
+		}
 		err := rc.judgeEntries(q)
 		// A deposed leader may well have other entries, which were never committed.
 		if dfs.CodeOf(err) == dfs.Conflict && q.Term >= rc.view.Term() && rc.view.Contradicted != nil {
@@ -51,11 +54,35 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 	case *raft.RequestPreVoteRequest:
 		return judgeEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.InstallSnapshotRequest:
+		if err := rc.judgeLeader(reign{from.id, q.Term}); err != nil {
+			return err
+		}
 		return rc.judgeSnapshot(q)
 	case *raft.TimeoutNowRequest:
 		if leader := rc.view.Leader(); leader != "" && leader != from.id {
 			return dfs.Errorf(dfs.Conflict, "%s cannot transfer leadership: the leader is %s", from.id, leader)
 		}
+	}
+	return nil
+}
+
+// reign is a leader and its term.
+type reign struct {
+	id   dfs.NodeID
+	term uint64
+}
+
+var errDoubted = dfs.Errorf(dfs.Unavailable, "this NameNode knows a later term, and compares its log with the leader's first")
+
+// judgeLeader keeps a doubted leader from learning of this node's later term. That would depose it before it
+// is asked for its log. If it was rolled back, this node could then be elected, and overwrite what it has committed.
+func (rc *receiver) judgeLeader(sender reign) error {
+	if last := rc.reign.Load(); rc.view.NewLeader != nil && (last == nil || *last != sender) {
+		rc.view.NewLeader()
+		rc.reign.Store(new(sender))
+	}
+	if sender.term < rc.view.Term() && rc.view.DoubtsLeader != nil && rc.view.DoubtsLeader() {
+		return errDoubted
 	}
 	return nil
 }

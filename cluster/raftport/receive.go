@@ -42,6 +42,7 @@ type receiver struct {
 	terms    *terms
 	contacts contacts
 	boycott  atomic.Pointer[boycott] // the latest; nil for none
+	reign    atomic.Pointer[reign]   // of the last message of a leader; nil for none
 	incoming *raftdir.Incoming
 	large    chan struct{} // one token for each message beyond MaxMessage
 	logger   hclog.Logger

@@ -59,12 +59,12 @@ var added = []struct{ pkg, names, reason string }{
 	{"namenode/overview", "Config.TimeOfDay Leadership.TimeAhead Overview.TimeOfDay", clusterTime},
 	{"namenode/proposals", "Config.Check", clusterTime},
 
-	{"cluster", "EntryID HoldsConflict Group.Lacks Group.LastCommitted conflict.Preserve conflict.Preserved", rollbacks},
-	{"cluster/raftport", "View.Contradicted View.Preserved View.Proven", rollbacks},
+	{"cluster", "Config.DoubtsLeader Config.NewLeader EntryID HoldsConflict Group.Lacks Group.LastCommitted conflict.Preserve conflict.Preserved", rollbacks},
+	{"cluster/raftport", "View.Contradicted View.DoubtsLeader View.NewLeader View.Preserved View.Proven", rollbacks},
 	{"namenode/duties", "Options.RolledBack Options.Stat", rollbacks},
 	{"namenode/members", "Config.Lacks Members.ConflictWith Members.Lacks", rollbacks},
 	{"namenode/nodetable", "Histories.KnowsLaterTerm", rollbacks},
-	{"namenode/overview", "Config.ConflictWith Config.LastCommitted Leadership.KnowsLaterTerm Overview.ConflictWith Overview.LastCommitted Overview.RolledBack", rollbacks},
+	{"namenode/overview", "Config.ConflictWith Config.LastCommitted Leadership.Histories Overview.ConflictWith Overview.LastCommitted Overview.RolledBack", rollbacks},
 	{"namenode", "NameNode.DoubtsLeader", rollbacks},
 	{"datanode", "Config.DoubtsLeader", rollbacks},
 

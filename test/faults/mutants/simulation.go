@@ -16,7 +16,7 @@ func ofSimulation() []Mutant {
 		{
 			Name:     "a-past-is-believed",
 			Edits:    []Edit{{File: "namenode/membership.go", Old: "return generation == n.meta.Current().Generation && n.group.Lacks(entry)", New: "return false"}},
-			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the cluster serves its past`,
+			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the cluster serves its past|which was rolled back`,
 		},
 		{
 			Name:     "garbage-of-a-backup-is-collected",

@@ -1,0 +1,50 @@
+package namenode
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/cluster"
+)
+
+// maxDoubts bounds the entries that wait for a leader. Beyond it, the newest takes the last place.
+const maxDoubts = 8
+
+// doubts are committed entries from before a start, a refusal or a change of the leader. The leader
+// is asked for each: Raft does not notice a rolled-back one whose term is that of the entry.
+// It is safe for concurrent use.
+type doubts struct {
+	mu      sync.Mutex
+	begun   bool              // the entry from before the start has been added
+	entries []cluster.EntryID // the oldest first
+}
+
+// add ignores the zero entry of an empty log.
+func (d *doubts) add(entry cluster.EntryID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.begun = true
+	if entry.Index == 0 || slices.Contains(d.entries, entry) {
+		return
+	}
+	d.entries = append(d.entries[:min(len(d.entries), maxDoubts-1)], entry)
+}
+
+func (d *doubts) any() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.begun || len(d.entries) > 0
+}
+
+func (d *doubts) all() []cluster.EntryID {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.entries)
+}
+
+// settle forgets entries that the leader has.
+func (d *doubts) settle(entries ...cluster.EntryID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.entries = slices.DeleteFunc(d.entries, func(entry cluster.EntryID) bool { return slices.Contains(entries, entry) })
+}
