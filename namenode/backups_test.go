@@ -327,6 +327,7 @@ func TestOldCopyLeads(t *testing.T) {
 			t.Error("one of several ends")
 		default:
 		}
+		time.Sleep(time.Second) // it was asked for its term, and is dialled once a second at most
 		dn.believes = protocol.IdentityReply{ClusterID: leader.clusterID(), Generation: 1}
 		if _, failure := dn.beat(leader, func(h *protocol.HeartbeatRequest) { h.Generation = 1 }); failure.Code != dfs.Conflict {
 			t.Fatalf("one of several of an earlier generation: %+v", failure)
