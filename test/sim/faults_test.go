@@ -162,6 +162,9 @@ func (w *world) shiftClock(id dfs.NodeID, offset time.Duration) {
 		return
 	}
 	w.hasWrongClock = true
+	if len(w.nameNodes) == 1 && id == w.nameNodes[0] && offset > 0 && offset < year { // a lone NameNode believes a small jump
+		w.timeMayBeAhead = true
+	}
 	w.begin(fmt.Sprint("the clock of ", id, " is off by ", offset), func() {
 		w.cluster.SetClock(id, 0)
 		w.hasWrongClock = false

@@ -25,7 +25,7 @@ import (
 // noticeTime is how long the NameNodes may take to notice a rollback, once they reach each other.
 const noticeTime = 15 * time.Second
 
-// confirmTime is how long the leader may believe in a replica that a DataNode has acknowledged and
+// confirmTime is how long, by the cluster's time, the leader may believe in a replica that a DataNode has acknowledged and
 // lost before it could report it: see unconfirmedAfter in namenode/nodetable.
 const confirmTime = time.Minute
 
@@ -236,6 +236,9 @@ func (w *world) expectFilesBut(doomed []string, as span) {
 		return
 	}
 	time.Sleep(confirmTime)
+	if w.timeMayBeAhead {
+		time.Sleep(confirmTime)
+	}
 	w.expectRepair()
 	w.note("two DataNodes stop, as three true replicas allow")
 	for _, i := range w.random.Perm(len(w.dataNodes))[:2] {

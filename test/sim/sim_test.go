@@ -62,6 +62,7 @@ type world struct {
 	active               []fault // the oldest first
 	lostDataNode         bool
 	hasWrongClock        bool
+	timeMayBeAhead       bool // so the cluster's time may run at half speed
 	writes               int
 	hasMount             bool
 
