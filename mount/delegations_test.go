@@ -105,6 +105,7 @@ func TestPromisesUnderDelegations(t *testing.T) {
 		"close-to-open": closeToOpen, "outdated-names": outdatedNames, "attributes": attributes, "xattrs": extendedAttributes, "names": names,
 		"unlink": unlinkWhileOpen, "rename": renameWhileWriting, "snapshot": snapshot, "links": hardLinks, "counter": lockedCounter,
 		"default-acl": defaultACLs, "bytes": namesOfAnyBytes, "exchange": exchange, "offsets": stableOffsets, "moved-directory": movedDirectory,
+		"moved-while-open": movedWhileOpen,
 	} {
 		b.run(name, test)
 	}

@@ -69,6 +69,13 @@ func (s *retries) expect(thread uint32, r *retry) {
 	r.drop()
 }
 
+// canBegin tells whether the second try of a thread's open would be recognized, and this is not that try.
+func (s *retries) canBegin(thread uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return thread != 0 && s.byThread[thread] == nil
+}
+
 // looksUp tells whether a lookup is that of a retry.
 func (s *retries) looksUp(thread uint32, name string) bool {
 	s.mu.Lock()
@@ -158,6 +165,10 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, thread uint32, at name) 
 func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
 		f := fs.nodes.FileOf(fs.nodes.Get(in.NodeId))
+		if fs.nodes.HasOutdatedName(f.node) && fs.retries.canBegin(in.Pid) { // the name may be another file's by now
+			fs.retries.expect(in.Pid, &retry{node: f.node, name: fs.nodes.LastName(f.node)})
+			return fs.nodes.Failed(f.node, syscall.ESTALE)
+		}
 		var granted editable
 		if writes(in.Flags) {
 			inode := fs.nodes.Info(f.node).Inode

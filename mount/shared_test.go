@@ -29,6 +29,7 @@ func TestSharing(t *testing.T) {
 	b.run("appenders", appenders)
 	b.run("interval", commitInterval)
 	b.run("moved-directory", movedDirectory)
+	b.run("moved-while-open", movedWhileOpen)
 	b.run("deleted-elsewhere", deletedElsewhere)
 	b.run("locks", locks)
 	b.run("counter", lockedCounter)
@@ -141,6 +142,28 @@ func movedDirectory(b bed, root string) {
 	must(b.t, inside.WriteFile("g", []byte("g"), 0o644), inside.Rename("g", "h"), inside.Remove("f"), inside.Mkdir("d", 0o755))
 	b.stored(root+"/b/run/h", "g")
 	b.stored(root+"/a/run/f", "new")
+}
+
+// movedWhileOpen opens a name whose earlier file the mount has followed to its new path.
+func movedWhileOpen(b bed, root string) {
+	dir, ctx := b.mount(root), b.t.Context()
+	private, err := client.NewAttributes(map[string]string{"mode": "600"})
+	must(b.t, err)
+	for _, c := range []struct{ file, moved string }{{"/log", "/log"}, {"/a/run/f", "/a"}} {
+		b.put(root+c.file, "old")
+		held := b.open(dir+c.file, os.O_RDWR) // which pins it
+		must(b.t, b.Operator.Rename(ctx, root+c.moved, root+c.moved+".1"))
+		b.put(root+c.file, "new")
+		newPath := root + strings.Replace(c.file, c.moved, c.moved+".1", 1)
+		must(b.t, b.Operator.SetAttributes(ctx, newPath, client.AttributeChange{Set: private}))
+		virtual.Eventually(b.t, "the mount has asked for the moved file", func() bool {
+			info, err := held.Stat()
+			must(b.t, err)
+			return info.Mode().Perm() == 0o600
+		})
+		b.shows(dir+c.file, "new")
+		b.holds(held, "old")
+	}
 }
 
 func deletedElsewhere(b bed, root string) {

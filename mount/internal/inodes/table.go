@@ -365,6 +365,28 @@ func (t *Table[F]) UnchangedSince(dir *Node[F], since time.Time) bool {
 	return dir.changed.Before(since)
 }
 
+// HasOutdatedName tells whether the names by which the kernel reaches a node differ from its path: another
+// client has moved it or a directory above it, and the mount has learned that other than by a lookup.
+func (t *Table[F]) HasOutdatedName(n *Node[F]) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.identifies(n.info) || n.info.Links > 1 { // the path is that of any of its links
+		return false
+	}
+	rest := n.info.Path
+	for len(n.names) > 0 {
+		at := n.names[0]
+		if at.Dir.children[at.Name].Node != n {
+			return false
+		}
+		if path.Base(rest) != escape.Name(at.Name) {
+			return true
+		}
+		n, rest = at.Dir, path.Dir(rest)
+	}
+	return n == t.root && rest != n.info.Path
+}
+
 // Above returns the directory in which a node was seen last; for the root, itself.
 func (t *Table[F]) Above(n *Node[F]) *Node[F] {
 	t.mu.Lock()
