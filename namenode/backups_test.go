@@ -306,6 +306,8 @@ func TestOldCopyLeads(t *testing.T) {
 				ended = true
 				if err := n.Wait(); !strings.Contains(err.Error(), "dfs namenode recover -id nn1 -meta-dir") {
 					t.Errorf("%s: it ends with %v", what, err)
+				} else if strings.Contains(err.Error(), " -after 1'") != (dn.believes.Generation == 1) {
+					t.Errorf("%s: its advice is %v", what, err)
 				}
 			default:
 			}

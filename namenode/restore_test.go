@@ -320,11 +320,12 @@ func TestRecover(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := backUp(t)
 		config := renewal.RecoverConfig{ID: "nn1", MetaDir: b.config.MetaDir}
+		config.After = uint64(time.Now().AddDate(1, 0, 0).UnixMilli())
 		first, err := renewal.Recover(port.Context(t), config)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if first.ClusterID != b.header.ClusterID || first.Index <= b.header.Index || first.Kept != fmt.Sprint("raft.before-", first.Generation) {
+		if first.Generation <= config.After || first.ClusterID != b.header.ClusterID || first.Index <= b.header.Index || first.Kept != fmt.Sprint("raft.before-", first.Generation) {
 			t.Fatalf("%+v after %+v", first, b.header)
 		}
 		n := b.begin(t, b.config.MetaDir)

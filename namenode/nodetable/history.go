@@ -2,6 +2,7 @@ package nodetable
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -77,11 +78,19 @@ func (t *Table) checkHistory(ctx context.Context, l *Leadership, num fsm.NodeNum
 	err = fault(answer.Generation, answer.Term)
 	switch {
 	case alone:
-		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s' continues from this one, under a new generation", err, t.ID, t.MetaDir))
+		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s%s' continues from this one, under a new generation", err, t.ID, t.MetaDir, afterFlag(answer.Generation, generation)))
 	case t.replaced(l.Histories, num):
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with its meta-dir moved away", err))
 	}
 	return err
+}
+
+// afterFlag is what a recovery needs to exceed a later generation, which is a time that its clock may not have reached.
+func afterFlag(later, own uint64) string {
+	if later == own {
+		return ""
+	}
+	return fmt.Sprintf(" -after %d", later)
 }
 
 // checkLaterTerm is for a DataNode that names a later term of this generation. It may only have heard of

@@ -26,6 +26,9 @@ type RecoverConfig struct {
 	// Others are meta-dirs, or Raft addresses, of other NameNodes of the group:
 	// none of them may know more.
 	Others []string
+	// After is a generation that the new one must exceed: that of an abandoned history
+	// which was begun under a clock that was ahead of this one.
+	After uint64
 
 	Reached func(step string) error // as that of RestoreConfig
 }
@@ -119,7 +122,7 @@ func (r *renewal) salvage(ctx context.Context, config RecoverConfig, own metadir
 			return nil, Renewed{}, err
 		}
 	}
-	renewed := r.renew(kindRecover, state, member)
+	renewed := r.renew(kindRecover, state, member, config.After)
 	renewed.Removed = rest
 	renewed.Index, renewed.Term = remains.Index, remains.Current+termJump
 	renewed.Kept = keptPrefix + strconv.FormatUint(renewed.Generation, 10)

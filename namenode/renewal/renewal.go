@@ -136,12 +136,13 @@ func halfDone(dir string, id dfs.NodeID, kind string) error {
 }
 
 // renew makes s the beginning of a new history that member leads, and says what
-// it was before.
-func (r *renewal) renew(kind string, s *fsm.State, member fsm.Member) Renewed {
+// it was before. Its generation exceeds after.
+func (r *renewal) renew(kind string, s *fsm.State, member fsm.Member, after uint64) Renewed {
 	renewed := Renewed{ClusterID: s.ClusterID(), Member: backup.Member{ID: member.ID, URL: member.URL, RaftAddr: member.RaftAddr}}
 	_, renewed.Chunks, _ = s.Counts()
 	renewed.Files, renewed.DataNodes = s.Files(), len(s.Nodes())
-	s.Renew(fsm.Renewal{Generation: uint64(max(time.Now().UnixMilli(), 1)), Member: member, FromBackup: kind == kindRestore})
+	now := uint64(max(time.Now().UnixMilli(), 1))
+	s.Renew(fsm.Renewal{Generation: max(now, after+1), Member: member, FromBackup: kind == kindRestore})
 	renewed.Generation = s.Generation()
 	return renewed
 }

@@ -78,7 +78,7 @@ func Restore(ctx context.Context, config RestoreConfig) (Renewed, error) {
 			return Renewed{}, err
 		}
 	}
-	renewed := r.renew(kindRestore, from.state, member)
+	renewed := r.renew(kindRestore, from.state, member, 0)
 	renewed.Created = from.created
 	renewed.Removed = slices.DeleteFunc(from.members, func(m backup.Member) bool { return m.ID == config.ID })
 	renewed.Index, renewed.Term = max(from.state.AppliedIndex(), 1), from.term+termJump

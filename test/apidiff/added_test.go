@@ -35,6 +35,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"namenode/members", "Config.CheckJoiner Members.CheckJoiner", atRest},
 	{"namenode/overview", "Overview.Status", atRest},
 	{"namenode/renewal", "RestoreConfig.Prepare", atRest},
+	{"namenode/renewal", "RecoverConfig.After", "a flag of the command sets it"},
 	{"fsm/chunk", "Table.Bytes", "package fsm adds up the memory of its tables"},
 	{"fsm/storage", "Ledger.ChunkBytes", "package fsm adds up the memory of its tables"},
 	{"datanode/chunkstore", "Store.ProbeLightly", idleDisks},

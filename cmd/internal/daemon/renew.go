@@ -178,6 +178,7 @@ func (c *Console) recoverNameNode(ctx context.Context, args []string) error {
 		config.Others = append(config.Others, others...)
 		return nil
 	})
+	f.Uint64Var(&config.After, "after", 0, "`generation` to exceed, if an earlier restore or recovery ran under a clock that was ahead; a NameNode that needs it says so")
 	if _, err := c.parseRenewal(f, recoverSynopsis, args, 0); err != nil {
 		return unlessHelp(err)
 	}
