@@ -1,6 +1,9 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Names of queues.
 const (
@@ -70,7 +73,8 @@ func (j *judge) repair() {
 	if c.IndexFull {
 		j.add(DedupIndexFull, Healthy, "", "The dedup index is full, so some uploads are stored whole.", "Free it with `dfs policy set DIR --dedup off` where `dfs policy show DIR` reports small savings.")
 	}
-	if c.KeptAside > 0 {
+	rolledBack := slices.ContainsFunc(j.found, func(f Finding) bool { return f.Cause == RolledBack })
+	if c.KeptAside > 0 && !rolledBack { // the recovery from a rollback needs them
 		j.add(KeptAside, Healthy, "", counted(c.KeptAside, "chunk is", "chunks are")+" retained after a restore or a recovery.", "`dfs admin kept` lists them. If they are not needed, delete them with `dfs admin kept --delete --yes-i-lose N`.")
 	}
 }

@@ -194,6 +194,16 @@ func TestEachCauseComesFirstAndSaysWhatToDo(t *testing.T) {
 	}
 }
 
+func TestNoAdviceToDeleteChunksDuringARollback(t *testing.T) {
+	s := well()
+	s.NameNodes[1].Conflict, s.NameNodes[1].Follows = true, ""
+	s.Chunks.KeptAside = 2
+	s.Judge()
+	if advice := strings.Join(s.Advice, " "); s.Findings[0].Cause != RolledBack || strings.Contains(advice, "dfs admin kept") {
+		t.Errorf("%+v", s.Findings)
+	}
+}
+
 func TestEachCauseIsTested(t *testing.T) {
 	var source []byte
 	for _, file := range []string{"judge.go", "gateways.go", "settings.go"} {
