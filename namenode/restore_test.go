@@ -210,6 +210,7 @@ func TestRestoreRefuses(t *testing.T) {
 			"damaged":              {renewal.RestoreConfig{File: damaged}, dfs.Corrupt, "damaged"},
 			"compressed":           {renewal.RestoreConfig{File: compressed}, dfs.Invalid, "gzip -dc " + compressed},
 			"half a pair":          {renewal.RestoreConfig{File: lonely}, dfs.Invalid, "nodes.json"},
+			"a backup's directory": {renewal.RestoreConfig{File: occupied}, dfs.Invalid, "name the file"},
 			"not a pair":           {renewal.RestoreConfig{File: filepath.Join(b.config.MetaDir, "identity.json")}, dfs.Invalid, "neither a backup nor files.json"},
 			"a strange ID":         {renewal.RestoreConfig{File: b.file, ID: "a/b"}, dfs.Invalid, "ID"},
 			"an ID of elsewhere":   {renewal.RestoreConfig{File: b.file, ID: "nn9"}, dfs.Invalid, "nn1"},

@@ -210,6 +210,9 @@ func sourcesOf(file string) (*sources, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the backup cannot be read: %w", err)
 	}
 	if info.IsDir() {
+		if _, err := os.Stat(filepath.Join(file, snapshot.Files)); errors.Is(err, fs.ErrNotExist) {
+			return nil, dfs.Errorf(dfs.Invalid, "the directory %s has neither %s nor a backup that a NameNode has named: name the file of the backup", file, snapshot.Files)
+		}
 		return pairIn(file)
 	}
 	f, err := owner.OpenFile(file, backup.MaxSize)
