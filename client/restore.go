@@ -188,7 +188,10 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount(growth[dir]), false)
 		if CodeOf(err) == ErrOverQuota {
 			quota := strings.Replace(dfs.MessageOf(err), "this needs at least", "the restore needs", 1)
-			return outcome(dfs.Errorf(dfs.OverQuota, "it would have to be rolled back, so nothing was restored: %s; what a restore replaces moves to the trash, which counts", quota))
+			if i := strings.LastIndex(quota, "; "); i >= 0 { // the advice to delete, which is wrong while files are missed
+				quota = quota[:i]
+			}
+			return outcome(dfs.Errorf(dfs.OverQuota, "nothing was restored: %s; what a restore replaces moves to the trash, which counts; have the quota raised", quota))
 		}
 		if err != nil && !dfs.Hidden(err) { // a directory further down is bound by the same quotas
 			return err
