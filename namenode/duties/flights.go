@@ -12,6 +12,10 @@ import (
 
 const flightRefresh = time.Second
 
+// codingWait is about how long after the encoding of a stripe its excess replicas are reported gone.
+// It also bounds for how long uploads that find no space are told to wait for that.
+const codingWait = 10 * time.Second
+
 // Flights is what clients have been told to store and have not stored yet. It
 // decides where chunks go, because that depends on it.
 type Flights struct {
@@ -24,6 +28,8 @@ type Flights struct {
 	mu       sync.Mutex
 	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
 	shards   map[fsm.NodeNum]int64  // bytes that the work on stripes will add
+	codedAt  time.Time              // when a stripe was last being encoded
+	fullAt   time.Time              // of the first refusal for lack of space since a chunk was placed
 	random   *rand.Rand
 }
 
@@ -40,16 +46,36 @@ func (f *Flights) forget(num fsm.NodeNum) {
 // Place decides where chunks go and takes note that the first of them are on their
 // way, to an upload that has stored some, or to one that has not. If only garbage
 // that is held back is in the way, it is released, and the error is dfs.OverLimit.
+// So it is for a short time while erasure coding frees space.
 func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
 	targets, err := f.place(request, moving)
-	if dfs.CodeOf(err) != dfs.NoSpace || f.held == nil || len(request.Exclude) > 0 || !f.fitsWithoutGarbage(request) {
+	if dfs.CodeOf(err) != dfs.NoSpace || len(request.Exclude) > 0 {
 		return targets, err
+	}
+	if f.held == nil || !f.fitsWithoutGarbage(request) {
+		return nil, f.unlessCoding(err)
 	}
 	if f.held.Bytes() > 0 {
 		bytes := f.held.Release()
 		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
 	}
 	return nil, dfs.Errorf(dfs.OverLimit, "the space of deleted files is being freed for this upload; try again in a minute")
+}
+
+// unlessCoding turns a refusal for lack of space into one that clients retry, if coding is about to free some.
+func (f *Flights) unlessCoding(noSpace error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.codedAt) >= codingWait {
+		return noSpace
+	}
+	if f.fullAt.IsZero() {
+		f.fullAt = time.Now()
+	}
+	if time.Since(f.fullAt) >= codingWait {
+		return noSpace
+	}
+	return dfs.Errorf(dfs.OverLimit, "erasure coding is freeing space for this upload; try again in a moment")
 }
 
 // fitsWithoutGarbage tells whether there is space for a request once all that is held back is deleted.
@@ -74,6 +100,7 @@ func (f *Flights) place(request placement.Request, moving bool) ([][]fsm.NodeNum
 	if err != nil {
 		return nil, err
 	}
+	f.fullAt = time.Time{}
 	targets := make([][]fsm.NodeNum, len(plan))
 	for i, nodes := range plan {
 		for _, num := range nodes {
@@ -100,10 +127,13 @@ func (f *Flights) placeableForStripes() []placement.Node {
 	return f.view(nil)
 }
 
-func (f *Flights) setShards(incoming map[fsm.NodeNum]int64) {
+func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.shards = incoming
+	if coding {
+		f.codedAt = time.Now()
+	}
 }
 
 // view is placeable for those who hold mu.

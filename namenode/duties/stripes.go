@@ -114,9 +114,9 @@ func (d *Stripes) step() {
 	view := d.view(d.Freeze(), now)
 	d.mu.Lock()
 	proposals := d.planner.Step(view, d.running.Now())
-	incoming := d.planner.Incoming()
+	incoming, coding := d.planner.Incoming(), d.planner.Coding()
 	d.mu.Unlock()
-	d.repair.flights.setShards(incoming)
+	d.repair.flights.setShards(incoming, coding)
 	var all sync.WaitGroup // so that they share entries of the log
 	for _, proposal := range proposals {
 		all.Go(func() {

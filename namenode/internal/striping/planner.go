@@ -179,6 +179,16 @@ func (p *Planner) Step(v *View, now time.Time) []Proposal {
 // Incoming returns the bytes of the shards that are on their way to each DataNode. The map is never changed.
 func (p *Planner) Incoming() map[fsm.NodeNum]int64 { return p.incoming }
 
+// Coding tells whether replicas are becoming stripes, which take less space.
+func (p *Planner) Coding() bool {
+	for _, w := range p.active {
+		if w.parity > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *step) visit() bool {
 	s.visits++
 	return s.visits <= maxVisits
