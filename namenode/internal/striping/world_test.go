@@ -329,7 +329,7 @@ func (w *world) tick() {
 				if order.Kind == protocol.OrderReconstruct && w.planner.Incoming()[d.num] <= 0 {
 					w.t.Fatalf("placement is not told that chunk %s is on its way to node %d", order.Chunk, d.num)
 				}
-				if order.Kind == protocol.OrderEncode && !w.planner.Coding() {
+				if order.Kind == protocol.OrderEncode && w.planner.active[order.Stripe.ID()].replaces == 0 && !w.planner.Coding() {
 					w.t.Fatalf("placement is not told that stripe %s is being encoded", order.Chunk)
 				}
 				d.orders = append(d.orders, pending{order, w.now})
