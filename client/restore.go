@@ -191,7 +191,7 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 			if i := strings.LastIndex(quota, "; "); i >= 0 { // the advice to delete, which is wrong while files are missed
 				quota = quota[:i]
 			}
-			return outcome(dfs.Errorf(dfs.OverQuota, "nothing was restored: %s; what a restore replaces moves to the trash, which counts; have the quota raised", quota))
+			return outcome(dfs.Errorf(dfs.OverQuota, "it would have to be rolled back, so nothing was restored: %s; what a restore replaces moves to the trash, which counts; have the quota raised", quota))
 		}
 		if err != nil && !dfs.Hidden(err) { // a directory further down is bound by the same quotas
 			return err
