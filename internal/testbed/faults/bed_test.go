@@ -208,14 +208,6 @@ func TestLinks(t *testing.T) {
 	b.WaitReady()
 }
 
-func TestDelay(t *testing.T) {
-	Duration(t)
-	b := New(t, Options{NameNodes: 1, Network: Namespaces})
-	b.Delay("nn1", 20, 5)
-	b.WaitReady()
-	b.Unlimit("nn1")
-}
-
 func TestCPUQuota(t *testing.T) {
 	Duration(t)
 	if os.Getuid() != 0 {

@@ -5,6 +5,7 @@ package faults
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -139,12 +140,7 @@ func (b *Bed) LeaderAmong(ids ...string) (leader string) {
 			}
 			leader = named
 		}
-		for _, id := range ids {
-			if id == leader {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(ids, leader)
 	})
 	return leader
 }

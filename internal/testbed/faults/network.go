@@ -174,23 +174,7 @@ func (b *Bed) LimitClients(bits int) (unlimit func()) {
 	return func() { b.undo("tc", "qdisc", "del", "dev", bridge, "root") }
 }
 
-// Delay adds this to the way of each packet to and from a node, in milliseconds,
-// and loses a share of them, in percent. The test is skipped when the kernel has
-// no netem.
-func (b *Bed) Delay(id string, milliseconds, loss int) {
-	b.t.Helper()
-	for _, where := range b.ends(id) {
-		err := run("tc", append(where, "root", "netem", "delay", fmt.Sprintf("%dms", milliseconds), "loss", fmt.Sprintf("%d%%", loss))...)
-		if err != nil && strings.Contains(err.Error(), "qdisc kind is unknown") {
-			b.t.Skip("this kernel has no netem, so that links cannot be made to delay")
-		}
-		if err != nil {
-			b.t.Fatal(err)
-		}
-	}
-}
-
-// Unlimit undoes Limit and Delay.
+// Unlimit undoes Limit.
 func (b *Bed) Unlimit(id string) {
 	b.t.Helper()
 	n := b.linked(id)

@@ -30,10 +30,14 @@ func (b *Bed) SlowSyncs(delay time.Duration, ids ...string) *Syncs {
 	return b.traceSyncs(b.some(ids), "-e", fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%d", delay.Microseconds()))
 }
 
-// FailSyncs makes every fsync of one file of a running node fail with EIO.
-func (b *Bed) FailSyncs(id, path string) *Syncs {
+// FailSyncs makes every fsync of a running node fail with EIO: of these files, or of all.
+func (b *Bed) FailSyncs(id string, paths ...string) *Syncs {
 	b.t.Helper()
-	return b.traceSyncs([]*node{b.node(id)}, "-P", path, "-e", "inject=fsync,fdatasync:error=EIO")
+	flags := []string{"-e", "inject=fsync,fdatasync:error=EIO"}
+	for _, path := range paths {
+		flags = append(flags, "-P", path)
+	}
+	return b.traceSyncs([]*node{b.node(id)}, flags...)
 }
 
 func (b *Bed) traceSyncs(nodes []*node, flags ...string) *Syncs {
