@@ -124,10 +124,7 @@ func TestKeysAndTicketsAcrossFailovers(t *testing.T) {
 		}
 	}
 	failOver := func(harm func(leader string)) {
-		layout, err := h.c.Layout(ctx, h.paths[0])
-		if err != nil {
-			t.Fatal(err)
-		}
+		layout := h.located(h.paths[0])
 		leader := b.LeaderAmong(b.NameNodes()...)
 		harm(leader)
 		for _, at := range layout.Chunks[0].Locations {

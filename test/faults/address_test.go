@@ -58,7 +58,6 @@ func TestWrongAddresses(t *testing.T) {
 		joined := h.joinWithoutAdvertise(l)
 		lap("a NameNode that was not told its URL")
 		work.quit()
-		l.checkRefusals(t)
 		h.checkLoad(l)
 		if err := admin.New(h.c).RemoveMember(t.Context(), h.b.Member(joined).ID); err != nil {
 			t.Fatal(err)
@@ -69,7 +68,7 @@ func TestWrongAddresses(t *testing.T) {
 			return
 		}
 	}
-	h.waitFsck("all is well", func(r admin.Report) bool { return r.Healthy })
+	h.waitFsck("all is well", healthy)
 	h.readAll()
 	h.b.SameState(h.c)
 }
@@ -86,10 +85,8 @@ func (h *healing) wrongSelf(name, self string) {
 	}
 	from := len(h.b.Log(id))
 	h.b.Restart(id)
-	h.b.WaitUntil(id+" does not count ("+name+")", func() bool {
-		state := h.node(id).State
-		return state != protocol.StateUp && state != protocol.StateSuspect
-	})
+	h.t.Logf("%s gives the URL of %s", id, name)
+	h.waitNotCounted(id)
 	h.waitFsck("fsck counts two replicas of each chunk", func(r admin.Report) bool { return !r.Healthy && r.UnderReplicated > 0 })
 	for range 3 {
 		h.heartbeats(2, "dn1")
@@ -105,7 +102,15 @@ func (h *healing) wrongSelf(name, self string) {
 	h.b.SetFlag(id, "-addr", strings.TrimPrefix(right, "http://"))
 	h.b.Restart(id)
 	h.waitState(id, protocol.StateUp)
-	h.waitFsck("its replicas count again", func(r admin.Report) bool { return r.Healthy })
+	h.waitFsck("its replicas count again", healthy)
+}
+
+func (h *healing) waitNotCounted(id string) {
+	h.t.Helper()
+	h.b.WaitUntil(id+" does not count", func() bool {
+		state := h.node(id).State
+		return state != protocol.StateUp && state != protocol.StateSuspect
+	})
 }
 
 // deadLeader makes a NameNode lead that says that it is where nobody is. It hands
@@ -128,8 +133,7 @@ func (h *healing) deadLeader(l *ledger) {
 		}
 		return true
 	})
-	count := l.count()
-	h.b.WaitUntil("work goes on", func() bool { return l.count() >= count+fewChanges })
+	l.goOn(fewChanges)
 	h.b.SetFlag(id, "-advertise", "")
 	h.b.Restart(id)
 	h.b.WaitReady()
@@ -158,8 +162,7 @@ func (h *healing) joinWithoutAdvertise(l *ledger) (id string) {
 		return h.b.LeaderAmong(h.b.NameNodes()...) == id
 	})
 	// A new leader records its URL before it takes changes.
-	count := l.count()
-	h.b.WaitUntil("work goes on", func() bool { return l.count() >= count+fewChanges })
+	l.goOn(fewChanges)
 	member := admin.New(h.b.ClientOf(h.b.URL(members[0])))
 	h.b.WaitUntil(id+" is known as the leader", func() bool {
 		reply, err := member.Leader(h.t.Context())

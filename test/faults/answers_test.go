@@ -31,17 +31,14 @@ func TestLostAnswers(t *testing.T) {
 	work.start(t.Context())
 	for range faults.Rounds(silenceRounds) {
 		leader := b.LeaderAmong(b.NameNodes()...)
-		count := l.count()
-		b.WaitUntil("there is a load", func() bool { return l.count() > count+100 })
+		l.waitForMore(100, "there is a load")
 		b.CutOneWay(leader, faults.Client)
 		time.Sleep(silence)
 		b.HealOneWay(leader, faults.Client)
-		count = l.count()
-		b.WaitUntil("the load goes on", func() bool { return l.count() > count+100 })
+		l.waitForMore(100, "the load goes on")
 	}
 	work.quit()
-	l.checkRefusals(t)
-	l.check(t, readBack(t, c, "/"))
+	l.checkAll(t, c)
 	sameEverywhere(t, b)
 	t.Logf("%d changes acknowledged", l.count())
 }

@@ -3,16 +3,10 @@
 package faults
 
 import (
-	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
@@ -56,7 +50,7 @@ func TestFailingDisk(t *testing.T) {
 		}
 	}
 	h.heartbeats(2, "dn1", "dn2")
-	h.waitFsck("all chunks have their replicas again", func(r admin.Report) bool { return r.Healthy })
+	h.waitFsck("all chunks have their replicas again", healthy)
 	h.b.Kill("dn3") // what is there must not rest on it
 	stop()
 	h.readAll()
@@ -105,39 +99,17 @@ func TestMissingMount(t *testing.T) {
 // TestFailingFsync lets each fsync of a DataNode fail, under load. What it cannot
 // make durable it does not acknowledge; uploads go on elsewhere.
 func TestFailingFsync(t *testing.T) {
-	strace, err := exec.LookPath("strace")
-	if err != nil {
-		t.Skip("without strace no system call can be made to fail")
-	}
 	h := newHealing(t, 4, nil)
 	h.fill(9)
-	var said bytes.Buffer
-	harm := exec.CommandContext(t.Context(), strace, "-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync,fdatasync",
-		"-e", "inject=fsync,fdatasync:error=EIO", "-p", strconv.Itoa(h.b.PID("dn1")))
-	harm.Stderr = &said
-	harm.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := harm.Start(); err != nil {
-		t.Skipf("strace does not start: %v", err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- harm.Wait() }()
+	syncs := h.b.FailSyncs("dn1")
 	stop := h.traffic()
-	h.b.WaitUntil("the disk is known to be broken", func() bool {
-		select {
-		case err := <-ended:
-			stop()
-			t.Skipf("strace cannot be used here: %v: %s", err, strings.TrimSpace(said.String()))
-		default:
-		}
-		return !h.node("dn1").Writable
-	})
+	h.b.WaitUntil("the disk is known to be broken", func() bool { return !h.node("dn1").Writable })
 	for range 5 {
 		h.fill(h.chunks + 3)
 	}
 	stop()
 	h.readAll()
-	_ = harm.Process.Kill() // its end is waited for
-	<-ended
+	syncs.Stop()
 	h.b.Restart("dn1")
 	h.b.WaitReady()
 	h.b.WaitUntil("it takes chunks again", func() bool { return h.node("dn1").Writable })

@@ -64,8 +64,7 @@ func TestClockJumps(t *testing.T) {
 			t.Errorf("%s gave up uploads that were not abandoned", id)
 		}
 	}
-	l.checkRefusals(t)
-	l.check(t, readBack(t, c, "/"))
+	l.checkAll(t, c)
 	waitHealthy(t, b, c)
 	b.SameState(c)
 }

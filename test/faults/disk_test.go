@@ -29,8 +29,7 @@ func TestFrozenLeaderDisk(t *testing.T) {
 	frozen := time.Now()
 	next := b.LeaderAmong(b.Others(leader)...)
 	t.Logf("%s leads %s after the disk of %s froze", next, time.Since(frozen).Round(time.Millisecond), leader)
-	count := l.count()
-	b.WaitUntil("the others go on", func() bool { return l.count() > count+20 })
+	l.waitForMore(20, "the others go on")
 	why := regexp.MustCompile("the disk has not (completed a write|responded)") // a write hangs first, or the look at the meta-dir
 	b.WaitUntil("it says why it ends", func() bool { return why.MatchString(b.Log(leader)) })
 	t.Logf("%s says so %s after its disk froze", leader, time.Since(frozen).Round(time.Millisecond))

@@ -56,7 +56,7 @@ func TestDrainInTrouble(t *testing.T) {
 	stop := h.traffic()
 	h.b.Kill("dn4")
 	h.waitState("dn4", protocol.StateDown)
-	h.waitFsck("three nodes hold everything", func(r admin.Report) bool { return r.Healthy })
+	h.waitFsck("three nodes hold everything", healthy)
 
 	said, ended := h.drain("dn1")
 	h.b.WaitUntil("it says that there is nowhere to go", func() bool { return said.says("need a DataNode with free space") })

@@ -88,8 +88,7 @@ func TestLateFollowerAndDeadLeader(t *testing.T) {
 		late := b.Others(leader)[0]
 		b.Kill(late)
 		work.start(t.Context())
-		count := l.count()
-		b.WaitUntil("the log has gone on", func() bool { return l.count() >= count+2000 })
+		l.waitForMore(2000, "the log has gone on")
 		b.WaitUntil("the leader has a snapshot", func() bool { return len(snapshotsOf(t, b, leader)) > 0 })
 		b.Start(late)
 		b.WaitUntil("it has begun to receive a snapshot", func() bool {
@@ -102,11 +101,9 @@ func TestLateFollowerAndDeadLeader(t *testing.T) {
 			return false
 		})
 		b.Kill(leader)
-		count = l.count()
-		b.WaitUntil("the other two go on", func() bool { return l.count() > count+50 })
+		l.waitForMore(50, "the other two go on")
 		work.quit()
-		l.checkRefusals(t)
-		l.check(t, readBack(t, c, "/"))
+		l.checkAll(t, c)
 		b.StartAll()
 		b.WaitReady()
 		b.SameState(c)

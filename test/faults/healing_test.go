@@ -5,8 +5,6 @@ package faults
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"io/fs"
@@ -32,13 +30,14 @@ import (
 // healing is a cluster whose duties come soon, with files in it that are read
 // and written all the time.
 type healing struct {
-	t      *testing.T
-	b      *faults.Bed
-	c      *client.Client
-	random *rand.Rand
-	want   map[string]content // files that stay as they are
-	paths  []string
-	chunks int
+	t       *testing.T
+	b       *faults.Bed
+	c       *client.Client
+	random  *rand.Rand
+	want    map[string]content // files that stay as they are
+	layouts map[string]client.Layout
+	paths   []string
+	chunks  int
 
 	readOnly bool // traffic writes nothing
 
@@ -58,7 +57,7 @@ func newHealing(t *testing.T, dataNodes int, change func(*faults.Options)) *heal
 	if change != nil {
 		change(&options)
 	}
-	h := &healing{t: t, b: faults.New(t, options), random: faults.Random(t), want: make(map[string]content)}
+	h := &healing{t: t, b: faults.New(t, options), random: faults.Random(t), want: make(map[string]content), layouts: make(map[string]client.Layout)}
 	h.c = h.b.Client()
 	return h
 }
@@ -101,7 +100,7 @@ func (h *healing) fillLarge(count int) {
 
 func (h *healing) store(path string, data []byte, chunk int64) {
 	h.t.Helper()
-	fileCache.Delete(h.b.Path(path))
+	delete(h.layouts, path)
 	_, err := h.c.Upload(h.t.Context(), path, bytes.NewReader(data),
 		client.UploadOptions{Size: int64(len(data)), ChunkSize: chunk})
 	if err != nil {
@@ -111,11 +110,11 @@ func (h *healing) store(path string, data []byte, chunk int64) {
 
 // read reads one file and compares it.
 func (h *healing) read(c *client.Client, path string) error {
-	hash := sha256.New()
-	if _, err := c.Download(h.t.Context(), path, hash, client.DownloadOptions{}); err != nil {
+	got, err := download(h.t, c, path)
+	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	if got := content(hex.EncodeToString(hash.Sum(nil))); got != h.want[path] {
+	if got != h.want[path] {
 		return fmt.Errorf("%s holds %s and should hold %s", path, got, h.want[path])
 	}
 	return nil
@@ -196,6 +195,8 @@ func (h *healing) waitState(id, state string) {
 	h.b.WaitUntil(id+" is "+state, func() bool { return h.node(id).State == state })
 }
 
+func healthy(r admin.Report) bool { return r.Healthy }
+
 func whole(r admin.Report) bool { return r.Healthy && r.OverReplicated == 0 }
 
 func clean(r admin.Report) bool { return whole(r) && r.Orphaned == 0 }
@@ -240,13 +241,11 @@ func TestDeadDataNode(t *testing.T) {
 	stop := h.traffic()
 	lost := len(h.chunkFiles("dn2"))
 	h.b.Kill("dn2")
-	if err := os.RemoveAll(h.b.Dir("dn2")); err != nil {
-		t.Fatal(err)
-	}
+	h.b.RemoveDir("dn2")
 	began := time.Now()
 	h.waitState("dn2", protocol.StateDown)
 	noticed := time.Since(began)
-	took := h.waitFsck("all chunks have their replicas again", func(r admin.Report) bool { return r.Healthy })
+	took := h.waitFsck("all chunks have their replicas again", healthy)
 	stop()
 	t.Logf("%d replicas lost; noticed after %s, healthy %s later; %d rounds of reading and writing meanwhile, %d failed",
 		lost, noticed.Round(time.Millisecond), took.Round(time.Millisecond), h.reads.Load(), h.failures.Load())
@@ -259,7 +258,7 @@ func TestDeadDataNode(t *testing.T) {
 	h.b.Kill("dn4")
 	h.readAll()
 	h.waitState("dn4", protocol.StateDown)
-	h.waitFsck("the empty one has taken the place of the next", func(r admin.Report) bool { return r.Healthy })
+	h.waitFsck("the empty one has taken the place of the next", healthy)
 	h.readAll()
 }
 
@@ -301,15 +300,11 @@ func TestAllReplicasBad(t *testing.T) {
 		o.Patience = 2 * time.Second
 	})
 	h.fillWhole(9)
-	file, err := h.c.Layout(t.Context(), h.paths[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	bad := file.Chunks[1].ID
+	bad := h.located(h.paths[0]).Chunks[1].ID
 	for _, id := range h.b.DataNodes() {
 		h.flip(h.pathOf(id, bad))
 	}
-	err = h.read(h.c, h.paths[0])
+	err := h.read(h.c, h.paths[0])
 	if err == nil || !strings.Contains(err.Error(), bad) {
 		t.Errorf("reading a file whose chunk %s is bad everywhere: %v", bad, err)
 	}
@@ -337,18 +332,22 @@ func (h *healing) isKept(chunk string) bool {
 	return false
 }
 
-var fileCache sync.Map // path to client.Layout: kept files do not change
-
+// file returns the layout that a file had when it was first asked for.
 func (h *healing) file(path string) client.Layout {
-	key := h.b.Path(path)
-	if known, ok := fileCache.Load(key); ok {
-		return known.(client.Layout)
+	h.t.Helper()
+	if _, known := h.layouts[path]; !known {
+		h.layouts[path] = h.located(path)
 	}
+	return h.layouts[path]
+}
+
+// located returns the layout of a file with where its chunks lie now.
+func (h *healing) located(path string) client.Layout {
+	h.t.Helper()
 	file, err := h.c.Layout(h.t.Context(), path)
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	fileCache.Store(key, file)
 	return file
 }
 
@@ -514,9 +513,9 @@ func TestDrainAndBalance(t *testing.T) {
 	h.b.WaitUntil("used space is even", func() bool { return h.unevenness() <= even })
 	t.Logf("even to within %.0f %% after %s", 100*h.unevenness(), time.Since(began).Round(time.Millisecond))
 	h.waitFsck("the surplus of the moves is gone", clean)
-	settled := h.copies()
+	settled := h.done("copy")
 	for quiet := time.Now(); time.Since(quiet) < 10*time.Second; time.Sleep(time.Second) { // it must stay so
-		if now := h.copies(); now != settled {
+		if now := h.done("copy"); now != settled {
 			settled, quiet = now, time.Now()
 			if time.Since(began) > time.Minute {
 				t.Fatal("chunks are moved about for ever")
@@ -546,12 +545,12 @@ func (h *healing) unevenness() (most float64) {
 	return most
 }
 
-// copies sums up the orders to copy that DataNodes have carried out.
-func (h *healing) copies() (count int) {
+// done sums up the orders of a kind that DataNodes have carried out.
+func (h *healing) done(kind string) (count int) {
 	h.t.Helper()
 	for _, id := range h.b.DataNodes() {
 		if h.b.Running(id) {
-			count += int(h.metric(id, `dfs_datanode_orders_total{kind="copy",result="done"}`))
+			count += int(h.metric(id, `dfs_datanode_orders_total{kind="`+kind+`",result="done"}`))
 		}
 	}
 	return count
@@ -592,7 +591,7 @@ func TestReturningDataNode(t *testing.T) {
 	h.fill(*chunksFlag)
 	h.b.Pause("dn3")
 	h.waitState("dn3", protocol.StateDown)
-	h.waitFsck("all chunks have their replicas again", func(r admin.Report) bool { return r.Healthy })
+	h.waitFsck("all chunks have their replicas again", healthy)
 	var deleted []string
 	for len(deleted) < len(h.want)/3 {
 		path := h.paths[len(h.paths)-1]
@@ -637,8 +636,7 @@ func TestFullDataNodes(t *testing.T) {
 	work := newLoad(t, h.c, l, h.random, "full", 3, 4*chunkSize)
 	work.start(t.Context())
 	give := h.b.Fill("dn2")
-	count := l.count()
-	h.b.WaitUntil("the load goes on", func() bool { return l.count() > count+30 })
+	l.waitForMore(30, "the load goes on")
 	h.b.WaitUntil("dn2 says that it is full", func() bool { return !h.node("dn2").Writable })
 	work.quit()
 	h.checkLoad(l)
@@ -682,9 +680,7 @@ func TestFullDataNodes(t *testing.T) {
 // checkLoad compares what a load has left with what its ledger knows.
 func (h *healing) checkLoad(l *ledger) {
 	h.t.Helper()
-	found := readBack(h.t, h.c, loadDir)
-	found[loadDir] = directory
-	l.check(h.t, found)
+	l.check(h.t, readLoad(h.t, h.c))
 	l.checkRefusals(h.t)
 }
 

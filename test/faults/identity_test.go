@@ -56,22 +56,15 @@ func (m *imposture) begin(name string) {
 	m.work = newLoad(m.t, m.c, m.l, m.random, name, 4, 0)
 	m.work.step = (*worker).changeNames
 	m.work.start(m.t.Context())
-	m.goOn(fewChanges)
+	m.l.goOn(fewChanges)
 }
 
 // end compares what is there with what was acknowledged, on all NameNodes.
 func (m *imposture) end() {
 	m.t.Helper()
 	m.work.quit()
-	m.l.checkRefusals(m.t)
-	m.l.check(m.t, readBack(m.t, m.c, "/"))
+	m.l.checkAll(m.t, m.c)
 	m.b.SameState(m.c)
-}
-
-func (m *imposture) goOn(changes int) {
-	m.t.Helper()
-	count := m.l.count()
-	m.b.WaitUntil("work goes on", func() bool { return m.l.count() >= count+changes })
 }
 
 // lead makes a NameNode the leader.
@@ -96,8 +89,7 @@ func (m *imposture) refused(name string, from int) {
 	began := time.Now()
 	m.b.WaitEnded(name)
 	said := strings.TrimSpace(m.b.Log(name)[from:])
-	last := said[strings.LastIndexByte(said, '\n')+1:]
-	m.t.Logf("%s ended after %s: %s", name, time.Since(began).Round(time.Millisecond), last)
+	m.t.Logf("%s ended after %s: %s", name, time.Since(began).Round(time.Millisecond), lastLine(said))
 	if !outcast.MatchString(said) {
 		m.t.Errorf("%s does not say why it ended: %s", name, said)
 	}
@@ -138,11 +130,11 @@ func (m *imposture) loseLeader(id string) {
 	}
 	third := m.b.Others(leader, id)[0]
 	m.b.Pause(third)
-	m.goOn(fewChanges)
+	m.l.goOn(fewChanges)
 	m.b.Kill(leader)
 	m.b.Continue(third)
 	m.b.LeaderAmong(m.b.Others(leader)...)
-	m.goOn(fewChanges)
+	m.l.goOn(fewChanges)
 	m.b.Start(leader)
 	m.b.WaitReady()
 }
@@ -208,7 +200,7 @@ func (m *imposture) clone(way cloning) {
 	resume(original)
 	m.b.WaitReady()
 	if way.early {
-		m.goOn(manyChanges)
+		m.l.goOn(manyChanges)
 	}
 	for range way.restarts {
 		m.b.Restart(original)
@@ -322,13 +314,13 @@ func (m *imposture) putBack(way putting) {
 	if way.changes > 0 {
 		m.b.Start(old)
 		m.b.WaitReady()
-		m.goOn(way.changes)
+		m.l.goOn(way.changes)
 		time.Sleep(noteTime) // what a new leader has to know, the state must have learned
 		m.lead(leader)
 	}
 	if way.lag {
 		m.b.Pause(third)
-		m.goOn(fewChanges)
+		m.l.goOn(fewChanges)
 	}
 	m.b.Kill(old)
 	m.putBackFrom(old, dir, way.changes > 0 && m.random.IntN(2) == 0)
@@ -360,12 +352,12 @@ func (m *imposture) putBack(way putting) {
 		if way.changes == 0 {
 			m.t.Errorf("%s lacks nothing and was refused", old)
 		}
-		m.goOn(fewChanges)
+		m.l.goOn(fewChanges)
 		replaceMember(m.t, m.b, old)
 	} else if way.changes > 0 {
 		m.t.Errorf("%s came back without what it had acknowledged", old)
 	}
-	m.goOn(fewChanges)
+	m.l.goOn(fewChanges)
 }
 
 // putBackFrom puts a meta-dir back, or only the log in it, so that it is not known
@@ -405,7 +397,7 @@ func TestMovedNameNode(t *testing.T) {
 		for range 3 {
 			from := m.logged(old)
 			m.b.Start(old)
-			m.goOn(fewChanges)
+			m.l.goOn(fewChanges)
 			m.refused(old, from)
 			m.unseated(moved, old)
 		}

@@ -39,8 +39,7 @@ func TestLeaderKills(t *testing.T) {
 		b.Leader()
 		b.Start(leader)
 		b.WaitReady()
-		count := l.count()
-		b.WaitUntil("changes are acknowledged again", func() bool { return l.count() > count+20 })
+		l.waitForMore(20, "changes are acknowledged again")
 	}
 	ticking.quit()
 	working.quit()

@@ -149,15 +149,13 @@ func TestIsolatedLeader(t *testing.T) {
 		b.LeaderAmong(others...)
 		elected := time.Since(began)
 		denyIsolated(t, b, l, old, fmt.Sprintf("%s/way-%d", loadDir, i))
-		count := l.count()
-		b.WaitUntil("the others go on", func() bool { return l.count() > count+10 })
+		l.waitForMore(10, "the others go on")
 		for _, other := range others {
 			way.heal(old, other)
 		}
 		b.LeaderAmong(b.NameNodes()...)
 		work.quit()
-		l.check(t, readBack(t, c, "/"))
-		l.checkRefusals(t)
+		l.checkAll(t, c)
 		t.Logf("%s: the others had a leader after %d ms", way.name, elected.Milliseconds())
 		if t.Failed() {
 			return

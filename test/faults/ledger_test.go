@@ -16,6 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // content is what lies at a path: a file by its SHA-256, a directory, or nothing.
@@ -35,6 +36,7 @@ func contentOf(data []byte) content {
 // last, or, as long as the outcome of a change is not known, that and what the
 // change was to make of it. Nobody else changes a path while a change is open.
 type ledger struct {
+	t       *testing.T
 	mu      sync.Mutex
 	may     map[string][]content // the last one is what was tried last
 	moves   map[move]bool        // open renames
@@ -62,7 +64,7 @@ func newLedger(t *testing.T, b *faults.Bed) *ledger {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = file.Close() }) // for people only
-	return &ledger{may: make(map[string][]content), moves: make(map[move]bool), file: file}
+	return &ledger{t: t, may: make(map[string][]content), moves: make(map[move]bool), file: file}
 }
 
 // try notes what is about to be asked for. It returns what to call with the
@@ -177,6 +179,19 @@ func (l *ledger) count() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.acks)
+}
+
+// waitForMore waits until more than so many further changes are acknowledged.
+func (l *ledger) waitForMore(changes int, what string) {
+	l.t.Helper()
+	before := l.count()
+	virtual.Eventually(l.t, what, func() bool { return l.count() > before+changes })
+}
+
+// goOn is waitForMore for a load that a fault must not have stopped.
+func (l *ledger) goOn(changes int) {
+	l.t.Helper()
+	l.waitForMore(changes, "work goes on")
 }
 
 // gaps returns the longest time without an acknowledgement after each of the

@@ -162,6 +162,28 @@ func readBack(t *testing.T, c *client.Client, dir string) map[string]content {
 	return found
 }
 
+// readLoad is readBack for the directory of the loads, which is among what it returns.
+func readLoad(t *testing.T, c *client.Client) map[string]content {
+	t.Helper()
+	found := readBack(t, c, loadDir)
+	found[loadDir] = directory
+	return found
+}
+
+// checkAll checks the refusals, and the whole namespace against the ledger.
+func (l *ledger) checkAll(t *testing.T, c *client.Client) {
+	t.Helper()
+	l.checkRefusals(t)
+	l.check(t, readBack(t, c, "/"))
+}
+
+// download returns what a file holds.
+func download(t *testing.T, c *client.Client, path string) (content, error) {
+	hash := sha256.New()
+	_, err := c.Download(t.Context(), path, hash, client.DownloadOptions{})
+	return content(hex.EncodeToString(hash.Sum(nil))), err
+}
+
 // listAll returns the files in a directory and below it, and the directories.
 func listAll(t *testing.T, c *client.Client, dir string) (found map[string]content, files []string) {
 	t.Helper()
@@ -201,14 +223,13 @@ func readFiles(t *testing.T, c *client.Client, files []string, found map[string]
 			break
 		}
 		group.Go(func() error {
-			hash := sha256.New()
-			_, err := c.Download(t.Context(), path, hash, client.DownloadOptions{})
+			got, err := download(t, c, path)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
 				unreadable = append(unreadable, fmt.Sprintf("%s cannot be read: %v", path, err))
 			}
-			found[path] = content(hex.EncodeToString(hash.Sum(nil)))
+			found[path] = got
 			return nil
 		})
 	}

@@ -132,7 +132,7 @@ func TestCleanStop(t *testing.T) {
 			t.Errorf("%s calls what comes of a stop an error:\n%s", id, strings.Join(errors, "\n"))
 		}
 		if !strings.HasSuffix(log, id+": stopped") {
-			t.Errorf("%s ends without saying that it has stopped: %.300s", id, log[strings.LastIndex(log, "\n")+1:])
+			t.Errorf("%s ends without saying that it has stopped: %.300s", id, lastLine(log))
 		}
 	}
 }
@@ -222,3 +222,5 @@ func (h *healing) nohup() {
 		h.t.Errorf("under nohup: %v, speaks of SIGHUP: %t", err, says("SIGHUP")())
 	}
 }
+
+func lastLine(log string) string { return log[strings.LastIndexByte(log, '\n')+1:] }

@@ -47,11 +47,6 @@ func TestMetaDirGone(t *testing.T) {
 			work := newLoad(t, c, l, random, fmt.Sprintf("dir-%d-%d", round, i), 4, 0)
 			work.step = (*worker).changeNames
 			work.start(t.Context())
-			goOn := func() {
-				t.Helper()
-				count := l.count()
-				b.WaitUntil("the others go on", func() bool { return l.count() >= count+fewChanges })
-			}
 			id, role := b.LeaderAmong(b.NameNodes()...), "the leader"
 			if (first+round+i)%2 == 0 {
 				id, role = b.Others(id)[random.IntN(2)], "a follower"
@@ -62,7 +57,7 @@ func TestMetaDirGone(t *testing.T) {
 			b.WaitEnded(id)
 			took := time.Since(began)
 			said := strings.TrimSpace(b.Log(id)[from:])
-			t.Logf("%s of %s: %s later: %s", way.name, role, took.Round(time.Millisecond), said[strings.LastIndexByte(said, '\n')+1:])
+			t.Logf("%s of %s: %s later: %s", way.name, role, took.Round(time.Millisecond), lastLine(said))
 			if took > lossTime {
 				t.Errorf("%s of %s: it went on for %s", way.name, role, took)
 			}
@@ -73,7 +68,7 @@ func TestMetaDirGone(t *testing.T) {
 				t.Errorf("%s of %s: it left %q", way.name, role, found)
 			}
 			b.LeaderAmong(b.Others(id)...)
-			goOn()
+			l.waitForMore(fewChanges, "the others go on")
 			if way.back == nil {
 				replaceMember(t, b, id)
 			} else {
@@ -81,10 +76,9 @@ func TestMetaDirGone(t *testing.T) {
 				b.Start(id)
 			}
 			b.WaitReady()
-			goOn()
+			l.waitForMore(fewChanges, "the others go on")
 			work.quit()
-			l.checkRefusals(t)
-			l.check(t, readBack(t, c, "/"))
+			l.checkAll(t, c)
 			b.SameState(c)
 			if t.Failed() {
 				return

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -47,12 +46,7 @@ func TestOneWay(t *testing.T) {
 	for round := range slowRounds(addressRounds) {
 		work := newLoad(t, h.c, l, h.random, fmt.Sprintf("way-%d", round), 2, 2*chunkSize)
 		work.start(t.Context())
-		goOn := func() {
-			t.Helper()
-			count := l.count()
-			h.b.WaitUntil("work goes on", func() bool { return l.count() >= count+fewChanges })
-		}
-		goOn()
+		l.goOn(fewChanges)
 		way := ways[order[round%len(ways)]]
 		leader := h.b.LeaderAmong(h.b.NameNodes()...)
 		followers, dataNodes := h.b.Others(leader), h.b.DataNodes()
@@ -64,28 +58,27 @@ func TestOneWay(t *testing.T) {
 		if slices.Contains(dataNodes, to) {
 			h.b.CutFromSecond(from, to)
 		}
-		goOn()
+		l.goOn(fewChanges)
 		t.Logf("%s, %s to %s: work went on after %s", way.name, from, to, time.Since(began).Round(time.Millisecond))
 		h.b.HealOneWay(from, to)
 		if slices.Contains(dataNodes, to) {
 			h.b.HealFromSecond(from, to)
 		}
 		h.b.WaitReady()
-		goOn()
+		l.goOn(fewChanges)
 		if (first+round)%2 == 0 {
 			h.unreachable(dataNodes[0])
 		} else {
 			h.leaderCutOff()
 		}
-		goOn()
+		l.goOn(fewChanges)
 		work.quit()
-		l.checkRefusals(t)
 		h.checkLoad(l)
 		if t.Failed() {
 			return
 		}
 	}
-	h.waitFsck("all is well", func(r admin.Report) bool { return r.Healthy })
+	h.waitFsck("all is well", healthy)
 	h.readAll()
 	h.b.SameState(h.c)
 }
@@ -96,11 +89,8 @@ func (h *healing) unreachable(id string) {
 	h.t.Helper()
 	held := len(h.chunkFiles(id))
 	h.b.TakeSecond(id)
-	h.b.WaitUntil(id+" does not count", func() bool {
-		state := h.node(id).State
-		return state != protocol.StateUp && state != protocol.StateSuspect
-	})
-	h.waitFsck("what nobody can read there is copied", func(r admin.Report) bool { return r.Healthy })
+	h.waitNotCounted(id)
+	h.waitFsck("what nobody can read there is copied", healthy)
 	h.t.Logf("%s held %d chunks, and is called %q", id, held, h.node(id).Problem)
 	h.readAll()
 	h.b.GiveSecond(id)

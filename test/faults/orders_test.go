@@ -96,7 +96,7 @@ func TestRottenKeepers(t *testing.T) {
 	h.waitFsck("two replicas are left", whole)
 	rotten := 0
 	for i, path := range h.paths {
-		for j, chunk := range h.located(path) {
+		for j, chunk := range h.located(path).Chunks {
 			h.flip(h.pathOf(string(chunk.Locations[(i+j)%2].ID), chunk.ID))
 			rotten++
 		}
@@ -114,16 +114,6 @@ func (h *healing) setReplication(count int) {
 			h.t.Fatal(err)
 		}
 	}
-}
-
-// located returns the chunks of a file with where they lie now.
-func (h *healing) located(path string) []client.Chunk {
-	h.t.Helper()
-	file, err := h.c.Layout(h.t.Context(), path)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	return file.Chunks
 }
 
 // TestSlowReaderOfDeletedFile: somebody who reads a file slowly gets all of it,

@@ -67,8 +67,7 @@ func TestPausedSender(t *testing.T) {
 		third := b.Others(sender, late)[0]
 		b.Kill(late)
 		before = newest()
-		count := l.count()
-		b.WaitUntil("the log has gone on", func() bool { return l.count() > count+300 })
+		l.waitForMore(300, "the log has gone on")
 		if _, err := admin.New(c).Snapshot(t.Context(), b.URL(sender), 0); err != nil {
 			t.Fatal(err)
 		}
@@ -80,8 +79,7 @@ func TestPausedSender(t *testing.T) {
 		paused := round.who(sender, late, third)
 		b.Pause(paused)
 		began := time.Now()
-		count = l.count()
-		b.WaitUntil("the other two go on", func() bool { return l.count() > count+50 })
+		l.waitForMore(50, "the other two go on")
 		t.Logf("%s, which %s, was stopped when %s: the others had made 50 changes after %s", paused, role(paused, sender, late), round.moment, time.Since(began).Round(time.Millisecond))
 		b.Continue(paused)
 		b.Unlimit(sender)

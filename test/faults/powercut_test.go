@@ -105,8 +105,7 @@ func (p *powerCut) round(round int) {
 	p.b.WaitReady()
 	ready := time.Since(began)
 	work.quit()
-	p.l.check(p.t, readBack(p.t, p.c, "/"))
-	p.l.checkRefusals(p.t)
+	p.l.checkAll(p.t, p.c)
 	waitHealthy(p.t, p.b, p.c)
 	p.t.Logf("round %d (quiet: %t, clients die: %t): %d changes acknowledged; ready %d ms after the cut, all verified after %d ms",
 		round+1, quiet, dying, acked, ready.Milliseconds(), time.Since(began).Milliseconds())

@@ -48,7 +48,7 @@ func TestRestartOneByOne(t *testing.T) {
 			time.Sleep(startGap - time.Since(began)) // an operator's pace
 		}
 		h.b.WaitReady()
-		copied, trimmed := h.copies(), h.trims()
+		copied, trimmed := h.done("copy"), h.done("trim")
 		if missing == "" {
 			h.waitFsck("all is in order", clean)
 			h.untouched()
@@ -59,7 +59,7 @@ func TestRestartOneByOne(t *testing.T) {
 	}
 	h.waitState("dn4", protocol.StateDown)
 	took := h.waitFsck("what only the missing node has a third replica of is copied", whole)
-	t.Logf("healthy without the missing node %s later, with %d copies", took.Round(time.Millisecond), h.copies())
+	t.Logf("healthy without the missing node %s later, with %d copies", took.Round(time.Millisecond), h.done("copy"))
 	h.readAll()
 }
 
@@ -113,7 +113,7 @@ func TestFlappingDataNode(t *testing.T) {
 	h.readOnly = true // what is written meanwhile needs copies, too
 	const flapper = "dn2"
 	held := len(h.chunkFiles(flapper))
-	term, copiedBefore := h.term(), h.copies()
+	term, copiedBefore := h.term(), h.done("copy")
 	stop := h.traffic()
 	for range 2 {
 		h.b.Pause(flapper)
@@ -121,26 +121,26 @@ func TestFlappingDataNode(t *testing.T) {
 		h.b.Continue(flapper)
 		h.waitState(flapper, protocol.StateUp)
 	}
-	if copied := h.copies() - copiedBefore; copied > 0 {
+	if copied := h.done("copy") - copiedBefore; copied > 0 {
 		t.Errorf("%d chunks were copied because of a node that was suspect for a moment", copied)
 	}
 	for cycle := range *flapsFlag {
 		h.b.Pause(flapper)
 		h.waitState(flapper, protocol.StateDown)
-		h.waitFsck("all chunks have their replicas without it", func(r admin.Report) bool { return r.Healthy })
+		h.waitFsck("all chunks have their replicas without it", healthy)
 		h.heartbeats(2, "dn1") // so that its absence is noticed
 		h.b.Continue(flapper)
 		h.waitState(flapper, protocol.StateUp)
 		if cycle > 0 { // it is known now for coming and going, and what it holds is not relied on
 			h.waitFsck("the surplus is gone", whole)
 		}
-		t.Logf("cycle %d: it held %d chunks at first; %d copies, %d trims so far", cycle+1, held, h.copies()-copiedBefore, h.trims())
+		t.Logf("cycle %d: it held %d chunks at first; %d copies, %d trims so far", cycle+1, held, h.done("copy")-copiedBefore, h.done("trim"))
 	}
 	stop()
 	// Who comes and goes is what a leader knows, and the next one does not. On a
 	// busy machine there may be a next one.
 	elections := int(h.term() - term)
-	if copied := h.copies() - copiedBefore; copied > held*(1+elections) {
+	if copied := h.done("copy") - copiedBefore; copied > held*(1+elections) {
 		t.Errorf("%d copies were made for %d chunks, with %d elections", copied, held, elections)
 	}
 	h.waitFsck("nothing is left over", clean)
@@ -155,16 +155,4 @@ func (h *healing) term() uint64 {
 		h.t.Fatal(err)
 	}
 	return reply.Term
-}
-
-// trims sums up the replicas that DataNodes have given up because there were too
-// many.
-func (h *healing) trims() (count int) {
-	h.t.Helper()
-	for _, id := range h.b.DataNodes() {
-		if h.b.Running(id) {
-			count += int(h.metric(id, `dfs_datanode_orders_total{kind="trim",result="done"}`))
-		}
-	}
-	return count
 }

@@ -4,8 +4,6 @@ package faults
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net/http"
 	"os"
@@ -20,7 +18,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
@@ -64,13 +61,7 @@ func (r *revival) begin(name string) {
 	r.old, r.late = make(map[string]string), make(map[string]held)
 	r.work = newLoad(r.t, r.c, r.l, r.random, name, 4, 2*chunkSize)
 	r.work.start(r.t.Context())
-	r.goOn(fewChanges)
-}
-
-func (r *revival) goOn(changes int) {
-	r.t.Helper()
-	count := r.l.count()
-	r.b.WaitUntil("work goes on", func() bool { return r.l.count() >= count+changes })
+	r.l.goOn(fewChanges)
 }
 
 // die ends the clients in the middle of what they do.
@@ -117,8 +108,7 @@ func sumOf(t *testing.T, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
+	return string(contentOf(data))
 }
 
 // lose kills a NameNode, and its disk is lost; a copy of it turns up later.
@@ -206,7 +196,7 @@ func (r *revival) denied(from map[string]int) {
 	for name := range from {
 		r.b.WaitEnded(name)
 		said := strings.TrimSpace(r.b.Log(name)[from[name]:])
-		r.t.Logf("%s of before: %s", name, said[strings.LastIndexByte(said, '\n')+1:])
+		r.t.Logf("%s of before: %s", name, lastLine(said))
 		if !replaced.MatchString(said) {
 			r.t.Errorf("%s, of a history that was given up, does not say why it ended: %s", name, tail([]byte(said)))
 		}
@@ -265,14 +255,13 @@ func (r *revival) readTouched(touched map[string]bool) (found map[string]content
 			continue
 		}
 		group.Go(func() error {
-			hash := sha256.New()
-			_, err := r.c.Download(r.t.Context(), path, hash, client.DownloadOptions{})
+			got, err := download(r.t, r.c, path)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
 				found[path], lost = r.l.fileAt(path), append(lost, path)
 			} else {
-				found[path] = content(hex.EncodeToString(hash.Sum(nil)))
+				found[path] = got
 			}
 			return nil
 		})
@@ -352,7 +341,7 @@ func TestRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.l.end(r.era)
-		r.goOn(1 + r.random.IntN(mostChanges))
+		r.l.goOn(1 + r.random.IntN(mostChanges))
 		late := r.storeLate(name)
 		ids := r.b.NameNodes()
 		r.random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
@@ -394,13 +383,13 @@ func TestRecover(t *testing.T) {
 		r.era = r.l.begin()
 		known := r.applied(r.b.LeaderAmong(ids...))
 		r.b.WaitUntil(id+" has what was acknowledged", func() bool { return known > 0 && r.applied(id) >= known })
-		r.goOn(1 + r.random.IntN(mostChanges))
+		r.l.goOn(1 + r.random.IntN(mostChanges))
 		late := r.storeLate(name)
 		behind := r.random.IntN(2) == 0
 		if behind { // the survivor dies first
 			r.b.Kill(id)
 			r.l.end(r.era)
-			r.goOn(fewChanges)
+			r.l.goOn(fewChanges)
 			late = append(late, r.storeLate(name+"-later")...)
 		}
 		r.lose(ids[1:]...)

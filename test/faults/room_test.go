@@ -27,31 +27,25 @@ func TestFullNameNode(t *testing.T) {
 	work := newLoad(t, c, l, faults.Random(t), "room", 8, 0)
 	work.step = (*worker).makeAndRemove
 	work.start(t.Context())
-	goOn := func(what string, count int) {
-		t.Helper()
-		before := l.count()
-		b.WaitUntil(what, func() bool { return l.count() >= before+count })
-	}
-	goOn("there is a load", 200)
+	l.waitForMore(200, "there is a load")
 	for range rounds {
 		leader := b.LeaderAmong(b.NameNodes()...)
 		empty := b.Fill(leader)
 		filled := time.Now()
 		b.WaitUntil("another leads", func() bool { return b.Leader() != leader })
-		goOn("the others go on", 1000)
+		l.waitForMore(1000, "the others go on")
 		t.Logf("the others went on %s after the disk of %s was full", time.Since(filled).Round(time.Millisecond), leader)
 		empty()
-		goOn("all go on", 200)
+		l.waitForMore(200, "all go on")
 
 		follower := b.Others(b.LeaderAmong(b.NameNodes()...))[0]
 		empty = b.Fill(follower)
-		goOn("a full follower holds up nobody", 1000)
+		l.waitForMore(1000, "a full follower holds up nobody")
 		empty()
 		mustRun(t, b)
 	}
 	work.quit()
-	l.checkRefusals(t)
-	l.check(t, readBack(t, c, "/"))
+	l.checkAll(t, c)
 	b.SameState(c)
 	fullEverywhere(t, b, work)
 	l.check(t, readBack(t, c, "/"))

@@ -48,9 +48,7 @@ func TestSnapshotsUnderLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := readBack(t, c, loadDir)
-	found[loadDir] = directory
-	l.check(t, found)
+	l.check(t, readLoad(t, c))
 	l.checkRefusals(t)
 	gaps := l.gaps(moments)
 	t.Logf("%d times three snapshots of %d directories, %d changes, gap without an acknowledgement: median %s, longest %s; term %d before, %d after",

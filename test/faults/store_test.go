@@ -48,10 +48,6 @@ func TestDamagedStore(t *testing.T) {
 	work := newLoad(t, c, l, random, "damage", 4, 0)
 	work.step = (*worker).makeAndRemove
 	work.start(t.Context())
-	goOn := func() {
-		before := l.count()
-		b.WaitUntil("the others go on", func() bool { return l.count() >= before+50 })
-	}
 	for round := range rounds {
 		for _, d := range damages() {
 			follower := b.Others(b.LeaderAmong(b.NameNodes()...))[round%2]
@@ -61,13 +57,13 @@ func TestDamagedStore(t *testing.T) {
 			logged := len(b.Log(follower))
 			b.Start(follower)
 			started := startsOrEnds(t, b, follower)
-			goOn()
+			l.waitForMore(50, "the others go on")
 			if started && d.refused {
 				t.Errorf("%s: %s starts all the same", d.name, follower)
 			}
 			if !started {
 				said := strings.TrimSpace(b.Log(follower)[logged:])
-				t.Logf("%s: %s", d.name, said[strings.LastIndexByte(said, '\n')+1:])
+				t.Logf("%s: %s", d.name, lastLine(said))
 				// bbolt goes back one transaction when its newest meta page is lost. Only the others
 				// can tell that, and they refuse the node in their own words.
 				if !strings.Contains(said, advice) && !strings.Contains(said, "dfs admin remove "+follower) {
@@ -84,21 +80,13 @@ func TestDamagedStore(t *testing.T) {
 		}
 	}
 	work.quit()
-	l.checkRefusals(t)
-	l.check(t, readBack(t, c, "/"))
+	l.checkAll(t, c)
 }
 
 func damages() []damage {
 	flip := func(t *testing.T, path string, at func(size int) int) {
 		t.Helper()
-		data, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		data[at(len(data))] ^= 0x10
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		editFile(t, path, func(data []byte) { data[at(len(data))] ^= 0x10 })
 	}
 	inLog := func(t *testing.T, dir string, change func(f *os.File, size int64) error) {
 		t.Helper()
@@ -161,16 +149,10 @@ func damages() []damage {
 			flip(t, filepath.Join(dir, "raft.journal"), func(int) int { return pageSize + random.IntN(64) })
 		}, false},
 		{"a sector of the journal is zeros", func(t *testing.T, dir string, random *rand.Rand) {
-			path := filepath.Join(dir, "raft.journal")
-			data, err := os.ReadFile(path)
-			if err == nil {
-				const sector = 512
+			const sector = 512
+			editFile(t, filepath.Join(dir, "raft.journal"), func(data []byte) {
 				clear(data[pageSize+sector*random.IntN(128):][:sector])
-				err = os.WriteFile(path, data, 0o600)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			})
 		}, false},
 		{"one of the first pages of the log is zeros", zero(number(0), number(2)), false},
 		{"a page of the log is zeros", zero(number(2), func(pages int) int { return pages }), false},
@@ -194,16 +176,22 @@ func usedOf(t *testing.T, path string) (size int64) {
 	return size
 }
 
+// editFile changes the bytes of a file.
+func editFile(t *testing.T, path string, edit func(data []byte)) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	edit(data)
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func zeroAll(name string) func(*testing.T, string, *rand.Rand) {
 	return func(t *testing.T, dir string, _ *rand.Rand) {
-		path := filepath.Join(dir, name)
-		info, err := os.Stat(path)
-		if err == nil {
-			err = os.WriteFile(path, make([]byte, info.Size()), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		editFile(t, filepath.Join(dir, name), func(data []byte) { clear(data) })
 	}
 }
 

@@ -111,9 +111,7 @@ func (r *rollout) phase(name, binary string, ids []string) {
 	for _, refused := range r.l.refused {
 		r.t.Errorf("%s: a call failed: %v: %v", name, refused.change, refused.err)
 	}
-	found := readBack(r.t, c, loadDir)
-	found[loadDir] = directory
-	r.l.check(r.t, found)
+	r.l.check(r.t, readLoad(r.t, c))
 	r.b.SameState(c)
 }
 
@@ -186,7 +184,7 @@ func (r *rollout) refuseTheOld() {
 		said = strings.TrimSpace(r.b.Log(id)[logged:])
 		return !r.b.Running(id) || strings.Contains(said, "needs version")
 	})
-	r.t.Logf("the old NameNode says: %s", said[strings.LastIndexByte(said, '\n')+1:])
+	r.t.Logf("the old NameNode says: %s", lastLine(said))
 	r.b.Kill(id)
 	r.b.SetBinary(id, "")
 	r.b.Start(id)

@@ -14,7 +14,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -194,23 +193,6 @@ func (s *scene) freeze(mountPoint string) {
 	})
 	s.t.Cleanup(thaw)
 	s.later(thaw)
-}
-
-const fsyncDelay = 60 * time.Millisecond
-
-// slowDown adds fsyncDelay to each fsync of a server.
-func (s *scene) slowDown(id string) {
-	s.t.Helper()
-	const calls = "fsync,fdatasync"
-	inject := fmt.Sprintf("inject=%s:delay_enter=%d", calls, fsyncDelay.Microseconds())
-	strace := exec.Command("strace", "-qf", "-o", os.DevNull, "-e", "trace="+calls, "-e", inject, "-p", strconv.Itoa(s.PID(id)))
-	s.must(strace.Start())
-	end := sync.OnceFunc(func() {
-		_ = strace.Process.Signal(os.Interrupt) // it may have ended with the server
-		_ = strace.Wait()                       // it ends by that signal
-	})
-	s.t.Cleanup(end)
-	s.later(end)
 }
 
 // writeCertificate replaces the file that has the operator's certificate and its key, and returns its name.

@@ -222,8 +222,9 @@ func slowNameNodeTroubles() []trouble {
 	}, {
 		name: "the disk of a follower is slow",
 		bring: func(s *scene) {
+			const fsyncDelay = 60 * time.Millisecond
 			s.lead("s1")
-			s.slowDown("s2")
+			s.later(s.SlowSyncs(fsyncDelay, "s2").Stop)
 			// The disks of the others may be slow by themselves.
 			slowed := func(n health.NameNode) bool { return n.ID == "s2" && n.FsyncMedian >= fsyncDelay.Seconds() }
 			s.waitForStatus("its fsyncs are slow", func(status *health.Status) bool {
