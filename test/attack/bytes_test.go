@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -96,8 +95,7 @@ func anyDataNode(f *field, i int) daemon { return f.dataNodes()[i%dataNodes] }
 // then a list of the same again and again.
 func bodies(length int, choose func(*field, int) daemon, target, begin, again string) func(context.Context, *field, *hostility) {
 	return func(ctx context.Context, f *field, h *hostility) {
-		caller := h.caller("", callTimeout)
-		context.AfterFunc(ctx, caller.CloseIdleConnections)
+		caller := h.caller(ctx, "")
 		h.crowd(ctx, largeBodies, func(ctx context.Context, i int) {
 			r := &repeated{begin: begin, again: again + ",", end: again + "]}", left: length}
 			request, err := http.NewRequestWithContext(ctx, http.MethodPost, choose(f, i).url+target, r)
@@ -210,11 +208,7 @@ func makeChunk(path string, size int) func(*testing.T, *field) {
 		if err != nil || len(file.Chunks) != 1 {
 			t.Fatalf("%+v: %v", file, err)
 		}
-		text, err := json.Marshal(file.Chunks[0].ID)
-		if err != nil {
-			t.Fatal(err)
-		}
-		f.chunk, f.holders = strings.Trim(string(text), `"`), nil
+		f.chunk, f.holders = file.Chunks[0].ID, nil
 		for _, d := range f.dataNodes() {
 			for _, location := range file.Chunks[0].Locations {
 				if string(location.ID) == d.id {

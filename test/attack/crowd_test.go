@@ -26,8 +26,7 @@ func TestCrowds(t *testing.T) {
 		{name: "clients at one address", long: true, do: overload(t, 1)},
 		{name: "clients at many addresses", do: overload(t, 100)},
 		{name: "long answers for many", prepare: makeLong, do: func(ctx context.Context, f *field, h *hostility) {
-			caller := h.caller("127.77.0.1", callTimeout)
-			context.AfterFunc(ctx, caller.CloseIdleConnections)
+			caller := h.caller(ctx, "127.77.0.1")
 			targets := []string{protocol.Fsck.Path(), protocol.BackupCluster.Path(), f.listing(10000, true), protocol.Metrics.Path()}
 			h.crowd(ctx, heavy/4, func(ctx context.Context, i int) {
 				h.ask(ctx, caller, "GET", f.nameNodes()[i/len(targets)%nameNodes].url+targets[i%len(targets)], nil)
@@ -50,7 +49,7 @@ func TestCrowds(t *testing.T) {
 		{name: "questions who reaches whom", long: true, do: func(ctx context.Context, f *field, h *hostility) {
 			h.crowd(ctx, connections, func(ctx context.Context, i int) {
 				body := `{"id":"dn1","role":"datanode","url":"http://127.0.0.1:1"}`
-				begin := append(head("POST", protocol.Reach.Path(), "Content-Type: application/json", fmt.Sprintf("Content-Length: %d", len(body))), body...)
+				begin := announced(protocol.Reach.Path(), int64(len(body)), body)
 				h.hold(ctx, sloth{addr: f.daemons[i%len(f.daemons)].addr, begin: begin})
 			})
 		}},
@@ -90,7 +89,7 @@ func beCrowd(order string) error {
 	h := newHostility()
 	callers := make([]*http.Client, addresses)
 	for i := range callers {
-		callers[i] = h.caller(fmt.Sprintf("127.77.1.%d", i+1), callTimeout)
+		callers[i] = h.caller(ctx, fmt.Sprintf("127.77.1.%d", i+1))
 	}
 	calls := make([]int, connections)
 	h.rush(ctx, connections, func(ctx context.Context, i int) {
@@ -161,8 +160,7 @@ func newLiar(mode, cluster string, h *hostility) *liar {
 // claim says again and again that it holds all chunks of honest clients.
 func (l *liar) claim(ctx context.Context, f *field, at string) {
 	defer close(l.over)
-	caller := l.h.caller("", callTimeout)
-	defer caller.CloseIdleConnections()
+	caller := l.h.caller(ctx, "")
 	for ; ctx.Err() == nil; wait(ctx, time.Second) {
 		ids := []dfs.ChunkID{}
 		for i := range honestWorkers {

@@ -391,11 +391,6 @@ func (d *dealer) damage(text []byte, once int) []byte {
 	return text
 }
 
-// parameters are what the query of a route may have.
-func parameters(route protocol.Route) []string {
-	return slices.Clone(route.QueryNames())
-}
-
 // value is one for a parameter of a query, and seldom a wrong one.
 func (d *dealer) value(route protocol.Route, name string) string {
 	wrong := d.IntN(8) == 0
@@ -426,7 +421,7 @@ func (d *dealer) value(route protocol.Route, name string) string {
 // query is the query of a request.
 func (d *dealer) query(route protocol.Route) string {
 	values := url.Values{}
-	for _, name := range parameters(route) {
+	for _, name := range route.QueryNames() {
 		if name == protocol.QueryPath && d.IntN(20) > 0 || d.IntN(3) == 0 {
 			values.Set(name, d.value(route, name))
 		}

@@ -144,7 +144,9 @@ func fuzz(t *testing.T, elects bool, once func(context.Context, *field, *dealer,
 			f.within(t, "all NameNodes know one leader", f.agrees)
 		}
 	}
+	f.diary.mu.Lock() // honest clients are still at work
 	during := since(f.diary.deeds, began, time.Now())
+	f.diary.mu.Unlock()
 	unusual := f.recover(s.usual)
 	s.end()
 	t.Logf("%d made-up inputs; %d honest calls, 99 of 100 within %s; most memory: leader %d MB, other NameNodes %d MB, DataNodes %d MB; load %s",
@@ -248,7 +250,7 @@ func (d *dealer) request(f *field) request {
 	method := q.route.Method
 	if d.IntN(15) == 0 && q.route != protocol.GetFile { // of which DELETE is another route
 		method = d.of("GET", "PUT", "POST", "HEAD", "PATCH", "OPTIONS", "TRACE", "BREW")
-		if method == "POST" && byOperators[protocol.Route{Method: method}] == nil && byOperators[q.route] != nil {
+		if method == "POST" && byOperators[q.route] != nil {
 			method = "BREW"
 		}
 	}

@@ -133,10 +133,7 @@ func newHonest(t *testing.T, f *field) []*honest {
 func (h *honest) work(going context.Context) {
 	for going.Err() == nil {
 		h.once()
-		select {
-		case <-going.Done():
-		case <-time.After(honestPause):
-		}
+		wait(going, honestPause)
 	}
 }
 
@@ -147,10 +144,7 @@ func (h *honest) move(going context.Context) {
 		if h.try("put of 16 MiB", true, func(ctx context.Context) error { return h.put(ctx, "moved", data) }) {
 			h.try("get of 16 MiB", true, func(ctx context.Context) error { return h.get(ctx, "moved", data) })
 		}
-		select {
-		case <-going.Done():
-		case <-time.After(movePause):
-		}
+		wait(going, movePause)
 	}
 }
 

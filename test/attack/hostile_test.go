@@ -203,14 +203,14 @@ func (h *hostility) count(answer string) {
 }
 
 // caller is an HTTP client of attackers who keep their connections, from an
-// address of their own.
-func (h *hostility) caller(from string, timeout time.Duration) *http.Client {
+// address of their own, until ctx ends.
+func (h *hostility) caller(ctx context.Context, from string) *http.Client {
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	if from != "" {
 		dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(from)}
 	}
-	return &http.Client{
-		Timeout: timeout,
+	c := &http.Client{
+		Timeout: callTimeout,
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 				conn, err := dialer.DialContext(ctx, network, addr)
@@ -224,6 +224,8 @@ func (h *hostility) caller(from string, timeout time.Duration) *http.Client {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+	context.AfterFunc(ctx, c.CloseIdleConnections)
+	return c
 }
 
 // ask makes one call, reads the answer, and returns its status; 0 when there was

@@ -70,8 +70,7 @@ func TestState(t *testing.T) {
 			f.callLeader(ctx, h, 16, func(i, k int) (string, string, string) {
 				return "POST", protocol.ReportUnreachable.Path(), `{"ids":["dn1","dn2","dn3","dn4"]}`
 			})
-			caller := h.caller("", callTimeout)
-			context.AfterFunc(ctx, caller.CloseIdleConnections)
+			caller := h.caller(ctx, "")
 			h.rush(ctx, 16, func(ctx context.Context, i int) { // that good replicas are bad
 				h.ask(ctx, caller, "POST", f.holders[i%len(f.holders)].url+protocol.VerifyChunk.Path(f.chunk), nil)
 			})
@@ -82,8 +81,7 @@ func TestState(t *testing.T) {
 // callLeader has a few attackers call the leader as fast as it answers. The kth
 // call of the ith is what of returns.
 func (f *field) callLeader(ctx context.Context, h *hostility, n int, of func(i, k int) (method, target, body string)) {
-	caller := h.caller("", callTimeout)
-	context.AfterFunc(ctx, caller.CloseIdleConnections)
+	caller := h.caller(ctx, "")
 	calls := make([]int, n)
 	h.rush(ctx, n, func(ctx context.Context, i int) {
 		method, target, body := of(i, calls[i])
@@ -95,8 +93,7 @@ func (f *field) callLeader(ctx context.Context, h *hostility, n int, of func(i, 
 // moreChunks has each attacker begin one upload, and then ask for chunks for it
 // that it never sends.
 func moreChunks(ctx context.Context, f *field, h *hostility) {
-	caller := h.caller("", callTimeout)
-	context.AfterFunc(ctx, caller.CloseIdleConnections)
+	caller := h.caller(ctx, "")
 	uploads := make([]dfs.UploadID, 4)
 	h.rush(ctx, len(uploads), func(ctx context.Context, i int) {
 		if uploads[i] != 0 {
@@ -111,8 +108,7 @@ func moreChunks(ctx context.Context, f *field, h *hostility) {
 }
 
 func reuseIDs(ctx context.Context, f *field, h *hostility) {
-	caller := h.caller("", callTimeout)
-	context.AfterFunc(ctx, caller.CloseIdleConnections)
+	caller := h.caller(ctx, "")
 	var calls atomic.Int64
 	h.rush(ctx, 16, func(ctx context.Context, i int) {
 		k := calls.Add(1)
@@ -123,8 +119,7 @@ func reuseIDs(ctx context.Context, f *field, h *hostility) {
 // deepRenames makes trees whose paths could be far longer than any path, and
 // publishes files in them that were begun before: their paths are remembered.
 func deepRenames(ctx context.Context, f *field, h *hostility) {
-	caller := h.caller("", callTimeout)
-	context.AfterFunc(ctx, caller.CloseIdleConnections)
+	caller := h.caller(ctx, "")
 	long := strings.Repeat("/"+strings.Repeat("x", 250), 14)
 	const begun = 60
 	calls := make([]int, 4)
