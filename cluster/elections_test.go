@@ -34,7 +34,7 @@ func TestStretchedTimeouts(t *testing.T) {
 
 // TestTimeoutsBackOffUntilALeaderIsKnown has a member see elections that nobody wins.
 func TestTimeoutsBackOffUntilALeaderIsKnown(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		victim, speaker := others(nodes, leader)[0], others(nodes, leader)[1]
@@ -63,7 +63,7 @@ func TestTimeoutsBackOffUntilALeaderIsKnown(t *testing.T) {
 // TestReadsGoOnWhileFollowersAreInAnFsync: only acknowledged heartbeats let a read pass,
 // and they are also what keeps the leader's lease.
 func TestReadsGoOnWhileFollowersAreInAnFsync(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var stalled atomic.Int64
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)

@@ -19,22 +19,20 @@ func TestFormationInAnyOrder(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]int{{0, 1, 2}, {2, 0, 1}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				nodes := newPeers(t, 3)
 				for _, i := range order {
 					nodes[i].start()
 				}
 				apply(t, nodes, "a")
-				for _, n := range nodes {
-					awaitEntry(t, n, "a")
-				}
+				awaitEntryOnAll(t, nodes, "a")
 			})
 		})
 	}
 }
 
 func TestLatecomerFindsTheGroupFormed(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newPeers(t, 3)
 		nodes[0].start()
 		nodes[1].start()
@@ -60,7 +58,7 @@ func TestLatecomerFindsTheGroupFormed(t *testing.T) {
 }
 
 func TestMinorityWaits(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newPeers(t, 3)
 		nodes[0].start()
 		time.Sleep(time.Minute) // beyond BootstrapWait
@@ -104,7 +102,7 @@ func TestMayBootstrap(t *testing.T) {
 }
 
 func TestDifferentListsOfPeersAreRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newPeers(t, 3)
 		nodes[1].cfg.Peers = slices.DeleteFunc(slices.Clone(nodes[1].cfg.Peers), func(p member.Peer) bool { return p.ID == "nn3" })
 		nodes[0].start()
@@ -121,7 +119,7 @@ func TestDifferentListsOfPeersAreRefused(t *testing.T) {
 }
 
 func TestWipedMember(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		apply(t, nodes, "a")
 		wiped := others(nodes, leaderOf(t, nodes...))[0]
@@ -159,12 +157,10 @@ func TestWipedMember(t *testing.T) {
 // TestWipedMajorityDoesNotFork wipes two of three. They are a majority of empty
 // members, but the third one remembers.
 func TestWipedMajorityDoesNotFork(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		apply(t, nodes, "a")
-		for _, n := range nodes {
-			awaitEntry(t, n, "a")
-		}
+		awaitEntryOnAll(t, nodes, "a")
 		third := nodes[2]
 		for _, n := range nodes[:2] {
 			n.stop()
@@ -196,25 +192,16 @@ func TestWipedMajorityDoesNotFork(t *testing.T) {
 }
 
 func TestInterruptedBootstrapIsRepeated(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
-		store, err := raftdir.OpenStore(n.cfg.Dir, virtual.Timeout, func(err error) { t.Error(err) })
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := store.SetUint64([]byte("CurrentTerm"), 1); err != nil { // as far as a bootstrap got
-			t.Fatal(err)
-		}
-		if err := store.Close(); err != nil {
-			t.Fatal(err)
-		}
+		n.editStore(func(s *raftdir.Store) error { return s.SetUint64([]byte("CurrentTerm"), 1) }) // as far as a bootstrap got
 		n.start()
 		apply(t, []*node{n}, "a")
 	})
 }
 
 func TestJoinerWaits(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		group := newGroup(t, 1)
 		apply(t, group, "a")
 		joiner := newNode(t, "nn2")
@@ -244,7 +231,7 @@ func TestJoinerWaits(t *testing.T) {
 }
 
 func TestOpenFailures(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1").start()
 		port := newNode(t, "nn2")
 		port.cfg.RaftAddr = n.RaftAddr()

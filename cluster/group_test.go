@@ -15,7 +15,7 @@ import (
 )
 
 func TestGroupOfOne(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		n.cfg.RaftAddr = ":0" // others cannot dial it, nobody needs to
 		n.start()
@@ -41,7 +41,7 @@ func TestGroupOfOne(t *testing.T) {
 }
 
 func TestApply(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		ctx := testContext(t)
@@ -50,9 +50,7 @@ func TestApply(t *testing.T) {
 		if err != nil || answer != 1 {
 			t.Fatalf("answer %v, error %v", answer, err)
 		}
-		for _, n := range nodes {
-			awaitEntry(t, n, "a")
-		}
+		awaitEntryOnAll(t, nodes, "a")
 		_, err = leader.Apply(ctx, []byte("refuse"))
 		if !errors.Is(err, errRefusedByFSM) {
 			t.Errorf("the refusal of the state machine came back as %v", err)
@@ -79,7 +77,7 @@ func TestApply(t *testing.T) {
 }
 
 func TestApplyWithoutMajorityHasUnknownOutcome(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		for _, n := range others(nodes, leader) {
@@ -100,7 +98,7 @@ func TestApplyWithoutMajorityHasUnknownOutcome(t *testing.T) {
 }
 
 func TestLeaderLoss(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		apply(t, nodes, "before")
 		old := leaderOf(t, nodes...)
@@ -120,7 +118,7 @@ func TestLeaderLoss(t *testing.T) {
 }
 
 func TestCloseHandsLeadershipOver(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		rest := others(nodes, leader)
@@ -134,7 +132,7 @@ func TestCloseHandsLeadershipOver(t *testing.T) {
 }
 
 func TestClosedGroupRefusesEverything(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1").start()
 		apply(t, []*node{n}, "a")
 		ctx := testContext(t)
@@ -154,7 +152,7 @@ func TestClosedGroupRefusesEverything(t *testing.T) {
 }
 
 func TestLeadRunsOnlyWhileLeading(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		running := make(chan dfs.NodeID, 100)
 		ended := make(chan dfs.NodeID, 100)
 		nodes := newPeers(t, 3)
@@ -186,7 +184,7 @@ func TestLeadRunsOnlyWhileLeading(t *testing.T) {
 }
 
 func TestFailingDutiesHandOver(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newPeers(t, 3)
 		for _, n := range nodes[1:] { // nn1 is the only one that can do it
 			n.cfg.Lead = func(context.Context, *Group) error { return errors.New("cannot lead") }
@@ -203,7 +201,7 @@ func TestFailingDutiesHandOver(t *testing.T) {
 }
 
 func TestFailingDutiesAreRetriedWhenAlone(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		attempts := 0
 		done := make(chan int, 1)
@@ -220,7 +218,7 @@ func TestFailingDutiesAreRetriedWhenAlone(t *testing.T) {
 }
 
 func TestMetadataOfGroup(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		apply(t, nodes, "a")

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/logsync"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
@@ -36,13 +37,6 @@ const (
 )
 
 func TestMain(m *testing.M) { virtual.Main(m) }
-
-// runVirtual runs a test in virtual time, beside the others.
-func runVirtual(t *testing.T, test func(*testing.T)) {
-	t.Helper()
-	t.Parallel()
-	virtual.Run(t, test)
-}
 
 var errRefusedByFSM = dfs.Errorf(dfs.Exists, "refused by the state machine")
 
@@ -241,6 +235,41 @@ func (n *node) wipe() {
 	n.cfg.Instance = dfs.RandomHex()
 }
 
+// editStore changes the Raft store of a member that does not run.
+func (n *node) editStore(edit func(*raftdir.Store) error) {
+	n.t.Helper()
+	store, err := raftdir.OpenStore(n.cfg.Dir, virtual.Timeout, func(err error) { n.t.Error(err) })
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	if err := errors.Join(edit(store), store.Close()); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// snapshotStates returns the state files of the member's count snapshots, the oldest first.
+func (n *node) snapshotStates(count int) []string {
+	n.t.Helper()
+	states, err := filepath.Glob(filepath.Join(n.cfg.Dir, snapshotsName, "*", snapshotState))
+	if err != nil || len(states) != count {
+		n.t.Fatalf("snapshots %q, error %v; want %d", states, err, count)
+	}
+	slices.Sort(states)
+	return states
+}
+
+// wantCorrupt checks that the member refuses its directory, says these words, and says what to do.
+func (n *node) wantCorrupt(words ...string) {
+	n.t.Helper()
+	err := n.open()
+	wantCode(n.t, err, dfs.Corrupt)
+	for _, want := range append(words, raftdir.RejoinAdvice) {
+		if !strings.Contains(err.Error(), want) {
+			n.t.Errorf("the error does not say %q: %v", want, err)
+		}
+	}
+}
+
 // newPeers prepares members that know each other, not started yet.
 func newPeers(t *testing.T, count int) []*node {
 	t.Helper()
@@ -320,6 +349,13 @@ func apply(t *testing.T, nodes []*node, entry string) {
 func awaitEntry(t *testing.T, n *node, entry string) {
 	t.Helper()
 	virtual.Eventually(t, fmt.Sprintf("%s holds %q", n.cfg.ID, entry), func() bool { return slices.Contains(n.machine.entries(), entry) })
+}
+
+func awaitEntryOnAll(t *testing.T, nodes []*node, entry string) {
+	t.Helper()
+	for _, n := range nodes {
+		awaitEntry(t, n, entry)
+	}
 }
 
 // testContext bounds a call. Unlike t.Context it is still good during the cleanup.

@@ -54,15 +54,7 @@ func TestHostileFilesAreRefused(t *testing.T) {
 			} {
 				opened := make(chan error, 1)
 				go func() { opened <- open() }()
-				var refusal error
-				virtual.Eventually(t, what+" with a "+kind+" for "+pattern, func() bool {
-					select {
-					case refusal = <-opened:
-						return true
-					default:
-						return false
-					}
-				})
+				refusal := receive(t, what+" with a "+kind+" for "+pattern, opened)
 				said := what == "salvage" || refusal != nil && strings.Contains(refusal.Error(), raftdir.RejoinAdvice)
 				if dfs.CodeOf(refusal) != dfs.Corrupt || !said || strings.Contains(refusal.Error(), "goroutine") {
 					t.Errorf("%s with a %s for %s: %v", what, kind, pattern, refusal)
@@ -74,25 +66,20 @@ func TestHostileFilesAreRefused(t *testing.T) {
 	if err := errors.Join(os.CopyFS(n.cfg.Dir, os.DirFS(good)), os.Truncate(filepath.Join(n.cfg.Dir, storeName), 0)); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.open(); dfs.CodeOf(err) != dfs.Corrupt || !strings.Contains(err.Error(), "it is empty: "+raftdir.RejoinAdvice) {
-		t.Errorf("an empty log: %v", err)
-	}
+	n.wantCorrupt("it is empty: " + raftdir.RejoinAdvice)
 	n.cfg.Dir = good
 	n.start() // nothing of it is in the way of the next start
 }
 
 // TestLongSnapshotIsRefused: raft would go on reading until the end of the file.
 func TestLongSnapshotIsRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1").start()
 		leaderOf(t, n)
 		applyMany(t, n, "entry", 3)
 		snapshot(t, n)
 		n.stop()
-		states, err := filepath.Glob(filepath.Join(n.cfg.Dir, snapshotsName, "*", snapshotState))
-		if err != nil || len(states) != 1 {
-			t.Fatalf("%q, %v", states, err)
-		}
+		states := n.snapshotStates(1)
 		info, err := os.Stat(states[0])
 		if err != nil {
 			t.Fatal(err)
@@ -111,26 +98,18 @@ func TestLongSnapshotIsRefused(t *testing.T) {
 // TestSnapshotWithoutLog: a snapshot alone would make a member of one that has
 // forgotten its votes, and what it acknowledged since.
 func TestSnapshotWithoutLog(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1").start()
 		leaderOf(t, n)
-		if _, err := n.Apply(t.Context(), []byte("entry")); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := n.Snapshot(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		applyMany(t, n, "entry", 1)
+		snapshot(t, n)
 		n.stop()
 		for _, gone := range []string{storeName, journalName} { // one, then both
 			if err := os.Remove(filepath.Join(n.cfg.Dir, gone)); err != nil {
 				t.Fatal(err)
 			}
 			for range 2 { // the first try may make a new log
-				err := n.open()
-				wantCode(t, err, dfs.Corrupt)
-				if err != nil && (!strings.Contains(err.Error(), raftdir.RejoinAdvice) || !strings.Contains(err.Error(), "the Raft log is gone")) {
-					t.Errorf("the error does not say what to do: %v", err)
-				}
+				n.wantCorrupt("the Raft log is gone")
 			}
 		}
 	})

@@ -106,7 +106,7 @@ func settle(t *testing.T, nodes ...*node) {
 
 // TestCopyIsRefused starts a copy of a member that runs, three times.
 func TestCopyIsRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, counting)
 		leader := leaderOf(t, nodes...)
 		original := others(nodes, leader)[0]
@@ -153,7 +153,7 @@ func TestCopyIsRefused(t *testing.T) {
 // TestMovedMember: the old process is gone, and comes back after the new one was
 // taken in.
 func TestMovedMember(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, counting)
 		leader := leaderOf(t, nodes...)
 		original := others(nodes, leader)[0]
@@ -180,7 +180,7 @@ func TestMovedMember(t *testing.T) {
 // TestReaddressedMember: an operator has the copy take the place of the original,
 // which lives.
 func TestReaddressedMember(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, counting)
 		leader := leaderOf(t, nodes...)
 		original := others(nodes, leader)[0]
@@ -226,7 +226,7 @@ func TestReaddressedMember(t *testing.T) {
 
 // TestOldMetaDirIsRefused puts an old copy in the place of a member's directory.
 func TestOldMetaDirIsRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var says atomic.Pointer[member.Known]
 		nodes := newGroup(t, 3, counting, func(c *Config) {
 			c.Known = func(id dfs.NodeID) (member.Known, bool) {
@@ -282,7 +282,7 @@ func TestOldMetaDirIsRefused(t *testing.T) {
 
 // TestRolledBackTermIsRefused: a copy from before a vote holds all entries.
 func TestRolledBackTermIsRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, counting)
 		leader := leaderOf(t, nodes...)
 		victim := others(nodes, leader)[0]
@@ -291,16 +291,7 @@ func TestRolledBackTermIsRefused(t *testing.T) {
 			return acked.Term == leader.Term()
 		})
 		victim.stop()
-		store, err := raftdir.OpenStore(victim.cfg.Dir, virtual.Timeout, func(err error) { t.Error(err) })
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := store.SetUint64([]byte("CurrentTerm"), leader.Term()-1); err != nil {
-			t.Fatal(err)
-		}
-		if err := store.Close(); err != nil {
-			t.Fatal(err)
-		}
+		victim.editStore(func(s *raftdir.Store) error { return s.SetUint64([]byte("CurrentTerm"), leader.Term()-1) })
 		refused := victim.refusals()
 		victim.startAgain()
 		awaitRefusal(t, refused)
@@ -310,7 +301,7 @@ func TestRolledBackTermIsRefused(t *testing.T) {
 
 // TestMemberCutOffOneWay can reach the others and not be reached.
 func TestMemberCutOffOneWay(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, counting)
 		leader := leaderOf(t, nodes...)
 		cut := others(nodes, leader)[0]
@@ -340,7 +331,7 @@ func TestMemberCutOffOneWay(t *testing.T) {
 
 // TestOtherGenerationIsRefused: a member of before a restore comes back.
 func TestOtherGenerationIsRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		generations := make(map[string]*atomic.Uint64)
 		nodes := newGroup(t, 3, func(c *Config) {
 			g := new(atomic.Uint64)
@@ -368,12 +359,10 @@ func TestOtherGenerationIsRefused(t *testing.T) {
 // TestReplacedMajorityDoesNotLead: two members of a generation that was replaced can
 // elect each other, but neither takes over while the third says what has happened.
 func TestReplacedMajorityDoesNotLead(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
-		nodes := newGroup(t, 3, func(*Config) {})
+	virtual.Parallel(t, func(t *testing.T) {
+		nodes := newGroup(t, 3)
 		apply(t, nodes, "a")
-		for _, n := range nodes {
-			awaitEntry(t, n, "a")
-		}
+		awaitEntryOnAll(t, nodes, "a")
 		for _, n := range nodes {
 			n.stop()
 		}
@@ -402,7 +391,7 @@ func TestReplacedMajorityDoesNotLead(t *testing.T) {
 // TestGroupOfTwoVersions: earlier members know neither incarnations nor how to
 // say so.
 func TestGroupOfTwoVersions(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var level atomic.Uint64
 		level.Store(1)
 		nodes := newPeers(t, 3)
@@ -416,9 +405,7 @@ func TestGroupOfTwoVersions(t *testing.T) {
 			n.start()
 		}
 		apply(t, nodes, "a")
-		for _, n := range nodes {
-			awaitEntry(t, n, "a")
-		}
+		awaitEntryOnAll(t, nodes, "a")
 		ctx := testContext(t)
 		// Whoever announces itself may be the next process there, of a later version.
 		wantCode(t, nodes[2].CheckSeat(ctx, nodes[0].cfg.ID, nodes[0].cfg.Instance, member.Incarnation{Count: 1, Nonce: 5}, nodes[0].RaftAddr()), dfs.Unavailable)
@@ -429,9 +416,7 @@ func TestGroupOfTwoVersions(t *testing.T) {
 			n.startAgain()
 			entry := string(rune('b' + i))
 			apply(t, nodes, entry)
-			for _, other := range nodes {
-				awaitEntry(t, other, entry)
-			}
+			awaitEntryOnAll(t, nodes, entry)
 		}
 		settle(t, nodes...)
 		level.Store(2)
@@ -451,7 +436,7 @@ func TestGroupOfTwoVersions(t *testing.T) {
 }
 
 func TestProgress(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, counting)
 		leader := leaderOf(t, nodes...)
 		applyMany(t, leader, "a", 10)
@@ -489,7 +474,7 @@ func TestProgress(t *testing.T) {
 }
 
 func TestMemberInfos(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, counting, func(c *Config) { c.Version, c.Levels = "v"+string(c.ID), member.Levels{Min: 1, Max: 3} })
 		gone := nodes[2]
 		gone.stop()
@@ -514,7 +499,7 @@ func TestMemberInfos(t *testing.T) {
 
 // TestLeaderCorrectsItsAddress: there is nobody else to tell the group.
 func TestLeaderCorrectsItsAddress(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newGroup(t, 1)[0]
 		n.stop()
 		old := n.cfg.RaftAddr
@@ -540,7 +525,7 @@ func TestLeaderCorrectsItsAddress(t *testing.T) {
 
 // TestGuessedAddressIsNoNews: the group may know better.
 func TestGuessedAddressIsNoNews(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		n := others(nodes, leaderOf(t, nodes...))[0]
 		n.stop()
@@ -558,7 +543,7 @@ func TestGuessedAddressIsNoNews(t *testing.T) {
 }
 
 func TestJoinOfOneThatIsTooOld(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		leader := newGroup(t, 1, func(c *Config) {
 			c.Level, c.Levels, c.Version = func() uint64 { return 2 }, member.Levels{Min: 1, Max: 2}, "v2.0"
 		})[0]
@@ -583,7 +568,7 @@ func TestJoinOfOneThatIsTooOld(t *testing.T) {
 
 // TestSnapshotNeedsItsDirectory: what lies there now may be somebody else's.
 func TestSnapshotNeedsItsDirectory(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var gone atomic.Bool
 		n := newGroup(t, 1, func(c *Config) {
 			c.Check = func() error {
@@ -605,16 +590,18 @@ func TestSnapshotNeedsItsDirectory(t *testing.T) {
 }
 
 func TestRefusedIsCalledOnceASecond(t *testing.T) {
-	calls := 0
-	r := &refusals{life: newLifecycle(nil), report: func(error) { calls++ }}
-	for range 100 {
+	virtual.Run(t, func(t *testing.T) {
+		calls := 0
+		r := &refusals{life: newLifecycle(nil), report: func(error) { calls++ }}
+		for range 100 {
+			r.note(dfs.Errorf(dfs.Conflict, "no"))
+		}
+		time.Sleep(refusedEvery)
 		r.note(dfs.Errorf(dfs.Conflict, "no"))
-	}
-	r.last = time.Now().Add(-refusedEvery)
-	r.note(dfs.Errorf(dfs.Conflict, "no"))
-	if calls != 2 {
-		t.Errorf("called %d times", calls)
-	}
+		if calls != 2 {
+			t.Errorf("called %d times", calls)
+		}
+	})
 }
 
 // relay passes connections on until link is closed.

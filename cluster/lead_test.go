@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // scriptedDuties reports each step, and finishes preparing when it is told to.
@@ -30,7 +32,7 @@ func (d scriptedDuties) keepLease(context.Context) {}
 
 // TestReignFollowsRaft drives a leadership of its own beside a raft that leads.
 func TestReignFollowsRaft(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newGroup(t, 1)[0]
 		life := newLifecycle(nil)
 		l := &leadership{life: life, state: n.raftState, raft: n.raft, logger: hclog.NewNullLogger(), closing: n.Group.cfg.closing}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // unplugJournal puts /dev/null in the place of the open journal of n: from now on
@@ -51,7 +52,7 @@ func unplugJournal(t *testing.T, n *node) {
 // disk. The failed fsync ends the leader, which comes back without the entry and elects the
 // lagging follower. That is safe only because nobody has committed the entry.
 func TestLeaderLosesWhatItHasReplicated(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		h := newHeldLeader(t, 3)
 		old, ahead, lagging := h.leader, h.followers[0], h.followers[1]
 		lagging.stop()

@@ -38,9 +38,7 @@ func newHeldLeader(t *testing.T, voters int) *heldLeader {
 	h.leader = leaderOf(t, h.nodes...)
 	h.followers = others(h.nodes, h.leader)
 	apply(t, h.nodes, "before")
-	for _, n := range h.nodes {
-		awaitEntry(t, n, "before")
-	}
+	awaitEntryOnAll(t, h.nodes, "before")
 	return h
 }
 
@@ -105,7 +103,7 @@ func (h *heldLeader) releaseAndWant(changes ...<-chan error) {
 // TestLeaderSyncsBesideReplication: both followers store an entry during the leader's
 // fsync, and even so it is not committed. Reads go on.
 func TestLeaderSyncsBesideReplication(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		h := newHeldLeader(t, 3)
 		h.hold()
 		applied := h.begin(h.apply)
@@ -120,7 +118,7 @@ func TestLeaderSyncsBesideReplication(t *testing.T) {
 
 // TestNoCommitByAFollowerThatCatchesUp: raft serves that one without its pipeline.
 func TestNoCommitByAFollowerThatCatchesUp(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		h := newHeldLeader(t, 3)
 		late := h.followers[0]
 		late.stop()
@@ -134,7 +132,7 @@ func TestNoCommitByAFollowerThatCatchesUp(t *testing.T) {
 
 // TestDeposedLeaderSyncsBeforeTheNextTerm: until then it neither votes nor acknowledges.
 func TestDeposedLeaderSyncsBeforeTheNextTerm(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		h := newHeldLeader(t, 2)
 		term := h.leader.Term()
 		h.hold()
@@ -152,9 +150,7 @@ func TestDeposedLeaderSyncsBeforeTheNextTerm(t *testing.T) {
 		if err := <-applied; err != nil { // the response may still reach raft first
 			wantCode(t, err, dfs.UnknownOutcome)
 		}
-		for _, n := range h.nodes {
-			awaitEntry(t, n, "held")
-		}
+		awaitEntryOnAll(t, h.nodes, "held")
 	})
 }
 
@@ -164,7 +160,7 @@ func TestShrinkToOneVoterWaitsForTheSync(t *testing.T) {
 	t.Parallel()
 	for name, withEntry := range map[string]bool{"of an entry": true, "of the configuration": false} {
 		t.Run(name, func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				h := newHeldLeader(t, 2)
 				h.hold()
 				var changes []<-chan error
@@ -181,7 +177,7 @@ func TestShrinkToOneVoterWaitsForTheSync(t *testing.T) {
 
 // TestSoleVoterSyncsFirst: it commits without any response, also beside a non-voter.
 func TestSoleVoterSyncsFirst(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		h := newHeldLeader(t, 1)
 		absent := newNode(t, "nn2")
 		if err := h.leader.raft.AddNonvoter("nn2", raft.ServerAddress(absent.cfg.RaftAddr), 0, virtual.Timeout).Error(); err != nil {

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +20,7 @@ import (
 // TestRestartFromJournal: a member whose store could not be closed in good order
 // goes on from its journal.
 func TestRestartFromJournal(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		compact(&n.cfg)
 		n.start()
@@ -79,7 +78,7 @@ func firstIndex(t *testing.T, n *node) uint64 {
 }
 
 func TestRestartFromCompactedLog(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		compact(&n.cfg)
 		n.start()
@@ -109,7 +108,7 @@ func TestRestartFromCompactedLog(t *testing.T) {
 }
 
 func TestSnapshotOfNothing(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newPeers(t, 3)
 		nodes[0].start()
 		if index := snapshot(t, nodes[0]); index != 0 {
@@ -119,7 +118,7 @@ func TestSnapshotOfNothing(t *testing.T) {
 }
 
 func TestFollowerCatchesUpBySnapshot(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, compact)
 		leader := leaderOf(t, nodes...)
 		late := others(nodes, leader)[0]
@@ -164,7 +163,7 @@ func TestSnapshotReplacesDivergentLog(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprintf("restart=%v", restart), func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				nodes := newGroup(t, 3, compact)
 				leader, next, lost, last, term := leftBehind(t, nodes)
 				appendOffline(t, lost, last, term, 100)
@@ -219,25 +218,21 @@ func goOn(t *testing.T, leader, next *node) {
 // its followers.
 func appendOffline(t *testing.T, n *node, last, term uint64, count int) {
 	t.Helper()
-	s, err := raftdir.OpenStore(n.cfg.Dir, virtual.Timeout, func(err error) { t.Error(err) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range count {
-		entry := &raft.Log{Index: last + 1 + uint64(i), Term: term, Type: raft.LogCommand, Data: fmt.Appendf(nil, "lost%d", i)}
-		if err := s.StoreLog(entry); err != nil {
-			t.Fatal(err)
+	n.editStore(func(s *raftdir.Store) error {
+		for i := range count {
+			entry := &raft.Log{Index: last + 1 + uint64(i), Term: term, Type: raft.LogCommand, Data: fmt.Appendf(nil, "lost%d", i)}
+			if err := s.StoreLog(entry); err != nil {
+				return err
+			}
 		}
-	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+		return nil
+	})
 }
 
 // TestDamagedSnapshotFallsBack damages the newest snapshot: the one before it
 // and the log behind that one hold everything.
 func TestDamagedSnapshotFallsBack(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		n.cfg.SnapshotThreshold, n.cfg.TrailingLogs = 100, 100
 		n.start()
@@ -250,11 +245,7 @@ func TestDamagedSnapshotFallsBack(t *testing.T) {
 		}
 		want := n.machine.entries()
 		n.stop()
-		states, err := filepath.Glob(filepath.Join(n.cfg.Dir, "snapshots", "*", "state.bin"))
-		if err != nil || len(states) != 2 {
-			t.Fatalf("snapshots %v, error %v", states, err)
-		}
-		slices.Sort(states)
+		states := n.snapshotStates(2)
 		overwrite(t, states[1], 3, []byte{'#'})
 		n.start()
 		leaderOf(t, n)
@@ -263,16 +254,12 @@ func TestDamagedSnapshotFallsBack(t *testing.T) {
 		}
 		n.stop()
 		overwrite(t, states[0], 3, []byte{'#'})
-		err = n.open()
-		wantCode(t, err, dfs.Corrupt)
-		if !strings.Contains(err.Error(), raftdir.RejoinAdvice) {
-			t.Errorf("the error does not say what to do: %v", err)
-		}
+		n.wantCorrupt()
 	})
 }
 
 func TestDamagedLogIsRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1").start()
 		leaderOf(t, n)
 		applyMany(t, n, "marker", 3)
@@ -282,19 +269,9 @@ func TestDamagedLogIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		at := bytes.LastIndex(data, []byte("marker1"))
-		overwrite(t, path, int64(at), []byte("M"))
 		// bbolt may still hold older copies of the page; damage all of them.
-		for i := bytes.Index(data, []byte("marker1")); i >= 0 && i < at; {
-			overwrite(t, path, int64(i), []byte("M"))
-			next := bytes.Index(data[i+1:], []byte("marker1"))
-			i += 1 + next
-		}
-		err = n.open()
-		wantCode(t, err, dfs.Corrupt)
-		if !strings.Contains(err.Error(), raftdir.RejoinAdvice) {
-			t.Errorf("the error does not say what to do: %v", err)
-		}
+		overwrite(t, path, 0, bytes.ReplaceAll(data, []byte("marker1"), []byte("Marker1")))
+		n.wantCorrupt()
 		select {
 		case err := <-n.fatal:
 			t.Errorf("a failure to open was also reported as fatal: %v", err)
@@ -304,7 +281,7 @@ func TestDamagedLogIsRefused(t *testing.T) {
 }
 
 func TestFailingRestoreIsFatal(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, compact)
 		leader := leaderOf(t, nodes...)
 		late := others(nodes, leader)[0]

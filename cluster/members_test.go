@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -43,15 +42,11 @@ func awaitVoter(t *testing.T, leader *node, id dfs.NodeID) {
 }
 
 func TestJoinedMemberGetsVoteWhenCaughtUp(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 1)
 		leader := nodes[0]
 		ctx := testContext(t)
-		for i := range 100 {
-			if _, err := leader.Apply(ctx, fmt.Append(nil, i)); err != nil {
-				t.Fatal(err)
-			}
-		}
+		applyMany(t, leader, "a", 100)
 		joiner := newJoiner(t, "nn2")
 		// It cannot catch up before it is admitted.
 		if err := leader.Join(ctx, "nn2", joiner.RaftAddr()); err != nil {
@@ -61,7 +56,7 @@ func TestJoinedMemberGetsVoteWhenCaughtUp(t *testing.T) {
 			t.Errorf("joining again: %v", err)
 		}
 		awaitVoter(t, leader, "nn2")
-		awaitEntry(t, joiner, "99")
+		awaitEntry(t, joiner, "a99")
 		third := newJoiner(t, "nn3")
 		if err := leader.Join(ctx, "nn3", third.RaftAddr()); err != nil {
 			t.Fatal(err)
@@ -73,14 +68,10 @@ func TestJoinedMemberGetsVoteWhenCaughtUp(t *testing.T) {
 }
 
 func TestMemberThatIsBehindGetsNoVote(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		leader := newGroup(t, 1)[0]
 		ctx := testContext(t)
-		for i := range promoteWithin + 10 {
-			if _, err := leader.Apply(ctx, fmt.Append(nil, i)); err != nil {
-				t.Fatal(err)
-			}
-		}
+		applyMany(t, leader, "a", promoteWithin+10)
 		joiner := newNode(t, "nn2")
 		joiner.cfg.Join = true
 		admit := make(chan struct{})
@@ -112,7 +103,7 @@ func TestMemberThatIsBehindGetsNoVote(t *testing.T) {
 }
 
 func TestJoinRefused(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		follower := others(nodes, leader)[0]
@@ -148,7 +139,7 @@ func TestJoinRefused(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		ctx := testContext(t)
@@ -181,7 +172,7 @@ func TestRemove(t *testing.T) {
 }
 
 func TestRemoveRefusedWithoutMajority(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		rest := others(nodes, leader)
@@ -196,7 +187,7 @@ func TestRemoveRefusedWithoutMajority(t *testing.T) {
 }
 
 func TestTransfer(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		ctx := testContext(t)
@@ -221,7 +212,7 @@ func TestTransfer(t *testing.T) {
 }
 
 func TestUpdateAddress(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		moved := others(nodes, leader)[0]
@@ -252,7 +243,7 @@ func TestUpdateAddress(t *testing.T) {
 // TestChangesCarryTheIndexTheyWerePlannedAt makes a change between the plan and
 // the beginning of another one.
 func TestChangesCarryTheIndexTheyWerePlannedAt(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		joiner := newJoiner(t, "nn9")
@@ -281,7 +272,7 @@ func TestChangesCarryTheIndexTheyWerePlannedAt(t *testing.T) {
 // TestRaftStoppingByItselfIsFatal removes the leader behind the back of Remove,
 // as a leader does that is removed while it cannot hand over.
 func TestRaftStoppingByItselfIsFatal(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		if err := leader.raft.RemoveServer(raft.ServerID(leader.cfg.ID), 0, virtual.Timeout).Error(); err != nil {

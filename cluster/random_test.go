@@ -34,7 +34,7 @@ func TestRandomHistories(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				h := newHistory(t, seed)
 				h.runFaults()
 				h.checkRecovery()

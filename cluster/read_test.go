@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -16,7 +17,7 @@ import (
 )
 
 func TestReadIndex(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		ctx := testContext(t)
@@ -38,7 +39,7 @@ func TestReadIndex(t *testing.T) {
 // entries are applied and, each time one is acknowledged, read back through
 // every node that is willing to answer.
 func TestReadsSeeAcknowledgedEntries(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		ctx := testContext(t)
 		var acknowledged, reads atomic.Int64
@@ -96,7 +97,7 @@ func applyAnywhere(ctx context.Context, nodes []*node, entry string) bool {
 }
 
 func TestReadRoundsAreShared(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var tasks sync.WaitGroup
 		begun, release := make(chan struct{}), make(chan error)
 		var rounds atomic.Int32
@@ -120,11 +121,7 @@ func TestReadRoundsAreShared(t *testing.T) {
 		for range readers {
 			go func() { later <- q.join(ctx) }()
 		}
-		virtual.Eventually(t, "a second round is asked for", func() bool {
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			return q.next != nil
-		})
+		synctest.Wait()
 		release <- nil
 		if err := <-first; err != nil {
 			t.Error(err)
@@ -136,21 +133,14 @@ func TestReadRoundsAreShared(t *testing.T) {
 		default:
 		}
 		lost := errors.New("not the leader")
-		late := 0
-		for got := 0; got < readers; {
-			select {
-			case release <- lost:
-			case <-begun: // for readers that were not yet in line for the second round
-				late++
-			case err := <-later:
-				got++
-				if !errors.Is(err, lost) {
-					t.Errorf("a read got %v", err)
-				}
+		release <- lost
+		for range readers {
+			if err := <-later; !errors.Is(err, lost) {
+				t.Errorf("a read got %v", err)
 			}
 		}
 		tasks.Wait()
-		if got := int(rounds.Load()); got != 2+late {
+		if got := rounds.Load(); got != 2 {
 			t.Errorf("%d rounds", got)
 		}
 	})
@@ -203,7 +193,7 @@ func wantNoRead(t *testing.T, deposed *node, meanwhile func()) {
 }
 
 func TestDeposedLeaderRefusesReads(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		old, rest := stubbornLeader(t)
 		memnet.For(t).Cut(old.host, memnet.Any)
 		apply(t, rest, "a")
@@ -215,7 +205,7 @@ func TestDeposedLeaderRefusesReads(t *testing.T) {
 // process for some seconds does: answers of its followers wait in its sockets,
 // a new leader is elected, and then a read and the old answers come in together.
 func TestAnswersFromBeforeAPauseConfirmNothing(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		old, rest := stubbornLeader(t)
 		links := memnet.For(t)
 		for _, n := range rest {

@@ -125,7 +125,7 @@ func entriesOf(term, first, last uint64) []*raft.Log {
 // TestEntriesBehindAHoleAreNotAcknowledged: a follower deletes what contradicts
 // the leader, and cannot store what is to take its place.
 func TestEntriesBehindAHoleAreNotAcknowledged(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		f := newFollower(t)
 		if !f.append("A", 3, 1, entriesOf(3, 2, 10)...) {
 			t.Fatal("refused")
@@ -148,7 +148,7 @@ func TestEntriesBehindAHoleAreNotAcknowledged(t *testing.T) {
 
 // TestFullFollowerGoesOn: nothing is wrong when there was nothing to delete.
 func TestFullFollowerGoesOn(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		f := newFollower(t)
 		f.disk.SetFull(true)
 		configuration := &raft.Log{Index: 2, Term: 3, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(f.raft.GetConfiguration().Configuration())}
@@ -180,7 +180,7 @@ func TestHalfAVote(t *testing.T) {
 	}
 	for _, half := range votes {
 		t.Run(half.name, func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				f := newFollower(t)
 				if !f.vote("A", 5, 1, 1) {
 					t.Fatal("refused")
@@ -220,7 +220,7 @@ func TestSnapshotWhereAContradictingLogEnds(t *testing.T) {
 			name = "installed just before a crash"
 		}
 		t.Run(name, func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				nodes := newGroup(t, 3, compact)
 				leader, next, lost, last, term := leftBehind(t, nodes)
 				goOn(t, leader, next)
@@ -253,7 +253,7 @@ func TestSnapshotWhereAContradictingLogEnds(t *testing.T) {
 // TestConfigurationThatCouldNotBeStored: the leader's disk is full when a member
 // is to be removed.
 func TestConfigurationThatCouldNotBeStored(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		gone := others(nodes, leader)[0]

@@ -3,11 +3,13 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // TestReturningMemberCatchesUpAtOnce, however long raft would pause after so many failures.
 func TestReturningMemberCatchesUpAtOnce(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		late := others(nodes, leader)[0]

@@ -10,21 +10,26 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
+// fullWhen makes the disk of a member full as long as full says so.
+func fullWhen(full func(dfs.NodeID) bool) func(*Config) {
+	return func(cfg *Config) {
+		id := cfg.ID
+		cfg.freeBytes = func(string) (int64, error) {
+			if full(id) {
+				return 0, nil
+			}
+			return 1 << 30, nil
+		}
+	}
+}
+
 // TestFullLeaderHandsOver: the member whose disk is full does not lead for long,
 // and leads again, if need be, when it has room.
 func TestFullLeaderHandsOver(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var full atomic.Value // ID of the member without room
 		full.Store(dfs.NodeID(""))
-		nodes := newGroup(t, 3, func(cfg *Config) {
-			id := cfg.ID
-			cfg.freeBytes = func(string) (int64, error) {
-				if full.Load() == id {
-					return 0, nil
-				}
-				return 1 << 30, nil
-			}
-		})
+		nodes := newGroup(t, 3, fullWhen(func(id dfs.NodeID) bool { return full.Load() == id }))
 		leader := leaderOf(t, nodes...)
 		full.Store(leader.cfg.ID)
 		virtual.Eventually(t, "the full leader hands over", func() bool { return !leader.IsLeader() && leader.Room() != nil })
@@ -51,18 +56,11 @@ func TestFullLeaderHandsOver(t *testing.T) {
 // TestFullLeaderTriesAgain: an attempt to hand over that fails is soon repeated,
 // and until then nobody is told that there is no other.
 func TestFullLeaderTriesAgain(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var full atomic.Value // ID of the member without room
 		full.Store(dfs.NodeID(""))
 		var attempts atomic.Int64
-		nodes := newGroup(t, 3, func(cfg *Config) {
-			id := cfg.ID
-			cfg.freeBytes = func(string) (int64, error) {
-				if full.Load() == id {
-					return 0, nil
-				}
-				return 1 << 30, nil
-			}
+		nodes := newGroup(t, 3, fullWhen(func(id dfs.NodeID) bool { return full.Load() == id }), func(cfg *Config) {
 			cfg.beforeHandOver = func() error {
 				if attempts.Add(1) == 1 {
 					return errors.New("nobody took over in time")
@@ -83,16 +81,11 @@ func TestFullLeaderTriesAgain(t *testing.T) {
 }
 
 func TestFullAndAlone(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var full atomic.Bool
 		full.Store(true)
 		n := newNode(t, "nn1")
-		n.cfg.freeBytes = func(string) (int64, error) {
-			if full.Load() {
-				return 0, nil
-			}
-			return 1 << 30, nil
-		}
+		fullWhen(func(dfs.NodeID) bool { return full.Load() })(&n.cfg)
 		n.start()
 		leaderOf(t, n)
 		virtual.Eventually(t, "it says that nobody else can lead", func() bool { return dfs.CodeOf(n.Room()) == dfs.NoSpace })
@@ -104,19 +97,11 @@ func TestFullAndAlone(t *testing.T) {
 // TestFullAmongFull: a full leader hands over to the one that has room, and when
 // all are full the one that leads says so instead of passing it round.
 func TestFullAmongFull(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var roomy atomic.Value // ID of the only member with room
 		roomy.Store(dfs.NodeID(""))
 		var full atomic.Bool
-		nodes := newGroup(t, 3, func(cfg *Config) {
-			id := cfg.ID
-			cfg.freeBytes = func(string) (int64, error) {
-				if full.Load() && roomy.Load() != id {
-					return 0, nil
-				}
-				return 1 << 30, nil
-			}
-		})
+		nodes := newGroup(t, 3, fullWhen(func(id dfs.NodeID) bool { return full.Load() && roomy.Load() != id }))
 		leader := leaderOf(t, nodes...)
 		last := others(nodes, leader)[1]
 		roomy.Store(last.cfg.ID)

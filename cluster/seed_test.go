@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -31,7 +30,7 @@ func seedImage(n *node) raftdir.Image {
 
 // TestSeededMemberLeadsAlone: whatever it is told of peers, and across restarts.
 func TestSeededMemberLeadsAlone(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newPeers(t, 3)
 		n := nodes[0]
 		if err := raftdir.Seed(n.cfg.Dir, seedImage(n)); err != nil {
@@ -79,7 +78,7 @@ func salvaged(t *testing.T, dir string) ([]string, raftdir.Remains) {
 // after a good stop and after one in which the journal was not emptied, as often
 // as it is asked, and the member goes on after that.
 func TestSalvage(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		n.start()
 		var want []string
@@ -92,11 +91,7 @@ func TestSalvage(t *testing.T) {
 		for _, step := range []func(){
 			add,
 			func() { add(); add() },
-			func() {
-				if _, err := n.Snapshot(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-			},
+			func() { snapshot(t, n) },
 			add,
 			func() { // as after kill -9: the journal keeps what came last
 				add()
@@ -128,7 +123,7 @@ func TestSalvage(t *testing.T) {
 // TestSalvageTakesAnOlderSnapshot, when the newest is damaged: the log behind it
 // is kept for that.
 func TestSalvageTakesAnOlderSnapshot(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		n.start()
 		var want []string
@@ -138,11 +133,7 @@ func TestSalvageTakesAnOlderSnapshot(t *testing.T) {
 			snapshot(t, n)
 		}
 		n.stop()
-		states, err := filepath.Glob(filepath.Join(n.cfg.Dir, "snapshots", "*", "state.bin"))
-		if err != nil || len(states) != 2 {
-			t.Fatalf("%v, %v", states, err)
-		}
-		slices.Sort(states)
+		states := n.snapshotStates(2)
 		if err := os.WriteFile(states[1], []byte("damaged"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -152,13 +143,13 @@ func TestSalvageTakesAnOlderSnapshot(t *testing.T) {
 		if err := os.WriteFile(states[0], []byte("damaged"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, err = raftdir.Salvage(n.cfg.Dir, &journal{})
+		_, err := raftdir.Salvage(n.cfg.Dir, &journal{})
 		wantCode(t, err, dfs.Corrupt)
 	})
 }
 
 func TestSalvageRefusals(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, err := raftdir.Salvage(filepath.Join(t.TempDir(), "raft"), &journal{})
 		wantCode(t, err, dfs.NotFound)
 		n := newNode(t, "nn1")
@@ -178,19 +169,13 @@ func TestSalvageRefusals(t *testing.T) {
 // TestSalvageLeavesOutOvertakenEntries: what follows a snapshot from a leader, and
 // is of an earlier term, was never committed.
 func TestSalvageLeavesOutOvertakenEntries(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		if err := raftdir.Seed(n.cfg.Dir, seedImage(n)); err != nil {
 			t.Fatal(err)
 		}
-		store, err := raftdir.OpenStore(n.cfg.Dir, virtual.Timeout, func(err error) { t.Error(err) })
-		if err != nil {
-			t.Fatal(err)
-		}
 		old := &raft.Log{Index: 1001, Term: 49, Type: raft.LogCommand, Data: []byte("overtaken")}
-		if err := errors.Join(store.StoreLogs([]*raft.Log{old}), store.Close()); err != nil {
-			t.Fatal(err)
-		}
+		n.editStore(func(s *raftdir.Store) error { return s.StoreLogs([]*raft.Log{old}) })
 		got, remains := salvaged(t, n.cfg.Dir)
 		if !slices.Equal(got, []string{"old"}) || remains.Index != 1000 || remains.Term != 50 {
 			t.Fatalf("%v, %+v", got, remains)
@@ -199,7 +184,7 @@ func TestSalvageLeavesOutOvertakenEntries(t *testing.T) {
 }
 
 func TestAsk(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1")
 		n.start()
 		apply(t, []*node{n}, "a")

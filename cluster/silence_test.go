@@ -22,7 +22,7 @@ func wantLeaderKept(t *testing.T, leader *node, trouble func()) {
 
 // TestLateResponsesKeepTheLeader also shows that setRaftLease fits this version of raft.
 func TestLateResponsesKeepTheLeader(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		leader := leaderOf(t, newGroup(t, 3)...)
 		wantLeaderKept(t, leader, func() {
 			memnet.For(t).Cut(leader.host, memnet.Any)
@@ -33,7 +33,7 @@ func TestLateResponsesKeepTheLeader(t *testing.T) {
 }
 
 func TestLateHeartbeatsKeepTheLeader(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		const tooShort = 5 * time.Millisecond // runs out between any two messages, as on a starved machine
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
@@ -47,7 +47,7 @@ func TestLateHeartbeatsKeepTheLeader(t *testing.T) {
 
 // TestLeaderStepsDownWithoutAMajority does not wait for raft's own lease.
 func TestLeaderStepsDownWithoutAMajority(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		leader := leaderOf(t, newGroup(t, 3)...)
 		memnet.For(t).Cut(leader.host, memnet.Any)
 		time.Sleep(time.Second)
@@ -60,7 +60,7 @@ func TestLeaderStepsDownWithoutAMajority(t *testing.T) {
 
 // TestKilledLeaderGetsNoGrace: with a context that has ended, any wait would end in false.
 func TestKilledLeaderGetsNoGrace(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 2)
 		leader := leaderOf(t, nodes...)
 		ended, cancel := context.WithCancel(t.Context())

@@ -30,7 +30,7 @@ func TestSnapshotDue(t *testing.T) {
 
 // TestBacklogSurvivesARestart, or a member that restarts often would never take a snapshot.
 func TestBacklogSurvivesARestart(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newGroup(t, 1)[0]
 		applyMany(t, n, strings.Repeat("a", 1000), 10)
 		snapshot(t, n)
@@ -47,7 +47,7 @@ func TestBacklogSurvivesARestart(t *testing.T) {
 }
 
 func TestSnapshotIsTakenWhenDue(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		n := newGroup(t, 1, compact)[0]
 		applyMany(t, n, "a", 20)
 		virtual.Eventually(t, "there is a snapshot", func() bool { return n.backlog().after > 16 })

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // TestNobodyJoinsMeanwhile: what was found out about all members holds until it
 // was acted on.
 func TestNobodyJoinsMeanwhile(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		leader := newGroup(t, 1)[0]
 		joiner := newJoiner(t, "nn2")
 		ctx := testContext(t)
@@ -38,7 +39,7 @@ func TestNobodyJoinsMeanwhile(t *testing.T) {
 
 // TestFounded: only who made the group has founded it, and only in that run.
 func TestFounded(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		leader := newGroup(t, 1)[0]
 		if !leader.Founded() {
 			t.Errorf("the first of a group has not founded it")

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -26,37 +27,25 @@ func readable(c *Config) {
 	}
 }
 
-// withoutOne returns a group of three whose nn3 has gone for good, the address
-// that it had, and a follower that lives.
-func withoutOne(t *testing.T) (nodes []*node, follower *node, gone string) {
+// withoutOne returns the leader and a follower of a group of three, and the ID and address
+// of the third, which has gone for good.
+func withoutOne(t *testing.T) (leader, follower *node, id dfs.NodeID, gone string) {
 	t.Helper()
-	nodes = newGroup(t, 3, readable)
-	leader := leaderOf(t, nodes...)
+	nodes := newGroup(t, 3, readable)
+	leader = leaderOf(t, nodes...)
 	apply(t, nodes, "one")
-	victim := others(nodes, leader)[0]
-	follower = others(others(nodes, leader), victim)[0]
+	victim, follower := others(nodes, leader)[0], others(nodes, leader)[1]
 	awaitEntry(t, follower, "one")
-	gone = victim.cfg.RaftAddr
 	victim.crash()
-	return []*node{leader, follower}, follower, gone
-}
-
-// missing is the ID that is not among the two.
-func missing(nodes []*node) dfs.NodeID {
-	for _, id := range []dfs.NodeID{"nn1", "nn2", "nn3"} {
-		if nodes[0].cfg.ID != id && nodes[1].cfg.ID != id {
-			return id
-		}
-	}
-	return ""
+	return leader, follower, victim.cfg.ID, victim.cfg.RaftAddr
 }
 
 // TestImpostor takes the part of a member that is gone, knows its cluster, and
 // sends what would harm: nothing of it stays.
 func TestImpostor(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
-		nodes, follower, gone := withoutOne(t)
-		leader, id := nodes[0], missing(nodes)
+	virtual.Parallel(t, func(t *testing.T) {
+		leader, follower, id, gone := withoutOne(t)
+		nodes := []*node{leader, follower}
 		term := leader.Term()
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(gone)}
 		config := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(id), Address: raft.ServerAddress(gone)}}})
@@ -106,7 +95,7 @@ func TestImpostor(t *testing.T) {
 // TestStrangers: who is no member, or takes the part of one that lives, does not
 // get as far as raft, whether or not it knows the cluster.
 func TestStrangers(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		cluster := leader.machine.clusterID()
@@ -119,10 +108,7 @@ func TestStrangers(t *testing.T) {
 				"a member that lives":    impostor.Greeting(version, nodes[1].cfg.ID, cluster, nodes[1].cfg.RaftAddr),
 				"itself":                 impostor.Greeting(version, nodes[0].cfg.ID, cluster, ""),
 			} {
-				conn, err := memnet.For(t).Host("impostor").DialContext(t.Context(), "tcp", nodes[0].cfg.RaftAddr)
-				if err != nil {
-					t.Fatal(err)
-				}
+				conn := port.Dial(t, nodes[0].cfg.RaftAddr)
 				w, err := impostor.Greet(conn, h)
 				if conn.Close(); err != nil || w.Status == wire.StatusOK {
 					t.Errorf("%s in version %d: status %d, %v", name, version, w.Status, err)
@@ -138,9 +124,9 @@ func TestStrangers(t *testing.T) {
 // TestPausedSender: a snapshot of which nothing more comes holds up nobody, and
 // leaves nothing behind.
 func TestPausedSender(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
-		nodes, follower, gone := withoutOne(t)
-		leader, id := nodes[0], missing(nodes)
+	virtual.Parallel(t, func(t *testing.T) {
+		leader, follower, id, gone := withoutOne(t)
+		nodes := []*node{leader, follower}
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(gone)}
 		config := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(id), Address: raft.ServerAddress(gone)}}})
 		from := impostor.NewOn(t, memnet.For(t).Host("impostor"), impostor.Greeting(wire.PreambleVersion, id, leader.machine.clusterID(), gone))
@@ -197,7 +183,7 @@ func TestPausedSender(t *testing.T) {
 // TestLeaderUnknownToOneThatWasAway: a member comes back after another has joined
 // and leads. Its own list of members lacks that one; the others know it.
 func TestLeaderUnknownToOneThatWasAway(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		away := others(nodes, leader)[0]
@@ -219,7 +205,7 @@ func TestLeaderUnknownToOneThatWasAway(t *testing.T) {
 // TestJoinOfAGroupInALateTerm: a new member knows of no elections, and believes
 // those of the group that lets it in.
 func TestJoinOfAGroupInALateTerm(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		leader := newNode(t, "nn1")
 		image := seedImage(leader)
 		image.Term = 1 << 40
@@ -228,9 +214,7 @@ func TestJoinOfAGroupInALateTerm(t *testing.T) {
 		}
 		leader.start()
 		leaderOf(t, leader)
-		joiner := newNode(t, "nn2")
-		joiner.cfg.Join = true
-		joiner.start()
+		joiner := newJoiner(t, "nn2")
 		ctx := testContext(t)
 		if err := leader.Join(ctx, "nn2", joiner.address); err != nil {
 			t.Fatal(err)

@@ -42,7 +42,7 @@ func TestTransferToAnUnfitMemberDelaysNoWrite(t *testing.T) {
 		"behind":  func(_ *testing.T, n *node) { n.onSync(func(func() bool) { time.Sleep(9 * time.Second) }) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				nodes := newGroup(t, 3)
 				leader := leaderOf(t, nodes...)
 				target := others(nodes, leader)[0]
@@ -60,7 +60,7 @@ func TestTransferToAnUnfitMemberDelaysNoWrite(t *testing.T) {
 // TestInterruptedTransfer loses the target right after the probe. Writes go on soon, and
 // so they do when the same member leads again after it was deposed amid such transfers.
 func TestInterruptedTransfer(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		target := others(nodes, leader)[0]
@@ -109,7 +109,7 @@ func (g *writeGate) paused() bool {
 
 // TestTransferUnderLoad: the target wins, and each write is either made or refused for certain.
 func TestTransferUnderLoad(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3)
 		leader := leaderOf(t, nodes...)
 		leader.onSync(func(func() bool) { time.Sleep(10 * time.Millisecond) })
@@ -143,7 +143,7 @@ func (unpreparedDuties) prepareToLead(context.Context) error { return errors.New
 // TestLeaderWithoutABarrierGivesWay although it finds no successor: its connections work,
 // but no probe is answered.
 func TestLeaderWithoutABarrierGivesWay(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newGroup(t, 3, func(c *Config) { c.Listener = listen(t, string(c.ID), c.RaftAddr) })
 		leader := leaderOf(t, nodes...)
 		time.Sleep(time.Second)
@@ -165,7 +165,7 @@ func TestLeaderWithoutABarrierGivesWay(t *testing.T) {
 
 // TestMembersThatCannotLeadPause between their elections, and find the one that can.
 func TestMembersThatCannotLeadPause(t *testing.T) {
-	runVirtual(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		nodes := newPeers(t, 3)
 		for _, n := range nodes {
 			n.cfg.Lead = func(ctx context.Context, g *Group) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // awaitFatal waits until the member ends, and makes sure that it takes part in
@@ -36,7 +37,7 @@ func TestDirectoryIsWatched(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				n := newGroup(t, 1)[0]
 				apply(t, []*node{n}, "a")
 				if err := harm(n.cfg.Dir); err != nil {
@@ -67,7 +68,7 @@ func TestCheckIsAsked(t *testing.T) {
 		"has not responded for 10s": func() error { time.Sleep(time.Minute); return nil },
 	} {
 		t.Run(want, func(t *testing.T) {
-			runVirtual(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				nodes := newGroup(t, 3)
 				follower := others(nodes, leaderOf(t, nodes...))[0]
 				follower.stop()
