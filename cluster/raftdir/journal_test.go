@@ -29,6 +29,18 @@ func openForTest(t *testing.T, dir string) *Store {
 	return s
 }
 
+// wantRefused checks that the store in dir cannot be opened, and that the error says these words.
+func wantRefused(t *testing.T, dir string, code dfs.Code, words ...string) {
+	t.Helper()
+	_, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
+	wantCode(t, err, code)
+	for _, want := range words {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("the error does not say %q: %v", want, err)
+		}
+	}
+}
+
 // stopShort ends a store as a crash does: what the journal holds stays there.
 func stopShort(t *testing.T, s *Store) {
 	t.Helper()
@@ -153,8 +165,7 @@ func TestStoreOfEarlierVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	_, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-	wantCode(t, err, dfs.Corrupt)
+	wantRefused(t, dir, dfs.Corrupt)
 }
 
 // TestUnfinishedJournal leaves what a crash leaves while raft.db gets its journal.
@@ -167,8 +178,7 @@ func TestUnfinishedJournal(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-	wantCode(t, err, dfs.Corrupt) // a name that is none
+	wantRefused(t, dir, dfs.Corrupt) // a name that is none
 
 	dir = t.TempDir()
 	openForTest(t, dir).Close()
@@ -235,11 +245,7 @@ func TestDamagedJournalIsRefused(t *testing.T) {
 			stopShort(t, s)
 			spoil(t, dir)
 			for range 2 { // the first try makes nothing better
-				_, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-				wantCode(t, err, dfs.Corrupt)
-				if !strings.Contains(err.Error(), filepath.Join(dir, journalName)) || !strings.Contains(err.Error(), RejoinAdvice) {
-					t.Errorf("the error does not say what to do: %v", err)
-				}
+				wantRefused(t, dir, dfs.Corrupt, filepath.Join(dir, journalName), RejoinAdvice)
 			}
 		})
 	}

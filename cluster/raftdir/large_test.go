@@ -41,30 +41,21 @@ func storeSnapshot(t *testing.T, d *Dir, index uint64, content []byte) (id strin
 	return sink.ID()
 }
 
-func wantRange(t *testing.T, log raft.LogStore, first, last uint64) {
-	t.Helper()
-	begin, _ := log.FirstIndex()
-	end, _ := log.LastIndex()
-	if begin != first || end != last {
-		t.Fatalf("the log holds %d to %d instead of %d to %d", begin, end, first, last)
-	}
-}
-
 func TestLongRangesAreDeletedExactly(t *testing.T) {
 	const n = 5 * deleteBatch
 	s := newStore(t, func(err error) { t.Error(err) })
 	if err := errors.Join(s.StoreLogs(entriesUpTo(n)), s.DeleteRange(1, 2*deleteBatch+1)); err != nil {
 		t.Fatal(err)
 	}
-	wantRange(t, s, 2*deleteBatch+2, n)
+	wantEntries(t, s, 2*deleteBatch+2, n)
 	if err := s.DeleteRange(n-deleteBatch-4, n); err != nil {
 		t.Fatal(err)
 	}
-	wantRange(t, s, 2*deleteBatch+2, n-deleteBatch-5)
+	wantEntries(t, s, 2*deleteBatch+2, n-deleteBatch-5)
 	if err := s.DeleteRange(0, 2*n); err != nil {
 		t.Fatal(err)
 	}
-	wantRange(t, s, 0, 0)
+	wantEntries(t, s, 0, 0)
 }
 
 func TestLogIsKeptSinceThePreviousSnapshot(t *testing.T) {
@@ -85,7 +76,7 @@ func TestLogIsKeptSinceThePreviousSnapshot(t *testing.T) {
 		if err := d.Log.DeleteRange(step.from, step.to); err != nil {
 			t.Fatal(err)
 		}
-		wantRange(t, d.Log, step.first, step.last)
+		wantEntries(t, d.Log, step.first, step.last)
 	}
 	if s := d.Stats(); s.LogBytes != 100*(entryHeader+2) || s.SnapshotBytes != 15 || s.SyncLongest == 0 {
 		t.Errorf("%+v", s)

@@ -230,10 +230,7 @@ func TestDamagedStoreIsRefused(t *testing.T) {
 	for name, spoil := range damage {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "raft")
-			s, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := openForTest(t, dir)
 			for i := range 50 {
 				entry := &raft.Log{Index: uint64(i + 1), Data: bytes.Repeat([]byte("d"), 1000)}
 				if err := s.StoreLog(entry); err != nil {
@@ -249,11 +246,7 @@ func TestDamagedStoreIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			spoil(t, path, info.Size())
-			_, err = OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-			wantCode(t, err, dfs.Corrupt)
-			if !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), RejoinAdvice) {
-				t.Errorf("the error does not say what to do: %v", err)
-			}
+			wantRefused(t, dir, dfs.Corrupt, path, RejoinAdvice)
 			if now, err := os.Stat(path); err != nil || now.Size() == 0 {
 				t.Errorf("the damaged file was touched: %v, %v", now, err)
 			}
@@ -275,13 +268,9 @@ func overwrite(t *testing.T, path string, offset int64, data []byte) {
 
 func TestLockedStoreIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	s, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openForTest(t, dir)
 	defer s.Close()
-	_, err = OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-	wantCode(t, err, dfs.Conflict)
+	wantRefused(t, dir, dfs.Conflict)
 }
 
 // TestUnfinishedCreation leaves what a crash in the middle of making the store
@@ -291,10 +280,7 @@ func TestUnfinishedCreation(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, storeTmpName), []byte("half a"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openForTest(t, dir)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -375,8 +361,7 @@ func TestUnreadableJournalIsNotReplaced(t *testing.T) {
 	if err := errors.Join(createStore(dir), os.WriteFile(path, content, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	_, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
-	wantCode(t, err, dfs.Corrupt)
+	wantRefused(t, dir, dfs.Corrupt)
 	if got, err := os.ReadFile(path); !bytes.Equal(got, content) {
 		t.Errorf("the journal has %d bytes, %v", len(got), err)
 	}

@@ -9,11 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/impostor"
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
@@ -50,9 +48,7 @@ func spoken() (appends *raft.AppendEntriesRequest, vote *raft.RequestVoteRequest
 // answers with it.
 func TestWireIsThatOfRaft(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		s, _ := newTestPort(t, ready("nn2", clusterA))
-		at := NewTransport(s, raftdir.NewIncoming(t.TempDir()), hclog.NewNullLogger())
-		defer at.Close()
+		at, s := newTestTransport(t, "nn2")
 		at.terms.current = func() uint64 { return 1 << 40 }
 		appends, vote, preVote, snapshot, now := spoken()
 		h := spokenBy("nn2")

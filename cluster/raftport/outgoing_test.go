@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // TestTrim: no message is longer than what is read.
@@ -47,33 +48,34 @@ func TestLongAnswers(t *testing.T) {
 // TestStuckReceiver: a peer that takes nothing of a snapshot, or does not answer,
 // is given up in seconds, whatever time raft gives it.
 func TestStuckReceiver(t *testing.T) {
-	t.Parallel()
-	here, there := net.Pipe()
-	defer there.Close()
-	deadlines := &bothDeadlines{Conn: here}
-	o := newOutgoing(&trackedConn{Conn: deadlines, socket: deadlines, owner: newConnections()})
-	if err := o.SetDeadline(time.Now().Add(time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	go func() { _, _ = io.CopyN(there, there, 4) }()
-	if _, err := o.Write([]byte("some")); err != nil {
-		t.Fatal(err)
-	}
-	if left := time.Until(deadlines.write); left <= 0 || left > sendIdle {
-		t.Errorf("a piece of a snapshot has %s", left)
-	}
-	if _, err := io.ReadFull(o, make([]byte, 4)); err != nil {
-		t.Fatal(err)
-	}
-	if left := time.Until(deadlines.read); left <= 0 || left > installGrace+time.Second {
-		t.Errorf("the answer to a snapshot has %s", left)
-	}
-	if err := o.SetDeadline(time.Now().Add(rpcTimeout)); err != nil {
-		t.Fatal(err)
-	}
-	if left := time.Until(deadlines.read); left > rpcTimeout || o.limit.Load() != 0 {
-		t.Errorf("a heartbeat has %s", left)
-	}
+	virtual.Run(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		defer there.Close()
+		deadlines := &bothDeadlines{Conn: here}
+		o := newOutgoing(&trackedConn{Conn: deadlines, socket: deadlines, owner: newConnections()})
+		if err := o.SetDeadline(time.Now().Add(time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+		go func() { _, _ = io.CopyN(there, there, 4) }()
+		if _, err := o.Write([]byte("some")); err != nil {
+			t.Fatal(err)
+		}
+		if left := time.Until(deadlines.write); left <= 0 || left > sendIdle {
+			t.Errorf("a piece of a snapshot has %s", left)
+		}
+		if _, err := io.ReadFull(o, make([]byte, 4)); err != nil {
+			t.Fatal(err)
+		}
+		if left := time.Until(deadlines.read); left <= 0 || left > installGrace+time.Second {
+			t.Errorf("the answer to a snapshot has %s", left)
+		}
+		if err := o.SetDeadline(time.Now().Add(rpcTimeout)); err != nil {
+			t.Fatal(err)
+		}
+		if left := time.Until(deadlines.read); left > rpcTimeout || o.limit.Load() != 0 {
+			t.Errorf("a heartbeat has %s", left)
+		}
+	})
 }
 
 type bothDeadlines struct {

@@ -13,10 +13,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/impostor"
 	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/seat"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -287,6 +289,29 @@ func newTestPort(t testing.TB, me member.Info) (*Port, *lockedBuffer) {
 	return s, out
 }
 
+// newTestTransport is the transport of a member of clusterA, with its port.
+func newTestTransport(t testing.TB, id dfs.NodeID) (*Transport, *Port) {
+	t.Helper()
+	s, _ := newTestPort(t, ready(id, clusterA))
+	transport := NewTransport(s, raftdir.NewIncoming(t.TempDir()), hclog.NewNullLogger())
+	t.Cleanup(func() { transport.Close() })
+	return transport, s
+}
+
+// answerAll stands in for raft behind a transport until the test ends.
+func answerAll(t testing.TB, transport *Transport, answer func(command any) any) {
+	go func() {
+		for {
+			select {
+			case rpc := <-transport.Consumer():
+				rpc.Respond(answer(rpc.Command), nil)
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+}
+
 // asProcess fills in what every process says of itself.
 func asProcess(me member.Info) member.Info {
 	if me.Incarnation.Nonce == 0 {
@@ -402,11 +427,7 @@ func TestSilentConnectionsAreBounded(t *testing.T) {
 		asker, _ := newTestPort(t, ready("nn2", clusterA))
 		ctx := t.Context()
 		for i := range 3 * maxStrangers {
-			conn, err := host(t).DialContext(t.Context(), "tcp", s.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
+			conn := port.Dial(t, s.Addr().String())
 			if i%2 == 0 {
 				if _, err := io.WriteString(conn, "DFSR"); err != nil {
 					t.Logf("closed already: %v", err)
@@ -452,11 +473,7 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 			string(wire.Frame(wire.PreambleVersion, []byte{9})),
 			string(wire.Welcome{Version: wire.PreambleFirst, Status: wire.StatusWrongNode, Info: member.Info{ID: "nn3"}}.Marshal()),
 		} {
-			conn, err := host(t).DialContext(t.Context(), "tcp", s.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
+			conn := port.Dial(t, s.Addr().String())
 			if _, err := io.WriteString(conn, greeting); err != nil {
 				t.Fatal(err)
 			}
@@ -487,10 +504,7 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 func TestProbeOfSomethingElse(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		asker, _ := newTestPort(t, ready("nn1", clusterA))
-		listener, err := host(t).Listen(t.Context(), "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		listener := port.Listen(t)
 		defer listener.Close()
 		go func() {
 			for {
@@ -503,7 +517,7 @@ func TestProbeOfSomethingElse(t *testing.T) {
 			}
 		}()
 		ctx := t.Context()
-		_, err = asker.probeAbout(ctx, listener.Addr().String(), "", "")
+		_, err := asker.probeAbout(ctx, listener.Addr().String(), "", "")
 		if code := dfs.CodeOf(err); code != dfs.Invalid && code != dfs.Unavailable {
 			t.Errorf("error %v", err)
 		}

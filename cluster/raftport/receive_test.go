@@ -7,13 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/impostor"
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -138,82 +137,61 @@ func TestJudgeMessages(t *testing.T) {
 // TestMessagesHaveAnEnd: a message that has begun and does not go on ends its
 // connection, and one that goes on too slowly does; between messages nothing does.
 func TestMessagesHaveAnEnd(t *testing.T) {
-	t.Parallel()
-	here, there := net.Pipe()
-	defer here.Close()
-	defer there.Close()
-	deadlines := &deadlineConn{Conn: here}
-	p := &pacedReader{conn: deadlines}
-	go func() { _, _ = there.Write(make([]byte, 4)) }()
-	read := func() {
-		t.Helper()
-		if _, err := p.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
+	virtual.Run(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		defer here.Close()
+		defer there.Close()
+		deadlines := &bothDeadlines{Conn: here}
+		p := &pacedReader{conn: deadlines}
+		go func() { _, _ = there.Write(make([]byte, 4)) }()
+		read := func() {
+			t.Helper()
+			if _, err := p.Read(make([]byte, 1)); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	read()
-	if !deadlines.last.IsZero() {
-		t.Error("an idle connection has a deadline")
-	}
-	p.begin()
-	read()
-	if left := time.Until(deadlines.last); left <= 0 || left > messageIdle {
-		t.Errorf("the rest of a message has %s", left)
-	}
-	p.since = p.since.Add(-messageGrace + time.Second)
-	read()
-	if left := time.Until(deadlines.last); left > time.Second+time.Millisecond {
-		t.Errorf("one byte in %s gives another %s", messageGrace, left)
-	}
-	p.pause()
-	read()
-	if !deadlines.last.IsZero() {
-		t.Error("an idle connection has the deadline of the message before")
-	}
-}
-
-type deadlineConn struct {
-	net.Conn
-	last time.Time
-}
-
-func (c *deadlineConn) SetReadDeadline(t time.Time) error {
-	c.last = t
-	return c.Conn.SetReadDeadline(t)
+		read()
+		if !deadlines.read.IsZero() {
+			t.Error("an idle connection has a deadline")
+		}
+		p.begin()
+		read()
+		if left := time.Until(deadlines.read); left <= 0 || left > messageIdle {
+			t.Errorf("the rest of a message has %s", left)
+		}
+		p.since = p.since.Add(-messageGrace + time.Second)
+		read()
+		if left := time.Until(deadlines.read); left > time.Second+time.Millisecond {
+			t.Errorf("one byte in %s gives another %s", messageGrace, left)
+		}
+		p.pause()
+		read()
+		if !deadlines.read.IsZero() {
+			t.Error("an idle connection has the deadline of the message before")
+		}
+	})
 }
 
 // TestAnswersOfAnImpossibleTerm: a peer that answers with a term that cannot be
 // does not make the leader step down.
 func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		s, _ := newTestPort(t, ready("nn2", clusterA))
-		liar := NewTransport(s, raftdir.NewIncoming(t.TempDir()), hclog.NewNullLogger())
-		defer liar.Close()
-		ours, _ := newTestPort(t, ready("nn1", clusterA))
-		us := NewTransport(ours, raftdir.NewIncoming(t.TempDir()), hclog.NewNullLogger())
-		defer us.Close()
-		go func() {
-			for {
-				select {
-				case rpc := <-liar.Consumer():
-					const far = 1 << 63
-					var answer any
-					switch rpc.Command.(type) {
-					case *raft.AppendEntriesRequest:
-						answer = &raft.AppendEntriesResponse{Term: far}
-					case *raft.RequestVoteRequest:
-						answer = &raft.RequestVoteResponse{Term: far}
-					case *raft.RequestPreVoteRequest:
-						answer = &raft.RequestPreVoteResponse{Term: far}
-					case *raft.InstallSnapshotRequest:
-						answer = &raft.InstallSnapshotResponse{Term: far}
-					}
-					rpc.Respond(answer, nil)
-				case <-t.Context().Done():
-					return
-				}
+		liar, s := newTestTransport(t, "nn2")
+		us, _ := newTestTransport(t, "nn1")
+		answerAll(t, liar, func(command any) any {
+			const far = 1 << 63
+			switch command.(type) {
+			case *raft.AppendEntriesRequest:
+				return &raft.AppendEntriesResponse{Term: far}
+			case *raft.RequestVoteRequest:
+				return &raft.RequestVoteResponse{Term: far}
+			case *raft.RequestPreVoteRequest:
+				return &raft.RequestPreVoteResponse{Term: far}
+			case *raft.InstallSnapshotRequest:
+				return &raft.InstallSnapshotResponse{Term: far}
 			}
-		}()
+			return nil
+		})
 		to, h := raft.ServerAddress(s.Addr().String()), spokenBy("nn1")
 		for name, err := range map[string]error{
 			"entries":    us.AppendEntries("nn2", to, &raft.AppendEntriesRequest{RPCHeader: h, Term: 3}, new(raft.AppendEntriesResponse)),
@@ -249,19 +227,8 @@ func TestAnswersOfAnImpossibleTerm(t *testing.T) {
 // was not used for the longest time.
 func TestOneMemberTakesNoPlaceOfAnother(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		s, _ := newTestPort(t, ready("nn1", clusterA))
-		at := NewTransport(s, raftdir.NewIncoming(t.TempDir()), hclog.NewNullLogger())
-		defer at.Close()
-		go func() {
-			for {
-				select {
-				case rpc := <-at.Consumer():
-					rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
-				case <-t.Context().Done():
-					return
-				}
-			}
-		}()
+		at, s := newTestTransport(t, "nn1")
+		answerAll(t, at, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
 		to := raft.ServerAddress(s.Addr().String())
 		used := impostor.NewOn(t, host(t), impostor.Greeting(wire.PreambleVersion, "nn2", clusterA, ""))
 		heartbeat := func() {
@@ -273,11 +240,7 @@ func TestOneMemberTakesNoPlaceOfAnother(t *testing.T) {
 		}
 		heartbeat()
 		for range 5 * maxPerMember {
-			conn, err := host(t).DialContext(t.Context(), "tcp", s.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
+			conn := port.Dial(t, s.Addr().String())
 			if w, err := impostor.Greet(conn, impostor.Greeting(wire.PreambleVersion, "nn2", clusterA, "")); err != nil || w.Status != wire.StatusOK {
 				t.Fatalf("status %d, %v", w.Status, err)
 			}

@@ -3,10 +3,8 @@ package raftport
 import (
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -50,13 +48,8 @@ func TestMajoritySince(t *testing.T) {
 // entry of the request, whatever else its log holds.
 func TestCommitIndexKeepsToTheEntries(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		open := func(id dfs.NodeID) *Transport {
-			s, _ := newTestPort(t, ready(id, clusterA))
-			tr := NewTransport(s, raftdir.NewIncoming(t.TempDir()), hclog.NewNullLogger())
-			t.Cleanup(func() { tr.Close() })
-			return tr
-		}
-		leader, follower := open("nn1"), open("nn2")
+		leader, _ := newTestTransport(t, "nn1")
+		follower, _ := newTestTransport(t, "nn2")
 		cases := []struct {
 			prev, entries, commit, want uint64
 		}{

@@ -86,7 +86,7 @@ func wantAfterPowerCut(t *testing.T, disk *heldDisk, base *memory, last uint64) 
 		t.Fatalf("it does not start after a power cut: %v", err)
 	}
 	defer l.Stop()
-	if d := (step{store: entries(1, last, 1, 100)}).in(model{}).differs(l); d != "" {
+	if d := modelOf(entries(1, last, 1, 100)).differs(l); d != "" {
 		t.Errorf("after a power cut: %s", d)
 	}
 }
@@ -94,9 +94,7 @@ func wantAfterPowerCut(t *testing.T, disk *heldDisk, base *memory, last uint64) 
 func TestEntriesAreReadableBeforeTheyAreDurable(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		l, disk, base, finish := syncingLog(t, unguarded)
-		if d := (step{store: entries(1, 4, 1, 100)}).in(model{}).differs(l); d != "" {
-			t.Error(d)
-		}
+		modelOf(entries(1, 4, 1, 100)).check(t, l)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		for index, want := range []error{nil, nil, nil, context.Canceled, context.Canceled, context.Canceled} {

@@ -64,8 +64,7 @@ func goOnFrom(t *testing.T, image []byte) {
 		t.Fatalf("whole, and refused: %v", err)
 	}
 	defer l.Stop()
-	want := make(model)
-	want.store(found)
+	want := modelOf(found)
 	if len(found) > 0 && found[len(found)-1].Index < math.MaxUint64-1 {
 		next := entry(found[len(found)-1].Index+1, 9, 10)
 		if err := l.StoreLog(next); err != nil {
@@ -73,9 +72,7 @@ func goOnFrom(t *testing.T, image []byte) {
 		}
 		want.store([]*raft.Log{next})
 	}
-	if d := want.differs(l); d != "" {
-		t.Fatal(d)
-	}
+	want.check(t, l)
 }
 
 // FuzzDamagedJournal writes over a part of a journal: it is refused, or nothing is

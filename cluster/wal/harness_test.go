@@ -46,6 +46,22 @@ func entries(first, last, term uint64, size int) []*raft.Log {
 // model is what a raft.LogStore should be.
 type model map[uint64]*raft.Log
 
+func modelOf(entries []*raft.Log) model {
+	m := make(model)
+	m.store(entries)
+	return m
+}
+
+// stored puts entries into an empty log, and returns its model.
+func stored(t *testing.T, l *Log, entries []*raft.Log) model {
+	t.Helper()
+	want := modelOf(entries)
+	if err := l.StoreLogs(entries); err != nil {
+		t.Fatal(err)
+	}
+	return want
+}
+
 func (m model) store(entries []*raft.Log) {
 	for _, e := range entries {
 		m[e.Index] = e
@@ -82,6 +98,14 @@ func (m model) differs(s raft.LogStore) string {
 		}
 	}
 	return ""
+}
+
+// check fails the test unless a store is as in the model.
+func (m model) check(t *testing.T, s raft.LogStore) {
+	t.Helper()
+	if d := m.differs(s); d != "" {
+		t.Fatal(d)
+	}
 }
 
 func same(a, b *raft.Log) bool {

@@ -112,9 +112,7 @@ func TestFullJournal(t *testing.T) {
 			t.Fatalf("%d bytes are pending", n)
 		}
 	}
-	if d := want.differs(l); d != "" {
-		t.Error(d)
-	}
+	want.check(t, l)
 	if len(base.held) < 170 {
 		t.Errorf("only %d entries were carried", len(base.held))
 	}
@@ -184,11 +182,7 @@ func TestCarrierTriesAgain(t *testing.T) {
 func TestCloseWithoutRoom(t *testing.T) {
 	p, base := newPlatter(testSize), newMemory()
 	l := p.log(t, base)
-	want := make(model)
-	want.store(entries(1, 3, 1, 10))
-	if err := l.StoreLogs(entries(1, 3, 1, 10)); err != nil {
-		t.Fatal(err)
-	}
+	want := stored(t, l, entries(1, 3, 1, 10))
 	base.step = func() error { return syscall.ENOSPC }
 	for range 2 { // the second call is told the same
 		if err := l.Close(); !errors.Is(err, syscall.ENOSPC) {
@@ -199,9 +193,7 @@ func TestCloseWithoutRoom(t *testing.T) {
 		t.Fatalf("a start without room: error %v", err)
 	}
 	base.step = nil
-	if d := want.differs(p.log(t, base)); d != "" {
-		t.Error(d)
-	}
+	want.check(t, p.log(t, base))
 }
 
 // TestStartWithoutRoom: a file system that needs room to write over a sector, and has
@@ -209,12 +201,8 @@ func TestCloseWithoutRoom(t *testing.T) {
 func TestStartWithoutRoom(t *testing.T) {
 	for _, missing := range []int{0, 3} {
 		p, base := newPlatter(testSize), newMemory()
-		want := make(model)
-		want.store(entries(1, 3, 1, 10))
 		l := p.log(t, base)
-		if err := l.StoreLogs(entries(1, 3, 1, 10)); err != nil {
-			t.Fatal(err)
-		}
+		want := stored(t, l, entries(1, 3, 1, 10))
 		if missing == 0 {
 			if err := l.turn(); err != nil {
 				t.Fatal(err)
@@ -228,9 +216,7 @@ func TestStartWithoutRoom(t *testing.T) {
 			t.Errorf("with %d entries to carry: error %v", missing, err)
 		}
 		p.write = nil
-		if d := want.differs(p.log(t, base)); d != "" {
-			t.Error(d)
-		}
+		want.check(t, p.log(t, base))
 	}
 }
 
@@ -248,11 +234,7 @@ func TestFailures(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p, base := newPlatter(testSize), newMemory()
 			l := p.log(t, base)
-			want := make(model)
-			want.store(entries(1, 3, 1, 10))
-			if err := l.StoreLogs(entries(1, 3, 1, 10)); err != nil {
-				t.Fatal(err)
-			}
+			want := stored(t, l, entries(1, 3, 1, 10))
 			fail(p)
 			if err := l.StoreLogs(entries(4, 4, 1, 10)); err == nil || !strings.Contains(err.Error(), failure.Error()) {
 				t.Fatalf("error %v", err)
@@ -265,17 +247,13 @@ func TestFailures(t *testing.T) {
 					t.Errorf("%s after the failure: error %v", what, err)
 				}
 			}
-			if d := want.differs(l); d != "" {
-				t.Error(d)
-			}
+			want.check(t, l)
 			copy(p.now, p.durable)
 			l = p.log(t, base)
 			if last, _ := l.LastIndex(); last == 4 { // durable, and nobody was told
 				want.store(entries(4, 4, 1, 10))
 			}
-			if d := want.differs(l); d != "" {
-				t.Error(d)
-			}
+			want.check(t, l)
 		})
 	}
 }
@@ -285,11 +263,7 @@ func TestFailures(t *testing.T) {
 func TestFailedReset(t *testing.T) {
 	p, base := newPlatter(testSize), newMemory()
 	l := p.log(t, base)
-	want := make(model)
-	want.store(entries(1, 3, 1, 10))
-	if err := l.StoreLogs(entries(1, 3, 1, 10)); err != nil {
-		t.Fatal(err)
-	}
+	want := stored(t, l, entries(1, 3, 1, 10))
 	p.step = func() error { return syscall.ENOSPC }
 	for range 2 {
 		if err := l.DeleteRange(2, 3); !errors.Is(err, errFailed) || errors.Is(err, syscall.ENOSPC) {
@@ -300,9 +274,7 @@ func TestFailedReset(t *testing.T) {
 	if err := l.StoreLogs(entries(4, 4, 1, 10)); !errors.Is(err, errFailed) {
 		t.Fatalf("error %v", err)
 	}
-	if d := want.differs(l); d != "" {
-		t.Error(d)
-	}
+	want.check(t, l)
 }
 
 func failMark(p *platter, err error) {
@@ -326,16 +298,12 @@ func TestFullDisk(t *testing.T) {
 			t.Fatalf("error %v", err)
 		}
 		p.write = nil
-		if d := want.differs(l); d != "" {
-			t.Fatal(d)
-		}
+		want.check(t, l)
 		if err := l.StoreLogs(e); err != nil {
 			t.Fatal(err)
 		}
 		want.store(e)
-		if d := want.differs(l); d != "" {
-			t.Fatal(d)
-		}
+		want.check(t, l)
 		if i%7 == 0 {
 			l.Stop()
 			l = p.log(t, base)
@@ -350,11 +318,7 @@ func TestFullDiskThenDelete(t *testing.T) {
 		t.Run(fmt.Sprintf("emptied=%v", emptied), func(t *testing.T) {
 			p, base := newPlatter(testSize), newMemory()
 			l := p.log(t, base)
-			want := make(model)
-			want.store(entries(1, 10, 1, 10))
-			if err := l.StoreLogs(entries(1, 10, 1, 10)); err != nil {
-				t.Fatal(err)
-			}
+			want := stored(t, l, entries(1, 10, 1, 10))
 			if emptied {
 				if err := l.turn(); err != nil {
 					t.Fatal(err)
@@ -375,9 +339,7 @@ func TestFullDiskThenDelete(t *testing.T) {
 			if err := l.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			if d := want.differs(p.log(t, base)); d != "" {
-				t.Error(d)
-			}
+			want.check(t, p.log(t, base))
 		})
 	}
 }
@@ -411,11 +373,8 @@ func TestFailedStart(t *testing.T) {
 	}
 	p.sync = nil
 	copy(p.now, p.durable)
-	want := make(model)
-	want.store(entries(1, 4, 1, 10))
-	if d := want.differs(p.log(t, base)); d != "" {
-		t.Error(d)
-	}
+	want := modelOf(entries(1, 4, 1, 10))
+	want.check(t, p.log(t, base))
 }
 
 // TestFailedCarry: when the store behind has failed, not for want of room, nothing is
@@ -440,11 +399,8 @@ func TestFailedCarry(t *testing.T) {
 	if len(base.held) > 0 {
 		t.Errorf("%d entries were carried", len(base.held))
 	}
-	want := make(model)
-	want.store(entries(1, 3, 1, 10))
-	if d := want.differs(p.log(t, base)); d != "" {
-		t.Error(d)
-	}
+	want := modelOf(entries(1, 3, 1, 10))
+	want.check(t, p.log(t, base))
 }
 
 // TestConcurrentUse reads, appends, deletes what is old, and carries, all at once.
@@ -515,8 +471,7 @@ func TestConcurrentUse(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	want := make(model)
-	want.store(entries(first.Load(), count, 1, 300))
+	want := modelOf(entries(first.Load(), count, 1, 300))
 	if d := want.differs(base); d != "" {
 		t.Errorf("after the end, the store behind: %s", d)
 	}
@@ -555,15 +510,12 @@ func TestBelongTogether(t *testing.T) {
 				defer l.Stop()
 			}
 			if tt.wrong == "" {
-				want := make(model)
-				want.store(tt.behind)
+				want := modelOf(tt.behind)
 				want.store(entries(11, 20, 1, 10))
 				if err != nil {
 					t.Fatal(err)
 				}
-				if d := want.differs(l); d != "" {
-					t.Error(d)
-				}
+				want.check(t, l)
 				return
 			}
 			wantCode(t, err, dfs.Corrupt)

@@ -20,7 +20,7 @@ func TestPeekChangesNothing(t *testing.T) {
 	base := raft.NewInmemStore()
 	s := defaults()
 	s.interval = 1 << 40 // nothing is carried
-	l, err := open(path, id, base, func(_ string, write func() error) error { return write() }, s)
+	l, err := open(path, id, base, unguarded, s)
 	if err != nil {
 		t.Fatal(err)
 	}
