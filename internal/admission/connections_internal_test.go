@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -86,11 +87,7 @@ func (d *door) dial(t *testing.T, from string) net.Conn {
 		return uint64(len(d.all)) + d.evicted + d.refused
 	}
 	before := count()
-	conn, err := net.Dial("tcp", d.address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := port.Dial(t, d.address)
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -31,13 +32,7 @@ const patience = virtual.Timeout
 // serve serves with handle and returns a connection to it.
 func serve(t *testing.T, handle http.HandlerFunc) net.Conn {
 	t.Helper()
-	host := memnet.For(t).Host("test")
-	server := host.Serve(t, handle)
-	conn, err := host.DialContext(t.Context(), "tcp", server.Listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := port.Dial(t, port.Serve(t, handle).Listener.Addr().String())
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
@@ -129,10 +124,10 @@ func TestSlowBodiesAreGivenUp(t *testing.T) {
 func TestBodiesThatComeInPieces(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		results := make(chan error, 1)
-		conn := serve(t, readBody(leisure, 1<<20, results))
+		conn := serve(t, readBody(hurry, 1<<20, results))
 		fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n")
 		for _, b := range "abc" {
-			time.Sleep(20 * time.Millisecond)
+			time.Sleep(hurry.Idle / 2)
 			fmt.Fprint(conn, string(b))
 		}
 		if err := outcome(t, results); err != nil {
@@ -197,16 +192,19 @@ func TestBodiesAreAccounted(t *testing.T) {
 	}
 }
 
+// refuseUnread is a handler that refuses a request without reading its body.
+func refuseUnread(w http.ResponseWriter, r *http.Request) {
+	admission.TurnAway(w)
+	w.WriteHeader(http.StatusBadRequest)
+	admission.Linger(w, r)
+}
+
 // TestUnreadBodiesHoldNothing: a handler that answers without the body is left, and so
 // is the connection.
 func TestUnreadBodiesHoldNothing(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		for _, header := range []string{"Content-Length: 1", "Content-Length: 100000000", "Transfer-Encoding: chunked"} {
-			conn := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				admission.TurnAway(w)
-				w.WriteHeader(http.StatusBadRequest)
-				admission.Linger(w, r)
-			})
+			conn := serve(t, refuseUnread)
 			fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: x\r\n%s\r\n\r\n", header)
 			answer, err := io.ReadAll(conn) // until the other side closes
 			if err != nil || !bytes.HasPrefix(answer, []byte("HTTP/1.1 400")) || !bytes.Contains(answer, []byte("Connection: close")) {
@@ -219,11 +217,7 @@ func TestUnreadBodiesHoldNothing(t *testing.T) {
 // TestRefusalsArriveWhileTheBodyIsSent: callers send all of it before they listen.
 func TestRefusalsArriveWhileTheBodyIsSent(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		conn := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			admission.TurnAway(w)
-			w.WriteHeader(http.StatusBadRequest)
-			admission.Linger(w, r)
-		})
+		conn := serve(t, refuseUnread)
 		fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", 8<<20)
 		if _, err := conn.Write(make([]byte, 8<<20)); err != nil {
 			t.Fatal(err)

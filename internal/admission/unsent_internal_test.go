@@ -19,11 +19,7 @@ func TestUnsentAnswersAreBounded(t *testing.T) {
 		"TLS":   tls.NewListener(port.Listen(t), new(tls.Config)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			caller, err := net.Dial("tcp", inner.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer caller.Close()
+			port.Dial(t, inner.Addr().String()) // a caller who does not read
 			accepted, err := NewConnections(1).Listen(inner).Accept()
 			if err != nil {
 				t.Fatal(err)

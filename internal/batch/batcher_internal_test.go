@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -48,23 +49,13 @@ type result struct {
 // put asks in the background, and returns when the question is in the queue or
 // on its way.
 func (h *held) put(ctx context.Context, question int) <-chan result {
-	h.t.Helper()
-	before := h.count()
 	done := make(chan result, 1)
 	go func() {
 		answer, begun, err := h.Ask(ctx, question)
 		done <- result{answer, begun, err}
 	}()
-	virtual.Eventually(h.t, "the question has arrived", func() bool { return h.count() != before })
+	synctest.Wait()
 	return done
-}
-
-// count is of all questions that ever arrived, given that as many batches are
-// begun as can be.
-func (h *held) count() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.waiting) + 1000*h.senders
 }
 
 func (h *held) wantBegun(want ...int) {
@@ -75,67 +66,71 @@ func (h *held) wantBegun(want ...int) {
 }
 
 func TestBatcherGathersWhatComesMeanwhile(t *testing.T) {
-	h := newHeld(t, 2, 3)
-	ctx := t.Context()
-	var results []<-chan result
-	put := func(question int) { results = append(results, h.put(ctx, question)) }
-	put(1)
-	h.wantBegun(1) // at once, alone
-	put(2)
-	h.wantBegun(2)
-	for question := 3; question <= 9; question++ {
-		put(question)
-	}
-	if len(h.begun) != 0 {
-		t.Fatal("more batches than allowed are under way")
-	}
-	h.free <- struct{}{}
-	h.wantBegun(3, 4, 5) // a full batch, in their order
-	h.free <- struct{}{}
-	h.wantBegun(6, 7, 8)
-	put(10)
-	h.free <- struct{}{}
-	h.wantBegun(9, 10)
-	h.free <- struct{}{}
-	h.free <- struct{}{}
-	for i, done := range results {
-		if got := <-done; got != (result{answer: -(i + 1), begun: true}) {
-			t.Errorf("question %d: %+v", i+1, got)
+	virtual.Run(t, func(t *testing.T) {
+		h := newHeld(t, 2, 3)
+		ctx := t.Context()
+		var results []<-chan result
+		put := func(question int) { results = append(results, h.put(ctx, question)) }
+		put(1)
+		h.wantBegun(1) // at once, alone
+		put(2)
+		h.wantBegun(2)
+		for question := 3; question <= 9; question++ {
+			put(question)
 		}
-	}
-	put(11) // idle again, and as quick as at first
-	h.wantBegun(11)
-	close(h.free)
+		if len(h.begun) != 0 {
+			t.Fatal("more batches than allowed are under way")
+		}
+		h.free <- struct{}{}
+		h.wantBegun(3, 4, 5) // a full batch, in their order
+		h.free <- struct{}{}
+		h.wantBegun(6, 7, 8)
+		put(10)
+		h.free <- struct{}{}
+		h.wantBegun(9, 10)
+		h.free <- struct{}{}
+		h.free <- struct{}{}
+		for i, done := range results {
+			if got := <-done; got != (result{answer: -(i + 1), begun: true}) {
+				t.Errorf("question %d: %+v", i+1, got)
+			}
+		}
+		put(11) // idle again, and as quick as at first
+		h.wantBegun(11)
+		close(h.free)
+	})
 }
 
 // TestBatcherGivenUp: whoever gives up learns whether the question was under
 // way; the others notice nothing.
 func TestBatcherGivenUp(t *testing.T) {
-	h := newHeld(t, 1, 10)
-	under, cancelUnder := context.WithCancel(t.Context())
-	waiting, cancelWaiting := context.WithCancel(t.Context())
-	first := h.put(under, 1)
-	h.wantBegun(1)
-	second, third, fourth := h.put(t.Context(), 2), h.put(waiting, 3), h.put(t.Context(), 4)
-	cancelWaiting()
-	if got := <-third; got.begun || !errors.Is(got.err, context.Canceled) {
-		t.Fatalf("given up before it was begun: %+v", got)
-	}
-	cancelUnder()
-	if got := <-first; !got.begun || !errors.Is(got.err, context.Canceled) {
-		t.Fatalf("given up while under way: %+v", got)
-	}
-	h.free <- struct{}{}
-	h.wantBegun(2, 4)
-	close(h.free)
-	for want, done := range map[int]<-chan result{-2: second, -4: fourth} {
-		if got := <-done; got.answer != want || got.err != nil {
-			t.Errorf("%+v; want %d", got, want)
+	virtual.Run(t, func(t *testing.T) {
+		h := newHeld(t, 1, 10)
+		under, cancelUnder := context.WithCancel(t.Context())
+		waiting, cancelWaiting := context.WithCancel(t.Context())
+		first := h.put(under, 1)
+		h.wantBegun(1)
+		second, third, fourth := h.put(t.Context(), 2), h.put(waiting, 3), h.put(t.Context(), 4)
+		cancelWaiting()
+		if got := <-third; got.begun || !errors.Is(got.err, context.Canceled) {
+			t.Fatalf("given up before it was begun: %+v", got)
 		}
-	}
-	if _, begun, err := h.Ask(waiting, 5); begun || !errors.Is(err, context.Canceled) {
-		t.Errorf("asked after the end: %t %v", begun, err)
-	}
+		cancelUnder()
+		if got := <-first; !got.begun || !errors.Is(got.err, context.Canceled) {
+			t.Fatalf("given up while under way: %+v", got)
+		}
+		h.free <- struct{}{}
+		h.wantBegun(2, 4)
+		close(h.free)
+		for want, done := range map[int]<-chan result{-2: second, -4: fourth} {
+			if got := <-done; got.answer != want || got.err != nil {
+				t.Errorf("%+v; want %d", got, want)
+			}
+		}
+		if _, begun, err := h.Ask(waiting, 5); begun || !errors.Is(err, context.Canceled) {
+			t.Errorf("asked after the end: %t %v", begun, err)
+		}
+	})
 }
 
 func TestBatcherAfterClose(t *testing.T) {

@@ -60,7 +60,7 @@ func TestAnswersThatAreTooLong(t *testing.T) {
 		"spaces without end":            {protocol.Mkdir, new(protocol.PathReply), endless(" "), dfs.TooLarge},
 		"members without end":           {protocol.GetLeader, new(protocol.LeaderReply), io.MultiReader(strings.NewReader(`{"members":[{}`), endless(",{}")), dfs.TooLarge},
 		"chunks without end":            {protocol.GetFile, new(protocol.File), io.MultiReader(strings.NewReader(`{"path":"/a","chunks":[`), endless(chunk)), dfs.TooLarge},
-		"empty chunks without end":      {protocol.GetFile, new(protocol.File), io.MultiReader(strings.NewReader(`{"chunks":[`), endless(chunk[:len(chunk)-2]+`},`)), dfs.TooLarge},
+		"empty chunks without end":      {protocol.GetFile, new(protocol.File), io.MultiReader(strings.NewReader(`{"chunks":[`), endless("{},")), dfs.TooLarge},
 		"locations without end":         {protocol.GetFile, new(protocol.File), io.MultiReader(strings.NewReader(`{"chunks":[{"locations":[{}`), endless(",{}")), dfs.TooLarge},
 		"a path without end":            {protocol.GetFile, new(protocol.File), io.MultiReader(strings.NewReader(`{"path":"`), endless("a")), dfs.TooLarge},
 		"unknown fields without end":    {protocol.GetFile, new(protocol.File), io.MultiReader(strings.NewReader(`{"a":1`), endless(`,"a":1`)), dfs.TooLarge},

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -26,11 +27,7 @@ func daemon(t *testing.T, secret credential.Secret, role dfs.Role, id dfs.NodeID
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener, err := memnet.For(t).Host("server").Listen(t.Context(), "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
+	server := &httptest.Server{Listener: port.Listen(t), Config: &http.Server{Handler: handler}}
 	server.TLS, server.Config.ErrorLog = &tls.Config{Certificates: []tls.Certificate{*own}}, log.New(io.Discard, "", 0)
 	server.StartTLS()
 	t.Cleanup(server.Close)

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -61,10 +62,7 @@ type rawServer struct {
 
 func newRawServer(t *testing.T, serve func(conn *net.TCPConn, r *bufio.Reader)) *rawServer {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := port.Listen(t)
 	s := &rawServer{listener: listener}
 	var all sync.WaitGroup
 	var mu sync.Mutex
@@ -365,7 +363,7 @@ func TestCancelled(t *testing.T) {
 	eachKind(t, func(t *testing.T, ours bool, rt roundTripper) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(reason)
-		_, err := rt.RoundTrip(request(t, ctx, "GET", "http://127.0.0.1:1/", nil))
+		_, err := rt.RoundTrip(request(t, ctx, "GET", "http://"+port.Addr(t), nil))
 		if !errors.Is(err, reason) || ours && !errors.As(err, new(*transport.NotSentError)) {
 			t.Fatal(err)
 		}

@@ -3,16 +3,15 @@ package transport_test
 import (
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"syscall"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 func TestControlRefusesAnAddress(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the server was called") }))
-	defer server.Close()
+	server := port.Serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the server was called") }))
 	refusal := errors.New("not this address")
 	var asked string
 	rt := transport.New(transport.Config{Control: func(_, address string, _ syscall.RawConn) error {

@@ -11,21 +11,16 @@ import (
 	"net/http/httputil"
 	"strings"
 	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // connected returns a connection to nobody: what is read comes from elsewhere.
 func connected(f *testing.F) *conn {
 	f.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		f.Fatal(err)
-	}
+	listener := port.Listen(f)
 	defer listener.Close()
-	dialed, err := net.Dial("tcp", listener.Addr().String())
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Cleanup(func() { dialed.Close() })
+	dialed := port.Dial(f, listener.Addr().String())
 	c, err := newConn(dialed.(*net.TCPConn), "nobody")
 	if err != nil {
 		f.Fatal(err)

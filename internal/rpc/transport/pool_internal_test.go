@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -51,12 +52,16 @@ func manyOpen(t *testing.T, transport *Transport, url string, n int) {
 	}
 }
 
-func hello(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "hello") }
+// serveHello returns a server that says hello, and a transport to call it with.
+func serveHello(t *testing.T, config Config) (*httptest.Server, *Transport) {
+	server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "hello") }))
+	transport := New(config)
+	t.Cleanup(transport.CloseIdleConnections)
+	return server, transport
+}
 
 func TestLimitOfKeptConnections(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(hello))
-	defer server.Close()
-	transport := New(Config{IdlePerHost: 3})
+	server, transport := serveHello(t, Config{IdlePerHost: 3})
 	manyOpen(t, transport, server.URL, 5)
 	if n := transport.idle.count(); n != 3 {
 		t.Fatalf("%d are kept", n)
@@ -72,9 +77,7 @@ func TestLimitOfKeptConnections(t *testing.T) {
 }
 
 func TestIdleTimeout(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(hello))
-	defer server.Close()
-	transport := New(Config{IdleTimeout: 20 * time.Millisecond})
+	server, transport := serveHello(t, Config{IdleTimeout: 20 * time.Millisecond})
 	for range 2 { // the timer starts again
 		manyOpen(t, transport, server.URL, 3)
 		virtual.Eventually(t, "the end of idle connections", func() bool {
@@ -86,10 +89,7 @@ func TestIdleTimeout(t *testing.T) {
 }
 
 func TestSweepKeepsWhatIsFresh(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(hello))
-	defer server.Close()
-	transport := New(Config{IdleTimeout: time.Hour})
-	defer transport.CloseIdleConnections()
+	server, transport := serveHello(t, Config{IdleTimeout: time.Hour})
 	manyOpen(t, transport, server.URL, 3)
 	kept := transport.idle.byHost[strings.TrimPrefix(server.URL, "http://")]
 	kept[0].since = time.Now().Add(-2 * time.Hour)
@@ -101,10 +101,7 @@ func TestSweepKeepsWhatIsFresh(t *testing.T) {
 
 // TestSweepComesAgain as long as something is kept.
 func TestSweepComesAgain(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(hello))
-	defer server.Close()
-	transport := New(Config{IdleTimeout: time.Hour})
-	defer transport.CloseIdleConnections()
+	server, transport := serveHello(t, Config{IdleTimeout: time.Hour})
 	manyOpen(t, transport, server.URL, 1)
 	transport.idle.mu.Lock()
 	transport.idle.timer.Stop() // as if it had come, and found something fresh
@@ -118,10 +115,7 @@ func TestSweepComesAgain(t *testing.T) {
 // TestEndedWithItsContext: a connection that was interrupted, or is about to be, is
 // not kept, even if the whole answer had come.
 func TestEndedWithItsContext(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(hello))
-	defer server.Close()
-	transport := New(Config{})
-	defer transport.CloseIdleConnections()
+	server, transport := serveHello(t, Config{})
 	virtual.Eventually(t, "an answer in one piece", func() bool {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -151,10 +145,7 @@ func TestEndedWithItsContext(t *testing.T) {
 // TestClosedWhileKept: a request that must not be repeated does not meet a
 // connection that the server has closed in between.
 func TestClosedWhileKept(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(hello))
-	defer server.Close()
-	transport := New(Config{})
-	defer transport.CloseIdleConnections()
+	server, transport := serveHello(t, Config{})
 	manyOpen(t, transport, server.URL, 3)
 	kept := transport.idle.byHost[strings.TrimPrefix(server.URL, "http://")]
 	for _, c := range kept {
@@ -179,14 +170,13 @@ func TestClosedWhileKept(t *testing.T) {
 // TestUnreadAnswers: a short rest is read for the sake of the connection, for a
 // long one it is given up.
 func TestUnreadAnswers(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		size := maxDrain
 		if r.URL.Path == "/long" {
 			size = 10 << 20
 		}
 		w.Write(make([]byte, size)) // more than a buffer: chunked
 	}))
-	defer server.Close()
 	transport := New(Config{})
 	defer transport.CloseIdleConnections()
 	response := get(t, transport, "GET", server.URL+"/long")

@@ -21,6 +21,7 @@ import (
 	"testing/iotest"
 
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // describe answers with what it got.
@@ -71,8 +72,7 @@ func (p *pieces) WriteTo(w io.Writer) (int64, error) {
 
 // TestRequests sends all kinds of bodies, and compares what arrives.
 func TestRequests(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(describe))
-	defer server.Close()
+	server := port.Serve(t, http.HandlerFunc(describe))
 	content := make([]byte, 5<<20)
 	for i := range content {
 		content[i] = byte(rand.Uint32())
@@ -141,8 +141,7 @@ func TestRequests(t *testing.T) {
 // TestFramingOfCallers: no header of the caller says where a request ends, however
 // it is spelt.
 func TestFramingOfCallers(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(describe))
-	defer server.Close()
+	server := port.Serve(t, http.HandlerFunc(describe))
 	rt := transport.New(transport.Config{})
 	defer rt.CloseIdleConnections()
 	for _, key := range []string{"Content-Length", "content-length", "Transfer-Encoding", "transfer-encoding", "TRAILER", "host"} {
@@ -234,8 +233,7 @@ func TestBodiesThatFail(t *testing.T) {
 // TestFileThatIsTooLong: the kernel would send as much as was announced, and
 // that is not all of it.
 func TestFileThatIsTooLong(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(describe))
-	defer server.Close()
+	server := port.Serve(t, http.HandlerFunc(describe))
 	name := filepath.Join(t.TempDir(), "content")
 	if err := os.WriteFile(name, make([]byte, 200<<10), 0o600); err != nil {
 		t.Fatal(err)
@@ -318,7 +316,7 @@ func TestRefusedRequests(t *testing.T) {
 		"a header in a name": func(r *http.Request) { r.Header["X: a\r\nY"] = []string{"b"} },
 		"a header in a host": func(r *http.Request) { r.Host = "x\r\nY: b" },
 		"a header in a path": func(r *http.Request) { r.URL.RawQuery = "a\r\nY: b" },
-		"nobody there":       func(r *http.Request) { r.URL.Host = "127.0.0.1:1" },
+		"nobody there":       func(r *http.Request) { r.URL.Host = port.Addr(t) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := answering(t, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", false)
@@ -336,7 +334,7 @@ func TestRefusedRequests(t *testing.T) {
 // TestManyAtOnce mixes calls of all sizes, some of which are given up at any
 // moment: nobody gets what another one asked for.
 func TestManyAtOnce(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength > 100<<10 && r.Header.Get("X-Early") != "" {
 			w.WriteHeader(http.StatusInsufficientStorage)
 			return
@@ -348,7 +346,6 @@ func TestManyAtOnce(t *testing.T) {
 		w.Header().Set("X-Who", r.Header.Get("X-Who"))
 		w.Write(content)
 	}))
-	defer server.Close()
 	rt := transport.New(transport.Config{IdlePerHost: 8})
 	defer rt.CloseIdleConnections()
 	var callers sync.WaitGroup

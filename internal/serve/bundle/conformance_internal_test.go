@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // echo answers with what it sees of a request.
@@ -148,15 +150,13 @@ func TestSlowRequestDelaysNoOther(t *testing.T) {
 
 func serveBundles(t *testing.T, next http.HandlerFunc) *httptest.Server {
 	h := &Handler{Next: next, Pace: leisure}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/bundle" {
 			next(w, r)
 		} else if err := h.Serve(w, r); err != nil {
 			t.Error(err)
 		}
 	}))
-	t.Cleanup(server.Close)
-	return server
 }
 
 func post(t *testing.T, server *httptest.Server, requests []byte) io.Reader {

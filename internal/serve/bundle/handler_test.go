@@ -20,12 +20,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/serve/bundle"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const patience = virtual.Timeout
+
+var patient = admission.Pace{Idle: patience, Grace: patience, Rate: 1}
 
 func receive[T any](t *testing.T, what string, from <-chan T) T {
 	t.Helper()
@@ -80,18 +83,13 @@ func TestRefusedBundles(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			var served atomic.Int64
-			handler := &bundle.Handler{Pace: admission.Pace{Idle: patience, Grace: patience, Rate: 1}, Next: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served.Add(1) })}
+			handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served.Add(1) })}
 			if test.stalls {
 				handler.Pace.Idle = 20 * time.Millisecond
 			}
 			result := make(chan error, 1)
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { result <- handler.Serve(w, r) }))
-			defer server.Close()
-			conn, err := net.Dial("tcp", strings.TrimPrefix(server.URL, "http://"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
+			server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { result <- handler.Serve(w, r) }))
+			conn := port.Dial(t, server.Listener.Addr().String())
 			kind := test.kind
 			if kind == "" {
 				kind = bundle.ContentType
@@ -103,9 +101,9 @@ func TestRefusedBundles(t *testing.T) {
 				fmt.Fprintf(conn, "Content-Length: %d\r\n\r\n%s", len(test.body)+test.short, test.body)
 			}
 			if test.short > 0 && !test.stalls {
-				conn.(*net.TCPConn).CloseWrite()
+				conn.CloseWrite()
 			}
-			err = receive(t, "the bundle is served or refused", result)
+			err := receive(t, "the bundle is served or refused", result)
 			if test.want == "" {
 				if err != nil || served.Load() != 2 {
 					t.Fatalf("%v, %d served", err, served.Load())
@@ -123,7 +121,7 @@ func TestRefusedBundles(t *testing.T) {
 func TestWaitsForHandlers(t *testing.T) {
 	var inside atomic.Int64
 	arrived, finish := make(chan struct{}, 3), make(chan struct{})
-	handler := &bundle.Handler{Pace: admission.Pace{Idle: patience, Grace: patience, Rate: 1}, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		inside.Add(1)
 		defer inside.Add(-1)
 		arrived <- struct{}{}
@@ -134,17 +132,13 @@ func TestWaitsForHandlers(t *testing.T) {
 		io.WriteString(w, "nobody reads this")
 	})}
 	returned := make(chan int64, 1)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := handler.Serve(w, r); err != nil {
 			t.Error(err)
 		}
 		returned <- inside.Load()
 	}))
-	defer server.Close()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(server.URL, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := port.Dial(t, server.Listener.Addr().String())
 	body := partOf("GET", "/x", "") + partOf("GET", "/slow", "") + partOf("PUT", "/x", "body")
 	fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s", bundle.ContentType, len(body), body)
 	for range 3 {
@@ -201,7 +195,7 @@ func TestDeadlineEnds(t *testing.T) {
 func TestPanic(t *testing.T) {
 	var lines strings.Builder
 	logged := log.New(&lines, "", 0)
-	handler := &bundle.Handler{Pace: admission.Pace{Idle: patience, Grace: patience, Rate: 1}, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, r.URL.Path)
 		if r.URL.Path == "/oh" {
 			panic("my fault")
@@ -217,11 +211,7 @@ func TestPanic(t *testing.T) {
 	}))
 	server.Config.ErrorLog = logged
 	server.Start()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(server.URL, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := port.Dial(t, server.Listener.Addr().String())
 	reader := bufio.NewReader(conn)
 	for range 2 { // on the same connection
 		body := partOf("GET", "/oh", "") + partOf("GET", "/x", "") + partOf("GET", "/cut", "")
@@ -253,7 +243,7 @@ func TestWaitsUnheard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		finish := map[string]chan struct{}{"/0": make(chan struct{}), "/1": make(chan struct{}), "/2": make(chan struct{})}
 		returned := make(chan error, 1)
-		handler := &bundle.Handler{Pace: admission.Pace{Idle: patience, Grace: patience, Rate: 1}, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { <-finish[r.URL.Path] })}
+		handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { <-finish[r.URL.Path] })}
 		w := &deaf{deadlines{ResponseWriter: httptest.NewRecorder()}}
 		r := httptest.NewRequest("POST", "/bundle", strings.NewReader(partOf("GET", "/0", "")+partOf("GET", "/1", "")+partOf("GET", "/2", "")))
 		r.Header.Set("Content-Type", bundle.ContentType)

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 const heldBytes = 8 << 10
@@ -16,16 +18,9 @@ const heldBytes = 8 << 10
 // corkedPair returns a corked connection and what reads from its other end.
 func corkedPair(t *testing.T) (*Conn, net.Conn) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := port.Listen(t)
 	defer listener.Close()
-	reader, err := net.Dial("tcp", listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { reader.Close() })
+	reader := port.Dial(t, listener.Addr().String())
 	conn, err := listener.(*net.TCPListener).AcceptTCP()
 	if err != nil {
 		t.Fatal(err)

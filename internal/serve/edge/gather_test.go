@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"slices"
 	"testing"
@@ -27,11 +26,7 @@ func securedPair(t *testing.T) (server, caller *tls.Conn) {
 	}
 	l := Listen(port.Listen(t), credential.ServerConfig(func() *credential.Party { return &credential.Party{Certificate: own} }))
 	defer l.Close()
-	dialled, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { dialled.Close() })
+	dialled := port.Dial(t, l.Addr().String())
 	connected := make(chan error, 1)
 	go func() {
 		var err error

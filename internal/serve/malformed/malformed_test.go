@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/malformed"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // After a header that is too long the server of net/http lingers for half a
@@ -29,10 +29,7 @@ const plain = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf
 // serve serves a chunk whose content is what the server itself might say.
 func serve(t *testing.T) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := port.Listen(t)
 	mux := http.NewServeMux()
 	mux.HandleFunc("/chunk", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, plain) // the reader notices
@@ -62,10 +59,7 @@ func serve(t *testing.T) string {
 // talk sends text on one connection and returns the answers.
 func talk(t *testing.T, addr, text string, answers int) (got []*http.Response, bodies []string) {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := port.Dial(t, addr)
 	defer conn.Close()
 	go func() { _, _ = io.WriteString(conn, text) }() // the server may hang up before its end
 	reader := bufio.NewReader(conn)
