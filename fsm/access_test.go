@@ -23,7 +23,7 @@ func grants(t testing.TB, texts ...string) []dfs.Grant {
 // securedRig has a secret, and a file in each of two directories with similar names.
 func securedRig(t testing.TB) *rig {
 	r := newRig(t)
-	r.must(&RaiseLevel{Level: AccessLevel, Needs: FirstVersionOf(AccessLevel)})
+	r.raiseTo(AccessLevel)
 	r.must(&UseSecret{Fingerprint: "f1", Certificate: "c1"})
 	r.must(r.empty("/t1/f", false))
 	r.must(r.empty("/t12/f", false))

@@ -64,7 +64,7 @@ func TestEveryTableIsArchivedOrLeftOut(t *testing.T) {
 
 func archiveRig(t testing.TB) *rig {
 	r := policyRig(t)
-	r.must(&RaiseLevel{MaxLevel, FirstVersionOf(MaxLevel)})
+	r.raiseTo(MaxLevel)
 	r.must(&SetBucket{Path: r.path("/s3/b"), BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true, Default: dfs.DefaultRetention{Mode: dfs.Compliance, Days: 1}}})
 	return r
 }

@@ -136,7 +136,7 @@ func BenchmarkApplyMkdirBounded(b *testing.B) {
 	}
 }
 
-// BenchmarkApplyFileBounded is BenchmarkApplyFile at the highest level.
+// BenchmarkApplyFileBounded is BenchmarkApplyFile at level 2.
 func BenchmarkApplyFileBounded(b *testing.B) {
 	r := raised(b)
 	r.nodes(3)

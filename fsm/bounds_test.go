@@ -41,7 +41,7 @@ func TestRequestIDOfAnotherBody(t *testing.T) {
 			t.Run(fmt.Sprint(test.name, afterSnapshot), func(t *testing.T) {
 				r := newRig(t)
 				if test.level > 1 {
-					r.raise()
+					r.raiseTo(2)
 				}
 				first, err := r.applyAsked(Asked{ID: "once", Digest: test.first}, &Mkdir{Path: r.path("/a")})
 				if err != nil {
@@ -208,8 +208,9 @@ func TestBeyondReachBefore(t *testing.T) {
 	r.mkdir("/far" + names(120, 1))
 	at := "/far" + names(120, 1) + "/a"
 	r.must(&Rename{From: r.path("/a"), To: r.path(at)}) // as the first release did
-	r.raise()
-	r.refused(dfs.Invalid, (&Rename{From: r.path("/far"), To: r.path("/x/far")}).orMkdir(r, "/x"))
+	r.raiseTo(2)
+	r.mkdir("/x")
+	r.refused(dfs.Invalid, &Rename{From: r.path("/far"), To: r.path("/x/far")})
 	r.must(&Rename{From: r.path(at), To: r.path("/far" + names(119, 1) + "/b")}) // nearer, though not near enough
 	r.refused(dfs.Invalid, &Rename{From: r.path("/far" + names(119, 1) + "/b"), To: r.path(at)})
 	r.must(&Rename{From: r.path("/far" + names(119, 1) + "/b"), To: r.path("/a")})
@@ -218,8 +219,6 @@ func TestBeyondReachBefore(t *testing.T) {
 	}
 	r.must(&Delete{Path: r.path("/far"), Recursive: true})
 }
-
-func (c *Rename) orMkdir(r *rig, dir string) *Rename { r.mkdir(dir); return c }
 
 // However large a tree is, a rename looks at few names of it.
 func TestMeasureIsBounded(t *testing.T) {
@@ -249,7 +248,7 @@ func TestExtentOfOldTrees(t *testing.T) {
 			r.must(&Rename{From: r.path(fmt.Sprintf("/%d", i)), To: r.path(fmt.Sprintf("/%d%s/t", i+1, names(15, 250)))})
 		}
 	}
-	r.raise()
+	r.raiseTo(2)
 	r.check()
 	top, _ := r.m.Freeze().tree.Lookup(r.path("/300"))
 	if top.Below != (tree.Extent{Names: 300*16 - 1, Bytes: math.MaxUint16}) {
@@ -328,7 +327,7 @@ func TestNoBoundsAtTheFirstLevel(t *testing.T) {
 	for range upload.MaxPooled/dfs.MaxChunksPerAllocation + 1 {
 		r.must(&ReserveChunks{Count: dfs.MaxChunksPerAllocation})
 	}
-	r.raise()
+	r.raiseTo(2)
 	r.refused(dfs.OverLimit, begin(r.path("/x"), 1))
 	r.refused(dfs.OverLimit, &ReserveChunks{Count: 1})
 }
@@ -413,9 +412,7 @@ func TestReplicasAreBounded(t *testing.T) {
 	}
 	again := newDisk(1)
 	again.chunks[id] = true
-	if wanted := r.beat(again.inventory(r.m.Freeze())); len(wanted) != 0 {
-		t.Errorf("one of the first is not believed any more: %v", wanted)
-	}
+	r.agrees(again.inventory(r.m.Freeze())) // one of the first is still believed
 }
 
 func TestRegisteredDataNodesAreBounded(t *testing.T) {

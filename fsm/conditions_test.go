@@ -20,7 +20,7 @@ func TestNewConditionsAndEventsWaitForTheirLevel(t *testing.T) {
 	for _, command := range commands {
 		r.refused(dfs.Invalid, command)
 	}
-	r.must(&RaiseLevel{Level: dfs.ConditionsLevel, Needs: FirstVersionOf(dfs.ConditionsLevel)})
+	r.raiseTo(dfs.ConditionsLevel)
 	for _, command := range commands {
 		r.must(command)
 	}

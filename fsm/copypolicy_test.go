@@ -14,10 +14,7 @@ func TestACopyGetsTheRedundancyThatIsSetAtItsDestination(t *testing.T) {
 		r.must(r.set("/scratch/d", dfs.AttrStorage, "redundancy=1"))
 		r.must(r.set("/scratch/d/sub", dfs.AttrStorage, "dedup=on redundancy=1"))
 		r.must(&SetReplication{Path: r.path("/scratch/d/sub/deep/file"), Replication: 2})
-		step := &Copy{From: r.path("/scratch/d"), To: r.path("/safe/d"), Recursive: true, Limit: 100}
-		for result := r.must(step); result.More; result = r.must(step) {
-			step.Job = result.ID
-		}
+		r.copyAll("/scratch/d", "/safe/d")
 		state := r.m.Freeze()
 		for _, dir := range []string{"/safe/d", "/safe/d/sub"} {
 			if got := state.PolicyAt(r.path(dir)).Redundancy().String(); got != want {

@@ -54,9 +54,7 @@ func (r dedupRig) claim(u open) *ClaimChunk {
 
 func (r dedupRig) refs(want int) {
 	r.t.Helper()
-	if c, _ := r.m.Freeze().Chunk(r.chunk); c.Refs != want {
-		r.t.Fatalf("the chunk has %d references, want %d", c.Refs, want)
-	}
+	r.wantRefs(want, []dfs.ChunkID{r.chunk})
 }
 
 func (r dedupRig) destroy(text string) {

@@ -224,7 +224,7 @@ func reliedOn(s *State, top dfs.Path) map[string]string {
 // TestNoCommandChangesADelegatedSubtree checks the footprints against what random commands do.
 func TestNoCommandChangesADelegatedSubtree(t *testing.T) {
 	r := newRig(t)
-	r.must(&RaiseLevel{Level: dfs.DelegationLevel, Needs: FirstVersionOf(dfs.DelegationLevel)})
+	r.raiseTo(dfs.DelegationLevel)
 	d := newDriver(t, r.m)
 	recalled := 0
 	for range *stepsFlag / 30 {

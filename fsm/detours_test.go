@@ -12,18 +12,14 @@ import (
 // detourRig is at a level, and has a key that owns /scratch, writes in /shared and adds to /backup.
 func detourRig(t *testing.T, level uint64) (*rig, access.Caller) {
 	r := securedRig(t)
-	r.must(&RaiseLevel{Level: level, Needs: FirstVersionOf(level)})
+	r.raiseTo(level)
 	k := r.key("k", "own:/scratch", "write:/shared", "add:/backup")
 	r.must(r.empty("/scratch/d/sub/deep/file", false))
 	return r, k
 }
 
 func (r *rig) attributes(name, value string) dfs.Attributes {
-	attributes, err := dfs.NewAttributes(map[string]string{name: value, "color": "red"})
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return attributes
+	return attributes(r.t, name, value, "color", "red")
 }
 
 func (r *rig) set(path, name, value string) Command {

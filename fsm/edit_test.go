@@ -45,7 +45,7 @@ func (d *driver) edits(s *State, from, to dfs.Path, pinned, session uint64) []Co
 
 func editRig(t testing.TB) *rig {
 	r := richRig(t)
-	r.must(&RaiseLevel{Level: ExtentsLevel, Needs: FirstVersionOf(ExtentsLevel)})
+	r.raiseTo(ExtentsLevel)
 	return r
 }
 
@@ -354,9 +354,7 @@ func TestEditsAgainstModel(t *testing.T) {
 	}
 	r.m.Freeze().OpenUploads(func(u Open) { r.must(&ExpireUploads{[]ExpiredUpload{{u.ID, math.MaxInt64}}}) })
 	r.purgeAll()
-	if s := r.m.Freeze(); s.tree.Len() != 0 || s.tree.RareBytes() != 0 || s.store.Garbage.Len() != s.store.Chunks.Len() {
-		t.Errorf("%d names and %d bytes are left, and %d of %d chunks are garbage; want nothing left", s.tree.Len(), s.tree.RareBytes(), s.store.Garbage.Len(), s.store.Chunks.Len())
-	}
+	r.wantNothingLeft()
 }
 
 func TestRefusalsOfEditsAndLinks(t *testing.T) {

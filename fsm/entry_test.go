@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"reflect"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -291,14 +290,12 @@ func TestLyingLengths(t *testing.T) {
 		for range 100 {
 			entry = append(entry, 0xff, 0xff, 0xff, 0xff, 0x0f)
 		}
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
+		before := memoryTaken()
 		_, err := decodeEntry(entry)
-		runtime.ReadMemStats(&after)
+		allocated := memoryTaken() - before
 		if err == nil {
 			t.Errorf("%T was believed", c)
 		}
-		allocated := after.TotalAlloc - before.TotalAlloc
 		if allocated > 100_000 {
 			t.Errorf("%T: %d bytes of memory for an entry of %d", c, allocated, len(entry))
 		}

@@ -12,7 +12,7 @@ import (
 
 func exclusiveRig(t *testing.T) *rig {
 	r := securedRig(t)
-	r.must(&RaiseLevel{Level: SessionLevel, Needs: FirstVersionOf(SessionLevel)})
+	r.raiseTo(SessionLevel)
 	r.mkdir("/v/data/below")
 	r.mkdir("/v/other")
 	return r
@@ -69,7 +69,7 @@ func TestFencedSessionChangesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := exclusiveRig(t)
-			r.must(&RaiseLevel{Level: MaxLevel, Needs: FirstVersionOf(MaxLevel)}) // for every command
+			r.raiseTo(MaxLevel) // for every command
 			for _, who := range []access.Caller{{}, r.key("k", "write:/")} {
 				old := r.mountExclusively(who, "/v/data", "old")
 				done := Asked{ID: dfs.RequestID("done-by-" + who.Key), By: old}

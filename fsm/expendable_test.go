@@ -9,7 +9,7 @@ import (
 // has deleted, so no later sync may purge it.
 func TestOnlyWhatASyncReplacesIsExpendable(t *testing.T) {
 	r := objectRig(t)
-	r.must(&RaiseLevel{Level: MaxLevel, Needs: FirstVersionOf(MaxLevel)})
+	r.raiseTo(MaxLevel)
 	r.mkdir("/b/report")
 	r.must(r.putKey("/b", "report", "x")) // an alias, since the directory has the name
 	r.must(r.putKey("/b", "staged", "y"))

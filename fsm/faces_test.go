@@ -9,7 +9,7 @@ import (
 // facesRig is richRig at level 5, with the directory /bucket.
 func facesRig(t testing.TB) *rig {
 	r := richRig(t)
-	r.must(&RaiseLevel{Level: FacesLevel, Needs: FirstVersionOf(FacesLevel)})
+	r.raiseTo(FacesLevel)
 	r.mkdir("/bucket")
 	return r
 }
@@ -71,8 +71,6 @@ func TestLifecycleNeedsWrite(t *testing.T) {
 	adder := r.key("adder", "add:/bucket")
 	for attribute, want := range map[string]dfs.Code{"other": "", dfs.AttrLifecycle: dfs.Forbidden} {
 		command := &Mkdir{r.path("/bucket/" + attribute), false, &MkdirTerms{Attributes: attributes(t, attribute, "{}")}}
-		if _, err := r.applyEntry(EncodeAsked(command, Asked{By: adder}, r.now)); dfs.CodeOf(err) != want {
-			t.Errorf("%s: %v", attribute, err)
-		}
+		r.as(adder, want, command)
 	}
 }

@@ -18,18 +18,16 @@ func (r *rig) down(nums ...NodeNum) {
 	r.must(c)
 }
 
-// sweep goes on in steps of limit chunks until the row is gone, and returns how
-// many it took.
-func (r *rig) sweep(num NodeNum, limit int) (steps int) {
+// sweep goes on in steps of limit chunks until the row is gone.
+func (r *rig) sweep(num NodeNum, limit int) {
 	r.t.Helper()
-	for more := true; more; steps++ {
+	for steps, more := 0, true; more; steps++ {
 		if steps > 1000 {
 			r.t.Fatalf("DataNode number %d is not swept after %d steps", num, steps)
 		}
 		more = r.must(&SweepNode{Node: num, Limit: limit}).More
 		r.check()
 	}
-	return steps
 }
 
 func TestForgetNode(t *testing.T) {
@@ -79,17 +77,11 @@ func TestForgetNode(t *testing.T) {
 		t.Fatalf("it came back as number %d", num)
 	}
 	disk = newDisk(4)
-	if wanted := r.beat(disk.report(kept, nil)); len(wanted) > 0 {
-		t.Errorf("its inventory does not add up: %v", wanted)
-	}
-	if got := r.replicas(kept[0]); !slices.Equal(got, []NodeNum{1, 2, 4}) {
-		t.Errorf("before the sweep the chunk is on %v", got)
-	}
+	r.agrees(disk.report(kept, nil))
+	r.wantReplicas(kept[0], 1, 2, 4) // not swept yet
 	r.sweep(1, 1)
-	for i, id := range kept {
-		if got := r.replicas(id); !slices.Equal(got, []NodeNum{2, 4}) {
-			t.Errorf("chunk %d is on %v", i, got)
-		}
+	for _, id := range kept {
+		r.wantReplicas(id, 2, 4)
 	}
 	if _, orphans := r.m.Freeze().Reclaimable(); orphans != 0 {
 		t.Errorf("%d orphans are left", orphans)
@@ -101,7 +93,7 @@ func TestForgetNode(t *testing.T) {
 func TestSweepNode(t *testing.T) {
 	for _, limit := range []int{1, 2, 3, 5, storage.MaxSweep} {
 		r := busyRig(t)
-		r.raise()
+		r.raiseTo(2)
 		r.must(&Heartbeats{Reports: []NodeReport{{Node: 1, Incarnation: 1, Seq: 9, Corrupt: []dfs.ChunkID{1}}}}) // a trace of a damaged replica
 		var orphans []dfs.ChunkID                                                                                // more than there are chunks
 		for id := range dfs.ChunkID(40) {
@@ -208,7 +200,7 @@ func TestAllNumbersAreUsed(t *testing.T) {
 		}
 	}
 	r.refused(dfs.OverLimit, registration(chunk.MaxNodes))
-	r.raise()
+	r.raiseTo(2)
 	r.refused(dfs.OverLimit, registration(chunk.MaxNodes))
 	r.m = restored(t, r.m)
 	r.refused(dfs.OverLimit, registration(chunk.MaxNodes))
@@ -238,11 +230,8 @@ func TestNumbersAreUsedAgain(t *testing.T) {
 	}
 	r.down(edge)
 	r.must(&ForgetNode{Node: edge})
-	for _, num := range []NodeNum{edge, 7} {
-		for more := true; more; {
-			more = r.must(&SweepNode{Node: num, Limit: 1}).More
-		}
-	}
+	r.sweep(edge, 1)
+	r.sweep(7, 1)
 	for i, want := range []NodeNum{7, 10} {
 		if got := r.must(registration(101 + i)).Node; got != want {
 			t.Fatalf("number %d is free, and %d was given", want, got)

@@ -45,10 +45,7 @@ func FuzzApply(f *testing.F) {
 }
 
 func applyFuzzed(t *testing.T, snapshot, data []byte) {
-	state, err := ReadSnapshot(bytes.NewReader(snapshot))
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := stateOf(t, snapshot)
 	m := machineOf(state)
 	before := content(t, m.Freeze())
 	entries, _ := decodeEntries(data)
@@ -154,15 +151,11 @@ func readFuzzed(t *testing.T, data []byte) {
 	if err := s.codec().validate(func() {}); err != nil {
 		t.Fatalf("an invalid state was accepted: %v", err)
 	}
-	again, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, s)))
-	if err != nil {
-		t.Fatalf("it was accepted, written and refused: %v", err)
-	}
+	again := stateOf(t, snapshotOf(t, s))
 	if !bytes.Equal(bothDocuments(t, s), bothDocuments(t, again)) {
 		t.Fatal("it was written and came back another")
 	}
-	m := New(nil)
-	m.Replace(s)
+	m := machineOf(s)
 	index := s.AppliedIndex()
 	for _, c := range everyCommand(t) {
 		index++
@@ -170,17 +163,8 @@ func readFuzzed(t *testing.T, data []byte) {
 	}
 	s.OpenUploads(func(u Open) { _, _ = s.Upload(u.ID) })
 	again.Renew(Renewal{Member: Member{ID: "nn1", Instance: "i"}}) // likewise
-	if err := bothWritten(m.Freeze()); err != nil {
-		t.Fatal(err)
-	}
-}
 
-func bothWritten(s *State) error {
-	var sink bytes.Buffer
-	if err := s.WriteFiles(&sink); err != nil {
-		return err
-	}
-	return s.WriteNodes(&sink)
+	documents(t, m.Freeze()) // it can still be written
 }
 
 // FuzzApplySequence: many entries, one after the other, such as a leader would
@@ -197,13 +181,8 @@ func FuzzApplySequence(f *testing.F) {
 	f.Fuzz(func(t *testing.T, fromBusy bool, choices []byte) {
 		straight, broken := New(nil), New(nil)
 		if fromBusy {
-			for _, m := range []*Machine{straight, broken} {
-				state, err := ReadSnapshot(bytes.NewReader(busy))
-				if err != nil {
-					t.Fatal(err)
-				}
-				m.Replace(state)
-			}
+			straight.Replace(stateOf(t, busy))
+			broken.Replace(stateOf(t, busy))
 		}
 		source := &choiceSource{left: choices}
 		d := &driver{t: t, rng: rand.New(source), m: straight, now: epoch, disks: make(map[NodeNum]*disk)}

@@ -1,13 +1,11 @@
 package fsm
 
 import (
-	"bytes"
 	"maps"
 	"regexp"
 	"slices"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -163,9 +161,7 @@ func TestLateReports(t *testing.T) {
 	at := r.index
 	r.beat(d2.report(u.chunks, nil))
 	r.wantGarbage(at, first)
-	if got := r.replicas(first); !slices.Equal(got, []NodeNum{1, 2}) {
-		t.Errorf("the garbage is on %v", got)
-	}
+	r.wantReplicas(first, 1, 2)
 	if got := r.orphans(2); !slices.Equal(got, []Orphan{{ID: second, Since: r.index, Issued: true}}) {
 		t.Errorf("orphans %+v", got)
 	}
@@ -282,7 +278,7 @@ func TestSnapshotWithoutGarbage(t *testing.T) {
 		t.Fatal("there is nothing to leave out")
 	}
 	files, nodes = mark.ReplaceAll(files, nil), since.ReplaceAll(nodes, []byte(`"since_ms":1893456000005`))
-	old, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, resealed(files)}, tarMember{snapshot.Nodes, resealed(nodes)})))
+	old, err := readArchiveOf(t, resealed(files), resealed(nodes))
 	if err != nil {
 		t.Fatal(err)
 	}

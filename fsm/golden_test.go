@@ -181,21 +181,38 @@ func goldenState(t *testing.T, level uint64) *State {
 		return r.m.Freeze()
 	case 6:
 		r := facesRig(t)
-		r.must(&RaiseLevel{Level: GrantsLevel, Needs: FirstVersionOf(GrantsLevel)})
+		r.raiseTo(GrantsLevel)
 		return r.m.Freeze()
 	case 7:
 		return stripesRig(t).m.Freeze()
 	case 8, 9:
 		r := stripesRig(t)
-		r.must(&RaiseLevel{Level: level, Needs: FirstVersionOf(level)})
+		r.raiseTo(level)
 		return r.m.Freeze()
 	}
 	t.Fatalf("say what a state of level %d has", level)
 	return nil
 }
 
+// storedState reads a snapshot in testdata. If that is missing, -golden writes it of the
+// present state.
+func storedState(t *testing.T, file string, present *State) *State {
+	t.Helper()
+	if _, err := os.Stat(file); err != nil && *goldenFlag {
+		if err := os.WriteFile(file, snapshotOf(t, present), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return stateOf(t, data)
+}
+
 // TestGoldenSnapshots: the snapshots of every level are read, and written byte for byte
-// as they were.
+// as they were. The documents of level 1 are those that the first release wrote, so that
+// every member can go back to it until the level is raised.
 func TestGoldenSnapshots(t *testing.T) {
 	for level := MinLevel; level <= MaxLevel; level++ {
 		s := goldenState(t, level)
@@ -203,13 +220,9 @@ func TestGoldenSnapshots(t *testing.T) {
 		golden(t, level, snapshot.Files, files)
 		golden(t, level, snapshot.Nodes, nodes)
 		golden(t, level, "state.bin", snapshotOf(t, s))
-		data, err := os.ReadFile(goldenFile(level, "state.bin"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		again, err := ReadSnapshot(bytes.NewReader(data))
-		if err != nil || again.Level() != level {
-			t.Fatalf("read the snapshot of level %d: %v", level, err)
+		again := storedState(t, goldenFile(level, "state.bin"), s)
+		if again.Level() != level {
+			t.Fatalf("the snapshot of level %d is read as level %d", level, again.Level())
 		}
 		compare(t, s, again)
 	}

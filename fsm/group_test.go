@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"reflect"
-	"runtime"
 	"testing"
 	"time"
 
@@ -130,11 +129,9 @@ func TestMalformedGroups(t *testing.T) {
 // A small group that claims to hold much must not take much memory.
 func TestLyingGroups(t *testing.T) {
 	group := append([]byte{envelope.GroupFormat, 0xff, 1}, make([]byte, 300)...)
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
+	before := memoryTaken()
 	_, err := decodeEntries(group)
-	runtime.ReadMemStats(&after)
-	if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || allocated > 100_000 {
+	if allocated := memoryTaken() - before; err == nil || allocated > 100_000 {
 		t.Errorf("%v, %d bytes of memory", err, allocated)
 	}
 }

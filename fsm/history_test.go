@@ -149,9 +149,7 @@ func TestSnapshotsAndCopiesKeepTheirMoment(t *testing.T) {
 	}
 	r.m.Freeze().TrashAfter("", func(item *Trashed) bool { r.must(&EmptyTrash{[]string{item.ID}}); return true })
 	r.purgeAll()
-	if s := r.m.Freeze(); s.tree.Len() != 0 || s.tree.RareBytes() != 0 || s.store.Garbage.Len() != s.store.Chunks.Len() {
-		t.Errorf("%d names and %d bytes are left, and %d of %d chunks are garbage; want nothing left", s.tree.Len(), s.tree.RareBytes(), s.store.Garbage.Len(), s.store.Chunks.Len())
-	}
+	r.wantNothingLeft()
 }
 
 func TestSnapshotHoldsOnlyWhatItShows(t *testing.T) {

@@ -1,10 +1,8 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
-	"os"
 	"reflect"
 	"regexp"
 	"runtime"
@@ -50,7 +48,7 @@ func identityRig(t testing.TB) *rig { return identityRigAt(t, MaxLevel) }
 
 func identityRigAt(t testing.TB, level uint64) *rig {
 	r := policyRig(t)
-	r.must(&RaiseLevel{level, FirstVersionOf(level)})
+	r.raiseTo(level)
 	r.must(setProvider("corp", issuer))
 	r.must(r.rule("staff", "", "write:/home/{user}"))
 	return r
@@ -70,14 +68,9 @@ func (r *rig) newTemporary(session string) NewTemporary {
 
 // login makes the command as the leader does.
 func (r *rig) login(sub, name string, groups ...string) *LogIn {
-	s := r.m.Freeze()
-	p, err := s.Provider("corp")
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	claims := access.Claims{Subject: sub, Name: name, Groups: groups}
-	key, _ := s.UserFor(p, claims) // Apply refuses likewise
-	return &LogIn{Provider: "corp", Generation: p.Generation, Claims: claims, Key: cmp.Or(key.ID, "none"), Secret: sealed, Credential: r.newTemporary(""), Login: true}
+	c := r.loginAt("corp", access.Claims{Subject: sub, Name: name, Groups: groups})
+	c.Key = cmp.Or(c.Key, "none")
+	return c
 }
 
 func (r *rig) holder(issued Result) access.Caller {
@@ -256,18 +249,14 @@ func TestWhoMayAssumeARole(t *testing.T) {
 // under random grants and policies that also change after the credential was issued.
 func TestNoCredentialExceedsItsKey(t *testing.T) {
 	d := newDriver(t, nil)
-	pick := func(words string) string {
-		all := strings.Fields(words)
-		return all[d.rng.IntN(len(all))]
-	}
 	somePolicy := func(principal string) string {
 		statement := func() string {
-			return fmt.Sprint(pick("Allow Allow Deny"), " ", principal, " ", pick("s3:* s3:GetObject s3:PutObject s3:DeleteObject s3:ListBucket"), " ", pick("b b/* b* b/open/* b/secret/*"))
+			return fmt.Sprint(d.word("Allow Allow Deny"), " ", principal, " ", d.word("s3:* s3:GetObject s3:PutObject s3:DeleteObject s3:ListBucket"), " ", d.word("b b/* b* b/open/* b/secret/*"))
 		}
 		return policy(statement(), statement())
 	}
 	someGrants := func() []dfs.Grant {
-		return grants(t, pick("admin own:/s3 write:/s3/b read:/s3/b/open add:/s3/b buckets:/s3 metrics backup:/"))
+		return grants(t, d.word("admin own:/s3 write:/s3/b read:/s3/b/open add:/s3/b buckets:/s3 metrics backup:/"))
 	}
 	allowed, narrowed := 0, 0
 	for range 300 {
@@ -276,13 +265,13 @@ func TestNoCredentialExceedsItsKey(t *testing.T) {
 		session := sometimes(d, 2, somePolicy("-"))
 		temporary := r.holder(r.as(key, "", &AssumeRole{r.newTemporary(session)}))
 		r.must(&ImportKey{ID: "ann", Buckets: r.path("/s3"), Policy: new(sometimes(d, 2, somePolicy("-")))})
-		r.must(r.setting(iam.SettingPolicy, sometimes(d, 2, somePolicy(pick("ann *")))))
+		r.must(r.setting(iam.SettingPolicy, sometimes(d, 2, somePolicy(d.word("ann *")))))
 		if d.chance(3) {
 			r.must(&ChangeGrants{"ann", r.m.Freeze().Key("ann").Grants, someGrants()})
 		}
 		byKey, byCredential := r.view(key), r.view(temporary)
 		for range 40 {
-			name := pick("open/f secret/f open/new other")
+			name := d.word("open/f secret/f open/new other")
 			file := r.path("/s3/b/" + name)
 			commands := []Command{
 				r.putWith("/s3/b", name), r.empty(file.String(), true), &DeleteObject{ObjectRef: r.keyRef(name)}, &Delete{Path: file.Parent(), Recursive: true},
@@ -435,19 +424,7 @@ func TestGoldenIdentity(t *testing.T) {
 	assumed := r.holder(r.as(r.key("app"), "", &AssumeRole{r.newTemporary(policy("Allow - s3:GetObject b/*"))}))
 	r.must(&DisableKey{"app", true})
 	want := r.m.Freeze()
-	if _, err := os.Stat(file); err != nil && *goldenFlag {
-		if err := os.WriteFile(file, snapshotOf(t, want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	stored, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := ReadSnapshot(bytes.NewReader(stored))
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := storedState(t, file, want)
 	picture := func(s *State) []any {
 		return []any{s.Providers(), s.Key(login.Key), s.Key("app"), s.Temporary(login.Credential), s.Temporary(assumed.Credential)}
 	}

@@ -86,11 +86,6 @@ func TestDropLost(t *testing.T) {
 	}
 }
 
-func TestDropLostNeedsItsLevel(t *testing.T) {
-	r := newRig(t)
-	r.refused(dfs.Conflict, &DropLost{Through: 1, Limit: 1})
-}
-
 func TestVerifyDocument(t *testing.T) {
 	r := newRig(t)
 	r.nodes(2)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -63,6 +64,11 @@ func (r *rig) must(c Command) Result {
 		r.t.Fatalf("%T took effect at %d, not at its entry %d", c, result.Index, r.index)
 	}
 	return result
+}
+
+func (r *rig) raiseTo(level uint64) {
+	r.t.Helper()
+	r.must(&RaiseLevel{Level: level, Needs: FirstVersionOf(level)})
 }
 
 // refused applies a command that has to be refused with code and to change
@@ -139,16 +145,33 @@ func snapshotOf(t testing.TB, s *State) []byte {
 	return buf.Bytes()
 }
 
-// restored returns a machine that went on from a snapshot of m.
-func restored(t testing.TB, m *Machine) *Machine {
+// stateOf reads a snapshot that has to be sound.
+func stateOf(t testing.TB, data []byte) *State {
 	t.Helper()
-	state, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, m.Freeze())))
+	state, err := ReadSnapshot(bytes.NewReader(data))
 	if err != nil {
 		t.Fatalf("read the snapshot: %v", err)
 	}
-	again := New(nil)
-	again.Replace(state)
-	return again
+	return state
+}
+
+// readArchiveOf reads the snapshot that consists of two documents.
+func readArchiveOf(t testing.TB, files, nodes []byte) (*State, error) {
+	t.Helper()
+	archive := archiveOf(t, tarMember{snapshot.Files, files}, tarMember{snapshot.Nodes, nodes})
+	return ReadSnapshot(bytes.NewReader(archive))
+}
+
+func machineOf(s *State) *Machine {
+	m := New(nil)
+	m.Replace(s)
+	return m
+}
+
+// restored returns a machine that went on from a snapshot of m.
+func restored(t testing.TB, m *Machine) *Machine {
+	t.Helper()
+	return machineOf(stateOf(t, snapshotOf(t, m.Freeze())))
 }
 
 func path(t testing.TB, text string) dfs.Path {
@@ -322,6 +345,13 @@ func (r *rig) replicas(id dfs.ChunkID) []NodeNum {
 	return c.Replicas()
 }
 
+func (r *rig) wantReplicas(id dfs.ChunkID, want ...NodeNum) {
+	r.t.Helper()
+	if got := r.replicas(id); !slices.Equal(got, want) {
+		r.t.Fatalf("chunk %s is on %v; want %v", id, got, want)
+	}
+}
+
 // disk is what a DataNode really holds: it makes reports that add up.
 type disk struct {
 	node        NodeNum
@@ -382,6 +412,14 @@ func (d *disk) inventory(s *State) NodeReport {
 func (r *rig) beat(reports ...NodeReport) []NodeNum {
 	r.t.Helper()
 	return r.must(&Heartbeats{Reports: reports}).NeedInventory
+}
+
+// agrees applies reports that have to add up to what the state knows.
+func (r *rig) agrees(reports ...NodeReport) {
+	r.t.Helper()
+	if need := r.beat(reports...); need != nil {
+		r.t.Fatalf("the reports do not add up: an inventory of %v is wanted", need)
+	}
 }
 
 // counter counts the bytes that are written.

@@ -1,30 +1,21 @@
 package fsm
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// raised is a rig at the highest level.
+// raised is a rig at level 2.
 func raised(t testing.TB) *rig {
 	t.Helper()
 	r := newRig(t)
-	r.raise()
+	r.raiseTo(2)
 	return r
-}
-
-func (r *rig) raise() {
-	r.t.Helper()
-	r.must(&RaiseLevel{Level: 2, Needs: FirstVersionOf(2)})
 }
 
 // TestCommandsNeedTheirLevel: at the first level, what earlier versions cannot
@@ -92,47 +83,11 @@ func TestRaiseLevel(t *testing.T) {
 	}
 }
 
-// TestFirstLevelIsAsReleased: until the level is raised, a snapshot is byte for
-// byte what the first release wrote of the same state, so that every member can
-// go back to that. The documents in testdata are its own.
-func TestFirstLevelIsAsReleased(t *testing.T) {
-	r := busyRig(t)
-	files, nodes := documents(t, r.m.Freeze())
-	var released []tarMember
-	for _, document := range []struct {
-		name string
-		data []byte
-	}{{snapshot.Files, files}, {snapshot.Nodes, nodes}} {
-		want, err := os.ReadFile(filepath.Join("testdata", "level-1", document.name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(document.data, want) {
-			t.Errorf("%s is\n%s\nand the first release wrote\n%s", document.name, document.data, want)
-		}
-		released = append(released, tarMember{document.name, want})
-	}
-	state, err := ReadSnapshot(bytes.NewReader(archiveOf(t, released...)))
-	if err != nil || state.Level() != 1 {
-		t.Fatalf("read what the first release wrote: %v", err)
-	}
-	// Nothing that is refused at this level shows in the next snapshot.
-	before := content(t, r.m.Freeze())
-	for _, c := range everyCommand(t) {
-		if LevelOf(c) > 1 {
-			_, _ = r.apply(c)
-		}
-	}
-	if after := content(t, r.m.Freeze()); !bytes.Equal(before, after) {
-		t.Errorf("refused commands of level 2 changed the snapshot to\n%s", after)
-	}
-}
-
 // leveledRig has some of everything that came with level 2.
 func leveledRig(t testing.TB) *rig {
 	t.Helper()
 	r := busyRig(t)
-	r.raise()
+	r.raiseTo(2)
 	r.must(&SeatMember{ID: "nn2", Instance: "i2", Incarnation: Incarnation{Count: 3, Nonce: 0xabc}, URL: "http://nn2:8000", RaftAddr: "nn2:7000"})
 	r.must(&NoteProgress{Members: []MemberProgress{{"nn2", 0xabc, 7, 5}}})
 	r.must(registration(4))
@@ -165,12 +120,6 @@ func TestSnapshotOfLevelTwo(t *testing.T) {
 	if n, _ := again.store.Nodes.Rows.Get(2); n.Swept != 2 {
 		t.Errorf("the sweep is at %s", n.Swept)
 	}
-}
-
-func machineOf(s *State) *Machine {
-	m := New(nil)
-	m.Replace(s)
-	return m
 }
 
 // What a snapshot of level 2 looks like: it must be readable for ever.
@@ -241,19 +190,13 @@ func TestLeveledSnapshotThatDoesNotFitTogether(t *testing.T) {
 		"a nonce that is none":                 {true, `"nonce":"0000000000000abc"`, `"nonce":"abc"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			changed, other := files, nodes
+			files, nodes := files, nodes
 			if change.inNodes {
-				changed, other = nodes, files
+				nodes = edited(t, nodes, change.old, change.new)
+			} else {
+				files = edited(t, files, change.old, change.new)
 			}
-			if !bytes.Contains(changed, []byte(change.old)) {
-				t.Fatalf("there is no %s in\n%s", change.old, changed)
-			}
-			changed = resealed(bytes.Replace(changed, []byte(change.old), []byte(change.new), 1))
-			members := []tarMember{{snapshot.Files, changed}, {snapshot.Nodes, other}}
-			if change.inNodes {
-				members = []tarMember{{snapshot.Files, other}, {snapshot.Nodes, changed}}
-			}
-			if s, err := ReadSnapshot(bytes.NewReader(archiveOf(t, members...))); dfs.CodeOf(err) != dfs.Corrupt || s != nil {
+			if s, err := readArchiveOf(t, files, nodes); dfs.CodeOf(err) != dfs.Corrupt || s != nil {
 				t.Fatalf("%v, state %p; want %s and no state", err, s, dfs.Corrupt)
 			}
 		})

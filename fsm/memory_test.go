@@ -31,9 +31,7 @@ func TestFileTakesLittleMemory(t *testing.T) {
 		for j, num := range nodes {
 			reports[j] = NodeReport{Node: num, Incarnation: 1, Seq: uint64(i + 1), Count: int64(i + 1), Digest: digest, Added: []dfs.ChunkID{id}}
 		}
-		if wanted := r.beat(reports...); wanted != nil {
-			t.Fatalf("DataNodes %v do not agree", wanted)
-		}
+		r.agrees(reports...)
 	}
 	perFile := int64(liveHeap()-before) / files
 	t.Logf("%d bytes a file", perFile)

@@ -240,7 +240,7 @@ func BenchmarkApplyReport(b *testing.B) {
 func BenchmarkSweepMillion(b *testing.B) {
 	for b.Loop() {
 		r := millionRig(b, million)
-		r.must(&RaiseLevel{Level: MaxLevel, Needs: FirstVersionOf(MaxLevel)})
+		r.raiseTo(MaxLevel)
 		r.must(&SetLiveness{Nodes: []NodeLiveness{{2, Down}}})
 		r.must(&ForgetNode{Node: 2})
 		for _, limit := range []int{500, 1000, 2000, 4000} {

@@ -411,12 +411,13 @@ func TestWalkOfFrozenState(t *testing.T) {
 	frozen := r.m.Freeze()
 	r.write("/d/b", 1)
 	r.must(&Delete{Path: r.path("/d/a")})
-	frozen.Walk(func(f *File) bool {
-		if f.Path != "/d/a" {
-			t.Errorf("%s came later", f.Path)
-		}
-		return true
-	})
+	var seen []string
+	for f := range frozen.Walk {
+		seen = append(seen, f.Path)
+	}
+	if !slices.Equal(seen, []string{"/d/a"}) {
+		t.Errorf("the walk shows %q; want only /d/a", seen)
+	}
 }
 
 // TestDeepDirectory: renames make directories deeper than any path can say. To

@@ -100,9 +100,7 @@ func TestHeartbeat(t *testing.T) {
 	d := newDisk(1)
 	report := d.report(u.chunks[:2], nil)
 	report.Capacity, report.Used, report.Free, report.Writable = 100, 30, 60, true
-	if need := r.beat(report); need != nil {
-		t.Fatalf("an inventory of %v is wanted; the report adds up", need)
-	}
+	r.agrees(report)
 	n := r.node(1)
 	want := Node{
 		Num: 1, ID: "dn1", URL: "http://dn1:9000", Rack: "r1", Instance: "disk1", Incarnation: 1, Seq: 1,
@@ -143,9 +141,7 @@ func TestHeartbeatRemovedAndAdded(t *testing.T) {
 		t.Fatalf("an inventory of %v is wanted", need)
 	}
 	double := d.report(slices.Repeat(u.chunks, 2), nil)
-	if need := r.beat(double); need != nil {
-		t.Fatal("a chunk that is listed twice counts twice")
-	}
+	r.agrees(double) // a chunk that is listed twice counts once
 	if len(r.replicas(u.chunks[0])) != 1 {
 		t.Fatal("the replica is gone")
 	}
@@ -159,9 +155,7 @@ func TestHeartbeatOfWhoIsNotMeant(t *testing.T) {
 	before := content(t, r.m.Freeze())
 	old, future, stranger := newDisk(1), newDisk(1), newDisk(9)
 	future.incarnation = 6
-	if need := r.beat(old.report([]dfs.ChunkID{1}, nil), future.report(nil, nil), stranger.report(nil, nil)); need != nil {
-		t.Fatalf("an inventory of %v is wanted", need)
-	}
+	r.agrees(old.report([]dfs.ChunkID{1}, nil), future.report(nil, nil), stranger.report(nil, nil))
 	if string(before) != string(content(t, r.m.Freeze())) {
 		t.Fatal("a report of an earlier or later start, or of an unknown node, changed something")
 	}
@@ -183,9 +177,7 @@ func TestHeartbeatInParts(t *testing.T) {
 		t.Fatal("the second part was not taken in")
 	}
 	for _, id := range u.chunks {
-		if got := r.replicas(id); !slices.Equal(got, []NodeNum{1}) {
-			t.Errorf("chunk %s is on %v", id, got)
-		}
+		r.wantReplicas(id, 1)
 	}
 }
 
@@ -202,9 +194,7 @@ func TestHeartbeatTwice(t *testing.T) {
 	r.beat(second)
 	r.must(&SetLiveness{Nodes: []NodeLiveness{{1, Suspect}}})
 	for _, again := range []NodeReport{first, second} {
-		if need := r.beat(again); need != nil {
-			t.Fatalf("an inventory of %v is wanted", need)
-		}
+		r.agrees(again)
 		if n := r.node(1); n.Liveness != Up || n.Seq != 2 || n.Chunks != 1 || !n.LastHeartbeat.Equal(r.now) {
 			t.Fatalf("%+v", n)
 		}
@@ -251,9 +241,7 @@ func TestHeartbeatsThatDoNotAddUp(t *testing.T) {
 	if need := r.beat(d1.inventory(r.m.Freeze())); need != nil || !r.node(1).Inventoried {
 		t.Fatalf("after the inventory one of %v is wanted", need)
 	}
-	if got := r.replicas(ids[0]); !slices.Equal(got, []NodeNum{2}) {
-		t.Fatalf("the chunk of the lost report is on %v", got)
-	}
+	r.wantReplicas(ids[0], 2) // the chunk of the lost report
 
 	// The same number of chunks, but not the same ones.
 	d1.report(ids[:1], ids[2:3])
@@ -277,9 +265,7 @@ func TestNewStartWantsToAgree(t *testing.T) {
 	if need := r.beat(d.report(nil, nil)); need != nil || !r.node(1).Inventoried {
 		t.Fatal("it holds what it held, and is not believed")
 	}
-	if got := r.replicas(ids[0]); !slices.Equal(got, []NodeNum{1, 2}) {
-		t.Fatalf("replicas %v", got)
-	}
+	r.wantReplicas(ids[0], 1, 2)
 
 	// A replaced disk is empty: its inventory takes the replicas away.
 	r.must(&RegisterNode{ID: "dn1", Instance: "another", Incarnation: 1})
@@ -287,12 +273,8 @@ func TestNewStartWantsToAgree(t *testing.T) {
 	if need := r.beat(empty.report(nil, nil)); !slices.Equal(need, []NodeNum{1}) {
 		t.Fatalf("an inventory of %v is wanted", need)
 	}
-	if need := r.beat(empty.inventory(r.m.Freeze())); need != nil {
-		t.Fatal("after the inventory another is wanted")
-	}
-	if got := r.replicas(ids[0]); !slices.Equal(got, []NodeNum{2}) {
-		t.Fatalf("replicas %v", got)
-	}
+	r.agrees(empty.inventory(r.m.Freeze()))
+	r.wantReplicas(ids[0], 2)
 }
 
 func TestOrphans(t *testing.T) {
@@ -300,9 +282,7 @@ func TestOrphans(t *testing.T) {
 	r.nodes(2)
 	d := newDisk(1)
 	stranger := []dfs.ChunkID{1 << 50, ^dfs.ChunkID(0)}
-	if need := r.beat(d.report(stranger, nil)); need != nil {
-		t.Fatal("chunks that the namespace does not know keep the two from agreeing")
-	}
+	r.agrees(d.report(stranger, nil)) // although the namespace does not know them
 	s := r.m.Freeze()
 	if !s.Reported(1, stranger[0]) || s.Reported(2, stranger[0]) {
 		t.Fatal("the orphan is not known to be there")
@@ -329,16 +309,12 @@ func TestForgottenChunkComesBack(t *testing.T) {
 	d1, d2 := newDisk(1), newDisk(2)
 	r.beat(d1.report(ids, nil), d2.report(ids, nil))
 	r.must(&Delete{Path: r.path("/f")})
-	if got := r.replicas(ids[0]); !slices.Equal(got, []NodeNum{1, 2}) {
-		t.Fatalf("the garbage is on %v", got)
-	}
+	r.wantReplicas(ids[0], 1, 2)
 	r.beat(d1.report(nil, ids), d2.report(nil, ids))
 	if r.replicas(ids[0]) != nil {
 		t.Fatal("the chunk is not forgotten")
 	}
-	if need := r.beat(d1.report(ids, nil)); need != nil {
-		t.Fatal("a chunk that came back keeps the two from agreeing")
-	}
+	r.agrees(d1.report(ids, nil)) // it comes back
 	if _, known := r.m.Freeze().store.Chunks.Get(ids[0]); known || !r.m.Freeze().Reported(1, ids[0]) {
 		t.Fatal("a chunk that came back is no orphan")
 	}
@@ -361,9 +337,7 @@ func TestOrphanThatWasAllocated(t *testing.T) {
 		"committed, removed": func(r *rig, d *disk) {
 			r.must(open{1, next}.commit())
 			r.beat(d.report(nil, next))
-			if got := r.replicas(1); !slices.Equal(got, []NodeNum{2}) {
-				r.t.Errorf("it is on %v", got)
-			}
+			r.wantReplicas(1, 2)
 		},
 		"removed": func(r *rig, d *disk) { r.beat(d.report(nil, next)) },
 	}
@@ -384,9 +358,7 @@ func TestOrphanThatWasAllocated(t *testing.T) {
 				t.Errorf("chunks of an upload are orphans: %v", orphans)
 			}
 			then(r, d)
-			if need := r.beat(d.report(nil, nil)); need != nil {
-				t.Errorf("DataNode and state do not agree")
-			}
+			r.agrees(d.report(nil, nil))
 		})
 	}
 }
@@ -401,9 +373,7 @@ func TestCommitAndReportInBothOrders(t *testing.T) {
 		steps := []func(){
 			func() { r.must(u.commit()) },
 			func() {
-				if need := r.beat(d.report(u.chunks, nil)); need != nil {
-					t.Error("the report does not add up")
-				}
+				r.agrees(d.report(u.chunks, nil))
 			},
 		}
 		if reportFirst {
@@ -417,9 +387,7 @@ func TestCommitAndReportInBothOrders(t *testing.T) {
 		if !s.Reported(1, u.chunks[0]) || s.Reported(2, u.chunks[0]) {
 			t.Error("what was reported and what was said in the commit is mixed up")
 		}
-		if got := r.replicas(u.chunks[0]); !slices.Equal(got, []NodeNum{1, 2}) {
-			t.Errorf("replicas %v", got)
-		}
+		r.wantReplicas(u.chunks[0], 1, 2)
 		if s.Unconfirmed(1, -time.Hour) || !s.Unconfirmed(2, -time.Hour) {
 			t.Error("who waits for confirmation is mixed up")
 		}
@@ -469,14 +437,10 @@ func TestUnconfirmedExpires(t *testing.T) {
 	ids := r.write("/f", 1)
 	d := newDisk(2)
 	inventory := func() {
-		if need := r.beat(d.inventory(r.m.Freeze())); need != nil {
-			t.Fatal("the inventory does not add up")
-		}
+		r.agrees(d.inventory(r.m.Freeze()))
 	}
 	inventory()
-	if got := r.replicas(ids[0]); !slices.Equal(got, []NodeNum{1, 2}) {
-		t.Fatalf("an inventory that was on its way before the chunk took it away: %v", got)
-	}
+	r.wantReplicas(ids[0], 1, 2) // the inventory may have been on its way before the chunk
 	if r.m.Freeze().Unconfirmed(2, grace) {
 		t.Fatal("it waits longer than it can")
 	}
@@ -489,9 +453,7 @@ func TestUnconfirmedExpires(t *testing.T) {
 		t.Fatal("how long it waits is wrong")
 	}
 	inventory()
-	if got := r.replicas(ids[0]); !slices.Equal(got, []NodeNum{1}) {
-		t.Fatalf("after an inventory without it, it is on %v", got)
-	}
+	r.wantReplicas(ids[0], 1)
 	if r.m.Freeze().Unconfirmed(2, 0) {
 		t.Fatal("it still waits")
 	}

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -230,9 +229,7 @@ func TestLocksAgainstAModel(t *testing.T) {
 		session, owner uint64
 		flock          bool
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := newDriver(t, nil).rng
 	r, _ := detourRig(t, GrantsLevel)
 	f := r.ref("/scratch/d/sub/deep/file")
 	inode := r.inode(f).Inode

@@ -63,7 +63,7 @@ func TestNoCommandDestroysALockedVersion(t *testing.T) {
 	tried, checked := make(map[number]bool), 0
 	for step := 0; step < *stepsFlag || len(tried) < len(numbers) && step < 10**stepsFlag; step++ {
 		if step == *stepsFlag/2 { // the driver may never get there by itself
-			r.must(&RaiseLevel{Level: MaxLevel, Needs: FirstVersionOf(MaxLevel)})
+			r.raiseTo(MaxLevel)
 		}
 		before, command := r.m.Freeze(), d.command()
 		if d.chance(4) {
@@ -175,11 +175,7 @@ func TestEveryWayToALockedVersion(t *testing.T) {
 	r.must(&SetAttributes{Target: Target{Path: r.path("/top/b/d/f")}, Set: attributes(t, dfs.AttrTags, "a=b")})
 	r.must(&Rename{From: r.path("/top/b/d/f"), To: r.path("/other/g")})
 	r.must(&Delete{Path: r.path("/other/g")})
-	for _, id := range chunks {
-		if c, _ := r.m.Freeze().store.Chunks.Get(id); c.Refs != 1 {
-			t.Errorf("chunk %s has %d references", id, c.Refs)
-		}
-	}
+	r.wantRefs(1, chunks)
 
 	for range 30 { // a leader whose clock is ahead drags that of the state along
 		_, _ = r.applyEntry(Encode(&Purge{}, "", r.now.AddDate(1, 0, 0)))

@@ -338,14 +338,8 @@ func TestGrantsJudgeKeysAndMultipartUploads(t *testing.T) {
 	r := objectRig(t)
 	r.mkdir("/b/team")
 	r.must(&SetQuota{r.path("/b/team"), dfs.Quota{Bytes: 3}})
-	r.must(&UseSecret{"s", "", "c", false})
-	by := access.Caller{Key: "k", Generation: r.must(&AddKey{"k", access.Sealed{Text: "x", By: "s"}, dfs.Root, []dfs.Grant{{Right: dfs.RightWrite, Path: r.path("/b/team")}}}).Index}
-	want := func(code dfs.Code, c Command) {
-		t.Helper()
-		if _, err := r.applyEntry(EncodeAsked(c, Asked{By: by}, r.now)); dfs.CodeOf(err) != code {
-			t.Errorf("%+v: %v; want %q", c, err, code)
-		}
-	}
+	r.must(&UseSecret{Fingerprint: "f1", Certificate: "c1"})
+	k := r.key("k", "write:/b/team")
 	upload := func(id, key string) *Mkdir {
 		return &Mkdir{r.path("/b/.multipart/" + id), true, &MkdirTerms{Attributes: attributes(t, dfs.AttrUploadKey, key), Anchor: new(uint8(2))}}
 	}
@@ -355,20 +349,20 @@ func TestGrantsJudgeKeysAndMultipartUploads(t *testing.T) {
 		put.Terms = &dfs.Terms{Anchor: 1}
 		return put
 	}
-	want("", r.putKey("/b", "team/../other", "x"))
-	want(dfs.NotFound, r.putKey("/b", "other/../team/x", "x"))
-	want(dfs.NotFound, upload("1", "other/x"))
-	want("", upload("1", "team/x"))
+	r.as(k, "", r.putKey("/b", "team/../other", "x"))
+	r.as(k, dfs.NotFound, r.putKey("/b", "other/../team/x", "x"))
+	r.as(k, dfs.NotFound, upload("1", "other/x"))
+	r.as(k, "", upload("1", "team/x"))
 	r.must(upload("2", "other/x"))
-	want(dfs.NotFound, part("2/00001", 0))
-	want(dfs.NotFound, &Delete{Path: r.path("/b/.multipart/2"), Recursive: true})
-	want("", part("1/00001", 0))
-	want(dfs.OverQuota, part("1/00002", 1))
+	r.as(k, dfs.NotFound, part("2/00001", 0))
+	r.as(k, dfs.NotFound, &Delete{Path: r.path("/b/.multipart/2"), Recursive: true})
+	r.as(k, "", part("1/00001", 0))
+	r.as(k, dfs.OverQuota, part("1/00002", 1))
 	complete := r.putKey("/b", "team/x", "x")
 	complete.Terms.Consume = r.path("/b/.multipart/2")
-	want(dfs.NotFound, complete)
+	r.as(k, dfs.NotFound, complete)
 	complete.Terms.Consume = r.path("/b/.multipart/1")
-	want("", complete)
+	r.as(k, "", complete)
 	r.wantTree("/b", "/b/.multipart", "/b/.multipart/2", "/b/team", "/b/team/x", "/b/team/~s3~..%2Fother")
 }
 
@@ -421,8 +415,7 @@ func TestTrashingAnEmptyVersionExceedsNoQuota(t *testing.T) {
 	r.m = restored(t, r.m)
 	r.check()
 
-	restore := &Restore{To: r.path("/b/back")}
-	r.m.Freeze().TrashAfter("", func(item *Trashed) bool { restore.ID = item.ID; return false })
+	restore := &Restore{r.lastTrashed(), r.path("/b/back")}
 	r.refused(dfs.OverQuota, restore)
 	r.must(&SetQuota{bucket, dfs.Quota{Files: 2}})
 	r.must(restore)

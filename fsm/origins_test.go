@@ -12,7 +12,7 @@ import (
 // originsRig is policyRig with bob, who may write everywhere and is denied reading b/secret*.
 func originsRig(t *testing.T) (*rig, access.Caller) {
 	r := policyRig(t)
-	r.must(&RaiseLevel{Level: dfs.OriginsLevel, Needs: FirstVersionOf(dfs.OriginsLevel)})
+	r.raiseTo(dfs.OriginsLevel)
 	r.must(r.setting(iam.SettingPolicy, policy("Allow * s3:GetObject b/*", "Deny * s3:GetObject b/secret*", "Allow drop s3:PutObject b/*")))
 	return r, r.key("bob", "write:/")
 }
@@ -26,8 +26,7 @@ func (r *rig) opens(by access.Caller, want dfs.Code, name string) {
 
 // purgeAndRestart drops all that nothing holds.
 func (r *rig) purgeAndRestart() {
-	for r.must(&Purge{Limit: 99}).More {
-	}
+	r.purgeAll()
 	r.m = restored(r.t, r.m)
 }
 

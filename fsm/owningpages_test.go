@@ -76,7 +76,7 @@ func (r *rig) randomChange(rng *rand.Rand) Command {
 	case kind == 11:
 		return &Rename{From: r.path(a), To: r.path(b), Terms: &dfs.Placing{Replace: true}}
 	case kind == 12:
-		return r.exchangeInD("f", "g")
+		return r.exchange("/d/f", "/d/g")
 	case kind == 13:
 		return &TakeSnapshot{r.path([]string{"/d", "/s3"}[rng.IntN(2)]), "s"}
 	case kind == 14:
@@ -121,7 +121,7 @@ func TestOwningPagesKeepExactlyTheChunksInUse(t *testing.T) {
 			r.must(r.scatter("/s3/b/f"))
 			r.appendLine("/s3/b/f")
 		}
-		owning.must(&RaiseLevel{Level: dfs.OwningPagesLevel, Needs: FirstVersionOf(dfs.OwningPagesLevel)})
+		owning.raiseTo(dfs.OwningPagesLevel)
 		model.must(&Purge{Limit: 1})
 		for step := range 150 {
 			seed := seeds.Uint64()
@@ -163,7 +163,7 @@ func TestLastRecordOfOwningPagesKeepsItsChunks(t *testing.T) {
 			r.must(&Copy{From: r.path("/s3/b/f"), To: r.path("/d/f")})
 			r.must(&DeleteObject{ObjectRef: ObjectRef{r.path("/s3/b"), "f", r.currentVersion("/s3/b/f")}})
 			r.write("/d/g", 1)
-			r.must(r.exchangeInD("f", "g"))
+			r.must(r.exchange("/d/f", "/d/g"))
 		},
 		"promotion": func(r *rig) {
 			r.must(r.small("/s3/b/f", dfs.Terms{Inode: r.file("/s3/b/f").Inode}))
@@ -192,13 +192,4 @@ func (r *rig) currentVersion(name string) dfs.VersionID {
 		r.t.Fatal(err)
 	}
 	return n.VersionID()
-}
-
-func (r *rig) exchangeInD(a, b string) *ExchangeNames {
-	r.t.Helper()
-	dir, err := r.m.Freeze().Stat(r.path("/d"))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return &ExchangeNames{dfs.Ref{Dir: dir.Inode, Name: a}, dfs.Ref{Dir: dir.Inode, Name: b}}
 }

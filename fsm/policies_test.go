@@ -60,7 +60,7 @@ func (d *driver) bucketAccess(s *State) Command {
 // policyRig has the bucket /s3/b with the files secret/f and open/f.
 func policyRig(t testing.TB) *rig {
 	r := securedRig(t)
-	r.must(&RaiseLevel{Level: GrantsLevel, Needs: FirstVersionOf(GrantsLevel)})
+	r.raiseTo(GrantsLevel)
 	r.must(&CreateBucket{Path: r.path("/s3/b")})
 	r.must(r.empty("/s3/b/secret/f", false))
 	r.must(r.empty("/s3/b/open/f", false))
@@ -112,8 +112,6 @@ func TestNoDetourLeadsAroundADeny(t *testing.T) {
 			r.must(&TakeSnapshot{p("/s3"), "s"})
 			made := access.Caller{Key: "made", Generation: r.as(k, "", &AddKey{"made", sealed, dfs.Root, grants(t, "write:/")}).Index}
 			cp := func(from, to string) Command { return &Copy{From: p(from), To: p(to), Recursive: true, Limit: 99} }
-			mv := func(from, to string) Command { return &Rename{From: p(from), To: p(to)} }
-			rm := func(path string) Command { return &Delete{p(path), true, &DeleteTerms{Trash: true}} }
 
 			attach(r, "s3:GetObject b/secret/*")
 			for _, by := range []access.Caller{k, made} {
@@ -122,16 +120,14 @@ func TestNoDetourLeadsAroundADeny(t *testing.T) {
 				r.reads(by, "", "open/f")
 				names, _, _ := r.view(by).List(p("/s3/b/secret"), "", 9)
 				for _, path := range []string{names[0].Path, names[1].Path, "/s3/.snapshot/s/b/secret/f"} {
-					if _, err := r.view(by).File(Target{Path: p(path)}); dfs.CodeOf(err) != dfs.Forbidden {
-						t.Errorf("%s reads %s: %v", by.Key, path, err)
-					}
+					r.opens(by, dfs.Forbidden, path)
 				}
 				if _, err := r.view(by).Object(ObjectRef{Bucket: dfs.Root, Key: "s3/b/secret/f"}); dfs.CodeOf(err) != dfs.Forbidden {
 					t.Errorf("%s reads through another bucket: %v", by.Key, err)
 				}
 				for _, from := range []string{"/s3/b/secret/f", "/s3/b/secret", "/s3/b", "/s3"} {
 					r.as(by, dfs.Forbidden, cp(from, "/out"))
-					r.as(by, dfs.Forbidden, mv(from, "/out"))
+					r.as(by, dfs.Forbidden, r.move(from, "/out"))
 				}
 				r.as(by, dfs.Forbidden, cp("/s3/.snapshot/s", "/out"))
 			}
@@ -143,26 +139,25 @@ func TestNoDetourLeadsAroundADeny(t *testing.T) {
 			r.as(k, dfs.Forbidden, &Link{Source: Target{Path: p("/s3/b/secret/f")}, To: p("/link")})
 			r.as(k, "", cp("/s3/b/open/f", "/out"))
 			r.as(k, "", r.empty("/s3/b/secret/f", true))
-			r.as(k, "", rm("/s3/b/secret"))
-			var trashed string
-			r.m.Freeze().TrashAfter("", func(item *Trashed) bool { trashed = item.ID; return false })
+			r.as(k, "", r.toTrash("/s3/b/secret"))
+			trashed := r.lastTrashed()
 			r.as(k, dfs.Forbidden, &Restore{trashed, p("/elsewhere")})
 			r.as(k, "", &Restore{trashed, p("/s3/b/secret")})
 
 			attach(r, "s3:DeleteObject b/secret/*")
 			for _, c := range []Command{
-				rm("/s3/b/secret/f"), rm("/s3/b/secret"), rm("/s3/b"), rm("/s3"), mv("/s3/b/secret/f", "/g"), &DeleteObject{ObjectRef: r.keyRef("secret/f")},
+				r.toTrash("/s3/b/secret/f"), r.toTrash("/s3/b/secret"), r.toTrash("/s3/b"), r.toTrash("/s3"), r.move("/s3/b/secret/f", "/g"), &DeleteObject{ObjectRef: r.keyRef("secret/f")},
 				&DeleteObject{ObjectRef: ObjectRef{p("/s3/b"), "secret/f", dfs.NullVersion}}, &Rename{p("/t1"), p("/s3/b/secret"), &dfs.Placing{ReplaceAll: true}},
 			} {
 				r.as(k, dfs.Forbidden, c)
 			}
-			r.as(k, "", mv("/out", "/s3/b/secret/in"))
-			r.as(k, "", rm("/s3/b/open"))
+			r.as(k, "", r.move("/out", "/s3/b/secret/in"))
+			r.as(k, "", r.toTrash("/s3/b/open"))
 
 			attach(r, "s3:PutObject b/new/*")
 			for _, c := range []Command{
 				r.empty("/s3/b/new/f", false), r.putWith("/s3/b", "new/../f"), r.putWith("/s3", "b/new/f"), begin(p("/s3/b/new/f"), 0), &Symlink{Path: p("/s3/b/new/f"), To: "x"},
-				cp("/t1", "/s3/b/new"), mv("/t1", "/s3/b/new"),
+				cp("/t1", "/s3/b/new"), r.move("/t1", "/s3/b/new"),
 			} {
 				r.as(k, dfs.Forbidden, c)
 			}
@@ -224,12 +219,9 @@ func TestAPolicyFollowsItsBucket(t *testing.T) {
 	r.must(r.setting(iam.SettingPolicy, policy("Deny * s3:GetObject b/secret/*")))
 	r.must(&Rename{From: r.path("/s3/b"), To: r.path("/s3/c")})
 	r.m = restored(t, r.m)
-	if _, err := r.view(k).File(Target{Path: r.path("/s3/c/secret/f")}); dfs.CodeOf(err) != dfs.Forbidden {
-		t.Errorf("after a rename and a restart: %v", err)
-	}
+	r.opens(k, dfs.Forbidden, "/s3/c/secret/f")
 	r.must(&Delete{Path: r.path("/s3"), Recursive: true})
-	for r.must(&Purge{Limit: 99}).More {
-	}
+	r.purgeAll()
 	if n := r.m.Freeze().buckets.Len(); n != 0 {
 		t.Errorf("%d buckets are left", n)
 	}
@@ -360,6 +352,14 @@ func TestASessionPolicyOnlyTakesAway(t *testing.T) {
 	}
 }
 
+// namesAndKeys describes each event like "Put a/b".
+func namesAndKeys(events []Notification) (all []string) {
+	for _, e := range events {
+		all = append(all, e.Name[strings.Index(e.Name, ":")+1:]+" "+e.Key)
+	}
+	return all
+}
+
 func TestEveryWayInNotifies(t *testing.T) {
 	r := policyRig(t)
 	p := r.path
@@ -375,10 +375,7 @@ func TestEveryWayInNotifies(t *testing.T) {
 	}
 	r.m = restored(t, r.m)
 	events := r.m.Freeze().Webhooks()[0].Events
-	var got []string
-	for _, e := range events {
-		got = append(got, e.Name[strings.Index(e.Name, ":")+1:]+" "+e.Key)
-	}
+	got := namesAndKeys(events)
 	if want := []string{"Put a", "Put a/b", "Delete a/b", "Put dir/", "Put in", "Delete in", "Put moved", "Put copy", "DeleteMarkerCreated copy"}; !slices.Equal(got, want) {
 		t.Fatalf("%q; want %q", got, want)
 	}
@@ -403,10 +400,7 @@ func TestTreesNotifyOfTheirFiles(t *testing.T) {
 	} {
 		r.must(c)
 	}
-	var got []string
-	for _, e := range r.m.Freeze().Webhooks()[0].Events {
-		got = append(got, e.Name[strings.Index(e.Name, ":")+1:]+" "+e.Key)
-	}
+	got := namesAndKeys(r.m.Freeze().Webhooks()[0].Events)
 	want := []string{"Delete secret/f", "Delete open/d/g", "Delete open/f", "Put secret/d/g", "Put secret/f", "Delete secret/d/g", "Delete secret/f", "Put secret"}
 	if !slices.Equal(got, want) {
 		t.Errorf("%d events, %q; want %q", len(got), got[:min(len(got), 12)], want)

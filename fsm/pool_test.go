@@ -107,11 +107,7 @@ func TestPutEmptyFile(t *testing.T) {
 	if file := r.file("/full"); file.Size != 0 {
 		t.Fatalf("%+v", file)
 	}
-	for _, id := range old {
-		if c, _ := r.m.Freeze().store.Chunks.Get(id); c.Refs != 0 {
-			t.Errorf("chunk %s of the file that was replaced is still referred to", id)
-		}
-	}
+	r.wantRefs(0, old)
 }
 
 func TestPutFileRefusals(t *testing.T) {
@@ -123,9 +119,9 @@ func TestPutFileRefusals(t *testing.T) {
 		{"root", dfs.IsDirectory, func(c *PutFile) { c.Path = dfs.Root }},
 		{"a directory", dfs.IsDirectory, func(c *PutFile) { c.Path = c.Path.Parent() }},
 		{"a directory, replacing", dfs.IsDirectory, func(c *PutFile) { c.Path, c.Overwrite = c.Path.Parent(), true }},
-		{"below a file", dfs.NotDirectory, func(c *PutFile) { c.Path = mustJoin(t, mustJoin(t, dfs.Root, "h"), "f") }},
-		{"exists", dfs.Exists, func(c *PutFile) { c.Path = mustJoin(t, dfs.Root, "h") }},
-		{"no base", dfs.Conflict, func(c *PutFile) { c.Path, c.Overwrite = mustJoin(t, dfs.Root, "h"), true }},
+		{"below a file", dfs.NotDirectory, func(c *PutFile) { c.Path = path(t, "/h/f") }},
+		{"exists", dfs.Exists, func(c *PutFile) { c.Path = path(t, "/h") }},
+		{"no base", dfs.Conflict, func(c *PutFile) { c.Path, c.Overwrite = path(t, "/h"), true }},
 		{"base of nothing", dfs.Conflict, func(c *PutFile) { c.Base = 3 }},
 		{"replication 0", dfs.Invalid, func(c *PutFile) { c.Replication = 0 }},
 		{"replication too high", dfs.Invalid, func(c *PutFile) { c.Replication = dfs.MaxReplication + 1 }},
@@ -163,15 +159,6 @@ func TestPutFileRefusals(t *testing.T) {
 			r.must(stock.put("/d/f", stock.chunks[1])) // a refusal spoils nothing
 		})
 	}
-}
-
-func mustJoin(t *testing.T, p dfs.Path, name string) dfs.Path {
-	t.Helper()
-	joined, err := p.Join(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return joined
 }
 
 // What happens to the path between the hand-out of a chunk, which notes what
@@ -323,15 +310,7 @@ func TestPoolExpires(t *testing.T) {
 	r.nodes(2)
 	stock := r.reserve(4)
 	disk1 := newDisk(1)
-	touched := func() (touched int64) {
-		r.m.Freeze().OpenUploads(func(u Open) {
-			if u.ID == stock.pool {
-				touched = u.Touched
-			}
-		})
-		return touched
-	}
-	reserved := touched()
+	reserved := touched(r.m.Freeze(), stock.pool)
 	r.beat(disk1.report(stock.chunks[:3], nil)) // the third one's client is about to put it
 	r.must(stock.put("/f", stock.chunks[0]))
 	r.must(stock.put("/gone", stock.chunks[1]))
@@ -344,14 +323,14 @@ func TestPoolExpires(t *testing.T) {
 	}
 	reclaimable(1)
 	late := stock.put("/late", stock.chunks[2])
-	if touched() != reserved {
+	if touched(r.m.Freeze(), stock.pool) != reserved {
 		t.Error("a put keeps the pool, and what was handed out in vain, alive")
 	}
 	r.must(&ExpireUploads{Uploads: []ExpiredUpload{{stock.pool, reserved - 1}}})
 	if !r.m.Freeze().PoolOpen(stock.pool) {
 		t.Fatal("a pool that was reserved after that moment has expired")
 	}
-	r.must(&ExpireUploads{Uploads: []ExpiredUpload{{stock.pool, touched()}, {stock.pool, math.MaxInt64}}})
+	r.must(&ExpireUploads{Uploads: []ExpiredUpload{{stock.pool, touched(r.m.Freeze(), stock.pool)}, {stock.pool, math.MaxInt64}}})
 	reclaimable(2)
 	r.refused(dfs.Conflict, late)
 	if _, known := r.m.Freeze().store.Chunks.Get(stock.chunks[3]); known {

@@ -297,10 +297,7 @@ func (d *driver) sweep() Command {
 func (d *driver) renew(machines ...*Machine) {
 	renewal := Renewal{Generation: d.rng.Uint64N(5), Member: Member{ID: "nn1", Instance: "renewed", Incarnation: Incarnation{Count: 1, Nonce: 1}}}
 	for _, m := range machines {
-		state, err := ReadSnapshot(bytes.NewReader(snapshotOf(d.t, m.Freeze())))
-		if err != nil {
-			d.t.Fatal(err)
-		}
+		state := stateOf(d.t, snapshotOf(d.t, m.Freeze()))
 		state.Renew(renewal)
 		m.Replace(state)
 	}

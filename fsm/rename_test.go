@@ -60,7 +60,7 @@ func TestRenameWithTrashRefusals(t *testing.T) {
 		r.must(r.empty(name, false))
 	}
 	r.refused(dfs.Conflict, r.swap("/shared/q/new", "/shared/q/f"))
-	r.must(&RaiseLevel{Level: GrantsLevel, Needs: FirstVersionOf(GrantsLevel)})
+	r.raiseTo(GrantsLevel)
 	r.must(&SetQuota{r.path("/shared/q"), dfs.Quota{Files: 2}})
 	r.must(&TakeLease{lease.Lock{Path: r.path("/locked")}, 60})
 

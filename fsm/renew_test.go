@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"math"
 	"slices"
 	"testing"
@@ -14,10 +13,7 @@ import (
 // renewed continues r from a snapshot as one NameNode would.
 func (r *rig) renewed(generation uint64) {
 	r.t.Helper()
-	state, err := ReadSnapshot(bytes.NewReader(snapshotOf(r.t, r.m.Freeze())))
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	state := stateOf(r.t, snapshotOf(r.t, r.m.Freeze()))
 	state.Renew(Renewal{Generation: generation, Member: Member{
 		ID: "nn1", Instance: "new", URL: "http://new:8000", RaftAddr: "new:7000", Incarnation: Incarnation{Count: 1, Nonce: 77},
 	}})
@@ -107,12 +103,8 @@ func TestReportAfterRenewal(t *testing.T) {
 	if r.m.Freeze().Generation() != 1 {
 		t.Errorf("generation %d", r.m.Freeze().Generation())
 	}
-	if wanted := r.beat(disk.report(nil, nil)); len(wanted) > 0 {
-		t.Fatal("what it held before does not add up")
-	}
-	if wanted := r.beat(disk.report([]dfs.ChunkID{lost, lost + 1000}, []dfs.ChunkID{kept[1]})); len(wanted) > 0 {
-		t.Fatal("what it got afterwards does not add up")
-	}
+	r.agrees(disk.report(nil, nil))                                                 // what it held before
+	r.agrees(disk.report([]dfs.ChunkID{lost, lost + 1000}, []dfs.ChunkID{kept[1]})) // what it got afterwards
 	aside := make(map[dfs.ChunkID]bool)
 	r.m.Freeze().OrphansAfter(1, 0, func(o Orphan) bool {
 		aside[o.ID] = !o.Issued
@@ -147,9 +139,7 @@ func TestReportAfterRenewal(t *testing.T) {
 	if wanted := r.beat(disk.report(nil, nil)); !slices.Equal(wanted, []NodeNum{1}) {
 		t.Errorf("inventories of %v are wanted", wanted)
 	}
-	if wanted := r.beat(disk.inventory(r.m.Freeze())); len(wanted) > 0 {
-		t.Error("its inventory does not add up")
-	}
+	r.agrees(disk.inventory(r.m.Freeze()))
 }
 
 // TestRenewTheSameCopyTwice: what the history that was begun first has given out
@@ -161,10 +151,7 @@ func TestRenewTheSameCopyTwice(t *testing.T) {
 	r.write("/f", 2)
 	copied := snapshotOf(t, r.m.Freeze())
 	renewed := func(generation uint64) *State {
-		state, err := ReadSnapshot(bytes.NewReader(copied))
-		if err != nil {
-			t.Fatal(err)
-		}
+		state := stateOf(t, copied)
 		state.Renew(Renewal{Generation: generation, Member: Member{ID: "nn1", Instance: "new", URL: "http://new:8000", RaftAddr: "new:7000"}})
 		return state
 	}

@@ -143,8 +143,7 @@ func TestRequestsAreForgottenInOrder(t *testing.T) {
 	c := &Mkdir{Path: dfs.Root, Parents: true}
 	var group [][]byte
 	flush := func() {
-		r.index++
-		if _, err := r.m.ApplyGroup(r.index, EncodeGroup(group)); err != nil {
+		if _, err := r.applyGroup(group...); err != nil {
 			t.Fatal(err)
 		}
 		group = nil

@@ -9,7 +9,7 @@ import (
 
 func TestAdoptStripe(t *testing.T) {
 	r := newStripeRig(t)
-	r.must(&RaiseLevel{Level: dfs.RestoreLevel, Needs: FirstVersionOf(dfs.RestoreLevel)})
+	r.raiseTo(dfs.RestoreLevel)
 	old, data := r.encoded("/a", "/b")
 	r.must(old)
 	r.renewed(1)

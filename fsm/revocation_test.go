@@ -17,9 +17,7 @@ type queueRig struct {
 
 func newQueueRig(t *testing.T, level uint64) queueRig {
 	r := exclusiveRig(t)
-	if level > SessionLevel {
-		r.must(&RaiseLevel{Level: level, Needs: FirstVersionOf(level)})
-	}
+	r.raiseTo(level)
 	r.must(r.empty("/v/data/f", false))
 	q := queueRig{rig: r, holder: r.mounting(r.key("k", "write:/v")), top: r.stat("/v/data").Inode}
 	q.file = dfs.Ref{Dir: q.top, Name: "f", Inode: r.stat("/v/data/f").Inode}

@@ -13,7 +13,7 @@ import (
 
 func savesRig(t *testing.T, level uint64) *rig {
 	r := policyRig(t)
-	r.must(&RaiseLevel{Level: level, Needs: FirstVersionOf(level)})
+	r.raiseTo(level)
 	return r
 }
 

@@ -48,14 +48,9 @@ func TestScheduledSnapshotsAreFoundInALargeTreeAndInTheTrash(t *testing.T) {
 		r.must(&Mkdir{Path: r.path(fmt.Sprint("/shared/large/", i))})
 	}
 	r.as(writer, "", &Delete{r.path("/shared/trashed"), true, &DeleteTerms{Trash: true}})
-	r.must(&RaiseLevel{Level: dfs.ScheduledLevel, Needs: FirstVersionOf(dfs.ScheduledLevel)})
+	r.raiseTo(dfs.ScheduledLevel)
 	r.as(writer, dfs.Forbidden, &Delete{r.path("/shared/large"), true, &DeleteTerms{Trash: true}})
-	var empty EmptyTrash
-	r.m.Freeze().TrashAfter("", func(item *Trashed) bool {
-		empty.IDs = append(empty.IDs, item.ID)
-		return true
-	})
-	r.as(writer, dfs.Forbidden, &empty)
+	r.as(writer, dfs.Forbidden, &EmptyTrash{[]string{r.lastTrashed()}})
 }
 
 func TestOtherSnapshotsDoNotCrowdOutScheduledOnes(t *testing.T) {

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -11,7 +10,7 @@ import (
 
 func serversRig(t *testing.T) *rig {
 	r := securedRig(t)
-	r.must(&RaiseLevel{Level: GrantsLevel, Needs: FirstVersionOf(GrantsLevel)})
+	r.raiseTo(GrantsLevel)
 	return r
 }
 
@@ -29,13 +28,9 @@ func TestTokens(t *testing.T) {
 	r.as(r.key("owner", "own:/"), dfs.Forbidden, &AddToken{"mine", later})
 
 	r.must(new(MarkServers))
-	var snapshot bytes.Buffer
-	if err := r.m.Freeze().WriteSnapshot(&snapshot); err != nil {
-		t.Fatal(err)
-	}
-	read, err := ReadSnapshot(&snapshot)
-	if err != nil || !read.Servers() || len(read.policy.Tokens) != 63 || !slices.Equal(read.policy.Tokens, r.m.Policy().Tokens) {
-		t.Fatalf("the snapshot has lost something: %v", err)
+	read := restored(t, r.m).Freeze()
+	if !read.Servers() || len(read.policy.Tokens) != 63 || !slices.Equal(read.policy.Tokens, r.m.Policy().Tokens) {
+		t.Fatal("the snapshot has lost something")
 	}
 
 	// A token yields the secret, so none that was made with an earlier one outlives a rotation.

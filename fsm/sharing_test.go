@@ -1,21 +1,19 @@
 package fsm
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // sharingRig has a versioned bucket /s3/b and a directory /d.
 func sharingRig(t testing.TB, level uint64) *rig {
 	r := richRig(t)
-	r.must(&RaiseLevel{Level: level, Needs: FirstVersionOf(level)})
+	r.raiseTo(level)
 	r.mkdir("/d")
 	r.mkdir("/s3/b")
 	r.must(&SetBucket{Path: r.path("/s3/b"), BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
@@ -159,7 +157,7 @@ func TestDamagedPagesAreRefused(t *testing.T) {
 		`\{"pages":\[[\d,]+\][^}]*`: `{`,
 	} {
 		damaged := regexp.MustCompile(pattern).ReplaceAll(files, []byte(replacement))
-		_, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, damaged}, tarMember{snapshot.Nodes, nodes})))
+		_, err := readArchiveOf(t, damaged, nodes)
 		if dfs.CodeOf(err) != dfs.Corrupt || !regexp.MustCompile(`byte \d+: it`).MatchString(err.Error()) {
 			t.Errorf("%s: %v", replacement, err)
 		}

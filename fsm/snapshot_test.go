@@ -21,16 +21,9 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := r.m.Freeze()
 			after := restored(t, r.m).Freeze()
-			filesA, nodesA := documents(t, before)
-			filesB, nodesB := documents(t, after)
-			if !bytes.Equal(filesA, filesB) || !bytes.Equal(nodesA, nodesB) {
-				t.Fatalf("wrote\n%s%s\nand after reading it\n%s%s", filesA, nodesA, filesB, nodesB)
-			}
+			compare(t, after, before)
 			if before.AppliedIndex() != after.AppliedIndex() || before.Clock() != after.Clock() || before.ClusterID() != after.ClusterID() {
 				t.Fatal("the header was lost")
-			}
-			if err := checkInvariants(after); err != nil {
-				t.Fatal(err)
 			}
 		})
 	}
@@ -150,7 +143,7 @@ func TestEveryFlippedBitOfADocumentIsRefused(t *testing.T) {
 	for _, document := range [][]byte{files, nodes} {
 		for i := range document {
 			document[i] ^= 1 << (i % 8)
-			if _, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, files}, tarMember{snapshot.Nodes, nodes}))); dfs.CodeOf(err) != dfs.Corrupt {
+			if _, err := readArchiveOf(t, files, nodes); dfs.CodeOf(err) != dfs.Corrupt {
 				t.Fatalf("byte %d: %v", i, err)
 			}
 			document[i] ^= 1 << (i % 8)
@@ -179,28 +172,25 @@ func resealed(document []byte) []byte {
 	return fmt.Appendf(bytes.Clone(body), ",\n\"crc32c\":\"%s\"}\n", dfs.ChecksumOf(body))
 }
 
+// edited replaces the first occurrence of a text in a document, and reseals it.
+func edited(t *testing.T, document []byte, old, new string) []byte {
+	t.Helper()
+	if !bytes.Contains(document, []byte(old)) {
+		t.Fatalf("there is no %s in\n%s", old, document)
+	}
+	return resealed(bytes.Replace(document, []byte(old), []byte(new), 1))
+}
+
 // A snapshot that a program, not a disk, has spoilt: the checksums fit.
 func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 	files, nodes := documents(t, busyRig(t).m.Freeze())
-	inFiles := func(old, new string) func() []tarMember {
-		return func() []tarMember {
-			if !bytes.Contains(files, []byte(old)) {
-				t.Fatalf("there is no %s in\n%s", old, files)
-			}
-			changed := bytes.Replace(files, []byte(old), []byte(new), 1)
-			return []tarMember{{snapshot.Files, resealed(changed)}, {snapshot.Nodes, nodes}}
-		}
+	members := func(m ...tarMember) []tarMember { return m }
+	inFiles := func(old, new string) []tarMember {
+		return []tarMember{{snapshot.Files, edited(t, files, old, new)}, {snapshot.Nodes, nodes}}
 	}
-	inNodes := func(old, new string) func() []tarMember {
-		return func() []tarMember {
-			if !bytes.Contains(nodes, []byte(old)) {
-				t.Fatalf("there is no %s in\n%s", old, nodes)
-			}
-			changed := bytes.Replace(nodes, []byte(old), []byte(new), 1)
-			return []tarMember{{snapshot.Files, files}, {snapshot.Nodes, resealed(changed)}}
-		}
+	inNodes := func(old, new string) []tarMember {
+		return []tarMember{{snapshot.Files, files}, {snapshot.Nodes, edited(t, nodes, old, new)}}
 	}
-	members := func(m ...tarMember) func() []tarMember { return func() []tarMember { return m } }
 	good := []tarMember{{snapshot.Files, files}, {snapshot.Nodes, nodes}}
 	_, otherNodes := documents(t, newRig(t).m.Freeze())
 	firstLine := func(section string, document []byte) string { // a record
@@ -212,9 +202,16 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 		line := firstLine(section, document)
 		return line, strings.TrimRight(line, ",]") + ",\n" + line
 	}
+	first := firstLine("requests", files)
+	_, rest, _ := strings.Cut(string(files), first+"\n")
+	second, _, _ := strings.Cut(rest, "\n")
+	var manyFields strings.Builder
+	for i := range 100 {
+		fmt.Fprintf(&manyFields, `"x%d":0,`, i)
+	}
 	tests := []struct {
 		name    string
-		members func() []tarMember
+		members []tarMember
 	}{
 		{"nothing", members()},
 		{"no nodes.json", members(good[0])},
@@ -261,12 +258,7 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 		{"damaged replicas out of order", inFiles(`"replicas":[1,2]`, `"replicas":[1],"damaged":[3,2]`)},
 		{"a damaged replica on a node that is missing", inFiles(`"replicas":[1,2]`, `"replicas":[1,2],"damaged":[777]`)},
 		{"something after the counts", members(tarMember{snapshot.Files, resealed(slices.Insert(bytes.Clone(files), len(files)-tailLength, []byte(`,"x":1`)...))}, good[1])},
-		{"requests out of order", func() []tarMember {
-			first := firstLine("requests", files)
-			_, rest, _ := strings.Cut(string(files), first+"\n")
-			second, _, _ := strings.Cut(rest, "\n")
-			return inFiles(first+"\n"+second, second+"\n"+first)()
-		}},
+		{"requests out of order", inFiles(first+"\n"+second, second+"\n"+first)},
 		{"replicas out of order", inFiles(`"replicas":[1,2]`, `"replicas":[2,1]`)},
 		{"a replica on node 0", inFiles(`"replicas":[1,2]`, `"replicas":[0,1,2]`)},
 		{"a replica on a node whose number is too large", inFiles(`"replicas":[1,2]`, `"replicas":[1,65537]`)},
@@ -276,20 +268,14 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 		{"a chunk without an ID", inFiles(`{"id":"0000000000000001",`, `{`)},
 		{"text that is not UTF-8", inFiles(`"name":"half"`, "\"name\":\"half\xff\"")},
 		{"null", inFiles(`"mtime_ms":`, `"size":null,"mtime_ms":`)},
-		{"a header that does not end", func() []tarMember {
-			var fields strings.Builder
-			for i := range 100 {
-				fmt.Fprintf(&fields, `"x%d":0,`, i)
-			}
-			return inFiles(`{"format"`, "{"+fields.String()+`"format"`)()
-		}},
+		{"a header that does not end", inFiles(`{"format"`, "{"+manyFields.String()+`"format"`)},
 	}
 	if _, err := ReadSnapshot(bytes.NewReader(archiveOf(t, good...))); err != nil {
 		t.Fatalf("the one to be spoilt: %v", err)
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			s, err := ReadSnapshot(bytes.NewReader(archiveOf(t, test.members()...)))
+			s, err := ReadSnapshot(bytes.NewReader(archiveOf(t, test.members...)))
 			if dfs.CodeOf(err) != dfs.Corrupt || s != nil {
 				t.Fatalf("%v, state %p; want %s and no state", err, s, dfs.Corrupt)
 			}
@@ -299,7 +285,7 @@ func TestSnapshotThatDoesNotFitTogether(t *testing.T) {
 
 func TestSnapshotSaysToUpgrade(t *testing.T) {
 	r := newRig(t)
-	r.raise()
+	r.raiseTo(2)
 	files, nodes := documents(t, r.m.Freeze())
 	for name, change := range map[string][2]string{
 		"a later format":                       {`"format":2,"needs":"0.2.0"`, `"format":9,"needs":"7.8.9"`},
@@ -307,8 +293,8 @@ func TestSnapshotSaysToUpgrade(t *testing.T) {
 		"a format that does not say its needs": {`"format":2,"needs":"0.2.0"`, `"format":9,"x":"0.2.0"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			spoilt := resealed(bytes.Replace(files, []byte(change[0]), []byte(change[1]), 1))
-			_, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, spoilt}, tarMember{snapshot.Nodes, nodes})))
+			spoilt := edited(t, files, change[0], change[1])
+			_, err := readArchiveOf(t, spoilt, nodes)
 			if err == nil || !strings.Contains(err.Error(), "needs version 7.8.9") && !strings.Contains(err.Error(), "needs a later version") {
 				t.Fatalf("%v", err)
 			}
@@ -376,7 +362,7 @@ func TestSnapshotInAnotherLayout(t *testing.T) {
 		spread := bytes.TrimRight(out.Bytes(), " \t\r\n}")
 		return resealed(append(append(spread, "}\n"...), make([]byte, tailLength)...)) // the brace of the counts
 	}
-	again, err := ReadSnapshot(bytes.NewReader(archiveOf(t, tarMember{snapshot.Files, indented(files)}, tarMember{snapshot.Nodes, indented(nodes)})))
+	again, err := readArchiveOf(t, indented(files), indented(nodes))
 	if err != nil {
 		t.Fatal(err)
 	}

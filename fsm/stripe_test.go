@@ -28,7 +28,7 @@ func newStripeRig(t testing.TB) stripeRig {
 	for _, num := range r.nodes(3) {
 		r.disks = append(r.disks, newDisk(num))
 	}
-	r.must(&RaiseLevel{Level: PolicyLevel, Needs: FirstVersionOf(PolicyLevel)})
+	r.raiseTo(PolicyLevel)
 	return r
 }
 
@@ -172,7 +172,7 @@ func TestPoliciesAreCheckedAndInherited(t *testing.T) {
 
 func TestReplaceStripe(t *testing.T) {
 	r := newStripeRig(t)
-	r.must(&RaiseLevel{Level: 8, Needs: FirstVersionOf(8)})
+	r.raiseTo(8)
 	seal, data := r.encoded("/a", "/b")
 	replace := &ReplaceStripe{seal.Stripe, data}
 	r.refused(dfs.Conflict, replace)

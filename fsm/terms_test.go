@@ -28,7 +28,7 @@ func attributes(t testing.TB, pairs ...string) dfs.Attributes {
 // richRig is at level 4, with a secret and two DataNodes.
 func richRig(t testing.TB) *rig {
 	r := newRig(t)
-	r.must(&RaiseLevel{Level: NamespaceLevel, Needs: FirstVersionOf(NamespaceLevel)})
+	r.raiseTo(NamespaceLevel)
 	r.must(&UseSecret{Fingerprint: "f1", Certificate: "c1"})
 	r.nodes(2)
 	return r
@@ -106,6 +106,14 @@ func (r *rig) wantRefs(want int, ids []dfs.ChunkID) {
 		if c, _ := r.m.Freeze().Chunk(id); c.Refs != want {
 			r.t.Fatalf("chunk %s has %d references; want %d", id, c.Refs, want)
 		}
+	}
+}
+
+// wantNothingLeft makes sure that the tree is empty and all chunks are garbage.
+func (r *rig) wantNothingLeft() {
+	r.t.Helper()
+	if s := r.m.Freeze(); s.tree.Len() != 0 || s.tree.RareBytes() != 0 || s.store.Garbage.Len() != s.store.Chunks.Len() {
+		r.t.Errorf("%d names and %d bytes are left, and %d of %d chunks are garbage; want nothing left", s.tree.Len(), s.tree.RareBytes(), s.store.Garbage.Len(), s.store.Chunks.Len())
 	}
 }
 

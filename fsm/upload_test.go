@@ -10,10 +10,7 @@ import (
 )
 
 func TestBeginUploadRefusals(t *testing.T) {
-	manyNodes := make([]NodeNum, dfs.MaxReplication+1)
-	for i := range manyNodes {
-		manyNodes[i] = 1
-	}
+	manyNodes := slices.Repeat([]NodeNum{1}, dfs.MaxReplication+1)
 	tests := []struct {
 		name   string
 		code   dfs.Code
@@ -92,31 +89,33 @@ func TestBeginUpload(t *testing.T) {
 	}
 }
 
+// touched returns the time of the last sign of life of an upload or a pool.
+func touched(s *State, id dfs.UploadID) (at int64) {
+	s.OpenUploads(func(u Open) {
+		if u.ID == id {
+			at = u.Touched
+		}
+	})
+	return at
+}
+
 func TestAddChunks(t *testing.T) {
 	r := newRig(t)
 	r.nodes(2)
 	u := r.begin("/f", 1)
 	frozen := r.m.Freeze()
-	touched := func(s *State) (at int64) {
-		s.OpenUploads(func(open Open) {
-			if open.ID == u.id {
-				at = open.Touched
-			}
-		})
-		return at
-	}
 	result := r.must(&AddChunks{Upload: u.id, Targets: [][]NodeNum{{1}, {2, 1}}})
 	if result.Upload != u.id || result.First != u.chunks[0]+1 || result.Count != 2 {
 		t.Fatalf("%+v", result)
 	}
-	if touched(r.m.Freeze()) <= touched(frozen) {
+	if touched(r.m.Freeze(), u.id) <= touched(frozen, u.id) {
 		t.Error("more chunks are no sign of life")
 	}
-	before := touched(r.m.Freeze())
+	before := touched(r.m.Freeze(), u.id)
 	if result := r.must(&AddChunks{Upload: u.id}); result.Count != 0 {
 		t.Fatalf("%+v", result)
 	}
-	if touched(r.m.Freeze()) <= before {
+	if touched(r.m.Freeze(), u.id) <= before {
 		t.Error("no chunks are no sign of life")
 	}
 	r.refused(dfs.NotFound, &AddChunks{Upload: u.id + 1})
@@ -402,11 +401,7 @@ func TestOverwrite(t *testing.T) {
 				t.Fatalf("%+v", file)
 			}
 			r.must(&Purge{Limit: 2 * tree.MaxDirectRelease})
-			for _, id := range old {
-				if c, _ := r.m.Freeze().store.Chunks.Get(id); c.Refs != 0 {
-					t.Fatalf("chunk %s of the old content is still referred to", id)
-				}
-			}
+			r.wantRefs(0, old)
 		})
 	}
 }

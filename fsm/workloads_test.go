@@ -1,10 +1,8 @@
 package fsm
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -203,7 +201,7 @@ func TestWorkloadsOfLevel8(t *testing.T) {
 	r.as(r.key("app"), dfs.Invalid, &AssumeRole{r.newTemporary(policy("Allow - s3:* b/${?}"))})
 	r.m = restored(t, r.m)
 
-	r.must(&RaiseLevel{dfs.WorkloadsLevel, FirstVersionOf(dfs.WorkloadsLevel)})
+	r.raiseTo(dfs.WorkloadsLevel)
 	deploy := r.holder(r.must(r.job("main", "production")))
 	r.m = restored(t, r.m)
 	r.expire()
@@ -385,19 +383,7 @@ func TestGoldenWorkloads(t *testing.T) {
 	alice := r.holder(r.must(r.loginAt("corp", access.Claims{Subject: "1", Live: true, Profile: profile})))
 	r.must(&RestoreKey{Key: AddKey{"ci.old", sealed, dfs.Root, nil}, Buckets: r.path("/s3"), Status: &KeyStatus{User: &dfs.FederatedUser{Provider: "ci", Issuer: issuer, Subject: "old"}}})
 	want := r.m.Freeze()
-	if _, err := os.Stat(file); err != nil && *goldenFlag {
-		if err := os.WriteFile(file, snapshotOf(t, want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	stored, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := ReadSnapshot(bytes.NewReader(stored))
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := storedState(t, file, want)
 	picture := func(s *State) []any {
 		return []any{s.Providers(), s.Keys(), s.Temporary(job.Credential), s.Temporary(alice.Credential)}
 	}
