@@ -69,14 +69,8 @@ func TestVariables(t *testing.T) {
 		{when(`"StringLike":{"jwt:name":"a${*}"}`), get("f", "name", "ab"), no},
 		{when(`"StringNotEquals":{"aws:username":"${jwt:name}"}`), unknown("f"), maybe},
 	} {
-		allowing, err := ParseBucketPolicy(document(allow+toAll+getting+c.statement), "b")
-		if err != nil {
-			t.Fatal(err)
-		}
-		denying, err := ParseBucketPolicy(document(deny+toAll+getting+c.statement), "b")
-		if err != nil {
-			t.Fatal(err)
-		}
+		allowing := mustParse(t, allow+toAll+getting+c.statement)
+		denying := mustParse(t, deny+toAll+getting+c.statement)
 		if allows, denies := allowing.Allows(&c.request), denying.Denies(&c.request); allows != (c.want == yes) || denies != (c.want != no) {
 			t.Errorf("%d: %s for %+v allows: %t; denies: %t", i, c.statement, c.request, allows, denies)
 		}
